@@ -238,7 +238,7 @@ func bfAdd(c *command.Ctx, items [][]byte, o *bloomOptions, many bool) {
 	}
 	replies := 0
 	for _, item := range items {
-		e.step(c)
+		e.step(c, 1)
 		replies++
 		added, err := f.Add(item, limit(c))
 		if err == sketch.ErrFull {
@@ -276,7 +276,7 @@ func bfExists(c *command.Ctx) {
 
 func bfMExists(c *command.Ctx) {
 	rec := readFilter(c, object.Bloom)
-	eachItem(c, func(item []byte) { c.W.Bool(rec != 0 && sketch.BloomOf(rec).Has(item)) })
+	eachItem(c, 1, func(item []byte) { c.W.Bool(rec != 0 && sketch.BloomOf(rec).Has(item)) })
 }
 
 func bfCard(c *command.Ctx) {

@@ -5,6 +5,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/sketch"
 )
@@ -90,6 +91,12 @@ func cmsInit(c *command.Ctx, dimensions func(*command.Ctx) (width, depth int64, 
 	feed(c, "CMS.INITBYDIM", decimal(width), decimal(depth))
 }
 
+// rowSteps estimates the work of one item, which is hashed for each row.
+func rowSteps(rec mem.Handle) int {
+	const rowsPerStep = 16
+	return 1 + int(sketch.CountMinOf(rec).Depth()/rowsPerStep)
+}
+
 func cmsIncrBy(c *command.Ctx) {
 	if len(c.Args)%2 == 1 {
 		wrongArity(c)
@@ -104,15 +111,15 @@ func cmsIncrBy(c *command.Ctx) {
 			return
 		}
 	}
-	items := len(c.Args)/2 - 1
-	e, ok := beginEdit(c, rec, items)
+	items, steps := len(c.Args)/2-1, rowSteps(rec)
+	e, ok := beginEdit(c, rec, items*steps)
 	if !ok {
 		return
 	}
 	s := sketch.CountMinOf(e.rec)
 	c.W.Array(items)
 	for i := 2; i < len(c.Args); i += 2 {
-		e.step(c)
+		e.step(c, steps)
 		n, _ := num.ParseInt64(c.Args[i+1])
 		if count := s.Add(c.Args[i], uint64(n)); count == sketch.Saturated {
 			c.W.Err("-CMS: INCRBY overflow")
@@ -125,7 +132,7 @@ func cmsIncrBy(c *command.Ctx) {
 
 func cmsQuery(c *command.Ctx) {
 	if rec := read(c, 0, object.CountMin, errCMSMissing); rec != 0 {
-		eachItem(c, func(item []byte) { c.W.Int(int64(sketch.CountMinOf(rec).Count(item))) })
+		eachItem(c, rowSteps(rec), func(item []byte) { c.W.Int(int64(sketch.CountMinOf(rec).Count(item))) })
 	}
 }
 

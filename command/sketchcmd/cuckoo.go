@@ -184,6 +184,12 @@ func cfInsert(c *command.Ctx, onlyNew bool) {
 	noItems(c, "inc")
 }
 
+// kickSteps estimates the work of adding an item to a filter that is full.
+func kickSteps(f sketch.Cuckoo) int {
+	const kicksPerStep = 64
+	return 1 + int(f.Head().Kicks/kicksPerStep)
+}
+
 // open begins to add so many items. ok is false after the error reply, or if the command leaves the loop.
 func (how cuckooInsert) open(c *command.Ctx, items int) (_ edit, ok bool) {
 	e := c.Write(0)
@@ -191,7 +197,7 @@ func (how cuckooInsert) open(c *command.Ctx, items int) (_ edit, ok bool) {
 	case !c.IsType(e, object.Cuckoo):
 		return edit{}, false
 	case e.OK():
-		return beginEdit(c, e.Rec, items)
+		return beginEdit(c, e.Rec, items*kickSteps(sketch.CuckooOf(e.Rec)))
 	case how.noCreate:
 		c.Err(errNotFound)
 		return edit{}, false
@@ -227,7 +233,7 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 		return
 	}
 	f := sketch.CuckooOf(e.rec)
-	refused, tables := false, f.Arrays()
+	refused, tables, steps := false, f.Arrays(), kickSteps(f)
 	if int64(tables) >= c.Config.Int("cf-max-expansions") && !acceptedElsewhere(c) {
 		e.end(c, false)
 		c.Err("-Maximum expansions reached")
@@ -238,7 +244,7 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 		c.W.Array(len(items))
 	}
 	for _, item := range items {
-		e.step(c)
+		e.step(c, steps)
 		if how.onlyNew && f.Has(item) {
 			how.reply(c, 0, nil)
 		} else if err := f.Add(item, limit(c)); err != nil {
@@ -266,7 +272,7 @@ func cfExists(c *command.Ctx) {
 
 func cfMExists(c *command.Ctx) {
 	rec := readFilter(c, object.Cuckoo)
-	eachItem(c, func(item []byte) { c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(item)) })
+	eachItem(c, 1, func(item []byte) { c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(item)) })
 }
 
 func cfCount(c *command.Ctx) {

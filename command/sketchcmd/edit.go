@@ -39,11 +39,15 @@ func beginEdit(c *command.Ctx, rec mem.Handle, steps int) (e edit, ok bool) {
 // isNew reports whether the key is created.
 func (e *edit) isNew() bool { return e.header != nil }
 
-// step may let other commands run. The command goes on even if nobody waits for its reply.
-func (e *edit) step(c *command.Ctx) {
-	if e.draft {
-		c.Step()
+// step precedes an item that takes so many steps, and may let other commands run. The command goes on even if nobody waits for its reply.
+func (e *edit) step(c *command.Ctx, steps int) {
+	if !e.draft {
+		return
 	}
+	if steps > 1 {
+		c.LookSoon()
+	}
+	c.Step()
 }
 
 // end gives a draft to the key. modified says whether the command has changed e.rec.

@@ -250,15 +250,18 @@ func replyFields(c *command.Ctx, fields ...field) {
 	}
 }
 
-// eachItem replies an array with an element for each argument after the key. The command only reads.
-func eachItem(c *command.Ctx, reply func(item []byte)) {
+// eachItem replies an array with an element for each argument after the key. The command only reads, and takes so many steps for each.
+func eachItem(c *command.Ctx, steps int, reply func(item []byte)) {
 	items := c.Args[2:]
-	if c.Long(len(items)) {
+	if c.Long(len(items) * steps) {
 		return
 	}
 	c.W.Array(len(items))
 	for i := 0; i < len(items) && c.Step(); i++ {
 		reply(items[i])
+		if steps > 1 {
+			c.LookSoon()
+		}
 	}
 }
 

@@ -160,7 +160,7 @@ func digestAdd(c *command.Ctx) {
 	}
 	d := sketch.DigestOf(e.rec)
 	for i, arg := range values {
-		e.step(c)
+		e.step(c, 1)
 		if d.Add(number(arg), 1) == nil {
 			continue
 		}
@@ -283,21 +283,27 @@ func digestExtreme(c *command.Ctx, largest bool) {
 	}
 }
 
+// walkSteps estimates the work of one question to a digest, which walks its centroids.
+func walkSteps(d sketch.Digest) int {
+	const compressionPerStep = 128
+	return 1 + int(d.Head().Compression/compressionPerStep)
+}
+
 func digestQuantile(c *command.Ctx) {
 	if d, ok := readDigest(c); ok && allNumbers(c, 0, 1, errDigest+"error parsing quantile", errDigest+"quantile should be in [0,1]") {
-		eachItem(c, func(arg []byte) { c.W.Double(d.Distribution().Quantile(number(arg))) })
+		eachItem(c, walkSteps(d), func(arg []byte) { c.W.Double(d.Distribution().Quantile(number(arg))) })
 	}
 }
 
 func digestCDF(c *command.Ctx) {
 	if d, ok := readDigest(c); ok && allNumbers(c, math.Inf(-1), math.Inf(1), errDigest+"error parsing cdf", "") {
-		eachItem(c, func(arg []byte) { c.W.Double(d.Distribution().CDF(number(arg))) })
+		eachItem(c, walkSteps(d), func(arg []byte) { c.W.Double(d.Distribution().CDF(number(arg))) })
 	}
 }
 
 func digestRank(c *command.Ctx, reverse bool) {
 	if d, ok := readDigest(c); ok && allNumbers(c, math.Inf(-1), math.Inf(1), errDigest+"error parsing value", "") {
-		eachItem(c, func(arg []byte) { c.W.Int(rankOf(d, number(arg), reverse)) })
+		eachItem(c, walkSteps(d), func(arg []byte) { c.W.Int(rankOf(d, number(arg), reverse)) })
 	}
 }
 
@@ -330,7 +336,7 @@ func digestByRank(c *command.Ctx, reverse bool) {
 		_, ok = integer(c, i, 0, math.MaxInt64, errDigest+"error parsing rank", errDigest+"rank needs to be non negative")
 	}
 	if ok {
-		eachItem(c, func(arg []byte) { c.W.Double(valueAt(d, number(arg), reverse)) })
+		eachItem(c, walkSteps(d), func(arg []byte) { c.W.Double(valueAt(d, number(arg), reverse)) })
 	}
 }
 

@@ -94,10 +94,7 @@ func countSteps(rec mem.Handle, n int64) int {
 
 // countItem counts an item n times, and replies the item that it expels.
 func countItem(c *command.Ctx, e *edit, item []byte, n uint32) {
-	if e.draft && countSteps(e.rec, int64(n)) > 1 {
-		c.LookSoon()
-	}
-	e.step(c)
+	e.step(c, countSteps(e.rec, int64(n)))
 	var expelled bool
 	c.Buf, expelled = sketch.TopKOf(e.rec).Add(c.Buf[:0], item, n)
 	if expelled {
@@ -163,13 +160,13 @@ func topKIncrBy(c *command.Ctx) {
 
 func topKQuery(c *command.Ctx) {
 	if rec := read(c, 0, object.TopK, errTopKMissing); rec != 0 {
-		eachItem(c, func(item []byte) { c.W.Bool(sketch.TopKOf(rec).Has(item)) })
+		eachItem(c, countSteps(rec, 1), func(item []byte) { c.W.Bool(sketch.TopKOf(rec).Has(item)) })
 	}
 }
 
 func topKCount(c *command.Ctx) {
 	if rec := read(c, 0, object.TopK, errTopKMissing); rec != 0 {
-		eachItem(c, func(item []byte) { c.W.Int(int64(sketch.TopKOf(rec).Count(item))) })
+		eachItem(c, countSteps(rec, 1), func(item []byte) { c.W.Int(int64(sketch.TopKOf(rec).Count(item))) })
 	}
 }
 
