@@ -14,7 +14,7 @@ import (
 var ErrReply = errors.New("resp: invalid reply")
 
 const (
-	replyDepthMax   = 128     // deepest nesting of aggregates
+	replyDepthMax   = 144     // deepest nesting of aggregates: a JSON document has 127 levels, and lies in a few more
 	replyLineMax    = 1 << 20 // most bytes of one line
 	replyChunkSize  = 1 << 16 // bytes of a string that are reserved before they have arrived
 	replyElemsFirst = 64      // elements of an aggregate that are reserved before they have arrived

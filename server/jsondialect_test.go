@@ -80,7 +80,8 @@ func TestEmptiedDocumentIsDeletedOnlyIfTheMasterDoesSo(t *testing.T) {
 }
 
 func TestUncertainJSONWritesAreReported(t *testing.T) {
-	lines := []string{"JSON.SET k $[*].new 1", "JSON.NUMINCRBY k $[0,0].n 1", "JSON.DEL k $[0][?(@.n==9)]", "JSON.MSET k $[0].n 1 k $[0].n 2"}
+	lines := []string{"JSON.SET k $[*].new 1", "JSON.NUMINCRBY k $[0,0].n 1", "JSON.DEL k $[0][?(@.n==9)]", "JSON.MSET k $[0].n 1 k $[0].n 2",
+		`JSON.SET k $[0]["text/html"] 1`, `JSON.SET k $[0]["n~w"] 1`, "JSON.SET k $[0]['a\x00b'] 1"}
 	s, c := replicaOf(t, byValkey, append([]string{`JSON.SET k $ [{"n":1}]`}, lines...)...)
 	wantInfo(t, c, map[string]string{"uncertain_writes": fmt.Sprint(len(lines))})
 	awaitLog(t, s.Log.String, `The JSON document "k" may differ`)
@@ -257,4 +258,10 @@ func TestReplicaWarnsOfJSONWritesThatItRelaysToValkey(t *testing.T) {
 	askAsValkey(s, "?", "-1")
 	m.conn.Write(streamOf(`JSON.MERGE k $ {"a":1}`))
 	awaitLog(t, s.Log.String, "is Valkey and gets the JSON writes")
+}
+
+// RedisJSON and former versions of kvorum replicate the option FORMAT, which only a RESP3 client may use.
+func TestJSONPopWithFormatIsReplayed(t *testing.T) {
+	_, c := replicaOf(t, byKvorum, "JSON.SET k $ [1,2,3]", "JSON.ARRPOP k FORMAT EXPAND $ 0")
+	c.Want(`"[2,3]"`, "JSON.GET", "k")
 }

@@ -1,6 +1,7 @@
 package all_test
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,32 @@ func TestJSONChangesAreFedAndPublished(t *testing.T) {
 		}
 		if effects := s.Effects(); len(effects) != 1 || !strings.Contains(effects[0], words[0]) {
 			t.Errorf("%s feeds %q", line, effects)
+		}
+	}
+}
+
+// Logs and streams are replayed in RESP2, and by servers that reject surplus arguments.
+func TestJSONWritesOfRESP3ClientsAreFedInAPlainForm(t *testing.T) {
+	for line, want := range map[string]string{
+		"JSON.ARRPOP k FORMAT EXPAND $.a 0":     "JSON.ARRPOP k $.a 0",
+		"JSON.ARRPOP k FORMAT EXPAND1 $.*":      "JSON.ARRPOP k $.* -1",
+		"JSON.ARRPOP k FORMAT STRINGS FORMAT 0": "JSON.ARRPOP k .FORMAT 0",
+		"JSON.ARRPOP k $.a 0.5":                 "JSON.ARRPOP k $.a -1",
+		"JSON.ARRPOP k $.a 0 more":              "JSON.ARRPOP k $.a 0",
+		"JSON.DEL k $.a more":                   "JSON.DEL k $.a",
+		"JSON.NUMINCRBY k .a[*] 1":              "JSON.NUMINCRBY k .a[*] 1",
+	} {
+		master, replica := enginetest.New(t, all.Families()...), enginetest.New(t, all.Families()...)
+		succeed(t, master, "JSON.SET", "k", "$", `{"a":[1,2,3],"FORMAT":[4,5]}`)
+		replayEffects(t, master, replica)
+		master.Exec("three", 3, bytes.Fields([]byte(line)))
+		effects := master.Effects()
+		if len(effects) != 1 || !slices.Equal(effectWords(t, effects[0])[1:], strings.Fields(want)) {
+			t.Errorf("%s feeds %q", line, effects)
+		}
+		succeed(t, replica, strings.Fields(want)...)
+		if have, want := replica.Do("JSON.GET", "k"), master.Do("JSON.GET", "k"); have != want {
+			t.Errorf("after %s the replica has %s, want %s", line, have, want)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package jsoncmd
 
 import (
+	"strconv"
+
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/ds/jsondoc"
@@ -172,15 +174,28 @@ func (x *call) popOptions() (f format, path []byte, index int, ok bool) {
 	if len(x.Args) > 3 && is(x.Args[2], "FORMAT") {
 		pathAt = 4
 		f, ok = x.parseFormat(x.Args[3], "STRINGS")
-		if !ok || !x.resp3() && !x.fail(errFormatRESP2) {
+		if !ok {
 			return f, nil, 0, false
+		}
+		// A log or a master may have the request of a RESP3 client as it was sent.
+		if !x.resp3() && x.Sess.Flags&command.Internal == 0 {
+			return f, nil, 0, x.fail(errFormatRESP2)
 		}
 	}
 	path, index = x.pathAt(pathAt), -1
+	plain := pathAt == 2 && len(x.Args) <= 4
 	if pathAt+1 < len(x.Args) {
 		if n, ok := num.ParseInt64(x.Args[pathAt+1]); ok {
 			index = int(n)
+		} else {
+			plain = false
 		}
+	}
+	if !plain {
+		if is(path, "FORMAT") { // a legacy path, which must not be read as the option
+			path = append([]byte{'.'}, path...)
+		}
+		x.plain = [][]byte{x.Args[0], x.Args[1], path, strconv.AppendInt(nil, int64(index), 10)}
 	}
 	if f != asText && jsonpath.IsLegacy(path) {
 		return f, nil, 0, x.fail("-Legacy paths are supported only with FORMAT STRINGS")

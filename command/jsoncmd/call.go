@@ -37,6 +37,8 @@ type call struct {
 	entry keyspace.Entry
 	doc   jsondoc.Doc
 
+	plain [][]byte // if not nil, the request in a form that every server can replay
+
 	work    int  // done or announced so far, in elements as Ctx.Long counts them
 	draft   bool // doc is a copy, which no key has yet
 	stopped bool // the command leaves the loop, or nobody waits for its reply
@@ -64,7 +66,7 @@ func begin(c *command.Ctx) *call {
 		x.parser.Pause, x.editor.Pause, x.finder.Progress = x.pause, x.pause, x.progress
 		c.JSON = x
 	}
-	x.Ctx, x.work = c, 0
+	x.Ctx, x.work, x.plain = c, 0, nil
 	x.draft, x.stopped, x.changed = false, false, false
 	x.text, x.out = x.text[:0], x.out[:0]
 	x.chooseDialect()
@@ -149,6 +151,7 @@ func (x *call) pathAt(i int) []byte {
 // compile compiles a path for evaluate.
 func (x *call) compile(path []byte) error {
 	x.work += len(path) / textPerElement
+	x.unsure = x.unsure || x.dialect == command.DialectValkey && bytes.IndexByte(path, 0) >= 0 // Valkey ends the path there
 	return x.path.Compile(path)
 }
 
@@ -211,6 +214,21 @@ const (
 	noCode  = "-"
 	errCode = "-ERR "
 )
+
+// ignoresFrom notes that the command ignores its arguments from i on, as in Redis. Valkey would reject them.
+func (x *call) ignoresFrom(i int) {
+	if len(x.Args) > i {
+		x.plain = x.Args[:i]
+	}
+}
+
+// feedPlain ends a write whose request not every server could replay.
+func (x *call) feedPlain() {
+	if x.Dirty > 0 && x.EffectCount() == 0 {
+		x.Effect(x.plain...)
+	}
+	x.plain = nil
+}
 
 // integer returns argument i as an integer.
 func (x *call) integer(i int) (n int, ok bool) {

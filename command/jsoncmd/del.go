@@ -27,6 +27,7 @@ var clearSpec = row(clearValues, command.Spec{
 
 func del(x *call) {
 	path := x.pathAt(2)
+	x.ignoresFrom(3)
 	switch {
 	case !x.open(0):
 	case !x.entry.OK():

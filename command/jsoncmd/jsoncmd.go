@@ -84,6 +84,9 @@ func row(run func(*call), s command.Spec) *command.Spec {
 		if x.dialect == command.DialectValkey {
 			x.settleDialect()
 		}
+		if x.plain != nil {
+			x.feedPlain()
+		}
 		x.end()
 	}
 	return &s

@@ -1,6 +1,8 @@
 package jsoncmd
 
 import (
+	"bytes"
+
 	"kvorum/command"
 	"kvorum/data/ds/jsondoc"
 	"kvorum/data/ds/jsonpath"
@@ -182,6 +184,7 @@ func (x *call) targetsOf(path []byte, o setOptions) (t targets, ok bool) {
 	if last.Name == nil {
 		return t, x.fail(errNoElement)
 	}
+	x.unsure = x.unsure || bytes.ContainsAny(last.Name, `/~\`) // Valkey reads a new name as a JSON pointer
 	from := len(x.text)
 	x.text = append(x.text, last.Name...)
 	t.name = x.text[from:]
