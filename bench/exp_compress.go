@@ -47,6 +47,7 @@ func compressScenarios() []*scenario {
 		compressScenario("counters", "counters", counters, 0.88),
 		compressScenario("random", "random values of 400 B", randomBytes, 1),
 		compressSpeedScenario(),
+		compressIdleScenario(),
 	}
 }
 
@@ -155,6 +156,40 @@ func (r *run) compress(data dataset, keys int, shrinks bool) (resident []int64, 
 		}
 	}
 	return resident, nil
+}
+
+func compressIdleScenario() *scenario {
+	return &scenario{
+		name: "compress-idle",
+		doc:  "the data of compress-movies and no client: CPU over 30 s (quick: 10 s), in % of a core",
+		secs: 240, defaultsOnly: true,
+		rows: []row{
+			{"cpu-off", "idle server, before compression is turned on: CPU", "%", nil},
+			{"cpu", "idle server that has compressed all values: CPU", "%", []must{{kind: oursAtMost, bound: 0.5}}},
+		},
+		run: func(r *run) error {
+			data, err := movies(r.ctx)
+			if err != nil {
+				return err
+			}
+			if err := r.start(); err != nil {
+				return err
+			}
+			keys, err := r.loadDataset(data)
+			if err != nil {
+				return err
+			}
+			span := r.opt.secs(30, 10)
+			if err := errors.Join(r.pause(settleSecs*time.Second), r.idleCPU("cpu-off", span)); err != nil || r.side.IsRedis() {
+				return err
+			}
+			if _, err := r.compress(data, keys, true); err != nil {
+				return err
+			}
+			// The hot keys become idle, too.
+			return errors.Join(r.pause(3*settleSecs*time.Second), r.idleCPU("cpu", span))
+		},
+	}
 }
 
 func compressedTurns(ctx context.Context, t *turns.Bench) error {

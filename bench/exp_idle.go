@@ -35,7 +35,7 @@ func idleScenario() *scenario {
 			return err
 		}
 		if r.wants("cpu") {
-			if err := r.idleCPU(r.opt.secs(10, 3)); err != nil {
+			if err := r.idleCPU("cpu", r.opt.secs(10, 3)); err != nil {
 				return err
 			}
 		}
@@ -47,7 +47,7 @@ func idleScenario() *scenario {
 	return s
 }
 
-func (r *run) idleCPU(span time.Duration) error {
+func (r *run) idleCPU(figure string, span time.Duration) error {
 	before, err := proc.CPU(r.srv.Pid())
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (r *run) idleCPU(span time.Duration) error {
 		return err
 	}
 	after, err := proc.CPU(r.srv.Pid())
-	r.set("cpu", 100*float64(after-before)/float64(time.Since(began)))
+	r.set(figure, 100*float64(after-before)/float64(time.Since(began)))
 	return err
 }
 
