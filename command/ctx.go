@@ -364,11 +364,11 @@ func (c *Ctx) DeletesAtOnce(due int64) bool {
 // Expire removes a key that is past its due time. While writes are paused, or while a long command
 // reads the key, the key stays in the database, and clients see it as absent.
 func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
-	kept := c.kept(k)
+	kept := c.Kept(k)
 	if c.Feed != nil && (!kept || c.Spec.Flags&Write != 0) {
 		// A command that works with the key as absent (SUNIONSTORE) is fed as it is, so the key
-		// must be gone, too, where the command is replayed. Nobody can write to a key that is kept,
-		// so it does no harm to feed its removal twice.
+		// must be gone, too, where the command is replayed. Such a command has waited for other
+		// long commands on its keys, so it does no harm to feed the removal twice.
 		c.feedRemoval(db, k, c.LazyExpire)
 	}
 	if kept {
@@ -382,9 +382,9 @@ func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
 	c.remove(db, k, e)
 }
 
-// kept reports whether an expired key counts as absent but is not removed yet: CLIENT PAUSE is in
+// Kept reports whether an expired key counts as absent but is not removed yet: CLIENT PAUSE is in
 // force, or another long command reads the key.
-func (c *Ctx) kept(k keyspace.Key) bool {
+func (c *Ctx) Kept(k keyspace.Key) bool {
 	return c.KeepExpired && c.Spec.Flags&Write == 0 || c.KS.Pins.Has(k) && !c.ownPins()
 }
 

@@ -31,7 +31,7 @@ func (c *Ctx) FieldsNow() int64 {
 // may still see it.
 func (c *Ctx) DueFields(k keyspace.Key, e *keyspace.Entry) {
 	due := object.NextFieldDue(e.Rec)
-	if due < 0 || due >= c.Now || !c.mayExpire() || c.kept(k) {
+	if due < 0 || due >= c.Now || !c.mayExpire() || c.Kept(k) {
 		return
 	}
 	if c.expireFields(c.DB, k, *e, dueFieldsMax) {

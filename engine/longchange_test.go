@@ -194,6 +194,28 @@ func TestLongJSONWriteIsFedAsItsDocumentIfValkeyConnectsMeanwhile(t *testing.T) 
 	}
 }
 
+// The patterns of SORT name keys for which it does not wait.
+func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
+	b, told := changeBed(t)
+	b.piece("RPUSH", "l", "")
+	finish := b.beginAfter(func() {
+		b.piece("DEL", "k")
+		b.fillKind("set", "k")
+		b.piece("PEXPIRE", "k", "300")
+	}, "SUNIONSTORE d k")
+	for b.piece("EXISTS", "k") != ":0\r\n" {
+		runtime.Gosched()
+	}
+	told.lines = nil
+	b.piece("SORT", "l", "GET", "k*")
+	b.piece("SORT", "l", "GET", "k*", "STORE", "sorted")
+	fed := strings.Join(told.lines, "\n")
+	finish()
+	if strings.Contains(fed, `"k"]`) || strings.Contains(fed, `"SORT"`) || !strings.Contains(fed, `["RPUSH" "sorted" ""]`) {
+		t.Error(fed)
+	}
+}
+
 // SPOP in slices takes what it replies, and feeds that: until it is over others see the set
 // as it was.
 func TestALongPopTakesWhatItReplies(t *testing.T) {

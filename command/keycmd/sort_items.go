@@ -403,7 +403,7 @@ func (s *sorter) reply(w *resp.Writer, l lookup) {
 
 // storeResult stores the result as a list under the key of STORE, in place of any old value, and
 // replies the list's length.
-func (s *sorter) storeResult(c *command.Ctx, l lookup) {
+func (s *sorter) storeResult(c *command.Ctx, l *lookupHere) {
 	k := c.Keys[1]
 	n := s.size()
 	if n == 0 {
@@ -419,8 +419,8 @@ func (s *sorter) storeResult(c *command.Ctx, l lookup) {
 	c.Notify(command.NotifyList, "sortstore", k.Bytes)
 	c.Dirty += n - 1 // one change is counted already
 	c.W.Int(int64(n))
-	if s.kind == object.Set && s.alpha && s.by != nil {
-		// With equal weights the result has the order of the set, which may differ on a replica.
+	// With equal weights the result has the order of a set, which may differ on a replica.
+	if l.kept || s.kind == object.Set && s.alpha && s.by != nil {
 		s.feed(c, k)
 	}
 }

@@ -15,6 +15,7 @@ type lookupHere struct {
 	c      *command.Ctx
 	key    []byte
 	copied []byte // copy of a value that was compressed
+	kept   bool   // a key was one that cannot be removed now, so a replay may see what has expired here
 }
 
 func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
@@ -23,11 +24,16 @@ func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	}
 	l.key = p.appendKey(l.key[:0], elem)
 	k := l.c.KS.Key(l.key)
-	mark := l.c.Lookups()
+	mark, feed := l.c.Lookups(), l.c.Feed
+	if l.c.Kept(k) {
+		// SORT does not wait for a long command on this key. That may be a write, which is fed later and needs the key then.
+		l.c.Feed, l.kept = nil, true
+	}
 	e := l.c.ReadKey(k)
 	if p.field != nil && e.OK() {
 		l.c.DueField(k, &e, p.field)
 	}
+	l.c.Feed = feed
 	value, ok = p.valueOf(e, l.c.FieldsNow(), l.c.Scratch[:])
 	if l.c.Lookups() > mark {
 		l.copied = append(l.copied[:0], value...)
