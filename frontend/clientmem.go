@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -213,8 +214,12 @@ func (cl *Client) evict() {
 
 // inputLimit returns how many bytes of input one client may have: client-query-buffer-limit, or less if there is no memory
 // for such a request and for the copy of it that is stored.
-func (f *Frontend) inputLimit() int64 {
+// The source of a slot migration is like a master: it sends values of any size.
+func (f *Frontend) inputLimit(c *netloop.Conn) int64 {
 	limit := f.maxInput.Load()
+	if cl, ok := c.Data.(*Client); ok && cl.Import != nil {
+		limit = math.MaxInt64
+	}
 	if share := f.Memory.Share.Load(); share != 0 {
 		return min(limit, share)
 	}

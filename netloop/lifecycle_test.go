@@ -385,7 +385,7 @@ func TestInputLimitHoldsWhilePaused(t *testing.T) {
 		return 1, 0
 	}}
 	s := start(t, Config{
-		MaxInput: func() int64 { return limit },
+		MaxInput: func(*Conn) int64 { return limit },
 		Overflow: func(_ *Loop, _ *Conn, in []byte) { told.Store(int64(len(in))) },
 	}, h)
 	client := dial(t, listen(t, s, "tcp"))

@@ -264,7 +264,7 @@ func (l *Loop) enforceMaxInput(c *Conn, input []byte) bool {
 	if cfg.MaxInput == nil {
 		return true
 	}
-	limit := cfg.MaxInput()
+	limit := cfg.MaxInput(c)
 	if limit <= 0 || int64(len(input)) <= limit {
 		return true
 	}

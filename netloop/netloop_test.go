@@ -542,7 +542,7 @@ func TestInputLimitCloses(t *testing.T) {
 		var told atomic.Int64
 		h := &script{}
 		s := start(t, Config{
-			MaxInput: func() int64 { return int64(size) },
+			MaxInput: func(*Conn) int64 { return int64(size) },
 			Overflow: func(_ *Loop, _ *Conn, in []byte) { told.Store(int64(len(in))) },
 		}, h)
 		ln := listen(t, s, "tcp")

@@ -55,9 +55,9 @@ type Config struct {
 	// Loops is the number of event loops, at least 1.
 	Loops int
 
-	// MaxInput returns the most bytes of unconsumed input that one connection
+	// MaxInput returns the most bytes of unconsumed input that a connection
 	// may keep (client-query-buffer-limit); <= 0 or nil: no limit.
-	MaxInput func() int64
+	MaxInput func(c *Conn) int64
 
 	// Overflow is told of a connection that exceeded MaxInput, or whose input no longer fits into the address space
 	// of the process, before the connection is closed. input is all its unconsumed input, borrowed.

@@ -78,7 +78,7 @@ func newDriver(o Options, m Machine) (*Driver, error) {
 	d := &Driver{o: o, machine: m, replies: resp.NewReplyParser(inputMax)}
 	d.core = NewCore(m, world{d})
 	server, err := netloop.New(netloop.Config{
-		Loops: 1, Guard: o.Guard, MaxInput: func() int64 { return inputMax }, Rest: d.rest,
+		Loops: 1, Guard: o.Guard, MaxInput: func(*netloop.Conn) int64 { return inputMax }, Rest: d.rest,
 	}, handler{d})
 	if err != nil {
 		return nil, err
