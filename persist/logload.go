@@ -172,6 +172,10 @@ func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
 		return err
 	case errors.As(err, &unknown):
 		s.log.Warningf("Unknown command '%s' reading the append only file %s", unknown.name, name)
+		if s.table.Unrenamed().Lookup([]byte(unknown.name)) != nil {
+			s.log.Warningf("rename-command hides %s, but the server logs some writes as other commands than clients have sent. "+
+				"Start without that line, and forbid the command with an ACL rule instead.", unknown.name)
+		}
 	case errors.As(err, &missing):
 		directive := rdbfile.DatabasesDirective(s.ks)
 		s.log.Warningf("The AOF file %s has commands of database %d, and '%s' is %d: they would be applied to another database. Start with "+

@@ -324,3 +324,19 @@ func TestUserOfRewrittenFile(t *testing.T) {
 	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "auth", "foo")
 	c.Want("+OK", "auth", "bar")
 }
+
+func TestAOFWithACommandThatIsRenamedNamesTheDirective(t *testing.T) {
+	dir := shortDir(t)
+	flags := []string{"--port", "0", "--unixsocket", "s", "--appendonly", "yes", "--rename-command", "RESTORE", ""}
+	p := startProcess(t, dir, flags...)
+	c := dialProcess(t, p, dir)
+	c.Want(":1", "BF.ADD", "filter", "a")
+	c.Want(":1", "COPY", "filter", "copy")
+	c.Send("SHUTDOWN")
+	p.exit(t)
+	p = startProcess(t, dir, flags...)
+	if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), "rename-command hides RESTORE") {
+		t.Errorf("status %d: %s", code, p.stdout.Text())
+	}
+	dialProcess(t, startProcess(t, dir, flags[:6]...), dir).Want(":1", "BF.EXISTS", "copy", "a")
+}
