@@ -60,17 +60,19 @@ func TestLongSketchWritesAreThoseOfOnePiece(t *testing.T) {
 }
 
 func TestFewItemsAreALongCommandIfEachTakesLong(t *testing.T) {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	for create, lines := range map[string][]string{
-		"CMS.INITBYDIM k 2 1000":               {"CMS.QUERY k a b", "CMS.INCRBY k a 1 b 1"},
-		"TOPK.RESERVE k 10000":                 {"TOPK.QUERY k a b", "TOPK.COUNT k a b"},
-		"TDIGEST.CREATE k COMPRESSION 10000":   {"TDIGEST.CDF k 1 2", "TDIGEST.QUANTILE k 0 1"},
-		"CF.RESERVE k 100 MAXITERATIONS 10000": {"CF.INSERT k ITEMS a b"},
+		"CMS.INITBYDIM k 2 1000":                         {"CMS.QUERY k a b", "CMS.INCRBY k a 1 b 1"},
+		"TOPK.RESERVE k 10000":                           {"TOPK.QUERY k a b", "TOPK.COUNT k a b"},
+		"TDIGEST.CREATE k COMPRESSION 10000":             {"TDIGEST.CDF k 1 2", "TDIGEST.QUANTILE k 0 1"},
+		"CF.RESERVE k 4 MAXITERATIONS 10000 EXPANSION 0": {"CF.INSERTNX k ITEMS a b c"},
+		"BF.INSERT k CAPACITY 1 EXPANSION 1 ITEMS" + strings.ReplaceAll(letters, "", " "): {"BF.MEXISTS k a b", "BF.MADD k 1 2"},
 	} {
 		b, _ := changeBed(t)
 		b.piece(strings.Fields(create)...)
 		for _, line := range lines {
 			finish, _ := b.try(line) // it fails the test unless the command leaves the loop
-			if reply := finish(); !strings.HasPrefix(reply, "*2\r\n") {
+			if reply := finish(); reply[0] != '*' {
 				t.Errorf("%s: %q", line, reply)
 			}
 		}

@@ -209,7 +209,7 @@ func openBloom(c *command.Ctx, o *bloomOptions, items int) (_ edit, ok bool) {
 	case !c.IsType(e, object.Bloom):
 		return edit{}, false
 	case e.OK():
-		return beginEdit(c, e.Rec, items)
+		return beginEdit(c, e.Rec, items*lookupSteps(e.Rec))
 	case c.Long(items):
 		return edit{}, false
 	case o == nil:
@@ -238,7 +238,7 @@ func bfAdd(c *command.Ctx, items [][]byte, o *bloomOptions, many bool) {
 	}
 	replies := 0
 	for _, item := range items {
-		e.step(c, 1)
+		e.step(c, lookupSteps(e.rec))
 		replies++
 		added, err := f.Add(item, limit(c))
 		if err == sketch.ErrFull {
@@ -276,7 +276,7 @@ func bfExists(c *command.Ctx) {
 
 func bfMExists(c *command.Ctx) {
 	rec := readFilter(c, object.Bloom)
-	eachItem(c, 1, func(item []byte) { c.W.Bool(rec != 0 && sketch.BloomOf(rec).Has(item)) })
+	eachItem(c, lookupSteps(rec), func(item []byte) { c.W.Bool(rec != 0 && sketch.BloomOf(rec).Has(item)) })
 }
 
 func bfCard(c *command.Ctx) {

@@ -184,10 +184,14 @@ func cfInsert(c *command.Ctx, onlyNew bool) {
 	noItems(c, "inc")
 }
 
-// kickSteps estimates the work of adding an item to a filter that is full.
-func kickSteps(f sketch.Cuckoo) int {
+// kickSteps estimates the work of adding each of so many items. Only a filter that is getting full and cannot grow uses up its kicks
+// again and again.
+func kickSteps(h sketch.CuckooHead, items int) int {
 	const kicksPerStep = 64
-	return 1 + int(f.Head().Kicks/kicksPerStep)
+	if h.Growth > 0 || h.Items+uint64(items) <= h.Buckets*h.BucketSize/2 {
+		return 1
+	}
+	return 1 + int(h.Kicks/kicksPerStep)
 }
 
 // open begins to add so many items. ok is false after the error reply, or if the command leaves the loop.
@@ -197,16 +201,18 @@ func (how cuckooInsert) open(c *command.Ctx, items int) (_ edit, ok bool) {
 	case !c.IsType(e, object.Cuckoo):
 		return edit{}, false
 	case e.OK():
-		return beginEdit(c, e.Rec, items*kickSteps(sketch.CuckooOf(e.Rec)))
+		return beginEdit(c, e.Rec, items*kickSteps(sketch.CuckooOf(e.Rec).Head(), items))
 	case how.noCreate:
 		c.Err(errNotFound)
-		return edit{}, false
-	case c.Long(items):
 		return edit{}, false
 	}
 	o := defaultCuckoo(c)
 	if how.capacity != 0 {
 		o.capacity = how.capacity
+	}
+	planned := sketch.CuckooHead{Buckets: uint64(o.capacity), BucketSize: 1, Kicks: uint64(o.kicks), Growth: uint64(o.growth)}
+	if c.Long(items * kickSteps(planned, items)) {
+		return edit{}, false
 	}
 	return o.create(c)
 }
@@ -233,7 +239,7 @@ func cfAdd(c *command.Ctx, items [][]byte, how cuckooInsert) {
 		return
 	}
 	f := sketch.CuckooOf(e.rec)
-	refused, tables, steps := false, f.Arrays(), kickSteps(f)
+	refused, tables, steps := false, f.Arrays(), kickSteps(f.Head(), len(items))
 	if int64(tables) >= c.Config.Int("cf-max-expansions") && !acceptedElsewhere(c) {
 		e.end(c, false)
 		c.Err("-Maximum expansions reached")
@@ -272,7 +278,7 @@ func cfExists(c *command.Ctx) {
 
 func cfMExists(c *command.Ctx) {
 	rec := readFilter(c, object.Cuckoo)
-	eachItem(c, 1, func(item []byte) { c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(item)) })
+	eachItem(c, lookupSteps(rec), func(item []byte) { c.W.Bool(rec != 0 && sketch.CuckooOf(rec).Has(item)) })
 }
 
 func cfCount(c *command.Ctx) {

@@ -13,6 +13,9 @@ import (
 // draftBytesPerStep is how many bytes of a value may be copied for each step of work, such as adding an item to a filter.
 const draftBytesPerStep = 256
 
+// lightSteps is the most steps of an item after which a look at the clock is not worth its cost.
+const lightSteps = 8
+
 // edit is a change to the value of the first key.
 type edit struct {
 	rec   mem.Handle // what the command changes
@@ -44,7 +47,7 @@ func (e *edit) step(c *command.Ctx, steps int) {
 	if !e.draft {
 		return
 	}
-	if steps > 1 {
+	if steps > lightSteps {
 		c.LookSoon()
 	}
 	c.Step()

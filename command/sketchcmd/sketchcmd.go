@@ -119,6 +119,15 @@ func readFilter(c *command.Ctx, t object.Type) mem.Handle {
 	return 0
 }
 
+// lookupSteps estimates the work of looking for an item in each sub-filter of a filter, which may be 0.
+func lookupSteps(rec mem.Handle) int {
+	const filtersPerStep = 8
+	if rec == 0 {
+		return 1
+	}
+	return 1 + object.SketchOf(rec).Arrays()/filtersPerStep
+}
+
 // vacant reports whether the first key is missing. Otherwise it replies exists, or the error for another type.
 func vacant(c *command.Ctx, t object.Type, exists string) bool {
 	e := c.Write(0)
@@ -259,7 +268,7 @@ func eachItem(c *command.Ctx, steps int, reply func(item []byte)) {
 	c.W.Array(len(items))
 	for i := 0; i < len(items) && c.Step(); i++ {
 		reply(items[i])
-		if steps > 1 {
+		if steps > lightSteps {
 			c.LookSoon()
 		}
 	}

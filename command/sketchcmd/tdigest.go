@@ -285,7 +285,7 @@ func digestExtreme(c *command.Ctx, largest bool) {
 
 // walkSteps estimates the work of one question to a digest, which walks its centroids.
 func walkSteps(d sketch.Digest) int {
-	const compressionPerStep = 128
+	const compressionPerStep = 512
 	return 1 + int(d.Head().Compression/compressionPerStep)
 }
 
