@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/data/keyspace"
 	"kvorum/engine"
 	"kvorum/resp"
 )
@@ -201,11 +202,12 @@ func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
 	finish := b.beginAfter(func() {
 		b.piece("DEL", "k")
 		b.fillKind("set", "k")
-		b.piece("PEXPIRE", "k", "300")
+		b.piece("EXPIRE", "k", "100000")
 	}, "SUNIONSTORE d k")
-	for b.piece("EXISTS", "k") != ":0\r\n" {
-		runtime.Gosched()
-	}
+	db, k := b.e.KS.DB(0), b.e.KS.Key([]byte("k"))
+	b.e.KS.Lock(keyspace.ShardOf(k.Hash))
+	db.SetExpire(k, db.Find(k), 1) // as if the time had passed
+	b.e.KS.Unlock(keyspace.ShardOf(k.Hash))
 	told.lines = nil
 	b.piece("SORT", "l", "GET", "k*")
 	b.piece("SORT", "l", "GET", "k*", "STORE", "sorted")
