@@ -248,6 +248,7 @@ random: deps
 	$(GO) test -count=1 -timeout 0 ./test/conformance -time $(RANDOMTIME) $(RANDOMFLAGS)
 
 # The build tag compressall has debug-value-compression in force everywhere. Tests that count allocations or bytes, or look into records, are left out.
+# With -race, so is one whose replica would fall behind a busy Redis without end.
 COMPRESSED = -tags 'compressall $(COMPRESSTAGS)' $(COMPRESSFLAGS)
 compressed: export KVORUM_SERVER := $(CURDIR)/bin/kvorum-compressall
 compressed: export CGO_ENABLED := $(if $(filter -race,$(COMPRESSFLAGS)),1,0)
@@ -257,7 +258,7 @@ compressed: deps
 	$(GOTEST) $(COMPRESSED) -count=1 ./engine -run 'Snapshot|Long|Block|Replica|Feed' -skip Eviction
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/conformance -run 'Streams|Storm|Tracking'
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/rdb ./test/metamorphic ./test/crash
-	$(GOTEST) $(COMPRESSED) -count=1 ./test/interop -run 'Replica|Chain|Restart|Log|Migrate'
+	$(GOTEST) $(COMPRESSED) -count=1 ./test/interop -run 'Replica|Chain|Restart|Log|Migrate' $(if $(filter -race,$(COMPRESSFLAGS)),-skip ReplicaGoesOnFromItsLog)
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/cluster -run 'Move|ImportKeepsValues'
 
 lua:
