@@ -10,6 +10,7 @@ import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/mem"
+	"kvorum/engine/route"
 	"kvorum/internal/lockorder"
 	"kvorum/resp"
 )
@@ -243,6 +244,7 @@ func (o *offLoop) run(to *resp.Writer) {
 	} else {
 		if text := o.lockPinned(write); text != "" {
 			to.Err(text)
+			o.sess.Unfinished.Refused = true
 			o.e.putOffWorker(w)
 			return
 		}
@@ -322,8 +324,9 @@ func (o *offLoop) giveSlot() {
 	}
 }
 
-// lockPinned begins the first slice of a long command, with its keys pinned. refusal is
-// the error of one that is denied by now: then it has not begun anything.
+// lockPinned begins the first slice of a long command, with its keys pinned. Until then nothing has kept the keys, their slot or the role
+// of the server as they were on the loop, so each try judges the command again. refusal is the error of one that is denied
+// or redirected by now: then it has not begun anything.
 func (o *offLoop) lockPinned(write bool) (refusal string) {
 	ks := o.e.KS
 	var pinWait *keyspace.PinWait
@@ -331,46 +334,55 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 		seq := ks.Pins.Seq()
 		o.e.long.takeSlot()
 		o.w.begin()
-		if write && o.w.unusual != 0 && o.sess.Flags&command.Internal == 0 {
-			refusal = o.w.admission.denial(&o.sess, o.spec, o.spec.Flags)
-			if refusal != "" || o.w.unusual&halted != 0 {
-				if pinWait != nil {
-					ks.Pins.EndWait(pinWait)
-					pinWait = nil
-				}
-				o.w.end()
-				o.e.long.giveSlot()
-				if refusal != "" {
-					return refusal
-				}
-				ks.Pins.Await(seq) // the write left its loop before CLIENT PAUSE began, so it must not run during the pause
-				continue
-			}
-		}
 		o.w.locks.lock(o.keys)
 		o.held = o.keys
 		if write {
 			o.held = o.w.locks.lockMore(o.keys)
 		}
-		pinned := ks.Pins.TryAdd(o.keys, write)
-		if !pinned && write && pinWait == nil {
+		refusal = o.judge(write)
+		pinned := refusal == "" && ks.Pins.TryAdd(o.keys, write)
+		if pinned && pinWait == nil {
+			return ""
+		}
+		if !pinned && refusal == "" && write && pinWait == nil {
 			pinWait = ks.Pins.BeginWait(o.keys, nil)
 			o.e.long.hurryReplies()
 		}
-		if pinned && pinWait == nil {
-			break
-		}
 		o.w.locks.unlock()
+		if pinWait != nil && (pinned || refusal != "") {
+			ks.Pins.EndWait(pinWait) // the turn of this command has come, or it must not keep others waiting
+			pinWait = nil
+		}
 		if pinned {
-			ks.Pins.EndWait(pinWait) // the turn of this command has come
 			o.w.locks.lock(o.held)
-			break
+			return ""
 		}
 		o.w.end()
 		o.e.long.giveSlot()
+		if refusal != "" && refusal != route.Wait {
+			return refusal
+		}
 		ks.Pins.Await(seq)
 	}
-	return ""
+}
+
+// judge returns the error of a command that may not begin now, route.Wait if it has to wait for the handover of its slot or for
+// the end of CLIENT PAUSE, or "". Its keys are locked.
+func (o *offLoop) judge(write bool) string {
+	if o.sess.Flags&command.Internal != 0 {
+		return ""
+	}
+	if text := o.w.route.again(&o.sess, o.spec, o.args, o.keys); text != "" {
+		return text
+	}
+	if !write || o.w.unusual == 0 {
+		return ""
+	}
+	text := o.w.admission.denial(&o.sess, o.spec, o.spec.Flags)
+	if text == "" && o.w.unusual&halted != 0 {
+		return route.Wait
+	}
+	return text
 }
 
 // observe has what changes in a slice, whose locks are taken, told as the command's

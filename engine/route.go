@@ -22,7 +22,7 @@ func (e *Engine) SetView(v *cluster.View) {
 			e.Undisturbed(func() { e.SetViewAlone(v) })
 			return
 		case e.view.CompareAndSwap(old, v):
-			e.forgetMovedSlots(old, v)
+			e.viewChanged(old, v)
 			return
 		}
 	}
@@ -32,7 +32,14 @@ func (e *Engine) SetView(v *cluster.View) {
 func (e *Engine) SetViewAlone(v *cluster.View) {
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
-		e.forgetMovedSlots(old, v)
+		e.viewChanged(old, v)
+	}
+}
+
+func (e *Engine) viewChanged(old, v *cluster.View) {
+	e.forgetMovedSlots(old, v)
+	if old != nil && old.Held != nil {
+		e.KS.Pins.Recheck() // long commands wait for the end of a handover
 	}
 }
 
@@ -198,6 +205,18 @@ func (r *routing) gone(s *command.Session, spec *command.Spec, args [][]byte, ke
 		r.sendAway(s, spec, text)
 	}
 	return text != ""
+}
+
+// again is misrouted and gone for a long command that is about to pin its keys, which are locked. It only returns the error.
+func (r *routing) again(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) string {
+	if r.View == nil || s.Flags&command.MasterLink != 0 {
+		return ""
+	}
+	r.Begin(s, spec)
+	if text := r.Judge(s, spec, spec.Flags&command.Write != 0, false, r.settings.Route, keys); text != "" {
+		return text
+	}
+	return r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
 }
 
 // sendAway replies the error of a request that this node does not serve, and ends its transaction. If nobody

@@ -75,6 +75,8 @@ type sortTask struct {
 	out     *resp.Writer // writer of the reply
 	key     keyspace.Key
 	sess    *command.Session
+	cluster bool // the source may be migrated
+	missing bool // the source did not exist any more
 	watcher keyspace.Watcher
 	views   keyspace.Views // of compressed values, while their shard is locked
 
@@ -97,10 +99,12 @@ const (
 	restSteps = 64
 )
 
+const errSortMoved = "-TRYAGAIN The key was deleted or migrated during the SORT"
+
 // leave has the rest of a SORT go on off the loop.
 func (s *sorter) leave(c *command.Ctx) {
 	s.keep()
-	t := &sortTask{sorter: *s, pass: c.World.Pass(), sess: c.Sess}
+	t := &sortTask{sorter: *s, pass: c.World.Pass(), sess: c.Sess, cluster: c.InCluster()}
 	t.forget()
 	t.key = keyspace.Key{Bytes: bytes.Clone(c.Args[1]), Hash: c.Keys[0].Hash}
 	c.Sess.Task = t.run
@@ -111,6 +115,10 @@ func (t *sortTask) run(w *resp.Writer) {
 	t.step, t.out = t.shareProcessor, w
 	if !t.load() {
 		w.Err(command.ErrWrongType)
+		return
+	}
+	if t.missing && t.cluster {
+		w.Err(errSortMoved) // the next try is routed anew
 		return
 	}
 	ok := t.arrange(t)
@@ -166,7 +174,7 @@ func (t *sortTask) loadSlices(slice int) (done, ok bool) {
 			if !e.OK() || e.Expired(t.now) {
 				t.unlock()
 				t.forget()
-				t.from, t.to = 0, 0
+				t.from, t.to, t.missing = 0, 0, true
 				return true, true
 			}
 			if !sortable(e) {
