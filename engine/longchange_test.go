@@ -211,9 +211,10 @@ func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
 	told.lines = nil
 	b.piece("SORT", "l", "GET", "k*")
 	b.piece("SORT", "l", "GET", "k*", "STORE", "sorted")
+	b.piece("SORT", "l", "BY", "k*", "LIMIT", "5", "5", "STORE", "sorted")
 	fed := strings.Join(told.lines, "\n")
 	finish()
-	if strings.Contains(fed, `"k"]`) || strings.Contains(fed, `"SORT"`) || !strings.Contains(fed, `["RPUSH" "sorted" ""]`) {
+	if strings.Contains(fed, `"k"]`) || strings.Contains(fed, `"SORT"`) || !strings.Contains(fed, `["RPUSH" "sorted" ""]`) || strings.Count(fed, `["DEL" "sorted"]`) != 2 {
 		t.Error(fed)
 	}
 }

@@ -408,6 +408,9 @@ func (s *sorter) storeResult(c *command.Ctx, l *lookupHere) {
 	n := s.size()
 	if n == 0 {
 		c.RemoveStored(k)
+		if l.kept && c.Dirty > 0 {
+			c.Effect(delName, k.Bytes)
+		}
 		c.W.Int(0)
 		return
 	}
