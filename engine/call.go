@@ -198,7 +198,7 @@ func (w *Worker) lockAll(s *command.Session, spec *command.Spec, keys []keyspace
 		}
 		return false
 	}
-	if !w.e.drained(s, keys, w.ctx.Now) {
+	if !w.e.drained(s, keys) {
 		w.start()
 		return false
 	}

@@ -38,14 +38,14 @@ func (e *Engine) parkable(s *command.Session) any {
 
 // drained lets the running request, which has stopped the world, wait if any of its own keys is pinned, or if any long
 // command is busy. It reports whether the request does not wait.
-func (e *Engine) drained(s *command.Session, keys []keyspace.Key, nowMs int64) bool {
+func (e *Engine) drained(s *command.Session, keys []keyspace.Key) bool {
 	pins := &e.KS.Pins
 	t := pins.BeginWait(keys, e.parkable(s))
 	if t == nil && pins.Busy() {
 		t = pins.BeginWaitAll(e.parkable(s))
 	}
 	if t == nil {
-		pins.WatchLoans(nowMs)
+		pins.WatchLoans()
 		return true
 	}
 	e.long.hurryReplies()

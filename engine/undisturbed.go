@@ -6,7 +6,7 @@ import "kvorum/data/keyspace"
 // be: they see afterwards whether fn has changed their keys. Not in a batch.
 func (e *Engine) Undisturbed(fn func()) {
 	e.undisturbed(e.KS.Pins.Busy, func() {
-		e.KS.Pins.WatchLoans(e.clock.NowMs())
+		e.KS.Pins.WatchLoans()
 		fn()
 	})
 }

@@ -282,6 +282,25 @@ func TestCommandsThatRunAloneDoNotWaitForMigrate(t *testing.T) {
 	}
 }
 
+func TestScriptReplacesAKeyThatHasExpiredDuringMigrate(t *testing.T) {
+	s := servertest.Start(t)
+	l := listenTCP(t)
+	host, port, _ := net.SplitHostPort(l.Addr().String())
+	c, other := s.Dial(), s.Dial()
+	other.Want("+OK", "SET", "key", "old")
+	c.Send("MIGRATE", host, port, "key", "0", "600000")
+	target := acceptTarget(t, l)
+	expect(t, target, "SELECT 0")
+	expect(t, target, "RESTORE key")
+	other.Want(":1", "EVAL", "return redis.call('pexpire', 'key', 1)", "0")
+	await(t, func() bool { return other.Do("EXISTS", "key") == ":0" })
+	other.Want(":1", "EVAL", "return redis.call('sadd', 'key', 'new')", "0")
+	other.Want(":1", "DBSIZE")
+	target.Write([]byte("+OK\r\n+OK\r\n"))
+	c.Read()
+	other.Want(":1", "SCARD", "key")
+}
+
 // FLUSHALL comes while MIGRATE waits for the other server to take the first of two large keys. The second key is gone then.
 func TestFlushallAmidMigrate(t *testing.T) {
 	s := servertest.Start(t)

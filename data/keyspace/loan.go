@@ -44,14 +44,15 @@ func (ps *Pins) TakeBack(l *Loan) (changed bool) {
 }
 
 // WatchLoans is called by whoever runs alone, before the first change: the commands that have lent keys will know what has
-// happened to them.
-func (ps *Pins) WatchLoans(nowMs int64) {
+// happened to them. Unlike for WATCH, the removal of a key that had expired before counts as a change.
+func (ps *Pins) WatchLoans() {
+	const beforeAllExpiry = 0
 	for _, l := range ps.loans {
 		if l.watcher.Len() > 0 {
 			continue
 		}
 		for _, k := range l.Keys { // a key that was named twice is watched twice, which does no harm
-			l.DB.watch(k, watchKey{l.DB.index, string(k.Bytes)}, &l.watcher, nowMs)
+			l.DB.watch(k, watchKey{l.DB.index, string(k.Bytes)}, &l.watcher, beforeAllExpiry)
 		}
 	}
 }
