@@ -150,9 +150,9 @@ func (m *ClientMemory) evictSoon() {
 	}
 }
 
-// evictable reports whether a client may be closed to save memory. The source of a slot migration is like a master, and may not.
+// evictable reports whether a client may be closed to save memory.
 func evictable(sess *command.Session) bool {
-	return sess.Flags&(command.NoEvict|command.Replica) == 0 && sess.Import == nil
+	return sess.Flags&(command.NoEvict|command.Replica) == 0
 }
 
 // overMemory updates the memory of a client. If the client exceeds maxmemory-clients alone it is

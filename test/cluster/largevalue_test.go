@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-func TestMoveTakesValuesAboveTheClientLimitsOfItsTarget(t *testing.T) {
+func TestMoveTakesValuesAboveTheQueryBufferLimitOfItsTarget(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkk", "")
 	from, to := c.Masters[0], c.Masters[1]
-	to.Must("CONFIG", "SET", "client-query-buffer-limit", "1mb", "maxmemory-clients", "1mb")
+	to.Must("CONFIG", "SET", "client-query-buffer-limit", "1mb")
 	const filter, text = "{06S}filter", "{06S}text" // slot 0
 	from.Must("BF.RESERVE", filter, "0.001", "3000000")
 	from.Must("BF.ADD", filter, "item")
