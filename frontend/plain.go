@@ -12,6 +12,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/netloop"
+	"kvorum/resp"
 )
 
 // On the port cluster-plain-port a cluster looks like one server. A client of this port is an ordinary Client, with all limits of
@@ -224,6 +225,14 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 	state.addHeld(cl, l.Out[from:], false, state.worker.LogMark().Number, &w)
 	l.Out = l.Out[:from]
 	return true
+}
+
+// recoverLate has the Guest send a long command again that was redirected after it had left the loop. The reply then goes to the Guest.
+// That is not possible behind replies that are still held: they would go there, too.
+func (cl *Client) recoverLate(reply [][]byte) {
+	if u := cl.Unfinished; u != nil && u.Refused && !cl.closed && !cl.recovers() && cl.held.size == 0 {
+		cl.guest.Recover(resp.AppendCommand(nil, u.Args...), reply[0])
+	}
 }
 
 // retryHeld is called for held replies that will never be committed. If the client is one of the plain port and has changed nothing,

@@ -118,6 +118,7 @@ func (t *sortTask) run(w *resp.Writer) {
 		return
 	}
 	if t.missing && t.cluster {
+		t.sess.Unfinished.Refused = true
 		w.Err(errSortMoved) // the next try is routed anew
 		return
 	}
