@@ -3,6 +3,7 @@ package engine
 import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/engine/route"
 	"kvorum/resp"
 )
 
@@ -154,11 +155,15 @@ func (wq *waiterQueue) serveLate() {
 }
 
 // serveOne tries to serve one request that waits, which is the caller's to try. short
-// tells that it takes a lock more, againMs what the handler has passed to BlockAgainAt.
+// tells that it takes a lock more or waits for the handover of its slot, againMs what the handler has passed to BlockAgainAt.
 func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs int64) {
 	// COMPAT: acl-waiting: its connection is about to end.
 	if b.Copy.User.Gone() {
 		return false, false, 0
+	}
+	away := wq.w.route.ofWaiter(b)
+	if away == route.Wait {
+		return false, true, 0
 	}
 	c := &wq.w.ctx
 	saved, out := *c, wq.w.out.Writer
@@ -175,6 +180,9 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs 
 	if text, _ := wq.w.admission.refusal(&b.Copy, b.Spec, b.Args, b.Keys, b.Spec, atTopLevel); text != "" {
 		b.Refused = true
 		wq.w.out.Err("-NOPERM " + text)
+	} else if away != "" {
+		b.Refused = true
+		wq.w.out.Err(away)
 	} else {
 		wq.w.call(&b.Copy, b.Spec, b.Args, b.Keys)
 	}

@@ -39,7 +39,8 @@ func (e *Engine) SetViewAlone(v *cluster.View) {
 func (e *Engine) viewChanged(old, v *cluster.View) {
 	e.forgetMovedSlots(old, v)
 	if old != nil && old.Held != nil {
-		e.KS.Pins.Recheck() // long commands wait for the end of a handover
+		e.KS.Pins.Recheck() // long commands wait for the end of a handover,
+		e.wakeLoops()       // and so do blocked clients whose keys are ready
 	}
 }
 
@@ -217,6 +218,23 @@ func (r *routing) again(s *command.Session, spec *command.Spec, args [][]byte, k
 		return text
 	}
 	return r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
+}
+
+// ofWaiter is again for a blocked write that is about to be served. That can be long after the write that it has waited for, if its
+// keys were pinned. Not all of its keys need to be locked.
+func (r *routing) ofWaiter(b *command.Waiter) string {
+	if r.View == nil || b.Spec.Flags&command.Write == 0 || r.View.Own.Has(keyspace.SlotOf(b.Keys[0].Hash)) {
+		return ""
+	}
+	running := r.Router
+	defer func() { r.Router = running }()
+	for _, k := range b.Keys {
+		if !r.locks.holds(keyspace.ShardOf(k.Hash)) {
+			r.Begin(&b.Copy, b.Spec)
+			return r.Judge(&b.Copy, b.Spec, true, false, r.settings.Route, b.Keys)
+		}
+	}
+	return r.again(&b.Copy, b.Spec, b.Args, b.Keys)
 }
 
 // sendAway replies the error of a request that this node does not serve, and ends its transaction. If nobody
