@@ -386,10 +386,12 @@ func (c *Ctx) Expire(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) {
 // force, or another long command reads the key. A script writes to a pinned key only if it runs alone and the key is lent
 // (keyspace.Loan). Then the key must go, or there would be two of its name.
 func (c *Ctx) Kept(k keyspace.Key) bool {
-	if c.Spec.Flags&Write == 0 {
-		return c.KeepExpired || c.KS.Pins.Has(k)
-	}
-	return c.KS.Pins.Has(k) && !c.ownPins() && c.Sess.Flags&InScript == 0
+	return c.KeepExpired && c.Spec.Flags&Write == 0 || c.KS.Pins.Has(k) && !c.ownPins() && !c.writesInScript()
+}
+
+// writesInScript reports whether a script has called the running command, which is a write. Background work has no command.
+func (c *Ctx) writesInScript() bool {
+	return c.Spec != nil && c.Spec.Flags&Write != 0 && c.Sess != nil && c.Sess.Flags&InScript != 0
 }
 
 // Evict removes a key to make room. lazy tells that the removal is fed as UNLINK, else as DEL.
