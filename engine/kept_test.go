@@ -27,7 +27,7 @@ func (e *effects) Append(_ int, args ...[]byte) {
 func (e *effects) AppendControl(db int, args ...[]byte) { e.Append(db, args...) }
 
 // A key that is due stays while a long command reads it, and counts as gone for others.
-// Whoever carries out what a command made of that must not see it either.
+// Whoever carries out what a command made of that must not see it either, so SORT feeds its result.
 func TestDueKeyThatStaysIsGoneInTheStream(t *testing.T) {
 	table, err := command.NewTable(all.Families()...)
 	if err != nil {
@@ -54,7 +54,7 @@ func TestDueKeyThatStaysIsGoneInTheStream(t *testing.T) {
 	if got := do(w, s, "SORT list BY nosort GET d* STORE dst"); got != ":1\r\n" {
 		t.Errorf("%q", got)
 	}
-	if want := []string{"DEL due", "SORT list BY nosort GET d* STORE dst"}; !slices.Equal(fed.list, want) {
+	if want := []string{"DEL dst", "RPUSH dst "}; !slices.Equal(fed.list, want) {
 		t.Errorf("fed %q, want %q", fed.list, want)
 	}
 	fed.list = nil
