@@ -23,7 +23,7 @@ func info(c *command.Ctx) {
 	var promise []byte
 	c.Host.Cluster.Promise(func(name string, value any) { promise = fmt.Appendf(promise, "%s:%v\r\n", name, value) })
 	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
-		c.W.Verbatim("txt", string(append(m.Info(), promise...)))
+		c.W.Verbatim("txt", string(append(m.Info(c.Host.Cluster.View()), promise...)))
 	})
 }
 

@@ -342,8 +342,9 @@ func (m *Machine) Connections(now int64, s Sight) []Connection {
 	return out
 }
 
-// Info returns the reply of CLUSTER INFO.
-func (m *Machine) Info() []byte {
+// Info returns the reply of CLUSTER INFO. inUse is the View that commands are routed by. It follows the machine a moment
+// later, and a client that has read cluster_state:ok must not get CLUSTERDOWN in between.
+func (m *Machine) Info(inUse *View) []byte {
 	served, maybeDown, down := 0, 0, 0
 	for _, n := range m.slots.owner {
 		if n != nil {
@@ -356,7 +357,7 @@ func (m *Machine) Info() []byte {
 		}
 	}
 	state := "fail"
-	if m.health.ok {
+	if m.health.ok && inUse.OK {
 		state = "ok"
 	}
 	b := fmt.Appendf(nil, "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:%d\r\ncluster_slots_fail:%d\r\n",
