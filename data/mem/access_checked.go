@@ -139,11 +139,7 @@ func sysPopulate(unsafe.Pointer, uintptr) {}
 func zeroPages([]byte) bool               { return false }
 
 // dropPages fills memory that nobody is to read any more, so that a late reader shows.
-func dropPages(b []byte) {
-	for i := range b {
-		b[i] = dropped
-	}
-}
+func dropPages(b []byte) { fill(b, dropped) }
 
 const dropped = 0xDB
 

@@ -3,6 +3,7 @@
 package mem
 
 import (
+	"bytes"
 	"unsafe"
 
 	"kvorum/internal/invariants"
@@ -63,8 +64,9 @@ func zoneWord(h Handle, mark uint64, i int) uint64 {
 }
 
 func setZone(sp *span, h Handle, mark uint64) {
-	for i := range zone(sp, h) {
-		zone(sp, h)[i] = zoneWord(h, mark, i)
+	words := zone(sp, h)
+	for i := range words {
+		words[i] = zoneWord(h, mark, i)
 	}
 }
 
@@ -73,9 +75,10 @@ func bytesOf(sp *span, h Handle) []byte {
 	return unsafe.Slice((*byte)(Ptr(h)), int(sp.size))
 }
 
+// fill sets all bytes of b to v. The race detector checks a copy as one range, and a loop byte by byte.
 func fill(b []byte, v byte) {
-	for i := range b {
-		b[i] = v
+	for done := copy(b, []byte{v}); done < len(b); {
+		done += copy(b[done:], b[:done])
 	}
 }
 
@@ -91,7 +94,11 @@ func (a *Arena) debugReuse(sp *span, h Handle) {
 // checkDead checks that a freed block still holds deadFill, except in its first
 // from bytes.
 func (a *Arena) checkDead(sp *span, h Handle, from int) {
-	for i, b := range bytesOf(sp, h)[from:] {
+	dead := bytesOf(sp, h)[from:]
+	if bytes.Count(dead, []byte{deadFill}) == len(dead) {
+		return
+	}
+	for i, b := range dead {
 		if b != deadFill {
 			a.failLocked("mem: block %#x of %d bytes was written after free at byte %d: %#x",
 				uint64(h), sp.size, from+i, b)

@@ -45,9 +45,10 @@ type thing struct {
 type Holder struct{ has []thing }
 
 // Wait tells that the goroutine is about to wait for a thing. It fails if the goroutine has one that comes
-// behind it, or the same.
+// behind it, or the same. With checkptr, which -race turns on, each round of its loop would search Go's heap.
 //
 //go:norace
+//go:nocheckptr
 func (h *Holder) Wait(kind Kind, number int) {
 	for _, t := range h.has {
 		if t.kind > kind || t.kind == kind && t.number >= number {
