@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvorum/certs/certstest"
+	"kvorum/internal/need"
 )
 
 // settings returns settings with which Load succeeds.
@@ -115,10 +116,7 @@ func TestFolderOfAuthorities(t *testing.T) {
 // Keys that OpenSSL has encrypted are read with the passphrase, and refused with a reason that says
 // what is wrong.
 func TestEncryptedKeys(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("the program openssl, with which this test compares, is missing: make deps installs it")
-	}
+	openssl := need.Program(t, "openssl")
 	s := settings(t)
 	plain := s.KeyFile
 	s.KeyFile = filepath.Join(t.TempDir(), "key")
@@ -146,10 +144,7 @@ func TestEncryptedKeys(t *testing.T) {
 
 // A certificate with a negative serial number, which older programs have made, is as good as another.
 func TestNegativeSerialNumber(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("the program openssl, which makes the certificate, is missing: make deps installs it")
-	}
+	openssl := need.Program(t, "openssl")
 	s := settings(t)
 	s.CertFile = filepath.Join(t.TempDir(), "crt")
 	if out, err := exec.Command(openssl, "req", "-x509", "-key", s.KeyFile, "-subj", "/CN=x", "-set_serial", "-5", "-out", s.CertFile).CombinedOutput(); err != nil {

@@ -7,14 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // A cipher list chooses the same ciphers as in OpenSSL, of those that package crypto/tls has.
 func TestCipherListsOfOpenSSL(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("the program openssl, with which this test compares, is missing: make deps installs it")
-	}
+	openssl := need.Program(t, "openssl")
 	words := strings.Fields("ALL DEFAULT HIGH MEDIUM ECDHE EECDH kECDHE kEECDH aRSA aECDSA ECDSA RSA kRSA AES AES128 AES256 AESGCM CHACHA20 " +
 		"FIPS SHA SHA1 SHA256 SHA384 TLSv1.2 TLSv1 TLSv1.0 SSLv3 aNULL PSK nosuch ECDHE+AESGCM kRSA+AES256 ECDHE-RSA-AES128-SHA AES128-SHA256 DHE-RSA-AES128-SHA")
 	seed := rand.Uint64()
@@ -41,10 +40,7 @@ func TestCipherListsOfOpenSSL(t *testing.T) {
 
 // A word that OpenSSL does not know is named, unless it is CBC: !CBC removes what its writer means.
 func TestUnknownWordsOfCipherLists(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("the program openssl, with which this test compares, is missing: make deps installs it")
-	}
+	openssl := need.Program(t, "openssl")
 	out, err := exec.Command(openssl, "ciphers", "ALL:COMPLEMENTOFALL").Output()
 	if err != nil {
 		t.Fatal(err)

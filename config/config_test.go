@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 func mustLoad(t *testing.T, text string) *Config {
@@ -352,7 +354,7 @@ func TestDebianFileLoads(t *testing.T) {
 	const path = "/etc/redis/redis.conf"
 	text, err := os.ReadFile(path)
 	if err != nil {
-		t.Skipf("Debian's redis-server is not installed: %v", err)
+		need.Missing(t, "the configuration file of Debian's redis-server: %v", err)
 	}
 	c := New(Options{})
 	if err := c.Load(text, Loader{}); err != nil {

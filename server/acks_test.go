@@ -13,6 +13,7 @@ import (
 // WAIT covers everything that its client has written, even if it is much and only a part of it is
 // in the stream yet: a replica that lacks the end does not count.
 func TestWaitCoversAllThatWasWritten(t *testing.T) {
+	t.Parallel()
 	const sets, members, taken = 16, 101, 100
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-ping-replica-period 3600")
 	c := in.Dial()

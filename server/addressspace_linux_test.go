@@ -15,6 +15,7 @@ import (
 // A server with a limited address space starts, logs how much data it can hold, and names the
 // limit when the data need more.
 func TestLimitedAddressSpace(t *testing.T) {
+	t.Parallel()
 	if size, _ := mem.RangeBytes(); size < 1<<40 {
 		t.Skip("needs 1 TB of address space outside Go's heap: ulimit -v is set here, or this build keeps data in Go's heap")
 	}

@@ -25,6 +25,7 @@ func waitingFor(t *testing.T, c, reader *servertest.Conn) func() int64 {
 
 // A reply of one large value must not lie in memory as a whole while its client reads it.
 func TestLargeReplyWaitsInParts(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c, reader := s.Dial(), s.Dial()
 	value := largeValue(c)
@@ -45,6 +46,7 @@ func TestLargeReplyWaitsInParts(t *testing.T) {
 // A client that does not read must not keep others from changing the key, and must not get bytes
 // that were changed while the value was sent.
 func TestSlowReaderHoldsUpNobody(t *testing.T) {
+	t.Parallel()
 	for _, change := range [][]string{{"SET", "k", "new"}, {"APPEND", "k", "x"}, {"FLUSHALL"}, {"GETDEL", "k"}, {"CLIENT", "PAUSE", "1"}} {
 		s := servertest.Start(t)
 		c, reader := s.Dial(), s.Dial()
@@ -63,6 +65,7 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 // What could break: a client that reads a reply of many elements slowly has all of it in memory,
 // gets elements twice or not at all, or a wrong number of them.
 func TestReplyOfManyElementsWaitsInParts(t *testing.T) {
+	t.Parallel()
 	const count = 200_000
 	s := servertest.Start(t)
 	c := s.Dial()
@@ -108,6 +111,7 @@ func largeElements(count int) (values []string) {
 
 // A reply of few elements is as long as one of many if they are large, and waits in parts, too.
 func TestReplyOfLargeElementsWaitsInParts(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
 	values := largeElements(32)
@@ -155,6 +159,7 @@ func TestReplyOfLargeElementsWaitsInParts(t *testing.T) {
 // Commands that cannot begin again make a long reply in pieces, which arrives whole, also behind other replies, in a
 // transaction, and from a script.
 func TestLongRepliesOfChangesArriveWhole(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
 	values := largeElements(10)

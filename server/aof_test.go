@@ -75,6 +75,7 @@ func wantNothing(t *testing.T, c *servertest.Conn) {
 // The reply to a command that changes something waits until the change is in the log. Replies to other clients do not
 // wait, and what one connection gets stays in order.
 func TestRepliesWaitForTheLog(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "no"} {
 		t.Run(policy, func(t *testing.T) { testRepliesWaitForTheLog(t, policy) })
 	}
@@ -169,6 +170,7 @@ func TestMessagesStayBehindHeldReplies(t *testing.T) {
 
 // An event loop may write the log itself. If the disk hangs then, other clients are served all the same.
 func TestHangingDiskStopsNoNewClient(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec"} {
 		t.Run(policy, func(t *testing.T) { testHangingDiskStopsNoNewClient(t, policy) })
 	}
@@ -206,6 +208,7 @@ func testHangingDiskStopsNoNewClient(t *testing.T, policy string) {
 
 // The reply to a retry acknowledges the first attempt, although it changes nothing itself.
 func TestRetriedWriteWaitsForTheFirstOne(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "appendfsync always", "io-threads 2")
 	defer d.goOn()
@@ -308,6 +311,7 @@ func TestRetryAtAPromotedReplicaWaitsForTheReplicatedWrite(t *testing.T) {
 
 // With "everysec" a sync that hangs stops nobody.
 func TestHangingSyncStopsNobody(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "io-threads 2")
 	defer d.goOn()
@@ -329,6 +333,7 @@ func TestHangingSyncStopsNobody(t *testing.T) {
 
 // The log is turned off while a sync of its file is still under way: the file stays open until then.
 func TestLogEndsBehindItsSync(t *testing.T) {
+	t.Parallel()
 	var begun atomic.Bool
 	release, disk := make(chan struct{}), errfs.New(vfs.OS{})
 	s := servertest.StartOn(t, disk, "appendonly yes")
@@ -386,6 +391,7 @@ func TestClosedClientsDoNotWaitForTheLog(t *testing.T) {
 
 // When too many bytes wait for the disk, writes are refused, and INFO tells it.
 func TestStalledDiskRefusesWrites(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartLimited(t, d, 100_000, "appendonly yes")
 	defer d.goOn()
@@ -411,6 +417,7 @@ func TestStalledDiskRefusesWrites(t *testing.T) {
 // change is in memory, and later in the log, so an error would be wrong. Afterwards the server works again and the log has
 // everything that was executed.
 func TestFullDiskRefusesWrites(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "no"} {
 		t.Run(policy, func(t *testing.T) {
 			d := newSlowDisk()
@@ -462,6 +469,7 @@ func awaitRewrite(t *testing.T, c *servertest.Conn) {
 // A rewrite that fails leaves the log complete and is counted. After three failures the automatic
 // rewrite waits.
 func TestFailedRewrites(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "auto-aof-rewrite-percentage 0", "aof-use-rdb-preamble no")
 	c := s.Dial()
@@ -505,6 +513,7 @@ func TestFailedRewrites(t *testing.T) {
 
 // The log is rewritten when it has grown. Old files are kept if the configuration says so.
 func TestAutomaticRewrite(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "appendonly yes", "auto-aof-rewrite-min-size 20000", "aof-disable-auto-gc yes", "aof-use-rdb-preamble yes")
 	c := s.Dial()
 	for i := range 300 {
@@ -525,6 +534,7 @@ func TestAutomaticRewrite(t *testing.T) {
 
 // CONFIG SET refuses a log that cannot be made; a log that fails later is tried again.
 func TestLogThatCannotBeTurnedOn(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d)
 	c := s.Dial()
@@ -573,6 +583,7 @@ func TestLogTurnedOnInTheFile(t *testing.T) {
 
 // After the log was turned off and on several times, it has all data of the server.
 func TestLogTurnedOffAndOn(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
 	for i := range 5 {
@@ -595,6 +606,7 @@ func TestLogTurnedOffAndOn(t *testing.T) {
 
 // If the file of a rewrite cannot be made, its snapshot is released, so that others can begin.
 func TestRewriteWithoutFile(t *testing.T) {
+	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "auto-aof-rewrite-percentage 0", "aof-use-rdb-preamble yes")
 	c := s.Dial()

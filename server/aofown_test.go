@@ -17,6 +17,7 @@ import (
 // all changes in the order in which they happened: the log gives the data of the replica. Lists
 // show every change that is out of order.
 func TestOwnWritesOfReplicaAreInItsLog(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec"} {
 		t.Run(policy, func(t *testing.T) {
 			seed := rand.Uint64()
@@ -99,6 +100,7 @@ func TestOwnWritesOfReplicaAreInItsLog(t *testing.T) {
 // expired. The data survive promotion and restart; the stream of the master continues in its own
 // database.
 func TestOwnKeysOfReplicaAfterPromotion(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	dir := shortDir(t)
 	args := []string{"--appendonly", "yes", "--appendfsync", "always", "--replica-read-only", "no", "--save", ""}

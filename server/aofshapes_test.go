@@ -51,6 +51,7 @@ func writeLog(t *testing.T, dir, manifest string, files map[string]string) {
 // as redis-server 7.0.15 loads them, by any number of loaders. The expected keys are those of
 // redis-server after loading the same files.
 func TestOpenTransactionsInTheLog(t *testing.T) {
+	t.Parallel()
 	const oneFile, twoFiles = "file i1 seq 1 type i\n", "file i1 seq 1 type i\nfile i2 seq 2 type i\n"
 	const open = "SET a 1\nMULTI\nSET b 1\n"
 	writes := ""

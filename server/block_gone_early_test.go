@@ -9,6 +9,7 @@ import (
 // A client sends a request that has to wait and hangs up at once. The server notices it, although
 // the end of the stream came together with the request.
 func TestClientsThatHangUpAtOnceDoNotWait(t *testing.T) {
+	t.Parallel()
 	srv := servertest.Start(t, "enable-debug-command yes", "io-threads 1")
 	admin := srv.Dial()
 	var clients []*servertest.Conn

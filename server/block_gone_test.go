@@ -18,6 +18,7 @@ func callText(c *servertest.Conn, args ...string) string {
 // Clients that wait in XREADGROUP get an error when their stream is deleted in any way: when it
 // has expired, and is found by a read command or by the background, or when it is evicted.
 func TestBlockedReadersLearnThatTheirStreamIsGone(t *testing.T) {
+	t.Parallel()
 	const gone = "-NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option"
 	for name, how := range map[string]func(admin *servertest.Conn){
 		"expiry": func(admin *servertest.Conn) { admin.Want(":1", "PEXPIRE", "s", "5") },
@@ -66,6 +67,7 @@ func TestBlockedReadersLearnThatTheirStreamIsGone(t *testing.T) {
 // A client hangs up while one of its requests is served, and its next request has to wait. The
 // server must close it: nobody else would notice.
 func TestWaitingAgainWithoutAPeer(t *testing.T) {
+	t.Parallel()
 	addr := fmt.Sprint("127.0.0.1:", freePort(t))
 	admin := servertest.Start(t, "io-threads 2", "bind 127.0.0.1", "port "+strings.TrimPrefix(addr, "127.0.0.1:")).Dial()
 	dial := func() *servertest.Conn {

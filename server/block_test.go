@@ -54,6 +54,7 @@ func TestBlockedClientsAreServedInTheirOrder(t *testing.T) {
 
 // The reply to a client that has waited counts for instantaneous_output_kbps, as any other reply.
 func TestReplyAfterWaitCountsAsOutput(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	admin, c := s.Dial(), s.Dial()
 	blockAll(t, admin, []*servertest.Conn{c}, "BLPOP", "k", "0")
@@ -175,6 +176,7 @@ func TestServedWaitsLeaveNoDeadlines(t *testing.T) {
 // Some clients push elements; others wait for them with short timeouts, move them, or take them
 // without waiting. In the end each element was received exactly once or is still there.
 func TestNothingIsLostBetweenPushesAndTimeouts(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	const pushers, takers, each = 3, 6, 300
 	var wg sync.WaitGroup
@@ -265,6 +267,7 @@ func TestRequestsBehindABlockedOneWait(t *testing.T) {
 // BLMOVE moves an element between databases. The move needs the lock of the target list, which
 // other clients change all the time.
 func TestBlockedMovesOfOtherDatabases(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	const moves, others = 60, 3
 	var wg sync.WaitGroup

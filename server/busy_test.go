@@ -28,6 +28,7 @@ func awaitBusy(t *testing.T, c *servertest.Conn) {
 // A script that never ends makes all clients get BUSY, on its own loop and on others, until SCRIPT KILL
 // ends it, whatever the script does to go on.
 func TestEndlessScriptsCanBeKilled(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]string{
 		"loop":      endless,
 		"pcall":     "while true do pcall(function() while true do end end) end",
@@ -78,6 +79,7 @@ func TestEndlessScriptsCanBeKilled(t *testing.T) {
 // A script that has changed data cannot be killed. What it does stays whole: others see nothing before
 // its end, and requests of its client that came meanwhile are answered behind it, in order.
 func TestSlowScriptThatHasWrittenEnds(t *testing.T) {
+	t.Parallel()
 	for _, loops := range []int{1, 2} {
 		s := startBusy(t, fmt.Sprint("io-threads ", loops), "appendonly yes", "appendfsync always")
 		c, other := s.Dial(), s.Dial()
@@ -148,6 +150,7 @@ func TestShutdownDuringASlowScript(t *testing.T) {
 
 // A replica that attaches while a script runs for long gets the changes of the script, all at once.
 func TestReplicaAttachesDuringASlowScript(t *testing.T) {
+	t.Parallel()
 	port := fmt.Sprint(freePort(t))
 	m := startBusy(t, "io-threads 2", "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port)
 	c, other, replica := m.Dial(), m.Dial(), servertest.Start(t).Dial()
@@ -210,6 +213,7 @@ func TestStatsOfASlowFunction(t *testing.T) {
 // An INFO that has been admitted just before a script began on another loop is answered, or gets BUSY: it
 // does not wait for the end of the script.
 func TestInfoBesideAScriptThatBegins(t *testing.T) {
+	t.Parallel()
 	s := startBusy(t, "io-threads 2")
 	c, others := s.Dial(), []*servertest.Conn{s.Dial(), s.Dial(), s.Dial(), s.Dial()}
 	for range 50 {

@@ -10,6 +10,7 @@ import (
 
 // --check-config tests a configuration beside the server that uses it, and changes nothing.
 func TestCheckConfig(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	conf := filepath.Join(dir, "a.conf")
 	text := "port 0\nunixsocket " + dir + "/s\ndir " + dir + "\ncluster-enabled yes\nappendonly yes\nuser joe on nopass +ping\n"

@@ -71,6 +71,7 @@ func TestFilesAreReadableForOlderServersAgain(t *testing.T) {
 
 // The stream of a newer master passes through a replica unchanged, whatever compatible-with says.
 func TestReplicaWarnsThatCompatibleWithDoesNotBindItsMaster(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "compatible-with 7.0", "replicaof 127.0.0.1 "+m.port())
 	m.resync(payloadWith("\xfa\x09redis-ver\x058.8.0"))

@@ -86,6 +86,7 @@ func TestRenameCommand(t *testing.T) {
 
 // Lines that the server cannot obey stop the start, with Redis's error text if Redis has one.
 func TestRefusedLines(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	writeFiles(t, dir, map[string]string{"inc/b.conf": "\ntimeout x\n", "inc/a.conf": "hz 1"})
 	for _, test := range []struct{ text, stdout, stderr string }{
@@ -326,6 +327,7 @@ func TestUserOfRewrittenFile(t *testing.T) {
 }
 
 func TestAOFWithACommandThatIsRenamedNamesTheDirective(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	flags := []string{"--port", "0", "--unixsocket", "s", "--appendonly", "yes", "--rename-command", "RESTORE", ""}
 	p := startProcess(t, dir, flags...)

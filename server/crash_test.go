@@ -96,6 +96,7 @@ func TestCrashReport(t *testing.T) {
 // A fatal signal from another process leaves a report and ends the process by the same signal.
 // Without crash-log-enabled there is no report.
 func TestCrashReportOfSignals(t *testing.T) {
+	t.Parallel()
 	linuxOnly(t)
 	for _, sig := range []syscall.Signal{syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGABRT, syscall.SIGSYS} {
 		dir := shortDir(t)

@@ -12,6 +12,7 @@ import (
 // When a command removes a large part of a value, the memory is freed later, in slices. No memory
 // may be lost or freed twice, and changes of the value in the meantime must be right.
 func TestLargeRangesAreFreedInSlices(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t, "enable-debug-command yes").Dial()
 	const n = 20000
 	list, zset := []string{"RPUSH", "l"}, []string{"ZADD", "z"}

@@ -17,6 +17,7 @@ import (
 
 // A replica whose disk fails goes on following its master, and says in its log that it cannot save the changes.
 func TestChangesThatCannotBeSaved(t *testing.T) {
+	t.Parallel()
 	dir, m := shortDir(t), newScripted(t)
 	s := servertest.Start(t, "dir "+dir, "save 1000 1", "replicaof 127.0.0.1 "+m.port())
 	c := s.Dial()
@@ -45,6 +46,7 @@ func logRewritten(c *servertest.Conn) bool {
 // While its disk is full, a replica with a log goes on following its master without keeping all changes in memory.
 // Afterwards it writes the log anew.
 func TestReplicaWithAFullDisk(t *testing.T) {
+	t.Parallel()
 	d, m := newSlowDisk(), newScripted(t)
 	s := servertest.StartLimited(t, d, 300_000, "replicaof 127.0.0.1 "+m.port(), "appendonly yes", "repl-backlog-size 16kb")
 	c := s.Dial()

@@ -87,6 +87,7 @@ func TestDivergedChangesAreKept(t *testing.T) {
 
 // No file is written if the new master has all changes, or if the configuration wants no file.
 func TestNoFileWithoutDivergence(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0")
 	c := in.Dial()
 	askFull(t, in, true)
@@ -111,6 +112,7 @@ func TestNoFileWithoutDivergence(t *testing.T) {
 // master knows nothing of this server's history, the keys that are gone here may have been moved there, so
 // deletions do not count.
 func TestOnlyLostChangesAreKept(t *testing.T) {
+	t.Parallel()
 	donor := servertest.Start(t, "repl-diskless-sync-delay 0")
 	d := donor.Dial()
 	d.Want("+OK", "MSET", "same", "1", "other", "2", "deleted", "3")

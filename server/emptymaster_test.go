@@ -12,6 +12,7 @@ import (
 // A Sentinel makes an empty server the master of one that has data. The data stay, until a person says
 // REPLICAOF. A master whose data were deleted empties its replica all the same.
 func TestEmptyMasterChosenBySentinel(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(freePort(t))
 	in := servertest.Start(t)
 	c, e := in.Dial(), servertest.Start(t, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port).Dial()
@@ -62,6 +63,7 @@ func TestReplicaIsPromotedWhileItKeepsItsData(t *testing.T) {
 // in a file, which a server can load. There is no file if the master's data were deleted on purpose, if a person has
 // chosen the master, or if the replica saves nothing.
 func TestDataAreKeptFromAMasterWithFewKeys(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(freePort(t))
 	order := []string{"REPLICAOF", "127.0.0.1", port}
 	master := servertest.Start(t, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port).Dial()

@@ -66,6 +66,7 @@ func wantInfo(t *testing.T, c *servertest.Conn, fields map[string]string) {
 }
 
 func TestDivergedReplicaIsRepairedByAFullResync(t *testing.T) {
+	t.Parallel()
 	for failing, reason := range map[string]string{
 		unknownWrite:                             "TS.ADD failed: ERR unknown command 'TS.ADD'",
 		partialWrite:                             "INCR failed: WRONGTYPE Operation against a key holding the wrong kind of value",
@@ -94,6 +95,7 @@ func TestDivergedReplicaIsRepairedByAFullResync(t *testing.T) {
 
 // Requests between servers may be unknown to a replica, or renamed there, without any harm to its data.
 func TestErrorsWithoutDataAreNoDivergence(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), `rename-command PUBLISH ""`).Dial()
 	m.giveAll(0)
@@ -105,6 +107,7 @@ func TestErrorsWithoutDataAreNoDivergence(t *testing.T) {
 
 // The old data stay even where they would have to make room for the new ones.
 func TestFailedResyncKeepsTheDataOfADivergedReplica(t *testing.T) {
+	t.Parallel()
 	for _, load := range []string{"swapdb", "flush-before-load"} {
 		m := newScripted(t)
 		s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "repl-diskless-load "+load)
@@ -119,6 +122,7 @@ func TestFailedResyncKeepsTheDataOfADivergedReplica(t *testing.T) {
 }
 
 func TestDivergedReplicaLoadsAStagedPayload(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "repl-diskless-load flush-before-load").Dial()
 	m.giveAll(0)
@@ -135,6 +139,7 @@ func TestDivergedReplicaLoadsAStagedPayload(t *testing.T) {
 
 // After a restart a replica continues in front of the failed write, or has no history if a part of the write was applied.
 func TestFilesOfADivergedReplicaDoNotClaimTheFailedWrite(t *testing.T) {
+	t.Parallel()
 	for _, persistence := range []string{"appendonly yes", "save 3600 1"} {
 		for _, c := range []struct{ failing, psync, b string }{
 			{unknownWrite, fmt.Sprintf("PSYNC %s %d", historyID, len(soundStream)+1), ":0"},

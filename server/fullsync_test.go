@@ -271,6 +271,7 @@ func TestStreamFilesGoWithTheReplica(t *testing.T) {
 // If the disk fails the stream stays in memory. When the output limit of its class is reached the
 // replica is closed, and the log says why.
 func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 12mb 0 0")
 	c := in.Dial()
 	in.Server.FailStreamDisk(server.ErrDiskFull, 1<<20)

@@ -40,6 +40,7 @@ func TestUnknownScriptInTheStreamStopsTheReplica(t *testing.T) {
 // Old masters send the texts of their scripts with all data, as aux fields "lua". The replica then knows
 // them, and so do its own replicas, whose data come from it.
 func TestScriptsComeWithTheDataOfOldMasters(t *testing.T) {
+	t.Parallel()
 	const text = "return redis.call('incr', 'n')"
 	name := fmt.Sprintf("%x", sha1.Sum([]byte(text)))
 	payload := "REDIS0009\xfa\x03lua" + string(rune(len(text))) + text + "\xff" + strings.Repeat("\x00", 8)
@@ -88,6 +89,7 @@ func TestScriptsOfTheMasterServeClients(t *testing.T) {
 // The log of a writable replica is written to its end when it has to be, however many changes by the replica
 // itself lie between the master's commands and wait with them.
 func TestLogOfReplicaIsWrittenToItsEnd(t *testing.T) {
+	t.Parallel()
 	const rounds = 8
 	s, m := servertest.Start(t, "appendonly yes", "replica-read-only no"), newScripted(t)
 	c, waits := s.Dial(), s.Dial()
@@ -110,6 +112,7 @@ func TestLogOfReplicaIsWrittenToItsEnd(t *testing.T) {
 
 // A script of the master that runs for long makes clients wait and then get BUSY, and cannot be killed.
 func TestSlowScriptOfTheMaster(t *testing.T) {
+	t.Parallel()
 	s, m := startBusy(t, "appendonly yes", "replica-read-only no"), newScripted(t)
 	c, other := s.Dial(), s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())

@@ -25,6 +25,7 @@ func fillBig(c *servertest.Conn, key string) {
 // A long read of a transaction pins its keys. Commands before it that wait until no key is pinned, or that end their
 // own client, do not keep others from these keys.
 func TestLongReadsBehindOtherCommandsOfATransaction(t *testing.T) {
+	t.Parallel()
 	s := startBusy(t, "enable-debug-command yes", "io-threads 2", "appendonly yes")
 	other := s.Dial()
 	for _, first := range [][]string{

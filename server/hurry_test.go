@@ -14,6 +14,7 @@ import (
 // over one that was used before. It does not wait for the timeout, which is longer than the test may take, and
 // the keys stay.
 func TestNewRoleDoesNotWaitForMigrate(t *testing.T) {
+	t.Parallel()
 	for _, used := range []bool{false, true} {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

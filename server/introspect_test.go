@@ -191,6 +191,7 @@ func TestDebugChangesReplicationID(t *testing.T) {
 
 // While DEBUG PAUSE-CRON is on, keys do not expire by themselves; afterwards they do.
 func TestDebugPausesCron(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t).Dial()
 	c.Want("+OK", "DEBUG", "PAUSE-CRON", "1")
 	c.Want("+OK", "SET", "k", "v", "PX", "1")
@@ -220,6 +221,7 @@ func TestDebugHTStats(t *testing.T) {
 
 // INFO finds the largest buffers among many clients, which it visits in slices.
 func TestInfoFindsClientBuffers(t *testing.T) {
+	t.Parallel()
 	const clients = 300
 	s := servertest.Start(t, "io-threads 1")
 	conns := make([]*servertest.Conn, clients)

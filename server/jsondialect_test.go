@@ -57,6 +57,7 @@ var valkeyWrites = [][3]string{
 }
 
 func TestJSONWritesOfValkeyKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
 	lines := []string{"JSON.SET ttl $ 1", "PEXPIREAT ttl 33177117420123", "JSON.SET ttl $ 2"}
 	for i, w := range valkeyWrites {
 		lines = append(lines, fmt.Sprint("JSON.SET ", i, " $ ", w[0]), strings.Replace(w[1], "KEY", fmt.Sprint(i), 1))
@@ -72,6 +73,7 @@ func TestJSONWritesOfValkeyKeepTheirMeaning(t *testing.T) {
 }
 
 func TestEmptiedDocumentIsDeletedOnlyIfTheMasterDoesSo(t *testing.T) {
+	t.Parallel()
 	for master, want := range map[string][2]string{byRedis8: {":0", "0"}, byStack: {":1", "0"}, byKvorum: {":1", "1"}} {
 		_, c := replicaOf(t, master, `JSON.SET k $ {"a":1}`, "JSON.DEL k $.a")
 		c.Want(want[0], "EXISTS", "k")
@@ -80,6 +82,7 @@ func TestEmptiedDocumentIsDeletedOnlyIfTheMasterDoesSo(t *testing.T) {
 }
 
 func TestUncertainJSONWritesAreReported(t *testing.T) {
+	t.Parallel()
 	lines := []string{"JSON.SET k $[*].new 1", "JSON.NUMINCRBY k $[0,0].n 1", "JSON.DEL k $[0][?(@.n==9)]", "JSON.MSET k $[0].n 1 k $[0].n 2",
 		`JSON.SET k $[0]["text/html"] 1`, `JSON.SET k $[0]["n~w"] 1`, "JSON.SET k $[0]['a\x00b'] 1"}
 	s, c := replicaOf(t, byValkey, append([]string{`JSON.SET k $ [{"n":1}]`}, lines...)...)
@@ -89,6 +92,7 @@ func TestUncertainJSONWritesAreReported(t *testing.T) {
 
 // The AOF of a promoted replica begins in the dialect of its old master, and goes on with commands of its own clients.
 func TestOwnJSONWritesAfterThoseOfValkeyKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
 	_, c := replicaOf(t, byValkey)
 	c.Want("+OK", "REPLICAOF", "NO", "ONE")
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
@@ -107,6 +111,7 @@ func TestOwnJSONWritesAfterThoseOfValkeyKeepTheirMeaning(t *testing.T) {
 }
 
 func TestValkeyThatContinuesAStreamBringsItsDialect(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port()).Dial()
 	m.resync(payloadWith(byKvorum))
@@ -140,6 +145,7 @@ func TestCompatibleWithWarnsOfKeysThatExist(t *testing.T) {
 }
 
 func TestJSONWriteWithTooManyMatchesForMaxmemory(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t, "maxmemory 100mb").Dial()
 	c.Want("+OK", "JSON.SET", "k", "$", "["+strings.Repeat("1,", 200_000)+"1]")
 	if reply := c.Do("JSON.NUMINCRBY", "k", "$[*]", "1"); !strings.HasPrefix(reply, "-OOM the path") {
@@ -149,6 +155,7 @@ func TestJSONWriteWithTooManyMatchesForMaxmemory(t *testing.T) {
 
 // Redis propagates the header of CF.LOADCHUNK, and not the data after it.
 func TestCuckooFilterThatRedisHasLoadedIsUncertain(t *testing.T) {
+	t.Parallel()
 	source := servertest.Start(t).Dial()
 	source.Want(":1", "CF.ADD", "f", "item")
 	header := source.Str("EVAL", "return redis.call('CF.SCANDUMP', 'f', 0)[2]", "0")
@@ -251,6 +258,7 @@ func TestValkeyContinuesNoStreamAtTheOffsetOfAnUnsuitedWrite(t *testing.T) {
 }
 
 func TestReplicaWarnsOfJSONWritesThatItRelaysToValkey(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "repl-diskless-sync-delay 0")
 	m.resync(payloadWith(byKvorum))
@@ -262,6 +270,7 @@ func TestReplicaWarnsOfJSONWritesThatItRelaysToValkey(t *testing.T) {
 
 // RedisJSON and former versions of kvorum replicate the option FORMAT, which only a RESP3 client may use.
 func TestJSONPopWithFormatIsReplayed(t *testing.T) {
+	t.Parallel()
 	_, c := replicaOf(t, byKvorum, "JSON.SET k $ [1,2,3]", "JSON.ARRPOP k FORMAT EXPAND $ 0")
 	c.Want(`"[2,3]"`, "JSON.GET", "k")
 }

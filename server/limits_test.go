@@ -131,6 +131,7 @@ func TestIdleTimeout(t *testing.T) {
 // maxmemory-clients closes the largest clients until the rest fits, but no client with CLIENT
 // NO-EVICT.
 func TestClientsAreEvictedLargestFirst(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3", "maxmemory-clients 0")
 	admin := s.Dial()
 	admin.Want("+OK", "CLIENT", "NO-EVICT", "ON")
@@ -257,6 +258,7 @@ func TestClientThatLeavesIsLogged(t *testing.T) {
 // the room for the whole request. After the request: the room, as long as the client is not idle.
 // Before: nothing. tot-mem includes it.
 func TestClientListTellsBuffers(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	admin, c := s.Dial(), s.Dial()
 	c.Want("+OK", "CLIENT", "SETNAME", "writer")

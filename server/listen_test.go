@@ -12,21 +12,22 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/child"
 	"kvorum/server/servertest"
 )
 
 // nobodysAddr is an address that no machine has: it is reserved for documentation.
 const nobodysAddr = "203.0.113.77"
 
-// freePort returns a port that was free a moment ago.
+// freePort returns a port that no other program gets until the test ends.
 func freePort(t testing.TB) int {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	port, release, err := child.ReservePort()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port
+	t.Cleanup(func() { _ = release() })
+	return port
 }
 
 // listenSomewhere lets a server listen on a free port, and returns the port. If another program

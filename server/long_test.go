@@ -59,6 +59,7 @@ func lengthOf(v *resp.Value) int {
 // Long commands of all kinds have complete replies, also in a transaction, and in the right place
 // among other replies.
 func TestLongCommands(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2")
 	const n = 4500
 	bigKeys(s, n)
@@ -97,6 +98,7 @@ func TestLongCommands(t *testing.T) {
 // A long read shows its keys as they were at one moment, whatever other clients change meanwhile,
 // and nobody waits for ever.
 func TestLongReadsAmongWriters(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	const n, rounds = 4500, 10
 	bigKeys(s, n)
@@ -165,6 +167,7 @@ func TestLongReadsAmongWriters(t *testing.T) {
 // A write that has to wait for a long command is executed even if its client has disconnected
 // meanwhile. Redis does the same, because there every request waits for the long command.
 func TestWritesOfClientsThatLeftAreDone(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2")
 	const n, rounds = 10_000, 30
 	bigKeys(s, n)
@@ -203,6 +206,7 @@ func TestLongCommandsLookLikeOthers(t *testing.T) {
 // A request of some megabytes that leaves its loop is complete there, whatever its client sends next, and
 // also if the client goes away.
 func TestLargeRequestsLeaveTheirLoop(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 1", "slowlog-log-slower-than 0")
 	const n = 100_000
 	c := s.Dial()

@@ -27,6 +27,8 @@ const asServer = "KVORUM_TEST_AS_SERVER"
 // which panics at the signal USR1.
 const panicOnUsr1 = "KVORUM_TEST_PANIC_ON_USR1"
 
+// Tests that take a while call t.Parallel, unless they use something that all servers of the process share: the environment, the
+// working directory, descriptors, Go's heap, the allocator's totals or the CPU, as those that measure latency do.
 func TestMain(m *testing.M) {
 	if os.Getenv(asServer) != "" {
 		if os.Getenv(panicOnUsr1) != "" {
@@ -136,6 +138,7 @@ func TestProcessLife(t *testing.T) {
 
 // A start that fails says why and where in Redis's words, with exit status 1.
 func TestProcessRefusesToStart(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -106,6 +106,7 @@ func TestKeysDoNotGoForClientsThatWill(t *testing.T) {
 
 // Clients of two loops write at the memory limit: no write is refused, and the limit is kept.
 func TestMaxMemoryUnderLoad(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2", "maxmemory-policy allkeys-lfu")
 	c := s.Dial()
 	limit := usedMemory(t, c) + 2<<20
@@ -255,6 +256,7 @@ func TestObjectCommandsFollowThePolicy(t *testing.T) {
 // A replica has loaded its data and then reads nothing. The stream that waits for it causes no
 // eviction, and INFO shows whose memory it is.
 func TestWaitingStreamEvictsNothing(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "maxmemory 40mb", "maxmemory-policy allkeys-lru", "repl-backlog-size 1mb", "repl-diskless-sync-delay 0")
 	c := s.Dial()
 	const keys, size, writes = 50, 100 << 10, 800

@@ -127,6 +127,7 @@ func TestMigrateKeepsNobodyWaiting(t *testing.T) {
 // After an error of the connection or of the login the keys are still there, and no log shows the
 // password.
 func TestMigrateFails(t *testing.T) {
+	t.Parallel()
 	s, target := servertest.Start(t, "slowlog-log-slower-than 0"), servertest.Start(t, "requirepass open")
 	host, port, _ := relay(t, target)
 	c := s.Dial()
@@ -303,6 +304,7 @@ func TestScriptReplacesAKeyThatHasExpiredDuringMigrate(t *testing.T) {
 
 // FLUSHALL comes while MIGRATE waits for the other server to take the first of two large keys. The second key is gone then.
 func TestFlushallAmidMigrate(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	l := listenTCP(t)
 	host, port, _ := net.SplitHostPort(l.Addr().String())

@@ -16,6 +16,7 @@ var monitorLine = regexp.MustCompile(`^\+(\d+\.\d{6}) \[0 unix:/\S+\] "([A-Z]+)"
 // the order in which the data changed: several loops append to one value, and the value has the
 // pieces in the order that the monitors saw.
 func TestMonitorsAgreeWithTheData(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	admin := s.Dial()
 	var monitors, writers []*servertest.Conn
@@ -101,6 +102,7 @@ func TestMonitorsLeave(t *testing.T) {
 // A monitor that does not read is closed when it exceeds its output limit. The clients whose
 // commands it should have read are not affected.
 func TestMonitorOverLimitIsClosed(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2", "client-output-buffer-limit normal 1mb 0 0")
 	m, c := s.Dial(), s.Dial()
 	m.Want("+OK", "MONITOR")

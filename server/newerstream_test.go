@@ -9,6 +9,7 @@ import (
 
 // A replica applies what Redis 8.8 and Valkey 9.1 send, and its AOF has it, too.
 func TestStreamOfNewerServers(t *testing.T) {
+	t.Parallel()
 	m, dir := newScripted(t), shortDir(t)
 	p := launch(t, dir, "--appendonly", "yes", "--replicaof", "127.0.0.1", m.port())
 	c := dial(t, dir)

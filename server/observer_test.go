@@ -66,6 +66,7 @@ func TestObserverIsNoReplica(t *testing.T) {
 
 // The offsets that INFO shows, on a master and on its replica, are recovery points for a backup.
 func TestOffsetOfInfoIsBetweenTransactions(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(freePort(t))
 	master := servertest.Start(t, noSyncDelay, "io-threads 2", "bind 127.0.0.1", "port "+port)
 	c := master.Dial()
@@ -172,6 +173,7 @@ func TestObserverBringsNoMessagesIntoTheStream(t *testing.T) {
 
 // CLUSTER SETSLOT is in the stream if there are replicas and all of them understand it, whatever observers understand.
 func TestObserverHasNoSayAboutMigratingSlots(t *testing.T) {
+	t.Parallel()
 	m, silent := newScripted(t), newScripted(t).port()
 	in := startNodeIn(t, t.TempDir(), "myself,slave "+otherID+" 0 0 1 connected", m.port()+"@"+silent+" master - 0 0 1 connected 0-16383", noSyncDelay)
 	c := in.Dial()

@@ -26,6 +26,7 @@ func fillList(c *servertest.Conn, megabytes int) {
 // The unfinished reply of a long command counts as memory of its client: a client that exceeds
 // maxmemory-clients is closed before the reply is complete.
 func TestReplyInTheMakingCounts(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "maxmemory-clients 8mb")
 	c, reader := s.Dial(), s.Dial()
 	for batch := range 20 {
@@ -125,6 +126,7 @@ func TestMonitorHasLimitsByDefault(t *testing.T) {
 // A client that does not read the invalidations of key prefixes has the output limit of class
 // pubsub too. Its replies have the limit of class normal, which is none.
 func TestInvalidationsHaveLimitsByDefault(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "client-output-buffer-limit pubsub 1mb 0 0")
 	c, caching := s.Dial(), s.Dial()
 	fillList(c, 8)

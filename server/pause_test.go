@@ -56,6 +56,7 @@ func TestPauseKeepsOrderOnAllLoops(t *testing.T) {
 // not in the stream yet. Once a replica gets the stream, a failover delays them, since it waits for the replica to have all
 // of the stream.
 func TestMessagesDoNotWaitForTheEndOfTheLog(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(freePort(t))
 	lines := []string{"dir " + t.TempDir(), "appendonly yes", "bind 127.0.0.1", "port " + port, "repl-diskless-sync-delay 0"}
 	replica := servertest.Start(t).Dial()
@@ -106,6 +107,7 @@ func TestMessagesDoNotWaitForTheEndOfTheLog(t *testing.T) {
 // When CLIENT PAUSE WRITE has replied, no write ends any more, not even one that another loop had
 // begun: a failover then reads the replication offset.
 func TestNoWriteEndsAfterPause(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	admin := s.Dial()
 	var writers []*servertest.Conn
@@ -147,6 +149,7 @@ func TestNoWriteEndsAfterPause(t *testing.T) {
 // When CLIENT PAUSE WRITE has replied, master_repl_offset counts every write: who promotes a replica that has reached
 // the offset loses none.
 func TestOffsetAfterPauseCountsEveryWrite(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 4", "repl-diskless-sync-delay 0", "repl-ping-replica-period 3600")
 	r := askFull(t, s, true)
 	r.begin()
@@ -213,6 +216,7 @@ func TestPausedClientsEnd(t *testing.T) {
 // While writes are paused, neither the background nor a read removes expired keys; afterwards
 // both do.
 func TestPauseKeepsExpiredKeys(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
 	c.Want("+OK", "DEBUG", "SET-ACTIVE-EXPIRE", "0") // on a busy machine the first keys expire before the last one is there
@@ -290,6 +294,7 @@ func TestKillDuringLongCommand(t *testing.T) {
 // While both kinds of pauses come and go, monitors connect and disconnect, and clients are
 // killed, every request of the other clients is executed exactly once.
 func TestPauseAndMonitorUnderLoad(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	admin := s.Dial()
 	const writers, each = 4, 400

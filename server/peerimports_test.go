@@ -41,6 +41,7 @@ func TestStaleCopiesInFilesOfNewerServersAreDeleted(t *testing.T) {
 
 // A Valkey replica hides the slots of its master's import until it is told of the end.
 func TestPromotedReplicaEndsTheImportsOfItsValkeyMaster(t *testing.T) {
+	t.Parallel()
 	m, silent := newScripted(t), newScripted(t).port()
 	s := startNodeIn(t, t.TempDir(), "myself,slave "+otherID+" 0 0 1 connected", m.port()+"@"+silent+" master - 0 0 1 connected 0-16383")
 	c := s.Dial()
@@ -84,6 +85,7 @@ func startReplicaOf(t *testing.T, m *scripted, lines ...string) *servertest.Inst
 
 // A promoted replica deletes what an unfinished import has brought to its master without asking the source, where keys may be deleted.
 func TestPromotedReplicaDeletesTheCopiesOfAnImport(t *testing.T) {
+	t.Parallel()
 	for _, begin := range [][]string{
 		strings.Fields("CLUSTER SYNCSLOTS ESTABLISH SOURCE x NAME n SLOTSRANGE 0 0 3300 3300"),
 		{"CLUSTER", "SYNCSLOTS", "CONF", "ASM-TASK", "n:x:y:import:connecting:0-0 3300-3300"},
@@ -102,6 +104,7 @@ func TestPromotedReplicaDeletesTheCopiesOfAnImport(t *testing.T) {
 
 // A Valkey master that shuts down names its successor in the stream, by the ID that the replica has told it.
 func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := startReplicaOf(t, m)
 	c := s.Dial()
@@ -124,6 +127,7 @@ func TestMasterOrdersAFailoverInTheStream(t *testing.T) {
 
 // Valkey propagates a takeover that has deleted the keys of an import.
 func TestTakeoverInAStreamOrAnAOFIsIgnored(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := startReplicaOf(t, m)
 	c := s.Dial()

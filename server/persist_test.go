@@ -29,6 +29,7 @@ func awaitField(t *testing.T, c *servertest.Conn, name, want string) {
 // Data that were saved by SAVE, by BGSAVE, by a save point or at the end of the server are there
 // after a restart.
 func TestSaves(t *testing.T) {
+	t.Parallel()
 	for name, save := range map[string]func(*process, *servertest.Conn){
 		"save": func(p *process, c *servertest.Conn) { c.Want("+OK", "SAVE") },
 		"bgsave": func(p *process, c *servertest.Conn) {
@@ -87,6 +88,7 @@ func TestSaves(t *testing.T) {
 
 // If a file cannot be loaded, the server does not start and does not change the file.
 func TestDamagedFile(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "")
 	c := dial(t, dir)
@@ -163,6 +165,7 @@ func TestMisconf(t *testing.T) {
 
 // While a file is being loaded, most commands of clients get an error, and INFO works.
 func TestLoading(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "")
 	c := dial(t, dir)
@@ -233,6 +236,7 @@ func TestFlushAndSave(t *testing.T) {
 
 // A BGSAVE in a transaction saves either all changes of the transaction or none.
 func TestSaveWithinATransaction(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t, "enable-debug-command yes").Dial()
 	c.Want("+OK", "MULTI")
 	c.Want("+QUEUED", "SET", "a", "1")

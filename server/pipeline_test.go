@@ -13,6 +13,7 @@ import (
 // changed. The expected replies are the beginnings of those of redis-server 7.0.15; an empty one
 // means that the connection is closed.
 func TestChangesHoldWithinAPipeline(t *testing.T) {
+	t.Parallel()
 	const oom, few = "-OOM", "-NOREPLICAS"
 	for _, c := range []struct {
 		name            string
@@ -73,6 +74,7 @@ func TestChangesHoldWithinAPipeline(t *testing.T) {
 // Another loop frees a large value in slices. The memory must be available to a write that is
 // sent after the reply to the DEL.
 func TestFreedMemoryCountsOnAllLoops(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "io-threads 3", "maxmemory 24mb")
 	conns := []*servertest.Conn{in.Dial(), in.Dial(), in.Dial(), in.Dial()}
 	row := slices.Repeat([]string{strings.Repeat("v", 1000)}, 200)

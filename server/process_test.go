@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 	"kvorum/netloop"
 	"kvorum/server/servertest"
@@ -164,6 +165,7 @@ func TestSignalThatWouldSave(t *testing.T) {
 
 // A signal that comes while another shutdown is under way is not lost when this shutdown fails.
 func TestSignalDuringShutdownThatFails(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--shutdown-on-sigterm", "nosave", "--rdb-key-save-delay", "300000")
 	c := dial(t, dir)
@@ -320,9 +322,8 @@ func TestDaemonize(t *testing.T) {
 // A server starts in a folder that its user may not enter, as after sudo -u, also in the background.
 func TestStartInClosedFolder(t *testing.T) {
 	linuxOnly(t)
-	if _, err := exec.LookPath("setpriv"); err != nil || os.Getuid() != 0 {
-		t.Skip("only root can start a server as somebody else, with setpriv")
-	}
+	need.Root(t, "start a server as another user")
+	need.Program(t, "setpriv")
 	const nobody = 65534
 	dir := shortDir(t)
 	if err := errors.Join(os.Mkdir(dir+"/data", 0o700), os.Chown(dir+"/data", nobody, nobody), os.Chmod(dir, 0o755), os.Mkdir(dir+"/closed", 0o700)); err != nil {
@@ -464,6 +465,7 @@ func TestCPUList(t *testing.T) {
 // --help, --check-system and --test-memory print the expected text and return the expected
 // status.
 func TestProcessAnswers(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		args           []string
 		stdout, stderr string // regular expressions

@@ -23,6 +23,7 @@ func subscribe(t *testing.T, c *servertest.Conn, words ...string) {
 // All subscribers of a channel, on all loops, see the messages of all publishers in the same
 // order.
 func TestSubscribersSeeOneOrder(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	var subs []*servertest.Conn
 	for i := range 6 {
@@ -70,6 +71,7 @@ func TestSubscribersSeeOneOrder(t *testing.T) {
 // other client gets the message before the reply. A client's own message comes after the reply to
 // its PUBLISH.
 func TestMessagesComeBeforeLaterReplies(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 3")
 	publisher := s.Dial()
 	var subs []*servertest.Conn
@@ -236,6 +238,7 @@ func TestSubscribersLeave(t *testing.T) {
 
 // Only subscribers that exceed the output limit of their class are closed.
 func TestOutputLimitOfSubscribers(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2", "client-output-buffer-limit pubsub 1mb 0 0")
 	admin := s.Dial()
 	subscribe(t, s.Dial(), "SUBSCRIBE", "c")

@@ -14,6 +14,7 @@ import (
 // stream in memory, nor a snapshot that prevents the end of the server. What is kept for a
 // replica that has got the whole snapshot is given up after repl-timeout.
 func TestReplicaGoneBeforeItsSnapshot(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 16kb", "repl-timeout 1")
 	c := in.Dial()
 	for i := range 300 {

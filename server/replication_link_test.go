@@ -111,6 +111,7 @@ func (m *scripted) giveAll(offset int) {
 
 // ROLE and INFO show the state of a link that cannot be established.
 func TestLinkThatFails(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c, m := s.Dial(), newScripted(t)
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
@@ -171,6 +172,7 @@ func TestMasterThatSpeaksInline(t *testing.T) {
 // A master refuses a replica because of a missing password. The replica keeps its history: with
 // the right password it continues with the stream.
 func TestRefusalKeepsTheHistory(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c, m := s.Dial(), newScripted(t)
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
@@ -215,6 +217,7 @@ func TestReplicaThatAsks(t *testing.T) {
 
 // A replica without any history shows offset 1, like Redis.
 func TestReplicaWithoutHistory(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port())
 	c := s.Dial()
@@ -249,6 +252,7 @@ func TestTrackingClientOfNewReplica(t *testing.T) {
 
 // MONITOR on a replica shows the commands that the master sends.
 func TestMonitorOfReplica(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port())
 	c := s.Dial()
@@ -267,6 +271,7 @@ func TestMonitorOfReplica(t *testing.T) {
 // A replica that stops to read its snapshot is disconnected after repl-timeout: otherwise the
 // master would keep the snapshot and the stream for ever.
 func TestReplicaThatTakesNothing(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-timeout 1", "rdbcompression no")
 	admin := s.Dial()
 	admin.Want("+OK", "SET", "k", strings.Repeat("x", 8<<20))
@@ -283,6 +288,7 @@ func TestReplicaThatTakesNothing(t *testing.T) {
 
 // While a replica loads its data, it tells its master once a second that it is alive.
 func TestLoadingReplicaIsHeardOf(t *testing.T) {
+	t.Parallel()
 	const keys = 100_000
 	s := servertest.Start(t)
 	c, m := s.Dial(), newScripted(t)
@@ -318,6 +324,7 @@ func TestLoadingReplicaIsHeardOf(t *testing.T) {
 // If a master stops in the middle of a large value, only the replication waits; clients are
 // served.
 func TestStalledLargeValueStopsNobody(t *testing.T) {
+	t.Parallel()
 	const fields = 400_000
 	s := servertest.Start(t, "repl-diskless-load swapdb")
 	c, m := s.Dial(), newScripted(t)
@@ -346,6 +353,7 @@ func TestStalledLargeValueStopsNobody(t *testing.T) {
 // The limits for clients do not apply to a master: a replica accepts everything that its master
 // has accepted.
 func TestMasterIsNotLimited(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "proto-max-bulk-len 1mb", "client-query-buffer-limit 1mb")
 	c := s.Dial()

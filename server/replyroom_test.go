@@ -70,6 +70,7 @@ func startPaused(t *testing.T) (*servertest.Conn, *servertest.Instance) {
 // rbs follows rbp. For a client with small replies it shrinks, to 1 KB at least; for one with
 // large replies it grows in steps to 16 KB. INFO counts both kinds of changes.
 func TestReplyRoomFollowsThePeak(t *testing.T) {
+	t.Parallel()
 	admin, s := startPaused(t)
 	c := s.Dial()
 	c.Want("+OK", "CLIENT", "SETNAME", "reader")
@@ -96,6 +97,7 @@ func TestReplyRoomFollowsThePeak(t *testing.T) {
 
 // DEBUG REPLYBUFFER RESIZING 0 fixes both values.
 func TestReplyRoomStaysWhenToldTo(t *testing.T) {
+	t.Parallel()
 	admin, s := startPaused(t)
 	c := s.Dial()
 	c.Want("+OK", "CLIENT", "SETNAME", "reader")

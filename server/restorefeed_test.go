@@ -31,6 +31,7 @@ func nextPayload(stream *servertest.Conn) string {
 
 // Redis 7.0 loads payloads up to version 10 and types up to 19. Redis and Valkey reject each other's newer versions.
 func TestPropagatedPayloadsHaveAVersionThatAllServersLoad(t *testing.T) {
+	t.Parallel()
 	master, replica := startPair(t, "repl-timeout 3600")
 	c, r := master.Dial(), loaded(t, master)
 	stream, source := servertest.NewConn(t, &buffered{r.conn, r.in}), servertest.Start(t, "rdb-version 11").Dial()

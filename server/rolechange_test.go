@@ -10,6 +10,7 @@ import (
 // A command changes data in slices while its server becomes a replica. It must stop: its later
 // changes would be in no stream, and the data would silently differ from those of the master.
 func TestNoWriteGoesOnInAReplica(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t)
 	c, other := in.Dial(), in.Dial()
 	for from := 0; from < 200_000; from += 1000 {

@@ -11,6 +11,7 @@ import (
 // Commands that look at all data, and leave their loop for that if a client calls them, work in a
 // script, too: with few keys and with many, on their own, in a transaction and beside declared keys.
 func TestScriptsCallCommandsThatLookAtAllData(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
 	for _, n := range []int{10, 20000} {
@@ -39,6 +40,7 @@ func TestScriptsCallCommandsThatLookAtAllData(t *testing.T) {
 // Commands that look at thousands of elements leave their loop when a client calls them. In a script
 // they run to their end at once.
 func TestScriptsCallLongCommands(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
 	const n = 20000
@@ -67,6 +69,7 @@ func TestScriptsCallLongCommands(t *testing.T) {
 
 // The code of a library that never ends is stopped when the library is loaded.
 func TestLibraryThatNeverEndsIsRefused(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t).Dial()
 	const ends = "#!lua name=a\nredis.register_function('f', function() return 1 end)"
 	for _, before := range []string{"", "return 1"} {

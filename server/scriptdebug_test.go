@@ -30,6 +30,7 @@ const twoWrites = "redis.call('SET', 'a', 1)\nredis.call('SET', 'b', 1)\nreturn 
 
 // Other clients get BUSY while a script with the server's own data stands, and SCRIPT KILL ends it there.
 func TestDebuggedScriptsCanBeKilled(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	c, other := debug(t, s, "sync", twoWrites), s.Dial()
 	other.Want(busyReply, "GET", "a")
@@ -57,6 +58,7 @@ func TestDebuggedScriptsOutliveTheirClients(t *testing.T) {
 // A copy of the data serves the debugger of SCRIPT DEBUG YES: other clients go on, and see nothing of the
 // script. The copy is gone at the end, as Start checks.
 func TestDebuggedScriptsWorkOnACopy(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t)
 	other := s.Dial()
 	other.Want("+OK", "SET", "old", "x")
@@ -97,6 +99,7 @@ func TestScriptDebug(t *testing.T) {
 
 // On a replica a script that is debugged cannot write either, although it would only change a copy.
 func TestDebuggedScriptsOfAReplicaOnlyRead(t *testing.T) {
+	t.Parallel()
 	port := fmt.Sprint(freePort(t))
 	servertest.Start(t, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port).Dial().Want("+OK", "SET", "old", "x")
 	s := servertest.Start(t)

@@ -12,6 +12,7 @@ import (
 // What scripts declare in their first line, and functions when they are registered, is checked when they
 // are called, queued, and executed in a transaction. The replies are those of Valkey 7.2.7.
 func TestDeclaredFlagsAreCheckedWhenQueued(t *testing.T) {
+	t.Parallel()
 	const (
 		writes  = "#!lua\nreturn redis.call('SET', 'k', 'v')"
 		reads   = "#!lua flags=no-writes\nreturn redis.call('EXISTS', 'k')"

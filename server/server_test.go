@@ -282,6 +282,7 @@ func TestConfigRewrite(t *testing.T) {
 // FLUSHALL removes all keys at one moment while other clients write, and loses no memory. With
 // SYNC all memory is free when the reply comes.
 func TestFlushallUnderLoad(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 2")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -424,6 +425,7 @@ func TestInfoCounts(t *testing.T) {
 // CONFIG RESETSTAT changes counts of the loops while they execute commands. With the race
 // detector this test finds a loop that uses its counts outside of a batch.
 func TestResetstatAmidCommands(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "io-threads 4", "hz 100")
 	admin := s.Dial()
 	var done atomic.Bool
@@ -511,13 +513,8 @@ func TestShutdown(t *testing.T) {
 func TestPortChanges(t *testing.T) {
 	s := servertest.Start(t, "bind 127.0.0.1")
 	c := s.Dial()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := free.Addr().String()
-	free.Close()
-	_, port, _ := net.SplitHostPort(addr)
+	port := fmt.Sprint(freePort(t))
+	addr := "127.0.0.1:" + port
 	c.Want("+OK", "CONFIG", "SET", "port", port)
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -572,13 +569,8 @@ func TestProtectedMode(t *testing.T) {
 	ip := outerIP(t)
 	s := servertest.Start(t, "bind "+ip)
 	c := s.Dial()
-	free, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := free.Addr().String()
-	free.Close()
-	_, port, _ := net.SplitHostPort(addr)
+	port := fmt.Sprint(freePort(t))
+	addr := "127.0.0.1:" + port
 	c.Want("+OK", "CONFIG", "SET", "port", port)
 	dial := func() *servertest.Conn {
 		conn, err := net.Dial("tcp", addr)

@@ -13,6 +13,7 @@ import (
 // removed everywhere. The log loads, also after a rewrite, and a replica that comes back goes on at its
 // offset.
 func TestScriptsChooseWhoGetsTheirChanges(t *testing.T) {
+	t.Parallel()
 	const script = `redis.call('SET', 'all-'..ARGV[1], '1')
 		redis.set_repl(redis.REPL_AOF) redis.call('SET', 'log-'..ARGV[1], '1') redis.call('SELECT', '2') redis.call('RPUSH', 'log', ARGV[1])
 		redis.set_repl(redis.REPL_REPLICA) redis.call('SELECT', '0') redis.call('SET', 'replica-'..ARGV[1], '1') redis.call('RPUSH', 'replica', ARGV[1])

@@ -9,6 +9,7 @@ import (
 )
 
 func TestTemporaryCopyOfALongWriteEvictsNothing(t *testing.T) {
+	t.Parallel()
 	c := servertest.Start(t, "maxmemory 40mb", "maxmemory-policy allkeys-random").Dial()
 	c.Want("+OK", "BF.RESERVE", "f", "0.01", "18000000")
 	add := []string{"BF.MADD", "f"}

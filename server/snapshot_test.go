@@ -74,6 +74,7 @@ func overwrite(t *testing.T, dir string, seed int, stop *atomic.Bool) {
 }
 
 func TestBackgroundSaveIsThePresent(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "", "--enable-debug-command", "yes", "--io-threads", "2")
 	c := dial(t, dir)
@@ -101,6 +102,7 @@ func TestBackgroundSaveIsThePresent(t *testing.T) {
 // After a rewrite as commands, amid writes, the log has the data of one moment and all later
 // changes, each of them once.
 func TestRewriteAsCommandsAmidWrites(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "", "--enable-debug-command", "yes", "--io-threads", "2",
 		"--appendonly", "yes", "--aof-use-rdb-preamble", "no", "--auto-aof-rewrite-percentage", "0")
@@ -132,6 +134,7 @@ func TestRewriteAsCommandsAmidWrites(t *testing.T) {
 // A background save that is cancelled, by BGSAVE CANCEL or by the end of the server, leaves no
 // file.
 func TestBackgroundSaveCancelled(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "", "--rdb-key-save-delay", "10000", "--enable-debug-command", "yes")
 	c := dial(t, dir)

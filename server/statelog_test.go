@@ -39,6 +39,7 @@ func TestProtocolErrorIsLogged(t *testing.T) {
 // At the start and every five seconds the log shows the databases at level verbose and the number
 // of clients at level debug.
 func TestStateIsLogged(t *testing.T) {
+	t.Parallel()
 	s := servertest.Start(t, "loglevel debug")
 	awaitLog(t, s.Log.String, ` \. The AOF directory appendonlydir doesn't exist\n`)
 	awaitLog(t, s.Log.String, ` \. 0 clients connected \(0 replicas\), \d+ bytes in use\n`)

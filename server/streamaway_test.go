@@ -37,6 +37,7 @@ func endOfStream(t testing.TB, c *servertest.Conn) int64 {
 // stream behind the snapshot, although the backlog does not reach so far, and needs no second
 // snapshot.
 func TestReplicaGoesOnFromItsSnapshot(t *testing.T) {
+	t.Parallel()
 	for _, eof := range []bool{true, false} {
 		t.Run(fmt.Sprintf("eof=%v", eof), func(t *testing.T) {
 			in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb")
@@ -65,6 +66,7 @@ func TestReplicaGoesOnFromItsSnapshot(t *testing.T) {
 // The same holds for a replica that was already reading the stream behind its snapshot. The bytes
 // that it was sent and has not acknowledged may have been lost, so they are still kept.
 func TestReplicaGoesOnAmidCatchingUp(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb")
 	c := in.Dial()
 	r := askFull(t, in, true)
@@ -88,6 +90,7 @@ func TestReplicaGoesOnAmidCatchingUp(t *testing.T) {
 // The stream that is kept for one replica is not given up because another replica comes back that
 // needs only the backlog.
 func TestStreamIsKeptForWhoIsAway(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb")
 	c := in.Dial()
 	r := askFull(t, in, true)
@@ -109,6 +112,7 @@ func TestStreamIsKeptForWhoIsAway(t *testing.T) {
 // The stream that is kept for absent replicas is given up when the disk fails, and when the
 // server gets another history. The replicas then need a full synchronization.
 func TestStreamForReplicasAwayEnds(t *testing.T) {
+	t.Parallel()
 	value := strings.Repeat("v", fullSyncValue)
 	for _, c := range []struct {
 		name string
@@ -141,6 +145,7 @@ func TestStreamForReplicasAwayEnds(t *testing.T) {
 // INFO shows the first offset from which a replica can continue, including the stream that is
 // kept on disk for another replica. A replica that asks for this offset gets the stream.
 func TestInfoTellsTheStreamInReach(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb")
 	c := in.Dial()
 	r := askFull(t, in, true)

@@ -32,6 +32,7 @@ const pendingEntry = "XADD s 1 f v|XGROUP CREATE s g 0|XREADGROUP GROUP g c STRE
 
 // Files have the version of Redis 8.8 only as long as a stream needs it.
 func TestStreamsNeedNewerFilesOnlyWhileTheyUseThem(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	launch(t, dir, "--appendonly", "no")
 	c := dial(t, dir)
@@ -79,6 +80,7 @@ func TestStreamsInOlderFiles(t *testing.T) {
 
 // A client that blocks with CLAIM gets entries that become idle or are released, but not while writes are paused.
 func TestBlockedClientsClaim(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	launch(t, dir, "--appendonly", "no")
 	c, reader := dial(t, dir), dial(t, dir)

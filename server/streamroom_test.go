@@ -26,6 +26,7 @@ func loaded(t *testing.T, in *servertest.Instance) *rawReplica {
 // disconnected: after a full synchronization it would be as slow as before. The missing stream
 // waits on disk, and the replica gets all of it, however often this happens.
 func TestSlowReplicaIsKept(t *testing.T) {
+	t.Parallel()
 	for _, tier := range []string{"0", "4mb", "64mb"} {
 		t.Run(tier, func(t *testing.T) {
 			in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "repl-backlog-disk-size "+tier,
@@ -53,6 +54,7 @@ func TestSlowReplicaIsKept(t *testing.T) {
 // The same holds for a replica that falls behind while the stream is already written to disk for
 // another replica, from a later offset on.
 func TestSlowReplicaBesideAnother(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 16mb 0 0")
 	c := in.Dial()
 	slow := loaded(t, in)
@@ -73,6 +75,7 @@ func TestSlowReplicaBesideAnother(t *testing.T) {
 // The files of the stream leave some of the disk free. When the memory is full too, the replica
 // that is furthest behind is disconnected, and the log names it; the others stay.
 func TestStreamLeavesRoomOnDisk(t *testing.T) {
+	t.Parallel()
 	const disk = 32 << 20
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 16mb 0 0")
 	c := in.Dial()
@@ -107,6 +110,7 @@ func TestStreamLeavesRoomOnDisk(t *testing.T) {
 // The files of repl-backlog-disk-size leave the same part of the disk free: they become smaller,
 // and nothing is kept for an absent replica.
 func TestBacklogLeavesRoomOnDisk(t *testing.T) {
+	t.Parallel()
 	const disk = 16 << 20
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "repl-backlog-disk-size 1gb")
 	c := in.Dial()
@@ -129,6 +133,7 @@ func TestBacklogLeavesRoomOnDisk(t *testing.T) {
 // A replica that loses the stream again and again does not get full synchronizations without end:
 // the third time it stays connected and has to wait.
 func TestLostStreamsAreNoLoop(t *testing.T) {
+	t.Parallel()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 4mb 0 0")
 	c := in.Dial()
 	in.Server.FailStreamDisk(server.ErrDiskFull, 1<<20)

@@ -124,6 +124,7 @@ func TestSecondInterruptLeavesNoFiles(t *testing.T) {
 // and BGREWRITEAOF are refused. A log with another name in the same folder is another log. A
 // killed server leaves no lock.
 func TestSecondServerOnALogIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := shortDir(t)
 	first := launch(t, dir, "--appendonly", "yes")
 	const taken = `The AOF appendonly\.aof in \S*appendonlydir is in use by another server`

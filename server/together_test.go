@@ -206,6 +206,7 @@ func awaitSame(t *testing.T, first, other *servertest.Conn) {
 }
 
 func TestPartsTogether(t *testing.T) {
+	t.Parallel()
 	length := 1500 * time.Millisecond
 	if testing.Short() {
 		length = 600 * time.Millisecond

@@ -229,6 +229,7 @@ func (c *cacher) run(p *pairs, r *rand.Rand, causal bool, stop <-chan struct{}) 
 // Clients in all modes cache while others write. Keys expire, FLUSHALL is called, and the
 // tracking table is too small.
 func TestCachesAreNeverStale(t *testing.T) {
+	t.Parallel()
 	const writers, length = 4, 1500 * time.Millisecond
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -305,6 +306,7 @@ func TestOwnChangesOfLongCommands(t *testing.T) {
 
 // Whatever replaces all data tells clients that cache so with one message, and not of each key that it loads.
 func TestLoadingTellsClientsThatCacheOnce(t *testing.T) {
+	t.Parallel()
 	port := fmt.Sprint(freePort(t))
 	in := servertest.Start(t, "enable-debug-command yes", "appendonly yes", "bind 127.0.0.1", "port "+port, "repl-diskless-sync-delay 0")
 	replica := servertest.Start(t)
@@ -333,6 +335,7 @@ func TestLoadingTellsClientsThatCacheOnce(t *testing.T) {
 
 // The master's stream is not executed by an event loop.
 func TestReplicaBroadcastsTheChangesOfItsMaster(t *testing.T) {
+	t.Parallel()
 	m := newScripted(t)
 	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port()).Dial()
 	m.giveAll(0)

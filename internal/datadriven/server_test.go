@@ -10,15 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // startRedis starts a real server on a Unix socket, so that no port is needed.
 func startRedis(t *testing.T) string {
 	t.Helper()
-	bin, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("needs redis-server in PATH")
-	}
+	bin := need.Program(t, "redis-server")
 	dir, err := os.MkdirTemp("", "dd") // short: socket paths are limited to 107 bytes
 	if err != nil {
 		t.Fatal(err)

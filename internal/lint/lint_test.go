@@ -2,11 +2,12 @@ package lint
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // tree loads the repository once for all tests.
@@ -68,9 +69,7 @@ func TestArchitectureIsShort(t *testing.T) {
 }
 
 func TestPinnedFunctionsAreInlinable(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("no go command to ask")
-	}
+	need.Program(t, "go")
 	pins, stray := Pins(load(t))
 	report(t, stray)
 	pins, err := pinsOfBuild(root, pins)

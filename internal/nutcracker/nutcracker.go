@@ -8,6 +8,7 @@ package nutcracker
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"net"
 	"os"
@@ -17,22 +18,14 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 )
 
 // Path returns the path of the program. If it is not installed, the test is skipped.
 func Path(t testing.TB) string {
 	t.Helper()
-	if bin := os.Getenv("NUTCRACKER"); bin != "" {
-		return bin
-	}
-	for _, name := range []string{"nutcracker", "/usr/sbin/nutcracker"} {
-		if bin, err := exec.LookPath(name); err == nil {
-			return bin
-		}
-	}
-	t.Skip("needs the real twemproxy to compare with: install the Debian package nutcracker")
-	return ""
+	return need.Program(t, cmp.Or(os.Getenv("NUTCRACKER"), "nutcracker"))
 }
 
 // Accepts reports whether nutcracker accepts a configuration file.

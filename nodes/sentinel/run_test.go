@@ -19,6 +19,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/command"
 	"kvorum/config"
+	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	rules "kvorum/rules/sentinel"
 )
@@ -148,14 +149,14 @@ func TestLinkCarriesRequestsAndReplies(t *testing.T) {
 
 func TestRefusedAndBrokenLinksEnd(t *testing.T) {
 	port, conns := listen(t)
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, release, err := child.ReservePort()
 	if err != nil {
 		t.Fatal(err)
 	}
-	closed.Close()
+	t.Cleanup(func() { _ = release() })
 	wait := patience.Milliseconds()
 	r := startDriver(t, Options{}, func(m *puppet) {
-		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: closed.Addr().(*net.TCPAddr).Port, TimeoutMs: wait})
+		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: closed, TimeoutMs: wait})
 	})
 	if down, ok := take(t, r.events).(rules.LinkDown); !ok || !strings.Contains(down.Reason, "refused") {
 		t.Fatalf("event %#v", down)

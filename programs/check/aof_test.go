@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/internal/need"
 	"kvorum/resp"
 )
 
@@ -162,10 +163,7 @@ func TestCheckAOFPrintsWhatRedisPrints(t *testing.T) {
 
 // The real redis-check-aof prints what the cases above expect.
 func TestCheckAOFAgainstTheRealOne(t *testing.T) {
-	bin, err := exec.LookPath("redis-check-aof")
-	if err != nil {
-		t.Skip("needs redis-check-aof to compare with (Debian package redis-tools)")
-	}
+	bin := need.Program(t, "redis-check-aof")
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			out, exit, after := runCase(t, c.files, func(dir string) (string, int) {

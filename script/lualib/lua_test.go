@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/script/lua"
 )
 
@@ -49,10 +50,7 @@ func run(name, source string) string {
 
 // The scripts of testdata print the same as with the real Lua 5.1.
 func TestScriptsPrintTheSame(t *testing.T) {
-	lua, err := exec.LookPath("lua5.1")
-	if err != nil {
-		t.Skip("the real Lua, with which this test compares, is missing: make deps installs it")
-	}
+	lua := need.Program(t, "lua5.1")
 	files, err := filepath.Glob("testdata/*.lua")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/script/lua"
 )
 
@@ -196,9 +197,7 @@ func damage(seed uint64, source string) string {
 // included, and wrong programs get the same messages. KVORUM_LUA=N runs N programs from a new seed;
 // KVORUM_LUA_SEED=S begins with the program of a seed that a failure has named.
 func TestRandomPrograms(t *testing.T) {
-	if _, err := exec.LookPath("lua5.1"); err != nil {
-		t.Skip("the real Lua, with which this test compares, is missing: make deps installs it")
-	}
+	need.Program(t, "lua5.1")
 	n, first := 1000, uint64(1)
 	if many, err := strconv.Atoi(os.Getenv("KVORUM_LUA")); err == nil {
 		n, first = many, rand.Uint64N(1<<40)

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -132,10 +133,7 @@ func TestMovesDoNoHarmToRealReplicas(t *testing.T) {
 // redis-cli creates a cluster, checks it, and moves slots from and to kvorum, while a client goes on.
 func TestRedisCliManagesTheRing(t *testing.T) {
 	t.Parallel()
-	cli, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skip("redis-cli, which this test runs, is missing: make deps installs it")
-	}
+	cli := need.Program(t, "redis-cli")
 	c := &Cluster{T: t}
 	args := []string{"--cluster", "create"}
 	for _, kind := range "krk" {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"kvorum/client/topology/nodetable"
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -66,9 +67,7 @@ func settled(c *Cluster, count int) {
 
 func needsRedisCLI(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("redis-cli"); err != nil {
-		t.Skip("redis-cli, with which this test compares, is missing: make deps installs it")
-	}
+	need.Program(t, "redis-cli")
 }
 
 // kvorum cluster prints on the same cluster what redis-cli --cluster prints. A command that changes the

@@ -13,6 +13,7 @@ import (
 
 	"kvorum/base/quote"
 	"kvorum/config"
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -309,7 +310,7 @@ func TestInstalledFilesStart(t *testing.T) {
 		}
 	}
 	if found == 0 {
-		t.Skip("neither Debian's redis-server nor REDIS_CONF is there: no file to start with")
+		need.Missing(t, "the configuration file of Debian's redis-server, or REDIS_CONF")
 	}
 }
 

@@ -1,15 +1,16 @@
 package crash
 
 import (
+	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/server/servertest"
 )
 
@@ -59,13 +60,7 @@ func fill(c *servertest.Conn, name string) {
 // kvorum and redis-server can load the log of the other one and continue it, with equal data,
 // whatever the format of the base file.
 func TestLogsGoFromServerToServer(t *testing.T) {
-	real := os.Getenv("REDIS_SERVER")
-	if real == "" {
-		var err error
-		if real, err = exec.LookPath("redis-server"); err != nil {
-			t.Skip("needs redis-server to hand the log to (Debian package redis-server)")
-		}
-	}
+	real := need.Program(t, cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server"))
 	bin := binary(t, t.TempDir())
 	for _, preamble := range []string{"yes", "no"} {
 		t.Run("preamble "+preamble, func(t *testing.T) {

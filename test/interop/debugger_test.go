@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -69,10 +70,7 @@ var functionAddress = regexp.MustCompile(`@0x[0-9a-f]+`)
 // redis-cli --ldb debugs a script as with a real server. Changes stay only with --ldb-sync-mode.
 func TestRedisCliDebugsScripts(t *testing.T) {
 	t.Parallel()
-	cli, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skipf("needs redis-cli: %v", err)
-	}
+	cli := need.Program(t, "redis-cli")
 	theirs, ours := startNode(t, peer.StartOracle), startNode(t, peer.StartKvorum)
 	if theirs.IsValkey9() {
 		t.Skip("the debugger of Valkey 9 prints other texts")

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -139,21 +140,16 @@ func node(t testing.TB) string {
 	if os.Getenv(noNode) != "" {
 		t.Skip("the Node libraries are left out: " + noNode)
 	}
-	bin, err := exec.LookPath("node")
-	if err != nil {
-		t.Skipf("the Node libraries need node %d (make deps): %v", nodeAtLeast, err)
-	}
+	bin := need.Program(t, "node")
 	out, err := exec.Command(bin, "--version").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	major, _, _ := strings.Cut(strings.TrimPrefix(string(out), "v"), ".")
 	if n, err := strconv.Atoi(major); err != nil || n < nodeAtLeast {
-		t.Skipf("the Node libraries need node %d, this is %s", nodeAtLeast, out)
+		need.Missing(t, "node %d, and this is %s", nodeAtLeast, out)
 	}
-	if _, err := os.Stat(filepath.Join("node", "node_modules")); err != nil {
-		t.Skipf("the Node libraries are not installed (make deps): %v", err)
-	}
+	need.File(t, filepath.Join("node", "node_modules"))
 	return bin
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kvorum/internal/child"
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
@@ -34,21 +35,15 @@ var queueLibraries = map[string]func(t *testing.T, port, prefix string) *exec.Cm
 		return exec.Command(node(t), filepath.Join("node", "bullmq-worker.mjs"), port, prefix)
 	},
 	"Celery": func(t *testing.T, port, prefix string) *exec.Cmd {
-		needFile(t, "/usr/lib/python3/dist-packages/celery")
+		need.File(t, "/usr/lib/python3/dist-packages/celery")
 		return exec.Command("/usr/bin/python3", filepath.Join("queues", "celery_app.py"), port, prefix) // only Debian's Python has Debian's modules
 	},
 	"Sidekiq": func(t *testing.T, port, _ string) *exec.Cmd {
-		needFile(t, "/usr/bin/sidekiq")
+		need.File(t, "/usr/bin/sidekiq")
 		cmd := exec.Command("/usr/bin/sidekiq", "--concurrency", "2", "--require", "./queues/sidekiq_app.rb")
 		cmd.Env = append(os.Environ(), "REDIS_URL=redis://127.0.0.1:"+port)
 		return cmd
 	},
-}
-
-func needFile(t *testing.T, path string) {
-	if _, err := os.Stat(path); err != nil {
-		t.Skipf("the library is not installed (make deps): %v", err)
-	}
 }
 
 // startQueues runs the applications of some libraries until the end of the test. A skipped subtest says why one is left out.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -19,10 +20,7 @@ import (
 // redisCli returns the command that runs redis-cli for a server.
 func redisCli(t *testing.T, n *server, args ...string) *exec.Cmd {
 	t.Helper()
-	bin, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skipf("needs redis-cli: %v", err)
-	}
+	bin := need.Program(t, "redis-cli")
 	return exec.Command(bin, append([]string{"-p", strconv.Itoa(n.port)}, args...)...)
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/certs/certstest"
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -56,10 +57,7 @@ func TestLibrariesWithTLS(t *testing.T) {
 // redis-cli --tls, which uses OpenSSL, can send and get a large value. Without a certificate it gets
 // no reply.
 func TestRedisCliWithTLS(t *testing.T) {
-	bin, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skipf("needs redis-cli: %v", err)
-	}
+	bin := need.Program(t, "redis-cli")
 	a := certstest.New(t)
 	s := startTLS(t, a, peer.StartKvorum)
 	client := a.Client("cli")

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // exporterVersion is the version of the exporter in Debian 12.
@@ -14,10 +16,10 @@ const exporterVersion = "1.45."
 
 // startExporter returns the address of an exporter that looks at the server that a request names.
 func startExporter(t *testing.T) string {
-	const name = "prometheus-redis-exporter"
+	name := need.Program(t, "prometheus-redis-exporter")
 	version, err := exec.Command(name, "-version").CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s, with which this test compares, does not run (make deps installs it): %v: %s", name, err, version)
+		t.Fatalf("%s, with which this test compares, does not run: %v: %s", name, err, version)
 	}
 	if !strings.Contains(string(version), "Exporter "+exporterVersion) {
 		t.Skipf("each version of the exporter has other metrics: the page has those of %sx, and this is %s", exporterVersion, version)

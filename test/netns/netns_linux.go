@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"kvorum/internal/need"
 )
 
 const (
@@ -66,14 +68,10 @@ var sweep sync.Once
 func New(t testing.TB, seed uint64, hosts int) *Network {
 	t.Helper()
 	// Something is missing on this machine; the test runs on others.
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to make network namespaces and devices")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skipf("needs ip, to make network namespaces (Debian package iproute2): %v", err)
-	}
+	need.Root(t, "make network namespaces and devices")
+	need.Program(t, "ip")
 	if _, err := os.Stat(tunControl); err != nil {
-		t.Skipf("needs TAP devices, for the hub between namespaces: %v", err)
+		need.Missing(t, "TAP devices, for the hub between namespaces: %v", err)
 	}
 	if hosts > hostsMost {
 		t.Fatalf("%d hosts, %d at most", hosts, hostsMost)
@@ -84,7 +82,7 @@ func New(t testing.TB, seed uint64, hosts int) *Network {
 	for i := range n.names {
 		n.names[i] = fmt.Sprintf("%s-%d-%d-%d", prefix, os.Getpid(), number, i)
 		if out, err := exec.Command("ip", "netns", "add", n.names[i]).CombinedOutput(); err != nil {
-			t.Skipf("no network namespace can be made here: %v: %s", err, out)
+			need.Missing(t, "permission to make network namespaces: %v: %s", err, out)
 		}
 		t.Cleanup(func() { removeNamespace(t, n.names[i]) })
 	}
@@ -272,7 +270,7 @@ func openTap(t testing.TB, name string) *os.File {
 	t.Helper()
 	fd, err := syscall.Open(tunControl, syscall.O_RDWR|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
-		t.Skipf("no TAP device can be made here: %v", err)
+		need.Missing(t, "permission to make TAP devices: %v", err)
 	}
 	var request struct { // struct ifreq of Linux
 		name  [syscall.IFNAMSIZ]byte
@@ -282,7 +280,7 @@ func openTap(t testing.TB, name string) *os.File {
 	copy(request.name[:syscall.IFNAMSIZ-1], name)
 	request.flags = syscall.IFF_TAP | syscall.IFF_NO_PI
 	if _, _, code := syscall.Syscall(syscall.SYS_IOCTL, uintptr(fd), syscall.TUNSETIFF, uintptr(unsafe.Pointer(&request))); code != 0 {
-		t.Skipf("no TAP device can be made here: %v", errors.Join(code, syscall.Close(fd)))
+		need.Missing(t, "permission to make TAP devices: %v", errors.Join(code, syscall.Close(fd)))
 	}
 	return os.NewFile(uintptr(fd), name)
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -70,6 +71,15 @@ func buildPackage(binary, version string) ([]byte, error) {
 	return os.ReadFile(files[0])
 }
 
+// needBox ends a test if this system lacks what the package and the scripts in a box need.
+func needBox(t *testing.T) {
+	t.Helper()
+	need.Root(t, "make a copy of the system")
+	for _, program := range []string{"dpkg-deb", "ip", "redis-server", "redis-cli", "openssl", "haproxy", "nutcracker"} {
+		need.Program(t, program)
+	}
+}
+
 // boxTime is the longest time for the commands of one box.
 const boxTime = 5 * time.Minute
 
@@ -77,9 +87,7 @@ const boxTime = 5 * time.Minute
 // what the script prints, and an error if its status is not 0.
 func runBox(t *testing.T, script string, files map[string]string) (output string, err error) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("only root can make a copy of the system")
-	}
+	needBox(t)
 	dir := t.TempDir()
 	write := func(name string, text []byte) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755), os.WriteFile(filepath.Join(dir, name), text, 0o755)); err != nil {
@@ -120,8 +128,8 @@ func runBox(t *testing.T, script string, files map[string]string) (output string
 		Pdeathsig:  syscall.SIGKILL,
 	}
 	out, err := cmd.CombinedOutput()
-	if strings.Contains(string(out), errNoOverlay.Error()) {
-		t.Skip(string(out))
+	if errors.Is(err, os.ErrPermission) || strings.Contains(string(out), errNoOverlay.Error()) {
+		need.Missing(t, "permission to make namespaces and to mount an overlay: %v %s", err, out)
 	}
 	return string(out), err
 }

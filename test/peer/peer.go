@@ -18,6 +18,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ import (
 
 	"kvorum/client"
 	"kvorum/internal/child"
+	"kvorum/internal/need"
 )
 
 // patience is the longest wait for a server to begin, to reply or to end. It only ends tests that hang.
@@ -178,15 +180,7 @@ func redis8(t testing.TB) string {
 // oracle returns the path of the server to compare with.
 func oracle(t testing.TB) string {
 	t.Helper()
-	name := os.Getenv("REDIS_SERVER")
-	if name == "" {
-		name = "redis-server"
-	}
-	bin, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("needs a real server to compare with: %v", err)
-	}
-	return bin
+	return need.Program(t, cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server"))
 }
 
 // StartUnder starts kvorum (ours) or the server to compare with by way of another program, which

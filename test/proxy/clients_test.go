@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"kvorum/internal/need"
 )
 
 // A program that uses go-redis with its default options works through the proxy, in both versions of the protocol.
@@ -58,10 +60,7 @@ func TestGoRedis(t *testing.T) {
 
 // redis-cli works through the proxy, also with requests from a pipe.
 func TestRedisCLI(t *testing.T) {
-	cli, err := exec.LookPath("redis-cli")
-	if err != nil {
-		t.Skip("redis-cli is not installed")
-	}
+	cli := need.Program(t, "redis-cli")
 	sock, _ := start(t, pool{servers: servers(t, 2)})
 	for _, option := range []string{"-2", "-3"} {
 		cmd := exec.Command(cli, "-s", sock, option)

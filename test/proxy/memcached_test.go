@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"kvorum/internal/child"
+	"kvorum/internal/need"
 	"kvorum/internal/nutcracker"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
@@ -63,9 +64,7 @@ func knock(sock string) error {
 // runMemcached starts a memcached, or starts it again.
 func (d *daemon) runMemcached(t *testing.T) {
 	t.Helper()
-	if _, err := exec.LookPath("memcached"); err != nil {
-		t.Skip("needs a real memcached: install the Debian package memcached")
-	}
+	need.Program(t, "memcached")
 	d.run(t, "memcached", "-s", d.sock, "-t", "1", "-u", "root") // -u counts only if root starts the program
 }
 

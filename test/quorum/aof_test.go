@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // The AOF of a member has annotations with its replication position. Redis loads it all the same. What Redis appends to it
@@ -23,7 +25,7 @@ func TestRedisUsesTheAOFOfAMember(t *testing.T) {
 	if err != nil || !strings.Contains(string(incr), "#REPL:") {
 		t.Fatalf("the AOF has no annotation: %q, %v", incr, err)
 	}
-	if out, err := exec.Command("redis-check-aof", manifest).CombinedOutput(); err != nil {
+	if out, err := exec.Command(need.Program(t, "redis-check-aof"), manifest).CombinedOutput(); err != nil {
 		t.Fatalf("redis-check-aof: %v\n%s", err, out)
 	}
 	redis := startMember(t, nil, "127.0.0.1", false, "--appendonly", "yes", "--dir", g[0].dir)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 )
 
@@ -57,7 +58,7 @@ func (g group) hasten() {
 
 func reshard(t *testing.T, from, to *member, slots int) {
 	t.Helper()
-	out, err := exec.Command("redis-cli", "--cluster", "reshard", from.address(), "--cluster-from", from.id(), "--cluster-to", to.id(),
+	out, err := exec.Command(need.Program(t, "redis-cli"), "--cluster", "reshard", from.address(), "--cluster-from", from.id(), "--cluster-to", to.id(),
 		"--cluster-slots", strconv.Itoa(slots), "--cluster-yes").CombinedOutput()
 	if err != nil {
 		t.Fatalf("redis-cli --cluster reshard: %v\n%s", err, out)

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/client"
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 )
 
@@ -169,7 +170,7 @@ func TestTurningItOnAndOff(t *testing.T) {
 func TestProgramsGetErrors(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2)
-	benchmark := exec.CommandContext(t.Context(), "redis-benchmark", "-p", strconv.Itoa(g[0].port), "-t", "set", "-c", "2", "-l", "-q")
+	benchmark := exec.CommandContext(t.Context(), need.Program(t, "redis-benchmark"), "-p", strconv.Itoa(g[0].port), "-t", "set", "-c", "2", "-l", "-q")
 	output := make(chan string)
 	go func() {
 		text, _ := benchmark.CombinedOutput() // the text tells more than the status

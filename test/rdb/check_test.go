@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/programs/check"
 	"kvorum/test/peer"
 )
@@ -18,10 +19,7 @@ var own = regexp.MustCompile(`(?m)^(\[offset \d+\] )(Unexpected EOF|Internal err
 
 // Our check-rdb prints the same as the real tool, for valid and for damaged files.
 func TestCheck(t *testing.T) {
-	tool, err := exec.LookPath("redis-check-rdb")
-	if err != nil {
-		t.Skip("needs redis-check-rdb to compare with (Debian package redis-tools)")
-	}
+	tool := need.Program(t, "redis-check-rdb")
 	theirs := peer.StartOracle(t)
 	c := dial(t, theirs)
 	c.values(5)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/test/peer"
 )
 
@@ -19,16 +20,6 @@ func TestMain(m *testing.M) { peer.Main(m) }
 
 // limit is how long a program may take, or what it is to show may let wait for itself.
 const limit = 2 * time.Minute
-
-// theirs returns the path of a program of Redis.
-func theirs(t *testing.T, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("needs %s (Debian package redis-tools): %v", name, err)
-	}
-	return path
-}
 
 // call is a run of a program.
 type call struct {
@@ -42,9 +33,9 @@ type call struct {
 // command returns the call as a command that ends with the test.
 func (c *call) command(t *testing.T) *exec.Cmd {
 	t.Helper()
-	path := theirs(t, c.name)
-	if c.ours {
-		path = peer.Binary(t)
+	path := peer.Binary(t)
+	if !c.ours {
+		path = need.Program(t, c.name)
 	}
 	cmd := exec.CommandContext(t.Context(), path, c.args...)
 	cmd.Args[0] = c.name
