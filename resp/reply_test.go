@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -104,15 +105,17 @@ func TestBadReplies(t *testing.T) {
 // The header of a reply alone must not cost memory.
 func TestAnnouncedReplyReservesLittle(t *testing.T) {
 	for _, wire := range []string{"$4000000000\r\nabc", "*4000000000\r\n:1\r\n"} {
-		got := testing.Benchmark(func(b *testing.B) {
-			for range b.N {
-				if _, err := NewReplyReader(strings.NewReader(wire)).Read(); err != io.ErrUnexpectedEOF {
-					b.Fatal(err)
-				}
+		const reads = 100
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range reads {
+			if _, err := NewReplyReader(strings.NewReader(wire)).Read(); err != io.ErrUnexpectedEOF {
+				t.Fatal(err)
 			}
-		})
-		if got.AllocedBytesPerOp() > 256<<10 {
-			t.Errorf("%q: %d bytes", wire, got.AllocedBytesPerOp())
+		}
+		runtime.ReadMemStats(&after)
+		if each := (after.TotalAlloc - before.TotalAlloc) / reads; each > 256<<10 {
+			t.Errorf("%q: %d bytes", wire, each)
 		}
 	}
 }

@@ -72,7 +72,8 @@ func oracleAddr(t *testing.T, oracle string, sentinel bool) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { proc.End(startTimeout, true) })
+	// Redis would take up to 100 ms to notice SIGTERM, for each script.
+	t.Cleanup(func() { _ = proc.Kill() }) // fails if the process has ended
 	err = proc.Await(t.Context(), startTimeout, func() error {
 		l, err := (&server{network: "unix", addr: sock}).dial()
 		if err != nil {

@@ -23,6 +23,7 @@ func awaitTwoMasters(t *testing.T, p *program, dir string, endpoint int) {
 // A replica is detached while the master is down. It keeps the endpoint although the old master returns with the other replica: at the next
 // start, and while it is down itself. REPLICAOF gives the endpoint back.
 func TestEndpointOutlastsARestart(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := started(t, args...)
@@ -50,6 +51,7 @@ func TestEndpointOutlastsARestart(t *testing.T) {
 
 // The directory of an earlier version does not name its master.
 func TestEndpointWithoutASavedMaster(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 2), t.TempDir()
 	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	started(t, args...).stop()

@@ -82,6 +82,7 @@ func (b *browser) keepsOut() bool {
 
 // With a password, the dashboard works after a login, and only then. The output says that clients need the password, and never shows it.
 func TestDashboardWithPassword(t *testing.T) {
+	t.Parallel()
 	const password = "open se'same"
 	for _, kind := range [][]string{{"replication"}, {"sentinel"}, {"proxy", "--masters", "1"}} {
 		t.Run(kind[0], func(t *testing.T) {
@@ -113,6 +114,7 @@ func TestDashboardWithPassword(t *testing.T) {
 
 // The status and the dashboard follow a password that is set at runtime, and its removal.
 func TestPasswordChanges(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 2), t.TempDir()
 	p := start(t, "cluster", "--masters", "2", "--replicas", "0", "--port", strconv.Itoa(port), "--dir", dir)
 	p.await("Ctrl-C stops")
@@ -139,6 +141,7 @@ func TestPasswordChanges(t *testing.T) {
 
 // The proxy gets the servers' password at runtime and at a start, unless the user has edited its file.
 func TestProxyFollowsThePassword(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 2), t.TempDir()
 	args := []string{"proxy", "--masters", "1", "--replicas", "0", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir, "--", "--requirepass", "first"}
 	p := start(t, args...)

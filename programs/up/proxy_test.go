@@ -54,6 +54,7 @@ func awaitWritesAt(t *testing.T, do func(words ...string) string, port int) {
 
 // Without Sentinels, one connection follows a planned failover and a promotion by hand, and the next start finds the master.
 func TestOneAddressFollowsTheMaster(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	args := []string{"replication", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := start(t, args...)
@@ -87,6 +88,7 @@ func TestOneAddressFollowsTheMaster(t *testing.T) {
 
 // A replica is detached while the master works. After the master's crash the address goes to the promoted replica, not to the detached one.
 func TestOneAddressAvoidsADetachedReplica(t *testing.T) {
+	t.Parallel()
 	port := reserve(t, 3)
 	p := start(t, "replication", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off")
 	do := following(t, p, port)
@@ -113,6 +115,7 @@ func TestOneAddressAvoidsADetachedReplica(t *testing.T) {
 
 // With Sentinels the address follows the master that they name. If its port is in use, the deployment starts without it.
 func TestOneAddressFollowsTheSentinels(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	args := []string{"sentinel", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
 	p := start(t, args...)
@@ -172,6 +175,7 @@ func TestOneAddressHasTheUsersOfTheMaster(t *testing.T) {
 
 // Each kind starts in the background with a password, which its nodes and status use, and with credentials that the program cannot know.
 func TestServersWithCredentials(t *testing.T) {
+	t.Parallel()
 	const password = "it's #1"
 	for _, test := range []struct {
 		args    []string

@@ -187,6 +187,7 @@ func TestIneffectivePasswordIsRefused(t *testing.T) {
 
 // The proxy's file does not count as edited because an earlier version has created it, or after an edit was undone.
 func TestProxyFileIsRecognized(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 2), t.TempDir()
 	args := []string{"proxy", "--masters", "1", "--replicas", "0", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
 	p := started(t, args...)

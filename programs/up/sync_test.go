@@ -27,6 +27,7 @@ func wantRun(t *testing.T, status int, part string, args ...string) string {
 
 // With --sync all servers are in groups of three when up says Healthy. A later start needs no option for that.
 func TestSyncGivesGroupsOfThree(t *testing.T) {
+	t.Parallel()
 	for kind, servers := range map[string]int{"replication": 3, "sentinel": 3, "cluster": 9} {
 		t.Run(kind, func(t *testing.T) {
 			port, dir := reserve(t, servers), t.TempDir()
@@ -58,6 +59,7 @@ func TestSyncGivesGroupsOfThree(t *testing.T) {
 
 // The running program and the status tell when a group could not fail over, and when it commits nothing.
 func TestGroupThatLosesReplicas(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	p := start(t, "replication", "--sync", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off")
 	p.await("Ctrl-C stops")

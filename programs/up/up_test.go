@@ -229,6 +229,7 @@ func nodesRun(t *testing.T, dir string) bool {
 // A cluster is healthy at once, replaces a master that was killed, and has its data after the next start.
 // Nodes end when their program is killed.
 func TestClusterSurvives(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 6), t.TempDir()
 	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", dir}
 	p := start(t, args...)
@@ -279,6 +280,7 @@ func TestClusterSurvives(t *testing.T) {
 
 // The port of the deployment is the proxy's, behind which are all keys.
 func TestProxyBeforeACluster(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 4), t.TempDir()
 	text, status := run(t, "proxy", "--replicas", "0", "--port", strconv.Itoa(port), "--dir", dir, "--detach")
 	defer run(t, "down", "--dir", dir)
@@ -298,6 +300,7 @@ func TestProxyBeforeACluster(t *testing.T) {
 }
 
 func TestOtherKinds(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"single", "replication", "sentinel"} {
 		t.Run(kind, func(t *testing.T) {
 			port, dir := reserve(t, 3), t.TempDir()
@@ -325,8 +328,10 @@ func TestOtherKinds(t *testing.T) {
 
 // With --tls nodes talk to each other and to clients with TLS only, also after the next start.
 func TestEncryptedDeployments(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"sentinel", "cluster", "proxy"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			port, dir := reserve(t, 7), t.TempDir()
 			for range 2 {
 				text, status := run(t, kind, "--tls", "--port", strconv.Itoa(port), "--dir", dir, "--detach")
@@ -511,6 +516,7 @@ func TestAdviceWorks(t *testing.T) {
 
 // The status tells a node that somebody has shut down from one that hangs.
 func TestStatusTellsHowNodesAre(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 3), t.TempDir()
 	if text, status := run(t, "replication", "--port", strconv.Itoa(port), "--dir", dir, "--detach"); status != 0 {
 		t.Fatalf("status %d\n%s", status, text)
@@ -533,6 +539,7 @@ func TestStatusTellsHowNodesAre(t *testing.T) {
 
 // The start and the status name the processes, also one that hangs, and a second deployment names the first.
 func TestProcessesAreNamed(t *testing.T) {
+	t.Parallel()
 	port, dir := reserve(t, 1), t.TempDir()
 	args := []string{"single", "--port", strconv.Itoa(port), "--detach", "--dir"}
 	text, status := run(t, append(args, dir)...)

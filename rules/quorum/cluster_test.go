@@ -207,6 +207,7 @@ func TestSlotsTakeTheirSafetyAlong(t *testing.T) { runSeeds(t, simulateMoves) }
 
 // A simulation in which hardly any move succeeds would show nothing.
 func TestSlotsMoveInTheSimulation(t *testing.T) {
+	t.Parallel()
 	const worlds, movesMin = 50, 150
 	moved := 0
 	for number := range uint64(worlds) {
@@ -218,6 +219,7 @@ func TestSlotsMoveInTheSimulation(t *testing.T) {
 }
 
 func TestEachPartOfQ9IsNeeded(t *testing.T) {
+	t.Parallel()
 	findViolations(t, simulateMoves, []omission{
 		{"the source notes the grant", 0, givesUnnoted, 1},
 		{"the target notes the claim", 0, takesUnnoted, 4},

@@ -177,6 +177,7 @@ func (r *ring) heal() int64 {
 }
 
 func TestClustersUnderFaults(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), uint64(*flagClusters)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed

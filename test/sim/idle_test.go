@@ -219,6 +219,7 @@ func textbookBytes(size int) int64 {
 // An idle node sends at most half of what one of Redis sends, and yet all nodes know within two node timeouts
 // who has vanished.
 func TestLargeClusters(t *testing.T) {
+	t.Parallel()
 	size := *flagNodes
 	c := newCrowd(t, size)
 	c.run(idleWarmMs)
@@ -234,6 +235,7 @@ func TestLargeClusters(t *testing.T) {
 
 // Nodes of other servers get the gossip that they understand, and they learn as soon as all others who has vanished.
 func TestLargeClustersWithOtherServers(t *testing.T) {
+	t.Parallel()
 	c := newCrowd(t, 120)
 	for i := 0; i < len(c.nodes); i += 4 {
 		c.nodes[i].foreign = true

@@ -80,6 +80,7 @@ func TestForgottenNodesComeBack(t *testing.T) {
 // A node of Redis that was removed still knows the others, and sends a Meet to one of them. This one takes it back at once, the
 // others only after a minute. If the node has forgotten the others before, only an operator can have sent it.
 func TestRemovedNodesComeByThemselves(t *testing.T) {
+	t.Parallel()
 	const banMs = 60_000
 	for seed := range uint64(20) {
 		r := newCluster(t, seed+1, 3, 1)

@@ -18,6 +18,7 @@ func (n *member) holdsDown(other *member) bool {
 // Masters that start again with old data, when the others have already agreed that they are down, do not take the places of
 // their replicas, which have newer data.
 func TestMastersReturnBeforeTheVotes(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(*flagClusters / 5) {
 		masters := 3 + 2*int(seed%4)
 		r := newCluster(t, seed+1, masters, 1)
@@ -51,6 +52,7 @@ func TestMastersReturnBeforeTheVotes(t *testing.T) {
 // While operators change cluster-node-timeout on one node after the other, with or without a restart, no two masters take writes
 // for the same slots.
 func TestNodeTimeoutChangesNodeByNode(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(*flagClusters) {
 		r := newCluster(t, seed+1, 3, 1)
 		to := int64(clusterTimeout * 5)
@@ -102,6 +104,7 @@ func TestMastersServeWhileTheNodeTimeoutChanges(t *testing.T) {
 
 // Masters that have started again still know for how long they may have let another one take writes.
 func TestVotersStartAgain(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		master, replica, voters := r.members[0], r.members[3], r.members[1:3]
@@ -127,6 +130,7 @@ func TestVotersStartAgain(t *testing.T) {
 // A master that starts again in the moment in which the others agree that it is down does not delay its replica: who has
 // answered it before that moment votes all the same.
 func TestMasterReturnsInTheMomentOfItsFailure(t *testing.T) {
+	t.Parallel()
 	longest := int64(0)
 	for seed := range uint64(*flagClusters) {
 		r := newCluster(t, seed+1, 3, 1)
@@ -150,6 +154,7 @@ func TestMasterReturnsInTheMomentOfItsFailure(t *testing.T) {
 // A master that has paused writes for its replica stands still until the pause is over. It does not take writes again before it
 // knows that the replica has replaced it.
 func TestMasterStandsStillWhileItHandsOver(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		r := newCluster(t, seed+1, 3, 1)
 		for _, n := range r.members {
@@ -177,6 +182,7 @@ func TestMasterStandsStillWhileItHandsOver(t *testing.T) {
 // A master is cut off from all others when its replica, for which it has paused writes, takes over. It does not take writes again
 // when the pause ends, although its node timeout is much longer (C6).
 func TestMasterIsCutOffWhileItHandsOver(t *testing.T) {
+	t.Parallel()
 	won := 0
 	for seed := range uint64(40) {
 		r := newCluster(t, seed+1, 3, 1)

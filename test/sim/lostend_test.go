@@ -11,6 +11,7 @@ import (
 // The machine of a master fails again and again, and the end of its log is lost. The master gets everything that any
 // of its replicas had, although connections break meanwhile and clients never stop writing.
 func TestReplicasGiveTheLostEndBack(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), uint64(*flagWorlds)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed

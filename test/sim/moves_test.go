@@ -237,6 +237,7 @@ func (n *member) unsettled() string {
 }
 
 func TestMovesUnderFaults(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), uint64(*flagMoves)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed

@@ -86,6 +86,7 @@ func (o *observers) look(n *node) {
 
 // No observer continues a diverged history, however many failovers, restarts and full resyncs it has missed.
 func TestObserversUnderFaults(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), uint64(*flagWorlds)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed

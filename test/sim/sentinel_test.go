@@ -298,6 +298,7 @@ func (g *guard) master(name string) int {
 }
 
 func TestSentinelsUnderFaults(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), uint64(*flagRings)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed
@@ -334,6 +335,7 @@ func TestSentinelsUnderFaults(t *testing.T) {
 // A site fails, and with it all masters. 17 Sentinels replace each of them in three times the time after which a master
 // counts as down, although all elections take place at once.
 func TestAllMastersAreReplacedAtOnce(t *testing.T) {
+	t.Parallel()
 	const guards = 17
 	w := newRing(t, max(*flagSeed, 1), guards, *flagMasters, 1, guards/2+1, ringDownAfter)
 	w.run(4000) // time for the Sentinels to find each other
@@ -383,6 +385,7 @@ func (g *guard) starve(waitMs int) {
 // Nine Sentinels run for some milliseconds at a time only, and then wait for a processor for up to 1.5 s, so many of them
 // begin a failover before they hear of each other. They do not split their votes again and again.
 func TestStarvedSentinelsAgreeSoon(t *testing.T) {
+	t.Parallel()
 	const rings = 25
 	total := 0
 	for seed := uint64(1); seed <= rings; seed++ {

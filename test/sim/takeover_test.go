@@ -38,6 +38,7 @@ func served(n *member, without bus.ID) bool {
 
 // A master that has lost its data, and perhaps nodes.conf as well, is replaced by a replica that has them.
 func TestReplicasSaveLostData(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(40) {
 		r := newCluster(t, seed+1, 3, 1+int(seed%2))
 		n, other := r.members[0], r.members[1]
@@ -99,6 +100,7 @@ func TestOnlyOwnDataCount(t *testing.T) {
 // somebody last heard the master, whatever has happened to the other nodes, and whatever time their hosts believe it is.
 // Before that, it gives the master as long to come back as data are valid.
 func TestAgeOfLoadedData(t *testing.T) {
+	t.Parallel()
 	const longer = 10*clusterTimeout + 10_000 + 5000 // for how long data are valid, and some more
 	for name, c := range map[string]struct {
 		away     int64 // how long the master goes on without the replica, ms
@@ -190,6 +192,7 @@ func TestMasterTakesItsSlotsBack(t *testing.T) {
 // An operator who asks a replica a second time to take over, while the votes for the first time are on their way, loses no
 // write (C5).
 func TestTakeoverAskedForTwice(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(200) {
 		r := newCluster(t, seed+1, 3, 1)
 		to := r.members[3]
@@ -208,6 +211,7 @@ func TestTakeoverAskedForTwice(t *testing.T) {
 // A master that has paused writes for its replica starts again, and goes on without knowing of the pause. The replica gives up,
 // and loses no write (C5).
 func TestMasterStartsAgainWhilePaused(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		r := newCluster(t, seed+1, 3, 1)
 		master, to := r.members[0], r.members[3]
@@ -235,6 +239,7 @@ func TestMasterStartsAgainWhilePaused(t *testing.T) {
 // A master whose nodes.conf is an old one, by which the node follows what is its replica now, does not wait for this
 // replica in vain, and no write is lost.
 func TestMasterRestoredAsReplica(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		masters := 1 + int(seed%3)
 		r := newCluster(t, seed+1, masters, 1+int(seed%2))
@@ -274,6 +279,7 @@ func TestMasterRestoredAsReplica(t *testing.T) {
 
 // Half of all masters fail at once, and each one is replaced by a replica of its own.
 func TestHalfOfAllMastersFail(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		masters := 5 + int(seed)*2
 		r := newCluster(t, seed+1, masters, 2)
