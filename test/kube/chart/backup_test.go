@@ -130,7 +130,7 @@ func TestMistakesInTheValuesOfTheBackupAreReported(t *testing.T) {
 		"keep: 14":                                             "backup.keep must be a duration",
 		"s3: {url: 's3://b'}, persistence: {existingClaim: c}": "two repositories",
 	} {
-		if _, err := renderChart(ourChart, "backup: {enabled: true, "+values+"}"); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := renderChart(t, ourChart, "backup: {enabled: true, "+values+"}"); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: have %v, want %q", values, err, want)
 		}
 	}

@@ -140,7 +140,7 @@ func TestUpgradeFromBitnamiChangesNothingForbidden(t *testing.T) {
 	for name := range variants() {
 		t.Run(name, func(t *testing.T) {
 			theirs := dir + map[bool]string{true: "/redis-cluster", false: "/redis"}[strings.HasPrefix(name, "cluster")]
-			old, err := renderChart(theirs, valuesOf(name)...)
+			old, err := renderChart(t, theirs, valuesOf(name)...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -190,7 +190,7 @@ func TestValuesWithoutMeaningAreReported(t *testing.T) {
 		"master: {resourcesPreset: huge}":                      "resourcesPreset huge is none of",
 		"sentinel: {enabled: true, quorum: 4}":                 "sentinel.quorum is larger",
 	} {
-		if _, err := renderChart(ourChart, values); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := renderChart(t, ourChart, values); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: have %v, want %q", values, err, want)
 		}
 	}

@@ -2,31 +2,42 @@ package chart
 
 import (
 	"fmt"
-	"io"
-	"log/slog"
 	"maps"
-	"path"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v4/pkg/chart/common"
-	"helm.sh/helm/v4/pkg/chart/common/util"
-	"helm.sh/helm/v4/pkg/chart/v2/loader"
-	"helm.sh/helm/v4/pkg/engine"
+	apps "k8s.io/api/apps/v1"
+	autoscaling "k8s.io/api/autoscaling/v2"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	policy "k8s.io/api/policy/v1"
+	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/json"
-	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
+
+	"kvorum/internal/need"
 )
 
-func TestMain(m *testing.M) {
-	slog.SetDefault(slog.New(slog.NewTextHandler(io.Discard, nil))) // Helm tells of the link in the chart at every load
-	m.Run()
-}
+// scheme has the API groups that the charts may use.
+var scheme = func() *runtime.Scheme {
+	s := runtime.NewScheme()
+	groups := runtime.NewSchemeBuilder(apps.AddToScheme, autoscaling.AddToScheme, batch.AddToScheme, core.AddToScheme,
+		networking.AddToScheme, policy.AddToScheme, rbac.AddToScheme)
+	if err := groups.AddToScheme(s); err != nil {
+		panic(err)
+	}
+	return s
+}()
 
 const (
 	ourChart     = "../../../contrib/chart"
@@ -67,39 +78,42 @@ func every[T any](objects map[string]meta.Object) (all []*T) {
 }
 
 // renderChart renders a chart for the release "my". Later values win.
-func renderChart(dir string, values ...string) (*release, error) {
-	c, err := loader.Load(dir)
-	if err != nil {
-		return nil, err
-	}
-	given := map[string]any{}
-	for _, text := range values {
-		more, err := loader.LoadValues(strings.NewReader(text))
-		if err != nil {
-			return nil, err
+func renderChart(t *testing.T, dir string, values ...string) (*release, error) {
+	t.Helper()
+	helm := exec.Command(need.Program(t, "helm"), "install", "my", dir, "--namespace", namespace, "--dry-run=client", "--output", "yaml")
+	helm.Env = []string{"HOME=" + t.TempDir()} // no cluster, no plugins
+	files := t.TempDir()
+	for i, text := range values {
+		file := filepath.Join(files, strconv.Itoa(i)+".yaml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		given = loader.MergeMaps(given, more)
+		helm.Args = append(helm.Args, "--values", strconv.Quote(file)) // the option takes CSV, and names of tests have commas
 	}
-	caps := common.DefaultCapabilities.Copy()
-	caps.KubeVersion = common.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
-	all, err := util.ToRenderValues(c, given, common.ReleaseOptions{Name: "my", Namespace: namespace, IsInstall: true}, caps)
+	var stderr strings.Builder
+	helm.Stderr = &stderr
+	out, err := helm.Output()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %s", err, &stderr)
 	}
-	files, err := engine.Render(c, all)
-	if err != nil {
-		return nil, err
+
+	var rendered struct {
+		Manifest string
+		Hooks    []struct{ Manifest string }
+		Info     struct{ Notes string }
 	}
-	r := &release{objects: map[string]meta.Object{}}
-	for name, text := range files {
-		if path.Base(name) == "NOTES.txt" {
-			r.notes = text
-			continue
-		}
-		for document := range strings.SplitSeq("\n"+text, "\n---") {
-			if err := r.add([]byte(document)); err != nil {
-				return nil, fmt.Errorf("%s: %w\n%s", name, err, document)
-			}
+	if err := yaml.Unmarshal(out, &rendered); err != nil {
+		t.Fatal(err)
+	}
+	documents := strings.Split("\n"+rendered.Manifest, "\n---")
+	for _, hook := range rendered.Hooks {
+		documents = append(documents, hook.Manifest)
+	}
+
+	r := &release{objects: map[string]meta.Object{}, notes: rendered.Info.Notes}
+	for _, document := range documents {
+		if err := r.add([]byte(document)); err != nil {
+			return nil, fmt.Errorf("%w\n%s", err, document)
 		}
 	}
 	return r, nil
@@ -111,7 +125,7 @@ func (r *release) add(document []byte) error {
 	if err := yaml.UnmarshalStrict(document, &fields); err != nil || fields == nil {
 		return err
 	}
-	strict := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, json.SerializerOptions{Yaml: true, Strict: true})
+	strict := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme, scheme, json.SerializerOptions{Yaml: true, Strict: true})
 	decoded, _, err := strict.Decode(document, nil, nil)
 	if runtime.IsNotRegisteredError(err) && fields["apiVersion"] == "monitoring.coreos.com/v1" {
 		decoded, err = &unstructured.Unstructured{Object: fields}, nil
@@ -136,7 +150,7 @@ func render(t *testing.T, values ...string) *release {
 // renderChecked renders a chart, and checks the result by Kubernetes's rules.
 func renderChecked(t *testing.T, dir string, values ...string) *release {
 	t.Helper()
-	r, err := renderChart(dir, values...)
+	r, err := renderChart(t, dir, values...)
 	if err != nil {
 		t.Fatal(err)
 	}
