@@ -1,10 +1,11 @@
-# Everything a developer runs, and what CI runs: CI calls `make test`.
+# Everything a developer runs, and what CI runs: CI calls `make test`, then the rest of `make test-all`.
 #
 #   make build            bin/kvorum, one static binary
 #   make run              build, then a cluster of six nodes from 127.0.0.1:6379 on; RUNDIR=... has its data
-#   make test             all checks; installs the Debian packages they need
-#   make quick            format, lint, short unit tests and simulations: before each commit
-#   make lint race        parts of it; staticcheck runs on all code
+#   make test             the whole product in under ten minutes; needs only Go, and installs nothing
+#   make test-all         all checks of CI; needs root, and installs the Debian and npm packages they need
+#   make quick            format, lint, short unit tests and simulations, without the binary
+#   make lint race        single steps of test-all; also vet, staticcheck, unit, system, portable, cross
 #   make peers            installs Redis 8.8 and Valkey 9.1 into PEERS, if there is micromamba
 #   make newer            quick tests with them; without them they are skipped
 #   make newer-all        also the long and the random tests, with each of them as the reference server
@@ -61,7 +62,8 @@ HANGS       := -timeout 1200s
 PROFILE     := tools/hot.pgo
 # The program, its tests and the checks are compiled with the same flags, so that they share their packages.
 export CGO_ENABLED := 0
-export GOFLAGS := $(GOFLAGS) -trimpath '-pgo=$(CURDIR)/$(PROFILE)'
+# With fewer garbage collections the compiler takes a quarter less time. -toolexec keeps the setting away from tests and servers.
+export GOFLAGS := $(GOFLAGS) -trimpath '-pgo=$(CURDIR)/$(PROFILE)' '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -e -o pipefail -c
@@ -71,20 +73,33 @@ SHELL       := /bin/bash
 # its tests would be left out without a word.
 dirs = $(foreach d,$(1),$(if $(wildcard $(d)/.),./$(d)/...,$(error Makefile names the folder $(d), which does not exist)))
 
-# Those that take longest come first: the others run beside them.
-UNIT_PKGS      = $$($(GO) list ./server ./engine ./... | grep -v -e '^kvorum/test' -e '^kvorum/bench' -e '^kvorum/internal/lint$$')
-RACE_PKGS     := $(call dirs,internal/lockorder server kvorumtest frontend persist engine netloop resp config command feed pubsub tracking client \
+# only NAMES gives the pattern of exactly these tests, and having NAMES their packages.
+only   = "^($$(echo $(1) | tr ' ' '|'))\$$"
+having = $$(grep -rlF --include='*_test.go' $(foreach name,$(1),-e 'func $(name)') . | xargs -n 1 dirname | sort -ur)
+
+CPUS    := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
+# What vet finds, the step vet has found.
+GOTEST  := $(GO) test -vet=off $(HANGS)
+# Many tests wait for timers, so more of them run at a time than there are CPUs. Four in one process fit into `ulimit -n 1024`.
+OVERLAP := -p $$(($(CPUS) + 1)) -parallel 4
+
+# Those that take longest come first: the others run beside them. internal/lint fails if a package with tests is in no list.
+UNIT_PKGS     := $(call dirs,server programs/up engine programs/restore kvorumtest netloop rules proxy data command programs internal \
+	acl admin base certs client cmd config feed frontend metrics nodes persist process pubsub remote resp script tracking)
+# The part of SYSTEM_PKGS that `make test` runs, too.
+SMOKE_PKGS    := $(call dirs,test/smoke test/upgrade test/reference test/suite bench)
+RACE_PKGS     := $(call dirs,server engine kvorumtest internal/lockorder frontend persist netloop resp config command feed pubsub tracking client \
 	base/clock base/hist base/logx data/ds data/keyspace data/mem data/object)
 MEMDEBUG_PKGS := $(call dirs,internal/lockorder engine command data/ds data/keyspace data/mem data/object)
 PORTABLE_PKGS := $(call dirs,server frontend netloop)
-SYSTEM_PKGS   := $(call dirs,test/interop test bench)
+SYSTEM_PKGS   := $(call dirs,test/move test/cluster test/interop test/pages test bench)
 CROSS         := linux/arm64 darwin/arm64
 
 # The comment at the top of this file.
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build built run test quick deps profile check fmt vet staticcheck lint unit race memdebug portable system peers newer newer-all \
+.PHONY: help build built run test test-all test-rest quick deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
 	fuzz fuzz-short cross scripts random compressed lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test install clean
 
 build:
@@ -106,17 +121,46 @@ run: build
 	fi
 	exec bin/kvorum up cluster --masters 3 --replicas 1 --port 6379 --dir '$(RUNDIR)/cluster' $(RUNFLAGS)
 
-# Cheap checks first: a wrong format should not cost ten minutes.
-test: deps
-	$(MAKE) check
+# The unit tests that keep a CPU busy for longest. `make test` leaves them to the step unit-long.
+LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitIntoALoweredLimitAndArriveByRestore \
+	TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing TestDoctorEstimatesWhatCompressionSaves TestSnapshotOfWhatFallsApart \
+	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
+	TestDebuggedScriptsWorkOnACopy
+SHORT_SIM := ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
 
+test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
+
+# Go's test cache does not know of the binary, so the tests that run it have -count=1.
+test: fmt build
+	@echo 'Compiling and running the tests. Each package gets a line when it ends.'
+	@status=0; { \
+		$(GOTEST) $(OVERLAP) -json -skip $(call only,$(LONG_UNIT_TESTS)) $(TESTFLAGS) $(UNIT_PKGS) || status=1; \
+		$(GOTEST) $(OVERLAP) -json -count=1 $(TESTFLAGS) $(SMOKE_PKGS) || status=1; \
+		$(GOTEST) -json $(TESTFLAGS) $(SHORT_SIM) || status=1; \
+		exit $$status; \
+	} | $(GO) run ./internal/testreport || status=1; \
+	echo 'Left to make test-all: Redis and client libraries as counterparts, long tests, fuzzing, -race, vet, staticcheck, other platforms.'; \
+	exit $$status
+
+# The steps of test-all after `make test`. cross only compiles, so it can use the CPU time that the tests leave.
+REST := --background=cross vet staticcheck unit-long system newer race portable fuzz-short package-try
+
+# A test that lacks a program or a permission fails here, instead of being skipped: see internal/need.
+test-all test-rest: export KVORUM_STRICT ?= 1
+test-all: deps
+	@tools/steps.sh test $(REST)
+
+test-rest: deps
+	@tools/steps.sh $(REST)
+
+# test-all with what this machine has: it installs no Debian or npm packages, and skips the tests that lack them.
 check:
-	@tools/steps.sh fmt vet staticcheck lint package-try unit system newer race portable cross fuzz-short
+	@tools/steps.sh test $(REST)
 
-# For the time between two commits. It installs nothing, and leaves out programs/up, whose tests wait for whole deployments.
-quick: fmt lint
-	$(GOTEST) -short $(TESTFLAGS) $$(printf '%s\n' $(UNIT_PKGS) | grep -vx kvorum/programs/up)
-	$(GOTEST) ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
+# For the time between two commits. It leaves out programs/up, whose tests wait for whole deployments.
+quick: fmt
+	$(GOTEST) $(OVERLAP) -short $(TESTFLAGS) $$($(GO) list $(UNIT_PKGS) | grep -vx kvorum/programs/up)
+	$(GOTEST) $(SHORT_SIM)
 
 deps:
 	@tools/deps.sh
@@ -134,7 +178,7 @@ vet:
 	$(GO) vet -tags portable $(call tagged,portable)
 
 # A fixed version: a new one may find more, and is raised on purpose.
-STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK := GOGC=400 GOMEMLIMIT=3GiB $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 staticcheck:
 	$(STATICCHECK) ./...
 	cd test/kube && $(STATICCHECK) ./...
@@ -144,41 +188,36 @@ staticcheck:
 lint:
 	$(GO) test -count=1 ./internal/lint
 
-# What vet finds, the step vet has found.
-GOTEST := $(GO) test -vet=off $(HANGS)
-
 unit:
-	$(GOTEST) $(TESTFLAGS) $(UNIT_PKGS)
+	$(GOTEST) $(OVERLAP) $(TESTFLAGS) $(UNIT_PKGS)
+
+unit-long:
+	$(GOTEST) $(OVERLAP) -run $(call only,$(LONG_UNIT_TESTS)) $(TESTFLAGS) $(call having,$(LONG_UNIT_TESTS))
 
 # Conformance, interoperability and histories: they run the built server beside redis-server, which the test cache
 # does not know of. Most of the time they wait for servers, so more of them run at a time than there are processors.
-system: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 system: build
-	$(GOTEST) -count=1 -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) $(TESTFLAGS) $(SYSTEM_PKGS)
+	$(GOTEST) -count=1 -parallel $$((2 * $(CPUS))) $(TESTFLAGS) $(SYSTEM_PKGS)
 
 PEERS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/peers
 peers:
 	@tools/peers.sh '$(PEERS)'
-
-# only NAMES gives the pattern of exactly these tests.
-only = "^($$(echo $(1) | tr ' ' '|'))\$$"
 
 # The tests with the peers that are quick, and do not depend on the speed of the machine. The step system skips NEWER_TESTS, which
 # need the peers, and runs the others with Debian's server.
 NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases TestSlotStatsAreThoseOfValkey \
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
-	TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
+	TestZonesWithValkey TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
 NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb
 ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
-newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'
 	@tools/with-peers.sh '$(PEERS)' $(GOTEST) -count=1 -v -run $(call only,$(NEWER_TESTS)) $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
 	@$(EACH_PEER) 'the scripts' $(GOTEST) -count=1 ./command/all ./config -run Script -oracle @SERVER@
 	@$(EACH_PEER) 'the random commands' $(GOTEST) -count=1 ./test/conformance -run $(call only,TestStreamsOnOneLoop) -streams 10
-	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster
+	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) $(OVERLAP) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster
 
 # What else passes with each peer, but takes long, is random or depends on timing.
 LONG_RING_TESTS    := TestCoordinatedFailover TestDeploymentIsExchangedNodeByNode TestMasterIsReplaced TestManualFailover \
@@ -194,19 +233,20 @@ newer-all: newer
 	@$(EACH_PEER) 'Cluster' $(GOTEST) -count=1 -run $(call only,$(LONG_CLUSTER_TESTS)) $(TESTFLAGS) ./test/cluster
 
 # Builds with the race detector also have all checks of memdebug: internal/lint holds them to the same files.
+# They share no package with other builds, so they leave out the profile and DWARF, which only cost time here.
 race:
-	CGO_ENABLED=1 $(GOTEST) -short -race $(TESTFLAGS) $(RACE_PKGS)
+	CGO_ENABLED=1 $(GOTEST) $(OVERLAP) -pgo=off -gcflags=all=-dwarf=false -short -race $(TESTFLAGS) $(RACE_PKGS)
 
 # For machines without a C compiler, which the race detector needs.
 memdebug:
-	$(GOTEST) -short -tags memdebug $(TESTFLAGS) $(MEMDEBUG_PKGS)
+	$(GOTEST) $(OVERLAP) -short -tags memdebug $(TESTFLAGS) $(MEMDEBUG_PKGS)
 
 portable:
-	$(GOTEST) -short -tags portable $(TESTFLAGS) $(PORTABLE_PKGS)
+	$(GOTEST) $(OVERLAP) -short -tags portable $(TESTFLAGS) $(PORTABLE_PKGS)
 
 # The system tests are for Linux, and their libraries take as long to compile as all else. Nobody runs these builds:
 # without optimization they take a quarter less time.
-cross: PLAIN := -pgo=off -gcflags='all=-N -l'
+cross: PLAIN := -pgo=off -gcflags='all=-N -l -dwarf=false'
 cross:
 	@for t in $(CROSS); do \
 		echo "$$t"; \
@@ -272,7 +312,7 @@ sim:
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
 
 # The release from which the operator of the histories upgrades.
-RELEASED := 4044435a
+RELEASED := 0079528c
 bin/kvorum-$(RELEASED):
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
 		GOFLAGS=-trimpath $(GO) -C "$$src" build -o '$(CURDIR)/$@' ./cmd/kvorum
@@ -281,7 +321,7 @@ histories: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
 histories: export KVORUM_RELEASED ?= $(CURDIR)/bin/kvorum-$(RELEASED)
 histories: deps build $(if $(KVORUM_RELEASED),,bin/kvorum-$(RELEASED))
 	$(GO) test -count=1 -timeout 0 -v -run Histories -skip Operator ./test/quorum -faults 500
-	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel $$((2 * $$(getconf _NPROCESSORS_ONLN))) ./test/quorum \
+	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel $$((2 * $(CPUS))) ./test/quorum \
 		-deployments 50 -faults 20 -recovery 10s
 
 chaos:
@@ -367,8 +407,8 @@ chart-test: HANGS = -timeout 7200s
 chart-test: ARCHS = $(shell $(GO) env GOHOSTARCH)
 chart-test: image
 	@tools/deps.sh containers
-	$(KUBETEST) ./chart
 	@tools/kube-tools.sh '$(KUBETOOLS)'
+	PATH='$(abspath $(KUBETOOLS))/helm4/bin':"$$PATH" $(KUBETEST) ./chart
 	KVORUM_KUBE_TOOLS='$(abspath $(KUBETOOLS))' $(KUBETEST) -parallel 2 -v ./release $(CHARTFLAGS)
 
 clean:

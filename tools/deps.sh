@@ -60,7 +60,7 @@ client_libraries() {
 	npm --prefix "$dir" ci --loglevel=error --fetch-timeout=30000 </dev/null && return
 	echo "npm could not install the client libraries that test/interop runs." >&2
 	echo "Install them by hand:  npm --prefix $dir ci" >&2
-	echo "or test without them:  KVORUM_NO_NODE=1 make test" >&2
+	echo "or test without them:  KVORUM_NO_NODE=1 make test-all" >&2
 	return 1
 }
 if [ "${#need[@]}" -eq 0 ]; then

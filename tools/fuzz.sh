@@ -17,7 +17,7 @@ if [ "${1-}" = --package ]; then # --package DIR PACKAGE TIME BUILDFLAGS
 	work=$(mktemp -d)
 	trap 'rm -rf "$work"' EXIT
 	# shellcheck disable=SC2086 # flags are words
-	go test $5 -vet=off -ldflags=-w -c -o "$work/test" "$package" || exit 1
+	go test $5 -vet=off -ldflags='-s -w' -c -o "$work/test" "$package" || exit 1
 	cd "$dir" || exit 1
 	targets=$("$work/test" -test.list '^Fuzz') || { echo "$targets"; exit 1; }
 	status=0

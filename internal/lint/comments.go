@@ -42,7 +42,7 @@ func commentFault(line string, keys map[string]bool) string {
 		return "write TODO(topic): what, when it matters; or do it now"
 	}
 	if tags, ok := strings.CutPrefix(line, "go:build "); ok && strings.Contains(tags, "race") != strings.Contains(tags, "memdebug") {
-		return "the build tags race and memdebug must choose the same files: make test runs only the tests with the race detector"
+		return "the build tags race and memdebug must choose the same files: make test-all runs only the tests with the race detector"
 	}
 	if !compatMark.MatchString(line) {
 		return ""

@@ -23,7 +23,7 @@ const (
 
 func needPrometheus(t *testing.T) {
 	if os.Getenv("KVORUM_PROMETHEUS") == "" {
-		t.Skip("needs Prometheus, which make test does not install: make metrics runs this test")
+		t.Skip("needs Prometheus, which make deps does not install: make metrics runs this test")
 	}
 }
 
