@@ -213,7 +213,7 @@ func (r *request) run(server Server, out io.Writer) error {
 // recordWarning says what the restore of a cluster node does to the records of pool migrations. records are those that the backup has.
 func recordWarning(records []string) string {
 	const advice = " Proxies with moves_to may then refuse requests or change sides: check INFO proxy, and see " +
-		`"If the cluster loses the record" in docs/ops/proxy.md.`
+		`"If the cluster loses the record" in docs/ops/pool-migration.md.`
 	if len(records) == 0 {
 		return "The backup has no record of a pool migration. If this shard has one, the restore removes it." + advice
 	}

@@ -15,7 +15,7 @@ import (
 // later. Without such a memory, an old server that is still frozen shows that there has been a cutover.
 
 // LossManual names the part of the manual that has the procedures of LossAdvice.
-const LossManual = `"If the cluster loses the record" in docs/ops/proxy.md`
+const LossManual = `"If the cluster loses the record" in docs/ops/pool-migration.md`
 
 // LossAdvice tells an operator how to go on after the loss of a record or of keys.
 func (s *Store) LossAdvice() string {

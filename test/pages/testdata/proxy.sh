@@ -1,33 +1,7 @@
-# Here the PATH begins with the script of page.sh, which would lose the name of the link.
-#replace "$(command -v kvorum)" => /usr/bin/kvorum
 cd /run
-for port in 7001 7002; do
-	/usr/bin/kvorum server --port $port --save '' --repl-diskless-sync-delay 0 --daemonize yes --pidfile /run/$port.pid --logfile /run/$port.log
-done
-
-## From twemproxy
-shows carl redis-cli -p 22121 GET user:3
-kill $(cat shop.pid)
-mkdir -p /etc/nutcracker
-sed 's/22121/22122/' shop.yml >/etc/nutcracker/nutcracker.yml
-# The real twemproxy need not be installed: this program answers for it.
-printf '#!/bin/bash\necho twemproxy\n' >/usr/sbin/nutcracker
-chmod 755 /usr/sbin/nutcracker
-restart() {
-	if ! /usr/sbin/nutcracker -d -p /run/nutcracker.pid -o /run/nutcracker.log | grep twemproxy; then
-		shows carl redis-cli -p 22122 GET user:3
-		kill $(cat /run/nutcracker.pid)
-	fi
-}
-#replace sudo systemctl restart nutcracker => restart
-
-## Cluster pools
-shows open redis-cli -p 22131 GET order:1
-
-## From fixed servers to a cluster
-# A busy machine can need longer than the default for the end of a move. test/move tests the default.
-#replace --from-pool users.yml => --from-pool users.yml --hold 100000
 
 ## Reloading the configuration
-shows carl redis-cli -p 22151 GET user:3
+shows open redis-cli -p 22131 GET order:1
+
+## Backend connections
 shows pears redis-cli -p 22141 GET cart:2
