@@ -1,12 +1,23 @@
 systemctl stop kvorum
 
+## Create a cluster
+# start_hosts runs six servers with the page's configuration, each at its own address.
+start_hosts() {
+	for host in 10.0.1.{1..6}; do
+		ip address add $host/32 dev lo
+		mkdir /run/$host
+		kvorum server /run/part.conf --bind $host --bind-source-addr $host --dir /run/$host
+	done
+}
+#replace kvorum cluster create 10.0.1.1 => start_hosts; kvorum cluster create 10.0.1.1
+
 ## Planned failover
 shows master_link_status:up redis-cli -p 7003 INFO replication
 #replace redis-cli -p 7000 SHUTDOWN FAILOVER => shows role:master redis-cli -p 7003 INFO replication; redis-cli -p 7003 SHUTDOWN FAILOVER
 
 ## Changing IP addresses
-#replace 10.0.1.1:7000 10.0.1.2:7000 10.0.1.3:7000 => 127.0.0.1:7100 127.0.0.1:7101 127.0.0.1:7102 127.0.0.1:7103 127.0.0.1:7104 127.0.0.1:7105
-#replace 10.0.1.1:7000 => 127.0.0.1:7100
+#replace 10.0.2.1:6379 10.0.2.2:6379 10.0.2.3:6379 => 10.0.1.{1..6}:6379 -a PASSWORD
+#replace 10.0.2.1:6379 => 10.0.1.1:6379 -a PASSWORD
 
 ## Add a node and reshard
 /usr/bin/kvorum up down >/run/output
