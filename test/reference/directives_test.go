@@ -13,11 +13,13 @@ import (
 
 const directivesPage = "docs/reference/directives.md"
 
-// notOwn are the directives in kvorum.conf that Redis or Valkey has, and that the recorded CONFIG GET of version 7.2 lacks.
+// notOwn are the directives in kvorum.conf that Redis, RedisBloom or Valkey has, and that the recorded CONFIG GET of version 7.2 lacks.
 var notOwn = []string{
 	"port", "dir", "unixsocket", "log-format", "log-timestamp-format",
 	"cluster-databases", "cluster-slot-migration-log-max-len", "cluster-slot-stats-enabled",
 	"commandlog-request-larger-than", "commandlog-reply-larger-than", "commandlog-large-request-max-len", "commandlog-large-reply-max-len",
+	"bf-error-rate", "bf-initial-size", "bf-expansion-factor",
+	"cf-initial-size", "cf-bucket-size", "cf-max-iterations", "cf-expansion-factor", "cf-max-expansions",
 }
 
 // kvorum's own directives are shown with their paragraphs of kvorum.conf, so that they are explained in one place.
