@@ -76,7 +76,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	status, out, _ = run("--report", name)
-	for _, line := range []string{"3 keys, ", "set-hashtable  1", "user:   2", "expired          1", "biggest keys"} {
+	for _, line := range []string{"3 keys, ", "set-hashtable  1", "user:   2", "\nTTL  ", "expired          1", "biggest keys"} {
 		if status != 0 || !strings.Contains(out, line) {
 			t.Errorf("status %d, no %q in\n%s", status, line, out)
 		}

@@ -191,7 +191,7 @@ func (r *report) write(out io.Writer, asJSON bool) error {
 		title    string
 		rows     []share
 		optional bool
-	}{{"type", sorted(r.types), false}, {"module type", sorted(r.modules), true}, {"prefix", prefixes, false}, {"due", r.due, false}} {
+	}{{"type", sorted(r.types), false}, {"module type", sorted(r.modules), true}, {"prefix", prefixes, false}, {"TTL", r.due, false}} {
 		if t.optional && len(t.rows) == 0 {
 			continue
 		}
