@@ -32,7 +32,7 @@ const programs = `kvorum: a Redis-compatible in-memory data store
 usage: kvorum <program> [arguments]
 
 programs:
-  up        start a local deployment: cluster, sentinel, replication, single
+  up        start a local deployment: cluster, sentinel, replication, proxy, single
   cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
   shared    set users, settings and functions once for a whole deployment
   dashboard web dashboard to monitor and manage a deployment
