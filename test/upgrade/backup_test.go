@@ -1,7 +1,9 @@
 package upgrade
 
 import (
+	"bytes"
 	"os/exec"
+	"strconv"
 	"testing"
 
 	"kvorum/test/peer"
@@ -9,25 +11,61 @@ import (
 
 // The repository has a base with the key base, a stream that changes it and fills a list in database 3, a FLUSHALL, and the key after.
 func TestReleasedBackupIsRestored(t *testing.T) {
-	run := func(command string, options ...string) {
-		t.Helper()
-		args := append([]string{"backup", command, "testdata/backup-1"}, options...)
-		if out, err := exec.Command(peer.Binary(t), args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
-		}
-	}
-	run("verify")
+	t.Parallel()
+	const repository = "testdata/backup-1"
+	runBackup(t, "verify", repository)
 	s := peer.StartKvorum(t)
 	c := dial(t, s)
-	run("restore", "--to", s.Sock(), "--at", "2026-12-30T08:58:24Z")
+	runBackup(t, "restore", repository, "--to", s.Sock(), "--at", "2026-12-30T08:58:24Z")
 	if keys := c.Must("KEYS", "*"); len(keys.Elems) != 1 || string(keys.Elems[0].Str) != "after" {
 		t.Errorf("the last point has %s", keys.Text())
 	}
 	c.Must("FLUSHALL")
-	run("restore", "--to", s.Sock(), "--before-flush")
+	runBackup(t, "restore", repository, "--to", s.Sock(), "--before-flush")
 	base := c.Must("GET", "base")
 	c.Must("SELECT", "3")
 	if list := c.Must("LRANGE", "list", "0", "-1"); string(base.Str) != "2" || len(list.Elems) != 2 {
 		t.Errorf("before the flush: %s, %s", base.Text(), list.Text())
 	}
+}
+
+// The sample backup is the repository of a cluster with two shards and shared entries. Each key is in a base, and changes in the stream.
+func TestReleasedClusterBackupIsRestored(t *testing.T) {
+	t.Parallel()
+	eachSample(t, "backup", func(t *testing.T, repository string) {
+		runBackup(t, "verify", repository)
+		s := peer.StartKvorum(t, "--bind", "127.0.0.1", "--port", strconv.Itoa(peer.ReservePort(t)), "--user", "old", "on")
+		runBackup(t, "restore", repository, "--to", s.Sock())
+		c := dial(t, s)
+		for request, want := range map[string]string{
+			"DBSIZE":                               "7",
+			"MGET base deleted":                    "[2 nil]",
+			"PEXPIRETIME base":                     strconv.Itoa(farFuture),
+			"JSON.GET json":                        `{"n":2}`,
+			"BF.MEXISTS bloom base stream absent":  "[1 1 0]",
+			"CF.MEXISTS cuckoo base stream absent": "[1 1 0]",
+			"CMS.QUERY countmin stream":            "[3]",
+			"TOPK.LIST topk":                       "[stream]",
+			"TDIGEST.MAX tdigest":                  "5",
+			"FCALL total 0":                        "7",
+		} {
+			c.talk().Want(request, want)
+		}
+		entries := runBackup(t, "shared", repository)
+		c.Must("SHARED", "MERGE", entries)
+		c.wantSharedEntries(entries)
+	})
+}
+
+// runBackup runs kvorum backup, and returns its standard output.
+func runBackup(t *testing.T, args ...string) string {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.Command(peer.Binary(t), append([]string{"backup"}, args...)...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("backup %v: %v\n%s%s", args, err, out, &stderr)
+	}
+	return string(out)
 }

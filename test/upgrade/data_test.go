@@ -22,6 +22,9 @@ func dial(t testing.TB, s *peer.Server) *client {
 	return &client{talk.Dial(t, s)}
 }
 
+// talk returns the same connection, for requests and replies as lines of text.
+func (c *client) talk() talk.Client { return talk.Client{Conn: c.Conn, T: c.T} }
+
 // info returns a field of INFO.
 func (c *client) info(name string) string {
 	c.T.Helper()

@@ -1,25 +1,26 @@
-// Package upgrade tests two promises to users of kvorum: this version loads all data that a
-// released version has stored, and it still has the commands, options, directives and flags of
-// the released version.
+// Package upgrade tests backward compatibility: this version loads all files that a released version has written, and still has its
+// commands, options, directives, flags and Go API. The tests need only Go: no Redis, no git and no root.
 //
-// testdata has a folder for each released version, written by the binary of this version:
+// testdata has a directory for each release, named after its commit, with files that its binary has written. They are never regenerated.
 //
-//	dump-9.rdb ... dump-12.rdb   files of RDB version 9 to 12
-//	appendonlydir/               a log with a base, a rewrite behind it, and its history
-//	commands/appendonlydir/      the same log with a base that is written as commands
-//
-//	data.txt                     the data in each file, as that binary has shown them
+//	dump-9.rdb ... dump-12.rdb   RDB versions 9 to 12; from f72d078f on with JSON and the probabilistic types
+//	appendonlydir/               an AOF after a rewrite, with its history file
+//	commands/appendonlydir/      the same AOF with a base that is written as commands
+//	data.txt                     the data in each of these, as that binary has shown them
 //	surface.txt                  its commands, directives and programs
+//	api.txt                      the API of its Go packages; api_test.go says what is pinned
 //
-// The folder of 4044435a has the files of a group with min-sync-replicas, which group_test.go describes,
-// and the records of a pool's migration, which migration_test.go describes. That of 58192e9a has only
-// a nodes.conf, a sentinel.conf, an ACL file and functions, which state_test.go describes.
+// Value compression changes none of these formats. This command writes the files for a new release:
 //
-// From f72d078f on, the data include JSON and the probabilistic types.
+//	KVORUM_SERVER=/path/to/released/kvorum go test ./test/upgrade -run Write -write testdata/COMMIT -tree /path/to/released/source
 //
-// The folder backup-1 is a repository of kvorum backup in format 1.
+// The other samples are copied from running deployments, when a release writes them differently. Each test file describes the scenario:
 //
-// A release that changes a format, or adds a command or directive, gets a folder of its own:
-//
-//	KVORUM_SERVER=/path/to/released/kvorum go test ./test/upgrade -run Write -write testdata/VERSION
+//	nodes.conf, sentinel.conf    state_test.go
+//	users.acl, functions.rdb     state_test.go
+//	shared.state                 shared_test.go: shared users, settings and functions
+//	group/, shard/               group_test.go: members with min-sync-replicas, outside of a cluster and in one
+//	migration/                   migration_test.go: the records and the journal of a pool migration
+//	import-journal               import_test.go: an interrupted cluster import
+//	backup/                      backup_test.go: a repository of kvorum backup; testdata/backup-1 is an older one
 package upgrade

@@ -28,10 +28,7 @@ var sources = []source{
 // versions returns the folders of testdata that have the data of a version.
 func versions(t *testing.T) []string {
 	t.Helper()
-	dirs, err := filepath.Glob("testdata/*/data.txt")
-	if err != nil || len(dirs) == 0 {
-		t.Fatalf("testdata has no version: %v", err)
-	}
+	dirs := samples(t, "data.txt")
 	for i := range dirs {
 		dirs[i] = filepath.Dir(dirs[i])
 	}
@@ -69,10 +66,12 @@ func (c *client) awaitLoad() {
 // Every file of every version is loaded completely: all keys are there, with the values, expiry
 // times and groups that the version has shown.
 func TestStoredDataLoadWhole(t *testing.T) {
+	t.Parallel()
 	for _, version := range versions(t) {
 		told := readSections(t, filepath.Join(version, "data.txt"))
 		for _, from := range sources {
 			t.Run(filepath.Base(version)+"/"+from.name, func(t *testing.T) {
+				t.Parallel()
 				want := told[from.name]
 				if len(want) < 30 {
 					t.Fatalf("data.txt tells of %d keys", len(want))
@@ -86,6 +85,7 @@ func TestStoredDataLoadWhole(t *testing.T) {
 // The log of each version still names the replication history of its data, so that replicas need
 // no full synchronization.
 func TestLogGoesOnWithItsHistory(t *testing.T) {
+	t.Parallel()
 	for _, version := range versions(t) {
 		want := readSections(t, filepath.Join(version, "data.txt"))["history"]
 		c := load(t, version, source{name: "appendonlydir", log: true})

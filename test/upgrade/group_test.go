@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -12,68 +11,89 @@ import (
 	"kvorum/test/peer"
 )
 
-// groupFiles has the directories of three members with min-sync-replicas 1 and appendfsync always, as kill -9 has left them. b is the
-// master, of the second epoch; a lacks the last write. The members had the ports from firstMemberPort on.
-const (
-	groupFiles      = "testdata/4044435a/group"
-	firstMemberPort = 47001
+// The samples group and shard have the directories of three members with min-sync-replicas 1 and appendfsync always, as kill -9 has left
+// them. b is the master, of the second epoch; a lacks the last write. The members of shard are a cluster, and have shared entries.
+var (
+	memberNames = []string{"a", "b", "c"}
+	memberPorts = []string{"47001", "47002", "47003", "57001", "57002", "57003"} // for clients, then for the cluster bus
 )
 
 // The members keep their IDs and all acknowledged writes. After a power loss their AOFs do not know their offsets.
 func TestGroupStartsFromReleasedFiles(t *testing.T) {
-	for name, powerLoss := range map[string]bool{"kill": false, "power loss": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var ports, moves []string
-			for i := range 3 {
-				ports = append(ports, strconv.Itoa(peer.ReservePort(t)))
-				moves = append(moves, fmt.Sprint(`"port": `, firstMemberPort+i), `"port": `+ports[i])
-			}
-			var members []*peer.Server
-			var files []string
-			for i, name := range []string{"a", "b", "c"} {
-				dir, text := copyMember(t, name, strings.NewReplacer(moves...), powerLoss)
-				args := []string{"--port", ports[i], "--bind", "127.0.0.1", "--dir", dir, "--min-sync-replicas", "1", "--min-sync-timeout", "600000",
-					"--min-sync-file", "syncgroup.json", "--appendonly", "yes", "--appendfsync", "always"}
-				if i > 0 {
-					args = append(args, "--replicaof", "127.0.0.1", ports[0])
-				}
-				members, files = append(members, peer.StartKvorum(t, args...)), append(files, text)
-			}
-			for i, s := range members {
-				c := dial(t, s)
-				wait.For(t, "the member counts", func() bool { return c.info("sync_promise") == "holds" })
-				if id := c.info("sync_id"); !strings.Contains(files[i], "{\n  \"format\": 1,\n  \"id\": \""+id) {
-					t.Errorf("member %d has the new ID %s", i, id)
-				}
-			}
-			for i, s := range members {
-				values := dial(t, s).Must("MGET", "first", "second", "third").Elems
-				if have := fmt.Sprintf("%s %s %s", values[0].Str, values[1].Str, values[2].Str); have != "epoch-1 epoch-2 without-a" {
-					t.Errorf("member %d has %q\n%s", i, have, s.Log())
-				}
-			}
-		})
+	t.Parallel()
+	eachSample(t, "group", func(t *testing.T, path string) {
+		t.Parallel()
+		for name, powerLoss := range map[string]bool{"kill": false, "power loss": true} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				wantGroup(t, path, startMembers(t, path, powerLoss))
+			})
+		}
+	})
+}
+
+func TestShardStartsFromReleasedFiles(t *testing.T) {
+	t.Parallel()
+	eachSample(t, "shard", func(t *testing.T, path string) {
+		t.Parallel()
+		members := startMembers(t, path, true)
+		for _, c := range members {
+			c.Must("READONLY")
+			c.talk().Await("CLUSTER INFO", "cluster_state:ok")
+		}
+		wantGroup(t, path, members)
+		for i, c := range members {
+			wantParts(t, readText(t, path, memberNames[i], "nodes.conf"), fmt.Sprintf("%s 127.0.0.1:%s@", c.Must("CLUSTER", "MYID").Str, memberPorts[i]))
+			c.wantSharedEntries(readText(t, path, memberNames[i], "shared-"+memberPorts[i]+".state"))
+		}
+	})
+}
+
+// wantGroup waits for the election, and checks the ID and the keys of each member.
+func wantGroup(t *testing.T, path string, members []*client) {
+	for i, c := range members {
+		wait.For(t, "the member counts", func() bool { return c.info("sync_promise") == "holds" })
+		wantParts(t, readText(t, path, memberNames[i], "syncgroup.json"), "{\n  \"format\": 1,\n  \"id\": \""+c.info("sync_id")+`"`)
+	}
+	for _, c := range members {
+		for key, value := range map[string]string{"first": "epoch-1", "second": "epoch-2", "third": "without-a"} {
+			c.talk().AwaitIs("GET "+key, value) // a replica in a cluster redirects until it knows the new master's slots
+		}
 	}
 }
 
-// copyMember copies the directory of a member, and returns the copy and the text of its group file.
-func copyMember(t *testing.T, name string, ports *strings.Replacer, powerLoss bool) (dir, text string) {
-	dir = t.TempDir()
-	file := filepath.Join(dir, "syncgroup.json")
-	err := os.CopyFS(dir, os.DirFS(filepath.Join(groupFiles, name)))
-	var old []byte
-	if err == nil {
-		old, err = os.ReadFile(file)
+// startMembers starts a server on a copy of each member's directory.
+func startMembers(t *testing.T, path string, powerLoss bool) (members []*client) {
+	ports, replacer := reservePorts(t, memberPorts...)
+	for i, name := range memberNames {
+		dir := copyMember(t, filepath.Join(path, name), replacer)
+		if powerLoss {
+			must(t, os.Remove(filepath.Join(dir, "appendonlydir", "appendonly.aof.history")))
+		}
+		args := []string{"--port", ports[i], "--bind", "127.0.0.1", "--dir", dir, "--min-sync-replicas", "1", "--min-sync-timeout", "600000",
+			"--min-sync-file", "syncgroup.json", "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+		if filepath.Base(path) == "shard" {
+			args = append(args, "--cluster-enabled", "yes", "--cluster-port", ports[len(memberNames)+i], "--cluster-node-timeout", "2000")
+		} else if i > 0 {
+			args = append(args, "--replicaof", "127.0.0.1", ports[0])
+		}
+		members = append(members, dial(t, peer.StartKvorum(t, args...)))
 	}
-	if err == nil {
-		err = os.WriteFile(file, []byte(ports.Replace(string(old))), 0o644)
+	return members
+}
+
+// copyMember returns a copy of a member's directory, with other ports in the names and texts of its files.
+func copyMember(t *testing.T, from string, ports *strings.Replacer) string {
+	entries, err := os.ReadDir(from)
+	must(t, err)
+	files := map[string]string{}
+	for _, entry := range entries {
+		if entry.IsDir() {
+			continue
+		}
+		files[ports.Replace(entry.Name())] = ports.Replace(readText(t, from, entry.Name()))
 	}
-	if err == nil && powerLoss {
-		err = os.Remove(filepath.Join(dir, "appendonlydir", "appendonly.aof.history"))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return dir, string(old)
+	dir := dirWith(t, files)
+	copyOut(t, filepath.Join(from, "appendonlydir"), filepath.Join(dir, "appendonlydir"))
+	return dir
 }

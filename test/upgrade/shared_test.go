@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"kvorum/test/peer"
@@ -20,6 +21,7 @@ sha256 fe00ff3433dfb8f2f108db981b0c0fa9f536a492ea287ea92ed7dbec71b1d1d5
 `
 
 func TestServerStartsFromReleasedSharedEntries(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(peer.ReservePort(t))
 	dir := dirWith(t, map[string]string{"shared-" + port + ".state": sharedFormat1})
 	c := dial(t, peer.StartKvorum(t, "--dir", dir, "--bind", "127.0.0.1", "--port", port, "--user", "old", "on"))
@@ -28,5 +30,32 @@ func TestServerStartsFromReleasedSharedEntries(t *testing.T) {
 		t.Errorf("the deleted user exists: %s", users.Text())
 	}
 	wantParts(t, users.Text()+settings.Text()+functions.Text(), "user shop on", "(~other:*", `"shop"`, `"secret"`, `"total"`)
+	c.Must("AUTH", "shop", "secret")
+}
+
+func TestReleasedSharedEntriesLoadWhole(t *testing.T) {
+	t.Parallel()
+	eachSample(t, "shared.state", func(t *testing.T, path string) {
+		port, text := strconv.Itoa(peer.ReservePort(t)), readText(t, path)
+		dir := dirWith(t, map[string]string{"shared-" + port + ".state": text})
+		dial(t, peer.StartKvorum(t, "--dir", dir, "--bind", "127.0.0.1", "--port", port, "--user", "old", "on")).wantSharedEntries(text)
+	})
+}
+
+// wantSharedEntries checks that the server has each entry of a released text with its version, and has applied them. All samples in
+// testdata have the user shop, the deleted user old, two settings and the library cart. The connection is authenticated as shop afterwards.
+func (c *client) wantSharedEntries(released string) {
+	c.T.Helper()
+	dump := string(c.Must("SHARED", "DUMP").Str)
+	for line := range strings.Lines(released) {
+		if kind, _, _ := strings.Cut(line, " "); kind == "set" || kind == "entry" || kind == "deleted" {
+			wantParts(c.T, dump, line)
+		}
+	}
+	server := c.talk()
+	server.Want("ACL USERS", "[default shop]")
+	server.Want("CONFIG GET maxmemory-samples", "[maxmemory-samples 7]")
+	server.Want("CONFIG GET value-compression", "[value-compression yes]")
+	server.Await("FUNCTION LIST", "total")
 	c.Must("AUTH", "shop", "secret")
 }

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -12,22 +11,15 @@ import (
 
 // The files of 58192e9a beside the keys. Its servers had the ports 231xx, and 331xx for the cluster bus.
 //
-//	nodes.conf      a master with a replica, a second master, and a slot that is being migrated
+//	nodes.conf      a master with a replica, a second master, and a slot that is being migrated; later releases have one, too
 //	sentinel.conf   after one failover, without the line for dir
 //	users.acl       the user app with the password secret, key patterns, a channel and a selector
 //	functions.rdb   the library shop with the function twice
 
 // releasedState returns the text of such a file, with reserved ports in place of the given ones.
 func releasedState(t *testing.T, name string, ports ...string) string {
-	text, err := os.ReadFile(filepath.Join("testdata", "58192e9a", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var moves []string
-	for _, port := range ports {
-		moves = append(moves, port, strconv.Itoa(peer.ReservePort(t)))
-	}
-	return strings.NewReplacer(moves...).Replace(string(text))
+	_, replacer := reservePorts(t, ports...)
+	return replacer.Replace(readText(t, "testdata", "58192e9a", name))
 }
 
 // dirWith returns a new directory with files, which are given as name and text.
@@ -41,7 +33,7 @@ func dirWith(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-func wantParts(t *testing.T, text string, parts ...string) {
+func wantParts(t testing.TB, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -51,17 +43,31 @@ func wantParts(t *testing.T, text string, parts ...string) {
 }
 
 func TestNodeStartsFromReleasedNodesConf(t *testing.T) {
-	dir := dirWith(t, map[string]string{"nodes.conf": releasedState(t, "nodes.conf", "23101", "23102", "23103", "33101", "33102", "33103")})
-	c := dial(t, peer.StartKvorum(t, "--dir", dir, "--cluster-enabled", "yes", "--bind", "127.0.0.1",
-		"--port", strconv.Itoa(peer.ReservePort(t)), "--cluster-port", strconv.Itoa(peer.ReservePort(t))))
-	wantParts(t, string(c.Must("CLUSTER", "MYID").Str), "08a0401117583d07058f4d63686f742d9377de19")
-	wantParts(t, string(c.Must("CLUSTER", "MYSHARDID").Str), "c02a3858dbd72a40d1d84c482a02ba692fc93673")
-	wantParts(t, string(c.Must("CLUSTER", "INFO").Str), "cluster_known_nodes:3\r", "cluster_current_epoch:2\r", "cluster_my_epoch:1\r")
-	wantParts(t, string(c.Must("CLUSTER", "NODES").Str),
-		" 0-8000 9000 [77->-38b232c50b036ced3044f18e3553d4cca1d36b09]", " 8001-8999 9001-16383", " 08a0401117583d07058f4d63686f742d9377de19 ")
+	t.Parallel()
+	eachSample(t, "nodes.conf", func(t *testing.T, path string) {
+		ports, replacer := reservePorts(t, "23101", "33101", "23102", "33102", "23103", "33103")
+		text := replacer.Replace(readText(t, path))
+		c := dial(t, peer.StartKvorum(t, "--dir", dirWith(t, map[string]string{"nodes.conf": text}), "--cluster-enabled", "yes",
+			"--bind", "127.0.0.1", "--port", ports[0], "--cluster-port", ports[1], "--cluster-node-timeout", "600000"))
+		wantParts(t, text, "shard-id="+string(c.Must("CLUSTER", "MYSHARDID").Str)+" myself,")
+		wantParts(t, string(c.Must("CLUSTER", "INFO").Str), "cluster_known_nodes:3\r", "cluster_current_epoch:2\r", "cluster_my_epoch:1\r")
+		compare(t, nodeLines(string(c.Must("CLUSTER", "NODES").Str)), nodeLines(text))
+	})
+}
+
+// nodeLines returns the ID, address, flags, master, epoch and slots of each node in nodes.conf or CLUSTER NODES.
+func nodeLines(text string) (lines []string) {
+	for line := range strings.Lines(text) {
+		if f := strings.Fields(line); f[0] != "vars" {
+			address, _, _ := strings.Cut(f[1], ",")
+			lines = append(lines, strings.Join(append([]string{f[0], address, f[2], f[3], f[6]}, f[8:]...), " "))
+		}
+	}
+	return lines
 }
 
 func TestSentinelStartsFromReleasedFile(t *testing.T) {
+	t.Parallel()
 	text := releasedState(t, "sentinel.conf", "23111", "23112", "23113")
 	c := dial(t, peer.StartSentinel(t, nil, true, strings.Split(text, "\n")...))
 	field := func(name string, words ...string) string {
@@ -85,6 +91,7 @@ func TestSentinelStartsFromReleasedFile(t *testing.T) {
 }
 
 func TestReleasedUsersAndFunctionsLoad(t *testing.T) {
+	t.Parallel()
 	users := releasedState(t, "users.acl")
 	dir := dirWith(t, map[string]string{"users.acl": users, "dump.rdb": releasedState(t, "functions.rdb")})
 	c := dial(t, peer.StartKvorum(t, "--dir", dir, "--aclfile", filepath.Join(dir, "users.acl")))

@@ -108,6 +108,7 @@ func status(t *testing.T, words string) int {
 // Everything that a version offered is still there: commands, their options, directives, programs
 // and their flags.
 func TestSurfaceStays(t *testing.T) {
+	t.Parallel()
 	now := surface(t)
 	have := map[string]bool{}
 	for line := range strings.SplitSeq(string(now), "\n") {
@@ -135,6 +136,7 @@ func TestSurfaceStays(t *testing.T) {
 
 // The flag --check-system exists. Its exit status depends on the machine.
 func TestSystemIsChecked(t *testing.T) {
+	t.Parallel()
 	out, _ := exec.Command(peer.Binary(t), "server", "--check-system").CombinedOutput() // status 1 is allowed
 	if !bytes.Contains(out, []byte("[slow-clocksource]")) {
 		t.Errorf("it says %q", out)
@@ -144,6 +146,7 @@ func TestSystemIsChecked(t *testing.T) {
 // A server starts with a configuration file in which every directive of a version has the value
 // of that version.
 func TestOldSettingsLoad(t *testing.T) {
+	t.Parallel()
 	for _, version := range versions(t) {
 		was, err := os.ReadFile(filepath.Join(version, "surface.txt"))
 		if err != nil {
@@ -171,6 +174,7 @@ func TestOldSettingsLoad(t *testing.T) {
 var several = map[string]bool{"bind": true, "client-output-buffer-limit": true, "oom-score-adj-values": true, "latency-tracking-info-percentiles": true}
 
 func TestReportCountsKeysByModuleType(t *testing.T) {
+	t.Parallel()
 	out, err := exec.Command(peer.Binary(t), "check-rdb", "--report", "testdata/f72d078f/dump-11.rdb").Output()
 	report := strings.Join(strings.Fields(string(out)), " ")
 	for _, row := range []string{"module-value 7 ", "module type keys bytes ", "ReJSON-RL 2 ", "MBbloom-- 1 ", "TDIS-TYPE 1 "} {

@@ -7,21 +7,25 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
 
-var writeTo = flag.String("write", "", "folder for what the binary KVORUM_SERVER stores and offers")
+var (
+	writeTo      = flag.String("write", "", "directory for what the binary KVORUM_SERVER stores and offers")
+	releasedTree = flag.String("tree", "", "with -write: the source tree of that binary")
+)
 
 // TestWrite writes the folder of a released version; see the package doc.
 func TestWrite(t *testing.T) {
 	if *writeTo == "" {
 		t.Skip("writes a folder of testdata when -write names it")
 	}
-	if os.Getenv("KVORUM_SERVER") == "" {
-		t.Fatal("KVORUM_SERVER must name the binary of the released version")
+	if os.Getenv("KVORUM_SERVER") == "" || *releasedTree == "" {
+		t.Fatal("KVORUM_SERVER must name the binary of the released version, and -tree its source")
 	}
 	var told bytes.Buffer
 	tell := func(heading string, lines []string) {
@@ -39,7 +43,8 @@ func TestWrite(t *testing.T) {
 	tell("history", history)
 	lines, _ = writeLog(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
 	tell("commands/appendonlydir", lines)
-	for name, text := range map[string][]byte{"data.txt": told.Bytes(), "surface.txt": surface(t)} {
+	api := []byte(strings.Join(goAPI(t, *releasedTree), "\n") + "\n")
+	for name, text := range map[string][]byte{"data.txt": told.Bytes(), "surface.txt": surface(t), "api.txt": api} {
 		if err := os.WriteFile(filepath.Join(*writeTo, name), text, 0o644); err != nil {
 			t.Fatal(err)
 		}
