@@ -221,7 +221,7 @@ func (o *operator) chooseFault(st step, overlaps bool) fault {
 			return true
 		case !overlaps || f.harm == harmless:
 			return false
-		case f.harm == losesDisk || st.name == upgrade.name: // the earlier release does not survive every crash
+		case f.harm == losesDisk:
 			return true
 		}
 		return st.harm != harmless && o.persistence != always
