@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -123,7 +124,8 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 		if err := os.WriteFile(dir+"/dump.rdb", file, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--cluster-enabled", "yes", "--cluster-port", "1", "--appendonly", log)
+		p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--cluster-enabled", "yes", "--bind", "127.0.0.1",
+			"--cluster-port", fmt.Sprint(freePort(t)), "--appendonly", log)
 		if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), "of database 3, and 'cluster-databases' is 1") {
 			t.Errorf("appendonly %s: status %d, and the log says\n%s", log, code, p.stdout.Text())
 		}

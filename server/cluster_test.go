@@ -27,7 +27,7 @@ func TestNodesServeNothingBeforeTheyKnowTheCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 			cfg := config.New(config.Options{Dir: t.TempDir()})
-			if err := cfg.Load(fmt.Appendf(nil, "port 0\nsave \"\"\ncluster-enabled yes\ncluster-config-file %s\n", file), config.Loader{}); err != nil {
+			if err := cfg.Load(fmt.Appendf(nil, "port 0\nmaxclients 100\nsave \"\"\ncluster-enabled yes\ncluster-config-file %s\n", file), config.Loader{}); err != nil {
 				t.Fatal(err)
 			}
 			s, err := New(cfg, "", logx.New(logx.Options{Level: logx.LevelNothing}))

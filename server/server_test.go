@@ -570,7 +570,7 @@ func TestProtectedMode(t *testing.T) {
 	s := servertest.Start(t, "bind "+ip)
 	c := s.Dial()
 	port := fmt.Sprint(freePort(t))
-	addr := "127.0.0.1:" + port
+	addr := net.JoinHostPort(ip, port)
 	c.Want("+OK", "CONFIG", "SET", "port", port)
 	dial := func() *servertest.Conn {
 		conn, err := net.Dial("tcp", addr)

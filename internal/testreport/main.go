@@ -20,6 +20,9 @@ func main() {
 	}
 }
 
+// silenceMax is the time after which a package that is still running gets a line, too.
+const silenceMax = 20 * time.Second
+
 // event is a line of `go test -json`: see `go doc test2json`.
 type event struct {
 	Action  string
@@ -33,6 +36,7 @@ type event struct {
 type report struct {
 	out   io.Writer
 	start time.Time
+	shown time.Time // time of the last line of progress
 
 	// pending has the output of the tests that have not ended, by package and test.
 	pending map[string]map[string][]byte
@@ -43,7 +47,7 @@ type report struct {
 
 // summarize writes the report on the events of in, and reports whether the run has passed.
 func summarize(in io.Reader, out io.Writer) bool {
-	r := &report{out: out, start: time.Now(), pending: map[string]map[string][]byte{}}
+	r := &report{out: out, start: time.Now(), shown: time.Now(), pending: map[string]map[string][]byte{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
 		var e event
@@ -101,6 +105,9 @@ func (r *report) endTest(e event) {
 		r.failed++
 		r.failures = append(r.failures, e.Package+" "+e.Test)
 	}
+	if time.Since(r.shown) > silenceMax {
+		r.progress("...", e.Package, fmt.Sprintf("running; %d tests have passed so far", r.passed))
+	}
 }
 
 func (r *report) endPackage(e event) {
@@ -124,5 +131,10 @@ func (r *report) endPackage(e event) {
 		took = "(cached)"
 	}
 	r.packages++
-	fmt.Fprintf(r.out, "%6s  %-4s  %-40s %s\n", time.Since(r.start).Round(time.Second), result, e.Package, took)
+	r.progress(result, e.Package, took)
+}
+
+func (r *report) progress(result, name, detail string) {
+	r.shown = time.Now()
+	fmt.Fprintf(r.out, "%6s  %-4s  %-40s %s\n", r.shown.Sub(r.start).Round(time.Second), result, name, detail)
 }

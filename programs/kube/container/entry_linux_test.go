@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"kvorum/config"
-	"kvorum/internal/need"
+	testneed "kvorum/internal/need"
 )
 
 // entryVariable makes the test binary the entry point. It runs a script in the place of the server.
@@ -74,7 +74,7 @@ func enterEach(t *testing.T, layouts []layout) {
 func TestEntryPointStartsOnTheVolumesOfTheOfficialImages(t *testing.T) {
 	probe := t.TempDir()
 	if os.Getuid() != 0 || os.Chown(probe, 1000, 1000) != nil || exec.Command("unshare", "--setuid", "1000", "--setgid", "1000", "test", "-x", os.TempDir()).Run() != nil {
-		need.Missing(t, "root and unshare to change owners and become another user")
+		testneed.Missing(t, "root and unshare to change owners and become another user")
 	}
 	const save = "cat dump.rdb; touch temp; mv -f temp dump.rdb; id -u"
 	enterEach(t, []layout{
