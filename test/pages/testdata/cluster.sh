@@ -13,7 +13,7 @@ start_hosts() {
 
 ## Planned failover
 shows master_link_status:up redis-cli -p 7003 INFO replication
-#replace redis-cli -p 7000 SHUTDOWN FAILOVER => shows role:master redis-cli -p 7003 INFO replication; redis-cli -p 7003 SHUTDOWN FAILOVER
+#replace redis-cli -p 7003 SHUTDOWN FAILOVER => shows role:master redis-cli -p 7003 INFO replication; redis-cli -p 7003 SHUTDOWN FAILOVER
 
 ## Changing IP addresses
 #replace 10.0.2.1:6379 10.0.2.2:6379 10.0.2.3:6379 => 10.0.1.{1..6}:6379 -a PASSWORD
