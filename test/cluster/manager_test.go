@@ -30,9 +30,9 @@ func environment(t *testing.T) []string {
 // program has printed and its exit status. Questions are answered with yes.
 func manage(t *testing.T, ours bool, args ...string) (string, int) {
 	t.Helper()
-	program, words := "redis-cli", append([]string{"--cluster"}, args...)
-	if ours {
-		program, words = peer.Binary(t), append([]string{"cluster"}, args...)
+	program, words := peer.Binary(t), append([]string{"cluster"}, args...)
+	if !ours {
+		program, words = need.Program(t, "redis-cli"), append([]string{"--cluster"}, args...)
 	}
 	cmd := exec.Command(program, words...)
 	cmd.Env = environment(t)
@@ -65,16 +65,11 @@ func settled(c *Cluster, count int) {
 	})
 }
 
-func needsRedisCLI(t *testing.T) {
-	t.Helper()
-	need.Program(t, "redis-cli")
-}
-
 // kvorum cluster prints on the same cluster what redis-cli --cluster prints. A command that changes the
 // cluster is followed by one that takes the change back, so that both programs find the same.
 func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 	t.Parallel()
-	needsRedisCLI(t)
+	need.Program(t, "redis-cli")
 	c := Start(t, "rrr", "rrr")
 	fill(t, client(t, c), 0, 300)
 	// Each program adds a node of its own: a deleted one is banned for a minute, and Redis 8 spreads the ban to the node that has met it again.
@@ -165,7 +160,7 @@ func compareFixes(t *testing.T, c *Cluster, reshard func(from, to *Node, count i
 // side and on nodes of either side.
 func TestOperatorsDay(t *testing.T) {
 	t.Parallel()
-	needsRedisCLI(t)
+	need.Program(t, "redis-cli")
 	for _, tool := range []string{"kvorum", "redis-cli"} {
 		for _, kind := range []string{"kvorum", "redis"} {
 			t.Run(tool+" on "+kind, func(t *testing.T) {

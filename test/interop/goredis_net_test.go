@@ -294,7 +294,7 @@ func (g *goRedis) maxClients() {
 		err := c.Ping(ctx).Err() // error of the next request: the library takes a refused HELLO for an old server
 		g.check("there is no room", err != nil, err)
 	})
-	done(g, g.ConfigSet(ctx, "maxclients", before))
+	g.ok(g.ConfigSet(ctx, "maxclients", before).Err()) // not recorded: the number depends on ulimit -n
 	g.with(func(*redis.Options) {}, func(c *redis.Client) { done(g, c.Ping(ctx)) })
 }
 
