@@ -83,11 +83,14 @@ GOTEST  := $(GO) test -vet=off $(HANGS)
 # Many tests wait for timers, so more of them run at a time than there are CPUs. Four in one process fit into `ulimit -n 1024`.
 OVERLAP := -p $$(($(CPUS) + 1)) -parallel 4
 
+# Added to lists of packages, so that they share one compile: go doc ./test/pgo.
+SHARE   := ./test/pgo
+
 # Those that take longest come first: the others run beside them. internal/lint fails if a package with tests is in no list.
 UNIT_PKGS     := $(call dirs,server programs/up engine programs/restore kvorumtest netloop rules proxy data command programs internal \
-	acl admin base certs client cmd config feed frontend metrics nodes persist process pubsub remote resp script tracking)
+	acl admin base certs client cmd config feed frontend metrics nodes persist process pubsub remote resp script tracking) $(SHARE)
 # The part of SYSTEM_PKGS that `make test` runs, too.
-SMOKE_PKGS    := $(call dirs,test/smoke test/upgrade test/reference test/suite bench)
+SMOKE_PKGS    := $(call dirs,test/smoke test/upgrade test/reference test/suite bench) $(SHARE)
 RACE_PKGS     := $(call dirs,server engine kvorumtest internal/lockorder frontend persist netloop resp config command feed pubsub tracking client \
 	base/clock base/hist base/logx data/ds data/keyspace data/mem data/object)
 MEMDEBUG_PKGS := $(call dirs,internal/lockorder engine command data/ds data/keyspace data/mem data/object)
@@ -126,7 +129,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing TestDoctorEstimatesWhatCompressionSaves TestSnapshotOfWhatFallsApart \
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
 	TestDebuggedScriptsWorkOnACopy
-SHORT_SIM := ./test/sim -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
+SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
 
 test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 
@@ -192,7 +195,7 @@ unit:
 	$(GOTEST) $(OVERLAP) $(TESTFLAGS) $(UNIT_PKGS)
 
 unit-long:
-	$(GOTEST) $(OVERLAP) -run $(call only,$(LONG_UNIT_TESTS)) $(TESTFLAGS) $(call having,$(LONG_UNIT_TESTS))
+	$(GOTEST) $(OVERLAP) -run $(call only,$(LONG_UNIT_TESTS)) $(TESTFLAGS) $(call having,$(LONG_UNIT_TESTS)) $(SHARE)
 
 # Conformance, interoperability and histories: they run the built server beside redis-server, which the test cache
 # does not know of. Most of the time they wait for servers, so more of them run at a time than there are processors.
@@ -209,15 +212,15 @@ NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases
 	TestSlotsOfValkeyMoveWithAllDatabases TestMovesInTheStreamOfValkey TestDirectivesOfValkeyAreKnown \
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
 	TestZonesWithValkey TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
-NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb
+NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb $(SHARE)
 ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'
 	@tools/with-peers.sh '$(PEERS)' $(GOTEST) -count=1 -v -run $(call only,$(NEWER_TESTS)) $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
-	@$(EACH_PEER) 'the scripts' $(GOTEST) -count=1 ./command/all ./config -run Script -oracle @SERVER@
-	@$(EACH_PEER) 'the random commands' $(GOTEST) -count=1 ./test/conformance -run $(call only,TestStreamsOnOneLoop) -streams 10
-	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) $(OVERLAP) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster
+	@$(EACH_PEER) 'the scripts' $(GOTEST) -count=1 ./command/all ./config $(SHARE) -run Script -oracle @SERVER@
+	@$(EACH_PEER) 'the random commands' $(GOTEST) -count=1 ./test/conformance $(SHARE) -run $(call only,TestStreamsOnOneLoop) -streams 10
+	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) $(OVERLAP) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster $(SHARE)
 
 # What else passes with each peer, but takes long, is random or depends on timing.
 LONG_RING_TESTS    := TestCoordinatedFailover TestDeploymentIsExchangedNodeByNode TestMasterIsReplaced TestManualFailover \

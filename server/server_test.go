@@ -282,7 +282,6 @@ func TestConfigRewrite(t *testing.T) {
 // FLUSHALL removes all keys at one moment while other clients write, and loses no memory. With
 // SYNC all memory is free when the reply comes.
 func TestFlushallUnderLoad(t *testing.T) {
-	t.Parallel()
 	s := servertest.Start(t, "io-threads 2")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup

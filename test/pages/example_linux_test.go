@@ -40,7 +40,8 @@ func TestExampleOfGoTests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("go", "test", "-mod=mod", "-trimpath", "-vet=off", "-count=1", "-v", ".")
+	// The second package has no tests. It saves compiling the standard library again: see package pgo.
+	cmd := exec.Command("go", "test", "-mod=mod", "-trimpath", "-vet=off", "-count=1", "-v", ".", "kvorum/server/servertest")
 	cmd.Dir, cmd.Env = module, append(os.Environ(), "GOPROXY=off", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: Test") {
 		t.Errorf("%v\n%s", err, out)
