@@ -182,11 +182,13 @@ vet:
 
 # A fixed version: a new one may find more, and is raised on purpose.
 STATICCHECK := GOGC=400 GOMEMLIMIT=3GiB $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+# staticcheck TAGS is its command line. By itself it turns the profile off, and so compiles everything again; -matrix takes build flags.
+staticcheck = echo 'build: "-pgo=$(CURDIR)/$(PROFILE)" -tags=$(1)' | $(STATICCHECK) -matrix
 staticcheck:
-	$(STATICCHECK) ./...
-	cd test/kube && $(STATICCHECK) ./...
-	$(STATICCHECK) -tags memdebug $(call tagged,memdebug)
-	$(STATICCHECK) -tags portable $(call tagged,portable)
+	$(call staticcheck) ./...
+	cd test/kube && $(call staticcheck) ./...
+	$(call staticcheck,memdebug) $(call tagged,memdebug)
+	$(call staticcheck,portable) $(call tagged,portable)
 
 lint:
 	$(GO) test -count=1 ./internal/lint
