@@ -211,6 +211,8 @@ func TestEachKindLeadsAFailover(t *testing.T) {
 			t.Parallel()
 			r := Start(t, Plan{Sentinels: kinds, Masters: []string{kinds}})
 			leader := r.Sentinels[0]
+			// A Sentinel undoes an unannounced promotion after four of these periods, and a Redis leader may need a second to see its own.
+			r.Sentinels[1].Must("SENTINEL", "DEBUG", "PUBLISH-PERIOD", "1000")
 			r.Until("that a replica is promoted", func() bool {
 				fields := leader.List("SENTINEL", "MASTER", "m0")
 				if at := slices.Index(fields, "config-epoch"); at >= 0 && fields[at+1] != "0" {
