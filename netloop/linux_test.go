@@ -16,6 +16,7 @@ import (
 	"unsafe"
 
 	"kvorum/internal/invariants"
+	"kvorum/internal/need"
 	"kvorum/internal/wait"
 )
 
@@ -65,6 +66,9 @@ func TestIdleConnectionIsSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	count = min(count, (int(limit.Cur)-200)/2)
+	if count < 4000 {
+		need.Missing(t, "ulimit -n 8200: with fewer connections, the loop's own buffers outweigh them")
+	}
 	var opened, closed atomic.Int64
 	h := &plain{opened: &opened, closed: &closed}
 	s, err := New(Config{Loops: 1}, h)
@@ -80,34 +84,29 @@ func TestIdleConnectionIsSmall(t *testing.T) {
 			syscall.Close(fd)
 		}
 	}()
-	connect := func(more int) {
-		for range more {
-			fds = append(fds, rawDial(t, ln))
-		}
-		wait.For(t, "all open", func() bool { return opened.Load() == int64(len(fds)) })
-		b := frame([]byte("hello"))
-		got := make([]byte, 64)
-		for _, fd := range fds {
-			// Half a request, then the rest, so that the connection has had an input buffer.
-			for _, part := range [][]byte{b[:3], b[3:]} {
-				if _, err := syscall.Write(fd, part); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if n, err := syscall.Read(fd, got); n != len(b) || err != nil {
-				t.Fatal(n, err)
-			}
-		}
-		on(t, s.Loops()[0], func() {
-			s.Loops()[0].Each(func(c *Conn) bool { c.TrimInput(true); return true })
-		})
-	}
-	// The first connections also cost the loop's own buffers, which would outweigh the few that a low ulimit -n allows.
-	const first = 100
-	connect(first)
 	before := heapBytes()
-	connect(count - first)
-	each := (int64(heapBytes()) - int64(before)) / int64(count-first)
+	for range count {
+		fds = append(fds, rawDial(t, ln))
+	}
+	wait.For(t, "all open", func() bool { return opened.Load() == int64(count) })
+	b := frame([]byte("hello"))
+	got := make([]byte, 64)
+	for _, fd := range fds {
+		// Half a request, then the rest, so that the connection has had an input buffer.
+		for _, part := range [][]byte{b[:3], b[3:]} {
+			if _, err := syscall.Write(fd, part); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n, err := syscall.Read(fd, got); n != len(b) || err != nil {
+			t.Fatal(n, err)
+		}
+	}
+	on(t, s.Loops()[0], func() {
+		s.Loops()[0].Each(func(c *Conn) bool { c.TrimInput(true); return true })
+	})
+	after := heapBytes()
+	each := (int64(after) - int64(before)) / int64(count)
 	t.Logf("%d connections: %d bytes of heap each, Conn %d", count, each, unsafe.Sizeof(Conn{}))
 	if each > 400 {
 		t.Errorf("%d bytes of heap for each idle connection", each)
