@@ -1,6 +1,9 @@
 package client
 
-import "kvorum/resp"
+import (
+	"kvorum/base/nodeinfo"
+	"kvorum/resp"
+)
 
 // Sender sends a command to one server and returns the reply, as Conn.Do does. An error reply may be the value or the error. Programs
 // differ in how they connect and how they word errors, so shared code takes a Sender.
@@ -18,6 +21,15 @@ func (send Sender) Call(words ...string) (resp.Value, error) {
 // AskInfo returns the fields of INFO; nil after an error.
 func AskInfo(send Sender, sections ...string) (Info, error) {
 	return infoOf(send.Call(append([]string{"INFO"}, sections...)...))
+}
+
+// AskStatus returns what some sections of INFO say, or the default ones; the zero value after an error.
+func AskStatus(send Sender, sections ...string) (nodeinfo.Status, error) {
+	v, err := send.Call(append([]string{"INFO"}, sections...)...)
+	if err != nil {
+		return nodeinfo.Status{}, err
+	}
+	return nodeinfo.Parse(string(v.Str)), nil
 }
 
 // AskClusterInfo returns the fields of CLUSTER INFO; nil after an error.

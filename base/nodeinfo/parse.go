@@ -1,0 +1,168 @@
+package nodeinfo
+
+import (
+	"strconv"
+	"strings"
+
+	"kvorum/base/lineage"
+)
+
+// defaultPriority is the priority of a server that reports none.
+const defaultPriority = 100
+
+// Parse reads the reply to INFO. The Status does not refer to the memory of text.
+func Parse(text string) Status {
+	s := Status{Link: Link{Priority: defaultPriority}}
+	var former lineage.Span
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		switch set := fields[name]; {
+		case set != nil:
+			set(&s, strings.Clone(value))
+		case name == "master_replid2":
+			former.ID = strings.Clone(value)
+		case name == "second_repl_offset":
+			former.To = number(value) - 1
+		default:
+			s.addNumbered(name, value)
+		}
+	}
+	if strings.Trim(former.ID, "0") != "" {
+		s.Position.Former = []lineage.Span{former}
+	}
+	return s
+}
+
+var fields = map[string]func(s *Status, v string){
+	"run_id":                 func(s *Status, v string) { s.RunID = v },
+	"cluster_node_id":        func(s *Status, v string) { s.NodeID = v },
+	"cluster_enabled":        func(s *Status, v string) { s.Clustered = v == "1" },
+	"process_id":             func(s *Status, v string) { s.PID = int(number(v)) },
+	"config_file":            func(s *Status, v string) { s.ConfigFile = v },
+	"availability_zone":      func(s *Status, v string) { s.Zone = v },
+	"uptime_in_seconds":      func(s *Status, v string) { s.UptimeSec = number(v) },
+	"server_time_usec":       func(s *Status, v string) { s.TimeUs = number(v) },
+	"master_recovering":      func(s *Status, v string) { s.Recovering = v == "1" },
+	"master_failover_state":  func(s *Status, v string) { s.FailoverState = v },
+	"connected_observers":    func(s *Status, v string) { s.Observers = int(number(v)) },
+	"role":                   func(s *Status, v string) { s.Role = Role(v) },
+	"redis_version":          func(s *Status, v string) { s.setVersion(Redis, v) },
+	"valkey_version":         func(s *Status, v string) { s.setVersion(Valkey, v) },
+	"kvorum_version":         func(s *Status, v string) { s.setVersion(Kvorum, v) },
+	"redis_mode":             func(s *Status, v string) { s.Mode = Mode(v) },
+	"server_mode":            func(s *Status, v string) { s.Mode = Mode(v) },
+	"master_replid":          func(s *Status, v string) { s.Position.ID = v },
+	"master_repl_offset":     func(s *Status, v string) { s.Position.Offset = number(v) },
+	"dataset_id":             func(s *Status, v string) { s.Identity.Dataset = v },
+	"dataset_former_id":      func(s *Status, v string) { s.Identity.Former = v },
+	"dataset_established":    func(s *Status, v string) { s.Identity.Established = v == "1" },
+	"min_slaves_good_slaves": func(s *Status, v string) { s.GoodReplicas = new(int(number(v))) },
+
+	"master_host":                    func(s *Status, v string) { s.Link.Host = v },
+	"master_port":                    func(s *Status, v string) { s.Link.Port = int(number(v)) },
+	"master_link_down_since_seconds": func(s *Status, v string) { s.Link.DownSec = number(v) },
+	"master_sync_in_progress":        func(s *Status, v string) { s.Link.Syncing = v == "1" },
+	"slave_repl_offset":              func(s *Status, v string) { s.Link.Offset = number(v) },
+	"slave_priority":                 func(s *Status, v string) { s.Link.Priority = int(number(v)) },
+	"slave_read_only":                func(s *Status, v string) { s.Link.ReadOnly = v == "1" },
+	"replica_diverged_reason":        func(s *Status, v string) { s.Link.Diverged = v },
+	"master_sync_last_error":         func(s *Status, v string) { s.Link.LastError = v },
+	"master_sync_last_full_reason":   func(s *Status, v string) { s.Link.FullReason = v },
+	"master_link_status":             func(s *Status, v string) { s.Link.Up = v == "up" },
+	"replica_announced":              func(s *Status, v string) { s.Link.Unannounced = v == "0" },
+
+	"repl_backlog_active":            func(s *Status, v string) { s.Backlog.Active = v == "1" },
+	"repl_backlog_size":              func(s *Status, v string) { s.Backlog.Size = number(v) },
+	"repl_backlog_first_byte_offset": func(s *Status, v string) { s.Backlog.FirstByte = number(v) },
+	"sync_full":                      func(s *Status, v string) { s.Backlog.FullSyncs = number(v) },
+	"sync_partial_err":               func(s *Status, v string) { s.Backlog.PartialErrors = number(v) },
+	"sync_partial_last_err":          func(s *Status, v string) { s.Backlog.LastPartialError = v },
+	"sync_full_last_err":             func(s *Status, v string) { s.Backlog.LastFullError = v },
+	"slaves_too_old":                 func(s *Status, v string) { s.Backlog.TooOld = v },
+
+	"sync_promise_reason":    func(s *Status, v string) { s.Group.Reason = v },
+	"sync_warning":           func(s *Status, v string) { s.Group.Warning = v },
+	"sync_id":                func(s *Status, v string) { s.Group.MemberID = v },
+	"sync_epoch":             func(s *Status, v string) { s.Group.Epoch = number(v) },
+	"sync_replicas_needed":   func(s *Status, v string) { s.Group.Needed = int(number(v)) },
+	"sync_members_changing":  func(s *Status, v string) { s.Group.Changing = v == "1" },
+	"sync_members":           func(s *Status, v string) { s.Group.Size = int(number(v)) },
+	"sync_promise":           func(s *Status, v string) { s.Group.On, s.Group.Holds = true, v == "holds" },
+	"sync_failover_possible": func(s *Status, v string) { s.Group.NoFailover = v == "0" },
+	"sync_group":             func(s *Status, v string) { s.Group.Name = strings.TrimPrefix(v, "none") },
+
+	"used_memory":               func(s *Status, v string) { s.Memory.Used = number(v) },
+	"used_memory_startup":       func(s *Status, v string) { s.Memory.Startup = number(v) },
+	"used_memory_uncompressed":  func(s *Status, v string) { s.Memory.Uncompressed = number(v) },
+	"mem_not_counted_for_evict": func(s *Status, v string) { s.Memory.NotCounted = number(v) },
+	"total_system_memory":       func(s *Status, v string) { s.Memory.System = number(v) },
+	"maxmemory":                 func(s *Status, v string) { s.Memory.Max = number(v) },
+	"maxmemory_policy":          func(s *Status, v string) { s.Memory.Policy = v },
+	"evicted_keys":              func(s *Status, v string) { s.Memory.EvictedKeys = number(v) },
+	"value_compression_enabled": func(s *Status, v string) { s.Memory.Compresses = v == "1" },
+	"value_compression_keys":    func(s *Status, v string) { s.Memory.CompressedKeys = number(v) },
+
+	"loading":                     func(s *Status, v string) { s.Persistence.Loading = v == "1" },
+	"loading_loaded_bytes":        func(s *Status, v string) { s.Persistence.LoadedBytes = number(v) },
+	"loading_total_bytes":         func(s *Status, v string) { s.Persistence.TotalBytes = number(v) },
+	"rdb_changes_since_last_save": func(s *Status, v string) { s.Persistence.Unsaved = number(v) },
+	"rdb_bgsave_in_progress":      func(s *Status, v string) { s.Persistence.Saving = v == "1" },
+	"rdb_last_bgsave_status":      func(s *Status, v string) { s.Persistence.SaveFailed = v != "ok" },
+	"aof_enabled":                 func(s *Status, v string) { s.Persistence.AOF = v == "1" },
+	"aof_rewrite_in_progress":     func(s *Status, v string) { s.Persistence.Rewriting = v == "1" },
+	"aof_rewrite_scheduled":       func(s *Status, v string) { s.Persistence.RewriteScheduled = v == "1" },
+	"aof_last_bgrewrite_status":   func(s *Status, v string) { s.Persistence.RewriteFailed = v != "ok" },
+	"aof_last_write_status":       func(s *Status, v string) { s.Persistence.WriteFailed = v != "ok" },
+
+	"shared_digest":  func(s *Status, v string) { s.Shared.Digest = v },
+	"shared_unsaved": func(s *Status, v string) { s.Shared.Unsaved = number(v) },
+	"shared_drift":   func(s *Status, v string) { s.Shared.Drift = number(v) },
+}
+
+// addNumbered reads a field such as slave0, sync_member1 or db2.
+func (s *Status) addNumbered(name, value string) {
+	switch kind := strings.TrimRight(name, "0123456789"); kind {
+	case name:
+	case "slave":
+		s.Replicas = append(s.Replicas, parsePeer(strings.Clone(value)))
+	case "sync_member":
+		s.Group.Members = append(s.Group.Members, parsePeer(strings.Clone(value)))
+	case "db":
+		if s.Databases == nil {
+			s.Databases = map[int]int64{}
+		}
+		keys, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
+		s.Databases[int(number(name[len(kind):]))] = number(keys)
+	}
+}
+
+// parsePeer reads "ip=HOST,port=PORT,...", or "HOST,PORT,STATE" of Redis before 2.8.
+func parsePeer(value string) (p Peer) {
+	parts := strings.Split(value, ",")
+	if len(parts) >= 3 && !strings.Contains(value, "=") {
+		return Peer{Host: parts[0], Port: int(number(parts[1])), State: parts[2]}
+	}
+	for _, part := range parts {
+		switch name, v, _ := strings.Cut(part, "="); name {
+		case "id":
+			p.ID = v
+		case "ip":
+			p.Host = v
+		case "port":
+			p.Port = int(number(v))
+		case "state":
+			p.State = v
+		case "offset":
+			p.Offset = number(v)
+		case "lag":
+			p.LagSec = number(v)
+		}
+	}
+	return p
+}
+
+// number returns 0 for a text that is no number.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}

@@ -1,0 +1,169 @@
+// Package nodeinfo parses the INFO reply of kvorum, Redis or Valkey into a typed Status. Decisions about a server read its Status, and
+// compare servers with package lineage. Only code that displays or forwards fields reads them by name.
+package nodeinfo
+
+import "kvorum/base/lineage"
+
+// Status is what a server says in INFO. Fields that the reply lacks are zero.
+type Status struct {
+	RunID        string
+	NodeID       string // only kvorum tells it in INFO
+	Product      Product
+	Version      Version // of the product
+	RedisVersion Version // the Redis version that the server announces
+	Mode         Mode
+	Clustered    bool
+	PID          int
+	ConfigFile   string
+	Zone         string
+	UptimeSec    int64
+	TimeUs       int64
+
+	Role          Role
+	Position      lineage.Position
+	Identity      lineage.Identity
+	Recovering    bool // a restarted master fetches writes from its replicas; its Role may be Replica meanwhile
+	FailoverState string
+	Link          Link // only a replica has it
+	Replicas      []Peer
+	Observers     int
+	GoodReplicas  *int // nil without min-replicas-to-write
+	Backlog       Backlog
+	Group         Group
+
+	Memory      Memory
+	Persistence Persistence
+	Shared      Shared
+	Databases   map[int]int64 // the number of keys in each database that has some
+}
+
+// Link is a replica's link to its master.
+type Link struct {
+	Host        string
+	Port        int
+	Up          bool
+	DownSec     int64 // -1: it has not been up since the start
+	Syncing     bool  // a full resync is in progress
+	Offset      int64 // unlike that of Position, at most 1 if the replica cannot continue its stream
+	Priority    int
+	ReadOnly    bool
+	Unannounced bool
+	Diverged    string // the write that the replica could not apply
+	LastError   string
+	FullReason  string
+}
+
+// Backlog is the replication backlog, and how well it has served.
+type Backlog struct {
+	Active           bool
+	Size             int64
+	FirstByte        int64
+	FullSyncs        int64
+	PartialErrors    int64
+	LastPartialError string
+	LastFullError    string
+	TooOld           string // replicas that cannot apply all commands
+}
+
+// Group is the server's group of min-sync-replicas. CLUSTER INFO has some of its fields, too.
+type Group struct {
+	On         bool
+	Holds      bool   // the durability guarantee holds
+	Reason     string // why it does not
+	Warning    string
+	NoFailover bool   // no election could succeed without the master
+	Name       string // "" until the server has joined one
+	MemberID   string
+	Epoch      int64
+	Needed     int
+	Changing   bool
+	Size       int
+	Members    []Peer
+}
+
+// Memory is the memory usage in bytes, and its limit.
+type Memory struct {
+	Used           int64
+	Startup        int64
+	Uncompressed   int64
+	NotCounted     int64
+	System         int64
+	Max            int64
+	Policy         string
+	EvictedKeys    int64
+	Compresses     bool
+	CompressedKeys int64
+}
+
+// Persistence is the state of the RDB file and the AOF.
+type Persistence struct {
+	Loading          bool
+	LoadedBytes      int64
+	TotalBytes       int64
+	Unsaved          int64
+	Saving           bool
+	SaveFailed       bool
+	AOF              bool
+	Rewriting        bool
+	RewriteScheduled bool
+	RewriteFailed    bool
+	WriteFailed      bool
+}
+
+// Shared is the state of the shared users, settings and functions.
+type Shared struct {
+	Digest  string // "" if the server has no such feature
+	Unsaved int64
+	Drift   int64
+}
+
+// Peer is a replica that a server lists, or a member of its group.
+type Peer struct {
+	ID     string // only a member has one
+	Host   string
+	Port   int // 0 for a tool that reads the stream
+	State  string
+	Offset int64
+	LagSec int64
+}
+
+// Online reports whether the peer is being sent the replication stream.
+func (p Peer) Online() bool { return p.State == "online" }
+
+// Role is the replication role; "" if the reply has none.
+type Role string
+
+// The roles.
+const (
+	Master  Role = "master"
+	Replica Role = "slave"
+)
+
+// Mode is the kind of server; "" if the reply has none.
+type Mode string
+
+// The modes.
+const (
+	Standalone Mode = "standalone"
+	Cluster    Mode = "cluster"
+	Sentinel   Mode = "sentinel"
+)
+
+// Keys returns the number of keys in all databases.
+func (s Status) Keys() (sum int64) {
+	for _, keys := range s.Databases {
+		sum += keys
+	}
+	return sum
+}
+
+// Plain returns what Used would be without value compression.
+func (m Memory) Plain() int64 { return max(m.Used, m.Uncompressed) }
+
+// At returns about how much memory the data would take at another server, which may not compress values.
+func (m Memory) At(other Memory) int64 {
+	if other.Compresses {
+		return m.Used
+	}
+	return m.Plain()
+}
