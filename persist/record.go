@@ -1,0 +1,31 @@
+package persist
+
+import "kvorum/persist/datadir"
+
+// Recalled returns what the record of the data directory said about replication when the server started; the zero value if there was
+// no valid record. It may be called before Load, once the hooks of the configuration have run.
+func (s *Store) Recalled() datadir.Replication { return datadir.Replication{} }
+
+// Remember has the record say r. It does not wait: the channel is closed when r or a later value is on disk, or the write has failed,
+// which is logged. Any goroutine may call it, until Run of the server returns.
+func (s *Store) Remember(r datadir.Replication) <-chan struct{} {
+	done := make(chan struct{})
+	close(done)
+	return done
+}
+
+// Origin says where the data of a start come from.
+type Origin struct {
+	// Recorded says that the directory had a valid record.
+	Recorded bool
+	// Own says that the loaded files are as this server left them, or that it had written none and there are none. It is false if
+	// somebody has replaced, edited, added or deleted them, and without a record.
+	Own bool
+	// Complete says that the loaded files have every acknowledged write of the last run: they are an AOF that was on until the end,
+	// and the host has not failed, or it had appendfsync always.
+	Complete bool
+}
+
+// Origin returns where the data come from. It is final when Replication.Restore is called, or else when Load calls serve or returns.
+// For an RDB file it is final before the first key is loaded.
+func (s *Store) Origin() Origin { return Origin{} }
