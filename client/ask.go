@@ -32,6 +32,15 @@ func AskStatus(send Sender, sections ...string) (nodeinfo.Status, error) {
 	return nodeinfo.Parse(string(v.Str)), nil
 }
 
+// AskClusterStatus returns what CLUSTER INFO says; the zero value after an error.
+func AskClusterStatus(send Sender) (nodeinfo.ClusterStatus, error) {
+	v, err := send.Call("CLUSTER", "INFO")
+	if err != nil {
+		return nodeinfo.ClusterStatus{}, err
+	}
+	return nodeinfo.ParseCluster(string(v.Str)), nil
+}
+
 // AskClusterInfo returns the fields of CLUSTER INFO; nil after an error.
 func AskClusterInfo(send Sender) (Info, error) { return infoOf(send.Call("CLUSTER", "INFO")) }
 

@@ -5,7 +5,7 @@
 //	  = Connect (socket, TLS) + New + Greet (AUTH, name)
 //
 // An error reply is a value for Do and Read, and a *ReplyError for Call. Links between servers, which have a source address and
-// follow the server's TLS settings, are made by Dial and Encrypt. AskInfo, AskClusterInfo and AskSetting work on any Sender.
+// follow the server's TLS settings, are made by Dial and Encrypt. AskStatus, AskSetting and the like work on any Sender.
 //
 // A Conn belongs to one goroutine, or to two of which one sends and the other one reads. Any goroutine
 // may call Close. Each exchange has a time limit. After an error other than a

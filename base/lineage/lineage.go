@@ -28,6 +28,22 @@ type Position struct {
 // Known reports whether the position has a replication ID.
 func (p Position) Known() bool { return p.ID != "" }
 
+// SameStream reports whether two positions have the same present replication ID, as a master and its linked replicas do. Unlike the
+// result of Compare, this does not depend on when each was read.
+func (p Position) SameStream(q Position) bool { return p.Known() && p.ID == q.ID }
+
+// OtherStream is the opposite of SameStream, except that both are false for two unknown positions, as of Redis before 4.0.
+func (p Position) OtherStream(q Position) bool { return p.ID != q.ID }
+
+// Parent returns the position at which the present replication ID began. It is unknown if the server remembers no former ID.
+func (p Position) Parent() Position {
+	last := len(p.Former) - 1
+	if last < 0 {
+		return Position{}
+	}
+	return Position{ID: p.Former[last].ID, Offset: p.Former[last].To, Former: p.Former[:last]}
+}
+
 // Continues reports whether id is the present replication ID or a former one. It is for callers that know no offset.
 func (p Position) Continues(id string) bool {
 	_, ok := p.Reach(id)

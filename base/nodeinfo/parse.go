@@ -23,6 +23,11 @@ func Parse(text string) Status {
 			former.ID = strings.Clone(value)
 		case name == "second_repl_offset":
 			former.To = number(value) - 1
+		case strings.HasPrefix(name, "cmdstat_"):
+			if s.Calls == nil {
+				s.Calls = map[string]int64{}
+			}
+			s.Calls[strings.Clone(name[len("cmdstat_"):])] = number(firstValue(value))
 		default:
 			s.addNumbered(name, value)
 		}
@@ -44,7 +49,8 @@ var fields = map[string]func(s *Status, v string){
 	"server_time_usec":       func(s *Status, v string) { s.TimeUs = number(v) },
 	"master_recovering":      func(s *Status, v string) { s.Recovering = v == "1" },
 	"master_failover_state":  func(s *Status, v string) { s.FailoverState = v },
-	"connected_observers":    func(s *Status, v string) { s.Observers = int(number(v)) },
+	"connected_observers":    func(s *Status, v string) { s.Observable, s.Observers = true, int(number(v)) },
+	"connected_slaves":       func(s *Status, v string) { s.ReplicaCount = number(v) },
 	"role":                   func(s *Status, v string) { s.Role = Role(v) },
 	"redis_version":          func(s *Status, v string) { s.setVersion(Redis, v) },
 	"valkey_version":         func(s *Status, v string) { s.setVersion(Valkey, v) },
@@ -92,6 +98,7 @@ var fields = map[string]func(s *Status, v string){
 	"sync_group":             func(s *Status, v string) { s.Group.Name = strings.TrimPrefix(v, "none") },
 
 	"used_memory":               func(s *Status, v string) { s.Memory.Used = number(v) },
+	"used_memory_dataset":       func(s *Status, v string) { s.Memory.Dataset = number(v) },
 	"used_memory_startup":       func(s *Status, v string) { s.Memory.Startup = number(v) },
 	"used_memory_uncompressed":  func(s *Status, v string) { s.Memory.Uncompressed = number(v) },
 	"mem_not_counted_for_evict": func(s *Status, v string) { s.Memory.NotCounted = number(v) },
@@ -108,11 +115,23 @@ var fields = map[string]func(s *Status, v string){
 	"rdb_changes_since_last_save": func(s *Status, v string) { s.Persistence.Unsaved = number(v) },
 	"rdb_bgsave_in_progress":      func(s *Status, v string) { s.Persistence.Saving = v == "1" },
 	"rdb_last_bgsave_status":      func(s *Status, v string) { s.Persistence.SaveFailed = v != "ok" },
+	"aof_load_skipped_writes":     func(s *Status, v string) { s.Persistence.SkippedWrites = number(v) },
+	"uncertain_writes":            func(s *Status, v string) { s.Persistence.UncertainWrites = number(v) },
 	"aof_enabled":                 func(s *Status, v string) { s.Persistence.AOF = v == "1" },
 	"aof_rewrite_in_progress":     func(s *Status, v string) { s.Persistence.Rewriting = v == "1" },
 	"aof_rewrite_scheduled":       func(s *Status, v string) { s.Persistence.RewriteScheduled = v == "1" },
 	"aof_last_bgrewrite_status":   func(s *Status, v string) { s.Persistence.RewriteFailed = v != "ok" },
 	"aof_last_write_status":       func(s *Status, v string) { s.Persistence.WriteFailed = v != "ok" },
+
+	"proxy_connected_clients":   func(s *Status, v string) { s.Proxy = true },
+	"pool_kind":                 func(s *Status, v string) { s.PoolKind = v },
+	"sentinel_tilt":             func(s *Status, v string) { s.Tilt = v == "1" },
+	"number_of_libraries":       func(s *Status, v string) { s.Libraries = number(v) },
+	"maxclients":                func(s *Status, v string) { s.MaxClients = number(v) },
+	"cluster_connections":       func(s *Status, v string) { s.BusLinks = number(v) },
+	"pubsub_channels":           func(s *Status, v string) { s.Channels = number(v) },
+	"instantaneous_ops_per_sec": func(s *Status, v string) { s.OpsPerSec = number(v) },
+	"module":                    func(s *Status, v string) { s.Modules = append(s.Modules, firstValue(v)) },
 
 	"shared_digest":  func(s *Status, v string) { s.Shared.Digest = v },
 	"shared_unsaved": func(s *Status, v string) { s.Shared.Unsaved = number(v) },
@@ -131,8 +150,7 @@ func (s *Status) addNumbered(name, value string) {
 		if s.Databases == nil {
 			s.Databases = map[int]int64{}
 		}
-		keys, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
-		s.Databases[int(number(name[len(kind):]))] = number(keys)
+		s.Databases[int(number(name[len(kind):]))] = number(firstValue(value))
 	}
 }
 
@@ -159,6 +177,13 @@ func parsePeer(value string) (p Peer) {
 		}
 	}
 	return p
+}
+
+// firstValue returns A of "a=A,b=B".
+func firstValue(pairs string) string {
+	first, _, _ := strings.Cut(pairs, ",")
+	_, value, _ := strings.Cut(first, "=")
+	return value
 }
 
 // number returns 0 for a text that is no number.

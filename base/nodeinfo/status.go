@@ -2,7 +2,12 @@
 // compare servers with package lineage. Only code that displays or forwards fields reads them by name.
 package nodeinfo
 
-import "kvorum/base/lineage"
+import (
+	"strconv"
+	"strings"
+
+	"kvorum/base/lineage"
+)
 
 // Status is what a server says in INFO. Fields that the reply lacks are zero.
 type Status struct {
@@ -18,6 +23,10 @@ type Status struct {
 	Zone         string
 	UptimeSec    int64
 	TimeUs       int64
+	Modules      []string
+	Proxy        bool   // a kvorum proxy has answered
+	PoolKind     string // of that proxy's pool
+	Tilt         bool   // of a Sentinel
 
 	Role          Role
 	Position      lineage.Position
@@ -26,6 +35,8 @@ type Status struct {
 	FailoverState string
 	Link          Link // only a replica has it
 	Replicas      []Peer
+	ReplicaCount  int64 // also counts those that the server does not list
+	Observable    bool  // the server can send its stream to a tool without counting it as a replica
 	Observers     int
 	GoodReplicas  *int // nil without min-replicas-to-write
 	Backlog       Backlog
@@ -35,6 +46,13 @@ type Status struct {
 	Persistence Persistence
 	Shared      Shared
 	Databases   map[int]int64 // the number of keys in each database that has some
+	Libraries   int64
+
+	MaxClients int64
+	BusLinks   int64 // connections of the cluster bus
+	Channels   int64
+	OpsPerSec  int64
+	Calls      map[string]int64 // by command, from the section commandstats
 }
 
 // Link is a replica's link to its master.
@@ -81,9 +99,13 @@ type Group struct {
 	Members    []Peer
 }
 
+// Broken reports whether the server has min-sync-replicas, and its guarantee does not hold.
+func (g Group) Broken() bool { return g.On && !g.Holds }
+
 // Memory is the memory usage in bytes, and its limit.
 type Memory struct {
 	Used           int64
+	Dataset        int64
 	Startup        int64
 	Uncompressed   int64
 	NotCounted     int64
@@ -108,6 +130,8 @@ type Persistence struct {
 	RewriteScheduled bool
 	RewriteFailed    bool
 	WriteFailed      bool
+	SkippedWrites    int64 // commands of the AOF that have failed
+	UncertainWrites  int64 // replayed commands that may have had another result at first
 }
 
 // Shared is the state of the shared users, settings and functions.
@@ -130,6 +154,14 @@ type Peer struct {
 // Online reports whether the peer is being sent the replication stream.
 func (p Peer) Online() bool { return p.State == "online" }
 
+// Address returns HOST:PORT, with brackets around an IPv6 address.
+func (p Peer) Address() string {
+	if strings.Contains(p.Host, ":") {
+		return "[" + p.Host + "]:" + strconv.Itoa(p.Port)
+	}
+	return p.Host + ":" + strconv.Itoa(p.Port)
+}
+
 // Role is the replication role; "" if the reply has none.
 type Role string
 
@@ -148,6 +180,34 @@ const (
 	Cluster    Mode = "cluster"
 	Sentinel   Mode = "sentinel"
 )
+
+// HasRole reports whether a data server has answered. It is false for the zero value.
+func (s Status) HasRole() bool { return s.Role != "" }
+
+// IsMaster reports whether the server is a master, also one that is Recovering.
+func (s Status) IsMaster() bool { return s.Role == Master || s.Recovering }
+
+// IsReplica reports whether the server is a replica, and not a master that is Recovering.
+func (s Status) IsReplica() bool { return s.Role == Replica && !s.Recovering }
+
+// MayBeFailingOver reports whether a FAILOVER command may be in progress, which is also true of a server that has not answered.
+func (s Status) MayBeFailingOver() bool { return s.FailoverState != "no-failover" }
+
+// OnlineReplicas returns the addresses of the replicas that are online, without tools that read the stream.
+func (s Status) OnlineReplicas() (addresses []string) {
+	for _, r := range s.Replicas {
+		if r.Port > 0 && r.Online() {
+			addresses = append(addresses, r.Address())
+		}
+	}
+	return addresses
+}
+
+// CannotBeLinked reports whether two servers cannot be the two ends of a working replication link, which share their identity and a
+// replication ID. It is false where neither is known.
+func CannotBeLinked(a, b Status) bool {
+	return a.Identity.ForeignTo(b.Identity.Dataset, b.Identity.Former) || lineage.Compare(a.Position, b.Position) == lineage.Unrelated
+}
 
 // Keys returns the number of keys in all databases.
 func (s Status) Keys() (sum int64) {
