@@ -25,7 +25,7 @@
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes, and
 #                         10000 groups with min-sync-replicas
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
-#                         more with an operator; needs root
+#                         more with an operator; asynchronous deployments through 500; needs root
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
@@ -327,7 +327,9 @@ histories: export KVORUM_RELEASED ?= $(CURDIR)/bin/kvorum-$(RELEASED)
 histories: deps build $(if $(KVORUM_RELEASED),,bin/kvorum-$(RELEASED))
 	$(GO) test -count=1 -timeout 0 -v -run Histories -skip Operator ./test/quorum -faults 500
 	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel $$((2 * $(CPUS))) ./test/quorum \
-		-deployments 50 -faults 20 -recovery 10s
+		-deployments 50 -faults 20 -slow -recovery 10s
+	$(GO) test -count=1 -timeout 0 -v -run AsynchronousDeployments -parallel $$((9 * $(CPUS))) ./test/quorum \
+		-deployments 36 -faults 14 -slow -recovery 20s
 
 chaos:
 	KVORUM_CHAOS=8 $(GO) test -count=1 -timeout 900s -v -run '^TestChaos$$' ./test/interop

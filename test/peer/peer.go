@@ -205,12 +205,35 @@ func StartProgram(t testing.TB, program []string, args ...string) *Server {
 	return start(t, program[0], slices.Clone(program[1:]), args, true)
 }
 
-func start(t testing.TB, bin string, program, args []string, ours bool) *Server {
+// StartCommand starts a kvorum that keeps its defaults: only the Unix socket is added to command. That has the program, as for
+// StartProgram, and a configuration file, which must set dir and port.
+func StartCommand(t testing.TB, command ...string) *Server {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "kv") // short: the path of a socket has at most 107 bytes
+	dir := socketDir(t)
+	s := &Server{ours: true, sock: filepath.Join(dir, "s"), log: &child.Log{}}
+	s.SetCommand(command...)
+	s.begin(t, dir)
+	return s
+}
+
+// SetCommand replaces the command line of StartCommand for the next start.
+func (s *Server) SetCommand(command ...string) {
+	s.bin, s.words = command[0], slices.Concat(command[1:], []string{"--unixsocket", s.sock})
+}
+
+// socketDir makes a directory with a short name: the path of a socket has at most 107 bytes.
+func socketDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "kv")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+func start(t testing.TB, bin string, program, args []string, ours bool) *Server {
+	t.Helper()
+	dir := socketDir(t)
 	s := &Server{Args: args, bin: bin, ours: ours, sock: filepath.Join(dir, "s"), log: &child.Log{}}
 	s.words = program
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") { // a configuration file must come first

@@ -27,7 +27,9 @@ type fault struct {
 	single bool
 	// several says that several processes of a group end, which only appendfsync always survives.
 	several bool
-	events  func(o *operator, sh *shard, victim *node) []event
+	// moves says that an address passes to another server. That overlaps no step, and needs Sentinels or a cluster.
+	moves  bool
+	events func(o *operator, sh *shard, victim *node) []event
 }
 
 // event is a part of a fault.
@@ -42,19 +44,27 @@ func (e *event) due(since time.Time) bool {
 	return time.Since(since) >= e.after || e.early != nil && e.early()
 }
 
-var faultKinds = []fault{
+// commonFaults are those of synchronous and asynchronous sites.
+var commonFaults = []fault{
 	{name: "isolate", single: true, events: func(o *operator, _ *shard, n *node) []event { return o.partition(n, true) }},
+	{name: "pause", single: true, events: func(o *operator, _ *shard, n *node) []event { return o.pause(n) }},
+	{name: "kill", harm: losesMemory, single: true, events: func(o *operator, _ *shard, n *node) []event { return o.crash(o.outage(), n) }},
+	killBriefly,
+	{name: "swap-addresses", harm: losesMemory, several: true, moves: true, events: (*operator).swapAddresses},
+	{name: "unrelated-server", harm: losesMemory, single: true, moves: true, events: (*operator).replaceByUnrelated},
+}
+
+var killBriefly = fault{name: "kill-briefly", harm: losesMemory, events: func(o *operator, _ *shard, n *node) []event { return o.crash(0, n) }}
+
+var syncFaults = slices.Concat(commonFaults, []fault{
 	{name: "mute", single: true, events: func(o *operator, _ *shard, n *node) []event { return o.partition(n, false) }},
 	{name: "cut-one", events: (*operator).cutOne},
 	{name: "cut-all", events: (*operator).cutAll},
-	{name: "pause", single: true, events: func(o *operator, _ *shard, n *node) []event { return o.pause(n) }},
 	{name: "pause-others", events: func(o *operator, sh *shard, n *node) []event { return o.pause(sh.without(n)...) }},
-	{name: "kill", harm: losesMemory, single: true, events: func(o *operator, _ *shard, n *node) []event { return o.crash(o.outage(), n) }},
-	{name: "kill-briefly", harm: losesMemory, events: func(o *operator, _ *shard, n *node) []event { return o.crash(0, n) }},
 	{name: "kill-with-disk", harm: losesDisk, single: true, events: (*operator).crashWithDisk},
 	{name: "kill-two", harm: losesMemory, several: true, events: (*operator).crashTwo},
 	{name: "kill-all", harm: losesMemory, several: true, events: (*operator).crashAll},
-}
+})
 
 // moment returns a time between a millisecond and half a second. Each order of magnitude is as likely as the others.
 func (o *operator) moment() time.Duration {
@@ -63,7 +73,7 @@ func (o *operator) moment() time.Duration {
 
 // outage returns for how long a fault lasts: it may or may not be noticed.
 func (o *operator) outage() time.Duration {
-	return time.Duration(o.random.IntN(2*nodeTimeoutMs)) * time.Millisecond
+	return time.Duration(o.random.IntN(2*o.detectionMs(nodeTimeoutMs))) * time.Millisecond
 }
 
 // schedule lets the events of a fault begin.

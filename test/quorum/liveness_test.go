@@ -18,8 +18,9 @@ import (
 // to tell a server without files who its master is.
 
 const (
-	lookEvery   = 25 * time.Millisecond
-	attendEvery = 250 * time.Millisecond
+	lookEvery      = 25 * time.Millisecond
+	lookEveryAsync = 200 * time.Millisecond // dozens of asynchronous sites run at a time, and their faults overlap no step
+	attendEvery    = 250 * time.Millisecond
 	// stepShare is how many times -recovery an action of the operator may take. Sentinels look for new replicas every 10 seconds.
 	stepShare = 4
 )
@@ -44,6 +45,10 @@ func (o *operator) until(what string, lacks func() string) {
 func (o *operator) within(limit time.Duration, what string, lacks func() string) {
 	o.t.Helper()
 	since, followed := time.Now(), len(o.followed)
+	pause := lookEvery
+	if o.async {
+		pause = lookEveryAsync
+	}
 	for first := true; ; {
 		o.advanceFault()
 		asked := time.Now()
@@ -60,7 +65,7 @@ func (o *operator) within(limit time.Duration, what string, lacks func() string)
 		case asked.Sub(since) > limit:
 			o.fail("waited %v in vain until %s: %s", limit, what, missing)
 		}
-		time.Sleep(lookEvery) // between two looks at the condition
+		time.Sleep(pause) // between two looks at the condition
 	}
 }
 
@@ -96,6 +101,9 @@ func (o *operator) attend() {
 		if !n.down && !n.Alive() {
 			o.fail("%s has ended by itself", n)
 		}
+	}
+	if o.async {
+		return // writes have to come back without help
 	}
 	for _, sh := range o.shards {
 		o.attachFresh(sh)
@@ -189,6 +197,9 @@ func (o *operator) connected() []*node {
 // hasQuorum reports whether enough members of each group are up and connected for writes and for an election.
 func (o *operator) hasQuorum() bool {
 	connected := o.connected()
+	if o.async {
+		return o.topology != manual || slices.Contains(connected, o.shards[0].master())
+	}
 	return !slices.ContainsFunc(o.shards, func(sh *shard) bool {
 		up := len(where(sh.nodes, func(n *node) bool { return slices.Contains(connected, n) }))
 		return up <= o.needed() || up < len(sh.nodes)-o.needed()
@@ -243,6 +254,9 @@ func (o *operator) awaitClients() {
 func (o *operator) awaitWhole() {
 	o.t.Helper()
 	o.until("the deployment is whole", func() string {
+		if o.async {
+			return o.unsettled()
+		}
 		for _, sh := range o.shards {
 			if missing := o.shardLacks(sh); missing != "" {
 				return missing

@@ -28,7 +28,8 @@ import (
 var (
 	deployments = flag.Int("deployments", 3, "deployments with an operator; each has the next seed, and -faults faults")
 	onlyStep    = flag.String("step", "", "the only steps of the operator, with commas between them")
-	onlyFault   = flag.String("with", "", "the only fault that the operator meets")
+	onlyFault   = flag.String("with", "", "the only faults that the operator meets, with commas between them")
+	slowFaults  = flag.Bool("slow", false, "addresses also change under Sentinels, which can take them half a minute")
 	// The default only ends tests that hang: on a busy machine no bound holds.
 	recovery = flag.Duration("recovery", 2*time.Minute, "time within which writes must come back")
 )
@@ -45,6 +46,11 @@ type operator struct {
 	t *testing.T
 	*site
 	*workload
+
+	steps  []step
+	faults []fault
+	rounds []string // the step and the fault of each round so far
+	ledger *ledger  // nil in a synchronous site, which has histories instead
 
 	version int     // version of the library of functions that was loaded last; 0: none
 	spares  []*node // nodes that were removed from the cluster, and still run
@@ -69,6 +75,11 @@ type verdict struct {
 
 func TestHistoriesWithAnOperator(t *testing.T) {
 	t.Parallel()
+	operate(t, newOperator)
+}
+
+// operate runs -deployments sites side by side.
+func operate(t *testing.T, newOperator func(*testing.T, uint64, topology) *operator) {
 	for i := range uint64(*deployments) {
 		seed := *seed + i
 		kind := []topology{manual, sentinels, clustered}[seed%3]
@@ -86,7 +97,7 @@ func newOperator(t *testing.T, seed uint64, kind topology) *operator {
 		t: t, net: netns.New(t, seed, siteHosts), random: random, topology: kind, release: peer.Binary(t),
 		persistence: pick(random, []persistence{noAOF, everysec, always, always}),
 		settings: map[string]string{
-			"min-sync-replicas": "1", "min-sync-timeout": "1000", "protected-mode": "no", "repl-diskless-sync-delay": "0",
+			"min-sync-replicas": "1", "min-sync-timeout": "1000", "save": `""`, "repl-diskless-sync-delay": "0",
 			"maxclients": strconv.Itoa(clientsMax), "shutdown-timeout": "2", "io-threads": "1",
 			"shutdown-on-sigterm": pick(random, []string{"default", "failover"}),
 			"repl-backlog-size":   pick(random, []string{"16kb", "1mb"}), // the small one makes full resyncs common
@@ -96,11 +107,14 @@ func newOperator(t *testing.T, seed uint64, kind topology) *operator {
 	if s.persistence != noAOF {
 		s.settings["appendonly"], s.settings["appendfsync"] = "yes", string(s.persistence)
 	}
+	if kind == clustered {
+		s.settings["cluster-require-full-coverage"], s.settings["cluster-allow-replica-migration"] = "no", "no"
+	}
 	upgrades := random.IntN(4) == 0 && *onlyStep == "" || *onlyStep == upgrade.name
 	if released := os.Getenv(releasedVariable); released != "" && upgrades {
 		s.release = released
 	}
-	o := &operator{t: t, site: s, workload: newWorkload(t), partitioned: noMachine, verified: make(map[instance]verdict)}
+	o := &operator{t: t, site: s, workload: newWorkload(t), steps: steps, faults: syncFaults, partitioned: noMachine, verified: make(map[instance]verdict)}
 	o.unknownsMax = 5
 	return o
 }
@@ -114,6 +128,7 @@ func (o *operator) note(format string, args ...any) {
 func (o *operator) fail(format string, args ...any) {
 	o.t.Helper()
 	o.note("FAILURE: "+format, args...)
+	o.t.Logf("the rounds of %s:\n%s", o.t.Name(), strings.Join(o.rounds, "\n"))
 	o.explain()
 	o.t.FailNow()
 }
@@ -122,11 +137,15 @@ func (o *operator) run() {
 	o.note("%s, %s, %s, %v", o.topology, o.persistence, o.release, o.settings)
 	o.build()
 	o.awaitWhole()
+	round, summary := o.round, o.summary
+	if o.async {
+		round, summary = o.roundAsync, o.ledger.summary
+	}
 	for range *faults {
-		o.round()
+		round()
 	}
 	o.note("%d faults, %d steps that a status has named, %v without writes at most; %s",
-		*faults, len(o.followed), o.longestOutage.Round(time.Millisecond), o.summary())
+		*faults, len(o.followed), o.longestOutage.Round(time.Millisecond), summary())
 }
 
 // round takes one step, and causes one fault.
@@ -136,7 +155,7 @@ func (o *operator) round() {
 	st := o.chooseStep(sh)
 	overlaps := !st.alone && o.random.IntN(2) == 0
 	f := o.chooseFault(st, overlaps)
-	o.note("round %d: step %s, fault %s, overlapping: %v; servers %s, min-sync-replicas %d", o.object.Load(), st.name, f.name, overlaps, sh.nodes, o.needed())
+	o.noteRound(st, f, fmt.Sprintf("overlapping: %v; servers %s, min-sync-replicas %d", overlaps, sh.nodes, o.needed()))
 
 	o.chooseMix(st)
 	entrances := o.entrances() // each has a client that only reads, and one that also writes
@@ -153,6 +172,13 @@ func (o *operator) round() {
 	o.awaitClients()
 	endClients()
 	o.verify()
+}
+
+// noteRound logs the beginning of a round, and keeps the line for a failure.
+func (o *operator) noteRound(st step, f fault, details string) {
+	line := fmt.Sprintf("round %d: step %s, fault %s, %s", o.object.Load(), st.name, f.name, details)
+	o.rounds = append(o.rounds, line)
+	o.note("%s", line)
 }
 
 // settle waits until writes come back, and then until all is whole.
@@ -204,7 +230,7 @@ func (o *operator) chooseStep(sh *shard) step {
 	if o.release != peer.Binary(o.t) {
 		return upgrade
 	}
-	possible := slices.DeleteFunc(slices.Clone(steps), func(st step) bool {
+	possible := slices.DeleteFunc(slices.Clone(o.steps), func(st step) bool {
 		return st.possible != nil && !st.possible(o, sh) || *onlyStep != "" && !slices.Contains(strings.Split(*onlyStep, ","), st.name)
 	})
 	if len(possible) == 0 {
@@ -215,8 +241,12 @@ func (o *operator) chooseStep(sh *shard) step {
 
 // chooseFault returns a fault that loses no acknowledged write, by "What survives what" in docs/ops/sync.md.
 func (o *operator) chooseFault(st step, overlaps bool) fault {
-	allowed := slices.DeleteFunc(slices.Clone(faultKinds), func(f fault) bool {
+	allowed := slices.DeleteFunc(slices.Clone(o.faults), func(f fault) bool {
 		switch {
+		case f.moves && (overlaps || !o.addressesMayChange()):
+			return true
+		case o.async:
+			return false
 		case f.several && o.persistence != always:
 			return true
 		case !overlaps || f.harm == harmless:
@@ -226,8 +256,9 @@ func (o *operator) chooseFault(st step, overlaps bool) fault {
 		}
 		return st.harm != harmless && o.persistence != always
 	})
-	if i := slices.IndexFunc(allowed, func(f fault) bool { return f.name == *onlyFault }); i >= 0 {
-		return allowed[i]
+	wanted := slices.DeleteFunc(slices.Clone(allowed), func(f fault) bool { return !slices.Contains(strings.Split(*onlyFault, ","), f.name) })
+	if len(wanted) > 0 {
+		allowed = wanted
 	}
 	return pick(o.random, allowed)
 }
@@ -301,6 +332,11 @@ func (o *operator) verify() {
 		}
 		o.verified[id] = verdict{len(o.historyOf(id)), now.outcome}
 	}
+	o.awaitEqualData()
+}
+
+// awaitEqualData waits until replicas have the data of their masters.
+func (o *operator) awaitEqualData() {
 	for _, sh := range o.shards {
 		o.until("all servers have the same data, and the newest functions", func() string { return o.divergence(sh) })
 	}

@@ -8,12 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/internal/child"
 	"kvorum/test/deploy"
@@ -55,6 +57,7 @@ type node struct {
 	machine   int    // number of the host
 	config    string // path of the configuration file, which a lost disk spares
 	binary    string // path of a link to the binary, which an upgrade changes
+	busPort   int    // 0 outside of a cluster, like plainPort
 	plainPort int
 
 	idle  []*client.Conn // connections that keep the server at maxclients
@@ -74,6 +77,7 @@ type site struct {
 	net         *netns.Network
 	random      *rand.Rand
 	topology    topology
+	async       bool // the servers have the defaults of the Debian package instead of min-sync-replicas
 	persistence persistence
 	settings    map[string]string // directives that all servers have, and that new ones get
 	release     string            // binary that new servers get
@@ -91,6 +95,15 @@ type site struct {
 func (s *site) needed() int {
 	k, _ := strconv.Atoi(s.settings["min-sync-replicas"]) // only numbers are set
 	return k
+}
+
+// detectionMs returns a time of failure detection. It is longer in asynchronous sites: there an immediate restart has to be quicker
+// even on a busy machine, and a needless failover loses writes.
+func (s *site) detectionMs(ms int) int {
+	if s.async {
+		return 2 * ms
+	}
+	return ms
 }
 
 // nodes returns the servers of all shards.
@@ -122,30 +135,59 @@ func (s *site) freeMachine(sh *shard) int {
 	return machines[0]
 }
 
-// startNode starts a new server. lines are added to its configuration file.
+// startNode starts a new server of the deployment. lines are added to its configuration file.
 func (s *site) startNode(machine int, lines ...string) *node {
-	dir := s.t.TempDir()
-	n := &node{
-		member:  &member{t: s.t, host: s.net.Host(machine), port: peer.ReservePort(s.t)},
-		machine: machine, config: filepath.Join(dir, "kvorum.conf"), binary: filepath.Join(dir, "kvorum"),
-	}
 	for name, value := range s.settings {
 		lines = append(lines, name+" "+value)
 	}
-	n.must(os.WriteFile(n.config, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	n.install(s.release)
-	args := []string{n.config, "--port", strconv.Itoa(n.port), "--bind", n.host}
-	if s.topology == clustered {
-		n.plainPort = peer.ReservePort(s.t)
-		args = slices.Concat(args, asNode(s.t, nodeTimeoutMs), []string{"--cluster-plain-port", strconv.Itoa(n.plainPort)})
-	}
-	n.Server = peer.StartProgram(s.t, append(s.net.Enter(machine), n.binary, "server"), args...)
-	n.dir = filepath.Dir(n.Sock())
-	s.t.Cleanup(func() { _ = n.Kill() }) // an orderly shutdown would wait for replicas; the process may have ended
+	n := s.startServer(machine, s.topology == clustered, lines...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = append(s.running, n)
 	return n
+}
+
+// startServer starts a server that clients do not know. Like a service, it has all directives in a writable configuration file.
+func (s *site) startServer(machine int, inCluster bool, lines ...string) *node {
+	dir := s.t.TempDir()
+	n := &node{
+		member:  &member{t: s.t, host: s.net.Host(machine), port: peer.ReservePort(s.t), dir: s.t.TempDir()},
+		machine: machine, config: filepath.Join(dir, "kvorum.conf"), binary: filepath.Join(dir, "kvorum"),
+	}
+	if inCluster {
+		n.busPort, n.plainPort = peer.ReservePort(s.t), peer.ReservePort(s.t)
+		lines = append(lines, "cluster-enabled yes", fmt.Sprint("cluster-node-timeout ", s.detectionMs(nodeTimeoutMs)))
+	}
+	lines = append(lines, "dir "+n.dir, "protected-mode no", "enable-debug-command yes", "enable-protected-configs yes")
+	lines = append(lines, n.addressLines()...)
+	n.must(os.WriteFile(n.config, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+
+	n.install(s.release)
+	n.Server = peer.StartCommand(s.t, s.command(n)...)
+	s.t.Cleanup(func() { _ = n.Kill() }) // an orderly shutdown would wait for replicas; the process may have ended
+	return n
+}
+
+// command returns the command line of a server.
+func (s *site) command(n *node) []string {
+	return append(s.net.Enter(n.machine), n.binary, "server", n.config)
+}
+
+// addressLines returns the directives that say where a server listens.
+func (n *node) addressLines() []string {
+	lines := []string{"bind " + n.host, fmt.Sprint("port ", n.port)}
+	if n.busPort != 0 {
+		lines = append(lines, fmt.Sprint("cluster-port ", n.busPort), fmt.Sprint("cluster-plain-port ", n.plainPort))
+	}
+	return lines
+}
+
+// editConfig replaces the lines of a directive in the configuration file by one line, which may be empty.
+func (n *node) editConfig(directive, line string) {
+	config, err := os.ReadFile(n.config)
+	n.must(err)
+	config = regexp.MustCompile(`(?m)^`+directive+` .*\n`).ReplaceAll(config, nil)
+	n.must(os.WriteFile(n.config, append(config, line+"\n"...), 0o600))
 }
 
 // discard forgets a server that has ended for good.
@@ -212,6 +254,8 @@ func (n *node) ask(request string) string { return n.do(strings.Fields(request).
 
 func (n *node) info() client.Info { return client.ParseInfo(n.ask("INFO replication")) }
 
+func (n *node) status() nodeinfo.Status { return nodeinfo.Parse(n.ask("INFO replication persistence")) }
+
 func (n *node) id() string { return n.ask("CLUSTER MYID") }
 
 // master returns the server that says that it is the master in the newest epoch, nil if there is none.
@@ -239,8 +283,12 @@ func (s *site) build() {
 	if s.topology == manual {
 		return
 	}
+	if s.async {
+		deploy.AwaitSettled(s.t, s.nodes()...) // or the Sentinels find the replicas only at their second look
+	}
 	// After a split vote Sentinels wait for twice the failover-timeout.
-	lines := deploy.Monitor("main", first.host, first.port, 2, fmt.Sprint("down-after-milliseconds ", downAfterMs), "failover-timeout 2000")
+	downAfter := s.detectionMs(downAfterMs)
+	lines := deploy.Monitor("main", first.host, first.port, 2, fmt.Sprint("down-after-milliseconds ", downAfter), fmt.Sprint("failover-timeout ", 2*downAfter))
 	var addresses []string
 	for machine := range 3 {
 		n := deploy.Spec{Ours: true, Under: s.net.Enter(machine), Host: s.net.Host(machine)}.Sentinel(s.t, lines...)
@@ -249,12 +297,17 @@ func (s *site) build() {
 	s.startProxy("redis: true", `hash_tag: "{}"`, "sentinels: "+strings.Join(addresses, " "), "servers:", " - "+first.address()+":1 main")
 }
 
-// buildCluster starts a cluster of three or four shards, whose masters are on different hosts.
+// buildCluster starts a cluster whose masters are on different hosts. A synchronous one has three or four shards of three nodes, an
+// asynchronous one three shards of two or three.
 func (s *site) buildCluster() {
 	var groups []group
-	for first := range shards + s.random.IntN(2) {
+	count, size := shards+s.random.IntN(2), 3
+	if s.async {
+		count, size = shards, 2+s.random.IntN(2)
+	}
+	for first := range count {
 		sh, g := &shard{}, group{}
-		for i := range 3 {
+		for i := range size {
 			n := s.startNode((first + i) % siteHosts)
 			sh.nodes, g = append(sh.nodes, n), append(g, n.member)
 		}
@@ -265,7 +318,7 @@ func (s *site) buildCluster() {
 
 // startProxy starts a proxy on any host. lines describe its pool.
 func (s *site) startProxy(lines ...string) {
-	sock, file := s.running[0].dir+".proxy", filepath.Join(s.t.TempDir(), "pool.yml") // the path of a socket must be short
+	sock, file := s.running[0].Sock()+".proxy", filepath.Join(s.t.TempDir(), "pool.yml") // the path of a socket must be short
 	pool := fmt.Sprintf("pool:\n  listen: %s\n  timeout: 2000\n  %s\n", sock, strings.Join(lines, "\n  "))
 	if err := os.WriteFile(file, []byte(pool), 0o600); err != nil {
 		s.t.Fatal(err)
@@ -308,9 +361,9 @@ func (s *site) plainEndpoints() (all []endpoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.running {
-		address := fmt.Sprint(n.host, ":", n.plainPort)
+		address, machine := fmt.Sprint(n.host, ":", n.plainPort), n.machine
 		all = append(all, endpoint{address: address, proxies: true, dial: func() (net.Conn, error) {
-			return s.net.Dial(s.t.Context(), n.machine, &net.Dialer{Timeout: replyTimeout}, "tcp", address)
+			return s.net.Dial(s.t.Context(), machine, &net.Dialer{Timeout: replyTimeout}, "tcp", address)
 		}})
 	}
 	return all

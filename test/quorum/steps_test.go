@@ -3,7 +3,6 @@ package quorum
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,7 @@ import (
 )
 
 // The steps of the operator, as docs/ops describes them. A fault may spoil any action, so each one is repeated until it has worked.
-// resize_test.go has the steps that add and remove servers.
+// resize_test.go has the steps that add and remove servers, and persistence_test.go those that change persistence.
 
 // step is something that the manual allows.
 type step struct {
@@ -29,6 +28,7 @@ var upgrade = step{name: "upgrade", harm: losesMemory, take: (*operator).upgrade
 
 var steps = []step{
 	{name: "switchover", take: func(o *operator, sh *shard) { o.switchOver(sh, o.awaitMaster(sh)) }},
+	{name: "switchover-and-restarts", harm: losesMemory, take: (*operator).switchOverAndRestart},
 	{name: "restart", harm: losesMemory, take: func(o *operator, sh *shard) { o.restart(o.chooseVictim(sh)) }},
 	{name: "stale-replicaof", harm: losesMemory, possible: notClustered, take: (*operator).restartWithStaleMaster},
 	{name: "restart-without-setting", harm: losesMemory, take: (*operator).restartWithoutSetting},
@@ -41,6 +41,10 @@ var steps = []step{
 	{name: "stale-data", take: (*operator).toggleStaleData},
 	{name: "maxclients", harm: losesMemory, take: (*operator).exhaustClients},
 	{name: "rewrite", possible: persistent, take: (*operator).rewrite},
+	{name: "save", take: (*operator).save},
+	{name: "toggle-aof", possible: notPersistent, take: (*operator).toggleAOF},
+	{name: "suspend-aof", alone: true, possible: persistent, take: (*operator).suspendAOF},
+	{name: "change-dir", alone: true, take: (*operator).changeDir},
 	{name: "flushall", empties: true, take: (*operator).flush},
 	{name: "function-load", take: (*operator).loadFunctions},
 	{name: "add-member", possible: canGrow, take: (*operator).addMember},
@@ -51,11 +55,12 @@ var steps = []step{
 	{name: "drain", harm: losesDisk, possible: hasShards(shards + 1), take: (*operator).removeShard},
 }
 
-func notClustered(o *operator, _ *shard) bool { return o.topology != clustered }
-func persistent(o *operator, _ *shard) bool   { return o.persistence != noAOF }
-func isRaised(o *operator, _ *shard) bool     { return o.needed() == 2 }
-func canGrow(_ *operator, sh *shard) bool     { return len(sh.nodes) < siteHosts-1 }
-func canShrink(o *operator, sh *shard) bool   { return len(sh.nodes)-1 > o.needed() }
+func notClustered(o *operator, _ *shard) bool  { return o.topology != clustered }
+func persistent(o *operator, _ *shard) bool    { return o.persistence != noAOF }
+func notPersistent(o *operator, _ *shard) bool { return o.persistence == noAOF }
+func isRaised(o *operator, _ *shard) bool      { return o.needed() == 2 }
+func canGrow(_ *operator, sh *shard) bool      { return len(sh.nodes) < siteHosts-1 }
+func canShrink(o *operator, sh *shard) bool    { return len(sh.nodes)-1 > o.needed() }
 
 func canRaise(o *operator, _ *shard) bool {
 	return o.needed() == 1 && !slices.ContainsFunc(o.shards, func(sh *shard) bool { return len(sh.nodes) < 3 })
@@ -67,6 +72,10 @@ func hasShards(count int) func(*operator, *shard) bool {
 
 // switchOver holds planned failovers until a server is not the master of its shard.
 func (o *operator) switchOver(sh *shard, from *node) {
+	if o.async {
+		o.switchOverAsync(sh, from)
+		return
+	}
 	var triedAt time.Time
 	reply := "none was tried"
 	o.until(fmt.Sprint("a replica takes over from ", from), func() string {
@@ -80,6 +89,18 @@ func (o *operator) switchOver(sh *shard, from *node) {
 		}
 		return "the last order had the reply: " + reply
 	})
+}
+
+// switchOverAndRestart holds a planned failover, and restarts the old and the new master in any order.
+func (o *operator) switchOverAndRestart(sh *shard) {
+	old := o.awaitMaster(sh)
+	o.switchOver(sh, old)
+	both := []*node{old, o.awaitMaster(sh)}
+	for _, i := range o.random.Perm(len(both)) {
+		o.settle()
+		o.awaitAcknowledged(3)
+		o.restart(both[i])
+	}
 }
 
 // orderFailover sends one of the commands for a planned failover, and returns its reply.
@@ -137,13 +158,10 @@ func (o *operator) restart(nodes ...*node) {
 	}
 }
 
-// editConfig replaces the lines of a directive in the configuration file of a server by one line, which may be empty.
+// editConfig edits the configuration file of a server, and logs it.
 func (o *operator) editConfig(n *node, directive, line string) {
 	o.note("the configuration of %s has %q for %s", n, line, directive)
-	config, err := os.ReadFile(n.config)
-	n.must(err)
-	config = regexp.MustCompile(`(?m)^`+directive+` .*\n`).ReplaceAll(config, nil)
-	n.must(os.WriteFile(n.config, append(config, line+"\n"...), 0o600))
+	n.editConfig(directive, line)
 }
 
 // restartWithStaleMaster restarts a server with a configuration from a time when any member was the master.
