@@ -176,7 +176,8 @@ type Client struct {
 	unaskedSince int64        // Unix seconds since when unasked has been over the soft limit; 0 if it is not
 
 	held          held   // replies that wait for the log, or for replicas
-	generation    uint32 // value of Safety.generation when the client's newest requests began
+	generation    uint32 // value of Safety.generation when the client's newest requests began, or its oldest muted write
+	mutedWrite    bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
 	waitUsec      int64  // how long the running long command had waited to begin, in microseconds; -1 without one
 }

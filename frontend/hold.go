@@ -140,9 +140,9 @@ const heldLong = 16 << 10
 
 // hold holds the replies that a batch of requests has appended to the loop's output, beginning at
 // byte from, if a write of the batch relies on something that is not in the log yet, or the batch shows something that is not safe yet.
-// before is the worker's mark before the batch. It reports whether the replies are held. On the
+// before is the worker's mark before the batch, and consumed its size. It reports whether the replies are held. On the
 // client's loop.
-func (cl *Client) hold(from int, before engine.LogMark) bool {
+func (cl *Client) hold(from, consumed int, before engine.LogMark) bool {
 	f := cl.state.f
 	l, state := cl.state.loop, cl.state
 	number := cl.unanswered()
@@ -151,9 +151,13 @@ func (cl *Client) hold(from int, before engine.LogMark) bool {
 	}
 	if len(l.Out) == from {
 		cl.noteUnanswered(number)
+		if consumed > 0 && cl.Flags&command.Blocked == 0 { // otherwise the reply is still to come
+			cl.noteMuted()
+		}
+		return false
 	}
 	w := cl.shows()
-	if send, _ := f.releasable(number, &w); send && cl.held.size == 0 || len(l.Out) == from {
+	if send, _ := f.releasable(number, &w); send && cl.held.size == 0 {
 		return false
 	}
 	state.addHeld(cl, l.Out[from:], false, number, &w)
@@ -217,6 +221,9 @@ func (cl *Client) sendReply(reply []byte, wrote bool, w *quorum.CommitWait) {
 	}
 	if len(reply) == 0 {
 		cl.noteUnanswered(number)
+		if cl.Muted() {
+			cl.noteMuted()
+		}
 		return
 	}
 	if send, _ := f.releasable(number, w); send && cl.held.size == 0 {

@@ -128,7 +128,10 @@ func (s *Safety) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
 	s, ran, messages := &f.safety, cl.Ran, cl.showsMessages
-	cl.showsMessages = false
+	if cl.mutedWrite {
+		ran |= command.Write
+	}
+	cl.showsMessages, cl.mutedWrite = false, false
 	if !s.on() {
 		return w
 	}
@@ -152,6 +155,14 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 		s.Want()
 	}
 	return w
+}
+
+// noteMuted is called in place of shows for requests without replies, as after CLIENT REPLY OFF or SKIP. If one was a write, the
+// client's next reply waits as that of a write does, whatever its command.
+func (cl *Client) noteMuted() {
+	if cl.Ran&command.Write != 0 && cl.state.f.safety.on() {
+		cl.mutedWrite = true
+	}
 }
 
 // nextSequence returns what output waits for whose position is not known.

@@ -46,7 +46,10 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LogMark()
-	cl.generation, cl.Ran = h.f.safety.generation.Load(), 0
+	cl.Ran = 0
+	if !cl.mutedWrite {
+		cl.generation = h.f.safety.generation.Load()
+	}
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {
@@ -68,7 +71,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
 		state.throttlePublish()
 	}
-	held = held || (h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()) && cl.hold(from, logged)
+	held = held || (h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()) && cl.hold(from, consumed, logged)
 	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
 			return whole, 0
