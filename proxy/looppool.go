@@ -187,8 +187,13 @@ func (b *loopPool) Sweep() {
 func (b *loopPool) Refresh() { b.pool.hurry() }
 
 // Expects implements backend.Owner. At an address that no master has, such as one from a redirection, any node is expected.
-func (b *loopPool) Expects(address, nodeID string) bool {
-	expected := true
+func (b *loopPool) Expects(k *backend.Conn, nodeID string) bool {
+	if f := b.pool.follower.Load(); f != nil && k.Kind.Replica { // a node of another shard redirects
+		nodes := f.Memory().Nodes
+		return len(nodes) == 0 || nodes.ByID(nodeID) != nil
+	}
+
+	address, expected := k.Backend.Address(), true
 	for _, sh := range b.layout.shards {
 		if sh.master == nil || sh.master.Address != address {
 			continue

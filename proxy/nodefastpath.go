@@ -82,7 +82,10 @@ func (s *session) checkAtNode(host Host, who backend.Credentials) (*backend.Logi
 	if refusal := host.LogIn(who.User, who.Password); refusal != "" {
 		return nil, wire.Line(refusal)
 	}
-	return s.loopPool.remember(who), nil
+	login, rules := s.loopPool.remember(who), host.Permissions()
+	myID := s.loop.proxy.commands.Find(wire.Words("CLUSTER", "MYID"))
+	login.DeniedNodeID = rules != nil && myID != nil && !rules.Passes(myID.ID, nil)
+	return login, nil
 }
 
 // deniedAtNode reports whether the node's permissions forbid a request to a client of the plain port. It is for requests that the proxy

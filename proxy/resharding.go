@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
-	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/wire"
@@ -159,7 +159,7 @@ func (j *job) askOutsiders(listed []*nodetable.Node, known []holder, masters []*
 			continue
 		}
 		info, _ := j.askAsPool(backends[i:i+1], "INFO", "keyspace")
-		hasKeys := wire.IsError(info[0]) || client.ParseInfo(string(wire.Text(info[0]))).Keys() > 0
+		hasKeys := wire.IsError(info[0]) || nodeinfo.Parse(string(wire.Text(info[0]))).Keys() > 0
 		found = append(found, holder{backends[i], own, !own.IsReplica() && (hasKeys || own.Slots.Len() > 0), true})
 	}
 	return found

@@ -41,7 +41,6 @@ type Conn struct {
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
 	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it
-	nodeID      string      // ID of a node of a cluster; "" if it was not asked, or does not tell
 	waiting     []byte      // requests that are sent when the connection is ready
 	coalesced   []byte      // requests that wait for those of the next rounds
 	waiters     []Waiter    // wait until the connection is ready or broken
@@ -129,11 +128,13 @@ func (k *Conn) unreachable(why string) {
 	if text := g.Settings.Dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.Refusal) {
 		reply = []byte(text)
 	}
-	loading := k.needsNodeID() && isLoading(k.Refusal)
+	hidden := k.hidesNodeID(k.Refusal)
+	loading := hidden && isLoading(k.Refusal)
 	if loading { // clients know this error, and try again
 		reply = k.Refusal
 	}
-	if k.Refusal == nil || k.Kind.Login == nil && k.Kind.DB == 0 { // a server may refuse one user or database, and work for others
+	ordinary := k.Kind.Login == nil && k.Kind.DB == 0 // a server may refuse one user or database, and work for others
+	if k.Refusal == nil || hidden || ordinary {
 		if a.reply == nil {
 			g.Loop.Log.Warningf("Pool %s: no connection to server %s: %s", g.Settings.Pool, p.Server.Title, why)
 		}

@@ -20,6 +20,8 @@ func (c Credentials) Name() string { return cmp.Or(c.User, acl.DefaultName) }
 type Login struct {
 	Credentials
 	Checked int64 // when a server has accepted them last
+	// DeniedNodeID says that the user is known to lack the permission for CLUSTER MYID.
+	DeniedNodeID bool
 }
 
 // Credentials returns how the connection authenticates.

@@ -46,8 +46,8 @@ type Owner interface {
 	// Admits reports whether a connection that has finished its handshake may carry requests now. If not, the Owner calls Conn.Admit,
 	// Conn.Fail or Conn.Close when it has decided.
 	Admits(k *Conn) bool
-	// Expects reports whether the node of a cluster that has an ID may be used at an address.
-	Expects(address, nodeID string) bool
+	// Expects reports whether the node of a cluster that has an ID may be used for a connection.
+	Expects(k *Conn, nodeID string) bool
 	// Rejected is told that a server has rejected the Login of a connection, before the connection's requests fail.
 	Rejected(k *Conn)
 	// Sweep is called now and then while the Group has connections, and has to call Group.CloseUnused.
@@ -77,6 +77,8 @@ type Group struct {
 	DeniesEval   bool // a server has refused the newest EVAL for lack of the permission
 	DeniesEvalRO bool // the same for EVAL_RO
 
+	identityDenied map[string]int64 // by user, until when handshakes do not ask for the identity of a server
+
 	owner       Owner
 	multiplexer *Multiplexer
 	sweep       timer.Timer
@@ -85,6 +87,7 @@ type Group struct {
 // Init prepares a Group without backends. The groups of a pool on all event loops have the same Multiplexer.
 func (g *Group) Init(lp *Loop, s *Settings, m *Multiplexer, o Owner) {
 	*g = Group{Loop: lp, Settings: s, Backends: map[*Server]*Backend{}, Nobody: &Backend{Group: g}, owner: o, multiplexer: m}
+	g.identityDenied = map[string]int64{}
 	g.sweep.Fn = o.Sweep
 }
 

@@ -2,13 +2,12 @@ package backend
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/netloop"
-	"kvorum/proxy/wire"
 	"kvorum/resp"
 )
 
@@ -17,6 +16,8 @@ type step struct {
 	words []string
 	// tolerates reports whether the connection can be used after an error reply; nil: after none.
 	tolerates func(reply []byte) bool
+	// read gets a reply that is a string, and returns why the connection cannot be used, or "". It may be nil.
+	read func(reply []byte) (problem string)
 }
 
 func anyError([]byte) bool { return true }
@@ -33,20 +34,20 @@ func (k *Conn) handshake() (steps []step) {
 	}
 	switch who := k.Credentials(); {
 	case who != Credentials{} && k.Kind.Login != nil:
-		steps = append(steps, step{client.Login(who.User, who.Password), needsNoPassword})
+		steps = append(steps, step{words: client.Login(who.User, who.Password), tolerates: needsNoPassword})
 	case who != Credentials{}:
 		steps = append(steps, step{words: client.Login(who.User, who.Password)})
 	case k.Kind.Login != nil: // the server may have got a password since it let the client in without one
-		steps = append(steps, step{[]string{"PING"}, func(reply []byte) bool { return !rejectsCredentials(reply) }})
+		steps = append(steps, step{words: []string{"PING"}, tolerates: func(reply []byte) bool { return !rejectsCredentials(reply) }})
 	}
 	if k.Kind.Proto == 3 {
-		steps = append(steps, step{[]string{"HELLO", "3"}, noHello})
+		steps = append(steps, step{words: []string{"HELLO", "3"}, tolerates: noHello})
 	}
 	if db := s.DB + int(k.Kind.DB); db != 0 && k.Kind.Use != ScriptKills { // a busy server refuses SELECT
 		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
 	}
 	if k.Kind.Name != (ConnName{}) {
-		steps = append(steps, step{[]string{"CLIENT", "SETNAME", k.Kind.Name.Value()}, anyError})
+		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", k.Kind.Name.Value()}, tolerates: anyError})
 	}
 	if k.Kind.NoTouch {
 		steps = append(steps, step{words: []string{"CLIENT", "NO-TOUCH", "ON"}})
@@ -58,20 +59,20 @@ func (k *Conn) handshake() (steps []step) {
 		steps = append(steps, step{words: []string{"CLIENT", "SETNAME", o.Migration}})
 	}
 	if o.Migration != "" && !s.InCluster { // Owner.Admits needs the run_id
-		steps = append(steps, step{RunIDRequest, anyError})
+		steps = append(steps, step{RunIDRequest, anyError, k.readRunID})
 	}
 	if k.needsMaster() {
 		steps = append(steps, k.roleSteps()...)
 	}
-	if k.needsNodeID() {
-		steps = append(steps, step{nodeIDRequest, func(reply []byte) bool { return !hidesNodeID(reply) }})
+	if identify, ok := k.identityStep(); ok {
+		steps = append(steps, identify)
 	}
 	switch {
 	case k.Kind.Use == Private:
-		steps = append(steps, step{[]string{"CLIENT", "ID"}, anyError})
+		steps = append(steps, step{words: []string{"CLIENT", "ID"}, tolerates: anyError})
 	case len(steps) == 0 && (o.Follows || k.Kind.Replica):
 		// The system accepts connections for a server that hangs. What was not sent to it can go to its successor.
-		steps = append(steps, step{[]string{"PING"}, anyError})
+		steps = append(steps, step{words: []string{"PING"}, tolerates: anyError})
 	}
 	return steps
 }
@@ -138,20 +139,18 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 		if reply[0] == ':' {
 			k.ClientID = bytes.Clone(bytes.TrimSpace(reply[1:]))
 		}
-		switch isText := reply[0] == '$' || reply[0] == '='; {
-		case isText && slices.Equal(k.steps[0].words, nodeIDRequest):
-			k.nodeID = string(wire.Text(reply))
-		case isText:
-			k.RunID = RunIDIn(reply)
+		if read := k.steps[0].read; read != nil && (reply[0] == '$' || reply[0] == '=') {
+			if problem := read(reply); problem != "" {
+				k.Abort(problem)
+				return consumed
+			}
 		}
 		if k.needsMaster() && saysReplica(reply) {
 			k.demoted = true
 		}
 		consumed += n
 	}
-	if k.isStranger() {
-		k.Abort(notTheNode)
-	} else if k.Backend.Group.owner.Admits(k) {
+	if k.Backend.Group.owner.Admits(k) {
 		k.Admit()
 	}
 	return consumed
@@ -161,4 +160,9 @@ func (k *Conn) readHandshake(in []byte) (consumed int) {
 var RunIDRequest = []string{"INFO", "server"}
 
 // RunIDIn returns the run_id in a reply to RunIDRequest, "" if the reply has none.
-func RunIDIn(reply []byte) string { return client.ParseInfo(string(reply))["run_id"] }
+func RunIDIn(reply []byte) string { return nodeinfo.Parse(string(reply)).RunID }
+
+func (k *Conn) readRunID(reply []byte) (problem string) {
+	k.RunID = RunIDIn(reply)
+	return ""
+}

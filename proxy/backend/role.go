@@ -22,10 +22,10 @@ func (k *Conn) needsMaster() bool {
 // everybody may send HELLO, which Redis has since 6.0. A user with a name proves such a version, and is spared the entry in the ACL LOG.
 func (k *Conn) roleSteps() (steps []step) {
 	if user := k.Credentials().User; user == "" || user == acl.DefaultName {
-		steps = append(steps, step{[]string{"ROLE"}, anyError})
+		steps = append(steps, step{words: []string{"ROLE"}, tolerates: anyError})
 	}
 	if k.Kind.Proto != 3 { // else the handshake has HELLO already
-		steps = append(steps, step{[]string{"HELLO", "2"}, anyError})
+		steps = append(steps, step{words: []string{"HELLO", "2"}, tolerates: anyError})
 	}
 	return steps
 }

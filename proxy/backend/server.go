@@ -25,6 +25,7 @@ type Server struct {
 	Failing  atomic.Bool // Health has counted a failure, and wants to hear of the next success
 	checking atomic.Bool // see Conn.suspectServer
 	open     openBackends
+	dataset  knownDataset
 }
 
 // Health counts the failures of a server on all event loops, in order to eject it.
