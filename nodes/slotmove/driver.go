@@ -75,7 +75,7 @@ type Options struct {
 	Replicated func(timeout time.Duration) bool
 	// Migrating is told that a move to or from this node begins. A handler calls it.
 	Migrating func()
-	// SaveDiverged writes commands to a diverged-*.aof file whose name ends with rest. DivergedMax returns how many bytes it may have.
+	// SaveDiverged writes commands to a diverged-*.aof file whose name ends with rest. DivergedMax returns 0 if no files are wanted.
 	SaveDiverged func(rest string, commands []byte) (name string, err error)
 	DivergedMax  func() int64
 	// Dial connects to another server.

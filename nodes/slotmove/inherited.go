@@ -39,7 +39,7 @@ func (cl *cleaner) saveInherited(owner bus.ID, p *predecessor, slots *slot.Set) 
 	text, saved, skipped := cl.restoreCommands(slots)
 	back := fmt.Sprintf("The former master %s is back with slots %s. This node has %d keys of them, which may be newer or older",
 		owner, rules.Text(slots.Ranges()), saved+skipped)
-	where := "None is saved: see replica-diverged-files and replica-diverged-size."
+	where := "None is saved, because replica-diverged-files or replica-diverged-size is 0."
 	if saved > 0 {
 		name, err := cl.m.SaveDiverged(fmt.Sprintf("%s-slot-%d-%08x", owner.String()[:8], slots.Next(0), crc32.ChecksumIEEE(text)), text)
 		if err != nil {
@@ -58,9 +58,9 @@ func (cl *cleaner) saveInherited(owner bus.ID, p *predecessor, slots *slot.Set) 
 	return true
 }
 
-// restoreCommands returns the commands that make the keys of slots again, as far as a file may hold them.
+// restoreCommands returns the commands that make the keys of slots again. If saving is turned off, it only counts the keys.
 func (cl *cleaner) restoreCommands(slots *slot.Set) (text []byte, saved, skipped int) {
-	most := cl.m.DivergedMax()
+	turnedOff := cl.m.DivergedMax() == 0
 	for db := range cl.m.Engine.KS.DBCount() {
 		if cl.m.firstUsed(slots, cl.m.Engine.KS.DB(db).SlotLen) < 0 {
 			continue
@@ -74,7 +74,7 @@ func (cl *cleaner) restoreCommands(slots *slot.Set) (text []byte, saved, skipped
 				var keys [][]byte
 				cursor, keys = cl.some(db, s, cursor)
 				for _, key := range keys {
-					if int64(len(text)) >= most {
+					if turnedOff {
 						skipped++
 					} else if command := cl.restoreCommand(db, key); command != nil {
 						text = append(text, command...)

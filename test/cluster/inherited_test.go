@@ -57,7 +57,7 @@ func (c *halfImported) finishAndFail(t *testing.T) {
 // they would bring back deleted keys in a repair.
 func TestPromotedReplicaSavesCopiesBeforeItDeletesThem(t *testing.T) {
 	t.Parallel()
-	c := startHalfImported(t, "--rename-command", "DUMP", "", "--rename-command", "PEXPIRETIME", "XT")
+	c := startHalfImported(t, "--rename-command", "DUMP", "", "--rename-command", "PEXPIRETIME", "XT", "--replica-diverged-size", "1")
 	c.finishAndFail(t)
 	if nodes := c.replica.Ask("CLUSTER", "NODES"); strings.Contains(nodes, "-<-") {
 		t.Fatalf("the slot is still importing:\n%s", nodes)
