@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"kvorum/base/lineage"
 	rules "kvorum/rules/cluster"
 	"kvorum/rules/repl"
 )
@@ -10,6 +11,7 @@ import (
 func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	s := rules.Sight{UnixMs: unixMs, Offset: end, SilentMs: -1}
 	if !m.IsReplica() || m.Recovering() {
+		s.Position = position(m, end)
 		return s
 	}
 	link := m.Link()
@@ -19,6 +21,9 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	s.Diverged = link.Diverged != ""
 	if s.Diverged {
 		s.Offset = 0 // all nodes, also those of Redis, rank it behind every replica with data
+	}
+	if s.Offset != 0 {
+		s.Position = position(m, end)
 	}
 	since := link.DownSince
 	if s.Linked = link.State == repl.LinkConnected; s.Linked {
@@ -33,4 +38,17 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	s.Dropped, s.Stopped = link.Dropped, link.Stopped
 	s.MasterEmpty = link.Reason == repl.ReasonEmpty && link.State != repl.LinkConnected
 	return s
+}
+
+// position is unknown while writes do not advance the stream.
+func position(m *repl.Machine, end int64) (p lineage.Position) {
+	if !m.Kept() {
+		return p
+	}
+	id, former, formerEnd := m.History()
+	p.ID, p.Offset = id, end
+	if former != repl.NoID {
+		p.Former = []lineage.Span{{ID: former, To: formerEnd - 1}}
+	}
+	return p
 }

@@ -52,11 +52,36 @@ type grouping struct {
 	desertedAt int64  // time since which too few members follow this master; 0: enough do
 	toldAt     int64  // time at which this master last called itself down
 	strangerAt int64  // time since which a replica outside of the group may replace this master; 0: none may
+	member     bool   // what this node has last told its shard in bus.Header.Member
 	warned     bool   // the log has told of this replica
 }
 
 // GroupChanged says that Sight.Group has changed. Change has to call it.
-func (m *Machine) GroupChanged() { m.todo |= doElection }
+func (m *Machine) GroupChanged() {
+	m.todo |= doElection
+	m.tellMembership()
+}
+
+// tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
+// on an outsider, so that no node counts on its promotion.
+func (m *Machine) tellMembership() {
+	if on := m.sight.Group.On; on != m.group.member {
+		m.group.member = on
+		m.pong(true, machine.Unsaved)
+	}
+	m.announce()
+}
+
+// isOutsider reports whether this replica lacks min-sync-replicas, while its master and another replica are a group. After a start it
+// may hear only that replica.
+func (m *Machine) isOutsider() bool {
+	g, master := &m.sight.Group, m.self.master
+	if master == nil || g.On || g.Apart {
+		return false
+	}
+	isMember := func(n *Node) bool { return n != m.self && n.member }
+	return (master.member || master.heardAt == 0) && slices.ContainsFunc(master.replicas, isMember)
+}
 
 // leadsGroup reports whether this replica has won an election of its group. A group that it has founded has none of the shard's data.
 func (m *Machine) leadsGroup() bool {
@@ -89,7 +114,8 @@ func (m *Machine) memberServes() bool {
 // outdated: the master may have got the setting meanwhile, and another replica may have confirmed writes.
 func (m *Machine) mayLackWrites() bool {
 	g := &m.sight.Group
-	return g.Seeks || g.Apart && m.sight.SilentMs < 0 && len(m.self.master.replicas) > 1
+	outdated := g.Apart && m.sight.SilentMs < 0 && len(m.self.master.replicas) > 1
+	return g.Seeks || outdated || m.isOutsider()
 }
 
 // resolveShardCollision gives this master of a group a new shard ID if the sender of a packet is the master of another shard with the

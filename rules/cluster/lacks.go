@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 )
@@ -19,8 +20,8 @@ import (
 // lackFreshMs is how long the master may have sent nothing to a replica that follows it. Moves wait longer than this for replicas.
 const lackFreshMs = 20_000
 
-// A replica that was slow may notice the crash of its master before it reads the master's last packet. Its offset can be compared with
-// that of the packet only if the master has not restarted in between, with another history. So the replication link must have ended
+// A replica that was slow may notice the crash of its master before it reads the master's last packet. If that has no replication
+// ID, as from Redis, the offsets can be compared only if the master has not restarted in between. So the replication link must have ended
 // at most lackJustMs ago, and the packet's connection must have been made lackOlderMs before that: those of a restarted master are
 // accepted at about the time when the replica notices the end.
 const (
@@ -32,7 +33,9 @@ const (
 type lacks struct {
 	slots slot.Set // slots that the master has got without this replica
 	upTo  int64    // offset of the master at which it had their keys; -1: not known yet
-	// sameRun says that upTo comes from the process whose link to this replica has just ended.
+	// position is upTo with the replication IDs, if the master tells them.
+	position lineage.Position
+	// sameRun is for a master that does not: to judge by the timing, upTo comes from the process whose link to this replica has just ended.
 	sameRun bool
 }
 
@@ -49,7 +52,9 @@ func (m *Machine) noteGain(s int) {
 // noteMasterEnd takes over the offset of the master, which has sent the present packet, if it has the slots by then.
 func (m *Machine) noteMasterEnd() {
 	l, claims := &m.data.lacks, (*slot.Set)(m.packet.Claims)
-	if l.slots == noSlots || l.upTo >= 0 {
+	told := m.packet.Position
+	newStream := told.Known() && told.ID != l.position.ID // after a restart, the former one may never reach upTo
+	if l.slots == noSlots || (l.upTo >= 0 && !newStream) {
 		return
 	}
 	for i := range l.slots {
@@ -58,18 +63,35 @@ func (m *Machine) noteMasterEnd() {
 		}
 	}
 	silent := m.sight.SilentMs
-	l.upTo, l.sameRun = m.packet.Offset, !m.sight.Linked && silent >= 0 && silent <= lackJustMs && m.packetVia.since+lackOlderMs <= m.now-silent
+	justUnlinked := !m.sight.Linked && silent >= 0 && silent <= lackJustMs
+	l.upTo, l.position = m.packet.Offset, told
+	l.sameRun = !told.Known() && justUnlinked && m.packetVia.since+lackOlderMs <= m.now-silent
 }
 
 // noteCaughtUp looks whether this replica has caught up with its master.
 func (m *Machine) noteCaughtUp() {
-	l, master := &m.data.lacks, m.self.master
-	follows := m.sight.Linked || l.sameRun
-	if l.slots == noSlots || master != nil && (l.upTo < 0 || !follows || m.data.foreign || m.sight.Source != m.AddressOf(master) || m.sight.Offset < l.upTo) {
+	l := &m.data.lacks
+	if l.slots == noSlots || (m.self.master != nil && !m.hasLackedKeys()) {
 		return
 	}
 	*l = lacks{upTo: -1}
 	m.out.save = true
+}
+
+// hasLackedKeys reports whether this replica has its master's stream up to where the master had the keys of its new slots.
+func (m *Machine) hasLackedKeys() bool {
+	l := &m.data.lacks
+	if l.upTo < 0 || m.data.foreign {
+		return false
+	}
+	switch lineage.Compare(m.sight.Position, l.position) {
+	case lineage.Equal, lineage.Ahead:
+		return true
+	case lineage.Unknown:
+		follows := m.sight.Linked || l.sameRun
+		return follows && m.sight.Source == m.AddressOf(m.self.master) && m.sight.Offset >= l.upTo
+	}
+	return false
 }
 
 // inherits reports whether this replica, which replaces its master, takes a slot over. A replica that was told to do so takes all.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -125,6 +126,52 @@ func TestClaimOfTheFormerMasterEndsAnImport(t *testing.T) {
 		m.claim(former, 6, &claims)
 		if ended := m.slots.importing[7] == nil; ended != released || (m.OwnerOf(7) == former) != released {
 			t.Errorf("the source has released the slot: %t; the import has ended: %t; owner %s", released, ended, m.OwnerOf(7).ID)
+		}
+	}
+}
+
+// The replication IDs in the master's packets decide, whatever the timing.
+func TestReplicaComparesItsLineageWithTheMasters(t *testing.T) {
+	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	first := func(offset int64) lineage.Position { return lineage.Position{ID: a, Offset: offset} }
+	restarted := func(at, offset int64) lineage.Position {
+		return lineage.Position{ID: b, Offset: offset, Former: []lineage.Span{{ID: a, To: at}}}
+	}
+	for name, test := range map[string]struct {
+		own      lineage.Position
+		told     []lineage.Position
+		silentMs int64
+		takes    bool
+	}{
+		"the link has ended long ago":        {first(90), []lineage.Position{first(90)}, 3000, true},
+		"the replica is behind":              {first(80), []lineage.Position{first(90)}, 1, false},
+		"the streams have forked":            {first(95), []lineage.Position{restarted(50, 90)}, 1, false},
+		"the master has only restarted":      {first(90), []lineage.Position{restarted(90, 90)}, 3000, true},
+		"the replica follows the new stream": {restarted(50, 60), []lineage.Position{first(90), restarted(50, 60)}, 1, true},
+	} {
+		m := New(Settings{Timeout: 1000}, 1)
+		if err := m.Load([]byte(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" +
+			b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 20-16383\n" +
+			c + " 127.0.0.1:3@13,,shard-id=" + c + " master - 0 0 5 connected 0-19\nvars currentEpoch 5 lastVoteEpoch 0\n")); err != nil {
+			t.Fatal(err)
+		}
+		m.Adopt(true, nil)
+		sight := Sight{UnixMs: 2_000_000, Offset: test.own.Offset, Position: test.own, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
+		master := m.self.master
+		claims := *master.slots
+		claims.Add(7)
+		m.Step(1000, sight, Accepted{Link: Inbound})
+		for _, told := range test.told {
+			p := bus.AppendHeader(nil, &bus.Header{
+				Type: bus.Ping, Sender: master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: told.Offset, Marks: bus.Extensions,
+			})
+			p = bus.AppendExtensions(p, &bus.Extension{Shard: master.Shard, Position: told})
+			m.Step(6000, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
+		}
+		m.Tick(6100, sight)
+		m.takeOver()
+		if got := m.OwnerOf(7) == m.self; got != test.takes {
+			t.Errorf("%s: it serves the slot: %t", name, got)
 		}
 	}
 }

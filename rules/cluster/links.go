@@ -171,7 +171,7 @@ func (m *Machine) header(t bus.Type, nodes int) []byte {
 		Type: t, Epoch: m.epoch, ConfigEpoch: leader.ConfigEpoch, Offset: m.sight.Offset, Sender: self.ID, Slots: leader.slots,
 		IP: s.AnnounceIP, Port: self.port(s.TLS), OtherPort: self.port(!s.TLS), BusPort: self.BusPort,
 		Flags: self.Flags, Failing: !m.health.ok, Pardons: true, Timeout: s.timeout(), Waives: m.now < m.lease.since,
-		UnixMs: m.sight.UnixMs,
+		UnixMs: m.sight.UnixMs, Member: m.sight.Group.On,
 	}
 	_, h.Roster = m.order()
 	if self.master != nil {
@@ -211,6 +211,9 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 		}
 		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
 			e.Client = m.self.Client
+		}
+		if l.node != nil && l.node.pardons && l.node.Shard == m.self.Shard {
+			e.Position = m.sight.Position
 		}
 		b = bus.AppendExtensions(b, &e)
 	}

@@ -49,7 +49,7 @@ func (m *Machine) announce() {
 	}
 	m.announced = s.AnnounceIP
 	flags := n.Flags &^ bus.NoFailover
-	if s.NoFailover {
+	if s.NoFailover || m.isOutsider() {
 		flags |= bus.NoFailover
 	}
 	if flags == n.Flags && n.Port == s.Port && n.TLSPort == s.TLSPort && n.BusPort == s.BusPort && n.Hostname == s.Hostname &&
@@ -112,6 +112,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.renewLease()
 	m.awaitSuccessor()
 	m.resign()
+	m.tellMembership()
 	m.watchStrangers()
 	m.followLeader()
 	m.followMaster()

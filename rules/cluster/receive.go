@@ -78,7 +78,7 @@ func (m *Machine) senderOf(l *busLink) *Node {
 // hear notes what every packet says about its sender.
 func (m *Machine) hear(n *Node) {
 	p := &m.packet
-	n.heardAt, n.rosterSum, n.pardons = m.now, p.Roster, p.Pardons
+	n.heardAt, n.rosterSum, n.pardons, n.member = m.now, p.Roster, p.Pardons, p.Member
 	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
 	m.learnTimeout(n)
 	m.compareClocks(n)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"kvorum/base/lineage"
 	"kvorum/base/rng"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
@@ -87,6 +88,8 @@ type Sight struct {
 	UnixMs int64 // wall clock, which is shown and sent, and tells the age of loaded data
 	// Offset is the end of the replication stream of a master, and what a replica has applied.
 	Offset int64
+	// Position is Offset with its replication IDs. It is unknown while the data are no state of a stream.
+	Position lineage.Position
 	// SilentMs is how long a replica has not heard its master; -1: it has never heard it since the server has started.
 	SilentMs int64
 	// Linked says that a replica has a link on which it gets the stream of its master.
@@ -160,6 +163,7 @@ type Node struct {
 	resigned  bool  // the node itself has said that it is down, and takes no writes
 
 	pardons  bool  // the node understands bus.Pardoned
+	member   bool  // the node says that it belongs to a group of min-sync-replicas
 	notRedis bool  // the node is kvorum or Valkey, and may get a bus.ClientAddress
 	wanted   bool  // an operator wants the node, whose handshake is under way, in this cluster
 	dials    int   // connections to the node that were tried since it last answered

@@ -3,7 +3,7 @@
 //	| header 2256 | gossip entry 104 | ... | extension | ... |       Ping, Pong, Meet
 //	| header 2256 | data of the type |                              other types
 //
-// Two extensions are kvorum's own: Heard and Pardoned. Only nodes of kvorum get them.
+// Three extensions are kvorum's own: Heard, Pardoned and the replication IDs. Only nodes of kvorum get them.
 //
 // All numbers are big-endian. The header says who sends the packet, which slots the sender (or its
 // master) serves, and under which epoch. The length of a packet must be exactly what its type and
@@ -116,6 +116,7 @@ const (
 	lengthsLen = 8  // two numbers before a published message: length of the channel, length of the message
 	moduleLen  = 13 // ID, length and type before the data of a module
 	extHeader  = 8
+	spanLen    = IDLen + 8
 	extAlign   = 8
 )
 
@@ -139,6 +140,7 @@ const (
 	atWithheld    = 2232
 	atPardons     = 2233
 	atWaives      = 2234
+	atMember      = 2235
 	atTimeout     = 2236
 	atOtherPort   = 2246
 	atBusPort     = 2248
@@ -160,4 +162,5 @@ const (
 	extZone       = 8
 	extHeard      = 0x6b76 // only nodes of kvorum get it; far from the numbers that Redis and Valkey count up
 	extPardoned   = 0x6b77 // only nodes of kvorum get it, too
+	extLineage    = 0x6b78 // likewise: an ID and an offset for each replication ID, the present one last
 )

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"kvorum/base/lineage"
 	"kvorum/base/slot"
 )
 
@@ -81,7 +82,7 @@ func (p *Packet) Parse(b []byte) (ok bool, err error) {
 		Port: int(be.Uint16(b[atPort:])), OtherPort: int(be.Uint16(b[atOtherPort:])), BusPort: int(be.Uint16(b[atBusPort:])),
 		Flags: Flags(be.Uint16(b[atFlags:])), Failing: b[atState] != 0, Marks: Marks(b[atMarks]),
 		Roster: be.Uint64(b[atRoster:]), Withheld: b[atWithheld] != 0, Pardons: b[atPardons] != 0,
-		Timeout: int64(be.Uint32(b[atTimeout:])), Waives: b[atWaives] != 0,
+		Timeout: int64(be.Uint32(b[atTimeout:])), Waives: b[atWaives] != 0, Member: b[atMember] != 0,
 		UnixMs: int64(be.Uint64(b[atUnixMs:])),
 	}}
 	p.Gossip, p.Unknown, p.Forgotten, p.Pardoned = gossip, unknown, forgotten, pardoned
@@ -207,10 +208,22 @@ func (p *Packet) parseExtension(packetLen int, data []byte) (rest []byte, err er
 		p.Client.TLSPort = int(be.Uint16(value))
 	case kind == extZone:
 		p.Client.Zone = string(text(value))
+	case kind == extLineage:
+		p.Position = parsePosition(value)
 	case kind == extHeard && len(value) >= 8:
 		p.Heard = Heard{int64(be.Uint64(value)), value[8:]}
 	default:
 		p.Unknown = append(p.Unknown, kind)
 	}
 	return data[size:], nil
+}
+
+func parsePosition(spans []byte) (p lineage.Position) {
+	for ; len(spans) >= spanLen; spans = spans[spanLen:] {
+		if p.Known() {
+			p.Former = append(p.Former, lineage.Span{ID: p.ID, To: p.Offset})
+		}
+		p.ID, p.Offset = string(text(spans[:IDLen])), int64(be.Uint64(spans[IDLen:]))
+	}
+	return p
 }

@@ -3,6 +3,7 @@ package bus
 import (
 	"encoding/binary"
 
+	"kvorum/base/lineage"
 	"kvorum/base/slot"
 )
 
@@ -27,6 +28,7 @@ type Header struct {
 	Timeout     int64  // node timeout of the sender, ms; 0: the sender does not say
 	UnixMs      int64  // wall clock of the sender; 0: the sender does not say
 	Waives      bool   // answers to the packet do not let the sender take writes
+	Member      bool   // the sender belongs to a group of min-sync-replicas
 	Withheld    bool   // the answer does not prolong the time for which its receiver may take writes; see Withhold
 }
 
@@ -49,7 +51,8 @@ type Extension struct {
 	Shard     ID
 	Client    ClientAddress
 	Forgotten []Forgotten
-	Pardoned  []Pardoned // only for nodes whose packets say Header.Pardons
+	Pardoned  []Pardoned       // only for nodes whose packets say Header.Pardons
+	Position  lineage.Position // of the sender's data; only for such nodes, too
 }
 
 // Forgotten is a node that the operators have removed from the cluster.
@@ -98,6 +101,9 @@ func AppendHeader(b []byte, h *Header) []byte {
 	if h.Waives {
 		b[atWaives] = 1
 	}
+	if h.Member {
+		b[atMember] = 1
+	}
 	if h.Withheld {
 		Withhold(b)
 	}
@@ -138,7 +144,20 @@ func AppendExtensions(b []byte, e *Extension) []byte {
 	for _, x := range e.Pardoned {
 		b = appendExtension(b, extPardoned, be.AppendUint64(x.ID[:], x.Ms))
 	}
+	if p := &e.Position; p.Known() {
+		var spans []byte
+		for _, s := range p.Former {
+			spans = appendSpan(spans, s.ID, s.To)
+		}
+		b = appendExtension(b, extLineage, appendSpan(spans, p.ID, p.Offset))
+	}
 	return appendClientAddress(appendExtension(b, extShard, e.Shard[:]), &e.Client)
+}
+
+func appendSpan(b []byte, replicationID string, to int64) []byte {
+	var id ID
+	copy(id[:], replicationID)
+	return be.AppendUint64(append(b, id[:]...), uint64(to))
 }
 
 // Heard says when every node was last heard, one byte for each. Sender and receiver know the same nodes.
