@@ -75,6 +75,7 @@ func (s *Saves) beginBackground() error {
 	}
 	o.Stopped = job.snap.Cancelled
 	s.saving, s.job, s.scheduled = true, job, false
+	s.generation = s.recorder.snapshotGeneration(changes)
 	s.lastTry.Store(job.startMs / clock.MsPerSec)
 	s.dumps.KeysWritten.Store(0)
 	s.keysTotal.Store(job.snap.Stats().Total)

@@ -56,7 +56,7 @@ func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
 	if err != nil {
 		_ = s.Log.logged(err) // the data can be loaded without their history
 	}
-	if past == nil && s.Log.dir.Altered(m) {
+	if s.recorder.state().Edited || (past == nil && s.Log.dir.Altered(m)) {
 		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is unknown.")
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"kvorum/config"
+	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 	"kvorum/persist/rdbfile"
 )
 
@@ -13,17 +15,23 @@ import (
 // loading.
 const loadQuiet = 50 * time.Millisecond
 
+// openQuiet is the same for the fsyncs that follow a short load.
+const openQuiet = time.Second
+
 // Load loads the data that exist when the server starts. It calls serve, which lets clients in,
 // when everything is loaded, or earlier if that takes long: clients are then told that the server
 // is loading.
 func (s *Store) Load(serve func()) error {
 	loaded := make(chan error, 1)
-	go s.guard(func() { loaded <- s.loadAtStart() })
+	s.recorder.state()
+	quiet := time.NewTimer(loadQuiet)
+	defer quiet.Stop()
+	go s.guard(func() { loaded <- s.loadAtStart(func() { quiet.Reset(openQuiet) }) })
 	var err error
 	select {
 	case err = <-loaded:
 		serve()
-	case <-time.After(loadQuiet):
+	case <-quiet.C:
 		serve()
 		err = <-loaded
 	}
@@ -31,19 +39,12 @@ func (s *Store) Load(serve func()) error {
 }
 
 // loadAtStart loads the data. If they cannot be read, nothing is ever saved in their place.
-func (s *Store) loadAtStart() error {
+func (s *Store) loadAtStart(read func()) error {
 	if err := s.checkRestoreGuard(); err != nil {
 		return err
 	}
-	var err error
 	s.sweepTemps()
-	if s.Log.wanted.Load() {
-		err = s.loadLog()
-	} else if err = s.Log.locate(); err == nil {
-		s.Log.sweepTemps()
-		s.logAofDir()
-		err = s.loadRestoring()
-	}
+	err := s.loadSource(read)
 	switch {
 	case err == nil:
 		s.loaded.Store(true)
@@ -68,8 +69,56 @@ func (s *Store) checkRestoreGuard() error {
 	return s.log.Logged("Fatal error loading the DB, check server logs. Exiting.")
 }
 
-// loadLog loads the append-only log when the server starts, or what a new log begins with, and then opens it for writing.
-func (s *Store) loadLog() error {
+// loadSource loads the file that package datadir has chosen, calls read, and opens the AOF for writing if it is on.
+func (s *Store) loadSource(read func()) error {
+	a, found := s.Log, s.recorder.state()
+	for _, note := range found.Notes {
+		s.log.Warningf("%s", note)
+	}
+	place := found.Layout.AOF
+	if found.Source.IsAOF() {
+		place = found.Source
+	}
+	if err := a.locateAt(*place.On(s.FS())); err != nil {
+		return err
+	}
+
+	var past *aof.FileHistory
+	var err error
+	on, outdated := a.wanted.Load(), found.AOF == datadir.Outdated
+	switch {
+	case on && outdated:
+		if err = a.acquire(); err == nil {
+			err = s.loadRestoring()
+		}
+	case on || found.Source.IsAOF():
+		past, err = s.loadLog()
+	default:
+		a.sweepTemps()
+		s.logAofDir()
+		err = s.loadRestoring()
+	}
+	if err != nil {
+		return err
+	}
+
+	read()
+	a.generation = s.recorder.begin(s.eng.Counts().Dirty)
+	if on {
+		return a.open(past, outdated)
+	}
+	if found.Source.IsAOF() {
+		a.tail, a.tailDB = aof.PositionEnd, -1 // no writer continues these files
+		a.releaseUnlessUsed()
+		if s.HasSavePoints() {
+			_, _ = s.BackgroundSave(true, true) // it only schedules the save, and none is running
+		}
+	}
+	return nil
+}
+
+// loadLog loads the AOF when the server starts, or what a new one begins with. It returns what endHistoryTrace returns.
+func (s *Store) loadLog() (*aof.FileHistory, error) {
 	p := s.newReplay(false)
 	err := s.loadAOF(p)
 	p.close()
@@ -77,7 +126,7 @@ func (s *Store) loadLog() error {
 		err = s.loadForNewLog()
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.Log.open(s.endHistoryTrace(p))
+	return s.endHistoryTrace(p), nil
 }

@@ -12,6 +12,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 	"kvorum/process"
 )
 
@@ -58,15 +59,18 @@ type Log struct {
 
 	// The following fields belong to the keeper, and to the server before the keeper runs and after
 	// it has ended.
-	claim     logClaim // any goroutine may use it
-	manifest  *aof.Manifest
-	tail      aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
-	tailDB    int              // database that the last file of the loaded log has selected at its end, if its history is known; else -1
-	rewriting *rewriteJob      // running rewrite, or nil
-	retryAt   time.Time        // no automatic rewrite before this time
-	retryWait time.Duration    // last delay of an automatic rewrite
-	slowSyncs int64            // how often the running sync has been counted as slow
+	claim      logClaim // any goroutine may use it
+	manifest   *aof.Manifest
+	tail       aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
+	tailDB     int              // database that the last file of the loaded log has selected at its end, if its history is known; else -1
+	rewriting  *rewriteJob      // running rewrite, or nil
+	retryAt    time.Time        // no automatic rewrite before this time
+	retryWait  time.Duration    // last delay of an automatic rewrite
+	slowSyncs  int64            // how often the running sync has been counted as slow
+	moveAt     time.Time        // no attempt to follow dir before this time
+	generation int64            // of the files that the writer has (package datadir)
 
+	destination     atomic.Pointer[aof.Dir]         // where the configuration wants the files
 	policy          atomic.Int32                    // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
 	holdMax         atomic.Int64                    // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
 	incomplete      atomic.Bool                     // the log lacks changes, because the disk did not take them, and has to be written anew
@@ -132,6 +136,7 @@ func (a *Log) hookAOF() {
 	a.cfg.OnChange(func() error { a.timestamps.Store(a.cfg.Bool("aof-timestamp-enabled")); return nil })
 	a.cfg.OnChange(func() error { a.noSyncOnRewrite.Store(a.cfg.Bool("no-appendfsync-on-rewrite")); return nil })
 	a.cfg.OnChange(func() error { a.rest.stir(); return nil }, "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size")
+	a.cfg.OnChange(a.applyDir, "dir")
 	a.cfg.OnChange(a.applyEnabled)
 	a.cfg.OnChange(a.applyCollecting)
 }
@@ -243,6 +248,7 @@ func (a *Log) keep() {
 // tick does what has become necessary: it watches the disk and begins rewrites.
 func (a *Log) tick() {
 	a.watchDisk()
+	a.followDir()
 	if a.incomplete.Load() && logState(a.state.Load()) == logOn {
 		a.log.Warningf("AOF is incomplete after a write error or a disk stall: rewriting it.")
 		a.work.Add(enablingOne)
@@ -398,17 +404,17 @@ func (a *Log) noteLatency(event string, took time.Duration) {
 
 // open opens the newest file of the loaded log for writing and starts the writer. It is called
 // before the event loops run. past is what the history file says about the newest file, nil if
-// nothing.
-func (a *Log) open(past *aof.FileHistory) error {
-	if err := a.dir.Make(); err != nil {
-		return a.logged(err)
-	}
-	known := len(a.manifest.Incr) > 0 // then the manifest needs no change, which could fail on a full disk
-	if a.manifest.Empty() {
+// nothing. outdated says that the files were not loaded, and a new AOF replaces them.
+func (a *Log) open(past *aof.FileHistory, outdated bool) error {
+	if a.manifest.Empty() || outdated {
 		if err := a.firstBase(); err != nil {
 			return err
 		}
 	}
+	if marker := a.dir.Path(datadir.OffMarker); vfs.Exists(a.dir.FS, marker) {
+		_ = a.dir.FS.Remove(marker) // it counts only without a record
+	}
+	known := len(a.manifest.Incr) > 0 // then the manifest needs no change, which could fail on a full disk
 	if !known {
 		a.manifest.AddIncr(a.dir.Filename)
 	}
@@ -497,6 +503,7 @@ func (a *Log) stopWriter() {
 	a.writeErrText, a.syncErrText, a.lagging = "", "", false
 	a.deny()
 	a.mu.Unlock()
+	a.recordEnd(w)
 }
 
 // enable turns the log on. Only the keeper calls it.
@@ -526,9 +533,13 @@ func (a *Log) disable() {
 func (a *Log) turnOff() {
 	a.cancelRewrite()
 	a.work.And(^rewriteScheduled)
-	if a.writer.Load() != nil {
-		a.writer.Load().flush()
-		a.eng.Exclusive(func() { a.Record(ForLog, false) })
+	if w := a.writer.Load(); w != nil {
+		a.changeAOF(func(f *datadir.File) { f.Live, f.Unconfigured = false, f.Unconfigured && a.wanted.Load() })
+		w.flush()
+		a.eng.Exclusive(func() {
+			a.Record(ForLog, false)
+			a.recorder.nextGeneration()
+		})
 		a.stopWriter()
 	}
 	if logState(a.state.Load()) == logWaiting {
@@ -548,6 +559,7 @@ func (a *Log) restart(fn func()) {
 	})
 	a.resetHistory("", 0)
 	fn()
+	a.recorder.nextGeneration()
 	a.work.Add(enablingOne)
 	a.ask(func() {
 		if !a.wanted.Load() {
@@ -652,14 +664,20 @@ func (a *Log) configured() aof.Dir {
 }
 
 // locate sets the place of the files from the configuration and reads the manifest there. It logs
-// its error.
-//
-// COMPAT: aof-dir: CONFIG SET dir does not move a log that is on.
+// its error. Files that are being written keep their place until followDir moves them.
 func (a *Log) locate() error {
-	was := a.dir
+	if a.writer.Load() != nil {
+		return a.locateAt(a.dir)
+	}
 	a.cfgMu.RLock()
-	a.dir = a.configured()
+	dir := a.configured()
 	a.cfgMu.RUnlock()
+	return a.locateAt(dir)
+}
+
+func (a *Log) locateAt(dir aof.Dir) error {
+	was := a.dir
+	a.dir = dir
 	m, err := a.dir.Load()
 	if err != nil {
 		return a.logged(err)

@@ -278,6 +278,14 @@ func (p *logHistory) rotate(ident aof.Identity) {
 	p.ident, p.failed = ident, false
 }
 
+// move continues in another directory, with a copy of the history file; if that is nil, with a new one.
+func (p *logHistory) move(dir aof.Dir, file *aof.HistoryLog) {
+	if p.file != nil {
+		_ = p.file.Close() // it stays with the old files, and is compared with them if they are ever loaded
+	}
+	p.dir, p.file, p.failed = dir, file, false
+}
+
 // close ends the history file, because the server ends in order or the log is turned off. The syncer has ended already.
 func (p *logHistory) close() {
 	if p.file == nil {

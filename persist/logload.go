@@ -58,29 +58,30 @@ var (
 	resetWord   = []byte("reset")
 )
 
-// loadAOF loads all files of the log into the empty databases. It logs its error.
-func (s *Store) loadAOF(p *replay) error {
-	a := s.Log
-	s.skippedWrites.Store(0)
-	if err := a.locate(); err != nil {
-		return err
-	}
+// acquire locks the located AOF, and upgrades one of Redis before 7.0. It logs its error.
+func (a *Log) acquire() error {
 	if err := a.dir.Make(); err != nil {
 		return a.logged(err)
 	}
 	if err := a.claim.take(a.dir); err != nil {
 		return err
 	}
-	m := a.manifest
-	done, err := a.dir.Upgrade(m)
+	done, err := a.dir.Upgrade(a.manifest)
 	if err != nil {
 		return a.logged(err)
 	}
 	if done {
-		s.log.Noticef("Successfully migrated an old-style AOF file (%s) into the AOF directory (%s).", a.dir.Filename, a.dir.Name)
+		a.log.Noticef("Successfully migrated an old-style AOF file (%s) into the AOF directory (%s).", a.dir.Filename, a.dir.Name)
 	}
-	if m.Empty() {
-		return nil
+	return nil
+}
+
+// loadAOF loads all files of the located AOF into the empty databases. It logs its error.
+func (s *Store) loadAOF(p *replay) error {
+	a, m := s.Log, s.Log.manifest
+	s.skippedWrites.Store(0)
+	if err := a.acquire(); err != nil || m.Empty() {
+		return err
 	}
 	start := time.Now()
 	all, base, err := a.dir.Size(m)
@@ -98,6 +99,9 @@ func (s *Store) loadAOF(p *replay) error {
 	last := a.lastWritten(files)
 	if !p.exclusive {
 		p.trace = s.newHistoryTrace(m)
+		if p.trace == nil {
+			s.recorder.disown()
+		}
 	}
 	for i, f := range files {
 		began := time.Now()
@@ -314,7 +318,7 @@ func (s *Store) LoadAOF() bool {
 				s.ks.DB(i).Flush()
 			}
 			s.dumps.Libraries.Replace(nil)
-			s.ks.Unobserved(func() { ok = s.loadAOF(p) == nil && !a.manifest.Empty() })
+			s.ks.Unobserved(func() { ok = a.locate() == nil && s.loadAOF(p) == nil && !a.manifest.Empty() })
 			if fed {
 				s.eng.Feed.Enable()
 			}

@@ -11,6 +11,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 	"kvorum/process"
 )
 
@@ -107,6 +108,12 @@ func (a *Log) beginRewrite() error {
 	}
 	a.eng.Exclusive(func() {
 		job.source, err = a.newBaseSource(job.rdb)
+		if logState(a.state.Load()) != logOn {
+			a.generation = a.recorder.nextGeneration()
+		}
+		if file == nil { // the base file gets no later writes
+			a.recorder.nextGeneration()
+		}
 		// the manifest names the new file already, so it must be used even after an error
 		if file != nil && (err == nil || job.pendingIncr == "") {
 			a.cutTo(file, name)
@@ -282,7 +289,11 @@ func (a *Log) install(job *rewriteJob) error {
 		w.flush() // O3; after an error the rewrite goes on, as it may be what makes room on the disk
 	}
 	start := time.Now()
-	base, incr, err := a.dir.Install(a.manifest, a.dir.Path(a.tempBase()), job.rdb, job.seal, job.lastCovered, job.pendingIncr)
+	var base, incr aof.File
+	err := a.replaceBase(a.writer.Load() != nil, func(temp string) (err error) {
+		base, incr, err = a.dir.Install(a.manifest, temp, job.rdb, job.seal, job.lastCovered, job.pendingIncr)
+		return err
+	})
 	if err != nil {
 		return a.logged(err)
 	}
@@ -372,7 +383,15 @@ func (a *Log) backingOff() bool {
 	return true
 }
 
-// firstBase writes the first base file of a log that begins when the server starts.
+// replaceBase calls install with the path of the finished base file, and records the new AOF. live says that it gets the later writes.
+func (a *Log) replaceBase(live bool, install func(temp string) error) error {
+	temp := a.dir.Path(a.tempBase())
+	version := datadir.File{Place: datadir.PlaceOf(&a.dir), Generation: a.generation, Live: live}
+	return a.recorder.replace(version, temp, func() error { return install(temp) })
+}
+
+// firstBase writes the first base file of an AOF that begins when the server starts. An outdated AOF is set aside: it may have keys that
+// the server did not load when it ran without it.
 func (a *Log) firstBase() error {
 	job := a.newRewriteJob()
 	var err error
@@ -380,15 +399,27 @@ func (a *Log) firstBase() error {
 	if err != nil {
 		return err
 	}
-	next := a.manifest.Clone()
-	base := next.ReplaceBase(a.dir.Filename, job.rdb, 0)
-	next.Base.Seal = job.seal
-	if err := a.dir.FS.Rename(a.dir.Path(a.tempBase()), a.dir.Path(base.Name)); err != nil {
-		a.log.Warningf("Error moving temp append only file on the final destination: %s", logx.Reason(err))
-		return err
+
+	a.generation = a.recorder.nextGeneration()
+	old, next := a.manifest, &aof.Manifest{}
+	next.NumberAfter(old)
+	install := func() error {
+		return a.replaceBase(true, func(temp string) error {
+			_, _, err := a.dir.Install(next, temp, job.rdb, job.seal, 0, "")
+			return err
+		})
+	}
+	if old.Empty() {
+		next.History = old.History
+		err = install()
+	} else {
+		err = a.setAside(&a.dir, old, install)
+	}
+	if err != nil {
+		return a.logged(err)
 	}
 	a.manifest = next
-	a.log.Noticef("Creating AOF base file %s on server start", base.Name)
+	a.log.Noticef("Creating AOF base file %s on server start", next.Base.Name)
 	return nil
 }
 

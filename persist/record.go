@@ -1,17 +1,29 @@
 package persist
 
-import "kvorum/persist/datadir"
+import (
+	"path/filepath"
+	"slices"
+
+	"kvorum/persist/datadir"
+)
 
 // Recalled returns what the record of the data directory said about replication when the server started; the zero value if there was
 // no valid record. It may be called before Load, once the hooks of the configuration have run.
-func (s *Store) Recalled() datadir.Replication { return datadir.Replication{} }
+func (s *Store) Recalled() datadir.Replication { return s.recorder.state().Record.Replication }
 
 // Remember has the record say r. It does not wait: the channel is closed when r or a later value is on disk, or the write has failed,
 // which is logged. Any goroutine may call it, until Run of the server returns.
 func (s *Store) Remember(r datadir.Replication) <-chan struct{} {
-	done := make(chan struct{})
-	close(done)
-	return done
+	r.Replicas, r.Position.Former = slices.Clone(r.Replicas), slices.Clone(r.Position.Former)
+	if r.Role != nil {
+		r.Role = new(*r.Role)
+	}
+	s.recorder.state()
+
+	s.recorder.mu.Lock()
+	defer s.recorder.mu.Unlock()
+	s.recorder.record.Replication, s.recorder.remembered = r, true
+	return s.recorder.scheduleLocked().done
 }
 
 // Origin says where the data of a start come from.
@@ -28,4 +40,31 @@ type Origin struct {
 
 // Origin returns where the data come from. It is final when Replication.Restore is called, or else when Load calls serve or returns.
 // For an RDB file it is final before the first key is loaded.
-func (s *Store) Origin() Origin { return Origin{} }
+func (s *Store) Origin() Origin {
+	s.recorder.state()
+	s.recorder.mu.Lock()
+	defer s.recorder.mu.Unlock()
+	return s.recorder.origin
+}
+
+// RewriteConfig calls rewrite, which saves the present settings in the configuration file, once the record is where these settings
+// make a start look for it.
+func (s *Store) RewriteConfig(rewrite func() error) error {
+	r := &s.recorder
+	var layout datadir.Layout
+	var enabled bool // by CONFIG SET
+	r.change(func(*datadir.Record) { layout, enabled = r.layout, s.LogWanted() && !r.appendOnly }).wait(recordWait)
+	if err := rewrite(); err != nil || layout == (datadir.Layout{}) {
+		return err
+	}
+
+	var file datadir.File
+	if enabled {
+		file = datadir.Look(s.FS(), datadir.Place{Dir: filepath.Dir(s.file), Name: filepath.Base(s.file)})
+	}
+	r.change(func(rec *datadir.Record) { r.rewritten, rec.Rewritten = layout, file }).wait(recordWait)
+	return nil
+}
+
+// EndRecord waits until the record is on disk. It is called when nothing calls Remember any more.
+func (s *Store) EndRecord() { s.recorder.close() }

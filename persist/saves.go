@@ -12,6 +12,7 @@ import (
 	"kvorum/config"
 	"kvorum/data/rdb"
 	"kvorum/netloop/region"
+	"kvorum/persist/datadir"
 	"kvorum/persist/rdbfile"
 )
 
@@ -34,6 +35,9 @@ type Saves struct {
 	lastTook      atomic.Int64  // duration of the last background save in seconds, -1 before the first
 	lastPreserved atomic.Int64  // bytes of the last background save that writers copied before they changed the keys
 	keysTotal     atomic.Int64  // keys that the running save has to write
+
+	generation  int64                 // of the snapshot that is being written; it belongs to whoever has taken saving
+	finalOffset atomic.Pointer[int64] // end of the stream at the save of a shutdown
 
 	mu        sync.Mutex
 	saving    bool           // a goroutine is writing the file
@@ -132,8 +136,12 @@ func (s *Saves) Save() error {
 func (s *Saves) saveExclusive() error {
 	changes := s.eng.TotalsExclusive().Dirty
 	set := s.dumps.Settings.Load()
+	s.generation = s.recorder.snapshotGeneration(changes)
 	if err := s.writeRDB(savedTemp, s.dumps.Form(set), s.dumps.WalkExclusive, rdbfile.WriteOptions{Settings: set, Head: s.dumps.Head()}); err != nil {
 		return err
+	}
+	if s.ending() {
+		s.finalOffset.Store(new(s.eng.Feed.Settle()))
 	}
 	s.noteSaved(changes)
 	return nil
@@ -211,7 +219,16 @@ func (s *Saves) writeRDB(prefix string, form *rdb.Form, all rdbfile.Walk, o rdbf
 		s.removeTemp(temp)
 		return err
 	}
-	s.aof.markCurrent() // before the rename, so that no crash leaves a complete AOF that looks older than the snapshot
+	install := func() error { return s.installRDB(temp, set) }
+	if prefix != savedTemp { // no start loads a copy
+		return install()
+	}
+	return s.recorder.replace(datadir.File{Place: datadir.Place{Dir: set.Dir, Name: set.File}, Generation: s.generation}, temp, install)
+}
+
+// installRDB gives a finished file the name that the settings have. It logs its error.
+func (s *Saves) installRDB(temp string, set *rdbfile.Settings) error {
+	fsys := s.dumps.FS
 	if err := fsys.Rename(temp, set.Path(set.File)); err != nil {
 		s.log.Warningf("Error moving temp DB file %s on the final destination %s (in server root dir %s): %s", filepath.Base(temp), set.File, set.Dir, logx.Reason(err))
 		s.removeTemp(temp)

@@ -5,11 +5,11 @@
 //	                       └─ rewrites ─► base file of the log               logbase.go, logrewrite.go
 //	feed ─► writer ─► newest file of the log ─► sync, waiting replies        logwriter.go
 //
-//	at the start: dump.rdb, or the files of the log in their order ─► keyspace
+//	at the start: dump.rdb, or the files of the log in their order, as package datadir chooses ─► keyspace
 //
 // Callers: New, HookConfig and Load are called before the server runs; the docs of the other
 // methods, or of command.SaveHost, say when to call them. Goroutines: the keeper of the log, its
-// writer and its syncer; one for each save or rewrite; and those that load the log.
+// writer and its syncer; one for each save or rewrite; one that writes the record; and those that load the log.
 //
 // P1: a complete new file replaces the old one in one step, so after a crash one of them is there.
 // P2: nothing is saved before the existing data have been loaded. P3: only one goroutine at a time
@@ -114,10 +114,11 @@ type common struct {
 	guard   func(run func())
 	latency func(event string, tookMs int64)
 
-	dumps   *rdbfile.Dumps
-	temps   tempFiles
-	denials denials
-	loaded  atomic.Bool // the data that existed at the start are loaded
+	dumps    *rdbfile.Dumps
+	temps    tempFiles
+	recorder recorder
+	denials  denials
+	loaded   atomic.Bool // the data that existed at the start are loaded
 }
 
 // Store holds the data of a server on disk.
@@ -136,6 +137,7 @@ func New(o Options) *Store {
 		file: o.ConfigFile, repl: o.Replication, replies: o.Replies, stop: o.Stop, ending: o.Ending, guard: o.Guard, latency: o.Latency,
 	}
 	c.dumps = rdbfile.New(rdbfile.Options{Engine: o.Engine, Clock: o.Clock, Log: o.Log, Stop: o.Stop, Guard: o.Guard, Aux: o.Replication.Aux})
+	c.recorder.c = c
 	s := &Store{common: c, Saves: &Saves{common: c}, Log: newLog(c)}
 	s.Saves.aof, s.Log.saves = s.Log, s.Saves
 	return s
@@ -155,6 +157,8 @@ func (c *common) folder() string {
 func (s *Store) HookConfig() {
 	s.hookAOF()
 	s.initSaves()
+	s.cfg.AfterAnyChange(s.recorder.configure)
+	_ = s.recorder.configure() // for an early Recalled; it returns no error
 }
 
 // Loaded reports whether the data that existed at the start of the server are loaded. Any

@@ -15,6 +15,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 )
 
 // Temporary files. A file that will replace another one is first written under a name of its own,
@@ -225,13 +226,33 @@ func (c *logClaim) release() {
 }
 
 func (c *logClaim) releaseLocked() {
-	if f, ok := c.file.(interface{ Fd() uintptr }); ok {
+	unlock(c.file)
+	c.file, c.held = nil, false
+}
+
+// unlock closes a locked file, which may be nil.
+func unlock(file vfs.File) {
+	if f, ok := file.(interface{ Fd() uintptr }); ok {
 		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // closing is enough, unless a child process has a copy of the descriptor
 	}
-	if c.file != nil {
-		_ = c.file.Close() // nothing was written to the file
+	if file != nil {
+		_ = file.Close() // it has no bytes that are not on disk
 	}
-	c.file, c.held = nil, false
+}
+
+// holds reports whether the claimed log is the one at dir.
+func (c *logClaim) holds(dir aof.Dir) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.held && datadir.SameDir(c.dir.Path(""), dir.Path(""))
+}
+
+// swap exchanges the claimed log with that of other, which only the caller uses.
+func (c *logClaim) swap(other *logClaim) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.file, other.file = other.file, c.file
+	c.dir, other.dir = other.dir, c.dir
 }
 
 // removeTemps removes the temporary files of the claimed log, if there is one. The process is about

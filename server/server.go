@@ -216,6 +216,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 
 // Run listens and serves clients until Stop. It returns when everything has ended.
 func (s *Server) Run() error {
+	defer s.files.EndRecord()
 	if err := s.front.MakeRoom(); err != nil {
 		return err
 	}

@@ -43,15 +43,17 @@ import (
 
 // Sizes of the records of a history file, in bytes, and other parts of its format.
 const (
-	historySuffix  = ".history"
-	historyHead    = 64
-	historyIdent   = 1024
-	historyMark    = 64
-	historyIDSize  = 40
-	historyMagic   = "KVHIST1\n"
-	historyEnded   = "FINISHED" // at historyEndedAt of the head; otherwise these bytes are zero or hexadecimal digits
-	historyEndedAt = 48
-	historyMarksAt = historyHead + historyIdent
+	historySuffix     = ".history"
+	historyHead       = 64
+	historyIdent      = 1024
+	historyMark       = 64
+	historyIDSize     = 40
+	historyMagic      = "KVHIST1\n"
+	historyEnded      = "FINISHED" // at historyEndedAt of the head; otherwise these bytes are zero or hexadecimal digits
+	historyEndedAt    = 48
+	historyRecorded   = "RCRD" // at historyRecordedAt of the head: the server keeps a record of its data directory
+	historyRecordedAt = 56
+	historyMarksAt    = historyHead + historyIdent
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -171,6 +173,25 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 	return h, nil
 }
 
+// CopyTo copies the history file from one AOF to a copy of that AOF, and returns what continues it there. It returns nil after an
+// error, and if h is nil.
+func (h *HistoryLog) CopyTo(from, to *Dir) *HistoryLog {
+	if h == nil {
+		return nil
+	}
+	data, err := vfs.ReadFile(from.FS, from.Path(from.HistoryName()))
+	if err != nil || vfs.WriteFile(to.FS, to.Path(to.HistoryName()), data) != nil {
+		return nil
+	}
+	f, err := to.FS.Edit(to.Path(to.HistoryName()))
+	if err != nil {
+		return nil
+	}
+	moved := *h
+	moved.f = vfs.ClosedAfterSync(f)
+	return &moved
+}
+
 // Last returns the newest mark.
 func (h *HistoryLog) Last() Mark { return h.last }
 
@@ -232,6 +253,7 @@ func (h *HistoryLog) head(next int64, nextSum uint32) error {
 	b = binary.LittleEndian.AppendUint64(b, uint64(next))
 	b = binary.LittleEndian.AppendUint32(b, h.sum)
 	_ = binary.LittleEndian.AppendUint32(b, nextSum) // written into h.buf, where sealed adds the checksum of the head
+	copy(h.buf[historyRecordedAt:], historyRecorded)
 	if h.ended {
 		copy(h.buf[historyEndedAt:], historyEnded)
 	}
@@ -341,6 +363,7 @@ type historyRecords struct {
 	pos, next    int64  // size of the incr file: present, and after the announced write
 	sum, nextSum uint32 // checksums of the incr file up to pos and up to next
 	ended        bool
+	recorded     bool
 	ident        Identity
 	replicas     []string
 }
@@ -363,6 +386,7 @@ func parseHistory(data []byte) (r historyRecords, ok bool) {
 	r.pos, r.next = int64(binary.LittleEndian.Uint64(head[24:])), int64(binary.LittleEndian.Uint64(head[32:]))
 	r.sum, r.nextSum = binary.LittleEndian.Uint32(head[40:]), binary.LittleEndian.Uint32(head[44:])
 	r.ended = bytes.HasPrefix(head[historyEndedAt:], []byte(historyEnded))
+	r.recorded = bytes.HasPrefix(head[historyRecordedAt:], []byte(historyRecorded))
 	r.ident.BaseSize = int64(binary.LittleEndian.Uint64(ident))
 	words := bytes.SplitN(ident[8:], []byte{0}, 3)
 	if len(words) != 3 {

@@ -59,6 +59,8 @@ var layout = []room{
 	{folder: "netloop", zone: shell},
 	{folder: "process", zone: shell},
 	{folder: "remote", zone: shell},
+	// Programs that prepare a start ask the same code as the server what it will load.
+	{folder: "persist/datadir", zone: shell, sees: []string{"base", "config", "data", "client"}},
 	{folder: "persist", zone: shell},
 	{folder: "frontend", zone: shell},
 	{folder: "nodes", zone: shell},
@@ -84,7 +86,7 @@ var layout = []room{
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "persist/datadir", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

@@ -1,4 +1,3 @@
-// Package datadir has the record that a server keeps of its data directory.
 package datadir
 
 import "kvorum/base/lineage"

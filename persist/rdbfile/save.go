@@ -14,6 +14,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/rdb"
+	"kvorum/persist/datadir"
 )
 
 // Walk hands out all data as of one moment, as frames of package rdb. The keys of one database
@@ -177,6 +178,7 @@ func (w *writer) appendHead(form *rdb.Form) {
 	if w.AOFBase {
 		aofBase = "1"
 	}
+	aux = append(aux, [2]string{datadir.Aux, "1"}) // before the scripts, which may be long
 	aux = append(append(aux, w.Head.Aux...), [2]string{"aof-base", aofBase})
 	if d := w.d.eng.Dialect(); d == command.DialectValkey || d != command.DialectOwn && w.d.eng.IsReplica() {
 		aux = append(aux, [2]string{dialectAux, strconv.Itoa(int(d))})
