@@ -28,6 +28,34 @@ const (
 // read calls fn with the machine. fn replies.
 func read(c *command.Ctx, fn func(m *sentinel.Machine, nowMs int64)) { c.Host.Sentinel.Read(fn) }
 
+// A reply waits for at most three seconds while the address of a master is in doubt.
+const (
+	doubtPollUs   = 10_000
+	doubtPollsMax = 300
+)
+
+// readSettled is read for replies by which clients find a master, or all masters if name is "": see Machine.InDoubt.
+func readSettled(c *command.Ctx, name string, reply func(w *resp.Writer, m *sentinel.Machine, nowMs int64)) {
+	host := c.Host
+	try := func(w *resp.Writer, last bool) (replied bool) {
+		host.Sentinel.Read(func(m *sentinel.Machine, nowMs int64) {
+			replied = last || !m.InDoubt(nowMs, name)
+			if replied {
+				reply(w, m, nowMs)
+			}
+		})
+		return replied
+	}
+	if try(c.W, false) {
+		return
+	}
+	c.Sess.Task = func(w *resp.Writer) {
+		for polls := 0; !try(w, polls == doubtPollsMax); polls++ {
+			host.Server.Sleep(doubtPollUs)
+		}
+	}
+}
+
 // change calls fn beside the event loop and calls reply when the new state of the machine is on
 // disk. If one of the two fails, the client gets the error.
 func change(c *command.Ctx, fn func(m *sentinel.Machine, nowMs int64) error, reply func(w *resp.Writer)) {

@@ -7,17 +7,23 @@ import (
 )
 
 func masters(c *command.Ctx) {
-	read(c, func(m *sentinel.Machine, nowMs int64) { fieldMaps(c.W, m.Masters(nowMs)) })
+	readSettled(c, "", func(w *resp.Writer, m *sentinel.Machine, nowMs int64) { fieldMaps(w, m.Masters(nowMs)) })
 }
 
 func master(c *command.Ctx) {
-	read(c, func(m *sentinel.Machine, nowMs int64) {
-		fields, ok := m.Master(nowMs, string(c.Args[2]))
-		if !ok {
-			c.Err(errNoMaster)
+	name, known := string(c.Args[2]), false
+	read(c, func(m *sentinel.Machine, _ int64) { known = m.Monitors(name) })
+	if !known {
+		c.Err(errNoMaster)
+		return
+	}
+	readSettled(c, name, func(w *resp.Writer, m *sentinel.Machine, nowMs int64) {
+		fields, ok := m.Master(nowMs, name)
+		if !ok { // it has been removed meanwhile
+			w.Err(errNoMaster)
 			return
 		}
-		fieldMap(c.W, fields)
+		fieldMap(w, fields)
 	})
 }
 
@@ -41,15 +47,16 @@ func myID(c *command.Ctx) {
 }
 
 func getAddress(c *command.Ctx) {
-	read(c, func(m *sentinel.Machine, _ int64) {
-		host, port, ok := m.MasterAddress(string(c.Args[2]))
+	name := string(c.Args[2])
+	readSettled(c, name, func(w *resp.Writer, m *sentinel.Machine, _ int64) {
+		host, port, ok := m.MasterAddress(name)
 		if !ok {
-			c.W.NullArray()
+			w.NullArray()
 			return
 		}
-		c.W.Array(2)
-		c.W.BulkString(host)
-		c.W.BulkString(port)
+		w.Array(2)
+		w.BulkString(host)
+		w.BulkString(port)
 	})
 }
 

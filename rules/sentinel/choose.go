@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"kvorum/base/lineage"
 )
 
 const (
@@ -101,6 +103,8 @@ func (n *Node) exclusion() string {
 		linkDownMax += m.now - w.failedAt()
 	}
 	switch {
+	case n.unrelated != "":
+		return "an unrelated server has its address"
 	case n.health.downSince != 0:
 		return "it is down"
 	case !n.commands.open:
@@ -109,7 +113,7 @@ func (n *Node) exclusion() string {
 		return "it does not answer"
 	case n.infoAt == 0 || m.now-n.infoAt > infoValid:
 		return "it has not answered INFO recently"
-	case n.loading:
+	case n.loading, n.recovering:
 		return "it is still loading its data"
 	case n.priority == 0:
 		return "its priority is 0"
@@ -119,6 +123,8 @@ func (n *Node) exclusion() string {
 		return "the master has min-sync-replicas, and this replica does not"
 	case n.isOfOtherGroup():
 		return "it is not in the master's min-sync-replicas group"
+	case w.master.followsItself() && n.restartedBehind(w.master) && !n.promises:
+		return "the replica at the master's address has newer data"
 	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
 		return excludedLost
 	}
@@ -129,15 +135,7 @@ func (n *Node) exclusion() string {
 // have come from another server at the master's address.
 func (n *Node) isOfOtherGroup() bool {
 	w := n.watch
-	if w.group == "" || n.group == "" || n.group == w.group {
-		return false
-	}
-	for _, other := range w.replicas {
-		if other.group == w.group {
-			return true
-		}
-	}
-	return false
+	return n.group != "" && n.group != w.own.group && w.hasGroup()
 }
 
 // failedAt returns the time at which the master became down, or would have if this Sentinel had watched it then. A
@@ -190,7 +188,8 @@ func (n *Node) inferiority() string {
 func (n *Node) emptiness() string {
 	w := n.watch
 	master := w.master
-	hadData := master.infoAt == 0 || master.hasKeys || master.loading
+	getsData := master.loading || master.recovering
+	hadData := master.infoAt == 0 || master.hasKeys || getsData
 	down := master.health.downSince
 	if n.dataGrade() > 0 || !hadData || down != 0 && w.machine.now-down >= emptyAfterTimeouts*w.FailoverTimeout {
 		return ""
@@ -214,10 +213,11 @@ func (n *Node) dataGrade() int {
 
 // sharesHistory reports whether the data of two servers can have one origin.
 func (n *Node) sharesHistory(other *Node) bool {
-	return n.replID == "" || other.replID == "" || n.replID == other.replID || n.replID == other.olderID || n.olderID == other.replID
+	return lineage.Compare(n.position, other.position) != lineage.Unrelated
 }
 
-// isOlderThan reports whether n has a history that other has left behind.
+// isOlderThan reports whether n has a history that other has left behind. A restart also begins a new history, but with older data.
 func (n *Node) isOlderThan(other *Node) bool {
-	return n.replID != "" && n.replID != other.replID && n.replID == other.olderID
+	superseded := other.position.Continues(n.position.ID) && !n.position.Continues(other.position.ID)
+	return n.restartedBehind(other) || (superseded && !other.restartedBehind(n))
 }

@@ -6,8 +6,8 @@
 //
 // A Watch is one monitored master: its settings, the node that is master now, the replicas, the
 // other Sentinels that watch it, and the failover under way. A Node is one data server. Its role
-// may change; its identity is its run ID first and its address second, so a server that returns
-// with a new address is recognised. A Peer is another Sentinel as one Watch knows it.
+// may change, and so may the process at its address: identity.go decides whether that belongs to the
+// deployment. A Peer is another Sentinel as one Watch knows it.
 //
 // A Link is a connection. Each Node has two, one for commands and one for messages. All Watches
 // share the one link to a Sentinel.
@@ -26,6 +26,8 @@
 //	S4  Sentinels that can reach each other name one master in the end.
 //	S5  A replica without data, or with older data, is not promoted while a better one can be.
 //	S6  A replica that has not replicated since its start is promoted only after the master has had time to come back.
+//	S7  A server that is known to be unrelated gets no order, is not believed, and counts as down.
+//	S8  SENTINEL FAILOVER of a responding master promotes only a replica that has all its writes: see fence.go.
 //
 // The package must not open sockets or files, read a clock, start goroutines, or resolve names.
 // All times are monotonic, in milliseconds.

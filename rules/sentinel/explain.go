@@ -18,6 +18,7 @@ func (m *Machine) Explain(nowMs int64, name string) (lines []string, ok bool) {
 	}
 	e := &explanation{m: m, w: w, now: max(nowMs, m.now)}
 	e.master()
+	e.unrelated()
 	e.promise()
 	e.failover()
 	e.sentinels()
@@ -73,6 +74,11 @@ func (e *explanation) master() {
 	switch h := &n.health; {
 	case n.Addr.IP == "":
 		e.say("The hostname %s of the master %s does not resolve to an IP address now.", n.Addr.Host, w.Name)
+	case n.unrelated != "":
+		e.say("The master %s is considered down: an unrelated server has its address %s.", w.Name, e.at(n.Addr))
+	case n.recoveringAt != 0 && n.commands.open:
+		e.say("The master %s at %s has restarted, and has been recovering writes from its replicas for %s. After %s it is considered down.",
+			w.Name, e.at(n.Addr), e.ago(n.recoveringAt), span(recoveryMs))
 	case h.downSince != 0 && n.lostData:
 		e.say("The master %s at %s has restarted without its data. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0 && n.saysReplica:
@@ -89,6 +95,14 @@ func (e *explanation) master() {
 	if e.m.tiltedAt != 0 {
 		e.say("This Sentinel is in TILT mode: it was stalled and does not trust its state. It only monitors for another %s.",
 			span(e.m.timing.TiltPeriod-(e.now-e.m.tiltedAt)))
+	}
+}
+
+func (e *explanation) unrelated() {
+	for _, n := range e.w.nodes() {
+		if n.unrelated != "" {
+			e.say("The server at %s is unrelated, and is left alone: %s. %s.", e.at(n.Addr), n.unrelated, n.howToAccept())
+		}
 	}
 }
 
@@ -123,7 +137,7 @@ func (e *explanation) promise() {
 var steps = [...]string{
 	failoverWaitStart:      "this Sentinel asks the others for their votes",
 	failoverSelectReplica:  "a replica is being chosen",
-	failoverSendPromotion:  "waiting for a connection to the chosen replica",
+	failoverSendPromotion:  "waiting for a connection to the chosen replica, or for it to catch up with the master",
 	failoverWaitPromotion:  "the chosen replica was told to become master and has not reported it yet",
 	failoverReconfReplicas: "the new master is up, and the other replicas are being reconfigured to replicate it",
 	failoverUpdateConfig:   "the new master takes the place of the old one",

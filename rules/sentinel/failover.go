@@ -68,7 +68,9 @@ func (m *Machine) CoordinatedFailover(nowMs int64, name string) error {
 
 // canHandOver reports whether the master can be asked to swap roles with a replica.
 func (w *Watch) canHandOver() bool {
-	return w.master.commands.open && w.master.health.downSince == 0 && !w.master.saysReplica
+	n := w.master
+	serves := !n.saysReplica && !n.recovering
+	return serves && n.isTrusted() && n.health.downSince == 0
 }
 
 // run does what is due for a master as a whole.
@@ -119,7 +121,7 @@ func (w *Watch) shouldBegin(p *plan) bool {
 
 func (w *Watch) beginFailover(forced bool) {
 	m := w.machine
-	w.failover = failover{state: failoverWaitStart, forced: forced, startedAt: m.now, since: m.now}
+	w.failover = failover{state: failoverWaitStart, forced: forced, lostData: w.master.lostData, startedAt: m.now, since: m.now}
 	w.takeEpoch()
 	w.askReplicas()
 	m.wake(&w.timer)
@@ -131,7 +133,7 @@ func (w *Watch) beginFailover(forced bool) {
 // COMPAT: sentinel-handover: Redis counts the old master as down after a while, and begins a failover.
 func (w *Watch) maybeAdopt(p *plan) {
 	m := w.machine
-	if w.failover.state != failoverNone || w.master.health.downSince != 0 {
+	if w.failover.state != failoverNone || (w.master.health.downSince != 0 && !w.beganAtReplica()) {
 		return
 	}
 	n := w.successor()
@@ -139,6 +141,13 @@ func (w *Watch) maybeAdopt(p *plan) {
 		return
 	}
 	m.logLine(logx.LevelNotice, m.describe(w.master)+" has failed over to "+m.describe(n))
+	if w.beganAtReplica() && w.election.failed > 0 {
+		// Sentinels that name the real master give no vote. The epoch stays 0, as if the configuration had been corrected.
+		from := w.master.Addr
+		w.switchMaster(n.Addr)
+		w.callReconfigScript("observer", from, n.Addr)
+		return
+	}
 	w.failover = failover{state: failoverWaitStart, successor: n, startedAt: m.now, since: m.now}
 	w.takeEpoch()
 }
@@ -171,15 +180,17 @@ func (w *Watch) runFailover(p *plan) {
 			w.selectReplica()
 		}
 	case failoverSendPromotion:
-		if n := f.promoted; n.commands.open && n.infoAt >= n.commands.openedAt {
+		if f.fence.since != 0 {
+			w.awaitCatchUp(p)
+		} else if n := f.promoted; n.isTrusted() && n.infoAt >= n.commands.openedAt {
 			w.promote()
 		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) {
 			w.abort("-failover-abort-slave-timeout")
 		}
 	case failoverWaitPromotion:
 		if f.handover && w.handoverFails(p) {
-			w.promoteAnyway()
-		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) {
+			w.endSwap()
+		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) || w.fenceExpires(p) {
 			w.abort("-failover-abort-slave-timeout")
 		}
 	case failoverReconfReplicas:
@@ -252,9 +263,15 @@ func (m *Machine) crashNow() {
 // abort ends a failover that has not promoted a replica.
 //
 // COMPAT: sentinel-elections: Redis tries again after twice the failover-timeout.
-func (w *Watch) abort(event string) {
+func (w *Watch) abort(event string) { w.abortBecause(event, "") }
+
+func (w *Watch) abortBecause(event, reason string) {
 	m := w.machine
-	m.noticeOf(w, logx.LevelWarning, event, m.describe(w.master), "")
+	if reason != "" {
+		reason = "#" + reason
+	}
+	m.noticeOf(w, logx.LevelWarning, event, m.describe(w.master), reason)
+	w.liftFence()
 	if n := w.failover.promoted; n != nil {
 		n.promoted = false
 	}
@@ -308,15 +325,38 @@ func (w *Watch) promote() {
 		w.abort(abortNoHandover)
 		return
 	}
-	if (f.forced || f.coordinated) && w.canHandOver() {
+	switch planned := f.forced || f.coordinated; {
+	case planned && !f.swapFailed && w.canHandOver():
 		f.handover = true
 		a := f.promoted.Addr
 		old.commands.sendSaved(request{kind: askHandover},
 			w.words("FAILOVER", "TO", m.shown(a), strconv.Itoa(a.Port), "TIMEOUT", strconv.Itoa(handoverMs)))
-	} else {
-		f.promoted.sendReplicaOf(nil)
+		old.commands.ping(&old.health, w) // the silence of a master that hangs counts from now on
+		m.wake(&old.timer)
+		w.awaitPromotion()
+	case w.needsFence():
+		w.beginFence()
+	default:
+		w.sendPromotion()
 	}
-	m.noticeOf(w, logx.LevelNotice, "+failover-state-wait-promotion", m.describe(f.promoted), "")
+}
+
+// sendPromotion tells the chosen replica to become master.
+func (w *Watch) sendPromotion() {
+	f := &w.failover
+	if !f.promoted.isTrusted() || !f.promoted.isFit(f.forced) {
+		w.abort("-failover-abort-no-good-slave")
+		return
+	}
+	f.promoted.sendReplicaOf(nil)
+	w.awaitPromotion()
+}
+
+func (w *Watch) awaitPromotion() {
+	m, f := w.machine, &w.failover
+	if !f.swapFailed {
+		m.noticeOf(w, logx.LevelNotice, "+failover-state-wait-promotion", m.describe(f.promoted), "")
+	}
 	w.enter(failoverWaitPromotion)
 	f.promoted.infoSent = 0
 	m.wake(&f.promoted.timer)
@@ -334,21 +374,16 @@ func (w *Watch) handoverFails(p *plan) bool {
 	return p.due(f.since+handoverMs+2*tickMs) || silent != 0 && p.due(max(silent+silenceMs, f.since+tickMs))
 }
 
-// promoteAnyway promotes the chosen replica after the master has not handed over to it, unless the failover is coordinated.
-func (w *Watch) promoteAnyway() {
-	m := w.machine
+// endSwap goes on without the master's FAILOVER, unless the failover is coordinated.
+func (w *Watch) endSwap() {
 	f := &w.failover
-	f.handover, f.since = false, m.now
-	switch {
-	case f.coordinated: // if the master hands over later all the same, maybeAdopt follows it
+	if f.coordinated { // if the master hands over later all the same, maybeAdopt follows it
 		w.abort(abortNoHandover)
-	case !f.promoted.commands.open:
-		f.state = failoverSendPromotion
-	case !f.promoted.isFit(f.forced): // the chosen replica is still synchronizing, and the master has the data
-		w.abort("-failover-abort-no-good-slave")
-	default:
-		f.promoted.sendReplicaOf(nil)
+		return
 	}
+	f.handover, f.swapFailed = false, true
+	w.enter(failoverSendPromotion)
+	w.machine.wake(&w.timer)
 }
 
 // handoverAnswered handles the reply to FAILOVER.
@@ -363,7 +398,7 @@ func (n *Node) handoverAnswered(v *resp.Value) {
 		return
 	}
 	m.logLine(logx.LevelNotice, m.describe(n)+" does not perform a planned failover itself: "+string(v.Str))
-	w.promoteAnyway()
+	w.endSwap()
 }
 
 // promotionSeen notes that the chosen replica says that it is master now.
@@ -371,13 +406,16 @@ func (n *Node) promotionSeen() {
 	w := n.watch
 	m := w.machine
 	f := &w.failover
+	if w.fenceExpires(&plan{now: m.now}) {
+		return // the master may take writes again: runFailover aborts
+	}
 	w.ConfigEpoch = f.epoch
 	m.version++
-	if f.handover { // the files of both servers, and the clients of the old master
+	if f.handover {
 		n.commands.send(request{}, w.words("CONFIG", "REWRITE"))
-		if w.master.commands.open {
-			w.master.sendReplicaOf(&n.Addr)
-		}
+	}
+	if f.handover || f.fence.since != 0 {
+		w.retire(&n.Addr)
 	}
 	w.enter(failoverReconfReplicas)
 	m.noticeOf(w, logx.LevelWarning, "+promoted-slave", m.describe(n), "")

@@ -3,6 +3,8 @@ package sentinel
 import (
 	"strings"
 	"testing"
+
+	"kvorum/base/nodeinfo"
 )
 
 // CKQUORUM and EXPLAIN repeat what the members say about their group. CKQUORUM is an error when no election could succeed.
@@ -33,7 +35,7 @@ func TestGroupIsShown(t *testing.T) {
 		var ckquorum string
 		explain := explained(t, func(m *Machine, w *Watch) {
 			for i, n := range w.nodes() {
-				n.report, _, _ = parseInfo(strings.ReplaceAll(row.servers[i], ";", "\r\n"))
+				n.report = reportOf(new(nodeinfo.Parse(strings.ReplaceAll(row.servers[i], ";", "\r\n"))))
 				if strings.HasPrefix(row.servers[i], down) {
 					n.health.downSince = 90_000
 				}

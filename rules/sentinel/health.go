@@ -90,16 +90,21 @@ func (l *instanceLink) pong(v *resp.Value) {
 	case v.Type != '+' && v.Type != '-':
 	case strings.HasPrefix(text, "PONG"), strings.HasPrefix(text, "LOADING"), strings.HasPrefix(text, "MASTERDOWN"):
 		wasSilent := h.silentSince != 0 && m.now-h.silentSince > tickMs
-		h.lastValid, h.answeredAt, h.silentSince, h.pingSent = m.now, m.now, 0, 0
+		h.silentSince, h.pingSent = 0, 0
+		if n == nil || n.unrelated == "" {
+			h.lastValid, h.answeredAt = m.now, m.now
+		}
 		if n != nil && text[0] == 'P' {
 			n.rebooting = false
 		}
 		if wasSilent {
 			m.wake(t)
 		}
-	case strings.HasPrefix(text, "BUSY") && n != nil && n.health.downSince != 0 && !n.scriptKilled:
-		l.send(request{}, n.watch.words("SCRIPT", "KILL"))
-		n.scriptKilled = true
+	case strings.HasPrefix(text, "BUSY") && n != nil && n.isTrusted():
+		if n.health.downSince != 0 && !n.scriptKilled {
+			l.send(request{}, n.watch.words("SCRIPT", "KILL"))
+			n.scriptKilled = true
+		}
 	}
 }
 
@@ -107,12 +112,10 @@ func (l *instanceLink) pong(v *resp.Value) {
 func (n *Node) check(p *plan) {
 	w, h := n.watch, &n.health
 	m := w.machine
-	down := h.silentSince != 0 && p.due(h.silentSince+w.DownAfter)
-	if n == w.master {
-		down = down || n.lostData ||
-			n.saysReplica && p.due(n.saysSince+w.DownAfter+2*m.timing.InfoPeriod) ||
-			n.rebooting && p.due(n.rebootedAt+w.RebootDownAfter)
-	}
+	silent := h.silentSince != 0 && p.due(h.silentSince+w.DownAfter)
+	unidentified := h.downSince != 0 && n.commands.open && !n.greeted // a PONG may be that of any server
+	absent := silent || unidentified || n.unrelated != ""
+	down := absent || (n == w.master && n.failsAsMaster(p))
 	if down == (h.downSince != 0) {
 		return
 	}
@@ -127,6 +130,21 @@ func (n *Node) check(p *plan) {
 		w.askReplicas() // the data of the replicas decide who is promoted
 	}
 	m.wake(&w.timer)
+}
+
+// failsAsMaster reports whether a master counts as down although it answers.
+func (n *Node) failsAsMaster(p *plan) bool {
+	w := n.watch
+	switch {
+	case n.lostData:
+	case n.recoveringAt != 0 && p.due(n.recoveringAt+recoveryMs):
+	case n.followsItself() && p.due(n.saysSince+w.DownAfter):
+	case n.saysReplica && p.due(n.saysSince+w.DownAfter+2*w.machine.timing.InfoPeriod):
+	case n.rebooting && p.due(n.rebootedAt+w.RebootDownAfter):
+	default:
+		return false
+	}
+	return true
 }
 
 // checkPeers decides whether a Sentinel is subjectively down, for each master that it watches too.

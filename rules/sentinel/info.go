@@ -1,10 +1,11 @@
 package sentinel
 
 import (
+	"cmp"
 	"strconv"
-	"strings"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/resp"
 )
 
@@ -23,6 +24,12 @@ func (n *Node) infoPeriod() int64 {
 	}
 	since := int64(0)
 	switch {
+	case n.unrelated != "", n.undecided && n != w.master && n.loading:
+		return min(period, urgentInfoMs)
+	case n.isBeingRetired(), n.promoted && f.state == failoverSendPromotion:
+		since = f.since
+	case n.undecided, n.recovering:
+		return tickMs
 	case n == w.master && n.lostHistory != "": // the replicas come back as soon as the master has loaded its data
 		return tickMs
 	case n == w.master && (len(w.replicas) == 0 || m.now-w.joinedAt < joiningMs): // more may be connecting
@@ -41,128 +48,64 @@ func (n *Node) infoPeriod() int64 {
 	return min(period, urgentInfoMs, max(redialMin, (m.now-since)/4))
 }
 
-// parseInfo reads the fields of an INFO reply that a Sentinel uses, and the addresses of the replicas that a master
-// names. The run ID and the addresses outlive the next reply, so they are copies: a substring would keep the whole text in memory.
-func parseInfo(info string) (r report, runID string, replicas []Address) {
-	r.priority = defaultPriority
-	var slaveOffset, masterOffset int64
-	for line := range strings.SplitSeq(info, "\n") {
-		key, value, ok := strings.Cut(strings.TrimSuffix(line, "\r"), ":")
-		if !ok {
-			continue
-		}
-		switch key {
-		case "run_id":
-			runID = strings.Clone(value)
-		case "role":
-			r.saysReplica = value == "slave"
-		case "master_host":
-			r.masterHost = value
-		case "master_port":
-			r.masterPort, _ = strconv.Atoi(value)
-		case "master_link_status":
-			r.masterUp = value == "up"
-		case "master_link_down_since_seconds":
-			seconds, _ := strconv.ParseInt(value, 10, 64)
-			r.masterDownFor = seconds * 1000
-		case "master_sync_in_progress":
-			r.syncing = value == "1"
-		case "loading":
-			r.loading = value == "1"
-		case "slave_priority":
-			r.priority, _ = strconv.Atoi(value)
-		case "replica_diverged_reason":
-			r.diverged = true
-		case "replica_announced":
-			r.unannounced = value == "0"
-		case "slave_repl_offset":
-			slaveOffset, _ = strconv.ParseInt(value, 10, 64)
-		case "master_repl_offset":
-			masterOffset, _ = strconv.ParseInt(value, 10, 64)
-		case "master_replid":
-			r.replID = value
-		case "master_replid2":
-			if strings.Trim(value, "0") != "" {
-				r.olderID = value
-			}
-		case "sync_promise":
-			r.promises = true
-		case "sync_promise_reason":
-			r.promiseTrouble = value
-		case "sync_group":
-			r.group = value
-		case "sync_members":
-			r.members, _ = strconv.Atoi(value)
-		case "sync_replicas_needed":
-			r.needed, _ = strconv.Atoi(value)
-		case "sync_warning":
-			r.syncWarning = value
-		case "sync_failover_possible":
-			r.noElection = value == "0"
-		case "second_repl_offset":
-			r.olderTo, _ = strconv.ParseInt(value, 10, 64)
-		default:
-			if a, ok := parseSlave(key, value); ok {
-				a.Host = strings.Clone(a.Host)
-				replicas = append(replicas, a)
-			}
-			r.hasKeys = r.hasKeys || strings.HasPrefix(key, "db") && strings.HasPrefix(value, "keys=")
-		}
+// reportOf returns what a Sentinel keeps of a status.
+func reportOf(s *nodeinfo.Status) report {
+	g, l := &s.Group, &s.Link
+	r := report{
+		group: g.Name, promises: g.On, promiseTrouble: g.Reason, syncWarning: g.Warning,
+		members: g.Size, needed: g.Needed, noElection: g.NoFailover,
+
+		saysReplica: s.Role == nodeinfo.Replica && !s.Recovering, recovering: s.Recovering,
+		swapping:   s.FailoverState != "" && s.FailoverState != "no-failover",
+		masterHost: l.Host, masterPort: l.Port, masterUp: l.Up, masterDownFor: l.DownSec * 1000,
+		diverged: l.Diverged != "", priority: l.Priority, unannounced: l.Unannounced,
+
+		hasIdentity: s.Identity.Dataset != "", loading: s.Persistence.Loading, hasKeys: s.Keys() > 0,
+		offset: s.Position.Offset, position: s.Position,
 	}
-	r.offset = masterOffset
 	if r.saysReplica {
-		r.offset = slaveOffset
-		replicas = nil
+		r.offset = l.Offset
 	}
-	return r, runID, replicas
+	if g.On && g.Size == 0 {
+		r.group = cmp.Or(g.Name, "none")
+	}
+	return r
 }
 
-// parseSlave reads a line that names a replica: "slave0:ip=HOST,port=PORT,...", or "slave0:HOST,PORT,..." of servers
-// before Redis 2.8.
-func parseSlave(key, value string) (a Address, ok bool) {
-	number, ok := strings.CutPrefix(key, "slave")
-	if !ok || number == "" || number[0] < '0' || number[0] > '9' {
-		return a, false
-	}
-	fields := strings.Split(value, ",")
-	if !strings.Contains(value, "ip=") {
-		if len(fields) < 3 {
-			return a, false
-		}
-		a.Host = fields[0]
-		a.Port, _ = strconv.Atoi(fields[1])
-		return a, a.Port > 0
-	}
-	for _, f := range fields {
-		if host, ok := strings.CutPrefix(f, "ip="); ok {
-			a.Host = host
-		} else if port, ok := strings.CutPrefix(f, "port="); ok {
-			a.Port, _ = strconv.Atoi(port)
+// replicasOf returns the addresses of the replicas that a master names.
+func replicasOf(s *nodeinfo.Status) (list []Address) {
+	for _, p := range s.Replicas {
+		if s.Role != nodeinfo.Replica && p.Host != "" && p.Port > 0 {
+			list = append(list, Address{Host: p.Host, Port: p.Port})
 		}
 	}
-	return a, a.Host != "" && a.Port > 0
+	return list
 }
 
 // readInfo takes over what a data server says about itself.
 func (n *Node) readInfo(info string) {
 	w := n.watch
 	m := w.machine
-	r, runID, replicas := parseInfo(info)
-	before := n.report
-	if n.infoAt == 0 {
-		before.replID = ""
+	s := nodeinfo.Parse(info)
+	if !n.admit(&s) {
+		return
 	}
+
+	before, r, replicas := n.report, reportOf(&s), replicasOf(&s)
 	if before.masterHost != r.masterHost || before.masterPort != r.masterPort {
 		n.masterChanged = m.now
 	}
 	n.report, n.info, n.infoAt = r, info, m.now
-	if runID != "" && runID != n.RunID {
-		n.identify(runID, &before)
+	if s.RunID != "" && s.RunID != n.RunID {
+		n.identify(s.RunID, &before)
 	}
 	n.noteReplicated()
+	n.noteRecovery()
+	n.maybeUnpause()
 	if n == w.master {
-		if !r.saysReplica && r.members > 1 { // a sole master may have lost its files
-			w.group = r.group
+		w.sawMaster = w.sawMaster || (!r.saysReplica && !r.loading)
+		if w.beganAtReplica() { // successor checks the server that it follows
+			w.addReplica(Address{Host: r.masterHost, Port: r.masterPort})
 		}
 		for _, a := range replicas {
 			w.addReplica(a)
@@ -196,42 +139,12 @@ func (n *Node) identify(runID string, before *report) {
 			m.wake(&n.timer)
 		}
 		if n == w.master && !before.saysReplica {
-			n.lostHistory = before.replID
+			n.lostHistory = before.position.ID
 			w.askReplicas()
 		}
 		n.stray = n != w.master && !n.saysReplica
 	}
-	n.RunID, n.foundAt, n.replicated = runID, m.now, false
-}
-
-// judgeRestart decides whether the master has restarted with less data than its replicas have. It counts as down then:
-// a replica should take its place before the replicas copy what the master has left.
-func (w *Watch) judgeRestart() {
-	n := w.master
-	if n.lostHistory == "" || n.loading || n.infoAt == 0 {
-		return
-	}
-	kept := int64(0) // largest offset of the old data on a replica
-	awaited := false // a replica may have got its first keys since its last INFO
-	for _, other := range w.replicas {
-		awaited = awaited || other.health.downSince == 0 && other.infoAt < n.foundAt
-		if other.health.downSince == 0 && other.hasKeys && (other.replID == n.lostHistory || other.olderID == n.lostHistory) {
-			kept = max(kept, other.offset)
-		}
-	}
-	lost := kept > 1 && !n.hasKeys
-	if n.replID == n.lostHistory || n.olderID == n.lostHistory {
-		// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
-		// restored from a backup, which a failover would undo.
-		lost, awaited = kept > n.offset && n.members <= 1, false
-	}
-	if n.lostData != lost {
-		n.lostData = lost
-		w.machine.wake(&n.timer)
-	}
-	if !lost && (!awaited || n.hasKeys) {
-		n.lostHistory = ""
-	}
+	n.RunID, n.foundAt, n.replicated, n.recoveringAt = runID, m.now, false, 0
 }
 
 // askReplicas has the INFO of all replicas read at once.
@@ -247,6 +160,9 @@ func (w *Watch) askReplicas() {
 //
 // COMPAT: sentinel-role: Redis sends no ROLE, and notices both with the next INFO.
 func (n *Node) readRole(v *resp.Value) {
+	if !n.isTrusted() {
+		return
+	}
 	if len(v.Elems) == 0 {
 		n.noRole = v.IsError()
 		return
@@ -286,12 +202,23 @@ func (w *Watch) successor() *Node {
 			}
 			return nil
 		}
-		follows := old.replID == "" || n.replID == old.replID || n.olderID == old.replID
+		follows := !old.position.Known() || n.position.Continues(old.position.ID)
 		if !n.saysReplica && n.health.downSince == 0 && follows {
 			return n
 		}
 	}
 	return nil
+}
+
+// beganAtReplica reports whether the configuration, which knows of no failover, names a replica as the master. Servers with an identity
+// remember their roles, so that is what a Sentinel finds whose configuration was reset.
+//
+// COMPAT: sentinel-fresh: Redis flags such a master as down, and knows no replica to promote.
+func (w *Watch) beganAtReplica() bool {
+	n := w.master
+	fresh := !w.sawMaster && w.ConfigEpoch == 0
+	following := n.saysReplica && n.masterPort != 0
+	return fresh && following && n.hasIdentity
 }
 
 // addReplica adds a replica that the master names, unless it is known.
@@ -323,11 +250,17 @@ func (n *Node) roleChanged() {
 	m.wake(&n.timer)
 }
 
-// act does what follows from the INFO reply of a replica.
+// act does what follows from the INFO reply of a server.
 func (n *Node) act() {
 	w := n.watch
 	switch f := &w.failover; {
 	case n == w.master:
+		f.fence.measured = f.fence.holds
+		gaveUp := f.agreed && !n.swapping && !n.saysReplica
+		swapPending := f.handover && f.state == failoverWaitPromotion
+		if gaveUp && swapPending && !n.promises {
+			w.endSwap()
+		}
 	case n.promoted && f.state == failoverWaitPromotion && !n.saysReplica:
 		n.promotionSeen()
 	case n.reconf == reconfSent || n.reconf == reconfInProgress:

@@ -6,13 +6,16 @@ import (
 	"testing"
 	"unsafe"
 	"weak"
+
+	"kvorum/base/nodeinfo"
 )
 
 // A Sentinel of thousands of servers would need twice the memory if each kept its first INFO reply beside the newest one.
 func TestRunIDAndAddressesKeepNoInfoReply(t *testing.T) {
 	info := "run_id:1234\r\nrole:master\r\nslave0:ip=10.0.0.1,port=6379\r\n" + strings.Repeat("other:1\r\n", 500)
 	text := weak.Make(unsafe.StringData(info))
-	_, runID, replicas := parseInfo(info)
+	s := nodeinfo.Parse(info)
+	runID, replicas := s.RunID, replicasOf(&s)
 	runtime.GC()
 	if text.Value() != nil {
 		t.Error("the reply is still in memory")

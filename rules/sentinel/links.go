@@ -36,7 +36,7 @@ func (m *Machine) Begin(nowMs int64) {
 
 // beginWatch starts the work for a new master.
 func (m *Machine) beginWatch(w *Watch) {
-	w.timer.watch, w.joinedAt = w, m.now
+	w.timer.watch, w.joinedAt, w.begunAt = w, m.now, m.now
 	for _, n := range w.nodes() {
 		n.begin(m.now)
 		m.wake(&n.timer)
@@ -188,7 +188,7 @@ func (l *instanceLink) closed() {
 	}
 	l.id, l.open, l.runID, l.waiting = 0, false, "", l.waiting[:0]
 	if n := l.node; n != nil && l == n.commands {
-		n.infoWaits = false
+		n.infoWaits, n.greeted = false, false
 	}
 }
 
@@ -365,7 +365,9 @@ func (l *instanceLink) received(v *resp.Value) {
 	r := l.waiting[0]
 	l.waiting = l.waiting[:copy(l.waiting, l.waiting[1:])]
 	if v.IsError() {
-		l.refusal(r.word, string(v.Str))
+		if r.kind != askFence && r.kind != askOptional {
+			l.refusal(r.word, string(v.Str))
+		}
 	} else if n != nil && len(n.refused) > 0 {
 		delete(n.refused, r.word)
 	} else {
@@ -378,6 +380,8 @@ func (l *instanceLink) received(v *resp.Value) {
 		n.infoWaits = false
 		if v.Type == '$' || v.Type == '=' {
 			n.readInfo(string(v.Str))
+		} else {
+			n.infoRefused()
 		}
 		m.wake(&n.timer)
 	case askRole:
@@ -392,6 +396,8 @@ func (l *instanceLink) received(v *resp.Value) {
 		l.identified(string(v.Str), v.IsError())
 	case askHandover:
 		n.handoverAnswered(v)
+	case askFence:
+		n.fenceAnswered(r.epoch, v)
 	case askSubscribe:
 		if v.IsError() {
 			l.notSubscribed(string(v.Str))
@@ -406,7 +412,9 @@ func (l *instanceLink) message(v *resp.Value) {
 	}
 	switch n := l.node; string(v.Elems[0].Str) {
 	case "message":
-		l.machine.hello(string(v.Elems[2].Str))
+		if n.isTrusted() {
+			l.machine.hello(string(v.Elems[2].Str))
+		}
 	case "subscribe":
 		if n.refused["PING"] != "" { // the server accepts the login now: the link for commands needs it too
 			l.machine.hangUp(n.commands)
@@ -482,7 +490,7 @@ func (n *Node) run(p *plan) {
 			n.askForInfo()
 			p.due(m.now + n.infoPeriod())
 		}
-		if p.dueAbout(n.publishedAt+m.timing.PublishPeriod, early, late) {
+		if n.isTrusted() && !n.holdsWrites() && p.dueAbout(n.publishedAt+m.timing.PublishPeriod, early, late) {
 			n.commands.sendHello(w)
 			n.publishedAt = m.now
 			p.due(m.now + m.timing.PublishPeriod)

@@ -64,6 +64,9 @@ func (m *Machine) Remove(nowMs int64, name string) error {
 		return errNoMaster
 	}
 	m.noticeOf(w, logx.LevelWarning, "-monitor", m.describe(w.master), "")
+	if w.isLeading() {
+		w.liftFence()
+	}
 	m.dropWatch(w)
 	m.version++
 	return nil

@@ -10,6 +10,9 @@ import (
 // sendReplicaOf makes a server follow the master at an address, or makes it a master if to is nil. Its file is
 // rewritten, and its clients are disconnected, so that they look for the master again. INFO shows the success.
 func (n *Node) sendReplicaOf(to *Address) {
+	if !n.isTrusted() {
+		return
+	}
 	m := n.watch.machine
 	host, port := "NO", "ONE"
 	if to != nil {
@@ -48,7 +51,7 @@ func (w *Watch) reconfigure(p *plan) {
 		if n.promoted || n.reconf == reconfDone {
 			continue
 		}
-		if n.reconf == reconfNone && busy < w.ParallelSyncs && n.commands.open {
+		if n.reconf == reconfNone && busy < w.ParallelSyncs && n.isTrusted() {
 			n.reconfigureOne("+slave-reconf-sent")
 			p.due(m.now + m.timing.ReconfTimeout)
 			busy++
@@ -63,7 +66,7 @@ func (w *Watch) reconfigure(p *plan) {
 		m.noticeOf(w, logx.LevelWarning, "+failover-end-for-timeout", m.describe(w.master), "")
 		w.endFailover()
 		for _, n := range w.replicas {
-			if !n.promoted && n.reconf == reconfNone && n.commands.open {
+			if !n.promoted && n.reconf == reconfNone && n.isTrusted() {
 				n.reconfigureOne("+slave-reconf-sent-be")
 			}
 		}
@@ -140,8 +143,10 @@ func (n *Node) expect(now int64, replica bool) {
 // looksSane reports whether a master does what the configuration says, so that replicas can be sent to it.
 func (n *Node) looksSane() bool {
 	m := n.watch.machine
-	return !n.saysReplica && n.health.downSince == 0 && n.votedDownSince == 0 &&
-		n.infoAt != 0 && m.now-n.infoAt < 2*m.timing.InfoPeriod
+	serves := !n.saysReplica && !n.recovering && !n.undecided
+	up := n.health.downSince == 0 && n.votedDownSince == 0 && n.unrelated == ""
+	fresh := n.infoAt != 0 && m.now-n.infoAt < 2*m.timing.InfoPeriod
+	return serves && up && fresh
 }
 
 // correct brings a replica back that says it is master, or follows another server. It waits before: a newer
@@ -150,11 +155,13 @@ func (n *Node) looksSane() bool {
 // COMPAT: sentinel-alone: a Sentinel that hears no majority leaves a replica alone that was promoted.
 func (n *Node) correct(p *plan) {
 	w, m := n.watch, n.watch.machine
-	if n.promoted || w.failover.state != failoverNone || n.health.downSince != 0 || !n.commands.open || !w.master.looksSane() {
+	if n.promoted || w.failover.state != failoverNone || n.health.downSince != 0 || !n.isTrusted() || !w.master.looksSane() {
 		return
 	}
 	event, since, wait := "+convert-to-slave", n.saysSince, 4*m.timing.PublishPeriod
 	switch {
+	case !n.admitted: // it was judged before the master had answered
+		return
 	case n.members > 1 && n.isOfOtherGroup(): // it would leave that group without a master
 		return
 	case n.saysReplica && (n.masterHost == "" || m.isAt(w.master.Addr, n.masterHost, n.masterPort)):
@@ -177,21 +184,46 @@ func (n *Node) correct(p *plan) {
 	m.noticeOf(w, logx.LevelNotice, event, m.describe(n), "")
 }
 
-// reinstate makes the master be master again after it was told to follow one of its replicas, which is none. A master
-// that has lost its data meanwhile soon counts as down instead, and a replica that has them takes its place.
+// reinstate promotes the server at the master's address if it is a replica that no master will ever feed. If it has less data than
+// a replica, it soon counts as down instead, and that replica takes its place.
 func (w *Watch) reinstate(p *plan) {
 	n, m := w.master, w.machine
-	if !n.saysReplica || n.masterHost == "" || n.health.downSince != 0 || !n.commands.open || w.failover.state != failoverNone {
+	following := n.saysReplica && n.masterHost != ""
+	if !following || !n.isTrusted() || w.failover.state != failoverNone {
 		return
 	}
-	follows := w.replicaAt(m, m.address(n.masterHost, n.masterPort))
+	if why := w.deadEnd(p); why != "" {
+		n.correctedAt = m.now
+		n.sendReplicaOf(nil)
+		m.logLine(logx.LevelNotice, m.describe(n)+" "+why+" and is told to be master again")
+	}
+}
+
+// deadEnd returns why it is time to reinstate the master, "" if it is not.
+func (w *Watch) deadEnd(p *plan) string {
+	n, m := w.master, w.machine
 	since := max(n.saysSince, n.masterChanged, n.correctedAt)
-	if follows == nil || !follows.saysReplica || follows.infoAt < since || !p.due(since+4*m.timing.PublishPeriod+1) || !w.isCurrent(since) || n.inferiority() != "" {
-		return
+	switch moved := w.movedMaster(); {
+	case n.health.downSince != 0 && (moved == nil || w.choose(false) != nil): // a failover is due
+	case n.isParked():
+		replaced := slices.ContainsFunc(w.replicas, func(other *Node) bool { return !other.saysReplica })
+		if p.due(since+fenceMs) && !replaced && !n.wouldRollBack() {
+			return "was fenced for a failover that has not ended"
+		}
+	case moved != nil:
+		best := moved.restartedBehind(n) && !n.wouldRollBack()
+		if best && !n.promises && p.due(n.correctedAt+m.timing.PublishPeriod) {
+			return "has swapped addresses with a master that has older data"
+		}
+	default:
+		follows := w.replicaAt(m, m.address(n.masterHost, n.masterPort))
+		circle := follows != nil && follows.saysReplica && follows.infoAt >= since
+		due := circle && p.due(since+4*m.timing.PublishPeriod+1)
+		if due && w.isCurrent(since) && n.inferiority() == "" {
+			return "follows its own replica"
+		}
 	}
-	n.correctedAt = m.now
-	n.sendReplicaOf(nil)
-	m.logLine(logx.LevelNotice, m.describe(n)+" follows its own replica and is told to be master again")
+	return ""
 }
 
 // isCurrent reports whether nobody can know a newer configuration of w than this Sentinel: since the given time a

@@ -33,6 +33,8 @@ type puppetServer struct {
 	votes    string   // run ID for which a Sentinel votes
 	refuses  string   // subcommand of SENTINEL that a Sentinel refuses
 	noLogin  bool     // refuses every login, and serves the default user
+	denies   []string // commands that a data server refuses
+	got      []string // requests so far; nil: they are not recorded
 }
 
 func watchServers(t *testing.T, up map[string]*puppetServer, lines ...string) *servers {
@@ -114,7 +116,12 @@ func (s *servers) end(host string) {
 
 func (p *puppetServer) answer(words []string) resp.Value {
 	text := func(s string) resp.Value { return resp.Value{Type: '$', Str: []byte(s)} }
+	if p.got != nil {
+		p.got = append(p.got, strings.Join(words, " "))
+	}
 	switch command := words[0]; {
+	case slices.Contains(p.denies, commandOf(words)):
+		return resp.Value{Type: '-', Str: []byte("NOPERM " + commandOf(words))}
 	case command == "AUTH" && p.noLogin:
 		return resp.Value{Type: '-', Str: []byte("WRONGPASS invalid username-password pair or user is disabled.")}
 	case command == "SENTINEL" && words[1] == p.refuses:

@@ -1,5 +1,11 @@
 package sentinel
 
+import (
+	"slices"
+
+	"kvorum/base/lineage"
+)
+
 // A replica that stops before its master lacks the writes that the master acknowledges afterwards, and nothing in its files
 // tells so. After a restart of all servers it may be back first:
 //
@@ -35,7 +41,12 @@ func (n *Node) staleness() string {
 	}
 	// If another replica would be promoted anyway, one with at least the same data is no worse.
 	for _, other := range n.watch.replicas {
-		if !other.awaitsMaster() && other.exclusion() == "" && other.replID == n.replID && other.offset <= n.offset {
+		hasAsMuch := other.offset <= n.offset
+		switch lineage.Compare(n.position, other.position) {
+		case lineage.Behind, lineage.Forked, lineage.Unrelated:
+			hasAsMuch = false
+		}
+		if hasAsMuch && !other.awaitsMaster() && other.exclusion() == "" {
 			return ""
 		}
 	}
@@ -50,7 +61,7 @@ func (n *Node) awaitsMaster() bool {
 		return false
 	case n.promises: // a member of a group gets the newest data in its election
 		return false
-	case w.master.isBackWithoutData():
+	case w.master.isBackWithoutData(), w.movedMaster() != nil:
 		return false
 	}
 	return w.master.health.downSince == 0 || w.machine.now < n.awaitsMasterUntil()
@@ -75,5 +86,82 @@ func (w *Watch) restartWaitEnd(all []candidate) (at int64, waits bool) {
 // isBackWithoutData reports whether the master runs, and has no keys or less data than its replicas.
 func (n *Node) isBackWithoutData() bool {
 	answers := n.commands.open && n.infoAt >= n.commands.openedAt && !n.loading
-	return n.lostData || answers && !n.hasKeys
+	return n.lostData || (answers && !n.hasKeys && !n.recovering)
+}
+
+// recoveryMs is how long a restarted master may fetch writes from its replicas before one of them is promoted instead. It waits
+// for silent replicas for four seconds.
+const recoveryMs = 6000
+
+// noteRecovery records when a recovery began. The time in which the server loads its own files does not count.
+func (n *Node) noteRecovery() {
+	switch {
+	case !n.recovering || n.members > 1:
+		n.recoveringAt = 0
+	case n.recoveringAt == 0 && (!n.loading || n.masterHost != ""):
+		n.recoveringAt = n.watch.machine.now
+	}
+}
+
+// judgeRestart decides whether the master has restarted with less data than its replicas have, and has not recovered them. It counts as
+// down then: a replica should take its place before the replicas copy what the master has left.
+func (w *Watch) judgeRestart() {
+	n := w.master
+	if n.lostHistory == "" || n.loading || n.recovering {
+		return
+	}
+
+	kept := int64(0) // largest offset of the old data on a replica
+	awaited := false // a replica may have got its first keys since its last INFO
+	for _, other := range w.replicas {
+		if other.health.downSince != 0 {
+			continue
+		}
+		awaited = awaited || other.infoAt < n.foundAt
+		if reach, ok := other.position.Reach(n.lostHistory); ok && other.hasKeys {
+			kept = max(kept, min(reach, other.offset))
+		}
+	}
+
+	lost := kept > 1 && !n.hasKeys
+	if n.position.Continues(n.lostHistory) {
+		// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
+		// restored from a backup, which a failover would undo.
+		lost, awaited = kept > n.offset && n.members <= 1, false
+	}
+	if n.lostData != lost {
+		n.lostData = lost
+		w.machine.wake(&n.timer)
+	}
+	if !lost && (!awaited || n.hasKeys) {
+		n.lostHistory = ""
+	}
+}
+
+// followsItself reports whether a replica has got the address of its master.
+func (n *Node) followsItself() bool {
+	return n.saysReplica && n.watch.machine.isAt(n.Addr, n.masterHost, n.masterPort)
+}
+
+// movedMaster returns the master if it has swapped addresses with a replica, else nil.
+func (w *Watch) movedMaster() *Node {
+	i := slices.IndexFunc(w.replicas, func(n *Node) bool { return n.stray && n.isTrusted() && !n.loading })
+	if i < 0 || !w.master.followsItself() {
+		return nil
+	}
+	return w.replicas[i]
+}
+
+// lacksDataOf reports whether other has more of a stream that n has had too, or has keys while n has started empty.
+func (n *Node) lacksDataOf(other *Node) bool {
+	if reach, ok := n.position.Reach(other.position.ID); ok {
+		return other.offset > max(reach, 1)
+	}
+	return other.hasKeys && !n.hasKeys
+}
+
+// restartedBehind reports whether n has restarted as a master, with less data than a replica has.
+func (n *Node) restartedBehind(other *Node) bool {
+	restarted := n.stray && !n.replicated
+	return restarted && other.saysReplica && n.lacksDataOf(other)
 }

@@ -1,14 +1,18 @@
 package sentinel
 
-import "testing"
+import (
+	"testing"
+
+	"kvorum/base/lineage"
+)
 
 // The restarted master answers before its replicas do, whose last INFO is from before their first keys.
 func TestEmptyMasterIsJudgedByFreshInfoOfItsReplicas(t *testing.T) {
 	explained(t, func(m *Machine, w *Watch) {
 		master, replica := w.master, w.replicas[0]
-		master.lostHistory, master.replID, master.foundAt, master.infoAt = "old", "new", m.now, m.now
+		master.lostHistory, master.position.ID, master.foundAt, master.infoAt = "old", "new", m.now, m.now
 		w.judgeRestart()
-		replica.replID, replica.hasKeys, replica.infoAt = "old", true, m.now
+		replica.position, replica.hasKeys, replica.infoAt = lineage.Position{ID: "old", Offset: replica.offset}, true, m.now
 		w.judgeRestart()
 		if !master.lostData {
 			t.Error("the master does not count as one that has lost data")
@@ -21,9 +25,10 @@ func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 	for members, wantLost := range map[int]bool{0: true, 1: true, 3: false} {
 		explained(t, func(m *Machine, w *Watch) {
 			master, replica := w.master, w.replicas[0]
-			master.lostHistory, master.olderID, master.foundAt, master.infoAt = "old", "old", m.now, m.now
+			master.lostHistory, master.foundAt, master.infoAt = "old", m.now, m.now
+			master.position = lineage.Position{ID: "new", Offset: 100, Former: []lineage.Span{{ID: "old", To: 100}}}
 			master.hasKeys, master.offset, master.members = true, 100, members
-			replica.replID, replica.hasKeys, replica.offset, replica.infoAt = "old", true, 200, m.now
+			replica.position, replica.hasKeys, replica.offset, replica.infoAt = lineage.Position{ID: "old", Offset: 200}, true, 200, m.now
 			w.judgeRestart()
 			if master.lostData != wantLost {
 				t.Errorf("%d members: lostData is %v", members, master.lostData)

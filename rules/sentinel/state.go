@@ -1,6 +1,9 @@
 package sentinel
 
-import "kvorum/base/rng"
+import (
+	"kvorum/base/lineage"
+	"kvorum/base/rng"
+)
 
 // Machine is one Sentinel.
 type Machine struct {
@@ -91,7 +94,9 @@ type Watch struct {
 	election election
 	timer    timer
 
-	group string // name of the group of min-sync-replicas that a master has last shown; "": none
+	own       deployment
+	begunAt   int64 // time at which the watch began
+	sawMaster bool  // the server at the master's address has reported that role since then
 }
 
 // Address is where a server can be reached.
@@ -121,6 +126,7 @@ type Node struct {
 	messages *instanceLink // subscribed to the channel of hello messages
 	health   health
 	timer    timer
+	admission
 
 	votedDownSince int64 // objectively down since; 0 if not; masters only
 	infoAt         int64 // time of the last INFO reply; 0 if none came
@@ -141,6 +147,8 @@ type Node struct {
 	replicated    bool   // has had the current data since its start; see restart.go
 	lostData      bool   // has restarted with less data than its replicas have; masters only
 	lostHistory   string // replication ID of the data before the restart; "" if the last restart has been judged
+	recoveringAt  int64  // time at which INFO first showed the present recovery; 0 if there is none
+	pausedUntil   int64  // end of the pause that this Sentinel has ordered; former masters only
 	scriptKilled  bool   // SCRIPT KILL was sent for this failure
 	promoted      bool   // chosen by the failover under way
 	reconf        reconfState
@@ -149,7 +157,7 @@ type Node struct {
 	refused       map[string]string // errors of either link that say that a password or a right is missing, by command
 }
 
-// report holds the fields of an INFO reply that a Sentinel uses.
+// report is the part of a nodeinfo.Status that a Sentinel keeps. The whole is several times as large.
 type report struct {
 	group           string // name of its group; "": the server does not tell
 	promises        bool   // the server has min-sync-replicas
@@ -158,21 +166,21 @@ type report struct {
 	members, needed int    // sync_members, sync_replicas_needed
 	noElection      bool   // sync_failover_possible:0: no election could succeed without the master
 
-	saysReplica   bool   // role:slave
+	saysReplica   bool   // role:slave, except during a recovery
+	recovering    bool   // a restarted master fetches writes from its replicas
+	swapping      bool   // a FAILOVER is in progress
+	hasIdentity   bool   // a kvorum that reports its dataset ID
 	masterHost    string // master_host
 	masterPort    int
-	masterUp      bool   // master_link_status:up
-	masterDownFor int64  // ms, master_link_down_since_seconds; negative: the link was never up
-	syncing       bool   // master_sync_in_progress:1
-	loading       bool   // loading:1
-	diverged      bool   // replica_diverged_reason is there
-	hasKeys       bool   // a database has keys
-	priority      int    // slave_priority
-	unannounced   bool   // replica_announced:0
-	offset        int64  // slave_repl_offset, or master_repl_offset of a master
-	replID        string // history of the data
-	olderID       string // history that the data had until olderTo; "" if there is none
-	olderTo       int64
+	masterUp      bool  // master_link_status:up
+	masterDownFor int64 // ms, master_link_down_since_seconds; negative: the link was never up
+	loading       bool  // loading:1
+	diverged      bool  // replica_diverged_reason is there
+	hasKeys       bool  // a database has keys
+	priority      int   // slave_priority
+	unannounced   bool  // replica_announced:0
+	offset        int64 // slave_repl_offset, or master_repl_offset of a master
+	position      lineage.Position
 }
 
 // Peer is another Sentinel as one Watch knows it.
@@ -220,7 +228,7 @@ type request struct {
 	kind  requestKind
 	word  string // name of the command
 	peer  *Peer
-	epoch uint64 // election for which a vote was asked for
+	epoch uint64 // election for which a vote was asked for, or failover that a fence belongs to
 }
 
 // reconfState says how far a replica is in following the new master.
@@ -244,6 +252,8 @@ const (
 	askRole
 	askDown      // SENTINEL IS-MASTER-DOWN-BY-ADDR
 	askHandover  // FAILOVER
+	askFence     // CLIENT PAUSE or REPLICAOF
+	askOptional  // not even a refusal matters
 	askIdentity  // SENTINEL MYID
 	askSubscribe // only an error is a reply: a success comes as a message
 )
@@ -263,7 +273,7 @@ const (
 	failoverNone           failoverState = iota // no failover is under way
 	failoverWaitStart                           // waiting for the votes of other Sentinels
 	failoverSelectReplica                       // choosing the replica to promote
-	failoverSendPromotion                       // telling the replica to become master
+	failoverSendPromotion                       // fencing the master, and telling the replica to become master
 	failoverWaitPromotion                       // waiting until the replica reports that it is master
 	failoverReconfReplicas                      // telling the other replicas to follow the new master
 	failoverUpdateConfig                        // about to take the new master over into the Watch
@@ -279,10 +289,13 @@ func (s failoverState) String() string {
 // failover is the replacement of a master that is under way.
 type failover struct {
 	state       failoverState
-	forced      bool   // SENTINEL FAILOVER: needs no votes
-	coordinated bool   // SENTINEL FAILOVER COORDINATED: needs votes, and only the master may promote
-	handover    bool   // the master itself was asked to hand over to promoted
-	agreed      bool   // the master has answered that it hands over
+	forced      bool // SENTINEL FAILOVER: needs no votes
+	coordinated bool // SENTINEL FAILOVER COORDINATED: needs votes, and only the master may promote
+	handover    bool // the master itself was asked to hand over to promoted
+	agreed      bool // the master has answered that it hands over
+	swapFailed  bool // the master was asked to hand over, and has not
+	lostData    bool // the master had lost data when the attempt began
+	fence       fence
 	epoch       uint64 // epoch of this attempt
 	startedAt   int64  // time at which the attempt began
 	since       int64  // time at which the present state began

@@ -31,6 +31,9 @@ func (m *Machine) Names() []string {
 	return names
 }
 
+// Monitors reports whether a name is that of a master.
+func (m *Machine) Monitors(name string) bool { return m.watch(name) != nil }
+
 // Masters returns the fields of all masters: the reply to SENTINEL MASTERS.
 func (m *Machine) Masters(nowMs int64) [][]Field {
 	list := make([][]Field, len(m.watches))
@@ -77,10 +80,10 @@ func (m *Machine) Sentinels(nowMs int64, name string) (list [][]Field, ok bool) 
 }
 
 // MasterAddress returns the address that clients should use for a master: that of the new master as
-// soon as it has been promoted.
+// soon as it has been promoted. There is none while an unrelated server answers there.
 func (m *Machine) MasterAddress(name string) (host, port string, ok bool) {
 	w := m.watch(name)
-	if w == nil {
+	if w == nil || (w.current().unrelated != "" && w.current().commands.open) {
 		return "", "", false
 	}
 	a := w.current().Addr

@@ -38,7 +38,21 @@ func (n *node) obey(s *session, words []string) {
 			n.change(s, queued)
 		}
 		s.reply(array())
+	case "CLIENT": // without CLIENT PAUSE a master is fenced by REPLICAOF, which does not expire by itself
+		s.reply(status("-ERR unknown subcommand"))
+	case "SLAVEOF":
+		if words[1] == "nobody" || n.m.FailoverState() != repl.FailoverNone {
+			s.reply(status("-ERR not allowed"))
+			return
+		}
+		n.change(s, words)
+		s.reply(status("+OK"))
 	case "FAILOVER":
+		if words[1] == "ABORT" {
+			n.step(repl.AbortFailover{})
+			s.reply(status("+OK"))
+			return
+		}
 		f := repl.Failover{Host: words[2], TimeoutMs: 5000}
 		f.Port, _ = strconv.Atoi(words[3])
 		if refusal := n.m.CheckFailover(f); refusal != "" {
@@ -118,6 +132,11 @@ func (n *node) info() string {
 			ip, port := p.Address()
 			line("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=0", ip, port, p.Stage(), p.Ack))
 		}
+	}
+	line("dataset_id", (n.id-1)/n.w.group)
+	line("master_failover_state", n.m.FailoverState())
+	if n.m.Recovering() {
+		line("master_recovering", 1)
 	}
 	line("master_replid", id)
 	line("master_replid2", id2)

@@ -1,0 +1,87 @@
+package sentinel
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLaggingReplicaIsPromotedOnlyBehindAFence(t *testing.T) {
+	for _, test := range []struct {
+		denies      []string
+		fence, lift string
+	}{
+		{nil, "CLIENT PAUSE", "CLIENT UNPAUSE"},
+		{[]string{"FAILOVER", "CLIENT PAUSE"}, "SLAVEOF 0.0.0.0 0", "SLAVEOF NO ONE"},
+	} {
+		for _, catchesUp := range []bool{true, false} {
+			master, replica := puppetMaster("a", ourData+"master_repl_offset:200;"), puppetReplica("b", ourData)
+			master.denies = test.denies
+			s := watchPair(t, master, replica)
+			s.run(5000)
+			master.got = []string{}
+			if err := s.m.Failover(s.now, "m1"); err != nil {
+				t.Fatal(err)
+			}
+			s.run(7000)
+			if !master.was(test.fence) || replica.was("SLAVEOF NO ONE") {
+				t.Fatalf("%s: the replica is not awaited\n%s", test.fence, s.log())
+			}
+			if catchesUp {
+				replica.says = master.says
+			}
+			s.run(4000)
+			aborted := master.was(test.lift) && strings.Contains(s.log(), abortBehind)
+			if replica.was("SLAVEOF NO ONE") != catchesUp || aborted == catchesUp {
+				t.Errorf("%s, the replica catches up: %v\n%s", test.fence, catchesUp, s.log())
+			}
+		}
+	}
+}
+
+func TestFailoverIsAbortedIfTheMasterRefusesEachFence(t *testing.T) {
+	master, replica := puppetMaster("a", ourData), puppetReplica("b", ourData)
+	master.denies = []string{"FAILOVER", "CLIENT PAUSE", "SLAVEOF"}
+	s := watchPair(t, master, replica)
+	s.run(5000)
+	if err := s.m.Failover(s.now, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	s.run(1000)
+	if replica.was("SLAVEOF NO ONE") || !strings.Contains(s.log(), "#it refuses CLIENT PAUSE (NOPERM") {
+		t.Error(s.log())
+	}
+}
+
+// The other host is that of a pool migration, whose old servers must stay read-only.
+func TestFenceOfADeadSentinelIsLifted(t *testing.T) {
+	for host, want := range map[string]bool{parkingHost: true, "127.0.0.1": false} {
+		master := puppetReplica("a", ourData+linkDown+"master_port:0;master_host:"+host+";")
+		s := watchPair(t, master, puppetReplica("b", ourData))
+		s.run(promotionMs)
+		early := master.was("SLAVEOF NO ONE")
+		s.run(3000)
+		if early || master.was("SLAVEOF NO ONE") != want {
+			t.Errorf("%s:\n%s", host, s.log())
+		}
+	}
+}
+
+func TestRecoveringMasterIsReplacedOnlyIfItIsSlowOrFails(t *testing.T) {
+	const behind = ourData + "master_repl_offset:50;"
+	const recovering = behind + "master_recovering:1;role:slave;master_host:10.0.0.2;master_port:6379;"
+	for outcome, replaced := range map[string]bool{ourData: false, behind: true, recovering: true} {
+		master, replica := puppetMaster("c", recovering), puppetReplica("b", ourData)
+		s := watchPair(t, puppetMaster("a", ourData), replica)
+		s.run(5000)
+		s.replace("10.0.0.1", master)
+		s.run(5000)
+		if strings.Contains(s.log(), "+sdown") || master.was("PUBLISH") {
+			t.Fatalf("the recovery is disturbed\n%s", s.log())
+		}
+		master.says = infoLines(outcome)
+		s.run(2000)
+		if master.was("CLIENT PAUSE") != replaced || replica.was("SLAVEOF NO ONE") != replaced {
+			t.Errorf("%s\n%s", outcome, s.log())
+		}
+	}
+}
