@@ -200,7 +200,7 @@ func (s *session) hasOtherTarget(source, gone *node, number int) bool {
 func (n *node) mayHaveReplaced(gone *node) bool {
 	_, err := n.do("CLUSTER", "MYSHARDID")
 	if err != nil {
-		return n.Epoch >= gone.Epoch && strings.Trim(n.replication()["master_replid2"], "0") != ""
+		return n.Epoch >= gone.Epoch && n.replication().Position.Parent().Known()
 	}
 	shards, _ := n.do("CLUSTER", "SHARDS") // none after an error
 	for _, shard := range shards.Elems {

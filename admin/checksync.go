@@ -16,8 +16,8 @@ func (s *session) awaitGroups() error {
 		if n.Slots.Len() == 0 || n.replicas == 0 {
 			return false
 		}
-		info, err := client.AskClusterInfo(n.do)
-		return err == nil && info["sync_promise"] == "broken"
+		info, err := client.AskClusterStatus(n.do)
+		return err == nil && info.Group.Broken()
 	}
 	for end := time.Now().Add(formMost); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
 		time.Sleep(joinLook)
@@ -31,12 +31,12 @@ func (s *session) checkGroups() (failed error) {
 	holding := 0 // masters whose promise holds
 	troubled := false
 	for _, n := range s.nodes {
-		info, err := client.AskClusterInfo(n.do)
+		info, err := client.AskClusterStatus(n.do)
 		if err != nil {
 			continue // the user may lack the permission, and the checks before have reported nodes that do not answer
 		}
 		isMaster := n.MasterID == ""
-		broken, reason := info["sync_promise"] == "broken", info["sync_promise_reason"]
+		broken, reason := info.Group.Broken(), info.Group.Reason
 		switch {
 		case !broken:
 		case !isMaster:
@@ -47,16 +47,16 @@ func (s *session) checkGroups() (failed error) {
 			s.bad("[ERR] Master %s cannot keep the durability guarantee of min-sync-replicas: %s\n", n.address(), reason)
 			failed = errFailed
 		}
-		warning := info["sync_warning"]
+		warning := info.Group.Warning
 		switch {
 		case warning == "" || !isMaster && s.byID(n.MasterID) != nil: // a master that answers speaks for its group
-		case info["sync_failover_possible"] == "0":
+		case info.Group.NoFailover:
 			s.warn("[WARNING] The group of %s could not elect a new master: %s\n", n.address(), warning)
 		default:
 			s.warn("[WARNING] The group of %s has a warning about min-sync-replicas: %s\n", n.address(), warning)
 		}
 		troubled = troubled || broken || warning != ""
-		if isMaster && info["sync_promise"] == "holds" {
+		if isMaster && info.Group.Holds {
 			holding++
 		}
 	}

@@ -94,13 +94,13 @@ func (s *session) expectsFailover(gone *node) bool {
 // disk. A server that answers for the master may have lost its files, or may wait for the election itself.
 func (s *session) isNeededForElection(n *node) bool {
 	own := n.replication()
-	if !n.IsReplica() || own.Number("sync_members") < 2 {
+	if !n.IsReplica() || own.Group.Size < 2 {
 		return false
 	}
 	master := s.byID(n.MasterID)
 	if master == nil {
 		master = withID(s.lost, n.MasterID)
-	} else if its := master.replication(); its["role"] == "master" && (its["sync_group"] == own["sync_group"] || own["master_link_status"] == "up") {
+	} else if its := master.replication(); its.IsMaster() && (its.Group.Name == own.Group.Name || own.Link.Up) {
 		return false
 	}
 	return n.mayHoldData() || master != nil && master.Slots.Len() > 0

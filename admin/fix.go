@@ -260,8 +260,7 @@ func (b *broken) goesOn() bool {
 	if len(b.migrating) != 1 || len(b.importing) != 1 || !b.migrating[0].Slots.Has(b.slot) || b.importing[0].Slots.Has(b.slot) {
 		return false
 	}
-	promise, _ := b.migrating[0].info("sync_promise") // "" without the setting; an error of the connection comes again
-	return promise != ""
+	return b.migrating[0].replication().Group.On // an error of the connection comes again
 }
 
 func (b *broken) unknown() error {

@@ -3,8 +3,10 @@ package admin
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -13,37 +15,24 @@ import (
 
 // syncGroup is what a master says about its group in INFO.
 type syncGroup struct {
-	master   *node
-	needed   int  // replicas that a write needs; 0: the node leads no group
-	changing bool // the list of members is being changed
-	members  []syncMember
+	master         *node
+	nodeinfo.Group // Needed is 0 if the node leads no group
 }
 
-// syncMember is a member of a syncGroup.
-type syncMember struct {
-	id, address string
-	away        bool
-}
+func isAway(member nodeinfo.Peer) bool { return member.State == "away" }
 
 // replication returns that section of a node's INFO; it is empty after an error.
-func (n *node) replication() client.Info {
-	info, _ := client.AskInfo(n.do, "replication")
+func (n *node) replication() nodeinfo.Status {
+	info, _ := client.AskStatus(n.do, "replication")
 	return info
 }
 
 // group returns the group that the node leads. A node that does not answer leads none.
 func (n *node) group() syncGroup {
-	g := syncGroup{master: n}
-	info := n.replication()
-	if info["role"] != "master" {
-		return g
+	if info := n.replication(); info.IsMaster() {
+		return syncGroup{n, info.Group}
 	}
-	g.needed = int(info.Number("sync_replicas_needed"))
-	g.changing = info["sync_members_changing"] == "1"
-	for _, fields := range info.Numbered("sync_member") {
-		g.members = append(g.members, syncMember{fields["id"], fields["ip"] + ":" + fields["port"], fields["state"] == "away"})
-	}
-	return g
+	return syncGroup{master: n}
 }
 
 // memberID returns the ID that the node has in its group, "" if it has none or does not tell it.
@@ -51,19 +40,18 @@ func (n *node) memberID() string {
 	if n.conn == nil {
 		return ""
 	}
-	id, _ := n.info("sync_id") // "" after an error
-	return id
+	return n.replication().Group.MemberID
 }
 
 // has reports whether the group lists a member.
 func (g *syncGroup) has(id string) bool {
-	return slices.ContainsFunc(g.members, func(m syncMember) bool { return m.id == id })
+	return slices.ContainsFunc(g.Members, func(m nodeinfo.Peer) bool { return m.ID == id })
 }
 
 // membership is the place of a node in the group of another one.
 type membership struct {
 	group  syncGroup
-	member syncMember
+	member nodeinfo.Peer
 }
 
 // membershipOf returns the group of another master that lists a node, nil if there is none. All masters are asked, because the
@@ -75,8 +63,8 @@ func (s *session) membershipOf(n *node) *membership {
 			continue
 		}
 		g := master.group()
-		for _, m := range g.members {
-			if m.id == id || n.conn == nil && m.away && m.address == n.address() {
+		for _, m := range g.Members {
+			if m.ID == id || n.conn == nil && isAway(m) && m.Host+":"+strconv.Itoa(m.Port) == n.address() {
 				return &membership{g, m}
 			}
 		}
@@ -92,37 +80,37 @@ func (ms *membership) checkCanLeave(n *node) error {
 	}
 	// The removal of a member that is away stops nothing now, so then those count that may come back.
 	replicas := -1 // the master is a member, too
-	for _, m := range g.members {
-		if m.id != ms.member.id && (!m.away || ms.member.away) {
+	for _, m := range g.Members {
+		if m.ID != ms.member.ID && (!isAway(m) || isAway(ms.member)) {
 			replicas++
 		}
 	}
-	if replicas >= g.needed {
+	if replicas >= g.Needed {
 		return nil
 	}
 	return fmt.Errorf("[ERR] Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. "+
 		"First add a replica with add-node --replica --master-id %s and let it catch up, or lower min-sync-replicas on the master.",
-		n.address(), g.master.address(), replicas, g.needed, g.master.ID)
+		n.address(), g.master.address(), replicas, g.Needed, g.master.ID)
 }
 
 // awaitLeft waits until the group no longer lists the member. Until then elections need its answer.
 func (ms *membership) awaitLeft(n *node) error {
 	master := ms.group.master
-	if master.awaitGroup(func(g *syncGroup) bool { return !g.has(ms.member.id) }) {
+	if master.awaitGroup(func(g *syncGroup) bool { return !g.has(ms.member.ID) }) {
 		return nil
 	}
 	return fmt.Errorf("[ERR] Node %s has left the cluster, but the group of %s still lists it. Stop the node, and send SYNCGROUP FORGET %s to %s.",
-		n.address(), master.address(), ms.member.id, master.address())
+		n.address(), master.address(), ms.member.ID, master.address())
 }
 
 // awaitMember waits until a new replica counts for its master, if both have min-sync-replicas. A large data set takes longer, which
 // is no error.
 func (s *session) awaitMember(replica, master *node) {
-	if replica.memberID() == "" || master.group().needed == 0 {
+	if replica.memberID() == "" || master.group().Needed == 0 {
 		return
 	}
 	// The replica gets another ID when it leaves its former group.
-	if !master.awaitGroup(func(g *syncGroup) bool { return g.has(replica.memberID()) && !g.changing }) {
+	if !master.awaitGroup(func(g *syncGroup) bool { return g.has(replica.memberID()) && !g.Changing }) {
 		s.warn("*** Replica %s does not count for min-sync-replicas yet. 'kvorum cluster check' says why.\n", replica.address())
 	}
 }

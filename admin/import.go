@@ -199,11 +199,11 @@ func (s *session) importServers(job *ingest.Job) error {
 		return err
 	}
 	defer source.close()
-	clustered, err := source.info("cluster_enabled")
+	info, err := source.status()
 	if err != nil {
 		return err
 	}
-	if clustered != "1" {
+	if !info.Clustered {
 		job.Sources = []*ingest.Server{{Host: source.Host, Port: source.Port, Login: login}}
 		return s.importFrom(job)
 	}
@@ -232,12 +232,12 @@ func (s *session) announceServers(job *ingest.Job) error {
 		if err != nil {
 			return err
 		}
-		info, err := client.AskInfo(c.Do, "keyspace")
+		info, err := client.AskStatus(c.Do, "keyspace")
 		c.Close()
 		if err != nil {
 			return err
 		}
-		for db, keys := range info.Databases() {
+		for db, keys := range info.Databases {
 			sizes[db] += keys
 		}
 	}

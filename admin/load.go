@@ -3,7 +3,6 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
@@ -86,16 +85,19 @@ func (s *session) measure(by string, masters []*plan.Weighted) (*[slot.Count]flo
 			}
 		}
 		each := 1.0
-		if field := map[string]string{byBytes: "used_memory_dataset", byRequests: "instantaneous_ops_per_sec"}[by]; field != "" && keys > 0 {
-			text, err := n.info(field)
+		if (by == byBytes || by == byRequests) && keys > 0 {
+			info, err := n.status()
 			if err != nil {
 				return nil, err
 			}
-			total, err := strconv.ParseFloat(text, 64)
-			if err != nil {
-				return nil, fmt.Errorf("[ERR] Node %s does not report its %s.", n.address(), field)
+			total := info.OpsPerSec
+			if by == byBytes {
+				total = info.Memory.Dataset
 			}
-			each = total / keys
+			if by == byBytes && total == 0 {
+				return nil, fmt.Errorf("[ERR] Node %s does not report its used_memory_dataset.", n.address())
+			}
+			each = float64(total) / keys
 		}
 		for number := range slot.Count {
 			if n.Slots.Has(number) {

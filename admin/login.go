@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -52,14 +51,14 @@ type standing struct {
 
 // standing asks a replica whether it has the data of its master.
 func (s *session) standing(n *node) (now standing, err error) {
-	info, err := client.AskInfo(n.do) // master_sync_last_error is not in the section replication
+	info, err := client.AskStatus(n.do) // master_sync_last_error is not in the section replication
 	if err != nil {
 		return now, err
 	}
-	if now.follows = info["role"] != "slave" || info["master_link_status"] == "up"; now.follows || info["master_sync_in_progress"] == "1" {
+	if now.follows = !info.IsReplica() || info.Link.Up; now.follows || info.Link.Syncing {
 		return now, nil
 	}
-	now.why = info["master_sync_last_error"] // only kvorum tells the reason
+	now.why = info.Link.LastError // only kvorum tells the reason
 	if master := s.byID(n.MasterID); master != nil {
 		if now.why == "" && n.lacksMasterauth() && master.setting("requirepass") != "" {
 			now.why = "NOAUTH"
@@ -102,9 +101,8 @@ const followMost = 5 * time.Second
 func (s *session) awaitReplicas() error {
 	for end := time.Now().Add(followMost); time.Now().Before(end); time.Sleep(joinLook) {
 		if !slices.ContainsFunc(s.masters(), func(n *node) bool {
-			text, err := n.info("connected_slaves")
-			count, _ := strconv.Atoi(text) // always a number
-			return err != nil || count < n.replicas
+			info, err := n.status()
+			return err != nil || int(info.ReplicaCount) < n.replicas
 		}) {
 			return nil
 		}

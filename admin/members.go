@@ -107,13 +107,13 @@ func (s *session) mayAddReplicaToOpenSlots() bool {
 
 // serving reports whether a node accepts keys.
 func (n *node) serving() bool {
-	info, err := client.AskClusterInfo(n.do)
-	return err == nil && info["cluster_state"] == "ok"
+	info, err := client.AskClusterStatus(n.do)
+	return err == nil && info.OK
 }
 
 // copySharedEntries gives a new node the shared entries of the cluster. The other nodes may not know a password that it accepts.
 func (s *session) copySharedEntries(from, to *node) {
-	if info, _ := client.AskInfo(from.do, "kvorum"); info["shared_digest"] == "" { // other servers have no such section
+	if info, _ := client.AskStatus(from.do, "kvorum"); info.Shared.Digest == "" { // other servers have no such section
 		return
 	}
 	s.step(">>> Send the shared entries to %s\n", to.address())

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -66,9 +65,6 @@ func (s *session) mastersKnowEpoch() bool {
 
 // currentEpoch returns the newest epoch that the node has heard of.
 func (n *node) currentEpoch() (uint64, error) {
-	info, err := client.AskClusterInfo(n.do)
-	if err != nil {
-		return 0, err
-	}
-	return strconv.ParseUint(info["cluster_current_epoch"], 10, 64)
+	info, err := client.AskClusterStatus(n.do)
+	return uint64(info.CurrentEpoch), err
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
@@ -48,11 +49,8 @@ func (n *node) do(words ...string) (resp.Value, error) { return n.conn.Do(words.
 // failed returns what is wrong with a reply.
 func (n *node) failed(v *resp.Value, err error) error { return n.conn.Failed(v, err) }
 
-// info returns a field of INFO, "" if there is none.
-func (n *node) info(field string) (string, error) {
-	info, err := client.AskInfo(n.do)
-	return info[field], err
-}
+// status returns what the default sections of INFO say.
+func (n *node) status() (nodeinfo.Status, error) { return client.AskStatus(n.do) }
 
 // view returns CLUSTER NODES of the node.
 func (n *node) view() (nodetable.Table, error) {
@@ -83,12 +81,12 @@ func (n *node) load() (others []nodetable.Node, err error) {
 
 // checkIsCluster returns an error unless the node is in cluster mode.
 func (n *node) checkIsCluster() error {
-	enabled, err := n.info("cluster_enabled")
+	info, err := n.status()
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
 		return fmt.Errorf("[ERR] Node %s %s", n.address(), reply.Text)
 	}
-	if err == nil && enabled != "1" {
+	if err == nil && !info.Clustered {
 		return fmt.Errorf("[ERR] Node %s is not configured as a cluster node.", n.address())
 	}
 	return err
@@ -100,11 +98,11 @@ func (n *node) checkIsEmpty() error {
 	if err != nil {
 		return err
 	}
-	known, err := client.AskClusterInfo(n.do)
+	known, err := client.AskClusterStatus(n.do)
 	if err != nil {
 		return err
 	}
-	if len(databases) > 0 || known["cluster_known_nodes"] != "1" {
+	if len(databases) > 0 || known.KnownNodes != 1 {
 		database := 0
 		if len(databases) > 0 {
 			database = databases[0]
@@ -112,7 +110,7 @@ func (n *node) checkIsEmpty() error {
 		return fmt.Errorf("[ERR] Node %s is not empty. Either the node already knows other nodes (check with CLUSTER NODES) or contains some key in database %d.",
 			n.address(), database)
 	}
-	if info, _ := client.AskInfo(n.do, "kvorum"); info["shared_digest"] != "" { // other servers have no such section
+	if info, _ := client.AskStatus(n.do, "kvorum"); info.Shared.Digest != "" { // other servers have no such section
 		return fmt.Errorf("[ERR] Node %s is not empty: it has shared entries, which would spread to the cluster. Send it SHARED RESET, and restart it.", n.address())
 	}
 	return nil
@@ -120,8 +118,8 @@ func (n *node) checkIsEmpty() error {
 
 // databases returns the numbers of the databases in which the node has keys.
 func (n *node) databases() ([]int, error) {
-	info, err := client.AskInfo(n.do, "keyspace")
-	return slices.Sorted(maps.Keys(info.Databases())), err
+	info, err := client.AskStatus(n.do, "keyspace")
+	return slices.Sorted(maps.Keys(info.Databases)), err
 }
 
 // inEach calls f while the connection uses the database 0, and then each of the others. It stops at an error.

@@ -161,17 +161,17 @@ func (s *session) whyUnsettled(list []*transfer) error {
 
 // whyUnready returns why a master cannot give or take slots now, or nil.
 func (n *node) whyUnready() error {
-	info, err := client.AskInfo(n.do)
+	info, err := client.AskStatus(n.do)
 	if err != nil {
 		return err
 	}
 	switch {
-	case info["loading"] == "1":
+	case info.Persistence.Loading || info.Recovering:
 		return fmt.Errorf("node %s is loading its data.", n.address())
 	case !n.serving():
 		return fmt.Errorf("node %s finds the cluster down.", n.address())
-	case info["sync_promise"] == "broken" && len(n.Migrating) == 0: // with an open slot it stays broken until the move is finished
-		return fmt.Errorf("node %s acknowledges no writes: %s.", n.address(), info["sync_promise_reason"])
+	case info.Group.Broken() && len(n.Migrating) == 0: // with an open slot it stays broken until the move is finished
+		return fmt.Errorf("node %s acknowledges no writes: %s.", n.address(), info.Group.Reason)
 	}
 	jobs, _ := n.jobs() // Redis does not know the command, and has no such moves
 	if at := slices.IndexFunc(jobs, func(j job) bool { return !j.ended() }); at >= 0 {

@@ -13,6 +13,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/certs"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
 	"kvorum/proxy/pools"
@@ -148,8 +149,8 @@ func askDoubts(p *pools.Pool, login client.Dialer) error {
 		}
 		at := slices.IndexFunc(p.Servers, func(s place.Server) bool {
 			v, _ := c.Do("SENTINEL", "MASTER", s.Name) // no fields if it does not monitor this master
-			state := client.Fields(v)
-			return state["role-reported"] == "slave" || strings.Contains(state["flags"], "_down") || strings.Contains(state["flags"], "failover_in_progress")
+			state := topology.ParseInstance(v)
+			return state.SaysReplica || state.Down() || state.FailingOver()
 		})
 		c.Close()
 		if at >= 0 {

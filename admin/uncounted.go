@@ -1,10 +1,10 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
@@ -16,13 +16,8 @@ import (
 
 // hidesStrays reports whether the node is such a Redis.
 func (n *node) hidesStrays() (bool, error) {
-	info, err := client.AskInfo(n.do, "server")
-	if err != nil || info["kvorum_version"] != "" {
-		return false, err
-	}
-	var major, minor int
-	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &major, &minor) // what is no version counts as old
-	return major > 8 || major == 8 && minor >= 4, nil
+	info, err := client.AskStatus(n.do, "server")
+	return info.Is(nodeinfo.Redis, 8, 4), err
 }
 
 // transact executes count requests in one transaction, and returns their replies. Redis buffers its replies, so all are sent at once.

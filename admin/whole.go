@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -46,14 +47,14 @@ func (c cancelled) Error() string {
 
 // mover returns the kind of program with whose nodes a node exchanges whole slots, "" if it does not do this.
 func (n *node) mover() string {
-	version, err := n.info("kvorum_version")
+	info, err := n.status()
 	if err != nil {
 		return ""
 	}
 	if _, err := n.do("CLUSTER", "GETSLOTMIGRATIONS"); err != nil {
 		return ""
 	}
-	if version == "" {
+	if info.Product != nodeinfo.Kvorum {
 		return "valkey"
 	}
 	return "kvorum"

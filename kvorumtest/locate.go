@@ -2,10 +2,9 @@ package kvorumtest
 
 import (
 	"errors"
-	"net"
 	"slices"
 
-	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -45,8 +44,8 @@ func (d *Deployment) askSentinel(n *node) (shard, error) {
 	if err != nil {
 		return shard{}, err
 	}
-	f := client.Fields(reply)
-	s := shard{master: net.JoinHostPort(f["ip"], f["port"]), epoch: uint64(f.Number("config-epoch"))}
+	f := topology.ParseInstance(reply)
+	s := shard{master: f.Address(), epoch: uint64(f.Epoch)}
 	s.replicas = slices.DeleteFunc(addrsOf(running(d.servers)), func(addr string) bool { return addr == s.master })
 	return s, nil
 }

@@ -78,14 +78,11 @@ func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.
 		return "", err
 	}
 	defer c.Close()
-	info, err := client.AskInfo(c.Do, "server")
+	info, err := client.AskStatus(c.Do, "server")
 	if err != nil {
 		return "", err
 	}
-	m := mode(info["redis_mode"] + info["server_mode"])
-	if info["redis_mode"] != "" {
-		m = mode(info["redis_mode"])
-	}
+	m := mode(info.Mode)
 	switch {
 	case m == sentinel:
 		return m, d.chooseMaster(c)
@@ -105,7 +102,7 @@ func (d *Deployment) chooseMaster(c *client.Conn) error {
 	}
 	var names []string
 	for _, m := range masters.Elems {
-		names = append(names, client.Fields(m)["name"])
+		names = append(names, topology.ParseInstance(m).Name)
 	}
 	if d.MasterName == "" && len(names) == 1 {
 		d.MasterName = names[0]

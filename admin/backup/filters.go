@@ -4,9 +4,10 @@ package backup
 // those directives, and the replay uses them. kvorum propagates the parameters.
 
 import (
+	"slices"
 	"strconv"
-	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -17,9 +18,8 @@ var filterDirectives = []string{
 
 // hasRedisBloom reports whether a server has loaded that module.
 func hasRedisBloom(c *client.Conn) (bool, error) {
-	v, err := c.Call("INFO") // client.Info would keep only the last module
-	text := string(v.Str)
-	return strings.Contains(text, "\nmodule:name=bf,") && !strings.Contains(text, "\nkvorum_version:"), err
+	info, err := client.AskStatus(c.Do)
+	return slices.Contains(info.Modules, "bf") && info.Product != nodeinfo.Kvorum, err
 }
 
 // askFilterDefaults returns a server's values of filterDirectives. RedisBloom has them from version 8 on.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/client/topology"
 	"kvorum/resp"
 	"kvorum/rules/repl"
 )
@@ -19,19 +19,22 @@ import (
 // linkTimeout is how long a replication link may be silent. A master sends PING every ten seconds.
 const linkTimeout = time.Minute
 
+// errRecovering says that a master's data may still be older than those of its replicas.
+var errRecovering = errors.New("it is recovering writes from its replicas")
+
 // link is a connection on which a server is asked for its data, as by a replica.
 type link struct {
 	*client.Conn
 	address string
-	info    client.Info // the default sections of INFO
-	stop    func() bool // keeps the end of the context from closing the connection
+	info    nodeinfo.Status // the default sections of INFO
+	stop    func() bool     // keeps the end of the context from closing the connection
 }
 
 // hidden reports whether the server leaves an observer out of WAIT, min-replicas-to-write and failovers.
-func (l *link) hidden() bool { return l.info["connected_observers"] != "" }
+func (l *link) hidden() bool { return l.info.Observable }
 
 // counts reports whether the server takes the link for a replica that could replace it.
-func (l *link) counts() bool { return !l.hidden() && l.info["role"] == "master" }
+func (l *link) counts() bool { return !l.hidden() && l.info.IsMaster() }
 
 func (l *link) close() {
 	l.stop()
@@ -45,7 +48,7 @@ func (r *runner) open(ctx context.Context, address string) (*link, error) {
 		return nil, err
 	}
 	l := &link{Conn: c, address: address, stop: context.AfterFunc(ctx, func() { _ = c.Close() })}
-	l.info, err = client.AskInfo(c.Do)
+	l.info, err = client.AskStatus(c.Do)
 	if err != nil {
 		l.close()
 		return nil, err
@@ -59,11 +62,15 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 	if err != nil {
 		return nil, err
 	}
-	if m.info["role"] != "master" {
+	if m.info.Recovering {
+		m.close()
+		return nil, errRecovering
+	}
+	if !m.info.IsMaster() {
 		m.close()
 		return nil, errors.New("it is a replica now")
 	}
-	if m.info["cluster_enabled"] == "1" && r.finder.mode != cluster {
+	if m.info.Clustered && r.finder.mode != cluster {
 		m.close()
 		return nil, errBecameCluster
 	}
@@ -74,15 +81,15 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 		m.close()
 		return nil, err
 	}
-	for _, address := range topology.OnlineReplicas(m.info) {
+	for _, address := range m.info.OnlineReplicas() {
 		l, err := r.open(ctx, address)
 		if err != nil {
 			r.skipReplica(ctx, address, client.Reason(err))
 			continue // the master will do
 		}
 		switch {
-		case l.info["master_link_status"] != "up" || l.info["master_replid"] != m.info["master_replid"]:
-		case l.info["slave_read_only"] != "1":
+		case !l.info.Link.Up || !l.info.Position.SameStream(m.info.Position):
+		case !l.info.Link.ReadOnly:
 			r.skipReplica(ctx, address, "it is writable, and may have keys of its own")
 		case hasOtherKeys(l.info, m.info):
 			r.skipReplica(ctx, address, "its number of keys differs from its master's, so it may need a full resync")
@@ -97,8 +104,8 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 
 // hasOtherKeys reports whether a replica's number of keys differs from its master's by more than the bytes of the stream between them can
 // explain. Redis and Valkey do not pass on what a master was written while it was a writable replica. A flush is taken for a difference, too.
-func hasOtherKeys(replica, master client.Info) bool {
-	keys, bytes := replica.Keys()-master.Keys(), replica.Number("slave_repl_offset")-master.Number("master_repl_offset")
+func hasOtherKeys(replica, master nodeinfo.Status) bool {
+	keys, bytes := replica.Keys()-master.Keys(), replica.Link.Offset-master.Position.Offset
 	return max(keys, -keys) > max(bytes, -bytes)
 }
 
@@ -111,24 +118,24 @@ func (r *runner) skipReplica(ctx context.Context, address, why string) {
 
 // checkVersion refuses a server whose stream has relative TTLs, which a replay would count from the time of the restore.
 func (l *link) checkVersion() error {
-	major, _, _ := strings.Cut(l.info["redis_version"], ".")
-	if number, _ := strconv.Atoi(major); number < 7 && l.info["kvorum_version"] == "" {
-		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", l.info["redis_version"])
+	if !l.info.RedisVersion.AtLeast(7, 0) && l.info.Product != nodeinfo.Kvorum {
+		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", l.info.RedisVersion)
 	}
 	return nil
 }
 
 // resumeAt returns the position from which to ask a server for its stream; ok is false if the catalog has none that the server may
 // share. former is an ID that the shard has had, or "".
-func resumeAt(c *catalog, info client.Info, former string) (at position, ok bool) {
+func resumeAt(c *catalog, info nodeinfo.Status, former string) (at position, ok bool) {
 	at, ok = c.reach(positionOf(info))
 	if ok {
 		return at, true
 	}
-	if info["master_replid2"] == former {
+	parent := info.Position.Parent()
+	if parent.Continues(former) {
 		former = ""
 	}
-	at, ok = c.reach(position{info["master_replid2"], info.Number("second_repl_offset") - 1})
+	at, ok = c.reach(position{parent.ID, parent.Offset})
 	if ok {
 		return at, true
 	}
@@ -136,8 +143,8 @@ func resumeAt(c *catalog, info client.Info, former string) (at position, ok bool
 }
 
 // inBacklog reports whether a server has the stream from a position on in memory.
-func inBacklog(info client.Info, at position) bool {
-	return info["repl_backlog_active"] == "1" && at.Offset+1 >= info.Number("repl_backlog_first_byte_offset")
+func inBacklog(info nodeinfo.Status, at position) bool {
+	return info.Backlog.Active && at.Offset+1 >= info.Backlog.FirstByte
 }
 
 // psync asks for the stream from a position on, or for an RDB file if its ID is "". The server goes on under the ID of now. If it sends

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -221,27 +222,28 @@ func (r *reading) read(c *client.Conn, m mode) error {
 		}
 		texts = append(texts, string(v.Str))
 	}
-	info := client.ParseInfo(texts[infoAt])
-	r.position, r.replicas = positionOf(info), topology.OnlineReplicas(info)
-	if info["repl_backlog_active"] != "1" { // writes do not advance the offset, so it names no state
+	info := nodeinfo.Parse(texts[infoAt])
+	r.position, r.replicas = positionOf(info), info.OnlineReplicas()
+	if !info.Backlog.Active { // writes do not advance the offset, so it names no state
 		r.Offset = -1
 	}
 	switch {
-	case info["role"] != "master":
+	case info.Recovering:
+		return errRecovering
+	case !info.IsMaster():
 		return errors.New("it is a replica now")
 	case !isID(r.ID):
 		return errors.New("it has no replication ID; a backup needs Redis 7.0 or later")
 	case m == cluster:
 		return r.readSlots(texts[0], texts[2])
-	case client.ParseInfo(texts[1])["cluster_enabled"] == "1":
+	case nodeinfo.Parse(texts[1]).Clustered:
 		return errBecameCluster
 	}
 	return nil
 }
 
-func positionOf(info client.Info) position {
-	// The clone lets go of the text of INFO.
-	return position{string([]byte(info["master_replid"])), info.Number("master_repl_offset")}
+func positionOf(info nodeinfo.Status) position {
+	return position{info.Position.ID, info.Position.Offset}
 }
 
 func (r *reading) readSlots(before, after string) error {

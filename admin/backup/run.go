@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
 )
 
@@ -253,7 +254,7 @@ func (r *runner) continuesRepository(ctx context.Context, generation string) (bo
 			continue
 		}
 		l.close()
-		if slices.ContainsFunc(r.lastPoint.Shards, func(s shard) bool { return s.ID == l.info["master_replid"] }) {
+		if slices.ContainsFunc(r.lastPoint.Shards, func(s shard) bool { return l.info.Position.SameStream(lineage.Position{ID: s.ID}) }) {
 			return true, nil
 		}
 	}

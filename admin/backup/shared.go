@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"kvorum/admin/shared"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/client/topology"
 	rules "kvorum/rules/shared"
 )
 
@@ -77,21 +77,21 @@ func (r *runner) pollShared(ctx context.Context) (name string, problem error) {
 	for i := 0; i < len(addresses) && empty < emptyNodesMax; i++ {
 		address := addresses[i]
 		c, err := dialWith(r.Servers)(ctx, address)
-		var info client.Info
+		var info nodeinfo.Status
 		if err == nil {
 			defer c.Close()
-			info, err = client.AskInfo(c.Do, "server", "replication", "kvorum")
+			info, err = client.AskStatus(c.Do, "server", "replication", "kvorum")
 		}
-		switch digest := info["shared_digest"]; {
+		switch digest := info.Shared.Digest; {
 		case err != nil:
 			problem = fmt.Errorf("%s: %s", address, client.Reason(err))
 			continue
 		case digest != "":
 			return r.storeShared(ctx, c, digest)
-		case info["kvorum_version"] != "":
+		case info.Product == nodeinfo.Kvorum:
 			empty++
 		case i < masters:
-			addresses = append(addresses, topology.OnlineReplicas(info)...)
+			addresses = append(addresses, info.OnlineReplicas()...)
 		}
 		answered = true
 	}

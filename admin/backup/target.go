@@ -52,7 +52,7 @@ func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 		return nil, err
 	}
 	return t, t.each(func(c *client.Conn) error {
-		if info, _ := client.AskInfo(c.Do, "proxy"); info["proxy_connected_clients"] != "" { // servers have no such section
+		if info, _ := client.AskStatus(c.Do, "proxy"); info.Proxy { // servers have no such section
 			t.Say("Warning: the target is a proxy, so keys that a restart or a failover behind it loses go unnoticed. Compare DBSIZE afterwards")
 		}
 		return nil
@@ -87,12 +87,12 @@ func (t *target) survey() (*topology.View, error) {
 	t.view, t.masters, t.evicted, t.runIDs = v, mastersOf(v), 0, nil
 	replicas := 0
 	return v, t.each(func(c *client.Conn) error {
-		info, err := client.AskInfo(c.Do)
+		info, err := client.AskStatus(c.Do)
 		if err == nil && info.Keys() > 0 && t.Match == "" {
 			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match brings keys back into a live one", info.Keys())
 		}
-		t.runIDs = append(t.runIDs, info["run_id"])
-		t.evicted, replicas = t.evicted+info.Number("evicted_keys"), replicas+len(topology.OnlineReplicas(info))
+		t.runIDs = append(t.runIDs, info.RunID)
+		t.evicted, replicas = t.evicted+info.Memory.EvictedKeys, replicas+len(info.OnlineReplicas())
 		t.replicas = max(t.replicas, replicas) // one that has left during the replay may have been promoted
 		return err
 	})
@@ -210,16 +210,16 @@ func (t *target) settle() error {
 	for began := time.Now(); ; pause(t.ctx, settleEvery) {
 		current := 0
 		err := t.each(func(c *client.Conn) error {
-			info, err := client.AskInfo(c.Do)
-			if err == nil && !slices.Contains(t.runIDs, info["run_id"]) {
+			info, err := client.AskStatus(c.Do)
+			if err == nil && !slices.Contains(t.runIDs, info.RunID) {
 				return errors.New("it has restarted meanwhile")
 			}
 			at := positionOf(info)
 			if _, known := goals[at.ID]; !known {
 				goals[at.ID] = at.Offset
 			}
-			for _, r := range info.Numbered("slave") {
-				if r["state"] == "online" && r.Number("port") > 0 && r.Number("offset") >= goals[at.ID] {
+			for _, r := range info.Replicas {
+				if r.Online() && r.Port > 0 && r.Offset >= goals[at.ID] {
 					current++
 				}
 			}
@@ -253,8 +253,8 @@ func (t *target) finish() (int64, error) {
 	}
 	evicted := -t.evicted
 	err = t.each(func(c *client.Conn) error {
-		info, err := client.AskInfo(c.Do, "stats")
-		evicted += info.Number("evicted_keys")
+		info, err := client.AskStatus(c.Do, "stats")
+		evicted += info.Memory.EvictedKeys
 		return err
 	})
 	if err == nil && evicted > 0 {

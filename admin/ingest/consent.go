@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -13,11 +14,7 @@ import (
 var ErrSearchIndexes = errors.New("the data include search indexes, which kvorum does not support; " +
 	"add --drop-search-indexes to take the keys without them")
 
-const (
-	dropDirective  = "rdb-drop-search-indexes"
-	uncertainField = "uncertain_writes"
-	skippedField   = "aof_load_skipped_writes"
-)
+const dropDirective = "rdb-drop-search-indexes"
 
 // checkSearchIndexes is called when the source turns out to have search indexes.
 func (j *Job) checkSearchIndexes() error {
@@ -30,7 +27,7 @@ func (j *Job) checkSearchIndexes() error {
 // checkReplay refuses an AOF whose commands have not all had their effect, unless the operator accepts that.
 func (j *Job) checkReplay(ctx context.Context, p *Private) error {
 	info, err := p.info(ctx)
-	failed, uncertain := info.Number(skippedField), info.Number(uncertainField)
+	failed, uncertain := info.Persistence.SkippedWrites, info.Persistence.UncertainWrites
 	if err != nil || failed+uncertain == 0 {
 		return err
 	}
@@ -54,11 +51,11 @@ func (e *UncertainError) Error() string {
 }
 
 // info returns the server's own section of INFO.
-func (p *Private) info(ctx context.Context) (client.Info, error) {
+func (p *Private) info(ctx context.Context) (nodeinfo.Status, error) {
 	c, err := client.Dialer{Timeout: time.Minute}.Dial(ctx, p.Host)
 	if err != nil {
-		return nil, err
+		return nodeinfo.Status{}, err
 	}
 	defer c.Close()
-	return client.AskInfo(c.Do, "kvorum")
+	return client.AskStatus(c.Do, "kvorum")
 }

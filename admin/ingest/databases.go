@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/proxy/move"
 )
@@ -77,7 +78,7 @@ func (p *Pool) oldDatabases() (used map[int]bool, count int, err error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		for db := range info.Databases() {
+		for db := range info.Databases {
 			used[db] = true
 		}
 		text, _, err := client.AskSetting(r.Do, "databases")
@@ -94,8 +95,8 @@ func (p *Pool) oldDatabases() (used map[int]bool, count int, err error) {
 // Unmigrated returns the databases that have keys on some old server, apart from those that the record names as migrated.
 func (p *Pool) Unmigrated() ([]int, error) {
 	used := map[int]int64{}
-	err := eachInfo(p.Servers, func(_ *Server, _ string, info client.Info) error {
-		maps.Copy(used, info.Databases())
+	err := eachInfo(p.Servers, func(_ *Server, _ string, info nodeinfo.Status) error {
+		maps.Copy(used, info.Databases)
 		return nil
 	})
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(used)), func(db int) bool {
@@ -139,7 +140,7 @@ func usedDatabases(masters []*reader, except []int) (used []int, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for db := range info.Databases() {
+		for db := range info.Databases {
 			if slices.Contains(except, db) || slices.Contains(used, db) {
 				continue
 			}

@@ -296,7 +296,7 @@ func (j *Job) tellWrites() error {
 			return err
 		}
 		emptied, left := p.src.databases(), ""
-		for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
+		for _, db := range slices.Sorted(maps.Keys(info.Databases)) {
 			if !slices.Contains(emptied, db) {
 				left += fmt.Sprintf(" %d", db)
 			}

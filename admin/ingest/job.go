@@ -321,7 +321,7 @@ func (j *Job) copy() error {
 // size returns the number of keys of the source.
 func (p *part) size() (keys int64, err error) {
 	info, err := p.src.asks.info("keyspace")
-	sizes := info.Databases()
+	sizes := info.Databases
 	for _, db := range p.src.databases() {
 		keys += sizes[db]
 	}

@@ -69,7 +69,7 @@ func (r *reader) explainRefusal(reply error) error {
 	if err != nil {
 		return err
 	}
-	if n := info.Number("number_of_libraries"); n > 0 {
+	if n := info.Libraries; n > 0 {
 		return fmt.Errorf("%s has %d, but has renamed FUNCTION", r.Address, n)
 	}
 	return fmt.Errorf("%s %w", r.Address, errNoFunctions)

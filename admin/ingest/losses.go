@@ -1,10 +1,6 @@
 package ingest
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
-)
+import "fmt"
 
 // The comparison misses a key that its new server loses after the key's turn. So before the proxies switch, the counters of that server
 // must show that it has neither evicted nor flushed keys since the copy began. A cache evicts all the time, so the operator can accept that.
@@ -20,13 +16,9 @@ func (r *reader) losses() (l losses, err error) {
 	if err != nil {
 		return l, err
 	}
-	l.evictions, l.replica = stats.Number("evicted_keys"), stats["role"] == "slave"
+	l.evictions, l.replica = stats.Memory.EvictedKeys, stats.IsReplica()
 	commands, err := r.info("commandstats")
-	for _, field := range []string{"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_cluster|flushslot"} {
-		calls, _, _ := strings.Cut(strings.TrimPrefix(commands[field], "calls="), ",")
-		n, _ := strconv.ParseInt(calls, 10, 64) // a command that was never called has no field
-		l.flushes += n
-	}
+	l.flushes = commands.Calls["flushall"] + commands.Calls["flushdb"] + commands.Calls["cluster|flushslot"]
 	return l, err
 }
 

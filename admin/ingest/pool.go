@@ -370,7 +370,7 @@ func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
 		if err != nil {
 			return err
 		}
-		databases = slices.Sorted(maps.Keys(info.Databases()))
+		databases = slices.Sorted(maps.Keys(info.Databases))
 	}
 	for _, db := range databases {
 		if err := r.emptyDatabase(db); err != nil {

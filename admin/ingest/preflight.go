@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
@@ -106,8 +107,8 @@ func (s *Server) refuses(requests []string) (address string, missing map[string]
 // CheckTypes returns an error if a key that would be copied has a type that its master in the cluster lacks. Only kvorum's types are known.
 func (p *Pool) CheckTypes(j *Job) error {
 	var ours slot.Set
-	if err := eachInfo(j.Masters, func(m *Server, _ string, info client.Info) error {
-		for n := m.Slots.Next(0); n < slot.Count && info["kvorum_version"] != ""; n = m.Slots.Next(n + 1) {
+	if err := eachInfo(j.Masters, func(m *Server, _ string, info nodeinfo.Status) error {
+		for n := m.Slots.Next(0); n < slot.Count && info.Product == nodeinfo.Kvorum; n = m.Slots.Next(n + 1) {
 			ours.Add(n)
 		}
 		return nil
@@ -185,7 +186,7 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 		if err != nil {
 			return nil, err
 		}
-		total += info.PlainMemory()
+		total += info.Memory.Plain()
 	}
 	var needs []int64 // measured only if some target could not take everything
 	for i, target := range targets {
@@ -193,13 +194,13 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 		if err != nil {
 			return nil, err
 		}
-		limit, limitName := info.Number("maxmemory"), "maxmemory"
+		limit, limitName := info.Memory.Max, "maxmemory"
 		if limit == 0 {
-			limit, limitName = info.Number("total_system_memory"), "system memory"
+			limit, limitName = info.Memory.System, "system memory"
 		}
-		free := limit - info.Number("used_memory")
+		free := limit - info.Memory.Used
 		if emptied {
-			free = limit - info.Number("used_memory_startup")
+			free = limit - info.Memory.Startup
 		}
 		if limit == 0 || total <= free {
 			continue
@@ -228,7 +229,7 @@ func (r *reader) measure(databases []int, wanted func(key []byte) bool, tell fun
 	if err != nil {
 		return err
 	}
-	average := max(info.Number("used_memory")-cmp.Or(info.Number("used_memory_startup"), startupDefault), 0) / max(info.Keys(), 1)
+	average := max(info.Memory.Used-cmp.Or(info.Memory.Startup, startupDefault), 0) / max(info.Keys(), 1)
 	return r.scanAll(func(db int, keys []string) error {
 		if databases != nil && !slices.Contains(databases, db) {
 			return nil
@@ -256,8 +257,8 @@ func (r *reader) measure(databases []int, wanted func(key []byte) bool, tell fun
 
 // Unprotected returns the addresses of the masters that may evict the migration record: they are not kvorum's, and evict keys without a TTL.
 func (j *Job) Unprotected() (addresses []string, err error) {
-	err = eachInfo(j.Masters, func(_ *Server, address string, info client.Info) error {
-		if info["kvorum_version"] == "" && info.Number("maxmemory") > 0 && strings.HasPrefix(info["maxmemory_policy"], "allkeys") {
+	err = eachInfo(j.Masters, func(_ *Server, address string, info nodeinfo.Status) error {
+		if info.Product != nodeinfo.Kvorum && info.Memory.Max > 0 && strings.HasPrefix(info.Memory.Policy, "allkeys") {
 			addresses = append(addresses, address)
 		}
 		return nil
@@ -267,8 +268,8 @@ func (j *Job) Unprotected() (addresses []string, err error) {
 
 // WarnOfMinReplicas warns of each server that counts the import for its min-replicas-to-write, because it does not know observers.
 func (j *Job) WarnOfMinReplicas(servers []*Server) error {
-	return eachInfo(servers, func(_ *Server, address string, info client.Info) error {
-		if info["connected_observers"] == "" && info["min_slaves_good_slaves"] != "" { // INFO has the latter only while the setting is in force
+	return eachInfo(servers, func(_ *Server, address string, info nodeinfo.Status) error {
+		if !info.Observable && info.GoodReplicas != nil {
 			j.Out.Warn("*** %s counts the import as a replica for min-replicas-to-write: during the import, it accepts writes with one "+
 				"replica fewer.\n", address)
 		}
@@ -279,10 +280,10 @@ func (j *Job) WarnOfMinReplicas(servers []*Server) error {
 // InUse returns a line for each old server that has keys and serves clients, after a restart or an aborted rollback. An error
 // says that a rollback would empty a server that has never been a part of the pool.
 func (p *Pool) InUse() (lines []string, err error) {
-	err = eachInfo(p.Servers, func(s *Server, address string, info client.Info) error {
-		master := info["role"] == "master"
+	err = eachInfo(p.Servers, func(s *Server, address string, info nodeinfo.Status) error {
+		master := info.IsMaster()
 		switch {
-		case info.Keys() == 0, !master && slices.Contains(p.entry.Origin.RunIDs, info["run_id"]):
+		case info.Keys() == 0, !master && slices.Contains(p.entry.Origin.RunIDs, info.RunID):
 		case !p.Renames && !slices.Contains(p.entry.Names(), s.Name):
 			return fmt.Errorf("[ERR] The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
 				"Take it out of the pool, or name an empty server. If it is an old server under a new name, add --same-pool.", s.Name, address, info.Keys())
@@ -328,7 +329,7 @@ func (p *Pool) CheckMasters() error {
 }
 
 // eachInfo calls f with the INFO of each server, until an error.
-func eachInfo(servers []*Server, f func(s *Server, address string, info client.Info) error) error {
+func eachInfo(servers []*Server, f func(s *Server, address string, info nodeinfo.Status) error) error {
 	all, err := dialAll(servers)
 	if err != nil {
 		return err

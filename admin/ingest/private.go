@@ -152,8 +152,8 @@ func (p *Private) await(ctx context.Context, progress func(done, total int64)) e
 			continue // the server does not listen yet
 		}
 		if _, err = c.Do("PING"); err != nil && progress != nil {
-			info, _ := client.AskInfo(c.Do, "persistence") // without an answer there is no progress
-			progress(info.Number("loading_loaded_bytes"), info.Number("loading_total_bytes"))
+			info, _ := client.AskStatus(c.Do, "persistence") // without an answer there is no progress
+			progress(info.Persistence.LoadedBytes, info.Persistence.TotalBytes)
 		}
 		c.Close()
 		if err == nil {

@@ -18,6 +18,7 @@ import (
 
 	"kvorum/admin/hidden"
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
@@ -114,8 +115,10 @@ func (r *reader) Do(words ...string) (resp.Value, error) {
 	return r.Conn.Do(words...)
 }
 
-// info returns the fields of a section of INFO.
-func (r *reader) info(section string) (client.Info, error) { return client.AskInfo(r.Do, section) }
+// info returns what a section of INFO says.
+func (r *reader) info(section string) (nodeinfo.Status, error) {
+	return client.AskStatus(r.Do, section)
+}
 
 // use selects a database.
 func (r *reader) use(db int) error {
@@ -352,7 +355,7 @@ func (r *reader) scanAll(take func(db int, keys []string) error) error {
 	if err != nil {
 		return err
 	}
-	for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
+	for _, db := range slices.Sorted(maps.Keys(info.Databases)) {
 		if err := r.use(db); err != nil {
 			return err
 		}

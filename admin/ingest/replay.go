@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
 )
@@ -33,27 +34,27 @@ func (l *Log) Replay(ctx context.Context, path string, progress func(done, total
 	if err != nil && ctx.Err() == nil {
 		err = fmt.Errorf("%w\n%s", err, p.reason())
 	}
-	if n := info.Number(uncertainField); err == nil && n > 0 {
+	if n := info.Persistence.UncertainWrites; err == nil && n > 0 {
 		err = &UncertainError{n, p.reason()}
 	}
-	return info.Databases(), cmp.Or(ctx.Err(), err)
+	return info.Databases, cmp.Or(ctx.Err(), err)
 }
 
 // save has the server write its RDB file, and returns its INFO.
-func (p *Private) save(ctx context.Context) (client.Info, error) {
+func (p *Private) save(ctx context.Context) (nodeinfo.Status, error) {
 	c, err := client.Dialer{Timeout: time.Minute}.Dial(ctx, p.Host)
 	if err != nil {
-		return nil, err
+		return nodeinfo.Status{}, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	c.WaitForReplies()
-	info, err := client.AskInfo(c.Do, "kvorum", "keyspace")
+	info, err := client.AskStatus(c.Do, "kvorum", "keyspace")
 	if err != nil {
-		return nil, err
+		return nodeinfo.Status{}, err
 	}
-	if failed := info[skippedField]; failed != "0" {
-		return nil, fmt.Errorf("%s commands have failed:", failed)
+	if failed := info.Persistence.SkippedWrites; failed > 0 {
+		return nodeinfo.Status{}, fmt.Errorf("%d commands have failed:", failed)
 	}
 	_, err = c.Call("SAVE")
 	return info, err

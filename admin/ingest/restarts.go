@@ -3,12 +3,15 @@ package ingest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/proxy/move"
 )
 
@@ -108,9 +111,9 @@ func (s *Server) save(runID string, announce func()) error {
 	defer r.Close()
 	info, err := r.info("default")
 	switch {
-	case err != nil || info["aof_enabled"] == "1":
+	case err != nil || info.Persistence.AOF:
 		return err
-	case runID != "" && info["run_id"] != runID:
+	case runID != "" && info.RunID != runID:
 		return errors.New("it has restarted since the cutover and has probably lost keys; to return to the other side's copy, see " + move.LossManual)
 	}
 	points, err := r.Do("CONFIG", "GET", "save")
@@ -140,8 +143,8 @@ func (s *Server) save(runID string, announce func()) error {
 		switch {
 		case err != nil:
 			return err
-		case !begun || info["rdb_bgsave_in_progress"] != "0":
-		case info["rdb_last_bgsave_status"] != "ok":
+		case !begun || info.Persistence.Saving:
+		case info.Persistence.SaveFailed:
 			return r.failedSnapshot()
 		default:
 			return nil
@@ -161,10 +164,19 @@ func (r *reader) failedSnapshot() error {
 // runIDsOf returns the run_id of each server.
 func runIDsOf(servers []*Server) (map[*Server]string, error) {
 	runIDs := map[*Server]string{}
-	return runIDs, eachInfo(servers, func(s *Server, _ string, info client.Info) error {
-		runIDs[s] = info["run_id"]
+	return runIDs, eachInfo(servers, func(s *Server, _ string, info nodeinfo.Status) error {
+		runIDs[s] = info.RunID
 		return nil
 	})
+}
+
+// nodeRunIDs returns Origin.NodeRunIDs. masters has those that are known.
+func (p *Pool) nodeRunIDs(masters map[*Server]string) []string {
+	others := topology.AskAll(p.Nodes, func(n *Server) string {
+		runIDs, _ := runIDsOf([]*Server{n}) // a replica may be down
+		return runIDs[n]
+	})
+	return move.Union(slices.Collect(maps.Values(masters)), slices.DeleteFunc(others, func(id string) bool { return id == "" }))
 }
 
 // RestartedServers returns the names of the old servers that are other processes than in the attempt that has failed last.
@@ -184,19 +196,30 @@ func (p *Pool) RestartedServers() (names []string) {
 // RestartedMasters returns a line for each master with slots whose process has started since the cutover. emptied says that one of them
 // has no keys now.
 func (p *Pool) RestartedMasters(masters []*Server) (lines []string, emptied bool, err error) {
-	if p.entry.Origin.CutoverMs == 0 { // a record of version 4044435a
-		return nil, false, nil
-	}
-	var now time.Time // taken before the uptimes, so that the cutover seems newer rather than older
-	if err := patiently(func() (err error) { now, err = p.Store.Now(); return err }); err != nil {
+	isNew, err := p.startedSinceCutover()
+	if err != nil {
 		return nil, false, err
 	}
-	since := now.Sub(time.UnixMilli(p.entry.Origin.CutoverMs))
-	err = eachInfo(masters, func(s *Server, address string, info client.Info) error {
-		if s.Slots.Len() > 0 && time.Duration(info.Number("uptime_in_seconds"))*time.Second+move.UptimeError < since {
+	err = eachInfo(masters, func(s *Server, address string, info nodeinfo.Status) error {
+		if s.Slots.Len() > 0 && isNew(info) {
 			lines, emptied = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys())), emptied || info.Keys() == 0
 		}
 		return nil
 	})
 	return lines, emptied, err
+}
+
+// startedSinceCutover returns a test for a node of the cluster. Only for a record without the nodes' run IDs does it compare uptimes.
+func (p *Pool) startedSinceCutover() (func(nodeinfo.Status) bool, error) {
+	origin := p.entry.Origin
+	if len(origin.NodeRunIDs) > 0 {
+		return func(s nodeinfo.Status) bool { return !slices.Contains(origin.NodeRunIDs, s.RunID) }, nil
+	}
+	if origin.CutoverMs == 0 { // a record of version 4044435a
+		return func(nodeinfo.Status) bool { return false }, nil
+	}
+	var now time.Time // taken before the uptimes, so that the cutover seems newer rather than older
+	err := patiently(func() (err error) { now, err = p.Store.Now(); return err })
+	since := now.Sub(time.UnixMilli(origin.CutoverMs))
+	return func(s nodeinfo.Status) bool { return time.Duration(s.UptimeSec)*time.Second+move.UptimeError < since }, err
 }

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/data/rdb"
 	"kvorum/resp"
 )
@@ -31,11 +31,11 @@ type batch struct {
 // its methods.
 type sink struct {
 	to         *reader
-	kvorum     bool // the master is a kvorum server, which reads payloads of all servers
-	valkey     bool // the master is a server of Valkey 9 or later
-	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
-	release    int  // the server's redis_version as 100 times major plus minor
-	bulkMax    int  // the server's proto-max-bulk-len; 0 if it does not tell
+	kvorum     bool             // the master is a kvorum server, which reads payloads of all servers
+	valkey     bool             // the master is a server of Valkey 9 or later
+	byCommands bool             // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
+	release    nodeinfo.Version // the Redis version that the server announces
+	bulkMax    int              // the server's proto-max-bulk-len; 0 if it does not tell
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent; nil for a Writer
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
@@ -65,11 +65,7 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 		to.Close()
 		return nil, err
 	}
-	major, _, _ := strings.Cut(info["valkey_version"], ".")
-	number, _ := strconv.Atoi(major) // 0 for other servers
-	var release [2]int
-	_, _ = fmt.Sscanf(info["redis_version"], "%d.%d", &release[0], &release[1]) // a server without a version counts as old
-	k := &sink{to: to, release: 100*release[0] + release[1], kvorum: info["kvorum_version"] != "", valkey: number >= 9, journal: j,
+	k := &sink{to: to, release: info.RedisVersion, kvorum: info.Product == nodeinfo.Kvorum, valkey: info.Is(nodeinfo.Valkey, 9, 0), journal: j,
 		next: &batch{}, queue: make(chan *batch, batchQueue), free: make(chan *batch, batchQueue+2)}
 	if v, _ := to.Do("CONFIG", "GET", "proto-max-bulk-len"); len(v.Elems) == 2 { // CONFIG may be renamed or forbidden
 		k.bulkMax, _ = strconv.Atoi(string(v.Elems[1].Str))
@@ -165,7 +161,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	}
 	if k.byCommands {
 		// Commands cannot make pending entries whose messages are deleted, or the times of consumers, and those for the counters need Redis 7.0.
-		stream, err := k.recoder.Stream(value, k.rdbVersion(), k.kvorum || k.release >= 808)
+		stream, err := k.recoder.Stream(value, k.rdbVersion(), k.kvorum || k.release.AtLeast(8, 8))
 		if err != nil {
 			return fmt.Errorf("[ERR] The value of the key %q cannot be read: %w", n.key, err)
 		}
@@ -210,9 +206,9 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 // rdbVersion returns the newest version of payloads that the server reads, among those that can be written.
 func (k *sink) rdbVersion() int {
 	switch {
-	case k.release >= 702:
+	case k.release.AtLeast(7, 2):
 		return rdb.VersionMax
-	case k.release >= 700:
+	case k.release.AtLeast(7, 0):
 		return rdb.VersionDefault
 	}
 	return rdb.VersionMin

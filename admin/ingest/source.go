@@ -56,15 +56,15 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 		return nil, err
 	}
 	info, err := src.asks.info("default")
-	if err == nil && info["role"] == "slave" {
-		err = fmt.Errorf("[ERR] Node %s is a replica. Import its master, which is %s:%s.", src.asks.Address, info["master_host"], info["master_port"])
+	if err == nil && info.IsReplica() {
+		err = fmt.Errorf("[ERR] Node %s is a replica. Import its master, which is %s:%d.", src.asks.Address, info.Link.Host, info.Link.Port)
 	}
 	if err != nil {
 		src.close()
 		return nil, err
 	}
 	if src.every {
-		src.dbs = slices.Sorted(maps.Keys(info.Databases()))
+		src.dbs = slices.Sorted(maps.Keys(info.Databases))
 	}
 	return src, nil
 }
@@ -261,11 +261,10 @@ func (src *source) reach() error {
 	if err != nil {
 		return err
 	}
-	offset, err := strconv.ParseInt(info["master_repl_offset"], 10, 64)
-	if err != nil {
+	if !info.Position.Known() && info.Position.Offset == 0 && !info.Backlog.Active {
 		return fmt.Errorf("Node %s does not tell its master_repl_offset", src.asks.Address)
 	}
-	return src.reachOffset(offset)
+	return src.reachOffset(info.Position.Offset)
 }
 
 // reachOffset waits until the stream has been read up to an offset.

@@ -80,6 +80,9 @@ func (m *mover) switchOver() error {
 	if err != nil {
 		return err
 	}
+	if !m.back {
+		m.Origin.NodeRunIDs = m.nodeRunIDs(m.runIDs)
+	}
 	for attempt := 1; ; attempt++ {
 		if err := settled(func() error { return m.copyLibraries(attempt == 1) }); err != nil {
 			return err
@@ -193,6 +196,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	closing.Attempt = attempt
 	if !m.back {
 		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
+		closing.Origin.NodeRunIDs = m.Origin.NodeRunIDs
 		if err := patiently(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()

@@ -114,7 +114,7 @@ func (d *Deployment) Check(change Change) (outside []*Node, err error) {
 // follows reports whether a node is a replica in sync with the first node, and that one a master with entries.
 func (d *Deployment) follows(n *Node) bool {
 	first := d.Nodes[0]
-	return first.Master && first.status.Set != "" && !n.Master && n.history == first.history
+	return first.Master && first.status.Set != "" && !n.Master && n.position.SameStream(first.position)
 }
 
 // catchUp gives all nodes the newest entries, so that the change builds on them. It returns them, and the nodes that take changes.
@@ -233,7 +233,7 @@ func (d *Deployment) result(change rules.Set, members []*Node, errs []error) *Re
 			r.Missed = append(r.Missed, Note{n.Address, n.Err.Error() + "; " + outlook(change)})
 		case at >= 0:
 			r.Failed = append(r.Failed, Note{n.Address, errs[at].Error()})
-		case n.status.Set == change.ID && !n.Master && n.history != "":
+		case n.status.Set == change.ID && !n.Master && n.position.Known():
 			r.Failed = append(r.Failed, Note{n.Address, "has entries that cannot be merged: send it SHARED RESET, and repeat the command"})
 		case n.status.Set == change.ID:
 			r.Missed = append(r.Missed, Note{n.Address, errNotAttached.Error()})

@@ -19,6 +19,8 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/base/lineage"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/resp"
@@ -69,18 +71,18 @@ type Node struct {
 	Master  bool
 	Err     error // why the node cannot be asked, or rules.ErrUnsupported; nil if it has told its status
 
-	history string       // replication ID; "" for a replica whose link is down
-	conn    *client.Conn // nil if the node does not answer
-	status  status
-	next    []lead // the nodes that it names
+	position lineage.Position // unknown for a replica whose link is down
+	conn     *client.Conn     // nil if the node does not answer
+	status   status
+	next     []lead // the nodes that it names
 }
 
 // lead is the address of a node, with what tells it from another server that answers there: behind a tunnel or NAT, or after a
 // change of addresses.
 type lead struct {
 	address string
-	linked  client.Info // INFO of a server that has a working replication link to the node; may be nil
-	nodeID  string      // ID in the cluster; may be ""
+	linked  *nodeinfo.Status // of a server that has a working replication link to the node; may be nil
+	nodeID  string           // ID in the cluster; may be ""
 }
 
 var (
@@ -90,14 +92,13 @@ var (
 )
 
 // leadsTo reports whether a server is the expected node.
-func (l lead) leadsTo(c *client.Conn, info client.Info) bool {
+func (l lead) leadsTo(c *client.Conn, info nodeinfo.Status) bool {
 	if l.nodeID != "" {
 		id, _ := c.Call("CLUSTER", "MYID") // a server that does not tell is not known to be the node
-		state, _ := client.AskClusterInfo(c.Do)
-		return string(id.Str) == l.nodeID && state.Number("cluster_known_nodes") > 1 // a soft reset keeps the ID
+		state, _ := client.AskClusterStatus(c.Do)
+		return string(id.Str) == l.nodeID && state.KnownNodes > 1 // a soft reset keeps the ID
 	}
-	own, other := info["master_replid"], l.linked["master_replid"]
-	return l.linked == nil || own == other || own == l.linked["master_replid2"] || other == info["master_replid2"]
+	return l.linked == nil || (info.HasRole() && !nodeinfo.CannotBeLinked(info, *l.linked))
 }
 
 func (d *Deployment) locate(namedBy, address string) string {
@@ -244,7 +245,7 @@ func (d *Deployment) firstLeads(ctx context.Context, address string) (leads []le
 		return nil, err
 	}
 	defer c.Close()
-	if cmp.Or(info["redis_mode"], info["server_mode"]) == "sentinel" {
+	if info.Mode == nodeinfo.Sentinel {
 		addresses, err := monitored(c.Do, d.access.MasterName)
 		for _, named := range addresses {
 			leads = append(leads, lead{address: d.locate(address, named)})
@@ -255,7 +256,7 @@ func (d *Deployment) firstLeads(ctx context.Context, address string) (leads []le
 		return nil, errors.New("a master's name is given, but this is not a Sentinel")
 	}
 	leads = []lead{{address: address}}
-	d.cluster = info["cluster_enabled"] == "1"
+	d.cluster = info.Clustered
 	if !d.cluster {
 		return leads, nil
 	}
@@ -272,26 +273,26 @@ func (d *Deployment) firstLeads(ctx context.Context, address string) (leads []le
 
 // dial connects to a server or a Sentinel, and returns its INFO. It is not known yet which of the two it is, so credentials are sent
 // only when they are demanded.
-func dial(ctx context.Context, address string, server, sentinel client.Dialer) (*client.Conn, client.Info, error) {
+func dial(ctx context.Context, address string, server, sentinel client.Dialer) (*client.Conn, nodeinfo.Status, error) {
 	anonymous := server
 	anonymous.User, anonymous.Password, anonymous.Auth = "", "", client.AuthIfSet
 	c, err := anonymous.Dial(ctx, address)
 	if err != nil {
-		return nil, nil, errors.New(client.Reason(err))
+		return nil, nodeinfo.Status{}, errors.New(client.Reason(err))
 	}
-	info, err := client.AskInfo(c.Do)
+	info, err := client.AskStatus(c.Do)
 	for _, login := range []client.Dialer{sentinel, server} {
 		if !client.IsReply(err, "NOAUTH", "NOPERM", "WRONGPASS") || !login.Authenticates() {
 			continue
 		}
 		err = login.Greet(c.Call)
 		if err == nil {
-			info, err = client.AskInfo(c.Do)
+			info, err = client.AskStatus(c.Do)
 		}
 	}
 	if err != nil {
 		_ = c.Close() // err is the reason
-		return nil, nil, err
+		return nil, nodeinfo.Status{}, err
 	}
 	return c, info, nil
 }
@@ -304,7 +305,7 @@ func monitored(sentinel client.Sender, name string) ([]string, error) {
 	}
 	var names []string
 	for _, v := range masters.Elems {
-		names = append(names, client.Fields(v)["name"])
+		names = append(names, topology.ParseInstance(v).Name)
 	}
 	if name == "" && len(names) == 1 {
 		name = names[0]
@@ -317,12 +318,11 @@ func monitored(sentinel client.Sender, name string) ([]string, error) {
 		return nil, err
 	}
 	// During a failover, the old master is neither of the two answers above and below.
-	old := client.Fields(masters.Elems[slices.Index(names, name)])
-	addresses := []string{net.JoinHostPort(host, port), net.JoinHostPort(old["ip"], old["port"])}
+	old := topology.ParseInstance(masters.Elems[slices.Index(names, name)])
+	addresses := []string{net.JoinHostPort(host, port), old.Address()}
 	replicas, err := sentinel.Call("SENTINEL", "REPLICAS", name)
-	for _, v := range replicas.Elems {
-		f := client.Fields(v)
-		addresses = append(addresses, net.JoinHostPort(f["ip"], f["port"]))
+	for _, replica := range topology.ParseInstances(replicas) {
+		addresses = append(addresses, replica.Address())
 	}
 	return addresses, err
 }
@@ -335,10 +335,10 @@ func (d *Deployment) visit(ctx context.Context, l lead) *Node {
 		n.Err = reason(err)
 		return n
 	}
-	info, err := client.AskInfo(c.Do)
+	info, err := client.AskStatus(c.Do)
 	if err == nil && !l.leadsTo(c, info) {
 		err = errStranger
-		if l.nodeID != "" && info["loading"] == "1" { // it refuses to tell its ID
+		if l.nodeID != "" && info.Persistence.Loading { // it refuses to tell its ID
 			err = errLoading
 		}
 	}
@@ -347,21 +347,24 @@ func (d *Deployment) visit(ctx context.Context, l lead) *Node {
 		n.Err = reason(err)
 		return n
 	}
-	n.conn, n.RunID, n.Master = c, info["run_id"], info["role"] == "master"
-	if n.Master || info["master_link_status"] == "up" {
-		n.history = info["master_replid"]
+	n.conn, n.RunID, n.Master = c, info.RunID, info.IsMaster()
+	if n.Master || info.Link.Up {
+		n.position = info.Position
 	}
-	master := client.Info{"ip": info["master_host"], "port": info["master_port"], "state": info["master_link_status"]}
-	for _, other := range append(info.Numbered("slave"), master) {
-		if d.cluster || other["ip"] == "" || other.Number("port") == 0 {
-			continue
+	add := func(other nodeinfo.Peer, linked bool) {
+		if d.cluster || other.Host == "" || other.Port == 0 {
+			return
 		}
-		next := lead{address: d.locate(n.Address, net.JoinHostPort(other["ip"], other["port"]))}
-		if other["state"] == "up" || other["state"] == "online" && other.Number("offset") > 0 { // an offset shows that the snapshot is loaded
-			next.linked = info
+		next := lead{address: d.locate(n.Address, other.Address())}
+		if linked {
+			next.linked = &info
 		}
 		n.next = append(n.next, next)
 	}
+	for _, replica := range info.Replicas {
+		add(replica, replica.Online() && replica.Offset > 0) // an offset shows that the snapshot is loaded
+	}
+	add(nodeinfo.Peer{Host: info.Link.Host, Port: info.Link.Port}, info.Link.Up)
 	n.askStatus("PROBE")
 	return n
 }

@@ -6,13 +6,11 @@ package topology
 //	deployment    the command goes to   the failover is complete when
 //	cluster       the chosen replica    that replica is a master
 //	Sentinels     any Sentinel          AskMaster returns another address
-//	replication   the master            the master is a replica, and no longer IsFailingOver
+//	replication   the master            the master is a replica, and Status.MayBeFailingOver is false
 
 import (
 	"strconv"
 	"time"
-
-	"kvorum/client"
 )
 
 // FailoverMode says whose consent a replica in a cluster needs.
@@ -41,6 +39,3 @@ func SentinelFailover(name string) []string { return []string{"SENTINEL", "FAILO
 func ReplicationFailover(host, port string, catchUp time.Duration) []string {
 	return []string{"FAILOVER", "TO", host, port, "TIMEOUT", strconv.FormatInt(catchUp.Milliseconds(), 10)}
 }
-
-// IsFailingOver reports whether the server with this INFO may be in the middle of a ReplicationFailover. One that has not answered may.
-func IsFailingOver(info client.Info) bool { return info["master_failover_state"] != "no-failover" }

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/base/lineage"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -42,7 +44,7 @@ type measurement struct {
 type gauge struct {
 	*source
 	zone      string
-	history   string              // master_replid: offsets of different histories cannot be compared
+	position  lineage.Position    // offsets of different streams cannot be compared
 	samples   []sample            // oldest first, with growing offsets
 	sampledAt time.Time           // when the master was last asked with success
 	listed    []string            // addresses of the replicas in the master's INFO
@@ -60,17 +62,7 @@ type sample struct {
 // replica is a server that may be a replica of a gauge.
 type replica struct {
 	*source
-	state state
-}
-
-// state is what INFO says about a server.
-type state struct {
-	zone      string
-	history   string
-	offset    int64
-	isReplica bool
-	follows   bool     // the server is a replica that is connected to its master and synchronized
-	listed    []string // addresses of its replicas that are online
+	status nodeinfo.Status
 }
 
 // complete adds zones and replicas to a view of groups, and begins to measure servers that are new. It reports whether
@@ -116,7 +108,7 @@ func (m *meter) known() (all []KnownReplicas) {
 		return m.f.options.Memory.Replicas
 	}
 	for address, g := range m.masters {
-		all = append(all, KnownReplicas{address, g.history, g.listed, g.standbys})
+		all = append(all, KnownReplicas{address, g.position.ID, g.listed, g.standbys})
 	}
 	return all
 }
@@ -125,7 +117,7 @@ func (m *meter) known() (all []KnownReplicas) {
 func (m *meter) recall(g *gauge) {
 	for _, k := range m.f.options.Memory.Replicas {
 		if k.Master == g.address && m.f.told == nil {
-			g.history, g.listed, g.standbys = k.History, k.Listed, k.Standbys
+			g.position.ID, g.listed, g.standbys = k.History, k.Listed, k.Standbys
 		}
 	}
 }
@@ -161,7 +153,7 @@ func (m *meter) round() {
 			m.askReplicas(now, g)
 			continue
 		}
-		m.ask(now, g.source, func(s state, ok bool) {
+		m.ask(now, g.source, func(s nodeinfo.Status, ok bool) {
 			if ok {
 				g.record(s)
 			}
@@ -173,15 +165,15 @@ func (m *meter) round() {
 func (m *meter) askReplicas(now *measurement, g *gauge) {
 	for _, r := range g.replicas {
 		if !r.busy {
-			m.ask(now, r.source, func(s state, _ bool) { r.state = s })
+			m.ask(now, r.source, func(s nodeinfo.Status, _ bool) { r.status = s })
 		}
 	}
 }
 
 // ask asks a server for its state. The last answer ends the measurement.
-func (m *meter) ask(now *measurement, s *source, answered func(s state, ok bool)) {
+func (m *meter) ask(now *measurement, s *source, answered func(s nodeinfo.Status, ok bool)) {
 	now.open++
-	ask(s, askState, func(answer state, err error) {
+	ask(s, askStatus, func(answer nodeinfo.Status, err error) {
 		answered(answer, s.note(err))
 		if now.open--; now.open == 0 {
 			m.end(now)
@@ -199,35 +191,40 @@ func (m *meter) end(ended *measurement) {
 		g.usable, g.standbys = nil, nil
 		for _, address := range slices.Sorted(maps.Keys(g.replicas)) {
 			r := g.replicas[address]
-			if r.fresh() && r.state.isReplica && g.history != "" && r.state.history == g.history {
+			if r.fresh() && r.status.IsReplica() && r.status.Position.SameStream(g.position) {
 				g.standbys = append(g.standbys, address)
 			}
 			if lag, ok := g.lag(r, ended.began); ok {
-				g.usable = append(g.usable, Node{Address: address, Zone: r.state.zone, Lag: lag})
+				g.usable = append(g.usable, Node{Address: address, Zone: r.status.Zone, Lag: lag})
 			}
 		}
 	}
 }
 
 // record keeps the answer of the master.
-func (g *gauge) record(s state) {
+func (g *gauge) record(s nodeinfo.Status) {
 	last := len(g.samples) - 1
-	if s.history != g.history || last >= 0 && s.offset < g.samples[last].offset {
+	offset := s.Position.Offset
+	if s.IsReplica() {
+		offset = s.Link.Offset
+	}
+	if s.Position.OtherStream(g.position) || (last >= 0 && offset < g.samples[last].offset) {
 		g.samples, last = nil, -1
 	}
-	if last < 0 || s.offset > g.samples[last].offset {
-		g.samples = append(g.samples[max(0, len(g.samples)-samplesMax+1):], sample{s.offset, g.askedAt})
+	if last < 0 || offset > g.samples[last].offset {
+		g.samples = append(g.samples[max(0, len(g.samples)-samplesMax+1):], sample{offset, g.askedAt})
 	}
-	g.zone, g.history, g.listed, g.sampledAt = s.zone, s.history, s.listed, g.askedAt
+	g.zone, g.position, g.listed, g.sampledAt = s.Zone, s.Position, s.OnlineReplicas(), g.askedAt
 }
 
 // lag returns how old the data of a replica may be, at the end of a measurement. ok is false if the replica must not be
 // read from.
 func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
-	if !r.fresh() || !r.state.follows || r.state.history != g.history {
+	follows := r.status.IsReplica() && r.status.Link.Up && !r.status.Link.Syncing
+	if !r.fresh() || !follows || r.status.Position.OtherStream(g.position) {
 		return 0, false
 	}
-	reached, _ := slices.BinarySearchFunc(g.samples, r.state.offset+1, func(s sample, offset int64) int { return cmp.Compare(s.offset, offset) })
+	reached, _ := slices.BinarySearchFunc(g.samples, r.status.Link.Offset+1, func(s sample, offset int64) int { return cmp.Compare(s.offset, offset) })
 	switch {
 	case reached == 0:
 		return 0, false
@@ -239,29 +236,16 @@ func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
 	return 0, true
 }
 
-// askState asks a master or a replica for its state.
-func askState(c *client.Conn) (state, error) {
+// askStatus asks a master or a replica for its replication state, zone and run ID. Before Redis 7.0, INFO takes one section.
+func askStatus(c *client.Conn) (nodeinfo.Status, error) {
 	replies, err := exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
 	if err != nil {
-		return state{}, err
+		return nodeinfo.Status{}, err
 	}
 	if err := client.ErrorOf(replies[0]); err != nil {
-		return state{}, err
+		return nodeinfo.Status{}, err
 	}
-	info := client.ParseInfo(string(replies[0].Str))
-	s := state{
-		zone:    client.ParseInfo(string(replies[1].Str))["availability_zone"],
-		history: info["master_replid"],
-		offset:  info.Number("master_repl_offset"),
-	}
-	if s.isReplica = info["role"] == "slave"; s.isReplica {
-		s.offset = info.Number("slave_repl_offset")
-		s.follows = info["master_link_status"] == "up" && info.Number("master_sync_in_progress") == 0
-	}
-	for _, fields := range online(info, "slave") { // ip=10.0.0.2,port=6379,state=online,offset=14,lag=0
-		if fields["port"] != "0" {
-			s.listed = append(s.listed, addressOf(fields))
-		}
-	}
+	s, server := nodeinfo.Parse(string(replies[0].Str)), nodeinfo.Parse(string(replies[1].Str))
+	s.Zone, s.RunID = server.Zone, server.RunID
 	return s, nil
 }

@@ -6,19 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
 // FollowReplication follows the master of the servers Options.Seeds, where no Sentinel names it: the servers' own roles decide. A
 // master stays for as long as it says that it is one. While it does not answer, another server replaces it that has continued its
-// replication history, or that one of its replicas follows. It returns at once.
+// replication history, or that one of its replicas follows. So it does if a foreign server has taken the address. It returns at once.
 func FollowReplication(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "no server has answered yet")
-	return f.start(&replication{f: f, found: foundMaster{id: o.History}})
+	return f.start(&replication{f: f, found: foundMaster{position: lineage.Position{ID: o.History}}})
 }
 
 // replication is the finder that asks the servers for their roles.
@@ -32,7 +33,8 @@ type replication struct {
 // foundMaster is a master as it has last described itself.
 type foundMaster struct {
 	address   string
-	id        string // master_replid
+	position  lineage.Position
+	dataset   string
 	replicas  []string
 	rival     string    // a seed that is a master, too; "" if there is none
 	checkedAt time.Time // when the seeds were asked about that
@@ -83,13 +85,15 @@ func (r *replication) search(last foundMaster) (found foundMaster, first error) 
 			first = cmp.Or(first, err)
 			continue
 		}
-		master := foundMaster{address, info["master_replid"], OnlineReplicas(info), last.rival, last.checkedAt}
-		continues := last.id == "" || master.id == last.id || info["master_replid2"] == last.id
-		if continues || last.address != "" && (start == last.address || address != start) {
+		master := foundMaster{address, info.Position, info.Identity.Dataset, info.OnlineReplicas(), last.rival, last.checkedAt}
+		continues := !last.position.Known() || info.Position.Continues(last.position.ID)
+		inPlace := last.address != "" && (start == last.address || address != start) // at the master's address, or followed by a replica
+		if (continues || inPlace) && !info.Identity.ForeignTo(last.dataset) {
 			found = master
 			break
 		}
-		if last.address == "" && found.address == "" { // at the start any master is better than none
+		// At the start any master is better than none. So is a foreign one in the master's place, since the replicas follow it, too.
+		if found.address == "" && (last.address == "" || continues || inPlace) {
 			found = master
 		}
 	}
@@ -108,7 +112,7 @@ func (r *replication) rivalOf(master foundMaster) string {
 		if seed == master.address {
 			continue
 		}
-		if address, info, err := r.masterOf(seed); err == nil && address == seed && info["master_replid"] != master.id {
+		if address, info, err := r.masterOf(seed); err == nil && address == seed && info.Position.OtherStream(master.position) {
 			return seed
 		}
 	}
@@ -116,34 +120,24 @@ func (r *replication) rivalOf(master foundMaster) string {
 }
 
 // masterOf follows the replication links from a server, and returns the master with its INFO replication.
-func (r *replication) masterOf(address string) (string, client.Info, error) {
+func (r *replication) masterOf(address string) (string, nodeinfo.Status, error) {
 	for range chainMax {
 		c, err := r.f.options.DialServer(r.f.ctx, address)
-		var info client.Info
+		var info nodeinfo.Status
 		if err == nil {
-			info, err = client.AskInfo(c.Do, "replication")
+			info, err = client.AskStatus(c.Do, "replication")
 			_ = c.Close() // nothing is left to send
 		}
 		if err != nil {
-			return "", nil, fmt.Errorf("%s: %s", address, client.Reason(err))
+			return "", nodeinfo.Status{}, fmt.Errorf("%s: %s", address, client.Reason(err))
 		}
-		if info["role"] == "master" {
+		if info.IsMaster() {
 			return address, info, nil
 		}
-		if info["master_host"] == "" {
+		if info.Link.Host == "" {
 			break
 		}
-		address = client.Address(info["master_host"], int(info.Number("master_port")))
+		address = client.Address(info.Link.Host, info.Link.Port)
 	}
-	return "", nil, errors.New(address + " is a replica, and so is its master")
-}
-
-// OnlineReplicas returns the addresses of the replicas that a server lists as online in INFO replication.
-func OnlineReplicas(info client.Info) (addresses []string) {
-	for _, r := range info.Numbered("slave") {
-		if port, _ := strconv.Atoi(r["port"]); port > 0 && r["state"] == "online" { // a tool that reads the stream has no port
-			addresses = append(addresses, client.Address(r["ip"], port))
-		}
-	}
-	return addresses
+	return "", nodeinfo.Status{}, errors.New(address + " is a replica, and so is its master")
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -145,32 +144,31 @@ func (r *report) read(name string, master, address resp.Value) error {
 			return err
 		}
 	}
-	epoch, err := strconv.ParseInt(client.Fields(master)["config-epoch"], 10, 64)
-	if err != nil || epoch < 0 || len(address.Elems) != 2 {
+	state := ParseInstance(master)
+	if state.Epoch < 0 || len(address.Elems) != 2 {
 		return errors.New("the replies are not those of a Sentinel")
 	}
-	r.name, r.epoch, r.master = name, epoch, net.JoinHostPort(string(address.Elems[0].Str), string(address.Elems[1].Str))
+	r.name, r.epoch, r.master = name, state.Epoch, net.JoinHostPort(string(address.Elems[0].Str), string(address.Elems[1].Str))
 	return nil
 }
 
 // readOthers reads the replies to MASTER, to SENTINELS and, if there is one, to REPLICAS. It returns the other Sentinels.
 func (r *report) readOthers(master, sentinels resp.Value, replicas []resp.Value) (peers []peer) {
-	heard := int64(1)
-	for _, v := range sentinels.Elems {
-		f := client.Fields(v)
-		if f.Number("last-hello-message") < heardWithinMs {
+	heard := 1
+	for _, other := range ParseInstances(sentinels) {
+		if other.HelloAgeMs < heardWithinMs {
 			heard++
 		}
-		if f.Number("port") != 0 { // 0: another Sentinel has taken its address
-			peers = append(peers, peer{addressOf(f), f["runid"]})
+		if other.Port != "0" { // 0: another Sentinel has taken its address
+			peers = append(peers, peer{other.Address(), other.RunID})
 		}
 	}
-	state := client.Fields(master)
-	r.backed = heard >= state.Number("quorum") && 2*heard > 1+state.Number("num-other-sentinels")
+	state := ParseInstance(master)
+	r.backed = heard >= state.Quorum && 2*heard > 1+state.OtherSentinels
 	for _, list := range replicas {
-		for _, v := range list.Elems {
-			if f := client.Fields(v); !strings.Contains(f["flags"], "s_down") && addressOf(f) != r.master {
-				r.replicas = append(r.replicas, addressOf(f))
+		for _, replica := range ParseInstances(list) {
+			if !replica.Down() && replica.Address() != r.master {
+				r.replicas = append(r.replicas, replica.Address())
 			}
 		}
 	}
@@ -186,7 +184,7 @@ func askMembers(c *client.Conn) (map[string][]string, error) {
 	}
 	var commands [][]string
 	for _, v := range masters.Elems {
-		commands = append(commands, []string{"SENTINEL", "REPLICAS", client.Fields(v)["name"]})
+		commands = append(commands, []string{"SENTINEL", "REPLICAS", ParseInstance(v).Name})
 	}
 	replies, err := exchange(c, commands...)
 	if err != nil {
@@ -194,9 +192,9 @@ func askMembers(c *client.Conn) (map[string][]string, error) {
 	}
 	members := map[string][]string{}
 	for i, master := range masters.Elems {
-		name := client.Fields(master)["name"]
+		name := ParseInstance(master).Name
 		for _, v := range append(replies[i].Elems, master) {
-			members[name] = append(members[name], addressOf(client.Fields(v)))
+			members[name] = append(members[name], ParseInstance(v).Address())
 		}
 	}
 	return members, nil
@@ -254,5 +252,3 @@ func listen(ctx context.Context, s *source, announced func()) (refused error) {
 	}
 	return client.ErrorOf(v)
 }
-
-func addressOf(f client.Info) string { return net.JoinHostPort(f["ip"], f["port"]) }

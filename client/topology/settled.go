@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
@@ -39,16 +40,19 @@ func Settled(d Deployment) error {
 	}
 	servers := make([]surveyed, len(d.Servers))
 	for i, p := range d.Servers {
-		info, err := client.AskInfo(p.call)
+		info, err := client.AskStatus(p.call)
 		if err != nil {
 			return err
 		}
+		if info.Recovering {
+			return fmt.Errorf("%s is recovering writes from its replicas", p.Name)
+		}
 		servers[i] = surveyed{p, info}
 	}
-	if servers[0].Info["cluster_enabled"] == "1" {
+	if servers[0].Clustered {
 		return clusterSettled(servers)
 	}
-	at := slices.IndexFunc(servers, func(s surveyed) bool { return s.Info["role"] == "master" })
+	at := slices.IndexFunc(servers, func(s surveyed) bool { return s.IsMaster() })
 	if at < 0 {
 		return errors.New("no running server is a master")
 	}
@@ -62,7 +66,7 @@ func Settled(d Deployment) error {
 // surveyed is a process with its INFO at the beginning of Settled.
 type surveyed struct {
 	Process
-	client.Info
+	nodeinfo.Status
 }
 
 func (p Process) call(words ...string) (resp.Value, error) {
@@ -75,37 +79,32 @@ func (p Process) call(words ...string) (resp.Value, error) {
 
 // replicating checks that a master counts on its replicas, and that they have its writes.
 func replicating(master surveyed, replicas []surveyed) error {
-	members := online(master.Info, "sync_member")
 	for _, replica := range replicas {
-		now, err := client.AskInfo(replica.call) // anew, so that its offset is not older than that of the master
-		isIt := func(member client.Info) bool { return member["id"] == now["sync_id"] }
+		now, err := client.AskStatus(replica.call) // anew, so that its offset is not older than that of the master
+		isIt := func(member nodeinfo.Peer) bool { return member.Online() && member.ID == now.Group.MemberID }
 		switch {
 		case err != nil:
 			return err
-		case now["master_link_status"] != "up" || now["master_replid"] != master.Info["master_replid"]:
+		case !now.Link.Up || now.Position.OtherStream(master.Position):
 			return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
-		case now.Number("slave_repl_offset") < master.Number("master_repl_offset"):
+		case now.Link.Offset < master.Position.Offset:
 			return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
-		case now["sync_promise"] != "" && master.Info["sync_promise"] != "" && !slices.ContainsFunc(members, isIt):
+		case now.Group.On && master.Group.On && !slices.ContainsFunc(master.Group.Members, isIt):
 			return fmt.Errorf("%s is not an online member of the group of %s", replica.Name, master.Name)
 		}
 	}
-	has, needed := master.Info, int(master.Number("sync_replicas_needed"))
+	needed := master.Group.Needed
+	online := slices.DeleteFunc(slices.Clone(master.Replicas), func(p nodeinfo.Peer) bool { return !p.Online() }) // also those without a port
 	switch {
-	case len(online(has, "slave")) < len(replicas):
+	case len(online) < len(replicas):
 		return fmt.Errorf("%s does not list all its replicas as online", master.Name)
 	case needed == 0 || len(replicas) < needed: // waiting would not help
-	case has["sync_promise"] != "holds" || has["sync_members_changing"] == "1":
-		return fmt.Errorf("%s acknowledges no writes: %s", master.Name, has["sync_promise_reason"])
-	case len(replicas) > needed && int(has.Number("sync_members")) == 1+len(replicas) && has["sync_failover_possible"] != "1":
-		return fmt.Errorf("%s could not be replaced: %s", master.Name, has["sync_warning"])
+	case !master.Group.Holds || master.Group.Changing:
+		return fmt.Errorf("%s acknowledges no writes: %s", master.Name, master.Group.Reason)
+	case len(replicas) > needed && master.Group.Size == 1+len(replicas) && master.Group.NoFailover:
+		return fmt.Errorf("%s could not be replaced: %s", master.Name, master.Group.Warning)
 	}
 	return nil
-}
-
-// online returns those of the numbered INFO fields with a prefix that have state=online.
-func online(info client.Info, prefix string) []client.Info {
-	return slices.DeleteFunc(info.Numbered(prefix), func(pairs client.Info) bool { return pairs["state"] != "online" })
 }
 
 func clusterSettled(servers []surveyed) error {
@@ -140,8 +139,8 @@ func clusterSettled(servers []surveyed) error {
 				return fmt.Errorf("%s has not noticed whether %s is up", s.Name, n.Address())
 			}
 		}
-		state, err := client.AskClusterInfo(s.call)
-		if err != nil || state["cluster_state"] != "ok" {
+		state, err := client.AskClusterStatus(s.call)
+		if err != nil || !state.OK {
 			return errors.Join(fmt.Errorf("%s does not report cluster_state:ok", s.Name), err)
 		}
 	}
@@ -157,9 +156,9 @@ func clusterSettled(servers []surveyed) error {
 
 // sentinelsSettled checks that each Sentinel finds the running processes in order and in their roles, and all others down.
 func sentinelsSettled(d Deployment, master surveyed, replicas []surveyed) error {
-	roles := map[string]string{master.Info["run_id"]: "master"} // by run ID, as in the flags of a Sentinel
+	roles := map[string]string{master.RunID: "master"} // by run ID, as in the flags of a Sentinel
 	for _, r := range replicas {
-		roles[r.Info["run_id"]] = "slave"
+		roles[r.RunID] = "slave"
 	}
 	for _, s := range d.Sentinels {
 		id, err := s.call("SENTINEL", "MYID")
@@ -175,14 +174,13 @@ func sentinelsSettled(d Deployment, master surveyed, replicas []surveyed) error 
 		}
 		inOrder := 1 // itself
 		for _, f := range known {
-			// Valkey shows what a Sentinel has said about an earlier master until it asks about the next one.
-			flags := strings.TrimSuffix(f["flags"], ",master_down")
-			role, runs := roles[f["runid"]]
+			role, runs := roles[f.RunID]
+			linked := f.LinkUp && f.MasterPort == known[0].Port
 			switch {
-			case runs && flags == role && (role != "slave" || f["master-link-status"] == "ok" && f["master-port"] == known[0]["port"]):
+			case f.WorksAs(role) && runs && (role != "slave" || linked):
 				inOrder++
-			case runs || !strings.Contains(flags, "s_down"):
-				return fmt.Errorf("the Sentinel %s has not caught up with %s (flags %s)", s.Name, addressOf(f), f["flags"])
+			case runs || !f.Down():
+				return fmt.Errorf("the Sentinel %s has not caught up with %s (flags %s)", s.Name, f.Address(), strings.Join(f.Flags, ","))
 			}
 		}
 		if inOrder < len(roles) {
@@ -193,20 +191,18 @@ func sentinelsSettled(d Deployment, master surveyed, replicas []surveyed) error 
 }
 
 // monitored returns what a Sentinel knows of a master, and then of its replicas and of the other Sentinels.
-func (p Process) monitored(name string) ([]client.Info, error) {
+func (p Process) monitored(name string) ([]Instance, error) {
 	master, err := p.call("SENTINEL", "MASTER", name)
 	if err != nil {
 		return nil, err
 	}
-	known := []client.Info{client.Fields(master)}
+	known := []Instance{ParseInstance(master)}
 	for _, what := range []string{"REPLICAS", "SENTINELS"} {
 		list, err := p.call("SENTINEL", what, name)
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range list.Elems {
-			known = append(known, client.Fields(v))
-		}
+		known = append(known, ParseInstances(list)...)
 	}
 	return known, nil
 }

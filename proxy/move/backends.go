@@ -21,7 +21,7 @@ type Backend struct {
 
 // Is reports whether a backend with a run_id is a process, or a replica of it.
 func (b Backend) Is(p Process) bool {
-	return b.RunID == p.RunID || b.MasterID != "" && (b.MasterID == p.ReplID || b.MasterID == p.FormerReplID)
+	return b.RunID == p.RunID || p.Position.Continues(b.MasterID)
 }
 
 // backends are those of a proxy, by their names. Any goroutine may use them.
@@ -90,7 +90,7 @@ func (w *Watcher) trackBackends() {
 func (w *Watcher) trackBackend(name, address string, c *client.Conn) {
 	defer c.Close()
 	for ; w.ctx.Err() == nil && w.AddressOf(name) == address; w.pause() {
-		info, err := client.AskInfo(c.Do)
+		info, err := client.AskStatus(c.Do)
 		if w.backends.note(name, processOf(name, info)) {
 			w.lookSoon()
 		}

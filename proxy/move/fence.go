@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/resp"
 )
@@ -27,8 +28,7 @@ const (
 	readOnly    = "slave-read-only"
 	serveStale  = "slave-serve-stale-data"
 
-	goodReplicas = "min_slaves_good_slaves" // in INFO while minReplicas is in force
-	defaultLag   = "10"
+	defaultLag = "10"
 
 	tooMany = "1000000" // value of minReplicas, by which a server that refuses is known
 	// Nobody can listen on port 0.
@@ -41,11 +41,11 @@ type Settings map[string]string
 // ReadSettings returns the settings of a server. It sets each one to its own value, so that a server that does not allow this says so now.
 // mark is the import's result of NewMark.
 func ReadSettings(d client.Sender, mark string) (Settings, error) {
-	info, err := client.AskInfo(d, "server")
+	info, err := client.AskStatus(d, "server")
 	if err != nil {
 		return nil, err
 	}
-	all := Settings{markNote: mark, processNote: info["run_id"]}
+	all := Settings{markNote: mark, processNote: info.RunID}
 	for _, name := range []string{minReplicas, maxLag, readOnly, serveStale} {
 		value, err := setting(d, name)
 		if err != nil {
@@ -170,8 +170,11 @@ func freeze(d client.Sender) (offset int64, err error) {
 	if len(v.Elems) != 2 || v.Elems[1].IsError() {
 		return 0, fmt.Errorf("it does not become a replica: %s", v.Text())
 	}
-	offset, err = strconv.ParseInt(client.ParseInfo(string(v.Elems[0].Str))["master_repl_offset"], 10, 64)
-	return offset - multiBytes, err
+	info := nodeinfo.Parse(string(v.Elems[0].Str))
+	if !info.HasRole() {
+		return 0, fmt.Errorf("it does not tell its offset: %s", v.Text())
+	}
+	return info.Position.Offset - multiBytes, nil
 }
 
 // RefuseReads makes the server refuse reads, after Freeze.
@@ -259,8 +262,8 @@ func Unfence(c *client.Conn, was Settings) error {
 func AwaitWritable(d client.Sender, was Settings, most time.Duration) {
 	wants, _ := strconv.ParseInt(was[minReplicas], 10, 64) // without settings it wants none
 	for end := time.Now().Add(most); wants > 0 && time.Now().Before(end); time.Sleep(copyingEvery) {
-		info, _ := client.AskInfo(d, "replication") // an error has no fields, and the first write tells what is wrong
-		if info[goodReplicas] == "" || info.Number(goodReplicas) >= wants {
+		info, _ := client.AskStatus(d, "replication") // an error has no fields, and the first write tells what is wrong
+		if info.GoodReplicas == nil || int64(*info.GoodReplicas) >= wants {
 			return
 		}
 	}

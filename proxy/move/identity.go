@@ -77,6 +77,10 @@ type Origin struct {
 	CutoverMs int64    `json:"cutover_ms,omitempty"` // Store.Now just before the step Closing; the import's sources still ran then
 	Shared    bool     `json:"shared,omitempty"`     // the cluster had keys that are not the pool's
 
+	// NodeRunIDs are those of the cluster's masters at the cutover, and of their replicas, since a promotion is no restart. Records of older
+	// versions have none.
+	NodeRunIDs []string `json:"node_run_ids,omitempty"`
+
 	// Libraries are the names of the function libraries that the pool's imports have copied; nil in records of older versions.
 	Libraries []string `json:"libraries"`
 }
@@ -86,8 +90,8 @@ func (o Origin) With(running []Process) Origin {
 	for _, p := range running {
 		o.RunIDs, o.Replicas = Union(o.RunIDs, []string{p.RunID}), Union(o.Replicas, p.Replicas)
 		o.Masters = Union(o.Masters, []string{p.Address})
-		if p.ReplID != "" {
-			o.ReplIDs = Union(o.ReplIDs, []string{p.ReplID})
+		if p.Position.Known() {
+			o.ReplIDs = Union(o.ReplIDs, []string{p.Position.ID})
 		}
 	}
 	return o
@@ -241,7 +245,7 @@ func (h history) verdict(e Entry, id Identity, running []Process, now time.Time,
 		return Doubtful
 	case len(running) == 0 || len(e.Origin.RunIDs) == 0: // nothing speaks against the names
 		return Same
-	case slices.ContainsFunc(running, func(p Process) bool { return slices.Contains(e.Origin.ReplIDs, p.FormerReplID) }):
+	case slices.ContainsFunc(running, e.Origin.isContinuedBy):
 		return Same // only here: the server of another pool may have begun as a copy of an old server, too
 	}
 	return Assumed
@@ -261,15 +265,20 @@ func (e Entry) isOfOrigin() bool {
 // may lose its link, or be promoted, and Redis before 4.0 does not tell whose replica it is.
 func (o Origin) isForeign(p Process) bool {
 	if p.IsReplica {
-		return p.InSync && p.ReplID != "" && len(o.ReplIDs) > 0
+		return p.InSync && p.Position.Known() && len(o.ReplIDs) > 0
 	}
 	return !p.WasReplica || !slices.Contains(o.Replicas, p.Address)
+}
+
+// isContinuedBy reports whether a process has had the stream of an old server, before a promotion or a restart.
+func (o Origin) isContinuedBy(p Process) bool {
+	return slices.ContainsFunc(o.ReplIDs, p.Position.Parent().Continues)
 }
 
 // predates reports whether a process that the origin does not have has keys, was running at the cutover, and is not known to have been a
 // replica of an old server. now is Store.Now.
 func (o Origin) predates(p Process, now time.Time) bool {
-	if o.CutoverMs == 0 || !p.HasKeys || slices.Contains(o.Replicas, p.Address) || slices.Contains(o.ReplIDs, p.FormerReplID) {
+	if o.CutoverMs == 0 || !p.HasKeys || slices.Contains(o.Replicas, p.Address) || o.isContinuedBy(p) {
 		return false
 	}
 	return p.Uptime > max(now.Sub(time.UnixMilli(o.CutoverMs)), 0)

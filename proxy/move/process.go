@@ -2,9 +2,11 @@ package move
 
 import (
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
+	"kvorum/base/lineage"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -22,12 +24,12 @@ type Process struct {
 	Uptime   time.Duration // a lower bound
 	Replicas []string      // their addresses
 
-	ReplID, FormerReplID string // the replication IDs; Redis before 4.0 has none
-	Master               string // address of the master of a replica
-	IsNode               bool   // it is a node of a cluster
-	IsReplica            bool
-	InSync               bool // it is a replica whose link is up
-	WasReplica           bool // it is or has been a replica, and so may have the keys of any server
+	Position   lineage.Position // unknown for Redis before 4.0
+	Master     string           // address of the master of a replica
+	IsNode     bool             // it is a node of a cluster
+	IsReplica  bool
+	InSync     bool // it is a replica whose link is up
+	WasReplica bool // it is or has been a replica, and so may have the keys of any server
 
 	refusal refusal // only from Probe
 }
@@ -35,7 +37,7 @@ type Process struct {
 // masterID returns the replication ID of the master of a replica, "" for a master.
 func (p Process) masterID() string {
 	if p.IsReplica {
-		return p.ReplID
+		return p.Position.ID
 	}
 	return ""
 }
@@ -51,10 +53,10 @@ func Probe(names []string, address func(name string) string, dial func(name stri
 			return Process{}
 		}
 		defer c.Close()
-		info, _ := client.AskInfo(c.Do, "all") // an error has no fields
+		info, _ := client.AskStatus(c.Do, "all") // an error has no fields
 		p := processOf(name, info)
 		p.Address = address(name)
-		if p.Frozen || info[goodReplicas] != "" {
+		if p.Frozen || info.GoodReplicas != nil {
 			p.refusal, _ = refusalAt(c.Do) // without CONFIG, only Frozen tells of a refusal
 		}
 		return p
@@ -62,23 +64,22 @@ func Probe(names []string, address func(name string) string, dial func(name stri
 	return slices.DeleteFunc(all, func(p Process) bool { return p.RunID == "" })
 }
 
-func processOf(name string, info client.Info) Process {
-	p := Process{Name: name, RunID: info["run_id"], HasKeys: info.Keys() > 0}
-	for _, replica := range info.Numbered("slave") {
-		if port := int(replica.Number("port")); replica["ip"] != "" && port != 0 { // an import announces no port
-			p.Replicas = append(p.Replicas, client.Address(replica["ip"], port))
+func processOf(name string, info nodeinfo.Status) Process {
+	p := Process{Name: name, RunID: info.RunID, HasKeys: info.Keys() > 0, Position: info.Position}
+	for _, replica := range info.Replicas {
+		if replica.Host != "" && replica.Port != 0 { // an import announces no port
+			p.Replicas = append(p.Replicas, client.Address(replica.Host, replica.Port))
 		}
 	}
-	p.ReplID, p.FormerReplID = info["master_replid"], info["master_replid2"]
-	p.IsReplica, p.InSync = info["role"] != "master", info["master_link_status"] == "up"
-	p.Master, p.IsNode = client.Address(info["master_host"], int(info.Number("master_port"))), info["cluster_enabled"] == "1"
-	p.Frozen = info["master_host"] == noMasterHost && info["master_port"] == noMasterPort
+	p.IsReplica, p.InSync = !info.IsMaster(), info.Link.Up
+	p.Master, p.IsNode = client.Address(info.Link.Host, info.Link.Port), info.Clustered
+	p.Frozen = info.Link.Host == noMasterHost && strconv.Itoa(info.Link.Port) == noMasterPort
 	// A server forgets its former replication ID with its backlog, and the calls of a command with CONFIG RESETSTAT.
-	p.WasReplica = p.IsReplica || strings.Trim(p.FormerReplID, "0") != "" || info["cmdstat_slaveof"] != "" || info["cmdstat_replicaof"] != ""
-	p.Uptime = time.Duration(info.Number("uptime_in_seconds")) * time.Second
-	if info["kvorum_version"] == "" {
+	p.WasReplica = p.IsReplica || p.Position.Parent().Known() || info.Calls["slaveof"]+info.Calls["replicaof"] > 0
+	p.Uptime = time.Duration(info.UptimeSec) * time.Second
+	if info.Product != nodeinfo.Kvorum {
 		// The uptime of Redis is the difference of two truncated times. Before 6.2 it does not tell the fraction of the present second.
-		fraction := time.Duration(info.Number("server_time_usec")) * time.Microsecond % time.Second
+		fraction := time.Duration(info.TimeUs) * time.Microsecond % time.Second
 		p.Uptime = max(p.Uptime-time.Second+fraction, 0)
 	}
 	return p
@@ -86,6 +87,6 @@ func processOf(name string, info client.Info) Process {
 
 // ProcessAt returns what the default sections of INFO tell about a server. RunID is "" if the server does not tell it.
 func ProcessAt(c *client.Conn) Process {
-	info, _ := client.AskInfo(c.Do) // an error has no fields
+	info, _ := client.AskStatus(c.Do) // an error has no fields
 	return processOf("", info)
 }

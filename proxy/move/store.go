@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -262,7 +263,7 @@ func (s *Store) isEmpty() bool {
 		if err != nil {
 			return false
 		}
-		info, err := client.AskInfo(c.Do, "keyspace")
+		info, err := client.AskStatus(c.Do, "keyspace")
 		_ = c.Close() // nothing is left to send
 		if err != nil || info.Keys() > 0 {
 			return false
@@ -358,7 +359,7 @@ func (s *Store) connect() (err error) {
 	if err != nil {
 		return err
 	}
-	s.process = cmp.Or(client.ParseInfo(string(v.Str))["run_id"], rand.Text())
+	s.process = cmp.Or(nodeinfo.Parse(string(v.Str)).RunID, rand.Text())
 	return s.learn()
 }
 
@@ -433,11 +434,12 @@ func AwaitReplicas(d client.Sender, most time.Duration) error {
 
 // AwaitOldReplicas does what AwaitReplicas does for a master outside of a cluster, whose replicas count if they are online.
 func AwaitOldReplicas(d client.Sender, most time.Duration) error {
-	v, err := d.Call("INFO", "replication")
+	info, err := client.AskStatus(d, "replication")
 	if err != nil {
 		return err
 	}
-	return await(d, strings.Count(string(v.Str), "state=online"), most)
+	online := slices.DeleteFunc(info.Replicas, func(r nodeinfo.Peer) bool { return !r.Online() })
+	return await(d, len(online), most)
 }
 
 func await(d client.Sender, replicas int, most time.Duration) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/base/glob"
+	"kvorum/base/nodeinfo"
 	"kvorum/programs/cli/tool"
 	"kvorum/resp"
 )
@@ -22,7 +23,7 @@ const watchedMax = 64
 // needsWatching reports whether a server keeps no count of the accesses of its keys, and has the command HOTKEYS.
 func needsWatching(n *tool.Node) bool {
 	info, err := n.Do("INFO", "memory")
-	if err != nil || strings.Contains(string(info.Str), "-lfu") {
+	if err != nil || strings.HasSuffix(nodeinfo.Parse(string(info.Str)).Memory.Policy, "-lfu") {
 		return false
 	}
 	row, err := n.Do("COMMAND", "INFO", "hotkeys")

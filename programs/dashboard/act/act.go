@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/survey"
@@ -292,8 +293,8 @@ func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, 
 }
 
 // info returns INFO of a server as the person sees it.
-func (p *planner) info(ctx context.Context, address string) (client.Info, error) {
-	return client.AskInfo(p.at(ctx, address))
+func (p *planner) info(ctx context.Context, address string) (nodeinfo.Status, error) {
+	return client.AskStatus(p.at(ctx, address))
 }
 
 // at returns a Sender that makes a connection of its own, as the person, for each command.
@@ -310,7 +311,7 @@ func (p *planner) memoryOf(n *survey.Node) (used, limit int64) {
 	if err != nil {
 		return n.Memory, n.MemoryMost
 	}
-	return info.Number("used_memory"), info.Number("maxmemory")
+	return info.Memory.Used, info.Memory.Max
 }
 
 // memoryAt returns the memory that the data of source would take at target, which may not compress values.
@@ -322,11 +323,11 @@ func (p *planner) memoryAt(source, target *survey.Node) int64 {
 	if err != nil {
 		return source.Memory
 	}
-	if from.PlainMemory() == from.Number("used_memory") || target.State == survey.Silent {
-		return from.PlainMemory()
+	if from.Memory.Plain() == from.Memory.Used || target.State == survey.Silent {
+		return from.Memory.Plain()
 	}
 	to, _ := p.info(p.ctx, target.Address) // without a reply, the target counts as one that does not compress
-	return from.MemoryAt(to)
+	return from.Memory.At(to.Memory)
 }
 
 // keysOf returns the key count of a server, as memoryOf does its memory. For a server that does not answer it is the last one seen.

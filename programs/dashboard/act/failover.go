@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -49,7 +50,7 @@ func (p *planner) failover() error {
 	}
 	promoted := func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, heir.Address)
-		return info["role"] == "master", err
+		return info.IsMaster(), err
 	}
 	switch {
 	case len(g.Sentinels) > 0:
@@ -141,7 +142,11 @@ func (p *planner) checkHandover(old, heir *survey.Node) error {
 func (p *planner) hasLastCopy(master, replica *survey.Node) bool {
 	own, ownErr := p.info(p.ctx, master.Address)
 	info, err := p.info(p.ctx, replica.Address)
-	return err == nil && ownErr == nil && own.Keys() == 0 && own["loading"] != "1" && info.Keys() > 0 && !master.HasMember(replica) && !survey.SameHistory(info, own)
+	if err != nil || ownErr != nil || master.HasMember(replica) {
+		return false
+	}
+	staysEmpty := own.Keys() == 0 && !own.Persistence.Loading && !own.Recovering
+	return staysEmpty && info.Keys() > 0 && lineage.Compare(info.Position, own.Position) == lineage.Unrelated
 }
 
 // risksOfLastCopy names what is lost and what comes back when a replica replaces a master that is empty, or was when it was last seen,
@@ -182,14 +187,14 @@ func (p *planner) risksOfLastCopy(g *survey.Group, old *survey.Node) {
 
 // haveSeveralHistories reports whether some servers have keys from replication histories whose offsets cannot be compared.
 func (p *planner) haveSeveralHistories(addresses []string) bool {
-	var first client.Info
+	var first lineage.Position
 	for _, address := range addresses {
 		info, _ := p.info(p.ctx, address) // no keys after an error
 		switch {
 		case info.Keys() == 0:
-		case first == nil:
-			first = info
-		case !survey.SameHistory(first, info):
+		case !first.Known():
+			first = info.Position
+		case lineage.Compare(first, info.Position) == lineage.Unrelated:
 			return true
 		}
 	}
@@ -205,7 +210,7 @@ func (p *planner) unlessAborted(master string, promoted func(context.Context) (b
 			return true, err
 		}
 		info, _ := p.info(ctx, master) // a master that does not answer is asked again
-		if info["role"] == "master" && !topology.IsFailingOver(info) {
+		if info.IsMaster() && !info.MayBeFailingOver() {
 			return true, text.Say("error.aborted", master)
 		}
 		return false, err
@@ -264,7 +269,7 @@ func (p *planner) mustSuitSentinels(g *survey.Group, address string) error {
 		hosts := []string{master}
 		replicas, _ := reach.Once(p.ctx, sentinel, p.Login, "SENTINEL", "SLAVES", watchedName(g)) // the person may lack the permission
 		for _, e := range replicas.Elems {
-			hosts = append(hosts, client.Fields(e)["ip"])
+			hosts = append(hosts, topology.ParseInstance(e).Host)
 		}
 		if at := slices.IndexFunc(hosts, reach.IsLoopback); at >= 0 {
 			return text.Say("error.loopback.sentinel", address, sentinel, hosts[at])
@@ -366,9 +371,10 @@ func (p *planner) risksOfOlderData(g *survey.Group, heir *survey.Node, byOffset 
 			continue
 		}
 		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
-		unrelated := other["master_replid"] != own["master_replid"]
-		ahead := other.Number("slave_repl_offset") > own.Number("slave_repl_offset") && (other.Keys() > 0 || survey.SameHistory(other, own))
-		if byOffset && ahead || unrelated && other.Keys() > own.Keys() {
+		moreKeys := other.Position.OtherStream(own.Position) && other.Keys() > own.Keys()
+		unrelated := lineage.Compare(other.Position, own.Position) == lineage.Unrelated // where that is unknown, offsets count
+		ahead := other.Link.Offset > own.Link.Offset && (other.Keys() > 0 || !unrelated)
+		if (byOffset && ahead) || moreKeys {
 			p.risk("risk.heir.behind", address, other.Keys(), heir.Address, own.Keys())
 		}
 	}
@@ -409,7 +415,7 @@ func (p *planner) risksOfPromotion(g *survey.Group, heir *survey.Node) {
 // riskOfOldVersion warns if the master has sent writes that the replica's version cannot apply. Its offset does not show that.
 func (p *planner) riskOfOldVersion(master, heir *survey.Node) {
 	info, _ := p.info(p.ctx, master.Address) // nothing is known about a master that does not answer
-	for entry := range strings.SplitSeq(info["slaves_too_old"], ",") {
+	for entry := range strings.SplitSeq(info.Backlog.TooOld, ",") {
 		address, _, _ := strings.Cut(entry, " ") // the version follows
 		if address != "" && p.picture.Resolve(address) == heir {
 			p.risk("risk.heir.old", heir.Address, master.Address)
@@ -517,7 +523,7 @@ func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.No
 	for _, sentinel := range p.answering(g.Sentinels) {
 		// The epoch is read first, so the address is at least as new.
 		v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "MASTER", watchedName(g))
-		epoch := client.Fields(v).Number("config-epoch")
+		epoch := topology.ParseInstance(v).Epoch
 		if err != nil || epoch <= highest {
 			continue
 		}

@@ -3,9 +3,9 @@ package act
 import (
 	"slices"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/slot"
-	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/programs/dashboard/reach"
@@ -21,10 +21,10 @@ const lagFar = 1 << 20
 
 // risksOfOtherData names how the data of a replica differ from those of the master that it may replace without catching up.
 func (p *planner) risksOfOtherData(old, heir *survey.Node) {
-	id, offset := old.ReplID, old.LastOffset
+	at := old.Position
 	if old.State != survey.Silent { // the master is asked first, so that writes in between do not count as lag
 		if info, err := p.info(p.ctx, old.Address); err == nil {
-			id, offset = info["master_replid"], info.Number("master_repl_offset")
+			at = info.Position
 		}
 	}
 	own, err := p.info(p.ctx, heir.Address)
@@ -32,11 +32,11 @@ func (p *planner) risksOfOtherData(old, heir *survey.Node) {
 		p.riskOfUnreadHeir(heir)
 		return
 	}
-	linked := own["master_link_status"] == "up"
-	switch lag := offset - own.Number("slave_repl_offset"); {
-	case id != "" && id != own["master_replid"] && id != own["master_replid2"]:
+	linked := own.Link.Up
+	switch lag := at.Offset - own.Link.Offset; {
+	case at.Known() && !own.Position.Continues(at.ID): // a common former ID is not enough: the master may have been restored
 		p.risk("risk.heir.history", heir.Address, old.Address)
-	case id == "" && own["master_link_down_since_seconds"] == "-1":
+	case !at.Known() && own.Link.DownSec < 0:
 		p.risk("risk.heir.unsynced", heir.Address, old.Address)
 	case lag >= lagFar || lag > 0 && !linked:
 		p.risk("risk.heir.lag", heir.Address, old.Address, num.HumanBytes(lag))
@@ -60,7 +60,7 @@ func (p *planner) checkCatchUp(old, heir *survey.Node) error {
 	own, err := p.info(p.ctx, heir.Address)
 	switch {
 	case err != nil || old.HasMember(heir): // the steps report the error; a member fetches what it lacks
-	case own["master_link_status"] != "up":
+	case !own.Link.Up:
 		return text.Say("error.heir.link", heir.Address, old.Address)
 	case known && own.Keys() < had-had/10:
 		p.risksOfLostKeys(old, heir)
@@ -71,23 +71,23 @@ func (p *planner) checkCatchUp(old, heir *survey.Node) error {
 // sentinelHeirs returns the replicas among which Sentinels choose, and the one that they prefer: by priority, and only then by
 // offset. The Sentinels have their own login, so a replica that refuses the dashboard's counts, too.
 func (p *planner) sentinelHeirs(g *survey.Group) (heirs []*survey.Node, first *survey.Node) {
-	var lowest, highest int64 // priority and offset of first
+	var best nodeinfo.Link // of first
 	for _, address := range p.answering(g.Replicas) {
 		n := p.picture.Node(address)
 		if n.Master != g.Master { // Sentinels do not know a replica's replica
 			continue
 		}
 		info, _ := p.info(p.ctx, address) // empty after an error
-		priority, offset := info.Number("slave_priority"), info.Number("slave_repl_offset")
-		if info["slave_priority"] == "" && n.Works() && !n.Unwanted { // it refuses the person, or is a former master
+		priority, offset := info.Link.Priority, info.Link.Offset
+		if !info.IsReplica() && n.Works() && !n.Unwanted { // it refuses the person, or is a former master
 			heirs = append(heirs, n)
 		}
-		if priority == 0 {
+		if !info.IsReplica() || priority == 0 {
 			continue
 		}
 		heirs = append(heirs, n)
-		if first == nil || priority < lowest || priority == lowest && offset > highest {
-			first, lowest, highest = n, priority, offset
+		if first == nil || priority < best.Priority || (priority == best.Priority && offset > best.Offset) {
+			first, best = n, info.Link
 		}
 	}
 	return heirs, first
@@ -99,12 +99,12 @@ func (p *planner) riskOfRefusal(sentinel string, g *survey.Group) {
 	if err != nil {
 		return // the failover's own step reports this
 	}
-	master := client.Fields(v)
-	downMostMs := 10*master.Number("down-after-milliseconds") + master.Number("s-down-time")
+	master := topology.ParseInstance(v)
+	downMostMs := 10*master.DownAfterMs + master.DownMs
 	heirs, _ := p.sentinelHeirs(g)
 	isRecent := func(n *survey.Node) bool {
 		info, _ := p.info(p.ctx, n.Address) // a replica that does not tell counts as recent
-		return info.Number("master_link_down_since_seconds")*1000 <= downMostMs
+		return info.Link.DownSec*1000 <= downMostMs
 	}
 	if !slices.ContainsFunc(heirs, isRecent) {
 		p.risk("risk.sentinel.refusal", g.Master)

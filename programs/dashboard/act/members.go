@@ -2,13 +2,13 @@ package act
 
 import (
 	"context"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"kvorum/admin"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
@@ -80,9 +80,9 @@ func (p *planner) add() error {
 
 // riskOfSmallerReplica warns if the master's data exceed the maxmemory of a new replica. Sentinels and a cluster promote a replica
 // without any plan.
-func (p *planner) riskOfSmallerReplica(address string, info, master client.Info) {
-	used, limit := master.MemoryAt(info), info.Number("maxmemory")
-	alike := limit == master.Number("maxmemory") && info["maxmemory_policy"] == master["maxmemory_policy"] && used == master.Number("used_memory")
+func (p *planner) riskOfSmallerReplica(address string, info, master nodeinfo.Status) {
+	used, limit := master.Memory.At(info.Memory), info.Memory.Max
+	alike := limit == master.Memory.Max && info.Memory.Policy == master.Memory.Policy && used == master.Memory.Used
 	if limit > 0 && limit <= used && !alike {
 		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
@@ -104,7 +104,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if err != nil {
 		return err
 	}
-	if info["role"] == "" || info["cluster_enabled"] == "1" || info["pool_kind"] != "" {
+	if !info.HasRole() || info.Clustered || info.PoolKind != "" {
 		return text.Say("error.server", address)
 	}
 	before, err := p.info(p.ctx, g.Master)
@@ -112,12 +112,12 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		return err
 	}
 	// A server has many addresses, and one run_id.
-	if id := info["run_id"]; id != "" && id == before["run_id"] {
+	if id := info.RunID; id != "" && id == before.RunID {
 		return text.Say("error.member", g.Master)
 	}
 	for _, n := range p.picture.Nodes {
 		own := p.picture.GroupOf(n.Address)
-		same := n.Address == address || n.RunID != "" && n.RunID == info["run_id"]
+		same := n.Address == address || n.RunID != "" && n.RunID == info.RunID
 		// Only a master without Sentinels may change its group: that is how a split brain ends.
 		if same && (n.Role != survey.Master || own == g || own != nil && len(own.Sentinels) > 0) {
 			return text.Say("error.member", n.Address)
@@ -135,20 +135,20 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if len(replicas) > 0 {
 		p.risk("risk.replace.replicas", address, strings.Join(replicas, ", "))
 	}
-	if master := reach.Join(info["master_host"], info["master_port"]); master != "" && master != g.Master {
+	if master := reach.At(info.Link.Host, info.Link.Port); master != "" && master != g.Master {
 		p.risk("risk.leaves", address, master)
 	}
 	isAdded := func(backend string) bool {
 		n := p.picture.Resolve(backend)
-		return backend == address || n != nil && n.RunID != "" && n.RunID == info["run_id"]
+		return backend == address || n != nil && n.RunID != "" && n.RunID == info.RunID
 	}
 	for _, proxy := range p.picture.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
 		p.risk("risk.backend", address, proxy.Address)
 	}
-	if before["sync_promise"] != "" && info["sync_promise"] == "" {
+	if before.Group.On && !info.Group.On {
 		p.risk("risk.add.outsider", address)
 	}
-	if info.Number("sync_members") > 1 && info["sync_group"] != before["sync_group"] {
+	if info.Group.Size > 1 && info.Group.Name != before.Group.Name {
 		p.risk("risk.add.group", address)
 	}
 	p.riskOfSmallerReplica(address, info, before)
@@ -159,28 +159,28 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if err := p.follow(address, g.Master); err != nil {
 		return err
 	}
-	p.maybeRewrite(address, info["config_file"] != "", p.Login)
+	p.maybeRewrite(address, info.ConfigFile != "", p.Login)
 	p.awaitFirstSync(address, g.Master, before)
 	return nil
 }
 
 // awaitFirstSync adds a step that waits until a new replica has loaded its master's data, or has been at one full resync for a long
 // time. before is the master's INFO without that replica.
-func (p *planner) awaitFirstSync(address, master string, before client.Info) {
+func (p *planner) awaitFirstSync(address, master string, before nodeinfo.Status) {
 	const longSync, attemptsMost = time.Minute, 3
 	var began time.Time
 	var fullSyncs int64
 	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
 		info, err := p.info(ctx, address)
-		if why := info["master_sync_last_error"]; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
+		if why := info.Link.LastError; strings.Contains(why, "NOAUTH") || strings.Contains(why, "WRONGPASS") {
 			return true, text.Say("error.masterauth", address)
 		}
 		if err != nil {
 			return false, err
 		}
 		now, err := p.info(ctx, master)
-		linked := info["master_link_status"] == "up"
-		if linked && now["run_id"] == before["run_id"] && !survey.SameHistory(info, now) {
+		linked := info.Link.Up
+		if linked && now.RunID == before.RunID && nodeinfo.CannotBeLinked(info, now) {
 			return true, text.Say("error.misled", address, master)
 		}
 		if linked {
@@ -190,13 +190,13 @@ func (p *planner) awaitFirstSync(address, master string, before client.Info) {
 			return false, err
 		}
 		if began.IsZero() {
-			began, fullSyncs = time.Now(), now.Number("sync_full")
+			began, fullSyncs = time.Now(), now.Backlog.FullSyncs
 		}
-		attempts := now.Number("sync_full") - fullSyncs
-		if attempts >= attemptsMost+before.Number("connected_slaves") { // the other replicas may resync, too
+		attempts := now.Backlog.FullSyncs - fullSyncs
+		if attempts >= attemptsMost+before.ReplicaCount { // the other replicas may resync, too
 			return true, text.Say("error.resyncs", address, master)
 		}
-		busy := info["master_sync_in_progress"] == "1" || info["loading"] == "1"
+		busy := info.Link.Syncing || info.Persistence.Loading
 		return busy && attempts <= 1 && time.Since(began) > longSync, nil
 	})
 }
@@ -363,9 +363,9 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 func (p *planner) forgetMember(gone *survey.Node) {
 	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
 		info, _ := p.info(p.ctx, master.Address) // the master removes a member that stays away by itself, too
-		for _, pairs := range info.Numbered("sync_member") {
-			if reach.Join(pairs["ip"], pairs["port"]) == gone.Address {
-				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", pairs["id"]})
+		for _, member := range info.Group.Members {
+			if reach.At(member.Host, member.Port) == gone.Address {
+				p.send(text.Say("step.forget.member", master.Address, gone.Address), master.Address, []string{"SYNCGROUP", "FORGET", member.ID})
 			}
 		}
 	}
@@ -484,11 +484,9 @@ func (p *planner) maybeAwaitUnlisted(gone *survey.Node) {
 }
 
 // replicasIn returns the addresses of the replicas that INFO lists, sorted.
-func replicasIn(info client.Info) (addresses []string) {
-	for name, value := range info {
-		if pairs := client.Pairs(value); strings.TrimRight(name, "0123456789") == "slave" {
-			addresses = append(addresses, net.JoinHostPort(pairs["ip"], pairs["port"]))
-		}
+func replicasIn(info nodeinfo.Status) (addresses []string) {
+	for _, replica := range info.Replicas {
+		addresses = append(addresses, replica.Address())
 	}
 	slices.Sort(addresses)
 	return addresses

@@ -109,7 +109,7 @@ func (p *planner) isFrozen(n *survey.Node) bool {
 		return false
 	}
 	info, _ := p.info(p.ctx, n.Address) // examine reports a server that does not answer
-	return info["master_port"] == "0"
+	return info.IsReplica() && info.Link.Port == 0
 }
 
 // examine reads a server's current value, and returns an error if the server would reject the new one.
@@ -272,7 +272,7 @@ func (p *planner) riskOfLimit(name string, n *survey.Node) {
 	case "maxclients":
 		// Redis also counts its replicas and the links of the cluster bus. The action needs a connection of its own to save the value.
 		info, _ := p.info(p.ctx, n.Address) // the picture has the clients of a server that does not answer now
-		if have := n.Clients + info.Number("connected_slaves") + info.Number("cluster_connections"); count <= have+1 {
+		if have := n.Clients + info.ReplicaCount + info.BusLinks; count <= have+1 {
 			p.risk("risk.maxclients", n.Address, have)
 		}
 	case "min-replicas-to-write", "min-slaves-to-write":
@@ -300,11 +300,11 @@ func (p *planner) riskOfMaxmemory(n *survey.Node, limit int64) {
 		return
 	}
 	info, err := p.info(p.ctx, n.Address)
-	switch used := info.Number("used_memory"); {
-	case err != nil || info["loading"] == "1":
+	switch used := info.Memory.Used; {
+	case err != nil || info.Persistence.Loading:
 		p.risk("risk.maxmemory.unknown", n.Address)
 	case limit > used:
-	case info["role"] == "master":
+	case info.IsMaster():
 		p.risk("risk.maxmemory", n.Address, num.HumanBytes(used))
 	case p.Node != "": // otherwise its master gets the same limit, and a warning
 		p.risk("risk.maxmemory.replica", n.Address, num.HumanBytes(used), num.HumanBytes(limit))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/dashboard/keys"
 	"kvorum/programs/dashboard/reach"
@@ -27,21 +28,22 @@ func (p *planner) save() error {
 	if err != nil {
 		return err
 	}
-	finished := func(status string) func(context.Context) (bool, error) {
+	finished := func(failed func(nodeinfo.Persistence) bool) func(context.Context) (bool, error) {
 		return func(ctx context.Context) (bool, error) {
 			info, err := p.info(ctx, n.Address)
-			done := info["rdb_bgsave_in_progress"] == "0" && info["aof_rewrite_in_progress"] == "0" && info["aof_rewrite_scheduled"] == "0"
-			if done && info[status] != "ok" {
+			busy := info.Persistence.Saving || info.Persistence.Rewriting || info.Persistence.RewriteScheduled
+			done := err == nil && !busy
+			if done && failed(info.Persistence) {
 				return true, text.Say("error.save", n.Address)
 			}
 			return done, err
 		}
 	}
 	p.send(text.Say("step.save", n.Address), n.Address, []string{"BGSAVE"})
-	p.await(text.Say("step.await.save"), finished("rdb_last_bgsave_status"))
-	if info["aof_last_bgrewrite_status"] == "err" {
+	p.await(text.Say("step.await.save"), finished(func(s nodeinfo.Persistence) bool { return s.SaveFailed }))
+	if info.Persistence.RewriteFailed {
 		p.send(text.Say("step.log", n.Address), n.Address, []string{"BGREWRITEAOF"})
-		p.await(text.Say("step.await.save"), finished("aof_last_bgrewrite_status"))
+		p.await(text.Say("step.await.save"), finished(func(s nodeinfo.Persistence) bool { return s.RewriteFailed }))
 	}
 	return nil
 }

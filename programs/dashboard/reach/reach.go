@@ -76,6 +76,9 @@ func Join(host, port string) string {
 	return net.JoinHostPort(host, port)
 }
 
+// At is Join for a port that is a number.
+func At(host string, port int) string { return Join(host, strconv.Itoa(port)) }
+
 // Split returns the host and the port of an address. An IPv6 address may lack its brackets.
 func Split(address string) (host, port string) {
 	colon := strings.LastIndexByte(address, ':')

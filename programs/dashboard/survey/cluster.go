@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
@@ -38,18 +38,16 @@ func (p *probe) askCluster(r *report) error {
 	if r.cluster == nil {
 		return nil // the node is loading its data
 	}
-	summary := r.info["role"] + r.info["master_host"] + r.info["master_port"]
-	for _, name := range []string{"state", "slots_assigned", "slots_pfail", "slots_fail", "known_nodes", "size", "current_epoch", "my_epoch"} {
-		summary += " " + r.cluster["cluster_"+name]
-	}
-	if !p.listsDue(summary) {
+	state := *r.cluster
+	state.Group = nodeinfo.Group{} // CLUSTER NODES does not show it
+	if !p.listsDue(fmt.Sprintln(r.info.Role, r.info.Link.Host, r.info.Link.Port, state)) {
 		return nil
 	}
 	v, err := p.conn.Do("CLUSTER", "NODES")
 	if err != nil {
 		return err
 	}
-	view := &clusterView{author: p.member, epoch: r.cluster.Number("cluster_current_epoch")}
+	view := &clusterView{author: p.member, epoch: r.cluster.CurrentEpoch}
 	view.lines, err = nodetable.Parse(string(v.Str))
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
@@ -66,8 +64,7 @@ func (p *probe) askCluster(r *report) error {
 		}
 	}
 	r.view = view
-	major, _, _ := strings.Cut(r.info["valkey_version"], ".")
-	if valkey, _ := strconv.Atoi(major); r.info["role"] == "master" && (r.info["kvorum_version"] != "" || valkey >= 9) {
+	if r.info.IsMaster() && (r.info.Product == nodeinfo.Kvorum || r.info.Is(nodeinfo.Valkey, 9, 0)) {
 		return p.askMoves(&view.own)
 	}
 	return nil
@@ -109,7 +106,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
 		known := old.lines.ByID(view.own.id) != nil
-		cutOff := view.author.cluster["cluster_state"] != "ok" && old.author.cluster["cluster_state"] == "ok"
+		cutOff := !view.author.cluster.OK && old.author.cluster.OK
 		if !known || cutOff || view.epoch < old.epoch && time.Since(s.viewAt) < time.Minute {
 			return
 		}

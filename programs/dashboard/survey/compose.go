@@ -3,8 +3,10 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 )
@@ -37,7 +39,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 			n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
 		}
 		// Sentinels may list a replica under another master than it names itself.
-		if master := p.Resolve(reach.Join(n.member.info["master_host"], n.member.info["master_port"])); master != nil && !p.Cluster {
+		if master := p.Resolve(reach.At(n.member.info.Link.Host, n.member.info.Link.Port)); master != nil && !p.Cluster {
 			n.misled = n.member.isMisled(master.member) && master.Address == n.Master
 			n.replaced, n.follows = n.member.noteMaster(master.member), master.Address
 			n.waited = n.member.waitedFor != nil
@@ -112,57 +114,55 @@ func (p *Picture) assumeMasters() {
 // node returns what a member says about itself. A member that does not answer keeps its last role, and has no figures.
 func (m *member) node() *Node {
 	info := m.info
-	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info["config_file"] != "", member: m}
-	n.Promises, n.syncID = info["sync_promise"] != "", info["sync_id"]
-	n.Kvorum, n.HasShared = info["kvorum_version"] != "", info["shared_digest"] != ""
-	for _, fields := range info.Numbered("sync_member") {
-		n.syncMembers = append(n.syncMembers, fields["id"])
+	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info.ConfigFile != "", member: m}
+	n.Promises, n.syncID = info.Group.On, info.Group.MemberID
+	n.Kvorum, n.HasShared = info.Product == nodeinfo.Kvorum, info.Shared.Digest != ""
+	for _, peer := range info.Group.Members {
+		n.syncMembers = append(n.syncMembers, peer.ID)
 	}
 	if !isProxy(info) {
-		n.RunID, n.LastKeys = info["run_id"], info.Keys()
-		n.ReplID, n.LastOffset, n.HadAOF = info["master_replid"], info.Number("master_repl_offset"), info["aof_enabled"] == "1"
+		n.RunID, n.LastKeys = info.RunID, info.Keys()
+		n.Position, n.HadAOF = info.Position, info.Persistence.AOF
 	}
 	switch {
 	case isProxy(info):
 		n.Role = Proxy
-		for address, backend := range Backends(info) {
+		for address, backend := range m.backends {
 			n.Backends = append(n.Backends, address)
 			if backend["role"] == "master" {
 				n.masters = append(n.masters, address)
 			}
 		}
 		slices.Sort(n.masters)
-		if info["pool_kind"] == "fixed" {
+		if info.PoolKind == "fixed" {
 			n.pinned = n.masters
 		}
-	case isSentinel(info):
+	case info.Mode == nodeinfo.Sentinel:
 		n.Role = Sentinel
-	case info["role"] == "master":
+	case info.IsMaster():
 		n.Role = Master
-	case info["role"] == "slave":
-		n.Role, n.Master = Replica, reach.Join(info["master_host"], info["master_port"])
+	case info.IsReplica():
+		n.Role, n.Master = Replica, reach.At(info.Link.Host, info.Link.Port)
 	}
-	for _, product := range []string{"redis", "valkey", "kvorum"} {
-		if version := info[product+"_version"]; version != "" && n.Role != Proxy {
-			n.Version = product + " " + text.Line(text.Head(version, 40))
-		}
+	if info.Version != "" && n.Role != Proxy {
+		n.Version = strings.ToLower(string(info.Product)) + " " + text.Line(text.Head(string(info.Version), 40))
 	}
 	if m.state != Answers {
 		return n
 	}
 	switch {
 	case n.Role != Replica:
-	case info["master_link_status"] == "up":
+	case info.Link.Up:
 		n.Link = "up"
-	case info["master_sync_in_progress"] == "1":
+	case info.Link.Syncing:
 		n.Link = "sync"
 	default:
 		n.Link = "down"
 	}
-	n.offset, n.Unwanted = info.Number("slave_repl_offset"), info["slave_priority"] == "0"
+	n.offset, n.Unwanted = info.Link.Offset, info.Link.Priority == 0
 	n.Figures = m.figures()
 	if n.Role != Proxy {
-		n.Databases = info.Databases()
+		n.Databases = info.Databases
 	}
 	return n
 }
@@ -173,7 +173,7 @@ func (s *Survey) nameOf(p *Picture) string {
 	name := s.options.Name
 	for _, n := range p.Nodes {
 		if n.Role == Proxy {
-			name = cmp.Or(name, n.member.info["pool"])
+			name = cmp.Or(name, n.member.fields["pool"])
 		}
 	}
 	if name == "" && len(p.Groups) == 1 && len(p.Groups[0].Sentinels) > 0 {

@@ -13,7 +13,7 @@ import (
 
 // waitsForData reports whether a replica keeps its data, and does not replicate, because its master has come back empty.
 func (m *member) waitsForData() bool {
-	return m.info["master_link_status"] == "down" && strings.Contains(m.info["master_sync_last_error"], "the master is empty")
+	return m.info.IsReplica() && !m.info.Link.Up && strings.Contains(m.info.Link.LastError, "the master is empty")
 }
 
 // noteMaster remembers a replica's master and whether it waits for its data. It reports whether it has now replaced its own with them.
@@ -22,11 +22,11 @@ func (m *member) noteMaster(master *member) (replaced bool) {
 	switch {
 	case m.state != Answers:
 	case m.waitsForData():
-		if m.waitedFor != master || master.info["role"] == "master" {
+		if m.waitedFor != master || master.info.IsMaster() {
 			m.waitedFor, m.waitsSince = master, master.at
 		}
 		master.refusedAt = master.at
-	case m.info["master_link_status"] == "up":
+	case m.info.Link.Up:
 		replaced = m.waitedFor == master && !master.followsSince.After(m.waitsSince) // not if it has since been made a replica of a copy
 		m.waitedFor = nil
 	}
@@ -43,7 +43,7 @@ func (d *diagnosis) keepsLastCopy(n *Node) bool {
 // unseen, may have missed a FLUSHALL, or may have been promoted. So the problem lists them, and offers no fix.
 func (d *diagnosis) emptied(g *Group, master *Node) {
 	replicas := d.Where(func(n *Node) bool { return slices.Contains(g.Replicas, n.Address) })
-	if !slices.ContainsFunc(replicas, d.keepsLastCopy) {
+	if master.member.info.Recovering || !slices.ContainsFunc(replicas, d.keepsLastCopy) {
 		return
 	}
 	says := text.Say("problem.empty", master.Address)
@@ -57,8 +57,8 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 			copies = append(copies, n.Address+" ?")
 			continue
 		}
-		copies = append(copies, fmt.Sprintf("%s role=%s keys=%d offset=%d replid=%.8s", n.Address, info["role"], info.Keys(),
-			cmp.Or(info.Number("slave_repl_offset"), info.Number("master_repl_offset")), info["master_replid"]))
+		copies = append(copies, fmt.Sprintf("%s role=%s keys=%d offset=%d replid=%.8s", n.Address, info.Role, info.Keys(),
+			cmp.Or(info.Link.Offset, info.Position.Offset), info.Position.ID))
 	}
 	d.add(Bad, master, says, strings.Join(copies, "; "))
 }
@@ -66,10 +66,8 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 // FormerReplicas returns the masters that have been replicas of a group's master, or that continue the history of one of its replicas.
 func (p *Picture) FormerReplicas(g *Group) []*Node {
 	return p.Where(func(n *Node) bool {
-		before := n.member.info["master_replid2"]
-		continues := func(replica string) bool {
-			return before != "" && p.Node(replica).member.info["master_replid"] == before
-		}
+		before := n.member.info.Position.Parent()
+		continues := func(replica string) bool { return before.SameStream(p.Node(replica).member.info.Position) }
 		return n.Role == Master && n.Address != g.Master && (n.member.followed == p.Node(g.Master).member || slices.ContainsFunc(g.Replicas, continues))
 	})
 }

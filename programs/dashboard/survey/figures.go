@@ -38,13 +38,13 @@ type load struct {
 }
 
 func markOf(r *report) mark {
-	errorCount := func(code string) int64 { return client.Info(client.Pairs(r.info["errorstat_"+code])).Number("count") }
+	errorCount := func(code string) int64 { return client.Pairs(r.fields["errorstat_"+code]).Number("count") }
 	if isProxy(r.info) {
 		return mark{at: r.at}
 	}
 	return mark{
-		at: r.at, offset: r.info.Number("master_repl_offset"), fullSyncs: r.info.Number("sync_full"), turnedAway: r.info.Number("rejected_connections"),
-		badPsyncs:   r.info.Number("sync_partial_err"),
+		at: r.at, offset: r.info.Position.Offset, fullSyncs: r.info.Backlog.FullSyncs, turnedAway: r.fields.Number("rejected_connections"),
+		badPsyncs:   r.info.Backlog.PartialErrors,
 		outOfMemory: errorCount("OOM"), noReplicas: errorCount("NOREPLICAS"),
 	}
 }
@@ -54,15 +54,15 @@ func markOf(r *report) mark {
 var housekeeping = []string{"info", "ping", "hello", "auth", "client", "cluster", "config", "pubsub", "replconf", "psync", "sync", "syncgroup", "role"}
 
 func loadOf(r *report) load {
-	info, l := r.info, load{at: r.at}
+	info, l := r.fields, load{at: r.at}
 	cpuSeconds := func(prefix string) float64 {
 		system, _ := strconv.ParseFloat(info[prefix+"used_cpu_sys"], 64) // a server that does not tell counts as idle
 		user, _ := strconv.ParseFloat(info[prefix+"used_cpu_user"], 64)
 		return system + user
 	}
-	if isProxy(info) {
+	if isProxy(r.info) {
 		l.cpuSeconds = cpuSeconds("proxy_")
-		for _, b := range Backends(info) {
+		for _, b := range r.backends {
 			l.requests += b.Number("requests")
 			l.faults += b.Number("faults")
 			l.calls += b.Number("replies")
@@ -109,8 +109,8 @@ func failedSaves(info client.Info) (failed []string) {
 
 // figures returns the figures of a member that answers.
 func (m *member) figures() Figures {
-	info, f := m.info, m.rates()
-	if isProxy(info) {
+	info, f := m.fields, m.rates()
+	if isProxy(m.info) {
 		f.Clients, f.Memory = info.Number("proxy_connected_clients"), info.Number("proxy_used_memory_rss")
 		return f
 	}
@@ -162,8 +162,8 @@ func (m *member) grown(span time.Duration, counter func(*mark) int64) int64 {
 // Offsets can be compared only within one replication ID. A replica that awaits its full resync, or a former master that has just
 // returned, has no such offset, and its lag is not known.
 func behind(replica, master *member) (bytes, ms int64, known bool) {
-	offset, err := strconv.ParseInt(replica.info["slave_repl_offset"], 10, 64)
-	if err != nil || replica.info["master_sync_in_progress"] == "1" || replica.info["master_replid"] != master.info["master_replid"] {
+	offset := replica.info.Link.Offset
+	if !replica.info.IsReplica() || replica.info.Link.Syncing || replica.info.Position.OtherStream(master.info.Position) {
 		return 0, 0, false
 	}
 	for _, k := range slices.Backward(master.marks) {

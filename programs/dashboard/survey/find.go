@@ -5,10 +5,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 )
 
@@ -85,7 +83,7 @@ func (s *Survey) find() []*ring {
 		if m.state == Answers {
 			anybody = true
 			stale := m.at.Add(-m.took).Before(s.forgotAt) // the answer may name a server that has been removed since
-			for _, address := range neighbours(m.info) {
+			for _, address := range m.neighbours() {
 				if !stale || s.members[s.canonical(address)] != nil {
 					name(address, false, false)
 				}
@@ -119,8 +117,8 @@ func (s *Survey) dropRetired() {
 		if !isProxy(proxy.info) {
 			continue
 		}
-		backends := Backends(proxy.info)
-		if proxy.pooled == nil || proxy.info["pool_kind"] == "cluster" {
+		backends := proxy.backends
+		if proxy.pooled == nil || proxy.info.PoolKind == "cluster" {
 			proxy.pooled = map[string]bool{}
 		}
 		for address := range backends {
@@ -130,7 +128,7 @@ func (s *Survey) dropRetired() {
 			m := s.members[s.canonical(address)]
 			switch {
 			case m == nil || len(backends) == 0: // a proxy that has just started may not know its masters yet
-			case m.info["master_link_status"] == "up": // a failover may make it the master again
+			case m.info.Link.Up: // a failover may make it the master again
 				delete(proxy.pooled, address)
 			default:
 				pooled = append(pooled, m)
@@ -138,12 +136,12 @@ func (s *Survey) dropRetired() {
 		}
 	}
 	for _, m := range pooled {
-		if used[m] || m.info["role"] != "master" {
+		if used[m] || !m.info.IsMaster() {
 			continue
 		}
 		family := []*member{m}
 		for i := 0; i < len(family); i++ {
-			for _, address := range neighbours(family[i].info) {
+			for _, address := range family[i].neighbours() {
 				if other := s.members[s.canonical(address)]; other != nil && !slices.Contains(family, other) {
 					family = append(family, other)
 				}
@@ -170,19 +168,16 @@ func compareAddresses(a, b string) int {
 }
 
 // neighbours returns the addresses that INFO names: the servers of a proxy, or the master and the replicas of a server.
-func neighbours(info client.Info) (addresses []string) {
-	if info["cluster_enabled"] == "1" {
+func (m *member) neighbours() (addresses []string) {
+	if m.info.Clustered {
 		return nil // CLUSTER NODES names them
 	}
-	addresses = append(addresses, reach.Join(info["master_host"], info["master_port"]))
-	for name, value := range info {
-		switch strings.TrimRight(name, "0123456789") {
-		case "slave":
-			pairs := client.Pairs(value)
-			addresses = append(addresses, reach.Join(pairs["ip"], pairs["port"]))
-		case "server":
-			addresses = append(addresses, reach.Join(reach.Split(client.Pairs(value)["address"])))
-		}
+	addresses = append(addresses, reach.At(m.info.Link.Host, m.info.Link.Port))
+	for _, replica := range m.info.Replicas {
+		addresses = append(addresses, reach.At(replica.Host, replica.Port))
+	}
+	for address := range m.backends {
+		addresses = append(addresses, reach.Join(reach.Split(address)))
 	}
 	return addresses
 }
@@ -190,7 +185,7 @@ func neighbours(info client.Info) (addresses []string) {
 // mergeAliases keeps one member for a server that has answered under two addresses: the one that other servers use.
 func (s *Survey) mergeAliases() {
 	maps.DeleteFunc(s.aliases, func(_ string, a *alias) bool {
-		return s.members[a.member.address] != a.member || a.member.info["run_id"] != a.runID
+		return s.members[a.member.address] != a.member || a.member.info.RunID != a.runID
 	})
 	rank := func(m *member) (n int) {
 		for _, counts := range []bool{m.managed, m.named, !slices.Contains(s.options.Seeds, m.address)} {
@@ -202,7 +197,7 @@ func (s *Survey) mergeAliases() {
 	}
 	byRunID := map[string]*member{}
 	for _, m := range s.sorted {
-		runID := m.info["run_id"]
+		runID := m.info.RunID
 		if runID == "" || isProxy(m.info) || m.state != Answers || s.members[m.address] != m { // a proxy repeats the ID of a master
 			continue
 		}

@@ -3,10 +3,9 @@ package survey
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"kvorum/client"
+	"kvorum/base/nodeinfo"
 	"kvorum/programs/dashboard/reach"
 )
 
@@ -14,29 +13,21 @@ import (
 // behind a tunnel or a port mapping.
 
 // localize puts the host of a remote server in place of the loopback addresses in its INFO.
-func localize(info client.Info, host string) {
-	if reach.IsLoopback(info["master_host"]) {
-		info["master_host"] = host
+func (r *report) localize(host string) {
+	if reach.IsLoopback(r.info.Link.Host) {
+		r.info.Link.Host = host
 	}
-	for name, value := range info {
-		switch strings.TrimRight(name, "0123456789") {
-		case "slave":
-			if ip := client.Pairs(value)["ip"]; reach.IsLoopback(ip) {
-				info[name] = strings.Replace(value, "ip="+ip, "ip="+host, 1)
-			}
-		case "server":
-			address := client.Pairs(value)["address"]
-			if ip, port := reach.Split(address); reach.IsLoopback(ip) {
-				info[name] = strings.Replace(value, "address="+address, "address="+reach.Join(host, port), 1)
-			}
+	for i, replica := range r.info.Replicas {
+		if reach.IsLoopback(replica.Host) {
+			r.info.Replicas[i].Host = host
 		}
 	}
-}
-
-// SameHistory reports whether the INFO of two servers has a replication ID in common, or cannot tell.
-func SameHistory(a, b client.Info) bool {
-	idA, idB := a["master_replid"], b["master_replid"]
-	return idA == "" || idB == "" || idA == idB || idA == b["master_replid2"] || idB == a["master_replid2"]
+	for address, backend := range maps.Clone(r.backends) {
+		if ip, port := reach.Split(address); reach.IsLoopback(ip) {
+			delete(r.backends, address)
+			r.backends[reach.Join(host, port)] = backend
+		}
+	}
 }
 
 // doubt is the suspicion that the server at the address of a replica's master is another one.
@@ -54,14 +45,14 @@ func (m *member) isMisled(master *member) bool {
 	if d.master != master {
 		*d = doubt{master: master}
 	}
-	if SameHistory(m.info, master.info) || m.waitsForData() {
-		*d = doubt{master: master, cleared: d.cleared || m.info["master_replid"] != "" && m.info["master_replid"] == master.info["master_replid"]}
+	if !nodeinfo.CannotBeLinked(m.info, master.info) || m.waitsForData() {
+		*d = doubt{master: master, cleared: d.cleared || m.info.Position.SameStream(master.info.Position)}
 		return false
 	}
 	askedSince := func(m *member) bool { return m.at.Add(-m.took).After(d.since) }
 	switch {
 	case d.certain, d.cleared:
-	case m.info["master_link_status"] != "up" || m.state != Answers || master.state != Answers:
+	case !m.info.Link.Up || m.state != Answers || master.state != Answers:
 		d.since = time.Time{}
 	case d.since.IsZero():
 		d.since = time.Now()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"kvorum/base/lineage"
 	"kvorum/programs/dashboard/text"
 )
 
@@ -82,23 +83,22 @@ type Node struct {
 	Master  string `json:"master,omitempty"` // address that a replica follows
 	Link    string `json:"link,omitempty"`   // state of a replica's link to its master: up, sync or down
 	Figures
-	BehindBytes int64         `json:"behindBytes,omitempty"`
-	Slots       [][2]int      `json:"slots,omitempty"` // first and last slot of each range
-	SlotCount   int           `json:"slotCount,omitempty"`
-	Databases   map[int]int64 `json:"databases,omitempty"` // number of keys in each database that has some
-	ID          string        `json:"-"`                   // ID of the node in a cluster
-	Promises    bool          `json:"-"`                   // the server has min-sync-replicas
-	HasFile     bool          `json:"-"`                   // the server was started with a configuration file
-	RunID       string        `json:"-"`                   // run_id; a proxy has none of its own
-	Seed        bool          `json:"-"`                   // the dashboard was started with an address of this node
-	Backends    []string      `json:"-"`                   // addresses to which a proxy routes
-	LastKeys    int64         `json:"-"`                   // number of keys in the node's newest answer, however old that is
-	Unwanted    bool          `json:"-"`                   // replica-priority is 0
-	ReplID      string        `json:"-"`                   // replication ID in the node's newest answer, as LastKeys
-	LastOffset  int64         `json:"-"`                   // replication offset in that answer
-	Kvorum      bool          `json:"-"`                   // the server is kvorum
-	HasShared   bool          `json:"-"`                   // the server has shared entries
-	HadAOF      bool          `json:"-"`                   // the AOF was on in that answer
+	BehindBytes int64            `json:"behindBytes,omitempty"`
+	Slots       [][2]int         `json:"slots,omitempty"` // first and last slot of each range
+	SlotCount   int              `json:"slotCount,omitempty"`
+	Databases   map[int]int64    `json:"databases,omitempty"` // number of keys in each database that has some
+	ID          string           `json:"-"`                   // ID of the node in a cluster
+	Promises    bool             `json:"-"`                   // the server has min-sync-replicas
+	HasFile     bool             `json:"-"`                   // the server was started with a configuration file
+	RunID       string           `json:"-"`                   // run_id; a proxy has none of its own
+	Seed        bool             `json:"-"`                   // the dashboard was started with an address of this node
+	Backends    []string         `json:"-"`                   // addresses to which a proxy routes
+	LastKeys    int64            `json:"-"`                   // number of keys in the node's newest answer, however old that is
+	Unwanted    bool             `json:"-"`                   // replica-priority is 0
+	Position    lineage.Position `json:"-"`                   // in the node's newest answer, as LastKeys
+	Kvorum      bool             `json:"-"`                   // the server is kvorum
+	HasShared   bool             `json:"-"`                   // the server has shared entries
+	HadAOF      bool             `json:"-"`                   // the AOF was on in that answer
 
 	offset   int64    // how far a replica has followed its master
 	masters  []string // those of a proxy's Backends that are masters

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 )
@@ -28,19 +28,26 @@ type report struct {
 	at       time.Time
 	took     time.Duration
 	err      error
-	info     client.Info
-	commands client.Info  // INFO commandstats; nil for a Sentinel or a proxy
-	cluster  client.Info  // CLUSTER INFO; nil for a server that is no node of a cluster
-	view     *clusterView // CLUSTER NODES; nil if the node was not asked for its view
-	watches  []watch      // the masters of a Sentinel
-	sentinel string       // address of a Sentinel that has announced itself; the report says nothing else then
+	info     nodeinfo.Status
+	fields   client.Info             // the same INFO, for the metrics
+	backends map[string]client.Info  // of a proxy
+	commands client.Info             // INFO commandstats; nil for a Sentinel or a proxy
+	cluster  *nodeinfo.ClusterStatus // CLUSTER INFO; nil for a server that is no node of a cluster
+	view     *clusterView            // CLUSTER NODES; nil if the node was not asked for its view
+	watches  []watch                 // the masters of a Sentinel
+	sentinel string                  // address of a Sentinel that has announced itself; the report says nothing else then
 }
 
-func isSentinel(info client.Info) bool {
-	return info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel"
+// read takes the reply to INFO.
+func (r *report) read(text string) {
+	r.info, r.fields = nodeinfo.Parse(text), client.ParseInfo(text)
+	r.backends = Backends(r.fields)
+	if r.info.Recovering { // the replica from which it fetches is not its master
+		r.info.Role, r.info.Link = nodeinfo.Master, nodeinfo.Link{Priority: r.info.Link.Priority}
+	}
 }
 
-func isProxy(info client.Info) bool { return info["pool_kind"] != "" }
+func isProxy(info nodeinfo.Status) bool { return info.PoolKind != "" }
 
 // probe asks one server. All fields belong to the probe's goroutine.
 type probe struct {
@@ -159,26 +166,24 @@ func (p *probe) askFigures(r *report) error {
 	if err != nil {
 		return err
 	}
-	r.info = client.ParseInfo(string(replies[0].Str))
-	if p.remote && r.info["cluster_enabled"] != "1" {
+	r.read(string(replies[0].Str))
+	if p.remote && !r.info.Clustered {
 		host, _ := reach.Split(p.address)
-		localize(r.info, host)
+		r.localize(host)
 	}
-	p.sentinel, p.proxy = isSentinel(r.info), isProxy(r.info)
-	if !p.inCluster && r.info["cluster_enabled"] == "1" {
+	p.sentinel, p.proxy = r.info.Mode == nodeinfo.Sentinel, isProxy(r.info)
+	if !p.inCluster && r.info.Clustered {
 		p.inCluster = true
 		return p.askFigures(r)
 	}
 	if _, stats, found := strings.Cut(string(replies[infos-1].Str), "# Commandstats\r\n"); found {
 		stats, _, _ = strings.Cut(stats, "#")
 		r.commands = client.ParseInfo(stats)
-		maps.DeleteFunc(r.info, func(field, _ string) bool { return r.commands[field] != "" })
+		maps.DeleteFunc(r.fields, func(field, _ string) bool { return r.commands[field] != "" })
 	}
-	major, _, _ := strings.Cut(r.info["redis_version"], ".")
-	number, _ := strconv.Atoi(major) // 0 for a server that tells no version
-	p.sections = number >= 7
-	if len(replies) > infos && r.info["loading"] != "1" {
-		r.cluster = client.ParseInfo(string(replies[infos].Str))
+	p.sections = r.info.RedisVersion.AtLeast(7, 0)
+	if len(replies) > infos && !r.info.Persistence.Loading {
+		r.cluster = new(nodeinfo.ParseCluster(string(replies[infos].Str)))
 		return p.conn.Failed(replies[infos])
 	}
 	return nil
@@ -200,8 +205,8 @@ func (p *probe) listsDue(summary string) bool {
 const HelloChannel = "__sentinel__:hello"
 
 // maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
-func (p *probe) maybeListen(ctx context.Context, info client.Info) {
-	if info["role"] != "master" || info.Number("pubsub_channels") == 0 || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
+func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
+	if !info.IsMaster() || info.Channels == 0 || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
 		return
 	}
 	p.listenedAt = time.Now()

@@ -160,7 +160,7 @@ func (d *diagnosis) slots() {
 		if n.State != Answers {
 			continue
 		}
-		if n.member.cluster["cluster_state"] == "fail" {
+		if state := n.member.cluster; state.KnownNodes > 0 && !state.OK {
 			sayDown = append(sayDown, n)
 		}
 		if open := n.member.own.open; len(open) > 0 && n.member.at.Sub(n.member.openedAt) > openMost {
@@ -204,10 +204,10 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 		return
 	}
 	m := n.member
-	if m.info["role"] == "slave" && !d.Cluster && !g.FailingOver {
+	if m.info.IsReplica() && !d.Cluster && !g.FailingOver {
 		d.add(Bad, n, text.Say("problem.master.follows", n.Address), "")
 	}
-	if good, asked := m.info["min_slaves_good_slaves"]; good == "0" || asked && m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0 {
+	if good := m.info.GoodReplicas; good != nil && (*good == 0 || m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0) {
 		d.add(Bad, n, text.Say("problem.few", n.Address), "")
 	}
 	d.emptied(g, n)
@@ -220,11 +220,11 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	count := m.grown(span, fullSyncs)
 	switch {
 	case count < int64(len(g.Replicas))+2 || lagging < 0 && !recurs:
-	case n.Keys == 0 && m.info["sync_partial_last_err"] == "other_history": // the master does not list replicas that wait for its data
+	case n.Keys == 0 && m.info.Backlog.LastPartialError == "other_history": // the master does not list replicas that wait for its data
 		d.add(Bad, n, text.Say("problem.empty.refused", n.Address), "")
 	default:
-		backlog := max(4*m.info.Number("repl_backlog_size"), 64<<20) >> 20
-		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info["sync_full_last_err"], m.info["sync_partial_last_err"]),
+		backlog := max(4*m.info.Backlog.Size, 64<<20) >> 20
+		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info.Backlog.LastFullError, m.info.Backlog.LastPartialError),
 			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))
 	}
 	othersHave := d.Cluster && n.SlotCount > 0 && slices.ContainsFunc(d.Groups, func(g *Group) bool { return len(g.Replicas) > 0 })
@@ -249,14 +249,14 @@ func (d *diagnosis) syncWarning(g *Group) {
 	}
 	for _, address := range asked {
 		n := d.Node(address)
-		if n.State != Answers || n.member.info["sync_warning"] == "" {
+		if n.State != Answers || n.member.info.Group.Warning == "" {
 			continue
 		}
 		says := text.Say("problem.sync.warning", g.Master)
-		if n.member.info["sync_failover_possible"] == "0" {
+		if n.member.info.Group.NoFailover {
 			says = text.Say("problem.sync.failover", g.Master)
 		}
-		d.add(Warning, n, says, n.member.info["sync_warning"])
+		d.add(Warning, n, says, n.member.info.Group.Warning)
 		return
 	}
 }
@@ -297,14 +297,17 @@ func (d *diagnosis) storage(n *Node) {
 		return
 	}
 	info := n.member.info
-	if failed := failedSaves(info); len(failed) > 0 {
+	if failed := failedSaves(n.member.fields); len(failed) > 0 {
 		d.add(levelOf(n), n, text.Say("problem.disk", n.Address), strings.Join(failed, ", "), d.failover(n), Fix{"action": "save", "node": n.Address})
 	}
-	if info["sync_promise"] == "broken" {
-		d.add(levelOf(n), n, text.Say("problem.promise", n.Address), info["sync_promise_reason"])
+	if info.Group.Broken() {
+		d.add(levelOf(n), n, text.Say("problem.promise", n.Address), info.Group.Reason)
 	}
-	if info["loading"] == "1" {
-		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(info["loading_loaded_perc"], "0")), "")
+	if info.Recovering {
+		d.add(Warning, n, text.Say("problem.recovering", n.Address), "")
+	}
+	if info.Persistence.Loading {
+		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(n.member.fields["loading_loaded_perc"], "0")), "")
 	}
 }
 
@@ -313,7 +316,7 @@ func (d *diagnosis) memory(n *Node) {
 		return
 	}
 	m := n.member
-	used, evicts := n.Memory-m.info.Number("mem_not_counted_for_evict"), m.info["maxmemory_policy"] != "noeviction"
+	used, evicts := n.Memory-m.info.Memory.NotCounted, m.info.Memory.Policy != "noeviction"
 	nearly := used*100 >= n.MemoryMost*nearlyPercent
 	more := setting("maxmemory", strconv.FormatInt(max(used, n.MemoryMost)*3/2>>20+1, 10)+"mb")
 	switch {
@@ -325,17 +328,17 @@ func (d *diagnosis) memory(n *Node) {
 }
 
 func (d *diagnosis) replica(n *Node) {
-	if master := d.Node(n.Master); n.Role != Replica || master != nil && master.down() {
+	if master := d.Node(n.Master); n.Role != Replica || (master != nil && (master.down() || master.member.info.Recovering)) {
 		return // the problem is the master's
 	}
 	switch info := n.member.info; {
-	case info["role"] == "master":
+	case info.IsMaster():
 		d.add(Warning, n, text.Say("problem.replica.master", n.Address), "")
 	case d.keepsLastCopy(n): // see emptied
 	case n.Link == "down":
-		d.add(Warning, n, text.Say("problem.link", n.Address, n.Master), info["master_sync_last_error"])
+		d.add(Warning, n, text.Say("problem.link", n.Address, n.Master), info.Link.LastError)
 	case n.Link == "sync":
-		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info["master_sync_last_full_reason"])
+		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info.Link.FullReason)
 	case n.follows != "" && n.follows != n.Master && !slices.ContainsFunc(d.Groups, func(g *Group) bool { return g.FailingOver }):
 		d.add(Warning, n, text.Say("problem.replica.other", n.Address, n.follows, n.Master), "")
 	case n.BehindMs >= behindWarnMs:
@@ -374,10 +377,10 @@ func (d *diagnosis) pinnedReplica(n *Node) {
 // others finds problems of connections, and those that Sentinels and proxies report about themselves.
 func (d *diagnosis) others(n *Node) {
 	m := n.member
-	switch most := m.info.Number("maxclients"); {
-	case n.Role == Proxy && m.info["problem"] != "":
-		d.add(Warning, n, text.Say("problem.proxy", n.Address), m.info["problem"])
-	case m.info["sentinel_tilt"] == "1":
+	switch most := m.info.MaxClients; {
+	case n.Role == Proxy && m.fields["problem"] != "":
+		d.add(Warning, n, text.Say("problem.proxy", n.Address), m.fields["problem"])
+	case m.info.Tilt:
 		d.add(Warning, n, text.Say("problem.tilt", n.Address), "")
 	case !n.HasData() || most == 0 || n.Clients*100 < most*nearlyPercent:
 	case m.grown(recently, func(k *mark) int64 { return k.turnedAway }) > 0:

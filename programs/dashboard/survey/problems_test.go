@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"kvorum/client"
 )
 
 // pictureOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
@@ -21,8 +19,10 @@ func pictureOf(replies map[string][]string) *Picture {
 	for address, list := range replies {
 		s.members[address] = &member{address: address, state: Asked}
 		for i, reply := range list {
-			info := client.ParseInfo(strings.ReplaceAll(reply, ";", "\r\n"))
-			s.take(&report{from: s.members[address], at: began.Add(time.Duration(i) * time.Second), info: info, commands: info})
+			r := &report{from: s.members[address], at: began.Add(time.Duration(i) * time.Second)}
+			r.read(strings.ReplaceAll(reply, ";", "\r\n"))
+			r.commands = r.fields
+			s.take(r)
 		}
 	}
 	s.sort()
@@ -175,5 +175,16 @@ func TestEmptyMaster(t *testing.T) {
 		if len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.empty" || p.Problems[0].Reason != want {
 			t.Errorf("the problems are %v", p.Problems)
 		}
+	}
+}
+
+// The master and the replica from which it fetches name each other, which is no replication loop.
+func TestRecoveringMasterStaysTheMaster(t *testing.T) {
+	p := pictureOf(map[string][]string{
+		"a:1": {"role:slave;master_recovering:1;master_host:b;master_port:1;master_link_status:down"},
+		"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;db0:keys=1"},
+	})
+	if p.Node("a:1").Role != Master || len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.recovering" {
+		t.Errorf("role %s, problems %+v", p.Node("a:1").Role, p.Problems)
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kvorum/client"
+	"kvorum/client/topology"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
@@ -30,17 +30,17 @@ type instance struct {
 	down    bool
 }
 
-func (p *probe) instanceOf(fields map[string]string) instance {
-	address := reach.Join(fields["ip"], fields["port"])
+func (p *probe) instanceOf(i topology.Instance) instance {
+	address := reach.Join(i.Host, i.Port)
 	if p.remote {
 		address = reach.AtHostOf(p.address, address)
 	}
-	return instance{address, strings.Contains(fields["flags"], "s_down")}
+	return instance{address, i.Down()}
 }
 
 func (p *probe) instancesOf(v resp.Value) (list []instance) {
 	for _, e := range v.Elems {
-		if i := p.instanceOf(client.Fields(e)); i.address != "" {
+		if i := p.instanceOf(topology.ParseInstance(e)); i.address != "" {
 			list = append(list, i)
 		}
 	}
@@ -56,13 +56,10 @@ func (p *probe) askSentinel(r *report) error {
 	var watches []watch
 	var questions [][]string
 	var summary strings.Builder
-	for _, e := range v.Elems {
-		fields := client.Fields(e)
-		w := watch{name: fields["name"], master: p.instanceOf(fields), failingOver: strings.Contains(fields["flags"], "failover_in_progress")}
-		w.epoch, _ = strconv.ParseInt(fields["config-epoch"], 10, 64) // always a number
-		w.quorum, _ = strconv.Atoi(fields["quorum"])                  // always a number
+	for _, m := range topology.ParseInstances(v) {
+		w := watch{name: m.Name, master: p.instanceOf(m), epoch: m.Epoch, quorum: m.Quorum, failingOver: m.FailingOver()}
 		if w.master.address != "" {
-			fmt.Fprintln(&summary, w, fields["num-slaves"], fields["num-other-sentinels"])
+			fmt.Fprintln(&summary, w, m.Replicas, m.OtherSentinels)
 			watches = append(watches, w)
 			questions = append(questions, []string{"SENTINEL", "REPLICAS", w.name}, []string{"SENTINEL", "SENTINELS", w.name})
 		}

@@ -20,10 +20,10 @@ func (d *diagnosis) shared() {
 	settled := func(n *Node) bool { return n.member.at.Sub(n.member.sharedAt) > sharedSpreads }
 	for _, n := range nodes {
 		info := n.member.info
-		if info["shared_unsaved"] == "1" {
+		if info.Shared.Unsaved > 0 {
 			d.add(Warning, n, text.Say("problem.shared.unsaved", n.Address), "")
 		}
-		if count := info.Number("shared_drift"); count > 0 {
+		if count := info.Shared.Drift; count > 0 {
 			d.add(Warning, n, text.Say("problem.shared.drift", n.Address, count), "")
 		}
 		peer := nodes[first]
@@ -33,7 +33,7 @@ func (d *diagnosis) shared() {
 		if peer == nil || peer.State != Answers || n.Role == Replica && n.Link != "up" || !settled(n) || !settled(peer) {
 			continue
 		}
-		if info["shared_digest"] != peer.member.info["shared_digest"] {
+		if info.Shared.Digest != peer.member.info.Shared.Digest {
 			d.add(Warning, n, text.Say("problem.shared.differs", n.Address, peer.Address), "")
 		}
 	}

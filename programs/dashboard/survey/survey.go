@@ -1,12 +1,14 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/dashboard/reach"
 	"kvorum/programs/dashboard/text"
@@ -68,8 +70,10 @@ type member struct {
 	named    bool      // another server names this one now
 	at       time.Time // time of the newest answer; the following fields come from this answer
 	took     time.Duration
-	info     client.Info
-	cluster  client.Info
+	info     nodeinfo.Status
+	fields   client.Info
+	backends map[string]client.Info
+	cluster  nodeinfo.ClusterStatus // zero if the server has not told it
 	own      ownView
 	openedAt time.Time // since when the first of own.open has been open
 	sharedAt time.Time // since when the server has had its present shared entries, or none
@@ -196,21 +200,23 @@ func (s *Survey) take(r *report) (news bool) {
 	if m.reason = text.Line(text.Head(reason, 300)); r.err != nil {
 		return news
 	}
-	news = news || r.info["role"] != m.info["role"] || !sameMasters(r.watches, m.watches) ||
-		r.cluster["cluster_slots_fail"] != m.cluster["cluster_slots_fail"] || r.cluster["cluster_current_epoch"] != m.cluster["cluster_current_epoch"]
-	if r.info["run_id"] != m.info["run_id"] {
+	cluster := *cmp.Or(r.cluster, new(nodeinfo.ClusterStatus))
+	clusterChanged := cluster.SlotsFail != m.cluster.SlotsFail || cluster.CurrentEpoch != m.cluster.CurrentEpoch
+	news = news || r.info.Role != m.info.Role || !sameMasters(r.watches, m.watches) || clusterChanged
+	if r.info.RunID != m.info.RunID {
 		m.marks, m.loads = nil, nil // the counters have begun anew
 	}
-	if r.info["master_replid"] != m.info["master_replid"] {
+	if r.info.Position.OtherStream(m.info.Position) {
 		m.historySince = r.at
 	}
-	if r.info["master_host"] != m.info["master_host"] || r.info["master_port"] != m.info["master_port"] {
+	if r.info.Link.Host != m.info.Link.Host || r.info.Link.Port != m.info.Link.Port {
 		m.followsSince = r.at
 	}
-	if m.sharedAt.IsZero() || r.info["shared_digest"] != m.info["shared_digest"] {
+	if m.sharedAt.IsZero() || r.info.Shared.Digest != m.info.Shared.Digest {
 		m.sharedAt = r.at
 	}
-	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, r.cluster, r.watches
+	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, cluster, r.watches
+	m.fields, m.backends = r.fields, r.backends
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
 	m.loads = append(m.loads[max(len(m.loads)-smoothOver, 0):], loadOf(r))
 	if r.view != nil {

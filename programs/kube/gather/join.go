@@ -223,7 +223,7 @@ func (s *survey) orphans(n *nodetable.Node) slot.Set {
 func (c *Cluster) inherit(s *survey, m *member, former *nodetable.Node, slots *slot.Set) error {
 	if replicas := s.replicasOf(former.ID); len(replicas) > 0 {
 		best := slices.MaxFunc(replicas, func(a, b *member) int {
-			return cmp.Or(cmp.Compare(min(a.info.Keys(), 1), min(b.info.Keys(), 1)), cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset")))
+			return cmp.Or(cmp.Compare(min(a.info.Keys(), 1), min(b.info.Keys(), 1)), cmp.Compare(a.info.Link.Offset, b.info.Link.Offset))
 		})
 		return changed(c.tell(best, "takes the place of its master, whose volume is lost", topology.ClusterFailover(topology.Takeover)...))
 	}

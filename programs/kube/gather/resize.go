@@ -222,7 +222,7 @@ func (r *resizing) keepMasters(s *survey, staying []*member) error {
 		case slices.Contains(staying, master):
 		case len(replicas) == 0:
 			return r.follow(r.spare(s, staying), master)
-		case replicas[0].info["master_link_status"] != "up":
+		case !replicas[0].info.Link.Up:
 			return fmt.Errorf("%s gets the data of %s", replicas[0].name, master.name)
 		default:
 			return changed(r.tell(replicas[0], "takes the place of "+master.name, topology.ClusterFailover(topology.Coordinated)...))
@@ -265,7 +265,7 @@ func (r *resizing) spreadReplicas(s *survey, staying []*member) error {
 		return r.follow(stayingReplicas(staying, most)[count(most)-1], least)
 	}
 	for _, m := range staying {
-		if m.IsReplica() && m.info["master_link_status"] != "up" {
+		if m.IsReplica() && !m.info.Link.Up {
 			return fmt.Errorf("%s gets the data of its master", m.name)
 		}
 	}

@@ -30,19 +30,19 @@ func (c *Cluster) StepDown(index int) {
 	}
 	s := c.survey(c.Hosts)
 	defer s.close()
-	fit := slices.DeleteFunc(s.replicasOf(own.ID), func(m *member) bool { return m.info["master_link_status"] != "up" || m.Is("nofailover") })
+	fit := slices.DeleteFunc(s.replicasOf(own.ID), func(m *member) bool { return !m.info.Link.Up || m.Is("nofailover") })
 	if len(fit) == 0 {
 		return
 	}
 	best := slices.MaxFunc(fit, func(a, b *member) int {
-		return cmp.Compare(a.info.Number("slave_repl_offset"), b.info.Number("slave_repl_offset"))
+		return cmp.Compare(a.info.Link.Offset, b.info.Link.Offset)
 	})
 	if err := c.tell(best, "takes the place of "+own.name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != nil {
 		c.Log.Warningf("%s cannot be promoted: %v", best.name, err)
 		return
 	}
 	for began := time.Now(); time.Since(began) < takeoverMax; time.Sleep(takeoverEvery) {
-		if info, _ := client.AskInfo(own.conn.Do); info["role"] == "slave" { // without an answer the time runs out
+		if info, _ := client.AskStatus(own.conn.Do); info.IsReplica() { // without an answer the time runs out
 			time.Sleep(redirectFor)
 			return
 		}

@@ -30,6 +30,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -72,7 +73,7 @@ type member struct {
 	name   string
 	conn   *wire.Conn
 	others nodetable.Table // what the node says about the other nodes
-	info   client.Info
+	info   nodeinfo.Status
 }
 
 // table returns what the node says about all nodes, itself first.
@@ -135,11 +136,11 @@ func (c *Cluster) ask(host string) (m *member, err error) {
 }
 
 func (m *member) read() (err error) {
-	m.info, err = client.AskInfo(m.conn.Do)
+	m.info, err = client.AskStatus(m.conn.Do)
 	if err != nil {
 		return err
 	}
-	if m.info["loading"] == "1" {
+	if m.info.Persistence.Loading || m.info.Recovering {
 		return errors.New("the node is loading its data")
 	}
 	lines, err := topology.AskNodes(m.conn.Do)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -28,25 +29,25 @@ const foundingSeconds = 5
 
 // survey is what a server whose promise is broken, and the servers that it depends on, say about themselves.
 type survey struct {
-	info     client.Info
+	info     nodeinfo.Status
 	isMember bool
-	others   []peer        // the other members of its group, or of its master's group if it knows none
-	answers  []client.Info // of others; nil for those that do not answer
-	ofMaster client.Info   // nil if the server is a master, or its master does not answer
+	others   []nodeinfo.Peer   // the other members of its group, or of its master's group if it knows none
+	answers  []nodeinfo.Status // of others; zero for those that do not answer
+	ofMaster nodeinfo.Status   // zero if the server is a master, or its master does not answer
 }
 
 // survey asks the master of a server, and the members of its group.
-func (n Note) survey(info client.Info) *survey {
+func (n Note) survey(info nodeinfo.Status) *survey {
 	s, late := &survey{info: info}, time.Now().Add(peerAnswerMax)
-	s.others, s.isMember = otherMembers(info, info["sync_id"])
-	if info["role"] == "master" {
+	s.others, s.isMember = otherMembers(info, info.Group.MemberID)
+	if info.IsMaster() {
 		s.answers = n.askAll(s.others, late)
 		return s
 	}
 	answers := n.askAll(append(s.others, masterOf(info)), late)
 	s.answers, s.ofMaster = answers[:len(s.others)], answers[len(s.others)]
-	if info.Number("sync_members") == 0 {
-		s.others, _ = otherMembers(s.ofMaster, info["sync_id"])
+	if info.Group.Size == 0 {
+		s.others, _ = otherMembers(s.ofMaster, info.Group.MemberID)
 		s.answers = n.askAll(s.others, late)
 	}
 	return s
@@ -55,9 +56,9 @@ func (n Note) survey(info client.Info) *survey {
 // groupTrouble returns an error if a server whose promise is broken should get no clients.
 func (s *survey) groupTrouble(c *wire.Conn) error {
 	info := s.info
-	reason := info["sync_promise_reason"]
-	if info["role"] == "master" {
-		if info["cluster_enabled"] == "1" && nodeServes(c) {
+	reason := info.Group.Reason
+	if info.IsMaster() {
+		if info.Clustered && nodeServes(c) {
 			return nil
 		}
 		return errors.New("the master cannot commit writes: " + reason)
@@ -72,18 +73,18 @@ func (s *survey) groupTrouble(c *wire.Conn) error {
 // isJoining reports whether a replica that is no member is to become one, because its master leads its group. A rolling restart must
 // wait for that: until then its data count in no election.
 func (s *survey) isJoining() bool {
-	return s.info.Number("sync_members") > 0 && s.ofMaster["role"] == "master" && s.ofMaster["sync_group"] == s.info["sync_group"]
+	return s.info.Group.Size > 0 && s.ofMaster.IsMaster() && s.ofMaster.Group.Name == s.info.Group.Name
 }
 
 // replacesMember reports whether a server that is no member answers at the address of one. It has lost its disk, and will be admitted
 // again, whichever server its configuration names as its master.
 func (s *survey) replacesMember() bool {
-	return slices.ContainsFunc(s.answers, func(a client.Info) bool { return a["sync_id"] == s.info["sync_id"] })
+	return slices.ContainsFunc(s.answers, func(a nodeinfo.Status) bool { return a.Group.MemberID == s.info.Group.MemberID })
 }
 
 // masterOf returns the master of a replica.
-func masterOf(info client.Info) peer {
-	return peer{host: info["master_host"], port: int(info.Number("master_port"))}
+func masterOf(info nodeinfo.Status) nodeinfo.Peer {
+	return nodeinfo.Peer{Host: info.Link.Host, Port: info.Link.Port}
 }
 
 // nodeServes reports whether a master of a cluster does its work although its promise is broken: it has no slots yet, and gets replicas
@@ -100,22 +101,13 @@ func nodeServes(c *wire.Conn) bool {
 	return err == nil
 }
 
-// peer is another server.
-type peer struct {
-	id   string // its sync_id; "" for a master that is known only by its address
-	host string
-	port int
-}
-
-func (p peer) address() string { return client.Address(p.host, p.port) }
-
 // otherMembers returns the members that INFO lists but for the one with an ID, and whether that one is listed.
-func otherMembers(info client.Info, id string) (others []peer, isMember bool) {
-	for _, fields := range info.Numbered("sync_member") { // sync_member0:id=ID,ip=HOST,port=PORT,...
-		if fields["id"] == id {
+func otherMembers(info nodeinfo.Status, id string) (others []nodeinfo.Peer, isMember bool) {
+	for _, member := range info.Group.Members {
+		if member.ID == id {
 			isMember = true
 		} else {
-			others = append(others, peer{fields["id"], fields["ip"], int(fields.Number("port"))})
+			others = append(others, member)
 		}
 	}
 	return others, isMember
@@ -124,17 +116,17 @@ func otherMembers(info client.Info, id string) (others []peer, isMember bool) {
 // awaited names who must start before the server can serve, if servers start one after the other. "": nobody.
 func (s *survey) awaited() string {
 	info := s.info
-	if os.Getenv(OrderedVariable) == "" || info["master_sync_in_progress"] == "1" {
+	if os.Getenv(OrderedVariable) == "" || info.Link.Syncing {
 		return ""
 	}
-	hasMaster, masterCommits := s.ofMaster["role"] == "master", s.ofMaster["sync_promise"] == "holds"
+	hasMaster, masterCommits := s.ofMaster.IsMaster(), s.ofMaster.Group.Holds
 	switch {
-	case info["role"] == "master" && len(s.others) < int(info.Number("sync_replicas_needed")):
-		if info.Number("uptime_in_seconds") < foundingSeconds {
+	case info.IsMaster() && len(s.others) < info.Group.Needed:
+		if info.UptimeSec < foundingSeconds {
 			return ""
 		}
 		return "its replicas"
-	case !s.isMember && s.isJoining() && !masterCommits && info["master_link_status"] == "up":
+	case !s.isMember && s.isJoining() && !masterCommits && info.Link.Up:
 		return s.firstMissing() // the master cannot admit it without the members that it has
 	case hasMaster && (!s.isMember || masterCommits):
 		return "" // the replica catches up without anybody else, and a rolling update must wait for that
@@ -149,30 +141,30 @@ func (s *survey) awaited() string {
 // For the same reason no server waits for the former ID at its own address.
 func (s *survey) firstMissing() string {
 	for i, p := range s.others {
-		if id := s.answers[i]["sync_id"]; id != p.id && id != s.info["sync_id"] && (s.isMember || id == "") {
-			return p.address()
+		if id := s.answers[i].Group.MemberID; id != p.ID && id != s.info.Group.MemberID && (s.isMember || id == "") {
+			return p.Address()
 		}
 	}
 	return ""
 }
 
 // awaitsElection reports whether a server is in a group without a master. It refuses replicas that lack the setting until that has one.
-func (n Note) awaitsElection(p peer) bool {
-	info := n.askAll([]peer{p}, time.Now().Add(peerAnswerMax/2))[0]
-	return info["sync_promise"] == "broken" && info["role"] == "slave" && info["master_link_status"] == "down"
+func (n Note) awaitsElection(p nodeinfo.Peer) bool {
+	info := n.askAll([]nodeinfo.Peer{p}, time.Now().Add(peerAnswerMax/2))[0]
+	return info.Group.Broken() && info.IsReplica() && !info.Link.Up
 }
 
-// askAll returns INFO replication of each server, nil for those that do not answer in time. topology.AskAll would wait for them.
-func (n Note) askAll(peers []peer, until time.Time) []client.Info {
+// askAll returns INFO replication of each server, zero for those that do not answer in time. topology.AskAll would wait for them.
+func (n Note) askAll(peers []nodeinfo.Peer, until time.Time) []nodeinfo.Status {
 	type answer struct {
 		index int
-		info  client.Info
+		info  nodeinfo.Status
 	}
 	arrived := make(chan answer, len(peers))
 	for i, p := range peers {
 		go func() { arrived <- answer{i, n.askPeer(p)} }()
 	}
-	answers, late := make([]client.Info, len(peers)), time.After(time.Until(until))
+	answers, late := make([]nodeinfo.Status, len(peers)), time.After(time.Until(until))
 	for range peers {
 		select {
 		case a := <-arrived:
@@ -184,10 +176,10 @@ func (n Note) askAll(peers []peer, until time.Time) []client.Info {
 	return answers
 }
 
-// askPeer returns INFO replication of another server, or nil. The members of a group have the same password and the same CA.
-func (n Note) askPeer(p peer) client.Info {
+// askPeer returns INFO replication of another server, or the zero value. The members of a group have the same password and the same CA.
+func (n Note) askPeer(p nodeinfo.Peer) nodeinfo.Status {
 	access := n.Access
-	access.Port = p.port
-	info, _ := client.AskInfo(access.At(p.host), "replication")
+	access.Port = p.Port
+	info, _ := client.AskStatus(access.At(p.Host), "replication")
 	return info
 }

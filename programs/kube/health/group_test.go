@@ -46,6 +46,8 @@ func TestMembersThatCannotServe(t *testing.T) {
 		usually, ordered int // exit statuses
 	}{
 		"the promise holds":                    {"role:master;sync_promise:holds", 0, 0},
+		"a master recovers":                    {"role:master;master_recovering:1", 1, 1},
+		"and fetches from a replica":           {follows(plain, "up") + "master_recovering:1", 1, 1},
 		"a new master has no replicas":         {founder + "uptime_in_seconds:5", 1, 0},
 		"or it has just lost its disk":         {founder + "uptime_in_seconds:1", 1, 1},
 		"a master has lost its replicas":       {member(down, down) + "role:master", 1, 0},

@@ -19,6 +19,7 @@ import (
 	"os"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/programs/cmdline/link"
@@ -164,7 +165,7 @@ func (n Note) ready() (remark string, err error) {
 		return "", err
 	}
 	defer c.Close()
-	info, err := client.AskInfo(c.Do, "default")
+	info, err := client.AskStatus(c.Do, "default")
 	var reply *client.ReplyError
 	if errors.As(err, &reply) && client.IsReply(err, "NOAUTH", "NOPERM", "ERR unknown command") {
 		return "the server answers, and tells no more: " + reply.Text, nil
@@ -172,27 +173,30 @@ func (n Note) ready() (remark string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if info["loading"] == "1" {
+	if info.Persistence.Loading {
 		return "", errors.New("the server is loading its data")
 	}
-	if info["sync_promise"] == "broken" {
+	if info.Recovering {
+		return "", errors.New("the master is recovering writes from its replicas")
+	}
+	if info.Group.Broken() {
 		group := n.survey(info)
 		if awaited := group.awaited(); awaited != "" {
-			return "counted as ready so that " + awaited + " can start: " + info["sync_promise_reason"], nil
+			return "counted as ready so that " + awaited + " can start: " + info.Group.Reason, nil
 		}
 		if err := group.groupTrouble(c); err != nil {
 			return "", err
 		}
 	}
-	if info["cluster_enabled"] == "1" {
-		if cluster, err := client.AskClusterInfo(c.Do); cluster["cluster_state"] != "ok" {
+	if info.Clustered {
+		if cluster, err := client.AskClusterStatus(c.Do); !cluster.OK {
 			return "", cmp.Or(err, errors.New("the cluster is down"))
 		}
 	}
-	if reason := info["replica_diverged_reason"]; reason != "" {
+	if reason := info.Link.Diverged; reason != "" {
 		return "", errors.New("the replica has diverged from its master, and needs a full resync: " + reason)
 	}
-	if info["role"] == "slave" && info["master_link_status"] != "up" {
+	if info.IsReplica() && !info.Link.Up {
 		return n.readyWithoutLink(info)
 	}
 	return "", nil
@@ -200,14 +204,14 @@ func (n Note) ready() (remark string, err error) {
 
 // readyWithoutLink judges a replica that is not in step with its master. While the master is away the replica is ready: its
 // data are the best that there are, and Kubernetes may start the master's pod only when the replica's pod is ready.
-func (n Note) readyWithoutLink(info client.Info) (remark string, err error) {
-	address := client.Address(info["master_host"], int(info.Number("master_port")))
+func (n Note) readyWithoutLink(info nodeinfo.Status) (remark string, err error) {
+	address := client.Address(info.Link.Host, info.Link.Port)
 	conn, err := client.Dialer{Timeout: answerMax / 3}.Connect(context.Background(), address)
 	if err != nil {
 		return "the replica serves what it has while its master " + address + " is unreachable", nil
 	}
 	_ = conn.Close() // nothing was sent
-	if info["sync_promise"] == "" && n.awaitsElection(masterOf(info)) {
+	if !info.Group.On && n.awaitsElection(masterOf(info)) {
 		return "the replica serves what it has while the group of " + address + " has no master", nil
 	}
 	return "", fmt.Errorf("the replica is not in sync with its master %s", address)

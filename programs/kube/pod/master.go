@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -89,7 +90,7 @@ func (p *set) fetchData(w *waiter, a health.Access, lends bool) {
 	for {
 		servers := askServers(a, p.hosts())
 		holder, reason := findData(servers, time.Since(w.began), w.emptyWait)
-		if first := &servers[0]; reason == "" && holder == nil && lends && first.info["role"] == "master" {
+		if first := &servers[0]; reason == "" && holder == nil && lends && first.info.IsMaster() {
 			holder = first
 		}
 		if reason == "" && holder == nil {
@@ -117,12 +118,12 @@ func hasData(s *container.Setup) bool { return saves(s) && s.HasFiles() }
 // server is what the data server of another pod says.
 type server struct {
 	host string
-	info client.Info // nil if the server does not answer
+	info nodeinfo.Status // zero if the server does not answer
 }
 
 // askServer asks a data server for INFO.
 func askServer(a health.Access, host string) server {
-	info, _ := client.AskInfo(a.At(host)) // nil after an error
+	info, _ := client.AskStatus(a.At(host)) // zero after an error
 	return server{host, info}
 }
 
@@ -136,13 +137,13 @@ func askServers(a health.Access, hosts []string) []server {
 func findData(servers []server, waited, emptyWait time.Duration) (holder *server, reason string) {
 	for i := range servers {
 		switch s := &servers[i]; {
-		case s.info["loading"] == "1":
+		case s.info.Persistence.Loading || s.info.Recovering:
 			return nil, s.host + " loads its data"
-		case s.info.Keys() > 0 && (holder == nil || s.info.Number("master_repl_offset") > holder.info.Number("master_repl_offset")):
+		case s.info.Keys() > 0 && (holder == nil || s.info.Position.Offset > holder.info.Position.Offset):
 			holder = s
 		}
 	}
-	silent := slices.IndexFunc(servers, func(s server) bool { return s.info == nil })
+	silent := slices.IndexFunc(servers, func(s server) bool { return !s.info.HasRole() })
 	if silent >= 0 && waited < emptyWait && (holder == nil || waited < othersWait) {
 		return nil, "this pod has no data, and " + servers[silent].host + ", which may have them, does not answer"
 	}
@@ -235,7 +236,7 @@ func download(a health.Access, host, path string) error {
 // removeWhenLoaded removes the RDB file of a server that never saves. At a later start the file would bring back old data.
 func removeWhenLoaded(own health.Note, path string) {
 	for ; ; time.Sleep(lookEvery) {
-		if askServer(own.Access, own.Host).info["loading"] == "0" {
+		if info := askServer(own.Access, own.Host).info; info.HasRole() && !info.Persistence.Loading {
 			_ = os.Remove(path) // the next start fetches newer data if a replica has some
 			return
 		}

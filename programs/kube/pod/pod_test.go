@@ -1,21 +1,17 @@
 package pod
 
 import (
+	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
-	"kvorum/client"
+	"kvorum/base/nodeinfo"
 )
 
 func replicaWith(host string, keys, offset int) server {
-	info := client.Info{"role": "slave", "master_repl_offset": strconv.Itoa(offset)}
-	if keys > 0 {
-		info["db0"] = "keys=" + strconv.Itoa(keys) + ",expires=0"
-	}
-	return server{host, info}
+	return server{host, nodeinfo.Parse(fmt.Sprintf("role:slave\nmaster_repl_offset:%d\ndb0:keys=%d,expires=0", offset, keys))}
 }
 
 // outcome names a choice in one word.
@@ -51,11 +47,11 @@ func TestPodAmongSentinelsIsMasterOnlyWithMajorityAndData(t *testing.T) {
 		{sight{hasData: true, opinions: []opinion{{host: "a", master: "b"}}}, "follow b"},
 		{sight{opinions: []opinion{{host: "c", master: "b"}}}, "follow b"},
 		{sight{hasData: true, opinions: []opinion{me, {master: "a", failingOver: true}}}, "wait"},
-		{sight{hasData: true, opinions: []opinion{me, me}, servers: []server{{"b", client.Info{"role": "master"}}}}, "wait"},
+		{sight{hasData: true, opinions: []opinion{me, me}, servers: []server{{"b", nodeinfo.Parse("role:master")}}}, "wait"},
 		{sight{opinions: []opinion{me, me}, servers: []server{empty, empty}}, "master"},
 		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}}, "wait, ready"},
 		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}, waited: time.Hour}, "master"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, {"c", client.Info{"loading": "1"}}}, waited: time.Hour}, "wait"},
+		{sight{opinions: []opinion{me, me}, servers: []server{empty, {"c", nodeinfo.Parse("role:slave\nloading:1")}}, waited: time.Hour}, "wait"},
 		{sight{opinions: []opinion{me, me}, servers: []server{full, silent}, waited: othersWait}, "fetch b"},
 		{sight{opinions: []opinion{me, me}, servers: []server{empty, full, replicaWith("c", 1, 200)}}, "fetch c"},
 		{sight{opinions: []opinion{me, {master: "a", working: []string{"b"}}}, servers: []server{full}}, "failover"},
@@ -87,21 +83,21 @@ func TestPodIsMissingOnlyIfTheNameServiceSaysSo(t *testing.T) {
 
 // A wrong moveLead would lose the stand-in's writes, and a wrong movePromote those of the master.
 func TestMasterTakesItsRoleBackOnlyWithAllWrites(t *testing.T) {
-	info := func(role string, offset int, more ...string) client.Info {
-		f := replicaWith("", 1, offset).info
-		f["role"], f["master_failover_state"] = role, "no-failover"
+	info := func(role string, offset int, more ...string) nodeinfo.Status {
+		text := fmt.Sprintf("role:%s\nmaster_repl_offset:%d\ndb0:keys=1\nmaster_failover_state:no-failover\n", role, offset)
 		for ; len(more) > 0; more = more[2:] {
-			f[more[0]] = more[1]
+			text += more[0] + ":" + more[1] + "\n"
 		}
-		return f
+		return nodeinfo.Parse(text)
 	}
 	alone, linked := info("slave", 100), info("slave", 100, "master_link_status", "up")
 	for _, row := range []struct {
-		other, own client.Info
+		other, own nodeinfo.Status
 		want       move
 	}{
-		{nil, alone, moveWait},
-		{info("master", 200), nil, moveWait},
+		{info("slave", 50, "master_recovering", "1"), alone, moveWait},
+		{nodeinfo.Status{}, alone, moveWait},
+		{info("master", 200), nodeinfo.Status{}, moveWait},
 		{info("master", 200), alone, moveWait},
 		{info("master", 200), linked, moveSwap},
 		{info("master", 200+lagBytesMax), linked, moveWait},

@@ -4,10 +4,12 @@ import (
 	"context"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/kube/health"
 )
@@ -83,11 +85,11 @@ func (r *relay) look() (master string, term context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	info := r.replication()
-	if info == nil {
+	if !info.HasRole() {
 		return r.master, r.term
 	}
-	if info["role"] != "master" {
-		master = net.JoinHostPort(info["master_host"], info["master_port"])
+	if !info.IsMaster() {
+		master = net.JoinHostPort(info.Link.Host, strconv.Itoa(info.Link.Port))
 	}
 	if r.term == nil || master != r.master {
 		if r.term != nil {
@@ -99,22 +101,22 @@ func (r *relay) look() (master string, term context.Context) {
 	return r.master, r.term
 }
 
-// replication returns INFO replication of the server of this pod, nil if the server does not answer. r.mu must be locked.
-func (r *relay) replication() client.Info {
+// replication returns INFO replication of the server of this pod, zero if the server does not answer. r.mu must be locked.
+func (r *relay) replication() nodeinfo.Status {
 	for range 2 { // the server may have closed an idle connection
 		var err error
 		if r.local == nil {
 			if r.local, err = r.own.Dial(r.own.Host); err != nil {
-				return nil
+				break
 			}
 		}
-		if info, err := client.AskInfo(r.local.Do, "replication"); err == nil {
+		if info, err := client.AskStatus(r.local.Do, "replication"); err == nil {
 			return info
 		}
 		r.local.Close()
 		r.local = nil
 	}
-	return nil
+	return nodeinfo.Status{}
 }
 
 // pass connects a client with the master, until one of them closes the connection or another server becomes the master.

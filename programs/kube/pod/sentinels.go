@@ -7,10 +7,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
@@ -56,14 +54,14 @@ func askSentinel(a health.Access, host, name string) (o opinion) {
 	if len(replies[1].Elems) != 2 {
 		return o
 	}
-	state := client.Fields(replies[0])
+	state := topology.ParseInstance(replies[0])
 	o = opinion{
 		host: host, master: string(replies[1].Elems[0].Str), port: string(replies[1].Elems[1].Str),
-		epoch: state.Number("config-epoch"), failingOver: strings.Contains(state["flags"], "failover_in_progress"),
+		epoch: state.Epoch, failingOver: state.FailingOver(),
 	}
-	for _, v := range replies[2].Elems {
-		if f := client.Fields(v); f["flags"] == "slave" && f["runid"] != "" {
-			o.working = append(o.working, f["ip"])
+	for _, replica := range topology.ParseInstances(replies[2]) {
+		if replica.WorksAs("slave") && replica.RunID != "" {
+			o.working = append(o.working, replica.Host)
 		}
 	}
 	return o
@@ -140,7 +138,7 @@ func (s *sight) choose() choice {
 		return choice{wait: fmt.Sprintf("%d of %d Sentinels must say who the master is, and %d answer", majority, s.pods, len(s.opinions)), needsPods: true}
 	}
 	if s.waited < failoverWait && (slices.ContainsFunc(s.opinions, func(o opinion) bool { return o.failingOver }) ||
-		slices.ContainsFunc(s.servers, func(other server) bool { return other.info["role"] == "master" })) {
+		slices.ContainsFunc(s.servers, func(other server) bool { return other.info.IsMaster() })) {
 		return choice{wait: "another server may be taking over"}
 	}
 	if s.hasData {
@@ -148,7 +146,7 @@ func (s *sight) choose() choice {
 	}
 	holder, reason := findData(s.servers, s.waited, s.emptyWait)
 	if holder == nil {
-		return choice{wait: reason, needsPods: reason != "" && slices.ContainsFunc(s.servers, func(other server) bool { return other.info == nil })}
+		return choice{wait: reason, needsPods: reason != "" && slices.ContainsFunc(s.servers, func(other server) bool { return !other.info.HasRole() })}
 	}
 	for i := range s.opinions {
 		if slices.Contains(s.opinions[i].working, holder.host) && s.waited < s.emptyWait+failoverWait {

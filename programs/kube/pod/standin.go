@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -76,11 +77,11 @@ func (p *set) newStandIn(s *container.Setup) *standIn {
 	return h
 }
 
-// askOwn returns INFO of the server of this pod, nil if the server does not answer.
-func (h *standIn) askOwn() client.Info { return askServer(h.note.Access, h.note.Host).info }
+// askOwn returns INFO of the server of this pod, zero if the server does not answer.
+func (h *standIn) askOwn() nodeinfo.Status { return askServer(h.note.Access, h.note.Host).info }
 
-// ask returns INFO of the stand-in, nil if the stand-in does not answer.
-func (h *standIn) ask() client.Info { return askServer(h.access, h.host(0)).info }
+// ask returns INFO of the stand-in, zero if the stand-in does not answer.
+func (h *standIn) ask() nodeinfo.Status { return askServer(h.access, h.host(0)).info }
 
 func (h *standIn) tell(words ...string) error { return send(h.access, h.host(0), words...) }
 
@@ -101,7 +102,7 @@ func (h *standIn) awaited(since time.Time) bool {
 
 // follow lets the server start as a replica of the stand-in, and reports whether the stand-in answers.
 func (h *standIn) follow(w *waiter) bool {
-	for h.ask() == nil {
+	for !h.ask().HasRole() {
 		if !h.awaited(w.began) {
 			return false
 		}
@@ -148,25 +149,30 @@ const (
 )
 
 // nextMove decides by INFO of both servers. The stand-in must have been asked first: if it has just handed over, own says so.
-func nextMove(other, own client.Info, ownAddress string) move {
-	otherOffset, ownOffset := other.Number("master_repl_offset"), own.Number("master_repl_offset")
+func nextMove(other, own nodeinfo.Status, ownAddress string) move {
+	otherOffset, ownOffset := other.Position.Offset, own.Position.Offset
 	switch {
-	case own["role"] == "master":
+	case own.IsMaster():
 		return moveDone
-	case own == nil || other == nil || own["loading"] == "1" || other["loading"] == "1":
+	case !hasAllData(own) || !hasAllData(other):
 		return moveWait
-	case other["master_failover_state"] == "failover-in-progress" && other["master_host"] != ownAddress:
+	case other.FailoverState == "failover-in-progress" && other.Link.Host != ownAddress:
 		return moveAbort
-	case topology.IsFailingOver(other):
+	case other.MayBeFailingOver():
 		return moveWait
-	case other["role"] == "master" && own["master_link_status"] == "up" && otherOffset-ownOffset < lagBytesMax:
+	case other.IsMaster() && own.Link.Up && otherOffset-ownOffset < lagBytesMax:
 		return moveSwap
-	case other["role"] == "master":
+	case other.IsMaster():
 		return moveWait
 	case otherOffset > ownOffset || otherOffset <= 1 && other.Keys() > 0: // after a power failure a log may not know its offset
 		return movePromote
 	}
 	return moveLead
+}
+
+// hasAllData reports whether a server has answered, and neither loads its files nor recovers from its replicas.
+func hasAllData(s nodeinfo.Status) bool {
+	return s.HasRole() && !s.Persistence.Loading && !s.Recovering
 }
 
 // takeBack makes the server of this pod the master, with all writes of the stand-in. It returns false if the pod ends first.
@@ -223,10 +229,10 @@ func (h *standIn) dismiss(ending context.Context, mayLead bool) {
 // repoint has the stand-in follow the master by its name, and reports whether nothing is left to do.
 func (h *standIn) repoint(mayLead bool) bool {
 	other := h.ask()
-	if other == nil {
+	if !other.HasRole() {
 		return false
 	}
-	stray := net.ParseIP(other["master_host"]) != nil || mayLead && other["role"] == "master"
+	stray := net.ParseIP(other.Link.Host) != nil || mayLead && other.IsMaster()
 	return !stray || h.tell("REPLICAOF", h.own(), strconv.Itoa(h.note.Port)) == nil
 }
 
@@ -304,14 +310,14 @@ func (h *standIn) handOver() error {
 // checkServers returns an error if the stand-in could not take writes, or would lose them at a restart.
 func (h *standIn) checkServers() error {
 	own, other := h.askOwn(), h.ask()
-	switch limit := other.Number("maxmemory"); {
-	case own["role"] != "master":
+	switch limit := other.Memory.Max; {
+	case !own.IsMaster():
 		return errors.New("the server of this pod is not a master")
-	case other["role"] != "slave" || other["master_replid"] != own["master_replid"]:
+	case !other.IsReplica() || !other.Position.SameStream(own.Position):
 		return fmt.Errorf("%s is not in sync", h.host(0))
-	case own["aof_enabled"] != "1" || other["aof_enabled"] != "1":
+	case !own.Persistence.AOF || !other.Persistence.AOF:
 		return errors.New("a handover needs appendonly yes on both servers")
-	case limit > 0 && limit != own.Number("maxmemory") && other.Number("used_memory") > limit/5*4:
+	case limit > 0 && limit != own.Memory.Max && other.Memory.Used > limit/5*4:
 		return fmt.Errorf("%s has another maxmemory, and might evict keys or refuse writes", h.host(0))
 	}
 	return nil
@@ -347,10 +353,10 @@ func (h *standIn) failOver() error {
 	for range attempts {
 		err = send(h.note.Access, h.note.Host, topology.ReplicationFailover(h.host(0), strconv.Itoa(h.access.Port), catchUpMax)...)
 		own := h.askOwn()
-		for ; topology.IsFailingOver(own); own = h.askOwn() { // the end of the process ends this wait
+		for ; own.MayBeFailingOver(); own = h.askOwn() { // the end of the process ends this wait
 			time.Sleep(roleEvery)
 		}
-		if own["role"] != "master" {
+		if !own.IsMaster() {
 			return nil
 		}
 		time.Sleep(lookEvery)

@@ -30,12 +30,12 @@ const (
 func endTogether(own health.Note, log *logx.Logger, handsOver bool, skewMax time.Duration) bool {
 	log.Noticef("The pod is terminating.")
 	info := askServer(own.Access, own.Host).info
-	isMaster := info["role"] == "master"
+	isMaster := info.IsMaster()
 	access, host := own.Access, own.Host
 	if !isMaster {
-		access.Port, host = int(info.Number("master_port")), info["master_host"]
+		access.Port, host = info.Link.Port, info.Link.Host
 	}
-	if isMaster && info.Number("connected_slaves") == 0 || !isMaster && info["master_link_status"] != "up" {
+	if isMaster && info.ReplicaCount == 0 || !isMaster && !info.Link.Up {
 		return false
 	}
 
@@ -88,14 +88,14 @@ func awaitAllEnding(subscription *wire.Conn, a health.Access, master string, ske
 		if err != nil {
 			return false, err
 		}
-		info, err := client.AskInfo(c.Do, "replication")
+		info, err := client.AskStatus(c.Do, "replication")
 		if err != nil {
 			return false, err
 		}
-		if info["role"] != "master" || info.Number("connected_slaves") == 0 {
+		if !info.IsMaster() || info.ReplicaCount == 0 {
 			return false, nil
 		}
-		if len(counts.Elems) == 2 && counts.Elems[1].Int > info.Number("connected_slaves") {
+		if len(counts.Elems) == 2 && counts.Elems[1].Int > info.ReplicaCount {
 			return true, nil
 		}
 	}
