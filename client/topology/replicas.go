@@ -236,7 +236,7 @@ func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
 	return 0, true
 }
 
-// askStatus asks a master or a replica for its replication state, zone and run ID. Before Redis 7.0, INFO takes one section.
+// askStatus asks a master or a replica for its replication state and its zone. Before Redis 7.0, INFO takes one section.
 func askStatus(c *client.Conn) (nodeinfo.Status, error) {
 	replies, err := exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
 	if err != nil {
@@ -245,7 +245,7 @@ func askStatus(c *client.Conn) (nodeinfo.Status, error) {
 	if err := client.ErrorOf(replies[0]); err != nil {
 		return nodeinfo.Status{}, err
 	}
-	s, server := nodeinfo.Parse(string(replies[0].Str)), nodeinfo.Parse(string(replies[1].Str))
-	s.Zone, s.RunID = server.Zone, server.RunID
+	s := nodeinfo.Parse(string(replies[0].Str))
+	s.Zone = nodeinfo.Parse(string(replies[1].Str)).Zone
 	return s, nil
 }

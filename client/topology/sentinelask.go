@@ -50,6 +50,7 @@ type report struct {
 	name     string
 	master   string // address; "" if the Sentinel does not know the master
 	epoch    int64
+	foreign  bool     // the Sentinel has found an unrelated server at that address
 	backed   bool     // the Sentinel hears enough others for a failover, so it is not behind
 	replicas []string // addresses of the replicas that are not down
 }
@@ -135,6 +136,12 @@ func (q question) askAbout(c *client.Conn, names []string) (answer, error) {
 
 // read reads the replies to MASTER and GET-MASTER-ADDR-BY-NAME.
 func (r *report) read(name string, master, address resp.Value) error {
+	state := ParseInstance(master)
+	r.foreign = address.Null && state.Down() // a kvorum Sentinel gives clients no address then
+	if r.foreign {
+		r.name, r.epoch, r.master = name, state.Epoch, state.Address()
+		return nil
+	}
 	if address.Null || strings.HasPrefix(string(master.Str), "ERR No such master") {
 		*r = report{}
 		return nil
@@ -144,7 +151,6 @@ func (r *report) read(name string, master, address resp.Value) error {
 			return err
 		}
 	}
-	state := ParseInstance(master)
 	if state.Epoch < 0 || len(address.Elems) != 2 {
 		return errors.New("the replies are not those of a Sentinel")
 	}

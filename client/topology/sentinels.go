@@ -4,6 +4,9 @@ package topology
 //
 //	reports of the Sentinels ──highest config-epoch──► chosen ──ROLE does not say replica──► told
 //
+// No master is told while the Sentinels find an unrelated server at the chosen address. One Sentinel's finding does not count against
+// that of another, for which a host name may resolve differently.
+//
 // A deployment that was set up anew has low epochs, and so has a Sentinel that is behind. They differ in that the
 // Sentinel that is behind does not hear the majority of the others: their hello messages would bring it up to date.
 
@@ -86,6 +89,7 @@ type watch struct {
 	wanted
 	epoch    int64     // config-epoch of chosen
 	chosen   string    // address that the Sentinels name
+	foreign  bool      // they have found an unrelated server at chosen
 	doubted  time.Time // since when chosen is contradicted by all Sentinels that answer; else zero
 	replicas []string
 	recalled NamedMaster // what the Sentinels have said to an earlier Follower; it counts until they say more
@@ -225,6 +229,8 @@ func (all *sentinels) decide() {
 		}
 		all.choose(w, reports)
 		switch {
+		case w.foreign:
+			all.setMaster(w, "")
 		case w.chosen != "" && w.chosen != w.master:
 			all.checkRole(w, w.chosen)
 		case w.chosen == "" && w.redirected:
@@ -262,6 +268,9 @@ func (all *sentinels) choose(w *watch, reports []report) {
 	if w.doubt(!confirmed && backed >= 0) {
 		all.f.logf(logx.LevelWarning, "the Sentinels were reset: the epoch of %s was %d and is %d", w.name, w.epoch, reports[backed].epoch)
 		w.adopt(reports[backed])
+	}
+	if slices.ContainsFunc(reports, func(r report) bool { return r.master == w.chosen }) {
+		w.foreign = !slices.ContainsFunc(reports, func(r report) bool { return r.master == w.chosen && !r.foreign })
 	}
 	if at := slices.IndexFunc(reports, func(r report) bool { return r.master == w.master }); at >= 0 {
 		w.replicas = reports[at].replicas
@@ -303,6 +312,7 @@ func (all *sentinels) checkRole(w *watch, address string) {
 		check.close()
 		w.check, w.checked = nil, true
 		switch {
+		case w.foreign:
 		case w.chosen == address:
 			if w.isReplica = role == "slave"; !w.isReplica {
 				all.setMaster(w, address)
@@ -397,6 +407,9 @@ func (all *sentinels) problem() string {
 		return "no Sentinel answers (" + all.list[0].trouble() + ")"
 	}
 	for i, w := range all.watches {
+		if w.foreign {
+			return fmt.Sprintf("an unrelated server has the address %s of the master of %s", w.chosen, w.name)
+		}
 		if w.isReplica {
 			return fmt.Sprintf("the Sentinels name %s as the master of %s, but it is a replica", w.chosen, w.name)
 		}
@@ -424,6 +437,9 @@ func askRole(c *client.Conn) (r role, err error) {
 	}
 	r.name = string(v.Elems[0].Str)
 	if r.name == "slave" && len(v.Elems) > 2 {
+		if status, _ := client.AskStatus(c.Do, "replication"); status.Recovering { // without INFO, ROLE counts
+			return role{name: "master"}, nil
+		}
 		r.master = client.Address(string(v.Elems[1].Str), int(v.Elems[2].Int))
 	}
 	return r, nil

@@ -84,7 +84,6 @@ func TestResultOfACutoverIsSaved(t *testing.T) {
 	w, node, c := newSnapshotWorld(t)
 	c.Want("SET key moved", "OK")
 	w.imports("", 0, "The cluster has all keys")
-	w.outliveCutover()
 	w.crashNode()
 	c = w.restart(w.proxies[0])
 	c.Want("GET key", "moved")
@@ -234,7 +233,6 @@ func TestOldServersOutliveAMasterThatRestartsEmpty(t *testing.T) {
 	c := w.connect(w.proxies[0].sock)
 	c.Want("MSET a 1 b 2 c 3", "OK") // one key for each master
 	w.imports("", 0, "The cluster has all keys")
-	w.outliveCutover()
 	w.crash(w.otherMaster().Server)
 	w.cluster.AwaitHealthy()
 	w.imports("--back --yes", 1, emptied, advice)
@@ -260,7 +258,6 @@ func TestOldServersOutliveAPromotedReplicaThatRestartsEmpty(t *testing.T) {
 	former := w.otherMaster()
 	promoted := w.cluster.Replicas[slices.Index(w.cluster.Masters, former)]
 	w.cluster.Promote(promoted, former)
-	w.outliveCutover()
 	for _, n := range []*cluster.Node{former, promoted} {
 		n.Must("CLUSTER", "SAVECONFIG")
 		dir := string(n.Must("CONFIG", "GET", "dir").Elems[1].Str)
@@ -287,7 +284,6 @@ func TestRestartOfAShardWithoutKeysIsNoDeadEnd(t *testing.T) {
 			w.imports("", 0, "The cluster has all keys")
 			c.Want("SET "+key+" after", "OK")
 			w.imports("--back --dry-run", 0)
-			w.outliveCutover()
 			w.crash(w.otherMaster().Server)
 			w.cluster.AwaitHealthy()
 			w.imports("--back --yes", 1, emptied, "add --replace")
@@ -519,4 +515,20 @@ func TestFlushOfASlotAbortsTheMigration(t *testing.T) {
 		t.Fatalf("the import has the status %d", status)
 	}
 	c.Want("GET kept", "1")
+}
+
+// Older versions have recorded only the time of the cutover.
+func TestRestartIsNoticedByTheUptimeInARecordWithoutRunIDs(t *testing.T) {
+	w, node, c := newSnapshotWorld(t)
+	c.Want("SET key moved", "OK")
+	w.imports("", 0, "The cluster has all keys")
+	origin := string(node.Must("HGET", record, "origin").Str)
+	if !strings.Contains(origin, `"node_run_ids"`) {
+		t.Fatalf("no run IDs in %s", origin)
+	}
+	node.Must("HSET", record, "origin", strings.Replace(origin, "node_run_ids", "unknown_field", 1))
+	node.Must("SAVE")
+	w.outliveCutover()
+	w.crashNode()
+	w.imports("--back --yes", 0, "have started since the cutover", "The old servers have all keys")
 }

@@ -163,7 +163,8 @@ func (m *member) grown(span time.Duration, counter func(*mark) int64) int64 {
 // returned, has no such offset, and its lag is not known.
 func behind(replica, master *member) (bytes, ms int64, known bool) {
 	offset := replica.info.Link.Offset
-	if !replica.info.IsReplica() || replica.info.Link.Syncing || replica.info.Position.OtherStream(master.info.Position) {
+	hasOffset := replica.info.IsReplica() && (offset > 0 || replica.info.Link.Up)
+	if !hasOffset || replica.info.Link.Syncing || replica.info.Position.OtherStream(master.info.Position) {
 		return 0, 0, false
 	}
 	for _, k := range slices.Backward(master.marks) {

@@ -98,7 +98,7 @@ func (s *Survey) find() []*ring {
 	}
 	for _, m := range s.sorted {
 		given := slices.Contains(s.options.Seeds, m.address)
-		if !m.named && (m.managed || !given && m.state == Silent && (m.info == nil && !m.heard || time.Since(m.since) > missedFor)) {
+		if !m.named && (m.managed || !given && m.state == Silent && (m.fields == nil && !m.heard || time.Since(m.since) > missedFor)) {
 			s.drop(m.address)
 		}
 	}

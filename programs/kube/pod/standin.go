@@ -181,7 +181,7 @@ func (h *standIn) takeBack(ending context.Context) bool {
 	for answered := time.Now(); pause(ending, lookEvery); {
 		other := h.ask()
 		next := nextMove(other, h.askOwn(), h.address)
-		if other != nil {
+		if other.HasRole() {
 			answered = time.Now()
 		} else if next == moveWait && !h.awaited(answered) {
 			next = moveLead
