@@ -326,6 +326,8 @@ type ReplicationHost interface {
 	// Failover begins or aborts a coordinated failover. It returns the reason why it cannot, "" if
 	// it can. In a Task only.
 	Failover(r FailoverRequest) string
+	// Introduction returns the status reply that tells a replica who this server is. Anywhere.
+	Introduction() string
 	// Role returns what ROLE replies. Anywhere.
 	Role() Role
 	// IsReplica reports whether the server is a replica. Anywhere.

@@ -154,17 +154,19 @@ const (
 
 // ReplicaInfo is what a replica says of itself before it asks for the stream.
 type ReplicaInfo struct {
-	Port      int    // port that it listens on, 0 if it did not say
-	IP        string // address where it can be reached, "" if it did not say
-	EOF       bool   // the replica can take a snapshot of unknown size
-	PSYNC2    bool   // the replica can follow a history whose replication ID changes
-	Kvorum    bool   // the replica is kvorum
-	Ungrouped bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
-	Observer  bool   // the follower counts for nothing, as a backup process
-	Valkey    int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
-	RDBOnly   bool   // the replica wants a snapshot and no stream
-	Filtered  bool   // the replica wants only a part of the snapshot
-	Functions bool   // the functions belong to the wanted part
+	Port       int    // port that it listens on, 0 if it did not say
+	IP         string // address where it can be reached, "" if it did not say
+	EOF        bool   // the replica can take a snapshot of unknown size
+	PSYNC2     bool   // the replica can follow a history whose replication ID changes
+	Kvorum     bool   // the replica is kvorum
+	Ungrouped  bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
+	Observer   bool   // the follower counts for nothing, as a backup process
+	Urgent     bool   // writes wait for the snapshot that the replica asks for
+	Identifies bool   // the replica has asked who this server is
+	Valkey     int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
+	RDBOnly    bool   // the replica wants a snapshot and no stream
+	Filtered   bool   // the replica wants only a part of the snapshot
+	Functions  bool   // the functions belong to the wanted part
 }
 
 // KeepsMoves reports whether the replica takes over which slots are moving: CLUSTER SETSLOT in the stream.

@@ -47,6 +47,7 @@ func (s *Store) loadAtStart(read func()) error {
 	err := s.loadSource(read)
 	switch {
 	case err == nil:
+		s.repl.Loaded()
 		s.loaded.Store(true)
 		go s.guard(s.Log.keep)
 		s.eng.SetLoading(false)

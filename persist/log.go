@@ -83,11 +83,11 @@ type Log struct {
 	positioned      atomic.Bool                     // the incr file gets annotations with its position (logposition.go)
 	leastPosition   atomic.Int64                    // see RequirePosition
 	outdated        atomic.Bool                     // the files have other data than the server, until a rewrite has replaced them
-	replicas        atomic.Pointer[[]string]        // names of the connected replicas, nil before the first NoteReplicas
-	wanted          atomic.Bool                     // appendonly: the log is or shall be turned on
-	work            rewriteWork
-	rest            logRest
-	sizes           logSizes
+
+	wanted atomic.Bool // appendonly: the log is or shall be turned on
+	work   rewriteWork
+	rest   logRest
+	sizes  logSizes
 
 	mu           sync.Mutex // guards the following fields
 	counters     logCounters

@@ -76,16 +76,6 @@ func (a *Log) nudgeWriter() {
 	}
 }
 
-// NoteReplicas names the connected replicas. If the server ends without notice they may have more of the stream than
-// the log. Only one goroutine at a time calls it.
-func (a *Log) NoteReplicas(names []string) {
-	if old := a.replicas.Load(); old != nil && slices.Equal(*old, names) {
-		return
-	}
-	a.replicas.Store(&names)
-	a.nudgeWriter()
-}
-
 const (
 	// pastEvery is the least time between two marks for gaps while nothing is written. pastSums is
 	// the least time between two marks that only add a checksum.
@@ -148,7 +138,6 @@ func (p *logHistory) before(w *logWriter) {
 	if offset != w.wholeUpTo {
 		return // in the middle of a command
 	}
-	p.nameReplicas() // a busy writer does not rest
 	mark, _ := p.log.historyAt(offset)
 	switch {
 	case mark.id == "":
@@ -171,7 +160,6 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 			p.fail()
 		}
 	}
-	p.nameReplicas()
 	offset := w.cursor.Offset()
 	mark, _ := p.log.historyAt(offset)
 	switch {
@@ -212,14 +200,6 @@ func (p *logHistory) begin(size int64, id string, offset int64) {
 		return
 	}
 	p.at, p.marked = offset, time.Now()
-	p.nameReplicas()
-}
-
-// nameReplicas writes the names of the connected replicas to the history file, if they have changed.
-func (p *logHistory) nameReplicas() {
-	if names := p.log.replicas.Load(); names != nil && p.file != nil && p.file.SetReplicas(*names) != nil {
-		p.fail()
-	}
 }
 
 func (p *logHistory) mark(w *logWriter, id string, offset int64) {
@@ -291,9 +271,7 @@ func (p *logHistory) close() {
 	if p.file == nil {
 		return
 	}
-	if p.log.replicas.Load() != nil { // else the server still looks for what the log has lost
-		_ = p.file.End() // after an error the next start waits for replicas in vain, for a short time
-	}
+	_ = p.file.End()  // after an error the next start takes the end for a crash
 	_ = p.file.Sync() // an error is harmless: after a power failure the file is compared with the log
 	_ = p.file.Close()
 	p.file = nil

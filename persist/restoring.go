@@ -28,7 +28,9 @@ type restoring struct {
 // loadRestoring loads the configured RDB file when the server starts.
 func (s *Store) loadRestoring() error {
 	t := &restoring{s: s, replica: s.eng.IsReplica()}
-	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepDue: t.replica, History: t.begin, Expired: t.noteExpired})
+	last := s.Recalled()
+	mayRecover := len(last.Replicas) > 0 && !last.Stopped // a replica's stream can continue only the data as they were saved
+	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepDue: t.replica || mayRecover, History: t.begin, Expired: t.noteExpired})
 	if err != nil {
 		return err
 	}

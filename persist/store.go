@@ -49,9 +49,11 @@ type Replication interface {
 	// server runs.
 	SelectDB(db *keyspace.DB)
 	// Restore continues the replication history of the loaded data, and returns the id under which
-	// the history goes on. replicas names those that were connected when the server ended without
-	// notice. It is called before the server runs.
+	// the history goes on. replicas names those that the history file of an earlier release has, which kept no record. It is called
+	// before the server runs, if the data have a history.
 	Restore(id string, offset int64, replicas []string) (saved string)
+	// Loaded is called at the end of every successful load, before clients can write.
+	Loaded()
 	// KeepOnDisk starts or stops keeping the stream on disk for replicas, if the configuration
 	// wants that.
 	KeepOnDisk(on bool)

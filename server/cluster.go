@@ -41,8 +41,9 @@ type clustering struct {
 	pausedTo time.Time   // end of a pause of writes that nobody ends earlier; zero: writes are not paused
 	unpause  *time.Timer // ends the last pause; nil before the first one
 
-	self   atomic.Pointer[cluster.Place] // where clients find this node
-	latest atomic.Pointer[cluster.View]  // newest View of the machine, without what is held
+	self   atomic.Pointer[cluster.Place]      // where clients find this node
+	latest atomic.Pointer[cluster.View]       // newest View of the machine, without what is held
+	master atomic.Pointer[cluster.DataAction] // the last order to follow a master
 	told   toldMoves
 	relay  safeRelay
 	held   atomic.Pointer[holding] // slots whose requests wait
@@ -108,7 +109,9 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	c.latest.Store(v)
 	s.eng.SetViewAlone(v)
 	if m := v.Master; m != nil && m.IP != "" && m.PortFor(s.cfg.Bool("tls-replication")) != 0 {
-		s.repl.Follow(m.IP, m.PortFor(s.cfg.Bool("tls-replication")))
+		follow := cluster.DataAction{IP: m.IP, Port: m.PortFor(s.cfg.Bool("tls-replication")), Node: m.ID}
+		c.master.Store(&follow)
+		s.cfg.SetReplicaOf(follow.IP, follow.Port)
 	}
 	c.self.Store(v.Self)
 	c.held.Store(&holding{})
@@ -347,6 +350,7 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.FollowMaster:
 		c.moves.Interrupt(reasonFailover)
 		c.moves.SetReplica(true)
+		c.master.Store(&a)
 		c.s.repl.ChangeMaster(a.IP, a.Port, a.Same)
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now
@@ -367,6 +371,14 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.Flush:
 		c.worker.Do(c.session, []byte("FLUSHALL"))
 	}
+}
+
+// masterAt returns the ID of this node's master if replication was told to reach it at an address, else "".
+func (c *clustering) masterAt(host string, port int) string {
+	if a := c.master.Load(); a != nil && a.IP == host && a.Port == port {
+		return a.Node.String()
+	}
+	return ""
 }
 
 // pause delays the changes of clients, for a limited time, so that a replica can take over. It may be called again

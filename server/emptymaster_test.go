@@ -60,8 +60,8 @@ func TestReplicaIsPromotedWhileItKeepsItsData(t *testing.T) {
 }
 
 // A master has lost its data, and clients have written new ones before its replica asks. The replica keeps all its data
-// in a file, which a server can load. There is no file if the master's data were deleted on purpose, if a person has
-// chosen the master, or if the replica saves nothing.
+// in a file, which a server can load. There is no file if the master's data were deleted on purpose,
+// or if the replica saves nothing.
 func TestDataAreKeptFromAMasterWithFewKeys(t *testing.T) {
 	t.Parallel()
 	port := strconv.Itoa(freePort(t))
@@ -74,7 +74,7 @@ func TestDataAreKeptFromAMasterWithFewKeys(t *testing.T) {
 		kept           int
 	}{
 		{"a Sentinel", "sentinel-0123abcd-cmd", "save 3600 1", 1},
-		{"a person", "", "save 3600 1", 0},
+		{"a person", "", "save 3600 1", 1},
 		{"nothing is saved", "sentinel-0123abcd-cmd", `save ""`, 0},
 	} {
 		in := servertest.Start(t, step.save)

@@ -2,7 +2,7 @@ package server
 
 // Reasons for which the data may be frozen.
 const (
-	frozenForFailover uint32 = 1 << iota // FAILOVER, or the search for the lost end of the log
+	frozenForFailover uint32 = 1 << iota // FAILOVER, or the recovery of writes from replicas
 	frozenForCluster                     // a replica takes over in a cluster
 	frozenForEnd
 	frozenForHandover

@@ -77,6 +77,9 @@ func (sh *shutdown) abortable(wait func(cancel <-chan struct{})) (aborted bool) 
 // NoteHello implements command.HelloHost.
 func (s *Server) NoteHello(payload []byte) { s.heard.Note(payload, time.Now()) }
 
+// hasSentinels reports whether a Sentinel monitors the server.
+func (s *Server) hasSentinels() bool { return s.heard.Any(time.Now()) }
+
 // handingOver implements handover.Master.
 type handingOver struct{ s *Server }
 

@@ -434,6 +434,9 @@ var kvorumFields = []field{
 	{"client_output_buffer_limit_disconnections", func(r *report) any { return r.s.front.Figures().Slow }},
 	{"aof_load_skipped_writes", func(r *report) any { return r.files().SkippedWrites }},
 	{"uncertain_writes", func(r *report) any { return r.s.eng.Uncertain() }},
+	{"diverged_files_saved", func(r *report) any { return r.s.repl.Diverged().Saved }},
+	{"diverged_files_unsaved", func(r *report) any { return r.s.repl.Diverged().Unsaved }},
+	{"diverged_last_file", func(r *report) any { return r.s.repl.Diverged().Last }},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
 	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.
 	linkField("master_current_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Attempts }),

@@ -99,8 +99,21 @@ func (r *report) replication() {
 		r.line("repl_backlog_first_byte_offset", first)
 		r.line("repl_backlog_histlen", length)
 		r.line("connected_observers", m.Observers())
+		r.identityLines(m)
 	})
 	r.groupLines()
+}
+
+// identityLines writes the rows by which Sentinels and tools tell whom they have reached.
+func (r *report) identityLines(m *repl.Machine) {
+	identity := m.Identity()
+	r.line("master_recovering", oneIf(m.Recovering()))
+	r.line("dataset_id", identity.Dataset)
+	r.line("dataset_former_id", identity.Former)
+	r.line("dataset_established", oneIf(identity.Established))
+	if c := r.s.cluster; c != nil {
+		r.line("cluster_node_id", c.Self().ID.String())
+	}
 }
 
 // priorityOf returns the priority that a replica shows to Sentinels. One that has diverged shows the worst, so that Redis's

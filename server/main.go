@@ -129,6 +129,7 @@ func (b *boot) start() (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
+	s.source = configSource{b.dir, config.ParseArgs(b.args), b.stdin}
 	if !filepath.IsAbs(s.executable) {
 		s.executable = filepath.Join(b.dir, s.executable)
 	}

@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"strings"
 	"testing"
 
 	"kvorum/server/servertest"
@@ -27,23 +26,4 @@ func TestMessageKeepsTheHistoryOfAnOldMaster(t *testing.T) {
 	m.answer("PSYNC "+id+" ", "+CONTINUE "+historyID+"\r\n")
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
 	c.Want(`"1"`, "GET", "a")
-}
-
-// A master tells its operator that it could not get lost writes back from its replicas, because it cannot log in there.
-func TestMasterWithoutMasterauthSaysSo(t *testing.T) {
-	for _, masterauth := range []string{"", "secret"} {
-		in := servertest.Start(t, "appendonly yes", "repl-diskless-sync-delay 0")
-		c := in.Dial()
-		r := askFull(t, in, true)
-		c.Want("+OK", "CONFIG", "SET", "requirepass", "secret", "masterauth", masterauth)
-		r.begin()
-		r.payload()
-		r.online()
-		await(t, func() bool { return strings.Contains(c.Str("INFO", "replication"), "state=online") })
-		c.Want("+OK", "CONFIG", "SET", "repl-ping-replica-period", "1") // the server looks at its replicas again
-		c.Want("-ERR No failover in progress.", "FAILOVER", "ABORT")    // and has done so
-		if said := strings.Contains(in.Log.String(), "This master has no masterauth"); said != (masterauth == "") {
-			t.Errorf("masterauth %q, said %v\n%s", masterauth, said, in.Log)
-		}
-	}
 }

@@ -63,7 +63,8 @@ const shutdownWait = 500 * time.Millisecond
 type Server struct {
 	cfgMu             sync.RWMutex // guards cfg
 	cfg               *config.Config
-	file              string          // absolute path of the configuration file; "" without one
+	file              string // absolute path of the configuration file; "" without one
+	source            configSource
 	loggedIneffective map[string]bool // directives without effect that were logged; guarded by cfgMu
 	rewriteMu         sync.Mutex      // held while the configuration file is written
 
@@ -177,7 +178,8 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 		Engine: s.eng, Table: table, Clock: &s.clock, Log: log, Config: cfg, ConfigMu: &s.cfgMu, Frontend: s.front, Guard: guard,
 		PauseWrites: func() { s.freeze(frozenForFailover) }, ResumeWrites: func() { s.thaw(frozenForFailover) },
 		RoleKnown: func() { _ = s.process.ApplyOOM() }, Synchronized: s.synchronized, StreamBegins: s.streamBegins, // errors are logged
-		NodeID: func() string { return s.cluster.latest.Load().Self.ID.String() },
+		NodeID:     func() string { return s.cluster.latest.Load().Self.ID.String() },
+		MasterNode: func(host string, port int) string { return s.cluster.masterAt(host, port) }, Sentinels: s.hasSentinels, NextConfig: s.nextConfig,
 	})
 	parts.Repl = s.repl
 	if err := s.front.Attach(s.eng, s.repl, process.Processors(cfg.String("server_cpulist"))); err != nil {
@@ -225,6 +227,9 @@ func (s *Server) Run() error {
 	s.cfgMu.Unlock()
 	if err != nil {
 		return err
+	}
+	if !s.watches() {
+		s.repl.Prepare()
 	}
 	if err := s.openShared(); err != nil {
 		return err

@@ -92,6 +92,7 @@ func (s *Server) ConfigRewrite(all bool) error {
 	s.rewriteMu.Lock()
 	defer s.rewriteMu.Unlock()
 	err := s.files.RewriteConfig(func() error { return s.rewriteFile(config.RewriteOptions{All: all}) })
+	s.repl.ConfigRewritten()
 	switch {
 	case err != nil && all:
 		return fmt.Errorf("ERR CONFIG-REWRITE-FORCE-ALL failed: %s", logx.Reason(err))

@@ -34,6 +34,7 @@ func replconf(c *command.Ctx) {
 		return
 	}
 	r := &c.Sess.Replica
+	introduce := false
 	for i := 1; i < len(c.Args); i += 2 {
 		value := c.Args[i+1]
 		switch {
@@ -55,6 +56,8 @@ func replconf(c *command.Ctx) {
 			r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
 			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
 			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
+			r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
+			introduce = introduce || ascii.EqualFold(value, repl.CapaIdentity)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return
@@ -85,6 +88,11 @@ func replconf(c *command.Ctx) {
 			c.Err("-ERR Unrecognized REPLCONF option: " + string(c.Args[i]))
 			return
 		}
+	}
+	if introduce {
+		r.Identifies = true
+		c.W.Simple(c.Host.Repl.Introduction())
+		return
 	}
 	c.W.OK()
 }

@@ -106,6 +106,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sends all its data to replicas again and again"
           description: "The fields sync_partial_last_err and sync_full_last_err of INFO have the reasons."
+      - alert: KvorumDataDiscarded
+        expr: kvorum_diverged_files_saved_total + kvorum_diverged_files_unsaved_total > 0 and (increase(kvorum_diverged_files_saved_total[1h]) + increase(kvorum_diverged_files_unsaved_total[1h]) > 0 or redis_uptime_in_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "A resync of {{ $labels.instance }} has discarded data that its master may lack"
+          description: "The field diverged_last_file of INFO names the copy, or the log file says why there is none."
 
       # Only servers with min-sync-replicas have these metrics. A member that waits for an election reports the role of a replica.
       - alert: KvorumSyncMasterBroken

@@ -73,6 +73,13 @@ func (h *Heard) Alive(now time.Time) (hellos []Hello, next <-chan struct{}) {
 	return hellos, h.news
 }
 
+// Any reports whether a Sentinel has sent a message lately.
+func (h *Heard) Any(now time.Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.hellos) > 0 && now.Sub(h.hellos[len(h.hellos)-1].at) <= aliveFor
+}
+
 // parseHello reads the message of a Sentinel:
 //
 //	ip,port,runid,current_epoch,master_name,master_ip,master_port,master_config_epoch

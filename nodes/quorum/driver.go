@@ -316,7 +316,7 @@ func (g *Group) showStatus() {
 		g.Frontend.Reserve.SetGroup(now.Group.Name)
 	}
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
-		g.Repl.NoteMaster(now.Master.Host, now.Master.Port)
+		g.Repl.NoteMaster(now.Master.Host, now.Master.Port, now.Group.Name != "" && now.Group.Name == before.Group.Name)
 	}
 	if now.Standing != before.Standing || now.Established != before.Established || now.Epoch != before.Epoch || now.Yields != before.Yields || now.Deserted != before.Deserted ||
 		now.Group.Name != before.Group.Name {

@@ -99,14 +99,16 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 		f.hidden = *loaded.Hidden
 	}
 	e.Keys = loaded.Keys
-	if !f.dropped {
-		few := e.Keys < (e.Kept+fewShare-1)/fewShare
-		if e.Later = f.lost.find(ctx, few); few && e.Keys > 0 && !e.Later {
-			if f.keepWhole(ctx, &e, alive); ctx.Err() != nil {
-				f.Discard() // the old data stay: perhaps somebody makes this server a master because of them
-				return e, ctx.Err()
-			}
-		}
+	if f.dropped {
+		return e, nil
+	}
+
+	resync, refused := f.lost.compare(ctx), false
+	e.Later = e.Keys == 0 && f.lost.changedNothing(resync.common)
+	f.node.driver.Ask(func(m *rules.Machine) { refused = m.RefusesEmpty(e) })
+	if !refused && !f.lost.save(ctx, resync, alive) {
+		f.Discard() // the old data stay: perhaps somebody makes this server a master because of them
+		return e, ctx.Err()
 	}
 	return e, nil
 }
@@ -147,10 +149,8 @@ func (c *countedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Adopt implements driver.Node. First it writes the changes that get lost with the old data to a
-// file. The append-only log is begun anew with the new data.
+// Adopt implements driver.Node. The AOF is begun anew with the new data.
 func (f *follower) Adopt(offset int64, id string) {
-	f.lost.keep()
 	f.node.files.RestartLog(func() {
 		f.node.eng.Undisturbed(func() {
 			f.node.group.Replacing()
@@ -202,6 +202,7 @@ func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link
 	f.link.Store(link)
+	f.node.record.noteLink(link.RemoteAddr())
 	f.node.confirm()
 	f.node.opts.Synchronized(f.adopted.Swap(false))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/engine/upkeep"
 )
 
@@ -44,16 +45,16 @@ func (r *Node) askCompressionLocked() {
 func (r *Node) askCompression(rc *replicaConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
-	info, err := r.askInfo(ctx, rc.host, rc.port, "default")
+	s, err := r.askStatus(ctx, rc.host, rc.port, "default")
 	_, saved := r.ks.Compressed()
 	plainMB := (r.eng.UsedMemory() + saved) >> 20
-	switch enabled := info["value_compression_enabled"]; {
+	switch {
 	case err != nil:
 		r.log.Noticef("value-compression is on, and replica %s does not report whether it compresses values: %s", rc.name, logx.Reason(err))
-	case enabled == "":
+	case s.Product != nodeinfo.Kvorum:
 		r.log.Warningf("Replica %s cannot compress values: it needs memory for the uncompressed dataset, now %d MB "+
 			"(used_memory_uncompressed in INFO).", rc.name, plainMB)
-	case enabled == "0":
+	case !s.Memory.Compresses:
 		r.log.Warningf("Replica %s has value-compression off: it needs memory for the uncompressed dataset, now %d MB "+
 			"(used_memory_uncompressed in INFO).", rc.name, plainMB)
 	}

@@ -82,7 +82,15 @@ func (r *Node) authenticate(other *client.Conn, strict bool) error {
 //
 // COMPAT: min-sync-replicas: Redis never sends requirepass to another server.
 func (r *Node) groupPassword() string {
-	if r.cfg.Int("min-sync-replicas") == 0 || r.cfg.String("masterauth") != "" || r.cfg.String("masteruser") != "" {
+	if r.cfg.Int("min-sync-replicas") == 0 {
+		return ""
+	}
+	return r.ownPassword()
+}
+
+// ownPassword returns requirepass if the server has no credentials for other servers, else "".
+func (r *Node) ownPassword() string {
+	if r.cfg.String("masterauth") != "" || r.cfg.String("masteruser") != "" {
 		return ""
 	}
 	return r.cfg.String("requirepass")

@@ -2,69 +2,53 @@ package repl
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
-	"kvorum/base/vfs"
 	"kvorum/feed"
-	"kvorum/persist"
 	rules "kvorum/rules/repl"
 )
 
-// A replica may have changes that its new master does not have: writes that the old master accepted
-// after another server was promoted, or writes that had reached this replica but not the promoted
-// one. The master's data replace those of the replica. So the end of the replica's stream is first
-// written to a file, as commands that redis-cli --pipe can send.
+// A full resync may discard data that no other server has: writes that an old master accepted after another server was promoted, or
+// everything, if the master has lost its own data or is the wrong server. So they are first written to a file.
 //
-//	common offset        end of this server's stream
-//	      │ SET a 1 │ ... │ DEL b │                 ──► diverged-TIME-ID-FROM-TO.aof
-//	      └── second_repl_offset of the new master
+//	the old data are        and                                    file
+//	Equal or Behind                                                none
+//	Ahead or Forked         the backlog reaches back to the fork   diverged-TIME-ID-FROM-TO.aof: the commands since then
+//	                        it does not                            diverged-TIME-ID-END.rdb: all keys
+//	Unrelated or Unknown                                           diverged-TIME-ID-END.rdb
 //
-// The file has only changes whose result the master does not have: see judge.go.
+// A file is written only for data that differ from the master's: see judge.go. A server without persistence writes no RDB file. So the
+// commands that the backlog still has are saved in any case, unless they came from an unrelated master.
 //
-// COMPAT: repl-diverged: Redis drops these changes without a word.
+// COMPAT: repl-diverged: Redis drops these data without a word.
 
-const (
-	divergedPrefix = "diverged-"
-	divergedSuffix = ".aof"
-)
-
-// lostChanges finds the changes that get lost when a master's data replace those of its replica, and
-// keeps them in a file.
+// lostChanges saves what gets lost when a master's data replace those of its replica. The link's goroutine calls its methods,
+// while no stream is executed.
 type lostChanges struct {
 	node  *Node
-	found rules.Divergence // what the last find has found
+	files divergedFiles
 }
 
-// limits returns how many such files may exist, and the largest number of stream bytes in one of
-// them.
-func (l *lostChanges) limits() (files int, most int64) {
-	l.node.cfgMu.RLock()
-	defer l.node.cfgMu.RUnlock()
-	return int(l.node.cfg.Int("replica-diverged-files")), int64(l.node.cfg.Memory("replica-diverged-size"))
+// resync is a full resync with the offset up to which the old and the new data have the same stream; -1 if none is known.
+type resync struct {
+	rules.Resync
+	common int64
 }
 
-// find finds out which changes get lost when the loaded payload comes into use. It may have to ask
-// the master, and stops waiting for the answer when ctx ends. few says that the payload has far fewer keys
-// than this server. find reports whether the master has had all of this server's stream, as
-// far as it has asked. The link's goroutine calls it.
-func (l *lostChanges) find(ctx context.Context, few bool) (later bool) {
-	l.found = rules.Divergence{}
-	files, _ := l.limits()
-	var d rules.Divergence
-	l.node.driver.Ask(func(m *rules.Machine) { d = m.Divergence() })
-	if len(d.Past) == 0 || files == 0 && !few || d.Common < 0 && !l.askCommon(ctx, &d) {
-		return false
+// compare locates the present data in the stream of the payload. It may have to ask the master, and stops waiting when ctx ends.
+func (l *lostChanges) compare(ctx context.Context) resync {
+	d := resync{common: -1}
+	l.node.driver.Ask(func(m *rules.Machine) { d.Resync = m.Resync() })
+	if !d.Introduced && lineage.Compare(d.Old, d.New) == lineage.Unrelated {
+		s, _ := l.node.askStatus(ctx, d.Host, d.Port, "replication") // without an answer the data remain unrelated
+		d.New.Former = s.Position.Former
 	}
-	if files > 0 {
-		l.found = d
+	if common, related := lineage.Common(d.Old, d.New); related {
+		d.common = common
 	}
-	return few && l.changedNothing(d.Common)
+	return d
 }
 
 // changedNothing reports whether this server's stream has no changes behind an offset.
@@ -73,7 +57,7 @@ func (l *lostChanges) changedNothing(offset int64) bool {
 	if offset < 0 || offset >= end {
 		return offset >= end
 	}
-	_, most := l.limits()
+	_, most := l.files.limits()
 	piece, from, err := l.lastOfStream(end, most)
 	if err != nil || from > offset {
 		return false
@@ -82,50 +66,78 @@ func (l *lostChanges) changedNothing(offset int64) bool {
 	return tail.count == 0 && tail.skipped == 0
 }
 
-// keep writes the changes that find has found to a file. The driver's goroutine calls it right
-// before the new data come into use, while no stream is executed.
-func (l *lostChanges) keep() {
-	d := l.found
-	files, most := l.limits()
-	end := l.node.eng.Feed.Offset()
-	if files == 0 || len(d.Past) == 0 || d.Common >= end {
-		return
+// save writes what a resync would discard to files. It reports false if ctx has ended before that was done.
+func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bool) {
+	switch relation := lineage.Compare(d.Old, d.New); {
+	case relation == lineage.Equal, relation == lineage.Behind:
+		return true
+	case d.Recovery && !l.node.files.LogWanted(): // the old data are an earlier snapshot of the new ones
+		return true
+	case relation.Related(), relation == lineage.Unrelated && d.Own:
+		if l.saveTail(d) {
+			return true
+		}
 	}
+	return d.Elsewhere || l.saveKeys(ctx, d, alive)
+}
+
+// saveTail writes the last commands of the stream whose results get lost. It reports whether no earlier ones can be lost.
+func (l *lostChanges) saveTail(d resync) (whole bool) {
+	_, most := l.files.limits()
+	end := l.node.eng.Feed.Offset()
 	piece, from, err := l.lastOfStream(end, most)
 	if err != nil {
-		l.node.log.Warningf("Changes that master %s:%d does not have are lost: %v", d.Host, d.Port, err)
-		return
+		return false
 	}
-	judge := l.newJudge(d.Common >= 0)
-	tail := changesOf(piece, int(max(d.Common-from, 0)), l.selectedLast(), judge.lost)
+	judge := l.newJudge(d.common >= 0)
+	tail := changesOf(piece, int(max(d.common-from, 0)), l.selectedLast(), judge.lost)
 	judge.close()
+	whole = d.common >= from && tail.skipped == 0
 	if tail.count == 0 {
-		return
+		return whole
 	}
-	name := fmt.Sprintf("%s-%d-%d", d.Past[0].ID[:8], max(d.Common, from), end)
-	if name, err = l.write(name, tail.text, files); err != nil {
-		l.node.log.Warningf("%d changes that master %s:%d does not have are lost, they cannot be written to a file: %s", tail.count, d.Host, d.Port, logx.Reason(err))
-		return
+
+	name, err := l.files.writeCommands(fmt.Sprintf("%s-%d-%d", d.Old.ID[:8], max(d.common, from), end), tail.text)
+	if err != nil {
+		l.node.log.Warningf("%d changes that master %s:%d does not have are lost. They are not saved in a file: %s", tail.count, d.Host, d.Port, logx.Reason(err))
+		return whole
 	}
 	has, more := "does not have", ""
-	if d.Common < 0 {
+	if d.common < 0 {
 		has = "may not have"
-	} else if lost := max(from-d.Common, 0) + tail.skipped; lost > 0 {
-		more = fmt.Sprintf(" %d earlier bytes of the replication stream are lost.", lost)
+	} else if !whole {
+		more = fmt.Sprintf(" The file lacks %d earlier bytes of the replication stream.", max(from-d.common, 0)+tail.skipped)
 	}
 	l.node.log.Warningf("%d changes that master %s:%d %s are replaced by its data and saved in %s. Its values for the same keys may be "+
 		"newer: compare them before you send any of these changes to it.%s",
 		tail.count, d.Host, d.Port, has, name, more)
+	return whole
 }
 
-// askCommon asks the master how much of this server's history it has. It reports whether there is
-// anything to keep. If the master cannot answer, only changes that this server made as a master are
-// kept.
-func (l *lostChanges) askCommon(ctx context.Context, d *rules.Divergence) bool {
-	if s, err := l.node.askStanding(ctx, d.Host, d.Port); err == nil {
-		d.Common = rules.CommonPast(d.Past, []rules.Past{{ID: s.id2, To: s.id2To - 1}})
+// saveKeys writes all data to an RDB file if any key gets lost. It reports false if ctx has ended before that was done.
+func (l *lostChanges) saveKeys(ctx context.Context, d resync, alive func()) (done bool) {
+	r, judge := l.node, l.newJudge(false)
+	lost := judge.anyKeyLost(alive)
+	judge.close()
+	if !lost {
+		return true
 	}
-	return d.Common >= 0 || d.Own
+
+	id, keys := "", int64(0)
+	r.driver.Ask(func(m *rules.Machine) { id, _, _ = m.History() })
+	r.eng.Exclusive(func() { keys = r.ks.Len() })
+	name, err := l.files.writeSnapshot(ctx, fmt.Sprintf("%s-%d", id[:8], r.eng.Feed.Offset()), alive)
+	switch {
+	case err == nil:
+		r.log.Warningf("Master %s:%d may lack data of this server. Before the full resync, its %d keys are saved in %s. If the master has "+
+			"lost data, load this file there with kvorum restore.", d.Host, d.Port, keys, name)
+	case err == ctx.Err():
+		return false
+	default:
+		r.log.Warningf("Master %s:%d may lack data of this server, whose %d keys the full resync discards. They are not saved in a file: %s",
+			d.Host, d.Port, keys, logx.Reason(err))
+	}
+	return true
 }
 
 // lastOfStream returns the last bytes of the stream up to offset end, most bytes at most, and the
@@ -166,59 +178,4 @@ func (l *lostChanges) selectedLast() int {
 		return db
 	}
 	return l.node.follower.apply.session.DB.Index()
-}
-
-// write writes the file and removes the oldest ones. rest is the end of its name and describes the
-// content: if a synchronization is tried again, no second file is made.
-func (l *lostChanges) write(rest string, text []byte, files int) (name string, err error) {
-	fsys, dir := l.node.files.FS(), l.node.files.Dir()
-	list, err := fsys.List(dir)
-	if err != nil {
-		return "", err
-	}
-	list = slices.DeleteFunc(list, func(name string) bool {
-		return !strings.HasPrefix(name, divergedPrefix) || !strings.HasSuffix(name, divergedSuffix)
-	})
-	for _, name := range list {
-		if strings.HasSuffix(name, "-"+rest+divergedSuffix) {
-			return name, nil
-		}
-	}
-	name = divergedPrefix + time.UnixMilli(l.node.clock.NowMs()).UTC().Format("20060102T150405.000") + "-" + rest + divergedSuffix
-	temp := filepath.Join(dir, "temp-diverged-"+persist.TempID()+divergedSuffix)
-	f, done, err := l.node.files.CreateTemp(fsys, temp)
-	if err != nil {
-		return "", err
-	}
-	defer done()
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = fsys.Rename(temp, filepath.Join(dir, name))
-	}
-	if err != nil {
-		return "", errors.Join(err, vfs.Gone(fsys.Remove(temp)))
-	}
-	slices.Sort(list) // the names begin with the time, so the oldest come first
-	for _, old := range list[:max(len(list)+1-files, 0)] {
-		if err := vfs.Gone(fsys.Remove(filepath.Join(dir, old))); err != nil {
-			l.node.log.Warningf("Can't remove %s: %s", old, logx.Reason(err))
-		}
-	}
-	return name, nil
-}
-
-// DivergedMax returns about how many bytes SaveDiverged may be given; 0 if no files are wanted.
-func (r *Node) DivergedMax() int64 {
-	files, most := r.follower.lost.limits()
-	if files == 0 {
-		return 0
-	}
-	return most
-}
-
-// SaveDiverged writes commands to one of these files. rest ends its name. It is for a master, which writes none by itself.
-func (r *Node) SaveDiverged(rest string, commands []byte) (name string, err error) {
-	files, _ := r.follower.lost.limits()
-	return r.follower.lost.write(rest, commands, files)
 }

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bytes"
+	"slices"
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -73,6 +74,25 @@ func (j *judge) keyLost(db int, key []byte) bool {
 		j.verdicts[id] = verdict
 	}
 	return verdict
+}
+
+// anyKeyLost reports whether this server has a key that the master lacks, or has with another value.
+func (j *judge) anyKeyLost(alive func()) bool {
+	ks := j.f.node.ks
+	var keys [][]byte
+	for db := range ks.DBCount() {
+		for cursor, more := uint64(0), true; more; more = cursor != 0 {
+			keys = keys[:0]
+			j.pass.Enter()
+			cursor, _ = ks.DB(db).Scan(cursor, false, func(e keyspace.Entry) { keys = append(keys, bytes.Clone(object.Key(e.Rec))) })
+			j.pass.Leave()
+			if slices.ContainsFunc(keys, func(key []byte) bool { return j.compare(db, key) }) {
+				return true
+			}
+			alive()
+		}
+	}
+	return false
 }
 
 // compare looks at the values that this server and its master have for a key.

@@ -6,7 +6,7 @@
 //	master ─► payload, stream ─────┘                    applying.go, failedwrite.go
 //	feed ─► files, for replicas that are behind         streamfile.go, streamaway.go
 //
-// Callers: New, Attach, HookConfig and Run are called in this order. The docs of
+// Callers: New, Attach, HookConfig, Prepare and Run are called in this order. The docs of
 // command.ReplicationHost, driver.Node, frontend.Replicas and persist.Replication say when to call
 // the methods that implement them. Methods with a frontend.Client as an argument run on the
 // client's event loop.
@@ -67,8 +67,13 @@ type Options struct {
 	// StreamBegins is called when a replica that understands CLUSTER SETSLOT gets the stream: what is added to the
 	// stream from now on reaches the replica.
 	StreamBegins func()
-	// NodeID returns the ID of this cluster node. It is called only in a cluster, by a replica.
-	NodeID func() string
+	// NodeID returns the ID of this cluster node. It is called only in a cluster, as is MasterNode: see rules.Config.
+	NodeID     func() string
+	MasterNode func(host string, port int) string
+	// Sentinels reports whether a Sentinel monitors the server.
+	Sentinels func() bool
+	// NextConfig returns the configuration that a restart would read now; nil if that cannot be told.
+	NextConfig func() *config.Config
 }
 
 // Node is a server as its masters and replicas see it. The embedded parts have a state of their own;
@@ -93,6 +98,7 @@ type Node struct {
 	driver *driver.Driver
 	group  Group
 
+	record    record
 	confirmer confirmer
 	noteMu    sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
 
@@ -105,7 +111,6 @@ type Node struct {
 	settings  atomic.Pointer[replSettings]
 	history   atomic.Pointer[string] // ID of the history whose state the data are, "" if that is unknown
 	onDisk    streamFile             // the stream on disk
-	advised   bool                   // adviseLogin has looked at the settings; only the driver's goroutine uses it
 	limitsAt  int64                  // monotonic milliseconds of the last checkLimits; only the driver's goroutine uses it
 	sentBytes atomic.Uint64          // bytes sent to replicas
 
@@ -123,23 +128,12 @@ func New(o Options) *Node {
 	r.history.Store(new(string))
 	r.follower.node, r.follower.lost.node, r.follower.apply = r, r, newApplier(o.Engine)
 	r.snapshots.node, r.snapshots.list = r, make(map[uint64]*syncSnapshot)
-	r.ackWaits.node = r
+	r.ackWaits.node, r.lost.files.node = r, r
 	r.onDisk.r, r.onDisk.lagMax = r, streamLagMax
 	r.onDisk.create = func() (spool, error) { return r.files.SpoolFile() }
 	r.onDisk.free = func(f spool) (int64, error) { return vfs.Room(f.(*os.File)) }
-	machine := rules.New(r.replConfig(), process.NewID)
-	if host, port, ok := r.cfg.ReplicaOf(); ok {
-		machine.Follow(host, port)
-	}
-	r.driver = driver.New(machine, r, r.Dial)
+	r.driver = driver.New(rules.New(r.replConfig(), process.NewID), r, r.Dial)
 	return r
-}
-
-// Follow makes the server a replica from its start on, as the directive replicaof does. It is called before Run, and
-// before data are loaded.
-func (r *Node) Follow(host string, port int) {
-	r.driver.Change(func(m *rules.Machine) { m.Follow(host, port) })
-	r.cfg.SetReplicaOf(host, port)
 }
 
 // Attach gives the node the files of its server. It is called before HookConfig.
@@ -201,12 +195,8 @@ func (r *Node) replConfig() rules.Config {
 	if port == 0 {
 		port = int(r.cfg.Int("port"))
 	}
-	var nodeID func() string
-	if r.cfg.Bool("cluster-enabled") {
-		nodeID = r.opts.NodeID
-	}
-	return rules.Config{
-		Port: port, AnnounceIP: r.cfg.String("replica-announce-ip"), NodeID: nodeID,
+	cfg := rules.Config{
+		Port: port, AnnounceIP: r.cfg.String("replica-announce-ip"), OwnPassword: r.ownPassword(),
 		MasterUser: r.cfg.String("masteruser"), MasterAuth: r.cfg.String("masterauth"), GroupPassword: r.groupPassword(),
 		DisklessSync: r.cfg.Bool("repl-diskless-sync"), DisklessDelay: ms("repl-diskless-sync-delay"),
 		DisklessMax: int(r.cfg.Int("repl-diskless-sync-max-replicas")),
@@ -214,6 +204,10 @@ func (r *Node) replConfig() rules.Config {
 		KeepOverEmpty: r.cfg.Bool("replica-keep-data-over-empty-master"),
 		DisklessLoad:  r.cfg.Enum("repl-diskless-load") != "disabled",
 	}
+	if r.cfg.Bool("cluster-enabled") {
+		cfg.NodeID, cfg.MasterNode = r.opts.NodeID, r.opts.MasterNode
+	}
+	return cfg
 }
 
 // HookConfig connects the settings of replication.
@@ -264,27 +258,17 @@ func (r *Node) NowMs() int64 { return r.clock.MonoNs() / clock.NsPerMs }
 // View implements driver.Node.
 func (r *Node) View() rules.View {
 	st := r.eng.Feed.Stats()
-	return rules.View{Start: r.Reach(&st), End: st.End, Synced: r.syncedTo(), Watch: r.onDisk.anyAway(), Failed: r.lastFailed()}
+	return rules.View{
+		Start: r.Reach(&st), End: st.End, Synced: r.syncedTo(), Watch: r.onDisk.anyAway(), Failed: r.lastFailed(),
+		Changes: r.eng.Counts().Dirty, Sentinels: r.opts.Sentinels(),
+	}
 }
 
 // Refresh implements driver.Node.
 func (r *Node) Refresh() {
 	r.RefreshRole()
+	r.updateRecord(false)
 	r.checkLimits(r.NowMs(), r.eng.Feed.Offset())
-}
-
-// noteReplicas tells the log which replicas are connected, unless the server still waits for those of its last run.
-// The driver's goroutine calls it.
-func (r *Node) noteReplicas() {
-	var online []string
-	waits := false
-	r.driver.Ask(func(m *rules.Machine) { online, waits = m.Online(), m.Recovering() })
-	if len(online) > 0 {
-		r.adviseLogin()
-	}
-	if !waits {
-		r.files.NoteReplicas(online)
-	}
 }
 
 // reachSlack is how many bytes more than its limit the feed may keep, because it keeps whole pages.
@@ -344,22 +328,6 @@ func (r *Node) replaceOutdatedAOF(history string) {
 	}
 }
 
-// Restore implements persist.Replication.
-func (r *Node) Restore(id string, offset int64, replicas []string) (saved string) {
-	now, waits := r.NowMs(), false
-	r.driver.Change(func(m *rules.Machine) {
-		m.Restore(now, id, offset, replicas)
-		saved, waits = m.Saved(), m.Recovering()
-		r.eng.Feed.DropMessages(!m.IsReplica())
-	})
-	r.history.Store(&saved)
-	if waits {
-		r.PauseWrites() // at once, because the driver does not run when the first clients come
-		r.eng.FreezeAsMaster()
-	}
-	return saved
-}
-
 // Backlog implements persist.Replication.
 func (r *Node) Backlog() (memory, disk int64) {
 	set := r.settings.Load()
@@ -384,6 +352,7 @@ func (r *Node) ResizeStream() { r.KeepOnDisk(true) }
 
 // Stopped implements driver.Node.
 func (r *Node) Stopped() {
+	r.updateRecord(true)
 	if done := r.files.Dumps().Refitting(); done != nil {
 		<-done
 	}
@@ -401,7 +370,14 @@ func (r *Node) ForgetStream() {
 func (r *Node) Control(args []string) { r.eng.Feed.AppendControl(commandBytes(args)) }
 
 // PauseWrites implements driver.Node.
-func (r *Node) PauseWrites() { r.opts.PauseWrites() }
+func (r *Node) PauseWrites() {
+	r.opts.PauseWrites()
+	r.driver.Ask(func(m *rules.Machine) {
+		if m.Recovering() {
+			r.eng.FreezeAsMaster()
+		}
+	})
+}
 
 // ResumeWrites implements driver.Node.
 func (r *Node) ResumeWrites() { r.opts.ResumeWrites() }
@@ -530,7 +506,7 @@ func (r *Node) changeMaster(host string, port int, by *command.Session, keepOver
 			return "-ERR The role of this server has not changed: " + reason
 		}
 	}
-	if text == sameMaster && !keepOverEmpty && r.mayAcceptEmpty() {
+	if text == sameMaster && !keepOverEmpty && r.refusesMaster() {
 		text = ""
 	}
 	if text == sameMaster && by != nil {
@@ -552,10 +528,16 @@ func (r *Node) changeMaster(host string, port int, by *command.Session, keepOver
 	return "OK"
 }
 
-// mayAcceptEmpty reports whether a repeated REPLICAOF accepts the data of a master that has none.
-func (r *Node) mayAcceptEmpty() (may bool) {
-	r.driver.Ask(func(m *rules.Machine) { may = m.MayAcceptEmpty() })
-	return may
+// refusesMaster reports whether a repeated REPLICAOF would accept data that the server has refused.
+func (r *Node) refusesMaster() (refuses bool) {
+	r.driver.Ask(func(m *rules.Machine) { refuses = m.RefusesMaster() })
+	return refuses
+}
+
+// Introduction implements command.ReplicationHost.
+func (r *Node) Introduction() (reply string) {
+	r.driver.Ask(func(m *rules.Machine) { reply = m.Introduction() })
+	return reply
 }
 
 // NoteRole writes the present master into the configuration. CONFIG REWRITE calls it, too: INFO shows a new role before RoleChanged runs.
@@ -574,15 +556,16 @@ func (r *Node) noteMaster() {
 			link = m.Link()
 		}
 	})
-	r.NoteMaster(link.Host, link.Port)
+	r.NoteMaster(link.Host, link.Port, false)
 }
 
-// NoteMaster writes a master into the configuration; host is "" for none.
-func (r *Node) NoteMaster(host string, port int) {
+// NoteMaster writes a master into the configuration; host is "" for none. elected says that a failover in the group has chosen it.
+func (r *Node) NoteMaster(host string, port int, elected bool) {
 	r.cfgMu.Lock()
 	r.cfg.SetReplicaOf(host, port)
 	r.opts.RoleKnown()
 	r.cfgMu.Unlock()
+	r.recordMaster(masterAddress(host, port), elected)
 }
 
 // Failover implements command.ReplicationHost.

@@ -3,11 +3,9 @@ package repl
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 
 	"kvorum/base/logx"
-	"kvorum/client"
+	"kvorum/base/nodeinfo"
 )
 
 // Replicas that are too old. TTLs on fields of hashes (HEXPIRE) have no form that Redis before 7.4 and Valkey before 9
@@ -29,7 +27,7 @@ var needs = [...]struct {
 	redis, valkey     []int // nil: no version does
 	have, what, avoid string
 }{
-	needsFieldTTLs: {[]int{7, 4}, []int{9}, "Hash fields have TTLs (HEXPIRE)", "hash field TTLs (HEXPIRE)", "remove the TTLs (HPERSIST) and set"},
+	needsFieldTTLs: {[]int{7, 4}, []int{9, 0}, "Hash fields have TTLs (HEXPIRE)", "hash field TTLs (HEXPIRE)", "remove the TTLs (HPERSIST) and set"},
 	needsNewerStreams: {[]int{8, 8}, nil, "Streams have released entries (XNACK) or idempotent producers (XADD IDMP)",
 		"XNACK, XADD IDMP and XCFGSET", "set"},
 }
@@ -73,7 +71,7 @@ func (r *Node) AskVersions() {
 func (r *Node) askVersion(rc *replicaConn, n need) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
-	info, err := r.askInfo(ctx, rc.host, rc.port, "server")
+	info, err := r.askStatus(ctx, rc.host, rc.port, "server")
 	is := tooOld(info, n)
 	found := is
 	if err != nil {
@@ -110,20 +108,20 @@ func (r *Node) logVersion(name, is string, n need, err error) {
 }
 
 // tooOld returns the name and version of a server that does not meet a need, "" for one that does.
-func tooOld(info client.Info, n need) string {
-	name, version, since := "Redis", info["redis_version"], needs[n].redis
-	if info["valkey_version"] != "" {
-		name, version, since = "Valkey", info["valkey_version"], needs[n].valkey
-	}
-	var numbers []int
-	for part := range strings.SplitSeq(version, ".") {
-		number, _ := strconv.Atoi(part)
-		numbers = append(numbers, number)
-	}
-	if info["kvorum_version"] != "" || version == "" || since != nil && slices.Compare(numbers, since) >= 0 {
+func tooOld(s nodeinfo.Status, n need) string {
+	var since []int
+	switch s.Product {
+	case nodeinfo.Redis:
+		since = needs[n].redis
+	case nodeinfo.Valkey:
+		since = needs[n].valkey
+	default:
 		return ""
 	}
-	return name + " " + version
+	if since != nil && s.Version.AtLeast(since[0], since[1]) {
+		return ""
+	}
+	return string(s.Product) + " " + string(s.Version)
 }
 
 // TooOld returns the connected replicas that cannot follow: each address with the name and version of the server.

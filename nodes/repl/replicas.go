@@ -85,6 +85,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		Addr: c.RemoteAddr(), IP: sess.Replica.IP, Port: sess.Replica.Port,
 		EOF: sess.Replica.EOF, PSYNC2: sess.Replica.PSYNC2, RDBOnly: sess.Replica.RDBOnly,
 		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer,
+		Urgent: sess.Replica.Urgent, Identifies: sess.Replica.Identifies, Default: sess.User == r.eng.Users.Default(),
 	}
 	switch {
 	case sess.Replica.Functions:
@@ -454,7 +455,6 @@ const limitLookMs = 200
 // checkLimits checks all replicas: nothing is sent to one that has stopped reading, but the stream
 // that is kept for it grows. end is the end of the stream. The driver's goroutine calls it.
 func (r *Node) checkLimits(nowMs, end int64) {
-	r.noteReplicas()
 	if nowMs-r.limitsAt < limitLookMs {
 		return
 	}

@@ -50,9 +50,9 @@ func (f *follower) fits(usedMem int64) bool {
 // dropOld frees all present data. The link's goroutine calls it while it loads new ones.
 func (f *follower) dropOld(ctx context.Context, alive func()) {
 	r := f.node
-	f.lost.find(ctx, false)
-	f.lost.keep()
-	f.lost.found = rules.Divergence{}
+	if !f.lost.save(ctx, f.lost.compare(ctx), alive) {
+		return // the link has ended
+	}
 	r.log.Noticef("MASTER <-> REPLICA sync: Flushing old data")
 	f.dropped = true
 	r.eng.SetLoading(true)

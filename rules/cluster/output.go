@@ -42,7 +42,7 @@ type DataAction struct {
 	IP   string // FollowMaster: address of the master
 	Port int
 	Same bool   // FollowMaster: this node already has the data of the master's shard
-	Node bus.ID // DismissNode: the node that the cluster has forgotten
+	Node bus.ID // FollowMaster: the master. DismissNode: the node that the cluster has forgotten
 	Ms   int64  // PauseWrites: for how long at most
 	// Flushes is for LeaveGroup: Flush follows.
 	Flushes bool

@@ -257,7 +257,7 @@ func (m *Machine) copyFrom(master *Node) {
 	from := m.AddressOf(master)
 	m.following = from.IP != "" && from.Port != 0
 	if m.following {
-		m.act(DataAction{Kind: FollowMaster, IP: from.IP, Port: from.Port, Same: !m.data.foreign})
+		m.act(DataAction{Kind: FollowMaster, IP: from.IP, Port: from.Port, Node: master.ID, Same: !m.data.foreign})
 	}
 }
 

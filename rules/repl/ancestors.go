@@ -1,6 +1,10 @@
 package repl
 
-import "slices"
+import (
+	"slices"
+
+	"kvorum/base/lineage"
+)
 
 // PSYNC knows two replication IDs, so a follower that was down during two failovers needs a full resync. For a backup this is a
 // gap. So a server remembers the IDs before the second one, each with the offset at which its own stream has left that ID:
@@ -10,8 +14,8 @@ import "slices"
 //	             100    ID C └─────────►    id:        C
 //	                        250
 //
-// An entry stays true as long as the stream only grows. Whatever replaces the data or ends their history clears the list, and no
-// file has it. Only observers may continue from an ancestor: replicas also compare their data with the master's by its two IDs.
+// An entry stays true as long as the stream only grows. A full resync replaces the list by the master's, and a restart takes it from the
+// record of the data directory. Only observers may continue from an ancestor. A replica learns from the list that a full resync loses nothing.
 //
 // COMPAT: repl-observer: Redis knows only two replication IDs.
 
@@ -21,7 +25,7 @@ const ancestorsMax = 16
 // continueAs gives the stream another replication ID from its present end on. The old one becomes the second ID.
 func (m *Machine) continueAs(id string) {
 	if m.id2 != NoID {
-		m.remember(Past{m.id2, m.id2To - 1})
+		m.remember(lineage.Span{ID: m.id2, To: m.id2To - 1})
 	}
 	m.id, m.id2, m.id2To = id, m.id, m.view.End+1
 }
@@ -30,7 +34,7 @@ func (m *Machine) continueAs(id string) {
 func (m *Machine) beginAs(id string) { m.id, m.id2, m.id2To, m.ancestors = id, NoID, -1, nil }
 
 // remember adds an ancestor, and forgets the oldest one if there are too many.
-func (m *Machine) remember(p Past) {
+func (m *Machine) remember(p lineage.Span) {
 	if len(m.ancestors) == ancestorsMax {
 		m.ancestors = slices.Delete(m.ancestors, 0, 1)
 	}
@@ -39,5 +43,27 @@ func (m *Machine) remember(p Past) {
 
 // descendsFrom reports whether the stream of an ancestor, up to an offset, is the beginning of this server's stream.
 func (m *Machine) descendsFrom(id string, offset int64) bool {
-	return slices.ContainsFunc(m.ancestors, func(p Past) bool { return p.ID == id && offset <= p.To })
+	return slices.ContainsFunc(m.ancestors, func(p lineage.Span) bool { return p.ID == id && offset <= p.To })
+}
+
+// inheritAncestors takes the replication IDs that came before id from a position that continues it.
+func (m *Machine) inheritAncestors(p lineage.Position, id string) {
+	if !p.Continues(id) {
+		return
+	}
+	for _, s := range p.Former {
+		if s.ID == id {
+			return
+		}
+		m.remember(s)
+	}
+}
+
+// Position returns the replication IDs of the stream, and its end at the last event.
+func (m *Machine) Position() lineage.Position {
+	p := lineage.Position{ID: m.id, Offset: m.view.End, Former: slices.Clone(m.ancestors)}
+	if m.id2 != NoID {
+		p.Former = append(p.Former, lineage.Span{ID: m.id2, To: m.id2To - 1})
+	}
+	return p
 }

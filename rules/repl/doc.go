@@ -30,6 +30,8 @@
 //	    promotion the old ID is valid only up to the offset of the promotion.
 //	R4  No replica gets +FULLRESYNC before the offset of its snapshot is known.
 //	R5  What an observer has or acknowledges decides nothing but what it is sent.
+//	R6  A master that restarts from its own files gives no replica older data than
+//	    the replica has, if it can fetch them from there (recovery.go).
 //
 // The package must not open sockets or files, read a clock, start goroutines, or look at the data.
 package repl

@@ -11,6 +11,10 @@ type View struct {
 	Watch bool
 	// Failed is the last write of a master that this server could not apply.
 	Failed FailedWrite
+	// Changes counts the changes that commands have made.
+	Changes uint64
+	// Sentinels says that a Sentinel monitors the server.
+	Sentinels bool
 }
 
 // PeerID identifies a connection on which a replica has asked for the stream.
@@ -18,17 +22,20 @@ type PeerID uint64
 
 // PeerInfo is what a replica told about itself with REPLCONF before it asked for the stream.
 type PeerInfo struct {
-	Addr     string // address of the replica's end of the connection: "ip:port"
-	Client   string // the connection as CLIENT LIST describes it, for log lines
-	IP       string // address that the replica announced, "" if it announced none
-	Port     int    // port that the replica announced, 0 if it announced none
-	EOF      bool   // the replica accepts a payload whose length is not known in advance
-	PSYNC2   bool   // the replica understands a new replication ID in +CONTINUE
-	Bound    bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
-	RDBOnly  bool   // the replica wants a snapshot without the stream behind it
-	Observer bool   // the follower counts for nothing (observer.go)
-	Fresh    bool   // the replica must not get a snapshot that was ordered before it came
-	Filter   string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
+	Addr       string // address of the replica's end of the connection: "ip:port"
+	Client     string // the connection as CLIENT LIST describes it, for log lines
+	IP         string // address that the replica announced, "" if it announced none
+	Port       int    // port that the replica announced, 0 if it announced none
+	EOF        bool   // the replica accepts a payload whose length is not known in advance
+	PSYNC2     bool   // the replica understands a new replication ID in +CONTINUE
+	Bound      bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
+	RDBOnly    bool   // the replica wants a snapshot without the stream behind it
+	Observer   bool   // the follower counts for nothing (observer.go)
+	Fresh      bool   // the replica must not get a snapshot that was ordered before it came
+	Urgent     bool   // the replica has sent CapaUrgent
+	Identifies bool   // the replica has sent CapaIdentity
+	Default    bool   // the replica has authenticated as the default user
+	Filter     string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
 }
 
 // Event is something that has happened. All events are below.
@@ -85,6 +92,7 @@ type (
 		ID      string // ID of the history that the replica has
 		End     int64  // offset up to which the replica has this history
 		Linked  bool   // the replica takes the link to its master for up
+		Loading bool   // the replica is loading its files
 	}
 	// AskAcks: a client waits for acknowledgements. At most one such event per turn of an event
 	// loop.

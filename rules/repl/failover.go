@@ -54,7 +54,7 @@ func (m *Machine) CheckFailover(f Failover) string {
 	switch {
 	case m.failover.state != FailoverNone:
 		return "FAILOVER already in progress."
-	case m.IsReplica():
+	case m.IsReplica(), m.Recovering():
 		return "FAILOVER is not valid when server is a replica."
 	case len(m.master.replicas) == 0:
 		return "FAILOVER requires connected replicas."
@@ -109,6 +109,7 @@ func (m *Machine) beginFailover(f Failover) {
 	} else {
 		m.notice("FAILOVER requested to any replica.")
 	}
+	m.cancelRecovery()
 	m.failover = failover{state: FailoverWaiting, host: f.Host, port: f.Port, force: f.Force, successors: f.Successors}
 	if f.TimeoutMs > 0 {
 		m.failover.deadline = m.now + f.TimeoutMs
@@ -156,6 +157,18 @@ func (m *Machine) handOver(host string, port int) {
 	m.becomeReplica(host, port)
 	m.link.keepOverEmpty = true
 	m.connect()
+}
+
+// Swaps returns how often FAILOVER has swapped this server's role with that of a server which remembers its role over a restart. If
+// only one of the two did, restarts could make each the replica of the other.
+func (m *Machine) Swaps() int { return m.swaps }
+
+// completeFailover is called when a master accepts PSYNC. If that was the request to take over, the roles are swapped.
+func (m *Machine) completeFailover() {
+	if m.failover.state == FailoverInProgress && m.link.peer != nil {
+		m.swaps++
+	}
+	m.endFailover()
 }
 
 // endFailover ends a successful failover.

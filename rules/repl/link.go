@@ -77,6 +77,11 @@ type masterLink struct {
 	steps []step // requests without reply in LinkHandshake, in their order
 	ended bool   // the connection has ended because of EndLink; state is what it was before
 
+	peer      *introduction // what the server has said about itself in the last handshake; nil: nothing
+	expects   string        // dataset ID of the master that was at this address; "": any server will do
+	watched   bool          // Sentinels monitored this server when the link last worked
+	elsewhere bool          // see Resync
+
 	// cached: the data are the state of their history (Machine.id) at the end of the stream, so a
 	// master may continue the stream there.
 	cached bool
@@ -86,7 +91,7 @@ type masterLink struct {
 	ownData bool
 	// synced: the present master has sent data or stream before.
 	synced bool
-	// keepOverEmpty: an empty master does not replace the data: see refusesEmpty.
+	// keepOverEmpty: an empty master does not replace the data: see RefusesEmpty.
 	keepOverEmpty bool
 	stopped       bool   // the master has data that this replica cannot have, because of its settings
 	valkey        bool   // the master has accepted REPLCONF version, as only Valkey does
@@ -225,7 +230,9 @@ func (m *Machine) pingReply(line string) {
 	m.link.state = LinkHandshake
 	m.link.steps = m.link.steps[:0]
 	c := &m.cfg
-	if auth := c.AuthAfter(line); auth != nil {
+	if auth := m.recoveryAuth(line); auth != nil {
+		m.handshake(stepAuth, auth...)
+	} else if auth := c.AuthAfter(line); auth != nil {
 		m.handshake(stepAuth, auth...)
 	}
 	m.handshake(stepPort, "REPLCONF", "listening-port", strconv.Itoa(c.Port))
@@ -245,9 +252,12 @@ const CapaUngrouped = "kvorum-no-group"
 
 // capabilities returns the request that announces them. Masters pass over words that they do not know.
 func (m *Machine) capabilities() []string {
-	request := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum"}
+	request := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum", "capa", CapaIdentity}
 	if !m.bound.on {
 		request = append(request, "capa", CapaUngrouped)
+	}
+	if m.Recovering() {
+		request = append(request, "capa", CapaUrgent)
 	}
 	return request
 }
@@ -263,8 +273,11 @@ func (m *Machine) handshake(s step, args ...string) {
 func (m *Machine) handshakeReply(line string) {
 	s := m.link.steps[0]
 	m.link.steps = m.link.steps[1:]
-	if s == stepVersion {
+	switch s {
+	case stepVersion:
 		m.link.valkey = line == "+OK"
+	case stepCapa:
+		m.link.peer = parseIntroduction(line)
 	}
 	if strings.HasPrefix(line, "-") {
 		switch s {
@@ -281,7 +294,7 @@ func (m *Machine) handshakeReply(line string) {
 		}
 	}
 	if len(m.link.steps) == 0 {
-		m.askStream()
+		m.endHandshake()
 	}
 }
 
@@ -320,13 +333,13 @@ func (m *Machine) psyncReply(line string) {
 		// The other server took over after an earlier request, whose answer was lost.
 		//
 		// COMPAT: failover-lost: this server does not become a second master then.
-		m.endFailover()
+		m.completeFailover()
 		m.askStream()
 	case strings.HasPrefix(line, "+FULLRESYNC"):
-		m.endFailover()
+		m.completeFailover()
 		m.fullResync(line)
 	case strings.HasPrefix(line, "+CONTINUE"):
-		m.endFailover()
+		m.completeFailover()
 		m.partialResync(line)
 	case strings.HasPrefix(line, "-NOMASTERLINK"), strings.HasPrefix(line, "-LOADING"):
 		m.notice("Master is currently unable to PSYNC but should be in the future: %s", line)
@@ -444,7 +457,7 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 		}
 		return false
 	}
-	if m.refusesEmpty(e) {
+	if m.RefusesEmpty(e) {
 		m.warn("Replication ID mismatch with master %s:%d, which has no data: this replica keeps its %d keys and retries every %d seconds. "+
 			"To recover the data, promote this server: with SENTINEL FAILOVER, or without Sentinels with REPLICAOF NO ONE here and then "+
 			"REPLICAOF there. To accept the empty dataset, run REPLICAOF %s %d here manually.", l.host, l.port, e.Kept, emptyRetryMs/clock.MsPerSec, l.host, l.port)
@@ -466,6 +479,7 @@ func (m *Machine) loaded(e Loaded) (adopts bool) {
 func (m *Machine) adopted() {
 	l := &m.link
 	m.beginAs(l.id)
+	m.inheritAncestors(l.payloadPosition(), l.id)
 	if l.id == "" {
 		m.id = m.newID() // a master without PSYNC has no history that others could continue
 	}
@@ -484,7 +498,7 @@ func (m *Machine) adopted() {
 	}
 }
 
-// refusesEmpty reports whether the payload must not replace this server's data because the master has
+// RefusesEmpty reports whether the payload must not replace this server's data because the master has
 // probably lost its own. Nobody can see from an empty server whether it ever had data, so this is decided
 // by who has chosen it:
 //
@@ -496,14 +510,11 @@ func (m *Machine) adopted() {
 // An empty master that has had all of this server's stream is right: somebody has deleted the data.
 //
 // COMPAT: repl-empty-master: a master that lost its disk must not empty its replicas.
-func (m *Machine) refusesEmpty(e Loaded) bool {
-	return m.MistrustsMaster() && e.Keys == 0 && e.Kept > 0 && !e.Later
-}
-
-// MistrustsMaster reports whether the payload is of another history than this server's data, and no person has chosen
-// the master. So the master may have lost its data.
-func (m *Machine) MistrustsMaster() bool {
-	return m.cfg.KeepOverEmpty && !m.bound.on && m.link.keepOverEmpty && m.link.id != m.id
+func (m *Machine) RefusesEmpty(e Loaded) bool {
+	guarded := m.cfg.KeepOverEmpty && m.link.keepOverEmpty && !m.bound.on
+	empties := e.Keys == 0 && e.Kept > 0
+	continues := m.link.id == m.id || e.Later
+	return guarded && empties && !continues
 }
 
 // connected records that from now on this server follows the master's stream.
@@ -512,7 +523,8 @@ func (m *Machine) connected() {
 	l.state = LinkConnected
 	l.cached, l.ownData, l.synced, l.keepOverEmpty = true, false, true, true
 	l.heard, l.acked = m.now, m.now
-	l.upSince, l.stopped = m.now, false
+	l.upSince, l.stopped, l.elsewhere = m.now, false, false
+	m.inheritIdentity()
 	if l.downSince > 0 {
 		l.downMs += m.now - l.downSince
 	}
@@ -520,7 +532,7 @@ func (m *Machine) connected() {
 
 // sendAck tells the master how much of the stream is applied, and how much is on disk.
 func (m *Machine) sendAck() {
-	m.link.acked = m.now
+	m.link.acked, m.link.watched = m.now, m.view.Sentinels
 	if m.hasDiverged() { // LinkDown is on its way
 		return
 	}

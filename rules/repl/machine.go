@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/base/lineage"
 	"kvorum/internal/invariants"
 	"kvorum/rules/machine"
 )
@@ -24,6 +25,7 @@ type Config struct {
 	MasterUser    string
 	MasterAuth    string
 	GroupPassword string // sent to a server that answers NOAUTH if MasterAuth is empty; "": none
+	OwnPassword   string // requirepass if there is neither masterauth nor masteruser; see recoveryAuth
 	DisklessSync  bool   // send snapshots while they are being made
 	DisklessDelay int64  // wait so long for more replicas before a snapshot begins
 	DisklessMax   int    // so many waiting replicas end this wait, 0: no number does
@@ -34,6 +36,8 @@ type Config struct {
 	DisklessLoad  bool   // only changes log lines
 
 	NodeID func() string // returns the ID of this cluster node; nil outside of a cluster
+	// MasterNode returns the ID of the master that the cluster has named at an address, else "". It is nil outside of a cluster.
+	MasterNode func(host string, port int) string
 }
 
 // Auth returns the request that logs this server in at its master, nil if none is needed.
@@ -67,7 +71,9 @@ type Machine struct {
 	marked   string // ID of the last MarkHistory
 	dropped  bool   // the data of this replica were deleted to make room for those of its master, which have not come yet
 
-	ancestors []Past // IDs before id2, the oldest first (ancestors.go)
+	ancestors []lineage.Span   // IDs before id2, the oldest first (ancestors.go)
+	identity  lineage.Identity // identity.go
+	swaps     int              // see Swaps
 
 	diverged FailedWrite // the write that the data of this replica lack; the zero value if they lack none
 
@@ -84,6 +90,7 @@ type Machine struct {
 func New(cfg Config, newID func() string) *Machine {
 	m := &Machine{cfg: cfg, newID: newID, id2: NoID, id2To: -1}
 	m.id = newID()
+	m.nameDataset()
 	m.master.init(m)
 	return m
 }
@@ -92,14 +99,16 @@ func New(cfg Config, newID func() string) *Machine {
 // first event; the first Tick connects.
 func (m *Machine) Follow(host string, port int) {
 	m.link = masterLink{host: host, port: port, state: LinkConnect, tried: -retryMs}
+	m.identity = lineage.Identity{}
 	m.do(RoleChanged{Replica: true})
 }
 
 // Restore sets the history that the data had when they were saved. It is called before the first
 // event and after Follow. The stream ends at offset or behind it. A replica can continue this
-// history. A master begins a new one, which replicas of the old one can continue. replicas names those that a master
-// had when it ended without notice; they may have more of the history than the server has loaded.
-func (m *Machine) Restore(nowMs int64, id string, offset int64, replicas []string) {
+// history. A master begins a new one, which replicas of the old one can continue. recorded is the last position that the server
+// has recorded, if any.
+func (m *Machine) Restore(nowMs int64, id string, offset int64, recorded lineage.Position) {
+	m.inheritAncestors(recorded, id)
 	if m.IsReplica() {
 		m.id = id
 		m.link.cached, m.link.keepOverEmpty = true, true
@@ -109,9 +118,6 @@ func (m *Machine) Restore(nowMs int64, id string, offset int64, replicas []strin
 	}
 	m.kept = true
 	m.do(KeepStream{})
-	if len(replicas) > 0 && !m.IsReplica() {
-		m.beginRecovery(id, offset, replicas)
-	}
 }
 
 // Step handles an event. nowMs is a monotonic time in milliseconds.
@@ -292,9 +298,9 @@ func (m *Machine) replicaOf(e ReplicaOf) {
 		return
 	}
 	m.cancelRecovery()
-	if m.MayAcceptEmpty() && !e.KeepOverEmpty {
-		m.notice("Accepting the dataset of master %s:%d even if it is empty (user request from '%s')", e.Host, e.Port, e.By)
-		m.link.keepOverEmpty, m.link.delayMs = false, 0
+	if m.RefusesMaster() && !e.KeepOverEmpty {
+		m.notice("Accepting the dataset of master %s:%d even if it is empty or unrelated (user request from '%s')", e.Host, e.Port, e.By)
+		m.link.keepOverEmpty, m.link.expects, m.link.delayMs = false, "", 0
 	}
 }
 
@@ -309,10 +315,13 @@ func (m *Machine) changeMaster(e ReplicaOf) {
 	}
 }
 
-// MayAcceptEmpty reports whether this server has refused the data of its master because there are none. A
-// repeated ReplicaOf accepts them.
-func (m *Machine) MayAcceptEmpty() bool {
-	return m.link.keepOverEmpty && m.link.reason == ReasonEmpty && m.link.state != LinkConnected
+// RefusesMaster reports whether this server has refused the data at its master's address because there are none, or because they
+// are unrelated. A repeated ReplicaOf accepts them.
+func (m *Machine) RefusesMaster() bool {
+	l := &m.link
+	empty := l.keepOverEmpty && l.reason == ReasonEmpty
+	unrelated := l.expects != "" && l.reason == ReasonUnrelated
+	return l.state != LinkConnected && (empty || unrelated)
 }
 
 // becomeReplica changes the master without connecting to it yet.
@@ -321,7 +330,8 @@ func (m *Machine) becomeReplica(host string, port int) {
 	left := m.link.state
 	m.hangup()
 	m.noteLeft(left)
-	m.link = masterLink{host: host, port: port, state: LinkConnect, cached: m.link.cached, ownData: m.link.ownData, downSince: m.link.downSince, downMs: m.link.downMs}
+	m.link = masterLink{host: host, port: port, state: LinkConnect, cached: m.link.cached, ownData: m.link.ownData, downSince: m.link.downSince, downMs: m.link.downMs,
+		elsewhere: m.link.elsewhere || left == LinkConnected}
 	if was { // COMPAT: repl-blocked: no RoleChanged follows, because the role is still the same
 		return
 	}
@@ -343,12 +353,15 @@ func (m *Machine) becomeReplica(host string, port int) {
 // COMPAT: repl-return: a server that was a master but wrote nothing asks its old master, or the
 // server that took over from it, for the rest of the stream.
 func (m *Machine) resumeID() {
-	if !m.idShared && m.id2 != NoID && m.view.End < m.id2To {
-		m.remember(Past{m.id, m.view.End}) // an observer may know this ID
+	if m.isUnusedID() {
+		m.remember(lineage.Span{ID: m.id, To: m.view.End}) // an observer may know this ID
 		m.id, m.id2, m.id2To = m.id2, NoID, -1
 		m.master.dropObservers()
 	}
 }
+
+// isUnusedID reports whether the replication ID continues another one, has no part of the stream, and is known to no replica.
+func (m *Machine) isUnusedID() bool { return !m.idShared && m.id2 != NoID && m.view.End < m.id2To }
 
 // noteLeft logs the end of a link that was in state was.
 func (m *Machine) noteLeft(was LinkState) {
@@ -361,8 +374,9 @@ func (m *Machine) noteLeft(was LinkState) {
 // noOne handles REPLICAOF NO ONE.
 func (m *Machine) noOne(by string) {
 	if !m.IsReplica() {
-		if m.Recovering() && by != "" { // the client does not want to wait for what the log lacks
+		if m.Recovering() && by != "" { // the client does not want what the files lack
 			m.endRecovery()
+			m.cancelRecovery()
 		}
 		return
 	}
@@ -396,6 +410,7 @@ func (m *Machine) becomeMaster() {
 	default:
 		m.shiftID()
 	}
+	m.nameDataset()
 	m.master.dropPeers()
 	m.master.idleSince = m.now
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/repl"
 )
 
@@ -125,8 +126,12 @@ func (b *bench) leaves(e repl.Event, want ...string) {
 
 func (b *bench) shakeHands(id string, offset int64) {
 	b.t.Helper()
+	urgent := ""
+	if b.m.Recovering() {
+		urgent = " capa kvorum-urgent"
+	}
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
-	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0]}")
+	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group"+urgent+"]}", "Send{Args:[REPLCONF version 9.1.0]}")
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("-ERR an old master knows no capa"), fmt.Sprintf("Send{Args:[PSYNC %s %d]}", id, offset))
@@ -178,7 +183,7 @@ func TestMasterForAWhile(t *testing.T) {
 	// A restarted server does the same when it finds that another server has taken over.
 	b := newBench(t, config())
 	b.view.Start, b.view.End = 500, 500
-	b.m.Restore(b.now, masterID, 500, nil)
+	b.m.Restore(b.now, masterID, 500, lineage.Position{})
 	b.step(repl.ReplicaOf{Host: "m", Port: 1}, "KeepStream{}", "RoleChanged{Replica:true}", "Dial{Host:m Port:1}")
 	b.shakeHands(masterID, 501)
 }
@@ -292,7 +297,7 @@ func TestHandshakeThatFails(t *testing.T) {
 	b.pass(1000, "Dial{Host:m Port:1}")
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
 	b.step(line("-NOAUTH Authentication required."),
-		"Send{Args:[AUTH secret]}", "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}",
+		"Send{Args:[AUTH secret]}", "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group]}",
 		"Send{Args:[REPLCONF version 9.1.0]}")
 	b.step(line("-WRONGPASS no"), "Hangup{}")
 	b.pass(1000, "Dial{Host:m Port:1}")
@@ -338,7 +343,7 @@ func TestEmptyMasterIsRefused(t *testing.T) {
 		}, want: refused},
 		{name: "the replica comes back, too", begin: func(b *bench) {
 			b.m.Follow("m", 1)
-			b.m.Restore(b.now, masterID, 100, nil)
+			b.m.Restore(b.now, masterID, 100, lineage.Position{})
 			b.pass(1000, "RoleChanged{Replica:true}", "KeepStream{}", "Dial{Host:m Port:1}")
 		}, want: refused},
 		{name: "a replica without history", begin: func(b *bench) {
@@ -525,7 +530,7 @@ func TestFailoverByHand(t *testing.T) {
 	b.actions()
 	b.step(repl.Ack{Peer: 1, Offset: 50, Synced: -1}, "AcksChanged{}", "RoleChanged{Replica:true}", "Dial{Host:1.2.3.4 Port:1}")
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
-	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0]}")
+	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0]}")
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("+OK"), "Send{Args:[PSYNC "+id+" 51 FAILOVER]}")

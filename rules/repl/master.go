@@ -111,10 +111,16 @@ func (side *masterSide) psync(e Psync) {
 	if side.find(e.Peer) != nil {
 		return
 	}
+	side.m.resumeRecovery(e)
 	if side.m.Recovering() {
 		side.m.hold(e)
 		return
 	}
+	side.answer(e)
+}
+
+// answer handles a request for the stream that need not wait for a recovery.
+func (side *masterSide) answer(e Psync) {
 	if !e.Failover || e.Info.Observer {
 		side.admit(e)
 		return
@@ -139,6 +145,9 @@ func (side *masterSide) refuse(e Psync, text string) { side.m.do(Refuse{e.Peer, 
 
 // takeOver makes this server the master, and the server that asks for this its replica.
 func (side *masterSide) takeOver(e Psync) {
+	if e.Info.Identifies {
+		side.m.swaps++
+	}
 	side.m.becomeMaster()
 	side.m.notice("MASTER MODE enabled (failover request from '%s')", e.Info.Client)
 	side.admit(e)
@@ -291,7 +300,7 @@ func (side *masterSide) mayWait() bool {
 		if p.State != PeerWaiting {
 			continue
 		}
-		if !p.eof {
+		if !p.eof || p.Info.Urgent {
 			return false
 		}
 		waiting++

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/repl"
 )
 
@@ -24,7 +25,7 @@ func (b *bench) continues(e repl.Psync) {
 func observed(t *testing.T, cfg repl.Config) *bench {
 	b := newBench(t, cfg)
 	b.view.Start, b.view.End = 100, 500
-	b.m.Restore(b.now, masterID, 500, nil)
+	b.m.Restore(b.now, masterID, 500, lineage.Position{})
 	b.compare([]string{"KeepStream{}"})
 	b.continues(observer(1, masterID, 401))
 	b.step(repl.Ack{Peer: 1, Offset: 450, Synced: 450})

@@ -7,20 +7,24 @@ import (
 	"strings"
 
 	"kvorum/base/clock"
+	"kvorum/base/lineage"
 )
 
-// A master whose machine has failed may lack the end of its log: with appendfsync everysec the last second, which
-// WAIT may have confirmed. Replicas have this part of the stream. After such a start the master takes it from the
-// replica that has most of it, before clients change the data:
+// A master that restarts may have less than it had: everything since its last snapshot is missing, or the tail of its AOF. Replicas
+// have this part of the stream. The master takes it from the replica that has most of it, before clients change the data:
 //
 //	seeking    the master asks its replicas how much they have, and holds their requests for the stream
 //	fetching   the master follows the replica that has most, up to the end of what this replica has; then another
 //	           replica may have more
-//	none       the server is a master, answers the held requests, and lets clients write
+//	idle       the server is a master, answers the held requests, and lets clients write. Until one does, a replica
+//	           that comes late with more of the stream leads back to seeking
+//
+// The server has recorded the replication IDs of its last run. Only positions on that stream count, so their offsets can be compared.
+// Files without such a position are older than all of them.
 //
 // The replica stays a replica. Real servers give the stream only while their own link is up:
 //
-//	replica ── PSYNC ID 901 ──► master, whose log ends at 500      the request is held
+//	replica ── PSYNC ID 901 ──► master, whose AOF ends at 500      the request is held
 //	replica ◄── +CONTINUE ID ── master                             the replica takes its link for up, and gets nothing
 //	replica ◄── PSYNC ID 501 ── master                             a second connection, on which the master is the replica
 //	replica ── 501 to 900 ────► master                             or all data, if the backlog does not reach back to 501
@@ -28,7 +32,10 @@ import (
 // A replica that has not noticed the failure yet holds its link for up, too. After a power failure this may last for as
 // long as repl-timeout, so a master that only waited for requests would wait in vain.
 //
-// COMPAT: repl-lost-end: in Redis what the log lacks is lost, although replicas have it.
+// COMPAT: repl-lost-end: in Redis what the files lack is lost, although replicas have it.
+
+// CapaUrgent is the capability by which a recovering master asks for a snapshot without repl-diskless-sync-delay.
+const CapaUrgent = "kvorum-urgent"
 
 const (
 	// recoverMs is how long a master waits for replicas of which it knows nothing, and for progress of the one that gives
@@ -47,30 +54,34 @@ type recoveryState uint8
 
 const (
 	recoveryNone recoveryState = iota
+	recoveryIdle
 	recoverySeeking
 	recoveryFetching
 )
 
-// recovery is the search for the lost end of the log.
+// recovery is the search for the part of the stream that the files lack.
 type recovery struct {
 	state    recoveryState
-	id       string        // ID of the history that the log continues
-	sources  []source      // replicas that may have more of this history
-	held     []heldRequest // requests for the stream that are not answered yet
-	end      int64         // end of the stream at the last look
-	begun    int64         // monotonic time of the first Tick, 0 before
-	from     string        // name of the replica that is followed, or awaited, because it has most; "" before
-	target   int64         // the replica that is followed has the history up to here, or unknownEnd
-	moved    int64         // monotonic time at which this replica last gave something, or was asked for it
-	deadline int64         // monotonic time until which writes wait for the replica from to connect
+	last     lineage.Position // the stream of the last run; its offset is unknownEnd
+	late     bool             // the recovery has been idle, so clients may have written
+	changes  uint64           // View.Changes when clients were last known to have changed nothing
+	sources  []source         // replicas that may have more of this history
+	held     []heldRequest    // requests for the stream that are not answered yet
+	end      int64            // the server has that stream up to here; -1: nothing of it
+	begun    int64            // monotonic time of the first Tick, 0 before
+	from     string           // name of the replica that is followed, or awaited, because it has most; "" before
+	target   int64            // the replica that is followed has the history up to here, or unknownEnd
+	moved    int64            // monotonic time at which this replica last gave something, or was asked for it
+	deadline int64            // monotonic time until which writes wait for the replica from to connect
 }
 
-// source is a replica that may have more of the history than the log.
+// source is a replica that may have more of the history than the files.
 type source struct {
 	name    string
 	end     int64 // the replica has the history up to here; -1: nothing is known of it; unknownEnd: it does not tell
 	final   bool  // end does not change any more
 	linked  bool  // the replica takes its link for up, so it gives the stream to others
+	loading bool  // the replica is loading its files
 	asking  bool  // the answer to a question has not come yet
 	askedAt int64 // monotonic time of the last question
 	refuses bool  // the replica has not given what it has more
@@ -94,30 +105,82 @@ func (r *recovery) source(name string) *source {
 	return nil
 }
 
-// beginRecovery lets the server look for the lost end of its log, which ends at an offset of history id. replicas are
-// the names of those that were connected when the server ended.
-func (m *Machine) beginRecovery(id string, offset int64, replicas []string) {
-	r := &m.recovery
-	*r = recovery{state: recoverySeeking, id: id, end: offset}
-	for _, name := range replicas {
-		r.sources = append(r.sources, source{name: name, end: -1, askedAt: -inquireMs})
+// offsetOn returns the offset of a position that is on the stream of the last run, else -1.
+func (r *recovery) offsetOn(id string, offset int64) int64 {
+	if lineage.Compare(lineage.Position{ID: id, Offset: offset}, r.last) != lineage.Behind {
+		return -1
 	}
-	m.do(PauseWrites{})
+	return offset
 }
 
-// Recovering reports whether the server looks for the lost end of its log. If it is a replica meanwhile, then only
+// LastRun is what a server has recorded before its restart.
+type LastRun struct {
+	Position lineage.Position // its offset counts only with Stopped
+	Stopped  bool             // the server has shut down in order
+	Complete bool             // the files have every acknowledged write
+	Empty    bool             // they have no keys
+	Replicas []string         // names of its last replicas
+}
+
+// Recover lets a master that has loaded its own files fetch what they lack. It is called before the first event, and after Restore if
+// the files name a position.
+func (m *Machine) Recover(view View, run LastRun) {
+	m.view = view
+	r := recovery{state: recoveryIdle, last: run.Position, changes: view.Changes}
+	r.last.Offset = unknownEnd
+	r.end = r.offsetOn(m.id2, m.id2To-1)
+	switch {
+	case m.IsReplica() || !run.Position.Known():
+		return
+	case run.Empty && r.end < 0 && !m.cfg.KeepOverEmpty: // a restart is meant to empty this cache
+		return
+	case run.Stopped && (run.Complete || r.end >= run.Position.Offset):
+		return
+	case run.Complete && r.end < 0: // a replica could have less
+		return
+	}
+
+	for _, name := range run.Replicas {
+		r.sources = append(r.sources, source{name: name, end: -1, askedAt: -inquireMs})
+	}
+	m.recovery = r
+	if len(r.sources) > 0 {
+		m.recovery.state = recoverySeeking
+		m.do(PauseWrites{})
+	}
+}
+
+// resumeRecovery begins to seek again if a replica comes late with more of the last run's stream, and no client has written yet.
+func (m *Machine) resumeRecovery(e Psync) {
+	r := &m.recovery
+	if r.state != recoveryIdle || m.view.Changes != r.changes {
+		return
+	}
+	q := heldRequest{Psync: e}
+	if s := r.source(q.name()); s != nil && s.refuses {
+		return
+	}
+	serves := !e.Info.Observer && e.Info.Port != 0
+	leaving := m.atRest || m.pausing
+	if serves && !leaving && r.offsetOn(e.ID, e.Offset-1) > r.end {
+		r.state, r.late = recoverySeeking, true
+		m.do(PauseWrites{})
+	}
+}
+
+// Recovering reports whether the server looks for the part of its stream that its files lack. If it is a replica meanwhile, then only
 // until it has this part.
-func (m *Machine) Recovering() bool { return m.recovery.state != recoveryNone }
+func (m *Machine) Recovering() bool { return m.recovery.state > recoveryIdle }
 
 // tickRecovery continues a recovery.
 func (m *Machine) tickRecovery() {
 	r := &m.recovery
 	switch {
-	case r.state == recoveryNone || m.atRest:
+	case !m.Recovering() || m.atRest:
 	case r.state == recoverySeeking:
 		if r.begun == 0 {
 			r.begun = m.now
-			m.notice("Unclean shutdown detected: the tail of the AOF may be missing. Writes are paused until the replicas have reported their offsets.")
+			m.notice("The data files may lack the last writes of this master. Writes are paused until the replicas have reported their offsets.")
 		}
 		m.inquire()
 		m.seek()
@@ -147,9 +210,9 @@ func (m *Machine) told(e Told) {
 	if s == nil {
 		return
 	}
-	s.asking = false
+	s.asking, s.loading = false, e.Loading
 	switch {
-	case s.final:
+	case s.final, s.loading:
 	case e.Refused:
 		m.notice("Replica %s does not report its replication offset (%s). Requesting the replication stream from it instead.", s.name, e.Reason)
 		s.end, s.final, s.linked = unknownEnd, true, true
@@ -158,7 +221,7 @@ func (m *Machine) told(e Told) {
 			m.notice("Replica %s is unreachable (%s). Writes are paused for it, for at most %d seconds.", s.name, e.Reason, recoverMs/clock.MsPerSec)
 		}
 		s.told = true
-	case e.ID == r.id:
+	case r.offsetOn(e.ID, e.End) >= 0:
 		s.final = !e.Linked || e.End == s.end
 		s.end, s.linked = e.End, e.Linked
 	}
@@ -178,8 +241,8 @@ func (m *Machine) hold(e Psync) {
 		s = &r.sources[len(r.sources)-1]
 	}
 	s.end, s.final, s.linked = -1, true, false
-	if e.ID == r.id && e.Info.PSYNC2 {
-		s.end = e.Offset - 1
+	if e.Info.PSYNC2 {
+		s.end = r.offsetOn(e.ID, e.Offset-1)
 	}
 	if r.state == recoveryFetching && r.from == s.name {
 		r.target = s.end
@@ -188,34 +251,47 @@ func (m *Machine) hold(e Psync) {
 	r.held = append(r.held, q)
 }
 
-// seek follows the replica that has most of the history behind the end of the log. If none has more, or if the data have
-// changed since the start, the recovery ends.
+// seek follows the replica that has most of the history beyond what this server has. If none has more, or if a client has
+// written since the start, the recovery ends.
 func (m *Machine) seek() {
 	r := &m.recovery
 	var best *source
-	known := true
+	known, loading := true, false
 	for i := range r.sources {
 		s := &r.sources[i]
 		known = known && s.final
-		if s.end > m.view.End && !s.refuses && (best == nil || s.end > best.end) {
+		loading = loading || (s.loading && !s.final)
+		if s.end > r.end && !s.refuses && (best == nil || s.end > best.end) {
 			best = s
 		}
 	}
 	early := m.now < r.begun+recoverMs
 	switch {
-	case !known && early:
-	case best == nil || m.view.End != r.end:
+	case r.late && m.view.Changes != r.changes: // a write has slipped in before the pause
+		m.endRecovery()
+		m.cancelRecovery()
+	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
+	case best == nil:
 		m.endRecovery()
 	case best.linked || slices.ContainsFunc(r.held, func(q heldRequest) bool { return q.name() == best.name }):
 		m.fetch(best)
 	case early:
 	case r.from != best.name:
 		r.from, r.deadline = best.name, m.now+m.cfg.Timeout
-		m.warn("Replica %s has %s of the replication stream that the AOF lacks, but has not connected to this server yet. Writes are paused "+
-			"for it, for at most %d seconds. REPLICAOF NO ONE ends the wait and discards these changes.", best.name, size(best.end-m.view.End), m.cfg.Timeout/clock.MsPerSec)
+		m.warn("Replica %s has %s that the data files lack, but has not connected to this server yet. Writes are paused "+
+			"for it, for at most %d seconds. REPLICAOF NO ONE ends the wait and discards these changes.", best.name, r.lacks(best), m.cfg.Timeout/clock.MsPerSec)
 	case m.now >= r.deadline:
 		m.giveUp(best, "it has not connected to this server")
+		best.end, best.refuses = -1, false // it may still come
 	}
+}
+
+// lacks says for the log what a replica has more than this server.
+func (r *recovery) lacks(s *source) string {
+	if s.end == unknownEnd || r.end < 0 {
+		return "writes"
+	}
+	return size(s.end-r.end) + " of writes"
 }
 
 // fetch follows a replica.
@@ -223,7 +299,8 @@ func (m *Machine) fetch(s *source) {
 	r := &m.recovery
 	r.state, r.from, r.target, r.moved = recoveryFetching, s.name, s.end, m.now
 	if s.end != unknownEnd {
-		m.notice("Replica %s has %s of the replication stream that the AOF lacks. Recovering the missing tail from it.", s.name, size(s.end-m.view.End))
+		m.notice("Replica %s has %s that the data files lack. Recovering them from it. To roll a master and its replicas back to a "+
+			"backup, use kvorum restore.", s.name, r.lacks(s))
 	}
 	for i := range r.held {
 		if q := &r.held[i]; q.name() == s.name {
@@ -238,10 +315,21 @@ func (m *Machine) fetch(s *source) {
 // feignLink tells a replica of the history that its link is up. From now on it must be sent nothing, not even an empty
 // line, because it counts the bytes.
 func (m *Machine) feignLink(q *heldRequest) {
-	if q.ID == m.recovery.id && !q.feigned {
+	if m.recovery.offsetOn(q.ID, q.Offset-1) >= 0 && !q.feigned {
 		q.feigned = true
-		m.do(Reply{q.Peer, "+CONTINUE " + m.recovery.id + "\r\n"})
+		m.do(Reply{q.Peer, "+CONTINUE " + q.ID + "\r\n"})
 	}
+}
+
+// recoveryAuth returns the AUTH request of a master without masterauth for a replica that wants a password; else nil. The master tries
+// its own password, but only with a replica that has just shown that it knows it.
+func (m *Machine) recoveryAuth(pingReply string) []string {
+	r := &m.recovery
+	knows := slices.ContainsFunc(r.held, func(q heldRequest) bool { return q.name() == r.from && q.Info.Default })
+	if !knows || m.cfg.OwnPassword == "" || !strings.HasPrefix(pingReply, "-NOAUTH") {
+		return nil
+	}
+	return []string{"AUTH", m.cfg.OwnPassword}
 }
 
 // takesAnswer reports whether the answer of a replica to PSYNC promises the missing part of the history, or all data of
@@ -250,14 +338,15 @@ func (m *Machine) takesAnswer(line string) bool {
 	r, f := &m.recovery, append(strings.Fields(line), "", "", "")
 	offset, _ := strconv.ParseInt(f[2], 10, 64)
 	switch {
-	case f[1] == r.id && f[0] == "+CONTINUE":
+	case f[0] == "+CONTINUE" && r.last.Continues(f[1]):
 		return true
-	case f[1] == r.id && f[0] == "+FULLRESYNC" && offset > m.view.End:
-		m.warn("The backlog of replica %s does not reach back to the end of the AOF. Starting a full resync from it; writes are paused until "+
-			"it completes. REPLICAOF NO ONE ends the wait and discards what the AOF lacks.", r.from)
+	case f[0] == "+FULLRESYNC" && r.offsetOn(f[1], offset) > r.end:
+		m.warn("The backlog of replica %s does not reach back to the data files. Starting a full resync from it; writes are paused until "+
+			"it completes. REPLICAOF NO ONE ends the wait and discards what the files lack.", r.from)
 		return true
-	case f[1] == r.id && f[0] == "+FULLRESYNC":
-		r.source(r.from).end, r.target = offset, offset // the replica has no more than the log
+	case f[0] == "+FULLRESYNC" && r.offsetOn(f[1], offset) >= 0:
+		r.source(r.from).end, r.target = offset, offset // the replica has no more than the files
+	case f[0] == "-NOAUTH" && m.cfg.OwnPassword != "": // recoveryAuth needs the replica to connect first
 	case f[0] != "-NOMASTERLINK" && f[0] != "-MASTERDOWN" && f[0] != "-LOADING":
 		r.moved = m.now - recoverMs
 	}
@@ -266,16 +355,21 @@ func (m *Machine) takesAnswer(line string) bool {
 }
 
 // watchFetch ends the link when the replica has given everything, or nothing for a while. While all data are on their way
-// only repl-timeout counts. If the data of the log had to make room for them, there is no way back.
+// only repl-timeout counts. If the loaded data had to make room for them, there is no way back.
 func (m *Machine) watchFetch() {
 	r, l := &m.recovery, &m.link
-	if m.view.End > r.end || l.state == LinkPayload || l.state == LinkTransfer {
+	switch {
+	case l.synced && m.view.End > r.end:
 		r.end, r.moved = m.view.End, m.now
+	case l.state == LinkPayload || l.state == LinkTransfer:
+		r.moved = m.now
+	case l.state == LinkPsync && l.heard-l.tried > keepaliveMs: // the replica sends empty lines while it delays its snapshot
+		r.moved = max(r.moved, l.heard)
 	}
 	switch s := r.source(r.from); {
-	case m.view.End >= r.target:
+	case r.end >= r.target:
 	case r.target == unknownEnd && l.state == LinkConnected && m.now-max(r.moved, l.upSince) >= quietMs:
-		s.end = m.view.End
+		s.end = r.end
 	case m.now-r.moved < recoverMs || m.dropped:
 		return
 	default:
@@ -286,37 +380,39 @@ func (m *Machine) watchFetch() {
 
 // endFetch makes the server a master again, and looks whether another replica has more.
 func (m *Machine) endFetch() {
+	r := &m.recovery
+	if m.link.synced {
+		r.end = m.view.End
+	}
 	m.hangup()
 	m.resumeID() // the replica may have refused before the master named the old history
 	m.becomeMaster()
-	m.recovery.end, m.recovery.state = m.view.End, recoverySeeking
+	r.state, r.changes = recoverySeeking, m.view.Changes
 	m.seek()
 }
 
-// giveUp records that a replica does not give what it may have more than the log.
+// giveUp records that a replica does not give what it may have more than the files.
 func (m *Machine) giveUp(s *source, why string) {
 	s.refuses = true
 	if why == "" {
 		why = "it does not answer"
 	}
-	more := "writes that the AOF lacks"
-	if s.end != unknownEnd {
-		more = size(s.end-m.view.End) + " of " + more
-	}
-	m.warn("Replica %s may have %s, which this server could not recover (%s). If no other replica has these changes, they are lost. To "+
-		"prevent this, the server must be able to connect to its replicas and to authenticate there with masteruser and masterauth.", s.name, more, why)
+	m.warn("Replica %s may have %s that the data files lack, which this server could not recover (%s). If no other replica has them, they "+
+		"are lost, except for its diverged-* files. To prevent this, the server must be able to connect to its replicas and to authenticate "+
+		"there with masteruser and masterauth.", s.name, m.recovery.lacks(s), why)
 }
 
 // endRecovery answers the held requests and lets clients write. Replicas whose link was feigned come back at once.
 func (m *Machine) endRecovery() {
-	held := m.recovery.held
-	m.recovery = recovery{}
-	m.notice("AOF tail recovery finished: the replication stream ends at offset %d.", m.view.End)
+	r := &m.recovery
+	held := r.held
+	r.state, r.held, r.from, r.changes = recoveryIdle, nil, "", m.view.Changes
+	m.notice("Recovery from the replicas finished: the replication stream ends at offset %d.", m.view.End)
 	for _, q := range held {
 		if q.feigned {
 			m.do(Drop{q.Peer})
 		} else {
-			m.master.psync(q.Psync)
+			m.master.answer(q.Psync)
 		}
 	}
 	m.do(ResumeWrites{})
@@ -325,6 +421,7 @@ func (m *Machine) endRecovery() {
 // cancelRecovery ends a recovery because the server gets another role. Replicas have to ask again.
 func (m *Machine) cancelRecovery() {
 	if !m.Recovering() {
+		m.recovery = recovery{}
 		return
 	}
 	for _, q := range m.recovery.held {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/repl"
 )
 
@@ -17,7 +18,8 @@ const (
 func failed(t *testing.T) *bench {
 	b := newBench(t, config())
 	b.view.Start, b.view.End = 100, 500
-	b.m.Restore(b.now, masterID, 500, []string{second, third})
+	b.m.Restore(b.now, masterID, 500, lineage.Position{})
+	b.m.Recover(b.view, repl.LastRun{Position: lineage.Position{ID: masterID}, Replicas: []string{second, third}})
 	b.compare([]string{"KeepStream{}", "PauseWrites{}"})
 	b.pass(100, "AskReplica{Name:"+second+" Host:1.2.3.4 Port:2}\nAskReplica{Name:"+third+" Host:1.2.3.4 Port:3}")
 	return b
@@ -184,7 +186,7 @@ func TestMissingPartStaysAway(t *testing.T) {
 		t.Error(id2, to)
 	}
 	b.actions()
-	if log := b.log.String(); !strings.Contains(log, "Replica "+second+" may have 100 bytes of writes that the AOF lacks, which this server could not recover (Connection refused).") {
+	if log := b.log.String(); !strings.Contains(log, "Replica "+second+" may have 100 bytes of writes that the data files lack, which this server could not recover (Connection refused).") {
 		t.Error(log)
 	}
 
@@ -203,3 +205,57 @@ func TestMissingPartStaysAway(t *testing.T) {
 		"ResumeWrites{}", "RoleChanged{Replica:true}", "Dial{Host:m Port:1}")
 	b.shakeHands(masterID, 501)
 }
+
+// A replica that comes after the wait still gives its part, unless a client has written.
+func TestLateReplicaGivesMissingPart(t *testing.T) {
+	for _, changes := range []uint64{0, 1} {
+		b := failed(t)
+		b.pass(4000, "ResumeWrites{}")
+		b.view.Changes = changes
+		if changes > 0 {
+			b.psync(3, masterID, 701, "TakeSnapshot{Snapshot:1 Filter:}")
+			continue
+		}
+		b.psync(3, masterID, 701, "PauseWrites{}")
+		b.pass(100, "Reply{Peer:3 Text:+CONTINUE "+masterID+"\r\n}\nRoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:3}")
+		b.gives(700)
+		b.m.Tick(b.now+100, b.view)
+		b.m.Step(b.now+100, b.view, repl.LinkEnded{})
+		b.over(700)
+	}
+}
+
+// Which starts look for more data, and which positions of a replica count as more.
+func TestOnlyTheStreamOfTheLastRunIsRecovered(t *testing.T) {
+	last := lineage.Position{ID: otherID, Offset: 900, Former: []lineage.Span{{ID: masterID, To: 600}}}
+	foreign := strings.Repeat("c", repl.IDLen)
+	for _, c := range []struct {
+		name           string
+		files, replica lineage.Span
+		run            repl.LastRun
+		fetches        bool
+	}{
+		{name: "a snapshot from before the promotion", files: span(masterID, 500), replica: span(otherID, 700), fetches: true},
+		{name: "a snapshot from before a full resync", files: span(foreign, 5000), replica: span(otherID, 700), fetches: true},
+		{name: "no snapshot", replica: span(otherID, 700), fetches: true},
+		{name: "SHUTDOWN NOSAVE", files: span(otherID, 650), replica: span(otherID, 700), run: repl.LastRun{Stopped: true}, fetches: true},
+		{name: "a lagging replica", files: span(otherID, 800), replica: span(otherID, 700)},
+		{name: "a replica with the old master's last writes", files: span(masterID, 500), replica: span(masterID, 700)},
+		{name: "an unrelated server", replica: span(foreign, 700)},
+		{name: "a complete AOF without a position", replica: span(otherID, 700), run: repl.LastRun{Complete: true}},
+	} {
+		b := newBench(t, config())
+		if b.view.End = c.files.To; c.files.ID != "" {
+			b.m.Restore(b.now, c.files.ID, c.files.To, last)
+		}
+		c.run.Position, c.run.Replicas = last, []string{second}
+		b.m.Recover(b.view, c.run)
+		b.logged(repl.Psync{Peer: 2, ID: c.replica.ID, Offset: c.replica.To + 1, Info: repl.PeerInfo{Addr: "1.2.3.4:9", Port: 2, PSYNC2: true}})
+		b.m.Tick(b.now+100, b.view)
+		if b.m.IsReplica() != c.fetches || b.m.Recovering() != c.fetches {
+			t.Errorf("%s: %s", c.name, b.actions())
+		}
+	}
+}
+
+func span(id string, to int64) lineage.Span { return lineage.Span{ID: id, To: to} }

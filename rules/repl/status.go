@@ -20,8 +20,8 @@ func (m *Machine) Saved() string {
 	if !m.kept || m.IsReplica() && !m.link.cached {
 		return ""
 	}
-	if m.Recovering() && m.id2 != NoID {
-		return m.id2 // nothing is written under the new ID yet; if the server fails again, its replicas know the old one
+	if m.Recovering() && m.isUnusedID() && !m.recovery.last.Continues(m.id) {
+		return m.id2 // if the server fails again, its replicas know the old one
 	}
 	return m.id
 }
@@ -67,6 +67,7 @@ type MasterLink struct {
 	Diverged  string // which write of a master the data lack until a full resync; "" if they lack none
 	BacksOff  bool   // the server waits before it asks for a full resync that may be in vain
 	Dropped   bool   // the data were deleted to make room for those of the master, which have not come yet
+	Watched   bool   // Sentinels monitor the master, whose identity is known
 	upSince   int64  // monotonic time when the link became connected
 	downMs    int64  // total time without link before DownSince
 	Attempts  int    // attempts to connect since the link was last lost
@@ -81,7 +82,7 @@ func (m *Machine) Link() MasterLink {
 		Host: l.host, Port: l.port, State: l.state, HeardMs: l.heard, DownSince: l.downSince, Reason: l.reason, Offset: l.offset,
 		Known: l.ownData || l.cached || l.state == LinkConnected, upSince: l.upSince, downMs: l.downMs, Attempts: l.attempts, Dialed: l.dialed,
 		Why: l.why, Synced: l.synced, Stopped: l.stopped, Dropped: m.dropped, Diverged: m.diverged.Reason,
-		BacksOff: l.state == LinkConnect && l.delayMs >= backoffMinMs,
+		BacksOff: l.state == LinkConnect && l.delayMs >= backoffMinMs, Watched: l.watched && l.expects != "",
 	}
 }
 
@@ -112,10 +113,10 @@ func (m *Machine) Good(nowMs, maxLagMs int64) (n int) {
 	return n
 }
 
-// Online returns the names of the online replicas, nil if there are none.
+// Online returns the names of the online replicas that have told their port, nil if there are none.
 func (m *Machine) Online() (names []string) {
 	for _, p := range m.master.replicas {
-		if p.State == PeerOnline {
+		if p.State == PeerOnline && p.Info.Port != 0 {
 			names = append(names, p.Name())
 		}
 	}

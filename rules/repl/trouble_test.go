@@ -115,8 +115,8 @@ func TestDataAreOwnUntilSynchronized(t *testing.T) {
 		}
 		b.logged(line("+FULLRESYNC " + next + " 100"))
 		b.logged(line("$EOF:" + next))
-		d := b.m.Divergence()
-		if len(d.Past) == 0 {
+		d := b.m.Resync()
+		if !d.Old.Known() {
 			t.Error("nothing diverges")
 		}
 		return d.Own

@@ -177,6 +177,10 @@ func (n *node) serve(c *conn, args []string) {
 			n.step(repl.Ack{Peer: c.id, Offset: offset, Synced: -1})
 			return
 		}
+		if slices.Contains(args, repl.CapaIdentity) {
+			n.reply(c, "+"+n.m.Introduction())
+			return
+		}
 		n.reply(c, "+OK")
 	case "PSYNC":
 		if n.shares != nil && !n.shares() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"kvorum/base/lineage"
 	"kvorum/nodes/driver"
 	"kvorum/rules/repl"
 )
@@ -81,7 +82,7 @@ func (n *node) end() int64 { return n.base + int64(len(n.log)) }
 
 func (n *node) view() repl.View {
 	start := max(n.from, n.end()-reachBytes)
-	return repl.View{Start: start, End: n.end(), Synced: -1}
+	return repl.View{Start: start, End: n.end(), Synced: -1, Changes: uint64(n.writes())}
 }
 
 // begin gives the server a new machine.
@@ -303,7 +304,7 @@ func (w *world) write(n *node) bool {
 // restartFromLog ends a server and starts it from its log, whose end may be lost. The server
 // continues the history that the log names at this point.
 func (w *world) restartFromLog(n *node) {
-	online := n.m.Online()
+	online, last := n.m.Online(), n.m.Position()
 	silent := w.rnd.Intn(2) == 0 // as after a power failure: replicas learn of it when they next send something
 	for _, c := range n.ordered() {
 		if silent {
@@ -336,8 +337,18 @@ func (w *world) restartFromLog(n *node) {
 		n.base = -int64(len(n.log))
 		return
 	}
-	n.changeMachine(func() { n.m.Restore(w.now, id, n.end(), online) })
+	n.restore(id, n.end(), last, online)
 	n.from = max(n.base, n.end()-int64(w.rnd.Intn(reachBytes)))
+}
+
+// restore tells a new machine the position of the loaded data, and what the server has recorded.
+func (n *node) restore(id string, offset int64, last lineage.Position, replicas []string) {
+	n.changeMachine(func() {
+		n.m.Restore(n.w.now, id, offset, last)
+		if len(replicas) > 0 {
+			n.m.Recover(n.view(), repl.LastRun{Position: last, Replicas: replicas})
+		}
+	})
 }
 
 // writes returns how many writes of clients the data have.
@@ -348,7 +359,7 @@ func (n *node) writes() int {
 // follow makes the server a replica, unless it follows this master already.
 func (n *node) follow(e repl.ReplicaOf) {
 	l := n.m.Link()
-	if l.Host != e.Host || l.Port != e.Port || n.m.Recovering() || !e.KeepOverEmpty && n.m.MayAcceptEmpty() {
+	if l.Host != e.Host || l.Port != e.Port || n.m.Recovering() || !e.KeepOverEmpty && n.m.RefusesMaster() {
 		n.step(e)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/repl"
 )
 
@@ -62,7 +63,7 @@ func (w *world) startNode(id int, host string, port int, file *saved) *node {
 		n.base = -int64(len(file.log)) // a new stream begins here
 		if file.id != "" {
 			n.base, n.from = file.base, file.end
-			n.changeMachine(func() { n.m.Restore(w.now, file.id, file.end, file.online) })
+			n.restore(file.id, file.end, lineage.Position{ID: file.id}, file.online)
 		}
 	}
 	if id == len(w.nodes) {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/nodes/repl/driver"
 	"kvorum/rules/repl"
 )
@@ -38,7 +39,7 @@ func TestDriverRestsWhileTheStreamDoes(t *testing.T) {
 			return strings.Repeat(string(rune('a'+ids)), repl.IDLen)
 		})
 		d := driver.New(machine, n, nil)
-		d.Change(func(m *repl.Machine) { m.Restore(0, history, 0, nil) })
+		d.Change(func(m *repl.Machine) { m.Restore(0, history, 0, lineage.Position{}) })
 		stop, ended := make(chan struct{}), make(chan struct{})
 		go func() { defer close(ended); d.Run(stop) }()
 		d.Call(repl.Psync{Peer: 1, ID: history, Offset: 1, Info: repl.PeerInfo{PSYNC2: true}})

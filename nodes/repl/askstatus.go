@@ -1,0 +1,60 @@
+package repl
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
+	"kvorum/client"
+	rules "kvorum/rules/repl"
+)
+
+// askTimeout is the time limit for each exchange with another server about its history.
+const askTimeout = time.Second
+
+var errNoHistory = errors.New("it does not report its replication ID")
+
+// askStatus returns a section of INFO of a master or a replica. It gives up when ctx ends.
+func (r *Node) askStatus(ctx context.Context, host string, port int, section string) (s nodeinfo.Status, err error) {
+	conn, err := r.Dial(ctx, host, port, askTimeout)
+	if err != nil {
+		return s, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	r.cfgMu.RLock()
+	cfg := r.replConfig()
+	r.cfgMu.RUnlock()
+	other := client.New(conn, askTimeout)
+	wrongPassword := ""
+	if auth := cfg.Auth(); auth != nil {
+		_, err := other.Call(auth...)
+		if client.IsReply(err) { // a server that wants no password refuses AUTH, and answers INFO
+			wrongPassword = err.Error() + ", "
+		} else if err != nil {
+			return s, err
+		}
+	}
+	s, err = client.AskStatus(other.Do, section)
+	if client.IsReply(err) {
+		return s, &client.ReplyError{Text: wrongPassword + err.Error()}
+	}
+	return s, err
+}
+
+// AskReplica implements driver.Node.
+func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
+	go r.guard(func() {
+		s, err := r.askStatus(context.Background(), host, port, "default")
+		if err == nil && !s.Position.Known() {
+			err = errNoHistory
+		}
+		answer := rules.Told{Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading}
+		if err != nil {
+			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)
+		}
+		told(answer)
+	})
+}

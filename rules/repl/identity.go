@@ -1,0 +1,121 @@
+package repl
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"kvorum/base/lineage"
+)
+
+// An address is not an identity: after a failure another server may have it. So a master introduces itself in the handshake, and the
+// replica checks whom it has reached before it sends PSYNC:
+//
+//	replica ── REPLCONF capa kvorum-identity ──► master
+//	replica ◄── +OK {"identity":...} ─────────── master      other servers ignore the word, and reply +OK
+//
+//	in a cluster      the server must have the node ID of the master
+//	under Sentinel    it must not belong to another deployment than the master that was there before
+//	in a group        it must have the replication ID that the group has agreed on (bound.go)
+//	otherwise         nobody would name another master, so the replica follows whoever has the address
+//
+// COMPAT: repl-identity: a replica of Redis copies any server at its master's address.
+
+// CapaIdentity is the capability by which a replica asks for the Introduction.
+const CapaIdentity = "kvorum-identity"
+
+// ReasonUnrelated is the reason of a MasterLink that has reached another server than its master.
+const ReasonUnrelated = "the server at the master's address is unrelated"
+
+// introduction is what a master tells a replica about itself.
+type introduction struct {
+	Identity    lineage.Identity `json:"identity"`
+	Established bool             `json:"established,omitempty"`
+	Node        string           `json:"node,omitempty"` // "" outside of a cluster
+	Position    lineage.Position `json:"position"`
+}
+
+// Introduction returns the status reply to CapaIdentity.
+func (m *Machine) Introduction() string {
+	i := introduction{Identity: m.identity, Established: m.identity.Established, Position: m.Position()}
+	if m.cfg.NodeID != nil {
+		i.Node = m.cfg.NodeID()
+	}
+	text, _ := json.Marshal(i) // strings and numbers cannot fail
+	return "OK " + string(text)
+}
+
+// parseIntroduction returns nil if the reply to REPLCONF capa has no introduction.
+func parseIntroduction(line string) *introduction {
+	var i introduction
+	if text, ok := strings.CutPrefix(line, "+OK "); !ok || json.Unmarshal([]byte(text), &i) != nil {
+		return nil
+	}
+	i.Identity.Established = i.Established
+	return &i
+}
+
+// Identity returns to which deployment the data belong.
+func (m *Machine) Identity() lineage.Identity { return m.identity }
+
+// RestoreIdentity sets the identity that the server has recorded. watched says that it has replicated from its present master under
+// Sentinels. It is called before the first event and after Follow.
+func (m *Machine) RestoreIdentity(i lineage.Identity, watched bool) {
+	if i.Dataset == "" {
+		return
+	}
+	m.identity = i
+	if watched && m.IsReplica() {
+		m.link.expects, m.link.watched = i.Dataset, true
+	}
+}
+
+// nameDataset gives a master an identity if it has none. Its replication ID is as good as any random number.
+func (m *Machine) nameDataset() { m.identity.Dataset = cmp.Or(m.identity.Dataset, m.id) }
+
+// inheritIdentity is called when the data have become those of the server at the other end of the link.
+func (m *Machine) inheritIdentity() {
+	own, dataset := &m.identity, ""
+	if m.link.peer != nil {
+		dataset = m.link.peer.Identity.Dataset
+	}
+	if dataset != own.Dataset && !m.Recovering() { // a recovery only brings this server's own data back
+		own.Dataset, own.Former = dataset, cmp.Or(own.Dataset, own.Former)
+	}
+	own.Established = own.Dataset != ""
+	m.link.expects = own.Dataset
+}
+
+// stranger returns why the server that has answered the handshake is not the master; "" if it is, or if that cannot be told.
+func (m *Machine) stranger() string {
+	l, peer := &m.link, m.link.peer
+	if peer == nil || m.bound.on || m.Recovering() { // the last two check the replication ID in the reply to PSYNC
+		return ""
+	}
+
+	if m.cfg.MasterNode != nil {
+		if want := m.cfg.MasterNode(l.host, l.port); want != "" && peer.Node != want {
+			return fmt.Sprintf("its node ID is %s, not %s. This replica keeps its data", cmp.Or(peer.Node, "missing"), want)
+		}
+		return ""
+	}
+
+	foreign := peer.Identity.ForeignTo(l.expects) && !lineage.Compare(m.Position(), peer.Position).Related()
+	if foreign && (l.watched || m.view.Sentinels) {
+		return fmt.Sprintf("its dataset_id is %s, not %s. This replica keeps its data until the Sentinels name another master. To replace "+
+			"them by those of that server, run REPLICAOF %s %d here", peer.Identity.Dataset, l.expects, l.host, l.port)
+	}
+	return ""
+}
+
+// endHandshake asks for the stream, unless the link has reached an unrelated server.
+func (m *Machine) endHandshake() {
+	why := m.stranger()
+	if why == "" {
+		m.askStream()
+		return
+	}
+	m.warn("The server at %s:%d is not this replica's master: %s.", m.link.host, m.link.port, why)
+	m.fail(ReasonUnrelated)
+}
