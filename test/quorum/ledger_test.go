@@ -137,9 +137,14 @@ func (w *writer) write(object int, key string) bool {
 	w.w.writes.Add(1)
 
 	// A client that always waited would send little to a master whose replicas have left.
-	if rand.IntN(3) > 0 && w.call("WAIT", w.replicas, "200") == w.replicas {
+	if rand.IntN(3) == 0 {
+		return true
+	}
+	if w.call("WAIT", w.replicas, "1500") == w.replicas {
 		w.ledger.require(e, "acknowledged by all replicas")
 		w.replicated.Add(1)
+	} else {
+		w.turnTo(w.at) // WAIT covers all writes of a connection, and a proxy cannot confirm those from before a restart
 	}
 	return true
 }
