@@ -51,6 +51,12 @@ func noError(t *testing.T, err error) {
 	}
 }
 
+func (n *server) shutDown(t *testing.T) {
+	t.Helper()
+	noError(t, n.Terminate())
+	noError(t, n.AwaitEnd(syncTimeout))
+}
+
 // comeBack starts a server that has ended, and waits until it has loaded its files.
 func (n *server) comeBack(t *testing.T, args ...string) {
 	t.Helper()
@@ -205,9 +211,9 @@ func TestOutdatedReplicaSavesNothing(t *testing.T) {
 	t.Parallel()
 	master, replica := startPair(t, withRDB...)
 	master.addKeys(t, "k", 10, 10)
-	noError(t, replica.Terminate())
+	replica.shutDown(t)
 	for size := range 3 {
-		noError(t, master.Terminate())
+		master.shutDown(t)
 		master.comeBack(t)
 		master.addKeys(t, "k", 10, size)
 	}
@@ -223,7 +229,7 @@ func TestRolesOfAFailoverSurviveRestarts(t *testing.T) {
 		a.addKeys(t, "early", 10, 10)
 		a.replies(t, "OK", "FAILOVER")
 		a.await(t, "master_link_status", "up")
-		noError(t, a.Terminate())
+		a.shutDown(t)
 		a.comeBack(t)
 		a.await(t, "master_link_status", "up")
 		b.addKeys(t, "late", 10, 10)
@@ -263,7 +269,7 @@ func TestUnrelatedServerAtTheMastersAddress(t *testing.T) {
 		master.addKeys(t, "own", 20, 10)
 		other := startNode(t, peer.StartKvorum, withRDB...)
 		other.addKeys(t, "other", 5, 10)
-		noError(t, other.Terminate())
+		other.shutDown(t)
 		noError(t, master.Kill())
 		port := strconv.Itoa(master.port)
 		hello := func() {
