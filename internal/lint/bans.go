@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"slices"
+	"strings"
 )
 
 // ban is one thing that packages of some zones must not use. Test files may use everything.
@@ -14,6 +15,7 @@ type ban struct {
 	harmless []string            // paths among imports that are allowed
 	calls    map[string][]string // forbidden selectors by import path
 	except   map[string][]string // if a path is here, only these selectors are allowed
+	literals []string            // forbidden strings
 	goStmt   bool
 	initFn   bool
 	dot      bool              // imports with the name '.' are forbidden
@@ -111,6 +113,11 @@ var bans = []ban{
 		why: "keep bytes behind a view of mem",
 	},
 	{
+		name: "replication ID by name", zones: allZones, literals: []string{"master_replid", "master_replid2"},
+		allowed: map[string]string{"base/nodeinfo": "parses INFO", "server": "writes INFO"},
+		why:     "read nodeinfo.Status.Position, and compare with package lineage",
+	},
+	{
 		name: "cgo", zones: allZones, imports: []string{"C"},
 		why: "the program is one static binary",
 	},
@@ -169,6 +176,13 @@ func (b *ban) check(t *Tree, f *File) []Finding {
 		}
 		if b.dot && s.Name != nil && s.Name.Name == "." {
 			out = append(out, b.finding(t.pos(s.Pos()), fmt.Sprintf("import . %q", importPath(s))))
+		}
+	}
+	if len(b.literals) > 0 {
+		for n := range ast.Preorder(f.AST) {
+			if l, ok := n.(*ast.BasicLit); ok && slices.Contains(b.literals, strings.Trim(l.Value, "\"`")) {
+				out = append(out, b.finding(t.pos(l.Pos()), l.Value))
+			}
 		}
 	}
 	if b.initFn {

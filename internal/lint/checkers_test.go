@@ -164,6 +164,7 @@ func TestBans(t *testing.T) {
 		{"init", "server/a.go", "package server\nfunc init() {}", []string{"server/a.go:2 init function"}},
 		{"method named init", "server/a.go", "package server\ntype T int\nfunc (T) init() {}", nil},
 		{"dot", "server/a.go", "package server\nimport . \"sort\"", []string{"server/a.go:2 dot import"}},
+		{"replication ID", "admin/a.go", "package admin\nvar id = info[\"master_replid2\"]", []string{"admin/a.go:2 lineage"}},
 		{"outside", "bench/a.go", "package bench\nimport _ \"unsafe\"\nfunc init() { go f() }", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
