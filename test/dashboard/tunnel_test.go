@@ -1,8 +1,10 @@
 package dashboard
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -57,14 +59,16 @@ func TestUnrelatedServerAtTheAddressOfAMasterIsRefused(t *testing.T) {
 
 func TestMasterThatComesBackEmptyIsNamed(t *testing.T) {
 	t.Parallel()
-	master := startServer(t, "127.0.0.1", true, "--repl-diskless-sync-delay", "0", "--save", "")
+	dir := t.TempDir()
+	master := startServer(t, "127.0.0.1", true, "--repl-diskless-sync-delay", "0", "--save", "", "--dir", dir)
 	master.want("OK", "SET", "k", "v")
 	replica := master.startReplica()
 	replica.awaitOnlineAt(master)
 	p := startPage(t, "--connect", master.address(), "--backup-dir", t.TempDir())
 	p.awaitWell(group(master.address(), replica.address()))
 	master.kill()
-	if err := master.StartAgain(); err != nil {
+	// It loses its disk. With the record in its directory, it would recover from the replica.
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), master.StartAgain()); err != nil {
 		t.Fatal(err)
 	}
 	p.awaitProblem("is empty, and its replicas")
