@@ -3,6 +3,7 @@ package quorum
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ func (s *site) addressesMayChange() bool {
 func (s *site) move(n *node, to place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	groupFile := n.stateFile()
+	before := n.filesOfPort()
 	n.machine, n.host, n.port = to.machine, s.net.Host(to.machine), to.port
 	if n.busPort != 0 {
 		n.busPort, n.plainPort = to.busPort, to.plainPort
@@ -40,10 +41,17 @@ func (s *site) move(n *node, to place) {
 		n.editConfig(strings.Fields(line)[0], line)
 	}
 
-	// The name of a group file has the port, and the manual says to rename it.
-	if err := os.Rename(groupFile, n.stateFile()); !os.IsNotExist(err) {
-		n.must(err)
+	// A pod keeps its port, and so finds these files again. Here the port changes only because servers share hosts.
+	for i, path := range n.filesOfPort() {
+		if err := os.Rename(before[i], path); !os.IsNotExist(err) {
+			n.must(err)
+		}
 	}
+}
+
+// filesOfPort returns the paths that have the server's port in them: the group file, and the record of the data directory.
+func (n *node) filesOfPort() []string {
+	return []string{n.stateFile(), filepath.Join(n.dir, fmt.Sprintf("kvorum-%d.json", n.port))}
 }
 
 // swapPartners returns the servers with which one of a shard can swap addresses.
