@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"slices"
 
 	"kvorum/base/vfs"
 )
@@ -25,8 +24,8 @@ import (
 //	           except for annotation lines (#...)
 //	head       count of marks, present size of the incr file, and its size after the next write; a flag
 //	           after an orderly end
-//	identity   name of the incr file, name and size of the base file before it, and the connected
-//	           replicas; none after an orderly end
+//	identity   name of the incr file, name and size of the base file before it; releases without a record of the data directory
+//	           add the connected replicas until an orderly end
 //
 // P1: the head is written before the bytes that it announces. P2: a mark is written before the head
 // that counts it. P3: each mark, the head and the identity end with a checksum that begins with the
@@ -122,9 +121,8 @@ type HistoryLog struct {
 	wasSum uint32 // sum before the newest announced write
 	ended  bool
 
-	ident    Identity
-	replicas []string // connected replicas
-	buf      [historyMark]byte
+	ident Identity
+	buf   [historyMark]byte
 }
 
 // BeginHistory replaces the history file. The incr file that ident describes has pos bytes, and
@@ -165,7 +163,7 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: p.nonce, count: len(p.Marks), last: p.Marks[len(p.Marks)-1], pos: pos, sum: p.sum, ident: p.ident, replicas: p.Replicas}
+	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: p.nonce, count: len(p.Marks), last: p.Marks[len(p.Marks)-1], pos: pos, sum: p.sum, ident: p.ident}
 	if err := h.head(pos, h.sum); err != nil {
 		_ = f.Close() // the first error is the one to report
 		return nil, err
@@ -216,19 +214,10 @@ func (h *HistoryLog) Mark(id string, offset int64) error {
 	return h.head(h.pos, h.sum)
 }
 
-// SetReplicas records which replicas are connected. Names that do not fit into the file are left out.
-func (h *HistoryLog) SetReplicas(names []string) error {
-	if slices.Equal(names, h.replicas) {
-		return nil
-	}
-	h.replicas = names
-	return h.Identify(h.ident)
-}
-
 // End records an orderly end: the incr file is complete, and no replica has more than it. Only Sync and Close may follow.
 func (h *HistoryLog) End() error {
 	h.ended = true
-	return errors.Join(h.SetReplicas(nil), h.head(h.pos, h.sum))
+	return errors.Join(h.Identify(h.ident), h.head(h.pos, h.sum))
 }
 
 // Announce records that b is about to be appended to the incr file.
@@ -269,11 +258,6 @@ func (h *HistoryLog) Identify(ident Identity) error {
 	b = append(append(b, ident.Base...), 0)
 	if len(b) > historyIdent-4 {
 		return errors.New("aof: the names of files are too long")
-	}
-	for _, name := range h.replicas {
-		if len(b)+len(name)+1 <= historyIdent-4 {
-			b = append(append(b, name...), 0)
-		}
 	}
 	b = append(b, make([]byte, historyIdent-4-len(b))...)
 	_, err := h.f.WriteAt(h.sealed(b), historyHead)

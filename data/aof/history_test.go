@@ -2,7 +2,6 @@ package aof
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -221,27 +220,16 @@ func TestShorterLogAfterAnOrderlyEndWasEdited(t *testing.T) {
 	}
 }
 
-// TestHistoryNamesReplicas: the file tells the connected replicas, as many as fit, also after the log goes on.
+// TestHistoryNamesReplicas: the names that earlier releases put behind that of the base file are read.
 func TestHistoryNamesReplicas(t *testing.T) {
 	w := newHistoryWorld(t, 1)
-	many := make([]string, 100)
-	for i := range many {
-		many[i] = fmt.Sprintf("10.0.0.%d:6379", i)
-	}
-	for _, names := range [][]string{{"10.0.0.1:6379", "::1:6380"}, nil, many} {
-		w.must(w.h.SetReplicas(names))
-		w.must(w.h.Identify(w.dir.Identify(w.m, w.m.Incr[0].Name)))
-		p, err := w.dir.ReadHistory(w.m)
-		w.must(err)
-		if p == nil || len(p.Replicas) < min(len(names), 50) || !slices.Equal(p.Replicas, names[:len(p.Replicas)]) {
-			t.Fatalf("%+v, not %v", p, names)
-		}
-		w.h, err = w.dir.ContinueHistory(p, 0)
-		w.must(err)
-		w.must(w.h.Identify(w.dir.Identify(w.m, w.m.Incr[0].Name)))
-		if again, err := w.dir.ReadHistory(w.m); err != nil || !slices.Equal(again.Replicas, p.Replicas) {
-			t.Fatalf("%+v, %v", again, err)
-		}
+	ident := w.dir.Identify(w.m, w.m.Incr[0].Name)
+	ident.Base += "\x0010.0.0.1:6379\x00::1:6380"
+	w.must(w.h.Identify(ident))
+	p, err := w.dir.ReadHistory(w.m)
+	w.must(err)
+	if p == nil || !slices.Equal(p.Replicas, []string{"10.0.0.1:6379", "::1:6380"}) {
+		t.Fatalf("%+v", p)
 	}
 }
 
