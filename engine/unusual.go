@@ -13,6 +13,7 @@ const (
 	pausedAll                       // all commands are
 	frozen                          // commands that may write are postponed until Thaw
 	recovering                      // such commands are postponed even if the role or a load forbids them: see FreezeAsMaster
+	outdated                        // so are reads meanwhile: see HoldReads
 	monitored                       // commands are told to Hooks.OnCommand
 	replica                         // the data are a master's: they change by its stream only
 	readOnly                        // a replica's clients cannot change them either
@@ -74,9 +75,19 @@ func (e *Engine) Freeze() { e.unusual.Or(frozen) }
 // A master is a replica for a while when it fetches the lost end of its log. Any goroutine may call FreezeAsMaster.
 func (e *Engine) FreezeAsMaster() { e.unusual.Or(recovering) }
 
-// Thaw ends Freeze and FreezeAsMaster. Postponed requests have to be served again.
+// HoldReads adds to FreezeAsMaster that reads of data are postponed, too, or ends this. It reports whether postponed requests have to be
+// served again. Any goroutine may call it.
+func (e *Engine) HoldReads(on bool) (released bool) {
+	if on {
+		e.unusual.Or(outdated)
+		return false
+	}
+	return e.unusual.Load()&outdated != 0 && e.unusual.And(^outdated)&outdated != 0
+}
+
+// Thaw ends Freeze, FreezeAsMaster and HoldReads. Postponed requests have to be served again.
 func (e *Engine) Thaw() {
-	e.unusual.And(^(frozen | recovering))
+	e.unusual.And(^(frozen | recovering | outdated))
 	e.KS.Pins.Recheck()
 }
 
@@ -189,6 +200,9 @@ func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec, args 
 func (ad *admission) mustWait(s *command.Session, spec *command.Spec, flags command.Flags) bool {
 	if spec.Mode == command.Transaction && s.Txn != nil {
 		flags |= s.Txn.Flags
+	}
+	if ad.unusual&outdated != 0 && dataFlags(s, spec, flags) != 0 {
+		return true
 	}
 	return flags&(command.Write|command.MayReplicate) != 0 || flags&command.Relays != 0 && (ad.unusual&paused != 0 || ad.relaysMessages())
 }

@@ -267,6 +267,7 @@ func (r *Node) View() rules.View {
 // Refresh implements driver.Node.
 func (r *Node) Refresh() {
 	r.RefreshRole()
+	r.holdOutdatedReads()
 	r.updateRecord(false)
 	r.checkLimits(r.NowMs(), r.eng.Feed.Offset())
 }
@@ -377,6 +378,17 @@ func (r *Node) PauseWrites() {
 			r.eng.FreezeAsMaster()
 		}
 	})
+	r.holdOutdatedReads()
+}
+
+// holdOutdatedReads makes reads wait for the recovery of a master without an AOF. Its snapshot may be an hour old, and clients would
+// write back what they have computed from it.
+func (r *Node) holdOutdatedReads() {
+	outdated := false
+	r.driver.Ask(func(m *rules.Machine) { outdated = m.Outdated() })
+	if r.eng.HoldReads(outdated && !r.files.LogWanted()) {
+		r.front.ResumeAll()
+	}
 }
 
 // ResumeWrites implements driver.Node.

@@ -82,6 +82,7 @@ type source struct {
 	final   bool  // end does not change any more
 	linked  bool  // the replica takes its link for up, so it gives the stream to others
 	loading bool  // the replica is loading its files
+	asked   bool  // a question has been answered, or has failed
 	asking  bool  // the answer to a question has not come yet
 	askedAt int64 // monotonic time of the last question
 	refuses bool  // the replica has not given what it has more
@@ -172,6 +173,15 @@ func (m *Machine) resumeRecovery(e Psync) {
 // until it has this part.
 func (m *Machine) Recovering() bool { return m.recovery.state > recoveryIdle }
 
+// Outdated reports whether a recovery is about to replace the data: a replica has more, or the first question to it is still open.
+func (m *Machine) Outdated() bool {
+	r := &m.recovery
+	return m.Recovering() && slices.ContainsFunc(r.sources, func(s source) bool {
+		open := !s.asked && !s.final
+		return open || (s.end > r.end && !s.refuses)
+	})
+}
+
 // tickRecovery continues a recovery.
 func (m *Machine) tickRecovery() {
 	r := &m.recovery
@@ -210,7 +220,7 @@ func (m *Machine) told(e Told) {
 	if s == nil {
 		return
 	}
-	s.asking, s.loading = false, e.Loading
+	s.asking, s.asked, s.loading = false, true, e.Loading
 	switch {
 	case s.final, s.loading:
 	case e.Refused:

@@ -125,6 +125,7 @@ func TestCrashedMasterRecoversFromItsReplica(t *testing.T) {
 			for round := range 2 { // the second time, the snapshot has a former replication ID
 				master.addKeys(t, "late"+strconv.Itoa(round), 100, c.size)
 				master.crashAndComeBack(t)
+				master.replies(t, "1", "EXISTS", "late"+strconv.Itoa(round)+"99") // the first read
 				bothHave(t, master, replica, 200+100*round)
 			}
 			master.await(t, "diverged_files_saved", "0")
