@@ -52,6 +52,9 @@ type clustering struct {
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
 	peerCopies  sync.Map // by name, the peerCopies of each migration to the Redis or Valkey master that runs according to the present link
 
+	// startSlots are the slots that a master had at its start, as long as it recovers from its replicas; otherwise nil.
+	startSlots atomic.Pointer[slot.Set]
+
 	moveLagMax atomic.Int64 // slotmover.Options.LagMax
 }
 
@@ -207,8 +210,8 @@ func (c *clustering) listen() (err error) {
 	return err
 }
 
-// loadedSlots reports whether the start has loaded any data, and returns the slots that have keys. It must be called before
-// replication runs, because a full resync replaces the databases, and without the lock of the machine, which clients may wait for
+// loadedSlots reports whether the start has loaded any data, and returns the slots that have keys. It must not be called during
+// a full resync, which replaces the databases, and only without the lock of the machine, which clients may wait for
 // while they hold keys.
 func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
 	loaded = c.s.eng.Feed.Offset() > 0 || c.s.ks.Len() > 0
@@ -220,20 +223,53 @@ func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
 	return loaded, filled
 }
 
-// begin makes the configuration fit the data that loadedSlots has found, and begins to talk to the other nodes.
-func (c *clustering) begin(loaded bool, filled *slot.Set) {
+// postponeAdoption reports whether this master recovers from its replicas. Then its files may be from before a resharding, and the slots
+// of their keys mean nothing until recovered is called. It must be called before replication runs.
+func (c *clustering) postponeAdoption() bool {
+	if !c.sight().Recovering {
+		return false
+	}
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.startSlots.Store(new(*m.ShardSlots())) })
+	return true
+}
+
+// recovered makes the configuration fit the data after postponeAdoption. Replication calls it before it resumes writes.
+func (c *clustering) recovered() {
+	own := c.startSlots.Load()
+	defer c.startSlots.Store(nil)
+	if own == nil || c.latest.Load().Replica {
+		return
+	}
+	_, filled := c.loadedSlots()
+	hasKeys := filled.Len() > 0
+	for i := range filled {
+		filled[i] &^= own[i] // the Mover knows of those that were lost since
+	}
+	c.adopt(&filled, func(m *cluster.Machine) { m.Recovered(hasKeys, filled.Has) })
+	c.SettleSoon()
+}
+
+// adopt takes the slots whose keys are stale copies from filled, has these deleted, and calls fit for the rest.
+func (c *clustering) adopt(filled *slot.Set, fit func(m *cluster.Machine)) {
 	var stale, inherited slot.Set
 	_ = c.Change(func(m *cluster.Machine) error {
 		inherited = takeInherited(m.View(), filled)
 		stale = takeLeftovers(m.View(), filled, c.s.files.Dumps().MadeBy.Load())
-		m.Adopt(loaded, filled.Has)
-		if !c.s.files.LogWanted() { // a log has all changes until the end of the server
-			m.LoadedFrom(c.s.files.DumpedAt())
-		}
+		fit(m)
 		return nil
 	}, false) // the function returns no error
 	c.deleteLeftovers(&stale)
 	c.moves.DeleteLost(&inherited)
+}
+
+// begin makes the configuration fit the data that loadedSlots has found, and begins to talk to the other nodes.
+func (c *clustering) begin(loaded bool, filled *slot.Set) {
+	c.adopt(filled, func(m *cluster.Machine) {
+		m.Adopt(loaded, filled.Has)
+		if !c.s.files.LogWanted() { // a log has all changes until the end of the server
+			m.LoadedFrom(c.s.files.DumpedAt())
+		}
+	})
 	c.moves.Start()
 	c.s.done.Add(1)
 	go c.s.guard(nil, func() {
@@ -294,6 +330,7 @@ func (c *clustering) sight() (s cluster.Sight) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
 	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
 	s.Group, s.Ending = c.groupSight(), c.s.ending.Load()
+	s.Recovering = (s.Recovering || c.startSlots.Load() != nil) && !s.Group.On
 	return s
 }
 

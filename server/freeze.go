@@ -24,6 +24,9 @@ func (s *Server) freeze(why uint32) {
 
 // thaw ends a freeze for one reason. The data stay frozen if there is another reason.
 func (s *Server) thaw(why uint32) {
+	if s.cluster != nil && why == frozenForFailover {
+		s.cluster.recovered()
+	}
 	s.eng.Exclusive(func() {
 		if s.frozen &^= why; s.frozen == 0 {
 			s.eng.Thaw()

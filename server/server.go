@@ -294,6 +294,9 @@ func (s *Server) beginReplication() {
 		return
 	}
 	loaded, filled := s.cluster.loadedSlots()
+	if s.cluster.postponeAdoption() {
+		clear(filled[:])
+	}
 	s.done.Go(run)
 	s.cluster.begin(loaded, &filled)
 }

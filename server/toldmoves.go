@@ -37,6 +37,9 @@ func (c *clustering) tellMoves(again bool) {
 	if len(t.moves)+len(v.Migrating)+len(v.Importing) == 0 {
 		return
 	}
+	if !again && c.startSlots.Load() != nil { // a recovering master must add nothing to its stream
+		return
+	}
 	understood := c.s.repl.KeepMoves()
 	if again && understood {
 		t.moves = nil

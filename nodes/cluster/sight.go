@@ -9,8 +9,8 @@ import (
 // SeeData returns what the machine of a node must know of its data. m is the machine of replication, now its time, and end
 // the end of the stream.
 func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
-	s := rules.Sight{UnixMs: unixMs, Offset: end, SilentMs: -1}
-	if !m.IsReplica() || m.Recovering() {
+	s := rules.Sight{UnixMs: unixMs, Offset: end, SilentMs: -1, Recovering: m.Recovering()}
+	if !m.IsReplica() || s.Recovering {
 		s.Position = position(m, end)
 		return s
 	}

@@ -287,6 +287,7 @@ func (m *Mover) slotLen(s int, count func(s int) int) int {
 
 // run is the goroutine of the cleaner.
 func (cl *cleaner) run() {
+	cl.whenThawed(func() {}) // a restarted master may still get other data from its replicas
 	for {
 		select {
 		case <-cl.m.Stop:

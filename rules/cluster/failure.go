@@ -260,7 +260,7 @@ func (m *Machine) judgeHealth() {
 	if isMaster && !h.ok && m.booting(m.now) {
 		return
 	}
-	ok := !m.loss.suspected && (!m.settings.NeedsAllSlots || m.covered())
+	ok := !m.loss.suspected && !m.sight.Recovering && (!m.settings.NeedsAllSlots || m.covered())
 	if reachable < m.majority() {
 		ok = false
 		if m.self.slotCount > 0 {

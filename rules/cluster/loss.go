@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
@@ -18,6 +20,9 @@ import (
 //
 // A master whose replicas are all silent for the node timeout, or have no data either, serves without.
 //
+// A master with older data fetches the rest from its replicas (package rules/repl), and serves nobody meanwhile. One without any
+// does so only if no replica may be promoted, because a promotion is quicker than a full resync.
+//
 // COMPAT: cluster-lost-data: Redis' replicas copy the empty data.
 
 const (
@@ -30,6 +35,7 @@ type loss struct {
 	suspected   bool  // the node serves slots, and has started without data
 	unconfirmed bool  // the node serves slots, has started, and does not know yet whether a replica has replaced it
 	unmet       bool  // the node is new, and has never heard of any other one
+	fetches     bool  // fetchesAll at the last Tick
 	toldAt      int64 // time at which this node last called itself down
 }
 
@@ -45,6 +51,9 @@ func (m *Machine) awaitSuccessor() {
 	if !l.suspected || m.health.firstAt == 0 {
 		return
 	}
+	if fetches := m.fetchesAll(); fetches != l.fetches {
+		l.fetches, m.dirty = fetches, true // see shares
+	}
 	saved := false
 	for _, r := range m.self.replicas {
 		saved = saved || r.Offset > 0 && !r.is(bus.Down|bus.MaybeDown)
@@ -54,16 +63,32 @@ func (m *Machine) awaitSuccessor() {
 	case m.sight.Group.On: // the group gives the data back
 		l.suspected = false
 		m.changed(doState)
+	case l.fetches:
 	case len(m.self.replicas) == 0 || !saved && waited > m.settings.Timeout:
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")
 		m.changed(doState)
+	case m.sight.Recovering && !m.self.hasHeir() && waited <= lossWait: // fetchesAll needs a packet of each replica
 	case saved && (waited > lossWait || m.connected()) && (l.toldAt == 0 || m.now-l.toldAt >= lossRepeat):
 		if l.toldAt == 0 {
 			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica that has the data is promoted.")
 		}
 		l.toldAt = m.now
 		m.callDown(m.self)
+	}
+}
+
+// fetchesAll reports whether this master, which has no data, gets them back from a replica instead of being replaced. If that fails,
+// it offers empty data to its replicas, which only those of kvorum refuse.
+func (m *Machine) fetchesAll() bool {
+	objects := func(r *Node) bool { return !r.is(bus.NoFailover) || !r.pardons }
+	return m.sight.Recovering && m.loss.toldAt == 0 && !slices.ContainsFunc(m.self.replicas, objects)
+}
+
+// Recovered is Adopt for a master whose recovery from its replicas has ended.
+func (m *Machine) Recovered(hasKeys bool, has func(s int) bool) {
+	if m.self.is(bus.Master) {
+		m.Adopt(hasKeys && m.loss.toldAt == 0, has) // once it has called itself down, voters rely on it to take no writes
 	}
 }
 
@@ -95,5 +120,6 @@ func (m *Machine) accuseEmpty() {
 // replicas, so a replica that asks it holds it for another node.
 func (m *Machine) shares() bool {
 	self := m.self
-	return !m.loss.suspected && !m.loss.unconfirmed && (self.is(bus.Replica) || self.slotCount > 0 || len(self.replicas) > 0)
+	lost := m.loss.suspected && !m.loss.fetches // a recovery holds the requests of replicas
+	return !lost && !m.loss.unconfirmed && (self.is(bus.Replica) || self.slotCount > 0 || len(self.replicas) > 0)
 }

@@ -28,6 +28,9 @@ const (
 // Mirror notes what the master of this replica was told of a slot. id names the other node, if there is one. hasKeys
 // says whether this server has keys of the slot.
 func (m *Machine) Mirror(s int, state SlotState, id []byte, hasKeys bool) error {
+	if m.self.is(bus.Master) && m.sight.Recovering { // this node's own past, whose outcome nodes.conf has
+		return nil
+	}
 	if m.self.is(bus.Master) {
 		return errors.New("The command belongs to the replication stream of a master that this node does not follow any more")
 	}

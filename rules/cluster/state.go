@@ -103,6 +103,8 @@ type Sight struct {
 	Diverged bool
 	// Dropped says that a replica has deleted its data to make room for those of its master, which have not come yet.
 	Dropped bool
+	// Recovering says that a restarted master may still fetch writes from its replicas, so its data are not final.
+	Recovering bool
 	// Ending says that the server is shutting down: a replica gets no more writes of its master.
 	Ending bool
 	// Source is the address of the master that has sent this replica its data, or the stream behind them. Port is

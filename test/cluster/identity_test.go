@@ -6,19 +6,12 @@ import (
 	"testing"
 )
 
-func (c *Cluster) must(err error) {
-	c.T.Helper()
-	if err != nil {
-		c.T.Fatal(err)
-	}
-}
-
 func TestPlainPortDoesNotWriteToAnotherServer(t *testing.T) {
 	t.Parallel()
 	c := startPlain(t, "kkk", "k")
 	dead, replica := c.Masters[0], c.Replicas[0]
-	c.must(dead.Kill())
-	c.must(dead.StartAgainWith("--cluster-enabled", "no", "--cluster-plain-port", "0"))
+	must(t, dead.Kill())
+	must(t, dead.StartAgainWith("--cluster-enabled", "no", "--cluster-plain-port", "0"))
 	writer := dialPlain(t, c.Masters[1])
 	c.Until("that a write is acknowledged", func() bool { return writer.ask("SET {b}k 1") == "+OK " })
 	if dead.Ask("DBSIZE") != "0" || replica.Ask("DBSIZE") != "1" {
@@ -53,8 +46,8 @@ func TestReplicaOutsideOfTheGroupIsNotPromotedAutomatically(t *testing.T) {
 	}
 
 	c.MissSoon()
-	c.must(member.Kill())
-	c.must(master.Kill())
+	must(t, member.Kill())
+	must(t, master.Kill())
 	c.Until("that the outsider says why it holds no election", func() bool {
 		if outsider.IsMaster() {
 			t.Fatal("the outsider was promoted")
