@@ -26,7 +26,7 @@ func (c *clustering) newMover() *slotmover.Mover {
 		JobsMax:   func() int { return c.settings.Load().movesMax },
 		LagMax:    &c.moveLagMax,
 
-		SaveDiverged: s.repl.SaveDiverged, DivergedMax: s.repl.DivergedMax,
+		SaveDiverged: s.repl.SaveDiverged, SavesDiverged: s.repl.SavesDiverged,
 	})
 }
 

@@ -42,13 +42,9 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 
 // position is unknown while writes do not advance the stream.
 func position(m *repl.Machine, end int64) (p lineage.Position) {
-	if !m.Kept() {
-		return p
-	}
-	id, former, formerEnd := m.History()
-	p.ID, p.Offset = id, end
-	if former != repl.NoID {
-		p.Former = []lineage.Span{{ID: former, To: formerEnd - 1}}
+	if m.Kept() {
+		p = m.Position()
+		p.Offset = end
 	}
 	return p
 }

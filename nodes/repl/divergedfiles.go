@@ -158,13 +158,10 @@ func (r *Node) Diverged() Diverged {
 	return d.count
 }
 
-// DivergedMax returns about how many bytes SaveDiverged may be given; 0 if no files are wanted.
-func (r *Node) DivergedMax() int64 {
-	files, most := r.lost.files.limits()
-	if files == 0 {
-		return 0
-	}
-	return most
+// SavesDiverged reports whether these files are wanted. If not, SaveDiverged only counts an unsaved one.
+func (r *Node) SavesDiverged() bool {
+	files, _ := r.lost.files.limits()
+	return files > 0
 }
 
 // SaveDiverged writes commands to one of these files. rest ends its name. It is for a master, which writes none by itself.

@@ -75,9 +75,9 @@ type Options struct {
 	Replicated func(timeout time.Duration) bool
 	// Migrating is told that a move to or from this node begins. A handler calls it.
 	Migrating func()
-	// SaveDiverged writes commands to a diverged-*.aof file whose name ends with rest. DivergedMax returns 0 if no files are wanted.
-	SaveDiverged func(rest string, commands []byte) (name string, err error)
-	DivergedMax  func() int64
+	// SaveDiverged writes commands to a diverged-*.aof file whose name ends with rest. SavesDiverged reports whether such files are wanted.
+	SaveDiverged  func(rest string, commands []byte) (name string, err error)
+	SavesDiverged func() bool
 	// Dial connects to another server.
 	Dial func(ctx context.Context, host string, port int, timeout time.Duration) (net.Conn, error)
 	// Login returns the name and the password for other servers, "" without one.

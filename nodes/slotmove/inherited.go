@@ -39,7 +39,7 @@ func (cl *cleaner) saveInherited(owner bus.ID, p *predecessor, slots *slot.Set) 
 	text, saved, skipped := cl.restoreCommands(slots)
 	back := fmt.Sprintf("The former master %s is back with slots %s. This node has %d keys of them, which may be newer or older",
 		owner, rules.Text(slots.Ranges()), saved+skipped)
-	where := "None is saved, because replica-diverged-files or replica-diverged-size is 0."
+	where := "None is saved, because replica-diverged-files is 0."
 	if saved > 0 {
 		name, err := cl.m.SaveDiverged(fmt.Sprintf("%s-slot-%d-%08x", owner.String()[:8], slots.Next(0), crc32.ChecksumIEEE(text)), text)
 		if err != nil {
@@ -51,6 +51,9 @@ func (cl *cleaner) saveInherited(owner bus.ID, p *predecessor, slots *slot.Set) 
 		}
 		where = fmt.Sprintf("%d are saved in %s: compare them before you send any to that node.", saved, name)
 	}
+	if skipped > 0 {
+		_, _ = cl.m.SaveDiverged("", nil) // fails, so that INFO counts the unsaved file
+	}
 	if saved+skipped > 0 {
 		cl.m.Log.Warningf("%s, and deletes those that the former master has, too. %s", back, where)
 	}
@@ -60,7 +63,7 @@ func (cl *cleaner) saveInherited(owner bus.ID, p *predecessor, slots *slot.Set) 
 
 // restoreCommands returns the commands that make the keys of slots again. If saving is turned off, it only counts the keys.
 func (cl *cleaner) restoreCommands(slots *slot.Set) (text []byte, saved, skipped int) {
-	turnedOff := cl.m.DivergedMax() == 0
+	turnedOff := !cl.m.SavesDiverged()
 	for db := range cl.m.Engine.KS.DBCount() {
 		if cl.m.firstUsed(slots, cl.m.Engine.KS.DB(db).SlotLen) < 0 {
 			continue

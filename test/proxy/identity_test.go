@@ -7,6 +7,8 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/test/cluster"
+	"kvorum/test/deploy"
+	"kvorum/test/ring"
 )
 
 func TestUsersOfTheServersDoNotWriteToAnotherServer(t *testing.T) {
@@ -58,5 +60,23 @@ func TestReadsDoNotGoToAnotherNodeAtAReplicasAddress(t *testing.T) {
 	}
 	if hasRead() {
 		t.Error("the node of another cluster has got a read")
+	}
+}
+
+// A Redis Sentinel takes any server at the address for the master.
+func TestSentinelPoolDoesNotWriteToAnotherServer(t *testing.T) {
+	t.Parallel()
+	r := ring.Start(t, ring.Plan{Sentinels: "r", Masters: []string{"k"}})
+	c, dead := behindSentinels(t, r, "timeout: 1000").client(t), r.Nodes[0][0]
+	c.Await("SET k ours", "OK")
+	stranger := deploy.Spec{Ours: true}.Server(t, "--save", "3600 1")
+	stranger.Must("SET", "k", "foreign")
+	stranger.Must("SAVE")
+	must(t, stranger.Kill())
+	must(t, dead.Kill())
+	must(t, stranger.StartAgainWith("--port", strconv.Itoa(dead.Port)))
+	c.Await("SET k ours", "is unrelated")
+	if got := stranger.Ask("GET", "k"); got != "foreign" {
+		t.Errorf("the key of the other server is %q", got)
 	}
 }
