@@ -95,7 +95,9 @@ func (in *inspection) findRecord() {
 	for at, r := range in.idleRecords(own.Dir) {
 		other := comparison{in.fs, r, timesOf(in.fs, at.Path())}
 		if in.record == nil && other.describes(in.Layout, in.appendOnly) {
-			r.Replication = Replication{Identity: r.Replication.Identity} // the rest concerns the former address
+			if !in.Layout.clustered { // the replicas of a cluster node follow it to its new port
+				r.Replication = Replication{Identity: r.Replication.Identity} // the rest concerns the former address
+			}
 			in.comparison = other
 		}
 		if at != own && in.record != nil && r.Run == in.record.Run {

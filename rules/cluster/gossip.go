@@ -123,7 +123,9 @@ func (m *Machine) compareGossip(n *Node, g *bus.GossipView) {
 		return
 	}
 	m.believe(n, int64(g.PongSec)*1000-m.sight.UnixMs+m.now)
-	if !n.is(bus.Down|bus.MaybeDown) || g.Flags&bus.NoAddress != 0 {
+	// Two nodes that have swapped their addresses reach only themselves. A recovering master cannot wait for the node timeout.
+	moved := n.is(bus.NoAddress) && n.taken != Address{string(g.Addr), g.BusPort}
+	if !(moved || n.is(bus.Down|bus.MaybeDown)) || g.Flags&bus.NoAddress != 0 {
 		return
 	}
 	m.moveTo(n, string(g.Addr), g.Port, g.OtherPort, g.BusPort)

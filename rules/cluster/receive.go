@@ -217,6 +217,7 @@ func (m *Machine) identify(l *busLink, sender *Node) bool {
 		m.hangUp(l)
 		if !l.named {
 			n.Flags |= bus.NoAddress
+			n.taken = Address{n.IP, n.BusPort}
 			n.IP, n.Port, n.TLSPort, n.BusPort = "", 0, 0, 0
 			m.changed(0)
 		}

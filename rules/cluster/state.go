@@ -172,6 +172,8 @@ type Node struct {
 	namedAt  int64 // time of the last connection to its host name
 	lastPort int   // port of the bus to which this node last tried to connect
 
+	taken Address // former bus address of the node, at which another one has answered
+
 	in         *busLink // connection from the node
 	addedAt    int64
 	failedAt   int64 // time at which the node was flagged Down
