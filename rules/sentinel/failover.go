@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"kvorum/base/logx"
@@ -137,19 +138,33 @@ func (w *Watch) maybeAdopt(p *plan) {
 		return
 	}
 	n := w.successor()
-	if n == nil || !p.due(max(w.master.saysSince+w.turn(), w.election.notBefore)) {
+	if n == nil {
 		return
 	}
-	m.logLine(logx.LevelNotice, m.describe(w.master)+" has failed over to "+m.describe(n))
-	if w.beganAtReplica() && w.election.failed > 0 {
-		// Sentinels that name the real master give no vote. The epoch stays 0, as if the configuration had been corrected.
+	if w.beganAtReplica() && w.needsNoVotesFor(n) { // the epoch stays 0, as if the configuration had been corrected
 		from := w.master.Addr
 		w.switchMaster(n.Addr)
 		w.callReconfigScript("observer", from, n.Addr)
 		return
 	}
+
+	tooFew := w.beganAtReplica() && len(w.peers)+1 < w.needed()
+	if tooFew || !p.due(max(w.master.saysSince+w.turn(), w.election.notBefore)) {
+		return
+	}
+	m.logLine(logx.LevelNotice, m.describe(w.master)+" has failed over to "+m.describe(n))
 	w.failover = failover{state: failoverWaitStart, successor: n, startedAt: m.now, since: m.now}
 	w.takeEpoch()
+}
+
+// needsNoVotesFor reports whether a new Sentinel cannot cause a disagreement by naming another master: it has met no other
+// Sentinel, or one names that master already, and so would not vote.
+func (w *Watch) needsNoVotesFor(n *Node) bool {
+	m := w.machine
+	if len(w.peers) == 0 {
+		return m.now >= w.begunAt+2*m.timing.PublishPeriod
+	}
+	return slices.ContainsFunc(w.peers, func(p *Peer) bool { return p.names == n })
 }
 
 // takeEpoch begins a new epoch for the failover of w, and votes for this Sentinel.

@@ -36,7 +36,7 @@ func (m *Machine) hello(payload string) {
 	if p.helloAt != 0 && m.now-p.helloAt > 2*m.timing.PublishPeriod {
 		p.lateUntil = m.now + m.timing.PublishPeriod/2
 	}
-	p.helloAt = m.now
+	p.helloAt, p.names = m.now, w.replicaAt(m, Address{Host: f[5], Port: masterPort})
 	if configEpoch <= w.ConfigEpoch {
 		return
 	}

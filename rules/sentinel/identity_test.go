@@ -114,10 +114,15 @@ func TestOfSwappedServersTheOneWithMoreDataIsMaster(t *testing.T) {
 
 func TestFreshSentinelFindsTheMasterOfItsReplica(t *testing.T) {
 	for fields, want := range map[string]string{ourData: "10.0.0.2", "master_replid:h;": "10.0.0.1"} {
-		for quorum := 1; quorum <= 2; quorum++ {
+		for quorum := 1; quorum <= 3; quorum++ {
 			s := watchServers(t, map[string]*puppetServer{"10.0.0.1": puppetReplica("a", fields+"master_host:10.0.0.2;"), "10.0.0.2": puppetMaster("b", fields)})
 			s.m.watch("m1").Quorum = quorum
-			s.run(2000)
+			for range 5 {
+				if quorum == 3 {
+					s.m.Hello(s.now, "10.0.0.8,26379,"+firstPeer+",0,m1,10.0.0.2,6379,0")
+				}
+				s.run(1000)
+			}
 			if host, _, _ := s.m.MasterAddress("m1"); host != want {
 				t.Errorf("quorum %d: the master is %s\n%s", quorum, host, s.log())
 			}

@@ -190,6 +190,7 @@ type Peer struct {
 	Addr      Address
 	link      *instanceLink // shared with other Watches; nil if the address is invalid (port 0)
 	helloAt   int64         // time of the last hello message
+	names     *Node         // the replica that this message names as the master; nil if it names none
 	lateUntil int64         // time until which hello messages may be old ones that the network has held back
 	downSince int64         // subjectively down since; 0 if not
 	saysDown  bool          // last answer: the master is down
