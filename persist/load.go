@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kvorum/base/logx"
 	"kvorum/config"
 	"kvorum/data/aof"
 	"kvorum/persist/datadir"
@@ -75,6 +76,13 @@ func (s *Store) loadSource(read func()) error {
 	a, found := s.Log, s.recorder.state()
 	for _, note := range found.Notes {
 		s.log.Warningf("%s", note)
+	}
+	if found.KeepRDB {
+		if kept, err := found.PreserveSnapshot(s.FS()); err != nil {
+			s.log.Warningf("The RDB file has later writes than the AOF, and cannot be kept: %s. Copy it before the next save.", logx.Reason(err))
+		} else {
+			s.log.Warningf("Loading the AOF, because a data file was replaced or edited. The snapshot with later writes is kept as %s.", kept)
+		}
 	}
 	place := found.Layout.AOF
 	if found.Source.IsAOF() {

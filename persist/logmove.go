@@ -49,8 +49,14 @@ func (a *Log) applyDir() error {
 
 // followDir moves the AOF if dir has changed. Only the keeper calls it.
 func (a *Log) followDir() {
-	to := *a.destination.Load()
-	if logState(a.state.Load()) != logOn || datadir.SameDir(to.Path(""), a.dir.Path("")) || time.Now().Before(a.moveAt) {
+	to, state := *a.destination.Load(), logState(a.state.Load())
+	if state == logOff || datadir.SameDir(to.Path(""), a.dir.Path("")) || time.Now().Before(a.moveAt) {
+		return
+	}
+	if state == logWaiting { // there is nothing to copy yet, and the old disk may be too full for a base file
+		a.work.Add(enablingOne)
+		a.turnOff()
+		a.enable()
 		return
 	}
 	if a.rewriting != nil {

@@ -51,10 +51,16 @@ func (s *Store) Origin() Origin {
 // make a start look for it.
 func (s *Store) RewriteConfig(rewrite func() error) error {
 	r := &s.recorder
-	var layout datadir.Layout
-	var enabled bool // by CONFIG SET
-	r.change(func(*datadir.Record) { layout, enabled = r.layout, s.LogWanted() && !r.appendOnly }).wait(recordWait)
-	if err := rewrite(); err != nil || layout == (datadir.Layout{}) {
+	r.mu.Lock()
+	layout, enabled := r.layout, s.LogWanted() && !r.appendOnly
+	concernsRecord := layout != r.rewritten || enabled || r.record.Rewritten.Exists()
+	r.mu.Unlock()
+	if !concernsRecord { // as in a failover, which must not wait
+		return rewrite()
+	}
+
+	r.change(func(*datadir.Record) {}).wait(recordWait)
+	if err := rewrite(); err != nil {
 		return err
 	}
 

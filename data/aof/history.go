@@ -48,7 +48,7 @@ const (
 	historyMark       = 64
 	historyIDSize     = 40
 	historyMagic      = "KVHIST1\n"
-	historyEnded      = "FINISHED" // at historyEndedAt of the head; otherwise these bytes are zero or hexadecimal digits
+	historyEnded      = "FINISHED" // at historyEndedAt of the head; otherwise these bytes describe the last write
 	historyEndedAt    = 48
 	historyRecorded   = "RCRD" // at historyRecordedAt of the head: the server keeps a record of its data directory
 	historyRecordedAt = 56
@@ -132,7 +132,7 @@ func (d *Dir) BeginHistory(nonce uint64, ident Identity, pos int64, id string, o
 	if err != nil {
 		return nil, err
 	}
-	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: nonce, pos: pos}
+	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: nonce, pos: pos, wasPos: pos}
 	if err = h.Identify(ident); err == nil {
 		err = h.Mark(id, offset)
 	}
@@ -164,6 +164,7 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 		return nil, err
 	}
 	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: p.nonce, count: len(p.Marks), last: p.Marks[len(p.Marks)-1], pos: pos, sum: p.sum, ident: p.ident}
+	h.wasPos = pos
 	if err := h.head(pos, h.sum); err != nil {
 		_ = f.Close() // the first error is the one to report
 		return nil, err
@@ -241,7 +242,9 @@ func (h *HistoryLog) head(next int64, nextSum uint32) error {
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.pos))
 	b = binary.LittleEndian.AppendUint64(b, uint64(next))
 	b = binary.LittleEndian.AppendUint32(b, h.sum)
-	_ = binary.LittleEndian.AppendUint32(b, nextSum) // written into h.buf, where sealed adds the checksum of the head
+	b = binary.LittleEndian.AppendUint32(b, nextSum)
+	b = binary.LittleEndian.AppendUint32(b, uint32(next-h.wasPos))
+	_ = binary.LittleEndian.AppendUint32(b, h.wasSum) // written into h.buf, where sealed adds the checksum of the head
 	copy(h.buf[historyRecordedAt:], historyRecorded)
 	if h.ended {
 		copy(h.buf[historyEndedAt:], historyEnded)
@@ -346,6 +349,8 @@ type historyRecords struct {
 	marks        []Mark
 	pos, next    int64  // size of the incr file: present, and after the announced write
 	sum, nextSum uint32 // checksums of the incr file up to pos and up to next
+	lastSize     int64  // of the write that ends at next; 0: unknown
+	lastSum      uint32 // checksum up to its beginning
 	ended        bool
 	recorded     bool
 	ident        Identity
@@ -371,6 +376,9 @@ func parseHistory(data []byte) (r historyRecords, ok bool) {
 	r.sum, r.nextSum = binary.LittleEndian.Uint32(head[40:]), binary.LittleEndian.Uint32(head[44:])
 	r.ended = bytes.HasPrefix(head[historyEndedAt:], []byte(historyEnded))
 	r.recorded = bytes.HasPrefix(head[historyRecordedAt:], []byte(historyRecorded))
+	if r.recorded && !r.ended {
+		r.lastSize, r.lastSum = int64(binary.LittleEndian.Uint32(head[historyEndedAt:])), binary.LittleEndian.Uint32(head[historyEndedAt+4:])
+	}
 	r.ident.BaseSize = int64(binary.LittleEndian.Uint64(ident))
 	words := bytes.SplitN(ident[8:], []byte{0}, 3)
 	if len(words) != 3 {

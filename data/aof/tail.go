@@ -39,15 +39,10 @@ func (d *Dir) Tail() Tail {
 	return t
 }
 
-// endsWithLastWrite reports whether an incr file of some size ends with the bytes between the last two checksums of the history file,
-// and not because all writes are alike.
+// endsWithLastWrite reports whether an incr file of some size ends with the last announced write, and not because all writes are alike.
 func (d *Dir) endsWithLastWrite(file string, size int64, r *historyRecords) bool {
 	const writeBytesMax = 16 << 20
-	from, sum := r.pos, r.sum
-	for i := len(r.marks) - 1; i >= 0 && from == r.next; i-- {
-		from, sum = r.marks[i].Pos, r.marks[i].sum
-	}
-	length := r.next - from
+	length := r.lastSize
 	if length <= 0 || length > min(size, writeBytesMax) {
 		return false
 	}
@@ -60,7 +55,7 @@ func (d *Dir) endsWithLastWrite(file string, size int64, r *historyRecords) bool
 	b := make([]byte, length)
 	isAt := func(pos int64) bool {
 		n, _ := f.ReadAt(b, max(pos, 0)) // the load reports errors
-		return pos >= 0 && n == len(b) && crc32.Update(sum, castagnoli, b) == r.nextSum
+		return pos >= 0 && n == len(b) && crc32.Update(r.lastSum, castagnoli, b) == r.nextSum
 	}
 	return isAt(size-length) && !isAt(size-2*length)
 }

@@ -25,9 +25,10 @@ type finding struct {
 
 // comparison compares files with one record.
 type comparison struct {
-	fs     vfs.FS
-	record *Record
-	times  times // of the record
+	fs      vfs.FS
+	record  *Record
+	times   times // of the record
+	running bool  // its server runs, so the end of the AOF moves
 }
 
 // hostFailed reports whether the kernel is known to have restarted since the record was written.
@@ -53,7 +54,7 @@ func (c *comparison) find(p Place) finding {
 		f.verdict = foreign
 	case !ok || c.putInPlace(first):
 		f.verdict = changed
-	case p.IsAOF() && found.Exists():
+	case p.IsAOF() && found.Exists() && !c.running:
 		c.compareEnd(&f, &known)
 	}
 

@@ -1,7 +1,9 @@
 package datadir
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strings"
 
@@ -41,6 +43,8 @@ type State struct {
 	Own      bool // Source is as the server has left it
 	Complete bool // Source has every acknowledged write of the last run
 	Edited   bool // Source is an AOF whose replication offsets are wrong
+	// KeepRDB says that the RDB file is the only one with the last saved writes, and an operator has made the start pass over it.
+	KeepRDB bool
 
 	Notes    []string // sentences for the operator
 	Record   Record   // the record with which the server begins
@@ -69,6 +73,16 @@ func (l Layout) Inspect(fsys vfs.FS, appendOnly bool) *State {
 	return in.State
 }
 
+// PreserveSnapshot gives the RDB file a second name, with its date, so that the next save leaves it. It returns that path.
+func (s *State) PreserveSnapshot(fsys vfs.FS) (kept string, err error) {
+	file := s.Layout.RDB
+	kept = file.Path() + Modified(fsys, file).Format("-20060102-150405")
+	if err := fsys.Link(file.Path(), kept); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return kept, nil
+}
+
 // inspection is one run of Inspect.
 type inspection struct {
 	*State
@@ -90,10 +104,10 @@ func (in *inspection) findRecord() {
 		in.notef("Ignoring %s, the record of the data directory: %s", own.Path(), logx.Reason(err))
 		return
 	}
-	in.times = timesOf(in.fs, own.Path())
+	in.times, in.running = timesOf(in.fs, own.Path()), in.record != nil && inUse(in.fs, own)
 
 	for at, r := range in.idleRecords(own.Dir) {
-		other := comparison{in.fs, r, timesOf(in.fs, at.Path())}
+		other := comparison{fs: in.fs, record: r, times: timesOf(in.fs, at.Path())}
 		if in.record == nil && other.describes(in.Layout, in.appendOnly) {
 			if !in.Layout.clustered { // the replicas of a cluster node follow it to its new port
 				r.Replication = Replication{Identity: r.Replication.Identity} // the rest concerns the former address
@@ -112,7 +126,7 @@ func (in *inspection) idleRecords(dir string) func(yield func(Place, *Record) bo
 		names, _ := in.fs.List(dir) // the load reports a directory that cannot be read
 		for _, name := range names {
 			at := Place{Dir: dir, Name: name}
-			if isRecord, _ := path.Match(namePattern, name); !isRecord || at == in.Layout.Record || inUse(in.fs, at) {
+			if isRecord, _ := path.Match(NamePattern, name); !isRecord || at == in.Layout.Record || inUse(in.fs, at) {
 				continue
 			}
 			if r, _ := read(in.fs, at); r != nil && !yield(at, r) { // a damaged one is its owner's concern
@@ -191,6 +205,8 @@ func (in *inspection) order() {
 		in.guessOrder()
 	case in.HasRDB && in.rdb.Generation > in.aof.Generation:
 		in.AOF, in.RDBNewer = Outdated, true
+	case in.record.Restored && !in.aof.Live:
+		in.guessOrder()
 	case in.aof.Live:
 		in.AOF = Current
 	default:
@@ -201,7 +217,8 @@ func (in *inspection) order() {
 // guessOrder orders files about which the record says nothing.
 func (in *inspection) guessOrder() {
 	in.AOF, in.RDBNewer = Unknown, in.HasRDB && in.looksOlder()
-	in.rdb.Generation, in.aof.Unconfigured, in.aof.Saved = 0, false, false
+	in.rdb.Generation, in.aof.Generation, in.left.Generation = 0, 0, 0
+	in.aof.Unconfigured, in.aof.Saved = false, false
 	if in.Recorded || !in.hasOffMarker() {
 		return
 	}
@@ -250,7 +267,7 @@ func (in *inspection) choose() {
 	case in.appendOnly && in.AOF == Outdated:
 		in.notef("The AOF in %s is outdated: the server has run with appendonly no, and has saved later writes. Loading %s instead.", aof, rdb)
 	case in.appendOnly:
-		source = &in.aof
+		source, in.KeepRDB = &in.aof, in.rdbWasNewest()
 		if in.AOF == Stopped {
 			in.notef("The server has run without its AOF, and no snapshot has later writes. Loading %s, which lacks any writes of that time.", aof)
 		}
@@ -269,6 +286,15 @@ func (in *inspection) choose() {
 	in.Own = in.Recorded && !in.record.Restored && source.verdict == unchanged && !in.lostNewest(source)
 	durable := source.End != Stamp{} || in.record.Always || !in.hostFailed()
 	in.Complete = in.Own && source.Live && !source.short && durable
+}
+
+// rdbWasNewest reports whether the RDB file has the content of a snapshot that had outdated the AOF.
+func (in *inspection) rdbWasNewest() bool {
+	rdb, aof := in.record.At(in.rdb.Place), in.record.At(in.aof.Place)
+	if rdb == nil || aof == nil {
+		return false
+	}
+	return in.HasRDB && rdb.Generation > aof.Generation && rdb.Stamp.sameContent(in.rdb.Stamp)
 }
 
 // configEdited reports whether the configuration file has changed since CONFIG REWRITE put appendonly yes into it.

@@ -18,9 +18,11 @@ import (
 	"kvorum/data/aof"
 )
 
+// NamePattern matches the records of all ports.
+const NamePattern = "kvorum-*.json"
+
 const (
 	format         = 1
-	namePattern    = "kvorum-*.json"
 	recordBytesMax = 1 << 20
 )
 

@@ -256,9 +256,9 @@ func (w *tally) story(c *client) error {
 }
 
 // verify starts a server on the remaining files and checks its data.
-func verify(t *testing.T, fsys *vfs.Mem, dir string, w *tally, what string) {
+func verify(t *testing.T, fsys *vfs.Mem, dir string, w *tally, what string, lines ...string) {
 	t.Helper()
-	n := boot(t, fsys, dir, "appendonly yes", "appendfsync always")
+	n := boot(t, fsys, dir, append(lines, "appendonly yes", "appendfsync always")...)
 	if n == nil {
 		t.Fatalf("%s: the server does not start again", what)
 	}
