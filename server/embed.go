@@ -12,6 +12,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/config"
 	"kvorum/process"
+	"kvorum/process/configfile"
 )
 
 // EmbedOptions are the options of Embed.
@@ -36,7 +37,7 @@ func Embed(file string, o EmbedOptions) (*Server, error) {
 	b.cfg = config.New(config.Options{Dir: filepath.Dir(file), Chdir: ownDirectory(filepath.Dir(file)), Warn: b.warn})
 	text, err := vfs.ReadLimited(file, config.FileBytesMax)
 	if err != nil {
-		return nil, cannotOpen(file, err)
+		return nil, configfile.CannotOpen(file, err)
 	}
 	if err := b.parse(config.Decode(text)); err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"kvorum/command/all"
 	"kvorum/config"
 	"kvorum/process"
+	"kvorum/process/configfile"
 )
 
 // Release is the newest release of kvorum.
@@ -242,7 +243,7 @@ func (b *boot) read(args []string) error {
 			return err
 		}
 		if text, err = vfs.ReadLimited(b.file, config.FileBytesMax); err != nil {
-			return cannotOpen(b.file, err)
+			return configfile.CannotOpen(b.file, err)
 		}
 	}
 	if cl.Stdin {
@@ -273,7 +274,7 @@ func (b *boot) parse(text []byte) (err error) {
 	if b.extra.table, err = table(); err != nil {
 		return fmt.Errorf("server: %w", err)
 	}
-	loader := config.Loader{Include: new(includes).read, Extra: b.extra.take, Sentinel: b.watches}
+	loader := config.Loader{Include: new(configfile.Includes).Read, Extra: b.extra.take, Sentinel: b.watches}
 	if err := b.cfg.Load(text, loader); err != nil {
 		return err
 	}
@@ -283,10 +284,6 @@ func (b *boot) parse(text []byte) (err error) {
 		}
 	}
 	return b.extra.check(b.log)
-}
-
-func cannotOpen(file string, err error) error {
-	return fmt.Errorf("Fatal error, can't open config file '%s': %s", file, logx.Reason(err))
 }
 
 func chdir(path string) (string, error) {

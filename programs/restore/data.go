@@ -11,6 +11,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/config"
+	"kvorum/persist/datadir"
 )
 
 // disk is the file system of the machine.
@@ -33,6 +34,8 @@ type data struct {
 	copied string     // path of the copied backup; "" once it is in place
 	placed bool       // the backup is in place, so all old data are in the folder aside
 	aside  string     // folder with the old data; "" if there were none
+
+	before *datadir.State // what the stopped server had recorded; nil: its record is left alone
 
 	resumed bool   // an earlier restore was interrupted, so the old data may be incomplete
 	stepped func() // called after each step that changes what a server would start with; tests crash there
@@ -118,6 +121,11 @@ func (d *data) exchange(now time.Time) error {
 			return err
 		}
 		d.copied, d.placed = "", true
+		if d.before != nil {
+			if err := d.before.MarkRestored(); err != nil {
+				return err
+			}
+		}
 		if d.group == nil {
 			return nil
 		}
@@ -166,6 +174,9 @@ func (d *data) back() error {
 			if err := d.step(os.Rename(filepath.Join(d.aside, name), path)); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
+		}
+		if d.before != nil {
+			_ = d.before.UnmarkRestored() // on a full disk the server must still start; its files then pass for an operator's
 		}
 		if d.group == nil {
 			return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/config"
 	"kvorum/programs/kube/health"
@@ -173,35 +174,36 @@ func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer)
 	progressAt, toldAt := began, began
 	for ; ; time.Sleep(lookEvery) {
 		info, err := askInfo(cfg)
-		reason := info["sync_promise_reason"]
-		isMaster, holds := info["role"] == "master", info["sync_promise"] == "holds"
-		resyncs := isMaster && info.Number("connected_slaves") >= info.Number("sync_replicas_needed")
+		reason := info.Group.Reason
+		isMaster, holds := info.IsMaster(), info.Group.Holds
+		resyncs := isMaster && info.ReplicaCount >= int64(info.Group.Needed)
+		isNewMember := marked && info.Group.MemberID != "" && info.Group.MemberID != file.id
 		switch {
 		case err != nil:
 			reason = err.Error()
-		case info["loading"] == "1":
+		case info.Persistence.Loading:
 			reason, progressAt = "the server loads the backup", time.Now()
-		case marked && info["sync_id"] != "" && info["sync_id"] != file.id && !isMaster:
+		case isNewMember && !isMaster:
 			return errors.New("the server was no longer a member of its group. It joins the group again, whose data replace those of the backup. " +
 				"Run kvorum restore once more when it says sync_promise:holds")
-		case marked && info["sync_id"] != "" && info["sync_id"] != file.id:
+		case isNewMember:
 			return errors.New("the server was no longer a member of its group, or is a copy of one. It has founded a new group with the backup, " +
 				"and the old group is unchanged. To replace the data of that group, restore on one of its members")
-		case !marked && info.Number("sync_members") > 1 && info.Number("sync_epoch") != 1: // a founder has the first epoch
+		case !marked && info.Group.Size > 1 && info.Group.Epoch != 1: // a founder has the first epoch
 			return errors.New("the server had no group file, so it has joined its former group as a new member, whose data replace those of the backup. " +
 				"Run kvorum restore once more when it says sync_promise:holds")
 		case isMaster && holds && marked && !file.wasApplied():
 			return errors.New("the restore was canceled by a restart, or by a restore on another member. The server is the master, " +
 				"with the data of its group and not those of this backup. To restore it, run kvorum restore once more")
 		case isMaster && holds:
-			if info["aof_enabled"] != "1" {
+			if !info.Persistence.AOF {
 				saveSnapshot(cfg, out)
 			}
 			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
 			return nil
 		case holds:
-			return fmt.Errorf("the server follows %s:%s now, and may have the data from before the restore, or those of another restore. Look at the data, and if so, restore on that server",
-				info["master_host"], info["master_port"])
+			return fmt.Errorf("the server follows %s:%d now, and may have the data from before the restore, or those of another restore. Look at the data, and if so, restore on that server",
+				info.Link.Host, info.Link.Port)
 		case resyncs:
 			progressAt = time.Now()
 		}
@@ -215,15 +217,15 @@ func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer)
 	}
 }
 
-// nextStep says what makes the group serve the backup. info is nil if the server does not tell how it is.
-func nextStep(info client.Info, marked bool) string {
+// nextStep says what makes the group serve the backup. info is zero if the server does not tell how it is.
+func nextStep(info nodeinfo.Status, marked bool) string {
 	const then = " The restore is complete when INFO replication says role:master and sync_promise:holds here."
 	switch {
-	case info == nil:
+	case !info.HasRole():
 		return "See in its log whether the server runs. If it refuses the password, give one in REDISCLI_AUTH next time." + then
 	case !marked:
 		return "This server was no member, so it has founded a new group. Start its replicas, and say REPLICAOF with its address and then SYNCGROUP LEAVE on those that belong to an old group." + then
-	case info["role"] == "master":
+	case info.IsMaster():
 		return "Start the other members: they resync from this server." + then
 	}
 	return "Start the members that are down: the backup replaces the data of the group as soon as enough of them answer. If they are gone for good, see SYNCGROUP SALVAGE." + then
@@ -234,18 +236,18 @@ func nextStep(info client.Info, marked bool) string {
 func saveSnapshot(cfg *config.Config, out io.Writer) {
 	err := withServer(cfg, func(c *wire.Conn) error {
 		for started := false; ; time.Sleep(lookEvery) {
-			info, err := client.AskInfo(c.Do, "persistence")
+			info, err := client.AskStatus(c.Do, "persistence")
 			switch {
 			case err != nil:
 				return err
-			case info["rdb_bgsave_in_progress"] == "1":
+			case info.Persistence.Saving:
 			case !started:
 				_, err := c.Do("BGSAVE")
 				if err != nil && !strings.Contains(err.Error(), "in progress") {
 					return err
 				}
 				started = err == nil
-			case info["rdb_last_bgsave_status"] != "ok":
+			case info.Persistence.SaveFailed:
 				return errors.New("BGSAVE has failed; the server's log says why")
 			default:
 				return nil
@@ -258,9 +260,9 @@ func saveSnapshot(cfg *config.Config, out io.Writer) {
 }
 
 // askInfo returns INFO of the server.
-func askInfo(cfg *config.Config) (info client.Info, err error) {
+func askInfo(cfg *config.Config) (info nodeinfo.Status, err error) {
 	err = withServer(cfg, func(c *wire.Conn) (err error) {
-		info, err = client.AskInfo(c.Do, "default")
+		info, err = client.AskStatus(c.Do, "default")
 		return err
 	})
 	return info, err

@@ -32,6 +32,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/config"
 	"kvorum/data/keyspace"
+	"kvorum/persist/datadir"
 	"kvorum/programs/check"
 )
 
@@ -160,8 +161,8 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if host, port, ok := cfg.ReplicaOf(); ok && d.group == nil {
-		return fmt.Errorf("this server follows %s:%d, whose data would replace those of the backup: restore there", host, port)
+	if master := datadir.Inspect(disk, cfg).Master(cfg); master != "" && d.group == nil {
+		return fmt.Errorf("this server follows %s, whose data would replace those of the backup: restore there", master)
 	}
 	var slots slot.Set // those of the backup's keys
 	var records []string
@@ -284,6 +285,7 @@ func replace(s *service, d *data, out io.Writer) error {
 	} else if err != nil {
 		return err
 	}
+	d.before = datadir.Inspect(disk, s.cfg)
 	if err := d.exchange(time.Now()); err != nil {
 		return errors.Join(err, rollBack(s, d))
 	}

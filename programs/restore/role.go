@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/config"
 )
@@ -23,12 +24,12 @@ const clusterMost = 5 * time.Second
 // says why it may not know.
 func awaitCluster(cfg *config.Config) error {
 	for end := time.Now().Add(clusterMost); time.Now().Before(end); time.Sleep(exitEvery) {
-		var info client.Info
+		var info nodeinfo.ClusterStatus
 		err := withServer(cfg, func(c *wire.Conn) (err error) {
-			info, err = client.AskClusterInfo(c.Do)
+			info, err = client.AskClusterStatus(c.Do)
 			return err
 		})
-		if err != nil || info["cluster_state"] == "ok" || info.Number("cluster_known_nodes") == 1 {
+		if err != nil || info.OK || info.KnownNodes == 1 {
 			return err
 		}
 	}
@@ -39,9 +40,9 @@ func awaitCluster(cfg *config.Config) error {
 func checkRole(cfg *config.Config, out io.Writer) error {
 	doubt := awaitCluster(cfg)
 	info, err := askInfo(cfg)
-	if info["role"] == "slave" {
-		return fmt.Errorf("this node is a replica of %s:%s, whose data replace those of the backup as soon as it answers: restore there",
-			info["master_host"], info["master_port"])
+	if info.IsReplica() {
+		return fmt.Errorf("this node is a replica of %s:%d, whose data replace those of the backup as soon as it answers: restore there",
+			info.Link.Host, info.Link.Port)
 	}
 	if doubt = cmp.Or(doubt, err); doubt != nil {
 		fmt.Fprintf(out, "Warning: cannot tell whether this node is still a master (%v). Check ROLE: a replica discards the backup.\n", doubt)

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"kvorum/programs/dashboard/act"
 )
@@ -45,7 +44,6 @@ func TestOutdatedAOFIsNotLoaded(t *testing.T) {
 	awaitPlan(t, p, off, "risk.directive")
 	wantReply(t, ask(t, port, "CONFIG", "SET", "appendonly", "no")+ask(t, port, "SET", "a", "later"), "OKOK")
 	p.stop()
-	choose(t, refusedStart(t, "has run with appendonly no", args...), "load the snapshot")
 	p = started(t, args...)
 	wantReply(t, ask(t, port, "GET", "a"), "later")
 
@@ -69,9 +67,8 @@ func TestAOFOutlastsAStartWithoutIt(t *testing.T) {
 	wantReply(t, ask(t, port, "SET", "a", "kept"), "OK")
 	p.stop()
 	p = started(t, append(args, "--", "--appendonly", "no")...)
-	p.await("does not load its AOF")
+	p.await("is not loaded, although")
 	p.stop()
-	choose(t, refusedStart(t, "has run with appendonly no", args...), "load the AOF")
 	started(t, args...)
 	wantReply(t, ask(t, port, "GET", "a"), "kept")
 }
@@ -88,36 +85,14 @@ func TestFailedStartLeavesTheAOFValid(t *testing.T) {
 	wantReply(t, ask(t, port, "GET", "a"), "kept")
 }
 
-// turnAOFOff returns when the program has noted it.
+// turnAOFOff returns when the server has closed its AOF.
 func turnAOFOff(t *testing.T, p *program, dir string, port int) {
 	t.Helper()
 	wantReply(t, ask(t, port, "CONFIG", "SET", "appendonly", "no"), "OK")
-	until(t, "for the note", p, func() bool {
-		_, err := os.Stat(nodeFile(dir, port, "appendonlydir/kvorum-up-aof-was-off"))
-		return err == nil
+	until(t, "for the record", p, func() bool {
+		text, _ := os.ReadFile(nodeFile(dir, port, "kvorum-"+strconv.Itoa(port)+".json"))
+		return strings.Contains(string(text), `"end"`)
 	})
-}
-
-// The rewrite ends after the program's last look at the node.
-func TestRewrittenAOFIsValid(t *testing.T) {
-	t.Parallel()
-	port, dir := reserve(t, 1), t.TempDir()
-	args := []string{"single", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", dir}
-	p := started(t, args...)
-	turnAOFOff(t, p, dir, port)
-	note := nodeFile(dir, port, "appendonlydir/kvorum-up-aof-was-off")
-	text := editFile(t, note, func(old string) string { return old })
-	wantReply(t, ask(t, port, "SET", "a", "later")+ask(t, port, "CONFIG", "SET", "appendonly", "yes"), "OKOK")
-	until(t, "that the AOF is rewritten", p, func() bool {
-		_, err := os.Stat(note)
-		return err != nil
-	})
-	p.stop()
-	if err := os.WriteFile(note, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	started(t, args...)
-	wantReply(t, ask(t, port, "GET", "a"), "later")
 }
 
 func TestReplicaStartsWithAnOutdatedAOF(t *testing.T) {
@@ -138,7 +113,7 @@ func TestReplicaStartsWithAnOutdatedAOF(t *testing.T) {
 			p.stop()
 			p = started(t, args...)
 		}
-		p.await("Its snapshot is kept as")
+		p.await("is outdated")
 		until(t, "for the resync", p, hasValue)
 		until(t, "that the AOF is rewritten", p, func() bool {
 			info := ask(t, port+1, "INFO", "persistence")
@@ -155,20 +130,17 @@ func TestOutdatedMasterDoesNotRollBackItsReplica(t *testing.T) {
 	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
 	until(t, "for the write", p, func() bool { return ask(t, port+1, "GET", "a") == "later" })
 	crash(t, p, port, "")
-	p.await("Promote a replica")
-	wantReply(t, ask(t, port+1, "REPLICAOF", "NO", "ONE"), "OK")
-	p.await(strconv.Itoa(port) + " restarted")
+	p.await("all nodes are healthy again")
+	wantReply(t, ask(t, port, "GET", "a"), "later")
 	wantReply(t, ask(t, port+1, "GET", "a"), "later")
 }
 
-func TestRisksOfServersWithoutAnAOFAreNamed(t *testing.T) {
+func TestSharedSnapshotIsNamed(t *testing.T) {
 	t.Parallel()
 	port := reserve(t, 2)
 	p := started(t, "replication", "--replicas", "1", "--dashboard", "off", "--port", strconv.Itoa(port), "--dir", t.TempDir(),
 		"--", "--appendonly", "no", "--dir", t.TempDir())
 	p.await("overwrite each other's snapshot")
-	crash(t, p, port, "")
-	p.await("send a replica REPLICAOF NO ONE now")
 }
 
 func TestSavedDirectivesThatDiscardDataAreNamed(t *testing.T) {
@@ -220,11 +192,8 @@ func TestRewriteDuringAStopLeavesTheAOFOutdated(t *testing.T) {
 	ask(t, port, "BGREWRITEAOF")
 	wantReply(t, ask(t, port, "SET", "a", "later"), "OK")
 	p.stop()
-	// The rewrite and the final save run side by side, and either may end first.
-	if err := os.Chtimes(nodeFile(dir, port, "dump.rdb"), time.Time{}, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	refusedStart(t, "load the snapshot", args...)
+	started(t, args...)
+	wantReply(t, ask(t, port, "GET", "a"), "later")
 }
 
 func TestCommentAfterReplicaofIsNoChangeOfRole(t *testing.T) {

@@ -5,7 +5,7 @@
 //	           ├─ folder    the data, and locks so that nobody starts a deployment twice
 //	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
 //	           ├─ settings  whether a node's file or the directives win
-//	           ├─ aof       whether a server would load outdated data
+//	           ├─ files     what a server will start with
 //	           ├─ health    what the nodes say about themselves
 //	           ├─ whole     what is wrong between nodes that find themselves healthy
 //	           ├─ stop      the order in which nodes end, and those that had to be killed

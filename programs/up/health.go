@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -112,41 +113,39 @@ func (n *node) look(d *deployment) state {
 	if n.role == isProxy {
 		return n.lookAtProxy()
 	}
-	f, err := client.AskInfo(n.ask)
+	f, err := client.AskStatus(n.ask)
 	if err != nil {
-		if n.cmd != nil && !n.files.loadsAOF && !n.aofOff && refusesLogin(err.Error()) {
-			_ = n.noteAOF(true) // the next look tries again
-		}
 		return unanswered(err)
 	}
-	if n.cmd != nil && n.cmd.Process != nil && f["process_id"] != strconv.Itoa(n.cmd.Process.Pid) {
+	if n.cmd != nil && n.cmd.Process != nil && f.PID != n.cmd.Process.Pid {
 		return state{trouble: notRunning} // another server has its port, and what that one says is not true of the node
 	}
-	n.followAOF(f)
-	s := state{memory: f["used_memory_human"], keys: f.Keys()}
-	s.unsaved = f["rdb_last_bgsave_status"] == "err" || f["aof_last_write_status"] == "err"
+	s := state{memory: num.HumanBytes(f.Memory.Used), keys: f.Keys()}
+	s.unsaved = f.Persistence.SaveFailed || f.Persistence.WriteFailed
 	switch {
-	case f["loading"] == "1":
+	case f.Persistence.Loading:
 		s.trouble, s.loading = "is loading its dataset", true
-		if p := f["loading_loaded_perc"]; p != "" {
-			s.trouble += " (" + p + " %)"
+		if p := f.Persistence; p.TotalBytes > 0 {
+			s.trouble += fmt.Sprintf(" (%.2f %%)", 100*float64(p.LoadedBytes)/float64(p.TotalBytes))
 		}
-	case f["role"] == "slave":
-		s.master, _ = strconv.Atoi(f["master_port"]) // always a number
-		if f["master_link_status"] != "up" {
+	case f.Recovering:
+		s.trouble = "is recovering writes from its replicas"
+	case f.IsReplica():
+		s.master = f.Link.Port
+		if !f.Link.Up {
 			s.trouble = fmt.Sprintf("is not in sync with %d", s.master)
-			if f["master_sync_last_error"] == repl.ReasonEmpty && !d.isCluster() && !d.Sync {
+			if f.Link.LastError == repl.ReasonEmpty && !d.isCluster() && !d.Sync {
 				s.trouble += fmt.Sprintf(", which is empty (to keep the keys, %s; to discard them, send this replica REPLICAOF %s %d)",
-					promotionStep(d), f["master_host"], s.master)
+					promotionStep(d), f.Link.Host, s.master)
 			}
 		}
 	}
 	if d.isCluster() {
 		n.lookAtCluster(&s)
 	}
-	if f["loading"] != "1" && !silent(&s) {
-		s.judgeGroup(d, f)
-		n.lookAtGoodReplicas(d, f, &s)
+	if !f.Persistence.Loading && !silent(&s) {
+		s.judgeGroup(d, &f)
+		n.lookAtGoodReplicas(d, &f, &s)
 	}
 	return s
 }
@@ -163,14 +162,14 @@ func promotionStep(d *deployment) string {
 
 // lookAtCluster adds what a node says about its cluster.
 func (n *node) lookAtCluster(s *state) {
-	f, err := client.AskClusterInfo(n.ask)
+	f, err := client.AskClusterStatus(n.ask)
 	if err != nil {
 		s.trouble = unresponsive
 		return
 	}
-	if s.trouble == "" && (f["cluster_state"] != "ok" || f["cluster_slots_ok"] != strconv.Itoa(slot.Count)) {
-		s.trouble = fmt.Sprintf("reports only %s of %d slots covered", f["cluster_slots_ok"], slot.Count)
-		if f["cluster_slots_ok"] == strconv.Itoa(slot.Count) {
+	if s.trouble == "" && (!f.OK || f.SlotsOK != slot.Count) {
+		s.trouble = fmt.Sprintf("reports only %d of %d slots covered", f.SlotsOK, slot.Count)
+		if f.SlotsOK == slot.Count {
 			s.trouble = "cannot reach a majority of the masters yet"
 		}
 	}

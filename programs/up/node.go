@@ -41,9 +41,6 @@ type node struct {
 
 	passwordAt time.Time // when health.password last changed
 	noConfig   bool      // the process does not support CONFIG GET
-
-	files  dataFiles // those that the server has started with
-	aofOff bool      // the server runs without its AOF, and this is noted
 }
 
 // start starts the process of a node.
@@ -66,14 +63,6 @@ func (n *node) start(s child.Starter) error {
 		}
 		password, _ := directiveOf("requirepass", n.configPath(), n.directives())
 		if err := n.usePassword(password); err != nil {
-			return err
-		}
-	}
-	if n.hasData() {
-		n.files, n.aofOff = n.nextFiles(), false
-	}
-	if n.files.loadsAOF { // appendonly no is noted only when the server answers, because the start may fail
-		if err := n.noteAOF(false); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -25,7 +26,7 @@ func occupant(d *deployment, dir string, used []int) string {
 	}
 	occupant := node{spec: nodes[first]}
 	defer occupant.health.close()
-	info, err := client.AskInfo(occupant.ask, "server")
+	info, err := client.AskStatus(occupant.ask, "server")
 	named := func(owner string) string {
 		return fmt.Sprintf("a running kvorum deployment (%s) %s", command("status", "--dir", owner), listens)
 	}
@@ -37,16 +38,16 @@ func occupant(d *deployment, dir string, used []int) string {
 	switch {
 	case err != nil && refusesLogin(err.Error()):
 		return "a server that requires a password " + listens
-	case info["kvorum_version"] == "":
+	case info.Product != nodeinfo.Kvorum:
 		return "another program " + listens
 	}
-	if file := info["config_file"]; filepath.IsAbs(file) {
+	if file := info.ConfigFile; filepath.IsAbs(file) {
 		owner := filepath.Dir(filepath.Dir(file))
 		if pid, _ := runningAs(owner); pid != 0 { // after an error it counts as a server of its own
 			return named(owner)
 		}
 	}
-	return fmt.Sprintf("a running kvorum (process %s) %s", info["process_id"], listens)
+	return fmt.Sprintf("a running kvorum (process %d) %s", info.PID, listens)
 }
 
 // ownerOf returns the directory of another running deployment that has a node on a port, or "". It searches the default location and

@@ -1,7 +1,6 @@
 package up
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -80,7 +79,7 @@ func (r *run) checkPasswords(nodes []*node) error {
 			return nil
 		}
 		if n.hasData() {
-			last, next = append(last, passwordOf(n.dir)), append(next, n.nextSettings()["requirepass"])
+			last, next = append(last, passwordOf(n.dir)), append(next, n.nextConfig().String("requirepass"))
 		}
 	}
 	last, next = slices.Compact(last), slices.Compact(next)
@@ -103,20 +102,20 @@ func (r *run) checkPasswords(nodes []*node) error {
 
 // cannotAuthenticate reports whether a node starts as a replica whose masterauth its master does not accept. In doubt it returns false.
 func (n *node) cannotAuthenticate(nodes []*node) bool {
-	own := n.nextSettings()
-	if user := cmp.Or(own["masteruser"], own["primaryuser"]); !n.startsAsReplica() || user != "" && user != "default" {
+	own := n.nextConfig()
+	if user := own.String("masteruser"); !n.startsAsReplica() || user != "" && user != "default" {
 		return false
 	}
-	password, refused := cmp.Or(own["masterauth"], own["primaryauth"]), false
+	password, refused := own.String("masterauth"), false
 	for _, master := range nodes {
 		if named := n.nextMaster(); !n.sharesDataWith(master) || named != master.port && (named != 0 || master.startsAsReplica()) {
 			continue
 		}
-		values := master.nextSettings()
+		cfg := master.nextConfig()
 		hasRule := slices.ContainsFunc(directivesIn(master.configPath()), func(words []string) bool {
 			return words[0] == "user" && words[1] == "default" && (slices.Contains(words, passwordRule(password)) || slices.Contains(words, ">"+password))
 		})
-		if values["requirepass"] == password || values["aclfile"] != "" || hasRule {
+		if cfg.String("requirepass") == password || cfg.String("aclfile") != "" || hasRule {
 			return false
 		}
 		refused = true

@@ -338,9 +338,6 @@ func (r *run) revive() (allDown bool) {
 				later = then
 			}
 			r.event("%d %s: %s", n.port, n.how(), then)
-			if !n.stays {
-				r.warnOfRollback(n)
-			}
 			// Without this file, status says only that the node does not run.
 			_ = os.WriteFile(filepath.Join(n.dir, endedFile), []byte(n.how()+": "+later), 0o644)
 		}

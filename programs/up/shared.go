@@ -13,7 +13,7 @@ import (
 
 // sharedState returns the path and the content of a server's file of shared entries. The server reports a file that cannot be read.
 func (n *node) sharedState() (path string, state shared.State) {
-	path = filepath.Join(filepath.Dir(n.nextFiles().rdb), fmt.Sprintf("shared-%d.state", n.port))
+	path = filepath.Join(n.workDir(), fmt.Sprintf("shared-%d.state", n.port))
 	if text, err := os.ReadFile(path); err == nil {
 		state, _ = shared.ParseState(string(text))
 	}

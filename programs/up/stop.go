@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"kvorum/client"
 )
 
 // killedFile is in the directory of a deployment whose last stop had to kill servers, and says which ones. kvorum up down and the next
@@ -40,15 +38,6 @@ func (r *run) end() error {
 	hurry, finished := make(chan struct{}), make(chan struct{})
 	var watching sync.WaitGroup
 	watching.Go(func() { r.watchStop(hurry, finished) })
-	for _, n := range r.nodes {
-		if n.hasData() && !n.ended() && !silent(&n.seen) {
-			info, _ := client.AskInfo(n.ask, "persistence") // without a reply the last look counts
-			n.followAOF(info)
-			if n.aofOff && info["aof_enabled"] == "0" { // a BGREWRITEAOF may replace the base file while the node stops
-				defer func() { _ = n.noteAOF(true) }()
-			}
-		}
-	}
 	killed := make([]bool, len(r.nodes))
 	for _, which := range []func(n *node) bool{
 		func(n *node) bool { return !n.hasData() },

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"kvorum/base/vfs"
+	"kvorum/persist/datadir"
 )
 
 // CONFIG REWRITE saves the directory in which a node works, and up overrides that line with the node's own directory. They differ after
@@ -16,13 +19,11 @@ import (
 // hand in a copy would work on the original's files.
 
 // workDir returns the directory in which the next start of a node has its files.
-func (n *node) workDir() string { return within(n.dir, n.nextSettings()["dir"]) }
+func (n *node) workDir() string { return n.nextConfig().String("dir") }
 
 // worksIn reports whether the value of a dir line names workDir.
 func (n *node) worksIn(dir string) bool {
-	other, _ := os.Stat(within(n.dir, dir)) // one that does not exist is the same as no other
-	own, _ := os.Stat(n.workDir())
-	return within(n.dir, dir) == n.workDir() || os.SameFile(other, own)
+	return datadir.SameDir(within(n.dir, dir), n.workDir())
 }
 
 // checkSavedDir returns an error if the dir of a node's file, which up overrides, has newer data or none. It returns a warning
@@ -34,11 +35,15 @@ func (n *node) checkSavedDir() (warning string, err error) {
 	}
 	saved, dir := within(n.dir, saved), n.workDir()
 	_, isChosen := directiveOf("dir", "", n.args)
-	own := n.nextFiles()
-	other := own
-	other.aofDir, other.rdb = filepath.Join(saved, filepath.Base(own.aofDir)), filepath.Join(saved, filepath.Base(own.rdb))
-	ownAOF, ownRDB := own.written()
-	aof, rdb := other.written()
+	state := datadir.Inspect(vfs.OS{}, n.nextConfig())
+	if datadir.SameDir(state.Source.Dir, saved) { // the server fetches its AOF from there
+		return "", nil
+	}
+
+	// No record relates the two directories.
+	own := state.Layout
+	ownAOF, ownRDB := datadir.Modified(vfs.OS{}, own.AOF), datadir.Modified(vfs.OS{}, own.RDB)
+	aof, rdb := datadir.Modified(vfs.OS{}, own.AOF.In(saved)), datadir.Modified(vfs.OS{}, own.RDB.In(saved))
 	isNewer := aof.After(ownAOF) || rdb.After(ownRDB) && rdb.After(ownAOF)
 	isEmpty := aof.IsZero() && rdb.IsZero()
 	_, missing := os.Stat(saved)
@@ -55,7 +60,7 @@ func (n *node) checkSavedDir() (warning string, err error) {
 		return fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
 			n.configPath(), saved, n.port, dir), nil
 	}
-	aside := shellWord(dated(filepath.Join(dir, "replaced"), time.Now()))
+	aside := shellWord(filepath.Join(dir, time.Now().Format("replaced-20060102-150405")))
 	load := fmt.Sprintf("cp -a %s %s", n.stateIn(saved), shellWord(dir))
 	if files := n.stateIn(dir); files != "" {
 		load = fmt.Sprintf("mkdir %s && mv %s %[1]s && %[3]s", aside, files, load)
@@ -69,11 +74,11 @@ func (n *node) checkSavedDir() (warning string, err error) {
 
 // stateIn returns, as words for a shell, the files in a directory that have the node's data and its identity in a group or cluster.
 func (n *node) stateIn(dir string) string {
-	values, files := n.nextSettings(), n.nextFiles()
+	cfg, files := n.nextConfig(), n.nextFiles()
 	var words []string
 	for _, name := range []string{
-		filepath.Base(files.aofDir), filepath.Base(files.rdb),
-		cmp.Or(values["min-sync-file"], fmt.Sprintf("syncgroup-%d.json", n.port)), cmp.Or(values["cluster-config-file"], "nodes.conf"),
+		files.AOF.AOFDir, files.RDB.Name, files.Record.Name,
+		cmp.Or(cfg.String("min-sync-file"), fmt.Sprintf("syncgroup-%d.json", n.port)), cfg.String("cluster-config-file"),
 	} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			words = append(words, shellWord(filepath.Join(dir, name)))

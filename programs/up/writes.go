@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -41,31 +42,31 @@ func (d *deployment) tooFewReplicas(needed int) error {
 }
 
 // judgeGroup adds what the INFO of a server says about min-sync-replicas.
-func (s *state) judgeGroup(d *deployment, f client.Info) {
-	isMaster := f["role"] == "master"
-	s.broken = f["sync_promise"] == "broken"
+func (s *state) judgeGroup(d *deployment, f *nodeinfo.Status) {
+	isMaster := f.IsMaster()
+	s.broken = f.Group.Broken()
 	switch {
 	case s.broken && isMaster:
-		s.trouble = "cannot commit writes: " + f["sync_promise_reason"]
+		s.trouble = "cannot commit writes: " + f.Group.Reason
 		// Servers from outside the deployment may be members, too.
-		if needed := int(f.Number("sync_replicas_needed")); needed > d.Replicas && int(f.Number("sync_members")) <= needed {
+		if needed := f.Group.Needed; needed > d.Replicas && f.Group.Size <= needed {
 			s.tooFew = needed
 		}
 	case s.broken:
-		s.trouble = "does not count for min-sync-replicas: " + f["sync_promise_reason"]
+		s.trouble = "does not count for min-sync-replicas: " + f.Group.Reason
 	}
 	switch {
-	case !isMaster || f["sync_warning"] == "": // the master speaks for its group
-	case f["sync_failover_possible"] == "0":
-		s.warning = "cannot fail over: " + f["sync_warning"]
+	case !isMaster || f.Group.Warning == "": // the master speaks for its group
+	case f.Group.NoFailover:
+		s.warning = "cannot fail over: " + f.Group.Warning
 	default:
-		s.warning = "reports: " + f["sync_warning"]
+		s.warning = "reports: " + f.Group.Warning
 	}
 }
 
 // lookAtGoodReplicas adds whether a master has the replicas that min-replicas-to-write wants.
-func (n *node) lookAtGoodReplicas(d *deployment, f client.Info, s *state) {
-	if f["role"] != "master" || f["min_slaves_good_slaves"] == "" { // INFO has the field only with the setting
+func (n *node) lookAtGoodReplicas(d *deployment, f *nodeinfo.Status, s *state) {
+	if !f.IsMaster() || f.GoodReplicas == nil {
 		return
 	}
 	value, known, _ := client.AskSetting(n.ask, "min-replicas-to-write")
@@ -73,7 +74,7 @@ func (n *node) lookAtGoodReplicas(d *deployment, f client.Info, s *state) {
 		return // CONFIG may be disabled
 	}
 	needed, _ := strconv.Atoi(value) // always a number
-	good := int(f.Number("min_slaves_good_slaves"))
+	good := *f.GoodReplicas
 	text := fmt.Sprintf("rejects writes: min-replicas-to-write is %d, and it has %s in sync", needed, count(good, "replica"))
 	switch {
 	case good >= needed:

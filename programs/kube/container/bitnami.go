@@ -64,6 +64,7 @@ func (s *Setup) bitnami() error {
 	if nodes := s.Variable("NODES"); nodes != "" {
 		s.joinCluster(strings.FieldsFunc(nodes, func(r rune) bool { return strings.ContainsRune(" ,;", r) }))
 	}
+	s.ForgetRole() // also without REPLICATION_MODE, which the master of such replicas need not have
 	return nil
 }
 

@@ -9,9 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
+	"kvorum/base/vfs"
 	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 )
 
 // bitnamiFolders are the data folders of Bitnami's images. The official images have /data, the working directory.
@@ -60,7 +61,7 @@ func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 	if p.hasData(".") && (len(filled) == 0 || !bitnami || firstBitnamiVariable() == "") {
 		filled = append(filled, ".")
 	}
-	filled = slices.CompactFunc(filled, isSameDirectory) // one volume may be mounted twice
+	filled = slices.CompactFunc(filled, datadir.SameDir) // one volume may be mounted twice
 	switch {
 	case len(filled) == 0:
 		return cmp.Or(named, bitnamiFolder(), "."), nil
@@ -70,12 +71,6 @@ func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 		return "", fmt.Errorf("REDIS_DATA_DIR names %s, which has no data, while %s has. Remove the variable, or move the data", named, absolute(filled[0]))
 	}
 	return filled[0], nil
-}
-
-func isSameDirectory(a, b string) bool {
-	x, errX := os.Stat(a)
-	y, errY := os.Stat(b)
-	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 func absolute(path string) string {
@@ -109,43 +104,27 @@ func (s *Setup) logFolder() {
 	}
 }
 
-// logWritten returns when the AOF in the data folder was last known to have all writes; the zero time if there is none. A server whose
-// AOF is on touches the manifest at the end of each snapshot.
-func (s *Setup) logWritten() (newest time.Time) {
-	name, folder := s.Config.String("appendfilename"), s.Config.String("appenddirname")
-	paths := []string{name}          // the one file of Redis before 7.0
-	entries, _ := os.ReadDir(folder) // the server reports a folder that it cannot read
-	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); strings.HasPrefix(e.Name(), name) && (ext == ".aof" || ext == ".rdb" || ext == ".manifest") {
-			paths = append(paths, filepath.Join(folder, e.Name()))
-		}
-	}
-	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && info.ModTime().After(newest) {
-			newest = info.ModTime()
-		}
-	}
-	return newest
-}
+// inspect returns what the server would find in its data directory with the configuration so far.
+func (s *Setup) inspect() *datadir.State { return datadir.Inspect(vfs.OS{}, s.Config) }
 
-// findLog reports whether the data folder has an AOF, and whether it also has an RDB file that is newer.
-func (s *Setup) findLog() (found, older bool) {
-	written := s.logWritten()
-	if written.IsZero() {
-		return false, false
+// ForgetRole makes the server start in the role that this start configures, whatever a failover had made it. It is called when the
+// configuration is complete.
+func (s *Setup) ForgetRole() {
+	if s.err != nil {
+		return
 	}
-	dump, err := os.Stat(s.Config.String("dbfilename"))
-	// BGREWRITEAOF with the AOF off leaves only a base file, which has the data of its beginning and the time of its end.
-	name, folder := literal(s.Config.String("appendfilename")), literal(s.Config.String("appenddirname"))
-	wasOn := len(existing(".", name, folder+"/"+name, folder+"/"+name+".*.incr.aof")) > 0
-	return true, err == nil && (dump.ModTime().After(written) || !wasOn)
+	if err := datadir.ForgetRole(s.Config); err != nil {
+		s.Log.Warningf("The server may start in the role of its last failover, because its record cannot be changed: %v", err)
+	}
 }
 
 // adoptLog turns the AOF on if the configuration leaves that open, and the AOF has the newest data.
 func (s *Setup) adoptLog() {
-	switch found, older := s.findLog(); {
-	case !found || s.Config.IsSet("appendonly"):
-	case older:
+	switch state := s.inspect(); {
+	case state.AOF == datadir.Absent || s.Config.IsSet("appendonly"):
+	case state.AOF == datadir.Outdated:
+		s.Log.Noticef("The AOF in the data directory is not loaded, because it is outdated and appendonly is not set.")
+	case state.RDBNewer:
 		s.Log.Warningf("The AOF in the data directory is not loaded, because the RDB file is newer and appendonly is not set. " +
 			"If the AOF was on until the last stop, it may have later writes: start with --appendonly yes to load it.")
 	default:
@@ -160,7 +139,8 @@ var errWhichFile = errors.New("the RDB file in the data directory is newer than 
 // checkDefaultLog is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
 // Redis in it is from the official image, and may have been turned off long ago.
 func (s *Setup) checkDefaultLog() error {
-	_, older := s.findLog()
+	state := s.inspect()
+	older := state.RDBNewer && state.AOF != datadir.Outdated // the server itself passes over an outdated one
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
 	if wasOurs := err == nil; older && !wasOurs && s.isOfficialFolder() {
 		return errWhichFile
@@ -170,14 +150,13 @@ func (s *Setup) checkDefaultLog() error {
 
 // keepNewerSnapshot gives the RDB file a second name if an older AOF is about to be loaded, so that the next save leaves it.
 func (s *Setup) keepNewerSnapshot() {
-	name := s.Config.String("dbfilename")
-	info, err := os.Stat(name)
-	if _, older := s.findLog(); err != nil || !older || !s.Config.Bool("appendonly") {
+	name, state := s.Config.String("dbfilename"), s.inspect()
+	if !state.RDBNewer || !state.Source.IsAOF() {
 		return
 	}
-	kept := name + info.ModTime().Format("-20060102-150405")
-	advice := "stop the server, copy " + kept + " over " + name
-	if err := os.Link(name, kept); err != nil && !errors.Is(err, fs.ErrExist) {
+	kept, err := state.PreserveSnapshot(vfs.OS{})
+	advice := "stop the server, copy " + filepath.Base(kept) + " over " + name
+	if err != nil {
 		advice = "copy " + name + " now, before a save replaces it, put it back after the stop"
 	}
 	s.Log.Warningf("The AOF is loaded, although the RDB file is newer. If the server has run with appendonly no, the AOF is outdated: "+
@@ -187,5 +166,5 @@ func (s *Setup) keepNewerSnapshot() {
 // HasFiles reports whether the data folder has a file that the server will load.
 func (s *Setup) HasFiles() bool {
 	_, err := os.Stat(s.Config.String("dbfilename"))
-	return !errors.Is(err, fs.ErrNotExist) || s.Config.Bool("appendonly") && !s.logWritten().IsZero()
+	return !errors.Is(err, fs.ErrNotExist) || s.inspect().Source.IsAOF()
 }

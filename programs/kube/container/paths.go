@@ -1,15 +1,14 @@
 package container
 
 import (
-	"io"
-	"maps"
+	"cmp"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"kvorum/base/quote"
 	"kvorum/config"
+	"kvorum/persist/datadir"
+	"kvorum/process/configfile"
 )
 
 // The user and the umask are chosen before the server reads its configuration, which the user may not be allowed to read. So the entry point
@@ -35,15 +34,9 @@ type paths struct {
 	dir    string            // where the server keeps its data
 	names  map[string]string // patterns for the names of the data files, by their directives
 	public map[string]string // the log file and the PID file, by their directives
-
-	// opened has the files that the server opens when it has read all lines, by their directives: relative names begin at the last dir.
-	opened map[string]string
 }
 
 const (
-	configBytesMax  = 64 << 20
-	includeDepthMax = 8
-
 	stateFile = "sentinel state-file"
 
 	usualGroupFiles = "syncgroup-*.json" // a server also looks at those of other ports, which it may have had before
@@ -51,80 +44,67 @@ const (
 
 // pathsOf returns the paths of the arguments of a server, or of a Sentinel if watches is true.
 func pathsOf(args []string, watches bool) *paths {
-	p, line := &paths{dir: ".", public: map[string]string{}, opened: map[string]string{}}, config.ParseArgs(args)
-	p.names = map[string]string{
-		"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir", "cluster-config-file": "nodes.conf",
-		"min-sync-file": usualGroupFiles,
+	read := configfile.Read(".", args)
+	cfg := read.Config
+	p := &paths{dir: cfg.String("dir"), names: map[string]string{}, public: map[string]string{}}
+	for _, directive := range []string{"dbfilename", "appendfilename", "appenddirname", "cluster-config-file"} {
+		p.names[directive] = literal(cfg.String(directive))
 	}
-	if line.File != "" {
-		p.config = need{line.File, mayRead}
-		p.readFile(line.File, 0)
+	p.names["min-sync-file"] = cmp.Or(literal(cfg.String("min-sync-file")), usualGroupFiles)
+	for _, directive := range []string{"logfile", "pidfile"} {
+		if value := cfg.String(directive); value != "" {
+			p.public[directive] = value
+		}
 	}
-	p.readLines(line.Options, 0)
-	for _, directive := range slices.Sorted(maps.Keys(p.opened)) {
-		p.others = append(p.others, needFor(directive, p.resolve(p.opened[directive])))
+
+	if read.File != "" {
+		p.config = need{read.File, mayRead}
 	}
-	switch {
+	for _, file := range read.Included {
+		p.others = append(p.others, need{file, mayRead})
+	}
+	for _, dir := range read.Dirs {
+		p.others = append(p.others, need{dir, mayEnter})
+	}
+	for _, file := range read.LogFiles {
+		p.others = append(p.others, toCreate(file))
+	}
+	for _, directive := range openedLast {
+		if value := cfg.String(directive); value != "" {
+			p.others = append(p.others, needFor(directive, p.resolve(value)))
+		}
+	}
+
+	switch state := stateFileOf(read.Extra); {
 	case !watches:
 		p.others = append(p.others, need{p.dir, mayRead | mayWrite | mayEnter})
-	case p.opened[stateFile] == "": // else a Sentinel writes that file, and not its configuration
+	case state != "": // a Sentinel writes that file, and not its configuration
+		p.others = append(p.others, toCreate(p.resolve(state)))
+	default:
 		p.config.mode |= mayWrite
 	}
 	return p
 }
 
-func (p *paths) readFile(path string, depth int) {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || depth > includeDepthMax { // a pipe can be read only once
-		return
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, configBytesMax)) // the server reports a file that it cannot read
-	p.readLines(string(config.Decode(text)), depth)
+// openedLast are the directives whose files the server opens when it has read all lines: relative names begin at the last dir.
+var openedLast = []string{
+	"aclfile", "logfile", "tls-ca-cert-dir", "tls-ca-cert-file", "tls-cert-file", "tls-client-cert-file", "tls-client-key-file", "tls-key-file", "unixsocket",
 }
 
-func (p *paths) readLines(text string, depth int) {
-	for line := range strings.Lines(text) {
-		words, ok := quote.Words(strings.TrimSpace(line))
-		if !ok || len(words) < 2 {
-			continue
-		}
-		value := words[len(words)-1]
-		if value == "" {
-			delete(p.public, strings.ToLower(words[0]))
-			delete(p.opened, strings.ToLower(words[0]))
-			continue
-		}
-		path := p.resolve(value)
-		switch directive := strings.ToLower(strings.Join(words[:len(words)-1], " ")); directive {
-		case "include":
-			for _, file := range existing(p.dir, value) {
-				p.others = append(p.others, need{file, mayRead})
-				p.readFile(file, depth+1)
-			}
-		case "dir":
-			p.dir = path
-			p.others = append(p.others, need{path, mayEnter})
-		case "dbfilename", "appendfilename", "appenddirname", "cluster-config-file", "min-sync-file":
-			p.names[directive] = literal(value)
-		case "logfile": // is also tried when its line is read
-			p.public[directive], p.opened[directive] = value, value
-			p.others = append(p.others, toCreate(path))
-		case "pidfile": // the server starts without it
-			p.public[directive] = value
-		case stateFile, "unixsocket", "aclfile", "tls-ca-cert-dir", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-client-cert-file", "tls-client-key-file":
-			p.opened[directive] = value
+// stateFileOf returns the state file that the lines of a Sentinel name, or "".
+func stateFileOf(lines []config.Line) (file string) {
+	for _, line := range lines {
+		if last := len(line.Args) - 1; strings.EqualFold(strings.Join(line.Args[:last], " "), stateFile) {
+			file = line.Args[last]
 		}
 	}
+	return file
 }
 
 // needFor returns what the server needs to use the path of a directive.
 func needFor(directive, path string) need {
 	switch directive {
-	case stateFile, "logfile":
+	case "logfile":
 		return toCreate(path)
 	case "unixsocket":
 		return need{filepath.Dir(path), mayWrite | mayEnter}
@@ -157,7 +137,7 @@ func (p *paths) ownData() (all []need) {
 	for _, path := range existing(p.dir, p.names["dbfilename"], p.names["appendfilename"], aofDir, aofDir+"/*", p.names["cluster-config-file"]+"*", group+".new") {
 		all = append(all, needOf(path))
 	}
-	for _, path := range existing(p.dir, group, "temp-[0-9]*.rdb", "temp-diverged-*") { // are replaced or removed, never changed
+	for _, path := range existing(p.dir, group, datadir.NamePattern, "temp-[0-9]*.rdb", "temp-diverged-*") { // are replaced or removed, never changed
 		all = append(all, need{path, mayRead})
 	}
 	return all

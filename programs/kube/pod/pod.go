@@ -73,7 +73,13 @@ func Main(args []string, start container.Starter, version string) int {
 			return 1
 		}
 		err = withSet(func(p *set) error {
-			status = start(args, role == "sentinel", container.Completing(func(s *container.Setup) error { return servers[role](p, s) }))
+			status = start(args, role == "sentinel", container.Completing(func(s *container.Setup) error {
+				s.Fail(servers[role](p, s))
+				if role != "sentinel" {
+					s.ForgetRole()
+				}
+				return s.Err()
+			}))
 			return nil
 		})
 	}

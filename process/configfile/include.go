@@ -1,4 +1,4 @@
-package server
+package configfile
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/config"
 )
@@ -15,11 +16,11 @@ import (
 // would otherwise be read without end.
 const includeFilesMax = 10_000
 
-// includes counts what the include directives of one configuration have read.
-type includes struct{ files, bytes int }
+// Includes counts what the include directives of one configuration have read.
+type Includes struct{ files, bytes int }
 
 // readFile returns the text of one included file.
-func (in *includes) readFile(name string) ([]byte, error) {
+func (in *Includes) readFile(name string) ([]byte, error) {
 	text, err := vfs.ReadLimited(name, config.FileBytesMax)
 	in.files++
 	in.bytes += len(text)
@@ -31,12 +32,17 @@ func (in *includes) readFile(name string) ([]byte, error) {
 		err = fmt.Errorf("the included files together are larger than the limit of %d MiB", config.FileBytesMax>>20)
 	}
 	if err != nil {
-		return nil, cannotOpen(name, err)
+		return nil, CannotOpen(name, err)
 	}
 	return config.Decode(text), nil
 }
 
-// read reads the files that an include directive names, relative to the present working
+// CannotOpen returns Redis's error for a configuration file that cannot be read.
+func CannotOpen(file string, err error) error {
+	return fmt.Errorf("Fatal error, can't open config file '%s': %s", file, logx.Reason(err))
+}
+
+// Read reads the files that an include directive names, relative to the present working
 // directory. A pattern stands for all files that match it, in the order of their paths; it may
 // match none.
 //
@@ -45,12 +51,12 @@ func (in *includes) readFile(name string) ([]byte, error) {
 //
 // COMPAT: config-directory: Redis reads a directory as an empty file; here only a directory that
 // matches a pattern is ignored.
-func (in *includes) read(pattern string) ([]byte, error) {
+func (in *Includes) Read(pattern string) ([]byte, error) {
 	if !strings.ContainsAny(pattern, "*?[") {
 		return in.readFile(pattern)
 	}
 	var text []byte
-	for _, name := range globPaths(pattern) {
+	for _, name := range globPaths("", pattern) {
 		if info, err := os.Stat(name); err == nil && info.IsDir() {
 			continue
 		}
@@ -69,8 +75,9 @@ func (in *includes) read(pattern string) ([]byte, error) {
 // globPaths returns the paths that match a pattern of glob(3), sorted. It differs from
 // filepath.Glob in what people use in configuration files: [!a] negates, a wildcard does not
 // match a dot at the start of a name, and a bracket that is not closed stands for itself.
-func globPaths(pattern string) []string {
-	found := []string{""}
+// A relative pattern begins at start, which is "" for the working directory.
+func globPaths(start, pattern string) []string {
+	found := []string{start}
 	if strings.HasPrefix(pattern, "/") {
 		found[0] = "/"
 	}

@@ -1,4 +1,4 @@
-package server
+package configfile
 
 import (
 	"fmt"
@@ -43,7 +43,7 @@ func TestGlobPaths(t *testing.T) {
 		"*/nosuch":        "",
 		dir + "/d/*.conf": dir + "/d/1.conf " + dir + "/d/2.conf",
 	} {
-		if have := globPaths(pattern); !slices.Equal(have, strings.Fields(want)) {
+		if have := globPaths("", pattern); !slices.Equal(have, strings.Fields(want)) {
 			t.Errorf("%s: %q, want %q", pattern, have, want)
 		}
 	}
@@ -62,7 +62,7 @@ func TestIncludedFilesOfManyEditors(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"1.conf": "hz 1", "[!0].conf": "hz 1\nhz 2\nhz 3\nhz 4\nhz 5\n",
 	} {
-		if have, err := new(includes).read(filepath.Join(dir, pattern)); err != nil || string(have) != want {
+		if have, err := new(Includes).Read(filepath.Join(dir, pattern)); err != nil || string(have) != want {
 			t.Errorf("%s: %q, %v; want %q", pattern, have, err, want)
 		}
 	}
@@ -80,24 +80,26 @@ func TestIncludesHaveALimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	err := config.New(config.Options{}).Load([]byte("include 0"), config.Loader{Include: new(includes).read})
+	err := config.New(config.Options{}).Load([]byte("include 0"), config.Loader{Include: new(Includes).Read})
 	if err == nil || !strings.Contains(err.Error(), "10000 files are included") {
 		t.Errorf("many files: %v", err)
 	}
-	nearlyFull := includes{bytes: config.FileBytesMax - 1}
-	if _, err := nearlyFull.read("0"); err == nil || !strings.Contains(err.Error(), "together are larger than the limit of 128 MiB") {
+	nearlyFull := Includes{bytes: config.FileBytesMax - 1}
+	if _, err := nearlyFull.Read("0"); err == nil || !strings.Contains(err.Error(), "together are larger than the limit of 128 MiB") {
 		t.Errorf("many bytes: %v", err)
 	}
 }
 
-// The server does not replace a file by one that it would refuse at its next start.
-func TestNoFileIsWrittenThatCannotBeLoaded(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "users.acl")
-	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
+func TestPreviewGoesOnAfterMistakes(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"main.conf": "maxmemroy 1\ninclude gone\ninclude *.inc\n", "a.inc": "dir sub\nslaveof h 1 # why\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	err := new(Server).writeAnew(path, make([]byte, config.FileBytesMax+1))
-	if text, _ := os.ReadFile(path); err == nil || string(text) != "old" {
-		t.Errorf("the file has %d bytes, error %v", len(text), err)
+	p := Read(dir, []string{"main.conf", "--dbfilename", "x.rdb"})
+	_, port, _ := p.Config.ReplicaOf()
+	if path := p.Path(p.Config.String("dbfilename")); path != dir+"/sub/x.rdb" || port != 1 || !slices.Equal(p.Included, []string{dir + "/a.inc"}) {
+		t.Errorf("the RDB file is %s, the master's port %d, and included are %v", path, port, p.Included)
 	}
 }
