@@ -217,7 +217,7 @@ func TestShutdownCommand(t *testing.T) {
 		}
 		awaitLog(t, p.stdout.Text, `(?s)\* User requested shutdown\.\.\.\n.*\* Removing the pid file\.\n.*\* Removing the unix socket file\.\n.*# Redis is now ready to exit, bye bye\.\.\.\n$`)
 		left, _ := filepath.Glob(dir + "/*")
-		if saved := len(words) != 3 || words[1] == "SAVE"; saved != (len(left) == 1 && filepath.Base(left[0]) == "dump") {
+		if saved := len(words) != 3 || words[1] == "SAVE"; saved != (len(left) == 2 && filepath.Base(left[0]) == "dump" && filepath.Base(left[1]) == "kvorum-0.json") {
 			t.Errorf("%v: left are %v", words, left)
 		}
 	}

@@ -179,6 +179,7 @@ func TestEditedAOFIsToldFromALostTail(t *testing.T) {
 	need.File(t, "/proc/sys/kernel/random/boot_id")
 	stories(t, map[string]string{
 		"lost tail":       streamed + "SET a 3; kill; complete; sh truncate -s -30 d/*/*.incr.aof; own",
+		"deleted history": streamed + "SAVE; kill; sh rm d/*/*.history; changed",
 		"removed command": streamed + `FLUSHDB; SET b 3; kill; sh sed -zi 's/\*1\r\n$7\r\nFLUSHDB\r\n//I' d/*/*.incr.aof; edited; start; logs has been edited; has 2`,
 	})
 }
