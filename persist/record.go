@@ -1,9 +1,9 @@
 package persist
 
 import (
-	"path/filepath"
 	"slices"
 
+	"kvorum/config"
 	"kvorum/persist/datadir"
 )
 
@@ -48,12 +48,12 @@ func (s *Store) Origin() Origin {
 }
 
 // RewriteConfig calls rewrite, which saves the present settings in the configuration file, once the record is where these settings
-// make a start look for it.
-func (s *Store) RewriteConfig(rewrite func() error) error {
+// make a start look for it. next returns the configuration that a restart would read, with its command line, or nil.
+func (s *Store) RewriteConfig(rewrite func() error, next func() *config.Config) error {
 	r := &s.recorder
 	r.mu.Lock()
-	layout, enabled := r.layout, s.LogWanted() && !r.appendOnly
-	concernsRecord := layout != r.rewritten || enabled || r.record.Rewritten.Exists()
+	layout, appendOnly := r.layout, r.appendOnly
+	concernsRecord := layout != r.rewritten || appendOnly != s.LogWanted()
 	r.mu.Unlock()
 	if !concernsRecord { // as in a failover, which must not wait
 		return rewrite()
@@ -64,11 +64,15 @@ func (s *Store) RewriteConfig(rewrite func() error) error {
 		return err
 	}
 
-	var file datadir.File
-	if enabled {
-		file = datadir.Look(s.FS(), datadir.Place{Dir: filepath.Dir(s.file), Name: filepath.Base(s.file)})
+	if cfg := next(); cfg != nil {
+		appendOnly = cfg.Bool("appendonly")
 	}
-	r.change(func(rec *datadir.Record) { r.rewritten, rec.Rewritten = layout, file }).wait(recordWait)
+	r.change(func(rec *datadir.Record) {
+		r.rewritten, r.appendOnly = layout, appendOnly
+		for i := range rec.Files { // once the configuration has said yes, a no is an operator's decision
+			rec.Files[i].Unconfigured = rec.Files[i].Unconfigured && !appendOnly
+		}
+	}).wait(recordWait)
 	return nil
 }
 

@@ -35,7 +35,7 @@ type recorder struct {
 	mu         sync.Mutex // guards the following fields; never held during I/O
 	layout     datadir.Layout
 	rewritten  datadir.Layout // at the last CONFIG REWRITE
-	appendOnly bool           // until the inspection: the setting; then its value at the start
+	appendOnly bool           // what a restart would be configured with
 	always     bool
 	record     datadir.Record
 	origin     Origin

@@ -26,7 +26,7 @@ func (r *recorder) begin(changes uint64) (generation int64) {
 	if !r.origin.Own && !r.remembered {
 		rec.Replication.Replicas = nil // a crash right after a restore must not undo it
 	}
-	rec.Restored, rec.Boot, rec.Rewritten = false, boot, datadir.File{}
+	rec.Restored, rec.Boot = false, boot
 	for i := range rec.Files {
 		f := &rec.Files[i]
 		loadedAOF := f.IsAOF() && f.Place == found.Source
@@ -77,7 +77,6 @@ func (r *recorder) replace(f datadir.File, temp string, install func() error) er
 	fsys := r.c.dumps.FS
 	r.mu.Lock()
 	active := r.active
-	f.Unconfigured = f.Live && !r.appendOnly
 	r.mu.Unlock()
 	if !active {
 		return install()
@@ -87,7 +86,10 @@ func (r *recorder) replace(f datadir.File, temp string, install func() error) er
 	if f.IsAOF() && !f.Live {
 		f.End = f.Stamp // no incr file follows
 	}
-	announced := r.change(func(rec *datadir.Record) { rec.Announce(f) }).wait(recordWait)
+	announced := r.change(func(rec *datadir.Record) {
+		f.Unconfigured = f.Live && !r.appendOnly
+		rec.Announce(f)
+	}).wait(recordWait)
 
 	err := install()
 	if err != nil {

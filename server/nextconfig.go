@@ -5,6 +5,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/config"
+	"kvorum/process/configfile"
 )
 
 // configSource is what a start reads besides the configuration file.
@@ -21,12 +22,12 @@ func (s *Server) nextConfig() *config.Config {
 		return nil
 	}
 	cfg := config.New(config.Options{Dir: s.source.dir, Chdir: ownDirectory(s.source.dir), Warn: func(string) {}})
-	var included includes
+	var included configfile.Includes
 	include := func(pattern string) ([]byte, error) {
 		if !filepath.IsAbs(pattern) {
 			pattern = filepath.Join(cfg.String("dir"), pattern)
 		}
-		return included.read(pattern)
+		return included.Read(pattern)
 	}
 	if cfg.Load(s.source.line.Text(text, s.source.stdin), config.Loader{Include: include, Extra: func(config.Line) error { return nil }}) != nil {
 		return nil

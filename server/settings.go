@@ -91,7 +91,7 @@ func (s *Server) ConfigRewrite(all bool) error {
 	s.repl.NoteRole()
 	s.rewriteMu.Lock()
 	defer s.rewriteMu.Unlock()
-	err := s.files.RewriteConfig(func() error { return s.rewriteFile(config.RewriteOptions{All: all}) })
+	err := s.files.RewriteConfig(func() error { return s.rewriteFile(config.RewriteOptions{All: all}) }, s.nextConfig)
 	s.repl.ConfigRewritten()
 	switch {
 	case err != nil && all:

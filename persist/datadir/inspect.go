@@ -271,7 +271,7 @@ func (in *inspection) choose() {
 		if in.AOF == Stopped {
 			in.notef("The server has run without its AOF, and no snapshot has later writes. Loading %s, which lacks any writes of that time.", aof)
 		}
-	case aofNewer && in.aof.Unconfigured && !in.configEdited():
+	case aofNewer && in.aof.Unconfigured:
 		source = &in.aof
 		in.notef("%s is outdated or missing: CONFIG SET had enabled the AOF. Loading %s instead. The AOF is off again, as configured.", rdb, aof)
 	case aofNewer:
@@ -295,12 +295,6 @@ func (in *inspection) rdbWasNewest() bool {
 		return false
 	}
 	return in.HasRDB && rdb.Generation > aof.Generation && rdb.Stamp.sameContent(in.rdb.Stamp)
-}
-
-// configEdited reports whether the configuration file has changed since CONFIG REWRITE put appendonly yes into it.
-func (in *inspection) configEdited() bool {
-	was := in.record.Rewritten
-	return was.Exists() && !was.Stamp.sameContent(StampOf(in.fs, was.Path()))
 }
 
 // lostNewest reports whether an operator has made the start load source, by changing the newer file or the name of that file.

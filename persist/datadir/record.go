@@ -100,9 +100,6 @@ type Record struct {
 	Boot      string `json:"boot,omitempty"`      // the kernel's boot ID
 	Always    bool   `json:"always,omitempty"`    // every write was fsynced before its reply
 	Restored  bool   `json:"restored,omitempty"`  // the files are an operator's, and no server has finished loading them
-	// Rewritten is the configuration file as CONFIG REWRITE has left it with appendonly yes. If it is still the same and a start has
-	// appendonly no, the command line overrides it. Otherwise somebody has turned the AOF off on purpose.
-	Rewritten File `json:"rewritten,omitzero"`
 
 	Files       []File      `json:"files,omitempty"` // a place without an entry has no file
 	Replication Replication `json:"replication,omitzero"`

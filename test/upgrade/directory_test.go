@@ -136,7 +136,7 @@ func TestStartLoadsTheNewerFile(t *testing.T) {
 		"off for an idle run":    withAOF + "kill; start --appendonly no; has; stop; start; has 1",
 		"off and on again":       withAOF + "off; SAVE; on; SET a 2; kill; start; has 2",
 		"AOF enabled":            withRDB + "on; SET a 2; kill; complete; start; has 2; logs is outdated; kill; start; has 2; SET a 3; stop; start; has 3",
-		"overridden":             withRDB + "on; CONFIG REWRITE; SET a 2; kill; start --appendonly no; has 2",
+		"overridden":             "start --appendonly no; on; CONFIG REWRITE; SET a 2; kill; start --appendonly no; has 2",
 		"edited back":            withRDB + "on; CONFIG REWRITE; SET a 2; kill; conf appendonly no; start; has 1",
 		"edited to no":           withAOF + "SAVE; SET a 2; kill; conf appendonly no; start; has 1; logs is not loaded",
 		"another port":           abandoned + "port; start; has 2; sh test $(ls d/kvorum-*.json | wc -l) = 1",
