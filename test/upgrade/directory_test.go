@@ -68,6 +68,7 @@ func (d *directory) step(step string) {
 		replica := peer.StartKvorum(t, "--replicaof", "127.0.0.1", strconv.Itoa(int(port)))
 		c := dial(t, replica)
 		wait.For(t, "the replica is in sync", func() bool { return c.info("master_link_status") == "up" })
+		wait.For(t, "the replica is recorded", func() bool { return len(d.inspect().Record.Replication.Replicas) > 0 })
 	case "kill":
 		must(t, d.s.Kill())
 	case "stop":
@@ -179,7 +180,7 @@ func TestEditedAOFIsToldFromALostTail(t *testing.T) {
 	need.File(t, "/proc/sys/kernel/random/boot_id")
 	stories(t, map[string]string{
 		"lost tail":       streamed + "SET a 3; kill; complete; sh truncate -s -30 d/*/*.incr.aof; own",
-		"deleted history": streamed + "SAVE; kill; sh rm d/*/*.history; changed",
+		"deleted history": streamed + "kill; sh rm d/*/*.history; changed",
 		"removed command": streamed + `FLUSHDB; SET b 3; kill; sh sed -zi 's/\*1\r\n$7\r\nFLUSHDB\r\n//I' d/*/*.incr.aof; edited; start; logs has been edited; has 2`,
 	})
 }
