@@ -65,7 +65,7 @@ func (d *directory) step(step string) {
 		d.use(peer.StartOracle(t, "--dir", d.root+"/d", "--appendonly", rest))
 	case "replica": // gives the server a replication history
 		port := configfile.Read(d.root, []string{conf}).Config.Int("port")
-		replica := peer.StartKvorum(t, "--replicaof", "127.0.0.1", strconv.Itoa(int(port)))
+		replica := peer.StartKvorum(t, "--bind", "127.0.0.1", "--port", strconv.Itoa(peer.ReservePort(t)), "--replicaof", "127.0.0.1", strconv.Itoa(int(port)))
 		c := dial(t, replica)
 		wait.For(t, "the replica is in sync", func() bool { return c.info("master_link_status") == "up" })
 		wait.For(t, "the replica is recorded", func() bool { return len(d.inspect().Record.Replication.Replicas) > 0 })
