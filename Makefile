@@ -328,7 +328,7 @@ histories: deps build $(if $(KVORUM_RELEASED),,bin/kvorum-$(RELEASED))
 	$(GO) test -count=1 -timeout 0 -v -run Histories -skip Operator ./test/quorum -faults 500
 	$(GO) test -count=1 -timeout 0 -v -run Operator -parallel $$((2 * $(CPUS))) ./test/quorum \
 		-deployments 50 -faults 20 -slow -recovery 10s
-	$(GO) test -count=1 -timeout 0 -v -run AsynchronousDeployments -parallel $$((9 * $(CPUS))) ./test/quorum \
+	$(GO) test -count=1 -timeout 0 -v -run AsynchronousDeployments -parallel $$((6 * $(CPUS))) ./test/quorum \
 		-deployments 36 -faults 14 -slow -recovery 20s
 
 chaos:
