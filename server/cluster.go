@@ -31,6 +31,7 @@ type clustering struct {
 	s         *Server
 	file      *clusternode.File
 	machine   *cluster.Machine // belongs to the Driver once it runs
+	isNew     bool             // the node has started without nodes.conf
 	listeners []net.Listener
 	settings  atomic.Pointer[busSettings]
 	worker    *engine.Worker // deletes all data; only Act uses it
@@ -93,7 +94,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	if err != nil {
 		return err
 	}
-	c := &clustering{s: s, file: file, machine: cluster.New(clusterSettings(s.cfg), uint64(time.Now().UnixNano()))}
+	c := &clustering{s: s, file: file, isNew: len(text) == 0, machine: cluster.New(clusterSettings(s.cfg), uint64(time.Now().UnixNano()))}
 	if len(text) == 0 {
 		s.log.Noticef("No cluster configuration found, I'm %s", c.machine.Self().ID)
 	} else if err := c.machine.Load(text); err != nil {

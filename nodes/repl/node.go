@@ -58,6 +58,8 @@ type Options struct {
 	// PauseWrites delays the changes of clients until ResumeWrites. When it returns, all earlier
 	// changes are in the stream.
 	PauseWrites, ResumeWrites func()
+	// IsNewNode reports whether this cluster node has started without nodes.conf.
+	IsNewNode func() bool
 	// RoleKnown is called when the configuration contains the present master. ConfigMu is locked
 	// then.
 	RoleKnown func()

@@ -121,6 +121,8 @@ func (r *Node) recall(run rules.LastRun) {
 	c, origin := &r.record, r.files.Origin()
 	c.recalled = true
 	switch {
+	case c.clustered && r.opts.IsNewNode(): // the replicas of the last run refuse its new node ID
+		run = rules.LastRun{}
 	case origin.Own:
 		run = rules.LastRun{Position: c.last.Position, Stopped: c.last.Stopped, Complete: origin.Complete, Replicas: c.last.Replicas}
 	case origin.Recorded: // an operator wants these data

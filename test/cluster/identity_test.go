@@ -8,10 +8,11 @@ import (
 
 func TestPlainPortDoesNotWriteToAnotherServer(t *testing.T) {
 	t.Parallel()
+	dir := t.TempDir()
 	c := startPlain(t, "kkk", "k")
 	dead, replica := c.Masters[0], c.Replicas[0]
 	must(t, dead.Kill())
-	must(t, dead.StartAgainWith("--cluster-enabled", "no", "--cluster-plain-port", "0"))
+	must(t, dead.StartAgainWith("--cluster-enabled", "no", "--cluster-plain-port", "0", "--dir", dir))
 	writer := dialPlain(t, c.Masters[1])
 	c.Until("that a write is acknowledged", func() bool { return writer.ask("SET {b}k 1") == "+OK " })
 	if dead.Ask("DBSIZE") != "0" || replica.Ask("DBSIZE") != "1" {

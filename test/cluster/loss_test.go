@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -36,6 +37,9 @@ func TestReplicasSaveLostData(t *testing.T) {
 			}
 			if err := old.StartAgain(); err != nil {
 				t.Fatal(err)
+			}
+			if c.anew && strings.Contains(old.Ask("INFO", "replication"), "master_recovering:1") {
+				t.Error("the new node waits for replicas that will never follow it")
 			}
 			ring.Until("that the replica takes over", now.IsMaster)
 			if v := now.Ask("READONLY"); v != "OK" {
