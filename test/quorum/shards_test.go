@@ -118,9 +118,9 @@ func TestReplicaDoesNotJoinAnotherNodeAtTheAddressOfItsMaster(t *testing.T) {
 	shard[1].awaitInfo("sync_promise_reason", "another node of the cluster has the address of the master")
 	shard[1].awaitInfo("sync_group", name)
 
-	// A node without a group copies whoever has the address.
+	// A node without a group does not copy that node either.
 	added.awaitInfo("sync_promise_reason", "another node of the cluster has the address of the master")
-	added.awaitInfo("master_link_status", "up")
+	added.awaitInfo("master_sync_last_error", "is unrelated")
 	added.want("CLUSTER FAILOVER FORCE", "-ERR This replica has not reached its master")
 }
 
