@@ -31,6 +31,7 @@ func (alone) Aux(int64) [][2]string                         { return nil }
 func (alone) AcksChanged()                                  {}
 func (alone) SelectDB(*keyspace.DB)                         {}
 func (alone) Restore(id string, _ int64, _ []string) string { return id }
+func (alone) Loaded()                                       {}
 func (alone) KeepOnDisk(bool)                               {}
 func (alone) Backlog() (memory, disk int64)                 { return 0, 0 }
 func (alone) BehindDisk(int64) int64                        { return 0 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,11 @@ func TestCheckConfig(t *testing.T) {
 	}
 	running := startProcess(t, dir, conf)
 	await(t, func() bool { return strings.Contains(running.stdout.Text(), "Ready to accept connections unix\n") })
-	before, err := os.ReadDir(dir)
+	list := func() ([]os.DirEntry, error) { // the running server may be replacing its record
+		entries, err := os.ReadDir(dir)
+		return slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == "kvorum-0.json.new" }), err
+	}
+	before, err := list()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +48,7 @@ func TestCheckConfig(t *testing.T) {
 			t.Errorf("%v: status %d\n%s%s", test.args, code, p.stdout.Text(), p.stderr.Text())
 		}
 	}
-	if after, err := os.ReadDir(dir); err != nil || len(after) != len(before) {
+	if after, err := list(); err != nil || len(after) != len(before) {
 		t.Errorf("%v before, %v after (%v)", before, after, err)
 	}
 	select {
