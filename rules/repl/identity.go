@@ -116,6 +116,8 @@ func (m *Machine) endHandshake() {
 		m.askStream()
 		return
 	}
-	m.warn("The server at %s:%d is not this replica's master: %s.", m.link.host, m.link.port, why)
+	if m.link.reason != ReasonUnrelated {
+		m.warn("The server at %s:%d is not this replica's master: %s.", m.link.host, m.link.port, why)
+	}
 	m.fail(ReasonUnrelated)
 }
