@@ -29,7 +29,8 @@ import (
 type clustering struct {
 	*clusternode.Driver
 	s         *Server
-	file      *clusternode.File
+	file      *clusternode.Files
+	path      string           // of nodes.conf, as last configured; guarded by the lock of the configuration
 	machine   *cluster.Machine // belongs to the Driver once it runs
 	isNew     bool             // the node has started without nodes.conf
 	listeners []net.Listener
@@ -86,15 +87,12 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	if _, _, ok := s.cfg.ReplicaOf(); ok {
 		return errors.New("replicaof directive not allowed in cluster mode")
 	}
-	path := s.cfg.String("cluster-config-file")
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(s.cfg.String("dir"), path) // dir is the working directory only if the process is the server's
-	}
-	file, text, err := clusternode.OpenFile(path)
+	path := clusterFile(s.cfg)
+	file, text, err := clusternode.OpenFiles(path)
 	if err != nil {
 		return err
 	}
-	c := &clustering{s: s, file: file, isNew: len(text) == 0, machine: cluster.New(clusterSettings(s.cfg), uint64(time.Now().UnixNano()))}
+	c := &clustering{s: s, file: file, path: path, isNew: len(text) == 0, machine: cluster.New(clusterSettings(s.cfg), uint64(time.Now().UnixNano()))}
 	if len(text) == 0 {
 		s.log.Noticef("No cluster configuration found, I'm %s", c.machine.Self().ID)
 	} else if err := c.machine.Load(text); err != nil {
@@ -128,6 +126,27 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	return nil
 }
 
+// clusterFile returns the path of nodes.conf.
+func clusterFile(cfg *config.Config) string {
+	path := cfg.String("cluster-config-file")
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(cfg.String("dir"), path) // dir is the working directory only if the process is the server's
+}
+
+// followDir has nodes.conf follow CONFIG SET dir.
+func (c *clustering) followDir() {
+	path := clusterFile(c.s.cfg)
+	if path == c.path {
+		return
+	}
+	c.path = path
+	if err := c.file.Move(path, c.Self().ID.String()); err != nil {
+		c.s.log.Warningf("The cluster configuration file cannot follow dir, so a start in that directory would not be this node: %v", err)
+	}
+}
+
 // configure reads the settings that are needed without the lock of the configuration.
 func (c *clustering) configure() {
 	cfg := c.s.cfg
@@ -142,6 +161,7 @@ func (c *clustering) configure() {
 
 // reconfigure is a hook of the configuration.
 func (c *clustering) reconfigure() error {
+	c.followDir()
 	c.configure()
 	settings := clusterSettings(c.s.cfg)
 	err := c.Change(func(m *cluster.Machine) error { m.Configure(settings); return nil }, false)
