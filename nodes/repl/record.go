@@ -54,7 +54,7 @@ func configuredMaster(cfg *config.Config) string {
 	return masterAddress(host, port)
 }
 
-// Prepare gives the server the role with which it starts. It is called when the hooks of the configuration have run.
+// Prepare gives the server the role and the identity with which it starts. It is called when the hooks of the configuration have run.
 func (r *Node) Prepare() {
 	c := &r.record
 	c.last, c.clustered, c.configured = r.files.Recalled(), r.cfg.Bool("cluster-enabled"), configuredMaster(r.cfg)
@@ -72,6 +72,17 @@ func (r *Node) Prepare() {
 	if host, port, ok := r.cfg.ReplicaOf(); ok {
 		r.driver.Change(func(m *rules.Machine) { m.Follow(host, port) })
 	}
+	r.restoreIdentity(true) // clients see the server before the end of the load only if that takes a while
+}
+
+// restoreIdentity gives the machine the recorded identity.
+func (r *Node) restoreIdentity(hasKeys bool) {
+	last := &r.record.last
+	identity := last.Identity
+	identity.Established = hasKeys
+	r.driver.Change(func(m *rules.Machine) {
+		m.RestoreIdentity(identity, last.Watched == masterAddress(m.Link().Host, m.Link().Port))
+	})
 }
 
 // resumeRole puts a remembered role into the configuration.
@@ -128,13 +139,11 @@ func (r *Node) recall(run rules.LastRun) {
 	case origin.Recorded: // an operator wants these data
 		run = rules.LastRun{}
 	}
-	identity := c.last.Identity
-	r.eng.Exclusive(func() { identity.Established = r.ks.Len() > 0 })
-	run.Empty = !identity.Established
+	r.eng.Exclusive(func() { run.Empty = r.ks.Len() == 0 })
+	r.restoreIdentity(!run.Empty)
 
 	view, waits := r.View(), false
 	r.driver.Change(func(m *rules.Machine) {
-		m.RestoreIdentity(identity, c.last.Watched == masterAddress(m.Link().Host, m.Link().Port))
 		m.Recover(view, run)
 		waits = m.Recovering()
 	})

@@ -109,8 +109,8 @@ func (in *inspection) findRecord() {
 	for at, r := range in.idleRecords(own.Dir) {
 		other := comparison{fs: in.fs, record: r, times: timesOf(in.fs, at.Path())}
 		if in.record == nil && other.describes(in.Layout, in.appendOnly) {
-			if !in.Layout.clustered { // the replicas of a cluster node follow it to its new port
-				r.Replication = Replication{Identity: r.Replication.Identity} // the rest concerns the former address
+			if !SameDir(r.Dir, own.Dir) { // a copy that is opened on another port, to look at it
+				r.Replication = Replication{Identity: r.Replication.Identity} // the rest concerns the original
 			}
 			in.comparison = other
 		}

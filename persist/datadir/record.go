@@ -29,7 +29,6 @@ const (
 // Layout says where a configuration puts the files of a server.
 type Layout struct {
 	Record, RDB, AOF Place
-	clustered        bool
 }
 
 // LayoutOf returns the layout of a configuration.
@@ -40,8 +39,6 @@ func LayoutOf(cfg *config.Config) Layout {
 		Record: Place{Dir: dir, Name: fmt.Sprintf("kvorum-%d.json", port)},
 		RDB:    Place{Dir: dir, Name: cfg.String("dbfilename")},
 		AOF:    Place{Dir: dir, AOFDir: cfg.String("appenddirname"), Name: cfg.String("appendfilename")},
-
-		clustered: cfg.Bool("cluster-enabled"),
 	}
 }
 

@@ -99,7 +99,9 @@ func New(cfg Config, newID func() string) *Machine {
 // first event; the first Tick connects.
 func (m *Machine) Follow(host string, port int) {
 	m.link = masterLink{host: host, port: port, state: LinkConnect, tried: -retryMs}
-	m.identity = lineage.Identity{}
+	if m.identity.Dataset == m.id { // New has made it up for a master
+		m.identity = lineage.Identity{}
+	}
 	m.do(RoleChanged{Replica: true})
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/nodeinfo"
+	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -294,4 +296,38 @@ func TestUnrelatedServerAtTheMastersAddress(t *testing.T) {
 			t.Errorf("the file has %s keys", keys)
 		}
 	}
+}
+
+func TestLoadingServerTellsItsRecordedIdentity(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, peer.StartKvorum, withRDB...)
+	n.addKeys(t, "k", 100, 10)
+	dataset := n.info(t, "dataset_id")
+	n.shutDown(t)
+	sock, started := n.Sock(), make(chan error, 1)
+	go func() { started <- n.StartAgainWith("--key-load-delay", "20000") }()
+	var first nodeinfo.Status
+	wait.For(t, "the first reply", func() bool {
+		c, err := peer.Connect(sock)
+		if err == nil {
+			defer c.Close()
+			first, err = client.AskStatus(c.Do)
+		}
+		return err == nil
+	})
+	noError(t, <-started)
+	if first.Identity.Dataset != dataset || !first.Identity.Established {
+		t.Errorf("%+v, not %s; loading: %v", first.Identity, dataset, first.Persistence.Loading)
+	}
+}
+
+func TestMasterRecoversAtAnotherPort(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, withRDB...)
+	master.replies(t, "OK", "SAVE")
+	master.addKeys(t, "k", 10, 10)
+	port := strconv.Itoa(peer.ReservePort(t))
+	master.crashAndComeBack(t, "--port", port)
+	replica.replies(t, "OK", "REPLICAOF", "127.0.0.1", port)
+	bothHave(t, master, replica, 10)
 }
