@@ -41,6 +41,7 @@ func TestNodesServeNothingBeforeTheyKnowTheCluster(t *testing.T) {
 			if title := (&program{s: s}).Title("kvorum"); !strings.HasSuffix(title, " [cluster]") {
 				t.Errorf("ps shows %q", title)
 			}
+			s.repl.Prepare()
 			s.repl.RefreshRole()
 			s.eng.SetLoading(false)
 			w := s.eng.NewWorker()
