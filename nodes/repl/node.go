@@ -42,6 +42,7 @@ import (
 	"kvorum/nodes/repl/driver"
 	"kvorum/persist"
 	"kvorum/process"
+	"kvorum/pubsub"
 	rules "kvorum/rules/repl"
 )
 
@@ -263,6 +264,7 @@ func (r *Node) View() rules.View {
 	return rules.View{
 		Start: r.Reach(&st), End: st.End, Synced: r.syncedTo(), Watch: r.onDisk.anyAway(), Failed: r.lastFailed(),
 		Changes: r.eng.Counts().Dirty, Sentinels: r.opts.Sentinels(),
+		Subscribed: r.eng.Bus.Subscribers(pubsub.Channel, []byte(command.HelloChannel)) > 0,
 	}
 }
 

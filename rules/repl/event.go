@@ -15,6 +15,8 @@ type View struct {
 	Changes uint64
 	// Sentinels says that a Sentinel monitors the server.
 	Sentinels bool
+	// Subscribed says that a client listens to the hello channel. While writes are paused, that is the only sign of a Sentinel.
+	Subscribed bool
 }
 
 // PeerID identifies a connection on which a replica has asked for the stream.

@@ -41,6 +41,10 @@ const (
 	// recoverMs is how long a master waits for replicas of which it knows nothing, and for progress of the one that gives
 	// the missing part.
 	recoverMs = 4000
+	// promotionMs is how long a master that cannot recover waits for Sentinels to replace it. They begin after six seconds.
+	promotionMs = 12000
+	// reconnectMs is the time within which Sentinels connect to a server that has restarted.
+	reconnectMs = 1500
 	// inquireMs is the time between two questions to a replica.
 	inquireMs = 200
 	// quietMs is how long a replica that does not tell how much it has must send nothing until it has given everything.
@@ -281,6 +285,7 @@ func (m *Machine) seek() {
 		m.endRecovery()
 		m.cancelRecovery()
 	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
+	case best == nil && m.awaitsPromotion():
 	case best == nil:
 		m.endRecovery()
 	case best.linked || slices.ContainsFunc(r.held, func(q heldRequest) bool { return q.name() == best.name }):
@@ -294,6 +299,18 @@ func (m *Machine) seek() {
 		m.giveUp(best, "it has not connected to this server")
 		best.end, best.refuses = -1, false // it may still come
 	}
+}
+
+// awaitsPromotion reports whether Sentinels get time to promote a replica that refuses to give what it has more. The end of the
+// recovery would overwrite that replica at once.
+func (m *Machine) awaitsPromotion() bool {
+	r := &m.recovery
+	withheld := slices.ContainsFunc(r.sources, func(s source) bool { return s.refuses && s.end > r.end })
+	limit := int64(reconnectMs)
+	if m.view.Subscribed {
+		limit = promotionMs
+	}
+	return withheld && m.now < r.begun+limit
 }
 
 // lacks says for the log what a replica has more than this server.

@@ -112,7 +112,7 @@ func TestWrongDataInPlaceOfMissingPart(t *testing.T) {
 		b.asksAhead()
 		b.shakeHands(masterID, 501)
 		b.step(line(answer), "Hangup{}")
-		b.m.Tick(b.now+100, b.view)
+		b.m.Tick(b.now+1600, b.view) // Sentinels have had time to connect
 		b.over(500)
 	}
 }

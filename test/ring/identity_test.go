@@ -105,3 +105,25 @@ func TestCrashedMasterDoesNotRollItsReplicasBack(t *testing.T) {
 		})
 	}
 }
+
+func TestMasterThatCannotRecoverIsReplaced(t *testing.T) {
+	t.Parallel()
+	r := Start(t, Plan{Sentinels: "kkk", Masters: []string{"kk"}, Save: true, MasterLines: []string{"down-after-milliseconds 3600000"}})
+	old, replica := r.Nodes[0][0], r.Nodes[0][1]
+	r.writeToAll("saved")
+	old.Must("SAVE")
+	r.writeToAll("unsaved")
+	replica.Must("ACL", "SETUSER", "default", "-psync", "-sync")
+
+	r.kill(old)
+	r.startAgain(old)
+	w := r.Write(r.Sentinels[0], nil)
+	w.AwaitMore(replica.Server)
+	replica.Must("ACL", "SETUSER", "default", "+psync") // a link by SYNC would have other offsets, and never count as settled
+	r.AwaitHealthy()
+	w.End()
+	r.awaitKey("unsaved", old, replica)
+	if lost := w.Lost(replica.Server); len(lost) > 0 {
+		t.Errorf("%d acknowledged writes are lost", len(lost))
+	}
+}

@@ -98,15 +98,22 @@ func (g *guard) voteLeaves(port int, epoch, leader string) {
 func (g *guard) helloLeaves(text string) {
 	f := strings.Split(text, ",")
 	epoch, _ := strconv.Atoi(f[7])
-	if epoch < g.told[f[4]] {
+	if epoch < g.told[f[4]] && g.configEpoch(f[4]) < g.told[f[4]] { // else the message has waited for the disk, behind a vote
 		g.w.fail("S2: sentinel %d says configuration %d of %s after %d", g.id-guardPort, epoch, f[4], g.told[f[4]])
 	}
-	g.told[f[4]] = epoch
+	g.told[f[4]] = max(epoch, g.told[f[4]])
 	key := f[4] + " " + f[7]
 	if before := g.w.named[key]; before != "" && before != f[6] {
 		g.w.fail("S2: configuration %s names the master %s, sentinel %d says %s", key, before, g.id-guardPort, f[6])
 	}
 	g.w.named[key] = f[6]
+}
+
+func (g *guard) configEpoch(name string) int {
+	fields, _ := g.m.Master(g.w.now, name)
+	at := slices.IndexFunc(fields, func(f sentinel.Field) bool { return f.Name == "config-epoch" })
+	epoch, _ := strconv.Atoi(fields[at].Value)
+	return epoch
 }
 
 // seen checks an event against the invariants.
