@@ -151,6 +151,9 @@ func (c *countedReader) Read(p []byte) (int, error) {
 
 // Adopt implements driver.Node. The AOF is begun anew with the new data.
 func (f *follower) Adopt(offset int64, id string) {
+	if f.lost.atAdopt != nil {
+		f.lost.atAdopt()
+	}
 	f.node.files.RestartLog(func() {
 		f.node.eng.Undisturbed(func() {
 			f.node.group.Replacing()

@@ -51,10 +51,31 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 		if err == nil && !s.Position.Known() {
 			err = errNoHistory
 		}
-		answer := rules.Told{Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading}
+		answer := rules.Told{
+			Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading,
+			Writable: s.Role == nodeinfo.Replica && !s.Link.ReadOnly,
+		}
 		if err != nil {
 			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)
 		}
 		told(answer)
 	})
+}
+
+// hasSucceeded reports whether a server is a master that has continued the stream of a replication ID; false if it does not tell.
+func (r *Node) hasSucceeded(host string, port int, id string) bool {
+	other, err := r.Connect(context.Background(), host, port, askTimeout, false)
+	if err != nil {
+		return false
+	}
+	defer other.Close()
+	s, _ := client.AskStatus(other.Do, "replication") // after an error it has no role
+	if s.Role != nodeinfo.Master {
+		return false
+	}
+	reply, _ := other.Do("REPLCONF", "capa", rules.CapaIdentity) // without a reply INFO counts
+	if p, ok := rules.IntroducedPosition("+" + string(reply.Str)); ok {
+		s.Position = p
+	}
+	return s.Position.Continues(id)
 }

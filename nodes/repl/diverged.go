@@ -29,6 +29,8 @@ import (
 type lostChanges struct {
 	node  *Node
 	files divergedFiles
+	// atAdopt writes a file for a payload whose link has ended, and which may never come into use; else nil.
+	atAdopt func()
 }
 
 // resync is a full resync with the offset up to which the old and the new data have the same stream; -1 if none is known.
@@ -39,6 +41,7 @@ type resync struct {
 
 // compare locates the present data in the stream of the payload. It may have to ask the master, and stops waiting when ctx ends.
 func (l *lostChanges) compare(ctx context.Context) resync {
+	l.atAdopt = nil
 	d := resync{common: -1}
 	l.node.driver.Ask(func(m *rules.Machine) { d.Resync = m.Resync() })
 	if !d.Introduced && lineage.Compare(d.Old, d.New) == lineage.Unrelated {
@@ -69,12 +72,13 @@ func (l *lostChanges) changedNothing(offset int64) bool {
 // save writes what a resync would discard to files. It reports false if ctx has ended before that was done.
 func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bool) {
 	switch relation := lineage.Compare(d.Old, d.New); {
+	case d.Writable:
 	case relation == lineage.Equal, relation == lineage.Behind:
 		return true
 	case d.Recovery && !l.node.files.LogWanted(): // the old data are an earlier snapshot of the new ones
 		return true
 	case relation.Related(), relation == lineage.Unrelated && d.Own:
-		if l.saveTail(d) {
+		if l.saveTail(ctx, d) {
 			return true
 		}
 	}
@@ -82,7 +86,7 @@ func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bo
 }
 
 // saveTail writes the last commands of the stream whose results get lost. It reports whether no earlier ones can be lost.
-func (l *lostChanges) saveTail(d resync) (whole bool) {
+func (l *lostChanges) saveTail(ctx context.Context, d resync) (whole bool) {
 	_, most := l.files.limits()
 	end := l.node.eng.Feed.Offset()
 	piece, from, err := l.lastOfStream(end, most)
@@ -93,25 +97,32 @@ func (l *lostChanges) saveTail(d resync) (whole bool) {
 	tail := changesOf(piece, int(max(d.common-from, 0)), l.selectedLast(), judge.lost)
 	judge.close()
 	whole = d.common >= from && tail.skipped == 0
-	if tail.count == 0 {
-		return whole
+	switch {
+	case tail.count == 0:
+	case ctx.Err() != nil:
+		l.atAdopt = func() { l.writeTail(d, tail, from, end) }
+	default:
+		l.writeTail(d, tail, from, end)
 	}
+	return whole
+}
 
+// writeTail writes the changes that saveTail has found between two offsets.
+func (l *lostChanges) writeTail(d resync, tail changes, from, end int64) {
 	name, err := l.files.writeCommands(fmt.Sprintf("%s-%d-%d", d.Old.ID[:8], max(d.common, from), end), tail.text)
 	if err != nil {
 		l.node.log.Warningf("%d changes that master %s:%d does not have are lost. They are not saved in a file: %s", tail.count, d.Host, d.Port, logx.Reason(err))
-		return whole
+		return
 	}
 	has, more := "does not have", ""
 	if d.common < 0 {
 		has = "may not have"
-	} else if !whole {
-		more = fmt.Sprintf(" The file lacks %d earlier bytes of the replication stream.", max(from-d.common, 0)+tail.skipped)
+	} else if lacks := max(from-d.common, 0) + tail.skipped; lacks > 0 {
+		more = fmt.Sprintf(" The file lacks %d earlier bytes of the replication stream.", lacks)
 	}
 	l.node.log.Warningf("%d changes that master %s:%d %s are replaced by its data and saved in %s. Its values for the same keys may be "+
 		"newer: compare them before you send any of these changes to it.%s",
 		tail.count, d.Host, d.Port, has, name, more)
-	return whole
 }
 
 // saveKeys writes all data to an RDB file if any key gets lost. It reports false if ctx has ended before that was done.

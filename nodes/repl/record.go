@@ -32,7 +32,10 @@ const recordWait = 250 * time.Millisecond
 type record struct {
 	last      datadir.Replication // what the last run has left
 	clustered bool                // nodes.conf has the role
-	recalled  bool                // recall has run; only the load uses it
+	// restored says that kvorum restore has filled a directory without an identity. The server stands in for a lost master, so it
+	// records none, which would make it unrelated after a restart, until it has a replica or a master.
+	restored bool
+	recalled bool // recall has run; only the load uses it
 
 	mu         sync.Mutex // guards the following fields
 	now        datadir.Replication
@@ -59,12 +62,18 @@ func (r *Node) Prepare() {
 	c := &r.record
 	c.last, c.clustered, c.configured = r.files.Recalled(), r.cfg.Bool("cluster-enabled"), configuredMaster(r.cfg)
 	c.now, c.master = c.last, c.configured
+	c.restored = r.files.Origin().Recorded && c.last.Identity == lineage.Identity{}
+	host, port, _ := r.cfg.ReplicaOf()
 	switch role := c.last.Role; {
 	case role == nil:
 	case role.Configured != c.configured || c.clustered:
 		c.now.Role = nil
 		r.log.Noticef("The configured replicaof has changed, so this server forgets the role that it had after its last failover.")
-	case !r.group.On(): // else the group file has the role
+	case r.group.On(): // the group file has the role
+	case host != "" && r.hasSucceeded(host, port, c.last.Position.ID):
+		c.now.Role = nil
+		r.log.Noticef("%s has been promoted again, so this server is its replica, as configured.", c.configured)
+	default:
 		c.master = role.Master
 		r.resumeRole(role.Master)
 	}
@@ -99,7 +108,7 @@ func (r *Node) resumeRole(master string) {
 		role = "a replica of " + master
 	}
 	r.log.Warningf("This server has been %s since a failover, and keeps that role although its configuration says otherwise. "+
-		"To change it, use FAILOVER or REPLICAOF, or edit replicaof.", role)
+		"To change it, use FAILOVER, REPLICAOF or REPLICAOF NO ONE.", role)
 }
 
 // Restore implements persist.Replication.
@@ -171,7 +180,10 @@ func (r *Node) updateRecord(stopped bool) {
 // see copies the state of a machine.
 func (c *record) see(m *rules.Machine) {
 	now, link := &c.now, m.Link()
-	now.Identity, now.Watched, c.swaps = m.Identity(), "", m.Swaps()
+	if !c.restored || len(m.Online()) > 0 || link.Synced {
+		now.Identity = m.Identity()
+	}
+	now.Watched, c.swaps = "", m.Swaps()
 	if link.Watched {
 		now.Watched = masterAddress(link.Host, link.Port)
 	}

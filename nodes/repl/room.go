@@ -50,7 +50,7 @@ func (f *follower) fits(usedMem int64) bool {
 // dropOld frees all present data. The link's goroutine calls it while it loads new ones.
 func (f *follower) dropOld(ctx context.Context, alive func()) {
 	r := f.node
-	if !f.lost.save(ctx, f.lost.compare(ctx), alive) {
+	if !f.lost.save(ctx, f.lost.compare(ctx), alive) || ctx.Err() != nil {
 		return // the link has ended
 	}
 	r.log.Noticef("MASTER <-> REPLICA sync: Flushing old data")

@@ -39,9 +39,6 @@ func ForgetRole(cfg *config.Config) error {
 // MarkRestored records that the RDB file of a stopped server is a backup, so that the server does not recover later writes from its
 // replicas. It keeps its identity and its role. s is the state before the files were exchanged.
 func (s *State) MarkRestored() error {
-	if !s.Recorded {
-		return vfs.Gone(os.Remove(s.Layout.Record.Path())) // a void one might match the backup
-	}
 	r := s.Record
 	r.Restored, r.Files = true, []File{Look(vfs.OS{}, s.Layout.RDB)}
 	return r.replace(s.Layout.Record)

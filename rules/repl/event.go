@@ -88,13 +88,14 @@ type (
 	StreamLost struct{ Peer PeerID }
 	// Told is the answer to AskReplica.
 	Told struct {
-		Name    string // name of the replica
-		Reason  string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
-		Refused bool   // the replica works, and does not allow this server to ask
-		ID      string // ID of the history that the replica has
-		End     int64  // offset up to which the replica has this history
-		Linked  bool   // the replica takes the link to its master for up
-		Loading bool   // the replica is loading its files
+		Name     string // name of the replica
+		Reason   string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
+		Refused  bool   // the replica works, and does not allow this server to ask
+		ID       string // ID of the history that the replica has
+		End      int64  // offset up to which the replica has this history
+		Linked   bool   // the replica takes the link to its master for up
+		Loading  bool   // the replica is loading its files
+		Writable bool   // it has replica-read-only no
 	}
 	// AskAcks: a client waits for acknowledgements. At most one such event per turn of an event
 	// loop.

@@ -56,6 +56,14 @@ func parseIntroduction(line string) *introduction {
 	return &i
 }
 
+// IntroducedPosition returns the position in the reply to CapaIdentity. Unlike INFO it has all former replication IDs.
+func IntroducedPosition(line string) (p lineage.Position, ok bool) {
+	if i := parseIntroduction(line); i != nil {
+		return i.Position, true
+	}
+	return p, false
+}
+
 // Identity returns to which deployment the data belong.
 func (m *Machine) Identity() lineage.Identity { return m.identity }
 

@@ -81,16 +81,17 @@ type recovery struct {
 
 // source is a replica that may have more of the history than the files.
 type source struct {
-	name    string
-	end     int64 // the replica has the history up to here; -1: nothing is known of it; unknownEnd: it does not tell
-	final   bool  // end does not change any more
-	linked  bool  // the replica takes its link for up, so it gives the stream to others
-	loading bool  // the replica is loading its files
-	asked   bool  // a question has been answered, or has failed
-	asking  bool  // the answer to a question has not come yet
-	askedAt int64 // monotonic time of the last question
-	refuses bool  // the replica has not given what it has more
-	told    bool  // the log says that the replica cannot be reached
+	name     string
+	end      int64 // the replica has the history up to here; -1: nothing is known of it; unknownEnd: it does not tell
+	final    bool  // end does not change any more
+	linked   bool  // the replica takes its link for up, so it gives the stream to others
+	writable bool  // its clients may have changed its data
+	loading  bool  // the replica is loading its files
+	asked    bool  // a question has been answered, or has failed
+	asking   bool  // the answer to a question has not come yet
+	askedAt  int64 // monotonic time of the last question
+	refuses  bool  // the replica has not given what it has more
+	told     bool  // the log says that the replica cannot be reached
 }
 
 // heldRequest is a request of a replica. feigned says that the replica was told that its link is up: see feignLink.
@@ -208,7 +209,8 @@ func (m *Machine) inquire() {
 	for i := range m.recovery.sources {
 		s := &m.recovery.sources[i]
 		host, port := splitName(s.name)
-		if s.final || s.asking || port == 0 || m.now-s.askedAt < inquireMs {
+		needless := s.asking || (s.asked && s.final)
+		if needless || port == 0 || m.now-s.askedAt < inquireMs {
 			continue
 		}
 		s.asking, s.askedAt = true, m.now
@@ -224,7 +226,7 @@ func (m *Machine) told(e Told) {
 	if s == nil {
 		return
 	}
-	s.asking, s.asked, s.loading = false, true, e.Loading
+	s.asking, s.asked, s.loading, s.writable = false, true, e.Loading, e.Writable
 	switch {
 	case s.final, s.loading:
 	case e.Refused:
@@ -275,7 +277,7 @@ func (m *Machine) seek() {
 		s := &r.sources[i]
 		known = known && s.final
 		loading = loading || (s.loading && !s.final)
-		if s.end > r.end && !s.refuses && (best == nil || s.end > best.end) {
+		if s.end > r.end && !s.refuses && s.isBetterThan(best) {
 			best = s
 		}
 	}
@@ -311,6 +313,18 @@ func (m *Machine) awaitsPromotion() bool {
 		limit = promotionMs
 	}
 	return withheld && m.now < r.begun+limit
+}
+
+// isBetterThan reports whether s is asked before other, which may be nil. A writable replica comes last: by then a partial resync is
+// likely, which brings none of its own changes.
+func (s *source) isBetterThan(other *source) bool {
+	switch {
+	case other == nil:
+		return true
+	case s.writable != other.writable:
+		return other.writable
+	}
+	return s.end > other.end
 }
 
 // lacks says for the log what a replica has more than this server.

@@ -13,12 +13,16 @@ type Resync struct {
 	Own        bool // the data are from when this server was a master
 	Elsewhere  bool // the server has left a working link to another master, which therefore has these data
 	Recovery   bool // the payload is what this master had before its restart
+	Writable   bool // it comes from a writable replica, whose own changes are in no stream
 }
 
 // Resync returns the full resync whose payload is being received or has been loaded.
 func (m *Machine) Resync() Resync {
 	l := &m.link
 	r := Resync{Host: l.host, Port: l.port, New: l.payloadPosition(), Introduced: l.peer != nil, Own: l.ownData, Elsewhere: l.elsewhere, Recovery: m.Recovering()}
+	if s := m.recovery.source(m.recovery.from); s != nil {
+		r.Writable = s.writable
+	}
 	if m.kept && !m.dropped {
 		r.Old = m.Position()
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
@@ -329,5 +330,47 @@ func TestMasterRecoversAtAnotherPort(t *testing.T) {
 	port := strconv.Itoa(peer.ReservePort(t))
 	master.crashAndComeBack(t, "--port", port)
 	replica.replies(t, "OK", "REPLICAOF", "127.0.0.1", port)
+	bothHave(t, master, replica, 10)
+}
+
+func TestRememberedMasterYieldsToItsPromotedReplica(t *testing.T) {
+	t.Parallel()
+	a, b := startPair(t, withAOF...)
+	a.addKeys(t, "k", 10, 10)
+	a.replies(t, "OK", "FAILOVER")
+	a.await(t, "master_link_status", "up")
+	b.shutDown(t)
+	a.replies(t, "OK", "REPLICAOF", "NO", "ONE")
+	a.shutDown(t)
+	a.comeBack(t)
+	b.comeBack(t)
+	bothHave(t, a, b, 10)
+}
+
+func TestRecoveryFromAWritableReplicaKeepsTheSnapshot(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, "--save", "3600 1", "--replica-read-only", "no")
+	master.addKeys(t, "early", 10, 10)
+	master.replies(t, "OK", "SAVE")
+	replica.replies(t, "1", "DEL", "early0")
+	master.addKeys(t, "late", 100, 20_000)
+	master.crashAndComeBack(t)
+	bothHave(t, master, replica, 109)
+	if keys := master.savedKeys(t); keys != "10" {
+		t.Errorf("the file has %s keys", keys)
+	}
+}
+
+func TestTouchedSnapshotUndoesAFlush(t *testing.T) {
+	t.Parallel()
+	master, replica := startPair(t, withRDB...)
+	master.addKeys(t, "k", 10, 10)
+	master.replies(t, "OK", "SAVE")
+	master.replies(t, "OK", "FLUSHDB")
+	master.replies(t, "1", "WAIT", "1", "0")
+	path := master.pathOf(t, "dump.rdb")
+	noError(t, master.Kill())
+	noError(t, os.Chtimes(path, time.Time{}, time.Now()))
+	master.comeBack(t)
 	bothHave(t, master, replica, 10)
 }
