@@ -2,6 +2,7 @@ package replcmd
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,7 +35,7 @@ func replconf(c *command.Ctx) {
 		return
 	}
 	r := &c.Sess.Replica
-	introduce := false
+	introduce := slices.ContainsFunc(c.Args, func(word []byte) bool { return string(word) == repl.CapaIdentity })
 	for i := 1; i < len(c.Args); i += 2 {
 		value := c.Args[i+1]
 		switch {
@@ -57,7 +58,6 @@ func replconf(c *command.Ctx) {
 			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
 			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
 			r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
-			introduce = introduce || ascii.EqualFold(value, repl.CapaIdentity)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return
@@ -84,6 +84,9 @@ func replconf(c *command.Ctx) {
 			if c.Is(i, "version") { // Valkey 8 sends this word; the error reply is that of Redis 7.2, which does its replicas no harm
 				first, _, _ := strings.Cut(string(value), ".")
 				r.Valkey, _ = strconv.Atoi(first) // 0 if it is no number
+				if introduce {
+					continue
+				}
 			}
 			c.Err("-ERR Unrecognized REPLCONF option: " + string(c.Args[i]))
 			return

@@ -33,7 +33,7 @@ func (b *bench) handOver() string {
 func (b *bench) askedToTakeOver(id string) {
 	b.t.Helper()
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
-	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0]}")
+	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0 capa kvorum-identity]}")
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("+OK"), "Send{Args:[PSYNC "+id+" 1 FAILOVER]}")

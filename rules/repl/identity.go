@@ -12,8 +12,8 @@ import (
 // An address is not an identity: after a failure another server may have it. So a master introduces itself in the handshake, and the
 // replica checks whom it has reached before it sends PSYNC:
 //
-//	replica ── REPLCONF capa kvorum-identity ──► master
-//	replica ◄── +OK {"identity":...} ─────────── master      other servers ignore the word, and reply +OK
+//	replica ── REPLCONF ... capa kvorum-identity ──► master
+//	replica ◄── +OK {"identity":...} ─────────────── master      other servers ignore the word
 //
 //	in a cluster      the server must have the node ID of the master
 //	under Sentinel    it must not belong to another deployment than the master that was there before
@@ -46,7 +46,7 @@ func (m *Machine) Introduction() string {
 	return "OK " + string(text)
 }
 
-// parseIntroduction returns nil if the reply to REPLCONF capa has no introduction.
+// parseIntroduction returns nil if the reply to REPLCONF has no introduction.
 func parseIntroduction(line string) *introduction {
 	var i introduction
 	if text, ok := strings.CutPrefix(line, "+OK "); !ok || json.Unmarshal([]byte(text), &i) != nil {

@@ -240,7 +240,7 @@ func (m *Machine) pingReply(line string) {
 		m.handshake(stepIP, "REPLCONF", "ip-address", c.AnnounceIP)
 	}
 	m.handshake(stepCapa, m.capabilities()...)
-	m.handshake(stepVersion, "REPLCONF", "version", ValkeyVersion)
+	m.handshake(stepVersion, m.versionRequest()...)
 	if c.NodeID != nil { // a Valkey master that shuts down names its successor by this ID
 		m.handshake(stepNodeID, "REPLCONF", "set-cluster-node-id", c.NodeID())
 	}
@@ -252,10 +252,17 @@ const CapaUngrouped = "kvorum-no-group"
 
 // capabilities returns the request that announces them. Masters pass over words that they do not know.
 func (m *Machine) capabilities() []string {
-	request := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum", "capa", CapaIdentity}
+	request := []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "kvorum"}
 	if !m.bound.on {
 		request = append(request, "capa", CapaUngrouped)
 	}
+	return request
+}
+
+// versionRequest returns the request that names the version, and further capabilities. The request before it has no room for them: a
+// server disconnects a client that sends more than ten words before it has authenticated, instead of replying NOAUTH.
+func (m *Machine) versionRequest() []string {
+	request := []string{"REPLCONF", "version", ValkeyVersion, "capa", CapaIdentity}
 	if m.Recovering() {
 		request = append(request, "capa", CapaUrgent)
 	}
@@ -273,11 +280,8 @@ func (m *Machine) handshake(s step, args ...string) {
 func (m *Machine) handshakeReply(line string) {
 	s := m.link.steps[0]
 	m.link.steps = m.link.steps[1:]
-	switch s {
-	case stepVersion:
-		m.link.valkey = line == "+OK"
-	case stepCapa:
-		m.link.peer = parseIntroduction(line)
+	if s == stepVersion {
+		m.link.valkey, m.link.peer = line == "+OK", parseIntroduction(line)
 	}
 	if strings.HasPrefix(line, "-") {
 		switch s {

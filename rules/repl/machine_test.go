@@ -131,7 +131,7 @@ func (b *bench) shakeHands(id string, offset int64) {
 		urgent = " capa kvorum-urgent"
 	}
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
-	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group"+urgent+"]}", "Send{Args:[REPLCONF version 9.1.0]}")
+	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0 capa kvorum-identity"+urgent+"]}")
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("-ERR an old master knows no capa"), fmt.Sprintf("Send{Args:[PSYNC %s %d]}", id, offset))
@@ -297,8 +297,8 @@ func TestHandshakeThatFails(t *testing.T) {
 	b.pass(1000, "Dial{Host:m Port:1}")
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
 	b.step(line("-NOAUTH Authentication required."),
-		"Send{Args:[AUTH secret]}", "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group]}",
-		"Send{Args:[REPLCONF version 9.1.0]}")
+		"Send{Args:[AUTH secret]}", "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}",
+		"Send{Args:[REPLCONF version 9.1.0 capa kvorum-identity]}")
 	b.step(line("-WRONGPASS no"), "Hangup{}")
 	b.pass(1000, "Dial{Host:m Port:1}")
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
@@ -530,7 +530,7 @@ func TestFailoverByHand(t *testing.T) {
 	b.actions()
 	b.step(repl.Ack{Peer: 1, Offset: 50, Synced: -1}, "AcksChanged{}", "RoleChanged{Replica:true}", "Dial{Host:1.2.3.4 Port:1}")
 	b.step(repl.LinkUp{}, "Send{Args:[PING]}")
-	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-identity capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0]}")
+	b.step(line("+PONG"), "Send{Args:[REPLCONF listening-port 6379]}", "Send{Args:[REPLCONF capa eof capa psync2 capa kvorum capa kvorum-no-group]}", "Send{Args:[REPLCONF version 9.1.0 capa kvorum-identity]}")
 	b.step(line("+OK"))
 	b.step(line("-ERR Unrecognized REPLCONF option: version"))
 	b.step(line("+OK"), "Send{Args:[PSYNC "+id+" 51 FAILOVER]}")
