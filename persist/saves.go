@@ -223,6 +223,7 @@ func (s *Saves) writeRDB(prefix string, form *rdb.Form, all rdbfile.Walk, o rdbf
 	if prefix != savedTemp { // no start loads a copy
 		return install()
 	}
+	s.aof.markCurrent() // before the rename, so that no crash leaves a complete AOF that looks older than the snapshot
 	return s.recorder.replace(datadir.File{Place: datadir.Place{Dir: set.Dir, Name: set.File}, Generation: s.generation}, temp, install)
 }
 

@@ -239,7 +239,7 @@ func (in *inspection) looksOlder() bool {
 	if _, last := ends(in.fs, in.aof.Place); path.Base(last) != d.Filename && !strings.HasSuffix(last, ".incr.aof") {
 		return true
 	}
-	touchedNs := timesOf(in.fs, d.Path(d.ManifestName())).modifiedNs // earlier versions touch it after each snapshot while the AOF is on
+	touchedNs := timesOf(in.fs, d.Path(d.ManifestName())).modifiedNs // a server touches it after each snapshot while the AOF is on
 	return in.rdb.Stamp.ModifiedNs > max(touchedNs, Modified(in.fs, in.aof.Place).UnixNano())
 }
 
