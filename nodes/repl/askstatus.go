@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
@@ -62,20 +63,22 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 	})
 }
 
-// hasSucceeded reports whether a server is a master that has continued the stream of a replication ID; false if it does not tell.
-func (r *Node) hasSucceeded(host string, port int, id string) bool {
+// hasSucceeded reports whether a server is or follows a new master that has continued this server's stream, and has all that the record
+// knows of it; false if it does not tell.
+func (r *Node) hasSucceeded(host string, port int, last lineage.Position) bool {
 	other, err := r.Connect(context.Background(), host, port, askTimeout, false)
 	if err != nil {
 		return false
 	}
 	defer other.Close()
 	s, _ := client.AskStatus(other.Do, "replication") // after an error it has no role
-	if s.Role != nodeinfo.Master {
+	if s.Role != nodeinfo.Master && !s.Link.Up {
 		return false
 	}
 	reply, _ := other.Do("REPLCONF", "capa", rules.CapaIdentity) // without a reply INFO counts
 	if p, ok := rules.IntroducedPosition("+" + string(reply.Str)); ok {
 		s.Position = p
 	}
-	return s.Position.Continues(id)
+	reach, continues := s.Position.Reach(last.ID)
+	return continues && s.Position.ID != last.ID && reach >= last.Offset
 }

@@ -70,9 +70,9 @@ func (r *Node) Prepare() {
 		c.now.Role = nil
 		r.log.Noticef("The configured replicaof has changed, so this server forgets the role that it had after its last failover.")
 	case r.group.On(): // the group file has the role
-	case host != "" && r.hasSucceeded(host, port, c.last.Position.ID):
+	case role.Master == "" && r.hasSucceeded(host, port, c.last.Position):
 		c.now.Role = nil
-		r.log.Noticef("%s has been promoted again, so this server is its replica, as configured.", c.configured)
+		r.log.Noticef("Another server has been promoted since, so this one is a replica of %s again, as configured.", c.configured)
 	default:
 		c.master = role.Master
 		r.resumeRole(role.Master)

@@ -83,7 +83,11 @@ func (c *comparison) putInPlace(path string) bool {
 	const slackNs = int64(time.Second) // for the steps of one save, or of one cp -a
 	file := timesOf(c.fs, path)
 	recordUntouched := c.times.modifiedNs == c.record.WrittenNs && c.times.changedNs < c.record.WrittenNs+slackNs
-	return recordUntouched && !file.linked && file.changedNs > max(c.times.changedNs, file.modifiedNs)+slackNs
+	ownNs := max(c.times.changedNs, file.modifiedNs) + slackNs
+	if last := &c.record.Replication; last.Stopped && len(last.Replicas) > 0 { // no save was under way, and a restore may follow at once
+		ownNs = c.times.changedNs
+	}
+	return recordUntouched && !file.linked && file.changedNs > ownNs
 }
 
 // compareEnd judges the last file of an AOF whose first file is unchanged.

@@ -5,7 +5,7 @@ import "kvorum/base/lineage"
 // Replication is what a server remembers of its place in replication.
 type Replication struct {
 	Identity lineage.Identity `json:"identity,omitzero"`
-	// Position has the replication IDs of the data in memory. Its offset counts only if Stopped is set.
+	// Position has the replication IDs of the data in memory. Its offset is only a lower bound unless Stopped is set.
 	Position lineage.Position `json:"position,omitzero"`
 	// Stopped says that the server has shut down in order, with or without saving.
 	Stopped bool `json:"stopped,omitempty"`

@@ -374,3 +374,26 @@ func TestTouchedSnapshotUndoesAFlush(t *testing.T) {
 	master.comeBack(t)
 	bothHave(t, master, replica, 10)
 }
+
+func TestRememberedMasterYieldsOnlyToASuccessor(t *testing.T) {
+	t.Parallel()
+	a, b := startPair(t, withRDB...)
+	a.addKeys(t, "early", 10, 10)
+	a.replies(t, "OK", "FAILOVER")
+	a.await(t, "master_link_status", "up")
+	a.replies(t, "OK", "REPLICAOF", "NO", "ONE")
+	b.await(t, "connected_slaves", "0")
+	b.addKeys(t, "late", 10, 10)
+	b.shutDown(t)
+	b.comeBack(t)
+	b.await(t, "role", "master")
+
+	c := startNode(t, peer.StartKvorum)
+	c.follow(t, b.port)
+	b.addKeys(t, "late", 10, 10)
+	noError(t, b.Kill())
+	c.replies(t, "OK", "REPLICAOF", "NO", "ONE")
+	a.follow(t, c.port)
+	b.comeBack(t)
+	bothHave(t, c, b, 20)
+}
