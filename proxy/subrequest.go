@@ -185,7 +185,7 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 		problem, why = errGone, backend.NotRefused
 	case k.Ready():
 		return k, nil, backend.NotRefused
-	case k.Refusal != nil && (k.Kind.Login != nil || k.Kind.DB != 0):
+	case k.RefusesKind():
 		problem, why = k.Refusal, backend.NotRefused
 	case k.Broken():
 		problem, why = k.Ending, backend.Unable

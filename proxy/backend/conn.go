@@ -128,13 +128,11 @@ func (k *Conn) unreachable(why string) {
 	if text := g.Settings.Dialect.PoolPasswordError; text != "" && wire.IsWrongPassword(k.Refusal) {
 		reply = []byte(text)
 	}
-	hidden := k.hidesNodeID(k.Refusal)
-	loading := hidden && isLoading(k.Refusal)
+	loading := k.hidesNodeID(k.Refusal) && isLoading(k.Refusal)
 	if loading { // clients know this error, and try again
 		reply = k.Refusal
 	}
-	ordinary := k.Kind.Login == nil && k.Kind.DB == 0 // a server may refuse one user or database, and work for others
-	if k.Refusal == nil || hidden || ordinary {
+	if !k.RefusesKind() {
 		if a.reply == nil {
 			g.Loop.Log.Warningf("Pool %s: no connection to server %s: %s", g.Settings.Pool, p.Server.Title, why)
 		}
@@ -149,6 +147,12 @@ func (k *Conn) unreachable(why string) {
 		g.owner.Rejected(k)
 	}
 	k.end(reply)
+}
+
+// RefusesKind reports whether the server has refused this connection's user or database, and may work for others.
+func (k *Conn) RefusesKind() bool {
+	particular := k.Kind.Login != nil || k.Kind.DB != 0
+	return k.Refusal != nil && particular && !k.hidesNodeID(k.Refusal)
 }
 
 // closedByServer is why a connection has ended that the proxy has not closed. Programs look for twemproxy's words.

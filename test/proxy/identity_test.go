@@ -19,7 +19,7 @@ func TestUsersOfTheServersDoNotWriteToAnotherServer(t *testing.T) {
 	c.Await(write, "OK")
 	must(t, dead.Kill())
 	must(t, dead.StartAgainWith("--cluster-enabled", "no"))
-	c.Await(write, "cluster support disabled")
+	c.Await(write, "it refuses the proxy: ERR This instance has cluster support disabled")
 	if dead.Must("DBSIZE").Int != 0 {
 		t.Error("the other server has the key")
 	}
