@@ -44,6 +44,8 @@ type Pass interface {
 	// Rest lets others have the processor if it is their turn. It is called outside of
 	// slices, every few microseconds of work that needs none.
 	Rest()
+	// Refusal returns the error of a read that may not look its key up again, "" if it may. It is called in a slice.
+	Refusal() string
 	Close()
 }
 
@@ -58,6 +60,9 @@ func (NoPass) Leave() {}
 
 // Rest does nothing.
 func (NoPass) Rest() {}
+
+// Refusal returns "".
+func (NoPass) Refusal() string { return "" }
 
 // Close does nothing.
 func (NoPass) Close() {}

@@ -48,7 +48,7 @@ func (wq *waiterQueue) wait(s *command.Session) {
 // serve serves those who wait for keys that the running command has changed.
 // The shards of keys are locked, or all are.
 func (wq *waiterQueue) serve(keys []keyspace.Key) {
-	if !wq.e.KS.Waits() || wq.w.unusual&halted != 0 {
+	if !wq.e.KS.Waits() || (wq.w.unusual&stopReads != 0 && admit(wq.w.unusual, 0, unblocked) == mustWait) {
 		return
 	}
 	for again := true; again; {
@@ -165,6 +165,9 @@ func (wq *waiterQueue) serveOne(b *command.Waiter) (served, short bool, againMs 
 	if away == route.Wait {
 		return false, true, 0
 	}
+	if away == "" { // the callers have ruled out that it must wait
+		away = wq.w.admission.errorOf(wq.w.admission.decide(unblocked, &b.Copy, b.Spec, b.Spec.Flags, 0), b.Spec)
+	}
 	c := &wq.w.ctx
 	saved, out := *c, wq.w.out.Writer
 	wq.w.out.Writer = resp.Writer{Proto: b.Copy.Proto} // the reply is handed over in one piece
@@ -213,12 +216,11 @@ func PutOff(b *command.Waiter, nowMs int64) { b.AgainMs = nowMs + againPauseMs }
 // has caused this write, so it is put off while clients may not write. The caller is on the session's loop,
 // whose worker this is, and in no batch.
 func (w *Worker) ServeAgain(b *command.Waiter) {
-	const forbidding = halted | readOnly | stale | fewReplicas | loading | noWrites | slowScript | standby
 	w.time.readSoon()
 	w.begin()
 	defer w.end()
 	PutOff(b, max(w.ctx.Now, b.AgainMs))
-	if w.unusual&forbidding != 0 || w.e.Frozen() {
+	if w.admission.decide(retried, &b.Copy, b.Spec, b.Spec.Flags|command.Write, slotsFrozen.when(w.e.Frozen())) != mayRun {
 		return
 	}
 	w.locks.lock(b.Keys)

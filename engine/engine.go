@@ -215,6 +215,7 @@ func (w *Worker) EndSession(s *command.Session) {
 	s.LeaveUser()
 	if s.Abandon != nil {
 		s.Abandon()
+		w.e.KS.Pins.Recheck() // the command may be postponed
 	}
 	if s.Import != nil {
 		s.Import.Ended()

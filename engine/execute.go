@@ -5,7 +5,6 @@ import (
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
-	"kvorum/engine/tally"
 )
 
 // execute runs one request: checks, locks, handler, feed, counts. spec is nil
@@ -66,6 +65,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 			return
 		}
 		s.Ran |= dataFlags(s, spec, flags) & counted
+		w.admission.permit = permit{w.unusual, flags}
 		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
 			failed, ran = w.scripting.runConfined(s, spec, args, keys)
 		} else {
@@ -73,6 +73,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		}
 	case command.Transaction:
 		s.Ran |= dataFlags(s, spec, flags)
+		w.admission.permit = permit{w.unusual, flags}
 		failed, ran = w.transaction.exec(s, spec, args)
 	default:
 		failed, ran = w.runLocked(s, spec, args, keys)
@@ -88,18 +89,6 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	}
 	w.account(s, spec, args, failed)
 	w.out.Proto = s.Proto
-}
-
-// admission decides whether a command may run, and replies why not. Its methods are in this
-// file, in denied.go (the server's state) and in unusual.go (pauses).
-type admission struct {
-	*conditions
-	e        *Engine
-	ctx      *command.Ctx
-	out      *output
-	totals   *tally.Worker
-	recorder *recorder
-	route    *routing
 }
 
 // guarded refuses a command that the row keeps from the client, and reports

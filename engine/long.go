@@ -325,7 +325,7 @@ func (o *offLoop) giveSlot() {
 }
 
 // lockPinned begins the first slice of a long command, with its keys pinned. Until then nothing has kept the keys, their slot or the role
-// of the server as they were on the loop, so each try judges the command again. refusal is the error of one that is denied
+// of the server as they were on the loop, so each try admits the command again. refusal is the error of one that is denied
 // or redirected by now: then it has not begun anything.
 func (o *offLoop) lockPinned(write bool) (refusal string) {
 	ks := o.e.KS
@@ -339,7 +339,7 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 		if write {
 			o.held = o.w.locks.lockMore(o.keys)
 		}
-		refusal = o.judge(write)
+		refusal = o.readmit()
 		pinned := refusal == "" && ks.Pins.TryAdd(o.keys, write)
 		if pinned && pinWait == nil {
 			return ""
@@ -366,21 +366,21 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 	}
 }
 
-// judge returns the error of a command that may not begin now, route.Wait if it has to wait for the handover of its slot or for
-// the end of CLIENT PAUSE, or "". Its keys are locked.
-func (o *offLoop) judge(write bool) string {
-	if o.sess.Flags&command.Internal != 0 {
-		return ""
+// errAbandoned is the reply, which nobody reads, of a command whose client has left while it was postponed.
+const errAbandoned = "-ERR The client has disconnected"
+
+// readmit routes and admits the command again. It returns its error, route.Wait if it has to wait, or "". Its keys are locked.
+func (o *offLoop) readmit() string {
+	text := o.w.route.again(&o.sess, o.spec, o.args, o.keys)
+	if text == "" {
+		v := o.w.admission.decide(resumed, &o.sess, o.spec, o.spec.Flags, 0)
+		text = o.w.admission.errorOf(v, o.spec)
+		if v == mustWait {
+			text = route.Wait
+		}
 	}
-	if text := o.w.route.again(&o.sess, o.spec, o.args, o.keys); text != "" {
-		return text
-	}
-	if !write || o.w.unusual == 0 {
-		return ""
-	}
-	text := o.w.admission.denial(&o.sess, o.spec, o.spec.Flags)
-	if text == "" && o.w.unusual&halted != 0 {
-		return route.Wait
+	if text == route.Wait && o.abandoned.Load() {
+		return errAbandoned // a shutdown does not wait for the end of an election
 	}
 	return text
 }

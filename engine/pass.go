@@ -58,6 +58,9 @@ func (p *pass) Rest() {
 	}
 }
 
+// Refusal implements command.Pass.
+func (p *pass) Refusal() string { return fixedErrors[admit(p.e.unusual.Load(), usesData, rereading)] }
+
 func (p *pass) takeSlot() {
 	p.e.long.takeSlot()
 	p.slot, p.slotEnds = true, p.e.clock.Ticks()+p.e.clock.NsToTicks(longSliceNs)

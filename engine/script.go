@@ -100,7 +100,7 @@ func (sc *scripting) runFunction(c *command.Ctx, f *script.Function, keys, args 
 // run runs a program for a handler: program writes its reply.
 func (sc *scripting) run(c *command.Ctx, name string, declared script.Flags, readOnly bool, program func(reply *resp.Writer) script.Outcome) {
 	w, s, spec, request := sc.w, c.Sess, c.Spec, c.Args
-	if text := sc.refusal(s, declared, readOnly); text != "" {
+	if text := sc.refusal(s, spec, declared, readOnly); text != "" {
 		c.Err(text)
 		return
 	}
@@ -271,25 +271,11 @@ func (sc *scripting) forbidden(spec *command.Spec, args [][]byte) string {
 	if text, _ := w.admission.refusal(s, spec, args, sc.keys, sc.spec, inScript); text != "" {
 		return "-ERR ACL failure in script: " + text
 	}
-	writes := spec.Flags&(command.Write|command.MayReplicate|command.Relays) != 0
-	if writes && sc.readOnly {
-		return errScriptReadOnly
-	}
-	if s.Flags&command.Internal != 0 {
-		return ""
-	}
-	if w.unusual&(roles|loading|noWrites|older) != 0 {
-		if text := w.admission.denial(s, spec, spec.Flags); text == errMasterDown {
-			return errScriptStale
-		} else if text != "" && !(sc.calledWrite && (text == errNoReplicas || w.unusual&noWrites != 0)) {
-			return text
-		}
-	}
-	// Once a script has called a command that writes, it goes on: half of its work would be worse than too much.
-	if spec.Flags&command.DenyOOM != 0 && w.keeper.Limited() && w.keeper.WasFull(args) && !sc.calledWrite && sc.flags&script.AllowOOM == 0 {
-		return errOOM
-	}
-	return ""
+	full := spec.Flags&command.DenyOOM != 0 && w.keeper.Limited() && w.keeper.WasFull(args)
+	more := breaksReadOnly.when(sc.readOnly && spec.Flags&mayPropagate != 0) |
+		scriptHasWrite.when(sc.calledWrite) |
+		outOfMemory.when(full && sc.flags&script.AllowOOM == 0)
+	return w.admission.errorOf(w.admission.decide(scriptCalls, s, spec, spec.Flags, more), spec)
 }
 
 // Log implements script.Host.

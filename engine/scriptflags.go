@@ -30,6 +30,11 @@ func (sc *scripting) flagsOf(s *command.Session, spec *command.Spec, args [][]by
 			declared = f.Flags
 		}
 	}
+	return declaredFlags(spec, declared)
+}
+
+// declaredFlags returns the flags of a command that runs a script with these flags.
+func declaredFlags(spec *command.Spec, declared script.Flags) command.Flags {
 	if declared&script.Declared == 0 {
 		return spec.Flags
 	}
@@ -59,6 +64,7 @@ func (sc *scripting) useFunctions() {
 // Errors of scripts that may not run, when that is known only as they begin.
 const (
 	errScriptMasterDown = "-MASTERDOWN Link with MASTER is down, replica-serve-stale-data is set to 'no' and 'allow-stale' flag is not set on the script."
+	errScriptCluster    = "-ERR Can not run script on cluster, 'no-cluster' flag is set."
 	errScriptReplica    = "-READONLY Can not run script with write flag on readonly replica"
 	errScriptOOM        = "-OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 	errScriptUnsaved    = "-MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " + errScriptBlocked
@@ -70,39 +76,14 @@ const (
 // refusal returns why a script that begins now may not run, "" if it may. Usually flagsOf has found that
 // out before, and the client has got the error of any command that writes; here end scripts that were
 // queued in a transaction before the server knew them, or before its state changed.
-func (sc *scripting) refusal(s *command.Session, declared script.Flags, onlyReads bool) string {
-	unusual := sc.w.unusual
-	if s.Flags&command.Internal != 0 {
-		return ""
+func (sc *scripting) refusal(s *command.Session, spec *command.Spec, declared script.Flags, onlyReads bool) string {
+	w, more := sc.w, noShebang
+	if declared&script.Declared != 0 {
+		more = needsNoCluster.when(declared&script.NoCluster != 0 && w.route.View != nil) |
+			breaksReadOnly.when(declared&script.NoWrites == 0 && onlyReads) |
+			outOfMemory.when(declared&script.AllowOOM == 0 && w.keeper.Limited() && w.keeper.WasFull(nil))
 	}
-	if declared&script.Declared == 0 {
-		if unusual&stale != 0 {
-			return errMasterDown
-		}
-		return ""
-	}
-	if declared&script.NoCluster != 0 && sc.w.route.View != nil {
-		return "-ERR Can not run script on cluster, 'no-cluster' flag is set."
-	}
-	if unusual&stale != 0 && declared&script.AllowStale == 0 {
-		return errScriptMasterDown
-	}
-	if declared&script.NoWrites == 0 {
-		switch {
-		case unusual&readOnly != 0:
-			return errScriptReplica
-		case unusual&noWrites != 0:
-			return scriptMisconf(*sc.e.noWrite.Load())
-		case onlyReads:
-			return errScriptWrites
-		case unusual&fewReplicas != 0:
-			return errNoReplicas
-		}
-	}
-	if declared&script.AllowOOM == 0 && sc.w.keeper.Limited() && sc.w.keeper.WasFull(nil) {
-		return errScriptOOM
-	}
-	return ""
+	return w.admission.errorOf(w.admission.decide(scriptBegins, s, spec, declaredFlags(spec, declared), more), spec)
 }
 
 // scriptMisconf returns the error of a script for the one that other commands get because the disk

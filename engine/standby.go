@@ -24,6 +24,7 @@ func (e *Engine) SetStandby(s Standby) {
 	}
 	e.unusual.Or(bits)
 	e.unusual.And(^(standby &^ bits))
+	e.KS.Pins.Recheck() // long commands wait for an election, too
 }
 
 // SetSoleMember says whether the server is a master that is the only member of its group. Anywhere.
@@ -65,22 +66,6 @@ func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) comm
 		flags |= command.Write
 	}
 	return flags & (command.Write | command.ReadOnly | command.Shows)
-}
-
-// standsBy refuses or postpones a request because of the Standby, and reports whether it did.
-func (ad *admission) standsBy(s *command.Session, spec *command.Spec, flags command.Flags) bool {
-	if v := ad.route.View; v != nil && v.Replica || ad.unusual&loading != 0 || ad.promisesNothing(s, spec) {
-		return false
-	}
-	if dataFlags(s, spec, flags) == 0 && (ad.unusual&deserted == 0 || spec.Name != "ping" || !s.IsSentinel()) {
-		return false
-	}
-	if s.LastCmd = spec; ad.unusual&unconfirmed != 0 {
-		ad.refuse(s, spec, *ad.e.refusal.Load())
-	} else {
-		s.Flags |= command.Postponed
-	}
-	return true
 }
 
 // groupAllowsStale reports whether min-sync-replicas exempts a request from replica-serve-stale-data no.

@@ -136,7 +136,7 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 
 // run runs a transaction under the locks of all keys that its commands name and that the
 // client watches, or alone if one of its commands has to be. It reports whether it did: not, when
-// the transaction has to wait for long commands, or was refused because of a script.
+// the transaction has to wait, or was refused.
 func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.Txn) bool {
 	alone := false
 	tx.keys, tx.ends = slices.Grow(tx.keys[:0], max(len(txn.Queue), txn.Args-2*len(txn.Queue))), slices.Grow(tx.ends[:0], len(txn.Queue))
@@ -171,6 +171,10 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	if tx.w.route.gone(s, exec, nil, tx.keys[:named]) {
 		tx.unlock(alone)
 		return s.Flags&command.Postponed == 0
+	}
+	if alone && tx.w.admission.revokes(s, exec, nil) {
+		tx.unlock(alone)
+		return false
 	}
 	s.Txn = nil
 	tx.runCommands(s, txn)

@@ -38,8 +38,6 @@ const (
 	roles   = replica | readOnly | ownWrites | stale | keepsAll | fewReplicas
 )
 
-const errMonitorKeys = "-ERR Replica can't interact with the keyspace"
-
 // Pause postpones commands that may write, or all commands, until a Unix time in
 // milliseconds. A pause that is in force at nowMs is prolonged and extended, never
 // cut. The world stands still. Meanwhile expired keys stay, unseen, and nothing
@@ -82,7 +80,11 @@ func (e *Engine) HoldReads(on bool) (released bool) {
 		e.unusual.Or(outdated)
 		return false
 	}
-	return e.unusual.Load()&outdated != 0 && e.unusual.And(^outdated)&outdated != 0
+	released = e.unusual.Load()&outdated != 0 && e.unusual.And(^outdated)&outdated != 0
+	if released {
+		e.KS.Pins.Recheck()
+	}
+	return released
 }
 
 // Thaw ends Freeze, FreezeAsMaster and HoldReads. Postponed requests have to be served again.
@@ -138,79 +140,6 @@ func (w *Worker) look() {
 	w.ctx.KeepExpired = w.unusual&(halted|replica|loading|slowScript|importing) != 0
 	w.keeper.SetIdle(w.unusual&(halted|loading|keepsAll|slowScript) != 0)
 	w.tracker.observeLater(w.unusual&tracked != 0)
-}
-
-// forbids deals with what forbids a command now: it reports whether it is refused
-// or postponed. flags are those of the request.
-func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
-	const writes = command.Write | command.MayReplicate | command.Relays
-	switch {
-	case s.Import != nil:
-		return ad.forbidsImport(s, spec, args)
-	case s.Flags&command.Internal != 0:
-		return false
-	case s.Flags&(command.Monitor|command.Replica) != 0:
-		// To Redis a monitor is a sort of replica: never paused, without access to keys.
-		if flags&(writes|command.ReadOnly) == 0 {
-			return false
-		}
-		s.LastCmd = spec
-		ad.refuse(s, spec, errMonitorKeys)
-		return true
-	case ad.unusual&standby != 0 && ad.standsBy(s, spec, flags):
-		return true
-	case ad.unusual&(frozen|recovering) == frozen|recovering && !deaf(s, spec) && ad.mustWait(s, spec, flags):
-		// The request is postponed below, before the role of the moment can deny it.
-	case ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.redirected(s, spec, flags):
-		return true
-	case ad.unusual&(roles|loading|noWrites|slowScript|older) != 0 && ad.denied(s, spec, flags):
-		return true
-	case ad.unusual&halted == 0, deaf(s, spec), ad.unusual&pausedAll == 0 && !ad.mustWait(s, spec, flags):
-		return false
-	}
-	s.Flags |= command.Postponed
-	s.LastCmd = spec
-	return true
-}
-
-// forbidsImport does what forbids does for the connection that brings the keys of slots. Its writes are new to this node, unlike those
-// of a log or a master, so CLIENT PAUSE and compatible-with hold for them. An error ends the migration. The requests of the cutover
-// wait for the end of a pause, too: they make keys visible here, and have the source delete its own. Only the last one is refused
-// instead, because the source's clients wait for its answer.
-func (ad *admission) forbidsImport(s *command.Session, spec *command.Spec, args [][]byte) bool {
-	text := ad.tooNew(spec)
-	if ad.unusual&paused != 0 && spec.Name == "syncslots" && len(args) > 2 && string(args[2]) == "TAKE" {
-		text = "ERR The target is paused by CLIENT PAUSE"
-	}
-	if text != "" {
-		s.LastCmd = spec
-		ad.refuse(s, spec, text)
-		return true
-	}
-	if ad.unusual&paused == 0 {
-		return false
-	}
-	s.Flags |= command.Postponed
-	s.LastCmd = spec
-	return true
-}
-
-// mustWait reports whether a request waits for the end of CLIENT PAUSE WRITE or of Freeze, because it may write. Messages
-// wait, too, as in Redis, but during Freeze only if they make the stream longer.
-func (ad *admission) mustWait(s *command.Session, spec *command.Spec, flags command.Flags) bool {
-	if spec.Mode == command.Transaction && s.Txn != nil {
-		flags |= s.Txn.Flags
-	}
-	if ad.unusual&outdated != 0 && dataFlags(s, spec, flags) != 0 {
-		return true
-	}
-	return flags&(command.Write|command.MayReplicate) != 0 || flags&command.Relays != 0 && (ad.unusual&paused != 0 || ad.relaysMessages())
-}
-
-// relaysMessages reports whether messages are in the stream. They are not in a cluster, whose nodes tell each other, nor
-// as long as no replica has come.
-func (ad *admission) relaysMessages() bool {
-	return ad.route.View == nil && ad.recorder.on && !ad.e.Feed.DropsMessages()
 }
 
 // tell tells the monitors of the command that has just been executed, also by the link to

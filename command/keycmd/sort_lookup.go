@@ -75,8 +75,8 @@ type sortTask struct {
 	out     *resp.Writer // writer of the reply
 	key     keyspace.Key
 	sess    *command.Session
-	cluster bool // the source may be migrated
-	missing bool // the source did not exist any more
+	cluster bool   // the source may be migrated
+	refusal string // error in place of an empty result, if the source does not exist any more
 	watcher keyspace.Watcher
 	views   keyspace.Views // of compressed values, while their shard is locked
 
@@ -117,9 +117,9 @@ func (t *sortTask) run(w *resp.Writer) {
 		w.Err(command.ErrWrongType)
 		return
 	}
-	if t.missing && t.cluster {
+	if t.refusal != "" {
 		t.sess.Unfinished.Refused = true
-		w.Err(errSortMoved) // the next try is routed anew
+		w.Err(t.refusal)
 		return
 	}
 	ok := t.arrange(t)
@@ -173,9 +173,13 @@ func (t *sortTask) loadSlices(slice int) (done, ok bool) {
 			return false, false
 		case at == 0 && t.watcher.Len() == 0:
 			if !e.OK() || e.Expired(t.now) {
+				t.refusal = t.pass.Refusal()
+				if t.refusal == "" && t.cluster {
+					t.refusal = errSortMoved // the next try is routed anew
+				}
 				t.unlock()
 				t.forget()
-				t.from, t.to, t.missing = 0, 0, true
+				t.from, t.to = 0, 0
 				return true, true
 			}
 			if !sortable(e) {

@@ -1,0 +1,188 @@
+package engine
+
+import (
+	"fmt"
+
+	"kvorum/command"
+	"kvorum/engine/tally"
+)
+
+// admission collects the facts for admit, and carries its verdicts out.
+type admission struct {
+	*conditions
+	e        *Engine
+	ctx      *command.Ctx
+	out      *output
+	totals   *tally.Worker
+	recorder *recorder
+	route    *routing
+
+	permit   permit // of the running request, if it may have to wait for the gate
+	redirect string // error for the last request that was redirectable
+}
+
+// permit says how a request was admitted. It expires when the state changes before the request starts.
+type permit struct {
+	state uint32
+	flags command.Flags
+}
+
+// forbids rejects or postpones a request that may not run as it arrives, and reports whether it did. flags are those of the request.
+func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
+	if s.Replays() || ad.isOrdinary(s, spec, flags) {
+		return false
+	}
+	cutover := spec.Name == "syncslots" && len(args) > 2 && string(args[2]) == "TAKE"
+	v := ad.decide(arrived, s, spec, flags, takesSlots.when(cutover))
+	if v == mayRun {
+		return false
+	}
+
+	s.LastCmd = spec
+	switch {
+	case v == mustWait:
+		s.Flags |= command.Postponed
+	case v == rejectRedirect && spec.Mode == command.Transaction:
+		ad.abort(s, ad.redirect)
+		ad.reply(spec, ad.redirect)
+	default:
+		s.Misdirected = s.Misdirected || v == rejectReadOnly
+		ad.refuse(s, spec, ad.errorOf(v, spec))
+	}
+	return true
+}
+
+// revokes is forbids for a request that has waited for the gate. Whoever had it before may have paused or demoted the server.
+func (ad *admission) revokes(s *command.Session, spec *command.Spec, args [][]byte) bool {
+	return ad.unusual != ad.permit.state && ad.forbids(s, spec, ad.permit.flags, args)
+}
+
+// decide returns the verdict on a request with these flags. more are the facts that only the caller knows.
+func (ad *admission) decide(at phase, s *command.Session, spec *command.Spec, flags command.Flags, more facts) verdict {
+	if more&rareFacts == 0 && ad.isOrdinary(s, spec, flags) {
+		return mayRun
+	}
+	return admit(ad.unusual, ad.factsOf(s, spec, flags)|more, at)
+}
+
+// isOrdinary is the fast path: it reports that no rule can stop a request. See rareFacts.
+func (ad *admission) isOrdinary(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	stop := stopReads
+	if flags&command.Write != 0 || spec.Mode == command.Transaction {
+		stop = stopWrites
+	}
+	if s.Flags&command.TakesRedirect != 0 {
+		stop |= replica
+	}
+	if spec.Came > ad.settings.CompatibleWith {
+		stop |= older
+	}
+	return ad.unusual&stop == 0 && s.Flags&(command.Monitor|command.Replica) == 0
+}
+
+// when returns f if they hold, and else no facts.
+func (f facts) when(hold bool) facts {
+	if hold {
+		return f
+	}
+	return 0
+}
+
+// mayPropagate are the flags of commands that can reach replicas.
+const mayPropagate = command.Write | command.MayReplicate | command.Relays
+
+// factsOf describes a request with these flags.
+func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags command.Flags) facts {
+	some, every := flags, flags // flags that some command of the request has, and that every one has
+	if spec.Mode == command.Transaction && s.Txn != nil {
+		some, every = some|s.Txn.Flags, every&^s.Txn.Lacks
+	}
+	ping, message := spec.Name == "ping", some&command.Relays != 0
+	clusterReplica := ad.route.View != nil && ad.route.View.Replica
+
+	return fromServer.when(s.Flags&command.Internal != 0 || s.Import != nil) |
+		fromMigration.when(s.Import != nil) |
+		fromMonitor.when(s.Flags&(command.Monitor|command.Replica) != 0) |
+		fromSubscriber.when(deaf(s, spec)) |
+		redirectable.when(ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.findRedirect(s, some)) |
+		isWrite.when(some&command.Write != 0) |
+		propagates.when(some&(command.Write|command.MayReplicate) != 0 || (message && ad.relaysMessages())) |
+		publishes.when(message) |
+		usesKeyspace.when(flags&(mayPropagate|command.ReadOnly) != 0) |
+		usesData.when(dataFlags(s, spec, flags) != 0) |
+		isPing.when(ping) |
+		sentinelPing.when(ping && s.IsSentinel()) |
+		tooNew.when(ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith) |
+		allowsStale.when(every&command.Stale != 0) |
+		allowsLoading.when(every&command.Loading != 0) |
+		allowsBusy.when(every&command.AllowBusy != 0) |
+		staleInGroup.when(ad.unusual&stale != 0 && ad.groupAllowsStale(s, spec)) |
+		outsideStandby.when(clusterReplica || ad.promisesNothing(s, spec))
+}
+
+// relaysMessages reports whether messages are in the stream. They are not in a cluster, whose nodes tell each other, nor
+// as long as no replica has come.
+func (ad *admission) relaysMessages() bool {
+	return ad.route.View == nil && ad.recorder.on && !ad.e.Feed.DropsMessages()
+}
+
+// findRedirect reports whether a replica can send a request with these flags to its master, and sets redirect. After READONLY only
+// writes are sent there.
+//
+// COMPAT: client-redirect: Valkey also redirects clients that are blocked when their master is demoted.
+func (ad *admission) findRedirect(s *command.Session, flags command.Flags) bool {
+	redirected := command.Write | command.ReadOnly
+	if s.Flags&command.ReadsReplica != 0 {
+		redirected = command.Write
+	}
+	if flags&redirected == 0 || ad.route.View != nil || ad.e.hooks.Host == nil {
+		return false
+	}
+	master := ad.e.hooks.Host.Repl.Role()
+	if !master.Replica || master.Host == "" || master.Port == 0 { // a member of a group may not know its master
+		return false
+	}
+	ad.redirect = fmt.Sprintf("-REDIRECT %s:%d", master.Host, master.Port)
+	return true
+}
+
+// fixedErrors are the errors of the verdicts whose text is always the same.
+var fixedErrors = [verdictCount]string{
+	rejectMonitor:          "-ERR Replica can't interact with the keyspace",
+	rejectTargetPaused:     "ERR The target is paused by CLIENT PAUSE",
+	rejectNoReplicas:       errNoReplicas,
+	rejectReadOnly:         errReadOnly,
+	rejectMasterDown:       errMasterDown,
+	rejectLoading:          errLoading,
+	rejectOOM:              errOOM,
+	rejectScriptCluster:    errScriptCluster,
+	rejectScriptMasterDown: errScriptMasterDown,
+	rejectScriptReplica:    errScriptReplica,
+	rejectScriptWrites:     errScriptWrites,
+	rejectScriptOOM:        errScriptOOM,
+	rejectCallReadOnly:     errScriptReadOnly,
+	rejectCallStale:        errScriptStale,
+}
+
+// errorOf returns the error for the verdict that decide has just returned, "" if the command is not rejected.
+func (ad *admission) errorOf(v verdict, spec *command.Spec) string {
+	switch v {
+	case rejectStandby:
+		return *ad.e.refusal.Load()
+	case rejectRedirect:
+		return ad.redirect
+	case rejectDisk:
+		return *ad.e.noWrite.Load()
+	case rejectScriptDisk:
+		return scriptMisconf(*ad.e.noWrite.Load())
+	case rejectBusy:
+		return ad.e.busyText()
+	case rejectTooNew:
+		server := "Redis"
+		if spec.OfValkey {
+			server = "Valkey"
+		}
+		return command.ErrNewer(command.AsciiUpper([]byte(spec.FullName())), server, spec.Came, ad.settings.CompatibleWith)
+	}
+	return fixedErrors[v]
+}
