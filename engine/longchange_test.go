@@ -122,6 +122,8 @@ var longChanges = []struct{ kind, line string }{
 	{"list", "SORT KEY ALPHA DESC STORE OTHER"}, {"set", "SORT KEY ALPHA STORE OTHER"},
 	{"json", "COPY KEY OTHER"}, {"json", "JSON.NUMINCRBY KEY $..n 2"}, {"json", "JSON.DEL KEY $[::2]"}, {"json", "JSON.ARRPOP KEY $..a 0"},
 	{"json", `JSON.MERGE KEY $[*] {"n":null,"m":1}`}, {"json", "JSON.CLEAR KEY $[*].a"}, {"json", "JSON.SET KEY $[?(@.n==1)].n 7"},
+	{"json", "JSON.MSET KEY $[*].n 7 OTHER $ [1] KEY $[*].a[0] 8"}, {"json", `JSON.MSET KEY $[*].n 7 KEY $ [{"a":1},2] KEY $[*].a 8 KEY $[9] 0`},
+	{"json", "JSON.MSET KEY $[0].n 7 KEY $ [1,2] KEY $[*] 8"},
 }
 
 // A command that changes a large value does and tells in slices what it does and tells in
@@ -466,13 +468,13 @@ func TestALongChangeBesideAnEncoderThatHangs(t *testing.T) {
 	}
 }
 
-// Each deletion moves up the rest of its array, so even a few of them are long work in a large one.
-func TestDeletionsInALargeJSONArrayAreALongCommand(t *testing.T) {
+// A deletion does not move the rest of its array, so only many of them are long work.
+func TestManyDeletionsInALargeJSONArrayAreALongCommand(t *testing.T) {
 	b, _ := changeBed(t)
 	b.piece("JSON.SET", "k", "$", "["+strings.Repeat(`"some text",`, 200_000)+"null]")
 	b.e.SetLongFrom(4000)
-	finish, _ := b.try("JSON.DEL k $[0:100]")
-	if reply := finish(); reply != ":100\r\n" {
+	finish, _ := b.try("JSON.DEL k $[0:1000]")
+	if reply := finish(); reply != ":1000\r\n" {
 		t.Errorf("%q", reply)
 	}
 }

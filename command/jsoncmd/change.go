@@ -25,8 +25,6 @@ const (
 	// draftShare keeps small changes from copying a large document: only a change that takes as long as
 	// parsing 1/draftShare of the document gets a draft.
 	draftShare = 16
-	// shiftedPerEdit is how many bytes of an array move up by one element in the time of an edit.
-	shiftedPerEdit = 128 << 10
 	// matchBytes is about the heap that a write takes for each match, until the next garbage collections.
 	matchBytes = 600
 )

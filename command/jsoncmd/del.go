@@ -51,7 +51,7 @@ func (x *call) deleteMatches(path []byte) {
 		x.W.Int(0)
 		return
 	}
-	if !x.beginChange(len(matches)+x.shifts(matches), 0) {
+	if !x.beginChange(len(matches), 0) {
 		return
 	}
 	for _, m := range matches {
@@ -64,20 +64,6 @@ func (x *call) deleteMatches(path []byte) {
 		x.Effect(command.Removal(false), x.key.Bytes)
 	}
 	x.W.Int(int64(len(matches)))
-}
-
-// shifts returns the work, in edits, of moving up the elements after those that are deleted. One shift is quicker than any draft.
-func (x *call) shifts(matches []jsonpath.Match) (edits int) {
-	if x.doc.Value().Size() < shiftedPerEdit {
-		return 0
-	}
-	for _, m := range matches[1:] {
-		if last := len(m.Path) - 1; x.step() && m.Path[last].Name == nil {
-			array, _ := x.doc.Value().At(m.Path[:last])
-			edits += array.Size() / shiftedPerEdit
-		}
-	}
-	return edits
 }
 
 // isEmpty reports whether a container has no items.

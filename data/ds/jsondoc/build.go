@@ -13,6 +13,8 @@ type Editor struct {
 	buf     []byte
 	entries []entry  // of all nodes that are being built
 	hashes  []uint32 // of their members' names
+
+	testFanout int // if not 0, it replaces entriesMax, so that small documents have sections
 }
 
 // New stores a document in the arena a.
@@ -90,6 +92,7 @@ func (ed *Editor) readNode(t []byte, p int) (n node, end int) {
 
 	n = newNode(ed.arena, kind)
 	n.splice(ed.arena, 0, 0, ed.entries[entriesAt:]...)
+	ed.deepen(n)
 	if kind == Object {
 		x := n.fitIndex(ed.arena, n.count())
 		for position, hash := range ed.hashes[hashesAt:] {

@@ -134,23 +134,23 @@ func (r *cborReader) simple(info byte, arg uint64) {
 	case cborNull:
 		r.out = append(r.out, "null"...)
 	case cborHalf:
-		r.float(Float16.fromBits(arg), Float64)
+		r.float(Float16.fromBits(arg))
 	case cborSingle:
-		r.float(Float32.fromBits(arg), Float64)
+		r.float(Float32.fromBits(arg))
 	case cborDouble:
-		r.float(Float64.fromBits(arg), Float64)
+		r.float(Float64.fromBits(arg))
 	default:
 		r.bad = true
 	}
 }
 
-// float writes f with as many digits as identify it in the format pr.
-func (r *cborReader) float(f float64, pr Precision) {
+// float writes the exact value of f. A narrow format does not mean that it was rounded: Redis also chooses one that loses nothing.
+func (r *cborReader) float(f float64) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		r.out = append(r.out, "null"...)
 		return
 	}
-	r.out = AppendFloat(r.out, pr.shortest(f))
+	r.out = AppendFloat(r.out, f)
 }
 
 func (r *cborReader) typedArray(t typedArray) {
@@ -171,7 +171,7 @@ func (r *cborReader) typedArray(t typedArray) {
 		}
 		switch unused := 64 - 8*t.size; {
 		case t.float != nil:
-			r.float(t.float.fromBits(bits), *t.float)
+			r.float(t.float.fromBits(bits))
 		case t.signed:
 			r.out = strconv.AppendInt(r.out, int64(bits<<unused)>>unused, 10)
 		default:

@@ -14,8 +14,8 @@
 //	               └─ "done":true
 //
 // An element is found by a binary search over the runs, a member through the hash index of its node; then one
-// run is scanned. A change rewrites one run. If it adds or removes items, it also shifts the later entries of the
-// node, which has one entry per run. node.go has the layouts.
+// run is scanned. A change rewrites one run. The runs of a long container hang in a B-tree (section.go), so adding or
+// removing an item takes logarithmic time. node.go has the layouts.
 //
 // I1: all stored text is canonical, so the code that reads it checks nothing.
 // I2: a container that is stored as text has at most flatMax bytes, and so has a run of several items.

@@ -79,6 +79,33 @@ func (ed *Editor) Merge(d *Doc, path []Step, patch []byte) {
 	}
 }
 
+// MergeGrowth returns by how many bytes Merge makes the text of v longer, at least. It calls Pause for each member of the patch.
+func (ed *Editor) MergeGrowth(v Value, patch []byte) (growth int) {
+	if patch[0] != '{' {
+		return len(patch) - v.Size()
+	}
+	empty := Text([]byte("{}"))
+	if v.Kind() != Object {
+		growth, v = empty.Size()-v.Size(), empty
+	}
+	if v.Size() == empty.Size() {
+		growth-- // the first member needs no comma
+	}
+	for it := Text(patch).Items(); it.Next(); ed.pause() {
+		old, exists := v.Child(it.Step)
+		switch removes := it.Value.Kind() == Null; {
+		case removes && exists:
+			growth -= len(it.Name) + len(":,") + old.Size()
+		case removes:
+		case exists:
+			growth += ed.MergeGrowth(old, it.Value.text)
+		default:
+			growth += len(it.Name) + len(":,") + empty.Size() + ed.MergeGrowth(empty, it.Value.text)
+		}
+	}
+	return growth
+}
+
 func (ed *Editor) apply(d *Doc, path []Step, ch *change) {
 	ed.arena = mem.ArenaOf(d.Root)
 	if d.Tree {
@@ -97,12 +124,23 @@ func (ed *Editor) apply(d *Doc, path []Step, ch *change) {
 
 // descend changes what lies at the end of path in the item of n that step leads to.
 func (ed *Editor) descend(n node, step Step, path []Step, ch *change) {
-	i, v, ok := n.find(step)
+	position, v, ok := n.find(step)
 	if !ok {
 		invariants.Fail("jsondoc: node %#x has no item %s/%d", uint64(n), step.Name, step.Index)
 	}
-	run := n.entry(i).piece.Text()
+	ed.changeItem(n, position, v, path, ch)
+}
+
+// changeItem is descend for the item v at a position of n.
+func (ed *Editor) changeItem(n node, position int, v Value, path []Step, ch *change) {
+	i := n.locate(position)
+	e := n.entry(i)
+	run := e.piece.Text()
 	switch {
+	case e.child.isSection():
+		before := e.child.size()
+		ed.changeItem(e.child, position-n.start(i), v, path, ch)
+		ed.updateSection(n, i, before)
 	case v.node == 0:
 		ed.rewrite(n, i, ed.changedText(run, v.text, path, ch))
 	case len(path) == 0 && ch.kind == replaceValue:
@@ -115,6 +153,7 @@ func (ed *Editor) descend(n node, step Step, path []Step, ch *change) {
 		} else {
 			ed.changeNode(v.node, ch)
 		}
+		ed.deepen(v.node)
 		n.addBytes(v.node.size() - before)
 	}
 }
@@ -192,13 +231,11 @@ func (ed *Editor) rewrite(n node, i int, list []byte) {
 func (ed *Editor) changeNode(n node, ch *change) {
 	switch ch.kind {
 	case spliceElements:
-		from := ed.split(n, ch.from)
-		to := ed.split(n, ch.to)
-		ed.replaceEntries(n, from, to, ed.entriesOf(ch.text, false)...)
+		ed.spliceItems(n, ch.from, ch.to, ed.entriesOf(ch.text, false)...)
 	case addMember:
 		n.fitIndex(ed.arena, n.count()+1).add(newSlot(hashName(ch.name), n.count()))
 		ed.buf = append(append(append(ed.buf[:0], ch.name...), ':'), ch.text...)
-		ed.replaceEntries(n, n.len(), n.len(), ed.entriesOf(ed.buf, true)...)
+		ed.spliceItems(n, n.count(), n.count(), ed.entriesOf(ed.buf, true)...)
 	case removeMember:
 		ed.removeMember(n, ch.name)
 	default:
@@ -209,29 +246,22 @@ func (ed *Editor) changeNode(n node, ch *change) {
 // removeMember removes a member of n, and moves the last member to its place (I4).
 func (ed *Editor) removeMember(n node, name []byte) {
 	x, last := n.index(), n.count()-1
-	at, _, _, _ := n.lookUp(name)
-	position := x.get(at).position()
+	at, position, _, _ := n.lookUp(name)
 	x.remove(at)
 
-	end := ed.split(n, last)
 	if position == last {
-		ed.replaceEntries(n, end, end+1)
+		ed.spliceItems(n, last, last+1)
 	} else {
-		lastName, _ := n.item(end, 0)
+		lastName, _ := n.itemAt(last)
 		at, _, _, _ = n.lookUp(lastName)
 		x.set(at, newSlot(x.get(at).hash(), position))
-
-		moved := n.entry(end)
-		n.splice(ed.arena, end, end+1)
-		from := ed.split(n, position)
-		to := ed.split(n, position+1)
-		ed.replaceEntries(n, from, to, moved)
+		ed.spliceItems(n, position, position+1, ed.takeLast(n))
 	}
 	n.fitIndex(ed.arena, last)
 }
 
 // split returns the entry that begins with the item at a position, or len for the position after the last item. If
-// the item is inside a run, it splits the run.
+// the item is inside a run, it splits the run. n has no sections.
 func (ed *Editor) split(n node, position int) int {
 	i := n.locate(position)
 	count := position - n.start(i)

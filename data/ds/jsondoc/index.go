@@ -84,17 +84,16 @@ func (n node) fitIndex(a *mem.Arena, count int) index {
 	return x
 }
 
-// lookUp returns the slot, the entry and the value of a member.
-func (n node) lookUp(name []byte) (at, i int, v Value, ok bool) {
+// lookUp returns the slot, the position and the value of a member.
+func (n node) lookUp(name []byte) (at, position int, v Value, ok bool) {
 	x, hash := n.index(), hashName(name)
 	for at = int(hash) & x.mask; x.get(at) != 0; at = x.next(at) {
 		s := x.get(at)
 		if s.hash() != hash {
 			continue
 		}
-		i = n.locate(s.position())
-		if found, v := n.item(i, s.position()-n.start(i)); bytes.Equal(found, name) {
-			return at, i, v, true
+		if found, v := n.itemAt(s.position()); bytes.Equal(found, name) {
+			return at, s.position(), v, true
 		}
 	}
 	return 0, 0, Value{}, false

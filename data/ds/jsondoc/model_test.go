@@ -135,6 +135,7 @@ func (tr *trial) check(v Value, m *model) {
 		}
 		return
 	}
+	tr.checkSections(v.node)
 	from := tr.r.IntN(len(m.items) + 2)
 	it := v.ItemsFrom(from)
 	for i, item := range m.items {
@@ -147,6 +148,27 @@ func (tr *trial) check(v Value, m *model) {
 	if _, found := v.Child(Step{Name: []byte(`"none"`)}); found || it.Next() {
 		tr.Fatal("there is an item too many")
 	}
+}
+
+// checkSections checks the B-tree of a container, and returns its height.
+func (tr *trial) checkSections(n node) (height int) {
+	if tr.ed.tooLong(n) || (n.isSection() && n.len() == 0) {
+		tr.Fatalf("a node has %d entries", n.len())
+	}
+	for i := range n.len() {
+		below := 0
+		if e := n.entry(i); e.child.isSection() {
+			below = tr.checkSections(e.child)
+			if e.count != e.child.count() {
+				tr.Fatalf("a section of %d items counts as %d", e.child.count(), e.count)
+			}
+		}
+		if i > 0 && below != height {
+			tr.Fatalf("neighbors have the heights %d and %d", height, below)
+		}
+		height = below
+	}
+	return height + 1
 }
 
 // hold does what a snapshot does. The function that it returns checks that the text has stayed.
@@ -204,6 +226,7 @@ func (tr *trial) free() {
 func runTrial(t *testing.T, r *rand.Rand) {
 	tr := trial{T: t, r: r, arena: mem.NewArena()}
 	defer tr.arena.Close()
+	tr.ed.testFanout = []int{2, 3, 4, entriesMax}[r.IntN(4)]
 	tr.root = tr.value(1 << r.IntN(11))
 	tr.doc = tr.ed.New(tr.arena, tr.root.append(nil))
 	for range 3 {
@@ -255,6 +278,29 @@ func TestAChangeRewritesOneRun(t *testing.T) {
 	}
 }
 
+// An edit shifts entries of one node on each level. So short nodes and few levels bound its work, in any order of edits.
+func TestEditsKeepTheNodesOfALongArrayShort(t *testing.T) {
+	tr := trial{T: t, r: seeded(t), arena: mem.NewArena()}
+	defer tr.arena.Close()
+	padding := strings.Repeat("x", runMax/3)
+	tr.root, tr.doc = &model{text: "[]"}, tr.ed.New(tr.arena, []byte("[]"))
+	for i := range 12_000 {
+		at, item := []int{0, i, tr.r.IntN(i + 1)}[i%3], &model{text: fmt.Sprintf(`"%d%s"`, i, padding)}
+		tr.root.items = slices.Insert(tr.root.items, at, item)
+		tr.ed.Splice(&tr.doc, nil, at, at, []byte(item.text))
+	}
+	if height := tr.checkSections(tr.doc.Value().node); height != 3 {
+		t.Errorf("%d levels", height)
+	}
+	for length := len(tr.root.items); length > 0; length = len(tr.root.items) {
+		from := tr.r.IntN(length)
+		to := from + 1 + tr.r.IntN(length-from)
+		tr.root.items = slices.Delete(tr.root.items, from, to)
+		tr.ed.Splice(&tr.doc, nil, from, to, nil)
+		tr.check(tr.doc.Value(), tr.root)
+	}
+}
+
 func TestMergePatch(t *testing.T) {
 	arena := mem.NewArena()
 	defer arena.Close()
@@ -266,6 +312,9 @@ func TestMergePatch(t *testing.T) {
 	} {
 		var ed Editor
 		doc := ed.New(arena, []byte(tc[0]))
+		if have, want := ed.MergeGrowth(doc.Value(), []byte(tc[1])), len(tc[2])-len(tc[0]); have > want || have < want-1 {
+			t.Errorf("%s with %s grows by %d, not %d", tc[0], tc[1], want, have)
+		}
 		ed.Merge(&doc, nil, []byte(tc[1]))
 		if have := doc.Value().Append(nil); string(have) != tc[2] {
 			t.Errorf("%s with %s: have %s, want %s", tc[0], tc[1], have, tc[2])

@@ -9,10 +9,10 @@ import (
 // The blocks of a tree. All are of mem.KindNode.
 //
 //	piece:   | holders 3 bits, length 29 bits | text |
-//	node:    | entries 8 | index 8 | bytes 8 | number of entries 4 | kind 1 | log2 of the index's slots 1 | unused 2 |
+//	node:    | entries 8 | index 8 | bytes 8 | number of entries 4 | kind 1 | log2 of the index's slots 1 | is a section 1 | unused 1 |
 //	entries: | piece 8 | child 8 | items up to the end of this entry 8 | ...
 //
-// An entry is a run, which has no child, or one item that is a node. The piece of the latter is its name with the
+// An entry is a run, which has no child, a section (section.go), or one item that is a node. The piece of that item is its name with the
 // colon; an element has none. bytes is the length of the text of all entries, and one more for each.
 //
 // The top node is like an array without brackets whose only element is the document. So a long string needs
@@ -30,6 +30,7 @@ const (
 	nodeLen      = 24
 	nodeKind     = 28
 	nodeSlotBits = 29
+	nodeSection  = 30
 
 	entryPiece = 0
 	entryChild = 8
@@ -146,8 +147,13 @@ func (n node) len() int                 { return int(mem.Load32(mem.Handle(n), n
 func (n node) setLen(entries int)       { mem.Store32(mem.Handle(n), nodeLen, uint32(entries)) }
 func (n node) addBytes(delta int)       { n.setWord(nodeBytes, n.word(nodeBytes)+uint64(delta)) }
 
-// size returns the length of the text of an array or object.
-func (n node) size() int { return max(int(n.word(nodeBytes))+1, len("[]")) }
+// size returns the length of the text of an array, an object or a section; -1 for an empty section, which needs no comma either.
+func (n node) size() int {
+	if n.isSection() {
+		return int(n.word(nodeBytes)) - 1
+	}
+	return max(int(n.word(nodeBytes))+1, len("[]"))
+}
 
 // count returns the number of items.
 func (n node) count() int { return n.start(n.len()) }
@@ -163,8 +169,10 @@ func (n node) start(i int) int {
 func (n node) field(i, at int) uint64       { return mem.Load64(n.entries(), i*entrySize+at) }
 func (n node) setField(i, at int, w uint64) { mem.Store64(n.entries(), i*entrySize+at, w) }
 
+func (n node) child(i int) node { return node(n.field(i, entryChild)) }
+
 func (n node) entry(i int) entry {
-	return entry{Piece(n.field(i, entryPiece)), node(n.field(i, entryChild)), n.start(i+1) - n.start(i)}
+	return entry{Piece(n.field(i, entryPiece)), n.child(i), n.start(i+1) - n.start(i)}
 }
 
 // locate returns the entry that has the item at a position, or len if there is no such item.
@@ -173,7 +181,7 @@ func (n node) locate(position int) int {
 	return sort.Search(n.len(), func(i int) bool { return int(mem.Load64(entries, i*entrySize+entryEnd)) > position })
 }
 
-// item returns item k of entry i.
+// item returns item k of entry i, which is no section.
 func (n node) item(i, k int) (name []byte, v Value) {
 	e, object := n.entry(i), n.kind() == Object
 	text := e.piece.Text()
@@ -190,18 +198,17 @@ func (n node) item(i, k int) (name []byte, v Value) {
 	return name, Value{text, e.child}
 }
 
-// find returns the item that a step of the right kind leads to, and its entry.
-func (n node) find(s Step) (i int, v Value, ok bool) {
+// find returns the item that a step of the right kind leads to, and its position.
+func (n node) find(s Step) (position int, v Value, ok bool) {
 	if s.Name != nil {
-		_, i, v, ok = n.lookUp(s.Name)
-		return i, v, ok
+		_, position, v, ok = n.lookUp(s.Name)
+		return position, v, ok
 	}
 	if s.Index < 0 || s.Index >= n.count() {
 		return 0, Value{}, false
 	}
-	i = n.locate(s.Index)
-	_, v = n.item(i, s.Index-n.start(i))
-	return i, v, true
+	_, v = n.itemAt(s.Index)
+	return s.Index, v, true
 }
 
 // splice replaces the entries from .. to-1. It frees none of them, and they must still be valid.
@@ -263,10 +270,11 @@ func (n node) shift(a *mem.Arena, from, to int) {
 // a piece, or 0.
 func (n node) pieces(fn func(before byte, p Piece) bool) bool {
 	var before, closer byte
-	switch n.kind() {
-	case Array:
+	switch {
+	case n.isSection():
+	case n.kind() == Array:
 		before, closer = '[', ']'
-	case Object:
+	case n.kind() == Object:
 		before, closer = '{', '}'
 	}
 	if n.len() == 0 && !fn(before, 0) {

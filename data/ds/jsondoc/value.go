@@ -123,7 +123,8 @@ type Iter struct {
 	list   []byte // the items that are left of the present run
 	object bool
 	node   node
-	entry  int // the next entry of the node
+	leaf   node // node, or its section that is being read; 0 before the first item
+	entry  int  // the next entry of leaf
 }
 
 // Items returns an iterator before the first item of v. A scalar has no items.
@@ -140,15 +141,7 @@ func (v Value) Items() Iter {
 func (v Value) ItemsFrom(position int) Iter {
 	it := v.Items()
 	it.Index = position - 1
-	if v.node != 0 {
-		it.entry = v.node.locate(position)
-		position -= v.node.start(it.entry)
-		if position > 0 && it.entry < v.node.len() {
-			it.list = v.node.entry(it.entry).piece.Text()
-			it.entry++
-		}
-	}
-	it.list = skipItems(it.list, it.object, position)
+	it.list = skipItems(it.list, it.object, position) // in a node, Next finds the position
 	return it
 }
 
@@ -156,16 +149,20 @@ func (v Value) ItemsFrom(position int) Iter {
 func (it *Iter) Next() bool {
 	it.Index++
 	if len(it.list) == 0 {
-		if it.node == 0 || it.entry == it.node.len() {
-			return false
+		skipped := 0
+		if it.leaf == 0 || it.entry == it.leaf.len() {
+			if it.node == 0 || it.Index >= it.node.count() {
+				return false
+			}
+			it.leaf, it.entry, skipped = it.node.leaf(it.Index)
 		}
-		e := it.node.entry(it.entry)
+		e := it.leaf.entry(it.entry)
 		it.entry++
 		if e.count == 1 {
-			it.Name, it.Value = it.node.item(it.entry-1, 0)
+			it.Name, it.Value = it.leaf.item(it.entry-1, 0)
 			return true
 		}
-		it.list = e.piece.Text()
+		it.list = skipItems(e.piece.Text(), it.object, skipped)
 	}
 	it.Value.node = 0
 	it.Name, it.Value.text, it.list = nextItem(it.list, it.object)
