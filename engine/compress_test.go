@@ -439,3 +439,44 @@ func TestSweepLosesNoWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleJSONDocumentsAreCompressedAndHotOnesAreNot(t *testing.T) {
+	const hot = 10
+	for lines, count := range map[int]int{5: 3000, 60: 300, 200: 100} { // 400 B, 4 KB and 14 KB
+		c := newSqueezed(t)
+		order := func(n int) string {
+			var text strings.Builder
+			for line := range lines {
+				fmt.Fprintf(&text, `,{"article":"A-%d","quantity":%d,"currency":"EUR","warehouse":"north"}`, n*line%977, line)
+			}
+			return fmt.Sprintf(`{"order":%d,"status":"shipped","lines":[%s]}`, n, text.String()[1:])
+		}
+		read := func(count int) {
+			for n := range count {
+				if reply, want := c.run("JSON.GET", sessionKey(n)), order(n); reply != fmt.Sprintf("$%d\r\n%s\r\n", len(want), want) {
+					t.Fatalf("order %d: %q", n, reply)
+				}
+			}
+		}
+		for n := range count {
+			c.run("JSON.SET", sessionKey(n), "$", order(n))
+		}
+		plain := c.KS.UsedBytes()
+		for range 3 {
+			read(hot)
+			c.passes(1)
+		}
+		read(count)
+		c.wantCompressed(int64(count-hot), "of the idle documents")
+		used := c.KS.UsedBytes()
+		t.Logf("documents of %d bytes take %.2f of their memory", len(order(count)), float64(used)/float64(plain))
+		if _, saved := c.KS.Compressed(); used+saved != plain || used > plain*55/100 {
+			t.Errorf("%d bytes have become %d, and %d count as saved", plain, used, saved)
+		}
+
+		if reply := c.run("JSON.NUMINCRBY", sessionKey(hot), "$.lines[4].quantity", "1"); reply != "$3\r\n[5]\r\n" {
+			t.Errorf("%q", reply)
+		}
+		c.wantCompressed(int64(count-hot-1), "after a write")
+	}
+}

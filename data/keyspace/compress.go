@@ -135,11 +135,12 @@ type Compressor struct {
 	batch   []candidate // of the sweep
 	copies  []byte      // the values of batch
 	decoded compress.Buffer
+	text    []byte // of a document that has several blocks
 }
 
-// worthTrying returns the value of a plain record if it should be compressed when it is idle, else nil.
+// worthTrying returns the value of a plain record if it should be compressed when it is idle, else nil. It is borrowed until the next call.
 func (c *Compressor) worthTrying(h mem.Handle) (value []byte) {
-	value = object.Compressible(h)
+	value = object.Compressible(h, &c.text)
 	if len(value) < compressMin && !c.Stress {
 		return nil
 	}

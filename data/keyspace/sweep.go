@@ -318,7 +318,7 @@ func (st *step) finish(c *candidate, d *compress.Dictionary) {
 func (st *step) unchanged(c *candidate, content []byte) bool {
 	d := object.Load(c.rec)
 	if c.old == nil {
-		return (d.Use() != object.Used || st.Stress) && bytes.Equal(object.Compressible(c.rec), content)
+		return (d.Use() != object.Used || st.Stress) && bytes.Equal(object.Compressible(c.rec, &st.text), content)
 	}
 	if !d.Compressed() {
 		return false

@@ -76,7 +76,7 @@ func (v *Views) Release(ks *Keyspace, keep int) {
 	for _, made := range v.list[keep:] {
 		d := object.Load(made.rec)
 		changed := d.Use() != object.Temporary || d.Encoding() != made.encoding
-		if changed || made.sum != 0 && made.sum != maphash.Bytes(ks.seed, object.Compressible(made.rec)) {
+		if changed || made.sum != 0 && made.sum != maphash.Bytes(ks.seed, object.Compressible(made.rec, new([]byte))) {
 			invariants.Fail("keyspace: the temporary copy of the compressed key %q was changed", object.Key(made.rec))
 		}
 		object.Free(made.rec)

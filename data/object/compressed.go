@@ -2,24 +2,26 @@ package object
 
 import (
 	"kvorum/data/compress"
+	"kvorum/data/ds/jsondoc"
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
 )
 
-// A compressed record has a string, a listpack or an intset in compressed form. It is one block, whatever its type. Its
+// A compressed record has a string, a listpack, an intset or JSON text in compressed form. It is one block, whatever its type. Its
 // encoding is EncCompressed; type, key, expiry and access field are those of the plain record.
 //
-//	payload:                      | sizes 4 | data |
-//	sizes:                        bits 0-14 plain size, 15-29 size of the data, 30-31 plain encoding
+//	payload:                      | sizes 4 | only for JSON: bytes of the blocks that the document had 4 | data |
+//	sizes:                        bits 0-14 plain size, 15-29 size of the data, 30-31 plain encoding; that of JSON follows from its size
 //	payload length in the header: bits 0-4 dictionary, 5-6 reads, 7-10 the period in which they were counted
 //
 // The functions that read or change a value fail on a compressed record, so nobody can mistake the data for the value.
 // So does Free, because the record has a reference to its dictionary. Package keyspace makes plain records of it.
 
 const (
-	sizesSize = 4
-	sizeBits  = 15
-	sizeMask  = 1<<sizeBits - 1
+	sizesSize     = 4
+	footprintSize = 4
+	sizeBits      = 15
+	sizeMask      = 1<<sizeBits - 1
 
 	dictionaryMask = 1<<compress.IDBits - 1
 	readsShift     = compress.IDBits
@@ -59,6 +61,14 @@ func (d Header) WithUse(u Use) Header { return d&^useMask | Header(u)<<useShift 
 // Compressed reports whether the record is compressed.
 func (d Header) Compressed() bool { return d.Encoding() == EncCompressed }
 
+// compressedHead returns how many bytes of a compressed payload come before the data.
+func (d Header) compressedHead() int {
+	if d.Type() == JSON {
+		return sizesSize + footprintSize
+	}
+	return sizesSize
+}
+
 // mustBePlain fails for a compressed record.
 func (d Header) mustBePlain() {
 	if d.Compressed() {
@@ -71,9 +81,9 @@ func failCompressed(d Header) {
 	invariants.Fail("object: a compressed %s is used as a plain one: header %#x", d.Type().Name(), uint64(d))
 }
 
-// Compressible returns the bytes that compression would replace, borrowed. It returns nil if the record is compressed
-// already, or cannot be.
-func Compressible(h mem.Handle) (value []byte) {
+// Compressible returns the bytes that compression would replace, borrowed from the record or from scratch. It returns nil if the
+// record is compressed already, or cannot be.
+func Compressible(h mem.Handle, scratch *[]byte) (value []byte) {
 	d := Load(h)
 	if d&FlagCut != 0 {
 		return nil
@@ -83,6 +93,13 @@ func Compressible(h mem.Handle) (value []byte) {
 		value = StringView(h, nil)
 	case EncListpack, EncIntset:
 		value = PackedBytes(h)
+	case EncJSONText:
+		value = jsondoc.Piece(Root(h)).Text()
+	case EncJSONTree:
+		if isSmallJSON(h) {
+			*scratch = JSONOf(h).Value().Append((*scratch)[:0])
+			value = *scratch
+		}
 	}
 	if len(value) == 0 || len(value) > compress.ValueBytesMax {
 		return nil
@@ -106,11 +123,15 @@ func CompressedOf(h mem.Handle) CompressedValue {
 	}
 	at := d.payload(h)
 	sizes := mem.Load32(h, at)
-	at += sizesSize
-	return CompressedValue{
+	at += d.compressedHead()
+	v := CompressedValue{
 		Data: mem.View(h, at+int(sizes>>sizeBits&sizeMask))[at:], Size: int(sizes & sizeMask),
 		Encoding: plainEncodings[sizes>>(2*sizeBits)], Dictionary: compress.ID(d.inlineLen() & dictionaryMask),
 	}
+	if d.Type() == JSON {
+		v.Encoding = jsonEncoding(jsondoc.Doc{Tree: jsondoc.NeedsTree(v.Size)})
+	}
+	return v
 }
 
 // PlainEncoding returns the encoding that clients see, whether or not the record is compressed.
@@ -123,23 +144,29 @@ func PlainEncoding(h mem.Handle) Encoding {
 
 // CompressedFootprint returns the Footprint that the record h would have with data of so many bytes.
 func CompressedFootprint(h mem.Handle, dataSize int) int {
-	return mem.RoundSize(Load(h).payload(h) + sizesSize + dataSize)
+	d := Load(h)
+	return mem.RoundSize(d.payload(h) + d.compressedHead() + dataSize)
 }
 
 // NewCompressed makes a compressed record in the place of like, which stays as it is. like is Compressible or compressed;
 // data are those of its value of size bytes.
 func NewCompressed(a *mem.Arena, like mem.Handle, data []byte, size int, dictionary compress.ID) mem.Handle {
-	enc, number := PlainEncoding(like), 0
-	for plainEncodings[number] != enc {
-		number++
-	}
 	d := Load(like)
 	at := d.payload(like)
-	h := a.Alloc(at+sizesSize+len(data), mem.KindRecord)
+	dataAt := at + d.compressedHead()
+	h := a.Alloc(dataAt+len(data), mem.KindRecord)
+	number := 0
+	if d.Type() == JSON {
+		mem.Store32(h, at+sizesSize, uint32(jsonFootprint(like)))
+	} else {
+		for enc := PlainEncoding(like); plainEncodings[number] != enc; {
+			number++
+		}
+	}
 	copy(mem.View(h, at), mem.View(like, at))
 	(d &^ FlagBlob).WithEncoding(EncCompressed).withInlineLen(int(dictionary)).Store(h)
 	mem.Store32(h, at, uint32(size|len(data)<<sizeBits|number<<(2*sizeBits)))
-	copy(mem.View(h, at+sizesSize+len(data))[at+sizesSize:], data)
+	copy(mem.View(h, dataAt+len(data))[dataAt:], data)
 	return h
 }
 
@@ -149,6 +176,11 @@ func NewPlain(a *mem.Arena, like mem.Handle, value []byte, use Use) mem.Handle {
 	at := d.payload(like)
 	var h mem.Handle
 	switch {
+	case d.Type() == JSON:
+		var editor jsondoc.Editor
+		root := editor.New(a, value).Root
+		h = a.Alloc(at+rootSize, mem.KindRecord)
+		mem.Store64(h, at, uint64(root))
 	case d.Type() != String:
 		root := a.Alloc(max(len(value), packedFirst), mem.KindNode)
 		copy(mem.View(root, len(value)), value)
@@ -178,6 +210,8 @@ func PlainFootprint(h mem.Handle) (size int, known bool) {
 	}
 	at, n := d.payload(h), CompressedOf(h).Size
 	switch {
+	case d.Type() == JSON: // a tree that is rebuilt may differ a little from the one that edits have left
+		return mem.RoundSize(at+rootSize) + jsonFootprint(h), true
 	case d.Type() != String:
 		return mem.RoundSize(at+rootSize) + mem.RoundSize(max(n, packedFirst)), true
 	case n > InlineMax:

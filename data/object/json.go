@@ -47,6 +47,28 @@ func jsonEncoding(d jsondoc.Doc) Encoding {
 	return EncJSONText
 }
 
+// smallJSONMax is the size of the largest document that is compressed, and whose blocks Footprint counts. Each read of a compressed
+// document rebuilds all of it.
+const smallJSONMax = 16 << 10
+
+// isSmallJSON reports whether the plain record h has a document of up to smallJSONMax bytes that no snapshot has cut.
+func isSmallJSON(h mem.Handle) bool {
+	d := Load(h)
+	return d.Encoding() == EncJSONText || (d.Encoding() == EncJSONTree && d&FlagCut == 0 && jsondoc.Tree(Root(h)).Size() <= smallJSONMax)
+}
+
+// jsonFootprint returns the size of all blocks of the document of the record h, which may be compressed.
+func jsonFootprint(h mem.Handle) (size int) {
+	if d := Load(h); d.Compressed() {
+		return int(mem.Load32(h, d.payload(h)+sizesSize))
+	}
+	doc := JSONOf(h)
+	if doc.Tree {
+		jsondoc.Tree(doc.Root).Blocks(func(b mem.Handle) { size += mem.BlockSize(b) })
+	}
+	return size + mem.BlockSize(doc.Root)
+}
+
 // jsonTree is the structure of a large document.
 type jsonTree struct{}
 

@@ -225,7 +225,7 @@ func RecordSize(h mem.Handle) int {
 func (d Header) payloadLen(h mem.Handle) int {
 	switch {
 	case d.Compressed():
-		return sizesSize + len(CompressedOf(h).Data)
+		return d.compressedHead() + len(CompressedOf(h).Data)
 	case d.Type() != String:
 		return rootSize
 	case d&FlagBlob != 0:
@@ -264,7 +264,7 @@ func FreeValue(h mem.Handle) {
 }
 
 // Footprint returns the size in bytes of the blocks of the record h, which is what Free gives back.
-// known is false if the value is a collection that is not packed: its blocks would have to be
+// known is false if the value is a collection that is not packed, or a large document: its blocks would have to be
 // counted one by one.
 func Footprint(h mem.Handle) (size int, known bool) {
 	size = mem.BlockSize(h)
@@ -274,7 +274,9 @@ func Footprint(h mem.Handle) (size int, known bool) {
 		return size + mem.BlockSize(mem.Handle(mem.Load64(h, d.payload(h)))), true
 	case d.Type() == String, d.Compressed():
 		return size, true
-	case PackedBytes(h) != nil, d.Encoding() == EncJSONText:
+	case isSmallJSON(h):
+		return size + jsonFootprint(h), true
+	case PackedBytes(h) != nil:
 		return size + mem.BlockSize(Root(h)), true
 	}
 	return 0, false

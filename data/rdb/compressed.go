@@ -5,16 +5,21 @@ import (
 	"kvorum/data/object"
 )
 
-// StageCompressed is StageKey for a compressed record, except that it leaves out the bytes of the plain value, which end the
-// frames. So a snapshot can decompress them later, without a lock. ok is false, and nothing is appended, if the version has no
-// type that takes the value as it is.
-func (f *Form) StageCompressed(dst []byte, rec mem.Handle) (out []byte, ok bool) {
+// StageCompressed is StageKey for a compressed record, except that it leaves out the bytes of the plain value, which belong before the
+// last trailer bytes. So a snapshot can decompress them later, without a lock. ok is false, and nothing is appended, if the version
+// has no type that takes the value as it is.
+func (f *Form) StageCompressed(dst []byte, rec mem.Handle) (out []byte, trailer int, ok bool) {
 	v := object.CompressedOf(rec)
 	var t byte
 	since := versionListpacks
 	switch of := object.Load(rec).Type(); {
 	case of == object.String:
 		t, since = typeString, VersionMin
+	case of == object.JSON:
+		dst = appendString(f.stageStart(dst, rec, typeModule), object.Key(rec))
+		dst = appendStringFrame(appendJSONStart(dst), v.Size)
+		out = appendModuleEnd(dst)
+		return out, len(out) - len(dst), true
 	case v.Encoding == object.EncIntset:
 		t, since = typeIntset, VersionMin
 	case of == object.Set:
@@ -26,14 +31,14 @@ func (f *Form) StageCompressed(dst []byte, rec mem.Handle) (out []byte, ok bool)
 	case of == object.List:
 		t = typeQuicklist2
 	default: // a new type that uses listpacks is staged by its codec
-		return dst, false
+		return dst, 0, false
 	}
 	if f.Version < since {
-		return dst, false
+		return dst, 0, false
 	}
 	dst = appendString(f.stageStart(dst, rec, t), object.Key(rec))
 	if t == typeQuicklist2 {
 		dst = append(appendLenFrame(dst, 1), 1, 0, 0, 0, nodePacked)
 	}
-	return appendStringFrame(dst, v.Size), true
+	return appendStringFrame(dst, v.Size), 0, true
 }

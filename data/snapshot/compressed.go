@@ -11,20 +11,20 @@ import (
 // A compressed value is copied as it is, and the encoder decompresses it. Its key has compressedBit in its head, and in place
 // of its frames:
 //
-//	| frames without the bytes of the value | data | size of the data 2 | size of the value 2 | dictionary 1 |
+//	| frames without the bytes of the value | data | size of the data 2 | size of the value 2 | dictionary 1 | bytes of frames after the value 1 |
 //
 // The snapshot holds all dictionaries from Begin to the end of Run, because the key may be gone by then. A snapshot that is
 // cancelled before Run gives them up at once: Run may never be called.
 
 const (
 	compressedBit  = 1 << 30
-	compressedTail = 5
+	compressedTail = 6
 )
 
 // stageCompressed appends a key whose record is compressed, with its head.
 func (s *Snapshot) stageCompressed(b []byte, db int, rec mem.Handle) []byte {
 	from := len(b)
-	b, ok := s.stager.StageCompressed(appendHead(b, db|compressedBit), rec)
+	b, trailer, ok := s.stager.StageCompressed(appendHead(b, db|compressedBit), rec)
 	if !ok {
 		b = appendHead(b[:from], db)
 		s.ks.WithPlain(rec, func(plain mem.Handle) { b = s.stager.StageKey(b, plain) })
@@ -34,7 +34,7 @@ func (s *Snapshot) stageCompressed(b []byte, db int, rec mem.Handle) []byte {
 	b = append(b, v.Data...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(v.Data)))
 	b = binary.LittleEndian.AppendUint16(b, uint16(v.Size))
-	return append(b, byte(v.Dictionary))
+	return append(b, byte(v.Dictionary), byte(trailer))
 }
 
 // unhold ends the snapshot's hold of the dictionaries, unless it has ended or Run is under way.
@@ -67,6 +67,8 @@ func (x *expander) expand(dictionaries *compress.Store, staged []byte) []byte {
 	dataAt := len(staged) - int(binary.LittleEndian.Uint16(tail))
 	size := int(binary.LittleEndian.Uint16(tail[2:]))
 	value := dictionaries.Get(compress.ID(tail[4])).Decompress(&x.buffer, staged[dataAt:], size)
-	x.frames = append(append(x.frames[:0], staged[:dataAt]...), value...)
+	valueAt := dataAt - int(tail[5])
+	x.frames = append(append(x.frames[:0], staged[:valueAt]...), value...)
+	x.frames = append(x.frames, staged[valueAt:dataAt]...)
 	return x.frames
 }

@@ -37,7 +37,7 @@ import (
 // Stager copies keys into frames. Its implementation is rdb.Form.
 type Stager interface {
 	StageKey(dst []byte, rec mem.Handle) []byte
-	StageCompressed(dst []byte, rec mem.Handle) (out []byte, ok bool)
+	StageCompressed(dst []byte, rec mem.Handle) (out []byte, trailer int, ok bool)
 	StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte
 	StageArrays(rec mem.Handle) (head []byte, follow [][]byte)
 	StageElement(dst []byte, t object.Type, timed bool, elem mem.Handle) []byte

@@ -17,9 +17,12 @@ type Editor struct {
 	testFanout int // if not 0, it replaces entriesMax, so that small documents have sections
 }
 
+// NeedsTree reports whether New stores a text of so many bytes as a tree.
+func NeedsTree(size int) bool { return size > flatMax }
+
 // New stores a document in the arena a.
 func (ed *Editor) New(a *mem.Arena, text []byte) Doc {
-	if len(text) <= flatMax {
+	if !NeedsTree(len(text)) {
 		return Doc{Root: mem.Handle(newPiece(a, text))}
 	}
 	ed.arena = a
