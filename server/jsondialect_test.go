@@ -274,3 +274,19 @@ func TestJSONPopWithFormatIsReplayed(t *testing.T) {
 	_, c := replicaOf(t, byKvorum, "JSON.SET k $ [1,2,3]", "JSON.ARRPOP k FORMAT EXPAND $ 0")
 	c.Want(`"[2,3]"`, "JSON.GET", "k")
 }
+
+func TestPathsThatTheMastersVersionReadsDifferentlyAreUncertain(t *testing.T) {
+	t.Parallel()
+	const byRedis82, byRedis810 = "\xfa\x09redis-ver\x058.2.1", "\xfa\x09redis-ver\x068.10.0"
+	const onScalar, onSeveral = "JSON.NUMINCRBY k $.stock[?(@>0)] -1", "JSON.CLEAR k $[?(@[*]==6)]"
+	for _, tc := range []struct{ master, line, want string }{
+		{byStack, onScalar, "1"}, {byRedis82, onScalar, "1"}, {byRedis8, onScalar, "0"}, {byKvorum, onScalar, "0"},
+		{byRedis82, onSeveral, "1"}, {byRedis8, onSeveral, "0"}, {byRedis82, "JSON.DEL k $.ids[?(@>5)]", "0"},
+		{byRedis810, "JSON.DEL k $.ids[?(@in[6,8])]", "1"}, {byRedis8, "JSON.SET k $.old~ 1", "0"},
+	} {
+		_, c := replicaOf(t, tc.master, `JSON.SET k $ {"stock":3,"ids":[5,6,7,8]}`, tc.line)
+		if have := c.Info("uncertain_writes"); have != tc.want {
+			t.Errorf("%s of %q: %s uncertain writes", tc.line, tc.master, have)
+		}
+	}
+}

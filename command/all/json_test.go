@@ -125,3 +125,30 @@ func FuzzJSONCommands(f *testing.F) {
 		}
 	})
 }
+
+// The operators are those of RedisJSON's grammar for Redis 8.10.
+func TestMissingJSONPathOperatorsAreErrors(t *testing.T) {
+	s := enginetest.New(t, all.Families()...)
+	succeed(t, s, "JSON.SET", "k", "$", `{"a":[5,6],"e":[],"o":[{"in":[1],"size":2}]}`)
+	for _, path := range []string{
+		"$.a[?(@ in [6,8])]", "$.e[?(@ nin ['x'])]", "$[?@ subsetof[5,6]]", "$[?(@ anyof [5])]", "$[?(@ noneof [5])]", "$.o[?(@.size in [2])]",
+		"$[?(@ size 2)]", "$[?(@ empty true)]", "$[?(!@.x)]", "$.a[?(@ + 1 > 6)]", "$[?(@==[5,6])]", "$[?(length(@)>1)]",
+		"$.a.length()", ".a.length()", "$.o~", "$~", "$.o[0]~",
+	} {
+		for _, words := range [][]string{{"JSON.GET", "k"}, {"JSON.GET", "k", "$.a"}, {"JSON.MGET", "k"}, {"JSON.TYPE", "k"}, {"JSON.OBJLEN", "k"}} {
+			if reply := s.Do(append(words, path)...); strings.TrimPrefix(reply, "*1\r\n")[0] != '-' {
+				t.Errorf("%s %s: %q", words, path, reply)
+			}
+		}
+	}
+	if reply := s.Do("JSON.DEL", "k", "$.a[?(@ in [6,8])]"); !strings.Contains(reply, "operator 'in' is not supported") {
+		t.Errorf("%q", reply)
+	}
+
+	succeed(t, s, "JSON.SET", "k", "$.old~", "2")
+	for _, path := range []string{"$.old~", "$.o[?(@in[0]==1)].size", "$.o[?(@size>1)].size", "$.o[?(@.nin[0]!=1)].size"} {
+		if reply := s.Do("JSON.GET", "k", path); reply != "$3\r\n[2]\r\n" {
+			t.Errorf("the name in %s: %q", path, reply)
+		}
+	}
+}

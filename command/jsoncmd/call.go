@@ -19,11 +19,12 @@ import (
 type call struct {
 	*command.Ctx
 
-	parser jsondoc.Parser
-	editor jsondoc.Editor
-	finder jsonpath.Finder
-	path   jsonpath.Path
-	pause  func() // calls step
+	parser  jsondoc.Parser
+	editor  jsondoc.Editor
+	finder  jsonpath.Finder
+	path    jsonpath.Path
+	pathErr error  // of compiling path
+	pause   func() // calls step
 
 	text    []byte // the canonical text of arguments
 	out     []byte // text that is replied or stored
@@ -48,6 +49,7 @@ type call struct {
 	strict  bool            // Valkey itself may execute this command of a client
 	varies  bool            // Valkey is known to do something else
 	unsure  bool            // Valkey may do something else
+	misread bool            // the version of Redis that executed the command may have read a path differently
 }
 
 const (
@@ -67,11 +69,12 @@ func begin(c *command.Ctx) *call {
 		c.JSON = x
 	}
 	x.Ctx, x.work, x.plain = c, 0, nil
-	x.draft, x.stopped, x.changed = false, false, false
+	x.draft, x.stopped, x.changed, x.misread = false, false, false, false
 	x.text, x.out = x.text[:0], x.out[:0]
 	x.chooseDialect()
 	x.finder.Reset()
 	x.finder.AsValkey, x.path.AsValkey = x.replaysValkey(), x.replaysValkey()
+	x.finder.CompareOlder = x.replaysOlderRedis()
 	return x
 }
 
@@ -101,7 +104,7 @@ func (x *call) announce(elements int) (ok bool) {
 // progress counts work whose amount was not known in advance.
 func (x *call) progress(elements int) (ok bool) {
 	x.LookSoon()
-	return x.announce(elements) && x.step()
+	return !x.tooManyMatches() && x.announce(elements) && x.step()
 }
 
 // fail replies an error.
@@ -149,35 +152,45 @@ func (x *call) pathAt(i int) []byte {
 }
 
 // compile compiles a path for evaluate.
-func (x *call) compile(path []byte) error {
+func (x *call) compile(path []byte) {
 	x.work += len(path) / textPerElement
 	x.unsure = x.unsure || x.dialect == command.DialectValkey && bytes.IndexByte(path, 0) >= 0 // Valkey ends the path there
-	return x.path.Compile(path)
+	x.pathErr = x.path.Compile(path)
+}
+
+// malformed is compile for a command that passes over a malformed path. A path with an operator that kvorum lacks does not count:
+// evaluate fails on it.
+func (x *call) malformed(path []byte) bool {
+	x.compile(path)
+	return x.pathErr != nil && !jsonpath.HasNewerSyntax(path)
 }
 
 // find returns the matches of a path in the open document.
 func (x *call) find(path []byte) (matches []jsonpath.Match, ok bool) {
-	if err := x.compile(path); err != nil {
-		return nil, x.fail("-" + err.Error())
-	}
+	x.compile(path)
 	return x.evaluate()
 }
 
 // evaluate is find for the path that was compiled last. Only a command that writes gets the paths of the matches.
 func (x *call) evaluate() (matches []jsonpath.Match, ok bool) {
+	if x.pathErr != nil {
+		return nil, x.fail("-" + x.pathErr.Error())
+	}
 	matches, err := x.finder.Find(&x.path, x.doc.Value(), x.Spec.Flags&command.Write != 0)
-	if err != nil && !errors.Is(err, jsonpath.ErrStopped) {
-		x.Err("-ERR " + err.Error())
+	switch {
+	case x.stopped:
+		return nil, false
+	case x.tooManyMatches():
+		return nil, x.fail(errMatchMemory)
+	case err != nil:
+		return nil, x.fail("-ERR " + err.Error())
 	}
-	if len(matches) > keptWorkMax && x.Spec.Flags&command.Write != 0 && x.Sess.Flags&command.Internal == 0 {
-		if most := x.Config.Memory("maxmemory"); most != 0 && int64(len(matches))*matchBytes > int64(most) {
-			return nil, x.fail(errMatchMemory)
-		}
-	}
+
 	if x.dialect == command.DialectValkey {
 		x.checkMatches(matches)
 	}
-	return matches, err == nil
+	x.misread = x.misread || x.finder.OlderDiffers
+	return matches, x.path.Operator() == "" || x.checkOperator()
 }
 
 // value is a parsed argument.

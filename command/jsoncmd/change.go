@@ -25,6 +25,10 @@ const (
 	// draftShare keeps small changes from copying a large document: only a change that takes as long as
 	// parsing 1/draftShare of the document gets a draft.
 	draftShare = 16
+	// inPlaceEditsMax edits get a draft in a document of any size: they take some tens of milliseconds.
+	inPlaceEditsMax = 1 << 14
+	// inPlaceEdits edits take no longer than replacing a document by its draft.
+	inPlaceEdits = 2
 	// matchBytes is about the heap that a write takes for each match, until the next garbage collections.
 	matchBytes = 600
 )
@@ -35,19 +39,33 @@ func (x *call) beginChange(edits, size int) (ok bool) {
 	if present+size > jsondoc.SizeMax {
 		return x.fail(errSize)
 	}
-	work := edits*editElements + size/textPerElement
+	work := editWork(edits, size)
 	if !x.announce(work) {
 		return false
 	}
 	x.Grown(size)
-	x.draft = x.LeftLoop() && work >= x.LongFrom && work*textPerElement*draftShare >= present && x.World.HasRoomForCopy(present)
-	if x.draft {
-		x.doc = x.doc.Copy(x.DB.ArenaOf(x.key), x.pause)
-	} else {
+	x.draft = x.LeftLoop() && work >= x.LongFrom && x.maybeDraft(work)
+	if !x.draft {
 		x.touchKey()
 	}
 	return true
 }
+
+// editWork returns the work of so many edits, which add size bytes in all.
+func editWork(edits, size int) (elements int) { return edits*editElements + size/textPerElement }
+
+// maybeDraft replaces x.doc by a draft, if that pays for so much work. The command has left the loop.
+func (x *call) maybeDraft(work int) (drafted bool) {
+	size := x.doc.Value().Size()
+	if work < min(size/(textPerElement*draftShare), editWork(inPlaceEditsMax, 0)) || !x.World.HasRoomForCopy(size) {
+		return false
+	}
+	x.doc = x.doc.Copy(x.DB.ArenaOf(x.key), x.pause)
+	return true
+}
+
+// discard frees a draft for the open key.
+func (x *call) discard(draft jsondoc.Doc) { x.Free(object.NewJSON(x.DB.ArenaOf(x.key), nil, draft, 0)) }
 
 // touchKey comes before the change of the open key. From then on no others run.
 func (x *call) touchKey() {
@@ -63,7 +81,7 @@ func (x *call) commit(event string) {
 	case !x.draft:
 		object.SetJSON(x.entry.Rec, x.doc)
 	case event == "":
-		x.Free(object.NewJSON(x.DB.ArenaOf(x.key), nil, x.doc, 0))
+		x.discard(x.doc)
 	default:
 		x.store(x.doc)
 	}
@@ -209,12 +227,12 @@ func (x *call) selectFor(u *update, path []byte, legacy bool) (matches []jsonpat
 }
 
 // apply makes an update: it calls edit for the matches in x.order, with the values that they have by then. Each edit
-// may add size bytes.
+// adds size bytes at most, and at least that without two quotes.
 func (x *call) apply(u *update, matches []jsonpath.Match, size int, edit func([]jsondoc.Step, jsondoc.Value) result) (ok bool) {
 	if len(x.order) == 0 {
 		return true
 	}
-	if !x.beginChange(len(x.order), len(x.order)*size) {
+	if !x.mayGrow(x.doc.Value().Size(), len(x.order)*(size-len(`""`))) || !x.beginChange(len(x.order), len(x.order)*size) {
 		return false
 	}
 	event := ""

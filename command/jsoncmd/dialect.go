@@ -59,6 +59,27 @@ func (x *call) checkMatches(matches []jsonpath.Match) {
 	}
 }
 
+// replaysOlderRedis reports whether the command may come from a version of Redis before 8.8.
+func (x *call) replaysOlderRedis() bool {
+	return x.dialect.IsRedis() && x.dialect != command.DialectRedis88 && x.Sess.Replays()
+}
+
+// checkOperator follows the evaluation of a path with a name that Redis 8.10 reads as an operator. Unless the document has such
+// a member, the operator was meant.
+//
+// COMPAT: json-paths: Redis 8.8 selects nothing then.
+func (x *call) checkOperator() (ok bool) {
+	writes := x.Spec.Flags&command.Write != 0
+	switch {
+	case writes && x.path.Static(): // such as $.a~, where Redis 8.10 cannot write: it may name a new member
+	case writes && x.Sess.Flags&command.Internal != 0:
+		x.misread = x.misread || !x.finder.OperatorIsName || x.dialect.IsRedis8()
+	case !x.finder.OperatorIsName:
+		return x.fail("-ERR the JSONPath operator '" + x.path.Operator() + "' is not supported; put a member's name in brackets and quotes")
+	}
+	return true
+}
+
 // settleDialect ends a command that writes to data from Valkey.
 func (x *call) settleDialect() {
 	switch {
@@ -89,7 +110,7 @@ func (x *call) feedDocument(i int) {
 }
 
 func (x *call) reportUncertain() {
-	x.unsure = false
+	x.unsure, x.misread = false, false
 	x.ReportUncertain("json.md#replaying-commands-of-other-servers", func() string {
 		return fmt.Sprintf("The JSON document %.100q may differ from the one on the server that executed %s with the path %.100q",
 			x.Keys[0].Bytes, x.Spec.Name, x.pathAt(2))
@@ -106,7 +127,7 @@ func (x *call) deletesEmptied() bool {
 		x.reportUncertain()
 		return false
 	}
-	return x.dialect == command.DialectRedis8
+	return x.dialect.IsRedis8()
 }
 
 // replaceDocument is store for JSON.SET and JSON.MSET at the root, after which a key has no TTL in Valkey.

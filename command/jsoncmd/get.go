@@ -98,7 +98,7 @@ func (x *call) getSeveral(paths [][]byte, style *jsondoc.Style) {
 	}
 	seen := make(map[string]bool)
 	for _, path := range paths {
-		if seen[string(path)] || x.compile(path) != nil {
+		if seen[string(path)] || x.malformed(path) {
 			continue
 		}
 		seen[string(path)] = true
@@ -123,7 +123,7 @@ func (x *call) getExpanded(paths [][]byte, f format, style *jsondoc.Style) {
 	x.groups = x.groups[:0]
 	for _, path := range paths {
 		var g group
-		if x.compile(path) == nil {
+		if !x.malformed(path) {
 			matches, ok := x.evaluate()
 			if !ok || !x.announceScan(matches) {
 				return
@@ -147,10 +147,12 @@ func (x *call) getExpanded(paths [][]byte, f format, style *jsondoc.Style) {
 // in the place of its key.
 func mget(x *call) {
 	path := x.Args[len(x.Args)-1]
-	valid, legacy := x.compile(path) == nil, jsonpath.IsLegacy(path)
+	valid, legacy := !x.malformed(path), jsonpath.IsLegacy(path)
 	var plain jsondoc.Style
 	x.W.Array(len(x.Keys))
+	lookups := x.Lookups()
 	for i := 0; i < len(x.Keys) && !x.stopped; i++ {
+		x.EndLookups(lookups)
 		if !x.lookUp(i) || !x.entry.OK() || !valid {
 			x.W.Null()
 			continue

@@ -40,7 +40,8 @@ const (
 	errSize      = "-ERR the JSON document would exceed 512 MB"
 	errReplySize = "-ERR the JSON reply would exceed 1 GB"
 
-	errMatchMemory = "-OOM the path matches too many values for 'maxmemory'"
+	errMatchMemory    = "-OOM the path matches too many values for 'maxmemory'"
+	errDocumentMemory = "-OOM the JSON document would be larger than 'maxmemory'"
 )
 
 var (
@@ -83,6 +84,9 @@ func row(run func(*call), s command.Spec) *command.Spec {
 		x.reviewDialect()
 		if x.dialect == command.DialectValkey {
 			x.settleDialect()
+		}
+		if x.misread && !x.stopped {
+			x.reportUncertain()
 		}
 		if x.plain != nil {
 			x.feedPlain()

@@ -102,7 +102,7 @@ func (x *call) selectOf(q *query, path []byte) (matches []jsonpath.Match, ok boo
 		x.failOrNull(q.legacyNoKey)
 	case !x.entry.OK():
 		x.failOrNull(q.noKey)
-	case legacy && q.noMatch == "" && x.compile(path) != nil:
+	case legacy && q.noMatch == "" && x.malformed(path):
 		x.W.Null()
 	default:
 		matches, ok = x.find(path)
@@ -170,7 +170,7 @@ func typeOf(x *call) {
 	}
 	path := x.pathAt(2)
 	legacy := jsonpath.IsLegacy(path)
-	null := !x.entry.OK() || legacy && x.compile(path) != nil
+	null := !x.entry.OK() || legacy && x.malformed(path)
 	var q query
 	var matches []jsonpath.Match
 	if !null {

@@ -148,6 +148,9 @@ func merge(x *call) {
 }
 
 func (x *call) setRoot(v value, event string) {
+	if !x.mayGrow(0, len(v.text)) {
+		return
+	}
 	x.replaceDocument(x.editor.New(x.DB.ArenaOf(x.key), v.text))
 	x.notify(event)
 	x.W.OK()
@@ -202,7 +205,13 @@ func (x *call) putAndReply(t targets, v value, event string) {
 		const memberBytes = 16 // of a patch, whose members are edits of their own
 		edits *= 1 + len(v.text)/memberBytes
 	}
-	if !x.beginChange(edits, len(t.matches)*t.size(v)) {
+	present, size := x.doc.Value().Size(), len(t.matches)*t.size(v)
+	if x.exceedsMemory(present+size) && present+size <= jsondoc.SizeMax { // beginChange refuses a larger one
+		if !x.announce(edits) || !x.mayGrow(present, x.growth(t, v)) {
+			return
+		}
+	}
+	if !x.beginChange(edits, size) {
 		return
 	}
 	if x.put(t, v) {
@@ -239,76 +248,4 @@ func (x *call) put(t targets, v value) (done bool) {
 		done = true
 	}
 	return done
-}
-
-// assignment is one triplet of JSON.MSET.
-type assignment struct {
-	value   value
-	atRoot  bool
-	doc     jsondoc.Doc // the new document, if atRoot
-	targets targets     // otherwise
-}
-
-// mset evaluates all paths before it changes anything, as Redis does.
-func mset(x *call) {
-	if len(x.Args)%3 != 1 {
-		x.Err(x.Spec.ErrArity())
-		return
-	}
-	all, ok := x.planAssignments()
-	if !ok {
-		return
-	}
-	x.checkAssignments(all)
-	for i := range all {
-		if a := &all[i]; a.atRoot {
-			a.doc = x.editor.New(x.DB.ArenaOf(x.Keys[i]), a.value.text)
-			x.step()
-		}
-	}
-	x.changed = true
-	for i, a := range all {
-		x.lookUp(i) // again, since a key may be named twice
-		switch {
-		case a.atRoot:
-			x.replaceDocument(a.doc)
-			x.notify("json.mset")
-		case x.put(a.targets, a.value):
-			x.commit("json.mset")
-		}
-	}
-	x.W.OK()
-}
-
-func (x *call) planAssignments() (all []assignment, ok bool) {
-	all = make([]assignment, len(x.Keys))
-	added := 0 // to any keys, since they may be the same
-	for i := range all {
-		a, path := &all[i], x.Args[2+3*i]
-		if !x.open(i) {
-			return nil, false
-		}
-		a.atRoot = jsonpath.IsRoot(path)
-		if !a.atRoot {
-			if !x.entry.OK() {
-				return nil, x.fail(errNotAtRoot)
-			}
-			a.targets, ok = x.targetsOf(path, setOptions{})
-			if !ok {
-				return nil, false
-			}
-			a.targets.matches = x.outermost(a.targets.matches)
-		}
-		a.value, ok = x.parse(x.Args[3+3*i], noCode)
-		edits := max(len(a.targets.matches), 1)
-		added += edits * a.targets.size(a.value)
-		switch {
-		case !ok || !x.announce(edits*editElements):
-			return nil, false
-		case !a.atRoot && x.doc.Value().Size()+added > jsondoc.SizeMax:
-			return nil, x.fail(errSize)
-		}
-	}
-	x.Grown(added)
-	return all, true
 }

@@ -410,7 +410,7 @@ func cfLoadHeader(c *command.Ctx, header []byte) {
 		c.Err("-Couldn't create filter!")
 		return
 	}
-	if d := c.World.Dialect(); f.Head().Items > 0 && c.Sess.Replays() && (d == command.DialectRedis7 || d == command.DialectRedis8) {
+	if f.Head().Items > 0 && c.Sess.Replays() && c.World.Dialect().IsRedis() {
 		c.ReportUncertain("probabilistic.md#exchanging-data-with-redis", func() string {
 			return fmt.Sprintf("The cuckoo filter %.100q may lack its items, because Redis does not propagate the data of CF.LOADCHUNK", c.Keys[0].Bytes)
 		})

@@ -529,12 +529,14 @@ const dialectAux = "kvorum-json-dialect"
 
 // dialectOf returns the dialect of the server that has written its version in an aux field.
 func dialectOf(name, version string) command.Dialect {
-	const redis8 = 800
+	const redis8, redis88 = 800, 808
 	switch release := releaseOf(version); {
 	case name == "valkey-ver":
 		return command.DialectValkey
 	case release == 0 || version == command.RedisVersion:
 		return command.DialectOwn
+	case release >= redis88:
+		return command.DialectRedis88
 	case release >= redis8:
 		return command.DialectRedis8
 	}

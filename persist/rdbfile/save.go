@@ -181,7 +181,7 @@ func (w *writer) appendHead(form *rdb.Form) {
 	aux = append(aux, [2]string{datadir.Aux, "1"}) // before the scripts, which may be long
 	aux = append(append(aux, w.Head.Aux...), [2]string{"aof-base", aofBase})
 	if d := w.d.eng.Dialect(); d == command.DialectValkey || d != command.DialectOwn && w.d.eng.IsReplica() {
-		aux = append(aux, [2]string{dialectAux, strconv.Itoa(int(d))})
+		aux = append(aux, [2]string{dialectAux, strconv.Itoa(int(d.Stored()))})
 	}
 	if w.Head.Hidden != nil {
 		aux = append(aux, [2]string{hiddenAux, rangesText(w.Head.Hidden)})

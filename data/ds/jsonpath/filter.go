@@ -130,14 +130,18 @@ func (f *Finder) passes(t *test, v, root jsondoc.Value) bool {
 	}
 	base := len(f.operands)
 	left := f.evaluate(&t.left, v, root)
-	result := len(left) > 0
+	result, several := len(left) > 0, len(left) > 1
 	if t.op != exists {
 		// "!=" is the negation of "==", so it holds if a side selects nothing.
 		right := f.evaluate(&t.right, v, root)
+		several = several || len(right) > 1
 		result = f.anyPair(t, left, right) != (t.op == notEqual)
 		if result && t.op != equal && (len(left) == 0 || len(right) > 0 && !alike(left[0], right[0])) && f.differs() {
 			result = false
 		}
+	}
+	if f.CompareOlder && several && result != (t.op == notEqual) {
+		f.OlderDiffers = true
 	}
 	f.operands = f.operands[:base]
 	return result

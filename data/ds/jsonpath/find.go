@@ -39,6 +39,7 @@ type Finder struct {
 	// Progress, if not nil, is told from time to time how many more values were visited. It returns false to stop.
 	Progress func(visits int) bool
 	Comparison
+	Versions
 
 	matches  []Match
 	steps    []jsondoc.Step // memory of the paths of the matches
@@ -60,7 +61,7 @@ type Finder struct {
 // Reset ends the life of all results, and keeps their memory for the next ones.
 func (f *Finder) Reset() {
 	f.matches, f.steps, f.names = f.matches[:0], f.steps[:0], f.names[:0]
-	f.Varies, f.Unsure = false, false
+	f.Varies, f.Unsure, f.OlderDiffers = false, false, false
 }
 
 // Find returns the values that p selects in root, in the order of Redis; with their paths if withPaths is set.
@@ -71,12 +72,17 @@ func (f *Finder) Find(p *Path, root jsondoc.Value, withPaths bool) ([]Match, err
 	f.visitsLeft = visitsBase + visitsPerByte*root.Size()
 	f.limit = min(matchesBase+root.Size(), matchesMax)
 	f.Unsure, f.Missed = f.Unsure || p.unusual, false
+	f.OperatorIsName = false
+	f.OlderDiffers = f.OlderDiffers || (f.CompareOlder && p.escapes)
 	f.walk(p.segments, root, root)
 	if f.err != nil {
 		return nil, f.err
 	}
 	return f.matches[f.first:], nil
 }
+
+// Count returns how many values the running or the last Find has selected.
+func (f *Finder) Count() int { return len(f.matches) - f.first }
 
 // visit counts work, and reports whether the evaluation goes on.
 func (f *Finder) visit(n int) bool {
@@ -109,6 +115,9 @@ func (f *Finder) walk(segments []segment, v, root jsondoc.Value) {
 		f.walkSlice(s, rest, v, root)
 	case allItems, byFilter:
 		f.Unsure = f.Unsure || s.kind == byFilter && v.Kind() != jsondoc.Array // Valkey tests the value itself
+		if f.CompareOlder && !v.Kind().IsContainer() {
+			f.compareOnScalar(segments, v, root)
+		}
 		for it := v.Items(); it.Next() && f.visit(1); {
 			if s.kind == allItems || f.holds(s.filter, it.Value, root) {
 				f.enter(it.Step, rest, it.Value, root)
@@ -119,6 +128,8 @@ func (f *Finder) walk(segments []segment, v, root jsondoc.Value) {
 		for it := v.Items(); it.Next() && f.visit(1); {
 			if it.Value.Kind().IsContainer() { // the next segment selects nothing in a scalar
 				f.enter(it.Step, segments, it.Value, root)
+			} else if f.CompareOlder {
+				f.compareOnScalar(rest, it.Value, root)
 			}
 		}
 	default:
@@ -138,6 +149,7 @@ func (f *Finder) walkSteps(s *segment, rest []segment, v, root jsondoc.Value) {
 			step.Index = position(step.Index, v.Len())
 		}
 		if child, ok := v.Child(step); ok {
+			f.OperatorIsName = f.OperatorIsName || s.operator
 			f.enter(step, rest, child, root)
 		} else if len(rest) == 0 && f.inFilter == 0 && step.Name != nil && v.Kind() == jsondoc.Object {
 			f.Missed = true

@@ -60,6 +60,7 @@ type segment struct {
 	steps            []jsondoc.Step // byNames, byIndexes; an index may be negative
 	from, to, stride int            // bySlice
 	filter           *filter
+	operator         bool // byNames: Redis 8.10 reads an operator here
 }
 
 // Path is a compiled path. The zero value is ready for Compile, which reuses its memory.
@@ -71,7 +72,9 @@ type Path struct {
 	steps    []jsondoc.Step // memory of the segments
 	names    []byte         // memory of the steps
 	source   []byte
-	unusual  bool // it has a form that Valkey may read in another way
+	unusual  bool   // it has a form that Valkey may read in another way
+	escapes  bool   // it has an escaped quote, or a backslash in a name
+	operator string // see Operator
 }
 
 // IsLegacy reports whether text is in the legacy dialect.
@@ -85,6 +88,7 @@ func IsRoot(text []byte) bool { return len(text) == 1 && (text[0] == '$' || text
 // Compile makes p the path of text, of which it keeps nothing. Errors: *SyntaxError.
 func (p *Path) Compile(text []byte) error {
 	p.segments, p.steps, p.names, p.source = p.segments[:0], p.steps[:0], p.names[:0], p.source[:0]
+	p.escapes, p.operator = false, ""
 	p.unusual = bytes.IndexByte(text, '\\') >= 0 || IsLegacy(text) && len(text) > 0 && text[0] == '$' // Valkey reads $a as $.a
 	switch {
 	case IsRoot(text):
@@ -213,7 +217,8 @@ func (c *compiler) afterDot() segment {
 		c.fail("a name, '*' or '['")
 	}
 	c.addName(c.text[from:c.at])
-	return segment{kind: byNames, steps: c.path.steps[len(c.path.steps)-1:]}
+	operator := c.noteOperator(c.text[:from], c.text[from:c.at])
+	return segment{kind: byNames, steps: c.path.steps[len(c.path.steps)-1:], operator: operator}
 }
 
 func (c *compiler) addName(name []byte) {
@@ -302,6 +307,7 @@ func (c *compiler) quoted() []byte {
 				c.fail("a quote or a backslash")
 				return nil
 			}
+			c.path.escapes = c.path.escapes || c.text[c.at] == quote || c.nesting == 0
 		}
 		s = append(s, c.text[c.at])
 	}

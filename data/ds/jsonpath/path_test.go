@@ -82,11 +82,31 @@ func TestPathsThatMultiplyTheirMatchesEnd(t *testing.T) {
 	}
 }
 
+func TestPathsThatOlderVersionsReadDifferentlyAreNoted(t *testing.T) {
+	for path, want := range map[string]bool{
+		`$.max[?(@>0)]`: true, `$.a[*][?(@==3)]`: true, `$..[?(@==3)]`: true, `$.rows[?(@.tags[*]=="v")]`: true, `$.rows[?(@.tags[*])]`: true,
+		`$.max[?(@>5)]`: false, `$.max[?(@>0)].a`: false, `$..[?(@.n==1)]`: false, `$.rows[?(@.tags[*]=="w")]`: false, `$.a[?(@>2)]`: false,
+		`$.o['q\'"']`: true, `$.rows[?(@.s=~"\\w")]`: false, `$.max.*`: false,
+	} {
+		var p Path
+		if err := p.Compile([]byte(path)); err != nil {
+			t.Fatal(path, err)
+		}
+		f := Finder{Versions: Versions{CompareOlder: true}}
+		have, _ := f.Find(&p, jsondoc.Text([]byte(sample)), false)
+		plain, _ := find(path, jsondoc.Text([]byte(sample)))
+		if f.OlderDiffers != want || texts(have) != texts(plain) {
+			t.Errorf("%s: differs %v, selects %s", path, f.OlderDiffers, texts(have))
+		}
+	}
+}
+
 // FuzzFind checks that a path selects the same in a tree and in plain text, and that each match lies at its path.
 func FuzzFind(f *testing.F) {
 	for path := range selections {
 		f.Add(path)
 	}
+	f.Add(`$.a[?(@ in [1,2] || @.o~)]`)
 	arena := mem.NewArena()
 	f.Cleanup(arena.Close)
 	text := []byte(strings.NewReplacer(`"ant"`, `"`+strings.Repeat("ant", 400)+`"`, `3,4]`, strings.Repeat("3,", 600)+"4]").Replace(sample))
