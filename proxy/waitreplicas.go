@@ -14,7 +14,8 @@ import (
 
 // A server's WAIT is about the writes of the connection that sends it, and holds that connection up. The client's writes went through
 // a shared connection, so the proxy first makes a change on a private connection, which comes behind them in the server's stream, and then sends
-// WAIT there. The change is a key that one transaction sets and deletes: no client can read it.
+// WAIT there. The change is a key that one transaction sets and deletes: no client can read it. If the user may not write that key,
+// WAIT still works on a kvorum server, which needs no such change.
 //
 // COMPAT: proxy-wait: the servers see this change.
 
@@ -158,8 +159,13 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout, answered fun
 		return nil, problem, why == backend.Unable && !p.Rejects()
 	}
 	defer k.Release()
-	if problem, failed := j.mark(k); problem != nil {
-		return nil, problem, failed
+	if !k.WaitsForAll {
+		if problem, failed := j.mark(k); problem != nil {
+			if failed || !j.isKvorumServer(k) {
+				return nil, problem, failed
+			}
+			k.WaitsForAll = true // each further attempt would enter the server's ACL LOG
+		}
 	}
 	w := j.waiter
 	if w == nil {
@@ -176,7 +182,8 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout, answered fun
 	j.awaitWaiting(k, q, w, t, nil)
 	reply, why := j.result(e, k, q)
 	if wire.IsError(reply) {
-		return nil, reply, q.Lost || why == backend.Unable
+		demoted := bytes.Contains(reply, []byte("cannot be used with replica instances"))
+		return nil, reply, q.Lost || why == backend.Unable || demoted
 	}
 	numbers := wire.Elements(reply)
 	if numbers == nil {
@@ -215,6 +222,20 @@ func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 		}
 	}
 	return problem, true
+}
+
+// isKvorumServer asks whether a connection leads to kvorum. Unlike INFO, COMMAND is in the same ACL category as WAIT. Only a cluster
+// and Sentinels are sure to name servers: the backend of another pool may be a proxy, which would pass the question on.
+func (j *job) isKvorumServer(k *backend.Conn) bool {
+	if kind := j.loopPool.layout.options.Kind; kind != Cluster && kind != Sentinels {
+		return false
+	}
+	name := []byte("syncgroup")
+	e := newSubrequest(nil, true, []byte("COMMAND"), []byte("INFO"), name)
+	q := j.send(k, e)
+	j.awaitReply(k, q)
+	reply, _ := j.result(e, k, q)
+	return !wire.IsError(reply) && bytes.Contains(reply, name)
 }
 
 // isMark reports whether a key, or the channel or the text of a keyspace event, is about the change that WAIT makes.

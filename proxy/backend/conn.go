@@ -38,6 +38,7 @@ type Conn struct {
 	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
 	Lost        bool        // the connection has ended by a fault
+	WaitsForAll bool        // the server is known to be kvorum, whose WAIT covers the writes of all connections
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
 	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -108,4 +109,26 @@ func TestPlainPortChecksEachSelect(t *testing.T) {
 		AUTH zero p => +OK
 		SELECT 1 => -NOPERM
 		GET k => $-1`)
+}
+
+// A user who may not write the proxy's own key can wait for kvorum nodes. WAIT on Redis would not cover its writes.
+func TestPlainPortWaitsForAUserWithAKeyPrefix(t *testing.T) {
+	t.Parallel()
+	for kinds, want := range map[string]string{"kk": ":0", "kr": "-ERR the proxy cannot wait for replicas"} {
+		t.Run(kinds, func(t *testing.T) {
+			t.Parallel()
+			c := start(t, kinds, "", func(ours bool, _ int, _ bool) *Node {
+				if !ours {
+					return StartNode(t, false)
+				}
+				return StartNode(t, true, "--cluster-plain-port", strconv.Itoa(peer.ReservePort(t)))
+			})
+			c.onAll("ACL SETUSER app on >secret ~app:* +@all -@dangerous")
+			p := dialPlain(t, c.Masters[0])
+			p.want("AUTH app secret => +OK")
+			for range 2 {
+				p.want("SET app:{a} 1 => +OK\nSET app:{b} 1 => +OK\nWAIT 1 1 => " + want)
+			}
+		})
+	}
 }
