@@ -269,3 +269,7 @@ func (s *Session) Bytes() (n int) {
 // Replays reports whether the session's commands were accepted before, as those of a log or a master were. Those of a slot migration
 // are new to this node.
 func (s *Session) Replays() bool { return s.Flags&Internal != 0 && s.Import == nil }
+
+// Propagated reports whether the session's commands have succeeded before: on a master, on the source of a slot migration, or
+// on the server that wrote an AOF. That may be another product or version, so a check that is meant for clients must let them pass.
+func (s *Session) Propagated() bool { return s.Flags&Internal != 0 }

@@ -253,10 +253,13 @@ type Spec struct {
 	FromServers     bool       // only a master's stream and a log may have it: for clients the command does not exist
 	Channels        ChannelUse // channels that the command publishes or subscribes to
 	InScripts       bool       // scripts may call it, as in newer servers, although COMMAND INFO reports the NoScript of Redis 7.2
-	AllDBs          bool       // the command changes every database, so a user needs them all
-	RunsScripts     bool       // the command runs a script, which may take for ever
-	Script          ScriptBy
-	Heartbeat       bool // replicas, Sentinels or dashboards send the command all the time, also while nothing happens: it gives the server no background work
+	// LoadingSince8 tells that Redis 7.2 lacks the row's flag Loading. COMMAND INFO omits it, and the handler replies
+	// LOADING unless Settings.AsRedis8 is set.
+	LoadingSince8 bool
+	AllDBs        bool // the command changes every database, so a user needs them all
+	RunsScripts   bool // the command runs a script, which may take for ever
+	Script        ScriptBy
+	Heartbeat     bool // replicas, Sentinels or dashboards send the command all the time, also while nothing happens: it gives the server no background work
 	// BriefTask says that the client's loop may run the command's Task: it takes microseconds and waits for nothing, or asks
 	// for Unfinished.Repeat. In a transaction the Task may run twice, because another one has asked for it.
 	BriefTask bool

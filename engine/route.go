@@ -134,20 +134,25 @@ func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags comman
 	if s.Flags&(command.Internal|command.MasterLink) != 0 {
 		return s.Import != nil && r.strays(s, spec, args, keys)
 	}
-	channels := spec.NamesChannels()
+	channels := false // all that has a slot is a sharded channel
 	switch {
 	case spec.Mode == command.Transaction && s.Txn != nil && !s.Txn.Failed:
 		flags |= s.Txn.Flags
 		r.keys = r.keys[:0]
+		channels = r.settings.AsRedis8 && flags&command.Write == 0 && !s.Txn.Scripts
 		for i := range s.Txn.Queue {
-			r.keys = r.finder.appendSlotted(r.keys, s.Txn.Queue[i].Spec, s.Txn.Queue[i].Args)
+			queued, before := &s.Txn.Queue[i], len(r.keys)
+			r.keys = r.finder.appendSlotted(r.keys, queued.Spec, queued.Args)
+			isChannel := queued.Spec.NamesChannels() && queued.Spec.Flags&command.PubSub != 0
+			channels = channels && (isChannel || len(r.keys) == before)
 		}
 		keys = r.keys
-	case channels:
+	case spec.NamesChannels():
+		channels = flags&command.PubSub != 0
 		r.keys = r.finder.appendSlotted(r.keys[:0], spec, args)
 		keys = r.keys
 	}
-	text := r.Judge(s, spec, flags&command.Write != 0, channels && flags&command.PubSub != 0, r.settings.Route, keys)
+	text := r.Judge(s, spec, flags&command.Write != 0, channels, r.settings.Route, keys)
 	if text == "" && r.View.Held != nil && r.mayUseAnySlot(s, spec, args) {
 		text = route.Wait
 	}

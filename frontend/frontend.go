@@ -197,7 +197,8 @@ func New(o Options) *Frontend {
 func (f *Frontend) Hook(h *engine.Hooks) {
 	h.ClientBytes, h.ClientExcess = f.Memory.Bytes, f.Memory.excess
 	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.tell
-	h.OnLargeRequest, h.OnLargeReply = f.LargeRequests.record, f.LargeReplies.record
+	h.OnLargeRequest = func(slow engine.Slow) { f.record(&f.LargeRequests, slow) }
+	h.OnLargeReply = func(slow engine.Slow) { f.record(&f.LargeReplies, slow) }
 	h.Deliver, h.Push, h.Wake, h.Hasten, h.Disown = f.Deliver, f.pushTracked, f.wake, f.hasten, f.CloseClient
 	h.OnScriptCut = f.Silence
 }

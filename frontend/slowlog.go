@@ -49,13 +49,20 @@ func (f *Frontend) recordSlow(slow engine.Slow) {
 	if client.IsPoll(slow.Session.Name, slow.Spec.FullName()) { // COMPAT: slowlog-polls: Redis logs every slow command
 		return
 	}
-	f.Slowlog.record(slow)
+	f.record(&f.Slowlog, slow)
 }
 
-func (l *Slowlog) record(slow engine.Slow) {
-	s := slow.Session
+// record adds an entry to one of the logs.
+func (f *Frontend) record(l *Slowlog, slow engine.Slow) {
+	s, asRedis8 := slow.Session, f.eng.Settings().AsRedis8
+	hidden := secrets(slow.Spec, slow.Args)
+	if name := slow.Spec.FullName(); asRedis8 && (name == "acl|getuser" || name == "acl|deluser") {
+		for i := 2; i < len(slow.Args); i++ {
+			hidden[i] = true
+		}
+	}
 	e := command.SlowEntry{
-		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Bytes: int64(slow.Bytes), Args: l.limits.Load().clip(slow.Args, secrets(slow.Spec, slow.Args)), ConnName: s.Name,
+		UnixSec: slow.UnixMs / clock.MsPerSec, Usec: slow.Duration, Bytes: int64(slow.Bytes), Args: l.limits.Load().clip(slow.Args, hidden), ConnName: s.Name,
 	}
 	if s.Peer != nil {
 		e.Addr = s.Peer.RemoteAddr()
@@ -65,6 +72,9 @@ func (l *Slowlog) record(slow engine.Slow) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if asRedis8 && l.max == 0 {
+		return // Redis 7.2 numbers the entry before it drops it
+	}
 	e.ID = l.nextID
 	l.nextID++
 	l.list = append(l.list, e)

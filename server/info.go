@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -26,7 +27,16 @@ type section struct {
 	named     bool // shown only when the client names it, not with "all"
 	fields    []field
 	list      func(*report)
+	since8    []string // rows of kvorumFields that Redis 8 has in this section
 }
+
+var (
+	clientsSince8 = []string{"pubsub_clients", "watching_clients", "total_watched_keys"}
+	statsSince8   = []string{
+		"expired_subkeys", "evicted_scripts", "acl_access_denied_tls_cert",
+		"client_query_buffer_limit_disconnections", "client_output_buffer_limit_disconnections",
+	}
+)
 
 // field is a row of INFO. If value returns nil the row is left out, because the figure is not
 // known on this system. Features that do not exist have no row.
@@ -39,10 +49,10 @@ type field struct {
 func sections() []section {
 	return []section{
 		{title: "Server", byDefault: true, fields: serverFields, list: (*report).listeners},
-		{title: "Clients", byDefault: true, fields: clientFields},
+		{title: "Clients", byDefault: true, fields: clientFields, since8: clientsSince8},
 		{title: "Memory", byDefault: true, fields: memoryFields},
 		{title: "Persistence", byDefault: true, fields: persistenceFields},
-		{title: "Stats", byDefault: true, fields: statsFields},
+		{title: "Stats", byDefault: true, fields: statsFields, since8: statsSince8},
 		{title: "Replication", byDefault: true, list: (*report).replication},
 		{title: "CPU", byDefault: true, fields: cpuFields},
 		{title: "Modules", byDefault: true, list: (*report).modules},
@@ -76,6 +86,7 @@ func (r *reports) Info(want command.InfoFilter, alone bool) (text, refusal strin
 
 func (r *report) write(want command.InfoFilter) string {
 	r.text = make([]byte, 0, usualBytes)
+	var moved []string // rows that the section Kvorum does not repeat
 	for _, sec := range r.s.sections() {
 		if !want(strings.ToLower(sec.title), sec.byDefault, sec.named) {
 			continue
@@ -85,8 +96,16 @@ func (r *report) write(want command.InfoFilter) string {
 		}
 		r.printf("# %s\r\n", sec.title)
 		for _, f := range sec.fields {
-			if v := f.value(r); v != nil {
+			if v := f.value(r); v != nil && !slices.Contains(moved, f.name) {
 				r.line(f.name, v)
+			}
+		}
+		if sec.since8 != nil && r.s.eng.Settings().AsRedis8 {
+			moved = append(moved, sec.since8...)
+			for _, f := range kvorumFields {
+				if slices.Contains(sec.since8, f.name) {
+					r.line(f.name, f.value(r))
+				}
 			}
 		}
 		if sec.list != nil {

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"fmt"
 
 	"kvorum/command"
 	"kvorum/resp"
@@ -116,6 +117,21 @@ func exportSlots(c *command.Ctx) {
 		}
 		w.Simple(slotmove.Started)
 	}
+}
+
+// appendMigrationInfo appends the fields of CLUSTER INFO by which scripts wait for the end of migrations.
+func appendMigrationInfo(b []byte, c *command.Ctx) []byte {
+	active, trimming := 0, 0
+	for _, j := range c.Host.Cluster.Moves().Jobs() {
+		if !j.State.Ended() {
+			active++
+		}
+	}
+	// Without a migration, a master hides slots only until their keys are deleted.
+	if hidden := c.KS.Hidden(); active == 0 && hidden != nil && hidden.Len() > 0 {
+		trimming = 1
+	}
+	return fmt.Appendf(b, "cluster_slot_migration_active_tasks:%d\r\ncluster_slot_migration_active_trim_running:%d\r\n", active, trimming)
 }
 
 // showTask replies a move in the form of CLUSTER MIGRATION STATUS.

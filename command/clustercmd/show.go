@@ -20,10 +20,13 @@ func nodes(c *command.Ctx) {
 }
 
 func info(c *command.Ctx) {
-	var promise []byte
-	c.Host.Cluster.Promise(func(name string, value any) { promise = fmt.Appendf(promise, "%s:%v\r\n", name, value) })
+	var more []byte
+	if c.AsRedis8 {
+		more = appendMigrationInfo(more, c)
+	}
+	c.Host.Cluster.Promise(func(name string, value any) { more = fmt.Appendf(more, "%s:%v\r\n", name, value) })
 	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
-		c.W.Verbatim("txt", string(append(m.Info(c.Host.Cluster.View()), promise...)))
+		c.W.Verbatim("txt", string(append(m.Info(c.Host.Cluster.View()), more...)))
 	})
 }
 

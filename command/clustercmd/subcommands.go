@@ -46,7 +46,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "count-failure-reports", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of failure reports",
 		Summary: "Tells how many nodes report that a node has failed.",
-		Arity:   3, Flags: command.Admin | command.Stale,
+		Arity:   3, Flags: command.Admin | command.Loading | command.Stale, LoadingSince8: true,
 		Tips: []string{"nondeterministic_output"},
 		Args: []command.Arg{
 			{Name: "node-id", Type: "string"},
@@ -145,14 +145,14 @@ var subcommands = []*command.Spec{
 	{
 		Name: "info", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Tells the state of the cluster as this node sees it.",
-		Arity:   2, Flags: command.Stale,
+		Arity:   2, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Tips:    []string{"nondeterministic_output"},
 		Handler: inCluster(info), Heartbeat: true,
 	},
 	{
 		Name: "keyslot", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of bytes in the key",
 		Summary: "Tells the hash slot of a key.",
-		Arity:   3, Flags: command.Stale,
+		Arity:   3, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Args: []command.Arg{
 			{Name: "key", Type: "string"},
 		},
@@ -161,7 +161,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "links", Since: "7.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
 		Summary: "Lists the cluster bus connections to other nodes.",
-		Arity:   2, Flags: command.Stale,
+		Arity:   2, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Tips:    []string{"nondeterministic_output"},
 		Handler: inCluster(links),
 	},
@@ -200,27 +200,27 @@ var subcommands = []*command.Spec{
 	{
 		Name: "myid", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Tells the ID of this node.",
-		Arity:   2, Flags: command.Stale,
+		Arity:   2, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Handler: inCluster(myid),
 	},
 	{
 		Name: "myshardid", Since: "7.2.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Tells the ID of the shard of this node.",
-		Arity:   2, Flags: command.Stale,
+		Arity:   2, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Tips:    []string{"nondeterministic_output"},
 		Handler: inCluster(myshardid),
 	},
 	{
 		Name: "nodes", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
 		Summary: "Lists the nodes as the configuration file has them.",
-		Arity:   2, Flags: command.Stale,
+		Arity:   2, Flags: command.Loading | command.Stale, LoadingSince8: true,
 		Tips:    []string{"nondeterministic_output"},
 		Handler: inCluster(nodes), Heartbeat: true,
 	},
 	{
 		Name: "replicas", Since: "5.0.0", Group: "cluster", Complexity: "O(N) where N is the number of replicas.",
 		Summary: "Lists the replicas of a master.",
-		Arity:   3, Flags: command.Admin | command.Stale,
+		Arity:   3, Flags: command.Admin | command.Loading | command.Stale, LoadingSince8: true,
 		Tips: []string{"nondeterministic_output"},
 		Args: []command.Arg{
 			{Name: "node-id", Type: "string"},
@@ -300,7 +300,7 @@ var subcommands = []*command.Spec{
 	{
 		Name: "slaves", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of replicas.",
 		Summary: "Does what CLUSTER REPLICAS does.",
-		Arity:   3, Flags: command.Admin | command.Stale,
+		Arity:   3, Flags: command.Admin | command.Loading | command.Stale, LoadingSince8: true,
 		Deprecated: "5.0.0", ReplacedBy: "`CLUSTER REPLICAS`",
 		Tips: []string{"nondeterministic_output"},
 		Args: []command.Arg{

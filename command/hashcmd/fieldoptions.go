@@ -125,7 +125,7 @@ func (o *fieldOptions) parseTTL(c *command.Ctx, i int, base, unit int64) (last i
 // changeTTL notes what an option says about the TTL; ok is false after the error reply if another
 // option has said something already.
 func (o *fieldOptions) changeTTL(c *command.Ctx, change ttlChange) (ok bool) {
-	if o.ttl != ttlDefault {
+	if o.ttl != ttlDefault && !c.Sess.Propagated() { // Valkey accepts a repeated option, and the last one counts
 		last := "PERSIST"
 		if o.setting {
 			last = "KEEPTTL"

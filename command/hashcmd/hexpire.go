@@ -64,7 +64,7 @@ const (
 	fieldDeleted = 2 // HEXPIRE: the time is past
 )
 
-// condition is the option of HEXPIRE and its variants: none or one.
+// condition is the option of HEXPIRE and its variants.
 type condition uint8
 
 const (
@@ -73,10 +73,14 @@ const (
 	ifAny
 	ifGreater
 	ifLess
+	ifAnyAndLess // XX with LT, which only Valkey accepts
 )
 
 // conditionTokens are the conditions as effects spell them.
-var conditionTokens = [...][]byte{always: nil, ifNone: []byte("NX"), ifAny: []byte("XX"), ifGreater: []byte("GT"), ifLess: []byte("LT")}
+var conditionTokens = [...][]byte{
+	always: nil, ifNone: []byte("NX"), ifAny: []byte("XX"), ifGreater: []byte("GT"), ifLess: []byte("LT"),
+	ifAnyAndLess: []byte("LT"), // an effect names only the fields that have changed
+}
 
 // met reports whether the condition holds. have is the field's due time, 0 for none, which counts
 // as infinite; want is the new due time.
@@ -90,8 +94,21 @@ func (cond condition) met(have, want int64) bool {
 		return have != 0 && want > have
 	case ifLess:
 		return have == 0 || want < have
+	case ifAnyAndLess:
+		return have != 0 && want < have
 	}
 	return true
+}
+
+// and returns the condition that two different ones make together in Valkey; ok is false if they conflict.
+func (cond condition) and(other condition) (both condition, ok bool) {
+	switch [2]condition{min(cond, other), max(cond, other)} {
+	case [2]condition{ifAny, ifGreater}:
+		return ifGreater, true
+	case [2]condition{ifAny, ifLess}, [2]condition{ifAny, ifAnyAndLess}, [2]condition{ifLess, ifAnyAndLess}:
+		return ifAnyAndLess, true
+	}
+	return always, false
 }
 
 // expireFields is the body of HEXPIRE and its variants. Argument 2 counts units of unit
@@ -175,8 +192,14 @@ func parseInAnyOrder(c *command.Ctx) (cond condition, fields [][]byte, ok bool) 
 			continue
 		}
 		next := parseCondition(c, i)
-		if next == always || cond != always && next != cond {
+		if next == always {
 			return always, nil, false
+		}
+		if cond != always && next != cond {
+			asValkey := c.AsValkey9 || c.Sess.Propagated()
+			if next, ok = cond.and(next); !ok || !asValkey {
+				return always, nil, false
+			}
 		}
 		cond = next
 	}
@@ -202,7 +225,7 @@ func parseCondition(c *command.Ctx, i int) condition {
 // request, from argument at on. badCount is the error of a count that is no positive
 // integer; ok is false after the error reply.
 func parseFields(c *command.Ctx, at int, badCount string) (fields [][]byte, ok bool) {
-	if !c.Is(at, "fields") {
+	if !c.Is(at, "fields") && !c.Sess.Propagated() { // HPERSIST and HGETDEL of Valkey take any word
 		c.Err("-ERR Mandatory argument FIELDS is missing or not at the right position")
 		return nil, false
 	}

@@ -271,7 +271,7 @@ func (s *sorter) weigh(it *sortItem, l lookup) (ok bool) {
 		}
 	}
 	if !s.alpha {
-		it.score, ok = scoreOf(value)
+		it.score, ok = scoreOf(value, s.propagated)
 		return ok
 	}
 	if s.by != nil {
@@ -285,10 +285,10 @@ func (s *sorter) weigh(it *sortItem, l lookup) (ok bool) {
 const smallestNormal = 0x1p-1022
 
 // scoreOf reads a number as strtod does: text behind a zero byte does not matter, and an empty text
-// is 0.
+// is 0. subnormal allows numbers below smallestNormal, as Redis 8 and Valkey do.
 //
 // COMPAT: sort-errno: an earlier number out of range does not make this one an error.
-func scoreOf(text []byte) (score float64, ok bool) {
+func scoreOf(text []byte, subnormal bool) (score float64, ok bool) {
 	if n, ok := num.ParseInt64(text); ok {
 		return float64(n), true
 	}
@@ -300,7 +300,7 @@ func scoreOf(text []byte) (score float64, ok bool) {
 		text = text[1:]
 	}
 	score, ok = num.ParseFloat(text)
-	if score != 0 && math.Abs(score) < smallestNormal {
+	if !subnormal && score != 0 && math.Abs(score) < smallestNormal {
 		return 0, false
 	}
 	return score, ok
@@ -406,9 +406,11 @@ func (s *sorter) reply(w *resp.Writer, l lookup) {
 func (s *sorter) storeResult(c *command.Ctx, l *lookupHere) {
 	k := c.Keys[1]
 	n := s.size()
+	// Older cluster nodes reject patterns, also from their master and in their AOF.
+	newer := c.InCluster() && s.hasPattern
 	if n == 0 {
 		c.RemoveStored(k)
-		if l.kept && c.Dirty > 0 {
+		if (l.kept || newer) && c.Dirty > 0 {
 			c.Effect(delName, k.Bytes)
 		}
 		c.W.Int(0)
@@ -423,7 +425,8 @@ func (s *sorter) storeResult(c *command.Ctx, l *lookupHere) {
 	c.Dirty += n - 1 // one change is counted already
 	c.W.Int(int64(n))
 	// With equal weights the result has the order of a set, which may differ on a replica.
-	if l.kept || s.kind == object.Set && s.alpha && s.by != nil {
+	mayTie := s.kind == object.Set && s.alpha && s.by != nil
+	if l.kept || newer || mayTie {
 		s.feed(c, k)
 	}
 }

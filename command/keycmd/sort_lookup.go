@@ -108,6 +108,26 @@ func (s *sorter) leave(c *command.Ctx) {
 	t.forget()
 	t.key = keyspace.Key{Bytes: bytes.Clone(c.Args[1]), Hash: c.Keys[0].Hash}
 	c.Sess.Task = t.run
+	if t.cluster && t.derives() {
+		c.Sess.Task = t.whileSlotStays(c.Host.Cluster)
+	}
+}
+
+// whileSlotStays returns a task that withholds the result if the slot has got another owner during the SORT: the keys
+// that its patterns name may have been deleted here before they were looked up.
+func (t *sortTask) whileSlotStays(node command.ClusterHost) command.Task {
+	slot := keyspace.SlotOf(t.key.Hash)
+	before := node.View().Owner(slot)
+	return func(w *resp.Writer) {
+		result := resp.Writer{Proto: w.Proto, InPieces: true, Grown: w.Grown}
+		t.run(&result)
+		if after := node.View().Owner(slot); before == nil || after == nil || before.ID != after.ID {
+			t.sess.Unfinished.Refused = true
+			w.Err(errSortMoved)
+			return
+		}
+		w.Move(&result)
+	}
 }
 
 func (t *sortTask) run(w *resp.Writer) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"kvorum/base/ascii"
+	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 )
@@ -48,6 +49,8 @@ func (p *sortPattern) appendKey(dst, elem []byte) []byte {
 type sortOptions struct {
 	desc, alpha bool
 	inScript    bool // a script gets the elements of a set in the same order on all servers
+	propagated  bool // Session.Propagated
+	hasPattern  bool // there is a GET, or a BY with *, even if a later BY overrides it
 	unsorted    bool // BY has a pattern without *: the order of the source stays
 	by          *sortPattern
 	gets        []sortPattern
@@ -58,7 +61,7 @@ type sortOptions struct {
 
 // parse reads the options; ok is false after the error reply.
 func (o *sortOptions) parse(c *command.Ctx, mayStore bool) (ok bool) {
-	o.count = -1
+	o.count, o.propagated = -1, c.Sess.Propagated()
 	for i := 2; i < len(c.Args); i++ {
 		left := len(c.Args) - i - 1
 		switch {
@@ -82,26 +85,18 @@ func (o *sortOptions) parse(c *command.Ctx, mayStore bool) (ok bool) {
 		case left >= 1 && c.Is(i, "by"):
 			i++
 			p := parsePattern(c.Args[i])
-			if p.derived && c.InCluster() {
-				c.Err("-ERR BY option of SORT denied in Cluster mode.")
-				return false
-			}
-			if p.derived && !command.MayReadAll(c) {
-				c.Err("-ERR BY option of SORT denied due to insufficient ACL permissions.")
+			if p.derived && !allowsPattern(c, "BY", c.Args[i]) {
 				return false
 			}
 			o.by = &p
+			o.hasPattern = o.hasPattern || p.derived
 			o.unsorted = o.unsorted || !p.derived
 		case left >= 1 && c.Is(i, "get"):
 			i++
-			if c.InCluster() {
-				c.Err("-ERR GET option of SORT denied in Cluster mode.")
+			if !allowsPattern(c, "GET", c.Args[i]) {
 				return false
 			}
-			if !command.MayReadAll(c) {
-				c.Err("-ERR GET option of SORT denied due to insufficient ACL permissions.")
-				return false
-			}
+			o.hasPattern = true
 			o.gets = append(o.gets, parsePattern(c.Args[i]))
 		default:
 			c.Err(command.ErrSyntax)
@@ -109,6 +104,37 @@ func (o *sortOptions) parse(c *command.Ctx, mayStore bool) (ok bool) {
 		}
 	}
 	return true
+}
+
+// allowsPattern reports whether the session may use the pattern of BY or GET, and replies the error if not.
+func allowsPattern(c *command.Ctx, option string, pattern []byte) bool {
+	var why string
+	switch {
+	case c.Sess.Propagated():
+		return true
+	case c.InCluster() && !c.AsRedis8:
+		why = "in Cluster mode."
+	case c.InCluster() && !staysInSlot(pattern, slot.Of(c.Args[1])):
+		why = "in Cluster mode when keys formed by the pattern may be in different slots."
+	case !command.MayReadAll(c):
+		why = "due to insufficient ACL permissions."
+	default:
+		return true
+	}
+	c.Err("-ERR " + option + " option of SORT denied " + why)
+	return false
+}
+
+// staysInSlot reports whether all keys that a pattern can name are in slot s. As in Redis, every special character of a
+// glob counts as a wildcard, although SORT only replaces the first *.
+func staysInSlot(pattern []byte, s int) bool {
+	wildcard := bytes.IndexAny(pattern, `*?[\`)
+	if wildcard < 0 {
+		return string(pattern) == "#" || slot.Of(pattern) == s
+	}
+	prefix := pattern[:wildcard]
+	hasTag := len(slot.Tag(prefix)) < len(prefix)
+	return hasTag && slot.Of(prefix) == s
 }
 
 // keep copies the bytes that the options borrow from the request.

@@ -24,7 +24,7 @@ var lremSpec = &command.Spec{
 
 func lrem(c *command.Ctx) {
 	parse := c.Int
-	if c.AsRedis8 {
+	if c.AsRedis8 && !c.Sess.Propagated() {
 		parse = c.Count
 	}
 	limit, ok := parse(2)

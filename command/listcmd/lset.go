@@ -18,7 +18,7 @@ var lsetSpec = &command.Spec{
 	Handler: lset,
 }
 
-// COMPAT: lset-index: Redis cuts the index to 32 bits.
+// COMPAT: lset-index: Redis cuts the index to 32 bits. Here that only happens to a propagated one.
 func lset(c *command.Ctx) {
 	k, e := c.Keys[0], c.Write(0)
 	if !e.OK() {
@@ -31,6 +31,9 @@ func lset(c *command.Ctx) {
 	index, ok := c.Int(2)
 	if !ok {
 		return
+	}
+	if c.Sess.Propagated() {
+		index = int64(int32(index))
 	}
 	l := open(c, e)
 	l.Grow(1, len(c.Args[3]))

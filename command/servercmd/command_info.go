@@ -67,6 +67,9 @@ func writeInfo(w *resp.Writer, s *command.Spec) {
 // which Redis does not show, and movablekeys if it follows from the key specs.
 func infoFlags(s *command.Spec) command.Flags {
 	flags := s.Flags &^ command.MayReplicate
+	if s.LoadingSince8 {
+		flags &^= command.Loading
+	}
 	if _, _, _, simple := s.KeyRange(0); !simple {
 		flags |= command.MovableKeys
 	}

@@ -107,9 +107,9 @@ func (o *setOptions) parse(c *command.Ctx, from int, allowed setFlags) (ok bool)
 	for i := from; i < len(c.Args); i++ {
 		flag := setFlags(0)
 		switch {
-		case c.Is(i, "nx") && o.flags&(setXX|setMatch) == 0:
+		case c.Is(i, "nx") && o.mayRequire(c, setXX):
 			flag = setNX
-		case c.Is(i, "xx") && o.flags&(setNX|setMatch) == 0:
+		case c.Is(i, "xx") && o.mayRequire(c, setNX):
 			flag = setXX
 		case c.Is(i, "get"):
 			flag = setGet
@@ -135,6 +135,12 @@ func (o *setOptions) parse(c *command.Ctx, from int, allowed setFlags) (ok bool)
 	return true
 }
 
+// mayRequire reports whether NX or XX may follow the options so far; opposite is the other of the two.
+// Redis 8 accepts and propagates them after IFEQ and the like.
+func (o *setOptions) mayRequire(c *command.Ctx, opposite setFlags) bool {
+	return o.flags&opposite == 0 && (o.flags&setMatch == 0 || c.Sess.Propagated())
+}
+
 // matchOption recognises IFEQ and the like, unless another one of them was given before.
 func (o *setOptions) matchOption(word []byte) bool {
 	m := matchNamed(word)
@@ -158,7 +164,9 @@ func (o *setOptions) timeOption(c *command.Ctx, i int) bool {
 	case c.Is(i, "pxat"):
 		u = unitPXAT
 	}
-	if u == unitNone || o.unit != unitNone && o.unit != u {
+	// If MSETEX repeats EX, Redis and Valkey propagate only the last one as PXAT.
+	conflicts := o.unit != unitNone && o.unit != u && !c.Sess.Propagated()
+	if u == unitNone || conflicts {
 		return false
 	}
 	o.unit = u

@@ -6,6 +6,8 @@ import (
 
 	"kvorum/base/checksum"
 	"kvorum/command"
+	"kvorum/data/keyspace"
+	"kvorum/data/object"
 	"kvorum/data/object/stream"
 )
 
@@ -71,6 +73,20 @@ func (r *request) find(c *command.Ctx, s *stream.Stream) (id stream.ID, known bo
 	p.Expire(c.Now) // replicas have no expiry in the background
 	recount(c, c.Keys[0], s)
 	return p.Find(r.producer, r.name)
+}
+
+// expireOnReplica has the stream of key 0 forget its expired requests where no background expiry does so. Nothing is
+// propagated: each server forgets by itself.
+func expireOnReplica(c *command.Ctx, e keyspace.Entry, s *stream.Stream) {
+	p, ok := s.Producers()
+	if !ok || !c.KeepExpired || c.KS.Pins.Has(c.Keys[0]) {
+		return
+	}
+	for p.Requests() > 0 && object.NextFieldDue(e.Rec) < c.Now {
+		c.DB.Preserve(c.Keys[0], e)
+		p.Expire(c.Now)
+		recount(c, c.Keys[0], s)
+	}
 }
 
 // record has the stream of key 0 remember that the request has added the entry id.

@@ -34,9 +34,11 @@ const fullCount = 10
 
 func xinfoStream(c *command.Ctx) {
 	var s stream.Stream
-	if !openExisting(c, c.Read(0), &s) {
+	e := c.Read(0)
+	if !openExisting(c, e, &s) {
 		return
 	}
+	expireOnReplica(c, e, &s)
 	full, count := len(c.Args) > 3, int64(fullCount)
 	switch {
 	case !full:

@@ -99,6 +99,9 @@ func baseSetMeta(t *Thread, args []Value) error {
 	return t.Give1(args[0])
 }
 
+// Metatable returns the metatable of a table, or nil.
+func (t *Table) Metatable() *Table { return t.meta }
+
 // SetMetatable gives a table a metatable.
 func (t *Table) SetMetatable(meta *Table) { t.meta = meta }
 

@@ -26,9 +26,13 @@ type jsonSettings struct {
 	keepBuffer              bool
 	encodeInvalid           jsonInvalid
 	decodeInvalid           bool
+	markArrays              bool // decoded arrays get a metatable with jsonArrayMark
 
 	buffer []byte // memory for the next document that is encoded; nil while it is in use
 }
+
+// jsonArrayMark is the field of a metatable by which a table is encoded as an array, even an empty one (Redis 8).
+const jsonArrayMark = "__is_cjson_array"
 
 // jsonBufferMax is the largest buffer in bytes that is kept for the next document.
 const jsonBufferMax = 64 << 10
@@ -97,20 +101,13 @@ func fillJSON(t *lua.Table, s *jsonSettings) {
 			}
 			return t.Give(lua.Bool(s.sparseConvert), lua.Number(float64(s.sparseRatio)), lua.Number(float64(s.sparseSafe)))
 		},
-		"encode_max_depth":        intSetting(&s.encodeDepth, 1, math.MaxInt32),
-		"decode_max_depth":        intSetting(&s.decodeDepth, 1, math.MaxInt32),
-		"encode_number_precision": intSetting(&s.precision, 1, 14),
-		"encode_keep_buffer": func(t *lua.Thread, args []lua.Value) error {
-			err := setBool(args, 1, &s.keepBuffer)
-			t.Ret = append(t.Ret[:0], lua.Bool(s.keepBuffer))
-			return err
-		},
-		"decode_invalid_numbers": func(t *lua.Thread, args []lua.Value) error {
-			err := setBool(args, 1, &s.decodeInvalid)
-			t.Ret = append(t.Ret[:0], lua.Bool(s.decodeInvalid))
-			return err
-		},
-		"encode_invalid_numbers": s.setInvalid,
+		"encode_max_depth":           intSetting(&s.encodeDepth, 1, math.MaxInt32),
+		"decode_max_depth":           intSetting(&s.decodeDepth, 1, math.MaxInt32),
+		"encode_number_precision":    intSetting(&s.precision, 1, 14),
+		"encode_keep_buffer":         boolSetting(&s.keepBuffer),
+		"decode_invalid_numbers":     boolSetting(&s.decodeInvalid),
+		"decode_array_with_array_mt": boolSetting(&s.markArrays),
+		"encode_invalid_numbers":     s.setInvalid,
 	}.Into(t)
 	t.SetText("null", JSONNull)
 	t.SetText("_NAME", lua.Text("cjson"))
@@ -147,6 +144,14 @@ func setInt(args []lua.Value, n, low, high int, to *int) error {
 	}
 	*to = i
 	return nil
+}
+
+func boolSetting(to *bool) lua.Builtin {
+	return func(t *lua.Thread, args []lua.Value) error {
+		err := setBool(args, 1, to)
+		t.Ret = append(t.Ret[:0], lua.Bool(*to))
+		return err
+	}
 }
 
 func intSetting(to *int, low, high int) lua.Builtin {
@@ -208,6 +213,9 @@ func (e *jsonEncoder) value(v lua.Value, depth int) error {
 		}
 		if err := e.t.Step(1); err != nil {
 			return err
+		}
+		if meta := v.Table().Metatable(); meta != nil && meta.GetText(jsonArrayMark).Truth() {
+			return e.array(v.Table(), v.Table().Len(), depth)
 		}
 		n, err := e.arrayLen(v.Table())
 		if err != nil {
@@ -382,7 +390,8 @@ type jsonDecoder struct {
 	text  string    // value of a jsonString
 	v     lua.Value // value of a number, a boolean or a null
 
-	keys [jsonKeys]lua.Value // names of members that came before
+	keys      [jsonKeys]lua.Value // names of members that came before
+	arrayMeta *lua.Table          // see arrayMetatable
 }
 
 // jsonKeys is how many names of members are remembered: documents repeat them again and again.
@@ -643,11 +652,24 @@ func (d *jsonDecoder) parse() (lua.Value, error) {
 	return lua.Value{}, d.wrong("value")
 }
 
+// arrayMetatable returns the metatable that the arrays of the document share.
+func (d *jsonDecoder) arrayMetatable() *lua.Table {
+	if d.arrayMeta == nil {
+		d.arrayMeta = lua.NewTable(0, 1)
+		d.arrayMeta.SetText(jsonArrayMark, lua.Bool(true))
+		d.arrayMeta.ReadOnly = true
+	}
+	return d.arrayMeta
+}
+
 func (d *jsonDecoder) array() (lua.Value, error) {
 	if err := d.descend(); err != nil {
 		return lua.Value{}, err
 	}
 	tab := lua.NewTable(0, 0)
+	if d.s.markArrays {
+		tab.SetMetatable(d.arrayMetatable())
+	}
 	if d.next(); d.token == jsonArrayEnd {
 		d.depth--
 		return tab.Value(), nil

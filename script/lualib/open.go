@@ -37,4 +37,6 @@ func Open(m *lua.Machine) *Libraries {
 }
 
 // Reset gives the libraries their first settings back. Random numbers go on.
+//
+// COMPAT: cjson-settings: in Redis they last beyond the script.
 func (l *Libraries) Reset() { l.json = defaultJSON() }
