@@ -164,6 +164,21 @@ func (l *lockSet) lockMore(keys []keyspace.Key) []keyspace.Key {
 // each. So the cost of a write has a bound, however many workers of a job queue wait in BLMOVE with a list of their own.
 const moreKeysMax = 128
 
+// onePerShard returns at most ShardCount keys that have the same shards as keys.
+func onePerShard(keys []keyspace.Key) (few []keyspace.Key) {
+	if len(keys) <= keyspace.ShardCount {
+		return keys
+	}
+	var seen [keyspace.ShardCount]bool
+	for _, k := range keys {
+		if shard := keyspace.ShardOf(k.Hash); !seen[shard] {
+			seen[shard] = true
+			few = append(few, k)
+		}
+	}
+	return few
+}
+
 // everyShard has a key of each shard. Nobody may change it.
 var everyShard = func() (keys [keyspace.ShardCount]keyspace.Key) {
 	for shard := range keys {

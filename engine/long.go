@@ -128,6 +128,7 @@ type offLoop struct {
 	pinned     bool          // keys are pinned
 	keys       []keyspace.Key
 	held       []keyspace.Key // keys whose shards are locked during a slice
+	shards     []keyspace.Key // onePerShard(held), so that a slice costs the same with any number of keys; nil until the second slice
 	sliceEnd   int64          // ticks
 	walksSince int64          // monotonic time at which the command began to wait for walks; 0: it has not
 	to         *resp.Writer   // writer that the Task got for the reply
@@ -301,7 +302,7 @@ func (o *offLoop) repeats() bool {
 	if o.near == nil || !u.Repeat {
 		return false
 	}
-	o.near, u.Near = nil, nil
+	o.near, u.Near, o.shards = nil, nil, nil
 	o.hasPins(false) // the next goroutine has them
 	o.unlock()
 	o.w.tracker.endLong()
@@ -486,7 +487,10 @@ func (o *offLoop) enterGate() {
 
 // lock takes the locks of a slice.
 func (o *offLoop) lock() {
-	o.w.locks.lock(o.held)
+	if o.shards == nil {
+		o.shards = onePerShard(o.held)
+	}
+	o.w.locks.lock(o.shards)
 	o.observe()
 	o.sliceEnd = o.e.clock.Ticks() + o.e.clock.NsToTicks(longSliceNs)
 }
