@@ -112,6 +112,7 @@ type Ctx struct {
 	Held    func(shard int) bool
 	Retry   Retry
 	long    long
+	working working
 	// ServeLater has the clients that wait for a key, whose shard is locked, served after the
 	// command.
 	ServeLater func(db *keyspace.DB, k keyspace.Key)

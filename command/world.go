@@ -1,5 +1,7 @@
 package command
 
+import "kvorum/resp"
+
 // World is the engine as handlers see it. It lets a long command that goes on without locks look at the
 // data again, slice by slice.
 type World interface {
@@ -15,8 +17,10 @@ type World interface {
 	// FeedsValkey is called for each JSON write, and reports whether a replica or the master is Valkey. If not, the write is remembered as one that
 	// Valkey must not get by a partial resync.
 	FeedsValkey() bool
-	// HasRoomForCopy reports whether a temporary copy of so many bytes would evict no keys, or very few.
+	// HasRoomForCopy reports whether a temporary copy of so many bytes fits the bound of working memory, or below maxmemory.
 	HasRoomForCopy(bytes int) bool
+	// AddWorkingMemory changes by so many bytes what running commands have declared with Ctx.ExpectMemory and Ctx.Draft.
+	AddWorkingMemory(need, draft int)
 	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.
 	CountUncertain() int64
 	// Loading reports whether the dataset is being loaded.
@@ -41,6 +45,9 @@ type SlowFunction struct {
 // Leave no exclusive command runs, and shards may be locked. A slice should
 // take well under a millisecond.
 type Pass interface {
+	// Reserve waits until the command that replies to out may take so many bytes of working memory, which it has until Close. It is
+	// called once at most, before the first slice.
+	Reserve(bytes int, out *resp.Writer)
 	Enter()
 	Leave()
 	// Rest lets others have the processor if it is their turn. It is called outside of
@@ -53,6 +60,9 @@ type Pass interface {
 
 // NoPass is the pass of a handler, which runs inside a batch already.
 type NoPass struct{}
+
+// Reserve does nothing.
+func (NoPass) Reserve(int, *resp.Writer) {}
 
 // Enter does nothing.
 func (NoPass) Enter() {}

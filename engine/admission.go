@@ -17,7 +17,7 @@ type admission struct {
 	recorder *recorder
 	route    *routing
 
-	permit   permit // of the running request, if it may have to wait for the gate
+	permit   permit // of the running request
 	redirect string // error for the last request that was redirectable
 }
 

@@ -11,7 +11,7 @@ import (
 //	a command that waits for a pin ── hurryReplies ──► sendAhead: is the pin one of ours?
 //	   yes, or the client is too slow ──► the rest is copied at once, and the pins go
 //
-// So a client that reads slowly never holds up another one.
+// So a client that reads slowly never holds up a writer.
 
 // aheadBytes is how much of a reply of many elements is sent at a time.
 const aheadBytes = 4 << 20
@@ -20,7 +20,9 @@ const aheadBytes = 4 << 20
 type reply struct {
 	asked bool // send is known
 	send  func(pieces [][]byte) <-chan bool
-	hurry chan struct{} // has an entry if a command has begun to wait for some pin
+	hurry chan struct{} // has an entry if a command has begun to wait for some pin, or waits for working memory
+
+	waitedNs int64 // for the client to take the earlier parts
 }
 
 // sendAhead sends what the running command has written of its reply, which is to have whole
@@ -53,9 +55,11 @@ func (o *offLoop) sendAhead(whole int) {
 		case <-o.reply.hurry:
 		}
 		o.beginSlice()
-		quick = quick && !o.holdsOthersUp()
+		quick = quick && !o.holdsOthersUp() && !o.overstays(begin)
 	}
-	o.to.WaitedNs += o.e.clock.MonoNs() - begin
+	waited := o.e.clock.MonoNs() - begin
+	o.to.WaitedNs += waited
+	o.reply.waitedNs += waited
 	if !quick {
 		o.reply.send = nil
 	}
@@ -64,6 +68,12 @@ func (o *offLoop) sendAhead(whole int) {
 // holdsOthersUp reports whether another command, or a blocked client, waits for the pins of the
 // running command. The locks of its keys' shards are held.
 func (o *offLoop) holdsOthersUp() bool { return o.e.long.pinned.Load() || o.e.KS.Pins.Wanted(o.keys) }
+
+// overstays reports whether a slow client keeps working memory from other commands. The present wait for it began at beginNs.
+func (o *offLoop) overstays(beginNs int64) bool {
+	slow := o.reply.waitedNs+o.e.clock.MonoNs()-beginNs > clientPatienceNs
+	return slow && o.reserved != nil && o.e.working.hasQueue(o.reserved.lane)
+}
 
 // addReply has hurryReplies tell a command.
 func (l *longCommands) addReply(o *offLoop) {

@@ -153,6 +153,7 @@ func (sc *scripting) outgrown() bool {
 		sc.heapAt = now
 	}
 	grown := now - sc.heapAt
+	sc.e.working.notePeak(grown)
 	return grown > sc.e.slow.heapGrowthMax || grown > heapGrowthSafe && sc.e.hooks.HeapFull != nil && sc.e.hooks.HeapFull(0)
 }
 
@@ -160,6 +161,7 @@ func (sc *scripting) outgrown() bool {
 // grows, into the arguments of a command, or into the reply.
 func (sc *scripting) Reserve(size int) error {
 	need := 2 * int64(size)
+	sc.e.working.notePeak(need)
 	if need > heapGrowthSafe && sc.e.hooks.HeapFull != nil && !sc.w.relays && sc.e.hooks.HeapFull(need) {
 		return errMemory
 	}

@@ -21,7 +21,7 @@ import (
 // that a command needs wherever the command comes from:
 //
 //   - it prepares the context: session, row, arguments, keys;
-//   - it frees the temporary copies of compressed values;
+//   - it frees the temporary copies of compressed values, and ends the account of working memory;
 //   - it counts the changes and feeds the effects, as one unit if there are several;
 //   - it remembers which keys a client that caches has read;
 //   - it tells the clients in MONITOR, unless they have heard of the command before.
@@ -46,6 +46,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 		w.scripting.tell(s, spec, args)
 	}
 	spec.Handler(c)
+	c.EndWorking()
 	if c.Unsettled {
 		w.keeper.Settle(spec, keys)
 	}

@@ -164,6 +164,7 @@ type Engine struct {
 	lease       atomic.Pointer[lease]        // see ServeUntil
 	observer    keyspace.Observer            // told of changes that no worker makes
 	long        longCommands
+	working     workingMemory
 	noUpkeep    atomic.Bool // no background work is done
 	streamed    streamed
 

@@ -57,6 +57,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if s.Txn != nil && w.queue(s, spec, flags, args) {
 		return
 	}
+	w.admission.permit = permit{w.unusual, flags}
 	failed, ran := false, true
 	s.Ran |= flags & counted
 	switch spec.Mode {
@@ -65,7 +66,6 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 			return
 		}
 		s.Ran |= dataFlags(s, spec, flags) & counted
-		w.admission.permit = permit{w.unusual, flags}
 		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
 			failed, ran = w.scripting.runConfined(s, spec, args, keys)
 		} else {
@@ -73,7 +73,6 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		}
 	case command.Transaction:
 		s.Ran |= dataFlags(s, spec, flags)
-		w.admission.permit = permit{w.unusual, flags}
 		failed, ran = w.transaction.exec(s, spec, args)
 	default:
 		failed, ran = w.runLocked(s, spec, args, keys)

@@ -41,3 +41,12 @@ func (e *Engine) TrustScript(text string) {
 
 // LimitScripts sets by how many bytes Go's heap may grow while a script runs.
 func (e *Engine) LimitScripts(heapGrowth int64) { e.slow.heapGrowthMax = heapGrowth }
+
+// AwaitQueued waits until n large commands wait for working memory.
+func (e *Engine) AwaitQueued(n int) {
+	for queued := -1; queued != n; runtime.Gosched() {
+		e.working.mu.Lock()
+		queued = len(e.working.large.queue)
+		e.working.mu.Unlock()
+	}
+}

@@ -18,7 +18,7 @@ import (
 // Long commands.
 //
 //	handler on its loop ── Ctx.Long ──► goOff: the session gets a Task, the loop goes on
-//	Task ── offLoop.run: a worker of its own, gate, locks, pins ──► the handler anew
+//	Task ── offLoop.run: a worker of its own, working memory, gate, locks, pins ──► the handler anew
 //	handler ── Ctx.Step ──► rest: every longSliceNs all locks and the gate are free
 //	for a moment, the pins stay
 //	end ── effects, those who wait, unpin ──► the reply, in pieces; Hooks.Wake for
@@ -133,6 +133,9 @@ type offLoop struct {
 	walksSince int64          // monotonic time at which the command began to wait for walks; 0: it has not
 	to         *resp.Writer   // writer that the Task got for the reply
 	reply      reply
+
+	need     int          // bytes of working memory to reserve
+	reserved *reservation // nil: none
 }
 
 // goOff has the running command called anew in a Task of its session, if that may be. near carries the Task; nil: a
@@ -148,6 +151,9 @@ func (w *Worker) goOff(near command.Near) bool {
 		o.args = slices.Clone(c.Args)
 	} else {
 		o.args, _ = command.CopyArgs(c.Args)
+	}
+	if near == nil && o.sess.Flags&command.Internal == 0 {
+		o.need = c.ExpectedMemory()
 	}
 	o.sess.Flags |= command.NoTouch // the first call has touched the keys already
 	abandon := func() { o.abandoned.Store(true) }
@@ -236,6 +242,7 @@ func (o *offLoop) run(to *resp.Writer) {
 		if o.sess.Flags&command.InExec == 0 { // replyLate has told of them
 			o.hasPins(true)
 		}
+		o.reserved = o.e.reserve(o.need, true, to)
 		o.takeSlot()
 		w.begin()
 		w.locks.lock(o.keys)
@@ -277,6 +284,7 @@ func (o *offLoop) run(to *resp.Writer) {
 	w.end()
 	w.Broadcast()
 	o.giveSlot()
+	o.e.working.release(o.reserved)
 	to.Move(&w.out.Writer)
 	o.e.long.leaveLate(w.waiters.takeLate())
 	o.e.putOffWorker(w)
@@ -332,6 +340,7 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 	ks := o.e.KS
 	var pinWait *keyspace.PinWait
 	for {
+		o.reserved = o.e.reserve(o.need, false, o.to)
 		seq := ks.Pins.Seq()
 		o.e.long.takeSlot()
 		o.w.begin()
@@ -360,10 +369,15 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 		}
 		o.w.end()
 		o.e.long.giveSlot()
+		o.e.working.release(o.reserved)
 		if refusal != "" && refusal != route.Wait {
 			return refusal
 		}
-		ks.Pins.Await(seq)
+		if o.sess.Replays() {
+			o.e.awaitPinsUrgently(seq)
+		} else {
+			ks.Pins.Await(seq)
+		}
 	}
 }
 

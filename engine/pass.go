@@ -5,6 +5,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/engine/gate"
+	"kvorum/resp"
 )
 
 // pass lets a goroutine that is no worker through the gate.
@@ -18,6 +19,9 @@ type pass struct {
 	shares   bool       // works in slots
 	slot     bool       // holds one
 	slotEnds int64      // ticks at which others have their turn
+
+	need     int // bytes of working memory
+	reserved *reservation
 }
 
 // Pass returns a pass for one goroutine that works beside the loops for a client. It may
@@ -27,6 +31,12 @@ func (e *Engine) Pass() command.Pass { return &pass{e: e, shares: true} }
 // LoaderPass returns a pass for a goroutine that loads data, for which clients wait: it
 // takes a whole processor.
 func (e *Engine) LoaderPass() command.Pass { return &pass{e: e} }
+
+// Reserve implements command.Pass.
+func (p *pass) Reserve(bytes int, out *resp.Writer) {
+	p.need, p.reserved = bytes, p.e.reserve(bytes, false, out)
+	p.e.AddWorkingMemory(bytes, 0)
+}
 
 // Enter begins a slice.
 func (p *pass) Enter() {
@@ -68,6 +78,9 @@ func (p *pass) takeSlot() {
 
 // Close gives the pass back.
 func (p *pass) Close() {
+	p.e.AddWorkingMemory(-p.need, 0)
+	p.e.working.release(p.reserved)
+	p.need, p.reserved = 0, nil
 	if p.slot {
 		p.e.long.giveSlot()
 		p.slot = false

@@ -246,7 +246,7 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 		pinWait := s.PinWait
 		ms.w.end()
 		if pinWait != nil {
-			ms.e.KS.Pins.Await(seq)
+			ms.e.awaitPinsUrgently(seq)
 		} else {
 			runtime.Gosched()
 		}

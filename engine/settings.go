@@ -71,9 +71,8 @@ func (e *Engine) Settings() *Settings { return e.settings.Load() }
 
 // HasRoomForCopy implements command.World.
 func (e *Engine) HasRoomForCopy(bytes int) bool {
-	const share = 256 // of the limit, which a full cache may evict for the sake of its other clients' latency
 	most := e.Settings().Memory.Max
-	return most == 0 || int64(bytes) <= max(most/share, most+e.Apart()-e.UsedMemory())
+	return most == 0 || int64(bytes) <= max(largeCapacity(most), most+e.Apart()-e.UsedMemory())
 }
 
 // Apply puts other settings in force, from each goroutine's next batch on;

@@ -34,7 +34,7 @@ func (e *Engine) undisturbed(busy func() bool, fn func()) {
 			}
 		})
 		if !ran {
-			e.KS.Pins.Await(seq)
+			e.awaitPinsUrgently(seq)
 		}
 	}
 	if turn != nil {

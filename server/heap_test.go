@@ -64,3 +64,30 @@ func TestOwnMemoryIsNotUsedMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestHeapThatCommandsHaveGrownIsWorkingMemory(t *testing.T) {
+	const mb = 1 << 20
+	var h workingHeap
+	for _, step := range []struct {
+		name                     string
+		cycles                   uint64
+		declared, live, resident int64
+		wantLive, wantResident   int64
+	}{
+		{"cached scripts", 1, 0, 10, 20, 0, 0},
+		{"commands run", 3, 20, 40, 90, 30, 70},
+		{"they have ended", 3, 0, 40, 90, 30, 70},
+		{"something else grows", 4, 0, 50, 100, 30, 70},
+		{"their garbage is collected", 6, 0, 20, 100, 0, 70},
+		{"and returned", 6, 0, 20, 30, 0, 0},
+		{"a small command explains little", 8, 1, 200, 300, 20, 20},
+	} {
+		var live, resident int64
+		for range recentBuffers {
+			live, resident = h.note(step.declared*mb, goFigures{gcCycles: step.cycles, heldBytes: step.resident * mb}, step.live*mb, step.resident*mb)
+		}
+		if live != step.wantLive*mb || resident != step.wantResident*mb {
+			t.Errorf("%s: %d MB live, %d MB resident", step.name, live/mb, resident/mb)
+		}
+	}
+}

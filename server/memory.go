@@ -129,6 +129,44 @@ func (g *goMemory) note(f goFigures, buffers int64) int64 {
 // collection only does not count: it may be replies that were being made.
 func (g *goMemory) grown() int64 { return max(min(g.live, g.before)-g.start-ownGrowth, 0) }
 
+// workingHeap finds the part of Go's heap that is working memory of commands, or its garbage. The runtime cannot tell, so what the heap
+// gains while commands have declared working memory counts as theirs, up to workingTimes the declared amount.
+type workingHeap struct {
+	recent         [recentBuffers]int64 // the newest declared amounts
+	next           int
+	cycles         uint64 // garbage collections until something was last declared
+	live, resident attributed
+}
+
+// workingTimes allows for slices that are copied to grow, for garbage, and for estimates that are too low.
+const workingTimes = 8
+
+// note takes what commands have declared since the last call, the growth of the live heap, and the resident bytes besides the data. It
+// returns how many bytes of the last two are working memory.
+func (h *workingHeap) note(declared int64, f goFigures, live, resident int64) (ofLive, ofResident int64) {
+	h.recent[h.next] = declared
+	h.next = (h.next + 1) % len(h.recent)
+	most := workingTimes * slices.Max(h.recent[:])
+	if most > 0 {
+		h.cycles = f.gcCycles
+		most += heapShareMin // the collector lets even small commands leave so much garbage
+	}
+	if f.gcCycles >= h.cycles+2 {
+		h.live.part = 0 // what has survived a whole collection since belongs to no command
+	}
+	return h.live.note(live, most), min(h.resident.note(resident, most), f.heldBytes)
+}
+
+// attributed divides an amount of bytes into a part that has a known cause, and the rest.
+type attributed struct{ part, rest int64 }
+
+// note takes the new amount and returns the part. It gets all growth until it is most, and shrinks before the rest does.
+func (a *attributed) note(amount, most int64) int64 {
+	a.part = max(min(amount-a.rest, max(a.part, most)), 0)
+	a.rest = amount - a.part
+	return a.part
+}
+
 const (
 	// purgeMax is how many bytes one round of cron returns to the system while the process is
 	// larger than its limit.
@@ -149,6 +187,7 @@ func (s *Server) noteMemory(f goFigures) {
 	limit := s.eng.Settings().Memory.Max
 	stream, backlog, conns := s.repl.Memory()
 	st := mem.ReadStats()
+	declared := s.eng.TendWorkingMemory()
 	if !s.ownsProcess {
 		// The size of the heap and of the process say nothing about this server.
 		s.eng.NoteMemory(stream+conns, 0, stream-backlog+conns)
@@ -160,7 +199,9 @@ func (s *Server) noteMemory(f goFigures) {
 	if s.ownResident == 0 {
 		s.ownResident = max(rss-st.Resident, 0)
 	}
-	s.eng.NoteMemory(told, rss-st.Resident-s.ownResident, stream-backlog+conns)
+	resident := rss - st.Resident - s.ownResident
+	workingLive, workingResident := s.working.note(declared, f, s.goMem.grown(), resident)
+	s.eng.NoteMemory(told-workingLive, resident-workingResident, stream-backlog+conns)
 	s.shareMemory(st.Resident + st.Metadata)
 	used := s.eng.UsedMemory()
 	s.stats.notePeak(used)

@@ -355,7 +355,20 @@ const (
 	// spareMatches is the least number of matches beyond COUNT that are gathered before the excess
 	// is dropped.
 	spareMatches = 1000
+	// matchBytes is about the working memory of a match and its name, in lists that are copied to grow.
+	matchBytes = 2 * command.MemberOverhead
 )
+
+// candidates returns the number of members whose scores are in the ranges.
+func (f *finder) candidates(ranges []geohash.Range) (n int) {
+	var from, to zset.Cursor
+	for _, r := range ranges {
+		f.set.SeekScore(r.Min, false, &from)
+		f.set.SeekScore(r.Max, false, &to)
+		n += to.Rank() - from.Rank()
+	}
+	return n
+}
 
 // find returns the members in the shape. With ANY it stops at COUNT members. With COUNT it may
 // leave out members that cannot be among the first COUNT. How many members it has to look at shows
@@ -375,7 +388,11 @@ func (f *finder) find(c *command.Ctx) (found []match) {
 			if score >= r.Max {
 				break
 			}
-			if looked++; looked == many && c.Long(c.LongFrom) || !c.Step() {
+			looked++
+			if looked == many {
+				c.ExpectMemory(min(f.candidates(ranges[:n]), most) * matchBytes)
+			}
+			if (looked == many && c.Long(c.LongFrom)) || !c.Step() {
 				return nil
 			}
 			meters, ok := f.shape.Contains(geohash.Decode(score))
@@ -469,6 +486,7 @@ func (f *finder) keep(c *command.Ctx, found []match) {
 		if f.storeDist {
 			score = geohash.ExactDistance(f.shape.Center, geohash.Decode(m.score)) / f.shape.Unit
 		}
+		c.Draft(m.nameLen + command.MemberOverhead)
 		d.Set.Put(f.nameOf(m), score, zset.Limits{}, &c.Buf)
 		c.Step()
 	}

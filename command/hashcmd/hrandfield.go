@@ -73,6 +73,7 @@ func hrandfields(c *command.Ctx) {
 	wanted := int(-count)
 	if count >= 0 {
 		wanted = min(int(count), h.Len())
+		c.ExpectMemory(wanted * command.MemberOverhead)
 	}
 	if c.Long(wanted) {
 		return

@@ -38,6 +38,8 @@ type call struct {
 	entry keyspace.Entry
 	doc   jsondoc.Doc
 
+	largest int // size of the largest document that the command has opened
+
 	plain [][]byte // if not nil, the request in a form that every server can replay
 
 	work    int  // done or announced so far, in elements as Ctx.Long counts them
@@ -55,6 +57,9 @@ type call struct {
 const (
 	// textPerElement is how many bytes of text are parsed or scanned in the time of one element of a long command.
 	textPerElement = 32
+	// Bytes of working memory: of a write for each element of its work, and of the matches of a path for each byte of the document.
+	scratchPerElement = 3 * textPerElement
+	scratchPerByte    = 16
 	// After a command with more work or a longer buffer, the scratch memory is given up.
 	keptWorkMax  = 1 << 14
 	keptBytesMax = 256 << 10
@@ -79,6 +84,7 @@ func begin(c *command.Ctx) *call {
 }
 
 func (x *call) end() {
+	x.largest = 0
 	if x.work > keptWorkMax || cap(x.text)+cap(x.out)+x.editor.ScratchBytes() > keptBytesMax {
 		x.JSON = nil
 	}
@@ -95,6 +101,9 @@ func (x *call) step() (ok bool) {
 // announce adds work that is about to be done. With enough of it, the command leaves the loop.
 func (x *call) announce(elements int) (ok bool) {
 	x.work += elements
+	if x.work >= x.LongFrom && x.Spec.Flags&command.Write != 0 {
+		x.ExpectMemory(x.largest + x.work*scratchPerElement) // a draft, and the parsed text or the edits
+	}
 	if !x.changed && !x.stopped {
 		x.stopped = x.Long(x.work)
 	}
@@ -103,6 +112,9 @@ func (x *call) announce(elements int) (ok bool) {
 
 // progress counts work whose amount was not known in advance.
 func (x *call) progress(elements int) (ok bool) {
+	if x.work+elements >= x.LongFrom {
+		x.ExpectMemory(x.largest * scratchPerByte)
+	}
 	x.LookSoon()
 	return !x.tooManyMatches() && x.announce(elements) && x.step()
 }
@@ -132,6 +144,7 @@ func (x *call) lookUp(i int) bool {
 		return false
 	default:
 		x.doc = object.JSONOf(x.entry.Rec)
+		x.largest = max(x.largest, x.doc.Value().Size())
 	}
 	return true
 }

@@ -151,6 +151,7 @@ func (x *call) setRoot(v value, event string) {
 	if !x.mayGrow(0, len(v.text)) {
 		return
 	}
+	x.Draft(len(v.text))
 	x.replaceDocument(x.editor.New(x.DB.ArenaOf(x.key), v.text))
 	x.notify(event)
 	x.W.OK()

@@ -123,6 +123,7 @@ func sortCommand(c *command.Ctx, mayStore bool) {
 		e = c.Expand(e)
 		unpack(e) // not while a long command reads the key: its value must not change then
 	}
+	c.ExpectMemory(c.CopyBytes(e.Rec, s.work(e)/(1+s.patterns())))
 	if s.work(e) >= longSort && s.store == 0 && c.Sess.Flags&command.InExec == 0 {
 		s.leave(c)
 		return

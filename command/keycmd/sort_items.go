@@ -419,7 +419,12 @@ func (s *sorter) storeResult(c *command.Ctx, l *lookupHere) {
 	rec := list.New(c.DB.ArenaOf(k), k.Bytes, c.Access)
 	built := &c.List
 	built.Open(rec, c.Packing.List, &c.Buf)
-	s.each(l, func(value []byte, _ bool) bool { built.Append(value); s.rest(); return true })
+	s.each(l, func(value []byte, _ bool) bool {
+		c.Draft(len(value) + 2) // with the two lengths of a listpack entry
+		built.Append(value)
+		s.rest()
+		return true
+	})
 	c.Store(k, rec)
 	c.Notify(command.NotifyList, "sortstore", k.Bytes)
 	c.Dirty += n - 1 // one change is counted already

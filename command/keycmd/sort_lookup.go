@@ -77,6 +77,7 @@ type sortTask struct {
 	sess    *command.Session
 	cluster bool   // the source may be migrated
 	refusal string // error in place of an empty result, if the source does not exist any more
+	need    int    // bytes of working memory
 	watcher keyspace.Watcher
 	views   keyspace.Views // of compressed values, while their shard is locked
 
@@ -104,7 +105,7 @@ const errSortMoved = "-TRYAGAIN The key was deleted or migrated during the SORT"
 // leave has the rest of a SORT go on off the loop.
 func (s *sorter) leave(c *command.Ctx) {
 	s.keep()
-	t := &sortTask{sorter: *s, pass: c.World.Pass(), sess: c.Sess, cluster: c.InCluster()}
+	t := &sortTask{sorter: *s, pass: c.World.Pass(), sess: c.Sess, cluster: c.InCluster(), need: c.ExpectedMemory()}
 	t.forget()
 	t.key = keyspace.Key{Bytes: bytes.Clone(c.Args[1]), Hash: c.Keys[0].Hash}
 	c.Sess.Task = t.run
@@ -132,6 +133,10 @@ func (t *sortTask) whileSlotStays(node command.ClusterHost) command.Task {
 
 func (t *sortTask) run(w *resp.Writer) {
 	defer t.pass.Close()
+	t.pass.Reserve(t.need, w)
+	if !w.AskWanted() {
+		return
+	}
 	t.step, t.out = t.shareProcessor, w
 	if !t.load() {
 		w.Err(command.ErrWrongType)

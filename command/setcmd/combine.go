@@ -13,6 +13,7 @@ import (
 type input struct {
 	set.Set
 	there bool
+	rec   mem.Handle
 }
 
 // inputs opens the sets of the keys from index from on, in order; ok is false after the error reply
@@ -25,7 +26,7 @@ func inputs(c *command.Ctx, from int) (list []input, ok bool) {
 			return nil, false
 		}
 		if e.OK() {
-			list[i].there = true
+			list[i].there, list[i].rec = true, e.Rec
 			list[i].Open(e.Rec)
 		}
 	}
@@ -49,6 +50,26 @@ func result(c *command.Ctx) (rec mem.Handle, s set.Set) {
 	rec = set.NewAs(c.DB.ArenaOf(k), k.Bytes, object.EncIntset, c.Access)
 	s.Open(rec)
 	return rec, s
+}
+
+// longResult is Ctx.Long for a command whose result may have all members of some sets.
+func longResult(c *command.Ctx, effort int, from []input) bool {
+	bytes := 0
+	for i := range from {
+		if from[i].there {
+			bytes += c.CopyBytes(from[i].rec, from[i].Len())
+		}
+	}
+	c.ExpectMemory(bytes)
+	return c.Long(effort)
+}
+
+// addToResult adds a member to a set that no key has yet.
+func addToResult(c *command.Ctx, to *set.Set, member []byte) {
+	const overhead = command.MemberOverhead / 2 // a member of a set has no score and no rank
+	if to.Add(member, c.Packing.Set, &c.Buf) {
+		c.Draft(len(member) + overhead)
+	}
 }
 
 // replyAndDrop replies the members of a result and frees it.

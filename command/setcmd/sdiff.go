@@ -28,13 +28,13 @@ var sdiffstoreSpec = &command.Spec{
 }
 
 func sdiff(c *command.Ctx) {
-	if list, ok := inputs(c, 0); ok && !c.Long(effort(list)) {
+	if list, ok := inputs(c, 0); ok && !longResult(c, effort(list), list[:1]) {
 		replyAndDrop(c, difference(c, list))
 	}
 }
 
 func sdiffstore(c *command.Ctx) {
-	if list, ok := inputs(c, 1); ok && !c.Long(effort(list)) {
+	if list, ok := inputs(c, 1); ok && !longResult(c, effort(list), list[:1]) {
 		store(c, difference(c, list), "sdiffstore")
 	}
 }
@@ -81,7 +81,7 @@ func lookUp(c *command.Ctx, list []input, to *set.Set) {
 	var it set.Iter
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {
 		if !inAny(list[1:], &it) {
-			to.Add(it.Member(), c.Packing.Set, &c.Buf)
+			addToResult(c, to, it.Member())
 		}
 	}
 }
@@ -104,7 +104,7 @@ func takeOut(c *command.Ctx, list []input, to *set.Set) {
 		}
 		for it.Start(&list[i].Set); it.Next() && c.Step(); {
 			if i == 0 {
-				to.Add(it.Member(), c.Packing.Set, &c.Buf)
+				addToResult(c, to, it.Member())
 			} else {
 				to.Delete(it.Member())
 			}

@@ -62,7 +62,7 @@ func sinterstore(c *command.Ctx) {
 		return
 	}
 	sortBySize(list)
-	if c.Long(list[0].Len() * len(list)) {
+	if longResult(c, list[0].Len()*len(list), list[:1]) {
 		return
 	}
 	k, lim := c.Keys[0], c.Packing.Set
@@ -78,7 +78,7 @@ func sinterstore(c *command.Ctx) {
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {
 		if inAll(list, &it) {
 			integers = integers && it.IsInteger()
-			to.Add(it.Member(), lim, &c.Buf)
+			addToResult(c, &to, it.Member())
 		}
 	}
 	if integers {

@@ -75,6 +75,7 @@ func spopCount(c *command.Ctx) {
 		return
 	}
 	n := int(count)
+	c.ExpectMemory(n * command.MemberOverhead)
 	if c.Long(n) {
 		return
 	}

@@ -71,6 +71,7 @@ func srandmembers(c *command.Ctx) {
 		return
 	}
 	n := int(min(count, int64(s.Len())))
+	c.ExpectMemory(n * command.MemberOverhead)
 	if c.Long(n) {
 		return
 	}

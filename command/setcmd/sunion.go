@@ -28,13 +28,13 @@ var sunionstoreSpec = &command.Spec{
 }
 
 func sunion(c *command.Ctx) {
-	if list, ok := inputs(c, 0); ok && !c.Long(members(list)) {
+	if list, ok := inputs(c, 0); ok && !longResult(c, members(list), list) {
 		replyAndDrop(c, union(c, list))
 	}
 }
 
 func sunionstore(c *command.Ctx) {
-	if list, ok := inputs(c, 1); ok && !c.Long(members(list)) {
+	if list, ok := inputs(c, 1); ok && !longResult(c, members(list), list) {
 		store(c, union(c, list), "sunionstore")
 	}
 }
@@ -48,7 +48,7 @@ func union(c *command.Ctx, list []input) mem.Handle {
 			continue
 		}
 		for it.Start(&list[i].Set); it.Next() && c.Step(); {
-			to.Add(it.Member(), c.Packing.Set, &c.Buf)
+			addToResult(c, &to, it.Member())
 		}
 	}
 	return rec

@@ -29,11 +29,14 @@ var bfLoaderName, cfLoaderName, headerIterator = []byte("BF.LOADCHUNK"), []byte(
 
 // beginEdit begins a change of so many steps to the record of the first key. ok is false if the command leaves the loop.
 func beginEdit(c *command.Ctx, rec mem.Handle, steps int) (e edit, ok bool) {
+	if steps < c.LongFrom || object.SketchOf(rec).Bytes()/draftBytesPerStep > steps {
+		return edit{rec: rec}, true
+	}
+	c.ExpectMemory(object.SketchOf(rec).Bytes())
 	switch {
-	case steps < c.LongFrom || object.SketchOf(rec).Bytes()/draftBytesPerStep > steps:
 	case c.Long(steps):
 		return e, false
-	case c.LeftLoop() && c.World.HasRoomForCopy(object.SketchOf(rec).Bytes()):
+	case c.LeftLoop() && c.MayCopy(object.SketchOf(rec).Bytes()):
 		return edit{rec: c.DB.CopyOf(c.DB.Find(c.Keys[0]), c.Keys[0], c.Pause()), draft: true}, true
 	}
 	return edit{rec: rec}, true

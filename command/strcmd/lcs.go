@@ -79,7 +79,15 @@ func lcs(c *command.Ctx) {
 		return
 	}
 	l.a, l.b = bytes.Clone(l.a), bytes.Clone(l.b)
-	c.Sess.Task = l.reply
+	if !l.onlyLen {
+		c.ExpectMemory(len(l.a) * wordsOf(len(l.b)) * 8)
+	}
+	pass, need := c.World.Pass(), c.ExpectedMemory()
+	c.Sess.Task = func(w *resp.Writer) {
+		defer pass.Close()
+		pass.Reserve(need, w)
+		l.reply(w)
+	}
 }
 
 func stringOrNone(e keyspace.Entry, scratch []byte) []byte {

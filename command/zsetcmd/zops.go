@@ -194,6 +194,7 @@ func combine(c *command.Ctx, o combination) {
 	if !o.parse(c) {
 		return
 	}
+	c.ExpectMemory(o.resultBytes(c))
 	if c.Long(o.effort()) {
 		return
 	}
@@ -246,6 +247,22 @@ func (o *combination) effort() (n int) {
 		return o.inputs[0].count * len(o.inputs)
 	}
 	return n
+}
+
+// resultBytes estimates the memory of the largest possible result.
+func (o *combination) resultBytes(c *command.Ctx) (bytes int) {
+	if o.countOnly {
+		return 0
+	}
+	for i, in := range o.inputs {
+		switch {
+		case i == 0 || o.op == opUnion:
+			bytes += c.CopyBytes(in.rec, in.count)
+		case o.op == opInter:
+			bytes = min(bytes, c.CopyBytes(in.rec, in.count))
+		}
+	}
+	return bytes
 }
 
 // parse looks the inputs up and reads the options; ok is false after the error
@@ -345,7 +362,9 @@ func (o *combination) weights(c *command.Ctx, i int) (ok bool) {
 // fill puts the result into an empty sorted set that is not packed.
 func (o *combination) fill(c *command.Ctx, dst *zset.Set) {
 	put := func(name []byte, score float64) bool {
-		dst.Put(name, score, zset.Limits{}, &c.Buf)
+		if dst.Put(name, score, zset.Limits{}, &c.Buf) == zset.Added {
+			c.Draft(len(name) + command.MemberOverhead)
+		}
 		return true
 	}
 	switch o.op {

@@ -88,6 +88,7 @@ func randomMany(c *command.Ctx) {
 		return
 	}
 	n := int(min(count, int64(s.Len())))
+	c.ExpectMemory(n * command.MemberOverhead)
 	if c.Long(n) {
 		return
 	}

@@ -43,7 +43,9 @@ func zrangestore(c *command.Ctx) {
 	}
 	first, count := 0, 0
 	if e.OK() {
-		if first, count = q.find(open(c, e)); c.Long(count) {
+		first, count = q.find(open(c, e))
+		c.ExpectMemory(c.CopyBytes(e.Rec, count))
+		if c.Long(count) {
 			return
 		}
 	}
@@ -55,6 +57,7 @@ func zrangestore(c *command.Ctx) {
 		}
 		var at zset.Cursor
 		for s.At(first, &at); count > 0 && c.Step(); count-- {
+			c.Draft(len(at.Member()) + command.MemberOverhead)
 			d.Set.Put(at.Member(), at.Score(), c.Packing.ZSet, &c.Buf)
 			at.Step(q.reverse)
 		}

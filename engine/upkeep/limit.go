@@ -95,6 +95,7 @@ type pressure struct {
 	outside  atomic.Int64 // bytes in use outside the keyspace
 	resident atomic.Int64 // bytes resident besides the keyspace's spans; may be negative
 	apart    atomic.Int64 // bytes of outside for which no key is to go
+	drafts   atomic.Int64 // bytes of the keyspace that are working memory of commands
 
 	exceededAt atomic.Int64 // tick since which the limit is exceeded, 0: it is not
 	exceededNs atomic.Int64 // time in which it was, until then
@@ -112,8 +113,11 @@ func (s *Shared) NoteMemory(outside, resident, apart int64) {
 	s.pressure.apart.Store(apart)
 }
 
+// AddDrafts changes by how many bytes of the keyspace the limit is not about, because they are working memory. Any goroutine.
+func (s *Shared) AddDrafts(bytes int64) { s.pressure.drafts.Add(bytes) }
+
 // Apart returns the bytes in use that the limit is not about, as last told.
-func (s *Shared) Apart() int64 { return s.pressure.apart.Load() }
+func (s *Shared) Apart() int64 { return s.pressure.apart.Load() + s.pressure.drafts.Load() }
 
 // UsedMemory returns used_memory: bytes of live blocks, those of clients, and those in
 // use besides as last told. Cost: a load per arena. Any goroutine may call it.
@@ -132,8 +136,9 @@ func (s *Shared) UsedMemory() int64 {
 // Without eviction holes do not count: a write is refused for what is in use only.
 // Nor do they under a small limit, where what an empty process takes is more.
 func (s *Shared) over(l *Limit) (missing, holes int64) {
-	limit := l.Max + s.pressure.apart.Load()
-	missing = s.UsedMemory() - limit
+	used := s.UsedMemory() // first, because a draft is declared before it grows
+	limit := l.Max + s.Apart()
+	missing = used - limit
 	if missing > 0 && s.hooks.ClientExcess != nil {
 		missing -= s.hooks.ClientExcess() // no key goes for what is on its way
 	}
