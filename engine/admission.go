@@ -17,14 +17,8 @@ type admission struct {
 	recorder *recorder
 	route    *routing
 
-	permit   permit // of the running request
-	redirect string // error for the last request that was redirectable
-}
-
-// permit says how a request was admitted. It expires when the state changes before the request starts.
-type permit struct {
-	state uint32
-	flags command.Flags
+	scriptFlags command.Flags // of the running request, if it runs a script: see flagsOf
+	redirect    string        // error for the last request that was redirectable
 }
 
 // forbids rejects or postpones a request that may not run as it arrives, and reports whether it did. flags are those of the request.
@@ -52,9 +46,14 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	return true
 }
 
-// revokes is forbids for a request that has waited for the gate. Whoever had it before may have paused or demoted the server.
-func (ad *admission) revokes(s *command.Session, spec *command.Spec, args [][]byte) bool {
-	return ad.unusual != ad.permit.state && ad.forbids(s, spec, ad.permit.flags, args)
+// revokes is forbids for a request that was admitted in a state, and has then waited for the gate. Whoever had the gate before may have
+// paused or demoted the server.
+func (ad *admission) revokes(admittedIn uint32, s *command.Session, spec *command.Spec, args [][]byte) bool {
+	flags := spec.Flags
+	if spec.RunsScripts {
+		flags = ad.scriptFlags
+	}
+	return ad.unusual != admittedIn && ad.forbids(s, spec, flags, args)
 }
 
 // decide returns the verdict on a request with these flags. more are the facts that only the caller knows.

@@ -46,7 +46,6 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 		w.scripting.tell(s, spec, args)
 	}
 	spec.Handler(c)
-	c.EndWorking()
 	if c.Unsettled {
 		w.keeper.Settle(spec, keys)
 	}
@@ -62,6 +61,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 	if unit {
 		w.recorder.End()
 	}
+	c.EndWorking()
 	if spec.Mode == command.FindsKeys && c.Retry.NeedsKeys() {
 		return false
 	}
@@ -152,13 +152,14 @@ func (w *Worker) runLocked(s *command.Session, spec *command.Spec, args [][]byte
 // runAlone runs one command while no other goroutine executes any. ran is false when it has to
 // wait for long commands.
 func (w *Worker) runAlone(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
+	admittedIn := w.unusual
 	if !w.lockAll(s, spec, keys) {
 		if w.unusual&slowScript != 0 && spec.Flags&command.AllowBusy != 0 {
 			return w.runLocked(s, spec, args, keys) // nothing changes while a script rests
 		}
 		return false, false
 	}
-	if w.route.gone(s, spec, args, keys) || w.admission.revokes(s, spec, args) {
+	if w.route.gone(s, spec, args, keys) || w.admission.revokes(admittedIn, s, spec, args) {
 		w.unlockAll()
 		return false, false
 	}

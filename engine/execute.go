@@ -57,7 +57,6 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if s.Txn != nil && w.queue(s, spec, flags, args) {
 		return
 	}
-	w.admission.permit = permit{w.unusual, flags}
 	failed, ran := false, true
 	s.Ran |= flags & counted
 	switch spec.Mode {

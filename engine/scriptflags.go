@@ -13,10 +13,16 @@ import (
 
 // flagsOf returns the flags of a request that runs a script.
 func (sc *scripting) flagsOf(s *command.Session, spec *command.Spec, args [][]byte) command.Flags {
+	flags := declaredFlags(spec, sc.declaredBy(s, spec, args))
+	sc.w.admission.scriptFlags = flags
+	return flags
+}
+
+// declaredBy returns the flags that the script of a client's request declares.
+func (sc *scripting) declaredBy(s *command.Session, spec *command.Spec, args [][]byte) (declared script.Flags) {
 	if s.Flags&command.Internal != 0 {
-		return spec.Flags
+		return 0
 	}
-	declared := script.Flags(0)
 	switch spec.Script {
 	case command.ScriptByText:
 		declared = script.FlagsOf(args[1])
@@ -30,7 +36,7 @@ func (sc *scripting) flagsOf(s *command.Session, spec *command.Spec, args [][]by
 			declared = f.Flags
 		}
 	}
-	return declaredFlags(spec, declared)
+	return declared
 }
 
 // declaredFlags returns the flags of a command that runs a script with these flags.

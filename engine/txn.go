@@ -159,7 +159,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 		tx.keys = s.Watcher.AppendKeys(tx.keys)
 	}
 	var held []keyspace.Key
-	ok := false
+	admittedIn, ok := tx.w.unusual, false
 	if alone {
 		ok = tx.w.lockAll(s, exec, tx.keys)
 	} else {
@@ -172,7 +172,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 		tx.unlock(alone)
 		return s.Flags&command.Postponed == 0
 	}
-	if alone && tx.w.admission.revokes(s, exec, nil) {
+	if alone && tx.w.admission.revokes(admittedIn, s, exec, nil) {
 		tx.unlock(alone)
 		return false
 	}
