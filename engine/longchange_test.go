@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/data/ds/jsondoc"
 	"kvorum/data/keyspace"
+	"kvorum/data/object"
 	"kvorum/engine"
 	"kvorum/resp"
 )
@@ -476,5 +478,23 @@ func TestManyDeletionsInALargeJSONArrayAreALongCommand(t *testing.T) {
 	finish, _ := b.try("JSON.DEL k $[0:1000]")
 	if reply := finish(); reply != ":1000\r\n" {
 		t.Errorf("%q", reply)
+	}
+}
+
+// Others wait for edits in place, after which a document has the same root. Its copy fits neither below the limit nor in the bound of
+// working memory.
+func TestManyJSONEditsInAFullCacheGetADraft(t *testing.T) {
+	b, _ := changeBed(t)
+	b.piece("JSON.SET", "k", "$", "["+strings.Repeat(`[0,"`+strings.Repeat("x", 530)+`"],`, 50_000)+"null]")
+	settings := *b.e.Settings()
+	settings.Memory.Max = b.e.UsedMemory() + 4<<20
+	b.e.Apply(settings)
+	document := func() jsondoc.Doc { return object.JSONOf(b.e.KS.DB(0).Find(b.e.KS.Key([]byte("k"))).Rec) }
+	for _, line := range []string{"JSON.MSET k $[*][0] 1", "JSON.DEL k $[*][0]"} {
+		before := document()
+		finish, _ := b.try(line)
+		if reply := finish(); reply[0] == '-' || document() == before {
+			t.Errorf("%s has made no draft: %q", line, reply)
+		}
 	}
 }

@@ -38,6 +38,7 @@ type call struct {
 	entry keyspace.Entry
 	doc   jsondoc.Doc
 
+	copied  int // size of all documents of which the command has made drafts
 	largest int // size of the largest document that the command has opened
 
 	plain [][]byte // if not nil, the request in a form that every server can replay
@@ -84,7 +85,7 @@ func begin(c *command.Ctx) *call {
 }
 
 func (x *call) end() {
-	x.largest = 0
+	x.copied, x.largest = 0, 0
 	if x.work > keptWorkMax || cap(x.text)+cap(x.out)+x.editor.ScratchBytes() > keptBytesMax {
 		x.JSON = nil
 	}

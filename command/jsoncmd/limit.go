@@ -35,6 +35,17 @@ func (x *call) tooManyMatches() bool {
 	return count > keptWorkMax && x.Spec.Flags&command.Write != 0 && x.exceedsMemory(min(count, math.MaxInt/matchBytes)*matchBytes)
 }
 
+// hasRoomForDrafts reports whether the command may have drafts of so many bytes. Rather than stall others with much work, it may exceed the
+// bound of working memory: within the headroom that the manual advises, or by what its matches take anyway.
+func (x *call) hasRoomForDrafts(bytes, work int) bool {
+	const headroomShare = 4
+	if x.World.HasRoomForCopy(bytes) {
+		return true
+	}
+	edits := work / editElements
+	return edits >= inPlaceEditsMax && (bytes/matchBytes <= edits || uint64(bytes) <= x.Config.Memory("maxmemory")/headroomShare)
+}
+
 // growth returns by how many bytes put makes a document longer, at least.
 func (x *call) growth(t targets, v value) (bytes int) {
 	outer := t.matches
