@@ -351,7 +351,7 @@ type GroupHost interface {
 	On() bool
 	// LacksReplicas reports whether the server is a master that has too few replicas to acknowledge writes. Anywhere.
 	LacksReplicas() bool
-	// Have notes that a member has the stream of an epoch up to an offset. Anywhere.
+	// Have notes that a member has the stream of an epoch up to an offset, or with offset -1 that it is still executing. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
 	// IsSafe reports whether a history is safe up to an offset, or becomes so soon. In a Task only.
 	IsSafe(history string, offset int64) bool

@@ -95,7 +95,8 @@ type Session struct {
 	Proto       uint8 // 2 or 3
 	Misdirected bool  // a write has got READONLY; the frontend clears it
 	Flags       SessionFlags
-	Ran         Flags // flags of all commands that have run since the frontend began to serve the client's newest input
+	Ran         Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
+	ReadKeys    []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran
 	Name        string
 	LibName     string
 	LibVer      string

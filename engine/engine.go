@@ -172,6 +172,9 @@ type Engine struct {
 
 	snapshots atomic.Pointer[[]*snapshot.Snapshot] // under way; nil: none
 	slow      slowScripts
+
+	// KeyPositions says which keys of a replica may have uncommitted writes.
+	KeyPositions KeyPositions
 }
 
 // feedWindow is the tail of the stream that stays readable while nobody asked

@@ -41,7 +41,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		if w.admission.forbids(s, spec, flags, args) {
 			return
 		}
-		counted = w.admission.countedFlags(s, spec)
+		counted = w.admission.countedFlags(s, spec, keys)
 	}
 	if (w.keeper.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
 		w.admission.refuse(s, spec, errOOM)

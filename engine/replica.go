@@ -236,6 +236,7 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 	}
 	ms.raw = raw
 	db := s.DB
+	ms.recordPositions(s, spec, keys)
 	ms.beginOutcome(spec, args)
 	ms.beginScripted(s, spec)
 	defer ms.endScripted()

@@ -1,6 +1,9 @@
 package engine
 
-import "kvorum/command"
+import (
+	"kvorum/command"
+	"kvorum/data/keyspace"
+)
 
 // Standby says why a server that clients take for a master cannot serve them, because of min-sync-replicas. It does not concern a node
 // that its cluster knows as a replica.
@@ -48,10 +51,13 @@ func (ad *admission) promisesNothing(s *command.Session, spec *command.Spec) boo
 	return !v.Replica && len(v.Importing) == 0 && !v.HasSlots()
 }
 
-// countedFlags returns which flags of a request may let its reply wait for replicas: all, or none.
-func (ad *admission) countedFlags(s *command.Session, spec *command.Spec) command.Flags {
+// countedFlags returns which flags of a request may let its reply wait for replicas. A read at a replica may wait only for its keys instead.
+func (ad *admission) countedFlags(s *command.Session, spec *command.Spec, keys []keyspace.Key) command.Flags {
 	if ad.promisesNothing(s, spec) {
 		return 0
+	}
+	if ad.unusual&(replica|ownWrites) == replica && !ad.relays && ad.e.KeyPositions.noteRead(s, spec, keys) {
+		return ^command.ReadOnly
 	}
 	return ^command.Flags(0)
 }

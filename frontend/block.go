@@ -168,7 +168,7 @@ func (cl *Client) unblockWith(text string) bool {
 	out := resp.Writer{Proto: cl.Proto}
 	switch {
 	case text != "":
-		cl.Ran = 0 // the error shows no data
+		cl.Ran, cl.ReadKeys = 0, nil // the error shows no data
 		out.Err(text)
 	case w.Overdue != nil:
 		w.Overdue(&out)

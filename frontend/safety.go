@@ -31,6 +31,9 @@ type Safety struct {
 	lastSequence atomic.Uint64 // newest sequence number that output has got
 	wanted       chan struct{}
 	f            *Frontend
+
+	pingedAt   int64        // time of the last ping of PingLoops
+	unanswered atomic.Int32 // event loops that have not answered it
 }
 
 // Safety returns the Safety of the clients of f.
@@ -144,13 +147,17 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 			ran |= command.Shows
 		}
 	}
-	if ran&(command.Write|command.ReadOnly|command.Shows) == 0 {
+	onlyReadKeys := ran&(command.Write|command.ReadOnly|command.Shows) == 0
+	if onlyReadKeys && len(cl.ReadKeys) == 0 {
 		return w
 	}
 	w.Since, w.Position, w.Generation = f.Clock.MonoNs(), s.Position(), cl.generation
 	w.Wrote = ran&command.Write != 0
 	var m quorum.Watermark
 	s.load(&m)
+	if onlyReadKeys && m.Mode == quorum.Replica && w.Position > m.Position {
+		w.Position = min(w.Position, f.eng.KeyPositions.Newest(cl.ReadKeys))
+	}
 	if w.Begin(&m, cl.ID) {
 		s.Want()
 	}
@@ -232,6 +239,17 @@ func (s *Safety) GiveUp(before int64) {
 			state.loop.Post(func() { state.releaseHeldOr(before) })
 		}
 	}
+}
+
+// PingLoops returns the time of the ping that some event loop has not answered yet. If all have, it sends a new one. One goroutine at a time.
+func (s *Safety) PingLoops(now int64) (since int64) {
+	if s.unanswered.CompareAndSwap(0, int32(len(s.f.loops))) {
+		s.pingedAt = now
+		for _, state := range s.f.loops {
+			state.loop.Post(func() { s.unanswered.Add(-1) })
+		}
+	}
+	return s.pingedAt
 }
 
 // EndWaits ends the waits for keys with an error, and the connections of clients that cache keys: nobody would tell them when

@@ -46,7 +46,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LogMark()
-	cl.Ran = 0
+	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
 	if !cl.mutedWrite {
 		cl.generation = h.f.safety.generation.Load()
 	}

@@ -265,6 +265,7 @@ func (g *Group) Run() {
 	g.updateFiles()
 	g.peers.spawn(g.keep)
 	g.peers.spawn(g.askMaster)
+	g.peers.spawn(g.reportExecution)
 	timer := time.NewTimer(math.MaxInt64)
 	defer timer.Stop()
 	for {

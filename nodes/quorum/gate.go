@@ -27,6 +27,8 @@ type gate struct {
 	// applying is held while a piece of the master's stream is executed. appliedFrom is the position before the piece.
 	applying    sync.Mutex
 	appliedFrom uint64
+	piece       atomic.Uint64 // position of that piece in a group; 0: none is executed
+	pieceBegun  chan struct{} // wakes reportExecution
 
 	gateMu    sync.Mutex // guards the following fields; taken by lock
 	tracker   rules.CommitTracker
@@ -43,6 +45,7 @@ type awaiting struct {
 
 func (t *gate) init(g *Group) {
 	t.g, t.safety, t.asks = g, g.Frontend.Safety(), make(chan struct{}, 1)
+	t.pieceBegun = make(chan struct{}, 1)
 }
 
 // lock takes the mutex, and gives the tracker the present settings.
@@ -81,6 +84,9 @@ func (t *gate) apply(r rules.Rule) {
 	now := t.g.Clock.MonoNs()
 	if t.tracker.NeedsPosition(r) {
 		t.safety.Advance()
+	}
+	if t.tracker.Mode() == rules.Plain || r.Mode == rules.Plain || t.tracker.Tally() != nil {
+		t.g.Engine.KeyPositions.Invalidate() // only a replica in a group records its changes
 	}
 	state := rules.ServerState{Position: t.safety.Position(), NextClientID: t.g.Engine.NextSessionID()}
 	if r.Mode == rules.Master {
@@ -170,6 +176,10 @@ func (t *gate) Sending(end int64) {
 func (t *gate) Have(member []byte, epoch uint64, offset int64) {
 	t.lock()
 	defer t.gateMu.Unlock()
+	if offset == rules.StillExecuting {
+		t.tracker.MemberExecuting(t.g.Clock.MonoNs(), string(member), epoch)
+		return
+	}
 	changed, wanted := t.tracker.Acknowledged(member, epoch, offset)
 	if changed {
 		t.publish()
@@ -193,12 +203,25 @@ func (t *gate) Synced() {
 // Applying implements repl.Group.
 func (t *gate) Applying() {
 	t.applying.Lock()
+	gated := t.gated.Load() // first, so that the position includes the change that apply has counted
 	t.appliedFrom = t.safety.Position()
 	t.safety.Advance()
+	if !gated {
+		return
+	}
+	position := t.safety.Position()
+	t.g.Engine.KeyPositions.BeginPiece(t.appliedFrom, position)
+	t.piece.Store(position)
+	select {
+	case t.pieceBegun <- struct{}{}:
+	default:
+	}
 }
 
 // Applied implements repl.Group.
 func (t *gate) Applied(changes bool) {
+	t.piece.Store(0)
+	t.g.Engine.KeyPositions.EndPiece()
 	if !changes && t.appliedFrom <= t.safety.Committed() { // the second test only spares the mutex
 		t.lock()
 		t.tracker.Skipped(t.appliedFrom, t.safety.Position())
@@ -213,6 +236,7 @@ func (t *gate) Replacing() {
 	t.lock()
 	defer t.gateMu.Unlock()
 	t.safety.Advance()
+	t.g.Engine.KeyPositions.Invalidate()
 	t.tracker.Replaced()
 	t.publish()
 }
@@ -248,10 +272,24 @@ func (t *gate) AwaitShown() bool {
 	return (t.counts.Load() || !t.gated.Load()) && t.await(t.g.settings.Load().timeout, true)
 }
 
-// AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout. Not to be called by a command.
+// AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
+// suspends. Not to be called by a command.
 func (t *gate) AwaitSafe() bool {
 	t.g.Engine.Exclusive(func() {})
-	return t.await(t.g.settings.Load().timeout, false)
+	for generation := t.safety.Generation(); generation == t.safety.Generation(); {
+		if t.await(t.g.settings.Load().timeout, false) {
+			return true
+		}
+		select {
+		case <-t.g.Stop:
+			return false
+		default:
+		}
+		if !t.isBusy() {
+			break
+		}
+	}
+	return false
 }
 
 // Open lets a master of a cluster serve its slots in an epoch, or with epoch 0 says why it may not yet.

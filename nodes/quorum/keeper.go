@@ -29,8 +29,11 @@ func (t *gate) keep() {
 			wanted = true
 		case <-timer.C:
 			ticking = false
-			t.safety.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
-			told.look(t.g)
+			t.watchLoops()
+			if !t.isBusy() {
+				t.safety.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
+				told.look(t.g)
+			}
 		}
 		t.assign()
 		t.tick(wanted)
@@ -50,10 +53,12 @@ func (t *gate) assign() {
 	if assigned {
 		return
 	}
+	began := t.g.Clock.MonoNs()
 	t.g.Engine.Exclusive(func() {}) // the commands that have caused the output have their positions afterwards
 	position := t.safety.Position()
 	t.lock()
 	defer t.gateMu.Unlock()
+	t.tracker.Stalled(t.g.Clock.MonoNs(), began)
 	t.tracker.Assign(sequence, position)
 	t.publish()
 }

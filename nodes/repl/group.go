@@ -9,6 +9,7 @@ import (
 	"kvorum/client"
 	"kvorum/command"
 	"kvorum/resp"
+	"kvorum/rules/quorum"
 	rules "kvorum/rules/repl"
 )
 
@@ -92,9 +93,24 @@ func (r *Node) confirm() {
 	c.told = end
 	c.last.Store(end)
 	c.grantedAt.Store(r.NowMs())
+	c.send(end)
+}
+
+// ReportExecuting tells the master that this member is still executing its stream. That grants no lease. Any goroutine.
+func (r *Node) ReportExecuting() {
+	c := &r.confirmer
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link != nil && c.link == r.link.Load() {
+		c.send(quorum.StillExecuting)
+	}
+}
+
+// send sends a confirmation. The mutex is held.
+func (c *confirmer) send(end int64) {
 	c.request = resp.AppendCommandStrings(c.request[:0], "REPLCONF", "HAVE", strconv.FormatInt(end, 10), c.to.ID, strconv.FormatUint(c.to.Epoch, 10))
 	if c.conn.Send(c.request) != nil {
-		link.conn.Close() // the next link confirms again
+		c.link.conn.Close() // the next link confirms again
 	}
 }
 

@@ -75,6 +75,7 @@ type CommitTracker struct {
 	rule      Rule
 	ruleSince int64
 	refuses   bool // the members have not acknowledged in time, so commands with data are refused
+	busy      busyState
 
 	generation  uint32
 	committed   uint64       // position up to which changes are committed
@@ -157,6 +158,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	t.wasMaster = t.wasMaster || t.tally != nil || t.rule.Awaited
 	t.rule, t.ruleSince, t.refuses = r, now, r.Lonely
 	t.tally, t.opened, t.closedFor = nil, 0, ""
+	t.busy = busyState{}
 
 	switch r.Mode {
 	case Plain:
@@ -234,6 +236,7 @@ func (t *CommitTracker) Acknowledged(member []byte, epoch uint64, offset int64) 
 		return false, false
 	}
 	t.commit(t.tally.Safe)
+	t.busy.stalls = 0
 	return true, t.refuses
 }
 
@@ -248,6 +251,7 @@ func (t *CommitTracker) Synced(offset int64) {
 // Confirmed tells a replica that its master has committed the data that the replica had at a position of a generation.
 func (t *CommitTracker) Confirmed(position uint64, generation uint32) {
 	if t.rule.Mode == Replica && generation == t.generation {
+		t.busy.stalls = 0
 		t.commit(position)
 	}
 }
@@ -293,7 +297,7 @@ func (t *CommitTracker) lacksMembers(now int64) bool {
 		return true // a master that has started without a group stays empty until it has one
 	}
 	oldest, pending := t.tally.Oldest()
-	return pending && now-oldest > int64(t.settings.Timeout)
+	return pending && now-oldest > int64(t.settings.Timeout) && !t.Busy(now)
 }
 
 // needsProbe reports whether a master has to give its members something to acknowledge.

@@ -228,7 +228,7 @@ func (h *trackerHost) release() {
 			m.Generation = o.wait.Generation
 		}
 		ok, aborted := o.wait.Releasable(&m)
-		overdue := o.wait.Overdue(h.nowNs()-hostTimeoutMs*int64(time.Millisecond)) && h.flaw != neverGivesUp
+		overdue := o.wait.Overdue(h.nowNs()-hostTimeoutMs*int64(time.Millisecond)) && !h.tracker.Busy(h.nowNs()) && h.flaw != neverGivesUp
 		switch {
 		case ok:
 			o.result = "sent"

@@ -34,6 +34,8 @@ type Tally struct {
 	own   int64  // nothing behind this offset is safe, because the master's own disk lacks it
 	sorts []int64
 
+	executingAt map[string]int64 // time at which each member has last reported that it is executing
+
 	Safe      uint64 // changes up to this position are safe
 	SafeEnd   int64  // the stream is safe up to this offset; -1: not even what the master has inherited
 	LeaseFrom int64  // time from which the lease counts; NoLease: there is none
@@ -45,6 +47,7 @@ const NoLease = math.MinInt64 / 2
 // NewTally returns the Tally of a term. Up to position the master has inherited its changes. Times may have any unit.
 func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
 	t := &Tally{rule: r, have: make(map[string]*int64), own: math.MaxInt64, SafeEnd: -1, LeaseFrom: NoLease}
+	t.executingAt = make(map[string]int64)
 	t.last = mark{position, end, now}
 	t.marks = append(t.marks, t.last)
 	return t

@@ -1,0 +1,87 @@
+package quorum
+
+import (
+	"math"
+	"slices"
+	"sort"
+)
+
+// A member that executes a slow command acknowledges nothing, but has not failed. So min-sync-timeout counts from the last time at
+// which execution was known to be the cause of the wait. This only postpones errors: it commits nothing, and grants no lease.
+
+// StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
+// version ignores it, as it does any offset that is no news.
+const StillExecuting = -1
+
+// stallsMax is how many stalls of a master can delay one acknowledgement: before the bytes are queued, before they are sent, and before
+// the answer is read. Further ones do not count, so that a series of slow scripts cannot hide the loss of the members.
+const stallsMax = 3
+
+// busyState is what a CommitTracker knows about slow commands.
+type busyState struct {
+	at         int64 // last time at which execution was the cause of the wait; 0: never
+	stalls     int   // stalls since the members were last heard
+	stallBegan int64 // beginning of the last stall
+}
+
+// MemberExecuting notes the report of a member that it is executing the stream of an epoch.
+func (t *CommitTracker) MemberExecuting(now int64, member string, epoch uint64) {
+	if t.tally == nil || t.tally.Epoch() != epoch || t.tally.have[member] == nil {
+		return
+	}
+	t.tally.executingAt[member] = now
+	if at := t.tally.quorumAliveAt(now); at > t.busy.at {
+		t.busy = busyState{at: at}
+	}
+}
+
+// Executing tells a replica that it is still executing a piece of the stream, so that it cannot ask its master.
+func (t *CommitTracker) Executing(now int64) { t.busy.at = now }
+
+// Stalled says that the server's own commands have kept it from talking to the members from began until now.
+func (t *CommitTracker) Stalled(now, began int64) {
+	if t.refuses || now-began <= int64(t.settings.Timeout)/(stallsMax+1) {
+		return
+	}
+	if began != t.busy.stallBegan {
+		t.busy.stallBegan = began
+		t.busy.stalls++
+	}
+	if t.busy.stalls <= stallsMax {
+		t.busy.at = now
+	}
+}
+
+// Busy reports whether a slow command suspends min-sync-timeout. No output is Overdue then.
+func (t *CommitTracker) Busy(now int64) bool {
+	return t.busy.at != 0 && now-t.busy.at <= int64(t.settings.Timeout)
+}
+
+// quorumAliveAt returns the last time at which enough members of each list were executing, or had nothing to acknowledge.
+func (t *Tally) quorumAliveAt(now int64) int64 {
+	at := t.behindSince(now, t.own)
+	for _, l := range t.rule.Lists {
+		if l.K >= len(l.IDs) {
+			return math.MinInt64
+		}
+		t.sorts = t.sorts[:0]
+		for _, id := range l.IDs {
+			if id == t.rule.Self {
+				t.sorts = append(t.sorts, now)
+			} else {
+				t.sorts = append(t.sorts, max(t.executingAt[id], t.behindSince(now, t.Had(id))))
+			}
+		}
+		slices.Sort(t.sorts)
+		at = min(at, t.sorts[len(t.sorts)-1-l.K])
+	}
+	return at
+}
+
+// behindSince returns the time of the oldest uncommitted mark after an offset, or now if there is none.
+func (t *Tally) behindSince(now, offset int64) int64 {
+	if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].end > offset }); i < len(t.marks) {
+		return t.marks[i].at
+	}
+	return now
+}
