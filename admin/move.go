@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,11 +50,14 @@ const (
 type pair struct {
 	s        *session
 	from, to *node
-	keys     int // keys in the next MIGRATE
+	keys     int           // keys in the next MIGRATE
+	overhead time.Duration // of the fastest MIGRATE of a single key: mostly round trips
 	repair   bool
 	open     []int // the batch of slots that move was working on when it failed
 	held     []int // databases in which the source has keys
 	database int   // database whose keys are being moved
+
+	note func(text string) // shows a message of moveWhole
 }
 
 // newPair connects to both nodes.
@@ -241,13 +245,18 @@ func (p *pair) emptyHere(slot int) (count int, err error) {
 	return count, err
 }
 
-// adapt chooses the number of keys for the next MIGRATE, which stops both nodes of Redis.
+// adapt chooses the number of keys for the next MIGRATE, which stops both nodes of Redis. Between distant nodes the keys get as much
+// time as the round trips.
 func (p *pair) adapt(keys int, took time.Duration) {
-	if p.s.Pipeline > 0 || keys < p.keys && took < migrateAbout {
+	if took < p.overhead || keys == 1 && p.overhead == 0 {
+		p.overhead = took
+	}
+	aim := max(migrateAbout, 2*p.overhead)
+	if p.s.Pipeline > 0 || keys < p.keys && took < aim {
 		return
 	}
-	fits := float64(keys) * float64(migrateAbout) / float64(max(took, 1))
-	p.keys = max(1, min(int(fits), growthMost*p.keys, keysMost))
+	fits := float64(keys) * float64(aim) / float64(max(took, 1))
+	p.keys = max(1, min(int(math.Round(fits)), growthMost*p.keys, keysMost))
 }
 
 // list returns keys of a slot.

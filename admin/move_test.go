@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 )
 
 // replying returns a connected node that gives one reply to each request that ends with the word "target".
@@ -53,5 +54,33 @@ func TestSourceThatLostItsLastSlotDoesNotFailTheMigration(t *testing.T) {
 		if p.assign([]int{1}) == nil {
 			t.Errorf("%s from the target is no error", reply)
 		}
+	}
+}
+
+func TestRoundTripsDoNotShrinkMoves(t *testing.T) {
+	for _, row := range []struct {
+		overhead, perKey time.Duration
+		least, most      int64
+	}{
+		{1500 * time.Millisecond, time.Microsecond, wholeFirst, wholeMost},
+		{time.Millisecond, time.Millisecond, 500, 2000},
+	} {
+		size := batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}
+		for range 30 {
+			size.adapt(row.overhead + time.Duration(size.keys)*row.perKey)
+		}
+		if size.keys < row.least || size.keys > row.most {
+			t.Errorf("%+v: %d keys in a move", row, size.keys)
+		}
+	}
+}
+
+func TestRoundTripsDoNotShrinkMIGRATE(t *testing.T) {
+	p := &pair{s: &session{}, keys: keysFirst}
+	for range 30 {
+		p.adapt(p.keys, 200*time.Millisecond+time.Duration(p.keys)*10*time.Microsecond)
+	}
+	if p.keys != keysMost {
+		t.Errorf("%d keys in a MIGRATE", p.keys)
 	}
 }

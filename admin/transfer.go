@@ -191,6 +191,7 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 		shown.print(number, look.head(t))
 	}
 	t.begun = true
+	p.note = func(text string) { shown.note(number, text) }
 	carry := p.move
 	if t.whole {
 		carry = p.moveWhole

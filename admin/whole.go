@@ -28,6 +28,7 @@ const (
 	wholeFirst = 1 << 15          // keys in the first move
 	wholeMost  = 1 << 24          // keys in a move
 	wholeAbout = time.Second      // how long a move should last
+	wholeSlow  = 10 * time.Second // the same at most, between distant nodes
 	lookFirst  = time.Millisecond // pause between the first two questions about a move; later ones grow
 	lookMost   = 100 * time.Millisecond
 	endMost    = 30 * time.Second // longest wait for the end of a move after Ctrl-C
@@ -141,10 +142,10 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 	if err != nil {
 		return err
 	}
-	for most := int64(wholeFirst); len(slots) > 0 && !stop(); {
+	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}); len(slots) > 0 && !stop(); {
 		var set slot.Set
 		n := 0
-		for keys := int64(0); n < len(slots) && (n == 0 || keys+counts[slots[n]] <= most); n++ {
+		for keys := int64(0); n < len(slots) && (n == 0 || keys+counts[slots[n]] <= size.keys); n++ {
 			set.Add(slots[n])
 			keys += counts[slots[n]]
 		}
@@ -156,13 +157,29 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 			moved(number, int(counts[number]))
 		}
 		slots = slots[n:]
-		if time.Since(began) < wholeAbout {
-			most = min(2*most, wholeMost)
-		} else {
-			most = max(most/2, 1)
-		}
+		size.adapt(time.Since(began))
 	}
 	return nil
+}
+
+// batchSize adapts the number of keys in a step to the time that steps take.
+type batchSize struct {
+	keys, most   int64
+	aim, aimMost time.Duration // how long a step should last
+	halvedAfter  time.Duration // duration of the last step, if that was too long; else 0
+}
+
+// adapt takes the duration of a step. If half of the keys have taken nearly as long, then round trips take the time, and smaller steps
+// would only add more of them.
+func (b *batchSize) adapt(took time.Duration) {
+	if b.halvedAfter > 0 && took > b.halvedAfter*3/4 {
+		b.aim = min(2*took, b.aimMost)
+	}
+	if took < b.aim {
+		b.keys, b.halvedAfter = min(2*b.keys, b.most), 0
+	} else {
+		b.keys, b.halvedAfter = max(b.keys/2, 1), took
+	}
 }
 
 // order has the source move slots, and waits for the end.
@@ -179,6 +196,7 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 	what := fmt.Sprintf("The migration of the slots %s from %s to %s", slotmove.Text(ranges), p.from.address(), p.to.address())
 	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
 	var patience time.Time
+	told := ""
 	for pause := lookFirst; ; pause = min(2*pause, lookMost) {
 		jobs, err := p.from.jobs()
 		if err != nil {
@@ -192,6 +210,10 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		}
 		if jobs[at].ended() {
 			return p.failure(jobs[at], what)
+		}
+		if waiting := jobs[at]["message"]; waiting != "" && waiting != told {
+			told = waiting
+			p.note(fmt.Sprintf("*** %s: %s.\n", what, waiting))
 		}
 		if pause == lookMost { // at the last step the source waits for the target, however long that is down
 			if _, err := p.to.jobs(); err != nil && !errors.As(err, &reply) {

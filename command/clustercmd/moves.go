@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -65,7 +66,7 @@ func getslotmigrations(c *command.Ctx) {
 		c.W.BulkString("state")
 		c.W.BulkString(j.State.String())
 		c.W.BulkString("message")
-		c.W.BulkString(j.Message)
+		c.W.BulkString(cmp.Or(j.Message, j.Waiting))
 		c.W.BulkString("cow_size")
 		c.W.Int(0)
 		c.W.BulkString("remaining_repl_size")

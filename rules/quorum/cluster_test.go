@@ -208,7 +208,7 @@ func TestSlotsTakeTheirSafetyAlong(t *testing.T) { runSeeds(t, simulateMoves) }
 // A simulation in which hardly any move succeeds would show nothing.
 func TestSlotsMoveInTheSimulation(t *testing.T) {
 	t.Parallel()
-	const worlds, movesMin = 50, 150
+	const worlds, movesMin = 100, 300
 	moved := 0
 	for number := range uint64(worlds) {
 		moved += runMoves(t, number+1, 0, 0).moved

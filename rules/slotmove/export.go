@@ -32,6 +32,11 @@ type exportJob struct {
 	gaveAt  int64  // when the slots were granted
 	wakeAt  int64  // time of the next call of wakeExport; 0: none
 	reason  string // why the move has failed; "": it has not
+
+	roundTrip  int64 // shortest time in which the target has answered
+	roundAt    int64 // when the present attempt to be level began
+	bestRound  int64 // duration of the shortest of the attempts that tries counts
+	progressAt int64 // when that one ended
 }
 
 // exportStage is how far a move from this node is.
@@ -59,7 +64,7 @@ const (
 
 const (
 	runningMost   = 8      // moves from this node that go on at once
-	levelWithinMs = 10     // the target is nearly level if it answers so soon
+	levelWithinMs = 10     // the target is nearly level if it answers so soon, apart from the latency
 	levelTries    = 100    // after so many attempts a later answer will do, too
 	levelAtMostMs = 50     // the longest time of the answer then
 	holdMostMs    = 50     // how long requests wait for the last changes to be sent, at the first attempt
@@ -67,6 +72,8 @@ const (
 	askAgainMs    = 100    // pause between two looks for the target's decision
 	claimsMostMs  = 200    // how long requests wait in all while this node claims other slots
 	claimsLookMs  = 2      // time between two looks whether this node claims other slots
+	stallTellMs   = 5000   // time without progress after which a move says what it waits for
+	stallMostMs   = 60_000 // and after which it fails, unless the slots are granted
 	answerMostMs  = 60_000 // how long the target may take to write its log
 )
 
@@ -124,12 +131,13 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 		m.enter(x.Job, SendingAuth, "")
 		m.enter(x.Job, ReadingAuth, "")
 	case LinkUp:
-		x.stage = establishing
+		x.stage, x.askedAt = establishing, m.now
 		m.enter(x.Job, SendingEstablish, "")
 		m.enter(x.Job, ReadingEstablish, "")
 		m.do(x.link, Establish{x.link, x.set, append([]string{"CLUSTER", "SYNCSLOTS", "ESTABLISH", "SOURCE", x.Source.String(),
 			"NAME", x.Name.String(), "FORMAT", Format, "SLOTSRANGE"}, Words(x.Slots)...)})
 	case Established:
+		x.roundTrip = min(m.now-x.askedAt, takeWithinMs)
 		m.enter(x.Job, WaitingToSnapshot, "")
 		m.copyNext(x)
 	case Copied:
@@ -187,17 +195,38 @@ func (m *Machine) startCopy() {
 // level sends changes until the target is nearly level.
 func (m *Machine) level(x *exportJob) {
 	m.enter(x.Job, Replicating, "")
-	x.tries = 0
+	x.tries, x.bestRound = 0, Never
 	m.follow(x)
 }
 
 func (m *Machine) follow(x *exportJob) {
-	x.stage = following
+	x.stage, x.roundAt = following, m.now
 	m.do(x.link, Follow{x.link, 0})
 }
 
 // budget returns how long the last changes, and the answer to them, may take while requests wait.
-func (x *exportJob) budget() int64 { return holdMostMs << x.holds }
+func (x *exportJob) budget() int64 { return x.latency() + holdMostMs<<x.holds }
+
+// latency returns the part of an answer's time that is put down to the network: a round trip, and a quarter for jitter.
+func (x *exportJob) latency() int64 { return x.roundTrip + x.roundTrip/4 }
+
+// tellWait says what a move waits for, if it has done so for long.
+func (m *Machine) tellWait(x *exportJob, since int64, what string) {
+	if text := "Waiting for " + what; m.now-since >= stallTellMs && text != x.Waiting {
+		x.Waiting = text
+		m.log(logx.LevelWarning, "Slot migration %s is waiting for %s", x.Name, what)
+	}
+}
+
+// keepWaiting calls retry, or ends a move that has made no progress for too long (M1).
+func (m *Machine) keepWaiting(x *exportJob, what string, retry func(*exportJob)) {
+	if m.now-x.progressAt >= stallMostMs {
+		m.end(x, "Timed out waiting for "+what)
+		return
+	}
+	m.tellWait(x, x.progressAt, what)
+	retry(x)
+}
 
 // patience returns how long this node waits for the answer to a question, until it does something else.
 func (x *exportJob) patience() int64 {
@@ -260,7 +289,12 @@ func (m *Machine) answered(x *exportJob, text string) {
 // leveled looks how long the target has taken to be level.
 func (m *Machine) leveled(x *exportJob) {
 	m.heard(x.Job)
-	took := m.now - x.askedAt
+	x.roundTrip = min(x.roundTrip, m.now-x.askedAt)
+	if round := m.now - x.roundAt; round < x.bestRound || m.sight.Stops.Pause {
+		x.bestRound, x.progressAt = round, m.now
+	}
+
+	took := m.now - x.askedAt - x.latency()
 	first := x.tries == 0
 	x.tries++
 	switch {
@@ -272,7 +306,7 @@ func (m *Machine) leveled(x *exportJob) {
 		if !first {
 			m.enter(x.Job, WaitingToPause, "")
 		}
-		m.follow(x)
+		m.keepWaiting(x, "the target to catch up with the writes", m.follow)
 	}
 }
 
@@ -296,14 +330,16 @@ func (m *Machine) lookedExport(x *exportJob, e *Looked) {
 	case x.stage != checking && x.stage != granting: // an answer of the target has come earlier
 	case !e.Owned:
 		m.end(x, reasonNotMine)
-	case x.stage == checking && (!e.Known || m.sight.Frozen):
-		m.rest(x)
+	case x.stage == checking && !e.Known:
+		m.keepWaiting(x, "this node to hear from the other nodes", m.rest)
+	case x.stage == checking && m.sight.Frozen:
+		m.keepWaiting(x, "the end of a failover or a shutdown of this node", m.rest)
 	case x.stage == checking:
-		x.stage, x.heldAt = holding, m.now
+		x.stage, x.heldAt, x.Waiting = holding, m.now, ""
 		m.hold(x.link, x.set)
 		m.enter(x.Job, Paused, "")
 		m.do(x.link, Follow{x.link, x.budget()})
-	case m.claims() && m.now-x.heldAt < claimsMostMs: // M4
+	case m.claims() && m.now-x.heldAt < claimsMostMs+x.latency(): // M4
 		x.wakeAt = m.now + claimsLookMs
 	case m.claims():
 		m.release(x)
@@ -335,6 +371,7 @@ func (m *Machine) holdAgain(x *exportJob) {
 
 // watch looks what the other nodes say about slots that were granted.
 func (m *Machine) watch(x *exportJob, e *Looked) {
+	m.tellWait(x, x.gaveAt, "the target to report whether it has taken the slots, which stay blocked until then")
 	switch {
 	case e.Lost: // the claim of the target, or of its replica, has come on the bus
 		m.cede(x, 0, true)
@@ -454,10 +491,20 @@ func (m *Machine) gives() bool {
 	})
 }
 
+// exportLatency returns the highest latency of the moves from this node.
+func (m *Machine) exportLatency() (ms int64) {
+	for _, j := range m.jobs {
+		if j.exported != nil && !j.State.Ended() {
+			ms = max(ms, j.exported.latency())
+		}
+	}
+	return ms
+}
+
 // end gives back what a move has used. reason says why it has failed, "" if it has not.
 func (m *Machine) end(x *exportJob, reason string) {
 	before := x.stage
-	x.stage, x.wakeAt, x.reason = ending, 0, reason
+	x.stage, x.wakeAt, x.reason, x.Waiting = ending, 0, reason, ""
 	m.copies = slices.DeleteFunc(m.copies, func(other *exportJob) bool { return other == x })
 	if before == queued {
 		m.finish(x)

@@ -50,3 +50,25 @@ func TestFrozenNodesHandNothingOver(t *testing.T) {
 		t.Errorf("the slots are handed over at %d ms, and the data are frozen for 500 ms", grantedAt)
 	}
 }
+
+// The target is near, and needs 300 ms for each round of changes.
+func TestMoveWithoutProgressSaysWhyAndEnds(t *testing.T) {
+	m, sight := New(), Sight{JobsMax: 10}
+	m.Change(1, sight, func() {
+		m.Begin(bus.ID{1}, bus.ID{2}, Order{Slots: []slot.Range{{First: 0, Last: 9}}, Target: bus.ID{3}})
+	})
+	x, waiting := m.jobs[0].exported, ""
+	for _, e := range []Event{LinkUp{x.link}, Established{x.link}, Copied{x.link, slot.Count}} {
+		m.Step(1, sight, e)
+	}
+	for x.stage == following && m.now < 2*stallMostMs {
+		waiting = x.Waiting
+		m.Step(m.now, sight, Followed{Link: x.link})
+		m.Step(m.now, sight, Sent{x.link})
+		m.Step(m.now+300, sight, Answered{Link: x.link, Text: "ACK"})
+	}
+	const what = "the target to catch up with the writes"
+	if waiting != "Waiting for "+what || x.reason != "Timed out waiting for "+what {
+		t.Errorf("the move says %q, and then %q", waiting, x.reason)
+	}
+}

@@ -256,6 +256,7 @@ func (m *Machine) wakeImport(i *importJob) {
 		if bytes.Compare(i.Target[:], i.Source[:]) > 0 {
 			most = givesMostLongMs
 		}
+		most += m.exportLatency()
 		if m.now-i.grantedAt >= most {
 			m.giveUp(i, reasonGives)
 		} else {

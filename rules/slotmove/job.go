@@ -25,6 +25,7 @@ type Job struct {
 	LagBytes           int64 // changes of all slots that the source has yet to look through; set by the driver, in its copies
 	State              State
 	Message            string
+	Waiting            string // what a move that makes no progress waits for; else ""
 
 	set      *Slots     // Slots
 	imported *importJob // nil unless Import is true
