@@ -25,6 +25,10 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	if f.Log.Enabled(logx.LevelVerbose) {
 		f.logAccepted(c)
 	}
+	if f.isTooEarly(c) {
+		l.Out = append(l.Out, errProxyLoading...)
+		return false
+	}
 	state := l.User.(*loopState)
 	refusal := f.admit(c)
 	l.Out = append(l.Out, refusal...)

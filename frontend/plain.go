@@ -25,6 +25,8 @@ type ProxyPort interface {
 	netloop.Handler
 	// Owns reports whether a connection is one that the proxy has made to a node.
 	Owns(c *netloop.Conn) bool
+	// Ready reports whether the proxy takes clients.
+	Ready() bool
 	// Welcome returns the Guest for a new connection, whose Data is its Client.
 	Welcome(c *netloop.Conn) Guest
 	// Stop is called before the event loops end, and Close afterwards.
@@ -70,6 +72,14 @@ func (f *Frontend) OpenPlainPort(p ProxyPort) { f.proxy, f.Sockets.routed.data =
 
 // ownedByProxy reports whether a connection is one that the proxy behind the plain port has made.
 func (f *Frontend) ownedByProxy(c *netloop.Conn) bool { return f.proxy != nil && f.proxy.Owns(c) }
+
+// isTooEarly reports whether a connection has come through the plain port before the proxy is ready.
+func (f *Frontend) isTooEarly(c *netloop.Conn) bool {
+	_, plain := c.Data.(plainPort)
+	return plain && !f.proxy.Ready()
+}
+
+const errProxyLoading = "-LOADING Redis is loading the dataset in memory\r\n"
 
 // listenRouted opens the sockets of cluster-plain-port, or makes them follow bind and the encryption of the node. It returns false
 // after a failure, which has been logged.

@@ -148,6 +148,9 @@ func (r *report) groupLines() {
 	}
 	p, status := r.s.group.Promise()
 	r.s.promiseLines(&p, status, r.line)
+	if status.Rejoining {
+		r.line("sync_rejoining", 1)
+	}
 	r.line("sync_id", status.ID)
 	name := status.Group.Name
 	r.line("sync_group", cmp.Or(name[:len(name)/2], "none")) // the whole name admits a connection above maxclients

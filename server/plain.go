@@ -45,7 +45,7 @@ func (s *Server) newPlainPort() *plainPort {
 	p.node = proxy.NewNode(proxy.NodeOptions{
 		Net: s.front.EventLoops(), Commands: s.eng.Table, Log: s.log, OutputMax: process.OutputLimit(), Script: s.scriptSource, Locate: p.locate,
 	})
-	s.front.OpenPlainPort(proxyPort{p.node})
+	s.front.OpenPlainPort(proxyPort{p.node, s})
 	s.cfg.AfterAnyChange(func() error { // configure uses the sockets and certificates of the frontend
 		if !p.begun() {
 			return nil
@@ -56,7 +56,13 @@ func (s *Server) newPlainPort() *plainPort {
 }
 
 // proxyPort is a proxy.Node as a frontend.ProxyPort. Neither of the two packages imports the other.
-type proxyPort struct{ *proxy.Node }
+type proxyPort struct {
+	*proxy.Node
+	s *Server
+}
+
+// Ready implements frontend.ProxyPort. A node joins the cluster bus after its first load, and learns of no failover until then.
+func (p proxyPort) Ready() bool { return p.s.files.Loaded() }
 
 // Welcome implements frontend.ProxyPort.
 func (p proxyPort) Welcome(c *netloop.Conn) frontend.Guest { return p.Node.Welcome(c) }

@@ -89,6 +89,7 @@ type Group struct {
 	Holds      bool   // the durability guarantee holds
 	Reason     string // why it does not
 	Warning    string
+	Rejoining  bool   // the member has started and loads its own files, which are no restored backup
 	NoFailover bool   // no election could succeed without the master
 	Name       string // "" until the server has joined one
 	MemberID   string

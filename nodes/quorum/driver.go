@@ -165,6 +165,7 @@ func (g *Group) Prepare() {
 	if set.K > 0 && state.Group.Name != "" {
 		from := cmp.Or(master, rules.Address{Host: "127.0.0.1", Port: set.At.Port})
 		g.Repl.StartBound(from.Host, from.Port)
+		g.status.Store(&rules.Status{Standing: rules.Off, Rejoining: !state.Restored})
 	}
 	if set.K > 0 && (state.Group.Name != "" || master == rules.Address{}) {
 		g.closeIfPlain()
@@ -195,7 +196,7 @@ func (w world) Sight() rules.View {
 	p := w.Repl.Progress()
 	v := rules.View{
 		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Place: w.Place(),
-		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable,
+		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable, Resyncs: p.Resyncs,
 	}
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })

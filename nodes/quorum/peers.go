@@ -18,7 +18,7 @@ import (
 // of replication needs no further right.
 
 const (
-	dialTimeout = 500 * time.Millisecond
+	dialTimeout = time.Second             // a TLS handshake and the greeting take up to three round trips
 	askTimeout  = 1500 * time.Millisecond // a poll waits for half a second at the other server
 	idleMax     = 16                      // connections that are kept for later requests
 )

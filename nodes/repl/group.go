@@ -132,6 +132,7 @@ func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
 type Progress struct {
 	Acknowledged int64  // offset of the last confirmation, -1 if there was none
 	Hindrance    string // why the server confirms nothing; "" if no reason is known
+	Resyncs      bool   // the server awaits, receives or loads a snapshot
 	Unable       bool   // the server has failed to apply or to load what the master has sent
 	Dropped      bool   // the data were dropped to make room for those of the master, which have not come yet
 	Before       string // replication ID before the present one, "" if there was none
@@ -148,6 +149,7 @@ func (r *Node) Progress() Progress {
 		}
 	})
 	p.Dropped, p.Unable = link.Dropped, link.BacksOff
+	p.Resyncs = link.State >= rules.LinkPsync && link.State < rules.LinkConnected
 	switch {
 	case link.Diverged != "":
 		p.Hindrance = "it has diverged from its master: " + link.Diverged

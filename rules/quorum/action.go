@@ -14,6 +14,7 @@ type View struct {
 	// Acknowledged is the offset that this replica has last told the master of the last Copy, -1 if it has told it none.
 	Acknowledged int64
 	Hindrance    string // why this replica acknowledges nothing; "" if no reason is known
+	Resyncs      bool   // this replica awaits, receives or loads a snapshot, which repl-timeout limits
 	Unable       bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
 	Place
 }

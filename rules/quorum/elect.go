@@ -14,6 +14,7 @@ import (
 const (
 	orderMs     = 3000 // time for which an order to lead is tried while too few members answer
 	fenceMs     = 3000 // longest wait for promises
+	fetchMs     = 5000 // longest wait for more of the newest data, at the first attempt
 	leaseShare  = 10   // a lease is respected for a tenth longer than it lasts, as clocks run at different rates
 	salvageJump = 1000 // epochs that a salvage leaves out, so that members that come back have older ones
 )
@@ -41,8 +42,33 @@ type campaign struct {
 	group    Group // newest version among the answers
 	voters   []voter
 	source   *voter // member whose data are being fetched
-	wayUntil int64  // see givesWay
-	told     bool   // the log says that too few members answer
+	progress fetchProgress
+	wayUntil int64 // see givesWay
+	told     bool  // the log says that too few members answer
+}
+
+// fetchProgress measures for how long a fetch has brought nothing.
+type fetchProgress struct {
+	end      int64 // View.End at lookedAt
+	lookedAt int64
+	idleMs   int64 // without the time of full resyncs
+}
+
+func (p *fetchProgress) update(nowMs int64, v *View) {
+	switch {
+	case v.End != p.end:
+		p.idleMs = 0
+	case !v.Resyncs:
+		p.idleMs += nowMs - p.lookedAt
+	}
+	p.end, p.lookedAt = v.End, nowMs
+}
+
+// stalledFetch is the last fetch that was given up since this server has won an election. Its source is asked last for the next
+// promise: any n−k complete answers have all committed writes (Q4), so the others may suffice.
+type stalledFetch struct {
+	source string // ID of the member
+	idleMs int64  // the next fetch waits longer by this time, as one large write may need it
 }
 
 // voter is another member as a candidate sees it.
@@ -484,6 +510,9 @@ func (m *Machine) beginFence(epoch Epoch) {
 	c.stage, c.epoch = fencing, epoch
 	for i := range c.voters {
 		c.voters[i] = voter{id: c.voters[i].id}
+		if c.voters[i].id == m.stalled.source {
+			c.voters[i].askAt = m.now + silenceMs
+		}
 	}
 	m.following.hurry()
 	m.promise(epoch, func() {
@@ -596,7 +625,7 @@ func (m *Machine) choose(v verdict, own *Message) {
 		return
 	}
 	m.notice("%s has the newest data, up to offset %d. This server copies it before it becomes the master.", c.source.at, best.Data.Start)
-	c.stage = fetching
+	c.stage, c.progress = fetching, fetchProgress{end: m.view.End, lookedAt: m.now}
 	s := m.state
 	s.remember(m.continued(best.Data.History))
 	s.remember(best.Data)
@@ -609,6 +638,7 @@ func (m *Machine) choose(v verdict, own *Message) {
 // fetch waits for the newest data.
 func (m *Machine) fetch() {
 	c, want := m.campaign, &m.data.accepted
+	c.progress.update(m.now, &m.view)
 	switch {
 	case m.view.History == want.History && m.view.End >= want.Start:
 		m.win()
@@ -616,13 +646,37 @@ func (m *Machine) fetch() {
 		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot copy it (%s)", c.source.at, m.view.Hindrance))
 	case m.now-c.source.heardAt > fenceMs:
 		m.lose(fmt.Sprintf("%s has the newest data, and has stopped answering", c.source.at))
+	case c.progress.idleMs > fetchMs+m.stalled.idleMs:
+		m.stalled = stalledFetch{c.source.id, c.progress.idleMs}
+		m.lose(fmt.Sprintf("%s has the newest data, and copying it makes no progress (%s)", c.source.at, m.fetchState()))
 	}
+}
+
+// fetchState says how far a fetch is, or what hinders it.
+func (m *Machine) fetchState() string {
+	return cmp.Or(m.view.Hindrance, fmt.Sprintf("offset %d of %d", m.view.End, m.data.accepted.Start))
+}
+
+// awaited says what an election waits for before its fetch.
+func (c *campaign) awaited(m *Machine) string {
+	own := m.message("")
+	if c.stage == fencing && c.judge(m, &own) != tooFew {
+		return "the lease of the last master to expire"
+	}
+	var silent []string
+	for i := range c.voters {
+		if v := &c.voters[i]; v.answer == nil && v.at != (Address{}) {
+			silent = append(silent, v.at.String())
+		}
+	}
+	return "answers from " + cmp.Or(strings.Join(silent, ", "), "the members")
 }
 
 // win begins the term of this server.
 func (m *Machine) win() {
 	c := m.campaign
 	g := c.group
+	m.stalled = stalledFetch{}
 	if c.salvage || c.exclusion != nil {
 		own := m.message("")
 		l := List{K: m.cfg.K, IDs: []string{own.ID}}

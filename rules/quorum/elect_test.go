@@ -33,3 +33,24 @@ func TestLateRequestForAPromiseNamesNoDataOfAFollower(t *testing.T) {
 		}
 	}
 }
+
+// The source answers, but sends no data. A full resync is no stall.
+func TestCandidateGivesUpAStalledFetch(t *testing.T) {
+	_, saved := savedState(t)
+	for _, resyncs := range []bool{false, true} {
+		m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
+		m.now, m.view, m.data.accepted = fetchMs+1, View{History: "h", Resyncs: resyncs}, Term{History: "h", Start: 500}
+		c := &campaign{stage: fetching, voters: []voter{{id: "source", heardAt: m.now}, {id: "other"}}}
+		m.campaign, c.source = c, &c.voters[0]
+		m.fetch()
+		if waits := m.campaign == c; waits != resyncs {
+			t.Fatalf("full resync: %v; the candidate waits: %v", resyncs, waits)
+		}
+
+		m.campaign = c
+		m.beginFence(Epoch{})
+		if last := c.voters[0].askAt > c.voters[1].askAt; last == resyncs {
+			t.Errorf("full resync: %v; the source is asked last: %v", resyncs, last)
+		}
+	}
+}

@@ -56,6 +56,7 @@ type Machine struct {
 	failed      string  // why the last Save has failed; "": it has not
 	savedAt     int64   // when the last Save has ended
 
+	stalled   stalledFetch
 	following following
 	campaign  *campaign // nil: the server holds no election
 	leading   *leading  // nil: the server is not the master

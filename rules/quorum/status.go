@@ -24,6 +24,7 @@ type Status struct {
 	Lone        bool      // the server has founded its group, which has never had another member
 	Seeks       bool      // the server has no group, and its master may have one that has acknowledged writes
 	Misled      bool      // another node of the cluster has last answered at the address of the master
+	Rejoining   bool      // the member has started and loads its own files, which are no restored backup. The driver sets it
 	Joining     int       // on a master: servers that poll it and are no members yet
 	Deserted    bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble     string    // why the server can confirm nothing, or does not count; "" if all is well
@@ -55,9 +56,9 @@ func (m *Machine) Status() Status {
 				l.claim.master, l.claim.master.Host, l.claim.master.Port)
 		}
 	case c != nil && c.stage == fetching:
-		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s", c.source.at)
+		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s (%s)", c.source.at, m.fetchState())
 	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):
-		st.Trouble = "this server holds an election"
+		st.Trouble = "this server holds an election, and waits for " + c.awaited(m)
 		if c.stage == surveying && m.bound() && !m.seesQuorum() { // a cluster repeats a hopeless election every few seconds
 			st.Trouble += salvageStep
 		}

@@ -27,10 +27,11 @@ func (m *Machine) lendsTo(p *PeerInfo) bool {
 	return m.bound.waits() && m.link.cached && p.Bound && !p.Observer
 }
 
-// acceptsPingError reports whether the handshake continues after an error reply to PING. A candidate copies from a member that
-// has no master link, and with replica-serve-stale-data no that member refuses PING, but not PSYNC.
-func (b *binding) acceptsPingError(line string) bool {
-	return b.on && strings.HasPrefix(line, "-MASTERDOWN")
+// acceptsPingError reports whether the handshake continues after an error reply to PING. A candidate or a recovering master
+// needs the data of a server that may have no master link, or a full disk. That server refuses PING, but not PSYNC.
+func (m *Machine) acceptsPingError(line string) bool {
+	hasData := strings.HasPrefix(line, "-MASTERDOWN") || strings.HasPrefix(line, "-MISCONF")
+	return hasData && (m.bound.on || m.Recovering())
 }
 
 // FollowBound does what Follow does for a member of a group, which takes no data until Bind.

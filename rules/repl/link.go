@@ -221,7 +221,7 @@ func (m *Machine) linkLine(line string) {
 // pingReply handles the reply to PING, which only shows that a server is there.
 func (m *Machine) pingReply(line string) {
 	if !strings.HasPrefix(line, "+") && !strings.HasPrefix(line, "-NOAUTH") && !strings.HasPrefix(line, "-NOPERM") &&
-		!strings.HasPrefix(line, "-ERR operation not permitted") && !m.bound.acceptsPingError(line) {
+		!strings.HasPrefix(line, "-ERR operation not permitted") && !m.acceptsPingError(line) {
 		m.warn("Error reply to PING from master: '%s'", line)
 		m.fail("PING: " + line)
 		return

@@ -259,3 +259,16 @@ func TestOnlyTheStreamOfTheLastRunIsRecovered(t *testing.T) {
 }
 
 func span(id string, to int64) lineage.Span { return lineage.Span{ID: id, To: to} }
+
+func TestRecoveryFromAReplicaThatRefusesPing(t *testing.T) {
+	for _, reply := range []string{"-MISCONF Errors writing to the AOF file", "-MASTERDOWN Link with MASTER is down"} {
+		b := failed(t)
+		b.psync(2, masterID, 501)
+		b.asksAhead()
+		b.step(repl.LinkUp{}, "Send{Args:[PING]}")
+		b.m.Step(b.now, b.view, line(reply))
+		if link := b.m.Link(); link.State != repl.LinkHandshake {
+			t.Errorf("%s: %+v", reply, link)
+		}
+	}
+}

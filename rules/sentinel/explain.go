@@ -79,6 +79,11 @@ func (e *explanation) master() {
 	case n.recoveringAt != 0 && n.commands.open:
 		e.say("The master %s at %s has restarted, and has been recovering writes from its replicas for %s. After %s it is considered down.",
 			w.Name, e.at(n.Addr), e.ago(n.recoveringAt), span(recoveryMs))
+	case n.commands.open && n.isReplaceableWhileLoading():
+		e.say("The master %s at %s has restarted, and has been loading its data for %s. After %s it is considered down.",
+			w.Name, e.at(n.Addr), e.ago(n.foundAt), span(w.DownAfter))
+	case n.commands.open && n.loading && h.downSince == 0:
+		e.say("The master %s at %s is loading its data.", w.Name, e.at(n.Addr))
 	case h.downSince != 0 && n.lostData:
 		e.say("The master %s at %s has restarted without its data. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0 && n.saysReplica:

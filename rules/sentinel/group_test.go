@@ -77,3 +77,26 @@ func TestReplicaOfAnotherGroupIsNotPromoted(t *testing.T) {
 		want("with a master at the address", false, false)
 	})
 }
+
+func TestWhichLoadingMasterIsReplaced(t *testing.T) {
+	const member = "sync_promise:broken\r\nsync_members:3\r\nslave_priority:100\r\nsync_failover_possible:"
+	for name, row := range map[string]struct {
+		master, replicas string
+		replaced         bool
+	}{
+		"restart":                   {"sync_rejoining:1", member + "1", true},
+		"restore, or older release": {"", member + "1", false},
+		"all have restarted":        {"sync_rejoining:1", member + "0", false},
+		"all are loading":           {"sync_rejoining:1", "loading:1\r\nsync_failover_possible:1", false},
+	} {
+		text := explained(t, func(_ *Machine, w *Watch) {
+			w.master.report = reportOf(new(nodeinfo.Parse("loading:1\r\n" + row.master)))
+			for _, n := range w.replicas {
+				n.report = reportOf(new(nodeinfo.Parse(row.replicas)))
+			}
+		})
+		if !strings.Contains(text, "loading its data") || strings.Contains(text, "After 5 s it is considered down") != row.replaced {
+			t.Errorf("%s:\n%s", name, text)
+		}
+	}
+}

@@ -89,6 +89,18 @@ func (n *Node) isBackWithoutData() bool {
 	return n.lostData || (answers && !n.hasKeys && !n.recovering)
 }
 
+// isReplaceableWhileLoading reports whether the master of a group loads its files while its replicas could win an election, and so have
+// all committed writes. After a restart of all servers they could not.
+func (n *Node) isReplaceableWhileLoading() bool {
+	if !n.rejoining {
+		return false
+	}
+	beingReplaced := n.health.downSince != 0 && n.watch.failover.state >= failoverWaitPromotion
+	return beingReplaced || slices.ContainsFunc(n.watch.replicas, func(r *Node) bool {
+		return r.members > 1 && !r.noElection && r.exclusion() == ""
+	})
+}
+
 // recoveryMs is how long a restarted master may fetch writes from its replicas before one of them is promoted instead. It waits
 // for silent replicas for four seconds.
 const recoveryMs = 6000

@@ -321,6 +321,12 @@ func (s *Server) StartAgainWith(args ...string) error {
 	return s.StartAgain()
 }
 
+// LaunchAgainWith does what StartAgainWith does, but does not wait for the server.
+func (s *Server) LaunchAgainWith(args ...string) error {
+	s.words = append(s.words, args...)
+	return s.launch()
+}
+
 // StartAgainUnder does what StartAgain does, this time by way of one more program, as StartUnder describes it.
 func (s *Server) StartAgainUnder(words ...string) error {
 	bin, own := s.bin, s.words

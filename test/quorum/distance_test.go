@@ -1,0 +1,113 @@
+package quorum
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/internal/wait"
+	"kvorum/test/deploy"
+	"kvorum/test/peer"
+)
+
+const roundTrip = 200 * time.Millisecond
+
+// delayed returns a port that leads to another one, a roundTrip away.
+func delayed(t *testing.T, port int) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	go func() {
+		for {
+			near, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+			if err != nil {
+				near.Close()
+				continue
+			}
+			go carryLate(near, far)
+			go carryLate(far, near)
+		}
+	}()
+	return strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
+}
+
+func carryLate(from, to net.Conn) {
+	type piece struct {
+		bytes []byte
+		due   <-chan time.Time
+	}
+	pieces := make(chan piece, 1024)
+	defer close(pieces)
+	go func() {
+		defer to.Close()
+		for p := range pieces {
+			<-p.due
+			_, _ = to.Write(p.bytes) // the other direction notices the end
+		}
+	}()
+	for buf := make([]byte, 64<<10); ; {
+		n, err := from.Read(buf)
+		if err != nil {
+			return
+		}
+		pieces <- piece{slices.Clone(buf[:n]), time.After(roundTrip / 2)}
+	}
+}
+
+// Replication, elections and migrations all pass a relay. The cluster bus does not.
+func TestNodesInDifferentRegions(t *testing.T) {
+	t.Parallel()
+	var all group
+	for range 6 {
+		port := peer.ReservePort(t)
+		far := delayed(t, port)
+		args := slices.Concat(patient, asNode(t, 600000), []string{"--cluster-announce-port", far, "--replica-announce-port", far})
+		all = append(all, asMember(deploy.Spec{Ours: true, Port: port}.Server(t, args...)))
+	}
+	source, target := all[:3], all[3:]
+	source[0].await("CLUSTER ADDSLOTSRANGE 0 8191", "OK")
+	target[0].await("CLUSTER ADDSLOTSRANGE 8192 16383", "OK")
+	for i, m := range all {
+		m.want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", i+1), "OK")
+		for _, other := range all[:i] {
+			m.meet(other)
+		}
+	}
+	for _, g := range []group{source, target} {
+		for _, m := range g[1:] {
+			m.await("CLUSTER REPLICATE "+g[0].id(), "OK")
+		}
+	}
+	source.awaitWhole()
+	target.awaitWhole()
+	source[0].await("SET b 1", "OK") // slot 3300
+
+	source[0].want("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+target[0].id(), "OK")
+	wait.For(t, "the slot has moved", func() bool {
+		job := source[0].ask("CLUSTER GETSLOTMIGRATIONS")
+		if strings.Contains(job, "state failed") {
+			t.Fatal(job, source[0].Log(), target[0].Log())
+		}
+		return strings.Contains(job, "state success")
+	}, source[0].explain)
+	target[0].want("INCR b", "2")
+
+	target[1].want("CLUSTER FAILOVER", "OK")
+	target[1].await("GET b", "2")
+	target.awaitWhole().want("INCR b", "3")
+
+	target[1].must(target[1].Kill())
+	target[2].want("CLUSTER FAILOVER TAKEOVER", "OK")
+	target[2].await("GET b", "3")
+	target[2].want("INCR b", "4")
+}
