@@ -15,15 +15,15 @@ import (
 )
 
 // crashAndLoad restarts a server, which then loads for minutes.
-func (m *member) crashAndLoad() {
+func (m *member) crashAndLoad(args ...string) {
 	fill := []string{"MSET"}
-	for i := range 5000 {
+	for i := range 100_000 {
 		fill = append(fill, fmt.Sprint("{b}", i), "v")
 	}
 	m.node().Must(fill...)
 	m.want("SAVE", "OK")
 	m.must(m.Kill())
-	m.must(m.LaunchAgainWith("--key-load-delay", "100000"))
+	m.must(m.LaunchAgainWith(append(args, "--key-load-delay", "2000")...))
 	m.t.Cleanup(func() { m.must(m.Kill()) })
 	m.await("DBSIZE", "-LOADING")
 }
@@ -36,7 +36,10 @@ func TestSentinelReplacesALoadingMaster(t *testing.T) {
 		return strings.Count(ask(s, "SENTINEL", "REPLICAS", "main"), "master-link-status ok") == 2
 	})
 	ask(s, "SENTINEL", "DEBUG", "INFO-PERIOD", "600000") // after two periods any master that reports to be a replica is down
-	g[0].crashAndLoad()
+
+	// The configuration is from before a failover. Without it the master would seem to follow itself, as it has a loopback address.
+	g[0].crashAndLoad(g[1].asMaster()...)
+	wait.For(t, "the Sentinel has seen the restart", func() bool { return strings.Contains(s.Log(), "+reboot master") })
 	ask(s, "SENTINEL", "SET", "main", "down-after-milliseconds", "1000")
 	wait.For(t, "a replica takes writes", func() bool { return g[1].ask("DEL {b}1") == "1" || g[2].ask("DEL {b}1") == "1" },
 		g.explain, func() { t.Log(s.Log()) })
@@ -60,9 +63,9 @@ func TestProxyPortOfALoadingNodeRefuses(t *testing.T) {
 // The candidate lacks a write, and the master replies MISCONF to its PING.
 func TestCandidateFetchesFromAMasterThatCannotSave(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3, "--save", "3600 1", "--dbfilename", "dump.rdb")
-	g[1].must(g[1].Kill())
+	g := startGroup(t, 2, "--save", "3600 1", "--dbfilename", "dump.rdb")
 	g[0].want("SET x confirmed", "OK")
+	g[1].must(g[1].Kill())
 	g[0].must(os.MkdirAll(filepath.Join(g[0].dir, "dump.rdb", "obstacle"), 0o755))
 	t.Cleanup(func() { g[0].must(g[0].Kill()) })
 	g[0].await("BGSAVE", "Background")
