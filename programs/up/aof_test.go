@@ -88,11 +88,16 @@ func TestFailedStartLeavesTheAOFValid(t *testing.T) {
 // turnAOFOff returns when the server has closed its AOF.
 func turnAOFOff(t *testing.T, p *program, dir string, port int) {
 	t.Helper()
+	recordHas := func(field, without string) func() bool {
+		return func() bool {
+			text, _ := os.ReadFile(nodeFile(dir, port, "kvorum-"+strconv.Itoa(port)+".json"))
+			return strings.Contains(string(text), field) && !strings.Contains(string(text), without)
+		}
+	}
+	// After a full resync, the record has the end of the former AOF until the new one is complete.
+	until(t, "for a live AOF in the record", p, recordHas(`"live"`, `"end"`))
 	wantReply(t, ask(t, port, "CONFIG", "SET", "appendonly", "no"), "OK")
-	until(t, "for the record", p, func() bool {
-		text, _ := os.ReadFile(nodeFile(dir, port, "kvorum-"+strconv.Itoa(port)+".json"))
-		return strings.Contains(string(text), `"end"`)
-	})
+	until(t, "for its end in the record", p, recordHas(`"end"`, `"live"`))
 }
 
 func TestReplicaStartsWithAnOutdatedAOF(t *testing.T) {
