@@ -55,7 +55,8 @@ func (s *session) standing(n *node) (now standing, err error) {
 	if err != nil {
 		return now, err
 	}
-	if now.follows = !info.IsReplica() || info.Link.Up; now.follows || info.Link.Syncing {
+	now.follows = !info.IsReplica() || info.Link.Up
+	if now.follows || info.Link.Syncing {
 		return now, nil
 	}
 	now.why = info.Link.LastError // only kvorum tells the reason

@@ -71,7 +71,8 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
 		state.throttlePublish()
 	}
-	held = held || (h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()) && cl.hold(from, consumed, logged)
+	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()
+	held = held || (mayHold && cl.hold(from, consumed, logged))
 	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
 			return whole, 0

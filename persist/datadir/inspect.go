@@ -100,7 +100,8 @@ func (in *inspection) notef(format string, args ...any) {
 func (in *inspection) findRecord() {
 	own := in.Layout.Record
 	var err error
-	if in.record, err = read(in.fs, own); err != nil {
+	in.record, err = read(in.fs, own)
+	if err != nil {
 		in.notef("Ignoring %s, the record of the data directory: %s", own.Path(), logx.Reason(err))
 		return
 	}

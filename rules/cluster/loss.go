@@ -121,5 +121,6 @@ func (m *Machine) accuseEmpty() {
 func (m *Machine) shares() bool {
 	self := m.self
 	lost := m.loss.suspected && !m.loss.fetches // a recovery holds the requests of replicas
-	return !lost && !m.loss.unconfirmed && (self.is(bus.Replica) || self.slotCount > 0 || len(self.replicas) > 0)
+	inShard := self.is(bus.Replica) || self.slotCount > 0 || len(self.replicas) > 0
+	return !lost && !m.loss.unconfirmed && inShard
 }

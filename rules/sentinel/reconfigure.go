@@ -155,7 +155,9 @@ func (n *Node) looksSane() bool {
 // COMPAT: sentinel-alone: a Sentinel that hears no majority leaves a replica alone that was promoted.
 func (n *Node) correct(p *plan) {
 	w, m := n.watch, n.watch.machine
-	if n.promoted || w.failover.state != failoverNone || n.health.downSince != 0 || !n.isTrusted() || !w.master.looksSane() {
+	failingOver := n.promoted || w.failover.state != failoverNone
+	takesOrders := n.health.downSince == 0 && n.isTrusted()
+	if failingOver || !takesOrders || !w.master.looksSane() {
 		return
 	}
 	event, since, wait := "+convert-to-slave", n.saysSince, 4*m.timing.PublishPeriod

@@ -98,7 +98,10 @@ func (s *Survey) find() []*ring {
 	}
 	for _, m := range s.sorted {
 		given := slices.Contains(s.options.Seeds, m.address)
-		if !m.named && (m.managed || !given && m.state == Silent && (m.fields == nil && !m.heard || time.Since(m.since) > missedFor)) {
+		neverSeen := m.fields == nil && !m.heard
+		gone := m.state == Silent && (neverSeen || time.Since(m.since) > missedFor)
+		dispensable := m.managed || (!given && gone)
+		if !m.named && dispensable {
 			s.drop(m.address)
 		}
 	}
