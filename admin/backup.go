@@ -13,6 +13,7 @@ import (
 
 	"kvorum/admin/hidden"
 	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
 	"kvorum/base/logx"
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
@@ -33,14 +34,14 @@ func (op Backup) run(s *session) error {
 	// COMPAT: backup-without-a-master: redis-cli only warns, exits with 0, and overwrites an earlier backup.
 	index, missing := filepath.Join(dir, ingest.BackupIndex), s.lostOwner()
 	if missing != nil && vfs.Exists(vfs.OS{}, index) {
-		return fmt.Errorf("[ERR] The master %s does not answer, so the earlier backup in %s is not replaced. To save the other masters, "+
+		return wire.Failf("The master %s does not answer, so the earlier backup in %s is not replaced. To save the other masters, "+
 			"use an empty directory.", missing.address(), dir)
 	}
 	if covered := s.covered(); covered.Len() < slot.Count && ingest.IsCompleteBackup(dir) {
-		return fmt.Errorf("[ERR] Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
+		return wire.Failf("Only %d slots are served, so the complete backup in %s is not replaced. Use an empty directory.", covered.Len(), dir)
 	}
 	if len(s.nodes) == 1 && missing == nil && s.covered().Len() == 0 && !s.nodes[0].mayHoldData() {
-		return fmt.Errorf("[ERR] The node %s has neither slots nor keys, and knows no other node. Nothing was saved; name a node of the cluster.", s.nodes[0].address())
+		return wire.Failf("The node %s has neither slots nor keys, and knows no other node. Nothing was saved; name a node of the cluster.", s.nodes[0].address())
 	}
 	if s.DryRun {
 		s.wouldDo("the data of %d masters would be saved in %s.", len(s.masters()), dir)
@@ -92,7 +93,7 @@ func (op Backup) run(s *session) error {
 		}
 	}
 	if missing != nil {
-		return fmt.Errorf("[ERR] The backup in %s is incomplete: the master %s does not answer.", dir, missing.address())
+		return wire.Failf("The backup in %s is incomplete: the master %s does not answer.", dir, missing.address())
 	}
 	if !healthy {
 		s.warn("*** Cluster seems to have some problems, please be aware of it if you're going to restore this backup.\n")
@@ -155,7 +156,7 @@ func (s *session) checkSlotsStayed() error {
 			}
 		}
 		if own.Slots != n.Slots {
-			return fmt.Errorf("[ERR] The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
+			return wire.Failf("The slots of %s have changed during the backup, so keys may be missing. Nothing was saved; "+
 				"run the backup again after the resharding.", n.address())
 		}
 	}

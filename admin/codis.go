@@ -2,12 +2,11 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
 	"kvorum/proxy/codis"
 	"kvorum/proxy/move"
 )
@@ -22,7 +21,7 @@ func (s *session) codisPool() (*oldPool, error) {
 	overview := func() (*codis.Overview, error) {
 		o, err := dashboard.Overview(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("[ERR] %w", err)
+			return nil, wire.Failf("%w", err)
 		}
 		return o, nil
 	}
@@ -46,7 +45,7 @@ func (s *session) codisPool() (*oldPool, error) {
 			}
 			n, err := parseAddress(slot.Master)
 			if err != nil {
-				return fmt.Errorf("[ERR] The master of slot %d has the address %q, which cannot be read.", i, slot.Master)
+				return wire.Failf("The master of slot %d has the address %q, which cannot be read.", i, slot.Master)
 			}
 			homes[i], p.Servers = len(p.Servers), append(p.Servers, &ingest.Server{Name: slot.Master, Host: n.Host, Port: n.Port, Login: login})
 		}
@@ -55,7 +54,7 @@ func (s *session) codisPool() (*oldPool, error) {
 			return nil
 		}
 		if err := dashboard.DisableMoves(ctx, p.Name); err != nil {
-			return fmt.Errorf("[ERR] %w", err)
+			return wire.Failf("%w", err)
 		}
 		s.step(">>> The dashboard moves no slots any more. This allows it again: codis-admin --dashboard=%s --slot-action --disabled=0\n", dashboard)
 		return p.Unchanged()
@@ -66,14 +65,14 @@ func (s *session) codisPool() (*oldPool, error) {
 			err = fitForMove(now)
 		}
 		if err == nil && codis.Placement(now.Slots) != p.Placement {
-			err = errors.New("[ERR] Slots of Codis have changed their master during the migration.")
+			err = wire.Failf("Slots of Codis have changed their master during the migration.")
 		}
 		return err
 	}
 	p.checkProxies = func(reports map[string]move.Report) error {
 		for _, proxy := range o.Stats.Proxy.Models {
 			if _, found := reports[proxy.Admin]; !found {
-				return fmt.Errorf("[ERR] The proxy %s does not report to this cluster. Name the nodes in moves_to in its file and send it "+
+				return wire.Failf("The proxy %s does not report to this cluster. Name the nodes in moves_to in its file and send it "+
 					"SIGUSR1, or remove it from the dashboard if it has stopped.", proxy.Admin)
 			}
 		}
@@ -86,17 +85,17 @@ func (s *session) codisPool() (*oldPool, error) {
 func fitForMove(o *codis.Overview) error {
 	for _, proxy := range o.Stats.Proxy.Models {
 		if !strings.HasPrefix(proxy.System, codis.OurSystem) {
-			return fmt.Errorf("[ERR] The proxy %s is not kvorum's, and could not follow the migration. Replace it by kvorum proxy, or remove it from the dashboard.", proxy.Admin)
+			return wire.Failf("The proxy %s is not kvorum's, and could not follow the migration. Replace it by kvorum proxy, or remove it from the dashboard.", proxy.Admin)
 		}
 	}
 	for _, slot := range o.Stats.Slots {
 		if state := slot.Action.State; state != "" && state != "pending" {
-			return fmt.Errorf("[ERR] The dashboard is moving slot %d. Let it finish, with --slot-action --disabled=0 if moves are switched off.", slot.ID)
+			return wire.Failf("The dashboard is moving slot %d. Let it finish, with --slot-action --disabled=0 if moves are switched off.", slot.ID)
 		}
 	}
 	for _, slot := range o.Slots {
 		if slot.Master == "" || slot.From != "" || slot.Locked {
-			return fmt.Errorf("[ERR] Slot %d is offline or is getting another master. Each slot needs one group.", slot.ID)
+			return wire.Failf("Slot %d is offline or is getting another master. Each slot needs one group.", slot.ID)
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -101,7 +102,7 @@ func (s *session) admit(n *node) error {
 	if err := n.checkIsEmpty(); err != nil || n.Slots.Len() == 0 {
 		return err
 	}
-	return fmt.Errorf("[ERR] Node %s has slots already, from an earlier attempt or assigned manually: %s. CLUSTER RESET makes it forget them.",
+	return wire.Failf("Node %s has slots already, from an earlier attempt or assigned manually: %s. CLUSTER RESET makes it forget them.",
 		n.address(), nodetable.SlotText(&n.Slots))
 }
 
@@ -289,7 +290,7 @@ func (s *session) whyNotJoined() error {
 			}
 		}
 	}
-	text := fmt.Sprintf("[ERR] The nodes have not joined within %.0f s.", joinMost.Seconds())
+	text := fmt.Sprintf("The nodes have not joined within %.0f s.", joinMost.Seconds())
 	nodes := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return missing[n] == nil })
 	slices.SortStableFunc(nodes, func(a, b *node) int { return len(missing[b]) - len(missing[a]) })
 	for _, n := range nodes {
@@ -299,5 +300,5 @@ func (s *session) whyNotJoined() error {
 		}
 		text += fmt.Sprintf("\n - The port %d of node %s may be unreachable from:\n   %s", bus, n.Host, strings.Join(missing[n], "\n   "))
 	}
-	return fmt.Errorf("%s\nCluster bus ports must be reachable by every node.\nRemember that cluster bus ports are different from standard instance ports.", text)
+	return wire.Failf("%s\nCluster bus ports must be reachable by every node.\nRemember that cluster bus ports are different from standard instance ports.", text)
 }

@@ -1,10 +1,10 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
@@ -37,18 +37,18 @@ func (op DelNode) run(s *session) error {
 	}
 	switch {
 	case gone == nil:
-		return fmt.Errorf("[ERR] No such node ID %s", op.ID)
+		return wire.Failf("No such node ID %s", op.ID)
 	case down && s.expectsFailover(gone):
-		return fmt.Errorf("[ERR] Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
+		return wire.Failf("Node %s does not answer, and none of its replicas has replaced it yet. Wait for the failover; "+
 			"kvorum cluster check and the replicas' logs say what delays it.", gone.address())
 	case !down && s.isNeededForElection(gone):
-		return fmt.Errorf("[ERR] The group of %s has no master, and an election may need this member's data (min-sync-replicas). "+
+		return wire.Failf("The group of %s has no master, and an election may need this member's data (min-sync-replicas). "+
 			"Wait until it has one; kvorum cluster check says what delays it. To discard the data, send the node CLUSTER RESET first.", gone.address())
 	case gone.Slots.Len() > 0 && down:
-		return fmt.Errorf("[ERR] Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
+		return wire.Failf("Node %s does not answer, and nobody else serves its %d slots. Start it again. If its data is lost, fix "+
 			"--fix-with-unreachable-masters gives the slots to other masters.", gone.address(), gone.Slots.Len())
 	case gone.Slots.Len() > 0:
-		return fmt.Errorf("[ERR] Node %s is not empty! Reshard data away and try again.", gone.address())
+		return wire.Failf("Node %s is not empty! Reshard data away and try again.", gone.address())
 	}
 	if err := s.checkNoImportedKeys(gone); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 				return err
 			}
 			if keys > 0 {
-				return fmt.Errorf("[ERR] Node %s is not empty: %s has %d keys of the migrating slot %d. Finish the migration first, "+
+				return wire.Failf("Node %s is not empty: %s has %d keys of the migrating slot %d. Finish the migration first, "+
 					"with kvorum cluster fix.", gone.address(), n.address(), keys, open.Slot)
 			}
 		}
@@ -139,7 +139,7 @@ func (s *session) checkNoImportedKeys(gone *node) error {
 	}
 	databases, err := gone.databases() // the slot may have been closed on this side only
 	if len(databases) > 0 {
-		return fmt.Errorf("[ERR] Node %s is not empty: it has keys of slots that it does not own. kvorum cluster fix moves them to their "+
+		return wire.Failf("Node %s is not empty: it has keys of slots that it does not own. kvorum cluster fix moves them to their "+
 			"owners. If it is a replaced master with outdated keys, stop it instead, and call del-node again.", gone.address())
 	}
 	return err
@@ -151,7 +151,7 @@ func (s *session) checkSourcesAnswer() error {
 	for _, n := range s.nodes {
 		for _, open := range n.Importing {
 			if s.ownerOf(open.Slot) == nil && n.memberID() != "" {
-				return fmt.Errorf("[ERR] Slot %d is migrating to the shard of %s, and its owner does not answer. Wait until it is back or has "+
+				return wire.Failf("Slot %d is migrating to the shard of %s, and its owner does not answer. Wait until it is back or has "+
 					"failed over, and finish the migration with kvorum cluster fix.", open.Slot, n.address())
 			}
 		}
@@ -177,11 +177,11 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 				return n == gone || !isOpen(n.Importing, open.Slot) || down && !n.mayHaveReplaced(gone)
 			})
 			if len(importers) == 0 && slices.ContainsFunc(s.lost, func(n *node) bool { return n.ID == gone.ID && n.refuses }) {
-				return nil, fmt.Errorf("[ERR] Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
+				return nil, wire.Failf("Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
 					gone.address(), open.Slot)
 			}
 			if len(importers) == 0 && down && (source.memberID() != "" || !s.hasOtherTarget(source, gone, open.Slot)) {
-				return nil, fmt.Errorf("[ERR] Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
+				return nil, wire.Failf("Node %s does not answer, and its shard may have the only copy of keys of the migrating slot %d. "+
 					"Start it again. If its data is lost, fix --fix-with-unreachable-masters closes the slot.", gone.address(), open.Slot)
 			}
 			if len(importers) == 0 {
@@ -210,7 +210,7 @@ func (s *session) remove(gone *node) error {
 		if strings.EqualFold(n.MasterID, gone.ID) {
 			master := s.leastReplicas(gone)
 			if master == nil {
-				return fmt.Errorf("[ERR] No master is left for the replica %s", n.address())
+				return wire.Failf("No master is left for the replica %s", n.address())
 			}
 			s.step(">>> %s as replica of %s\n", n.address(), master.address())
 			if _, err := n.do("CLUSTER", "REPLICATE", master.ID); err != nil {

@@ -1,10 +1,10 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/wire"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -33,7 +33,7 @@ func (op Drain) run(s *session) error {
 		}
 	}
 	if len(others) == 0 {
-		return fmt.Errorf("[ERR] No other master serves slots.")
+		return wire.Failf("No other master serves slots.")
 	}
 	// All plans are made first: after a failover, the nodes of now do not stand for their shards any more.
 	plans := make([][]*transfer, len(drained))

@@ -57,7 +57,7 @@ func (s *session) isMissed(gone *node) bool {
 func (s *session) awaitsFailover(number int) error {
 	for _, n := range s.nodes {
 		if (isOpen(n.Importing, number) || isOpen(n.Migrating, number)) && withID(s.lost, n.MasterID) != nil {
-			return fmt.Errorf("[ERR] Slot %d stays open: the master of %s takes part in its migration, and is unreachable. "+
+			return wire.Failf("Slot %d stays open: the master of %s takes part in its migration, and is unreachable. "+
 				"Wait for the failover, or run CLUSTER FAILOVER TAKEOVER on that replica, and then run fix again.", number, n.address())
 		}
 	}
@@ -264,7 +264,7 @@ func (b *broken) goesOn() bool {
 }
 
 func (b *broken) unknown() error {
-	return fmt.Errorf("[ERR] Sorry, redis-cli can't fix this slot yet (work in progress). Slot is set as migrating in %s, as importing in %s, owner is %s",
+	return wire.Failf("Sorry, redis-cli can't fix this slot yet (work in progress). Slot is set as migrating in %s, as importing in %s, owner is %s",
 		addresses(b.migrating), addresses(b.importing), b.owner.address())
 }
 
@@ -297,7 +297,7 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 		}
 	}
 	if best == nil {
-		return nil, fmt.Errorf("[ERR] Can't select an owner of the slot %d: no master has all the databases with keys of it (%s).",
+		return nil, wire.Failf("Can't select an owner of the slot %d: no master has all the databases with keys of it (%s).",
 			number, strings.Trim(fmt.Sprint(databases), "[]"))
 	}
 	return best, nil

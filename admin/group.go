@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
@@ -88,7 +88,7 @@ func (ms *membership) checkCanLeave(n *node) error {
 	if replicas >= g.Needed {
 		return nil
 	}
-	return fmt.Errorf("[ERR] Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. "+
+	return wire.Failf("Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. "+
 		"First add a replica with add-node --replica --master-id %s and let it catch up, or lower min-sync-replicas on the master.",
 		n.address(), g.master.address(), replicas, g.Needed, g.master.ID)
 }
@@ -99,7 +99,7 @@ func (ms *membership) awaitLeft(n *node) error {
 	if master.awaitGroup(func(g *syncGroup) bool { return !g.has(ms.member.ID) }) {
 		return nil
 	}
-	return fmt.Errorf("[ERR] Node %s has left the cluster, but the group of %s still lists it. Stop the node, and send SYNCGROUP FORGET %s to %s.",
+	return wire.Failf("Node %s has left the cluster, but the group of %s still lists it. Stop the node, and send SYNCGROUP FORGET %s to %s.",
 		n.address(), master.address(), ms.member.ID, master.address())
 }
 

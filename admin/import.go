@@ -88,13 +88,13 @@ func (s *session) checkImport() error {
 	}
 	switch {
 	case given == 0:
-		return usageError("[ERR] Option '--cluster-from' is required for subcommand 'import'.")
+		return usageError("Option '--cluster-from' is required for subcommand 'import'.")
 	case given > 1:
-		return usageError("[ERR] Options --from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
+		return usageError("Options --from, --from-master, --from-pool, --from-codis and --from-file exclude each other.")
 	case (s.source.Master == "") != (s.source.Sentinels == ""):
-		return usageError("[ERR] --from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
+		return usageError("--from-master and --from-sentinels belong together: the name of a master, and the addresses of its Sentinels.")
 	case s.source.Pattern != "" && s.source.File == "" && !s.source.Copy:
-		return usageError("[ERR] Only all keys can be moved: --pattern needs --copy.")
+		return usageError("Only all keys can be moved: --pattern needs --copy.")
 	}
 	return s.checkPoolOptions()
 }
@@ -164,7 +164,7 @@ func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
 			return err
 		}
 		if len(missing) > 0 {
-			return fmt.Errorf("[ERR] Keys keep their databases in a cluster that has several, and node %s has no database %s. "+
+			return wire.Failf("Keys keep their databases in a cluster that has several, and node %s has no database %s. "+
 				"Start all nodes with 'cluster-databases %d' or more, or choose other databases with --databases.", m.address(), numbers(missing), slices.Max(chosen)+1)
 		}
 	}
@@ -190,7 +190,7 @@ func (s *session) importServers(job *ingest.Job) error {
 		sentinels := client.Dialer{User: s.source.SentinelUser, Password: s.source.SentinelPassword, TLS: login.TLS}
 		source, err = askSentinels(strings.Split(s.source.Sentinels, ","), sentinels, s.source.Master)
 	} else if source, err = parseAddress(s.source.From); err != nil {
-		err = usageError("[ERR] Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
+		err = usageError("Invalid --cluster-from host. You need to pass a valid address (ie. 120.0.0.1:7000).")
 	}
 	if err != nil {
 		return err
@@ -261,7 +261,7 @@ func askSentinels(addresses []string, login client.Dialer, master string) (*node
 	for _, address := range addresses {
 		sentinel, err := parseAddress(strings.TrimSpace(address))
 		if err != nil {
-			return nil, usageError(fmt.Sprintf("[ERR] %q is no address of a Sentinel. --from-sentinels takes them with commas: 10.0.0.1:26379,10.0.0.2:26379", address))
+			return nil, usageError(fmt.Sprintf("%q is no address of a Sentinel. --from-sentinels takes them with commas: 10.0.0.1:26379,10.0.0.2:26379", address))
 		}
 		c, err := wire.Dial(sentinel.Host, sentinel.Port, login)
 		if err == nil {
@@ -274,7 +274,7 @@ func askSentinels(addresses []string, login client.Dialer, master string) (*node
 		}
 		reasons = append(reasons, err.Error())
 	}
-	return nil, fmt.Errorf("[ERR] No Sentinel tells the address of the master %s:\n%s", master, strings.Join(reasons, "\n"))
+	return nil, wire.Failf("No Sentinel tells the address of the master %s:\n%s", master, strings.Join(reasons, "\n"))
 }
 
 // sourceCluster makes all masters of a cluster the sources of an import.
@@ -288,14 +288,14 @@ func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Diale
 		return err
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("[ERR] The nodes of the source cluster have no database %s.", numbers(missing))
+		return wire.Failf("The nodes of the source cluster have no database %s.", numbers(missing))
 	}
 	for _, n := range lines {
 		if n.Slots.Len() == 0 {
 			continue
 		}
 		if s.byID(n.ID) != nil {
-			return errors.New("[ERR] The source is the cluster itself.")
+			return wire.Failf("The source is the cluster itself.")
 		}
 		if n.Is("myself") {
 			n.Host, n.Port = first.Host, first.Port
@@ -303,7 +303,7 @@ func (s *session) sourceCluster(job *ingest.Job, first *node, login client.Diale
 		job.Sources = append(job.Sources, &ingest.Server{Host: n.Host, Port: n.Port, Login: login, ID: n.ID, Slots: n.Slots})
 	}
 	if len(job.Sources) == 0 {
-		return errors.New("[ERR] No node of the source cluster serves slots.")
+		return wire.Failf("No node of the source cluster serves slots.")
 	}
 	if served := lines.Covered(); served.Len() < slot.Count {
 		s.warn("*** Only %d of %d slots of the source are served: the keys of the others are not imported.\n", served.Len(), slot.Count)

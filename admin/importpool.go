@@ -52,20 +52,20 @@ func (o *PoolImport) source() string {
 func (s *session) checkPoolOptions() error {
 	switch o := s.source.Pool; {
 	case o.File == "" && o.Name != "":
-		return usageError("[ERR] Option --pool needs --from-pool.")
+		return usageError("Option --pool needs --from-pool.")
 	case o.Prefer != "" && !o.Back:
-		return usageError("[ERR] Option --prefer needs --back.")
+		return usageError("Option --prefer needs --back.")
 	case o.source() == "" && o != PoolImport{}:
-		return usageError("[ERR] Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
+		return usageError("Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
 	case s.source.Copy:
-		return usageError("[ERR] A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
+		return usageError("A pool cannot be copied, only moved: leave out --copy. The old servers keep their keys all the same.")
 	case o.Back && o.Close:
-		return usageError("[ERR] Options --back and --close exclude each other.")
+		return usageError("Options --back and --close exclude each other.")
 	case o.Close && s.Replace:
-		return usageError("[ERR] Option --replace means nothing with --close.")
+		return usageError("Option --replace means nothing with --close.")
 	case (o.Back || o.Close) && (s.Resume || s.source.DatabasesGiven || o.Strays != "" || o.Leftovers != ""):
-		return usageError("[ERR] Options --resume, --databases, --strays and --leftovers mean nothing with --back or --close.")
+		return usageError("Options --resume, --databases, --strays and --leftovers mean nothing with --back or --close.")
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func (s *session) checkMigrated(p *oldPool, e move.Entry) error {
 	if e.Step == move.Final {
 		advice = "The migration is closed, so they cannot be added to it."
 	}
-	return fmt.Errorf("[ERR] Only DB %s of the pool %s has moved to the cluster. The keys of other databases are only on the old servers. %s",
+	return wire.Failf("Only DB %s of the pool %s has moved to the cluster. The keys of other databases are only on the old servers. %s",
 		numbers(e.Databases), p.Name, advice)
 }
 
@@ -196,13 +196,13 @@ func (s *session) checkRecord(p *oldPool, e move.Entry) error {
 	verdict, err := p.Store.Identify(e, p.Identity, p.Probe)
 	switch {
 	case err != nil:
-		return fmt.Errorf("[ERR] Pool %s: %w", p.Name, err)
+		return wire.Failf("Pool %s: %w", p.Name, err)
 	case verdict == move.Doubtful, verdict == move.Disputed:
-		return fmt.Errorf("[ERR] The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
+		return wire.Failf("The migration record of this name has other servers: %s. Nothing was changed. If it is the same pool, add --same-pool. "+
 			"If it is another pool called %s, use another cluster, or rename this pool and restart its proxies. %s",
 			e.DescribeServers(), p.Name, p.Store.RehearsalAdvice())
 	case verdict == move.Other, verdict == move.Pending:
-		return fmt.Errorf("[ERR] This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
+		return wire.Failf("This cluster has the migration record of another pool called %s, whose servers are %s. Nothing was changed. "+
 			"Use another cluster, or rename this pool and restart its proxies. If it is the same pool, add --same-pool. %s",
 			p.Name, e.DescribeServers(), p.Store.RehearsalAdvice())
 	case verdict == move.Assumed:
@@ -258,7 +258,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	}
 	switch {
 	case p.DB != 0 && s.source.DatabasesGiven:
-		return usageError("[ERR] The pool has only the database of its redis_db: leave out --databases.")
+		return usageError("The pool has only the database of its redis_db: leave out --databases.")
 	case p.DB != 0:
 		s.source.Databases, job.Layout = []int{p.DB}, ingest.Merged
 	case !s.source.DatabasesGiven:
@@ -305,7 +305,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 		s.wouldDo("the keys of %d servers would move to the cluster", len(p.Servers))
 		return nil
 	case len(strays) > 0 && s.source.Pool.Strays == "":
-		return errors.New("[ERR] Choose what to do with these keys: with --strays leave they stay behind; with --strays take they first move " +
+		return wire.Failf("Choose what to do with these keys: with --strays leave they stay behind; with --strays take they first move " +
 			"to the server that they hash to, so that clients see them. Nothing was imported.")
 	case refuses && !s.Yes && !s.confirm("Move the keys although these commands will fail?"):
 		return errors.New("*** Nothing was imported.")
@@ -374,7 +374,7 @@ func (p *oldPool) requireProxies(alive map[string]move.Report) error {
 		}
 	}
 	if len(alive) == 0 {
-		return fmt.Errorf("[ERR] No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1. "+
+		return wire.Failf("No proxy of the pool %s reports to this cluster. Name its nodes in moves_to in the file of each proxy, and send the proxy SIGUSR1. "+
 			"If that is done, the log of the proxy says what it lacks.", p.Name)
 	}
 	return nil
@@ -438,9 +438,9 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 		s.good("[OK] The keys of the pool %s are on the old servers.\n", p.Name)
 		return nil
 	case e.Step == move.Final:
-		return fmt.Errorf("[ERR] The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
+		return wire.Failf("The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
 	case len(s.lost) > 0:
-		return fmt.Errorf("[ERR] Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster. "+
+		return wire.Failf("Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster. "+
 			"If a master is gone with its keys, a rollback deletes their only copy, on the old servers. %s", s.lost[0].address(), p.Store.LossAdvice())
 	}
 	if err := p.findServers(s.DryRun); err != nil {
@@ -471,7 +471,7 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 // closeWayBack makes the move final.
 func (s *session) closeWayBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 	if !e.InCluster {
-		return fmt.Errorf("[ERR] The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
+		return wire.Failf("The keys of the pool %s have not moved to this cluster, so there is no migration to close.", p.Name)
 	}
 	if err := s.confirmEmptied(job, p); err != nil {
 		return err

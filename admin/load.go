@@ -2,9 +2,9 @@ package admin
 
 import (
 	"errors"
-	"fmt"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client/topology/nodetable"
 )
@@ -95,7 +95,7 @@ func (s *session) measure(by string, masters []*plan.Weighted) (*[slot.Count]flo
 				total = info.Memory.Dataset
 			}
 			if by == byBytes && total == 0 {
-				return nil, fmt.Errorf("[ERR] Node %s does not report its used_memory_dataset.", n.address())
+				return nil, wire.Failf("Node %s does not report its used_memory_dataset.", n.address())
 			}
 			each = float64(total) / keys
 		}

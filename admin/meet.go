@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -69,7 +69,7 @@ func (op Meet) run(s *session) error {
 func (s *session) mustDiffer() error {
 	for _, n := range s.nodes {
 		if same := s.byID(n.ID); same != n {
-			return fmt.Errorf("[ERR] %s and %s are the same node.", same.address(), n.address())
+			return wire.Failf("%s and %s are the same node.", same.address(), n.address())
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (s *session) mustBeOneCluster(known map[*node]nodetable.Table) error {
 	}
 	for _, n := range s.nodes {
 		if !slices.Contains(found, n) {
-			return fmt.Errorf("[ERR] Nodes %s and %s are not of the same cluster: neither knows the other. The command add-node adds empty nodes.", s.nodes[0].address(), n.address())
+			return wire.Failf("Nodes %s and %s are not of the same cluster: neither knows the other. The command add-node adds empty nodes.", s.nodes[0].address(), n.address())
 		}
 	}
 	missing := map[string]bool{}

@@ -3,9 +3,9 @@ package admin
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
+	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
 )
@@ -43,7 +43,7 @@ func (op AddNode) run(s *session) error {
 	if op.Replica {
 		if op.MasterID != "" {
 			if master = s.byID(op.MasterID); master == nil {
-				return fmt.Errorf("[ERR] No such master ID %s", op.MasterID)
+				return wire.Failf("No such master ID %s", op.MasterID)
 			}
 		} else {
 			master = s.leastReplicas(nil)
@@ -146,7 +146,7 @@ func (s *session) copyFunctions(from, to *node) error {
 		return err
 	}
 	if len(had.Elems) > 0 {
-		return fmt.Errorf("[ERR] New node already contains functions and can not be added to the cluster. Use FUNCTION FLUSH and try again.")
+		return wire.Failf("New node already contains functions and can not be added to the cluster. Use FUNCTION FLUSH and try again.")
 	}
 	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
 	_, err = to.do("FUNCTION", "RESTORE", string(functions.Str))

@@ -84,10 +84,10 @@ func (n *node) checkIsCluster() error {
 	info, err := n.status()
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
-		return fmt.Errorf("[ERR] Node %s %s", n.address(), reply.Text)
+		return wire.Failf("Node %s %s", n.address(), reply.Text)
 	}
 	if err == nil && !info.Clustered {
-		return fmt.Errorf("[ERR] Node %s is not configured as a cluster node.", n.address())
+		return wire.Failf("Node %s is not configured as a cluster node.", n.address())
 	}
 	return err
 }
@@ -107,11 +107,11 @@ func (n *node) checkIsEmpty() error {
 		if len(databases) > 0 {
 			database = databases[0]
 		}
-		return fmt.Errorf("[ERR] Node %s is not empty. Either the node already knows other nodes (check with CLUSTER NODES) or contains some key in database %d.",
+		return wire.Failf("Node %s is not empty. Either the node already knows other nodes (check with CLUSTER NODES) or contains some key in database %d.",
 			n.address(), database)
 	}
 	if info, _ := client.AskStatus(n.do, "kvorum"); info.Shared.Digest != "" { // other servers have no such section
-		return fmt.Errorf("[ERR] Node %s is not empty: it has shared entries, which would spread to the cluster. Send it SHARED RESET, and restart it.", n.address())
+		return wire.Failf("Node %s is not empty: it has shared entries, which would spread to the cluster. Send it SHARED RESET, and restart it.", n.address())
 	}
 	return nil
 }

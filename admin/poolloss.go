@@ -2,10 +2,10 @@ package admin
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
 	"kvorum/proxy/move"
 )
 
@@ -23,18 +23,18 @@ func (s *session) savePool(job *ingest.Job, p *oldPool) error {
 // same says that the operator has declared their keys outdated.
 func (p *oldPool) checkLoss(e move.Entry, same bool) error {
 	if e.Lost != nil {
-		return fmt.Errorf("[ERR] The cluster has lost the latest migration record of the pool %s, and perhaps keys. It has %s, but a proxy has followed %s. "+
+		return wire.Failf("The cluster has lost the latest migration record of the pool %s, and perhaps keys. It has %s, but a proxy has followed %s. "+
 			"Nothing was changed. %s", p.Name, e, e.Lost, p.Store.LossAdvice())
 	}
 	_ = p.findServers(true) // whatever needs the servers reports the error
 	defer func() { p.Servers = nil }()
 	running := p.Probe()
 	if names := e.Reopened(running); len(names) > 0 && !same {
-		return fmt.Errorf("[ERR] The migration record says that the keys of the pool %s are in the cluster, but these old servers have been "+
+		return wire.Failf("The migration record says that the keys of the pool %s are in the cluster, but these old servers have been "+
 			"reopened by hand, and may have newer keys: %s. Nothing was changed. %s", p.Name, strings.Join(names, ", "), p.Store.ReopenedAdvice())
 	}
 	if e.AnyForeign(running) {
-		return fmt.Errorf("[ERR] The servers of the pool %s refuse clients because of another migration, of which this cluster has no record. "+
+		return wire.Failf("The servers of the pool %s refuse clients because of another migration, of which this cluster has no record. "+
 			"Nothing was changed. Check the names of the cluster and the pool. If the cluster has lost the record: %s", p.Name, p.Store.LossAdvice())
 	}
 	return nil
@@ -54,7 +54,7 @@ const emptiedMaster = "A master has started since the cutover and is empty, so t
 func (s *session) refuseEmptied(job *ingest.Job, p *oldPool) error {
 	emptied, err := s.checkRestarts(job, p)
 	if err == nil && emptied && !s.Replace {
-		return fmt.Errorf("[ERR] %s Nothing was changed. If it has lost no keys that you need, add --replace. %s", emptiedMaster, p.Store.LossAdvice())
+		return wire.Failf("%s Nothing was changed. If it has lost no keys that you need, add --replace. %s", emptiedMaster, p.Store.LossAdvice())
 	}
 	return err
 }

@@ -1,16 +1,15 @@
 package admin
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 
 	"kvorum/admin/ingest"
+	"kvorum/admin/wire"
 )
 
 // The checks before the migration of a pool and before its rollback. --dry-run makes them, too.
 
-var errMemory = errors.New("[ERR] The keys may not fit into the memory. Raise maxmemory, add masters, or try it with --yes. Nothing was changed.")
+var errMemory = wire.Failf("The keys may not fit into the memory. Raise maxmemory, add masters, or try it with --yes. Nothing was changed.")
 
 // warnOf prints a warning with a list, unless the list is empty.
 func (s *session) warnOf(title string, lines []string) {
@@ -26,7 +25,7 @@ func (s *session) checkCommands(job *ingest.Job, p *oldPool) error {
 		return err
 	}
 	if len(toMove) > 0 {
-		return fmt.Errorf("[ERR] The migration needs commands that are missing:\n    %s", strings.Join(toMove, "\n    "))
+		return wire.Failf("The migration needs commands that are missing:\n    %s", strings.Join(toMove, "\n    "))
 	}
 	s.warnOf("The migration fails if it needs one of these commands:", sometimes)
 	s.warnOf("A rollback with --back would fail without these commands:", toRollBack)
@@ -81,7 +80,7 @@ func (s *session) checkCluster(job *ingest.Job, p *oldPool) (r risks, err error)
 	}
 	if n := census.Leftovers(); n > 0 {
 		if asked := s.Resume || s.Replace || s.source.Pool.Leftovers == ingest.DeleteLeftovers; !asked && !s.DryRun {
-			return r, fmt.Errorf("[ERR] An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
+			return r, wire.Failf("An earlier attempt has left %d keys in the cluster, such as:\n%s--resume deletes them and tries again.", n, census.LeftoverExamples())
 		}
 		s.warn("*** %d outdated keys are deleted from the cluster before the copy. Such as:\n%s", n, census.LeftoverExamples())
 		if census.MayDeleteLive(s.Replace) || s.source.Pool.Leftovers == ingest.KeepLeftovers {
@@ -163,7 +162,7 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	s.warnOf("The old servers seem to have too little memory:", short)
 	p.MayEvict = s.Yes || len(short) > 0 // the operator is asked next
 	if s.DryRun && len(missing)+len(short) > 0 {
-		return errors.New("[ERR] The rollback would probably fail.")
+		return wire.Failf("The rollback would probably fail.")
 	}
 	return nil
 }
@@ -199,7 +198,7 @@ func (s *session) checkFailovers(p *oldPool) error {
 	}
 	const outdated = "These former masters are not in the pool, and keep their outdated keys. Stop them, or make each a replica of its successor with REPLICAOF"
 	if len(fenced) > 0 && p.Origin.Sentinels {
-		return fmt.Errorf("[ERR] %s: the Sentinels could promote them. Nothing was changed.\n    %s", outdated, strings.Join(fenced, "\n    "))
+		return wire.Failf("%s: the Sentinels could promote them. Nothing was changed.\n    %s", outdated, strings.Join(fenced, "\n    "))
 	}
 	s.warnOf(outdated+":", fenced)
 	if len(masters) == 0 {
@@ -208,8 +207,8 @@ func (s *session) checkFailovers(p *oldPool) error {
 	s.warnOf("These servers are masters outside of the pool, as after a failover: each was a master or replica of the pool, or has one as its replica. "+
 		"Sentinels that take one of them for the master would undo the rollback, and delete all later writes:", named)
 	if s.Yes || s.DryRun || !s.confirm("Are you sure that no Sentinel, running or stopped, monitors these servers?") {
-		return errors.New("[ERR] Start all Sentinels, and give the pool the masters that they name. " + reused +
-			"If no Sentinel monitors these servers, stop them, or run the command without --yes and confirm that. Nothing was changed.")
+		return wire.Failf("Start all Sentinels, and give the pool the masters that they name. %s"+
+			"If no Sentinel monitors these servers, stop them, or run the command without --yes and confirm that. Nothing was changed.", reused)
 	}
 	p.Unrelated = masters
 	return nil

@@ -182,7 +182,7 @@ func (s *session) showPlan(sources []*node, to *node, count int) []plan.Move {
 // run gives each master its part of the slots.
 func (op Rebalance) run(s *session) error {
 	if op.By != "" && !slices.Contains(Measures, op.By) {
-		return usageError(fmt.Sprintf("--by: %q is none of %s", op.By, strings.Join(Measures, ", ")))
+		return fmt.Errorf("--by: %q is none of %s", op.By, strings.Join(Measures, ", "))
 	}
 	if err := s.openAgreed(op.Node); err != nil {
 		return err

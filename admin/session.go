@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -38,7 +39,7 @@ type usageError string
 func (e usageError) Error() string { return string(e) }
 
 // invalidAddress is what redis-cli says about a wrong address.
-const invalidAddress = usageError("[ERR] Invalid arguments: you need to pass either a valid address (ie. 120.0.0.1:7000) or space separated IP and port (ie. 120.0.0.1 7000)")
+const invalidAddress = usageError("Invalid arguments: you need to pass either a valid address (ie. 120.0.0.1:7000) or space separated IP and port (ie. 120.0.0.1 7000)")
 
 // parseAddress reads HOST:PORT. A bus port behind @ is ignored.
 func parseAddress(address string) (*node, error) {
@@ -61,15 +62,37 @@ func parseAddress(address string) (*node, error) {
 // the command line and failed connections to standard error.
 func (s *session) report(err error) {
 	var usage usageError
+	text := markFailures(err.Error(), err)
 	switch {
 	case errors.Is(err, errFailed):
 	case errors.As(err, &usage):
-		fmt.Fprintln(s.Err, err)
-	case client.IsReply(err), strings.HasPrefix(err.Error(), "[ERR]"), strings.HasPrefix(err.Error(), "***"):
-		s.bad("%s\n", err)
+		if !strings.HasPrefix(text, "***") {
+			text = errorMark + text
+		}
+		fmt.Fprintln(s.Err, text)
+	case client.IsReply(err), strings.HasPrefix(text, errorMark), strings.HasPrefix(text, "***"):
+		s.bad("%s\n", text)
 	default:
-		fmt.Fprintln(s.Err, err)
+		fmt.Fprintln(s.Err, text)
 	}
+}
+
+// errorMark begins the lines in which redis-cli gives its verdict.
+const errorMark = "[ERR] "
+
+// markFailures puts errorMark before each line of text that begins with a wire.Failure among the causes of err.
+func markFailures(text string, err error) string {
+	switch e := err.(type) {
+	case *wire.Failure:
+		return strings.Replace("\n"+text, "\n"+e.Error(), "\n"+errorMark+e.Error(), 1)[1:]
+	case interface{ Unwrap() error }:
+		return markFailures(text, e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, cause := range e.Unwrap() {
+			text = markFailures(text, cause)
+		}
+	}
+	return text
 }
 
 // open connects to a node and to all others that this one knows. Connections to other nodes end before.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -56,7 +55,7 @@ func (s *session) twemproxyPool() (*oldPool, error) {
 		now, err := mastersOf(given, login)
 		for i, m := range now {
 			if was := p.Servers[i]; m.Host != was.Host || m.Port != was.Port {
-				return fmt.Errorf("[ERR] The Sentinels have failed over the master %s during the migration.", m.Name)
+				return wire.Failf("The Sentinels have failed over the master %s during the migration.", m.Name)
 			}
 		}
 		return err
@@ -69,32 +68,32 @@ func (s *session) readPool() (*pools.Pool, error) {
 	file := s.source.Pool.File
 	text, err := vfs.ReadLimited(file, pools.FileBytesMax)
 	if err != nil {
-		return nil, fmt.Errorf("[ERR] %s cannot be read: %s", file, logx.Reason(err))
+		return nil, wire.Failf("%s cannot be read: %s", file, logx.Reason(err))
 	}
 	all, err := pools.Read(text)
 	if err != nil {
-		return nil, fmt.Errorf("[ERR] %s: %w", file, err)
+		return nil, wire.Failf("%s: %w", file, err)
 	}
 	moving := slices.DeleteFunc(slices.Clone(all), func(p pools.Pool) bool {
 		return p.MovesTo == nil || s.source.Pool.Name != "" && p.Name != s.source.Pool.Name
 	})
 	switch {
 	case len(moving) == 0 && s.source.Pool.Name != "":
-		return nil, fmt.Errorf("[ERR] %s has no pool %s with the directive moves_to.", file, s.source.Pool.Name)
+		return nil, wire.Failf("%s has no pool %s with the directive moves_to.", file, s.source.Pool.Name)
 	case len(moving) == 0:
-		return nil, fmt.Errorf("[ERR] No pool of %s has the directive moves_to. Add it with some nodes of the cluster, and send each proxy SIGUSR1.", file)
+		return nil, wire.Failf("No pool of %s has the directive moves_to. Add it with some nodes of the cluster, and send each proxy SIGUSR1.", file)
 	case len(moving) > 1:
-		return nil, fmt.Errorf("[ERR] The pools %s and %s both have the directive moves_to: choose one with --pool.", moving[0].Name, moving[1].Name)
+		return nil, wire.Failf("The pools %s and %s both have the directive moves_to: choose one with --pool.", moving[0].Name, moving[1].Name)
 	}
 	p, known := &moving[0], hostAddresses{}
 	for i, server := range p.Servers {
 		same := func(other place.Server) bool { return known.same(server, other) }
 		if slices.ContainsFunc(p.Servers[:i], same) {
-			return nil, fmt.Errorf("[ERR] The pool %s has the server of %s twice. Such a pool cannot be moved.", p.Name, server.Name)
+			return nil, wire.Failf("The pool %s has the server of %s twice. Such a pool cannot be moved.", p.Name, server.Name)
 		}
 		for _, other := range all {
 			if other.Name != p.Name && slices.ContainsFunc(other.Servers, same) {
-				return nil, fmt.Errorf("[ERR] The pool %s uses the server %s, too, which will refuse all clients after the migration. Give that pool servers of its own first.",
+				return nil, wire.Failf("The pool %s uses the server %s, too, which will refuse all clients after the migration. Give that pool servers of its own first.",
 					other.Name, server.Name)
 			}
 		}
@@ -154,7 +153,7 @@ func askDoubts(p *pools.Pool, login client.Dialer) error {
 		})
 		c.Close()
 		if at >= 0 {
-			return fmt.Errorf("[ERR] The Sentinel %s may be about to fail over the master %s. Try again when it has settled.", address, p.Servers[at].Name)
+			return wire.Failf("The Sentinel %s may be about to fail over the master %s. Try again when it has settled.", address, p.Servers[at].Name)
 		}
 	}
 	return nil

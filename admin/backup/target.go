@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/admin/ingest"
@@ -148,15 +147,7 @@ func (t *target) prepare(shards []*replayed) error {
 		servers = append(servers, s)
 	}
 	t.writer, err = ingest.NewWriter(servers, t.Replace)
-	return plain(err)
-}
-
-// plain removes the mark by which the errors of an import imitate redis-cli.
-func plain(err error) error {
-	if err == nil {
-		return nil
-	}
-	return errors.New(strings.TrimPrefix(err.Error(), "[ERR] "))
+	return err
 }
 
 // library loads a function library. One that a master has stays: it has survived a FLUSHALL, and may be newer.
@@ -183,7 +174,7 @@ func (t *target) key(it *rdb.Item, value []byte) error {
 			return cmp.Or(err, errLeftOut)
 		}
 	}
-	return plain(t.writer.Write(it, value))
+	return t.writer.Write(it, value)
 }
 
 var recordPrefix = []byte(move.Key(""))
@@ -243,7 +234,7 @@ func (t *target) settle() error {
 func (t *target) finish() (int64, error) {
 	kept, err := t.writer.Finish()
 	if err != nil {
-		return kept, plain(err)
+		return kept, err
 	}
 	if kept > 0 && t.Match == "" {
 		return kept, fmt.Errorf("clients have written %d of the keys meanwhile, which were not replaced; all others are restored", kept)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/proxy/move"
 )
@@ -19,7 +20,7 @@ import (
 type unidentified struct{ proxy, server, address string }
 
 func (u unidentified) Error() string {
-	return fmt.Sprintf("[ERR] The proxy %s has the server %s at another address than this command (%s), and INFO does not show that it is the same. "+
+	return fmt.Sprintf("The proxy %s has the server %s at another address than this command (%s), and INFO does not show that it is the same. "+
 		"Use the same addresses, or make sure that the proxy reaches the server and may run INFO.", u.proxy, u.server, u.address)
 }
 
@@ -52,7 +53,7 @@ func alive(reports map[string]move.Report) map[string]move.Report {
 func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 	for name := range others {
 		if _, known := p.proxies[name]; known {
-			return fmt.Errorf("[ERR] The proxy %s has got other servers during the migration.", name)
+			return wire.Failf("The proxy %s has got other servers during the migration.", name)
 		}
 	}
 	var errUnreached error
@@ -66,13 +67,13 @@ func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 			continue
 		}
 		if r.Placement != p.Placement {
-			return fmt.Errorf("[ERR] The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
+			return wire.Failf("The proxy %s looks for keys on other servers than this command does. All need the same servers, hash and database.", name)
 		}
 		if len(r.SplitTags) > 0 {
 			return p.errSplitTags(name, r)
 		}
 		if r.Backends == nil && known && !slices.Equal(was, r.Addresses) { // an older version tells no more
-			return fmt.Errorf("[ERR] The proxy %s has got other servers during the migration.", name)
+			return wire.Failf("The proxy %s has got other servers during the migration.", name)
 		}
 		err := p.checkBackends(name, r)
 		switch {
@@ -103,7 +104,7 @@ func (p *Pool) errSplitTags(proxy string, r move.Report) error {
 		harm = `After a rollback they would not find their keys. With hash_tag: "{}" in all files of the pool they would, but clients would ` +
 			"then miss keys with a tag in the databases that were not migrated. If those have such keys, stay on the cluster."
 	}
-	return fmt.Errorf("[ERR] The proxy %s has seen commands whose keys share a {hash tag} but hash to different old servers: %s. %s",
+	return wire.Failf("The proxy %s has seen commands whose keys share a {hash tag} but hash to different old servers: %s. %s",
 		proxy, strings.Join(slices.Sorted(maps.Keys(r.SplitTags)), ", "), harm)
 }
 
@@ -122,13 +123,13 @@ func (p *Pool) checkBackends(proxy string, r move.Report) error {
 		case !told: // the placement of Codis has the addresses
 		case b.RunID != "" && at >= 0:
 			if !b.Is(p.running[at]) {
-				return fmt.Errorf("[ERR] The proxy %s has another server under the name %s than this command, so keys would be lost. "+
+				return wire.Failf("The proxy %s has another server under the name %s than this command, so keys would be lost. "+
 					"All need the same servers.", proxy, s.Name)
 			}
 		case b.Address == client.Address(s.Host, s.Port):
 		case b.Address == "" && move.Overlap(r.Addresses, p.Identity.Addresses): // both ask the same Sentinel
 		default:
-			return unidentified{proxy, s.Name, client.Address(s.Host, s.Port)}
+			return wire.Failf("%w", unidentified{proxy, s.Name, client.Address(s.Host, s.Port)})
 		}
 	}
 	return nil

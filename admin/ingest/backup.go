@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/data/rdb"
 )
@@ -57,7 +58,7 @@ func readIndex(path string) (nodes []indexedNode, err error) {
 		return nil, unreadable(path, err)
 	}
 	if err := json.Unmarshal(text, &nodes); err != nil {
-		return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", path, err)
+		return nil, wire.Failf("The file %s is damaged, and nothing was imported: %w", path, err)
 	}
 	return nodes, nil
 }
@@ -104,7 +105,7 @@ func (j *Job) openBackup(dir string) (*File, error) {
 				"If slots moved during a backup by redis-cli, these are the only copies: import that file alone, with --replace.\n", strays, path)
 		}
 		if file.Log != nil {
-			return nil, fmt.Errorf("[ERR] The file %s is no RDB file, and nothing was imported.", path)
+			return nil, wire.Failf("The file %s is no RDB file, and nothing was imported.", path)
 		}
 		all.Paths, slots = append(all.Paths, path), slots+n.Slots
 		for db, keys := range file.Keys {
@@ -112,10 +113,10 @@ func (j *Job) openBackup(dir string) (*File, error) {
 		}
 	}
 	if len(all.Paths) == 0 {
-		return nil, fmt.Errorf("[ERR] The file %s lists no master.", index)
+		return nil, wire.Failf("The file %s lists no master.", index)
 	}
 	if slots < slot.Count {
-		return nil, fmt.Errorf("[ERR] The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+
+		return nil, wire.Failf("The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+
 			"import its RDB files one by one.", dir, slots, slot.Count)
 	}
 	return all, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
@@ -19,7 +20,7 @@ const dropDirective = "rdb-drop-search-indexes"
 // checkSearchIndexes is called when the source turns out to have search indexes.
 func (j *Job) checkSearchIndexes() error {
 	if !j.DropSearchIndexes {
-		return fmt.Errorf("[ERR] %s cannot be imported: %w", j.What, ErrSearchIndexes)
+		return wire.Failf("%s cannot be imported: %w", j.What, ErrSearchIndexes)
 	}
 	return nil
 }
@@ -33,7 +34,7 @@ func (j *Job) checkReplay(ctx context.Context, p *Private) error {
 	}
 	problem := fmt.Sprintf("%d commands of the AOF have failed, and %d may have had another result on the server that executed them", failed, uncertain)
 	if !j.AllowDifferences {
-		return fmt.Errorf("[ERR] Nothing was imported: %s. Import its RDB file or the server itself, or add --allow-differences", problem)
+		return wire.Failf("Nothing was imported: %s. Import its RDB file or the server itself, or add --allow-differences", problem)
 	}
 	j.Out.Warn("*** %s.\n", problem)
 	return nil

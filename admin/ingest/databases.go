@@ -2,11 +2,11 @@ package ingest
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
+	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/proxy/move"
@@ -26,7 +26,7 @@ const (
 func (p *Pool) PlanRollback(j *Job) (left, deleted []int, err error) {
 	migrated := p.entry.Databases
 	if p.DB != 0 && !slices.Equal(migrated, []int{p.DB}) {
-		return nil, nil, fmt.Errorf("[ERR] The pool has redis_db %d, but had another value in the migration. Change it back. Nothing was changed.", p.DB)
+		return nil, nil, wire.Failf("The pool has redis_db %d, but had another value in the migration. Change it back. Nothing was changed.", p.DB)
 	}
 	if migrated == nil {
 		return nil, nil, nil
@@ -52,12 +52,12 @@ func (p *Pool) PlanRollback(j *Job) (left, deleted []int, err error) {
 			p.left = append(p.left, db)
 			continue
 		case db >= count:
-			return nil, nil, fmt.Errorf("[ERR] The cluster has keys in database %d, which the old servers lack. "+
+			return nil, nil, wire.Failf("The cluster has keys in database %d, which the old servers lack. "+
 				"--prefer old leaves these keys behind. Nothing was changed.", db)
 		case p.Prefer == PreferCluster:
 			deleted = append(deleted, db)
 		default:
-			return nil, nil, fmt.Errorf("[ERR] Database %d was not migrated, and has keys both on the old servers and in the cluster. Choose one side: "+
+			return nil, nil, wire.Failf("Database %d was not migrated, and has keys both on the old servers and in the cluster. Choose one side: "+
 				"--prefer cluster deletes those on the old servers; --prefer old leaves the cluster's behind. Nothing was changed.", db)
 		}
 		p.emptied = append(p.emptied, db)
@@ -175,7 +175,7 @@ func (m *mover) checkDatabases() error {
 	}
 	used, err := usedDatabases(masters, slices.Concat(m.emptied, m.left))
 	if len(used) > 0 {
-		return fmt.Errorf("[ERR] Database %d of the cluster has got its first keys during the rollback.", used[0])
+		return wire.Failf("Database %d of the cluster has got its first keys during the rollback.", used[0])
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/resp"
 )
@@ -93,7 +94,7 @@ func (j *Job) cutOver() error {
 			return j.tellWrites()
 		}
 	}
-	return j.explain(fmt.Errorf("[ERR] Clients of the source write too much: some of them wrote in each of %d moments in which the import could have ended. "+
+	return j.explain(wire.Failf("Clients of the source write too much: some of them wrote in each of %d moments in which the import could have ended. "+
 		"%sRepeat the command with --resume when they write less.", turnsMost, j.whyNoPause()))
 }
 
@@ -174,7 +175,7 @@ func (j *Job) list(differ []difference) error {
 	for _, d := range differ[:min(len(differ), listMost)] {
 		j.Out.Bad("    - %s: %s\n", d.key, d.what)
 	}
-	return fmt.Errorf("[ERR] %d keys differ between the source and the cluster.", len(differ))
+	return wire.Failf("%d keys differ between the source and the cluster.", len(differ))
 }
 
 // pause lets the writers of the source wait, if that is possible and of use. Otherwise the import ends when nobody happens to

@@ -3,7 +3,6 @@ package ingest
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"kvorum/admin/hidden"
+	"kvorum/admin/wire"
 	"kvorum/base/logx"
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
@@ -77,7 +77,7 @@ func (j *Job) openOne(path string, see func(*rdb.Item)) (*File, error) {
 	}
 	switch head = head[:n]; {
 	case n == 0:
-		return nil, fmt.Errorf("[ERR] The file %s is empty.", path)
+		return nil, wire.Failf("The file %s is empty.", path)
 	case strings.HasSuffix(path, manifestEnd) || bytes.HasPrefix(head, []byte(manifestBegin)):
 		return openManifest(path)
 	case rdb.IsFile(head):
@@ -85,22 +85,22 @@ func (j *Job) openOne(path string, see func(*rdb.Item)) (*File, error) {
 	case head[0] == '*' || head[0] == '#':
 		return &File{Log: &Log{Files: []string{path}}}, nil
 	}
-	return nil, fmt.Errorf("[ERR] The file %s is neither an RDB file nor an AOF: it begins with %q.", path, head)
+	return nil, wire.Failf("The file %s is neither an RDB file nor an AOF: it begins with %q.", path, head)
 }
 
 func unreadable(path string, err error) error {
-	return fmt.Errorf("[ERR] The file %s cannot be read: %s", path, logx.Reason(err))
+	return wire.Failf("The file %s cannot be read: %s", path, logx.Reason(err))
 }
 
 // openFolder finds the manifest of the log in a folder, or in the folder of this name that servers make.
 func openFolder(path string) (*File, error) {
 	switch names := manifests(path); {
 	case len(names) > 1:
-		return nil, fmt.Errorf("[ERR] The directory %s has the manifests of several AOFs: name one of them.", filepath.Dir(names[0]))
+		return nil, wire.Failf("The directory %s has the manifests of several AOFs: name one of them.", filepath.Dir(names[0]))
 	case len(names) == 1:
 		return openManifest(names[0])
 	}
-	return nil, fmt.Errorf("[ERR] The directory %s has no AOF: there is no file whose name ends in %s. Nor is it a complete cluster backup: there is no %s.",
+	return nil, wire.Failf("The directory %s has no AOF: there is no file whose name ends in %s. Nor is it a complete cluster backup: there is no %s.",
 		path, manifestEnd, BackupIndex)
 }
 
@@ -134,20 +134,20 @@ func openManifest(path string) (*File, error) {
 	}
 	m, err := aof.ParseManifest(text)
 	if err != nil {
-		return nil, fmt.Errorf("[ERR] The manifest %s is damaged: %w", path, err)
+		return nil, wire.Failf("The manifest %s is damaged: %w", path, err)
 	}
 	log := &Log{}
 	for _, f := range m.Files() {
 		name := filepath.Join(filepath.Dir(path), f.Name)
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("[ERR] The file %s is missing, which the manifest %s names.", name, path)
+			return nil, wire.Failf("The file %s is missing, which the manifest %s names.", name, path)
 		} else if err != nil {
 			return nil, unreadable(name, err)
 		}
 		log.Files = append(log.Files, name)
 	}
 	if len(log.Files) == 0 {
-		return nil, fmt.Errorf("[ERR] The manifest %s names no file with data.", path)
+		return nil, wire.Failf("The manifest %s names no file with data.", path)
 	}
 	return &File{Log: log}, nil
 }
@@ -169,7 +169,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) 
 			err = in.PassLarge(it)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("[ERR] The file %s is damaged, and nothing was imported: %w", path, err)
+			return nil, wire.Failf("The file %s is damaged, and nothing was imported: %w", path, err)
 		}
 		slots.Note(it)
 		switch {
@@ -262,7 +262,7 @@ func (j *Job) RunFile(file *File) (err error) {
 		}
 	}
 	if p.left > 0 {
-		return fmt.Errorf("[ERR] %d keys are imported, %d are left out. The first is %w", j.copied.Load(), p.left, p.leftFor)
+		return wire.Failf("%d keys are imported, %d are left out. The first is %w", j.copied.Load(), p.left, p.leftFor)
 	}
 	j.Out.Good("[OK] %d keys imported.\n", j.copied.Load())
 	return nil

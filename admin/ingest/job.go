@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kvorum/admin/wire"
 	"kvorum/base/glob"
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
@@ -164,7 +165,7 @@ func (j *Job) begin() (err error) {
 		return err
 	}
 	if !j.Replace && Exists(j.Journal) && !wentElsewhere(j.Journal, j.Masters) {
-		return errors.New("[ERR] There was an import with this source and this cluster that is not complete. --resume continues it; --replace starts over, and overwrites keys of the cluster.")
+		return wire.Failf("There was an import with this source and this cluster that is not complete. --resume continues it; --replace starts over, and overwrites keys of the cluster.")
 	}
 	var own []uint64
 	if !j.Replace { // else every key may be overwritten

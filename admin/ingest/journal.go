@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/admin/wire"
 	"kvorum/base/checksum"
 	"kvorum/base/vfs"
 )
@@ -139,7 +140,7 @@ func (j *Journal) write(n uint64) {
 func openJournal(path string, masters []*Server) (*Journal, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("[ERR] No import with this source and this cluster was interrupted. Leave out --resume.")
+		return nil, wire.Failf("No import with this source and this cluster was interrupted. Leave out --resume.")
 	}
 	if err != nil {
 		return nil, err
@@ -177,7 +178,7 @@ func (j *Journal) read(masters []*Server) error {
 		return j.damaged()
 	}
 	if !knownIn(lines[2], masters) {
-		return errors.New("[ERR] The interrupted import went to another cluster. Leave out --resume to start over.")
+		return wire.Failf("The interrupted import went to another cluster. Leave out --resume to start over.")
 	}
 	data, err := io.ReadAll(in)
 	if err != nil {
@@ -191,7 +192,7 @@ func (j *Journal) read(masters []*Server) error {
 	for ; len(data) >= hashBytes; data = data[hashBytes:] {
 		n := binary.LittleEndian.Uint64(data)
 		if n == doneMark {
-			return errors.Join(fmt.Errorf("[ERR] The interrupted import had brought all keys. %s", data[hashBytes:]), os.Remove(j.path))
+			return errors.Join(wire.Failf("The interrupted import had brought all keys. %s", data[hashBytes:]), os.Remove(j.path))
 		}
 		all = append(all, n)
 	}
@@ -202,7 +203,7 @@ func (j *Journal) read(masters []*Server) error {
 }
 
 func (j *Journal) damaged() error {
-	return fmt.Errorf("[ERR] The journal of the interrupted import is damaged. Remove %s, and import with --replace.", j.path)
+	return wire.Failf("The journal of the interrupted import is damaged. Remove %s, and import with --replace.", j.path)
 }
 
 // had reports whether the cluster had a key before the import.
@@ -284,7 +285,7 @@ func (j *Journal) flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err := j.out.Flush(); err != nil {
-		return fmt.Errorf("[ERR] The journal of this import cannot be written: %w", err)
+		return wire.Failf("The journal of this import cannot be written: %w", err)
 	}
 	return nil
 }

@@ -2,12 +2,12 @@ package ingest
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/proxy/move"
 	"kvorum/resp"
@@ -122,7 +122,7 @@ func (p *Pool) Inspect(j *Job) (*Census, error) {
 		}
 	}
 	if j.Resume && !p.past.attempted {
-		return nil, errors.New("[ERR] No import of this pool to this cluster was interrupted. Leave out --resume.")
+		return nil, wire.Failf("No import of this pool to this cluster was interrupted. Leave out --resume.")
 	}
 	masters, err := dialAll(j.Masters)
 	if err != nil {
@@ -349,34 +349,34 @@ func (p *Pool) objection(c *Census) error {
 	doubts, clashes := c.count[doubtful], c.count[clashing]
 	switch {
 	case c.count[disputed] > 0:
-		return fmt.Errorf("[ERR] The cluster has %d keys with names that an earlier attempt has copied, such as:\n%sThey may be live data of the pool %s by now, "+
+		return wire.Failf("The cluster has %d keys with names that an earlier attempt has copied, such as:\n%sThey may be live data of the pool %s by now, "+
 			"whose import or clients may have written them since. --leftovers delete deletes them, and is right only if no other pool uses any of these names. "+
 			"Otherwise use a cluster of its own for this pool, or delete this pool's keys by name; then %s",
 			c.count[disputed], c.list(disputed), strings.Join(c.Tenants, ", "), keep)
 	case doubts+clashes == 0:
 		return nil
 	case p.past.rolledBack && (c.shared || p.Leftovers == KeepLeftovers):
-		return fmt.Errorf("[ERR] The cluster has %d keys after the rollback, such as:\n%sSome are outdated keys of this pool, and some are live data of the "+
+		return wire.Failf("The cluster has %d keys after the rollback, such as:\n%sSome are outdated keys of this pool, and some are live data of the "+
 			"cluster's other users, of which the rollback has given the old servers copies. Only you can tell them apart: delete this pool's keys "+
 			"in the cluster, delete the others' keys on the old servers, and add --leftovers keep. Or use a cluster of its own for this pool.",
 			doubts+clashes, c.list(clashing)+c.list(doubtful))
 	case doubts > 0 && c.shared:
-		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThey may be keys that the pool's clients have deleted, or live "+
+		return wire.Failf("The cluster has %d keys that the pool does not have, such as:\n%sThey may be keys that the pool's clients have deleted, or live "+
 			"data of the cluster's other users. Use a cluster of its own for this pool, or delete the pool's keys by name; then %s", doubts, c.list(doubtful), keep)
 	case doubts > 0 && p.past.rolledBack:
-		return fmt.Errorf("[ERR] The cluster still has %d keys after the rollback, such as:\n%sKeys that clients have deleted since would return. "+
+		return wire.Failf("The cluster still has %d keys after the rollback, such as:\n%sKeys that clients have deleted since would return. "+
 			"If only this pool has used the cluster, add --leftovers delete. Otherwise delete the pool's keys by name; then %s", doubts, c.list(doubtful), keep)
 	case doubts > 0 && len(c.abandoned) > 0:
-		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThe incomplete migration of the pool %s may have left them. "+
+		return wire.Failf("The cluster has %d keys that the pool does not have, such as:\n%sThe incomplete migration of the pool %s may have left them. "+
 			"--leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), strings.Join(c.abandoned, ", "), keep)
 	case doubts > 0 && p.past.forgotten:
-		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt, whose record has been deleted, may have left "+
+		return wire.Failf("The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt, whose record has been deleted, may have left "+
 			"them, or they are live data. --leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), keep)
 	case doubts > 0 && c.newer > 0:
-		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sThe journal of the last attempt does not name them, so they are "+
+		return wire.Failf("The cluster has %d keys that the pool does not have, such as:\n%sThe journal of the last attempt does not name them, so they are "+
 			"probably live data of another application. --leftovers delete is right if no client uses the cluster; %s", doubts, c.list(doubtful), keep)
 	case doubts > 0:
-		return fmt.Errorf("[ERR] The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
+		return wire.Failf("The cluster has %d keys that the pool does not have, such as:\n%sAn earlier attempt may have copied them before clients deleted "+
 			"them, and this machine has no journal that tells. Run the same command on the machine of that attempt, or decide: "+
 			"--leftovers delete is right if only this pool has used the cluster; %s", doubts, c.list(doubtful), keep)
 	}
@@ -384,7 +384,7 @@ func (p *Pool) objection(c *Census) error {
 	if c.shared {
 		advice = "They may be live data of the cluster's other users: delete each of these keys on the side that does not need it, or use a cluster of its own for this pool."
 	}
-	return fmt.Errorf("[ERR] The cluster already has %d of the pool's keys, such as:\n%s%s", clashes, c.list(clashing), advice)
+	return wire.Failf("The cluster already has %d of the pool's keys, such as:\n%s%s", clashes, c.list(clashing), advice)
 }
 
 // SharesCluster reports whether it is known that the cluster has live keys of others, and whether it may have outdated ones of other pools.
@@ -415,7 +415,7 @@ func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
 				store := p.Store.OfPool(pool)
 				e, err := store.Look()
 				if store.Close(); err != nil && !strings.Contains(err.Error(), "WRONGTYPE") { // a key that is no hash is a client's
-					return fmt.Errorf("[ERR] The migration record of the pool %s cannot be read: %w", pool, err)
+					return wire.Failf("The migration record of the pool %s cannot be read: %w", pool, err)
 				}
 				if e.Step != "" {
 					all[pool] = e
@@ -447,7 +447,7 @@ func (p *Pool) checkOtherPools(others map[string]move.Entry, masters []*reader, 
 		underWay := e.Step == move.Copying || e.Step == move.Closing
 		switch {
 		case sameServers && e.InCluster:
-			return fmt.Errorf("[ERR] The keys of these servers have moved to the cluster already, as the pool %s. What the servers still have is outdated. "+
+			return wire.Failf("The keys of these servers have moved to the cluster already, as the pool %s. What the servers still have is outdated. "+
 				"Call the pool %[1]s again. If the servers have new data by now, and no file has that pool with moves_to, delete the key %s.", pool, move.Key(pool))
 		case e.InCluster, underWay && !sameServers:
 			c.Tenants = append(c.Tenants, pool)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/proxy/move"
 )
@@ -108,7 +109,7 @@ func (p *Pool) planLibraries(sources, targets []*reader) (*libraryPlan, error) {
 		}
 		for name, l := range has[r] {
 			if rivals := plan.wanted.rivals(name, l); len(rivals) > 0 {
-				return nil, fmt.Errorf("[ERR] The function library %s of %s conflicts with the library %s of another server, but %w. "+
+				return nil, wire.Failf("The function library %s of %s conflicts with the library %s of another server, but %w. "+
 					"Load one version on all servers, or delete the other.", name, r.Address, rivals[0], errUnequal)
 			}
 			plan.wanted[name] = l
@@ -126,7 +127,7 @@ func (p *Pool) planLibraries(sources, targets []*reader) (*libraryPlan, error) {
 			_, wanted := plan.wanted[name]
 			own, rivals := slices.Contains(p.Origin.Libraries, name), plan.wanted.rivals(name, l)
 			if len(rivals) > 0 && !own && !p.replacesLibraries {
-				return nil, fmt.Errorf("[ERR] %s already has the function library %s, which conflicts with the pool's library %s. "+
+				return nil, wire.Failf("%s already has the function library %s, which conflicts with the pool's library %s. "+
 					"Delete one of them, or replace the cluster's with --replace unless another pool uses the cluster.", r.Address, name, rivals[0])
 			}
 			if len(rivals) > 0 || own && !wanted && complete {

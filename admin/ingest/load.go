@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/admin/hidden"
+	"kvorum/admin/wire"
 	"kvorum/data/rdb"
 )
 
@@ -19,7 +20,7 @@ func (p *part) load(data io.Reader, file io.ReaderAt, takes func(*rdb.Item) bool
 	for {
 		it, err := in.Next()
 		if err != nil {
-			return fmt.Errorf("[ERR] The snapshot cannot be read: %w", err)
+			return wire.Failf("The snapshot cannot be read: %w", err)
 		}
 		switch it.Kind {
 		case rdb.KindEnd:
@@ -44,7 +45,7 @@ func (p *part) load(data io.Reader, file io.ReaderAt, takes func(*rdb.Item) bool
 		case rdb.KindKey:
 			if slots.Hides(it.Key) || takes != nil && !takes(it) {
 				if err := in.PassLarge(it); err != nil {
-					return fmt.Errorf("[ERR] The snapshot cannot be read: %w", err)
+					return wire.Failf("The snapshot cannot be read: %w", err)
 				}
 				continue
 			}
@@ -68,7 +69,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	value, from := it.Value, in.Offset()
 	if it.Large() {
 		if err := in.PassLarge(it); err != nil {
-			return fmt.Errorf("[ERR] The snapshot cannot be read: %w", err)
+			return wire.Failf("The snapshot cannot be read: %w", err)
 		}
 	}
 	if !p.loads(it) {
@@ -87,7 +88,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 			p.leftFor = fmt.Errorf("%q: %w", n, err)
 		}
 		if p.src != nil {
-			return fmt.Errorf("[ERR] The server has a key that the cluster cannot have: %w", p.leftFor)
+			return wire.Failf("The server has a key that the cluster cannot have: %w", p.leftFor)
 		}
 		return nil
 	}

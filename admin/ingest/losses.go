@@ -1,6 +1,6 @@
 package ingest
 
-import "fmt"
+import "kvorum/admin/wire"
 
 // The comparison misses a key that its new server loses after the key's turn. So before the proxies switch, the counters of that server
 // must show that it has neither evicted nor flushed keys since the copy began. A cache evicts all the time, so the operator can accept that.
@@ -43,11 +43,11 @@ func (m *mover) checkLosses() error {
 		case err != nil:
 			return err
 		case now.replica:
-			return fmt.Errorf("[ERR] %s has become a replica during the migration.", k.to.Address)
+			return wire.Failf("%s has become a replica during the migration.", k.to.Address)
 		case now.flushes > before.flushes:
-			return fmt.Errorf("[ERR] %s was flushed during the migration.", k.to.Address)
+			return wire.Failf("%s was flushed during the migration.", k.to.Address)
 		case evicted > 0 && !m.MayEvict:
-			return fmt.Errorf("[ERR] %s has evicted %d keys during the migration. Raise its maxmemory, or accept evictions with --yes.", k.to.Address, evicted)
+			return wire.Failf("%s has evicted %d keys during the migration. Raise its maxmemory, or accept evictions with --yes.", k.to.Address, evicted)
 		case evicted > 0:
 			m.job.Out.Warn("*** %s has evicted %d keys during the migration, perhaps some of the pool's.\n", k.to.Address, evicted)
 		}

@@ -69,9 +69,9 @@ func patiently(f func() error) error {
 		if err := f(); err == nil {
 			return nil
 		} else if strings.Contains(err.Error(), "MISCONF") { // no failover ends that
-			return fmt.Errorf("[ERR] The migration record cannot be used: %w\n%s", err, saveAdvice)
+			return wire.Failf("The migration record cannot be used: %w\n%s", err, saveAdvice)
 		} else if time.Now().After(end) {
-			return fmt.Errorf("[ERR] The migration record cannot be used: %w", err)
+			return wire.Failf("The migration record cannot be used: %w", err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (p *Pool) Recognize(reports map[string]move.Report) {
 func (p *Pool) checkRunIDs() error {
 	for _, running := range p.Probe() {
 		if !slices.Contains(p.Origin.RunIDs, running.RunID) {
-			return fmt.Errorf("[ERR] The server %s has restarted since the import began.", running.Name)
+			return wire.Failf("The server %s has restarted since the import began.", running.Name)
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (p *Pool) awaitStore() error {
 }
 
 // errOvertaken says that somebody else has changed the entry.
-var errOvertaken = errors.New("[ERR] Another import of this pool has begun, or the migration record was deleted.")
+var errOvertaken = wire.Failf("Another import of this pool has begun, or the migration record was deleted.")
 
 // change replaces the entry that was read or written last.
 func (p *Pool) change(to move.Entry) error {
@@ -230,7 +230,7 @@ func about(address, what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("[ERR] %s %s: %w", address, what, err)
+	return wire.Failf("%s %s: %w", address, what, err)
 }
 
 // eachOf calls f for all elements of a list at the same time, and waits.

@@ -145,7 +145,7 @@ func (p *Pool) CheckTypes(j *Job) error {
 		}
 	}
 	if count > 0 {
-		return fmt.Errorf("[ERR] %d keys have types that the cluster cannot load, such as:\n%sDelete them, or move them out of the pool.", count, examples)
+		return wire.Failf("%d keys have types that the cluster cannot load, such as:\n%sDelete them, or move them out of the pool.", count, examples)
 	}
 	return nil
 }
@@ -285,7 +285,7 @@ func (p *Pool) InUse() (lines []string, err error) {
 		switch {
 		case info.Keys() == 0, !master && slices.Contains(p.entry.Origin.RunIDs, info.RunID):
 		case !p.Renames && !slices.Contains(p.entry.Names(), s.Name):
-			return fmt.Errorf("[ERR] The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
+			return wire.Failf("The server %s (%s) was not a part of the migration, and has %d keys that the rollback would delete. "+
 				"Take it out of the pool, or name an empty server. If it is an old server under a new name, add --same-pool.", s.Name, address, info.Keys())
 		case master:
 			lines = append(lines, fmt.Sprintf("%s has %d keys", address, info.Keys()))
@@ -322,7 +322,7 @@ func (p *Pool) DumpWriters() (addresses []string, err error) {
 func (p *Pool) CheckMasters() error {
 	for _, running := range p.Probe() {
 		if running.IsReplica && !running.Frozen {
-			return fmt.Errorf("[ERR] The server %s (%s) is a replica. Give the pool its master, or promote it. Nothing was changed.", running.Name, running.Address)
+			return wire.Failf("The server %s (%s) is a replica. Give the pool its master, or promote it. Nothing was changed.", running.Name, running.Address)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
 		return nil, err // explains a damaged file better than errSlots
 	}
 	if errSlots != nil {
-		return nil, errors.Join(fmt.Errorf("[ERR] The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
+		return nil, errors.Join(wire.Failf("The AOF cannot be read, and nothing was imported: %w", errSlots), p.Close())
 	}
 	if err := j.checkReplay(ctx, p); err != nil {
 		return nil, errors.Join(err, p.Close())
@@ -132,7 +132,7 @@ func (l *Log) link(folder string) error {
 }
 
 // errNotLoaded begins the error about a log that the server has refused.
-const errNotLoaded = "[ERR] The AOF cannot be loaded, and nothing was imported:"
+const errNotLoaded = "The AOF cannot be loaded, and nothing was imported:"
 
 // await waits until the server has loaded the log. progress may be nil.
 func (p *Private) await(ctx context.Context, progress func(done, total int64)) error {
@@ -140,9 +140,9 @@ func (p *Private) await(ctx context.Context, progress func(done, total int64)) e
 		select {
 		case <-p.done:
 			if strings.Contains(p.log.String(), "set '"+dropDirective) {
-				return fmt.Errorf("%s %w", errNotLoaded, ErrSearchIndexes)
+				return wire.Failf("%s %w", errNotLoaded, ErrSearchIndexes)
 			}
-			return errors.New(errNotLoaded + "\n" + p.reason())
+			return wire.Failf("%s\n%s", errNotLoaded, p.reason())
 		case <-ctx.Done():
 			return errUntouched
 		case <-time.After(pause):

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -70,7 +71,7 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 		out.Warn("*** These servers have not saved the pool's keys or the migration record, and lose them in a restart:\n%s\n", strings.Join(unsaved, "\n"))
 	}
 	if err != nil {
-		return fmt.Errorf("[ERR] The migration record says %s, but the keys are not saved:\n%w\n"+
+		return wire.Failf("The migration record says %s, but the keys are not saved:\n%w\n"+
 			"Keep the servers of both sides. %s", p.entry, err, saveAdvice)
 	}
 	return nil
@@ -96,7 +97,7 @@ func (p *Pool) trySnapshots(j *Job) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("[ERR] These nodes cannot save a snapshot, so no key was copied:\n%w\n%s", err, saveAdvice)
+		return wire.Failf("These nodes cannot save a snapshot, so no key was copied:\n%w\n%s", err, saveAdvice)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 )
 
@@ -25,7 +26,7 @@ func refused(err error) bool {
 func (src *source) mayRead() error {
 	for _, words := range [][]string{{"SCAN", "0", "COUNT", "1"}, {"DUMP", ""}, {"PTTL", ""}, {"EXISTS", ""}, {"TYPE", ""}} {
 		if _, err := src.asks.Do(words...); refused(err) {
-			return fmt.Errorf("%w\n[ERR] An import needs the command %s. Nothing was imported.", err, words[0])
+			return errors.Join(err, wire.Failf("An import needs the command %s. Nothing was imported.", words[0]))
 		}
 	}
 	return nil
@@ -53,10 +54,10 @@ func (src *source) mayMove() error {
 	// The script asks for this right only in Redis 7. A renamed command has no description.
 	v, err := src.asks.Do("COMMAND", "INFO", "FLUSHDB")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {
-		return fmt.Errorf("[ERR] %s has no command FLUSHDB, by which it would be emptied. %s", src.asks.Address, advice)
+		return wire.Failf("%s has no command FLUSHDB, by which it would be emptied. %s", src.asks.Address, advice)
 	}
 	if _, err := src.asks.Do(src.emptying("")...); err != nil {
-		return fmt.Errorf("%w\n[ERR] This server cannot be emptied without losing a write, which takes a script with INFO and FLUSHDB. %s", err, advice)
+		return errors.Join(err, wire.Failf("This server cannot be emptied without losing a write, which takes a script with INFO and FLUSHDB. %s", advice))
 	}
 	return nil
 }

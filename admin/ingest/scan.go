@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 )
 
@@ -37,10 +38,10 @@ func (src *source) scans() bool { return !src.compared.IsZero() }
 func (p *part) copyByScan(reply string) error {
 	address := p.src.asks.Address
 	if p.inPool {
-		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the migration.", address, reply)
+		return wire.Failf("%s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the migration.", address, reply)
 	}
 	if p.Move {
-		return fmt.Errorf("[ERR] %s refuses PSYNC: %s\n"+
+		return wire.Failf("%s refuses PSYNC: %s\n"+
 			"Without it nobody knows when the cluster has all keys, so they cannot be moved, only copied: add --copy.", address, reply)
 	}
 	p.src.compared = time.Now()

@@ -3,7 +3,6 @@ package ingest
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -169,13 +168,13 @@ func (m *mover) awaitSentinels() error {
 	}
 	for _, s := range m.Probe() {
 		if s.IsReplica {
-			return fmt.Errorf("[ERR] The server %s (%s) has become a replica during the rollback, as in a failover.", s.Name, s.Address)
+			return wire.Failf("The server %s (%s) has become a replica during the rollback, as in a failover.", s.Name, s.Address)
 		}
 	}
 	relatives, _ := m.Relatives()
 	for _, s := range relatives {
 		if !s.IsReplica && !slices.Contains(m.Unrelated, s.Address) {
-			return fmt.Errorf("[ERR] %s has become a master during the rollback, as in a failover.", s.Address)
+			return wire.Failf("%s has become a master during the rollback, as in a failover.", s.Address)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/data/rdb"
 	"kvorum/resp"
@@ -108,7 +109,7 @@ func (k *sink) failed() error {
 // send sends a batch and reads the replies.
 func (k *sink) send(b *batch) error {
 	if err := k.to.use(b.db); err != nil {
-		return fmt.Errorf("[ERR] Node %s takes no keys of database %d: %w", k.to.Address, b.db, err)
+		return wire.Failf("Node %s takes no keys of database %d: %w", k.to.Address, b.db, err)
 	}
 	k.to.busy.Lock()
 	defer k.to.busy.Unlock()
@@ -132,7 +133,7 @@ func (k *sink) send(b *batch) error {
 			k.unwritten = append(k.unwritten, name{b.db, key}.hash())
 		}
 		if first == nil && bytes.HasPrefix(line, []byte("-")) {
-			first = fmt.Errorf("[ERR] Node %s has refused the key %q: %s", k.to.Address, key, line[1:])
+			first = wire.Failf("Node %s has refused the key %q: %s", k.to.Address, key, line[1:])
 			if bytes.HasPrefix(line, []byte("-BUSYKEY")) {
 				first = fmt.Errorf("%w --replace overwrites keys of the cluster.", first)
 			}
@@ -163,7 +164,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		// Commands cannot make pending entries whose messages are deleted, or the times of consumers, and those for the counters need Redis 7.0.
 		stream, err := k.recoder.Stream(value, k.rdbVersion(), k.kvorum || k.release.AtLeast(8, 8))
 		if err != nil {
-			return fmt.Errorf("[ERR] The value of the key %q cannot be read: %w", n.key, err)
+			return wire.Failf("The value of the key %q cannot be read: %w", n.key, err)
 		}
 		if stream == nil {
 			return k.rebuild(n.key, value, due)
@@ -176,7 +177,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		value = k.recoder.Compressed(value)
 	}
 	if k.bulkMax > 0 && len(value) > k.bulkMax {
-		return fmt.Errorf("[ERR] The value of the key %q has %d bytes, but proto-max-bulk-len of node %s is %d. Raise it and client-query-buffer-limit there.",
+		return wire.Failf("The value of the key %q has %d bytes, but proto-max-bulk-len of node %s is %d. Raise it and client-query-buffer-limit there.",
 			n.key, len(value), k.to.Address, k.bulkMax)
 	}
 	words := 4
@@ -220,7 +221,7 @@ func (k *sink) rebuild(key string, value []byte, due int64) error {
 	from := len(b)
 	b, err := k.recoder.AppendCommands(b, []byte(key), value)
 	if err != nil {
-		return fmt.Errorf("[ERR] The value of the key %q cannot be read: %w", key, err)
+		return wire.Failf("The value of the key %q cannot be read: %w", key, err)
 	}
 	if due >= 0 {
 		b = resp.AppendCommandStrings(b, "PEXPIREAT", key, strconv.FormatInt(due, 10))

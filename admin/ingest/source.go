@@ -57,7 +57,7 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 	}
 	info, err := src.asks.info("default")
 	if err == nil && info.IsReplica() {
-		err = fmt.Errorf("[ERR] Node %s is a replica. Import its master, which is %s:%d.", src.asks.Address, info.Link.Host, info.Link.Port)
+		err = wire.Failf("Node %s is a replica. Import its master, which is %s:%d.", src.asks.Address, info.Link.Host, info.Link.Port)
 	}
 	if err != nil {
 		src.close()
@@ -186,12 +186,12 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		}
 	}
 	if emptied && src.err == nil {
-		src.err = fmt.Errorf("[ERR] A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.asks.Address)
+		src.err = wire.Failf("A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.asks.Address)
 	}
 	spec := src.table.Lookup(args[0])
 	if spec == nil {
 		if src.err == nil {
-			src.err = fmt.Errorf("[ERR] Clients of %s write with the command %q, whose keys are not known here. Import the server while nobody uses this command.", src.asks.Address, args[0])
+			src.err = wire.Failf("Clients of %s write with the command %q, whose keys are not known here. Import the server while nobody uses this command.", src.asks.Address, args[0])
 		}
 		return db
 	}
@@ -279,9 +279,9 @@ func (src *source) reachOffset(offset int64) error {
 		case at >= offset:
 			return nil
 		case ended:
-			return fmt.Errorf("[ERR] Node %s closed its replication stream before the last writes.", src.asks.Address)
+			return wire.Failf("Node %s closed its replication stream before the last writes.", src.asks.Address)
 		case time.Now().After(end):
-			return fmt.Errorf("[ERR] Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
+			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
 		}
 	}
 }
@@ -298,7 +298,7 @@ func (src *source) unmoved() error {
 	if n := nodes.Myself(); n != nil && n.Slots == src.server.Slots && len(n.Migrating)+len(n.Importing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("[ERR] Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
+	return wire.Failf("Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
 }
 
 // snapshot begins replication and returns the data as an RDB file.
@@ -348,7 +348,7 @@ func (src *source) dump(r *reader, into int, keys []string) ([]dumped, error) {
 
 // collision is the error for keys that several databases have.
 func collision(count int, first string) error {
-	return fmt.Errorf("[ERR] The cluster has only one database, and %d keys are in several of those that are imported, such as %q. "+
+	return wire.Failf("The cluster has only one database, and %d keys are in several of those that are imported, such as %q. "+
 		"Rename them, choose other databases with --databases, or start the nodes with more (cluster-databases).", count, first)
 }
 

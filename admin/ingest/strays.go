@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/proxy/move"
 )
@@ -123,7 +124,7 @@ func (p *Pool) BringHome(strays []Stray) error {
 			_, err = at.Do("DEL", s.Key)
 		}
 		if err != nil {
-			return fmt.Errorf("[ERR] The key %s cannot be moved to the server that it hashes to: %w", s, err)
+			return wire.Failf("The key %s cannot be moved to the server that it hashes to: %w", s, err)
 		}
 		p.shadowed[name{s.DB, s.Key}.hash()] = false
 	}
@@ -138,11 +139,11 @@ func (s *Server) refusesStray(key []byte) bool {
 // errNewStray returns the error for a key that a client has written, since the search for strays, on a server that it does not hash to.
 func (s *Server) errNewStray(db int, key []byte) error {
 	if shadowed, known := s.outdated[name{db, string(key)}.hash()]; known && !shadowed {
-		return fmt.Errorf("[ERR] A client uses the key %q on %s, from which --strays take has moved it to the server that it hashes to. "+
+		return wire.Failf("A client uses the key %q on %s, from which --strays take has moved it to the server that it hashes to. "+
 			"The key has two parts now, and another attempt would lose the newer one. Stop that client, which may use other moved keys, too. "+
 			"Merge the parts by hand, and delete the one on %s.", key, s.Name, s.Name)
 	}
-	return fmt.Errorf("[ERR] A client has written the key %q on %s, which it does not hash to, so it would stay behind. The cause is a script "+
+	return wire.Failf("A client has written the key %q on %s, which it does not hash to, so it would stay behind. The cause is a script "+
 		"that does not declare its keys, a command with keys of several servers, or a client that bypasses the proxies. "+
 		"Stop that client and pass --strays take, or give up such keys with --strays leave.", key, s.Name)
 }

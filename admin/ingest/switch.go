@@ -55,7 +55,7 @@ type mover struct {
 }
 
 // errTooSlow ends an attempt whose time is over.
-var errTooSlow = errors.New("[ERR] The cutover has taken longer than --hold allows.")
+var errTooSlow = wire.Failf("The cutover has taken longer than --hold allows.")
 
 func (m *mover) ownsEntry() bool { return strings.HasPrefix(m.entry.Attempt, m.name) }
 
@@ -362,7 +362,7 @@ func (m *mover) withoutWritesOfOthers(p *part, differ []difference) ([]differenc
 		return found
 	}
 	if at := slices.IndexFunc(differ, written); at >= 0 && !m.Origin.Shared {
-		return nil, fmt.Errorf("[ERR] The key %q was written while the pool's proxies were paused. Stop the cluster's other clients during the rollback.", differ[at].key)
+		return nil, wire.Failf("The key %q was written while the pool's proxies were paused. Stop the cluster's other clients during the rollback.", differ[at].key)
 	}
 	return slices.DeleteFunc(differ, written), nil
 }
