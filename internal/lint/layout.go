@@ -80,13 +80,14 @@ var layout = []room{
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "tracking", "command", "client", "netloop"}},
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
-	{folder: "admin/plan", zone: pure, sees: []string{"base", "client/topology/nodetable"}},
+	{folder: "admin/text", zone: shell, sees: []string{}},
+	{folder: "admin/plan", zone: pure, sees: []string{"base", "admin/text", "client/topology/nodetable"}},
 	{folder: "admin", zone: shell, sees: []string{
-		"base", "resp", "rules", "client/topology/nodetable", "admin/plan", "data", "command", "certs", "client", "client/topology", "process",
+		"base", "resp", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "data", "command", "certs", "client", "client/topology", "process",
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
-		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "persist/datadir", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
+		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "persist/datadir", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
 	{folder: "cmd", zone: shell},
 
 	{folder: "internal", zone: tool},

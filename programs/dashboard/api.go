@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/client"
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

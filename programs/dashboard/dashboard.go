@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/survey"
 	"kvorum/netloop"
 	"kvorum/programs/dashboard/act"
-	"kvorum/programs/dashboard/survey"
 )
 
 // Supervisor is what the dashboard needs of a program that starts the servers.

@@ -12,7 +12,7 @@ import (
 	"path"
 	"strings"
 
-	"kvorum/programs/dashboard/text"
+	"kvorum/admin/text"
 )
 
 //go:embed web

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/text"
 	"kvorum/programs/dashboard/act"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

@@ -9,12 +9,12 @@ import (
 	"os"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/process"
 	"kvorum/programs/cmdline/link"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/client"
-	"kvorum/programs/dashboard/survey"
 )
 
 // startWithRefusal starts a dashboard with a public address. Its one server accepts the password "right", and answers every

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 )
 
 const streamsMax = 100 // each stream has a compressor of a megabyte

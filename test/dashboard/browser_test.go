@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/client"
 	"kvorum/internal/wait"
-	"kvorum/programs/dashboard/survey"
 )
 
 // Each action of a cluster is done on the page, and its effect is checked on the servers.

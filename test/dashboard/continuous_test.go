@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/admin/survey"
 	"kvorum/internal/child"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/test/peer"
 )
 

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/inspect"
 	"kvorum/programs/dashboard/keys"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/test/cluster"
 	"kvorum/test/ring"
 )

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 	"kvorum/test/ring"

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/keys"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/test/cluster"
 )
 

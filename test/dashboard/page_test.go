@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )

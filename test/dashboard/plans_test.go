@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/inspect"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )

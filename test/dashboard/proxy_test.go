@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/admin/survey"
 	"kvorum/client"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 	"kvorum/programs/dashboard/keys"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/resp"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"

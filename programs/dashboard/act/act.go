@@ -20,11 +20,11 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

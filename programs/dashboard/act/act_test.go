@@ -3,7 +3,7 @@ package act
 import (
 	"testing"
 
-	"kvorum/programs/dashboard/text"
+	"kvorum/admin/text"
 )
 
 func TestUnfinishedCountIsANewRisk(t *testing.T) {

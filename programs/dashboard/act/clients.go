@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 // kill closes one client connection. The client is named by ID and address, because IDs begin anew when a server restarts.

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/num"
 	"kvorum/base/slot"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // entry returns the address of a node of the cluster through which the manager finds the others. The node except is never chosen.

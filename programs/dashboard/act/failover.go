@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/lineage"
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/client/topology"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // catchUpMost is how long a master holds its writers while the chosen replica gets the last changes.

@@ -3,14 +3,14 @@ package act
 import (
 	"slices"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // A promoted replica's data become those of its group. What it lacks is found by asking the servers, because the picture may be from

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 func (p *planner) add() error {

@@ -1,6 +1,6 @@
 package act
 
-import "kvorum/programs/dashboard/survey"
+import "kvorum/admin/survey"
 
 // persistence is what a server has after a restart. Higher values keep more.
 type persistence int

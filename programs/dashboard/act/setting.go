@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/config"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // target is a server whose setting is about to change.

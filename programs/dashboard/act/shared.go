@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/admin/reach"
 	"kvorum/admin/shared"
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	rules "kvorum/rules/shared"
 )
 

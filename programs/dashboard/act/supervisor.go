@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvorum/programs/dashboard/survey"
+	"kvorum/admin/survey"
 )
 
 // Supervisor describes the program that has started the nodes and restarts them. The zero value means that there is none.

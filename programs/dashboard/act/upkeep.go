@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/programs/dashboard/keys"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // save lets a server write its data to its own disk, which ends its refusal of writes when there is room again.

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
 )
 
 // ACL users are not replicated, and neither they nor functions migrate with slots. So clients may miss them on the server that gets

@@ -12,11 +12,11 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/quote"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"kvorum/admin/reach"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
 )
 
 // memory returns what value compression saves, and the report of MEMORY DOCTOR. While compression is off, the report has an estimate

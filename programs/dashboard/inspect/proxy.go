@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
 	"kvorum/resp"
 )
 

@@ -6,10 +6,10 @@ import (
 	"crypto/rand"
 	"strconv"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/num"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 // Change is what a person does to a key.

@@ -10,14 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/quote"
 	"kvorum/client"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
 	"kvorum/programs/cmdline/reply"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

@@ -3,8 +3,8 @@ package keys
 import (
 	"strconv"
 
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/text"
 )
 
 // TTLs of hash fields. Servers before Redis 7.4 and Valkey 9 have none, and answer the commands about them with ERR.

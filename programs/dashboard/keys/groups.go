@@ -6,9 +6,9 @@ import (
 	"errors"
 	"strconv"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

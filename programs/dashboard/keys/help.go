@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/admin/text"
 	"kvorum/programs/cmdline/guide"
-	"kvorum/programs/dashboard/text"
 )
 
 // Help and completion come from kvorum's own command table, so what a person is typing is never sent to a server.

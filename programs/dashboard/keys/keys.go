@@ -19,11 +19,11 @@ import (
 	"errors"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // Store is one database of a deployment, as a person may use it.

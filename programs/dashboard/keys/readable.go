@@ -14,9 +14,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"kvorum/admin/text"
 	"kvorum/data/ds/geohash"
 	"kvorum/data/ds/hll"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

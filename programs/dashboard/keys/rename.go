@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/survey"
+	"kvorum/admin/text"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/survey"
-	"kvorum/programs/dashboard/text"
 )
 
 // RENAMENX works only if both names belong to one slot, or behind a proxy to one backend. Otherwise the key is copied and then deleted:

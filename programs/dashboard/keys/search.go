@@ -12,10 +12,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

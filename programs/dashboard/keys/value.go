@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

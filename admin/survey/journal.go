@@ -3,8 +3,8 @@ package survey
 import (
 	"slices"
 
+	"kvorum/admin/text"
 	"kvorum/base/slot"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

@@ -1,4 +1,4 @@
-// Package text makes what the dashboard shows: bytes of any kind as harmless text, and sentences in the reader's language.
+// Package text makes what the dashboard and the tools show: bytes of any kind as harmless text, and sentences in the reader's language.
 //
 //	bytes ─ Escape ─► text ─ Unescape ─► the same bytes
 //	Say(key, arguments) ─► Phrase ─► the browser looks the key up in en.json or zh.json

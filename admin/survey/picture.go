@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"kvorum/admin/text"
 	"kvorum/base/lineage"
-	"kvorum/programs/dashboard/text"
 )
 
 // The roles of a node. A node that has never answered, and that nobody has described, has the role "".

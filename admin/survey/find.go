@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"kvorum/programs/dashboard/reach"
+	"kvorum/admin/reach"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvorum/programs/dashboard/text"
+	"kvorum/admin/text"
 )
 
 // A master has come back empty, and its replicas keep their data until it has a key.

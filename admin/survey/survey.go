@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"kvorum/programs/dashboard/text"
+	"kvorum/admin/text"
 )
 
 // sharedSpreads is how long a change of shared entries may take to reach all nodes.

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
-	"kvorum/programs/dashboard/reach"
 )
 
 // clusterView is a reply of CLUSTER NODES.

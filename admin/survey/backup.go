@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/text"
 	"kvorum/client"
 	"kvorum/metrics"
-	"kvorum/programs/dashboard/text"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/programs/dashboard/reach"
 )
 
 const (

@@ -22,8 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin/text"
 	"kvorum/client"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

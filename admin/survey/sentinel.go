@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/client"
 	"kvorum/client/topology"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 	"kvorum/resp"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 // compose returns the nodes and groups as the members describe them.

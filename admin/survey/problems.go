@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
 	"kvorum/base/num"
 	"kvorum/base/slot"
-	"kvorum/programs/dashboard/reach"
-	"kvorum/programs/dashboard/text"
 )
 
 // The levels of problems and events.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
-	"kvorum/programs/dashboard/reach"
 )
 
 // An address that a server names may lead the dashboard to an unrelated server: a loopback address of another host, or any address
