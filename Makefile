@@ -364,7 +364,7 @@ built:
 	@if command -v '$(firstword $(GO))' >/dev/null; then $(MAKE) --no-print-directory build; \
 	elif bin/kvorum version 2>/dev/null | tr ' =()' '\n' | grep -xF '$(VERSION)' >/dev/null && \
 		[ -z "$$(git diff --name-only HEAD 2>/dev/null | while read -r f; do [ bin/kvorum -nt "$$f" ] || echo "$$f"; done)" ] && \
-		[ -z "$$(find . -type f -newer bin/kvorum \( -name '*.go' -o -name go.mod -o -path './programs/dashboard/*' \))" ]; then :; \
+		[ -z "$$(find . -type f -newer bin/kvorum \( -name '*.go' -o -name go.mod -o -path './programs/dashboard/*' -o -path './admin/text/*' \))" ]; then :; \
 	elif [ -x /usr/local/go/bin/go ]; then PATH="$$PATH:/usr/local/go/bin" $(MAKE) --no-print-directory build; \
 	else echo 'Go is not in PATH, and bin/kvorum is missing or outdated. Run "make build" without sudo first.' >&2; exit 1; fi
 	@[ -z "$${SUDO_UID:-}" ] || chown -R --reference=. bin || true

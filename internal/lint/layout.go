@@ -83,7 +83,7 @@ var layout = []room{
 	{folder: "admin/text", zone: shell, sees: []string{}},
 	{folder: "admin/plan", zone: pure, sees: []string{"base", "admin/text", "client/topology/nodetable"}},
 	{folder: "admin", zone: shell, sees: []string{
-		"base", "resp", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "data", "command", "certs", "client", "client/topology", "process",
+		"base", "resp", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "data", "command", "certs", "client", "client/topology", "metrics", "process",
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
 	{folder: "programs", zone: shell, sees: []string{
