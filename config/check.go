@@ -245,3 +245,12 @@ func checkTitleTemplate(s string) (problem string) {
 	}
 	return ""
 }
+
+// checkPhysicalHost admits host names and IP addresses.
+func checkPhysicalHost(name string) string {
+	const sizeMax = 255
+	if len(name) > sizeMax || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "The name may have at most 255 printable ASCII characters, and no spaces"
+	}
+	return ""
+}

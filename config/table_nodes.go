@@ -89,6 +89,8 @@ var clusterRows = []Directive{
 	{Name: "cluster-ping-interval", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "0", Unit: "ms"},
 	{Name: "cluster-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-slot-stats-enabled", Kind: KindEnumSet, Flags: MultiArg, Enum: slotStats, Default: "no"},
+	{Name: "cluster-physical-host", Kind: KindString, Flags: EmptyIsUnset, check: checkPhysicalHost},
+	{Name: "cluster-spread-delay", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "cluster-plain-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: KindInt, Max: intMax, Default: "10"},
 	{Name: "cluster-replica-no-failover", Alias: "cluster-slave-no-failover", Kind: KindBool, Default: "no"},

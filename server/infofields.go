@@ -45,14 +45,8 @@ var serverFields = []field{
 	{"process_supervised", func(r *report) any { return r.s.process.Supervised() }},
 	{"run_id", func(r *report) any { return r.s.runID }},
 	{"tcp_port", func(r *report) any { return r.setting(func(c *config.Config) any { return mainPort(c) }) }},
-	{"availability_zone", func(r *report) any {
-		return r.setting(func(c *config.Config) any {
-			if zone := c.String("availability-zone"); zone != "" {
-				return zone
-			}
-			return nil
-		})
-	}},
+	{"availability_zone", func(r *report) any { return r.label("availability-zone") }},
+	{"physical_host", func(r *report) any { return r.label("cluster-physical-host") }},
 	{"server_time_usec", func(r *report) any { return r.s.clock.NowUs() }},
 	{"uptime_in_seconds", func(r *report) any { return r.uptime() }},
 	{"uptime_in_days", func(r *report) any { return r.uptime() / secPerDay }},
@@ -450,4 +444,14 @@ var kvorumFields = []field{
 	troubleField("sync_partial_last_err_missing_bytes", func(t repl.Trouble) any { return t.Refused.Missing }),
 	troubleField("sync_full_failed", func(t repl.Trouble) any { return t.Failed }),
 	troubleField("sync_full_last_err", func(t repl.Trouble) any { return t.Failure }),
+}
+
+// label returns the text of a directive, or nil if it is not set.
+func (r *report) label(directive string) any {
+	return r.setting(func(c *config.Config) any {
+		if text := c.String(directive); text != "" {
+			return text
+		}
+		return nil
+	})
 }

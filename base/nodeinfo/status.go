@@ -11,22 +11,25 @@ import (
 
 // Status is what a server says in INFO. Fields that the reply lacks are zero.
 type Status struct {
-	RunID        string
-	NodeID       string // only kvorum tells it in INFO
-	Product      Product
-	Version      Version // of the product
-	RedisVersion Version // the Redis version that the server announces
-	Mode         Mode
-	Clustered    bool
-	PID          int
-	ConfigFile   string
-	Zone         string
-	UptimeSec    int64
-	TimeUs       int64
-	Modules      []string
-	Proxy        bool   // a kvorum proxy has answered
-	PoolKind     string // of that proxy's pool
-	Tilt         bool   // of a Sentinel
+	RunID          string
+	NodeID         string // only kvorum tells it in INFO
+	Product        Product
+	Version        Version // of the product
+	RedisVersion   Version // the Redis version that the server announces
+	Mode           Mode
+	Clustered      bool
+	PID            int
+	ConfigFile     string
+	Zone           string
+	PhysicalHost   string // cluster-physical-host; "" if it is not set
+	SpreadDelaySec int64  // cluster-spread-delay
+	Avoided        bool   // cluster spread --avoid has suspended balancing towards the node
+	UptimeSec      int64
+	TimeUs         int64
+	Modules        []string
+	Proxy          bool   // a kvorum proxy has answered
+	PoolKind       string // of that proxy's pool
+	Tilt           bool   // of a Sentinel
 
 	Role          Role
 	Position      lineage.Position

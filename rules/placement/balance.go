@@ -1,0 +1,100 @@
+package placement
+
+// Balancing is a search for augmenting paths. The domains are vertices, and each shard gives edges from the domain of its master to those
+// of its eligible replicas. A breadth-first search from the fullest domains looks for one with at least two masters fewer. Failing over
+// the path's last edge first never raises the largest number of masters in a domain, and shortens the path, so the steps end. Without
+// such a path that number is minimal. Single moves would miss layouts in which a master must first make room for another.
+
+import "slices"
+
+// Failover is a planned failover, by node IDs.
+type Failover struct{ Replica, Master string }
+
+// Next returns the next failover that evens out the masters, if there is one.
+func (c Cluster) Next(level Level) (Failover, bool) {
+	shards := c.shards()
+	masters := countMasters(shards, level)
+	from := map[string][]shard{}
+	reached := map[string]bool{}
+	var queue []string
+	for _, s := range shards {
+		domain := s.master().Domain(level)
+		from[domain] = append(from[domain], s)
+		if masters.in[domain] == masters.greatest && !reached[domain] {
+			reached[domain] = true
+			queue = append(queue, domain)
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, s := range from[queue[0]] {
+			for _, r := range s.successors() {
+				domain := r.Domain(level)
+				if masters.in[domain] <= masters.greatest-2 {
+					return Failover{Replica: r.ID, Master: s.master().ID}, true
+				}
+				if !reached[domain] {
+					reached[domain] = true
+					queue = append(queue, domain)
+				}
+			}
+		}
+	}
+	return Failover{}, false
+}
+
+// successors returns the replicas that a planned failover may promote.
+func (s shard) successors() []*Node {
+	if s.master().Down {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.replicas()), func(n *Node) bool { return !n.canServe() || n.Avoided })
+}
+
+// After returns the cluster as a failover leaves it.
+func (c Cluster) After(f Failover) Cluster {
+	c = slices.Clone(c)
+	group := c.ByID(f.Master).Group
+	for i := range c {
+		switch n := &c[i]; {
+		case n.ID == f.Replica:
+			n.MasterID, n.HasSlots, n.Group = "", true, group
+		case n.ID == f.Master || n.MasterID == f.Master:
+			n.MasterID, n.HasSlots, n.Group = f.Replica, false, Group{}
+		}
+	}
+	return c
+}
+
+// Balanced returns the cluster after all steps of Next.
+func (c Cluster) Balanced(level Level) Cluster {
+	for {
+		step, ok := c.Next(level)
+		if !ok {
+			return c
+		}
+		c = c.After(step)
+	}
+}
+
+// NextCure is Next, but only if the loss of a domain would cost the majority, and the complete plan cures that.
+func (c Cluster) NextCure(level Level) (Failover, bool) {
+	if c.excess(level) == 0 || c.Balanced(level).excess(level) > 0 {
+		return Failover{}, false
+	}
+	return c.Next(level)
+}
+
+func (c Cluster) excess(level Level) int { return countMasters(c.shards(), level).excess() }
+
+// NextEvacuation returns the next failover that replaces an Avoided master, by the replica whose domain has the fewest masters.
+func (c Cluster) NextEvacuation(level Level) (Failover, bool) {
+	shards := c.shards()
+	masters := countMasters(shards, level)
+	for _, s := range shards {
+		if successors := s.successors(); s.master().Avoided && len(successors) > 0 {
+			best := slices.MinFunc(successors, func(a, b *Node) int { return masters.in[a.Domain(level)] - masters.in[b.Domain(level)] })
+			return Failover{Replica: best.ID, Master: s.master().ID}, true
+		}
+	}
+	return Failover{}, false
+}
