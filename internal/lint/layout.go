@@ -81,7 +81,7 @@ var layout = []room{
 	{folder: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
 	{folder: "admin/text", zone: shell, sees: []string{}},
-	{folder: "admin/plan", zone: pure, sees: []string{"base", "admin/text", "client/topology/nodetable"}},
+	{folder: "admin/plan", zone: pure, sees: []string{"base", "rules", "admin/text", "client/topology/nodetable"}},
 	{folder: "admin", zone: shell, sees: []string{
 		"base", "resp", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "data", "command", "certs", "client", "client/topology", "metrics", "process",
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
