@@ -18,6 +18,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/replica"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -302,10 +303,11 @@ func (s *session) fetchTemp(n *node, path string) (temp string, err error) {
 
 // download writes the data of a connected node to out, without the keys of migrated slots. path is the name in messages.
 func (s *session) download(n *node, out *os.File, path string) error {
-	data, err := n.conn.Snapshot("SYNC\r\n")
+	start, err := n.conn.Sync(replica.Request{})
 	if err != nil {
 		return err
 	}
+	data := start.RDB
 	if data.Size >= 0 {
 		fmt.Fprintf(s.Err, "SYNC sent to master, writing %d bytes to '%s'\n", data.Size, path)
 	} else {

@@ -6,14 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/resp"
-	"kvorum/rules/repl"
+	"kvorum/client/replica"
 )
 
 // linkTimeout is how long a replication link may be silent. A master sends PING every ten seconds.
@@ -150,42 +147,29 @@ func inBacklog(info nodeinfo.Status, at position) bool {
 // psync asks for the stream from a position on, or for an RDB file if its ID is "". The server goes on under the ID of now. If it sends
 // an RDB file first, now is the position of that, and the caller must read it to its end.
 func (l *link) psync(from position) (now position, rdbFile io.Reader, err error) {
-	if _, err := l.Call("REPLCONF", "capa", "eof", "capa", "psync2", "capa", repl.CapaObserver); err != nil {
+	return l.sync(replica.Request{ID: from.ID, Offset: from.Offset})
+}
+
+// snapshot asks for an RDB file without the stream after it, which Redis would buffer only up to a limit.
+func (l *link) snapshot() (at position, rdbFile io.Reader, err error) {
+	// kvorum keeps the stream on disk, and takes rdb-only for an export in the format of its rdb-version.
+	return l.sync(replica.Request{RDBOnly: l.info.Product != nodeinfo.Kvorum})
+}
+
+func (l *link) sync(r replica.Request) (now position, rdbFile io.Reader, err error) {
+	r.Observer, r.Diskless, r.Strict, r.Timeout = true, true, true, linkTimeout
+	s, err := replica.Sync(l.Conn, r)
+	switch {
+	case errors.Is(err, replica.ErrNoRDB):
+		return now, nil, baseError{fmt.Errorf("%s: %w", l.address, err)}
+	case err != nil:
 		return now, nil, err
+	case !isID(s.ID):
+		return now, nil, fmt.Errorf("unexpected replication ID in the reply to PSYNC: %q", s.ID)
+	case s.RDB != nil:
+		rdbFile = s.RDB
 	}
-	// Without this Valkey 9 writes a version of the file that cannot have all its data. Other servers refuse the word.
-	if _, err := l.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil {
-		return now, nil, err
-	}
-	words := []string{"PSYNC", "?", "-1"}
-	if from.ID != "" {
-		words = []string{"PSYNC", from.ID, strconv.FormatInt(from.Offset+1, 10)}
-	}
-	if err := l.Send(resp.AppendCommandStrings(nil, words...)); err != nil {
-		return now, nil, err
-	}
-	l.SetTimeout(linkTimeout)
-	var line []byte
-	for len(line) == 0 && err == nil { // empty lines show that the server prepares the file
-		line, err = l.Line()
-	}
-	if err != nil {
-		return now, nil, err
-	}
-	switch reply := strings.Fields(string(line)); {
-	case line[0] == '-':
-		return now, nil, &client.ReplyError{Text: string(line[1:])}
-	case len(reply) == 2 && reply[0] == "+CONTINUE" && isID(reply[1]) && from.ID != "":
-		return position{reply[1], from.Offset}, nil, nil
-	case len(reply) == 3 && reply[0] == "+FULLRESYNC" && isID(reply[1]) && parseNumbers(reply[2:], &now.Offset):
-		now.ID = reply[1]
-		rdbFile, err = l.Snapshot()
-		if err != nil {
-			return now, nil, baseError{fmt.Errorf("%s has not sent its RDB file (see its log file): %w", l.address, err)}
-		}
-		return now, rdbFile, nil
-	}
-	return now, nil, fmt.Errorf("unexpected reply to PSYNC: %q", line)
+	return position{s.ID, s.Offset}, rdbFile, nil
 }
 
 // acknowledge keeps the link alive. A server that takes it for a replica is told no progress, so that WAIT does not count it.
@@ -193,5 +177,5 @@ func (l *link) acknowledge(offset int64) error {
 	if l.counts() {
 		offset = 0
 	}
-	return l.Send(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", strconv.FormatInt(offset, 10)))
+	return replica.Ack(l.Conn, offset)
 }

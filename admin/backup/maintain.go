@@ -97,7 +97,7 @@ func (r *runner) takeBase(ctx context.Context, master string) error {
 		return err
 	}
 	defer l.close()
-	at, rdbFile, err := l.psync(position{})
+	at, rdbFile, err := l.snapshot()
 	if err != nil {
 		return err
 	}

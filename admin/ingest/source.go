@@ -11,12 +11,11 @@ import (
 	"time"
 
 	"kvorum/admin/wire"
-	"kvorum/client"
+	"kvorum/client/replica"
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/resp"
-	"kvorum/rules/repl"
 )
 
 // source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
@@ -87,9 +86,6 @@ func (r *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ackEvery is the time between two acknowledgements, without which a master gives a replica up.
-const ackEvery = time.Second
-
 // follow reads the stream that comes after the snapshot.
 func (src *source) follow() {
 	count := &countingReader{in: src.link.Rest()}
@@ -109,12 +105,11 @@ func (src *source) follow() {
 		}
 	}()
 	go func() {
-		t := time.NewTicker(ackEvery)
+		t := time.NewTicker(replica.AckEvery)
 		defer t.Stop()
 		// The import is no replica that could take over. With its true offset, WAIT at a server without observers would count it as one.
-		ack := resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0")
-		for { // the server sends no stream before the first acknowledgement
-			if err := src.link.Send(ack); err != nil {
+		for {
+			if err := replica.Ack(src.link.Conn.Conn, 0); err != nil {
 				return // the other goroutine reports it
 			}
 			select {
@@ -303,23 +298,10 @@ func (src *source) unmoved() error {
 
 // snapshot begins replication and returns the data as an RDB file.
 func (src *source) snapshot() (io.Reader, error) {
-	// With this a server that has repl-diskless-sync sends its data without writing them to its disk, where they would replace its own file.
-	// On kvorum an observer counts for nothing; other servers ignore that word.
-	if _, err := src.link.Do("REPLCONF", "capa", "eof", "capa", repl.CapaObserver); err != nil && !client.IsReply(err) {
-		return nil, err
-	}
 	src.link.dedicate()
-	data, err := src.link.Snapshot("PSYNC ? -1\r\n")
-	if err != nil {
-		return nil, err
-	}
-	words := strings.Fields(data.Begun)
-	if len(words) != 3 {
-		return nil, fmt.Errorf("Node %s: unexpected reply to PSYNC: %q", src.link.Address, data.Begun)
-	}
-	src.start, err = strconv.ParseInt(words[2], 10, 64)
-	src.offset = src.start
-	return data, err
+	s, err := src.link.Sync(replica.Request{Observer: true, Diskless: true})
+	src.start, src.offset = s.Offset, s.Offset
+	return s.RDB, err
 }
 
 // dump reads keys from all databases that are copied into a database of the cluster. A key must not be in several of them.

@@ -10,12 +10,12 @@ import (
 func TestImportAsksAsAnObserver(t *testing.T) {
 	var observer atomic.Bool
 	src := &source{link: dial(t, fake(t, func(words []string) string {
-		if slices.Equal(words, []string{"REPLCONF", "capa", "eof", "capa", "observer"}) {
+		if slices.Equal(words, []string{"REPLCONF", "capa", "observer"}) {
 			observer.Store(true)
 		}
 		return "+OK\r\n"
 	}))}
-	_, err := src.snapshot() // the server closes the connection at PSYNC, which is an inline command
+	_, err := src.snapshot() // fails: +OK is no reply to PSYNC
 	if !observer.Load() {
 		t.Error("no REPLCONF capa observer before", err)
 	}

@@ -1,7 +1,7 @@
 // Package wire is package client with the error messages of redis-cli --cluster, which name the server.
 //
 //	Dial ─► Conn ─┬─ Do         one request, one reply
-//	              └─ Snapshot   all data of the server
+//	              └─ Sync       all data of the server
 //
 // A Conn belongs to one goroutine. Every wait has a limit, except the wait for a snapshot.
 package wire
@@ -17,8 +17,8 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/replica"
 	"kvorum/resp"
-	"kvorum/rules/repl"
 )
 
 const (
@@ -84,23 +84,11 @@ func (c *Conn) Failed(v *resp.Value, err error) error {
 	return nil
 }
 
-// Snapshot asks for all data of the server by SYNC or PSYNC.
-func (c *Conn) Snapshot(request string) (*client.Snapshot, error) {
-	// Only Valkey knows the version: without it, Valkey 9 refuses to send TTLs of fields.
-	if _, err := c.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil && !client.IsReply(err) {
-		return nil, err
+// Sync asks for all data of the server.
+func (c *Conn) Sync(r replica.Request) (replica.Start, error) {
+	s, err := replica.Sync(c.Conn, r)
+	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
+		return s, Replied(c.Address, reply.Text)
 	}
-	if err := c.Send([]byte(request)); err != nil {
-		return nil, c.Failed(nil, err)
-	}
-	c.WaitForReplies() // saving may take long
-	s, err := c.Conn.Snapshot()
-	var line client.UnexpectedLine
-	if errors.As(err, &line) {
-		return nil, Replied(c.Address, strings.TrimPrefix(string(line), "-"))
-	}
-	if err != nil {
-		return nil, c.Failed(nil, err)
-	}
-	return s, nil
+	return s, c.Failed(&resp.Value{}, err)
 }

@@ -18,79 +18,43 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/replica"
 	"kvorum/programs/cli/tool"
 	"kvorum/programs/cmdline/link"
 	"kvorum/programs/cmdline/reply"
 	"kvorum/resp"
-	"kvorum/rules/repl"
 )
 
-// replconf tells the master something about us. An old master may refuse it.
-func replconf(t *tool.Tool, n *tool.Node, name, value string) (accepted bool, err error) {
-	fmt.Fprintf(t.Err, "sending REPLCONF %s %s\n", name, value)
-	v, err := n.Conn.Do("REPLCONF", name, value)
-	if err != nil {
-		return false, fmt.Errorf("Error: %s", link.Reason(err))
-	}
-	if v.IsError() {
-		fmt.Fprintf(t.Err, "REPLCONF %s error: %s\n", name, v.Str)
-	}
-	return !v.IsError(), nil
-}
-
-// dial connects to the master, which may mark the end of its data instead of telling their size.
-func dial(t *tool.Tool) (*tool.Node, error) {
-	n, err := t.Dial()
-	if err != nil {
-		return nil, err
-	}
-	// Only Valkey knows the version: without it, Valkey 9 refuses to send TTLs of fields.
-	if _, err = n.Conn.Do("REPLCONF", "version", repl.ValkeyVersion); err != nil {
-		err = fmt.Errorf("Error: %s", link.Reason(err))
-	} else {
-		_, err = replconf(t, n, "capa", "eof")
-	}
-	if err != nil {
-		_ = n.Conn.Close() // err is the reason
-		return nil, err
-	}
-	return n, nil
-}
-
-// synchronize asks the master for a snapshot.
-func synchronize(n *tool.Node) (*client.Snapshot, error) {
-	if err := n.Conn.Send([]byte("SYNC\r\n")); err != nil {
-		return nil, fmt.Errorf("Error writing to master: %s", link.Reason(err))
-	}
-	s, err := n.Conn.Snapshot()
-	var line client.UnexpectedLine
-	if errors.As(err, &line) {
-		return nil, fmt.Errorf("SYNC with master failed: %s", string(line))
-	}
-	if err != nil {
+// synchronize asks the master for a snapshot. Its errors are those of redis-cli.
+func synchronize(t *tool.Tool, n *tool.Node, r replica.Request) (*client.Snapshot, error) {
+	r.Diskless, r.Trace = true, t.Err
+	s, err := replica.Sync(n.Conn, r)
+	switch {
+	case errors.Is(err, replica.ErrNoFilter):
+		return nil, errors.New("Failed requesting functions only RDB from server, aborting")
+	case client.IsReply(err):
+		return nil, fmt.Errorf("SYNC with master failed: -%w", err)
+	case err != nil:
 		return nil, fmt.Errorf("Error reading bulk length while SYNCing: %s", link.Reason(err))
 	}
-	return s, nil
+	return s.RDB, nil
 }
 
 // RDB writes a snapshot of the server to a file, "-" for standard output. functions leaves the keys out.
 // A file of the same name is replaced when the data are complete.
 func RDB(t *tool.Tool, name string, functions bool) error {
-	n, err := dial(t)
+	n, err := t.Dial()
 	if err != nil {
 		return err
 	}
 	defer n.Conn.Close()
-	if _, err := replconf(t, n, "rdb-only", "1"); err != nil {
-		return err
-	}
+	request := replica.Request{RDBOnly: true}
 	if functions {
-		ok, err := replconf(t, n, "rdb-filter-only", "functions")
-		if err != nil || !ok {
-			return errors.Join(err, errors.New("Failed requesting functions only RDB from server, aborting"))
-		}
+		request.Filter = replica.FunctionsOnly
+	} else if info, _ := client.AskStatus(n.Conn.Do, "cluster"); info.Clustered { // the user may lack the permission for INFO
+		fmt.Fprintf(t.Err, "Warning: this is a cluster node, so --rdb saves only one shard. To save all shards: kvorum backup save DIR --from %s\n", n.Address())
 	}
-	s, err := synchronize(n)
+	s, err := synchronize(t, n, request)
 	if err != nil {
 		return err
 	}
@@ -142,20 +106,12 @@ func save(t *tool.Tool, data io.Reader, name string) (int64, error) {
 
 // Replica acts as a replica without data: it prints the commands that the master sends, as CSV.
 func Replica(t *tool.Tool) error {
-	n, err := dial(t)
+	n, err := t.Dial()
 	if err != nil {
 		return err
 	}
 	defer n.Conn.Close()
-	if _, err := replconf(t, n, "rdb-filter-only", ""); err != nil {
-		return err
-	}
-	return follow(t, n)
-}
-
-// follow sends SYNC and prints the stream of commands until it ends.
-func follow(t *tool.Tool, n *tool.Node) error {
-	s, err := synchronize(n)
+	s, err := synchronize(t, n, replica.Request{Filter: replica.Nothing})
 	if err != nil {
 		return err
 	}
@@ -170,8 +126,7 @@ func follow(t *tool.Tool, n *tool.Node) error {
 	}
 	if s.Size < 0 {
 		fmt.Fprintf(t.Err, "SYNC done after %d bytes. Logging commands from master.\n", discarded)
-		// The first acknowledgement makes the master send the stream.
-		if err := n.Conn.Send(resp.AppendCommandStrings(nil, "REPLCONF", "ACK", "0")); err != nil {
+		if err := replica.Ack(n.Conn, 0); err != nil {
 			return fmt.Errorf("Error: %s", link.Reason(err))
 		}
 	} else {

@@ -13,6 +13,7 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/replica"
 	"kvorum/client/topology"
 	"kvorum/netloop"
 	"kvorum/programs/kube/container"
@@ -221,7 +222,7 @@ func download(a health.Access, host, path string) error {
 		return err
 	}
 	defer c.Close()
-	snapshot, err := c.Snapshot("SYNC\r\n")
+	start, err := c.Sync(replica.Request{})
 	if err != nil {
 		return err
 	}
@@ -229,7 +230,7 @@ func download(a health.Access, host, path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, snapshot)
+	_, err = io.Copy(f, start.RDB)
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
