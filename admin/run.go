@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 
 	"kvorum/client"
 )
@@ -65,6 +66,10 @@ func (s *session) interruptible() (ctx context.Context, end context.CancelFunc) 
 // SaveData saves the data of any server in an RDB file, as Backup does for each master of a cluster. The end of ctx stops it.
 func SaveData(ctx context.Context, address, path string, o Options) error {
 	n, err := parseAddress(address)
+	if filepath.IsAbs(address) { // a Unix socket
+		n, err = &node{}, nil
+		n.Host = address
+	}
 	if err != nil {
 		return err
 	}

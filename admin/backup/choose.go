@@ -11,14 +11,16 @@ import (
 // When says which recovery point is restored. The zero value stands for the newest one.
 type When struct {
 	At time.Time // the newest point that is not after this time
-	// BeforeFlush asks for the state just before a flush: the only one, or the newest one that is not after At.
+	// Precision is the unit of the last digit of At, as the user has written it.
+	Precision time.Duration
+	// BeforeFlush asks for the state just before a flush: the only one, or the one that At names: see flushAt.
 	BeforeFlush bool
 }
 
 // choose returns the point to restore, and what to say about it. partly says that it need not have all shards.
 func (x *index) choose(ctx context.Context, w When, partly bool) (p point, about string, err error) {
 	if w.BeforeFlush {
-		return x.beforeFlush(ctx, w.At, partly)
+		return x.beforeFlush(ctx, w, partly)
 	}
 	at := x.newestBatch().last
 	if !w.At.IsZero() {
@@ -67,29 +69,49 @@ func (x *index) errNoPointAt(at int64) error {
 }
 
 // chooseFlush returns the flush that When describes.
-func (x *index) chooseFlush(at time.Time) (*Flush, error) {
+func (x *index) chooseFlush(w When) (*Flush, error) {
 	flushes := x.flushes()
 	if x.lacksSettings && slices.ContainsFunc(flushes, func(f Flush) bool { return f.Shards > 1 }) {
 		return nil, errors.New("the object " + settingsName + " is missing, so it is not known which flushes belong together: use --at")
 	}
-	if !at.IsZero() {
-		flushes = slices.DeleteFunc(flushes, func(f Flush) bool { return f.Time.After(at) })
+	if !w.At.IsZero() {
+		return w.flushAt(flushes)
 	}
 	switch n := len(flushes); {
-	case n == 0 && at.IsZero():
-		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB. One of the last seconds may not be stored yet, and one in a gap is unknown: use --at")
 	case n == 0:
-		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB until " + Format(at) + ": kvorum backup list shows their times")
-	case n > 1 && at.IsZero(): // the newest one may only have emptied the target for this restore
+		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB. One of the last seconds may not be stored yet, and one in a gap is unknown: use --at")
+	case n > 1: // the newest one may only have emptied the target for this restore
 		return nil, fmt.Errorf("the backup has %d flushes, the last two at %s and %s: add --at with the time of one, as kvorum backup list shows it",
 			n, Format(flushes[n-2].Time), Format(flushes[n-1].Time))
 	}
 	return &flushes[len(flushes)-1], nil
 }
 
+// flushAt returns the flush whose time begins with the digits of At, or else the last one before At. That one may be days older, so it
+// is refused if the next one is closer.
+func (w When) flushAt(flushes []Flush) (*Flush, error) {
+	countBefore := func(t time.Time) int {
+		n, _ := slices.BinarySearchFunc(flushes, t, func(f Flush, t time.Time) int { return f.Time.Compare(t) })
+		return n
+	}
+	either := func(i int) error {
+		return fmt.Errorf("--at is ambiguous: it may mean the flush of %s or that of %s; give one of these times", Format(flushes[i].Time), Format(flushes[i+1].Time))
+	}
+	first, end := countBefore(w.At), countBefore(w.At.Add(max(w.Precision, 1)))
+	switch {
+	case end == 0:
+		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB until " + Format(w.At) + ": kvorum backup list shows their times")
+	case end > first && !flushes[first].Time.Equal(flushes[end-1].Time):
+		return nil, either(first)
+	case end == first && end < len(flushes) && flushes[end].Time.Sub(w.At) < w.At.Sub(flushes[end-1].Time):
+		return nil, either(end - 1)
+	}
+	return &flushes[end-1], nil
+}
+
 // beforeFlush returns the last point before a flush, with the shards that were flushed advanced to the command.
-func (x *index) beforeFlush(ctx context.Context, at time.Time, partly bool) (p point, about string, err error) {
-	f, err := x.chooseFlush(at)
+func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, about string, err error) {
+	f, err := x.chooseFlush(w)
 	if err != nil {
 		return p, "", err
 	}

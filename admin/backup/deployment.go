@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,6 +147,22 @@ func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder
 		f.Follower = topology.FollowReplication(ctx, o)
 	}
 	return f
+}
+
+// look returns the present masters. role is what messages call the deployment.
+func (d *Deployment) look(ctx context.Context, m mode, role string) (*topology.View, error) {
+	limited, cancel := context.WithTimeout(ctx, findWithin)
+	defer cancel()
+	f := d.find(limited, m, nil)
+	select {
+	case <-f.found:
+		if problem := f.Problem(); m == standalone && problem != "" { // such as two masters, in a failover
+			return nil, fmt.Errorf("the %s is not ready: %s", role, problem)
+		}
+		return f.current(), nil
+	case <-limited.Done():
+		return nil, cmp.Or(ctx.Err(), fmt.Errorf("the %s's masters are not known: %s", role, f.Problem()))
+	}
 }
 
 func (f *finder) current() *topology.View {

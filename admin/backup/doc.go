@@ -16,5 +16,5 @@
 //  4. A segment begins and ends between two commands, outside of a transaction.
 //  5. Run keeps nothing outside of the repository. Two of them on one repository only repeat each other's work.
 //
-// The package must not print, other than through the logger and the Progress that it is given.
+// The package must not print, other than through the logger, the Progress and the writer that it is given.
 package backup

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"kvorum/admin/ingest"
+	"kvorum/base/nodeinfo"
 	"kvorum/data/rdb"
 	"kvorum/resp"
 )
@@ -20,8 +21,10 @@ import (
 // replayed is the data of a shard at its position.
 type replayed struct {
 	shard
-	path string        // of an RDB file
-	keys map[int]int64 // by database; also those that the point does not take from this shard
+	path   string          // of an RDB file
+	keys   map[int]int64   // by database; also those that the point does not take from this shard
+	memory nodeinfo.Memory // of the temporary server
+	origin string          // the user's file; "" for a repository
 }
 
 // replay turns the base and the segments of a shard into an AOF in dir, and has a temporary server make an RDB file of it.
@@ -44,23 +47,29 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 	if err != nil {
 		return nil, err
 	}
-	step = o.Progress("Replaying "+title, 0, "bytes")
-	defer step.End()
-	r := &replayed{shard: s, path: filepath.Join(dir, "data.rdb")}
-	log := &ingest.Log{Files: files, DropSearchIndexes: o.DropSearchIndexes, Arguments: filterArguments(s.Filters)}
-	r.keys, err = log.Replay(ctx, r.path, step.Set)
-	var uncertain *ingest.UncertainError
-	if errors.As(err, &uncertain) {
-		if !o.AllowDifferences {
-			return nil, fmt.Errorf("master %s: %w\nAdd --allow-differences to restore this point anyway", s.Master, err)
-		}
-		o.Say("Master %s: %v", s.Master, err)
-		err = nil
-	}
+	r, err := o.execute(ctx, &ingest.Log{Files: files, Arguments: filterArguments(s.Filters)}, s, "master "+s.Master, dir, title)
 	if err != nil {
-		return nil, fmt.Errorf("the data of master %s cannot be replayed: %w", s.Master, err)
+		return nil, err
 	}
 	return r, errors.Join(os.Remove(files[0]), os.Remove(files[1]))
+}
+
+// execute has a temporary server make an RDB file in dir of a shard's AOF. name stands for the shard in messages.
+func (o *Restore) execute(ctx context.Context, log *ingest.Log, s shard, name, dir, title string) (*replayed, error) {
+	step := o.Progress("Replaying "+title, 0, "bytes")
+	defer step.End()
+	path := filepath.Join(dir, "data.rdb")
+	log.DropSearchIndexes = o.DropSearchIndexes
+	info, err := log.Replay(ctx, path, step.Set)
+	switch uncertain := errors.As(err, new(*ingest.UncertainError)); {
+	case uncertain && !o.AllowDifferences:
+		return nil, fmt.Errorf("%s: %w\nAdd --allow-differences to restore these data anyway", name, err)
+	case uncertain:
+		o.Say("Warning: %s: %v", name, err)
+	case err != nil:
+		return nil, fmt.Errorf("the data of %s cannot be replayed: %w", name, err)
+	}
+	return &replayed{shard: s, path: path, keys: info.Databases, memory: info.Memory}, nil
 }
 
 func writeFile(path string, fill func(io.Writer) error) error {

@@ -51,32 +51,16 @@ func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 		return nil, err
 	}
 	return t, t.each(func(c *client.Conn) error {
-		if info, _ := client.AskStatus(c.Do, "proxy"); info.Proxy { // servers have no such section
+		if isProxy(c) {
 			t.Say("Warning: the target is a proxy, so keys that a restart or a failover behind it loses go unnoticed. Compare DBSIZE afterwards")
 		}
 		return nil
 	})
 }
 
-// look returns the present masters.
-func (t *target) look() (*topology.View, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, findWithin)
-	defer cancel()
-	f := t.To.find(ctx, t.mode, nil)
-	select {
-	case <-f.found:
-		if problem := f.Problem(); t.mode == standalone && problem != "" { // such as two masters, in a failover
-			return nil, errors.New("the target is not ready: " + problem)
-		}
-		return f.current(), nil
-	case <-ctx.Done():
-		return nil, cmp.Or(t.ctx.Err(), errors.New("the target's masters are not known: "+f.Problem()))
-	}
-}
-
 // survey finds the masters and checks them.
 func (t *target) survey() (*topology.View, error) {
-	v, err := t.look()
+	v, err := t.To.look(t.ctx, t.mode, "target")
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +71,8 @@ func (t *target) survey() (*topology.View, error) {
 	replicas := 0
 	return v, t.each(func(c *client.Conn) error {
 		info, err := client.AskStatus(c.Do)
-		if err == nil && info.Keys() > 0 && t.Match == "" {
-			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match brings keys back into a live one", info.Keys())
+		if err == nil && info.Keys() > 0 && !t.Partial() {
+			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match '*' adds the missing keys to a live one", info.Keys())
 		}
 		t.runIDs = append(t.runIDs, info.RunID)
 		t.evicted, replicas = t.evicted+info.Memory.EvictedKeys, replicas+len(info.OnlineReplicas())
@@ -123,7 +107,7 @@ func (t *target) prepare(shards []*replayed) error {
 	for _, s := range shards {
 		highest = slices.Max(append(slices.Collect(maps.Keys(s.keys)), highest))
 	}
-	if highest > 0 && t.Match == "" {
+	if highest > 0 && !t.Partial() {
 		err := t.each(func(c *client.Conn) error {
 			_, err := c.Call("SELECT", strconv.Itoa(highest))
 			return err
@@ -182,7 +166,7 @@ var recordPrefix = []byte(move.Key(""))
 // keepsRecord reports whether the record of a pool's migration is left out. It decides where proxies send their requests, and survives
 // FLUSHALL. So only a whole restore brings it, to a target that has none.
 func (t *target) keepsRecord(key string) (stays bool, err error) {
-	stays = t.Match != ""
+	stays = t.Partial()
 	err = t.each(func(c *client.Conn) error {
 		v, err := c.Do("EXISTS", key) // other masters redirect
 		stays = stays || v.Int > 0
@@ -216,7 +200,7 @@ func (t *target) settle() error {
 			}
 			return err
 		})
-		v, errLook := t.look()
+		v, errLook := t.To.look(t.ctx, t.mode, "target")
 		err = cmp.Or(err, errLook)
 		switch {
 		case err != nil:
@@ -236,7 +220,7 @@ func (t *target) finish() (int64, error) {
 	if err != nil {
 		return kept, err
 	}
-	if kept > 0 && t.Match == "" {
+	if kept > 0 && !t.Partial() {
 		return kept, fmt.Errorf("clients have written %d of the keys meanwhile, which were not replaced; all others are restored", kept)
 	}
 	if err := t.settle(); err != nil {

@@ -36,6 +36,14 @@ func (s *Slots) Len() int { return s.count }
 // Hides reports whether a key is in a hidden slot.
 func (s *Slots) Hides(key []byte) bool { return s.count > 0 && s.set.Has(slot.Of(key)) }
 
+// Visible returns those of some slots that are not hidden.
+func (s *Slots) Visible(slots slot.Set) *slot.Set {
+	for i := range slots {
+		slots[i] &^= s.set[i]
+	}
+	return &slots
+}
+
 // Note takes the hidden slots from an item of an RDB file, if it is the one that lists them.
 func (s *Slots) Note(it *rdb.Item) {
 	if it.Kind != rdb.KindAux || string(it.Name) != auxName {
@@ -74,7 +82,7 @@ func AfterAOF(ctx context.Context, paths []string) (*Slots, error) {
 			return nil, err
 		}
 		stop := context.AfterFunc(ctx, func() { _ = f.Close() }) // the next read fails
-		err = s.readAOF(f)
+		err = s.readAOF(f, len(paths) == 1)
 		stop()
 		_ = f.Close() // it was only read
 		if err != nil {
@@ -84,8 +92,9 @@ func AfterAOF(ctx context.Context, paths []string) (*Slots, error) {
 	return s, nil
 }
 
-// readAOF reads one file of an AOF: RDB data, commands, or first the one and then the other.
-func (s *Slots) readAOF(f io.ReaderAt) error {
+// readAOF reads one file of an AOF: RDB data, commands, or first the one and then the other. alone says that no file follows,
+// whose commands could complete a slot import of Valkey.
+func (s *Slots) readAOF(f io.ReaderAt, alone bool) error {
 	start, head := int64(0), make([]byte, rdb.HeadSize)
 	n, err := f.ReadAt(head, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -99,6 +108,10 @@ func (s *Slots) readAOF(f io.ReaderAt) error {
 				return err
 			}
 			s.Note(it)
+			if imported := it.Kind == rdb.KindKey && it.Moving; imported && alone && !s.Hides(it.Key) {
+				s.set.Add(slot.Of(it.Key))
+				s.count++
+			}
 			ended = it.Kind == rdb.KindEnd
 		}
 		start = in.Offset()

@@ -63,36 +63,22 @@ func readIndex(path string) (nodes []indexedNode, err error) {
 	return nodes, nil
 }
 
-// openBackup reads the RDB files of a backup of a cluster to their ends. Only the masters that the index lists count: the directory may
-// also have files of an earlier backup.
+// openBackup reads the RDB files of a backup of a cluster to their ends.
 func (j *Job) openBackup(dir string) (*File, error) {
-	index := filepath.Join(dir, BackupIndex)
-	nodes, err := readIndex(index)
+	masters, err := savedMasters(filepath.Join(dir, BackupIndex))
 	if err != nil {
 		return nil, err
 	}
 	all, slots := &File{Keys: map[int]int64{}, unowned: unowned{}}, 0
-	var migrating slot.Set
-	for _, n := range nodes {
-		for number := range n.Migrating {
-			if number >= 0 && number < slot.Count {
-				migrating.Add(number)
-			}
-		}
-	}
-	for _, n := range nodes {
-		if n.Replicate != "" {
-			continue
-		}
-		path := filepath.Join(dir, filepath.Base(BackupFile(n.Host, n.Port, n.Name)))
-		owned, strays := n.owned(), 0
+	for _, m := range masters {
+		path, strays := m.Name, 0
 		file, err := j.openOne(path, func(it *rdb.Item) {
 			number := slot.Of(it.Key)
-			if owned.Has(number) {
+			if m.Slots.Has(number) {
 				return
 			}
-			all.unowned.add(path, it, migrating.Has(number))
-			if !migrating.Has(number) {
+			all.unowned.add(path, it, m.Imports.Has(number))
+			if !m.Imports.Has(number) {
 				all.Keys[it.DB]--
 				strays++
 			}
@@ -107,13 +93,10 @@ func (j *Job) openBackup(dir string) (*File, error) {
 		if file.Log != nil {
 			return nil, wire.Failf("The file %s is no RDB file, and nothing was imported.", path)
 		}
-		all.Paths, slots = append(all.Paths, path), slots+n.Slots
+		all.Paths, slots = append(all.Paths, path), slots+m.Slots.Len()
 		for db, keys := range file.Keys {
 			all.Keys[db] += keys
 		}
-	}
-	if len(all.Paths) == 0 {
-		return nil, wire.Failf("The file %s lists no master.", index)
 	}
 	if slots < slot.Count {
 		return nil, wire.Failf("The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+

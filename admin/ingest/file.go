@@ -34,6 +34,8 @@ type Log struct {
 	DropSearchIndexes bool
 	// Arguments has further directives for the server that loads the log.
 	Arguments []string
+	// MayFail has Replay count commands that fail as uncertain: a server that starts from the log skips them.
+	MayFail bool
 
 	progress func(done, total int64) // see Replay; nil for an import
 }
@@ -58,6 +60,11 @@ func (j *Job) OpenFile(path string) (*File, error) {
 
 // openOne is OpenFile for the data of one server. see gets each key of an RDB file.
 func (j *Job) openOne(path string, see func(*rdb.Item)) (*File, error) {
+	return openAny(path, func(f *os.File, size int64) (*File, error) { return j.openRDB(path, f, size, see) })
+}
+
+// openAny finds out what a path is. A file that begins with RDB data is left to openRDB.
+func openAny(path string, openRDB func(f *os.File, size int64) (*File, error)) (*File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, unreadable(path, err)
@@ -81,7 +88,7 @@ func (j *Job) openOne(path string, see func(*rdb.Item)) (*File, error) {
 	case strings.HasSuffix(path, manifestEnd) || bytes.HasPrefix(head, []byte(manifestBegin)):
 		return openManifest(path)
 	case rdb.IsFile(head):
-		return j.openRDB(path, f, info.Size(), see)
+		return openRDB(f, info.Size())
 	case head[0] == '*' || head[0] == '#':
 		return &File{Log: &Log{Files: []string{path}}}, nil
 	}

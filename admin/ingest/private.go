@@ -44,6 +44,8 @@ type Private struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed when the process has ended
 	log  bytes.Buffer  // may be read when the process has ended
+
+	stopped bool // by Close
 }
 
 // LoadLog starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
@@ -162,11 +164,15 @@ func (p *Private) await(ctx context.Context, progress func(done, total int64)) e
 	}
 }
 
-// reason returns the last lines of the server's log, without times and marks, and with the names of the user's files.
+// reason returns the signal that has ended the server, or the last lines of its log without times and marks. The process has ended.
 func (p *Private) reason() string {
+	if status, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() && !p.stopped {
+		return fmt.Sprintf("The temporary server has ended with signal %d (%v). If the kernel has killed it, this machine or container "+
+			"has too little memory for the data of one shard.", int(status.Signal()), status.Signal())
+	}
 	var lines []string
 	for line := range strings.Lines(p.log.String()) {
-		if _, text, ok := strings.Cut(line, " # "); ok { // the mark of warnings
+		if _, text, ok := strings.Cut(line, " # "); ok && !strings.Contains(text, "maxmemory") { // warnings, except about our own limit
 			lines = append(lines, strings.TrimSpace(text))
 		}
 	}
@@ -175,7 +181,7 @@ func (p *Private) reason() string {
 
 // Close ends the server and removes its folder.
 func (p *Private) Close() error {
-	_ = p.cmd.Process.Signal(syscall.SIGKILL) // fails if the process has ended; the files of the log are only read
+	p.stopped = p.cmd.Process.Signal(syscall.SIGKILL) == nil // fails if the process has ended; the files of the log are only read
 	<-p.done
 	return os.RemoveAll(p.dir)
 }

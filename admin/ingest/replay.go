@@ -5,26 +5,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/data/rdb"
+)
+
+const (
+	exitWithin = 500 * time.Millisecond
+	// compressedAux is the aux field in which persist/rdbfile tells the memory of a server with value-compression.
+	compressedAux = "kvorum-compressed-mem"
 )
 
 // Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
-// number of keys in each database. No key expires, and a command that fails is an error. progress gets the bytes of the log.
-// After an *UncertainError the file and the numbers are complete.
-func (l *Log) Replay(ctx context.Context, path string, progress func(done, total int64)) (keys map[int]int64, err error) {
+// server's status. No key expires, and a command that fails is an error. progress gets the bytes of the log.
+// After an *UncertainError the file and the status are complete.
+func (l *Log) Replay(ctx context.Context, path string, progress func(done, total int64)) (nodeinfo.Status, error) {
 	l.progress = progress
 	// An incremental fsync would drop the file from the page cache, and the caller reads it next.
-	p, err := l.load(ctx, "--import-mode", "yes", "--rdbcompression", "no", "--rdb-save-incremental-fsync", "no", "--loglevel", "warning")
+	args := append(l.compression(), "--import-mode", "yes", "--rdbcompression", "no", "--rdb-save-incremental-fsync", "no", "--loglevel", "warning")
+	p, err := l.load(ctx, args...)
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), errors.New(strings.TrimLeft(strings.TrimPrefix(err.Error(), errNotLoaded), " ")))
+		return nodeinfo.Status{}, cmp.Or(ctx.Err(), errors.New(strings.TrimLeft(strings.TrimPrefix(err.Error(), errNotLoaded), " ")))
 	}
-	info, err := p.save(ctx)
+	info, err := p.save(ctx, l.MayFail)
+	if err != nil && ctx.Err() == nil {
+		select { // a killed server's connections end before its exit status is known
+		case <-p.done:
+		case <-time.After(exitWithin):
+		}
+	}
 	if err == nil {
 		err = vfs.OS{}.Rename(filepath.Join(p.dir, "dump.rdb"), path)
 	}
@@ -34,14 +50,35 @@ func (l *Log) Replay(ctx context.Context, path string, progress func(done, total
 	if err != nil && ctx.Err() == nil {
 		err = fmt.Errorf("%w\n%s", err, p.reason())
 	}
-	if n := info.Persistence.UncertainWrites; err == nil && n > 0 {
+	if n := info.Persistence.UncertainWrites + info.Persistence.SkippedWrites; err == nil && n > 0 {
 		err = &UncertainError{n, p.reason()}
 	}
-	return info.Databases, cmp.Or(ctx.Err(), err)
+	return info, cmp.Or(ctx.Err(), err)
+}
+
+// compression returns the arguments by which the server compresses values rather than exhaust the machine's memory. If the log's own
+// server had compression on, it does so from the memory that this one used. In import-mode, maxmemory neither evicts nor stops a replay.
+func (l *Log) compression() []string {
+	const least = 8 << 20
+	args := []string{"--value-compression", "yes"}
+	f, err := os.Open(l.Files[0])
+	if err != nil {
+		return args // the server reports it
+	}
+	defer f.Close()
+	for in := rdb.NewScanner(f, false); ; {
+		it, err := in.Next()
+		if err != nil || it.Kind != rdb.KindAux {
+			return args
+		}
+		if used, err := strconv.ParseInt(string(it.Text), 10, 64); err == nil && string(it.Name) == compressedAux {
+			return append(args, "--maxmemory", strconv.FormatInt(max(used+used/16, least), 10))
+		}
+	}
 }
 
 // save has the server write its RDB file, and returns its INFO.
-func (p *Private) save(ctx context.Context) (nodeinfo.Status, error) {
+func (p *Private) save(ctx context.Context, mayFail bool) (nodeinfo.Status, error) {
 	c, err := client.Dialer{Timeout: time.Minute}.Dial(ctx, p.Host)
 	if err != nil {
 		return nodeinfo.Status{}, err
@@ -49,11 +86,11 @@ func (p *Private) save(ctx context.Context) (nodeinfo.Status, error) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	c.WaitForReplies()
-	info, err := client.AskStatus(c.Do, "kvorum", "keyspace")
+	info, err := client.AskStatus(c.Do, "kvorum", "keyspace", "memory")
 	if err != nil {
 		return nodeinfo.Status{}, err
 	}
-	if failed := info.Persistence.SkippedWrites; failed > 0 {
+	if failed := info.Persistence.SkippedWrites; failed > 0 && !mayFail {
 		return nodeinfo.Status{}, fmt.Errorf("%d commands have failed:", failed)
 	}
 	_, err = c.Call("SAVE")

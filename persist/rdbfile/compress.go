@@ -1,6 +1,8 @@
 package rdbfile
 
 import (
+	"strconv"
+
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -97,4 +99,12 @@ func (c *loadCompressor) record(ks *keyspace.Keyspace, k keyspace.Key, rec mem.H
 func (d *Dumps) plainMemory() int64 {
 	_, saved := d.ks.Compressed()
 	return mem.ReadStats().Total + saved
+}
+
+// appendCompressedMemory adds the aux field by which a restore learns that the data were compressed, and into how many bytes.
+func (d *Dumps) appendCompressedMemory(aux [][2]string) [][2]string {
+	if d.eng.Settings().Memory.Compression != upkeep.CompressionOn {
+		return aux
+	}
+	return append(aux, [2]string{"kvorum-compressed-mem", strconv.FormatInt(d.eng.UsedMemory(), 10)})
 }

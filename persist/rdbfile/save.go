@@ -174,6 +174,7 @@ func (w *writer) appendHead(form *rdb.Form) {
 		{"ctime", strconv.FormatInt(form.NowMs/clock.MsPerSec, 10)},
 		{"used-mem", strconv.FormatInt(w.d.plainMemory(), 10)},
 	}
+	aux = w.d.appendCompressedMemory(aux)
 	aofBase := "0"
 	if w.AOFBase {
 		aofBase = "1"

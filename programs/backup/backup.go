@@ -33,6 +33,7 @@ func Main(args []string, out, errOut io.Writer) int {
 		return 0
 	}
 	if err == nil {
+		o.tellTime(out, errOut)
 		err = o.execute(out)
 	}
 	if err != nil {
@@ -40,6 +41,16 @@ func Main(args []string, out, errOut io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+// tellTime prints how --at was understood.
+func (o *options) tellTime(out, errOut io.Writer) {
+	if o.command == "shared" { // its output is a payload
+		out = errOut
+	}
+	if at := o.restore.At; !at.IsZero() {
+		fmt.Fprintf(out, "--at is %s%s.\n", backup.Format(at), o.assumed)
+	}
 }
 
 func (o *options) execute(out io.Writer) error {
@@ -51,6 +62,8 @@ func (o *options) execute(out io.Writer) error {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	switch repo := (backup.Repository{Store: s}); o.command {
+	case "save":
+		return o.save(ctx, s, out)
 	case "run":
 		return o.follow(ctx, repo, out)
 	case "list":
@@ -64,6 +77,21 @@ func (o *options) execute(out io.Writer) error {
 	default:
 		return o.restoreFrom(ctx, repo, out)
 	}
+}
+
+func (o *options) save(ctx context.Context, s store.Store, out io.Writer) error {
+	if _, local := s.(store.Directory); !local {
+		return errors.New("save writes to a local directory; run writes to S3, too")
+	}
+	from, err := o.deployment()
+	if err != nil {
+		return err
+	}
+	if err := from.Save(ctx, o.repository, out); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Saved. To restore it: kvorum backup restore %s --to ADDRESS\n", o.repository)
+	return nil
 }
 
 func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
@@ -130,11 +158,18 @@ func (o *options) restoreFrom(ctx context.Context, repo backup.Repository, out i
 		}
 		r.To = &to
 	}
-	done, err := repo.Restore(ctx, r)
+	restore := repo.Restore
+	if _, local := repo.Store.(store.Directory); local && !backup.IsRepository(o.repository) {
+		restore = backup.Files(o.repository).Restore
+	}
+	done, err := restore(ctx, r)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "Restored %d keys.\n", done.Keys)
+	if r.Partial() && *done == (backup.Restored{}) {
+		fmt.Fprintln(out, "Warning: the selection matches no key of the backup.")
+	}
 	if done.Kept > 0 {
 		fmt.Fprintf(out, "%d keys exist in the target, and were not replaced.\n", done.Kept)
 	}

@@ -25,21 +25,24 @@ const (
 )
 
 var page = usage.Page{
-	Name: "kvorum backup", Summary: "continuous backup and point-in-time recovery",
-	Usage: []string{"COMMAND REPOSITORY [OPTION]..."},
+	Name: "kvorum backup", Summary: "backup, restore and point-in-time recovery",
+	Usage: []string{"COMMAND LOCATION [OPTION]..."},
 	About: []string{
-		"Archives the data and the replication streams of a server, of a master that Sentinels monitor, or of a cluster, and restores their keys as they were at any second. The servers may be kvorum, Redis or Valkey.",
+		"Backs up a server, a master that Sentinels monitor, or a cluster, once or continuously, and restores keys into any of them. A continuous backup restores any second. The servers may be kvorum, Redis or Valkey.",
 		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN.",
+		"BACKUP is a repository, a directory of save or of kvorum cluster backup, an RDB file, or an AOF or its directory. It is only read.",
 		"The password of the servers is in the variable " + passwordVariable + ", and that of the Sentinels, if it differs, in " + sentinelPasswordVariable + ".",
 	},
 	Commands: []usage.Command{
+		{Name: "save", Args: "DIRECTORY --from ADDRESS", Help: "take one backup of a deployment, into a new directory"},
 		{Name: "run", Args: "REPOSITORY --from ADDRESS", Help: "back up a deployment until the process is stopped"},
 		{Name: "list", Args: "REPOSITORY", Help: "show what can be restored, with gaps and flushes"},
 		{Name: "verify", Args: "REPOSITORY", Help: "read all objects, and report those that are missing or damaged"},
-		{Name: "restore", Args: "REPOSITORY --to ADDRESS|--rdb FILE", Help: "restore a recovery point, by default the newest"},
+		{Name: "restore", Args: "BACKUP --to ADDRESS|--rdb FILE", Help: "restore a backup; of a repository, by default the newest recovery point"},
 		{Name: "shared", Args: "REPOSITORY [--at TIME]", Help: "print the shared users and settings, with their secrets, as a payload for SHARED MERGE"},
 	},
 	Examples: []usage.Example{
+		{Line: "kvorum backup save /backup/today --from 10.0.0.1:26379", Does: "Take one backup through a Sentinel"},
 		{Line: "kvorum backup run s3://bucket/shop --from 10.0.0.1:7000 --keep 14d", Does: "Back up a cluster"},
 		{Line: "kvorum backup restore /backup/shop --to 10.0.1.1:6379 --at 2027-01-05T09:30:00Z", Does: "Fill an empty server"},
 		{Line: "kvorum backup restore /backup/shop --to 10.0.0.1:7000 --before-flush --match 'cart:*'", Does: "Bring back some keys after a FLUSHALL"},
@@ -54,6 +57,7 @@ type options struct {
 
 	run     backup.Options
 	restore backup.Restore
+	assumed string // what --at has left open
 	metrics string
 
 	seeds              []string
@@ -64,6 +68,7 @@ type options struct {
 
 // The titles of the groups of options.
 const (
+	forSource   = "Options of save and run"
 	forRun      = "Options of run"
 	forRestore  = "Options of restore"
 	forServers  = "Connections to the servers"
@@ -124,18 +129,12 @@ func addSeeds(o *options, list string) error {
 	return nil
 }
 
-func setTime(o *options, v string) (err error) {
-	o.restore.At, err = time.Parse(time.RFC3339, strings.Replace(v, " ", "T", 1))
-	if err != nil || o.restore.At.IsZero() {
-		return &usage.BadValue{Problem: "a time with its zone is expected, such as 2027-01-05T09:30:00Z or 2027-01-05T10:30:00+01:00"}
-	}
-	return nil
-}
-
 func sections() []usage.Group[options] {
 	groups := []usage.Group[options]{
-		{Title: forRun, Rows: []setting{
+		{Title: forSource, Rows: []setting{
 			row("--from", "ADDRESS", "a server, Sentinel or cluster node; several are separated by commas", addSeeds),
+		}},
+		{Title: forRun, Rows: []setting{
 			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*day, func(o *options) *time.Duration { return &o.run.Keep }),
 			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
 			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
@@ -143,12 +142,14 @@ func sections() []usage.Group[options] {
 			flag("--new-source", "the deployment replaces the one whose backup the repository has", func(o *options) *bool { return &o.run.NewSource }),
 		}},
 		{Title: forRestore, Rows: []setting{
-			row("--to", "ADDRESS", "a server, Sentinel or cluster node of the target, which must be empty without --match", addSeeds),
+			row("--to", "ADDRESS", "a server, Sentinel or cluster node of the target, which must be empty without --match, --databases or --slots", addSeeds),
 			text("--rdb", "FILE", "write a new RDB file instead", func(o *options) *string { return &o.restore.File }),
-			row("--at", "TIME", "the newest recovery point that is not after this time, such as 2027-01-05T09:30:00Z", setTime),
+			row("--at", "TIME", "the newest recovery point that is not after this time: '2027-01-05 09:30 UTC', Unix time, the time of a log line, or '10m ago'", setTime),
 			flag("--before-flush", "the state just before a FLUSHALL or FLUSHDB; --at chooses among several", func(o *options) *bool { return &o.restore.BeforeFlush }),
-			text("--match", "PATTERN", "only keys that match; keys that the target has stay", func(o *options) *string { return &o.restore.Match }),
-			flag("--replace", "with --match: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
+			row("--match", "PATTERN", "only keys that match; may be repeated. Keys that the target has stay", addPattern),
+			row("--databases", "N,...", "only keys of these databases", addDatabases),
+			row("--slots", "RANGE,...", "only keys of these hash slots, such as 0-5460", addSlots),
+			flag("--replace", "with --match, --databases or --slots: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
 			flag("--drop-search-indexes", "restore the keys of a backup that has search indexes, without the indexes", func(o *options) *bool { return &o.restore.DropSearchIndexes }),
 			flag("--allow-differences", "restore even if commands may have had another result on the source", func(o *options) *bool { return &o.restore.AllowDifferences }),
 		}},
@@ -177,7 +178,8 @@ func Page() *usage.Page { return usage.Describe(page, sections()) }
 
 // groupsOf has the groups of options that each command takes.
 var groupsOf = map[string][]string{
-	"run": {forRun, forServers, forSecurity}, "restore": {forRestore, forServers, forSecurity}, "list": nil, "verify": nil, "shared": nil,
+	"save": {forSource, forServers, forSecurity}, "run": {forSource, forRun, forServers, forSecurity},
+	"restore": {forRestore, forServers, forSecurity}, "list": nil, "verify": nil, "shared": nil,
 }
 
 // parse reads a command line. Options may stand anywhere.
@@ -193,13 +195,16 @@ func parse(args []string) (o *options, err error) {
 			words, args = append(words, args[0]), args[1:]
 		}
 	}
+	if len(words) > 2 {
+		return nil, errors.New("too many arguments: put a time with spaces, or a pattern, in quotes")
+	}
 	if len(words) != 2 {
-		return nil, errors.New("a command and a repository are expected: run, list, verify, restore or shared, and a directory or s3://BUCKET/PREFIX")
+		return nil, errors.New("a command and a repository are expected: save, run, list, verify, restore or shared, and a directory or s3://BUCKET/PREFIX")
 	}
 	o.command, o.repository = words[0], words[1]
 	groups, known := groupsOf[o.command]
 	if !known {
-		return nil, fmt.Errorf("unknown command %q: use run, list, verify, restore or shared", o.command)
+		return nil, fmt.Errorf("unknown command %q: use save, run, list, verify, restore or shared", o.command)
 	}
 	for given := range slices.Chunk(o.given, 2) {
 		if !slices.Contains(groups, given[0]) && (o.command != "shared" || given[1] != "--at") {
@@ -210,12 +215,12 @@ func parse(args []string) (o *options, err error) {
 		}
 	}
 	switch r := &o.restore; {
-	case o.command == "run" && o.seeds == nil:
-		return nil, errors.New("run needs --from")
+	case slices.Contains(groups, forSource) && o.seeds == nil:
+		return nil, errors.New(o.command + " needs --from")
 	case o.command == "restore" && (o.seeds == nil) == (r.File == ""):
 		return nil, errors.New("restore needs either --to or --rdb")
-	case r.Replace && (r.Match == "" || r.File != ""):
-		return nil, errors.New("--replace needs --to and --match; --match '*' selects all keys")
+	case r.Replace && (!r.Partial() || r.File != ""):
+		return nil, errors.New("--replace needs --to, and --match, --databases or --slots; --match '*' selects all keys")
 	}
 	return o, nil
 }

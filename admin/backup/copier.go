@@ -1,0 +1,156 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"kvorum/base/slot"
+	"kvorum/data/rdb"
+)
+
+// copier gives the keys of the replayed shards to the output.
+type copier struct {
+	ctx context.Context
+	*Restore
+	Restored
+	out  output
+	step Step
+
+	migrating slot.Set             // slots whose keys are in two shards
+	exported  map[exportedKey]bool // their keys that have been copied
+	strays    int                  // keys of the present shard in slots that it neither owned nor imported
+	libraries map[string]string    // code by name
+}
+
+type exportedKey struct {
+	db  int
+	key string
+}
+
+func (c *copier) copyAll(shards []*replayed) error {
+	var total int64
+	for _, s := range shards {
+		imports := s.Imports.set()
+		c.migrating.AddAll(&imports)
+		for _, keys := range s.keys {
+			total += keys
+		}
+	}
+	c.step = c.Progress("Writing", total, "keys")
+	defer c.step.End()
+	for _, s := range shards {
+		c.strays = 0
+		if err := c.copyShard(s, s.Slots.set(), false); err != nil {
+			return err
+		}
+		if c.strays > 0 && s.origin != "" {
+			c.Say("Warning: %d keys of %s are left out, because other masters served their slots", c.strays, s.origin)
+		}
+	}
+	for _, s := range shards {
+		if s.Imports != nil {
+			if err := c.copyShard(s, s.Imports.set(), true); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// copyShard copies the keys that a shard has in some slots. imports says that another shard owns them, which has been copied.
+func (c *copier) copyShard(s *replayed, slots slot.Set, imports bool) error {
+	f, err := os.Open(s.path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in, now := rdb.NewScanner(f, true), time.Now().UnixMilli()
+	for n := 0; ; n++ {
+		it, err := in.Next()
+		if err != nil || it.Kind == rdb.KindEnd {
+			return err
+		}
+		if it.Kind == rdb.KindFunction && !c.Partial() && !imports {
+			err = c.library(it.Text)
+		}
+		if n%1024 == 0 && err == nil {
+			err, now = c.ctx.Err(), time.Now().UnixMilli()
+		}
+		if err != nil {
+			return err
+		}
+		if it.Kind != rdb.KindKey {
+			continue
+		}
+		value, from, large := it.Value, in.Offset(), it.Large()
+		if err := in.PassLarge(it); err != nil {
+			return err
+		}
+		if !imports {
+			c.step.Add(1)
+		}
+		if !c.selects(it) || !c.takes(it, &slots) {
+			continue
+		}
+		if it.Due >= 0 && it.Due <= now {
+			c.Expired++
+			continue
+		}
+		if large {
+			value = make([]byte, in.Offset()-from)
+			if _, err := f.ReadAt(value, from); err != nil {
+				return err
+			}
+		}
+		switch err := c.out.key(it, value); {
+		case err == nil:
+			c.Keys++
+		case !errors.Is(err, errLeftOut):
+			return err
+		}
+	}
+}
+
+// takes reports whether the point has a key of a shard. The owners of slots are asked first.
+func (c *copier) takes(it *rdb.Item, slots *slot.Set) bool {
+	switch s := slot.Of(it.Key); {
+	case !slots.Has(s):
+		if !c.migrating.Has(s) {
+			c.strays++
+		}
+		return false
+	case c.migrating.Has(s):
+		key := exportedKey{it.DB, string(it.Key)}
+		first := !c.exported[key]
+		c.exported[key] = true
+		return first
+	}
+	return true
+}
+
+// library copies a function library, unless another shard has had one of that name.
+func (c *copier) library(code []byte) error {
+	name := libraryName(code)
+	if first, known := c.libraries[name]; known {
+		if first != string(code) {
+			c.Say("The shards had different versions of the function library %s; that of the first one is restored", name)
+		}
+		return nil
+	}
+	c.libraries[name] = string(code)
+	return c.out.library(code)
+}
+
+// libraryName returns the name in the first line of a library: #!lua name=NAME.
+func libraryName(code []byte) string {
+	line, _, _ := bytes.Cut(code, []byte("\n"))
+	for word := range bytes.FieldsSeq(line) {
+		if option, name, _ := bytes.Cut(word, []byte("=")); is(option, "name") {
+			return string(bytes.Trim(name, `"'`))
+		}
+	}
+	return string(line)
+}
