@@ -1,12 +1,8 @@
 package backup
 
 import (
-	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,14 +10,7 @@ import (
 
 	"kvorum/admin/backup"
 	"kvorum/base/usage"
-	"kvorum/client"
 	"kvorum/programs/cmdline/link"
-)
-
-// The variables with the passwords. There are no options for them, because the process list shows those.
-const (
-	passwordVariable         = "REDISCLI_AUTH"
-	sentinelPasswordVariable = "KVORUM_SENTINEL_AUTH"
 )
 
 var page = usage.Page{
@@ -31,7 +20,7 @@ var page = usage.Page{
 		"Backs up a server, a master that Sentinels monitor, or a cluster, once or continuously, and restores keys into any of them. A continuous backup restores any second. The servers may be kvorum, Redis or Valkey.",
 		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN.",
 		"BACKUP is a repository, a directory of save or of kvorum cluster backup, an RDB file, or an AOF or its directory. It is only read.",
-		"The password of the servers is in the variable " + passwordVariable + ", and that of the Sentinels, if it differs, in " + sentinelPasswordVariable + ".",
+		"ADDRESS is HOST:PORT, a redis:// or rediss:// URI, or a Unix socket. A connection file can supply it.",
 	},
 	Commands: []usage.Command{
 		{Name: "save", Args: "DIRECTORY --from ADDRESS", Help: "take one backup of a deployment, into a new directory"},
@@ -60,11 +49,10 @@ type options struct {
 	assumed string // what --at has left open
 	metrics string
 
-	seeds              []string
-	masterName         string
-	user, sentinelUser string
-	security           link.Security
+	link link.Options
 }
+
+var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
 
 // The titles of the groups of options.
 const (
@@ -115,19 +103,7 @@ func parseDuration(text string) (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
-func addSeeds(o *options, list string) error {
-	for address := range strings.SplitSeq(list, ",") {
-		_, port, err := net.SplitHostPort(address)
-		if err == nil {
-			_, err = link.ParsePort(port)
-		}
-		if err != nil && !strings.HasPrefix(address, "/") || strings.Contains(address, "@") { // the value may contain a password
-			return &usage.BadValue{Problem: "HOST:PORT or the absolute path of a Unix socket is expected"}
-		}
-		o.seeds = append(o.seeds, address)
-	}
-	return nil
-}
+func addSeeds(o *options, list string) error { return o.link.Add(list) }
 
 func sections() []usage.Group[options] {
 	groups := []usage.Group[options]{
@@ -153,12 +129,8 @@ func sections() []usage.Group[options] {
 			flag("--drop-search-indexes", "restore the keys of a backup that has search indexes, without the indexes", func(o *options) *bool { return &o.restore.DropSearchIndexes }),
 			flag("--allow-differences", "restore even if commands may have had another result on the source", func(o *options) *bool { return &o.restore.AllowDifferences }),
 		}},
-		{Title: forServers, Rows: []setting{
-			text("--master-name", "NAME", "with Sentinels that monitor several masters: which one", func(o *options) *string { return &o.masterName }),
-			text("--user", "NAME", "ACL username; the password is in the variable "+passwordVariable, func(o *options) *string { return &o.user }),
-			text("--sentinel-user", "NAME", "the user for Sentinels; the password is in the variable "+sentinelPasswordVariable, func(o *options) *string { return &o.sentinelUser }),
-		}},
-		{Title: forSecurity, Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
+		{Title: forServers, Rows: slices.Concat(linkRows.Login(), linkRows.Master(), linkRows.Sentinels())},
+		{Title: forSecurity, Rows: linkRows.TLS()},
 	}
 	for _, g := range groups {
 		for i, r := range g.Rows {
@@ -184,6 +156,7 @@ var groupsOf = map[string][]string{
 
 // parse reads a command line. Options may stand anywhere.
 func parse(args []string) (o *options, err error) {
+	defer func() { err = link.Redact(err) }()
 	o = &options{}
 	var words []string
 	for len(args) > 0 {
@@ -214,10 +187,15 @@ func parse(args []string) (o *options, err error) {
 			return nil, fmt.Errorf("%s has no effect with --rdb", given[1])
 		}
 	}
+	if slices.Contains(groups, forServers) && o.restore.File == "" {
+		if err := o.link.Resolve(); err != nil {
+			return nil, err
+		}
+	}
 	switch r := &o.restore; {
-	case slices.Contains(groups, forSource) && o.seeds == nil:
+	case slices.Contains(groups, forSource) && o.link.Addresses == nil:
 		return nil, errors.New(o.command + " needs --from")
-	case o.command == "restore" && (o.seeds == nil) == (r.File == ""):
+	case o.command == "restore" && (o.link.Addresses == nil) == (r.File == ""):
 		return nil, errors.New("restore needs either --to or --rdb")
 	case r.Replace && (!r.Partial() || r.File != ""):
 		return nil, errors.New("--replace needs --to, and --match, --databases or --slots; --match '*' selects all keys")
@@ -227,42 +205,8 @@ func parse(args []string) (o *options, err error) {
 
 // deployment returns how to reach the servers.
 func (o *options) deployment() (d backup.Deployment, err error) {
-	var t link.Target
-	if err := o.security.Apply(&t); err != nil {
-		return d, err
-	}
-	if t.TLS != nil {
-		o.followRenewals(t.TLS)
-	}
-	servers := client.Dialer{User: o.user, Password: cmp.Or(os.Getenv(passwordVariable), os.Getenv("VALKEYCLI_AUTH")), Auth: client.AuthOptional, TLS: t.TLS, Name: "kvorum-backup"}
-	sentinels := servers
-	if password := os.Getenv(sentinelPasswordVariable); password != "" {
-		sentinels.User, sentinels.Password = o.sentinelUser, password
-	} else if o.sentinelUser != "" {
-		return d, errors.New("--sentinel-user needs a password in the variable " + sentinelPasswordVariable)
-	}
-	if o.user != "" && servers.Password == "" {
-		return d, errors.New("--user needs a password in the variable " + passwordVariable)
-	}
-	return backup.Deployment{Seeds: o.seeds, MasterName: o.masterName, Servers: servers, Sentinels: sentinels}, nil
-}
-
-// followRenewals has each handshake read the certificate files again, because a backup runs for longer than a certificate is valid.
-// While the files cannot be read, those of the start count.
-func (o *options) followRenewals(config *tls.Config) {
-	first := config.Clone()
-	current := func() *tls.Config {
-		if now, err := o.security.Config(); err == nil {
-			return now
-		}
-		return first
-	}
-	if first.GetClientCertificate != nil {
-		config.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return current().GetClientCertificate(r)
-		}
-	}
-	if first.VerifyConnection != nil {
-		config.VerifyConnection = func(s tls.ConnectionState) error { return current().VerifyConnection(s) }
-	}
+	d = backup.Deployment{Seeds: o.link.Addresses, MasterName: o.link.MasterName}
+	d.Servers, d.Sentinels, err = o.link.Dialers()
+	d.Servers.Name, d.Sentinels.Name = "kvorum-backup", "kvorum-backup"
+	return d, err
 }

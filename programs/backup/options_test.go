@@ -12,7 +12,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"list":                                             "a command and a repository",
 		"list dir --from a:1":                              "--from is no option of list",
 		"run dir --from a:1 --match x":                     "--match is no option of run",
-		"run dir --from redis://me:secret@a:1":             "HOST:PORT",
+		"run dir --from me:secret@a:1":                     "HOST:PORT",
 		"run dir --from a:1 --keep 14":                     "from 1m to 3650d",
 		"run dir --from a:1 --keep 0d":                     "from 1m to 3650d",
 		"restore dir":                                      "either --to or --rdb",

@@ -48,15 +48,11 @@ func (p *program) run(args []string) int {
 		p.print("redis-cli " + command.RedisVersion + " (kvorum " + p.version + ")\n")
 		return 0
 	}
-	if p.uri && !p.noWarn {
+	if p.link.Login && !p.noWarn {
 		fmt.Fprintln(p.errOut, "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
-	p.environment()
-	if p.askPass {
-		if p.target.Password, err = edit.Password(p.in, "Please input password: ", os.Stdout); err != nil {
-			return p.fail(fmt.Errorf("the password cannot be read: %w", err))
-		}
-		p.target.Login = true
+	if err := p.aim(); err != nil {
+		return p.fail(err)
 	}
 	switch {
 	case p.mode != nil:
@@ -67,6 +63,21 @@ func (p *program) run(args []string) int {
 		return p.interact()
 	}
 	return p.once(words)
+}
+
+// aim sets the server and the credentials.
+func (p *program) aim() error {
+	if err := p.link.Resolve(); err != nil {
+		return err
+	}
+	if p.askPass {
+		password, err := edit.Password(p.in, "Please input password: ", os.Stdout)
+		if err != nil {
+			return fmt.Errorf("the password cannot be read: %w", err)
+		}
+		p.link.SetPassword(password)
+	}
+	return p.link.Aim(&p.target)
 }
 
 // print writes text to standard output. An error shows up when the output is flushed.

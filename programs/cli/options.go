@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -17,9 +15,8 @@ import (
 
 // options are the command line of the program.
 type options struct {
-	security  link.Security
+	link      link.Options
 	target    link.Target
-	uri       bool // the password came with -u or -a, where other users of the machine can see it
 	askPass   bool
 	noWarn    bool
 	proto2    bool
@@ -51,7 +48,7 @@ type row = usage.Setting[options]
 
 // newOptions returns the options of a program whose output goes to a terminal or not.
 func newOptions(terminal bool) *options {
-	o := &options{target: link.Default(), repeat: 1, pushes: terminal, patience: pipePatience, top: 10}
+	o := &options{repeat: 1, pushes: terminal, patience: pipePatience, top: 10}
 	o.style = reply.Style{Format: reply.Raw, ElemDelim: "\n", Delim: "\n"}
 	if terminal {
 		o.style.Format = reply.Standard
@@ -85,10 +82,9 @@ func (o *options) parse(args []string) (command []string, err error) {
 		o.show = "--help" // without a value, -h asks for help
 		return nil, nil
 	case err != nil:
-		return nil, err
-	}
-	if err := o.security.Apply(&o.target); err != nil {
-		return nil, err
+		return nil, link.Redact(err)
+	case o.script == "" && len(command) > 0 && link.IsURI(command[0]):
+		return nil, link.ErrStrayURI
 	}
 	return command, o.check()
 }
@@ -96,7 +92,7 @@ func (o *options) parse(args []string) (command []string, err error) {
 // check finds options that exclude each other.
 func (o *options) check() error {
 	switch {
-	case o.target.Socket != "" && o.cluster:
+	case o.link.First().Socket != "" && o.cluster:
 		return errors.New("Options -c and -s are mutually exclusive.")
 	case o.proto2 && o.proto3:
 		return errors.New("Options -2 and -3 are mutually exclusive.")
@@ -110,13 +106,6 @@ func (o *options) check() error {
 		o.target.Proto, o.target.ProtoTry = 3, !o.proto3
 	}
 	return nil
-}
-
-// environment adds what the environment says, as far as the command line does not say it.
-func (o *options) environment() {
-	if password := cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH")); password != "" && !o.target.Login {
-		o.target.Password, o.target.Login = password, true
-	}
 }
 
 // unquote reads an argument in the form of package quote: at most one word, in quotes or not.

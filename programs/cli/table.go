@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"kvorum/base/usage"
@@ -29,7 +30,7 @@ var page = usage.Page{
 // sections are all options.
 var sections = []usage.Group[options]{
 	{Title: "Server", Rows: serverRows},
-	{Title: "Encryption", Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
+	{Title: "Encryption", Rows: linkRows.TLS()},
 	{Title: "Commands", Rows: commandRows},
 	{Title: "Output", Rows: outputRows},
 	{Title: "Keys", Rows: keyRows},
@@ -39,27 +40,16 @@ var sections = []usage.Group[options]{
 	{Title: "Other", Rows: otherRows},
 }
 
-var serverRows = append(link.ServerOptions(func(o *options) *link.Target { return &o.target }), []row{
-	{Option: usage.Option{Names: []string{"-u"}, Value: "URI", Help: "redis://USER:PASSWORD@HOST:PORT/DB"},
-		Set: func(o *options, v string) error {
-			err := o.target.ParseURI(v)
-			o.uri = o.uri || o.target.Login
-			return err
-		}},
-	{Option: usage.Option{Names: []string{"-a", "--pass"}, Value: "PASSWORD", Help: "password; safer in the variable REDISCLI_AUTH", Common: true},
-		Set: func(o *options, v string) error {
-			o.target.Password, o.target.Login, o.uri = v, true, true
-			return nil
-		}},
-	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
-		Set: func(o *options, v string) error { o.target.User = v; return nil }},
+var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
+
+var serverRows = slices.Concat(linkRows.Server(), linkRows.Login(), linkRows.Master(), linkRows.Sentinels(), []row{
 	{Option: usage.Option{Names: []string{"--askpass"}, Help: "ask for the password"}, Set: usage.Flag(func(o *options) { o.askPass = true })},
 	{Option: usage.Option{Names: []string{"--no-auth-warning"}, Help: "do not warn of a password on the command line"},
 		Set: usage.Flag(func(o *options) { o.noWarn = true })},
 	{Option: usage.Option{Names: []string{"-n"}, Value: "DB", Help: "database number (0)", Common: true},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
-			o.target.DB = int(n)
+			o.link.DB = int(n)
 			return err
 		}},
 	{Option: usage.Option{Names: []string{"--name"}, Value: "NAME", Help: "name of the connection in CLIENT LIST"},
@@ -72,7 +62,7 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 	{Option: usage.Option{Names: []string{"-3"}, Help: "use the RESP3 protocol"}, Set: usage.Flag(func(o *options) { o.proto3 = true })},
 	{Option: usage.Option{Names: []string{"-4"}, Help: "use IPv4 only"}, Set: usage.Flag(func(o *options) { o.target.Network = "tcp4" })},
 	{Option: usage.Option{Names: []string{"-6"}, Help: "use IPv6 only"}, Set: usage.Flag(func(o *options) { o.target.Network = "tcp6" })},
-}...)
+})
 
 var commandRows = []row{
 	{Option: usage.Option{Names: []string{"-r"}, Value: "COUNT", Help: "send the command COUNT times; -1 means forever", Common: true},

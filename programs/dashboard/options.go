@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"kvorum/admin/reach"
-	"kvorum/admin/survey"
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/process"
@@ -20,19 +20,16 @@ import (
 const (
 	defaultListen  = "127.0.0.1:6619"
 	defaultConnect = "127.0.0.1:6379"
-
-	passwordVariable         = "REDISCLI_AUTH"
-	sentinelPasswordVariable = "KVORUM_SENTINEL_AUTH"
 )
 
 // commandLine has the options as they are given.
 type commandLine struct {
 	Options
-	user, password                 string
-	sentinelUser, sentinelPassword string
-	security                       link.Security
-	logFile                        string
+	link    link.Options
+	logFile string
 }
+
+var linkRows = link.Rows[commandLine](func(c *commandLine) *link.Options { return &c.link })
 
 func optionGroups() []usage.Group[commandLine] {
 	text := func(name, value, help string, common bool, field func(*commandLine) *string) usage.Setting[commandLine] {
@@ -43,14 +40,11 @@ func optionGroups() []usage.Group[commandLine] {
 	}
 	return []usage.Group[commandLine]{
 		{Title: "The deployment", Rows: []usage.Setting[commandLine]{
-			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any of its servers, Sentinels or proxies (" + defaultConnect + ")", Common: true}, Set: addSeeds},
+			{Option: usage.Option{Names: []string{"--connect"}, Value: "HOST:PORT,...", Help: "any of its servers, Sentinels or proxies, also as URIs (" + defaultConnect + ")", Common: true}, Set: addSeeds},
 			text("--name", "NAME", "name of the deployment, shown in the header and the browser tab", true, func(c *commandLine) *string { return &c.Survey.Name }),
 			text("--backup-metrics", "HOST:PORT", "the --metrics address of kvorum backup run, whose newest recovery point is shown", false, func(c *commandLine) *string { return &c.Survey.Backup }),
-			text("--user", "NAME", "the user that collects the metrics of the overview", true, func(c *commandLine) *string { return &c.user }),
-			text("-a --pass", "PASSWORD", "its password; safer in the variable "+passwordVariable, true, func(c *commandLine) *string { return &c.password }),
-			text("--sentinel-user", "NAME", "the user for Sentinels, if it differs", false, func(c *commandLine) *string { return &c.sentinelUser }),
-			text("--sentinel-pass", "PASSWORD", "its password; safer in the variable "+sentinelPasswordVariable, false, func(c *commandLine) *string { return &c.sentinelPassword }),
 		}},
+		{Title: "The user that collects the metrics of the overview", Rows: slices.Concat(linkRows.Login(), linkRows.Sentinels())},
 		{Title: "The web server", Rows: []usage.Setting[commandLine]{
 			text("--listen", "HOST:PORT", "listen address ("+defaultListen+"); any address but loopback requires --url", true, func(c *commandLine) *string { return &c.Listen }),
 			text("--url", "URL", "public https://HOST/PATH of the dashboard; every user must then log in", true, func(c *commandLine) *string { return &c.URL }),
@@ -59,21 +53,12 @@ func optionGroups() []usage.Group[commandLine] {
 			text("--backup-dir", "DIR", "directory for backups; without it, backups are disabled", false, func(c *commandLine) *string { return &c.BackupDir }),
 			text("--log", "FILE", "audit log of logins and changes (default: standard output)", false, func(c *commandLine) *string { return &c.logFile }),
 		}},
-		{Title: "TLS connections to servers", Rows: link.SecurityOptions(func(c *commandLine) *link.Security { return &c.security })},
+		{Title: "TLS connections to servers", Rows: linkRows.TLS()},
 		{Title: "About the program", Rows: usage.About[commandLine]()},
 	}
 }
 
-func addSeeds(c *commandLine, list string) error {
-	for word := range strings.SplitSeq(list, ",") {
-		address := reach.Join(reach.Split(word))
-		if address == "" {
-			return &usage.BadValue{Problem: fmt.Sprintf("%q is not HOST:PORT", word)}
-		}
-		c.Survey.Seeds = append(c.Survey.Seeds, address)
-	}
-	return nil
-}
+func addSeeds(c *commandLine, list string) error { return c.link.Add(list) }
 
 // Page returns the description of the program.
 func Page() *usage.Page {
@@ -91,9 +76,9 @@ func Page() *usage.Page {
 	}, optionGroups())
 }
 
-// parse reads a command line and the variables with passwords.
+// parse reads a command line.
 func parse(args []string) (*commandLine, error) {
-	c := &commandLine{Options: Options{Listen: defaultListen}, password: os.Getenv(passwordVariable), sentinelPassword: os.Getenv(sentinelPasswordVariable)}
+	c := &commandLine{Options: Options{Listen: defaultListen}}
 	rest, err := usage.Take(c, optionGroups(), args)
 	switch {
 	case err != nil:
@@ -102,27 +87,25 @@ func parse(args []string) (*commandLine, error) {
 		return nil, fmt.Errorf("what is %q? An address stands behind --connect", rest[0])
 	case c.Survey.Backup != "" && reach.Join(reach.Split(c.Survey.Backup)) == "":
 		return nil, errors.New("--backup-metrics needs HOST:PORT")
-	case c.user != "" && c.password == "":
-		return nil, errors.New("--user needs a password: --pass, or the variable " + passwordVariable)
-	case c.sentinelUser != "" && c.sentinelPassword == "":
-		return nil, errors.New("--sentinel-user needs a password: --sentinel-pass, or the variable " + sentinelPasswordVariable)
-	case !c.security.On && c.security != link.Security{}:
-		return nil, errors.New("the options for encrypted connections to servers need --tls")
 	}
-	own := client.Dialer{User: c.user, Password: c.password}
-	if c.security.On {
-		if own.TLS, err = c.security.Config(); err != nil {
-			return nil, err
-		}
+	if err := c.link.Resolve(); err != nil {
+		return nil, err
 	}
+	c.Survey.Seeds = c.link.Addresses
 	if c.Survey.Seeds == nil {
 		c.Survey.Seeds = []string{defaultConnect}
 	}
-	c.Survey = survey.Options{Name: c.Survey.Name, Seeds: c.Survey.Seeds, Backup: c.Survey.Backup, Login: own, SentinelLogin: own}
-	if c.sentinelPassword != "" {
-		c.Survey.SentinelLogin = client.Dialer{User: c.sentinelUser, Password: c.sentinelPassword, Auth: client.AuthAlways, TLS: own.TLS}
+	for _, seed := range c.Survey.Seeds {
+		if reach.Join(reach.Split(seed)) == "" {
+			return nil, fmt.Errorf("%q is not HOST:PORT", seed)
+		}
 	}
-	return c, nil
+	c.Survey.Login, c.Survey.SentinelLogin, err = c.link.Dialers()
+	c.Survey.Login.Auth, c.Survey.SentinelLogin.Auth = client.AuthIfSet, client.AuthIfSet
+	if c.link.SentinelPassword != "" {
+		c.Survey.SentinelLogin.Auth = client.AuthAlways
+	}
+	return c, cmp.Or(err, c.link.CheckTLS())
 }
 
 // Main is the program kvorum dashboard. It returns the exit status.
@@ -139,7 +122,7 @@ func Main(args []string, version string, out, errOut io.Writer) int {
 		err = c.serve(out)
 	}
 	if err != nil {
-		fmt.Fprintf(errOut, "kvorum dashboard: %v\n", err)
+		fmt.Fprintf(errOut, "kvorum dashboard: %v\n", link.Redact(err))
 		return 1
 	}
 	return 0

@@ -35,7 +35,7 @@ type program struct {
 // Main is the program redis-benchmark: args are the words after the program's name, version is that
 // of kvorum. It returns the exit status.
 func Main(args []string, version string) int {
-	o := &options{target: link.Default(), conns: 50, requests: 100000, size: 3, depth: 1, decimals: 3, rounds: 5,
+	o := &options{conns: 50, requests: 100000, size: 3, depth: 1, decimals: 3, rounds: 5,
 		replicas: "no", functions: 10, callKeys: 1, seed: uint64(time.Now().UnixNano())}
 	p := &program{options: o, in: os.Stdin, out: bufio.NewWriter(os.Stdout), errOut: os.Stderr}
 	err := p.run(args, version)
@@ -43,7 +43,7 @@ func Main(args []string, version string) int {
 		err = flushErr
 	}
 	if err != nil {
-		fmt.Fprintln(p.errOut, err)
+		fmt.Fprintln(p.errOut, link.Redact(err))
 		return 1
 	}
 	return 0
@@ -69,7 +69,7 @@ func (p *program) run(args []string, version string) error {
 	if err := p.check(words); err != nil {
 		return err
 	}
-	if err := p.security.Apply(&p.target); err != nil {
+	if err := p.aim(); err != nil {
 		return err
 	}
 	if p.last {
@@ -98,6 +98,36 @@ func (p *program) run(args []string, version string) error {
 	return p.measure(words)
 }
 
+// aim sets the server, and the one to compare with, which has the settings of the first unless its URI has others.
+func (p *program) aim() (err error) {
+	p.target.LoginTry = !p.link.Login // redis-benchmark does not read REDISCLI_AUTH, so the variable may be meant for another server
+	if err := p.link.Resolve(); err != nil {
+		return err
+	}
+	if err := p.link.Aim(&p.target); err != nil || p.compared == "" {
+		return err
+	}
+	other, local := p.target, link.Default()
+	other.Host, other.Port, other.Socket = local.Host, local.Port, ""
+	switch {
+	case strings.HasPrefix(p.compared, "/"):
+		other.Socket = p.compared
+	case link.IsURI(p.compared):
+		other.Encrypted, other.TLS = false, nil
+		err = other.ParseURI(p.compared)
+	default:
+		err = other.ParseURI("redis://" + p.compared)
+	}
+	if err != nil {
+		return fmt.Errorf("--compare: %w", err)
+	}
+	if other.Encrypted {
+		other.TLS, err = p.link.Certs.Config()
+	}
+	p.other = &other
+	return err
+}
+
 // check finds options that exclude each other.
 func (p *program) check(words []string) error {
 	if len(words) > 0 && p.tests != nil {
@@ -108,7 +138,9 @@ func (p *program) check(words []string) error {
 		return errors.New("-x needs a command")
 	case len(words) > 0 && p.mix != nil, p.tests != nil && p.mix != nil:
 		return errors.New("--mix names its tests itself: leave -t and the command out")
-	case p.other != nil && p.cluster:
+	case len(words) > 0 && link.IsURI(words[0]):
+		return link.ErrStrayURI
+	case p.compared != "" && p.cluster:
 		return errors.New("--compare and --cluster exclude each other")
 	case p.rate > 0 && (p.depth > 1 || p.renew):
 		return errors.New("--rate decides when requests are sent: leave -P and -k out")

@@ -14,7 +14,7 @@ import (
 
 // options are the command line of the program.
 type options struct {
-	security link.Security
+	link     link.Options
 	target   link.Target
 	conns    int64
 	requests int64
@@ -41,7 +41,8 @@ type options struct {
 	warmUp   time.Duration
 	skew     float64
 	mix      []share
-	other    *link.Target // the server to compare with
+	compared string       // the address after --compare
+	other    *link.Target // that server
 	rounds   int64
 
 	replicas  string // who is read from in a cluster: one of readChoices
@@ -103,22 +104,18 @@ var page = usage.Page{
 var sections = []usage.Group[options]{
 	{Title: "Server", Rows: serverRows},
 	{Title: "Load", Rows: loadRows},
-	{Title: "Encryption", Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
+	{Title: "Encryption", Rows: linkRows.TLS()},
 	{Title: "Output", Rows: outputRows},
 	{Rows: []row{link.NoMultipath[options](), link.Unsupported[options]("this benchmark has no fuzzer", "--fuzz", "--fuzz-mode", "--fuzz-loglevel")}},
 }
 
-var serverRows = append(link.ServerOptions(func(o *options) *link.Target { return &o.target }), []row{
-	{Option: usage.Option{Names: []string{"-u"}, Value: "URI", Help: "redis://USER:PASSWORD@HOST:PORT/DB"},
-		Set: func(o *options, v string) error { return o.target.ParseURI(v) }},
-	{Option: usage.Option{Names: []string{"-a"}, Value: "PASSWORD", Help: "password"},
-		Set: func(o *options, v string) error { o.target.Password, o.target.Login = v, true; return nil }},
-	{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
-		Set: func(o *options, v string) error { o.target.User = v; return nil }},
+var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
+
+var serverRows = slices.Concat(linkRows.Server(), linkRows.Login(), linkRows.Master(), linkRows.Sentinels(), []row{
 	{Option: usage.Option{Names: []string{"--dbnum"}, Value: "DB", Help: "database number (0)"},
 		Set: func(o *options, v string) error {
 			n, err := usage.Number(v)
-			o.target.DB = int(n)
+			o.link.DB = int(n)
 			return err
 		}},
 	{Option: usage.Option{Names: []string{"--cluster"}, Help: "use all masters of a cluster; {tag} in a command becomes a hash tag"},
@@ -134,19 +131,10 @@ var serverRows = append(link.ServerOptions(func(o *options) *link.Target { retur
 	{Option: usage.Option{Names: []string{"-3"}, Help: "use the RESP3 protocol"}, Set: usage.Flag(func(o *options) { o.target.Proto = 3 })},
 	{Option: usage.Option{Names: []string{"--enable-tracking"}, Help: "send CLIENT TRACKING on first"}, Set: usage.Flag(func(o *options) { o.tracking = true })},
 	{Option: usage.Option{Names: []string{"--compare"}, Value: "HOST:PORT", Help: "measure a second server in turn, and print how many times as fast the first one is", Common: true},
-		Set: func(o *options, v string) error {
-			t := link.Default()
-			if strings.HasPrefix(v, "/") {
-				t.Socket = v
-			} else if err := t.ParseURI("redis://" + v); err != nil {
-				return &usage.BadValue{Problem: err.Error()}
-			}
-			o.other = &t
-			return nil
-		}},
+		Set: func(o *options, v string) error { o.compared = v; return nil }},
 	{Option: usage.Option{Names: []string{"--rounds"}, Value: "N", Help: "turns that each server gets with --compare (5)"},
 		Set: whole(func(o *options) *int64 { return &o.rounds }, 1, 1000)},
-}...)
+})
 
 var loadRows = []row{
 	{Option: usage.Option{Names: []string{"-t"}, Value: "TESTS", Help: "only these tests, such as set,get,lrange_100", Common: true},

@@ -168,9 +168,7 @@ func (p *program) cumulative(r *drive.Result) {
 // compare measures a job on both servers in turn and prints how many times as fast the first one is.
 // The ratio is the median of the rounds, so that a disturbance of one round does not count.
 func (p *program) compare(j *job) error {
-	second := *p.other
-	second.User, second.Password, second.Login, second.DB, second.Proto, second.TLS = p.target.User, p.target.Password, p.target.Login, p.target.DB, p.target.Proto, p.target.TLS
-	sides := [2][]link.Shard{p.servers, {{Target: second}}}
+	sides := [2][]link.Shard{p.servers, {{Target: *p.other}}}
 	if err := j.prepare(slices.Concat(sides[:]...)); err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func Page() *usage.Page {
 		Name: "kvorum cluster", Summary: "create, check, repair and reshard clusters",
 		Usage: []string{"COMMAND [ARGUMENT]... [OPTION]..."},
 		About: []string{
-			"Manages kvorum, Redis and Valkey clusters. NODE is the address of any healthy node: HOST:PORT.",
+			"Manages kvorum, Redis and Valkey clusters. NODE is the address of any healthy node: HOST:PORT, or a redis:// or rediss:// URI. A connection file can supply it.",
 			"Commands, options and output are those of redis-cli --cluster. Each option may also be written as redis-cli has it: --cluster-replicas is the same as --replicas. " +
 				"Options may stand anywhere.",
 		},

@@ -12,8 +12,10 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/client"
 	"kvorum/process"
 	"kvorum/programs/cmdline/edit"
+	"kvorum/programs/cmdline/link"
 )
 
 // Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
@@ -26,7 +28,7 @@ func Main(args []string, in io.Reader, out, errOut io.Writer) int {
 	op, o, err := prepare(args, newConsole(in, out, errOut))
 	switch {
 	case err != nil:
-		fmt.Fprintln(errOut, err)
+		fmt.Fprintln(errOut, link.Redact(err))
 		return 1
 	case op == nil:
 		fmt.Fprintln(out, helpText())
@@ -64,7 +66,7 @@ func prepare(args []string, console admin.Console) (admin.Operation, *options, e
 		if err != nil {
 			return nil, nil, err
 		}
-		o.setPassword(password)
+		o.Dialer.Password, o.Dialer.Auth = password, client.AuthAlways
 	}
 	if name == "" {
 		return nil, nil, errors.New(helpText())

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"kvorum/admin"
-	"kvorum/client"
+	"kvorum/base/usage"
 	"kvorum/programs/cmdline/link"
 )
 
@@ -18,7 +18,7 @@ import (
 type options struct {
 	admin.Options
 	askPassword bool
-	security    link.Security
+	link        link.Options
 	from        string // of reshard and of import
 	fromTLS     bool   // the server that is imported wants TLS, too
 
@@ -31,10 +31,7 @@ type options struct {
 	source    admin.Import
 }
 
-// setPassword sets the password of the nodes. Even an empty one is sent.
-func (o *options) setPassword(password string) {
-	o.Dialer.Password, o.Dialer.Auth = password, client.AuthAlways
-}
+var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
 
 // option is an option and what it does.
 type option struct {
@@ -72,8 +69,8 @@ type optionSection struct {
 // optionSections have the names of redis-cli, of valkey-cli and of redis-trib.
 func optionSections() []optionSection {
 	return []optionSection{
-		{"For every command", commonRows},
-		{"Encryption", securityRows()},
+		{"For every command", append(linkOptions(linkRows.Login()), commonRows...)},
+		{"Encryption", linkOptions(linkRows.TLS())},
 		{"For create", []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.create.Replicas })}},
 		{"For check and fix", checkRows},
 		{"For call", []option{
@@ -91,12 +88,7 @@ func optionSections() []optionSection {
 }
 
 var commonRows = []option{
-	{names: "a pass password", value: "PASSWORD", help: "password of the nodes; safer in the variable REDISCLI_AUTH", set: func(o *options, v string) error {
-		o.setPassword(v)
-		return nil
-	}},
 	flagOption("askpass", "ask for the password", func(o *options) *bool { return &o.askPassword }),
-	textOption("user", "NAME", "ACL username", func(o *options) *string { return &o.Dialer.User }),
 	textOption("name", "NAME", "name of the connections in CLIENT LIST", func(o *options) *string { return &o.Dialer.Name }),
 	flagOption("yes", "answer questions with yes", func(o *options) *bool { return &o.Yes }),
 	flagOption("dry-run", "show what would be done, and change nothing", func(o *options) *bool { return &o.DryRun }),
@@ -107,10 +99,14 @@ var commonRows = []option{
 	flagOption("no-auth-warning", "accepted, without effect: there is no such warning", func(*options) *bool { return new(bool) }),
 }
 
-// securityRows returns the options for encrypted connections that all tools have.
-func securityRows() (rows []option) {
-	for _, o := range link.SecurityOptions(func(o *options) *link.Security { return &o.security }) {
-		rows = append(rows, option{names: strings.TrimPrefix(o.Names[0], "--"), value: o.Value, help: o.Help, file: o.File, set: o.Set})
+// linkOptions converts the connection options that all tools have.
+func linkOptions(settings []usage.Setting[options]) (rows []option) {
+	for _, s := range settings {
+		var names []string
+		for _, name := range s.Names {
+			names = append(names, strings.TrimLeft(name, "-"))
+		}
+		rows = append(rows, option{names: strings.Join(names, " "), value: s.Value, help: s.Help, file: s.File, set: s.Set})
 	}
 	return rows
 }
@@ -290,23 +286,6 @@ func parse(args []string) (command string, words []string, o *options, err error
 	if o.AtomicOnly && o.KeyByKey {
 		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")
 	}
-	if auth := cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH")); auth != "" && !o.Dialer.Authenticates() {
-		o.setPassword(auth)
-	}
-	return command, words, o, o.loadTLS()
-}
-
-// loadTLS reads the certificates for the connections that use TLS.
-func (o *options) loadTLS() error {
-	if !o.security.On && !o.fromTLS {
-		return nil
-	}
-	config, err := o.security.Config()
-	if o.security.On {
-		o.Dialer.TLS = config
-	}
-	if o.fromTLS {
-		o.source.Dialer.TLS = config
-	}
-	return err
+	words, err = o.connect(command, words)
+	return command, words, o, err
 }

@@ -15,6 +15,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/usage"
 	"kvorum/base/vfs"
+	"kvorum/programs/cmdline/link"
 	rules "kvorum/rules/shared"
 )
 
@@ -43,7 +44,7 @@ func Main(args []string, version string, in io.Reader, out, errOut io.Writer) in
 	if _, canForce := errors.AsType[*admin.RefusedError](err); canForce {
 		fmt.Fprintf(errOut, "kvorum shared: refused: %v. --force overrides this check.\n", err)
 	} else if err != nil {
-		fmt.Fprintf(errOut, "kvorum shared: %v\n", err)
+		fmt.Fprintf(errOut, "kvorum shared: %v\n", link.Redact(err))
 	}
 	if err != nil {
 		return 1
@@ -56,7 +57,7 @@ func (r *run) open() (*admin.Deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.Open(context.Background(), r.address, access)
+	return admin.Open(context.Background(), r.link.Reachable(), access)
 }
 
 func (r *run) set() error {

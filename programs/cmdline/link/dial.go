@@ -90,7 +90,10 @@ func (t *Target) Dial() (*client.Conn, error) {
 
 func (t *Target) login(c *client.Conn) error {
 	if t.Login {
-		if err := check(c, "AUTH", client.Login(t.User, t.Password)); err != nil {
+		err := check(c, "AUTH", client.Login(t.User, t.Password))
+		reply, refused := errors.AsType[*client.ReplyError](err)
+		needless := refused && t.LoginTry && client.NeedsNoPassword(reply.Text)
+		if err != nil && !needless {
 			return err
 		}
 	}

@@ -1,6 +1,8 @@
-// Package link connects command-line tools with servers: it logs in, and finds the masters of a
-// cluster.
+// Package link connects command-line tools with servers. It has the connection options, the URIs and the connection file of all
+// tools, authenticates, and finds the masters of a cluster.
 //
+//	Rows, Add ─► Options ─► Resolve ─► Dialers, Addresses   for tools that talk to a deployment
+//	                           └─────► Aim ─► Target        for tools that talk to one server
 //	Target ─► Dial ─► client.Conn
 //	   └────► Masters ─► one Target per master
 //

@@ -3,7 +3,6 @@ package link
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"strconv"
@@ -20,6 +19,7 @@ type Target struct {
 	User     string
 	Password string
 	Login    bool // send AUTH
+	LoginTry bool // a server without a password may refuse AUTH
 	DB       int
 	Proto    int    // 3 sends HELLO 3; 0 and 2 keep RESP2
 	ProtoTry bool   // an old server may refuse HELLO
@@ -41,6 +41,9 @@ func (t *Target) Address() string {
 	return net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
 }
 
+// ErrStrayURI is for a URI that stands where a command is expected. A server would quote it, with its password.
+var ErrStrayURI = errors.New("A URI needs the option -u")
+
 // Errors of ParseURI and ParsePort.
 var (
 	ErrScheme = errors.New("Invalid URI scheme")
@@ -57,9 +60,9 @@ func ParsePort(text string) (int, error) {
 }
 
 // ParseURI reads redis://[USER:PASSWORD@]HOST[:PORT][/DB] into t. Parts that are not there leave t
-// as it was. valkey:// means the same; rediss:// and valkeys:// set t.Encrypted. Errors: ErrScheme, ErrPort.
+// as it was. valkey:// means the same; rediss:// and valkeys:// set t.Encrypted. Errors quote no part of the URI.
 func (t *Target) ParseURI(uri string) error {
-	scheme, rest, ok := strings.Cut(uri, "://")
+	scheme, rest, ok := strings.Cut(strings.TrimSpace(uri), "://")
 	switch {
 	case !ok:
 		return ErrScheme
@@ -76,6 +79,9 @@ func (t *Target) ParseURI(uri string) error {
 		}
 		t.User, t.Password, t.Login = decode(user), decode(password), true
 	}
+	if strings.ContainsAny(rest, "?#") {
+		return errors.New("Parameters in a URI are not supported")
+	}
 	authority, db, _ := strings.Cut(rest, "/")
 	if authority != "" {
 		if err := t.parseAuthority(authority); err != nil {
@@ -85,7 +91,7 @@ func (t *Target) ParseURI(uri string) error {
 	if db != "" {
 		n, err := strconv.Atoi(db)
 		if err != nil {
-			return fmt.Errorf("Invalid database number '%s' in the URI", db)
+			return errors.New("Invalid database number in the URI")
 		}
 		t.DB = n
 	}

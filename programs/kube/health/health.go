@@ -16,7 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"slices"
 	"strings"
 
 	"kvorum/base/nodeinfo"
@@ -26,10 +26,9 @@ import (
 )
 
 // options are the command line.
-type options struct {
-	target   link.Target
-	security link.Security
-}
+type options struct{ link link.Options }
+
+var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
 
 var page = usage.Page{
 	Name: "kvorum health", Summary: "liveness and readiness check",
@@ -47,16 +46,12 @@ var page = usage.Page{
 }
 
 func sections() []usage.Group[options] {
-	rows := append(link.ServerOptions(func(o *options) *link.Target { return &o.target }),
-		usage.Setting[options]{Option: usage.Option{Names: []string{"-a", "--pass"}, Value: "PASSWORD", Help: "password; safer in the variable REDISCLI_AUTH", Common: true},
-			Set: func(o *options, v string) error { o.target.Password = v; return nil }},
-		usage.Setting[options]{Option: usage.Option{Names: []string{"--user"}, Value: "NAME", Help: "ACL username"},
-			Set: func(o *options, v string) error { o.target.User = v; return nil }},
+	rows := append(slices.Concat(linkRows.Server(), linkRows.Login()),
 		usage.Setting[options]{Option: usage.Option{Names: []string{"--help"}, Help: "print this help"},
 			Set: func(*options, string) error { return usage.Shown("--help") }})
 	return []usage.Group[options]{
 		{Title: "Options", Rows: rows},
-		{Title: "Encryption", Rows: link.SecurityOptions(func(o *options) *link.Security { return &o.security })},
+		{Title: "Encryption", Rows: linkRows.TLS()},
 	}
 }
 
@@ -71,7 +66,7 @@ func Main(args []string, out io.Writer) int {
 		return 0
 	}
 	if err != nil {
-		fmt.Fprintf(out, "kvorum health: %v\n", err)
+		fmt.Fprintf(out, "kvorum health: %v\n", link.Redact(err))
 		return 1
 	}
 	check := note.ready
@@ -95,15 +90,22 @@ func parse(args []string) (question string, n Note, err error) {
 		question = rest[0]
 		rest, err = usage.Take(o, sections(), rest[1:])
 	}
-	if err == nil && len(rest) > 0 {
+	explicit := o.link.Password
+	switch {
+	case err != nil:
+	case len(rest) == 0:
+		err = o.link.Resolve()
+	case link.IsURI(rest[0]):
+		err = link.ErrStrayURI
+	default:
 		err = fmt.Errorf("unknown check %q: use live or ready", rest[0])
 	}
 	if err != nil {
 		return "", n, err
 	}
-	n = Note{Host: "127.0.0.1", Access: Access{Port: 6379, Password: cmp.Or(os.Getenv("REDISCLI_AUTH"), os.Getenv("VALKEYCLI_AUTH"))}}
-	t := &o.target
-	if t.Host == "" && t.Port == 0 && t.Socket == "" {
+	t := o.link.First() // never another one of the file's addresses: it would hide that this server is down
+	n = Note{Host: cmp.Or(t.Host, link.Default().Host), Access: Access{Port: t.Port, Password: o.link.Password}}
+	if o.link.Addresses == nil {
 		if err := readNote(&n); err != nil {
 			return "", n, fmt.Errorf("the file that %s names cannot be read: %w", NoteVariable, err)
 		}
@@ -111,20 +113,15 @@ func parse(args []string) (question string, n Note, err error) {
 			n.TLS.Insecure = true // the server is that of this container, whoever has signed its certificate
 		}
 	}
-	if t.Host != "" {
-		n.Host = t.Host
-	}
-	if t.Port != 0 {
-		n.Port = t.Port
-	}
 	if t.Socket != "" {
 		n.Host, n.Port = t.Socket, 0
 	}
-	if t.Password != "" {
-		n.Password = t.Password
+	if explicit != "" || o.link.User != "" {
+		n.Password = cmp.Or(o.link.Password, n.Password)
 	}
-	if n.User = t.User; o.security.On {
-		n.TLS = &o.security.Tool
+	n.User = o.link.User
+	if o.link.TLS {
+		n.TLS = &o.link.Certs
 	}
 	return question, n, nil
 }
