@@ -290,3 +290,13 @@ func TestPathsThatTheMastersVersionReadsDifferentlyAreUncertain(t *testing.T) {
 		}
 	}
 }
+
+func TestMastersPathThatDoesNotParseIsUncertain(t *testing.T) {
+	t.Parallel()
+	m := newScripted(t)
+	c := servertest.Start(t, "replicaof 127.0.0.1 "+m.port()).Dial()
+	m.resync(payloadWith(byRedis8))
+	awaitInfo(t, c, "master_link_status", "up")
+	m.conn.Write(streamOf(`JSON.SET k $ {"ids":[5,6]}`, "JSON.DEL k $[?(length(@)>1)]"))
+	awaitInfo(t, c, "uncertain_writes", "1")
+}

@@ -188,6 +188,7 @@ func (x *call) find(path []byte) (matches []jsonpath.Match, ok bool) {
 // evaluate is find for the path that was compiled last. Only a command that writes gets the paths of the matches.
 func (x *call) evaluate() (matches []jsonpath.Match, ok bool) {
 	if x.pathErr != nil {
+		x.misread = x.Sess.Replays()
 		return nil, x.fail("-" + x.pathErr.Error())
 	}
 	matches, err := x.finder.Find(&x.path, x.doc.Value(), x.Spec.Flags&command.Write != 0)

@@ -208,7 +208,7 @@ func (x *call) selectFor(u *update, path []byte, legacy bool) (matches []jsonpat
 	if !ok {
 		return nil, false
 	}
-	x.order, x.results = x.order[:0], x.results[:0]
+	x.order, x.results = slices.Grow(x.order[:0], len(matches)), slices.Grow(x.results[:0], len(matches))
 	for i, m := range matches {
 		x.step()
 		x.results = append(x.results, result{})

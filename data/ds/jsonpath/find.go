@@ -195,10 +195,18 @@ func (f *Finder) selected(v jsondoc.Value) {
 	case f.inFilter > 0:
 		f.operands = append(f.operands, v)
 	case f.withPaths:
-		f.matches = append(f.matches, Match{v, f.keepTrail()})
+		f.matches = append(withRoom(f.matches, 1), Match{v, f.keepTrail()})
 	default:
-		f.matches = append(f.matches, Match{Value: v})
+		f.matches = append(withRoom(f.matches, 1), Match{Value: v})
 	}
+}
+
+// withRoom doubles a slice that has no room for n more elements. append would add a quarter, and so allocate five times the final size.
+func withRoom[E any](s []E, n int) []E {
+	if len(s)+n <= cap(s) {
+		return s
+	}
+	return append(make([]E, 0, 2*(len(s)+n)), s...)
 }
 
 // keepTrail returns a copy of the trail. Matches below the same member share the copy of its name.
@@ -211,6 +219,6 @@ func (f *Finder) keepTrail() []jsondoc.Step {
 		}
 	}
 	from := len(f.steps)
-	f.steps = append(f.steps, f.trail...)
+	f.steps = append(withRoom(f.steps, len(f.trail)), f.trail...)
 	return f.steps[from:len(f.steps):len(f.steps)]
 }
