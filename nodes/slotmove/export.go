@@ -24,12 +24,14 @@ const (
 	outBytes   = 64 << 10               // commands that are sent at once
 	restMost   = 5 * time.Millisecond   // longest rest between two pieces of keys
 	walksRetry = 100 * time.Millisecond // pause before another attempt to begin a snapshot while too many are under way
+	walksMost  = time.Minute            // after which the move fails
 )
 
 var (
 	errFlushed = errors.New(rules.ReasonFlushed)
 	errLost    = errors.New(rules.ReasonTargetLost)
 	errMixed   = errors.New("A script has used keys of several slots in one command")
+	errWalks   = errors.New("Timed out waiting for other snapshots of this node to end")
 	errLag     = errors.New("The target lags by more than client-output-buffer-limit replica allows")
 )
 
@@ -242,7 +244,7 @@ func (x *outbound) copy(slots *slot.Set, from int) (next int, err error) {
 func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, err error) {
 	e := x.m.Engine
 	form := &rdb.Form{Version: rdb.VersionMax, NowMs: x.m.Clock.NowMs(), OlderStreams: e.Settings().DumpForm.OlderStreams}
-	for {
+	for deadline := time.After(walksMost); ; {
 		e.Exclusive(func() {
 			if snap, err = e.BeginSnapshotOf(set, form); err != nil {
 				return
@@ -262,6 +264,8 @@ func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, er
 		select {
 		case <-x.ctx.Done():
 			return nil, 0, context.Cause(x.ctx)
+		case <-deadline:
+			return nil, 0, errWalks
 		case <-time.After(walksRetry):
 		}
 	}

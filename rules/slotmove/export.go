@@ -97,6 +97,7 @@ func (m *Machine) Begin(name, self bus.ID, o Order) {
 	m.add(j)
 	m.exports[m.links] = j.exported
 	m.log(logx.LevelNotice, "Slot migration %s of slots %s to node %s started", j.Name, Text(j.Slots), j.Target)
+	j.Waiting = "Waiting for earlier migrations of this node" // each of which has its deadlines
 	m.startQueued()
 }
 
@@ -105,7 +106,7 @@ func (m *Machine) startQueued() {
 	for _, j := range slices.Backward(m.jobs) {
 		if x := j.exported; x != nil && x.stage == queued && !j.State.Ended() && m.running < runningMost {
 			m.running++
-			x.stage = connecting
+			x.stage, x.Waiting = connecting, ""
 			m.do(x.link, Dial{x.link, x.Target})
 		}
 	}
