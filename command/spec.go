@@ -253,7 +253,7 @@ type Spec struct {
 	FromServers     bool       // only a master's stream and a log may have it: for clients the command does not exist
 	Channels        ChannelUse // channels that the command publishes or subscribes to
 	InScripts       bool       // scripts may call it, as in newer servers, although COMMAND INFO reports the NoScript of Redis 7.2
-	// LoadingSince8 tells that Redis 7.2 lacks the row's flag Loading. COMMAND INFO omits it, and the handler replies
+	// LoadingSince8 tells that Redis 7.2 lacks the row's flag Loading. COMMAND INFO omits it, and the command gets
 	// LOADING unless Settings.AsRedis8 is set.
 	LoadingSince8 bool
 	AllDBs        bool // the command changes every database, so a user needs them all

@@ -23,8 +23,6 @@ type World interface {
 	AddWorkingMemory(need, draft int)
 	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.
 	CountUncertain() int64
-	// Loading reports whether the dataset is being loaded.
-	Loading() bool
 	// SlowFunction returns the function that runs for long, nil if none does.
 	SlowFunction() *SlowFunction
 	// AllowInScripts lets scripts use all commands, for tests, or no longer. Exclusive.

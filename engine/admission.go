@@ -96,6 +96,9 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 	if spec.Mode == command.Transaction && s.Txn != nil {
 		some, every = some|s.Txn.Flags, every&^s.Txn.Lacks
 	}
+	if spec.LoadingSince8 && !ad.settings.AsRedis8 {
+		every &^= command.Loading
+	}
 	ping, message := spec.Name == "ping", some&command.Relays != 0
 	clusterReplica := ad.route.View != nil && ad.route.View.Replica
 

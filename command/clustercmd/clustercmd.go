@@ -25,9 +25,6 @@ func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Han
 		case stray:
 			c.W.OK()
 			return
-		case c.Spec.LoadingSince8 && !c.AsRedis8 && c.World.Loading():
-			c.Err(errLoading)
-			return
 		}
 		if !c.InCluster() && c.Sess.Flags&flag == 0 {
 			c.Err(command.ErrNoCluster)
@@ -36,8 +33,6 @@ func inClusterOr(flag command.SessionFlags, handler command.Handler) command.Han
 		handler(c)
 	}
 }
-
-const errLoading = "-LOADING Redis is loading the dataset in memory"
 
 const errStrayFlush = "-ERR The server that wrote this AOF deleted all keys here, and they are loaded again"
 
