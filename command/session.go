@@ -187,7 +187,8 @@ type Unfinished struct {
 	Ticks int64    // duration of the handler, in ticks of the engine's clock
 	Ahead int      // bytes of the reply that were sent before its end was written
 
-	Refused bool // the command was never executed: Waiter.Refused
+	Refused     bool // the command was never executed: Waiter.Refused
+	ShowsNoData bool // and its error does not depend on the data, so it waits for no commit
 
 	BriefTask bool // Spec.BriefTask; for EXEC, whether this is true of all commands that have left the rest to a Task
 

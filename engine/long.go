@@ -3,6 +3,7 @@ package engine
 import (
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -252,7 +253,7 @@ func (o *offLoop) run(to *resp.Writer) {
 	} else {
 		if text := o.lockPinned(write); text != "" {
 			to.Err(text)
-			o.sess.Unfinished.Refused = true
+			o.sess.Unfinished.Refused, o.sess.Unfinished.ShowsNoData = true, !revealsKeys(text)
 			o.e.putOffWorker(w)
 			return
 		}
@@ -398,6 +399,11 @@ func (o *offLoop) readmit() string {
 		return errAbandoned // a shutdown does not wait for the end of an election
 	}
 	return text
+}
+
+// revealsKeys reports whether an error of readmit shows that keys are absent.
+func revealsKeys(refusal string) bool {
+	return strings.HasPrefix(refusal, "-ASK") || strings.HasPrefix(refusal, "-TRYAGAIN")
 }
 
 // observe has what changes in a slice, whose locks are taken, told as the command's

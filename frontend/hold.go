@@ -140,9 +140,9 @@ const heldLong = 16 << 10
 
 // hold holds the replies that a batch of requests has appended to the loop's output, beginning at
 // byte from, if a write of the batch relies on something that is not in the log yet, or the batch shows something that is not safe yet.
-// before is the worker's mark before the batch, and consumed its size. It reports whether the replies are held. On the
-// client's loop.
-func (cl *Client) hold(from, consumed int, before engine.LogMark) bool {
+// before is the worker's mark before the batch, and executed says that it has completed a request. It reports whether the replies are
+// held. On the client's loop.
+func (cl *Client) hold(from int, executed bool, before engine.LogMark) bool {
 	f := cl.state.f
 	l, state := cl.state.loop, cl.state
 	number := cl.unanswered()
@@ -151,7 +151,7 @@ func (cl *Client) hold(from, consumed int, before engine.LogMark) bool {
 	}
 	if len(l.Out) == from {
 		cl.noteUnanswered(number)
-		if consumed > 0 && cl.Flags&command.Blocked == 0 { // otherwise the reply is still to come
+		if executed && cl.Flags&command.Blocked == 0 { // otherwise the reply is still to come
 			cl.noteMuted()
 		}
 		return false

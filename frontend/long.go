@@ -98,6 +98,9 @@ func (h handler) carry(l *netloop.Loop, cl *Client) {
 func (h handler) finish(l *netloop.Loop, cl *Client, pieces [][]byte, tookNs int64) {
 	cl.Task, cl.Abandon = nil, nil
 	wrote := wroteLast(cl.Session)
+	if u := cl.Unfinished; u != nil && u.ShowsNoData {
+		cl.Ran, cl.ReadKeys = 0, nil
+	}
 	if cl.guest != nil {
 		cl.recoverLate(pieces)
 	}

@@ -72,7 +72,10 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 		state.throttlePublish()
 	}
 	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()
-	held = held || (mayHold && cl.hold(from, consumed, logged))
+	if mayHold && !held {
+		onlyBegun := cl.Task != nil && cl.Commands == commands+1
+		held = cl.hold(from, consumed > 0 && !onlyBegun, logged)
+	}
 	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
 			return whole, 0

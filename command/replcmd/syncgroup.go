@@ -6,6 +6,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/resp"
+	"kvorum/rules/quorum"
 	"kvorum/rules/repl"
 )
 
@@ -96,9 +97,12 @@ func memberRequest(c *command.Ctx) bool {
 		offset, ok := c.Int(2)
 		if history := string(c.Args[4]); ok {
 			s.Task = waiting(func(w *resp.Writer) {
-				if g.IsSafe(history, offset) {
+				switch safe, busy := g.IsSafe(history, offset); {
+				case safe:
 					w.Int(1)
-				} else {
+				case busy:
+					w.Int(quorum.StillExecuting)
+				default:
 					w.Int(0)
 				}
 			})

@@ -17,12 +17,17 @@ func (t *gate) reportExecution() {
 		case <-t.pieceBegun:
 		}
 		for piece := t.piece.Load(); t.outlastsInterval(piece); {
-			t.lock()
-			t.tracker.Executing(t.g.Clock.MonoNs())
-			t.gateMu.Unlock()
+			t.noteExecution()
 			t.g.Repl.ReportExecuting()
 		}
 	}
+}
+
+// noteExecution tells the tracker of a replica that a slow command is why its clients wait.
+func (t *gate) noteExecution() {
+	t.lock()
+	defer t.gateMu.Unlock()
+	t.tracker.Executing(t.g.Clock.MonoNs())
 }
 
 // outlastsInterval waits until the next report is due, and reports whether a piece is still being executed.

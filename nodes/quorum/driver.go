@@ -197,6 +197,7 @@ func (w world) Sight() rules.View {
 	v := rules.View{
 		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Place: w.Place(),
 		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable, Resyncs: p.Resyncs,
+		Executing: w.piece.Load() != 0,
 	}
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })

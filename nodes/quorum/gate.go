@@ -269,16 +269,21 @@ func (t *gate) await(most time.Duration, leased bool) bool {
 
 // AwaitShown implements command.GroupHost.
 func (t *gate) AwaitShown() bool {
-	return (t.counts.Load() || !t.gated.Load()) && t.await(t.g.settings.Load().timeout, true)
+	return (t.counts.Load() || !t.gated.Load()) && t.awaitUnlessOverdue(true)
 }
 
 // AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
 // suspends. Not to be called by a command.
 func (t *gate) AwaitSafe() bool {
 	t.g.Engine.Exclusive(func() {})
+	return t.awaitUnlessOverdue(false)
+}
+
+// awaitUnlessOverdue is await for as long as a held reply would wait.
+func (t *gate) awaitUnlessOverdue(leased bool) bool {
 	for generation := t.safety.Generation(); generation == t.safety.Generation(); {
-		if t.await(t.g.settings.Load().timeout, false) {
-			return true
+		if t.await(t.g.settings.Load().timeout, leased) {
+			return generation == t.safety.Generation()
 		}
 		select {
 		case <-t.g.Stop:
@@ -301,13 +306,14 @@ func (t *gate) Open(epoch uint64, reason string) {
 }
 
 // IsSafe implements command.GroupHost.
-func (t *gate) IsSafe(history string, offset int64) bool {
+func (t *gate) IsSafe(history string, offset int64) (safe, busy bool) {
 	generation := t.safety.Generation()
 	if t.g.Repl.History() != history || t.g.Engine.Feed.Offset() < offset {
-		return false
+		return false, false
 	}
 	t.lock()
 	known := t.tracker.HasCommitted(offset)
 	t.gateMu.Unlock()
-	return (known || t.await(askTimeout/2, false)) && generation == t.safety.Generation()
+	patience := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
+	return (known || t.await(patience, false)) && generation == t.safety.Generation(), t.isBusy()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/resp"
+	rules "kvorum/rules/quorum"
 )
 
 const (
@@ -99,6 +100,9 @@ func (t *gate) askMaster() {
 			t.publish()
 			t.gateMu.Unlock()
 			continue
+		}
+		if err == nil && reply.Int == rules.StillExecuting {
+			t.noteExecution()
 		}
 		select {
 		case <-t.g.Stop:

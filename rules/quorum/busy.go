@@ -10,7 +10,7 @@ import (
 // which execution was known to be the cause of the wait. This only postpones errors: it commits nothing, and grants no lease.
 
 // StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
-// version ignores it, as it does any offset that is no news.
+// version ignores it, as it does any offset that is no news. It is also the answer to REPLCONF SAFE while a commit waits for such a member.
 const StillExecuting = -1
 
 // stallsMax is how many stalls of a master can delay one acknowledgement: before the bytes are queued, before they are sent, and before
@@ -35,7 +35,7 @@ func (t *CommitTracker) MemberExecuting(now int64, member string, epoch uint64) 
 	}
 }
 
-// Executing tells a replica that it is still executing a piece of the stream, so that it cannot ask its master.
+// Executing tells a replica that it is still executing a piece of the stream, or that its master waits for a member that is.
 func (t *CommitTracker) Executing(now int64) { t.busy.at = now }
 
 // Stalled says that the server's own commands have kept it from talking to the members from began until now.

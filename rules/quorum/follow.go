@@ -50,6 +50,11 @@ type debt struct {
 	since        int64
 }
 
+// stagnates reports whether the server has acknowledged nothing of a debt, and no slow command is the cause.
+func (d debt) stagnates(v *View) bool {
+	return v.Acknowledged == d.acknowledged && v.Acknowledged < d.end && !v.Executing
+}
+
 // search is a request to a member for the master.
 type search struct {
 	call Call
@@ -325,8 +330,8 @@ func (m *Machine) mistrusts(a *Message) bool {
 func (m *Machine) accept(end int64, direct bool) {
 	f, d, term := &m.following, &m.data, m.state.Term
 	f.heir, f.volunteers = f.heir && m.cfg.Cluster, false
-	if acked := m.view.Acknowledged; !f.joined || acked >= f.debt.end || acked != f.debt.acknowledged {
-		f.debt = debt{end, acked, m.now}
+	if !f.joined || !f.debt.stagnates(&m.view) {
+		f.debt = debt{end, m.view.Acknowledged, m.now}
 	}
 	if direct && (d.catchUp < 0 || d.accepted != term) {
 		d.catchUp = end // all that this server has ever confirmed is in the stream up to there (Q8)

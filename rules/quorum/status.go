@@ -113,7 +113,7 @@ func (m *Machine) hindrance() string {
 		return v.Hindrance
 	case v.Acknowledged < m.state.Term.Start:
 		return "it has not caught up with the master yet"
-	case v.Acknowledged == f.debt.acknowledged && v.Acknowledged < f.debt.end && m.now-f.debt.since > stallMs:
+	case f.debt.stagnates(v) && m.now-f.debt.since > stallMs:
 		return "its replication is stalled"
 	}
 	return ""

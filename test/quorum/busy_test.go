@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"kvorum/internal/wait"
@@ -9,8 +10,11 @@ import (
 
 func TestBusyMembersCauseNoErrors(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 2, "--enable-debug-command", "yes", "--busy-reply-threshold", "10")
-	m, replica := g[0], g[1]
+	g := startGroup(t, 3, "--min-sync-replicas", "2", "--enable-debug-command", "yes", "--busy-reply-threshold", "10")
+	m, replica, idle := g[0], g[1], g[2]
+	target := startMember(t, nil, "127.0.0.1", false)
+	m.want("SET moved 1", "OK")
+	idle.want("CONFIG SET min-sync-timeout 1500", "OK")
 	popper := m.send("BLPOP list 0")
 	m.awaitBlocked("1")
 	m.want("CONFIG SET min-sync-timeout 1500", "OK")
@@ -19,11 +23,42 @@ func TestBusyMembersCauseNoErrors(t *testing.T) {
 	script := replica.send("EVAL_RO repeat(type)(1)until(false) 0")
 	replica.await("PING", "-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
 	writer := m.send("RPUSH list a")
-	m.awaitUncommittedFor(2500)
+	idle.awaitCalls("rpush", "1")
+	reader, mover := idle.send("LLEN list"), m.send(migrateTo(target, "moved"))
+	m.awaitUncommittedFor(4000)
+	if got := m.info()["sync_promise"]; got != "holds" {
+		t.Errorf("sync_promise is %q: %s", got, m.info()["sync_promise_reason"])
+	}
 	replica.want("SCRIPT KILL", "OK")
 	script.want("-ERR")
 	writer.want("1")
 	popper.want("list a")
+	reader.want("0")
+	mover.want("OK")
+}
+
+// A long write that waits for its turn through a planned failover has not been executed, and its error must say so.
+func TestFailoverRefusesWaitingLongWrites(t *testing.T) {
+	t.Parallel()
+	m := startGroup(t, 2)[0]
+	m.send("JSON.SET numbers $ [" + strings.Repeat("0,", 20_000) + "0]").want("OK")
+	var writers []conn
+	for range 30 {
+		writers = append(writers, m.send("JSON.NUMINCRBY numbers $[*] 1"))
+	}
+	m.want("FAILOVER", "OK")
+
+	executed := 0
+	for _, w := range writers {
+		reply, err := w.Reply()
+		m.must(err)
+		if reply[0] == '$' {
+			executed++
+		} else if !strings.HasPrefix(string(reply), "-READONLY") {
+			t.Fatalf("a writer got %q", reply)
+		}
+	}
+	m.await("JSON.GET numbers $[0]", "["+strconv.Itoa(executed)+"]")
 }
 
 // awaitUncommittedFor waits until the oldest uncommitted write has an age.
