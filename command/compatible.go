@@ -1,6 +1,10 @@
 package command
 
-import "fmt"
+import (
+	"fmt"
+
+	"kvorum/base/capability"
+)
 
 // ErrNewer returns the error of a command or an option that the server of compatible-with does not have. came, a
 // version of server, and compatible are versions as in Settings.CompatibleWith.
@@ -10,12 +14,16 @@ func ErrNewer(name, server string, came, compatible int) string {
 		name, server, came/hundred, came%hundred, compatible/hundred, compatible%hundred)
 }
 
-// RefusesNewer replies an error and returns true if compatible-with forbids an option that came with a version of Redis.
-// A master and an AOF may use all options.
-func (c *Ctx) RefusesNewer(option string, came int) bool {
-	if c.CompatibleWith == 0 || came <= c.CompatibleWith || c.Sess.Replays() {
+// Forbids reports whether compatible-with forbids what needs a capability. A master and an AOF may use everything.
+func (c *Ctx) Forbids(need capability.Capability) bool {
+	return !capability.CompatibleWith(c.CompatibleWith).Has(need) && !c.Sess.Replays()
+}
+
+// RefusesNewer replies an error and returns true if compatible-with forbids an option.
+func (c *Ctx) RefusesNewer(option string, need capability.Capability) bool {
+	if !c.Forbids(need) {
 		return false
 	}
-	c.Err(ErrNewer(option, "Redis", came, c.CompatibleWith))
+	c.Err(ErrNewer(option, "Redis", need.InRedisSince(), c.CompatibleWith))
 	return true
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"kvorum/acl"
+	"kvorum/base/capability"
+	"kvorum/base/nodeinfo"
 	"kvorum/data/keyspace"
 	"kvorum/pubsub"
 	"kvorum/resp"
@@ -173,12 +175,17 @@ type ReplicaInfo struct {
 // KeepsMoves reports whether the replica takes over which slots are moving: CLUSTER SETSLOT in the stream.
 func (r *ReplicaInfo) KeepsMoves() bool { return r.Valkey >= 8 }
 
-// IsValkey9 reports whether the replica is Valkey 9 or later, which reads RDB files of its own form. Programs that only want
-// a file name a version, too, but do not follow the history behind the file. Observers name one for the sake of Valkey masters.
-func (r *ReplicaInfo) IsValkey9() bool { return r.Valkey >= 9 && r.IsValkey() }
-
-// IsValkey is IsValkey9 for any version that names itself.
-func (r *ReplicaInfo) IsValkey() bool { return r.Valkey > 0 && r.PSYNC2 && !r.Kvorum && !r.Observer }
+// Peer returns the replica's software as far as the handshake tells it: Redis and Valkey 7 do not name themselves. Tools name a version
+// of Valkey, too, for the sake of Valkey masters, but they are observers or do not follow the history after the file.
+func (r *ReplicaInfo) Peer() capability.Peer {
+	switch {
+	case r.Kvorum:
+		return capability.Peer{Product: nodeinfo.Kvorum}
+	case r.Valkey > 0 && r.PSYNC2 && !r.Observer:
+		return capability.Peer{Product: nodeinfo.Valkey, Release: 100 * r.Valkey}
+	}
+	return capability.Peer{}
+}
 
 // Unfinished describes a command whose handler has left the rest to a Task.
 type Unfinished struct {

@@ -3,6 +3,7 @@ package command
 import (
 	"strings"
 
+	"kvorum/base/capability"
 	"kvorum/config"
 	"kvorum/data/object/hash"
 	"kvorum/data/object/list"
@@ -60,9 +61,6 @@ const (
 	VersionValkey9 = 900
 )
 
-// versionNewerStreams is the first version of Redis that reads rdb.VersionStreams.
-const versionNewerStreams = 808
-
 // Read takes the values of all directives over. What no directive says stays as it is.
 func (s *Settings) Read(v *config.View) {
 	limit := func(name string) int { return int(v.Int(name)) }
@@ -81,7 +79,7 @@ func (s *Settings) Read(v *config.View) {
 	s.DumpForm.Version, s.DumpForm.Compress = v.RDBVersion(), v.Bool("rdbcompression")
 	s.CompatibleWith, s.ImportMode = v.CompatibleWith(), v.Bool("import-mode")
 	s.AsRedis8, s.AsValkey9 = v.AnnouncedVersion() >= versionRedis8, v.AnnouncedVersion() >= VersionValkey9
-	s.DumpForm.OlderStreams = s.CompatibleWith != 0 && s.CompatibleWith < versionNewerStreams
+	s.DumpForm.OlderStreams = !capability.CompatibleWith(s.CompatibleWith).Has(capability.StreamState)
 	s.LazyExpire, s.LazyRemove = v.Bool("lazyfree-lazy-expire"), v.Bool("lazyfree-lazy-server-del")
 
 	p := &s.Packing

@@ -1,6 +1,9 @@
 package command
 
-import "kvorum/resp"
+import (
+	"kvorum/base/capability"
+	"kvorum/resp"
+)
 
 // World is the engine as handlers see it. It lets a long command that goes on without locks look at the
 // data again, slice by slice.
@@ -14,9 +17,8 @@ type World interface {
 	SlowScript() (refusal string)
 	// Dialect returns where the JSON commands come from that the server replays.
 	Dialect() Dialect
-	// FeedsValkey is called for each JSON write, and reports whether a replica or the master is Valkey. If not, the write is remembered as one that
-	// Valkey must not get by a partial resync.
-	FeedsValkey() bool
+	// MayFeed declares that a write may need a capability, and reports whether the replicas and the master have it: see feed.Feed.MayUse.
+	MayFeed(capability.Capability) bool
 	// HasRoomForCopy reports whether a temporary copy of so many bytes fits the bound of working memory, or below maxmemory.
 	HasRoomForCopy(bytes int) bool
 	// AddWorkingMemory changes by so many bytes what running commands have declared with Ctx.ExpectMemory and Ctx.Draft.

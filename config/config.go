@@ -3,7 +3,9 @@ package config
 import (
 	"slices"
 	"strconv"
-	"strings"
+
+	"kvorum/base/capability"
+	"kvorum/base/nodeinfo"
 )
 
 // Options are what a Config asks of its surroundings. Every field may be nil
@@ -137,22 +139,15 @@ func (v *View) CompatibleWith() int { return int(v.EnumBits("compatible-with")) 
 
 // AnnouncedVersion returns announce-version in the form of CompatibleWith: 702 is 7.2.4.
 func (v *View) AnnouncedVersion() int {
-	first, rest, _ := strings.Cut(v.String("announce-version"), ".")
-	second, _, _ := strings.Cut(rest, ".")
-	major, _ := strconv.Atoi(first) // checkVersion has seen both numbers
-	minor, _ := strconv.Atoi(second)
-	return 100*major + min(minor, 99)
+	return capability.Parse(nodeinfo.Redis, v.String("announce-version")).Release
 }
 
 // RDBVersion returns the version of the RDB format in which files and payloads are written: rdb-version, or the newest one
 // that the server of compatible-with can read.
 func (v *View) RDBVersion() int {
 	version := int(v.Int("rdb-version"))
-	switch v.CompatibleWith() {
-	case 700:
-		return min(version, 10)
-	case 702:
-		return min(version, 11)
+	if release := v.CompatibleWith(); release != 0 {
+		return min(version, capability.CompatibleWith(release).RDBVersion())
 	}
 	return version
 }

@@ -142,9 +142,10 @@ type Engine struct {
 	Users     *acl.Users
 	// Tracking is the clients that cache.
 	Tracking        *tracking.Registry
-	dialect         dialect
-	*upkeep.Shared  // memory in use, expiry
-	*tally.Register // what all workers have counted
+	dialect         atomic.Uint32 // see SetDialect
+	uncertain       atomic.Int64  // see CountUncertain
+	*upkeep.Shared                // memory in use, expiry
+	*tally.Register               // what all workers have counted
 
 	clock    clock.Clock
 	hooks    Hooks

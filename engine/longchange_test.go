@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/capability"
 	"kvorum/data/ds/jsondoc"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
@@ -190,7 +191,7 @@ func TestLongJSONWriteIsFedAsItsDocumentIfValkeyConnectsMeanwhile(t *testing.T) 
 	b, told := changeBed(t)
 	finish := b.beginAfter(func() { b.fillKind("json", "k") }, `JSON.MERGE k $[*] {"m":1}`)
 	told.lines = nil
-	if !b.e.BeginValkeyLink() {
+	if b.e.Feed.Restrict(capability.RedisJSON) == 0 {
 		t.Error("Valkey may continue its stream")
 	}
 	finish()

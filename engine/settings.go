@@ -3,6 +3,7 @@ package engine
 import (
 	"math"
 
+	"kvorum/base/capability"
 	"kvorum/command"
 	"kvorum/config"
 	"kvorum/data/load"
@@ -108,3 +109,18 @@ func (e *Engine) SetLongFrom(n int) {
 	s.LongFrom = n
 	e.Apply(s)
 }
+
+// MayFeed implements command.World.
+func (e *Engine) MayFeed(c capability.Capability) bool { return e.Feed.MayUse(c) }
+
+// Dialect implements command.World.
+func (e *Engine) Dialect() command.Dialect { return command.Dialect(e.dialect.Load()) }
+
+// SetDialect says where the commands come from that are replayed from now on.
+func (e *Engine) SetDialect(d command.Dialect) { e.dialect.Store(uint32(d)) }
+
+// CountUncertain implements command.World.
+func (e *Engine) CountUncertain() int64 { return e.uncertain.Add(1) }
+
+// Uncertain returns the number of calls of CountUncertain.
+func (e *Engine) Uncertain() int64 { return e.uncertain.Load() }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kvorum/base/capability"
 	"kvorum/internal/invariants"
 	"kvorum/resp"
 )
@@ -60,6 +61,9 @@ type Feed struct {
 	win        window
 	own        own
 	selectBuf  []byte // room to encode a SELECT in
+
+	_     [64]byte // writers read needs without mu
+	needs [capability.Count]need
 }
 
 // New returns a disabled feed whose stream begins at offset and whose window
@@ -130,6 +134,9 @@ func (f *Feed) Reset(offset int64) {
 	f.mu.Lock()
 	f.lastDB = noDB
 	f.win.reset(offset)
+	for c := range f.needs {
+		f.needs[c].upTo = 0
+	}
 	f.unlock()
 }
 

@@ -275,7 +275,7 @@ func (c *clustering) adopt(filled *slot.Set, fit func(m *cluster.Machine)) {
 	var stale, inherited slot.Set
 	_ = c.Change(func(m *cluster.Machine) error {
 		inherited = takeInherited(m.View(), filled)
-		stale = takeLeftovers(m.View(), filled, c.s.files.Dumps().MadeBy.Load())
+		stale = takeLeftovers(m.View(), filled, c.s.files.Dumps().MadeBy())
 		fit(m)
 		return nil
 	}, false) // the function returns no error

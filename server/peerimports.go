@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 
+	"kvorum/base/capability"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster"
 	"kvorum/rules/slotmove"
@@ -10,17 +11,14 @@ import (
 
 // What is left of an atomic slot migration to Redis or Valkey when this server takes the place of its target.
 
-// atomicMigrationsSince is the first version that has atomic slot migrations, in the form of Dumps.MadeBy: Redis 8.4, and so Valkey 9.
-const atomicMigrationsSince = 804
-
 // takeLeftovers takes from filled, and returns, the slots whose keys an unfinished atomic migration may have left in the files of a master.
 // They are stale copies, and kvorum cluster fix would move them to the owner, even those that were deleted there. The AOF of Redis does not
 // say which slots were being imported. So this follows the server that has written the snapshot: at its start it deletes the keys of all
 // slots that another node serves and that it does not import key by key.
 //
 // COMPAT: peer-imports: with other files the keys stay, and their slots count as importing, as in Redis 7.2.
-func takeLeftovers(v *cluster.View, filled *slot.Set, madeBy int64) (stale slot.Set) {
-	if v.Replica || madeBy < atomicMigrationsSince {
+func takeLeftovers(v *cluster.View, filled *slot.Set, madeBy capability.Peer) (stale slot.Set) {
+	if v.Replica || !madeBy.Has(capability.AtomicMigration) {
 		return stale
 	}
 	for s := filled.Next(0); s < slot.Count; s = filled.Next(s + 1) {

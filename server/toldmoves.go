@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"sync"
 
+	"kvorum/base/capability"
 	"kvorum/rules/cluster"
 )
 
@@ -100,15 +101,13 @@ func (s *Server) synchronized(full bool) {
 	}
 }
 
-// newerWritesSince is the first version of Redis, in the form of Dumps.MadeBy, that propagates commands which 7.0 lacks.
-const newerWritesSince = 704
-
 // warnOfNewerMaster logs, after a full resync, that compatible-with has no power over what the master writes: its stream goes to the
 // replicas of this server and to the AOF byte for byte, because offsets count these bytes.
 func (s *Server) warnOfNewerMaster() {
-	if version := s.files.Dumps().MadeBy.Load(); version >= newerWritesSince && s.eng.Settings().CompatibleWith != 0 {
-		s.log.Warningf("compatible-with does not apply to the writes of the master, which runs version %d.%d: they reach this server's "+
+	master := s.files.Dumps().MadeBy()
+	if (master.Has(capability.RedisFormats) || master.Has(capability.ValkeyFormats)) && s.eng.Settings().CompatibleWith != 0 {
+		s.log.Warningf("compatible-with does not apply to the writes of the master, which runs version %s: they reach this server's "+
 			"replicas and its AOF unchanged, and an older server skips those that it does not know. Before a rollback from the AOF, "+
-			"run BGREWRITEAOF.", version/100, version%100)
+			"run BGREWRITEAOF.", master.Version())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/replica"
@@ -115,7 +116,7 @@ func (r *runner) skipReplica(ctx context.Context, address, why string) {
 
 // checkVersion refuses a server whose stream has relative TTLs, which a replay would count from the time of the restore.
 func (l *link) checkVersion() error {
-	if !l.info.RedisVersion.AtLeast(7, 0) && l.info.Product != nodeinfo.Kvorum {
+	if !capability.Of(l.info).Has(capability.AbsoluteTTLs) {
 		return fmt.Errorf("it runs Redis %s, and a backup needs 7.0 or later", l.info.RedisVersion)
 	}
 	return nil

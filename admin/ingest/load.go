@@ -8,6 +8,7 @@ import (
 
 	"kvorum/admin/hidden"
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/data/rdb"
 )
 
@@ -82,7 +83,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 			return err
 		}
 	}
-	if err := it.Lacks(); err != nil && p.ownerOf(it.Key).kvorum { // another server may have the type
+	if err := it.Lacks(); err != nil && p.ownerOf(it.Key).peer.Product == nodeinfo.Kvorum { // another server may have the type
 		p.left++
 		if p.leftFor == nil {
 			p.leftFor = fmt.Errorf("%q: %w", n, err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"kvorum/admin/wire"
+	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
 	"kvorum/data/rdb"
 	"kvorum/resp"
@@ -32,11 +33,9 @@ type batch struct {
 // its methods.
 type sink struct {
 	to         *reader
-	kvorum     bool             // the master is a kvorum server, which reads payloads of all servers
-	valkey     bool             // the master is a server of Valkey 9 or later
-	byCommands bool             // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
-	release    nodeinfo.Version // the Redis version that the server announces
-	bulkMax    int              // the server's proto-max-bulk-len; 0 if it does not tell
+	peer       capability.Peer
+	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
+	bulkMax    int  // the server's proto-max-bulk-len; 0 if it does not tell
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent; nil for a Writer
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done
@@ -66,7 +65,7 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 		to.Close()
 		return nil, err
 	}
-	k := &sink{to: to, release: info.RedisVersion, kvorum: info.Product == nodeinfo.Kvorum, valkey: info.Is(nodeinfo.Valkey, 9, 0), journal: j,
+	k := &sink{to: to, peer: capability.Of(info), journal: j,
 		next: &batch{}, queue: make(chan *batch, batchQueue), free: make(chan *batch, batchQueue+2)}
 	if v, _ := to.Do("CONFIG", "GET", "proto-max-bulk-len"); len(v.Elems) == 2 { // CONFIG may be renamed or forbidden
 		k.bulkMax, _ = strconv.Atoi(string(v.Elems[1].Str))
@@ -162,7 +161,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	}
 	if k.byCommands {
 		// Commands cannot make pending entries whose messages are deleted, or the times of consumers, and those for the counters need Redis 7.0.
-		stream, err := k.recoder.Stream(value, k.rdbVersion(), k.kvorum || k.release.AtLeast(8, 8))
+		stream, err := k.recoder.Stream(value, k.peer.RDBVersion(), k.peer.Has(capability.StreamState))
 		if err != nil {
 			return wire.Failf("The value of the key %q cannot be read: %w", n.key, err)
 		}
@@ -170,8 +169,8 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 			return k.rebuild(n.key, value, due)
 		}
 		value = stream
-	} else if !k.kvorum {
-		value = k.recoder.For(k.valkey, value)
+	} else if k.peer.Product != nodeinfo.Kvorum { // kvorum reads the payloads of all servers
+		value = k.recoder.For(k.peer.Has(capability.ValkeyFormats), value)
 	}
 	if len(value) > cmp.Or(k.bulkMax, resp.DefaultMaxBulk) {
 		value = k.recoder.Compressed(value)
@@ -202,17 +201,6 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 		k.next.created = append(k.next.created, n.hash())
 	}
 	return k.add(n.key, b)
-}
-
-// rdbVersion returns the newest version of payloads that the server reads, among those that can be written.
-func (k *sink) rdbVersion() int {
-	switch {
-	case k.release.AtLeast(7, 2):
-		return rdb.VersionMax
-	case k.release.AtLeast(7, 0):
-		return rdb.VersionDefault
-	}
-	return rdb.VersionMin
 }
 
 // rebuild does what restore does, by commands that make the value anew.

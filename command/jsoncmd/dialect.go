@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"kvorum/base/capability"
 	"kvorum/command"
 	"kvorum/data/ds/jsondoc"
 	"kvorum/data/ds/jsonpath"
@@ -24,7 +25,7 @@ func (x *call) chooseDialect() {
 	x.dialect, x.strict, x.varies, x.unsure = command.DialectOwn, false, false, false
 	switch {
 	case x.Spec.Flags&command.Write == 0:
-	case x.World.FeedsValkey() && !x.Sess.Replays(): // in this order: FeedsValkey must also note a replayed write
+	case !x.World.MayFeed(capability.RedisJSON) && !x.Sess.Replays(): // in this order: MayFeed must also note a replayed write
 		x.dialect, x.strict = command.DialectValkey, true
 	default:
 		x.dialect = x.World.Dialect()
@@ -33,7 +34,7 @@ func (x *call) chooseDialect() {
 
 // reviewDialect ends a write. If Valkey has connected while it ran, nobody has noted whether it suits Valkey, so it is taken not to.
 func (x *call) reviewDialect() {
-	if !x.strict && x.changed && !x.Sess.Replays() && x.World.FeedsValkey() && x.DB.Find(x.Keys[0]).OK() {
+	if !x.strict && x.changed && !x.Sess.Replays() && !x.World.MayFeed(capability.RedisJSON) && x.DB.Find(x.Keys[0]).OK() {
 		x.dialect, x.varies = command.DialectValkey, true
 	}
 }

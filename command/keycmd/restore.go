@@ -1,6 +1,7 @@
 package keycmd
 
 import (
+	"kvorum/base/capability"
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -134,21 +135,18 @@ func restore(c *command.Ctx) {
 	c.W.OK()
 }
 
-// modulesCame is the version of Redis that has JSON and the probabilistic types built in. It is later than all values of compatible-with.
-const modulesCame = 800
-
 // incompatible returns the error for a value that compatible-with forbids, "" for others. A master and an AOF may restore all values.
 func incompatible(c *command.Ctx, rec mem.Handle) string {
 	switch {
-	case c.CompatibleWith == 0 || c.Sess.Replays():
-	case object.Load(rec).Timed():
+	case c.Forbids(capability.FieldTTLs) && object.Load(rec).Timed():
 		return errTimedFields
-	case object.NewerStream(rec):
+	case c.Forbids(capability.StreamState) && object.NewerStream(rec):
 		return errNewerStream
+	case !c.Forbids(capability.ModuleTypes):
 	case object.Load(rec).Encoding() == object.EncSketch:
-		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", modulesCame, c.CompatibleWith)
+		return command.ErrNewer("The type "+object.Load(rec).Type().Name(), "Redis", capability.ModuleTypes.InRedisSince(), c.CompatibleWith)
 	case object.Load(rec).Type() == object.JSON:
-		return command.ErrNewer("JSON", "Redis", modulesCame, c.CompatibleWith)
+		return command.ErrNewer("JSON", "Redis", capability.ModuleTypes.InRedisSince(), c.CompatibleWith)
 	}
 	return ""
 }

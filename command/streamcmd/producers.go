@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
+	"kvorum/base/capability"
 	"kvorum/base/checksum"
 	"kvorum/command"
 	"kvorum/data/keyspace"
@@ -15,9 +16,6 @@ const (
 	errTwoProducers = "-ERR syntax error, IDMP/IDMPAUTO specified multiple times"
 	errProducerID   = "-ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"
 )
-
-// versionProducers is the version of Redis that brought idempotent producers.
-const versionProducers = 806
 
 // request is a request of an idempotent producer: XADD adds its entry only once.
 type request struct {
@@ -39,7 +37,7 @@ func (r *request) parse(c *command.Ctx, i int) (last int, ok bool) {
 		c.Err("-ERR syntax error, " + option + " requires a non-empty producer ID")
 	case len(c.Args[last]) == 0:
 		c.Err("-ERR syntax error, IDMP requires a non-empty idempotent ID")
-	case !c.RefusesNewer(option, versionProducers):
+	case !c.RefusesNewer(option, capability.StreamProducers):
 		r.producer = c.Args[i+1]
 		if last > i+1 {
 			r.name = c.Args[last]

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"kvorum/base/ascii"
+	"kvorum/base/capability"
 	"kvorum/command"
 	"kvorum/data/object/stream"
 )
@@ -16,9 +17,6 @@ const (
 	errLimitExact    = "-ERR syntax error, LIMIT cannot be used without the special ~ option"
 	errNoStrategy    = "-ERR syntax error, XTRIM must be called with a trimming strategy"
 )
-
-// versionReferences is the version of Redis that brought KEEPREF, DELREF and ACKED.
-const versionReferences = 802
 
 // options are the options of XADD and XTRIM.
 type options struct {
@@ -143,7 +141,7 @@ func (o *options) check(c *command.Ctx, add bool) (ok bool) {
 	case !add && !o.given:
 		c.Err(errNoStrategy)
 		return false
-	case o.refs == refsNone && c.RefusesNewer("ACKED", versionReferences):
+	case o.refs == refsNone && c.RefusesNewer("ACKED", capability.StreamReferences):
 		return false
 	case c.Sess.Flags&command.Internal != 0:
 		return true // for a master or a log any options are right

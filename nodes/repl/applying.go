@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"kvorum/base/capability"
 	"kvorum/base/clock"
 	"kvorum/base/slot"
 	"kvorum/command"
@@ -164,7 +165,6 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.eng.Tracking.Flushed(&tracking.Actor{})
 			f.node.files.Record(persist.ForReplicas, true)
 			f.node.eng.Feed.Reset(offset)
-			f.node.unsuitedUpTo.Store(0)
 			f.node.history.Store(&id)
 			f.unlogged.Store(false)
 			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on
@@ -198,7 +198,7 @@ func (f *follower) Discard() {
 func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 	if fromValkey {
 		f.node.eng.SetDialect(command.DialectValkey)
-		f.node.beginValkeyLink()
+		f.node.eng.Feed.Restrict(capability.RedisJSON)
 	}
 	f.fromValkey.Store(fromValkey)
 	f.apply.worker = f.node.eng.NewWorker()
@@ -267,7 +267,7 @@ func (f *follower) Hold(waiting int) bool {
 // EndApply implements driver.Node.
 func (f *follower) EndApply() {
 	if f.fromValkey.Load() {
-		f.node.eng.EndValkeyLink()
+		f.node.eng.Feed.Unrestrict(capability.RedisJSON)
 	}
 	f.held.Store(0)
 	a := f.apply

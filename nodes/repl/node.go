@@ -117,7 +117,6 @@ type Node struct {
 	limitsAt  int64                  // monotonic milliseconds of the last checkLimits; only the driver's goroutine uses it
 	sentBytes atomic.Uint64          // bytes sent to replicas
 
-	unsuitedUpTo atomic.Int64 // JSON writes that do not suit Valkey may follow a PSYNC of up to this offset; 0: none
 }
 
 // New makes the machine of replication and its driver. Attach must be called next; nothing happens

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"kvorum/base/capability"
+	"kvorum/base/nodeinfo"
 	"kvorum/command"
 	"kvorum/data/rdb"
 	"kvorum/feed"
@@ -36,6 +38,8 @@ type replicaConn struct {
 	cl   *frontend.Client
 	loop *netloop.Loop
 
+	software capability.Peer // as far as the handshake tells it
+
 	name         string // name of the replica in log lines; its next connection has the same name
 	host         string // where the replica listens
 	port         int    // 0 if the replica did not say
@@ -48,13 +52,13 @@ type replicaConn struct {
 	streamHeld   bool   // the stream is being kept for this replica; only the driver's goroutine uses it
 
 	// The mutex of the Node guards the following five.
-	checked  need   // what the replica's version has been compared with
-	askIn    int    // calls of AskVersions until the replica is asked for its version
-	askPause int    // the value of askIn after the last question
-	tooOld   string // name and version of a replica that cannot follow; "" for others
+	checked  capability.Capability // what the replica's version has been compared with
+	askIn    int                   // calls of AskVersions until the replica is asked for its version
+	askPause int                   // the value of askIn after the last question
+	tooOld   string                // name and version of a replica that cannot follow; "" for others
 
 	askedCompression bool // see compression.go
-	warnedOfJSON     bool // see valkeyjson.go
+	warnedOfJSON     bool // see capabilities.go
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory
@@ -87,30 +91,29 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer,
 		Urgent: sess.Replica.Urgent, Identifies: sess.Replica.Identifies, Default: sess.User == r.eng.Users.Default(),
 	}
+	software := sess.Replica.Peer()
+	isValkey9 := software.Has(capability.ValkeyFormats) && !software.Has(capability.RedisFormats)
 	switch {
 	case sess.Replica.Functions:
 		info.Filter = filterFunctions
 	case sess.Replica.Filtered:
 		info.Filter = filterAll
-	case sess.Replica.IsValkey9() && r.needed() != needsNothing,
-		(sess.Replica.IsValkey9() || sess.Replica.RDBOnly) && r.files.Dumps().Settings.Load().Version == rdb.VersionValkey:
+	case isValkey9 && r.needed() != capability.None,
+		(isValkey9 || sess.Replica.RDBOnly) && r.files.Dumps().Settings.Load().Version == rdb.VersionValkey:
 		info.Filter = filterValkey
 	}
 	peer := rules.Peer{Info: info}
 	host, port := peer.Address()
 	rc := &replicaConn{
 		r: r, id: id, cl: c.Data.(*frontend.Client), loop: c.Loop(),
-		name: peer.Name(), host: host, port: port,
+		name: peer.Name(), host: host, port: port, software: software,
 		newEnough:    sess.Replica.Kvorum || sess.Replica.RDBOnly || req.Old || info.Observer,
 		snapshotOnly: sess.Replica.RDBOnly, observer: info.Observer, acked: req.Old,
-		valkey:      sess.Replica.IsValkey() && !sess.Replica.RDBOnly && !req.Old,
+		valkey:      software.Product == nodeinfo.Valkey && !sess.Replica.RDBOnly && !req.Old,
 		keepsMoves:  sess.Replica.KeepsMoves() && !info.Observer,
-		keepsCopies: !sess.Replica.Kvorum && !sess.Replica.IsValkey9() && !sess.Replica.RDBOnly && !info.Observer && port != 0,
+		keepsCopies: !software.Has(capability.AtomicMigration) && !sess.Replica.RDBOnly && !info.Observer && port != 0,
 	}
-	if sess.Replica.IsValkey9() {
-		rc.checked = needsFieldTTLs
-	}
-	r.warnOfOtherProduct(rc, sess.Replica.IsValkey9())
+	r.warnOfOtherProduct(rc, isValkey9)
 	if rc.valkey {
 		info.Fresh = r.admitValkey(rc, &req)
 	}
@@ -210,7 +213,7 @@ func (r *Node) forgetPeer(id rules.PeerID) *replicaConn {
 	rc := r.peers[id]
 	delete(r.peers, id)
 	if rc != nil && rc.valkey {
-		r.eng.EndValkeyLink()
+		r.eng.Feed.Unrestrict(capability.RedisJSON)
 	}
 	return rc
 }

@@ -13,8 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kvorum/base/capability"
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/quote"
 	"kvorum/base/slot"
@@ -230,7 +232,7 @@ func (d *Dumps) newLoader(src io.Reader, name string, o LoadOptions, progress *P
 	e, set := d.eng.Settings(), d.Settings.Load()
 	now := d.clock.NowMs()
 	l := &loader{d: d, name: name, o: o, progress: progress, delay: set.LoadDelay, limits: e.Packing.Load()}
-	d.MadeBy.Store(0)
+	d.madeBy.Store(capability.Peer{})
 	d.eng.SetDialect(command.DialectOwn)
 	l.source = loadSource{from: src, l: l}
 	l.scan = rdb.NewScanner(&l.source, set.Checksum && !d.TrustSums.Load())
@@ -490,7 +492,7 @@ func (l *loader) otherItem(it *rdb.Item) error {
 		}
 	// COMPAT: load-errors: the keys are worth more than what a module stored beside them.
 	case rdb.KindModule:
-		if l.d.MadeBy.Load() == releaseOf(command.RedisVersion) && l.d.eng.Dialect() == command.DialectOwn {
+		if l.d.MadeBy() == capability.Parse(nodeinfo.Redis, command.RedisVersion) && l.d.eng.Dialect() == command.DialectOwn {
 			l.d.eng.SetDialect(command.DialectRedis7) // kvorum writes no data of modules
 		}
 		if it.SearchIndexes {
@@ -514,14 +516,15 @@ func (l *loader) dropSearchIndexes() error {
 	return nil
 }
 
-// releaseOf returns a version such as 8.8.0 in the form of Dumps.MadeBy. Development builds of any age say 255.255.255.
-func releaseOf(text string) int64 {
-	var major, minor int64
-	_, err := fmt.Sscanf(text, "%d.%d", &major, &minor)
-	if err != nil || major >= 255 {
-		return 0
+// writerOf returns the software that has written its version in an aux field.
+func writerOf(name, version string) capability.Peer {
+	switch {
+	case strings.HasPrefix(version, "255."): // a development build of any age
+		return capability.Peer{}
+	case name == "valkey-ver":
+		return capability.Parse(nodeinfo.Valkey, version)
 	}
-	return 100*major + min(minor, 99)
+	return capability.Parse(nodeinfo.Redis, version)
 }
 
 // dialectAux is the aux field by which a snapshot of kvorum says that the JSON commands after it may be those of another product.
@@ -530,7 +533,7 @@ const dialectAux = "kvorum-json-dialect"
 // dialectOf returns the dialect of the server that has written its version in an aux field.
 func dialectOf(name, version string) command.Dialect {
 	const redis8, redis88 = 800, 808
-	switch release := releaseOf(version); {
+	switch release := writerOf(name, version).Release; {
 	case name == "valkey-ver":
 		return command.DialectValkey
 	case release == 0 || version == command.RedisVersion:
@@ -549,7 +552,7 @@ func (l *loader) aux(name, text string) {
 	switch name {
 	case "redis-ver", "valkey-ver":
 		log.Noticef("Loading RDB produced by version %s", text)
-		l.d.MadeBy.Store(releaseOf(text))
+		l.d.madeBy.Store(writerOf(name, text))
 		l.d.eng.SetDialect(dialectOf(name, text))
 	case dialectAux:
 		l.d.eng.SetDialect(command.Dialect(number))

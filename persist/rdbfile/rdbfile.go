@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"kvorum/base/capability"
 	"kvorum/base/clock"
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
@@ -79,7 +80,7 @@ type Dumps struct {
 	Loading     atomic.Pointer[Progress] // nil unless a file is being loaded
 	KeysWritten atomic.Int64             // keys written to files; whoever reads the figure also resets it
 	MadeAt      atomic.Int64             // Unix time in seconds at which the file that was read last was begun; 0: none was read
-	MadeBy      atomic.Int64             // version of Redis or Valkey that has written this file, 808 for 8.8; kvorum says 7.2; 0: unknown
+	madeBy      atomic.Value             // see MadeBy
 	KeysLoaded  atomic.Int64             // keys that the last load has added
 	KeysExpired atomic.Int64             // keys that the last load has left out because they had expired
 }
@@ -96,10 +97,10 @@ func New(o Options) *Dumps {
 func (d *Dumps) Form(set *Settings) *rdb.Form {
 	e := d.eng.Settings()
 	form := &rdb.Form{Version: set.Version, NowMs: d.clock.NowMs(), OlderStreams: e.DumpForm.OlderStreams}
-	if d.HasTimed() {
+	if d.Needs(capability.FieldTTLs) {
 		form.Version = max(form.Version, rdb.VersionTimed) // the lowest version that has TTLs of fields
 	}
-	if !form.OlderStreams && d.HasNewerStreams() {
+	if !form.OlderStreams && d.Needs(capability.StreamState) {
 		form.Version = max(form.Version, rdb.VersionStreams)
 	}
 	switch {
@@ -111,24 +112,24 @@ func (d *Dumps) Form(set *Settings) *rdb.Form {
 	return form
 }
 
-// HasTimed reports whether any hash has TTLs on fields.
-func (d *Dumps) HasTimed() bool {
+// Needs reports whether any key needs a capability, which is FieldTTLs or StreamState.
+func (d *Dumps) Needs(c capability.Capability) bool {
+	count := (*keyspace.DB).TimedLen
+	if c == capability.StreamState {
+		count = (*keyspace.DB).NewerStreams
+	}
 	for i := range d.ks.DBCount() {
-		if d.ks.DB(i).TimedLen() > 0 {
+		if count(d.ks.DB(i)) > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// HasNewerStreams reports whether any stream has released entries or idempotent producers.
-func (d *Dumps) HasNewerStreams() bool {
-	for i := range d.ks.DBCount() {
-		if d.ks.DB(i).NewerStreams() > 0 {
-			return true
-		}
-	}
-	return false
+// MadeBy returns the software that has written the file which was loaded last. kvorum says that it is Redis 7.2.
+func (d *Dumps) MadeBy() capability.Peer {
+	p, _ := d.madeBy.Load().(capability.Peer) // unknown before the first file
+	return p
 }
 
 // DatabasesDirective returns the name of the directive that says how many databases a keyspace has.
