@@ -5,8 +5,9 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 
+	"github.com/zeebo/xxh3"
+
 	"kvorum/base/ascii"
-	"kvorum/base/checksum"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 )
@@ -72,7 +73,7 @@ const digestSize = 16
 // appendDigest appends the digest of a string, 16 hexadecimal digits.
 func appendDigest(dst, s []byte) []byte {
 	var sum [digestSize / 2]byte
-	binary.BigEndian.PutUint64(sum[:], checksum.XXH3(s))
+	binary.BigEndian.PutUint64(sum[:], xxh3.Hash(s))
 	return hex.AppendEncode(dst, sum[:])
 }
 

@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"math/bits"
 
+	"github.com/zeebo/xxh3"
+
 	"kvorum/base/capability"
-	"kvorum/base/checksum"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
@@ -54,8 +55,8 @@ func (r *request) nameBy(c *command.Ctx, pairs [][]byte) {
 	for i := 0; i < len(pairs); i += 2 {
 		b := binary.LittleEndian.AppendUint64(append(c.Buf[:0], pairs[i]...), uint64(len(pairs[i])))
 		c.Buf = append(b, pairs[i+1]...)
-		low, high := checksum.XXH128(c.Buf)
-		sumLow, sumHigh, xorLow, xorHigh = sumLow+low, sumHigh+high, xorLow^low, xorHigh^high
+		h := xxh3.Hash128(c.Buf)
+		sumLow, sumHigh, xorLow, xorHigh = sumLow+h.Lo, sumHigh+h.Hi, xorLow^h.Lo, xorHigh^h.Hi
 	}
 	const at = stream.IDSize * 2 // behind the numbers of an effect
 	b := binary.LittleEndian.AppendUint64(scratch(c)[at:at], sumLow^bits.RotateLeft64(xorHigh, 1))

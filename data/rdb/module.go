@@ -163,15 +163,6 @@ func (in *input) moduleInt() int64 {
 	return int64(in.length())
 }
 
-// moduleFloat reads a part of 32 bits.
-func (in *input) moduleFloat() float32 {
-	in.modulePart(modFloat)
-	if b := in.next(4); b != nil {
-		return math.Float32frombits(binary.LittleEndian.Uint32(b))
-	}
-	return 0
-}
-
 // moduleDouble reads a part of 64 bits.
 func (in *input) moduleDouble() float64 {
 	in.modulePart(modDouble)
@@ -196,23 +187,11 @@ func appendModuleUint(dst []byte, n uint64) []byte {
 	return closeRaw(appendLen(append(dst, modUint), n), start)
 }
 
-// appendModuleInt appends the frame of a signed part, with the only opcode that Redis reads for it.
-func appendModuleInt(dst []byte, n int64) []byte { return appendModuleUint(dst, uint64(n)) }
-
-// appendModuleFloat appends the frame of a part of 32 bits.
-func appendModuleFloat(dst []byte, x float32) []byte {
-	dst, start := openRaw(dst)
-	return closeRaw(binary.LittleEndian.AppendUint32(append(dst, modFloat), math.Float32bits(x)), start)
-}
-
 // appendModuleDouble appends the frame of a part of 64 bits.
 func appendModuleDouble(dst []byte, x float64) []byte {
 	dst, start := openRaw(dst)
 	return closeRaw(binary.LittleEndian.AppendUint64(append(dst, modDouble), math.Float64bits(x)), start)
 }
-
-// appendModuleString appends the two frames of a string part.
-func appendModuleString(dst, s []byte) []byte { return appendString(appendModuleOp(dst, modString), s) }
 
 // appendModuleEnd appends the frame with which a value ends.
 func appendModuleEnd(dst []byte) []byte { return appendModuleOp(dst, modEOF) }

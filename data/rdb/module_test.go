@@ -8,18 +8,18 @@ import (
 
 func TestModulePartsAreReadAsWritten(t *testing.T) {
 	staged := appendModuleID(nil, "ReJSON-RL", 3)
-	staged = appendModuleInt(appendModuleUint(staged, 300), -1)
-	staged = appendModuleDouble(appendModuleFloat(staged, 1), -2)
-	staged = appendModuleEnd(appendModuleString(staged, []byte("{}")))
+	staged = appendModuleUint(appendModuleUint(staged, 300), 1<<64-1)
+	staged = appendModuleDouble(staged, -2)
+	staged = appendModuleEnd(appendString(appendModuleOp(staged, modString), []byte("{}")))
 	have := new(Finisher).Finish(nil, staged, Options{})
 	const want = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03" + "\x02\x41\x2c" + "\x02\x81\xff\xff\xff\xff\xff\xff\xff\xff" +
-		"\x03\x00\x00\x80\x3f" + "\x04\x00\x00\x00\x00\x00\x00\x00\xc0" + "\x05\x02{}" + "\x00"
+		"\x04\x00\x00\x00\x00\x00\x00\x00\xc0" + "\x05\x02{}" + "\x00"
 	if string(have) != want {
 		t.Fatalf("have %q\nwant %q", have, want)
 	}
 	var in input
 	in.setBytes(have, 0)
-	if string(moduleName(in.length())) != "ReJSON-RL" || in.moduleUint() != 300 || in.moduleInt() != -1 || in.moduleFloat() != 1 ||
+	if string(moduleName(in.length())) != "ReJSON-RL" || in.moduleUint() != 300 || in.moduleInt() != -1 ||
 		in.moduleDouble() != -2 || string(in.moduleString()) != "{}" || in.err != nil {
 		t.Fatalf("a part differs before byte %d: %v", in.at(), in.err)
 	}

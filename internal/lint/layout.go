@@ -107,6 +107,7 @@ var dependencies = map[string]string{
 	"github.com/minio/minio-go/v7":       "docs/design/backup.md",
 	"github.com/pierrec/lz4/v4":          "docs/design/rdb.md",
 	"github.com/nyaosorg/go-readline-ny": "docs/design/0011-line-editing.md",
+	"github.com/zeebo/xxh3":              "docs/design/rdb.md",
 	"go.yaml.in/yaml/v4":                 "docs/design/yaml.md",
 	"golang.org/x/crypto":                "docs/design/0012-tls.md",
 	"golang.org/x/sys":                   "docs/design/0011-line-editing.md",

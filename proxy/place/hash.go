@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math/bits"
+
+	"kvorum/base/murmur"
 )
 
 // hash is one of the hash functions, as its place in [Hashes].
@@ -21,7 +23,7 @@ const (
 	fnv1x32
 	fnv1ax32
 	hsieh
-	murmur
+	murmur2
 	jenkins
 )
 
@@ -65,8 +67,8 @@ func (h hash) sum(key []byte) uint32 {
 		return sumOneAtATime(key)
 	case hsieh:
 		return sumHsieh(key)
-	case murmur:
-		return sumMurmur(key)
+	case murmur2:
+		return murmur.Sum32(key, uint32(len(key))*0xdeadbeef)
 	default:
 		return sumJenkins(key)
 	}
@@ -161,21 +163,6 @@ func sumHsieh(key []byte) uint32 {
 	h += h >> 17
 	h ^= h << 25
 	return h + h>>6
-}
-
-// sumMurmur is MurmurHash2 with a seed that depends on the length.
-func sumMurmur(key []byte) uint32 {
-	const m = 0x5bd1e995
-	h := uint32(len(key))*0xdeadbeef ^ uint32(len(key))
-	for ; len(key) >= 4; key = key[4:] {
-		k := binary.LittleEndian.Uint32(key) * m
-		h = h*m ^ (k^k>>24)*m
-	}
-	if len(key) > 0 {
-		h = (h ^ tail(key)) * m
-	}
-	h = (h ^ h>>13) * m
-	return h ^ h>>15
 }
 
 // sumJenkins is Bob Jenkins's lookup3, with 13 as its initial value.

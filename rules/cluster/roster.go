@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"kvorum/base/checksum"
+	"github.com/zeebo/xxh3"
+
 	"kvorum/rules/cluster/bus"
 )
 
@@ -55,7 +56,7 @@ func (r *roster) fill(list []*Node) {
 	for _, n := range r.nodes {
 		ids = append(ids, n.ID[:]...)
 	}
-	r.sum = checksum.XXH3(ids)
+	r.sum = xxh3.Hash(ids)
 }
 
 // order returns all nodes whose ID is known, in the order of the IDs, and the hash of the IDs; nothing in a small

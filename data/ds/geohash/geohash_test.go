@@ -5,6 +5,8 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/base/libm"
 )
 
 func randomPoint(r *rand.Rand) Point {
@@ -71,7 +73,7 @@ func TestStringsAreStandard(t *testing.T) {
 	}
 }
 
-// ExactDistance must be near Distance, and exactSin must return the float64 nearest to the
+// ExactDistance must be near Distance, and libm.Sin must return the float64 nearest to the
 // sine computed with 200 bits.
 func TestExactSines(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
@@ -82,11 +84,11 @@ func TestExactSines(t *testing.T) {
 		}
 		x := (r.Float64() - 0.5) * 2 * math.Pi
 		want, _ := bigSin(x).Float64()
-		if got := exactSin(x); got != want {
+		if got := libm.Sin(x); got != want {
 			t.Fatalf("sin %v is %v, want %v", x, got, want)
 		}
-		if y := math.Abs(want); math.Abs(x) < math.Pi/2 && math.Abs(exactAsin(y)-math.Abs(x)) > 1e-8 {
-			t.Fatalf("asin %v is %v, want %v", y, exactAsin(y), math.Abs(x))
+		if y := math.Abs(want); math.Abs(x) < math.Pi/2 && math.Abs(libm.Asin(y)-math.Abs(x)) > 1e-8 {
+			t.Fatalf("asin %v is %v, want %v", y, libm.Asin(y), math.Abs(x))
 		}
 	}
 }

@@ -39,6 +39,8 @@ package hll
 import (
 	"encoding/binary"
 	"math/bits"
+
+	"kvorum/base/murmur"
 )
 
 // Sizes in bytes, and the number of registers.
@@ -93,35 +95,11 @@ func Cached(b []byte) (n uint64, ok bool) {
 // registers can give, it counts as out of date.
 func SetCached(b []byte, n uint64) { binary.LittleEndian.PutUint64(b[cardAt:], n) }
 
-const (
-	hashSeed  = 0xadc83b19
-	hashMul   = 0xc6a4a7935bd1e995
-	hashShift = 47
-)
+const hashSeed = 0xadc83b19
 
 // Hash returns the index of the register that an element belongs to, and its rank, 1..51.
 func Hash(element []byte) (index int, rank uint8) {
-	h := murmur64(element)
+	h := murmur.Sum64(element, hashSeed)
 	// The added bit above the hash bounds the rank if all bits of the hash are 0.
 	return int(h & (RegisterCount - 1)), uint8(bits.TrailingZeros64(h>>indexBits|1<<(64-indexBits))) + 1
-}
-
-// murmur64 is MurmurHash64A; it reads words as little-endian on every machine.
-func murmur64(b []byte) uint64 {
-	h := uint64(hashSeed) ^ uint64(len(b))*hashMul
-	for len(b) >= 8 {
-		k := binary.LittleEndian.Uint64(b) * hashMul
-		k ^= k >> hashShift
-		h = (h ^ k*hashMul) * hashMul
-		b = b[8:]
-	}
-	if len(b) > 0 {
-		tail := uint64(0)
-		for i, c := range b {
-			tail |= uint64(c) << (8 * uint(i))
-		}
-		h = (h ^ tail) * hashMul
-	}
-	h = (h ^ h>>hashShift) * hashMul
-	return h ^ h>>hashShift
 }
