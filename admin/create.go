@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"kvorum/admin/bootstrap"
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
-	"kvorum/base/slot"
+	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
@@ -39,14 +39,14 @@ func (op Create) run(s *session) error {
 	if err := s.mustDiffer(); err != nil {
 		return err
 	}
-	s.arrange(op.Replicas)
+	layout := s.arrange(op.Replicas)
 	if op.Replicas > 0 {
 		s.warnOfLogin()
 	}
 	if s.DryRun || !s.Yes && !s.confirm("Can I set the above configuration?") {
 		return nil
 	}
-	if err := s.joinOrUndo(); err != nil {
+	if err := s.joinOrUndo(layout, op.Replicas); err != nil {
 		return err
 	}
 	if err := s.open(s.nodes[0]); err != nil {
@@ -58,12 +58,12 @@ func (op Create) run(s *session) error {
 
 // joinOrUndo does what join does. If join fails, or somebody interrupts it, the nodes become single ones again, so that the
 // command can be repeated.
-func (s *session) joinOrUndo() error {
+func (s *session) joinOrUndo(layout *plan.Layout, replicas int) error {
 	outer := s.ctx
 	ctx, end := s.interruptible()
 	defer end()
 	s.ctx = ctx
-	err := s.join()
+	err := s.join(layout, replicas)
 	s.ctx = outer
 	if err == nil {
 		return nil
@@ -107,7 +107,7 @@ func (s *session) admit(n *node) error {
 }
 
 // arrange decides who becomes a master of which slots and who a replica, and prints that.
-func (s *session) arrange(replicas int) {
+func (s *session) arrange(replicas int) *plan.Layout {
 	s.step(">>> Performing hash slots allocation on %d nodes...\n", len(s.nodes))
 	hosts := make([]string, len(s.nodes))
 	for i, n := range s.nodes {
@@ -116,9 +116,7 @@ func (s *session) arrange(replicas int) {
 	l := plan.New(hosts, replicas)
 	for i, m := range l.Masters {
 		s.printf("Master[%d] -> Slots %d - %d\n", i, m.First, m.Last)
-		for number := m.First; number <= m.Last; number++ {
-			s.nodes[m.Node].Slots.Add(number)
-		}
+		s.nodes[m.Node].Slots = m.Slots()
 	}
 	for i, f := range l.Follow {
 		if i == l.Extra {
@@ -147,37 +145,32 @@ func (s *session) arrange(replicas int) {
 			s.printf("%s\n", n.describe(0))
 		}
 	}
+	return l
 }
 
 // join carries out what arrange has decided.
-func (s *session) join() error {
-	if err := cmp.Or(topology.AskAll(s.masters(), (*node).takeSlots)...); err != nil {
+func (s *session) join(layout *plan.Layout, replicas int) error {
+	ip, err := s.resolve(s.nodes[0])
+	if err != nil {
 		return err
+	}
+	c := &bootstrap.Cluster{
+		Replicas: replicas, Create: true, Layout: layout, FirstIP: ip,
+		Dialer: func() (client.Dialer, error) { return s.Dialer, nil }, Logf: func(string, ...any) {},
+	}
+	for _, n := range s.nodes {
+		c.Nodes = append(c.Nodes, client.Address(strings.Trim(n.Host, "[]"), n.Port))
 	}
 	s.step(">>> Nodes configuration updated\n")
 	s.step(">>> Assign a different config epoch to each node\n")
-	for i, n := range s.nodes {
-		// A node that has an epoch already keeps it: nodes resolve equal epochs by themselves.
-		_, _ = n.do("CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1))
-	}
 	s.step(">>> Sending CLUSTER MEET messages to join the cluster\n")
-	for _, n := range s.nodes[1:] {
-		if err := s.meet(n, s.nodes[0]); err != nil {
-			return err
-		}
-	}
-	if err := s.awaitJoin(); err != nil {
-		return err
-	}
-	for _, n := range s.nodes {
-		if n.MasterID == "" {
-			continue
-		}
-		if _, err := n.do("CLUSTER", "REPLICATE", n.MasterID); err != nil {
-			return err
-		}
-	}
-	return s.awaitServing()
+	gaveUp := s.awaitJoin(func() bool {
+		survey := c.Survey(c.Nodes)
+		defer survey.Close()
+		err = c.Step(survey)
+		return err == nil || client.IsReply(err)
+	})
+	return cmp.Or(gaveUp, err)
 }
 
 // awaitServing waits until all masters accept keys, so that whoever uses the cluster at once gets no CLUSTERDOWN.
@@ -187,51 +180,24 @@ func (s *session) awaitServing() error {
 	})
 }
 
-// takeSlots assigns to a node the slots that it is to serve.
-func (n *node) takeSlots() error {
-	if n.Slots.Len() == 0 {
-		return nil
-	}
-	words := []string{"CLUSTER", "ADDSLOTS"}
-	for number := n.Slots.Next(0); number < slot.Count; number = n.Slots.Next(number + 1) {
-		words = append(words, strconv.Itoa(number))
-	}
-	_, err := n.do(words...)
-	return err
-}
-
 func isIPv6(address string) bool { return strings.Contains(address, ":") }
-
-// busOffset is the number that the bus port of a node is above its port, unless it is configured.
-const busOffset = 10000
 
 // meet makes a node join the cluster of another one.
 func (o *Options) meet(n, other *node) error {
-	// CLUSTER MEET takes no host names.
-	host := strings.Trim(other.Host, "[]")
-	if net.ParseIP(host) == nil {
-		found, err := net.LookupHost(host)
-		if err != nil || len(found) == 0 {
-			return fmt.Errorf("Invalid IP address or hostname specified: %s", other.Host)
-		}
-		// The sort puts addresses of the preferred family first.
-		slices.SortStableFunc(found, func(a, b string) int {
-			if isIPv6(a) == isIPv6(b) {
-				return 0
-			}
-			if isIPv6(a) == o.PreferIPv6 {
-				return -1
-			}
-			return 1
-		})
-		host = found[0]
+	ip, err := o.resolve(other)
+	if err == nil {
+		_, err = n.do(bootstrap.MeetCommand(&other.Node, ip)...)
 	}
-	words := []string{"CLUSTER", "MEET", host, strconv.Itoa(other.Port)}
-	if other.BusPort != 0 && other.BusPort != other.Port+busOffset {
-		words = append(words, strconv.Itoa(other.BusPort))
-	}
-	_, err := n.do(words...)
 	return err
+}
+
+// resolve returns an IP address of a node, of the preferred family if it has one.
+func (o *Options) resolve(n *node) (string, error) {
+	found, err := net.LookupHost(strings.Trim(n.Host, "[]"))
+	if err != nil || len(found) == 0 {
+		return "", fmt.Errorf("Invalid IP address or hostname specified: %s", n.Host)
+	}
+	return found[max(0, slices.IndexFunc(found, func(ip string) bool { return isIPv6(ip) == o.PreferIPv6 }))], nil
 }
 
 const (
@@ -241,8 +207,8 @@ const (
 	joinNode = 150 * time.Millisecond
 )
 
-// awaitJoin waits until all nodes know each other and agree about the slots, and shows that it waits.
-func (s *session) awaitJoin() error {
+// awaitJoin waits as await does, and shows that it waits.
+func (s *session) awaitJoin(joined func() bool) error {
 	s.printf("Waiting for the cluster to join\n")
 	next := time.Now().Add(joinDot)
 	err := s.await(func() bool {
@@ -250,7 +216,7 @@ func (s *session) awaitJoin() error {
 			s.printf(".")
 			next = time.Now().Add(joinDot)
 		}
-		return s.joined() && s.agree()
+		return joined()
 	})
 	s.printf("\n")
 	return err
@@ -294,10 +260,7 @@ func (s *session) whyNotJoined() error {
 	nodes := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return missing[n] == nil })
 	slices.SortStableFunc(nodes, func(a, b *node) int { return len(missing[b]) - len(missing[a]) })
 	for _, n := range nodes {
-		bus := n.BusPort
-		if bus == 0 {
-			bus = n.Port + busOffset
-		}
+		bus := cmp.Or(n.BusPort, n.Port+bootstrap.BusOffset)
 		text += fmt.Sprintf("\n - The port %d of node %s may be unreachable from:\n   %s", bus, n.Host, strings.Join(missing[n], "\n   "))
 	}
 	return wire.Failf("%s\nCluster bus ports must be reachable by every node.\nRemember that cluster bus ports are different from standard instance ports.", text)

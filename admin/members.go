@@ -79,7 +79,7 @@ func (op AddNode) run(s *session) error {
 			return err
 		}
 	} else {
-		if err := s.awaitJoin(); err != nil {
+		if err := s.awaitJoin(func() bool { return s.joined() && s.agree() }); err != nil {
 			return err
 		}
 		s.step(">>> Configure node as replica of %s.\n", master.address())

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"math"
+	"slices"
 
 	"kvorum/base/slot"
 )
@@ -19,6 +20,14 @@ type Share struct {
 	Node  int
 	First int
 	Last  int
+}
+
+// Slots returns the range as a set.
+func (s Share) Slots() (slots slot.Set) {
+	for number := s.First; number <= s.Last; number++ {
+		slots.Add(number)
+	}
+	return slots
 }
 
 // Follow says that a node is the replica of a master.
@@ -152,4 +161,31 @@ func (l *Layout) Spread(hosts []string) int {
 		}
 	}
 	return score
+}
+
+// Copies has the failure domain of each node of a shard, the master first; "" where it is unknown.
+type Copies []string
+
+// ShardFor returns the index of the shard that a new replica in a domain should join, -1 if there are none. Among the shards with the
+// fewest copies it is one with the fewest in this domain.
+func ShardFor(shards []Copies, domain string) int {
+	nodes := map[string]int{}
+	for _, d := range slices.Concat(shards...) {
+		nodes[d]++
+	}
+	best, lowest := -1, []int(nil)
+	for i, copies := range shards {
+		// The next replicas will be in the emptiest domains, and of no use to the shards there: these go first.
+		here, neighbors := 0, 0
+		for _, d := range copies {
+			neighbors += nodes[d]
+			if d == domain {
+				here++
+			}
+		}
+		if cost := []int{len(copies), here, neighbors}; best < 0 || slices.Compare(cost, lowest) < 0 {
+			best, lowest = i, cost
+		}
+	}
+	return best
 }

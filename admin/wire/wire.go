@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,7 @@ const (
 type Conn struct {
 	*client.Conn
 	Address string // HOST:PORT, or the path of a socket
+	IP      string // to which the host has led; "" for a socket
 }
 
 // Replied returns an error reply of the server at an address in the words of redis-cli. It wraps a *client.ReplyError.
@@ -52,6 +54,7 @@ func Dial(host string, port int, d client.Dialer) (*Conn, error) {
 	if err != nil {
 		return nil, &client.ConnectError{Address: shown, Err: err}
 	}
+	c.IP, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	c.Conn = client.New(conn, answerLimit)
 	if err := d.Greet(c.Do); err != nil {
 		c.Close()

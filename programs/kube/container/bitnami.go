@@ -1,6 +1,8 @@
 package container
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -8,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/bootstrap"
 	"kvorum/client/topology"
-	"kvorum/programs/kube/gather"
 	"kvorum/programs/kube/health"
 )
 
@@ -118,18 +120,36 @@ func askForMaster(a health.Access, sentinel, name string) (host, port string, er
 // their cluster again at its new addresses.
 func (s *Setup) joinCluster(hosts []string) {
 	s.Default("cluster-enabled", "yes")
-	c := &gather.Cluster{Hosts: hosts, Access: s.Access(), Replicas: s.number("CLUSTER_REPLICAS", 1), Log: s.Log}
-	if c.Create = s.is("CLUSTER_CREATOR", false); c.Create {
+	a := s.Access()
+	c := &bootstrap.Cluster{Nodes: hosts, Port: a.Port, Replicas: s.number("CLUSTER_REPLICAS", 1), Dialer: a.Dialer, Logf: s.Log.Noticef}
+	c.Create = s.is("CLUSTER_CREATOR", false)
+	if c.Create {
 		s.Fail(c.Check())
 	}
 	if s.err != nil {
 		return
 	}
 	note := health.NoteOf(s.Config)
-	s.Then(note, func() {
-		if c.Create {
-			c.Form(note.Host)
+	s.Then(note, func() { formOrReunite(context.Background(), c, note.Host) })
+}
+
+// formOrReunite forms no cluster if the node on this host has one: the list is often outdated by then, and its hosts may serve others.
+func formOrReunite(ctx context.Context, c *bootstrap.Cluster, host string) {
+	_ = c.Repeat(ctx, append([]string{host}, c.Nodes...), func(s *bootstrap.Survey) error { // it has logged what it waits for
+		own := s.Listed[0]
+		switch {
+		case own == nil:
+			return bootstrap.ErrChanged // the server is starting
+		case !c.Create || own.Covered() > 0:
+			if len(own.Table) == 1 {
+				return nil
+			}
+			return cmp.Or(s.Reunite(own), s.Silent)
+		case s.InCluster() != nil:
+			return fmt.Errorf("%s has a cluster already, so no new one is created. kvorum cluster add-node adds this node to it", s.InCluster().Name)
+		case s.Silent != nil:
+			return s.Silent
 		}
-		c.Reunite(note.Host)
+		return c.Form(ctx)
 	})
 }

@@ -1,3 +1,12 @@
+// Package gather has the chart's changes to a running cluster. Package bootstrap forms the cluster.
+//
+//	Resize   in a job: masters, replicas and slots become as many as the values say
+//	StepDown before a pod ends: a replica takes the place of its master
+//
+// G1: each step follows from the newest survey, so the process may be killed at any moment. Resize notes a rebalance
+// that has begun in a key of the cluster, by which the next Resize finishes the work.
+//
+// The package must not read variables or files.
 package gather
 
 import (
@@ -10,6 +19,7 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/bootstrap"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -19,7 +29,7 @@ import (
 
 // resizing is one call of Resize.
 type resizing struct {
-	*Cluster
+	*bootstrap.Cluster
 	hasLeaving bool
 	uneven     bool // slots have begun to move to new masters, and must be divided evenly at the end
 	divided    bool // the slots are divided evenly, so unevenKey is to be deleted
@@ -29,33 +39,33 @@ type resizing struct {
 // from unequal parts that an operator has chosen.
 const unevenKey = "__kvorum_resize__"
 
-// Resize changes the cluster until it consists of the nodes of Hosts, with as many masters as follow from Replicas. leaving
+// Resize changes the cluster until it consists of the nodes of Nodes, with as many masters as follow from Replicas. leaving
 // names the hosts whose nodes give their slots to the others and are removed. Clients go on meanwhile.
-func (c *Cluster) Resize(leaving []string, deadline time.Time) error {
+func Resize(ctx context.Context, c *bootstrap.Cluster, leaving []string) error {
 	r := &resizing{Cluster: c, hasLeaving: len(leaving) > 0}
-	return c.repeat(slices.Concat(c.Hosts, leaving), deadline, r.turn)
+	return c.Repeat(ctx, slices.Concat(c.Nodes, leaving), r.turn)
 }
 
 // turn takes one step. It returns nil if the cluster is as it should be.
-func (r *resizing) turn(s *survey) error {
+func (r *resizing) turn(s *bootstrap.Survey) error {
 	if err := r.recall(s); err != nil {
 		return err
 	}
-	if !r.hasLeaving && !r.uneven && len(s.members) > 0 && r.fits(s.members[0]) {
+	if !r.hasLeaving && !r.uneven && len(s.Members) > 0 && r.fits(s.Members[0]) {
 		return nil // also while some pods restart
 	}
-	if s.silent != nil {
-		return s.silent
+	if s.Silent != nil {
+		return s.Silent
 	}
-	staying := s.members[:len(r.Hosts)]
-	s.members = slices.DeleteFunc(slices.Clone(s.members), func(m *member) bool {
-		removed := !slices.Contains(staying, m) && m.Slots.Len() == 0 && staying[0].knows(m.ID) == nil
+	staying := s.Members[:len(r.Nodes)]
+	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m *bootstrap.Member) bool {
+		removed := !slices.Contains(staying, m) && m.Slots.Len() == 0 && staying[0].Table.ByID(m.ID) == nil
 		if removed {
-			m.conn.Close()
+			m.Conn.Close()
 		}
 		return removed
 	})
-	for _, step := range []func(*survey, []*member) error{r.agree, r.fewerMasters, r.moreMasters, r.keepMasters, r.spreadReplicas, r.removeLeaving} {
+	for _, step := range []func(*bootstrap.Survey, []*bootstrap.Member) error{r.agree, r.fewerMasters, r.moreMasters, r.keepMasters, r.spreadReplicas, r.removeLeaving} {
 		if err := step(s, staying); err != nil {
 			return err
 		}
@@ -64,15 +74,15 @@ func (r *resizing) turn(s *survey) error {
 }
 
 // recall learns from unevenKey whether an earlier job has left the slots uneven, and deletes the key when the work is done.
-func (r *resizing) recall(s *survey) error {
-	if r.uneven || len(s.members) == 0 {
+func (r *resizing) recall(s *bootstrap.Survey) error {
+	if r.uneven || len(s.Members) == 0 {
 		return nil
 	}
 	found, err := askForUnevenKey(s, "EXISTS", unevenKey)
 	switch {
 	case client.IsReply(err, "ASK "): // the slot of the key is still moving
 		r.uneven = true
-	case err != nil && (r.divided || !equalParts(s.members[0])):
+	case err != nil && (r.divided || !equalParts(s.Members[0])):
 		return err
 	case found > 0 && r.divided:
 		_, err = askForUnevenKey(s, "DEL", unevenKey)
@@ -84,10 +94,10 @@ func (r *resizing) recall(s *survey) error {
 }
 
 // askForUnevenKey sends a command to the master of unevenKey, and returns the number in the reply.
-func askForUnevenKey(s *survey, words ...string) (int64, error) {
-	for _, m := range s.serving() {
+func askForUnevenKey(s *bootstrap.Survey, words ...string) (int64, error) {
+	for _, m := range s.Serving() {
 		if m.Slots.Has(slot.Of([]byte(unevenKey))) {
-			reply, err := m.conn.Do(words...)
+			reply, err := m.Conn.Do(words...)
 			return reply.Int, err
 		}
 	}
@@ -95,9 +105,9 @@ func askForUnevenKey(s *survey, words ...string) (int64, error) {
 }
 
 // equalParts reports whether a node knows no two masters whose numbers of slots differ by more than rounding explains.
-func equalParts(m *member) bool {
+func equalParts(m *bootstrap.Member) bool {
 	var parts []int
-	for _, n := range m.table() {
+	for _, n := range m.Table {
 		if n.Slots.Len() > 0 {
 			parts = append(parts, n.Slots.Len())
 		}
@@ -106,11 +116,11 @@ func equalParts(m *member) bool {
 }
 
 // fits reports whether a node knows the right numbers of nodes, of masters, and of replicas of each master.
-func (r *resizing) fits(m *member) bool {
-	if owned := m.owned(); owned.Len() == 0 && !r.Create {
+func (r *resizing) fits(m *bootstrap.Member) bool {
+	if m.Covered() == 0 && !r.Create {
 		return true // an operator builds the cluster
 	}
-	nodes := m.table()
+	nodes := m.Table
 	followers, masters := map[string]int{}, 0
 	for i := range nodes {
 		followers[nodes[i].MasterID]++
@@ -122,48 +132,46 @@ func (r *resizing) fits(m *member) bool {
 			}
 		}
 	}
-	return len(nodes) == len(r.Hosts) && masters == r.masters()
+	return len(nodes) == len(r.Nodes) && masters == r.Masters()
 }
 
 // agree waits until all nodes know each other and all slots, and has them forget the nodes that exist no more.
-func (r *resizing) agree(s *survey, _ []*member) error {
-	if absent := s.absent(); len(absent) > 0 {
+func (r *resizing) agree(s *bootstrap.Survey, _ []*bootstrap.Member) error {
+	if absent := s.Absent(); len(absent) > 0 {
 		n := absent[0]
-		if n.Slots.Len() > 0 || len(s.replicasOf(n.ID)) > 0 {
+		if n.Slots.Len() > 0 || len(s.ReplicasOf(n.ID)) > 0 {
 			return fmt.Errorf("the master %s %s does not answer. If its pod was scaled away, scale back before you lower cluster.nodes", n.ID, n.Hostname)
 		}
-		r.forget(s, n.ID)
-		return errChanged
+		r.Forget(s, n.ID)
+		return bootstrap.ErrChanged
 	}
-	var tables []nodetable.Table
-	for _, m := range s.members {
-		if err := r.meet(s, m, true); err != nil {
-			return err
-		}
-		if owned := m.owned(); owned.Len() < slot.Count {
+	if err := r.Meet(s, s.Members); err != nil {
+		return err
+	}
+	for _, m := range s.Members {
+		if m.Covered() < slot.Count {
 			return errors.New("some slots have no master yet")
 		}
-		tables = append(tables, m.table())
 	}
 	// Less than topology.Settled on purpose: a replica's full resync may take longer than Helm waits for the job.
-	if nodetable.Agree(tables) != nil {
-		return errChanged
+	if nodetable.Agree(s.Tables()) != nil {
+		return bootstrap.ErrChanged
 	}
 	return nil
 }
 
 // stayingReplicas returns the replicas of a master that stay.
-func stayingReplicas(staying []*member, master *member) []*member {
-	return slices.DeleteFunc(slices.Clone(staying), func(m *member) bool { return m.MasterID != master.ID })
+func stayingReplicas(staying []*bootstrap.Member, master *bootstrap.Member) []*bootstrap.Member {
+	return slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return m.MasterID != master.ID })
 }
 
 // fewerMasters drains the masters that are too many: first the masters whose pod and whose replicas all leave.
-func (r *resizing) fewerMasters(s *survey, staying []*member) error {
-	masters := s.serving()
-	if len(masters) <= r.masters() {
+func (r *resizing) fewerMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
+	masters := s.Serving()
+	if len(masters) <= r.Masters() {
 		return nil
 	}
-	goes := func(m *member) int {
+	goes := func(m *bootstrap.Member) int {
 		switch {
 		case slices.Contains(staying, m):
 			return 0
@@ -172,23 +180,23 @@ func (r *resizing) fewerMasters(s *survey, staying []*member) error {
 		}
 		return 2
 	}
-	slices.SortStableFunc(masters, func(a, b *member) int { return cmp.Compare(goes(a), goes(b)) })
+	slices.SortStableFunc(masters, func(a, b *bootstrap.Member) int { return cmp.Compare(goes(a), goes(b)) })
 	op := admin.Drain{Node: masters[0].Address()}
-	for _, m := range masters[r.masters():] {
+	for _, m := range masters[r.Masters():] {
 		op.IDs = append(op.IDs, m.ID)
 	}
 	return r.manage("drain", op)
 }
 
 // moreMasters gives slots to empty nodes while the masters are too few. If no node is empty, a replica becomes empty.
-func (r *resizing) moreMasters(s *survey, staying []*member) error {
-	masters := s.serving()
-	missing := r.masters() - len(masters)
+func (r *resizing) moreMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
+	masters := s.Serving()
+	missing := r.Masters() - len(masters)
 	if missing <= 0 && !r.uneven {
 		return nil
 	}
 	op := admin.Rebalance{Node: masters[0].Address(), UseEmpty: true, Threshold: 0.01}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		switch {
 		case m.IsReplica() || m.Slots.Len() > 0:
 		case missing > 0 && slices.Contains(staying, m):
@@ -198,34 +206,36 @@ func (r *resizing) moreMasters(s *survey, staying []*member) error {
 		}
 	}
 	if missing > 0 {
-		spare := stayingReplicas(staying, mostFollowed(s.members, staying)) // a master without slots may have the only replicas
-		return changed(r.tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT"))
+		spare := stayingReplicas(staying, mostFollowed(s.Members, staying)) // a master without slots may have the only replicas
+		return r.Tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
 	}
 	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
-		r.Log.Warningf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
+		r.Logf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
 	}
 	err := r.manage("rebalance", op)
-	r.uneven, r.divided = err != errChanged, err == errChanged
+	r.uneven, r.divided = err != bootstrap.ErrChanged, err == bootstrap.ErrChanged
 	return err
 }
 
 // mostFollowed returns the master with the most replicas that stay.
-func mostFollowed(masters, staying []*member) *member {
-	return slices.MaxFunc(masters, func(a, b *member) int { return len(stayingReplicas(staying, a)) - len(stayingReplicas(staying, b)) })
+func mostFollowed(masters, staying []*bootstrap.Member) *bootstrap.Member {
+	return slices.MaxFunc(masters, func(a, b *bootstrap.Member) int {
+		return len(stayingReplicas(staying, a)) - len(stayingReplicas(staying, b))
+	})
 }
 
 // keepMasters lets a replica that stays take the place of each master that leaves.
-func (r *resizing) keepMasters(s *survey, staying []*member) error {
-	for _, master := range s.serving() {
+func (r *resizing) keepMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
+	for _, master := range s.Serving() {
 		replicas := stayingReplicas(staying, master)
 		switch {
 		case slices.Contains(staying, master):
 		case len(replicas) == 0:
-			return r.follow(r.spare(s, staying), master)
-		case !replicas[0].info.Link.Up:
-			return fmt.Errorf("%s gets the data of %s", replicas[0].name, master.name)
+			return r.Follow(r.spare(s, staying), master)
+		case !replicas[0].Info.Link.Up:
+			return fmt.Errorf("%s gets the data of %s", replicas[0].Name, master.Name)
 		default:
-			return changed(r.tell(replicas[0], "takes the place of "+master.name, topology.ClusterFailover(topology.Coordinated)...))
+			return r.Tell(replicas[0], "takes the place of "+master.Name, topology.ClusterFailover(topology.Coordinated)...)
 		}
 	}
 	return nil
@@ -233,9 +243,9 @@ func (r *resizing) keepMasters(s *survey, staying []*member) error {
 
 // spare returns the node that stays and is needed least: an empty one, else a replica of the master of which most nodes stay.
 // At least one node that stays serves no slots.
-func (r *resizing) spare(s *survey, staying []*member) *member {
-	copies := func(m *member) int {
-		master := s.byID(m.MasterID)
+func (r *resizing) spare(s *bootstrap.Survey, staying []*bootstrap.Member) *bootstrap.Member {
+	copies := func(m *bootstrap.Member) int {
+		master := s.ByID(m.MasterID)
 		if master == nil {
 			return len(staying) + 1
 		}
@@ -244,37 +254,37 @@ func (r *resizing) spare(s *survey, staying []*member) *member {
 		}
 		return len(stayingReplicas(staying, master))
 	}
-	free := slices.DeleteFunc(slices.Clone(staying), func(m *member) bool { return m.Slots.Len() > 0 })
-	return slices.MaxFunc(free, func(a, b *member) int { return copies(a) - copies(b) })
+	free := slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return m.Slots.Len() > 0 })
+	return slices.MaxFunc(free, func(a, b *bootstrap.Member) int { return copies(a) - copies(b) })
 }
 
 // spreadReplicas makes each node without slots a replica, so that all masters have about the same number.
-func (r *resizing) spreadReplicas(s *survey, staying []*member) error {
-	masters := s.serving()
+func (r *resizing) spreadReplicas(s *bootstrap.Survey, staying []*bootstrap.Member) error {
+	masters := s.Serving()
 	if len(masters) == len(staying) {
 		return nil
 	}
-	count := func(m *member) int { return len(stayingReplicas(staying, m)) }
-	least := slices.MinFunc(masters, func(a, b *member) int { return count(a) - count(b) })
+	count := func(m *bootstrap.Member) int { return len(stayingReplicas(staying, m)) }
+	least := slices.MinFunc(masters, func(a, b *bootstrap.Member) int { return count(a) - count(b) })
 	for _, m := range staying {
-		if m.Slots.Len() == 0 && !slices.Contains(masters, s.byID(m.MasterID)) {
-			return r.follow(m, least)
+		if m.Slots.Len() == 0 && !slices.Contains(masters, s.ByID(m.MasterID)) {
+			return r.Follow(m, least)
 		}
 	}
 	if most := mostFollowed(masters, staying); count(most) > count(least)+1 {
-		return r.follow(stayingReplicas(staying, most)[count(most)-1], least)
+		return r.Follow(stayingReplicas(staying, most)[count(most)-1], least)
 	}
 	for _, m := range staying {
-		if m.IsReplica() && !m.info.Link.Up {
-			return fmt.Errorf("%s gets the data of its master", m.name)
+		if m.IsReplica() && !m.Info.Link.Up {
+			return fmt.Errorf("%s gets the data of its master", m.Name)
 		}
 	}
 	return nil
 }
 
 // removeLeaving takes the nodes that leave out of the cluster.
-func (r *resizing) removeLeaving(s *survey, staying []*member) error {
-	for _, m := range s.members {
+func (r *resizing) removeLeaving(s *bootstrap.Survey, staying []*bootstrap.Member) error {
+	for _, m := range s.Members {
 		if !slices.Contains(staying, m) {
 			return r.manage("del-node", admin.DelNode{Node: staying[0].Address(), ID: m.ID})
 		}
@@ -282,10 +292,10 @@ func (r *resizing) removeLeaving(s *survey, staying []*member) error {
 	return nil
 }
 
-// manage runs an operation, which has this name in kvorum cluster. It returns errChanged if the operation succeeds.
+// manage runs an operation, which has this name in kvorum cluster. It returns bootstrap.ErrChanged if the operation succeeds.
 func (r *resizing) manage(name string, op admin.Operation) error {
-	r.Log.Noticef("kvorum cluster %s %+v", name, op)
-	d, err := r.Access.Dialer()
+	r.Logf("kvorum cluster %s %+v", name, op)
+	d, err := r.Dialer()
 	if err != nil {
 		return err
 	}
@@ -297,5 +307,5 @@ func (r *resizing) manage(name string, op admin.Operation) error {
 		time.Sleep(time.Second) // the operation prints much, and what it lacks seldom comes sooner
 		return fmt.Errorf("kvorum cluster %s has failed", name)
 	}
-	return errChanged
+	return bootstrap.ErrChanged
 }

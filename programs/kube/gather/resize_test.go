@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/admin/bootstrap"
 	"kvorum/admin/wire"
-	"kvorum/base/logx"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/resp"
@@ -23,21 +23,21 @@ e 127.0.0.1:1@2 slave d 0 0 4 connected
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &survey{}
+	s := &bootstrap.Survey{}
 	for _, n := range nodes {
-		s.members = append(s.members, &member{Node: n, name: n.ID})
+		s.Members = append(s.Members, &bootstrap.Member{Node: n, Name: n.ID})
 	}
 	near, far := net.Pipe()
 	defer near.Close()
-	s.byID("e").conn = &wire.Conn{Conn: client.New(near, time.Minute)}
+	s.ByID("e").Conn = &wire.Conn{Conn: client.New(near, time.Minute)}
 	go func() {
 		defer far.Close()
 		if request, err := resp.NewReplyReader(far).Read(); err == nil && string(request.Elems[1].Str) == "RESET" {
 			_, _ = far.Write([]byte("+OK\r\n")) // without this reply the test fails
 		}
 	}()
-	r := &resizing{Cluster: &Cluster{Hosts: make([]string, len(nodes)), Log: logx.New(logx.Options{Level: logx.LevelWarning})}}
-	if err := r.moreMasters(s, s.members); err != errChanged {
+	r := &resizing{Cluster: &bootstrap.Cluster{Nodes: make([]string, len(nodes)), Logf: t.Logf}}
+	if err := r.moreMasters(s, s.Members); err != bootstrap.ErrChanged {
 		t.Errorf("the replica is not reset: %v", err)
 	}
 }

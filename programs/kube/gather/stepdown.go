@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/admin/bootstrap"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -17,32 +18,32 @@ const (
 	redirectFor = 2 * time.Second
 )
 
-// StepDown has a replica take the place of the node of Hosts[index], if this node is a master with a replica in step. StepDown
+// StepDown has a replica take the place of the node of Nodes[index], if this node is a master with a replica in step. StepDown
 // returns when the node may end.
-func (c *Cluster) StepDown(index int) {
-	own, err := c.ask(c.Hosts[index])
+func StepDown(c *bootstrap.Cluster, index int) {
+	own, err := c.Ask(c.Nodes[index])
 	if err != nil {
 		return
 	}
-	defer own.conn.Close()
+	defer own.Conn.Close()
 	if own.IsReplica() || own.Slots.Len() == 0 {
 		return
 	}
-	s := c.survey(c.Hosts)
-	defer s.close()
-	fit := slices.DeleteFunc(s.replicasOf(own.ID), func(m *member) bool { return !m.info.Link.Up || m.Is("nofailover") })
+	s := c.Survey(c.Nodes)
+	defer s.Close()
+	fit := slices.DeleteFunc(s.ReplicasOf(own.ID), func(m *bootstrap.Member) bool { return !m.Info.Link.Up || m.Is("nofailover") })
 	if len(fit) == 0 {
 		return
 	}
-	best := slices.MaxFunc(fit, func(a, b *member) int {
-		return cmp.Compare(a.info.Link.Offset, b.info.Link.Offset)
+	best := slices.MaxFunc(fit, func(a, b *bootstrap.Member) int {
+		return cmp.Compare(a.Info.Link.Offset, b.Info.Link.Offset)
 	})
-	if err := c.tell(best, "takes the place of "+own.name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != nil {
-		c.Log.Warningf("%s cannot be promoted: %v", best.name, err)
+	if err := c.Tell(best, "takes the place of "+own.Name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != bootstrap.ErrChanged {
+		c.Logf("%s cannot be promoted: %v", best.Name, err)
 		return
 	}
 	for began := time.Now(); time.Since(began) < takeoverMax; time.Sleep(takeoverEvery) {
-		if info, _ := client.AskStatus(own.conn.Do); info.IsReplica() { // without an answer the time runs out
+		if info, _ := client.AskStatus(own.Conn.Do); info.IsReplica() { // without an answer the time runs out
 			time.Sleep(redirectFor)
 			return
 		}

@@ -2,12 +2,14 @@ package pod
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"os"
 	"strings"
 	"time"
 
+	"kvorum/admin/bootstrap"
 	"kvorum/base/logx"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/gather"
@@ -17,11 +19,14 @@ import (
 // gapMax is how many pods in a row may be missing before the search for further pods of a set ends.
 const gapMax = 8
 
+// tendEvery is how often a node looks for what is left of its predecessor.
+const tendEvery = 5 * time.Second
+
 // cluster returns what the cluster of the set is to be.
-func (p *set) cluster(a health.Access, log *logx.Logger) *gather.Cluster {
-	return &gather.Cluster{
-		Hosts: p.hosts(), Access: a, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
-		Repair: true, Log: log, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
+func (p *set) cluster(a health.Access, log *logx.Logger) *bootstrap.Cluster {
+	return &bootstrap.Cluster{
+		Nodes: p.hosts(), Port: a.Port, Replicas: p.number("KVORUM_CLUSTER_REPLICAS"), Create: os.Getenv("KVORUM_CLUSTER_CREATE") != "",
+		Repair: true, Dialer: a.Dialer, Logf: log.Noticef, Announced: os.Getenv("KVORUM_OUTER_HOSTS") == "",
 	}
 }
 
@@ -45,7 +50,7 @@ func (p *set) clusterNode(s *container.Setup) error {
 	err := whenEnding(func() {
 		together := endTogether(own, s.Log, stepsDown, deletionSkewMax)
 		if stepsDown && !together {
-			c.StepDown(index)
+			gather.StepDown(c, index)
 		}
 	})
 	if err != nil {
@@ -54,12 +59,14 @@ func (p *set) clusterNode(s *container.Setup) error {
 	note := own
 	note.Joining = true
 	s.Then(note, func() {
-		c.Join(index)
+		_ = c.Join(context.Background(), index) // no deadline, so no error
 		note.Joining = false
 		if err := note.Leave(); err != nil {
 			s.Log.Warningf("The pod cannot become ready: %v", err)
 		}
-		c.Tend(index)
+		for ; ; time.Sleep(tendEvery) {
+			c.Tend(index)
+		}
 	})
 	return nil
 }
@@ -89,7 +96,8 @@ func (p *set) announce(s *container.Setup, index int) {
 func (p *set) resize(beforeUpgrade bool) error {
 	log := logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice})
 	c := p.cluster(p.access(), log)
-	deadline := time.Now().Add(time.Duration(p.number("KVORUM_RESIZE_SECONDS")) * time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.number("KVORUM_RESIZE_SECONDS"))*time.Second)
+	defer cancel()
 	if err := cmp.Or(p.err, c.Check()); err != nil {
 		return err
 	}
@@ -104,7 +112,7 @@ func (p *set) resize(beforeUpgrade bool) error {
 			return nil
 		}
 	}
-	if err := c.Resize(leaving, deadline); err != nil {
+	if err := gather.Resize(ctx, c, leaving); err != nil {
 		return err
 	}
 	log.Noticef("The cluster has its %d nodes.", p.size)

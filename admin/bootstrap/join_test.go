@@ -1,10 +1,9 @@
-package gather
+package bootstrap
 
 import (
 	"errors"
 	"testing"
 
-	"kvorum/base/logx"
 	"kvorum/client/topology/nodetable"
 )
 
@@ -22,17 +21,17 @@ f 127.0.0.1:1@2 master - 0 0 4 connected
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &survey{}
+		s := &Survey{}
 		for _, n := range nodes {
-			s.byHost = append(s.byHost, &member{Node: n, name: n.ID, others: nodes})
+			s.Listed = append(s.Listed, &Member{Node: n, Name: n.ID, Table: nodes})
 		}
-		s.members = s.byHost
-		s.byHost[0].Slots = nodes[5].Slots
+		s.Members = s.Listed
+		s.Listed[0].Slots = nodes[5].Slots
 		if silent {
-			s.members, s.silent = s.byHost[1:], errors.New("a does not answer")
+			s.Members, s.Silent = s.Listed[1:], errors.New("a does not answer")
 		}
-		c := &Cluster{Hosts: make([]string, len(nodes)), Replicas: 1, Log: logx.New(logx.Options{Level: logx.LevelWarning})}
-		if c.place(s, 5) == nil {
+		c := &Cluster{Nodes: make([]string, len(nodes)), Replicas: 1, Logf: t.Logf}
+		if c.join(s, 5) == nil {
 			t.Errorf("silent %t: the node stays a master without slots", silent)
 		}
 	}
@@ -40,19 +39,19 @@ f 127.0.0.1:1@2 master - 0 0 4 connected
 
 // A host in the list now serves another cluster. No member has a connection here, so any command would end the test.
 func TestDifferentClustersAreNotMerged(t *testing.T) {
-	s := &survey{}
+	s := &Survey{}
 	for _, line := range []string{"a 127.0.0.1:1@2 master - 0 0 1 connected 0-16383", "b 127.0.0.2:1@2 master - 0 0 2 connected 0-99", "c 127.0.0.3:1@2 master - 0 0 0 connected"} {
 		nodes, err := nodetable.Parse(line + "\n")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.members = append(s.members, &member{Node: nodes[0], name: nodes[0].ID})
+		s.Members = append(s.Members, &Member{Node: nodes[0], Name: nodes[0].ID, Table: nodes})
 	}
-	s.byHost = s.members
-	c := &Cluster{Hosts: make([]string, len(s.members)), Create: true, Log: logx.New(logx.Options{Level: logx.LevelWarning})}
+	s.Listed = s.Members
+	c := &Cluster{Nodes: make([]string, len(s.Members)), Create: true, Logf: t.Logf}
 	for i, placed := range []bool{true, true, false} {
-		if err := c.place(s, i); (err == nil) != placed {
-			t.Errorf("%s: %v", s.members[i].name, err)
+		if err := c.join(s, i); (err == nil) != placed {
+			t.Errorf("%s: %v", s.Members[i].Name, err)
 		}
 	}
 }

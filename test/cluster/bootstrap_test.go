@@ -1,0 +1,150 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/admin/bootstrap"
+	kvclient "kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/internal/wait"
+	"kvorum/test/deploy"
+	"kvorum/test/peer"
+)
+
+// site is a list of empty nodes on three loopback addresses, host after host.
+type site struct {
+	bootstrap.Cluster
+	t     *testing.T
+	ctx   context.Context
+	nodes []deploy.Node
+	args  [][]string
+}
+
+func startSite(t *testing.T, perHost int, args func(host string) []string) *site {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	s := &site{t: t, ctx: ctx, Cluster: bootstrap.Cluster{Replicas: perHost - 1, Create: true, Repair: true, Logf: t.Logf}}
+	s.Dialer = func() (kvclient.Dialer, error) { return kvclient.Dialer{}, nil }
+	for i := range 3 * perHost {
+		host := fmt.Sprintf("127.0.0.%d", 1+i/perHost)
+		s.args = append(s.args, append(deploy.InCluster(t, 5000), "--bind-source-addr", host))
+		if args != nil {
+			s.args[i] = append(s.args[i], args(host)...)
+		}
+		s.nodes = append(s.nodes, deploy.Spec{Ours: true, Host: host}.Server(t, s.args[i]...))
+		s.Nodes = append(s.Nodes, kvclient.Address(host, s.nodes[i].Port))
+	}
+	return s
+}
+
+// replace starts an empty node at the address of one that was killed.
+func (s *site) replace(i int) {
+	s.nodes[i] = deploy.Spec{Ours: true, Host: s.nodes[i].Host, Port: s.nodes[i].Port}.Server(s.t, s.args[i]...)
+}
+
+func (s *site) step() error {
+	survey := s.Survey(s.Nodes)
+	defer survey.Close()
+	return s.Step(survey)
+}
+
+// wantWhole checks that the cluster consists of the listed nodes, and that no host has two nodes of a shard.
+func (s *site) wantWhole() {
+	s.t.Helper()
+	deploy.AwaitSettled(s.t, s.nodes...)
+	survey := s.Survey(s.Nodes)
+	defer survey.Close()
+	for _, master := range survey.Serving() {
+		hosts := map[string]bool{master.Host: true}
+		for _, replica := range survey.ReplicasOf(master.ID) {
+			hosts[replica.Host] = true
+		}
+		if len(hosts) != 1+s.Replicas || len(master.Table) != len(s.nodes) {
+			s.t.Fatalf("the shard of %s:\n%s", master.Name, s.nodes[0].Ask("CLUSTER", "NODES"))
+		}
+	}
+}
+
+// All hosts run the bootstrap at once. Then the first host, which would found the cluster, is replaced by an empty one.
+func TestBootstrapFormsOnceAndRefillsAReplacedHost(t *testing.T) {
+	t.Parallel()
+	named := func(host string) []string { return []string{"--cluster-announce-hostname", host} }
+	for name, tc := range map[string]struct {
+		perHost int
+		args    func(string) []string
+	}{
+		"nameless": {2, nil},
+		"named":    {2, named},
+		"synchronous": {3, func(host string) []string {
+			return append(named(host), "--min-sync-replicas", "1", "--appendonly", "yes")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startSite(t, tc.perHost, tc.args)
+			must(t, errors.Join(topology.AskAll(slices.Repeat([]context.Context{s.ctx}, 3), s.Form)...))
+			s.wantWhole()
+			s.nodes[0].Must("SET", "b", "kept")
+			s.wantWhole()
+
+			for i := range tc.perHost {
+				must(t, s.nodes[i].Kill())
+				s.replace(i)
+			}
+			must(t, s.Form(s.ctx))
+			s.wantWhole()
+			must(t, s.step())
+			if !slices.ContainsFunc(s.nodes, func(n deploy.Node) bool { v, _ := n.Do("GET", "b"); return string(v.Str) == "kept" }) {
+				t.Error("the key is lost")
+			}
+			for _, n := range s.nodes {
+				wait.For(t, "the groups forget the lost nodes", func() bool { return !strings.Contains(n.Ask("INFO", "replication"), "state=away") })
+			}
+		})
+	}
+}
+
+// One node has its slots, and it is not the one that the layout names now. Each node has a caller of its own, as in the chart.
+func TestBootstrapFinishesAnInterruptedFormation(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 2, nil)
+	s.nodes[1].Must("CLUSTER", "ADDSLOTSRANGE", "0", "5460")
+	must(t, errors.Join(topology.AskAll([]int{0, 1, 2, 3, 4, 5}, func(i int) error { return s.Join(s.ctx, i) })...))
+	s.wantWhole()
+}
+
+func TestBootstrapSaysWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 1, nil)
+	s.Nodes[0] = "localhost:" + strconv.Itoa(s.nodes[0].Port)
+	wantUntouched := func(reason string) {
+		t.Helper()
+		if err := s.step(); !strings.Contains(fmt.Sprint(err), reason) {
+			t.Errorf("have %v, want %s", err, reason)
+		}
+		if table := s.nodes[0].Table(); len(table) > 1 || table[0].Slots.Len() > 0 {
+			t.Fatalf("a cluster was founded although %s", reason)
+		}
+	}
+	must(t, s.nodes[2].Kill())
+	wantUntouched(s.Nodes[2] + " does not answer")
+	s.replace(2)
+	s.nodes[2].Must("CLUSTER", "ADDSLOTS", "16000")
+	wantUntouched(s.Nodes[2] + " has keys or slots already")
+	s.nodes[2].Must("CLUSTER", "RESET")
+
+	closed := strconv.Itoa(peer.ReservePort(t))
+	s.nodes[1].Must("CONFIG", "SET", "cluster-announce-bus-port", closed)
+	wait.For(t, "the bus port is named", func() bool {
+		return strings.Contains(fmt.Sprint(s.step()), s.Nodes[1]+" at its cluster bus port "+closed)
+	})
+	s.nodes[1].Must("CONFIG", "SET", "cluster-announce-bus-port", "0")
+	must(t, s.Form(s.ctx))
+}
