@@ -11,12 +11,19 @@ import (
 	"kvorum/data/rdb"
 )
 
-// copier gives the keys of the replayed shards to the output.
+// receiver takes the data from a copier.
+type receiver interface {
+	library(code []byte) error
+	// key returns errLeftOut for a key that the receiver does not want.
+	key(it *rdb.Item, value []byte) error
+}
+
+// copier gives the selected keys of the replayed shards to a receiver.
 type copier struct {
 	ctx context.Context
 	*Restore
 	Restored
-	out  output
+	out  receiver
 	step Step
 
 	migrating slot.Set             // slots whose keys are in two shards
@@ -30,7 +37,11 @@ type exportedKey struct {
 	key string
 }
 
-func (c *copier) copyAll(shards []*replayed) error {
+func newCopier(ctx context.Context, o *Restore, out receiver) *copier {
+	return &copier{ctx: ctx, Restore: o, out: out, exported: map[exportedKey]bool{}, libraries: map[string]string{}}
+}
+
+func (c *copier) copyAll(title string, shards []*replayed) error {
 	var total int64
 	for _, s := range shards {
 		imports := s.Imports.set()
@@ -39,7 +50,7 @@ func (c *copier) copyAll(shards []*replayed) error {
 			total += keys
 		}
 	}
-	c.step = c.Progress("Writing", total, "keys")
+	c.step = c.Progress(title, total, "keys")
 	defer c.step.End()
 	for _, s := range shards {
 		c.strays = 0

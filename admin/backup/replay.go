@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 
 	"kvorum/admin/ingest"
@@ -58,6 +59,7 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 func (o *Restore) execute(ctx context.Context, log *ingest.Log, s shard, name, dir, title string) (*replayed, error) {
 	step := o.Progress("Replaying "+title, 0, "bytes")
 	defer step.End()
+	debug.FreeOSMemory() // the buffers of the download
 	path := filepath.Join(dir, "data.rdb")
 	log.DropSearchIndexes = o.DropSearchIndexes
 	info, err := log.Replay(ctx, path, step.Set)

@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-
-	"kvorum/data/rdb"
 )
 
 // Progress begins the display of a step that handles a number of things; 0 if it is not known yet.
@@ -33,6 +31,7 @@ type Restore struct {
 
 	DropSearchIndexes bool // a base with search indexes is accepted
 	AllowDifferences  bool // so are commands whose result on the source is not known
+	IgnoreMemory      bool // so is a target with too little memory, and that it evicts keys
 }
 
 // Restored counts the keys of a restore.
@@ -46,9 +45,7 @@ type Restored struct {
 type output interface {
 	// prepare is called when all shards have been replayed.
 	prepare(shards []*replayed) error
-	library(code []byte) error
-	// key returns errLeftOut for a key that the output does not want.
-	key(it *rdb.Item, value []byte) error
+	receiver
 	// finish completes the output, and returns how many keys it has not taken because it had them.
 	finish() (kept int64, err error)
 	close()
@@ -109,8 +106,8 @@ func (o *Restore) run(ctx context.Context, about string, all []shard, replay fun
 	if err := out.prepare(shards); err != nil {
 		return nil, fmt.Errorf("nothing was restored: %w", err)
 	}
-	c := &copier{ctx: ctx, Restore: o, out: out, exported: map[exportedKey]bool{}, libraries: map[string]string{}}
-	err = c.copyAll(shards)
+	c := newCopier(ctx, o, out)
+	err = c.copyAll("Writing", shards)
 	if err == nil {
 		c.Kept, err = out.finish()
 		c.Keys -= c.Kept

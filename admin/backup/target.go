@@ -6,13 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
 	"time"
 
 	"kvorum/admin/ingest"
+	checks "kvorum/admin/plan"
+	"kvorum/admin/watch"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -32,11 +33,10 @@ type target struct {
 	*Restore
 	mode    mode
 	masters []string
-	evicted int64 // what the masters had evicted at the start
 	writer  *ingest.Writer
 
 	view     *topology.View // in which the keys are written
-	runIDs   []string       // of the masters
+	watched  []watch.Target // the masters
 	replicas int            // of all masters, at the start
 }
 
@@ -50,7 +50,7 @@ func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 	if _, err := t.survey(); err != nil {
 		return nil, err
 	}
-	return t, t.each(func(c *client.Conn) error {
+	return t, t.each(func(_ int, c *client.Conn) error {
 		if isProxy(c) {
 			t.Say("Warning: the target is a proxy, so keys that a restart or a failover behind it loses go unnoticed. Compare DBSIZE afterwards")
 		}
@@ -67,27 +67,30 @@ func (t *target) survey() (*topology.View, error) {
 	if s := slices.Index(v.Slots, 0); s >= 0 {
 		return nil, fmt.Errorf("no master of the target serves slot %d", s)
 	}
-	t.view, t.masters, t.evicted, t.runIDs = v, mastersOf(v), 0, nil
+	if len(mastersOf(v)) < len(v.Shards) {
+		return nil, errors.New("a shard of the target has no master")
+	}
+	t.view, t.masters, t.watched = v, mastersOf(v), nil
 	replicas := 0
-	return v, t.each(func(c *client.Conn) error {
-		info, err := client.AskStatus(c.Do)
+	return v, t.each(func(i int, c *client.Conn) error {
+		master, err := watch.Begin(t.masters[i], c.Do)
+		info := master.Before
 		if err == nil && info.Keys() > 0 && !t.Partial() {
 			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match '*' adds the missing keys to a live one", info.Keys())
 		}
-		t.runIDs = append(t.runIDs, info.RunID)
-		t.evicted, replicas = t.evicted+info.Memory.EvictedKeys, replicas+len(info.OnlineReplicas())
+		t.watched = append(t.watched, master)
+		replicas += len(info.OnlineReplicas())
 		t.replicas = max(t.replicas, replicas) // one that has left during the replay may have been promoted
 		return err
 	})
 }
 
 // each calls f with a connection to each master.
-func (t *target) each(f func(*client.Conn) error) error {
-	for _, address := range t.masters {
-		c, err := dialWith(t.To.Servers)(t.ctx, address)
+func (t *target) each(f func(i int, c *client.Conn) error) error {
+	for i, address := range t.masters {
+		c, err := t.dial(address)
 		if err == nil {
-			c.SetTimeout(findWithin)
-			err = f(c)
+			err = f(i, c)
 			_ = c.Close() // nothing is left to send
 		}
 		if err != nil {
@@ -97,24 +100,30 @@ func (t *target) each(f func(*client.Conn) error) error {
 	return nil
 }
 
+func (t *target) dial(address string) (*client.Conn, error) {
+	c, err := dialWith(t.To.Servers)(t.ctx, address)
+	if err == nil {
+		c.SetTimeout(findWithin)
+	}
+	return c, err
+}
+
+// masterOf returns the index in masters of the one that serves a slot.
+func (t *target) masterOf(number int) int {
+	if t.view.Slots == nil {
+		return 0
+	}
+	return int(t.view.Slots[number]) - 1
+}
+
 // prepare looks at the target again, since the replay may have taken long, and connects.
 func (t *target) prepare(shards []*replayed) error {
 	v, err := t.survey()
 	if err != nil {
 		return err
 	}
-	highest := 0
-	for _, s := range shards {
-		highest = slices.Max(append(slices.Collect(maps.Keys(s.keys)), highest))
-	}
-	if highest > 0 && !t.Partial() {
-		err := t.each(func(c *client.Conn) error {
-			_, err := c.Call("SELECT", strconv.Itoa(highest))
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("the backup has keys in database %d: %w", highest, err)
-		}
+	if err := t.checkFit(shards); err != nil {
+		return err
 	}
 	var servers []*ingest.Server
 	for i, shard := range v.Shards {
@@ -124,7 +133,7 @@ func (t *target) prepare(shards []*replayed) error {
 			s.Port, _ = strconv.Atoi(port) // it has been dialed
 		}
 		for number := range slot.Count {
-			if v.Slots == nil || int(v.Slots[number]) == i+1 {
+			if t.masterOf(number) == i {
 				s.Slots.Add(number)
 			}
 		}
@@ -137,7 +146,7 @@ func (t *target) prepare(shards []*replayed) error {
 // library loads a function library. One that a master has stays: it has survived a FLUSHALL, and may be newer.
 func (t *target) library(code []byte) error {
 	name, differs := libraryName(code), false
-	err := t.each(func(c *client.Conn) error {
+	err := t.each(func(_ int, c *client.Conn) error {
 		_, err := c.Call("FUNCTION", "LOAD", string(code))
 		if !client.IsReply(err, "ERR Library '"+name+"' already exists") {
 			return err
@@ -167,7 +176,7 @@ var recordPrefix = []byte(move.Key(""))
 // FLUSHALL. So only a whole restore brings it, to a target that has none.
 func (t *target) keepsRecord(key string) (stays bool, err error) {
 	stays = t.Partial()
-	err = t.each(func(c *client.Conn) error {
+	err = t.each(func(_ int, c *client.Conn) error {
 		v, err := c.Do("EXISTS", key) // other masters redirect
 		stays = stays || v.Int > 0
 		return err
@@ -184,11 +193,8 @@ func (t *target) settle() error {
 	goals := map[string]int64{} // by replication ID
 	for began := time.Now(); ; pause(t.ctx, settleEvery) {
 		current := 0
-		err := t.each(func(c *client.Conn) error {
+		err := t.each(func(_ int, c *client.Conn) error {
 			info, err := client.AskStatus(c.Do)
-			if err == nil && !slices.Contains(t.runIDs, info.RunID) {
-				return errors.New("it has restarted meanwhile")
-			}
 			at := positionOf(info)
 			if _, known := goals[at.ID]; !known {
 				goals[at.ID] = at.Offset
@@ -223,19 +229,28 @@ func (t *target) finish() (int64, error) {
 	if kept > 0 && !t.Partial() {
 		return kept, fmt.Errorf("clients have written %d of the keys meanwhile, which were not replaced; all others are restored", kept)
 	}
-	if err := t.settle(); err != nil {
-		return kept, err
-	}
-	evicted := -t.evicted
-	err = t.each(func(c *client.Conn) error {
-		info, err := client.AskStatus(c.Do, "stats")
-		evicted += info.Memory.EvictedKeys
+	errSettle := t.settle()
+	return kept, errors.Join(errSettle, t.checkLosses())
+}
+
+// checkLosses returns an error if a master may have lost keys since the first write.
+func (t *target) checkLosses() error {
+	var losses checks.Findings
+	err := t.each(func(i int, c *client.Conn) error {
+		found, err := t.watched[i].Losses(c.Do)
+		losses = append(losses, found...)
 		return err
 	})
-	if err == nil && evicted > 0 {
-		err = fmt.Errorf("the target has evicted %d keys meanwhile: raise its maxmemory", evicted)
+	for _, loss := range losses {
+		switch {
+		case loss.Kind != checks.Evicted:
+			return fmt.Errorf("%s meanwhile", loss)
+		case !t.IgnoreMemory:
+			return fmt.Errorf("%s meanwhile: raise its maxmemory, or accept evictions with --ignore-memory", loss)
+		}
+		t.Say("Warning: %s meanwhile", loss)
 	}
-	return kept, err
+	return err
 }
 
 func (t *target) close() {

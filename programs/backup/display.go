@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -70,7 +71,7 @@ func (d *display) begin(title string, total int64, unit string) backup.Step {
 
 // say prints a line.
 func (d *display) say(format string, args ...any) {
-	if line := fmt.Sprintf(format, args...) + ".\n"; d.bar != nil {
+	if line := strings.TrimSuffix(fmt.Sprintf(format, args...), ".") + ".\n"; d.bar != nil {
 		d.bar.Note(line)
 	} else {
 		fmt.Fprint(d.out, line)

@@ -126,6 +126,7 @@ func sections() []usage.Group[options] {
 			row("--databases", "N,...", "only keys of these databases", addDatabases),
 			row("--slots", "RANGE,...", "only keys of these hash slots, such as 0-5460", addSlots),
 			flag("--replace", "with --match, --databases or --slots: overwrite keys that the target has", func(o *options) *bool { return &o.restore.Replace }),
+			flag("--ignore-memory", "restore even if the target has too little memory, and accept evictions", func(o *options) *bool { return &o.restore.IgnoreMemory }),
 			flag("--drop-search-indexes", "restore the keys of a backup that has search indexes, without the indexes", func(o *options) *bool { return &o.restore.DropSearchIndexes }),
 			flag("--allow-differences", "restore even if commands may have had another result on the source", func(o *options) *bool { return &o.restore.AllowDifferences }),
 		}},
@@ -197,6 +198,8 @@ func parse(args []string) (o *options, err error) {
 		return nil, errors.New(o.command + " needs --from")
 	case o.command == "restore" && (o.link.Addresses == nil) == (r.File == ""):
 		return nil, errors.New("restore needs either --to or --rdb")
+	case r.IgnoreMemory && r.File != "":
+		return nil, errors.New("--ignore-memory has no effect with --rdb")
 	case r.Replace && (!r.Partial() || r.File != ""):
 		return nil, errors.New("--replace needs --to, and --match, --databases or --slots; --match '*' selects all keys")
 	}

@@ -62,14 +62,17 @@ func (r *repository) try(verb string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// must runs a command that succeeds.
+// must runs a command that succeeds, and returns its standard output.
 func (r *repository) must(verb string, args ...string) string {
 	r.t.Helper()
-	out, err := r.try(verb, args...)
+	var errOut strings.Builder
+	cmd := r.command(verb, args...)
+	cmd.Stderr = &errOut
+	out, err := cmd.Output()
 	if err != nil {
-		r.t.Fatalf("%s %v: %v\n%s", verb, args, err, out)
+		r.t.Fatalf("%s %v: %v\n%s%s", verb, args, err, out, &errOut)
 	}
-	return out
+	return string(out)
 }
 
 // fails runs a command that fails with a text.

@@ -14,7 +14,6 @@ import (
 
 	"kvorum/admin/backup"
 	"kvorum/certs"
-	"kvorum/client"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
@@ -63,15 +62,15 @@ func TestEveryTypeIsRestored(t *testing.T) {
 	}
 }
 
+// Without its compact encoding the target needs more memory than the estimate.
 func TestTargetThatEvictsFailsTheRestore(t *testing.T) {
 	t.Parallel()
 	source, r := server(t, true), newRepository(t)
-	in(t, source.Server, "DEBUG POPULATE 20000 key 1000")
+	source.Must("EVAL", "local m = {} for i = 1, 500 do m[i] = i end for i = 1, 1000 do redis.call('SADD', i, unpack(m)) end", "0")
 	r.follow([]string{address(source)}).awaitPoint()
-	target := server(t, true, "--maxmemory-policy", "allkeys-random")
-	empty := client.ParseInfo(target.Ask("INFO", "memory")).Number("used_memory")
-	target.Must("CONFIG", "SET", "maxmemory", strconv.FormatInt(empty+10<<20, 10))
-	r.fails("evicted", "restore", "--to", address(target))
+	target := server(t, false, "--maxmemory-policy", "allkeys-random", "--set-max-intset-entries", "0")
+	leaveRoom(target, 6<<20)
+	r.fails("has evicted", "restore", "--to", address(target))
 }
 
 func TestFlushOfAClusterStaysOneWhenAServerReplacesIt(t *testing.T) {
