@@ -318,6 +318,11 @@ func (g *Group) showStatus() {
 	if now.Group.Name != before.Group.Name {
 		g.Frontend.Reserve.SetGroup(now.Group.Name)
 	}
+	wonWithBackup := now.Group.Restored > before.Group.Restored && now.Group.Restorer == before.ID && before.ID != ""
+	if wonWithBackup && !g.Files.LogWanted() {
+		// The backup names no epoch, so after a crash of all members it would lose against their snapshots from before the restore.
+		_, _ = g.Files.BackgroundSave(true, true) // fails only while a save is running
+	}
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
 		g.Repl.NoteMaster(now.Master.Host, now.Master.Port, now.Group.Name != "" && now.Group.Name == before.Group.Name)
 	}

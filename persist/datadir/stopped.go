@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 
 	"kvorum/base/vfs"
@@ -24,6 +25,22 @@ func (s *State) Master(cfg *config.Config) string {
 		return role.Master
 	}
 	return configured
+}
+
+// UsedInstead returns an RDB file or an AOF that the server has recorded, if it has recorded none under the configured name.
+func UsedInstead(cfg *config.Config) (used Place, found bool) {
+	l := LayoutOf(cfg)
+	r, _ := read(vfs.OS{}, l.Record) // a damaged record says nothing
+	if r == nil {
+		return Place{}, false
+	}
+	for _, want := range []Place{l.RDB, l.AOF} {
+		files := slices.DeleteFunc(slices.Clone(r.Files), func(f File) bool { return !f.Exists() || f.IsAOF() != want.IsAOF() })
+		if len(files) > 0 && !slices.ContainsFunc(files, func(f File) bool { return f.In(want.Dir) == want }) {
+			return files[len(files)-1].Place, true
+		}
+	}
+	return Place{}, false
 }
 
 // ForgetRole makes a stopped server start in its configured role, whatever a failover had made it.

@@ -84,6 +84,7 @@ type Contents struct {
 	Keys          int64
 	Lacking       int64 // keys of types that kvorum does not have: a server loads the file only with rdb-skip-unreadable-keys
 	SearchIndexes bool  // a server loads the file only with rdb-drop-search-indexes
+	Bytes         int64 // memory of the unexpired keys and their values, uncompressed and without the tables of the keyspace
 }
 
 // Sound reads a whole RDB file as check-rdb does and reports whether it is valid; what is damaged goes to problems.
@@ -97,7 +98,7 @@ func Sound(file string, problems io.Writer, see Visitor) (found Contents, right 
 	c := &rdbCheck{out: bufio.NewWriter(io.Discard), trouble: w, nowMs: time.Now().UnixMilli(), see: see}
 	size, err := f.Size()
 	right = err == nil && c.run(file, io.NewSectionReader(f, 0, size))
-	return Contents{c.keys, c.lacking, c.indexes}, right, errors.Join(err, w.Flush(), f.Close())
+	return Contents{c.keys, c.lacking, c.indexes, c.bytes}, right, errors.Join(err, w.Flush(), f.Close())
 }
 
 // Visitor gets a key, and a function that reports whether the key still exists at a Unix time. A hash expires with its last field.
@@ -113,6 +114,7 @@ type rdbCheck struct {
 	damaged                int64 // keys that cannot be read, while the next key can be found
 	lacking                int64 // keys of types that kvorum does not have
 	copies                 int64 // keys that another node served, of slots that were being migrated
+	bytes                  int64 // see Contents
 	indexes                bool  // the file has search indexes
 	hidden                 hidden.Slots
 	err                    error   // the first error
@@ -235,6 +237,7 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 
 // value builds the value of a key, to check it, and frees it again.
 func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
+	before := arena.UsedBytes()
 	var rec mem.Handle
 	var err error
 	if it.Large() {
@@ -243,6 +246,9 @@ func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		rec, err = b.Build(arena, it, 0)
 	}
 	if c.see != nil && !c.hidden.Hides(it.Key) {
+		if it.Due < 0 || it.Due >= c.nowMs {
+			c.bytes += arena.UsedBytes() - before
+		}
 		c.see(it.Key, func(ms int64) bool {
 			if err == nil && object.Load(rec).Type() == object.Hash {
 				if h := hash.OpenAt(rec, ms); h.Len() == 0 {

@@ -8,14 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
-	"kvorum/client"
 	"kvorum/config"
-	"kvorum/programs/kube/health"
 	"kvorum/rules/quorum"
 )
 
@@ -169,11 +165,11 @@ const (
 
 // awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. file is nil
 // if the server was no member: then it founds a new group.
-func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer) error {
+func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 	began, marked := time.Now(), file != nil
 	progressAt, toldAt := began, began
 	for ; ; time.Sleep(lookEvery) {
-		info, err := askInfo(cfg)
+		info, err := s.askInfo()
 		reason := info.Group.Reason
 		isMaster, holds := info.IsMaster(), info.Group.Holds
 		resyncs := isMaster && info.ReplicaCount >= int64(info.Group.Needed)
@@ -197,7 +193,7 @@ func (r *request) awaitGroup(cfg *config.Config, file *groupFile, out io.Writer)
 				"with the data of its group and not those of this backup. To restore it, run kvorum restore once more")
 		case isMaster && holds:
 			if !info.Persistence.AOF {
-				saveSnapshot(cfg, out)
+				s.saveEpoch()
 			}
 			fmt.Fprintln(out, "The server is the master of its group, which serves the data of the backup: sync_promise:holds.")
 			return nil
@@ -222,78 +218,20 @@ func nextStep(info nodeinfo.Status, marked bool) string {
 	const then = " The restore is complete when INFO replication says role:master and sync_promise:holds here."
 	switch {
 	case !info.HasRole():
-		return "See in its log whether the server runs. If it refuses the password, give one in REDISCLI_AUTH next time." + then
+		return "See in its log whether the server runs. If it refuses the password, add --connection or --password next time." + then
 	case !marked:
 		return "This server was no member, so it has founded a new group. Start its replicas, and say REPLICAOF with its address and then SYNCGROUP LEAVE on those that belong to an old group." + then
 	case info.IsMaster():
 		return "Start the other members: they resync from this server." + then
 	}
-	return "Start the members that are down: the backup replaces the data of the group as soon as enough of them answer. If they are gone for good, see SYNCGROUP SALVAGE." + then
+	return "Start the members that are down: the backup replaces the data of the group as soon as enough of them answer. " +
+		"If they are gone for good, see SYNCGROUP SALVAGE. Do not repeat the restore on another member: the others have the only current data." + then
 }
 
-// saveSnapshot has the new master of a group without an AOF replace the backup by a snapshot. The backup names no epoch, so after a
-// crash of all members it would lose the election against their snapshots from before the restore.
-func saveSnapshot(cfg *config.Config, out io.Writer) {
-	err := withServer(cfg, func(c *wire.Conn) error {
-		for started := false; ; time.Sleep(lookEvery) {
-			info, err := client.AskStatus(c.Do, "persistence")
-			switch {
-			case err != nil:
-				return err
-			case info.Persistence.Saving:
-			case !started:
-				_, err := c.Do("BGSAVE")
-				if err != nil && !strings.Contains(err.Error(), "in progress") {
-					return err
-				}
-				started = err == nil
-			case info.Persistence.SaveFailed:
-				return errors.New("BGSAVE has failed; the server's log says why")
-			default:
-				return nil
-			}
-		}
-	})
-	if err != nil {
-		fmt.Fprintf(out, "Warning: the server has saved no snapshot (%v). Until it has, a crash of all members brings back the data from before the restore.\n", err)
+// saveEpoch returns when the new master of a group without an AOF has replaced the backup by a snapshot. The backup names no epoch, so
+// after a crash of all members it would lose the election against their snapshots from before the restore.
+func (s *service) saveEpoch() {
+	if err := s.saveSnapshot(); err != nil {
+		fmt.Fprintf(s.out, "Warning: no snapshot is confirmed (%v). Without one, a crash of all members brings back the data from before the restore.\n", err)
 	}
-}
-
-// askInfo returns INFO of the server.
-func askInfo(cfg *config.Config) (info nodeinfo.Status, err error) {
-	err = withServer(cfg, func(c *wire.Conn) (err error) {
-		info, err = client.AskStatus(c.Do, "default")
-		return err
-	})
-	return info, err
-}
-
-// withServer calls use with a connection to the server. While the server refuses, it tries the password of clients, that with which members
-// reach each other, and REDISCLI_AUTH.
-func withServer(cfg *config.Config, use func(*wire.Conn) error) (err error) {
-	own := health.NoteOf(cfg)
-	if own.TLS != nil {
-		own.TLS.Insecure = true // the server is the one that was just started, whatever name its certificate has
-	}
-	logins := [][2]string{{"", own.Password}, {cfg.String("masteruser"), cfg.String("masterauth")}, {"", os.Getenv("REDISCLI_AUTH")}}
-	for i, login := range logins {
-		if i > 0 && login[1] == "" {
-			continue
-		}
-		own.User, own.Password = login[0], login[1]
-		err = withConn(own, use)
-		if !client.IsReply(err) {
-			break
-		}
-	}
-	return err
-}
-
-func withConn(own health.Note, use func(*wire.Conn) error) error {
-	c, err := own.Dial(own.Host)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return use(c)
 }

@@ -69,7 +69,7 @@ func TestStopForARestoreIsNoFailover(t *testing.T) {
 	b.want("empty.rdb", 0, "The server runs")
 	cfg, err := parts.ReadConfig([]string{b.conf})
 	if err == nil {
-		err = restore.KeepRoleAtStop(cfg)
+		err = restore.PrepareStop(cfg)
 	}
 	if err != nil {
 		t.Error(err)

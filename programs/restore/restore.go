@@ -5,7 +5,8 @@
 //	restore.go  the steps              data.go   the exchange of the files, and its rollback
 //	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
 //	shard.go    whether a backup belongs to the shard of a cluster node
-//	role.go     that the server stays the master
+//	role.go     that the server stays the master; sentinels.go: also under Sentinels
+//	risks.go    unsaved data, evictions, other file names; ask.go: connections to the server
 //	running.go  servers that run with other options than their file has
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
@@ -34,6 +35,7 @@ import (
 	"kvorum/data/keyspace"
 	"kvorum/persist/datadir"
 	"kvorum/programs/check"
+	"kvorum/programs/cmdline/link"
 )
 
 // Help is the text of --help.
@@ -41,15 +43,18 @@ const Help = `usage: kvorum restore FILE [--config CONFIGURATION] [--service NAM
 
 Gives a server the data of a backup: checks the RDB file, stops the server, puts
 the file in place and starts the server. The server's previous files are kept in
-a directory next to the new ones; without save points or an AOF, send SAVE first.
+a directory next to the new ones.
 
 With min-sync-replicas, run it on one member of the group, master or replica.
 That member becomes the master, and the backup replaces the data of all members.
 
   --config FILE    configuration of the server (/etc/kvorum/kvorum.conf)
   --service NAME   its service in systemd (kvorum)
-  --timeout N      seconds to wait for members of the group that do not answer (20)
+  --timeout N      seconds to wait for members or replicas that do not answer (20)
   --shared-dir     other servers, with files of their own, run in the same directory
+  --force          go on despite Sentinels, evictions, a failed save or other file names
+  --connection FILE, --user NAME, --password PASSWORD
+                   credentials, if those of the configuration do not suffice
 
 examples:
   sudo kvorum restore /backup/dump.rdb
@@ -60,7 +65,8 @@ examples:
 type request struct {
 	backup, config, service string
 	timeout                 time.Duration
-	sharedDir               bool
+	sharedDir, force        bool
+	link                    link.Options
 }
 
 // Server is what the program needs of the server's code, which programs may not import.
@@ -90,6 +96,12 @@ func parse(args []string) (*request, error) {
 	set.StringVar(&r.config, "config", defaultConfig, "")
 	set.StringVar(&r.service, "service", "", "")
 	set.BoolVar(&r.sharedDir, "shared-dir", false, "")
+	set.BoolVar(&r.force, "force", false, "")
+	for _, row := range link.Rows[request](func(r *request) *link.Options { return &r.link }).Login() {
+		for _, name := range row.Names {
+			set.Func(strings.TrimLeft(name, "-"), "", func(value string) error { return row.Set(r, value) })
+		}
+	}
 	seconds := set.Uint("timeout", 20, "")
 	for rest := args; ; { // options may stand anywhere
 		if err := set.Parse(rest); errors.Is(err, flag.ErrHelp) {
@@ -109,7 +121,10 @@ func parse(args []string) (*request, error) {
 		return nil, errors.New("which file? See kvorum restore --help")
 	}
 	r.timeout = time.Duration(min(*seconds, math.MaxInt32)) * time.Second
-	var err error
+	err := r.link.Resolve()
+	if err != nil {
+		return nil, err
+	}
 	if r.backup, err = filepath.Abs(r.backup); err != nil {
 		return nil, err
 	}
@@ -128,7 +143,7 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 		err = r.run(server, out)
 	}
 	if err != nil {
-		fmt.Fprintln(errOut, "kvorum restore:", err)
+		fmt.Fprintln(errOut, "kvorum restore:", link.Redact(err))
 		return 1
 	}
 	return 0
@@ -138,7 +153,8 @@ func Main(args []string, server Server, out, errOut io.Writer) int {
 const restoreTime = time.Minute
 
 func (r *request) run(server Server, out io.Writer) error {
-	s := &service{name: cmp.Or(r.service, "kvorum"), named: r.service != "", config: r.config, backup: r.backup, out: out, sharedDir: r.sharedDir}
+	s := &service{name: cmp.Or(r.service, "kvorum"), named: r.service != "", config: r.config, backup: r.backup, out: out,
+		sharedDir: r.sharedDir, force: r.force, login: r.link.Connection}
 	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
@@ -154,20 +170,22 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := d.refuseSharedAOF(); err != nil {
+	s.cfg, s.owner = cfg, d.owner
+	if err := cmp.Or(d.refuseSharedAOF(), s.checkNames()); err != nil {
 		return err
 	}
 	d.group, err = findGroupFile(server, cfg, d.folder)
 	if err != nil {
 		return err
 	}
-	if master := datadir.Inspect(disk, cfg).Master(cfg); master != "" && d.group == nil {
+	state := datadir.Inspect(disk, cfg)
+	if master := state.Master(cfg); master != "" && d.group == nil {
 		return fmt.Errorf("this server follows %s, whose data would replace those of the backup: restore there", master)
 	}
 	var slots slot.Set // those of the backup's keys
 	var records []string
 	empty, soon := true, time.Now().Add(restoreTime).UnixMilli()
-	if err := r.checkBackup(cfg, out, func(key []byte, livesAt func(ms int64) bool) {
+	if err := r.checkBackup(s, func(key []byte, livesAt func(ms int64) bool) {
 		empty = empty && !livesAt(soon)
 		slots.Add(slot.Of(key))
 		if keyspace.HasReservedPrefix(key) {
@@ -182,30 +200,51 @@ func (r *request) run(server Server, out io.Writer) error {
 			return err
 		}
 	}
+	return r.install(s, d, state, empty)
+}
+
+// install gives the server a backup that has been checked. empty says that none of its keys outlasts the restore.
+func (r *request) install(s *service, d *data, state *datadir.State, empty bool) (err error) {
+	out, grouped, clustered := s.out, d.group != nil || s.cfg.Int("min-sync-replicas") > 0, s.cfg.Bool("cluster-enabled")
+	var found rivals
+	if !grouped && !clustered {
+		found = s.findRivals(state)
+	}
+	if found.monitored {
+		risk := "Sentinels monitor " + strings.Join(found.addresses, ", ") + ", and undo the restore if they promote a replica."
+		if err := s.refuse(risk, withoutSentinels); err != nil {
+			return err
+		}
+	}
+
 	fmt.Fprintf(out, "The backup becomes %s.\n", filepath.Join(d.folder, d.names[0]))
 	if err := d.take(r.backup); err != nil {
 		return err
 	}
 	defer d.dropCopy()
-	s.cfg, s.owner = cfg, d.owner
-	if d.group == nil && s.managed() && s.answers() != "" { // in a group the backup wins anyway
-		if err := keepRoleAtStop(cfg); err != nil {
+	if s.managed() && s.answers() != "" {
+		if err := s.prepareStop(d); err != nil {
 			return err
 		}
 	}
 	if err := replace(s, d, out); err != nil {
 		return err
 	}
-	if d.group != nil || cfg.Int("min-sync-replicas") > 0 {
-		return r.awaitGroup(cfg, d.group, out)
+	defer s.warnOfMemory()
+
+	switch {
+	case grouped:
+		return r.awaitGroup(s, d.group, out)
+	case clustered:
+		err = s.checkRole()
+	default:
+		err = r.awaitRivals(s, found)
 	}
-	if cfg.Bool("cluster-enabled") {
-		if err := checkRole(cfg, out); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	fmt.Fprintln(out, "The server runs with the data of the backup.")
-	if empty && !cfg.Bool("cluster-enabled") {
+	if empty && !clustered {
 		fmt.Fprintln(out, "The backup has no keys that outlast the restore, so replicas may keep their own until you repeat REPLICAOF on them.")
 	}
 	return nil
@@ -223,7 +262,8 @@ func recordWarning(records []string) string {
 
 // checkBackup returns an error if the server could not load the backup. see gets the name of each key, except
 // for copies from a slot migration, which a cluster node deletes by itself.
-func (r *request) checkBackup(cfg *config.Config, out io.Writer, see check.Visitor) error {
+func (r *request) checkBackup(s *service, see check.Visitor) error {
+	cfg, out := s.cfg, s.out
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb. "+
 			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
@@ -259,7 +299,7 @@ func (r *request) checkBackup(cfg *config.Config, out io.Writer, see check.Visit
 	if served < keys {
 		fmt.Fprintf(out, "%d of them are copies from a slot migration, which another node served.\n", keys-served)
 	}
-	return nil
+	return s.checkFit(found.Bytes)
 }
 
 // endsWithCommand reports whether a file that begins with a sound snapshot ends as an AOF does. An RDB file ends with 0xff and a
@@ -293,6 +333,9 @@ func replace(s *service, d *data, out io.Writer) error {
 		fmt.Fprintf(out, "The data that the server had are in %s.\n", d.aside)
 	}
 	err := s.start()
+	if err == nil && s.managed() {
+		err = s.checkLoaded(d)
+	}
 	if err == nil {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/config"
 )
 
 // Without a group the backup lasts only if its server stays the master.
@@ -22,10 +20,10 @@ const clusterMost = 5 * time.Second
 
 // awaitCluster waits until a node that has started has heard from the others. Only then does it know whether it was replaced. The error
 // says why it may not know.
-func awaitCluster(cfg *config.Config) error {
+func (s *service) awaitCluster() error {
 	for end := time.Now().Add(clusterMost); time.Now().Before(end); time.Sleep(exitEvery) {
 		var info nodeinfo.ClusterStatus
-		err := withServer(cfg, func(c *wire.Conn) (err error) {
+		err := s.withServer(func(c *wire.Conn) (err error) {
 			info, err = client.AskClusterStatus(c.Do)
 			return err
 		})
@@ -37,38 +35,34 @@ func awaitCluster(cfg *config.Config) error {
 }
 
 // checkRole returns an error if a cluster node that has started with the backup is a replica, and warns if that cannot be told.
-func checkRole(cfg *config.Config, out io.Writer) error {
-	doubt := awaitCluster(cfg)
-	info, err := askInfo(cfg)
+func (s *service) checkRole() error {
+	doubt := s.awaitCluster()
+	info, err := s.askInfo()
 	if info.IsReplica() {
 		return fmt.Errorf("this node is a replica of %s:%d, whose data replace those of the backup as soon as it answers: restore there",
 			info.Link.Host, info.Link.Port)
 	}
 	if doubt = cmp.Or(doubt, err); doubt != nil {
-		fmt.Fprintf(out, "Warning: cannot tell whether this node is still a master (%v). Check ROLE: a replica discards the backup.\n", doubt)
+		fmt.Fprintf(s.out, "Warning: cannot tell whether this node is still a master (%v). Check ROLE: a replica discards the backup.\n", doubt)
 	}
 	return nil
 }
 
 // keepRoleAtStop takes two words out of shutdown-on-sigterm of a running server. With failover a replica would take over, and keep the old
 // data; with safe a master with slots would not stop at all.
-func keepRoleAtStop(cfg *config.Config) error {
+func (s *service) keepRoleAtStop() error {
 	const name = "shutdown-on-sigterm"
-	value, _ := cfg.Text(name) // the directive exists
+	value := s.settings(name)[0]
 	hinders := func(word string) bool { return word == "failover" || word == "safe" }
-	err := withServer(cfg, func(c *wire.Conn) error {
-		now, known, err := client.AskSetting(c.Do, name)
-		if known {
-			value = now
-		}
-		if err != nil || !slices.ContainsFunc(strings.Fields(value), hinders) {
-			return err
-		}
-		rest := strings.Join(slices.DeleteFunc(strings.Fields(value), hinders), " ")
-		_, err = client.Sender(c.Do).Call("CONFIG", "SET", name, cmp.Or(rest, "default"))
+	if !slices.ContainsFunc(strings.Fields(value), hinders) {
+		return nil
+	}
+	rest := strings.Join(slices.DeleteFunc(strings.Fields(value), hinders), " ")
+	err := s.withServer(func(c *wire.Conn) error {
+		_, err := c.Do("CONFIG", "SET", name, cmp.Or(rest, "default"))
 		return err
 	})
-	if err != nil && slices.ContainsFunc(strings.Fields(value), hinders) {
+	if err != nil {
 		return fmt.Errorf("with %s %s the server would not stop as a master, and the setting cannot be changed (%w); "+
 			"nothing was changed. Stop the server with SHUTDOWN first", name, value, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"kvorum/config"
 	"kvorum/process/child"
+	"kvorum/programs/cmdline/link"
 )
 
 // owner is the user and group of files.
@@ -55,11 +56,13 @@ type service struct {
 	cfg    *config.Config // directives of the configuration file
 	owner  owner          // user who runs the server if systemd does not
 
-	begunIn   string    // directory in which relative paths of the configuration begin
-	backup    string    // path of the file to restore
-	out       io.Writer // for warnings
-	named     bool      // the user has named the service
-	sharedDir bool      // the user says that servers in the data folder are other ones
+	begunIn   string          // directory in which relative paths of the configuration begin
+	backup    string          // path of the file to restore
+	out       io.Writer       // for warnings
+	named     bool            // the user has named the service
+	sharedDir bool            // the user says that servers in the data folder are other ones
+	force     bool            // the user accepts the risks
+	login     link.Connection // the user's credentials
 }
 
 // managed reports whether systemd runs and knows the service.
@@ -135,6 +138,14 @@ func (s *service) workingFolder() string {
 	return "/"
 }
 
+// prepareStop makes a running server keep its data and its role when it is stopped.
+func (s *service) prepareStop(d *data) error {
+	if err := s.saveOldData(); err != nil || d.group != nil { // in a group the backup wins anyway
+		return err
+	}
+	return s.keepRoleAtStop()
+}
+
 // stop ends the server, which saves its data if it has save points.
 func (s *service) stop() error {
 	if s.managed() {
@@ -143,7 +154,7 @@ func (s *service) stop() error {
 		}
 	}
 	if at := s.answers(); at != "" {
-		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: send it SHUTDOWN, or stop the service or the kvorum up that runs it", at)
+		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: send it SHUTDOWN SAVE, or stop the service or the kvorum up that runs it", at)
 	}
 	if s.sharedDir {
 		return nil
