@@ -77,7 +77,7 @@ func TestBackupThatWouldBeEvictedIsRefused(t *testing.T) {
 }
 
 func TestServerWithAnotherFileNameIsNoticed(t *testing.T) {
-	m := startServer(t, "")
+	m := startServer(t, "enable-protected-configs yes\n")
 	m.write("empty.rdb", emptyRDB)
 	m.dial().Want("+OK", "CONFIG", "SET", "dbfilename", "other.rdb")
 	if err := restore.CheckLoaded(m.config()); err == nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/config"
 	"kvorum/data/rdb"
 	"kvorum/nodes/cluster"
 )
@@ -58,7 +59,7 @@ func TestHiddenKeysDoNotCountForTheShard(t *testing.T) {
 	}
 	var out strings.Builder
 	var seen []string
-	err := r.checkBackup(nil, &out, func(key []byte, _ func(int64) bool) { seen = append(seen, string(key)) })
+	err := r.checkBackup(&service{cfg: config.New(config.Options{}), out: &out}, func(key []byte, _ func(int64) bool) { seen = append(seen, string(key)) })
 	if err != nil || !slices.Equal(seen, []string{"{a}1"}) || !strings.Contains(out.String(), "1 of them are copies") {
 		t.Errorf("the keys %q count (%v)\n%s", seen, err, &out)
 	}
