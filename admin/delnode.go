@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
@@ -66,6 +67,7 @@ func (op DelNode) run(s *session) error {
 			return err
 		}
 	}
+	planned := s.reviewRemoval(gone)
 	if s.DryRun {
 		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
 		return nil
@@ -76,7 +78,8 @@ func (op DelNode) run(s *session) error {
 			return err
 		}
 	}
-	if err := s.remove(gone); err != nil || membership == nil {
+	removal := Step{Changes: []*plan.Server{planned}, Do: func() error { return s.remove(gone) }}
+	if _, err := Execute(removal, s.at); err != nil || membership == nil {
 		return err
 	}
 	return membership.awaitLeft(gone)

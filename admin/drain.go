@@ -45,11 +45,14 @@ func (op Drain) run(s *session) error {
 			}
 		}
 	}
+	s.reviewTransfers(slices.Concat(plans...))
 	for i, from := range drained {
 		if err := s.carryOrShow(plans[i]); err != nil {
 			return err
 		}
-		if !s.DryRun {
+		if s.lossy {
+			s.warn("[WARNING] Node %s has no slots, but keys may be missing.\n", from.address())
+		} else if !s.DryRun {
 			s.good("[OK] Node %s has no slots.\n", from.address())
 		}
 	}

@@ -123,5 +123,6 @@ func (s *session) rebalanceLoad(op Rebalance, masters []*plan.Weighted) error {
 		s.warn("*** No rebalancing needed! The %s of all nodes are within the %.2f%% threshold.\n", op.By, op.Threshold)
 		return nil
 	}
+	s.reviewTransfers(s.transfers(moves))
 	return s.carryOrShow(s.transfers(moves))
 }

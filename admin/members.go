@@ -55,6 +55,9 @@ func (op AddNode) run(s *session) error {
 		return err
 	}
 	s.nodes = append(s.nodes, added)
+	if master != nil {
+		s.reviewReplica(added, master)
+	}
 	if s.DryRun {
 		role := "a master without slots"
 		if master != nil {

@@ -24,24 +24,23 @@ type Change struct {
 	Kind     ChangeKind
 	From, To string // HOST:PORT; "" where the kind has no such node
 	Slots    slot.Set
+
+	fromID, toID string
 }
 
-// foresee notes, in a dry run, what would happen to slots. from and to may be nil.
+// foresee notes what is to happen to slots. from and to may be nil.
 func (s *session) foresee(kind ChangeKind, from, to *node, slots ...int) {
-	if !s.DryRun {
-		return
-	}
-	var source, target string
+	change := Change{Kind: kind}
 	if from != nil {
-		source = from.address()
+		change.From, change.fromID = from.address(), from.ID
 	}
 	if to != nil {
-		target = to.address()
+		change.To, change.toID = to.address(), to.ID
 	}
-	at := slices.IndexFunc(s.foreseen, func(c Change) bool { return c.Kind == kind && c.From == source && c.To == target })
+	at := slices.IndexFunc(s.foreseen, func(c Change) bool { return c.Kind == kind && c.From == change.From && c.To == change.To })
 	if at < 0 {
 		at = len(s.foreseen)
-		s.foreseen = append(s.foreseen, Change{Kind: kind, From: source, To: target})
+		s.foreseen = append(s.foreseen, change)
 	}
 	for _, number := range slots {
 		s.foreseen[at].Slots.Add(number)

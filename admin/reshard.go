@@ -45,6 +45,7 @@ func (op Reshard) run(s *session) error {
 		return usageError("*** No source nodes given, operation aborted.")
 	}
 	moves := s.showPlan(sources, to, op.Slots)
+	s.reviewTransfers(s.transfers(moves))
 	if err := s.mustReviveNothing(s.transfers(moves)); err != nil {
 		return err
 	}
@@ -52,9 +53,6 @@ func (op Reshard) run(s *session) error {
 		return err
 	}
 	if s.DryRun {
-		for _, t := range s.transfers(moves) {
-			s.foresee(Migrate, t.from, t.to, t.slots...)
-		}
 		return nil
 	}
 	if !s.Yes {
@@ -207,7 +205,9 @@ func (op Rebalance) run(s *session) error {
 			s.printf("%s balance is %d slots\n", m.Address(), m.Balance)
 		}
 	}
-	return s.carryOrShow(s.chooseSlots(plan.Transfers(masters)))
+	work := s.chooseSlots(plan.Transfers(masters))
+	s.reviewTransfers(work)
+	return s.carryOrShow(work)
 }
 
 // weigh returns the masters that take part, with their weights.
@@ -267,7 +267,6 @@ func (s *session) carryOrShow(work []*transfer) error {
 		return s.carry(work, slotMarks)
 	}
 	for _, t := range work {
-		s.foresee(Migrate, t.from, t.to, t.slots...)
 		s.printf("%s%s\n", headLine(t), strings.Repeat("#", len(t.slots)))
 	}
 	return nil

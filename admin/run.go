@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 
+	"kvorum/admin/plan"
 	"kvorum/client"
 )
 
@@ -35,6 +36,9 @@ type Options struct {
 	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
 	AtomicOnly       bool // fail instead of using MIGRATE
 
+	// Found, if set, gets the risks before a change and the losses after it. Otherwise they are warnings on Err.
+	Found func(plan.Finding)
+
 	// CatchInterrupt, if set, derives the context of a phase that must stop in order: joining a new cluster, migrating slots, importing.
 	// A program catches signals in it. At other times, as at a question, it may be killed at once.
 	CatchInterrupt func(context.Context) (context.Context, context.CancelFunc)
@@ -48,6 +52,9 @@ func (o *Options) migrateTimeoutMs() int { return cmp.Or(o.MigrateTimeoutMs, 600
 func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	s := &session{Options: o, ctx: ctx}
 	err := op.run(s)
+	if s.DryRun {
+		s.reviewChanges()
+	}
 	s.close()
 	if err != nil {
 		s.report(err)

@@ -25,7 +25,8 @@ type session struct {
 	lost        []*node         // nodes that cannot be reached, as the first node describes them
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
-	foreseen    []Change        // what a dry run would have done to slots
+	foreseen    []Change        // what the operation is to do to slots
+	lossy       bool            // a target may have lost keys
 	epochShared bool            // shareEpoch has waited already
 	ctx         context.Context // ends when somebody interrupts the operation
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,7 +64,16 @@ type style struct {
 func (s *session) carry(list []*transfer, look style) error {
 	ctx, end := s.interruptible()
 	defer end()
-	return s.persevere(list, look, func() bool { return ctx.Err() != nil })
+	step := Step{Do: func() error { return s.persevere(list, look, func() bool { return ctx.Err() != nil }) }}
+	for _, t := range list {
+		if to := cmp.Or(s.masterAmong(t.shard), t.to).address(); !slices.Contains(step.Targets, to) {
+			step.Targets = append(step.Targets, to)
+		}
+	}
+	losses, err := Execute(step, s.at)
+	s.lossy = len(losses) > 0
+	s.showFindings(losses, "%s during the slot migration, so keys may be missing.")
+	return err
 }
 
 // persevere makes attempts at some transfers until all slots have moved, or an error has another cause than a restart or a failover.

@@ -1,6 +1,8 @@
-// Package plan decides what a manager of clusters does: it turns what nodes say about their cluster into steps.
+// Package plan decides what an administrative operation does, and what harm it can do. The command line, the dashboard and the chart's
+// jobs only show its findings, and obtain consent.
 //
-//	CLUSTER NODES ─► nodetable.Parse ─► a plan: which slots move where, which node follows which
+//	CLUSTER NODES ─► nodetable.Parse ─► which slots move where, which node follows which
+//	watch.Examine ─► Server ─► Migration, Failover, NewReplica, Removal, Limit ─► steps and Findings ─► admin.Execute
 //
 // The package is pure: it has no connections, no clock and no random numbers of its own. So a plan can be
 // shown before anything changes, and tested without servers. Any goroutine may call its functions.

@@ -1,14 +1,50 @@
 package plan
 
-import "kvorum/admin/text"
+import (
+	"strings"
+
+	"kvorum/admin/text"
+)
 
 // Kind says what a check has found. Its value is the key of a sentence in package text, which also says what the arguments mean.
+// Those that code tells apart have constants.
 type Kind string
+
+// The kinds that are Inherent.
+const (
+	LeftWithoutSlots   Kind = "risk.emptied"
+	ReplicaReset       Kind = "risk.reset"
+	ReplicasReassigned Kind = "risk.orphans"
+)
+
+// Inherent reports whether a finding only spells out what was asked for. That is worth a line in a dialog, but no warning.
+func (k Kind) Inherent() bool {
+	return k == LeftWithoutSlots || k == ReplicaReset || k == ReplicasReassigned
+}
+
+// IsLoss reports whether a finding says what has happened to a target, and not what may happen.
+func (k Kind) IsLoss() bool { return strings.HasPrefix(string(k), "loss.") }
 
 // Finding is a harm that an operation can do, or has done.
 type Finding struct {
-	Kind Kind
-	Args []any
+	Kind   Kind
+	Args   []any
+	Grave  bool    // the request is probably a mistake: a front end that cannot ask refuses it, and names the option that overrides that
+	Counts []Count // the key counts among Args
+}
+
+// Count is a number of keys on which the operator's consent rests.
+type Count struct {
+	Owner        string // the server or the prefix that has the keys
+	Keys         int64
+	Lost, Remain bool // what the operation does to them; neither for counts that change together
+}
+
+// FarWorseThan reports whether a count means a loss of a higher order of magnitude than the one that was shown.
+func (c Count) FarWorseThan(shown Count) bool {
+	tenfold := func(more, fewer int64) bool { return more > 0 && more >= 10*fewer }
+	losesMore, keepsFewer := c.Lost && tenfold(c.Keys, shown.Keys), c.Remain && tenfold(shown.Keys, c.Keys)
+	return c.Owner == shown.Owner && (losesMore || keepsFewer)
 }
 
 // Phrase returns the finding for a front end that translates it.
@@ -20,4 +56,4 @@ func (f Finding) String() string { return f.Phrase().Error() }
 // Findings are in the order in which they are shown.
 type Findings []Finding
 
-func (fs *Findings) add(kind Kind, args ...any) { *fs = append(*fs, Finding{kind, args}) }
+func (fs *Findings) add(kind Kind, args ...any) { *fs = append(*fs, Finding{Kind: kind, Args: args}) }

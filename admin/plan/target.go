@@ -42,10 +42,11 @@ func Fit(address string, target nodeinfo.Memory, in Inflow) (fs Findings) {
 
 // The findings of Losses. Their texts are clauses, such as "HOST:PORT has evicted 5 keys", which the caller continues.
 const (
-	Restarted Kind = "loss.restarted"
-	Demoted   Kind = "loss.demoted" // its new master may have replaced all keys
-	Flushed   Kind = "loss.flushed"
-	Evicted   Kind = "loss.evicted"
+	Restarted  Kind = "loss.restarted"
+	Demoted    Kind = "loss.demoted" // its new master may have replaced all keys
+	Flushed    Kind = "loss.flushed"
+	Evicted    Kind = "loss.evicted"
+	Unverified Kind = "loss.unverified" // a status is missing, so Losses cannot tell
 )
 
 // Losses returns how a target may have lost keys between two statuses, the worst first. Flushes show in the section commandstats.

@@ -11,21 +11,29 @@ import (
 )
 
 // Change is a change of shared entries. Its parts take effect together on each node.
-type Change struct{ words []string } // the arguments of SHARED PREPARE
+type Change struct {
+	words    []string // the arguments of SHARED PREPARE
+	reviewed bool
+}
+
+// Reviewed returns the change for an operator who has accepted the findings of plan.Limit.
+func (c Change) Reviewed() Change { return Change{words: c.words, reviewed: true} }
 
 // SetUser creates or changes a user by the rules of ACL SETUSER. A user that is not shared yet begins with its rules on a master.
 func SetUser(name string, rules ...string) Change {
-	return Change{append([]string{"USER", name}, rules...)}
+	return Change{words: append([]string{"USER", name}, rules...)}
 }
 
 // SetConfig changes settings, given as names and values in turn.
-func SetConfig(pairs ...string) Change { return Change{append([]string{"CONFIG"}, pairs...)} }
+func SetConfig(pairs ...string) Change { return Change{words: append([]string{"CONFIG"}, pairs...)} }
 
 // SetLibrary loads or replaces a function library.
-func SetLibrary(code string) Change { return Change{[]string{"LIBRARY", code}} }
+func SetLibrary(code string) Change { return Change{words: []string{"LIBRARY", code}} }
 
 // Delete removes a user or a library from all nodes, also one that was not shared, or stops sharing a setting.
-func Delete(key rules.Key) Change { return Change{[]string{"DELETE", string(key.Kind), key.Name}} }
+func Delete(key rules.Key) Change {
+	return Change{words: []string{"DELETE", string(key.Kind), key.Name}}
+}
 
 // Result tells how far a change has come.
 type Result struct {
@@ -71,6 +79,10 @@ func (d *Deployment) Apply(change Change, force bool) (*Result, error) {
 			return nil, err
 		}
 	}
+	warnings, err := g.checkLimits()
+	if err != nil && !force && !change.reviewed {
+		return nil, err
+	}
 	after, err := set.Merge(prepared)
 	if err != nil {
 		return nil, err
@@ -85,7 +97,7 @@ func (d *Deployment) Apply(change Change, force bool) (*Result, error) {
 	if len(r.Stored)+len(r.Failed) == 0 {
 		return nil, fmt.Errorf("no node has confirmed the change, which may or may not be stored: %s: %w", members[0].Address, errs[0])
 	}
-	r.Advice = g.advice()
+	r.Advice = append(warnings, g.advice()...)
 	return r, nil
 }
 

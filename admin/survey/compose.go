@@ -115,14 +115,10 @@ func (p *Picture) assumeMasters() {
 func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info.ConfigFile != "", member: m}
-	n.Promises, n.syncID = info.Group.On, info.Group.MemberID
+	n.Promises = info.Group.On
 	n.Kvorum, n.HasShared = info.Product == nodeinfo.Kvorum, info.Shared.Digest != ""
-	for _, peer := range info.Group.Members {
-		n.syncMembers = append(n.syncMembers, peer.ID)
-	}
 	if !isProxy(info) {
-		n.RunID, n.LastKeys = info.RunID, info.Keys()
-		n.Position, n.HadAOF = info.Position, info.Persistence.AOF
+		n.RunID, n.Status = info.RunID, info
 	}
 	switch {
 	case isProxy(info):
@@ -159,7 +155,6 @@ func (m *member) node() *Node {
 	default:
 		n.Link = "down"
 	}
-	n.offset, n.Unwanted = info.Link.Offset, info.Link.Priority == 0
 	n.Figures = m.figures()
 	if n.Role != Proxy {
 		n.Databases = info.Databases

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/text"
-	"kvorum/base/lineage"
+	"kvorum/base/nodeinfo"
 )
 
 // The roles of a node. A node that has never answered, and that nobody has described, has the role "".
@@ -83,24 +84,20 @@ type Node struct {
 	Master  string `json:"master,omitempty"` // address that a replica follows
 	Link    string `json:"link,omitempty"`   // state of a replica's link to its master: up, sync or down
 	Figures
-	BehindBytes int64            `json:"behindBytes,omitempty"`
-	Slots       [][2]int         `json:"slots,omitempty"` // first and last slot of each range
-	SlotCount   int              `json:"slotCount,omitempty"`
-	Databases   map[int]int64    `json:"databases,omitempty"` // number of keys in each database that has some
-	ID          string           `json:"-"`                   // ID of the node in a cluster
-	Promises    bool             `json:"-"`                   // the server has min-sync-replicas
-	HasFile     bool             `json:"-"`                   // the server was started with a configuration file
-	RunID       string           `json:"-"`                   // run_id; a proxy has none of its own
-	Seed        bool             `json:"-"`                   // the dashboard was started with an address of this node
-	Backends    []string         `json:"-"`                   // addresses to which a proxy routes
-	LastKeys    int64            `json:"-"`                   // number of keys in the node's newest answer, however old that is
-	Unwanted    bool             `json:"-"`                   // replica-priority is 0
-	Position    lineage.Position `json:"-"`                   // in the node's newest answer, as LastKeys
-	Kvorum      bool             `json:"-"`                   // the server is kvorum
-	HasShared   bool             `json:"-"`                   // the server has shared entries
-	HadAOF      bool             `json:"-"`                   // the AOF was on in that answer
+	BehindBytes int64           `json:"behindBytes,omitempty"`
+	Slots       [][2]int        `json:"slots,omitempty"` // first and last slot of each range
+	SlotCount   int             `json:"slotCount,omitempty"`
+	Databases   map[int]int64   `json:"databases,omitempty"` // number of keys in each database that has some
+	ID          string          `json:"-"`                   // ID of the node in a cluster
+	Promises    bool            `json:"-"`                   // the server has min-sync-replicas
+	HasFile     bool            `json:"-"`                   // the server was started with a configuration file
+	RunID       string          `json:"-"`                   // run_id; a proxy has none of its own
+	Seed        bool            `json:"-"`                   // the dashboard was started with an address of this node
+	Backends    []string        `json:"-"`                   // addresses to which a proxy routes
+	Status      nodeinfo.Status `json:"-"`                   // the newest answer, however old that is; zero for a proxy
+	Kvorum      bool            `json:"-"`                   // the server is kvorum
+	HasShared   bool            `json:"-"`                   // the server has shared entries
 
-	offset   int64    // how far a replica has followed its master
 	masters  []string // those of a proxy's Backends that are masters
 	pinned   []string // the masters of a proxy's fixed pool, which no failover changes
 	misled   bool     // see Misled
@@ -108,9 +105,6 @@ type Node struct {
 	replaced bool     // the replica has just replaced its data with those of a master that had come back empty
 	waited   bool     // see Waited
 	member   *member  // only the owner's goroutine may use the member
-
-	syncID      string   // ID of the server in a min-sync-replicas group
-	syncMembers []string // IDs of the members of that group
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.
@@ -118,11 +112,6 @@ func (n *Node) Works() bool { return n.State == Answers && !n.Failed }
 
 // HasData reports whether the node is a master or a replica.
 func (n *Node) HasData() bool { return n.Role == Master || n.Role == Replica }
-
-// HasMember reports whether the node, in its newest answer, was the master of a min-sync-replicas group that has a replica as a member.
-func (n *Node) HasMember(replica *Node) bool {
-	return n.Role == Master && n.Promises && replica.Promises && slices.Contains(n.syncMembers, replica.syncID)
-}
 
 func (n *Node) down() bool { return n.State == Silent || n.Failed }
 
@@ -225,29 +214,16 @@ func (p *Picture) Owner(slot int) *Node {
 	return nil
 }
 
-// Successor returns the replica with the newest data that can replace the master of a group, or nil. Members of a
-// min-sync-replicas group come before other replicas.
-func (p *Picture) Successor(g *Group) (best *Node) {
-	synchronous := p.HasSyncGroup(g)
-	better := func(n *Node) bool {
-		if synchronous && n.Promises != best.Promises {
-			return n.Promises
-		}
-		return n.offset > best.offset
-	}
+// Successor returns the best replica that can replace the master of a group, or nil.
+func (p *Picture) Successor(g *Group) *Node {
+	var able []*Node
 	for _, address := range g.Replicas {
-		n := p.Node(address)
-		if n.Works() && n.Link != "sync" && (p.Cluster || !n.Unwanted) && (best == nil || better(n)) {
-			best = n
+		if n := p.Node(address); n.Works() && n.Link != "sync" {
+			able = append(able, n)
 		}
 	}
+	best, _ := plan.ChooseReplica(plan.Forced, able, func(n *Node) nodeinfo.Status { return n.Status })
 	return best
-}
-
-// HasSyncGroup reports whether the master of a group has min-sync-replicas. For a master that has never answered, its replicas tell.
-func (p *Picture) HasSyncGroup(g *Group) bool {
-	master := p.Node(g.Master)
-	return master.Promises || master.RunID == "" && slices.ContainsFunc(g.Replicas, func(address string) bool { return p.Node(address).Promises })
 }
 
 // PinnedTo returns the proxies that send writes to a node whatever its role is.

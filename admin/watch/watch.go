@@ -1,5 +1,5 @@
 // Package watch notices that a server has lost keys while an operation wrote to it: by a restart, a failover, a flush or evictions.
-// The replies to the writes show none of these.
+// The replies to the writes show none of these. Examine asks a server for what the checks before an operation need.
 //
 // It holds no connection, and any goroutine may call it. Whether a loss is an error or a warning is the caller's decision.
 package watch

@@ -131,6 +131,7 @@ var fields = map[string]func(s *Status, v string){
 	"pool_kind":                 func(s *Status, v string) { s.PoolKind = v },
 	"sentinel_tilt":             func(s *Status, v string) { s.Tilt = v == "1" },
 	"number_of_libraries":       func(s *Status, v string) { s.Libraries = number(v) },
+	"connected_clients":         func(s *Status, v string) { s.Clients = number(v) },
 	"maxclients":                func(s *Status, v string) { s.MaxClients = number(v) },
 	"cluster_connections":       func(s *Status, v string) { s.BusLinks = number(v) },
 	"pubsub_channels":           func(s *Status, v string) { s.Channels = number(v) },

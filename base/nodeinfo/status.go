@@ -51,6 +51,7 @@ type Status struct {
 	Databases   map[int]int64 // the number of keys in each database that has some
 	Libraries   int64
 
+	Clients    int64
 	MaxClients int64
 	BusLinks   int64 // connections of the cluster bus
 	Channels   int64

@@ -33,7 +33,7 @@ func optionGroups() []usage.Group[commandLine] {
 		{Title: "Changes", Rows: []usage.Setting[commandLine]{
 			{Option: usage.Option{Names: []string{"-x"}, Help: "read the last argument of set from standard input, which keeps a password out of the process list", Common: true},
 				Set: usage.Flag(func(c *commandLine) { c.fromStdin = true })},
-			{Option: usage.Option{Names: []string{"--force"}, Help: "make a change that was refused because it may lock somebody out, or a server has just left", Common: true},
+			{Option: usage.Option{Names: []string{"--force"}, Help: "make a change that was refused because it may lock somebody out or evict most keys, or a server has just left", Common: true},
 				Set: usage.Flag(func(c *commandLine) { c.force = true })},
 		}},
 		{Title: "TLS", Rows: linkRows.TLS()},

@@ -2,8 +2,8 @@
 //
 //	Request ─► Prepare ─► Plan (shown) ─► Plan.Run
 //
-// Slots and members of a cluster are changed by package manager, whose dry run is the plan. What the manager has no command
-// for is a list of steps, each a sentence with its commands.
+// Slots and members of a cluster are changed by package admin, whose dry run is the plan. What it has no operation for is a list of
+// steps, each a sentence with its commands. Package admin/plan judges the servers; only the risks of the dashboard's own steps are here.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
 // their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, no far greater loss of keys,
@@ -20,6 +20,8 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
@@ -79,38 +81,21 @@ type Plan struct {
 	DryRun  string        `json:"dryRun,omitempty"` // output of the manager
 
 	scene   Scene
-	request Request             // makes this plan again
-	layout  string              // the masters and their slots when the plan was made
-	counts  map[string]keyCount // the key counts that the risks show, by the server or prefix that has the keys
+	request Request      // makes this plan again
+	layout  string       // the masters and their slots when the plan was made
+	counts  []plan.Count // the key counts that the risks show
 	work    []func(ctx context.Context, progress Progress) error
 	unsaved []error // why configuration files could not be rewritten
 }
-
-// keyCount is a number of keys that a risk shows.
-type keyCount struct {
-	keys  int64
-	worse trend
-}
-
-// trend is the direction in which a change of a key count means a greater loss.
-type trend int
-
-const (
-	neither trend = iota
-	growing
-	shrinking
-)
-
-// tenfold reports whether a key count is of a higher order of magnitude than another.
-func tenfold(more, fewer int64) bool { return more > 0 && more >= 10*fewer }
 
 // planner makes a plan.
 type planner struct {
 	Scene
 	*Plan
 	Request
-	ctx     context.Context // the context ends when the plan is made, so steps must not use it
-	picture *survey.Picture
+	ctx      context.Context // the context ends when the plan is made, so steps must not use it
+	picture  *survey.Picture
+	examined map[string]*plan.Server // by address
 
 	withoutFile []string // servers that are changed, and have no configuration file to keep the change in
 	abandoned   []string // IDs of the masters whose keys a repair gives up; nil for other actions
@@ -119,8 +104,8 @@ type planner struct {
 // Prepare returns the plan of an action, or why it cannot be done.
 func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	picture, _ := scene.Survey.Picture()
-	p := &planner{Scene: scene, Request: r, ctx: ctx, picture: picture}
-	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture), counts: map[string]keyCount{}}
+	p := &planner{Scene: scene, Request: r, ctx: ctx, picture: picture, examined: map[string]*plan.Server{}}
+	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture)}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
 		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
@@ -183,10 +168,9 @@ func (p *Plan) Recheck(ctx context.Context) error {
 	if !slices.EqualFunc(p.Steps, now.Steps, sameStep) || p.request.Action == "repair" && !slices.EqualFunc(p.Changes, now.Changes, sameStep) {
 		return text.Say("error.outdated")
 	}
-	for owner, count := range now.counts {
-		shown, known := p.counts[owner]
-		if known && (count.worse == growing && tenfold(count.keys, shown.keys) || count.worse == shrinking && tenfold(shown.keys, count.keys)) {
-			return text.Say("error.recount", shown.keys, count.keys)
+	for _, count := range now.counts {
+		if at := slices.IndexFunc(p.counts, count.FarWorseThan); at >= 0 {
+			return text.Say("error.recount", p.counts[at].Keys, count.Keys)
 		}
 	}
 	return nil
@@ -237,9 +221,16 @@ func (p *planner) step(says text.Phrase, work func(ctx context.Context, progress
 
 func (p *planner) risk(key string, args ...any) { p.Risks = append(p.Risks, text.Say(key, args...)) }
 
+// found shows findings as risks.
+func (p *planner) found(findings ...plan.Finding) {
+	for _, f := range findings {
+		p.Risks, p.counts = append(p.Risks, f.Phrase()), append(p.counts, f.Counts...)
+	}
+}
+
 // counted notes the number of keys that an action deletes, for Recheck, and returns it.
 func (p *planner) counted(owner string, keys int64) int64 {
-	p.counts[owner] = keyCount{keys, growing}
+	p.counts = append(p.counts, plan.Count{Owner: owner, Keys: keys, Lost: true})
 	return keys
 }
 
@@ -257,6 +248,19 @@ func (p *planner) send(says text.Phrase, address string, commands ...[]string) {
 			}
 		}
 		return nil
+	})
+}
+
+// changeRole adds a step that sends a command to a server, if it is still the one that the plan has examined.
+func (p *planner) changeRole(says text.Phrase, address string, words []string) {
+	planned := []*plan.Server{p.server(address)}
+	p.step(says, func(ctx context.Context, _ Progress) error {
+		at := func(address string) client.Sender { return p.at(ctx, address) }
+		_, err := admin.Execute(admin.Step{Changes: planned, Do: func() error {
+			_, err := at(address).Call(words...)
+			return err
+		}}, at)
+		return err
 	})
 }
 
@@ -300,61 +304,6 @@ func (p *planner) info(ctx context.Context, address string) (nodeinfo.Status, er
 // at returns a Sender that makes a connection of its own, as the person, for each command.
 func (p *planner) at(ctx context.Context, address string) client.Sender {
 	return func(words ...string) (resp.Value, error) { return reach.Once(ctx, address, p.Login, words...) }
-}
-
-// memoryOf returns the used memory and the maxmemory of a server. It asks the server, because the picture may be from before a change.
-func (p *planner) memoryOf(n *survey.Node) (used, limit int64) {
-	if n.State == survey.Silent {
-		return n.Memory, n.MemoryMost
-	}
-	info, err := p.info(p.ctx, n.Address)
-	if err != nil {
-		return n.Memory, n.MemoryMost
-	}
-	return info.Memory.Used, info.Memory.Max
-}
-
-// memoryAt returns the memory that the data of source would take at target, which may not compress values.
-func (p *planner) memoryAt(source, target *survey.Node) int64 {
-	if source.State == survey.Silent {
-		return source.Memory
-	}
-	from, err := p.info(p.ctx, source.Address)
-	if err != nil {
-		return source.Memory
-	}
-	if from.Memory.Plain() == from.Memory.Used || target.State == survey.Silent {
-		return from.Memory.Plain()
-	}
-	to, _ := p.info(p.ctx, target.Address) // without a reply, the target counts as one that does not compress
-	return from.Memory.At(to.Memory)
-}
-
-// keysOf returns the key count of a server, as memoryOf does its memory. For a server that does not answer it is the last one seen.
-func (p *planner) keysOf(n *survey.Node) (keys int64, known bool) {
-	if n.State == survey.Silent {
-		return n.LastKeys, n.RunID != ""
-	}
-	info, err := p.info(p.ctx, n.Address)
-	if err != nil {
-		return n.LastKeys, n.RunID != ""
-	}
-	return info.Keys(), true
-}
-
-// settings returns some settings of a server, for finding risks. One that the server lacks, or the person may not read, is "".
-func (p *planner) settings(address string, names ...string) client.Info {
-	values := client.Info{}
-	c, err := reach.Dial(p.ctx, address, p.Login)
-	if err != nil {
-		return values
-	}
-	defer c.Close()
-	for _, name := range names { // Redis 6 takes only one
-		v, _ := c.Do("CONFIG", "GET", name)
-		values[name] = client.Fields(v)[name]
-	}
-	return values
 }
 
 func (p *planner) node(address string) (*survey.Node, error) {

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
-	"kvorum/base/num"
 	"kvorum/base/slot"
 )
 
@@ -40,7 +39,8 @@ func (p *planner) adminOptions(out io.Writer) admin.Options {
 func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	var out strings.Builder
 	dry := p.adminOptions(&out)
-	dry.DryRun = true
+	var findings plan.Findings
+	dry.DryRun, dry.Found = true, func(f plan.Finding) { findings = append(findings, f) }
 	changes, err := admin.Run(p.ctx, op, dry)
 	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
 	_, fixes := op.(admin.Fix)
@@ -48,27 +48,30 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 		return text.Say("error.manager", strings.TrimPrefix(strings.TrimLeft(last, "* "), "[ERR] "))
 	}
 	p.describe(changes)
+	p.found(findings...)
 	p.DryRun = Condense(out.String())
-	p.step(says, func(ctx context.Context, progress Progress) error {
-		if _, err := admin.Run(ctx, op, p.adminOptions(progress)); err != nil {
+	p.step(says, func(ctx context.Context, progress Progress) (outcome error) {
+		o := p.adminOptions(progress)
+		o.Found = func(f plan.Finding) {
+			if f.Kind.IsLoss() { // the person has accepted the others
+				progress.Step(f.Phrase())
+				outcome = text.Say("error.losses")
+			}
+		}
+		if _, err := admin.Run(ctx, op, o); err != nil {
 			return text.Say("error.failed")
 		}
-		return nil
+		return outcome
 	})
 	return nil
 }
 
-// votersMin is the least number of masters with slots of which a majority survives the failure of one.
-const votersMin = 3
-
 // describe puts the changes of slots into words.
 func (p *planner) describe(changes []admin.Change) {
-	given := map[string]int{} // slots that each master loses
 	for _, c := range changes {
-		count, ranges := c.Slots.Len(), rangesText(&c.Slots)
+		count, ranges := c.Slots.Len(), plan.RangesText(&c.Slots)
 		switch c.Kind {
 		case admin.Migrate:
-			given[c.From] += count
 			p.Changes = append(p.Changes, text.Say("change.migrate", count, ranges, c.From, c.To))
 		case admin.Collect:
 			p.Changes = append(p.Changes, text.Say("change.collect", ranges, c.From, c.To))
@@ -83,90 +86,9 @@ func (p *planner) describe(changes []admin.Change) {
 			p.Changes = append(p.Changes, text.Say("change.close", ranges))
 		}
 	}
-	voters, emptied := 0, false
-	for _, n := range p.picture.Nodes {
-		gets := slices.ContainsFunc(changes, func(c admin.Change) bool { return c.To == n.Address })
-		if n.SlotCount > 0 && given[n.Address] >= n.SlotCount {
-			p.risk("risk.emptied", n.Address)
-			emptied = true
-		} else if n.SlotCount > 0 || gets {
-			voters++
-		}
-		p.risksOfTarget(n, changes)
-	}
-	if emptied && voters < votersMin {
-		p.risk("risk.few.masters", voters)
-	}
-	p.risksOfNewOwners(changes)
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
 		p.Changes = append(p.Changes, text.Say("change.none"))
 	}
-}
-
-// risksOfTarget warns if keys move to a master with weaker persistence or one that rejects writes, or may take it over its maxmemory. The sizes of slots are
-// unknown, and one slot can hold all keys of its master, so the whole memory of each source counts. The estimate that is shown assumes
-// equal slots.
-func (p *planner) risksOfTarget(target *survey.Node, changes []admin.Change) {
-	slotsFrom := map[*survey.Node]int{}
-	for _, c := range changes {
-		movesKeys := c.Kind == admin.Migrate || c.Kind == admin.Collect
-		if source := p.picture.Resolve(c.From); movesKeys && source != nil && p.picture.Resolve(c.To) == target {
-			slotsFrom[source] += c.Slots.Len()
-		}
-	}
-	if len(slotsFrom) == 0 {
-		return
-	}
-	var most, likely int64
-	var sources []string
-	for source, count := range slotsFrom {
-		sources = append(sources, source.Address)
-		size := p.memoryAt(source, target)
-		most += size
-		likely += size * int64(count) / int64(max(source.SlotCount, count, 1))
-	}
-	slices.Sort(sources) // the plan is compared with a later one
-	p.riskOfWeakerPersistence(target.Address, sources...)
-	p.riskOfWeakerReplication(target, sources)
-	p.riskOfFewReplicas(target.Address, p.linkedTo(target))
-	if p.failsToSave(target) {
-		p.risk("risk.disk", target.Address)
-	}
-	used, limit := p.memoryOf(target)
-	if most > 0 && limit > 0 && used+most > limit {
-		p.risk("risk.maxmemory.target", target.Address, num.HumanBytes(used), num.HumanBytes(limit), num.HumanBytes(likely), num.HumanBytes(most))
-	}
-}
-
-// riskOfWeakerReplication warns if keys move to a master that replicates them less safely than one of their sources does.
-func (p *planner) riskOfWeakerReplication(target *survey.Node, sources []string) {
-	hasReplica := func(address string) bool {
-		return len(p.picture.Where(func(n *survey.Node) bool { return n.Master == address })) > 0
-	}
-	if !target.Promises && slices.ContainsFunc(sources, func(address string) bool { return p.picture.Node(address).Promises }) {
-		p.risk("risk.target.async", target.Address)
-	}
-	if len(p.linkedTo(target)) == 0 && slices.ContainsFunc(sources, hasReplica) {
-		p.risk("risk.target.alone", target.Address)
-	}
-}
-
-// rangesText returns the first ranges of a set of slots, as in "0–99, 512, …".
-func rangesText(set *slot.Set) string {
-	const shown = 6
-	var parts []string
-	for i, r := range set.Ranges() {
-		if i == shown {
-			parts = append(parts, "…")
-			break
-		}
-		part := strconv.Itoa(r.First)
-		if r.Last > r.First {
-			part += "–" + strconv.Itoa(r.Last)
-		}
-		parts = append(parts, part)
-	}
-	return strings.Join(parts, ", ")
 }
 
 func lastLine(output string) string {

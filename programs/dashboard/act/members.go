@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
-	"kvorum/base/num"
 	"kvorum/client"
 )
 
@@ -64,28 +64,7 @@ func (p *planner) add() error {
 		return err
 	}
 	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID}
-	if err := p.manage(text.Say("step.follow", address, g.Master), op); err != nil {
-		return err
-	}
-	info, _ := p.info(p.ctx, address) // both servers have answered the dry run
-	master, _ := p.info(p.ctx, g.Master)
-	p.riskOfSmallerReplica(address, info, master)
-	p.riskOfWeakerPersistence(address, g.Master)
-	const databases = "cluster-databases"
-	if have := max(p.settings(address, databases).Number(databases), 1); p.settings(g.Master, databases).Number(databases) > have {
-		p.risk("risk.add.databases", address, g.Master)
-	}
-	return nil
-}
-
-// riskOfSmallerReplica warns if the master's data exceed the maxmemory of a new replica. Sentinels and a cluster promote a replica
-// without any plan.
-func (p *planner) riskOfSmallerReplica(address string, info, master nodeinfo.Status) {
-	used, limit := master.Memory.At(info.Memory), info.Memory.Max
-	alike := limit == master.Memory.Max && info.Memory.Policy == master.Memory.Policy && used == master.Memory.Used
-	if limit > 0 && limit <= used && !alike {
-		p.risk("risk.maxmemory.replica", address, num.HumanBytes(used), num.HumanBytes(limit))
-	}
+	return p.manage(text.Say("step.follow", address, g.Master), op)
 }
 
 // mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
@@ -145,17 +124,8 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	for _, proxy := range p.picture.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
 		p.risk("risk.backend", address, proxy.Address)
 	}
-	if before.Group.On && !info.Group.On {
-		p.risk("risk.add.outsider", address)
-	}
-	if info.Group.Size > 1 && info.Group.Name != before.Group.Name {
-		p.risk("risk.add.group", address)
-	}
-	p.riskOfSmallerReplica(address, info, before)
+	p.found(plan.NewReplica(p.server(address), p.server(g.Master), len(g.Sentinels) > 0)...)
 	p.riskOfUnknownSentinels(address)
-	if len(g.Sentinels) > 0 {
-		p.riskOfWeakerPersistence(address, g.Master)
-	}
 	if err := p.follow(address, g.Master); err != nil {
 		return err
 	}
@@ -254,7 +224,6 @@ func (p *planner) remove() error {
 		if err := p.manage(text.Say("step.remove", n.Address), admin.DelNode{Node: entry, ID: n.ID}); err != nil {
 			return err
 		}
-		p.riskOfOpenSlots(n, nil)
 		p.announceRemoval(gone)
 		return nil
 	case n.Role == survey.Master && g != nil && len(g.Replicas)+len(g.Sentinels) > 0:
@@ -271,7 +240,7 @@ func (p *planner) remove() error {
 	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make the replica the master of its group
 		return text.Say("error.promises", n.Address)
 	case n.Role == survey.Replica && n.State != survey.Silent:
-		p.send(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
+		p.changeRole(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
 		p.maybeRewrite(n.Address, n.HasFile, p.Login)
 		p.riskOfUnknownSentinels(n.Address, n.Master)
 		if below := p.picture.ReplicasOf(n.Address); len(below) > 0 {
@@ -337,25 +306,8 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 	if n.Seed && n.ID == "" && (slices.Contains(p.picture.Unknown(), n.Address) || alone && n.Role == survey.Master) {
 		p.risk("risk.unknown.remove", n.Address)
 	}
-	if g == nil || n.State == survey.Silent && n.Role != survey.Master {
-		return
-	}
-	if n.Role == survey.Replica && slices.Equal(p.answering(g.Replicas), []string{n.Address}) {
-		p.risk("risk.last.replica", g.Master)
-	}
-	if n.Role == survey.Replica && n.Master == g.Master && p.picture.Node(g.Master).Works() {
-		others := slices.DeleteFunc(p.linkedTo(p.picture.Node(g.Master)), func(o *survey.Node) bool { return o == n })
-		p.riskOfFewReplicas(g.Master, others)
-		p.riskOfNoSpare(g.Master, others)
-	}
-	if n.ID != "" && n.Role == survey.Replica {
-		p.risk("risk.reset", n.Address)
-		if !p.picture.Node(g.Master).Works() && slices.Equal(p.answering(g.Replicas), []string{n.Address}) {
-			p.risk("risk.reset.last", n.Address, g.Master)
-		}
-	}
-	if n.ID != "" && n.Role == survey.Master && len(g.Replicas) > 0 {
-		p.risk("risk.orphans", strings.Join(g.Replicas, ", "))
+	if g != nil && n.Role == survey.Replica && n.ID == "" { // in a cluster, the dry run has these findings
+		p.found(plan.Removal(p.server(n.Address), p.server(g.Master), false)...)
 	}
 }
 

@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
-	"kvorum/base/num"
 	"kvorum/client"
-	"kvorum/config"
 )
 
 // target is a server whose setting is about to change.
@@ -182,13 +180,6 @@ func (p *planner) set(t target, name string, withOthers bool) {
 	p.send(says, t.Address, commands...)
 }
 
-var (
-	// connectionLimits are the settings at which a server closes connections.
-	connectionLimits = []string{"maxmemory-clients", "client-output-buffer-limit", "client-query-buffer-limit", "proto-max-bulk-len", "timeout", "repl-timeout"}
-	// countedLimits are the settings that riskOfLimit compares with what a server has.
-	countedLimits = []string{"maxmemory", "maxclients", "min-replicas-to-write", "min-slaves-to-write", "min-sync-replicas"}
-)
-
 // risksOfSetting names the ways in which a valid value can lose data, lock clients out or break replication. Of a setting
 // that it cannot judge, it says so.
 func (p *planner) risksOfSetting(name string, targets []target) {
@@ -198,38 +189,14 @@ func (p *planner) risksOfSetting(name string, targets []target) {
 	if !reach.Secret(name) && !slices.ContainsFunc(targets, func(t target) bool { return t.old != p.Value }) {
 		return // nothing changes
 	}
-	value := strings.ToLower(p.Value)
-	switch {
+	switch findings := plan.Setting(name, p.Value); {
 	case name == "requirepass":
 		p.risksOfPassword(targets)
-	case slices.Contains([]string{"masterauth", "masteruser", "primaryauth", "primaryuser"}, name):
-		p.risk("risk.masterauth")
-	case name == "port", name == "bind", name == "protected-mode", strings.HasPrefix(name, "tls-"), strings.Contains(name, "-announce-"):
-		p.risk("risk.address", name)
-	case name == "appendonly" && value == "no":
-		p.risk("risk.aof.off")
-	case name == "appendonly":
-		p.risk("risk.aof.on")
-	case name == "save" && value == "", name == "appendfsync" && value != "always",
-		strings.HasPrefix(name, "shutdown-on-") && (strings.Contains(value, "nosave") || strings.Contains(value, "force") || strings.Contains(value, "now")),
-		name == "no-appendfsync-on-rewrite" && value == "yes", name == "stop-writes-on-bgsave-error" && value == "no":
-		p.risk("risk.persistence")
-	case name == "dir", name == "dbfilename":
-		p.risk("risk.files")
-	case name == "min-sync-replicas" && value == "0":
-		p.risk("risk.async")
-	case slices.Contains([]string{"min-replicas-to-write", "min-slaves-to-write"}, name) && value == "0":
-		p.risk("risk.partition")
-	case name == "maxmemory-policy" && value != "noeviction":
-		p.risk("risk.policy")
-	case name == "replica-priority" && value == "0", name == "slave-priority" && value == "0",
-		strings.HasSuffix(name, "-no-failover") && value == "yes":
-		p.risk("risk.no.failover")
-	case slices.Contains(connectionLimits, name) && value != "0":
-		p.risk("risk.disconnect", name)
-	case slices.Contains(countedLimits, name):
+	case findings != nil:
+		p.found(findings...)
+	case plan.IsLimit(name):
 		for _, t := range targets {
-			p.riskOfLimit(name, t.Node)
+			p.found(plan.Limit(name, p.Value, p.server(t.Address), p.server(cmp.Or(t.Master, t.Address)), p.Node != "")...)
 		}
 	case name == "appendfsync", reach.Harmless(name):
 	default:
@@ -261,66 +228,4 @@ func (p *planner) risksOfPassword(targets []target) {
 			p.risk("risk.password.sentinels", g.Name)
 		}
 	}
-}
-
-// riskOfLimit warns of a limit that a server has reached already.
-func (p *planner) riskOfLimit(name string, n *survey.Node) {
-	count, _ := strconv.ParseInt(p.Value, 10, 64) // 0 for the settings that are no counts
-	switch name {
-	case "maxmemory":
-		p.riskOfMaxmemory(n, bytesOf(p.Value))
-	case "maxclients":
-		// Redis also counts its replicas and the links of the cluster bus. The action needs a connection of its own to save the value.
-		info, _ := p.info(p.ctx, n.Address) // the picture has the clients of a server that does not answer now
-		if have := n.Clients + info.ReplicaCount + info.BusLinks; count <= have+1 {
-			p.risk("risk.maxclients", n.Address, have)
-		}
-	case "min-replicas-to-write", "min-slaves-to-write":
-		if have := len(p.linkedTo(n)); n.Role == survey.Master && count > int64(have) {
-			p.risk("risk.replicas", n.Address, have)
-		} else if n.Role == survey.Master && count > 0 && count == int64(have) {
-			p.risk("risk.no.spare", n.Address, have)
-		} else if master := p.picture.Node(n.Master); master != nil && p.Node != "" && count > 0 && count >= int64(len(p.linkedTo(master))) {
-			p.risk("risk.replicas.promoted", n.Address)
-		}
-	case "min-sync-replicas": // a replica counts only if it has the setting too, or gets it now
-		members := slices.DeleteFunc(p.linkedTo(n), func(r *survey.Node) bool { return !r.Promises && p.Node != "" })
-		if n.Role == survey.Master && count > int64(len(members)) {
-			p.risk("risk.members", n.Address, len(members))
-		} else if n.Role == survey.Master && count > 0 && count == int64(len(members)) {
-			p.risk("risk.no.spare", n.Address, len(members))
-		}
-	}
-}
-
-// riskOfMaxmemory warns of a limit below a server's memory. It asks the server: the picture has no figure of one that refuses the
-// dashboard's own login.
-func (p *planner) riskOfMaxmemory(n *survey.Node, limit int64) {
-	if limit == 0 {
-		return
-	}
-	info, err := p.info(p.ctx, n.Address)
-	switch used := info.Memory.Used; {
-	case err != nil || info.Persistence.Loading:
-		p.risk("risk.maxmemory.unknown", n.Address)
-	case limit > used:
-	case info.IsMaster():
-		p.risk("risk.maxmemory", n.Address, num.HumanBytes(used))
-	case p.Node != "": // otherwise its master gets the same limit, and a warning
-		p.risk("risk.maxmemory.replica", n.Address, num.HumanBytes(used), num.HumanBytes(limit))
-	}
-}
-
-// linkedTo returns the direct replicas of a server whose link is up.
-func (p *planner) linkedTo(master *survey.Node) []*survey.Node {
-	return p.picture.Where(func(n *survey.Node) bool { return n.Master == master.Address && n.Link == "up" })
-}
-
-// bytesOf returns the bytes of a value of maxmemory, such as 2gb; 0 if it is none.
-func bytesOf(value string) int64 {
-	c := config.New(config.Options{})
-	if c.Set([][2]string{{"maxmemory", value}}, config.SetContext{}) != nil {
-		return 0
-	}
-	return c.Int("maxmemory")
 }

@@ -125,7 +125,7 @@ func (p *planner) share(name string, targets, outside []target) {
 		if err := d.Detach(); err != nil { // the plan has named the risk
 			return err
 		}
-		result, err := d.Apply(shared.SetConfig(name, p.Value), false)
+		result, err := d.Apply(shared.SetConfig(name, p.Value).Reviewed(), false)
 		if err != nil {
 			return err
 		}

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/programs/dashboard/keys"
 )
 
@@ -93,7 +95,7 @@ func (p *planner) backup() error {
 			p.risk("risk.unrouted", master.Address)
 		}
 		for _, address := range p.answering(g.Replicas) {
-			if replica := p.picture.Node(address); replica != master && p.hasLastCopy(master, replica) {
+			if plan.HasLastCopy(p.server(master.Address), p.server(address)) {
 				p.risk("risk.backup.empty", master.Address, address)
 			}
 		}
@@ -144,8 +146,7 @@ func (p *planner) purge() error {
 	default:
 		p.risk("risk.purge", p.counted(prefix, count))
 	}
-	masters := p.picture.Where(func(n *survey.Node) bool { return n.ID != "" && n.State != survey.Silent && n.Role == survey.Master })
-	if len(slices.Concat(p.openSlots(masters)...)) > 0 {
+	if slices.ContainsFunc(p.ownLines(nil), func(n nodetable.Node) bool { return len(n.Migrating)+len(n.Importing) > 0 }) {
 		p.risk("risk.purge.open")
 	}
 	for _, g := range p.picture.Holders() {

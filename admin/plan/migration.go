@@ -1,0 +1,130 @@
+package plan
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
+)
+
+// Flow is a number of slots whose keys go from one master to another.
+type Flow struct {
+	From, To *Server // From is nil for slots that had no owner
+	Slots    int
+	Strays   bool // To owns the slots already
+}
+
+// votersMin is the least number of masters with slots of which a majority survives the failure of one.
+const votersMin = 3
+
+// Migration returns the risks of some flows. masters has all those of the cluster; of the uninvolved ones only Slots is read.
+func Migration(masters []*Server, flows []Flow) (fs Findings) {
+	change, receivers := map[*Server]int{}, map[*Server][]*Server{}
+	for _, f := range flows {
+		if !f.Strays {
+			change[f.From] -= f.Slots
+			change[f.To] += f.Slots
+			receivers[f.From] = append(receivers[f.From], f.To)
+		}
+	}
+
+	voters, emptied := 0, false
+	for _, m := range masters {
+		if m.Slots+change[m] > 0 {
+			voters++
+		} else if m.Slots > 0 {
+			fs.add(LeftWithoutSlots, m.Address)
+			emptied = true
+		}
+		fs.inflows(m, flows)
+	}
+	if emptied && voters < votersMin {
+		fs.add("risk.few.masters", voters)
+	}
+
+	for _, source := range masters {
+		fs.missingUsers(source, receivers[source])
+		for _, target := range receivers[source] {
+			missing := slices.DeleteFunc(slices.Clone(source.Functions), func(name string) bool { return slices.Contains(target.Functions, name) })
+			if len(missing) > 0 {
+				fs.add("risk.functions", source.Address, target.Address, strings.Join(missing, ", "))
+			}
+		}
+	}
+	return fs
+}
+
+// inflows finds that a target keeps the keys that it gets less safely than their sources, or cannot take them.
+func (fs *Findings) inflows(target *Server, flows []Flow) {
+	var in Inflow
+	var sources []*Server
+	for _, f := range flows {
+		if f.To != target || f.From == nil {
+			continue
+		}
+		size := f.From.Memory.At(target.Memory)
+		in.Likely += size * int64(f.Slots) / int64(max(f.From.Slots, f.Slots, 1))
+		if !slices.Contains(sources, f.From) {
+			sources = append(sources, f.From)
+			in.Most += size // one slot can hold all keys of its master
+		}
+	}
+	if sources == nil {
+		return
+	}
+
+	fs.weakerPersistence(target, sources...)
+	if !synchronous(target) && slices.ContainsFunc(sources, synchronous) {
+		fs.add("risk.target.async", target.Address)
+	}
+	if len(target.linked()) == 0 && slices.ContainsFunc(sources, func(s *Server) bool { return len(s.Followers) > 0 }) {
+		fs.add("risk.target.alone", target.Address)
+	}
+	fs.fewReplicas(target, target.linked())
+	if target.DiskFails {
+		fs.add("risk.disk", target.Address)
+	}
+	*fs = append(*fs, Fit(target.Address, target.Memory, in)...)
+}
+
+// OpenSlots finds that a cluster node is the source or the target of a key-by-key migration, which its heir does not know of: Redis 7
+// does not replicate this state. heirID is "" if the node is removed. own has the lines of the masters and of the heir about themselves.
+func OpenSlots(address, id, heirID string, own []nodetable.Node) (fs Findings) {
+	var involved, known slot.Set
+	for _, n := range own {
+		for _, s := range slices.Concat(n.Migrating, n.Importing) {
+			if n.ID == heirID {
+				known.Add(s.Slot)
+			} else if n.ID == id || s.Peer == id {
+				involved.Add(s.Slot)
+			}
+		}
+	}
+	for i := range involved {
+		involved[i] &^= known[i]
+	}
+	if involved.Len() > 0 {
+		fs.add("risk.slots.open", address, RangesText(&involved))
+	}
+	return fs
+}
+
+// RangesText returns the first ranges of a set of slots, as in "0–99, 512, …".
+func RangesText(set *slot.Set) string {
+	const shown = 6
+	var parts []string
+	for i, r := range set.Ranges() {
+		if i == shown {
+			parts = append(parts, "…")
+			break
+		}
+		part := strconv.Itoa(r.First)
+		if r.Last > r.First {
+			part += "–" + strconv.Itoa(r.Last)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}

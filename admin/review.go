@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"kvorum/admin/plan"
+	"kvorum/admin/watch"
+	"kvorum/admin/wire"
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/client/topology/nodetable"
+	"kvorum/resp"
+)
+
+// Before an operation changes anything, the checks of package plan review it. Their findings never stop it or ask a question: scripts
+// run these operations unattended.
+
+// showFindings hands findings to the front end. By default they go to standard error, so that standard output stays that of redis-cli.
+func (s *session) showFindings(findings plan.Findings, format string) {
+	for _, f := range findings {
+		if s.Found != nil {
+			s.Found(f)
+		} else if !f.Kind.Inherent() {
+			fmt.Fprint(s.Err, s.paint(yellow, "[WARNING] "+fmt.Sprintf(format, f)+"\n"))
+		}
+	}
+}
+
+// at leads to the node that the session has at an address now. A recovery replaces its nodes.
+func (s *session) at(address string) client.Sender {
+	return func(words ...string) (resp.Value, error) {
+		at := slices.IndexFunc(s.nodes, func(n *node) bool { return n.address() == address })
+		if at < 0 {
+			return resp.Value{}, wire.Failf("Node %s does not answer.", address)
+		}
+		v, err := s.nodes[at].do(words...)
+		if err != nil && !client.IsReply(err) {
+			s.nodes[at].close() // a late reply must not be taken for that to the next question
+		}
+		return v, err
+	}
+}
+
+// examine returns all nodes by ID. It asks those with some IDs, and their replicas.
+func (s *session) examine(ids ...string) map[string]*plan.Server {
+	servers, all := map[string]*plan.Server{}, slices.Concat(s.nodes, s.lost)
+	for _, n := range all {
+		silent := slices.Contains(s.lost, n) && !n.refuses
+		servers[n.ID] = &plan.Server{Address: n.address(), Slots: n.Slots.Len(), Silent: silent, Failed: n.Is("fail")}
+	}
+	for _, n := range all {
+		if master := servers[n.MasterID]; master != nil {
+			master.Followers = append(master.Followers, servers[n.ID])
+		}
+	}
+	topology.AskAll(s.nodes, func(n *node) error {
+		if !slices.Contains(ids, n.ID) && !slices.Contains(ids, n.MasterID) {
+			return nil
+		}
+		watch.Examine(servers[n.ID], s.at(n.address()))
+		if served, err := n.servedNow(); err == nil { // planning has changed n.Slots
+			servers[n.ID].Slots = served.Len()
+		}
+		return nil
+	})
+	return servers
+}
+
+// reviewTransfers notes transfers as changes, and shows their risks. Run does that at the end of a dry run.
+func (s *session) reviewTransfers(list []*transfer) {
+	s.foreseen = nil // what --resume has finished is done
+	for _, t := range list {
+		s.foresee(Migrate, t.from, t.to, t.slots...)
+	}
+	if !s.DryRun {
+		s.reviewChanges()
+	}
+}
+
+// reviewChanges shows the risks of the foreseen changes of slots.
+func (s *session) reviewChanges() {
+	var involved []string
+	for _, c := range s.foreseen {
+		if c.Kind == Migrate || c.Kind == Collect {
+			involved = append(involved, c.fromID, c.toID)
+		}
+	}
+	servers := s.examine(involved...)
+
+	var flows []plan.Flow
+	for _, c := range s.foreseen {
+		if to := servers[c.toID]; to != nil && c.Slots.Len() > 0 {
+			flows = append(flows, plan.Flow{From: servers[c.fromID], To: to, Slots: c.Slots.Len(), Strays: c.Kind == Collect})
+		}
+	}
+	byAddress := func(a, b *plan.Server) int { return cmp.Compare(a.Address, b.Address) }
+	s.showFindings(plan.Migration(slices.SortedFunc(maps.Values(servers), byAddress), flows), "%s")
+}
+
+// reviewRemoval shows the risks of del-node, and returns the node as they have seen it.
+func (s *session) reviewRemoval(gone *node) *plan.Server {
+	masterID := cmp.Or(gone.MasterID, gone.ID)
+	servers := s.examine(masterID)
+	if master := servers[masterID]; master != nil {
+		s.showFindings(plan.Removal(servers[gone.ID], master, true), "%s")
+	}
+	var own []nodetable.Node
+	for _, n := range s.masters() {
+		own = append(own, n.Node)
+	}
+	s.showFindings(plan.OpenSlots(gone.address(), gone.ID, "", own), "%s")
+	return servers[gone.ID]
+}
+
+// reviewReplica shows the risks of add-node --replica.
+func (s *session) reviewReplica(added, master *node) {
+	servers := s.examine(added.ID, master.ID)
+	s.showFindings(plan.NewReplica(servers[added.ID], servers[master.ID], true), "%s")
+}

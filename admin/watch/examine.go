@@ -1,0 +1,72 @@
+package watch
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/admin/plan"
+	"kvorum/client"
+	"kvorum/resp"
+)
+
+// Examine asks a server for what the checks of package plan read. What it refuses to tell stays as it is in s.
+func Examine(s *plan.Server, connection client.Sender) {
+	var broken error // after a timeout, a late reply would be taken for that to the next question
+	send := client.Sender(func(words ...string) (resp.Value, error) {
+		if broken != nil {
+			return resp.Value{}, broken
+		}
+		v, err := connection.Call(words...)
+		if !client.IsReply(err) {
+			broken = err
+		}
+		return v, err
+	})
+
+	if status, err := client.AskStatus(send); err == nil {
+		s.Status, s.Answered = status, true
+	}
+	s.Settings = askSettings(send)
+	_, err := send("PING")
+	s.DiskFails = client.IsReply(err, "MISCONF")
+
+	if v, err := send("ACL", "LIST"); err == nil {
+		s.Users = map[string][]string{}
+		for _, line := range v.Elems {
+			name, rules, _ := strings.Cut(strings.TrimPrefix(string(line.Str), "user "), " ")
+			s.Users[name] = strings.Fields(rules)
+		}
+	}
+	v, _ := send("FUNCTION", "LIST") // Redis 6 has no functions
+	for _, library := range v.Elems {
+		s.Functions = append(s.Functions, client.Fields(library)["library_name"])
+	}
+	slices.Sort(s.Functions)
+}
+
+func askSettings(send client.Sender) plan.Settings {
+	get := func(name string) string { // Redis 6 takes only one name
+		value, _, _ := client.AskSetting(send, name)
+		return value
+	}
+	number := func(name string) int {
+		n, _ := strconv.Atoi(get(name))
+		return n
+	}
+
+	s := plan.Settings{Durability: plan.NoPersistence}
+	switch aof := get("appendonly"); {
+	case aof == "": // CONFIG is not allowed
+		return plan.Settings{}
+	case aof == "yes":
+		s.Durability = plan.AppendOnly
+	case get("save") != "":
+		s.Durability = plan.Snapshots
+	}
+	if number("min-replicas-max-lag") > 0 {
+		s.MinReplicasToWrite = number("min-replicas-to-write")
+	}
+	s.MinSyncReplicas, s.ClusterDatabases, s.TLSReplication = number("min-sync-replicas"), number("cluster-databases"), get("tls-replication")
+	return s
+}
