@@ -33,14 +33,13 @@ func (o Occasion) admits(s nodeinfo.Status) bool {
 
 // prefers reports whether a is a better choice than b.
 func (o Occasion) prefers(a, b nodeinfo.Status) bool {
-	isMember := func(s nodeinfo.Status) bool { return s.Group.On && s.Group.Name != "" }
 	oneIsEmpty := (a.Keys() == 0) != (b.Keys() == 0)
 	switch {
 	case o == BySentinels && a.Link.Priority != b.Link.Priority:
 		return a.Link.Priority < b.Link.Priority
 	case o == BySentinels:
-	case isMember(a) != isMember(b):
-		return isMember(a)
+	case a.Group.On != b.Group.On:
+		return a.Group.On
 	case oneIsEmpty && (a.Link.Syncing || b.Link.Syncing): // a full resync drops the keys before it changes the offset
 		return a.Keys() > 0
 	case oneIsEmpty && !lineage.Compare(a.Position, b.Position).Related(): // their offsets count different streams

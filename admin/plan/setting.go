@@ -87,8 +87,9 @@ func (fs *Findings) maxmemory(s *Server, limit int64, alone bool) {
 		fs.add("risk.maxmemory.unknown", s.Address)
 	case limit > used:
 	case s.IsMaster():
-		// A cache may be shrunk on purpose. But less than half of its data is more likely a wrong unit.
-		farTooLow := limit < (used-s.Memory.NotCounted+s.Memory.Startup)/2 && limit != s.Memory.Max
+		// A cache may be shrunk on purpose. But less than a tenth of its data is more likely a wrong unit.
+		data := used - s.Memory.NotCounted - s.Memory.Startup
+		farTooLow := limit-s.Memory.Startup < data/10 && limit != s.Memory.Max
 		*fs = append(*fs, Finding{Kind: "risk.maxmemory", Args: []any{s.Address, num.HumanBytes(used)}, Grave: farTooLow})
 	case alone: // otherwise its master gets the same limit, and a finding
 		fs.add("risk.maxmemory.replica", s.Address, num.HumanBytes(used), num.HumanBytes(limit))

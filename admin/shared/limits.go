@@ -21,7 +21,7 @@ func (g *guard) checkLimits() (warnings []string, err error) {
 			for _, f := range plan.Limit(e.Name, e.Value, s, nil, false) {
 				warnings = append(warnings, f.String())
 				if f.Grave {
-					err = refused("%s Check the unit of %s, which would be %s bytes", f, e.Name, e.Value)
+					err = refused("%s Check the unit of %s %s", f, e.Name, e.Value)
 				}
 			}
 		}

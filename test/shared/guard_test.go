@@ -114,3 +114,15 @@ func TestUserThatDiffersBetweenMastersNeedsAllItsRules(t *testing.T) {
 	at(t, a).fails("beginning with reset", "set", "user", "shop", ">new")
 	at(t, a).must("set", "user", "shop", "reset", "on", ">new", "+@read")
 }
+
+func TestLimitWithoutItsUnitIsRefused(t *testing.T) {
+	t.Parallel()
+	n := ours.Server(t, "--maxmemory-policy", "allkeys-lru")
+	n.Must("SET", "a", "1")
+	at(t, n).fails("--force", "set", "config", "maxmemory", "4")
+	at(t, n).must("set", "config", "maxmemory", "4gb")
+	if n.Ask("GET", "a") != "1" {
+		t.Error("the key was evicted")
+	}
+	contains(t, at(t, n, "--force").must("set", "config", "maxmemory", "4"), "will evict keys")
+}
