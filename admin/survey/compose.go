@@ -31,6 +31,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	s.groupsOfRings(p, rings)
 	if s.view != nil {
 		s.groupsOfCluster(p)
+		p.place(s.view.lines, before)
 	}
 	p.groupTheRest()
 	slices.SortStableFunc(p.Groups, p.compareGroups)

@@ -7,6 +7,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
+	"kvorum/rules/placement"
 )
 
 // The roles of a node. A node that has never answered, and that nobody has described, has the role "".
@@ -43,6 +44,10 @@ type Picture struct {
 
 	byAddress map[string]*Node
 	byAlias   map[string]*Node
+	placed    placement.Cluster
+	misplaced []Problem // of placed
+	once      bool      // see Once
+	undecided bool      // a later picture may have more nodes or problems, although nothing changes
 }
 
 // Figures are the numbers of a server, or of all servers together. Rates are per second.
@@ -222,7 +227,14 @@ func (p *Picture) Successor(g *Group) *Node {
 			able = append(able, n)
 		}
 	}
-	best, _ := plan.ChooseReplica(plan.Forced, able, func(n *Node) nodeinfo.Status { return n.Status })
+	master := p.Node(g.Master)
+	best, _ := plan.ChooseReplica(plan.Forced, able, func(n *Node) nodeinfo.Status {
+		status := n.Status
+		if master.RunID != "" && !master.Promises { // there is no group to be a member of
+			status.Group = nodeinfo.Group{}
+		}
+		return status
+	})
 	return best
 }
 

@@ -206,14 +206,18 @@ const HelloChannel = "__sentinel__:hello"
 
 // maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
 func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
-	if !info.IsMaster() || info.Channels == 0 || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
+	orphan := p.s.options.once && !info.Link.Up // its master may have been down since the start
+	mayHear := info.Channels > 0 && (info.IsMaster() || orphan)
+	if !mayHear || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
 		return
 	}
 	p.listenedAt = time.Now()
 	if v, err := p.conn.Do("PUBSUB", "NUMSUB", HelloChannel); err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
 		return
 	}
+	p.s.listening.Add(1)
 	p.s.running.Go(func() {
+		defer p.s.listening.Add(-1)
 		c, err := reach.DialWithin(ctx, p.address, p.s.options.Login, listenMost)
 		if err != nil {
 			return // the probe reports what is wrong with the server

@@ -22,6 +22,7 @@ const (
 )
 
 const (
+	behindDoubtMs  = 500 // less lag is no sign of a replica that is stuck
 	behindWarnMs   = 10_000
 	nearlyPercent  = 90               // from this part of maxmemory or maxclients on, the page warns
 	recently       = 10 * time.Second // a counter of errors that has grown within this time is a problem
@@ -55,7 +56,7 @@ var problemOrder = []string{
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale",
-	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing",
+	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
 }
 
 // diagnosis collects the problems of a picture.
@@ -98,6 +99,7 @@ func problemsOf(p *Picture) []Problem {
 		d.pinnedReplica(n)
 		d.others(n)
 	}
+	d.placement()
 	d.shared()
 	d.backup()
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
@@ -153,6 +155,10 @@ func (d *diagnosis) slots() {
 		return
 	}
 	unserved, masterDown := slot.Count, false
+	stuckAfter := openMost
+	if d.once {
+		stuckAfter = onceOpenMost
+	}
 	var sayDown []*Node
 	for _, n := range d.Nodes {
 		unserved -= n.SlotCount
@@ -163,7 +169,7 @@ func (d *diagnosis) slots() {
 		if state := n.member.cluster; state.KnownNodes > 0 && !state.OK {
 			sayDown = append(sayDown, n)
 		}
-		if open := n.member.own.open; len(open) > 0 && n.member.at.Sub(n.member.openedAt) > openMost {
+		if open := n.member.own.open; len(open) > 0 && d.confirmed(n.member.at.Sub(n.member.openedAt), stuckAfter) {
 			d.add(Warning, n, text.Say("problem.slots.open", n.Address, open[0].Slot), "", Fix{"action": "repair"})
 		}
 	}
@@ -234,7 +240,7 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 }
 
 func (d *diagnosis) sentinels(g *Group) {
-	needed := max(g.Quorum, len(g.Sentinels)/2+1)
+	needed := g.votesNeeded()
 	unknown := slices.ContainsFunc(g.Sentinels, func(address string) bool { return d.Node(address).State == Refuses })
 	if len(g.Sentinels) > 0 && g.usable < needed && (g.usable > 0 || !unknown) {
 		d.add(Bad, nil, text.Say("problem.majority", g.Name, g.usable, needed), "", Fix{"action": "add", "role": Sentinel, "group": g.Name})
@@ -341,7 +347,7 @@ func (d *diagnosis) replica(n *Node) {
 		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info.Link.FullReason)
 	case n.follows != "" && n.follows != n.Master && !slices.ContainsFunc(d.Groups, func(g *Group) bool { return g.FailingOver }):
 		d.add(Warning, n, text.Say("problem.replica.other", n.Address, n.follows, n.Master), "")
-	case n.BehindMs >= behindWarnMs:
+	case n.BehindMs >= behindDoubtMs && d.confirmed(time.Duration(n.BehindMs)*time.Millisecond, behindWarnMs*time.Millisecond):
 		d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
 	}
 }
@@ -355,7 +361,7 @@ func (d *diagnosis) circle(n *Node) {
 	for at := n; !slices.Contains(circle, at.Address); {
 		circle = append(circle, at.Address)
 		at = d.Node(at.Master)
-		if at == nil || at.State != Answers || at.Role != Replica || at.member.at.Sub(at.member.followsSince) < circleAfter {
+		if at == nil || at.State != Answers || at.Role != Replica || !d.confirmed(at.member.at.Sub(at.member.followsSince), circleAfter) {
 			return
 		}
 	}

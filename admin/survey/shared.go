@@ -17,7 +17,7 @@ func (d *diagnosis) shared() {
 	if first < 0 {
 		return
 	}
-	settled := func(n *Node) bool { return n.member.at.Sub(n.member.sharedAt) > sharedSpreads }
+	settled := func(n *Node) bool { return d.confirmed(n.member.at.Sub(n.member.sharedAt), sharedSpreads) }
 	for _, n := range nodes {
 		info := n.member.info
 		if info.Shared.Unsaved > 0 {
@@ -30,10 +30,11 @@ func (d *diagnosis) shared() {
 		if !d.Cluster {
 			peer = d.Node(n.Master)
 		}
-		if peer == nil || peer.State != Answers || n.Role == Replica && n.Link != "up" || !settled(n) || !settled(peer) {
+		unlinked := n.Role == Replica && n.Link != "up"
+		if peer == nil || peer.State != Answers || unlinked {
 			continue
 		}
-		if info.Shared.Digest != peer.member.info.Shared.Digest {
+		if info.Shared.Digest != peer.member.info.Shared.Digest && settled(n) && settled(peer) {
 			d.add(Warning, n, text.Say("problem.shared.differs", n.Address, peer.Address), "")
 		}
 	}

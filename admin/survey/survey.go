@@ -28,6 +28,8 @@ type Options struct {
 	Login         client.Dialer
 	SentinelLogin client.Dialer
 	Backup        string // HOST:PORT of the metrics of kvorum backup run; "" if there is none
+
+	once bool // see Once
 }
 
 // Survey watches a deployment.
@@ -40,6 +42,7 @@ type Survey struct {
 	memberCount  atomic.Int64
 	hurriedAtMs  atomic.Int64
 	hasSentinels atomic.Bool
+	listening    atomic.Int64 // searches for Sentinels that are under way
 	history      history
 	backup       atomic.Pointer[Backup]
 
@@ -243,7 +246,7 @@ func (s *Survey) publish() {
 	rings := s.find()
 	before, _ := s.Picture()
 	p := s.compose(rings, before)
-	p.Backup = s.backup.Load()
+	p.Backup, p.once, p.undecided = s.backup.Load(), s.options.once, s.listening.Load() > 0
 	if p.Ready {
 		p.Problems = problemsOf(p)
 		p.Events = s.journal.compare(before, p)

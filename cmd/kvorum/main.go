@@ -23,6 +23,7 @@ import (
 	"kvorum/programs/proxy"
 	"kvorum/programs/restore"
 	"kvorum/programs/shared"
+	"kvorum/programs/status"
 	"kvorum/programs/up"
 	"kvorum/server"
 )
@@ -35,6 +36,7 @@ programs:
   up        start a local deployment: cluster, sentinel, replication, proxy, single
   cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
   shared    set users, settings and functions once for a whole deployment
+  status    nodes, problems and fault tolerance of a deployment
   dashboard web dashboard to monitor and manage a deployment
   server    the data server (arguments of redis-server)
   sentinel  monitoring and automatic failover (arguments of redis-sentinel)
@@ -102,6 +104,8 @@ func run(name, program string, args []string) int {
 		return shared.Main(args, server.Version, os.Stdin, os.Stdout, os.Stderr)
 	case "up":
 		return up.Main(args, os.Stdout, os.Stderr)
+	case "status":
+		return status.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "dashboard":
 		return dashboard.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "cli":

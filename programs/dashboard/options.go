@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kvorum/admin/reach"
+	"kvorum/admin/survey"
 	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/process"
@@ -88,24 +89,29 @@ func parse(args []string) (*commandLine, error) {
 	case c.Survey.Backup != "" && reach.Join(reach.Split(c.Survey.Backup)) == "":
 		return nil, errors.New("--backup-metrics needs HOST:PORT")
 	}
-	if err := c.link.Resolve(); err != nil {
-		return nil, err
+	return c, Aim(&c.Survey, &c.link)
+}
+
+// Aim gives a survey the addresses and the credentials of a whole command line.
+func Aim(o *survey.Options, given *link.Options) (err error) {
+	if err := given.Resolve(); err != nil {
+		return err
 	}
-	c.Survey.Seeds = c.link.Addresses
-	if c.Survey.Seeds == nil {
-		c.Survey.Seeds = []string{defaultConnect}
+	o.Seeds = given.Addresses
+	if o.Seeds == nil {
+		o.Seeds = []string{defaultConnect}
 	}
-	for _, seed := range c.Survey.Seeds {
+	for _, seed := range o.Seeds {
 		if reach.Join(reach.Split(seed)) == "" {
-			return nil, fmt.Errorf("%q is not HOST:PORT", seed)
+			return fmt.Errorf("%q is not HOST:PORT", seed)
 		}
 	}
-	c.Survey.Login, c.Survey.SentinelLogin, err = c.link.Dialers()
-	c.Survey.Login.Auth, c.Survey.SentinelLogin.Auth = client.AuthIfSet, client.AuthIfSet
-	if c.link.SentinelPassword != "" {
-		c.Survey.SentinelLogin.Auth = client.AuthAlways
+	o.Login, o.SentinelLogin, err = given.Dialers()
+	o.Login.Auth, o.SentinelLogin.Auth = client.AuthIfSet, client.AuthIfSet
+	if given.SentinelPassword != "" {
+		o.SentinelLogin.Auth = client.AuthAlways
 	}
-	return c, cmp.Or(err, c.link.CheckTLS())
+	return cmp.Or(err, given.CheckTLS())
 }
 
 // Main is the program kvorum dashboard. It returns the exit status.

@@ -272,7 +272,7 @@ func TestWrongAccountIsNamed(t *testing.T) {
 	t.Parallel()
 	s := guarded(t, true)
 	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "old")
-	if problem := p.awaitProblem("rejects the dashboard's credentials"); !strings.HasPrefix(problem.Reason, "WRONGPASS") {
+	if problem := p.awaitProblem("rejects the monitoring credentials"); !strings.HasPrefix(problem.Reason, "WRONGPASS") {
 		t.Errorf("the reason is %q", problem.Reason)
 	}
 	s.want("OK", "ACL", "SETUSER", "watcher", ">old")
