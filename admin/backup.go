@@ -79,7 +79,7 @@ func (op Backup) run(s *session) error {
 	}
 	var parts []string
 	for _, n := range saved {
-		if err := s.stripStrays(n, fetched[filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID))]); err != nil {
+		if err := s.stripStrays(n, filepath.Join(dir, ingest.BackupFile(n.Host, n.Port, n.ID)), fetched); err != nil {
 			return fmt.Errorf("Node %s: its misplaced keys cannot be removed from the snapshot: %s", n.address(), logx.Reason(err))
 		}
 		parts = append(parts, s.nodeJSON(n, !healthy))
@@ -103,9 +103,12 @@ func (op Backup) run(s *session) error {
 	return nil
 }
 
-// stripStrays removes the keys from a master's snapshot that it has in slots of other masters. Clients may have deleted them there,
-// and a restore of the file would bring them back.
-func (s *session) stripStrays(n *node, path string) error {
+// misplacedSuffix ends the name of the RDB file with a master's misplaced keys, which no restore of the directory reads.
+const misplacedSuffix = ".misplaced"
+
+// stripStrays moves the keys that a master has in slots of other masters from its snapshot into a file of their own. They may be the only
+// copies, or clients may have deleted them at the owner. fetched has the temporary files by their final paths.
+func (s *session) stripStrays(n *node, path string, fetched map[string]string) error {
 	if n.MasterID != "" {
 		return nil
 	}
@@ -132,12 +135,16 @@ func (s *session) stripStrays(n *node, path string) error {
 	if found.keys == 0 {
 		return nil
 	}
-	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are not saved. %s\n", n.address(), found.keys, eitherKind)
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are saved apart, in %s, "+
+		"and restored only from there. %s\n", n.address(), found.keys, path+misplacedSuffix, eitherKind)
+	f, err := os.OpenFile(fetched[path], os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(hidden.StripSlots(f, &found.slots), f.Sync(), f.Close())
+	fetched[path+misplacedSuffix], err = vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o644, func(aside *os.File) error {
+		return hidden.Split(f, aside, &found.slots)
+	})
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // checkSlotsStayed returns an error if a master has other slots than before the snapshots. Their keys may be in two files, or in none.

@@ -24,6 +24,9 @@ func (op Check) run(s *session) error {
 		_ = s.checkGroups() // a master that commits nothing refuses to count its keys; the check fails either way
 		return err
 	}
+	if err := s.judgeMisplaced(); err != nil {
+		return err
+	}
 	err := s.inspect(true)
 	if err != nil && !errors.Is(err, errFailed) {
 		return err

@@ -18,11 +18,11 @@ import (
 // run checks the cluster and repairs what it finds. A dry run goes the same way
 // and says the same, yet the nodes get only questions.
 func (op Fix) run(s *session) error {
-	s.repair = true
+	s.repair, s.misplaced.choice = true, op.Misplaced
 	if s.DryRun {
 		s.wouldDo("the repairs below are only shown.")
 	}
-	return Check(op).run(s)
+	return Check{Node: op.Node}.run(s)
 }
 
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
@@ -191,8 +191,8 @@ func (s *session) fixOpen(number int) error {
 	if err := s.closeLeftovers(b); err != nil {
 		return err
 	}
-	if b.owner == nil && b.goesOn() {
-		b.owner = b.migrating[0]
+	if b.owner == nil && b.isUnderWay() {
+		return s.complete(b)
 	}
 	if b.owner == nil {
 		if err := s.chooseOwner(b); err != nil {
@@ -208,9 +208,7 @@ func (s *session) fixOpen(number int) error {
 	}
 	switch {
 	case len(b.migrating) == 1 && len(b.importing) == 1:
-		from, to := b.migrating[0], b.importing[0]
-		s.step(">>> Case 1: Moving slot %d from %s to %s\n", number, from.address(), to.address())
-		return s.moveOne(from, to, number, false)
+		return s.moveOn(b)
 	case len(b.migrating) == 0 && len(b.importing) > 0:
 		return s.gather(b)
 	case len(b.migrating) == 1 && len(b.importing) > 1:
@@ -254,13 +252,57 @@ func (s *session) closeLeftovers(b *broken) error {
 	return nil
 }
 
-// goesOn reports whether a slot is on its way from a node with min-sync-replicas to the only other node with keys of it. Such a move is
-// finished, wherever most keys are: while keys went back, clients would miss confirmed writes.
-func (b *broken) goesOn() bool {
-	if len(b.migrating) != 1 || len(b.importing) != 1 || !b.migrating[0].Slots.Has(b.slot) || b.importing[0].Slots.Has(b.slot) {
-		return false
+// isUnderWay reports whether a slot is on its way from its owner to the only other node with keys of it.
+func (b *broken) isUnderWay() bool {
+	isPair := len(b.migrating) == 1 && len(b.importing) == 1
+	return isPair && b.migrating[0].Slots.Has(b.slot) && !b.importing[0].Slots.Has(b.slot)
+}
+
+// complete finishes a migration that is under way, because in that direction clients see all keys at every moment. The keys go back
+// only if the target cannot take the rest, and never under min-sync-replicas: until they have arrived, clients miss them.
+//
+// COMPAT: fix-direction: redis-cli first gives the slot to the node with most of its keys.
+func (s *session) complete(b *broken) error {
+	from, to := b.migrating[0], b.importing[0]
+	if from.replication().Group.On { // an error of the connection comes again
+		return s.moveOn(b)
 	}
-	return b.migrating[0].replication().Group.On // an error of the connection comes again
+	_, databases, err := from.holding(b.slot)
+	if err != nil {
+		return err
+	}
+	missing, err := to.lacks(databases)
+	if err != nil {
+		return err
+	}
+	if len(missing) == 0 {
+		err := s.moveOn(b)
+		if !client.IsReply(err, targetRefused) {
+			return err
+		}
+		s.warn("\n%s\n", err)
+	}
+
+	s.warn("*** %s cannot take all keys of slot %d, so the migration is undone.\n", to.address(), b.slot)
+	b.owner = from
+	if err := from.setSlots([]int{b.slot}, "STABLE", ""); err != nil {
+		return err
+	}
+	err = s.gather(b)
+	if err != nil { // clients find the remaining keys again
+		return errors.Join(err, to.setSlots([]int{b.slot}, "IMPORTING", from.ID), from.setSlots([]int{b.slot}, "MIGRATING", to.ID))
+	}
+	return nil
+}
+
+// targetRefused begins the reply of MIGRATE whose target has not accepted a key.
+const targetRefused = "ERR Target instance replied with error"
+
+// moveOn moves a slot from the one node that migrates it to the one that imports it.
+func (s *session) moveOn(b *broken) error {
+	from, to := b.migrating[0], b.importing[0]
+	s.step(">>> Case 1: Moving slot %d from %s to %s\n", b.slot, from.address(), to.address())
+	return s.moveOne(from, to, b.slot, false)
 }
 
 func (b *broken) unknown() error {
@@ -303,14 +345,14 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 	return best, nil
 }
 
-// candidates returns the masters that may get an open slot. A sole owner keeps a slot that it does not
-// migrate: it has the acknowledged writes, however many outdated keys another node has.
-func (s *session) candidates(number int) []*node {
-	owners := slices.DeleteFunc(s.masters(), func(n *node) bool { return !n.Slots.Has(number) })
-	if len(owners) == 1 && !isOpen(owners[0].Migrating, number) {
+// candidates returns the masters that may get a slot. A sole owner keeps it: it has
+// the acknowledged writes, however many outdated keys another node has.
+func candidates(masters []*node, number int) []*node {
+	owners := slices.DeleteFunc(slices.Clone(masters), func(n *node) bool { return !n.Slots.Has(number) })
+	if len(owners) == 1 {
 		return owners
 	}
-	return s.masters()
+	return masters
 }
 
 // chooseOwner gives a slot to the candidate with most of its keys. Before that, other masters with such keys are told that
@@ -318,7 +360,7 @@ func (s *session) candidates(number int) []*node {
 // node claims it.
 func (s *session) chooseOwner(b *broken) (err error) {
 	s.step(">>> No single clear owner for the slot, selecting an owner by # of keys...\n")
-	b.owner, err = mostKeys(s.candidates(b.slot), b.slot)
+	b.owner, err = mostKeys(candidates(s.masters(), b.slot), b.slot)
 	if err != nil {
 		return err
 	}
@@ -411,8 +453,11 @@ func (s *session) finish(b *broken) error {
 	return nil
 }
 
-// moveOne moves the keys of a slot and, unless keysOnly is set, the slot.
+// moveOne moves the keys of a slot and, unless keysOnly is set, the slot. Keys that are outdated are deleted instead.
 func (s *session) moveOne(from, to *node, number int, keysOnly bool) error {
+	if keysOnly && s.misplaced.deletes(from, number) {
+		return s.deleteOutdated(from, to, number)
+	}
 	if s.DryRun {
 		keys, err := from.count(number)
 		s.printf("Moving slot %d from %s to %s: %d keys\n", number, from.address(), to.address(), keys)
@@ -638,11 +683,11 @@ func (s *session) bring(from, owner *node, number int) error {
 	return from.setSlots([]int{number}, "STABLE", "")
 }
 
-// fixOwners leaves a slot that several masters have to the one with most keys.
+// fixOwners leaves a slot that several masters have to the candidate with most keys.
 func (s *session) fixOwners(number int, owners []*node) error {
 	s.shareEpoch()
 	s.step(">>> Fixing multiple owners for slot %d...\n", number)
-	owner, err := mostKeys(owners, number)
+	owner, err := mostKeys(candidates(owners, number), number)
 	if err != nil {
 		return err
 	}

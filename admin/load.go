@@ -62,7 +62,7 @@ func (s *session) confirmLoneImports() error {
 		}
 		s.warn("*** Node %s has %d keys in slots that nobody migrates to it. %s\n", n.address(), found.keys, eitherKind)
 		if !s.Yes && !s.confirm("Let clients see them?") {
-			return errors.New("*** Nothing was changed. To discard the keys, close their slots with CLUSTER SETSLOT STABLE, and send TRIMSLOTS.")
+			return errors.New("*** Nothing was changed. To discard the keys, run kvorum cluster fix --misplaced delete.")
 		}
 	}
 	return nil

@@ -94,11 +94,16 @@ func (n *node) setSlots(slots []int, state, id string) error {
 		}
 		b = resp.AppendCommandStrings(b, words...)
 	}
-	if err := n.conn.Send(b); err != nil {
+	return n.pipeline(b, len(slots))
+}
+
+// pipeline sends count requests at once, reads all replies, and returns the first error.
+func (n *node) pipeline(requests []byte, count int) error {
+	if err := n.conn.Send(requests); err != nil {
 		return n.failed(nil, err)
 	}
 	var first error
-	for range slots {
+	for range count {
 		v, err := n.conn.Read()
 		if err != nil {
 			return n.failed(nil, err)
@@ -364,6 +369,9 @@ func (n *node) dumps(keys []string) ([]string, error) {
 	list := make([]string, len(keys))
 	for i, key := range keys {
 		v, err := n.asking("DUMP", key)
+		if client.IsReply(err, "ASK ") { // the key has left the source
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,10 @@ type Check struct{ Node string }
 type Info struct{ Node string }
 
 // Fix repairs what Check finds. Its dry run fails if there is something to repair.
-type Fix struct{ Node string }
+type Fix struct {
+	Node      string
+	Misplaced string // one of MisplacedChoices; "" moves misplaced keys after a warning
+}
 
 // Reshard migrates slots to one master. It asks for the fields that are empty.
 type Reshard struct {

@@ -20,8 +20,9 @@ type session struct {
 	Options
 	source      Import // what an import was asked to do
 	nodes       []*node
-	telling     sync.Mutex      // held to use the connections of nodes while slots move
-	repair      bool            // check repairs what it finds
+	telling     sync.Mutex // held to use the connections of nodes while slots move
+	repair      bool       // check repairs what it finds
+	misplaced   misplaced
 	lost        []*node         // nodes that cannot be reached, as the first node describes them
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found

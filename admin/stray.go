@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"kvorum/base/slot"
@@ -78,7 +77,6 @@ func (s *session) checkStrays() error {
 				failed = errFailed
 				continue
 			}
-			s.step(">>> Moving the keys of slot %d to its owner %s\n", number, owner.address())
 			whole, err := s.rescue(n, owner, number)
 			if err != nil {
 				return err
@@ -164,10 +162,7 @@ func (s *session) mustReviveNothing(list []*transfer) error {
 			s.warn("%s\n", problem)
 			continue
 		}
-		ranges := found.slots.Ranges()
-		return revival{fmt.Errorf("%s These slots were not moved. kvorum cluster fix keeps the keys. "+
-			"To discard them, close any importing slots with CLUSTER SETSLOT STABLE, and send the node TRIMSLOTS RANGES %d %s "+
-			"(before Redis 8.4, replace the node).", problem, len(ranges), strings.Join(slotmove.Words(ranges), " "))}
+		return revival{fmt.Errorf("%s These slots were not moved. kvorum cluster fix keeps the keys, and with --misplaced delete discards them.", problem)}
 	}
 	return nil
 }
@@ -234,6 +229,10 @@ func (s *session) ownerOf(number int) *node {
 // rescue moves invisible keys of a slot to its owner. A key that the owner has, too, stays as clients see it. whole is false if
 // the node still has such keys.
 func (s *session) rescue(from, owner *node, number int) (whole bool, err error) {
+	if s.misplaced.deletes(from, number) {
+		return true, s.bring(from, owner, number)
+	}
+	s.step(">>> Moving the keys of slot %d to its owner %s\n", number, owner.address())
 	if s.DryRun || s.Replace {
 		return true, s.bring(from, owner, number)
 	}
@@ -263,12 +262,7 @@ func (s *session) rescue(from, owner *node, number int) (whole bool, err error) 
 			whole = false
 			return nil
 		}
-		for _, key := range double {
-			if _, err := p.from.asking("DEL", key); err != nil {
-				return err
-			}
-		}
-		return nil
+		return p.from.deleteImported(double)
 	})
 	return whole, err
 }

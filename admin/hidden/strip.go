@@ -13,18 +13,28 @@ import (
 
 // Strip removes the hidden keys from an RDB file, so that any server loads from it only what clients saw. A file without hidden slots
 // stays as it is. The file is rewritten in place, which needs no more disk space; after an error it is of no use.
-func Strip(f *os.File) error { return strip(f, inHead(f)) }
+func Strip(f *os.File) error { return strip(f, f, inHead(f)) }
 
-// StripSlots does what Strip does, for slots that the caller knows to be invisible.
-func StripSlots(f *os.File, slots *slot.Set) error { return strip(f, &Slots{*slots, slots.Len()}) }
+// Split moves the keys of some slots from an RDB file into the empty file aside. It rewrites f as Strip does.
+func Split(f, aside *os.File, slots *slot.Set) error {
+	var others slot.Set
+	for i := range others {
+		others[i] = ^slots[i]
+	}
+	if err := strip(aside, f, &Slots{others, others.Len()}); err != nil {
+		return err
+	}
+	return strip(f, f, &Slots{*slots, slots.Len()})
+}
 
-func strip(f *os.File, slots *Slots) error {
-	if slots.Len() == 0 {
+// strip writes f without the keys of some slots to dst, which may be f itself.
+func strip(dst, f *os.File, slots *Slots) error {
+	if slots.Len() == 0 && dst == f {
 		return nil
 	}
 	// Bytes only move towards the start of the file, so the writer never overtakes the two readers.
 	in, old := rdb.NewScanner(from(f, 0), true), bufio.NewReader(from(f, 0))
-	file := &summed{to: io.NewOffsetWriter(f, 0)}
+	file := &summed{to: io.NewOffsetWriter(dst, 0)}
 	out := bufio.NewWriterSize(file, writeBytes)
 	if _, err := io.CopyN(out, old, rdb.HeadSize); err != nil {
 		return err
@@ -54,7 +64,7 @@ func strip(f *os.File, slots *Slots) error {
 	if _, err := file.Write(rdb.AppendSum(nil, file.sum)); err != nil {
 		return err
 	}
-	return f.Truncate(file.size)
+	return dst.Truncate(file.size)
 }
 
 // writeBytes is the size of one write to the file.

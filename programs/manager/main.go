@@ -91,7 +91,6 @@ func address(words []string) string { return strings.Join(words[:min(len(words),
 
 func checkOperation(_ *options, w []string) admin.Operation { return admin.Check{Node: address(w)} }
 func infoOperation(_ *options, w []string) admin.Operation  { return admin.Info{Node: address(w)} }
-func fixOperation(_ *options, w []string) admin.Operation   { return admin.Fix{Node: address(w)} }
 func drainOperation(_ *options, w []string) admin.Operation {
 	return admin.Drain{Node: w[0], IDs: w[1:]}
 }
@@ -101,6 +100,11 @@ func delNodeOperation(_ *options, w []string) admin.Operation {
 func meetOperation(_ *options, w []string) admin.Operation { return admin.Meet{Nodes: w} }
 func backupOperation(_ *options, w []string) admin.Operation {
 	return admin.Backup{Node: w[0], Dir: w[1]}
+}
+
+func fixOperation(o *options, w []string) admin.Operation {
+	o.fix.Node = address(w)
+	return o.fix
 }
 
 func createOperation(o *options, w []string) admin.Operation {

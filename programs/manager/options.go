@@ -24,6 +24,7 @@ type options struct {
 
 	// The operations that have options of their own.
 	create    admin.Create
+	fix       admin.Fix
 	reshard   admin.Reshard
 	rebalance admin.Rebalance
 	addNode   admin.AddNode
@@ -112,6 +113,14 @@ func linkOptions(settings []usage.Setting[options]) (rows []option) {
 }
 
 var checkRows = []option{
+	{names: "misplaced", value: "CHOICE", help: "what fix does with keys in slots of other nodes: move, or delete if they are outdated", kinds: admin.MisplacedChoices,
+		set: func(o *options, v string) error {
+			if !slices.Contains(admin.MisplacedChoices, v) {
+				return fmt.Errorf("%q is neither move nor delete", v)
+			}
+			o.fix.Misplaced = v
+			return nil
+		}},
 	flagOption("search-multiple-owners", "look for slots that several masters serve or have keys of", func(o *options) *bool { return &o.SearchOwners }),
 	flagOption("fix-with-unreachable-masters fix-with-unreachable-primaries", "repair although masters cannot be reached: their slots go to others, without their keys",
 		func(o *options) *bool { return &o.WithUnreachable }),
@@ -285,6 +294,9 @@ func parse(args []string) (command string, words []string, o *options, err error
 	}
 	if o.AtomicOnly && o.KeyByKey {
 		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")
+	}
+	if o.fix.Misplaced != "" && command != "fix" {
+		return "", nil, nil, errors.New("--misplaced is an option of fix")
 	}
 	words, err = o.connect(command, words)
 	return command, words, o, err

@@ -128,10 +128,10 @@ func TestInvisibleKeyStaysInvisible(t *testing.T) {
 		t.Fatalf("drain gives the slot to the node with the outdated key:\n%s", out)
 	}
 	reshard := []string{"reshard", owner.address(), "--from", owner.ID, "--to", other.ID, "--slots", "1", "--yes"}
-	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "TRIMSLOTS RANGES 1 0 0") {
+	if out, status := manage(t, true, reshard...); status == 0 || !strings.Contains(out, "--misplaced delete") {
 		t.Fatalf("status %d:\n%s", status, out)
 	}
-	other.Must("TRIMSLOTS", "RANGES", "1", "0", "0")
+	mustManage(t, true, "fix", owner.address(), "--misplaced", "delete")
 	owner.Must("DEL", deleted)
 	mustManage(t, true, reshard...)
 	if have := other.Must("EXISTS", deleted, live, live).Int; have != 2 {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,7 +71,9 @@ func TestFixOfKeysThatBothNodesHave(t *testing.T) {
 			t.Errorf("%s: status %d\n%s", value, status, out)
 		}
 		mustManage(t, true, "fix", a.address(), "--replace")
-		settled(c, 2) // the slot is with the first node, which had more keys of it
+		settled(c, 2)
+		says(t, b, "same", "GET", key) // the value that clients saw
+		a, b = b, a
 	}
 }
 
@@ -119,4 +122,96 @@ func TestFixOfAMigrationWhoseSourceHasLostTheSlot(t *testing.T) {
 	if have := third.Ask("GET", key) + " " + target.Ask("DBSIZE"); have != "moved 0" || strings.Contains(source.Ask("CLUSTER", "NODES"), "->-") {
 		t.Errorf("%s\n%s", have, out)
 	}
+}
+
+// plant gives a node keys of the slot 7, which it then imports.
+func plant(t *testing.T, n, owner *Node, keys ...string) {
+	t.Helper()
+	n.Must("CLUSTER", "SETSLOT", "7", "IMPORTING", owner.ID)
+	conn, err := n.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, key := range keys {
+		for _, words := range [][]string{{"ASKING"}, {"SET", key, "planted"}} {
+			if _, err := conn.Must(words...); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestFixDeletesOutdatedKeysOnRequest(t *testing.T) {
+	t.Parallel()
+	for _, kinds := range []string{"kk", "rr"} {
+		c := Start(t, kinds, "")
+		owner, stale := c.Masters[0], c.Masters[1]
+		key := "{" + slot.TagOf(7) + "}"
+		owner.Must("SET", key, "newer")
+		for _, row := range []struct {
+			closed bool
+			option string
+		}{{false, "--yes"}, {true, "--replace"}, {true, "--search-multiple-owners"}} {
+			plant(t, stale, owner, key, key+"deleted")
+			if row.closed {
+				stale.Must("CLUSTER", "SETSLOT", "7", "STABLE")
+			}
+			wantManager(t, 1, "keys that were deleted since come back", "fix", owner.address(), "--dry-run")
+			wantManager(t, 1, ": 2 keys", "fix", owner.address(), "--misplaced", "delete", "--dry-run")
+			says(t, stale, "2", "DBSIZE")
+			mustManage(t, true, "fix", owner.address(), "--misplaced", "delete", row.option)
+			says(t, owner, "newer", "GET", key)
+			says(t, owner, "1", "DBSIZE")
+			says(t, stale, "0", "DBSIZE")
+		}
+
+		plant(t, stale, owner, key+"migrated")
+		owner.Must("CLUSTER", "SETSLOT", "7", "MIGRATING", stale.ID)
+		mustManage(t, true, "fix", owner.address(), "--misplaced", "delete")
+		says(t, stale, "2", "EXISTS", key, key+"migrated")
+	}
+}
+
+func TestFixHidesNoKeyThatANodeRefuses(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kr", "")
+	source, target := c.Masters[0], c.Masters[1]
+	key := "{" + slot.TagOf(7) + "}"
+	source.Must("SET", key, "left")
+	plant(t, target, source, key+"1", key+"2")
+	source.Must("CLUSTER", "SETSLOT", "7", "MIGRATING", target.ID)
+	for _, n := range c.Masters {
+		n.Must("ACL", "SETUSER", "default", "-restore-asking")
+	}
+	wantManager(t, 1, "NOPERM", "fix", source.address())
+	says(t, source, "left", "GET", key)
+	if have := source.Ask("GET", key+"1"); !strings.Contains(have, "ASK 7") {
+		t.Errorf("a key that has moved: %s", have)
+	}
+
+	source.Must("ACL", "SETUSER", "default", "+@all")
+	wantManager(t, 0, "the migration is undone", "fix", source.address())
+	says(t, source, "3", "EXISTS", key, key+"1", key+"2")
+}
+
+func TestBackupSavesMisplacedKeysApart(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kk", "")
+	owner, other, dir := c.Masters[0], c.Masters[1], t.TempDir()
+	key := "{" + slot.TagOf(7) + "}"
+	other.Must("SET", "{"+slot.TagOf(slot.Count-1)+"}", "served")
+	plant(t, other, owner, key)
+	other.Must("CLUSTER", "SETSLOT", "7", "STABLE")
+	wantManager(t, 0, "saved apart", "backup", owner.address(), dir)
+	apart, _ := filepath.Glob(dir + "/*.misplaced")
+	if len(apart) != 1 {
+		t.Fatalf("files with misplaced keys: %q", apart)
+	}
+	other.Must("FLUSHALL")
+	mustManage(t, true, "import", owner.address(), "--from-file", dir)
+	says(t, owner, "0", "DBSIZE")
+	says(t, other, "1", "DBSIZE")
+	mustManage(t, true, "import", owner.address(), "--from-file", apart[0])
+	says(t, owner, "planted", "GET", key)
 }

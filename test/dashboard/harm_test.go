@@ -482,6 +482,8 @@ func TestRepairNamesTheMaxmemoryOfTheNodeThatGetsTheKeys(t *testing.T) {
 	p.await("both masters", func(now *survey.Picture) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
 	})
+	p.wantRisks("risk.maxmemory.target", act.Request{Action: "repair"})
+	source.Must("CLUSTER", "SETSLOT", number, "STABLE")
 	p.wantRisks("risk.collect risk.maxmemory.target", act.Request{Action: "repair"})
 }
 

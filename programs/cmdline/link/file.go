@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,6 +60,9 @@ func ReadFile(path string) (Connection, error) {
 	text, err := vfs.ReadLimited(path, fileBytesMax)
 	if err != nil {
 		return Connection{}, Redact(fmt.Errorf("cannot read the connection file %s: %s", path, logx.Reason(err)))
+	}
+	if len(text) == 0 && path != os.DevNull { // a copy that has failed must not lead to the default server
+		return Connection{}, fmt.Errorf("the connection file %s is empty", path)
 	}
 	var o Options
 	for i, line := range strings.Split(string(config.Decode(text)), "\n") {

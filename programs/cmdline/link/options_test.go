@@ -40,6 +40,7 @@ func TestWrongFilesAreRefusedWithoutTheirPasswords(t *testing.T) {
 		"password my secret":                     "one value",
 		"password my #secret":                    "one value",
 		"password \"secret":                      "one value",
+		"":                                       "is empty",
 		"tls true":                               "yes or no",
 		"cacert ca.crt":                          "tls yes",
 		"address a":                              `"a" is not HOST:PORT`,

@@ -1,0 +1,35 @@
+package plan
+
+import (
+	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
+)
+
+// The decisions of a repair. In all of them, masters has the line of each master about itself.
+
+// RevivesKeys says that keys which clients do not see become visible, although clients may have deleted them.
+const RevivesKeys Kind = "risk.collect"
+
+// SettledSlots returns the slots that exactly one master serves and none migrates. Their keys on other masters are misplaced: no
+// client is sent there, even if such a master marks the slot as importing.
+func SettledSlots(masters []nodetable.Node) *slot.Set {
+	var settled, disputed slot.Set
+	for _, m := range masters {
+		for i := range settled {
+			disputed[i] |= settled[i] & m.Slots[i]
+		}
+		settled.AddAll(&m.Slots)
+		for _, open := range m.Migrating {
+			disputed.Add(open.Slot)
+		}
+	}
+	for i := range settled {
+		settled[i] &^= disputed[i]
+	}
+	return &settled
+}
+
+// Collection returns the risk of moving the keys that a master holds in some settled slots to their owners.
+func Collection(holder string, slots *slot.Set) Finding {
+	return Finding{Kind: RevivesKeys, Args: []any{nodetable.SlotText(slots), holder}}
+}
