@@ -138,6 +138,9 @@ func (s *session) fixAllOpen(open []int) error {
 			return cmp.Or(s.mayFix("open slots"), err)
 		}
 	}
+	if !s.DryRun { // which is reviewed at its end
+		s.reviewTransfers(s.openTransfers())
+	}
 	s.shareEpoch()
 	served := s.covered()
 	var unserved []int // open slots without an owner
@@ -174,6 +177,18 @@ func (s *session) fixAllOpen(open []int) error {
 		}
 	}
 	return nil
+}
+
+// openTransfers returns the migrations on which both sides agree.
+func (s *session) openTransfers() (list []*transfer) {
+	for _, from := range s.masters() {
+		for _, open := range from.Migrating {
+			if to := withID(s.masters(), open.Peer); to != nil && isOpen(to.Importing, open.Slot) {
+				list = append(list, &transfer{from: from, to: to, slots: []int{open.Slot}})
+			}
+		}
+	}
+	return list
 }
 
 // fixOpen closes an open slot.

@@ -5,13 +5,11 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// The decisions of a repair. In all of them, masters has the line of each master about itself.
-
 // RevivesKeys says that keys which clients do not see become visible, although clients may have deleted them.
 const RevivesKeys Kind = "risk.collect"
 
 // SettledSlots returns the slots that exactly one master serves and none migrates. Their keys on other masters are misplaced: no
-// client is sent there, even if such a master marks the slot as importing.
+// client is sent there, even if such a master marks the slot as importing. masters has the line of each about itself.
 func SettledSlots(masters []nodetable.Node) *slot.Set {
 	var settled, disputed slot.Set
 	for _, m := range masters {
@@ -31,5 +29,5 @@ func SettledSlots(masters []nodetable.Node) *slot.Set {
 
 // Collection returns the risk of moving the keys that a master holds in some settled slots to their owners.
 func Collection(holder string, slots *slot.Set) Finding {
-	return Finding{Kind: RevivesKeys, Args: []any{nodetable.SlotText(slots), holder}}
+	return Finding{Kind: RevivesKeys, Args: []any{RangesText(slots), holder}}
 }

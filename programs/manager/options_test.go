@@ -67,3 +67,13 @@ func TestWrongCommandLines(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSourceOfAnImportHasItsOwnURI(t *testing.T) {
+	_, words, o, err := parse(strings.Fields("import redis://:new@a:1 --from rediss://joe:old@b"))
+	if err != nil || words[0] != "a:1" || o.Dialer.Password != "new" || o.Dialer.TLS != nil {
+		t.Fatalf("%q %+v %v", words, o, err)
+	}
+	if from := o.source.Dialer; o.from != "b:6379" || from.User+":"+from.Password != "joe:old" || from.TLS == nil {
+		t.Errorf("%s %+v", o.from, from)
+	}
+}
