@@ -172,11 +172,17 @@ func (p *Private) reason() string {
 	}
 	var lines []string
 	for line := range strings.Lines(p.log.String()) {
-		if _, text, ok := strings.Cut(line, " # "); ok && !strings.Contains(text, "maxmemory") { // warnings, except about our own limit
+		if _, text, ok := strings.Cut(line, " # "); ok && !isNoise(text) { // the mark of warnings
+			text = strings.TrimPrefix(text, "Error reading the RDB preamble of the AOF file "+logName+", AOF loading aborted: ")
 			lines = append(lines, strings.TrimSpace(text))
 		}
 	}
 	return strings.Join(lines[max(0, len(lines)-logLines):], "\n")
+}
+
+// isNoise reports whether a warning is about the temporary server itself, and not about the data.
+func isNoise(warning string) bool {
+	return slices.ContainsFunc([]string{"maxmemory", "ready to exit", "check server logs"}, func(s string) bool { return strings.Contains(warning, s) })
 }
 
 // Close ends the server and removes its folder.

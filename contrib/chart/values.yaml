@@ -159,7 +159,7 @@ dashboard:
   url: ""
   resources: {}
 
-# The continuous backup of docs/ops/pitr.md, in a pod of its own: into the claim FULLNAME-backup, or with s3.url into S3.
+# The continuous backup of docs/ops/backup.md, in a pod of its own: into the claim FULLNAME-backup, or with s3.url into S3.
 backup:
   enabled: false
   keep: "" # how long recovery points are kept; what the repository remembers, at first 14d
