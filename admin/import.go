@@ -50,7 +50,7 @@ func (op Import) run(s *session) error {
 	}
 	job := &ingest.Job{
 		What: what, Pattern: s.source.Pattern, Replace: s.Replace, Move: !s.source.Copy && s.source.File == "", Resume: s.Resume, Databases: s.source.Databases,
-		DropSearchIndexes: s.source.DropSearchIndexes, AllowDifferences: s.source.AllowDifferences,
+		DropSearchIndexes: s.source.DropSearchIndexes, AllowDifferences: s.source.AllowDifferences, Strays: s.source.Pool.Strays,
 		Out: ingest.Messages{Writer: s.Out, Terminal: isTerminal(s.Out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
 	}
 	if job.Journal, err = journalPath(what, first.address()); err != nil {
@@ -217,6 +217,10 @@ func (s *session) importServers(job *ingest.Job) error {
 func (s *session) importFrom(job *ingest.Job) error {
 	if err := s.announceServers(job); err != nil {
 		return err
+	}
+	if job.Pattern == "" && !job.Resume { // else only some of the keys are new
+		short, _ := job.Shortage(job.Sources, false) // the import reports an error, unless only this estimate has it
+		s.warnOf("The cluster seems to have too little memory:", short)
 	}
 	if err := job.WarnOfMinReplicas(job.Sources); err != nil || s.DryRun {
 		return err

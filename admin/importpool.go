@@ -55,6 +55,7 @@ func (s *session) checkPoolOptions() error {
 		return usageError("Option --pool needs --from-pool.")
 	case o.Prefer != "" && !o.Back:
 		return usageError("Option --prefer needs --back.")
+	case s.source.File != "" && o == PoolImport{Strays: o.Strays}:
 	case o.source() == "" && o != PoolImport{}:
 		return usageError("Options --strays, --leftovers, --hold, --same-pool, --back and --close need --from-pool or --from-codis.")
 	case o.source() == "":
@@ -93,7 +94,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	}
 	var addresses []string
 	for _, n := range s.nodes {
-		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.Dialer}), append(addresses, n.address())
+		p.Nodes, addresses = append(p.Nodes, &ingest.Server{Host: n.Host, Port: n.Port, Login: s.Dialer, ID: n.ID}), append(addresses, n.address())
 	}
 	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
@@ -113,7 +114,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	case s.source.Pool.Back:
 		return s.moveBack(job, p, e)
 	case e.InCluster:
-		if _, err := s.checkRestarts(job, p); err != nil {
+		if _, err := s.checkMasters(job, p); err != nil {
 			return err
 		}
 		if err := s.savePool(job, p); err != nil {

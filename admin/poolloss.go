@@ -40,32 +40,60 @@ func (p *oldPool) checkLoss(e move.Entry, same bool) error {
 	return nil
 }
 
-// checkRestarts warns of masters that have started since the cutover, and reports whether one of them is empty.
-func (s *session) checkRestarts(job *ingest.Job, p *oldPool) (emptied bool, err error) {
-	lines, emptied, err := p.RestartedMasters(job.Masters)
-	s.warnOf("These masters have started since the cutover. Make sure that they have lost no keys, before the old servers are emptied or stopped:", lines)
-	return emptied, err
+// checkMasters warns of masters that have restarted or were removed since the cutover. loss is a sentence if one seems to have lost all its keys.
+func (s *session) checkMasters(job *ingest.Job, p *oldPool) (loss string, err error) {
+	restarted, emptied, err := p.RestartedMasters(job.Masters)
+	if err != nil {
+		return "", err
+	}
+	keys, err := ingest.CountKeys(job.Masters)
+	if err != nil {
+		return "", err
+	}
+	removed, lost := p.RemovedMasters(keys)
+
+	const advice = " since the cutover. Make sure that they have lost no keys, before the old servers are emptied or stopped:"
+	s.warnOf("These masters have started"+advice, restarted)
+	s.warnOf("These masters have left the cluster"+advice, removed)
+	const onlyCopy = ", so the old servers may have the only copy of its keys."
+	switch {
+	case emptied:
+		loss = "A master has started since the cutover and is empty" + onlyCopy
+	case lost:
+		loss = "A master has left the cluster, which has fewer keys than at the cutover" + onlyCopy
+	}
+	return loss, nil
 }
 
-// emptiedMaster says what the result of checkRestarts means.
-const emptiedMaster = "A master has started since the cutover and is empty, so the old servers may have the only copy of its keys."
-
-// refuseEmptied does what checkRestarts does, and returns an error if a rollback may delete the only copy of a master's keys.
-func (s *session) refuseEmptied(job *ingest.Job, p *oldPool) error {
-	emptied, err := s.checkRestarts(job, p)
-	if err == nil && emptied && !s.Replace {
-		return wire.Failf("%s Nothing was changed. If it has lost no keys that you need, add --replace. %s", emptiedMaster, p.Store.LossAdvice())
+// warnOfFewerKeys shows a loss of any cause before a rollback, also with a record that names no masters.
+func (s *session) warnOfFewerKeys(job *ingest.Job, p *oldPool) error {
+	old, errOld := ingest.CountKeys(p.Servers)
+	now, errNow := ingest.CountKeys(job.Masters)
+	now-- // the migration record
+	err := errors.Join(errOld, errNow)
+	if err == nil && now < old {
+		s.warn("*** The old servers have %d keys, and the cluster only %d. Unless the others were deleted or have expired, the rollback "+
+			"deletes their only copy.\n", old, now)
 	}
 	return err
 }
 
-// confirmEmptied does what checkRestarts does, and asks before a migration is closed whose old servers may have the only copy of keys.
+// refuseEmptied does what checkMasters does, and returns an error if a rollback may delete the only copy of a master's keys.
+func (s *session) refuseEmptied(job *ingest.Job, p *oldPool) error {
+	loss, err := s.checkMasters(job, p)
+	if err == nil && loss != "" && !s.Replace {
+		return wire.Failf("%s Nothing was changed. If it has lost no keys that you need, add --replace. %s", loss, p.Store.LossAdvice())
+	}
+	return err
+}
+
+// confirmEmptied does what checkMasters does, and asks before a migration is closed whose old servers may have the only copy of keys.
 func (s *session) confirmEmptied(job *ingest.Job, p *oldPool) error {
-	emptied, err := s.checkRestarts(job, p)
-	if err != nil || !emptied {
+	loss, err := s.checkMasters(job, p)
+	if err != nil || loss == "" {
 		return err
 	}
-	s.warn("*** %s %s\n", emptiedMaster, p.Store.LossAdvice())
+	s.warn("*** %s %s\n", loss, p.Store.LossAdvice())
 	if !s.DryRun && !s.Yes && !s.confirm("Close the migration although keys may be lost?") {
 		return errors.New("*** Nothing was changed.")
 	}

@@ -122,6 +122,9 @@ func (s *session) checkRollback(job *ingest.Job, p *oldPool) error {
 	if err := p.CheckMasters(); err != nil {
 		return err
 	}
+	if err := s.warnOfFewerKeys(job, p); err != nil {
+		return err
+	}
 	inUse, err := p.InUse()
 	if err != nil {
 		return err

@@ -69,7 +69,38 @@ func (j *Job) openBackup(dir string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, slots := &File{Keys: map[int]int64{}, unowned: unowned{}}, 0
+	slots := 0
+	for _, m := range masters {
+		slots += m.Slots.Len()
+	}
+	if slots < slot.Count {
+		return nil, wire.Failf("The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+
+			"import its RDB files one by one.", dir, slots, slot.Count)
+	}
+	return j.openMasters(masters)
+}
+
+// listedMaster returns the master of an RDB file that is part of a cluster's backup. Slots of which the backup has no owner count as its own,
+// because it may have their only keys.
+func listedMaster(path string) (m Saved, ok bool) {
+	masters, _ := savedMasters(filepath.Join(filepath.Dir(path), BackupIndex)) // none without a usable index
+	var others slot.Set
+	for _, listed := range masters {
+		if listed.Name == filepath.Clean(path) {
+			m, ok = listed, true
+		} else {
+			others.AddAll(&listed.Slots)
+		}
+	}
+	for i := range others {
+		m.Slots[i] |= ^others[i]
+	}
+	return m, ok
+}
+
+// openMasters reads the RDB files of some masters of a cluster's backup to their ends.
+func (j *Job) openMasters(masters []Saved) (*File, error) {
+	all := &File{Keys: map[int]int64{}, unowned: unowned{}}
 	for _, m := range masters {
 		path, strays := m.Name, 0
 		file, err := j.openOne(path, func(it *rdb.Item) {
@@ -77,8 +108,9 @@ func (j *Job) openBackup(dir string) (*File, error) {
 			if m.Slots.Has(number) {
 				return
 			}
-			all.unowned.add(path, it, m.Imports.Has(number))
-			if !m.Imports.Has(number) {
+			wanted := m.Imports.Has(number) || j.Strays == "take"
+			all.unowned.add(path, it, wanted)
+			if !wanted {
 				all.Keys[it.DB]--
 				strays++
 			}
@@ -88,19 +120,15 @@ func (j *Job) openBackup(dir string) (*File, error) {
 		}
 		if strays > 0 {
 			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so they may have been deleted there. "+
-				"If slots moved during a backup by redis-cli, these are the only copies: import that file alone, with --replace.\n", strays, path)
+				"If slots moved during a backup by redis-cli, these are the only copies: import again with --strays take --replace.\n", strays, path)
 		}
 		if file.Log != nil {
 			return nil, wire.Failf("The file %s is no RDB file, and nothing was imported.", path)
 		}
-		all.Paths, slots = append(all.Paths, path), slots+m.Slots.Len()
+		all.Paths = append(all.Paths, path)
 		for db, keys := range file.Keys {
 			all.Keys[db] += keys
 		}
-	}
-	if slots < slot.Count {
-		return nil, wire.Failf("The backup in %s covers only %d of %d slots, and nothing was imported. To restore what it has, "+
-			"import its RDB files one by one.", dir, slots, slot.Count)
 	}
 	return all, nil
 }

@@ -55,6 +55,12 @@ func (j *Job) OpenFile(path string) (*File, error) {
 		}
 		j.Out.Warn("*** %s has an AOF and a cluster backup. The AOF is imported; move it away to import the backup.\n", path)
 	}
+	if m, ok := listedMaster(path); ok {
+		return j.openMasters([]Saved{m})
+	}
+	if j.Strays == "leave" {
+		return nil, wire.Failf("--strays leave needs the slots that the server of %s owned, and no %s next to it lists the file.", path, BackupIndex)
+	}
 	return j.openOne(path, func(*rdb.Item) {})
 }
 
@@ -255,13 +261,13 @@ func (j *Job) RunFile(file *File) (err error) {
 		total += keys
 	}
 	j.shown = j.Out.start("copied", total)
-	warnOfEvictions := p.watchEvictions()
+	_ = j.watchTargets() // a master that refuses INFO is not watched
 	err = p.loadFiles(file)
 	j.shown.end()
 	if err != nil {
 		return err
 	}
-	warnOfEvictions()
+	j.warnOfLosses()
 	slices.Sort(p.libraries) // each master of a cluster has them all
 	for _, code := range slices.Compact(p.libraries) {
 		if err := j.function(code); err != nil {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kvorum/admin/plan"
+	"kvorum/admin/watch"
 	"kvorum/admin/wire"
 	"kvorum/base/glob"
 	"kvorum/base/slot"
@@ -29,6 +31,7 @@ type Job struct {
 	Move      bool   // the servers are emptied at the end
 	Journal   string // path of the journal
 	Resume    bool   // an import with this journal was interrupted, and goes on
+	Strays    string // "take" also imports the keys that masters of a cluster's backup had in slots of others
 
 	DropSearchIndexes bool // a source with search indexes is accepted
 	AllowDifferences  bool // so is an AOF whose commands fail, or whose result is uncertain
@@ -227,13 +230,41 @@ func (j *Job) Run() (err error) {
 	if err := j.connect(); err != nil {
 		return err
 	}
+	_ = j.watchTargets() // a master that refuses INFO is not watched
 	if err := j.copy(); err != nil {
 		return err
 	}
-	if err := j.compare(); err != nil {
+	err = j.compare()
+	j.warnOfLosses() // also the cause of a difference
+	if err != nil {
 		return err
 	}
 	return j.cutOver()
+}
+
+// watchTargets precedes the copy. The comparison misses a key that its new server loses after the key's turn.
+func (j *Job) watchTargets() error {
+	return eachOf(j.parts[0].sinks, func(k *sink) (err error) {
+		k.target, err = watch.Begin(k.to.Address, k.to.Do)
+		return err
+	})
+}
+
+// warnOfLosses names the masters that have lost keys since watchTargets.
+func (j *Job) warnOfLosses() {
+	for _, k := range j.parts[0].sinks {
+		losses, err := k.target.Losses(k.to.Do)
+		if err != nil {
+			j.Out.Warn("*** Imported keys may be missing: %v\n", err)
+		}
+		for _, loss := range losses {
+			advice := ""
+			if loss.Kind == plan.Evicted {
+				advice = " Raise its maxmemory."
+			}
+			j.Out.Warn("*** %s during the import, so imported keys may be missing.%s\n", loss, advice)
+		}
+	}
 }
 
 // connect makes a part for each source, and finds out what the sources refuse.

@@ -416,7 +416,7 @@ func (p *Pool) run(j *Job, first move.Entry, preparation func(m *mover) []func()
 		first.Origin.Import = m.name
 	}
 	claim := []func() error{p.awaitStore, j.interrupted, func() error { return p.decideOn(first) }}
-	for _, step := range slices.Concat(claim, preparation(m), []func() error{m.noteLosses, j.copy, j.compare, m.switchOver}) {
+	for _, step := range slices.Concat(claim, preparation(m), []func() error{j.watchTargets, j.copy, j.compare, m.switchOver}) {
 		if err := step(); err != nil {
 			return err
 		}

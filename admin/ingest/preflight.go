@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
-	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/resp"
@@ -152,14 +152,18 @@ func (p *Pool) CheckTypes(j *Job) error {
 
 // MemoryShortage returns a line for each master of the cluster that seems to have too little memory for the pool's keys.
 func (p *Pool) MemoryShortage(j *Job, c *Census) ([]string, error) {
+	return j.Shortage(p.sources(), c.Leftovers() > 0 && c.Foreign() == 0)
+}
+
+// Shortage is MemoryShortage for any sources. emptied says that the present keys of the cluster are deleted first.
+func (j *Job) Shortage(sources []*Server, emptied bool) ([]string, error) {
 	var master [slot.Count]int
 	for i, m := range j.Masters {
 		for n := m.Slots.Next(0); n < slot.Count; n = m.Slots.Next(n + 1) {
 			master[n] = i
 		}
 	}
-	emptied := c.Leftovers() > 0 && c.Foreign() == 0
-	return shortage(p.sources(), j.Databases, j.Masters, emptied, func(key []byte) int { return master[slot.Of(key)] })
+	return shortage(sources, j.Databases, j.Masters, emptied, func(key []byte) int { return master[slot.Of(key)] })
 }
 
 // MemoryShortageBack is MemoryShortage for the old servers in a rollback.
@@ -194,15 +198,10 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 		if err != nil {
 			return nil, err
 		}
-		limit, limitName := info.Memory.Max, "maxmemory"
-		if limit == 0 {
-			limit, limitName = info.Memory.System, "system memory"
+		fit := func(bytes int64) plan.Findings {
+			return plan.Fit(to[target].Address, info.Memory, plan.Inflow{Likely: bytes, Replaces: emptied})
 		}
-		free := limit - info.Memory.Used
-		if emptied {
-			free = limit - info.Memory.Startup
-		}
-		if limit == 0 || total <= free {
+		if len(fit(total)) == 0 {
 			continue
 		}
 		if needs == nil {
@@ -213,9 +212,8 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 				}
 			}
 		}
-		if needs[i] > free {
-			lines = append(lines, fmt.Sprintf("%s needs about %s for its keys, and has %s free of its %s of %s",
-				to[target].Address, num.HumanBytes(needs[i]), num.HumanBytes(max(free, 0)), limitName, num.HumanBytes(limit)))
+		for _, finding := range fit(needs[i]) {
+			lines = append(lines, finding.String())
 		}
 	}
 	return lines, nil

@@ -162,20 +162,14 @@ func (r *reader) failedSnapshot() error {
 	return errSnapshot
 }
 
-// runIDsOf returns the run_id of each server.
-func runIDsOf(servers []*Server) (map[*Server]string, error) {
-	runIDs := map[*Server]string{}
-	return runIDs, eachInfo(servers, func(s *Server, _ string, info nodeinfo.Status) error {
-		runIDs[s] = info.RunID
-		return nil
-	})
-}
-
 // nodeRunIDs returns Origin.NodeRunIDs. masters has those that are known.
 func (p *Pool) nodeRunIDs(masters map[*Server]string) []string {
-	others := topology.AskAll(p.Nodes, func(n *Server) string {
-		runIDs, _ := runIDsOf([]*Server{n}) // a replica may be down
-		return runIDs[n]
+	others := topology.AskAll(p.Nodes, func(n *Server) (runID string) {
+		_ = eachInfo([]*Server{n}, func(_ *Server, _ string, info nodeinfo.Status) error { // a replica may be down
+			runID = info.RunID
+			return nil
+		})
+		return runID
 	})
 	return move.Union(slices.Collect(maps.Values(masters)), slices.DeleteFunc(others, func(id string) bool { return id == "" }))
 }
@@ -208,6 +202,31 @@ func (p *Pool) RestartedMasters(masters []*Server) (lines []string, emptied bool
 		return nil
 	})
 	return lines, emptied, err
+}
+
+// RemovedMasters returns a line for each master that had keys at the cutover, and has left the cluster, which has so many keys now. A drain
+// or a failover keeps the keys, so lost is true only if the cluster has shrunk by more than half of what one of them had.
+func (p *Pool) RemovedMasters(keysNow int64) (lines []string, lost bool) {
+	had, missing := p.entry.Origin.MasterKeys, -keysNow
+	for _, keys := range had {
+		missing += keys
+	}
+	for _, id := range slices.Sorted(maps.Keys(had)) {
+		if had[id] > 0 && !slices.ContainsFunc(p.Nodes, func(n *Server) bool { return n.ID == id }) {
+			lines = append(lines, fmt.Sprintf("%s had %d keys", id, had[id]))
+			lost = lost || missing > had[id]/2
+		}
+	}
+	return lines, lost
+}
+
+// CountKeys returns the number of keys in all databases of some servers.
+func CountKeys(servers []*Server) (keys int64, err error) {
+	err = eachInfo(servers, func(_ *Server, _ string, info nodeinfo.Status) error {
+		keys += info.Keys()
+		return nil
+	})
+	return keys, err
 }
 
 // startedSinceCutover returns a test for a node of the cluster. Only for a record without the nodes' run IDs does it compare uptimes.

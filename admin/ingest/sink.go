@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"kvorum/admin/watch"
 	"kvorum/admin/wire"
 	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
@@ -34,8 +35,9 @@ type batch struct {
 type sink struct {
 	to         *reader
 	peer       capability.Peer
-	byCommands bool // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
-	bulkMax    int  // the server's proto-max-bulk-len; 0 if it does not tell
+	target     watch.Target // the server before the copy
+	byCommands bool         // the server may be too old for the payloads, so all keys but streams are written by ordinary commands
+	bulkMax    int          // the server's proto-max-bulk-len; 0 if it does not tell
 	recoder    rdb.Recoder
 	journal    *Journal  // learns of the keys before they are sent; nil for a Writer
 	shown      *progress // display for the result of each key, or nil; needs no lock, because showKeys is called only when all batches are done

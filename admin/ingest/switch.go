@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/proxy/move"
 )
 
@@ -48,7 +50,6 @@ type mover struct {
 	unfenced time.Time // for the way back: when the old servers were masters again
 
 	fences map[string]*move.Fence // the newest attempt's fence for each old server, by the server's name; empty for the way back
-	lost   map[*sink]losses       // the counters of each server that gets keys, before the copy
 
 	runIDs   map[*Server]string // of the servers that get keys, before the cutover
 	switched bool               // the entry has said Moved, so nothing may give the move up, whatever the cluster says later
@@ -75,13 +76,17 @@ func (m *mover) switchOver() error {
 		now := m.Origin.With(m.Probe())
 		m.Origin.Replicas, m.Origin.ReplIDs = now.Replicas, now.ReplIDs
 	}
-	var err error
-	m.runIDs, err = runIDsOf(m.job.Masters)
+	m.runIDs = map[*Server]string{}
+	keys := map[string]int64{}
+	err := eachInfo(m.job.Masters, func(s *Server, _ string, info nodeinfo.Status) error {
+		m.runIDs[s], keys[s.ID] = info.RunID, info.Keys()
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 	if !m.back {
-		m.Origin.NodeRunIDs = m.nodeRunIDs(m.runIDs)
+		m.Origin.NodeRunIDs, m.Origin.MasterKeys = m.nodeRunIDs(m.runIDs), keys
 	}
 	for attempt := 1; ; attempt++ {
 		if err := settled(func() error { return m.copyLibraries(attempt == 1) }); err != nil {
@@ -196,7 +201,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	closing.Attempt = attempt
 	if !m.back {
 		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
-		closing.Origin.NodeRunIDs = m.Origin.NodeRunIDs
+		closing.Origin.NodeRunIDs, closing.Origin.MasterKeys = m.Origin.NodeRunIDs, m.Origin.MasterKeys
 		if err := patiently(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
@@ -272,6 +277,23 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 		return !m.back, fmt.Errorf("%w\nThe decision would not be safe: %w", errTooSlow, err)
 	}
 	return !m.back, nil
+}
+
+// checkLosses returns an error if a server has lost keys since the copy began. A cache evicts all the time, so the operator can accept that.
+func (m *mover) checkLosses() error {
+	return eachOf(m.job.parts[0].sinks, func(k *sink) error {
+		losses, err := k.target.Losses(k.to.Do)
+		switch {
+		case len(losses) == 0:
+			return err
+		case losses[0].Kind != plan.Evicted:
+			return wire.Failf("%s during the migration.", losses[0])
+		case !m.MayEvict:
+			return wire.Failf("%s during the migration. Raise its maxmemory, or accept evictions with --yes.", losses[0])
+		}
+		m.job.Out.Warn("*** %s during the migration, perhaps some of the pool's.\n", losses[0])
+		return nil
+	})
 }
 
 // withdraw brings an attempt that has not asked for Moved to another step, and reports whether the entry is at this step and belongs to the

@@ -9,20 +9,20 @@ import (
 // unowned are the keys that masters had in slots of other masters when their cluster was saved. A key-by-key migration leaves such keys
 // on its target. If the slot's owner has the key, too, clients saw that one, and the other may be older. So these keys are loaded
 // last, and only if no other file has brought them. In a slot that was not migrating they were invisible, and may have been deleted at the
-// owner: those are never loaded.
+// owner: those are loaded only on request.
 type unowned map[name]*unownedKey
 
 type unownedKey struct {
-	files     []string // those of the masters that did not own its slot
-	migrating bool     // its slot was migrating
-	loaded    bool
+	files  []string // those of the masters that did not own its slot
+	wanted bool     // its slot was migrating, or the operator takes strays
+	loaded bool
 }
 
 // add notes a key of a file.
-func (u unowned) add(path string, it *rdb.Item, migrating bool) {
+func (u unowned) add(path string, it *rdb.Item, wanted bool) {
 	n := name{it.DB, string(it.Key)}
 	if u[n] == nil {
-		u[n] = &unownedKey{migrating: migrating}
+		u[n] = &unownedKey{wanted: wanted}
 	}
 	u[n].files = append(u[n].files, path)
 }
@@ -41,7 +41,7 @@ func (u unowned) ownKeys(path string) func(*rdb.Item) bool {
 // files returns the files with keys that are still missing after ownKeys.
 func (u unowned) files() (paths []string) {
 	for _, k := range u {
-		if k.migrating && !k.loaded && !slices.Contains(paths, k.files[0]) {
+		if k.wanted && !k.loaded && !slices.Contains(paths, k.files[0]) {
 			paths = append(paths, k.files[0])
 		}
 	}
@@ -52,7 +52,7 @@ func (u unowned) files() (paths []string) {
 // isMissing is a filter for those keys.
 func (u unowned) isMissing(it *rdb.Item) bool {
 	k := u[name{it.DB, string(it.Key)}]
-	return k != nil && k.migrating && k.take()
+	return k != nil && k.wanted && k.take()
 }
 
 // take reports whether the key has not been loaded yet. It counts as loaded afterwards.

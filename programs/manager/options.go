@@ -181,7 +181,7 @@ var poolRows = []option{
 		set: func(o *options, v string) error { o.source.Pool.File = v; return nil }},
 	textOption("from-codis", "HOST:PORT", "migrate all groups of this codis-dashboard to the cluster, and switch its proxies", func(o *options) *string { return &o.source.Pool.Dashboard }),
 	textOption("pool", "NAME", "the pool, if several of the file have moves_to", func(o *options) *string { return &o.source.Pool.Name }),
-	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to", kinds: admin.StrayChoices,
+	{names: "strays", value: "CHOICE", help: "what to do with keys that are only on a server that they do not hash to, in a pool or a cluster backup", kinds: admin.StrayChoices,
 		set: func(o *options, v string) error {
 			if !slices.Contains(admin.StrayChoices, v) {
 				return fmt.Errorf("%q is neither leave nor take", v)

@@ -80,6 +80,8 @@ type Origin struct {
 	// NodeRunIDs are those of the cluster's masters at the cutover, and of their replicas, since a promotion is no restart. Records of older
 	// versions have none.
 	NodeRunIDs []string `json:"node_run_ids,omitempty"`
+	// MasterKeys has the number of keys of each master at the cutover, by node ID. Records of older versions have none.
+	MasterKeys map[string]int64 `json:"master_keys,omitempty"`
 
 	// Libraries are the names of the function libraries that the pool's imports have copied; nil in records of older versions.
 	Libraries []string `json:"libraries"`

@@ -116,6 +116,15 @@ func TestInvisibleKeyStaysInvisible(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantImport(backup)
+	wantImport(file)
+	for _, path := range []string{backup, file} {
+		mustManage(t, true, "import", into.Masters[0].address(), "--from-file", path, "--replace", "--strays", "take")
+		if into.Masters[0].Must("DEL", deleted).Int != 1 {
+			t.Errorf("--strays take skips the key in %s", path)
+		}
+	}
+	must(t, os.Remove(filepath.Join(backup, ingest.BackupIndex)))
+	wantManager(t, 1, "no nodes.json", "import", into.Masters[0].address(), "--from-file", file, "--strays", "leave")
 
 	for _, emptying := range [][]string{{"drain", owner.address(), other.ID}, {"rebalance", owner.address(), "--weight", other.ID + "=0"}} {
 		if cmd, out := talk(t, "no\n", emptying...); cmd.Wait() == nil || !strings.Contains(out.String(), "has 1 keys in slots of other nodes") {

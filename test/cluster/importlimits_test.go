@@ -129,3 +129,12 @@ func TestMigrationRespectsCompatibleWith(t *testing.T) {
 		t.Errorf("the target has %q", have)
 	}
 }
+
+func TestImportOfAServerWarnsOfEvictions(t *testing.T) {
+	t.Parallel()
+	from, to := Start(t, "k", "", "--repl-diskless-sync-delay", "0").Masters[0], Start(t, "k", "").Masters[0]
+	from.Must("DEBUG", "POPULATE", "400", "key", "100000")
+	to.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "20mb")
+	wantManager(t, 0, "needs about", "import", to.address(), "--from", from.address(), "--dry-run")
+	wantManager(t, 1, "has evicted", "import", to.address(), "--from", from.address())
+}

@@ -532,3 +532,30 @@ func TestRestartIsNoticedByTheUptimeInARecordWithoutRunIDs(t *testing.T) {
 	w.crashNode()
 	w.imports("--back --yes", 0, "have started since the cutover", "The old servers have all keys")
 }
+
+func TestRollbackNoticesAMasterThatHasLeftWithItsKeys(t *testing.T) {
+	t.Parallel()
+	w := newPlace(t)
+	w.cluster = cluster.Start(t, "kk", "", "--repl-diskless-sync-delay", "0")
+	if strings.Contains(w.cluster.Masters[0].Ask("EXISTS", record), "MOVED") {
+		slices.Reverse(w.cluster.Masters)
+	}
+	stays, leaves := w.cluster.Masters[0], w.cluster.Masters[1]
+	w.old = []*peer.Server{peer.StartOracle(t, oldArgs...)}
+	w.connect(w.old[0].Sock()).Want("DEBUG POPULATE 100", "OK")
+	w.addPool(1)
+	w.awaitReport("shop", "run_id")
+	w.imports("", 0, "The cluster has all keys")
+
+	w.must(leaves.Kill())
+	w.cluster.Masters = w.cluster.Masters[:1]
+	stays.Must("CLUSTER", "FORGET", leaves.ID)
+	stays.Ask("CLUSTER", "ADDSLOTSRANGE", "0", "8191") // it has one of the two halves
+	stays.Ask("CLUSTER", "ADDSLOTSRANGE", "8192", "16383")
+	w.cluster.AwaitSettled()
+	w.imports("--back --yes", 1, leaves.ID+" had", "only copy", "add --replace")
+	w.imports("--back --dry-run --replace", 0, "The old servers have 100 keys")
+
+	stays.Must("DEBUG", "POPULATE", "100") // as after a drain
+	w.imports("--back --yes", 0, "have left the cluster", "The old servers have all keys")
+}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/base/quote"
+	"kvorum/test/cluster"
 	"kvorum/test/peer"
 )
 
@@ -133,5 +134,17 @@ func TestSnapshotsAreWholeOrAbsent(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(files) != 1 {
 		t.Errorf("files %v, %v", files, err)
+	}
+}
+
+func TestRDBOfAClusterNodeSaysThatItIsOneShard(t *testing.T) {
+	t.Parallel()
+	args := []string{"--repl-diskless-sync-delay", "0"}
+	for s, want := range map[*peer.Server]bool{cluster.Start(t, "k", "", args...).Masters[0].Server: true, peer.StartKvorum(t, args...): false} {
+		save := call{name: "redis-cli", ours: true, args: []string{"-s", s.Sock(), "--rdb", "-"}}
+		r := save.run(t)
+		if r.status != 0 || !strings.HasPrefix(r.out, "REDIS") || strings.Contains(r.err, "kvorum backup save") != want {
+			t.Errorf("%+v", r)
+		}
 	}
 }

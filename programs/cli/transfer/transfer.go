@@ -52,7 +52,7 @@ func RDB(t *tool.Tool, name string, functions bool) error {
 	if functions {
 		request.Filter = replica.FunctionsOnly
 	} else if info, _ := client.AskStatus(n.Conn.Do, "cluster"); info.Clustered { // the user may lack the permission for INFO
-		fmt.Fprintf(t.Err, "Warning: this is a cluster node, so --rdb saves only one shard. To save all shards: kvorum backup save DIR --from %s\n", n.Address())
+		fmt.Fprintln(t.Err, "Warning: this is a cluster node, so --rdb saves only one shard. To save all shards: kvorum backup save DIR --from HOST:PORT")
 	}
 	s, err := synchronize(t, n, request)
 	if err != nil {
