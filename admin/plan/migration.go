@@ -48,7 +48,7 @@ func Migration(masters []*Server, flows []Flow) (fs Findings) {
 		fs.missingUsers(source, receivers[source])
 		for _, target := range receivers[source] {
 			missing := slices.DeleteFunc(slices.Clone(source.Functions), func(name string) bool { return slices.Contains(target.Functions, name) })
-			if len(missing) > 0 {
+			if unread := target.Libraries > 0 && target.Functions == nil; len(missing) > 0 && !unread {
 				fs.add("risk.functions", source.Address, target.Address, strings.Join(missing, ", "))
 			}
 		}

@@ -38,7 +38,11 @@ func Examine(s *plan.Server, connection client.Sender) {
 			s.Users[name] = strings.Fields(rules)
 		}
 	}
-	v, _ := send("FUNCTION", "LIST") // Redis 6 has no functions
+
+	if s.Libraries == 0 || s.Group.Broken() { // libraries are data, so a master without its quorum would hold the reply
+		return
+	}
+	v, _ := send("FUNCTION", "LIST") // the user may lack the permission
 	for _, library := range v.Elems {
 		s.Functions = append(s.Functions, client.Fields(library)["library_name"])
 	}
