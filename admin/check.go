@@ -48,6 +48,12 @@ func (op Check) run(s *session) error {
 	if errGroups := s.checkGroups(); err == nil && !s.repair {
 		err = errGroups
 	}
+	if op.Without != "" {
+		return s.checkWithout(op.Without, err)
+	}
+	if !s.repair && s.covered().Len() == slot.Count {
+		s.showVerdicts(s.askSiting())
+	}
 	return err
 }
 

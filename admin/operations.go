@@ -11,7 +11,12 @@ type Create struct {
 }
 
 // Check looks for problems, and fails if it finds one.
-type Check struct{ Node string }
+type Check struct {
+	Node string
+	// Without makes the check fail unless a host or zone may stop now. A host may also be named by the ID, the address or the announced
+	// host name of one of its nodes.
+	Without string
+}
 
 // Info shows the keys, slots and replicas of each master.
 type Info struct{ Node string }

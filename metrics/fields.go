@@ -145,6 +145,8 @@ var plainFields = map[string]plain{
 	"expire_lag_ms":                             {kind: Gauge, name: "kvorum_expire_lag_seconds", divisor: perMs, help: "How long the oldest expired key has waited for its removal."},
 	"expired_subkeys":                           {kind: Counter, name: "kvorum_expired_fields_total", help: "Fields of hashes that have expired."},
 	"sync_promise":                              {kind: Gauge, name: "kvorum_sync_promise_holds", help: "1 while a master with min-sync-replicas acknowledges writes, or a replica counts."},
+	"cluster_survives_host_loss":                {kind: Gauge, name: "kvorum_cluster_survives_host_loss", help: "0 while the loss of one host would stop the cluster or a shard; absent on a single host."},
+	"cluster_survives_zone_loss":                {kind: Gauge, name: "kvorum_cluster_survives_zone_loss", help: "0 while the loss of one zone would stop the cluster or a shard; absent without several zones."},
 	"sync_failover_possible":                    {kind: Gauge, name: "kvorum_sync_failover_possible", help: "0 while no election among the members of min-sync-replicas could succeed without the master."},
 	"sync_members":                              {kind: Gauge, name: "kvorum_sync_members", help: "Members of the group of min-sync-replicas."},
 	"sync_waiting_ms":                           {kind: Gauge, name: "kvorum_sync_waiting_seconds", divisor: perMs, help: "How long the oldest uncommitted write has waited for replicas."},

@@ -204,7 +204,9 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		Port: announced("cluster-announce-port", int(cfg.Int("port"))), TLSPort: announced("cluster-announce-tls-port", int(cfg.Int("tls-port"))),
 		BusPort: announced("cluster-announce-bus-port", busPort(cfg)),
 		TLS:     cfg.Bool("tls-cluster"), ReplicationTLS: cfg.Bool("tls-replication"),
-		Client: clientAddress(cfg).Checked(),
+		Host: cfg.String("cluster-physical-host"), Zone: cfg.String("availability-zone"),
+		SpreadDelay: cfg.Int("cluster-spread-delay") * clock.MsPerSec,
+		Client:      clientAddress(cfg).Checked(),
 	}
 }
 
@@ -351,6 +353,7 @@ func (c *clustering) sight() (s cluster.Sight) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
 	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
 	s.Group, s.Ending = c.groupSight(), c.s.ending.Load()
+	s.Migrating = c.moves.Running()
 	s.Recovering = (s.Recovering || c.startSlots.Load() != nil) && !s.Group.On
 	return s
 }
@@ -485,6 +488,24 @@ func (c *clustering) shard() (s handover.Shard) {
 		s.Joining = m.AwaitsReplica()
 	})
 	return s
+}
+
+// spreadDelaySec returns cluster-spread-delay for INFO, or nil outside of a cluster.
+func (r *report) spreadDelaySec() any {
+	if r.s.cluster == nil {
+		return nil
+	}
+	return r.setting(func(c *config.Config) any { return c.Int("cluster-spread-delay") })
+}
+
+// avoidedSec returns what is left of the time of CLUSTER AVOID for INFO, or nil outside of a cluster.
+func (r *report) avoidedSec() (seconds any) {
+	if c := r.s.cluster; c != nil {
+		c.Read(func(m *cluster.Machine, nowMs int64, _ cluster.Sight) {
+			seconds = (m.AvoidedMs(nowMs) + clock.MsPerSec - 1) / clock.MsPerSec
+		})
+	}
+	return seconds
 }
 
 // clusterLinks returns the number of connections to and from other nodes.

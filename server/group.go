@@ -98,6 +98,9 @@ func (c *clustering) groupSight() (g cluster.GroupSight) {
 	g.Apart, g.Misled, g.Leader = status.Standing != quorum.Off && !g.On, status.Misled, status.Leader
 	g.Epoch, g.Taken = c.moves.Opening()
 	g.Followers = len(status.Group.Members) - 1 + status.Joining
+	if lists := status.Group.Lists; len(lists) > 0 {
+		g.Shape.Size, g.Shape.Needed = len(status.Group.Members), lists[len(lists)-1].K
+	}
 	if status.Deserted {
 		l := status.Group.Lists[0]
 		g.Voters = len(l.IDs) - l.K

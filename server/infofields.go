@@ -367,6 +367,8 @@ var cpuFields = []field{
 
 // kvorumFields are figures that only kvorum has. They are bytes, except for times.
 var kvorumFields = []field{
+	{"spread_delay_seconds", (*report).spreadDelaySec},
+	{"spread_avoided_seconds", (*report).avoidedSec},
 	{"loops", func(r *report) any { return len(r.s.front.Loops()) }},
 	{"loops_with_io_uring", func(r *report) any { return r.s.front.Rings() }},
 	{"tls_handshakes_failed", func(r *report) any { return r.s.front.Figures().BadHandshakes }},

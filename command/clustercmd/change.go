@@ -40,6 +40,15 @@ func change(c *command.Ctx, fn func(m *cluster.Machine) error, reply func(w *res
 // changeOK is change with the reply OK.
 func changeOK(c *command.Ctx, fn func(m *cluster.Machine) error) { change(c, fn, (*resp.Writer).OK) }
 
+func avoid(c *command.Ctx) {
+	seconds, ok := num.ParseInt64(c.Args[2])
+	if !ok || seconds < 0 || seconds > cluster.AvoidSecMax {
+		c.Err("-ERR seconds must be between 0 and " + strconv.Itoa(cluster.AvoidSecMax))
+		return
+	}
+	changeOK(c, func(m *cluster.Machine) error { m.Avoid(seconds * 1000); return nil })
+}
+
 func meet(c *command.Ctx) {
 	port, ok := num.ParseInt64(c.Args[3])
 	if !ok {

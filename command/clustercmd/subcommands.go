@@ -30,6 +30,15 @@ var subcommands = []*command.Spec{
 		Handler:   inCluster(setSlots),
 	},
 	{
+		Name: "avoid", Since: "7.2.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
+		Summary: "Suspends the spreading of masters towards this node, before maintenance; 0 resumes it.",
+		Arity:   3, Flags: command.NoAsyncLoading | command.Admin | command.Stale | command.NoScript,
+		Args: []command.Arg{
+			{Name: "seconds", Type: "integer"},
+		},
+		Handler: inCluster(avoid),
+	},
+	{
 		Name: "bumpepoch", Since: "3.0.0", Group: "cluster", Complexity: "O(1)",
 		Summary: "Raises the configuration epoch of this node.",
 		Arity:   2, Flags: command.NoAsyncLoading | command.Admin | command.Stale,

@@ -166,6 +166,15 @@ groups:
           summary: "{{ $labels.instance }} sees slots that nobody serves"
           description: "kvorum cluster check says which."
 
+      # The wait leaves time for maintenance, and for several steps of cluster-spread-delay.
+      - alert: KvorumClusterPlacementUnsafe
+        expr: min by (job, namespace) (kvorum_cluster_survives_host_loss == 0 or kvorum_cluster_survives_zone_loss == 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A cluster of {{ $labels.job }} would not survive the loss of one host or zone"
+          description: "kvorum cluster check names it and the remedy, usually kvorum cluster spread."
+
       - alert: KvorumProxyServerDown
         expr: kvorum_proxy_server_up == 0
         for: 1m

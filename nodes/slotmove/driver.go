@@ -113,6 +113,7 @@ type Mover struct {
 	lateView atomic.Bool // for tests: commands learn late who serves which slot, as on a busy machine
 
 	undecided atomic.Value // the last result of the machine's Undecided, for those who must not wait for mu
+	running   atomic.Bool  // likewise: a move has not ended
 
 	holdMu sync.Mutex
 	held   *slot.Set // slots whose requests wait; guarded by holdMu
@@ -173,6 +174,7 @@ func (m *Mover) tick() {
 // unlock gives the mutex back, and writes into the log what the machine has to say.
 func (m *Mover) unlock() {
 	m.undecided.Store(m.machine.Undecided())
+	m.running.Store(m.machine.Conflict() != nil)
 	notices := m.notices
 	m.notices = nil
 	m.mu.Unlock()
@@ -204,6 +206,9 @@ func (m *Mover) Exports(s int) bool {
 	defer m.mu.Unlock()
 	return m.machine.Exports(s)
 }
+
+// Running reports whether a move to or from this node has not ended. It does not wait. Any goroutine.
+func (m *Mover) Running() bool { return m.running.Load() }
 
 // Conflict implements command.MoveHost.
 func (m *Mover) Conflict() error {

@@ -25,12 +25,13 @@ const anyNode = "<host:port> or <host> <port> - separated by either colon or spa
 func commands() []subcommand {
 	return []subcommand{
 		{"create", -2, createOperation, "host1:port1 ... hostN:portN", "replicas <arg>"},
-		{"check", -1, checkOperation, anyNode, "search-multiple-owners"},
+		{"check", -1, checkOperation, anyNode, "search-multiple-owners,without <host|zone>"},
 		{"info", -1, infoOperation, anyNode, ""},
 		{"fix", -1, fixOperation, anyNode, "search-multiple-owners,fix-with-unreachable-masters,misplaced <move|delete>"},
 		{"reshard", -1, reshardOperation, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration"},
 		{"rebalance", -1, rebalanceOperation, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,use-atomic-slot-migration,by <slots|keys|bytes|requests>"},
 		{"drain", -2, drainOperation, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration"},
+		{"spread", -1, spreadOperation, anyNode, "avoid <host|zone>,partial,include-avoided,move-replicas"},
 		{"add-node", 2, addNodeOperation, "new_host:new_port existing_host:existing_port", "slave,master-id <arg>"},
 		{"del-node", 2, delNodeOperation, "host:port node_id", ""},
 		{"meet", -1, meetOperation, "host1:port1 ... hostN:portN", ""},
@@ -80,6 +81,7 @@ func Page() *usage.Page {
 			{Name: "reshard", Args: "NODE", Help: "migrate slots to one master"},
 			{Name: "rebalance", Args: "NODE", Help: "distribute the slots evenly over the masters"},
 			{Name: "drain", Args: "NODE ID...", Help: "migrate all slots away from some masters"},
+			{Name: "spread", Args: "NODE", Help: "spread the masters over hosts or zones"},
 			{Name: "add-node", Args: "NEW NODE", Help: "add an empty node"},
 			{Name: "del-node", Args: "NODE ID", Help: "remove a node without slots"},
 			{Name: "meet", Args: "NODE...", Help: "reunite nodes whose addresses have changed"},

@@ -89,8 +89,7 @@ func prepare(args []string, console admin.Console) (admin.Operation, *options, e
 // address returns the node that is named by HOST:PORT, or by HOST and PORT as two words.
 func address(words []string) string { return strings.Join(words[:min(len(words), 2)], ":") }
 
-func checkOperation(_ *options, w []string) admin.Operation { return admin.Check{Node: address(w)} }
-func infoOperation(_ *options, w []string) admin.Operation  { return admin.Info{Node: address(w)} }
+func infoOperation(_ *options, w []string) admin.Operation { return admin.Info{Node: address(w)} }
 func drainOperation(_ *options, w []string) admin.Operation {
 	return admin.Drain{Node: w[0], IDs: w[1:]}
 }
@@ -105,6 +104,16 @@ func backupOperation(_ *options, w []string) admin.Operation {
 func fixOperation(o *options, w []string) admin.Operation {
 	o.fix.Node = address(w)
 	return o.fix
+}
+
+func checkOperation(o *options, w []string) admin.Operation {
+	o.check.Node = address(w)
+	return o.check
+}
+
+func spreadOperation(o *options, w []string) admin.Operation {
+	o.spread.Node = address(w)
+	return o.spread
 }
 
 func createOperation(o *options, w []string) admin.Operation {

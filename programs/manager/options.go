@@ -25,6 +25,8 @@ type options struct {
 	// The operations that have options of their own.
 	create    admin.Create
 	fix       admin.Fix
+	check     admin.Check
+	spread    admin.Spread
 	reshard   admin.Reshard
 	rebalance admin.Rebalance
 	addNode   admin.AddNode
@@ -74,6 +76,8 @@ func optionSections() []optionSection {
 		{"Encryption", linkOptions(linkRows.TLS())},
 		{"For create", []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.create.Replicas })}},
 		{"For check and fix", checkRows},
+		{"For check", []option{domainOption("without", "fail unless this host or zone may stop now", func(o *options) *string { return &o.check.Without })}},
+		{"For spread", spreadRows},
 		{"For call", []option{
 			flagOption("only-masters only-primaries", "ask only masters", func(o *options) *bool { return &o.call.OnlyMasters }),
 			flagOption("only-replicas", "ask only replicas", func(o *options) *bool { return &o.call.OnlyReplicas }),
@@ -124,6 +128,24 @@ var checkRows = []option{
 	flagOption("search-multiple-owners", "look for slots that several masters serve or have keys of", func(o *options) *bool { return &o.SearchOwners }),
 	flagOption("fix-with-unreachable-masters fix-with-unreachable-primaries", "repair although masters cannot be reached: their slots go to others, without their keys",
 		func(o *options) *bool { return &o.WithUnreachable }),
+}
+
+var spreadRows = []option{
+	domainOption("avoid", "move all masters out of this host or zone, before maintenance", func(o *options) *string { return &o.spread.Avoid }),
+	flagOption("partial", "with --avoid: move what can be moved, even if the maintenance will stop writes", func(o *options) *bool { return &o.spread.Partial }),
+	flagOption("include-avoided", "end an earlier --avoid whose nodes have not restarted", func(o *options) *bool { return &o.spread.IncludeAvoided }),
+	flagOption("move-replicas", "also give replicas other masters, with full resyncs; asks first", func(o *options) *bool { return &o.spread.MoveReplicas }),
+}
+
+// domainOption refuses an empty name: a script with an unset variable must not be told that its host may stop.
+func domainOption(names, help string, to func(*options) *string) option {
+	return option{names: names, value: "DOMAIN", help: help, set: func(o *options, v string) error {
+		if v == "" {
+			return errors.New("the name of the host or zone is empty")
+		}
+		*to(o) = v
+		return nil
+	}}
 }
 
 var moveRows = []option{
@@ -291,6 +313,12 @@ func parse(args []string) (command string, words []string, o *options, err error
 			i++
 			o.rebalance.Weights = append(o.rebalance.Weights, args[i])
 		}
+	}
+	if o.check.Without != "" && command != "check" {
+		return "", nil, nil, errors.New("--without is an option of check")
+	}
+	if o.spread != (admin.Spread{}) && command != "spread" {
+		return "", nil, nil, errors.New("--avoid, --partial, --include-avoided and --move-replicas are options of spread")
 	}
 	if o.AtomicOnly && o.KeyByKey {
 		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")

@@ -22,6 +22,7 @@
 //	restart.go    a replica that has restarted waits for its master
 //	lacks.go      slots whose keys a replica lacks
 //	orphans.go    a replica moves to a master without one
+//	spread.go     planned failovers that spread the masters over hosts or zones
 //	loss.go       a master that has lost its data
 //	group.go      shards with min-sync-replicas
 //	move.go       slots that servers move with their keys

@@ -7,6 +7,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
+	"kvorum/rules/placement"
 )
 
 // With min-sync-replicas the nodes of a shard are a group, which decides who may be their master (package rules/quorum). The
@@ -42,6 +43,8 @@ type GroupSight struct {
 	Voters int
 	// Followers is, on a master of a group, how many other servers are members or about to become members.
 	Followers int
+	// Shape is the size of the group and its min-sync-replicas.
+	Shape placement.Group
 }
 
 // grouping is what a node remembers of its group.

@@ -212,6 +212,9 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
 			e.Client = m.self.Client
 		}
+		if l.node != nil && l.node.pardons {
+			e.Placement = m.ownPlacement()
+		}
 		if l.node != nil && l.node.pardons && l.node.Shard == m.self.Shard {
 			e.Position = m.sight.Position
 		}

@@ -39,6 +39,7 @@ func (m *Machine) Configure(s Settings) {
 	m.out.save = m.out.save || m.settings.Timeout != s.Timeout
 	m.settings, m.detection.lookAt = s, 0
 	m.announce()
+	m.tellPlacement()
 }
 
 // announce takes over what the settings say about this node.
@@ -119,6 +120,8 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.judgeLate()
 	m.forgetLongest()
 	m.keepTimes()
+	m.tellPlacement()
+	m.spreadMasters()
 	if m.self.Flags&bus.Replica != 0 {
 		m.settleOrder()
 		m.accuseEmpty()
@@ -177,6 +180,7 @@ func (m *Machine) changed(also todo) {
 	m.out.save, m.dirty = true, true
 	m.roster.heard.At, m.detection.lookAt = 0, 0
 	m.todo |= also
+	m.restartDelay()
 }
 
 // log writes a line of the log.

@@ -73,6 +73,7 @@ func (m *Machine) checkManual() {
 	if f.overAt == 0 {
 		f.overAt = m.now
 		m.log(logx.LevelWarning, "Manual failover timed out.")
+		m.spreadTimedOut()
 	}
 	if f.by != nil {
 		m.takeBack()

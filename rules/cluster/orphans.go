@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"slices"
 
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
@@ -12,7 +13,7 @@ import (
 const orphanDelay = 5000
 
 // adoptOrphan makes this replica follow a master that has lost all its replicas, if this replica's own
-// master has enough others. Of all replicas that could do so, the one with the smallest ID does.
+// master has enough others. Of all replicas that could do so, the one that comesFirst does.
 func (m *Machine) adoptOrphan() {
 	own := m.self.master
 	if !m.settings.MovesReplicas || !m.health.ok || own == nil || m.sight.Group.On { // a group needs all its members
@@ -24,11 +25,15 @@ func (m *Machine) adoptOrphan() {
 	}
 	spare := 0
 	for _, r := range own.replicas {
-		if !r.is(bus.Down | bus.MaybeDown) {
+		switch {
+		case r.is(bus.Down | bus.MaybeDown):
+		case r.placement.Is(bus.Unsynced):
+			return // it is no copy yet, and may be the first half of a swap of replicas
+		default:
 			spare++
 		}
 	}
-	if spare <= m.settings.Barrier || m.now-orphan.orphanedAt <= orphanDelay || !m.comesFirst(most) {
+	if spare <= m.settings.Barrier || m.now-orphan.orphanedAt <= orphanDelay || !m.comesFirst(orphan, most) {
 		return
 	}
 	m.log(logx.LevelNotice, "Migrating to orphaned master %s", orphan.ID)
@@ -59,18 +64,28 @@ func (m *Machine) findOrphan() (orphan *Node, most int) {
 	return orphan, most
 }
 
-// comesFirst reports whether this replica has the smallest ID among those whose masters have the given
-// number of working replicas.
-func (m *Machine) comesFirst(most int) bool {
+// comesFirst reports whether this replica is the first among those whose masters have the given number of working replicas: those outside
+// the orphan's host or zone come first, and then the smallest ID. Redis, Valkey and older versions go by the ID alone. If one of them is
+// a candidate, all do so, or else two replicas would move.
+func (m *Machine) comesFirst(orphan *Node, most int) bool {
+	var candidates []*Node
 	for _, n := range m.list {
-		if !n.is(bus.Master) || n.working() != most {
-			continue
-		}
-		for _, r := range n.replicas {
-			if bytes.Compare(r.ID[:], m.self.ID[:]) < 0 {
-				return false
-			}
+		if n.is(bus.Master) && n.working() == most {
+			candidates = append(candidates, n.replicas...)
 		}
 	}
-	return true
+	goesByID := func(n *Node) bool { return !n.IsDown() && !n.placement.Is(bus.Placed) }
+	if !slices.ContainsFunc(candidates, goesByID) {
+		layout := m.Layout()
+		level := layout.Level()
+		domain := func(n *Node) string { return layout.ByID(n.ID.String()).Domain(level) }
+		outside := slices.DeleteFunc(slices.Clone(candidates), func(n *Node) bool {
+			return n.is(bus.Down|bus.Handshake) || domain(n) == domain(orphan)
+		})
+		if len(outside) > 0 {
+			candidates = outside
+		}
+	}
+	before := func(n *Node) bool { return bytes.Compare(n.ID[:], m.self.ID[:]) < 0 }
+	return slices.Contains(candidates, m.self) && !slices.ContainsFunc(candidates, before)
 }

@@ -346,6 +346,7 @@ func (m *Machine) readExtensions(n *Node) {
 		n.Hostname, n.Name, n.Client = p.Hostname, p.Name, client
 		m.changed(0)
 	}
+	m.learnPlacement(n, p.Placement)
 	shard := p.Shard
 	if shard == (bus.ID{}) {
 		shard = n.leader().Shard // older versions do not know shards

@@ -31,6 +31,7 @@ type Machine struct {
 	manual    manual
 	loss      loss
 	group     grouping
+	spread    spreading
 	data      ownData
 	following bool  // the data follow self.master
 	mutualAt  int64 // time since which the master of this replica says that it follows this replica; 0: it does not
@@ -69,6 +70,7 @@ type Settings struct {
 	ReplicaPing    int64 // repl-ping-replica-period, ms
 	ManualTimeout  int64 // cluster-manual-failover-timeout, ms
 	BanMs          int64 // cluster-blacklist-ttl: how long a node that CLUSTER FORGET removed cannot come back
+	SpreadDelay    int64 // cluster-spread-delay, ms
 	Barrier        int   // cluster-migration-barrier
 	NoFailover     bool  // cluster-replica-no-failover
 	MovesReplicas  bool  // cluster-allow-replica-migration
@@ -76,6 +78,7 @@ type Settings struct {
 	TLS            bool  // tls-cluster: the bus and the links to masters are encrypted
 	AnnounceIP     string
 	Hostname, Name string
+	Host, Zone     string            // cluster-physical-host, availability-zone
 	Client         bus.ClientAddress // has passed Checked
 	Port, TLSPort  int               // ports for clients that others are told; 0: none
 	BusPort        int
@@ -107,6 +110,8 @@ type Sight struct {
 	Recovering bool
 	// Ending says that the server is shutting down: a replica gets no more writes of its master.
 	Ending bool
+	// Migrating says that an atomic slot migration to or from this node is running.
+	Migrating bool
 	// Source is the address of the master that has sent this replica its data, or the stream behind them. Port is
 	// 0 if the present master has sent nothing yet.
 	Source Address
@@ -171,6 +176,8 @@ type Node struct {
 	dials    int   // connections to the node that were tried since it last answered
 	namedAt  int64 // time of the last connection to its host name
 	lastPort int   // port of the bus to which this node last tried to connect
+
+	placement bus.Placement // what the node has last told; not in nodes.conf, which Redis must still load
 
 	taken Address // former bus address of the node, at which another one has answered
 

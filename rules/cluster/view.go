@@ -364,6 +364,7 @@ func (m *Machine) Info(inUse *View) []byte {
 		state, served, served-down-maybeDown, maybeDown, down)
 	b = fmt.Appendf(b, "cluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n",
 		len(m.list), m.health.size, m.epoch, m.self.leader().ConfigEpoch)
+	b = m.appendVerdicts(b)
 	b = appendCounts(b, &m.counts.Sent, "sent")
 	b = appendCounts(b, &m.counts.Received, "received")
 	return fmt.Appendf(b, "total_cluster_links_buffer_limit_exceeded:%d\r\n", m.counts.Overflows)

@@ -47,6 +47,9 @@ type member struct {
 	moves      *mover             // moves slots; nil: nothing does
 	leaves     bool               // the node was told to end in order
 	ending     bool               // the node is about to end, so its data stay as they are
+
+	physicalHost string
+	spreadDelay  int64 // ms
 }
 
 // driftSteps and driftMost say that the clock of a node is wrong by 5 ms per second at most.
@@ -83,7 +86,7 @@ func (n *member) changeMachine(fn func(), done func(error)) {
 func (n *member) settings() cluster.Settings {
 	return cluster.Settings{
 		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, BanMs: 60_000, Barrier: 1, MovesReplicas: true,
-		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name,
+		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, SpreadDelay: n.spreadDelay,
 	}
 }
 

@@ -208,6 +208,8 @@ func (p *Packet) parseExtension(packetLen int, data []byte) (rest []byte, err er
 		p.Client.TLSPort = int(be.Uint16(value))
 	case kind == extZone:
 		p.Client.Zone = string(text(value))
+	case kind == extPlacement && len(value) > 0:
+		p.Placement = parsePlacement(value)
 	case kind == extLineage:
 		p.Position = parsePosition(value)
 	case kind == extHeard && len(value) >= 8:

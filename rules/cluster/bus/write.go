@@ -53,6 +53,7 @@ type Extension struct {
 	Forgotten []Forgotten
 	Pardoned  []Pardoned       // only for nodes whose packets say Header.Pardons
 	Position  lineage.Position // of the sender's data; only for such nodes, too
+	Placement Placement        // likewise
 }
 
 // Forgotten is a node that the operators have removed from the cluster.
@@ -151,6 +152,7 @@ func AppendExtensions(b []byte, e *Extension) []byte {
 		}
 		b = appendExtension(b, extLineage, appendSpan(spans, p.ID, p.Offset))
 	}
+	b = appendPlacement(b, &e.Placement)
 	return appendClientAddress(appendExtension(b, extShard, e.Shard[:]), &e.Client)
 }
 

@@ -195,6 +195,15 @@ tests:
       - {series: 'redis_cluster_slots_ok{job="cache", instance="a"}', values: 10923x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumClusterDown"}', value: 1}]}
+  - name: a zone has most masters
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_cluster_survives_host_loss{job="cache", instance="a"}', values: 1x40}
+      - {series: 'kvorum_cluster_survives_zone_loss{job="cache", instance="a"}', values: 0x40}
+      - {series: 'kvorum_cluster_survives_zone_loss{job="cache", instance="b"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 35m, exp_samples: [{labels: '{alertname="KvorumClusterPlacementUnsafe"}', value: 1}]}
   - name: a proxy cannot connect
     interval: 1m
     input_series:

@@ -1,0 +1,39 @@
+package bus
+
+// Placement is where a node runs, and how it takes part in spreading the masters. Only nodes of kvorum get it.
+//
+//	| state 1 | host | 0 | zone | 0 |
+type Placement struct {
+	State PlacementState // 0: the node does not say
+	Host  string         // cluster-physical-host; "": its IP address
+	Zone  string
+}
+
+// PlacementState is a set of bits.
+type PlacementState uint8
+
+// The bits of a PlacementState.
+const (
+	Placed    PlacementState = 1 << iota // always set
+	Spreads                              // cluster-spread-delay is not 0
+	Avoided                              // maintenance is ahead
+	Unsynced                             // a replica that lacks its master's data, or its link
+	Migrating                            // a master that imports or exports slots
+)
+
+// Is reports whether one of some bits is set.
+func (p *Placement) Is(bits PlacementState) bool { return p.State&bits != 0 }
+
+func appendPlacement(b []byte, p *Placement) []byte {
+	if !p.Is(Placed) {
+		return b
+	}
+	return appendExtension(b, extPlacement, append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"...))
+}
+
+// parsePlacement reads a value that is not empty.
+func parsePlacement(value []byte) Placement {
+	host := text(value[1:])
+	zone := text(value[min(len(host)+2, len(value)):])
+	return Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone)}
+}

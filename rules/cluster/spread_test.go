@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvorum/rules/cluster/bus"
+)
+
+// withOrphan returns a replica with a sibling, in a cluster whose other master has only a failed replica.
+func withOrphan(t *testing.T) (m *Machine, sibling, orphan *Node) {
+	id := func(digit string) string { return strings.Repeat(digit, bus.IDLen) }
+	m = New(Settings{Timeout: 1000, MovesReplicas: true, Barrier: 1, SpreadDelay: 1000}, 1)
+	err := m.Load(fmt.Appendf(nil, `%[1]s 127.0.0.1:1@11 myself,slave %[3]s 0 0 1 connected
+%[2]s 127.0.0.1:2@12 slave %[3]s 0 0 1 connected
+%[3]s 127.0.0.1:3@13 master - 0 0 1 connected 0-9999
+%[4]s 127.0.0.1:4@14 master - 0 0 2 connected 10000-16383
+%[5]s 127.0.0.1:5@15 slave,fail %[4]s 0 0 2 connected
+vars currentEpoch 2 lastVoteEpoch 0
+`, id("1"), id("2"), id("3"), id("4"), id("5")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.health.ok = true
+	for _, n := range m.list {
+		n.placement.State = bus.Placed | bus.Spreads
+	}
+	return m, m.Find([]byte(id("2"))), m.Find([]byte(id("4")))
+}
+
+func TestReplicaStaysWhileItsSiblingLoads(t *testing.T) {
+	for state, moves := range map[bus.PlacementState]bool{bus.Placed: true, bus.Placed | bus.Unsynced: false} {
+		m, sibling, orphan := withOrphan(t)
+		sibling.placement.State = state
+		m.adoptOrphan()
+		m.now += 2 * orphanDelay
+		m.adoptOrphan()
+		if (m.self.master == orphan) != moves {
+			t.Errorf("with a sibling in state %b, want a move: %t", state, moves)
+		}
+	}
+}
+
+func TestNodeOfAnotherServerDisablesSpreading(t *testing.T) {
+	m, sibling, _ := withOrphan(t)
+	before := m.maySpread()
+	m.readExtensions(sibling) // of a packet without any
+	if !before || m.maySpread() {
+		t.Errorf("spreading before: %t, after: %t", before, m.maySpread())
+	}
+}
