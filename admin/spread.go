@@ -50,6 +50,7 @@ func (op Spread) run(s *session) error {
 	case op.Avoid == "" && op.Partial:
 		return usageError("--partial needs --avoid.")
 	}
+	s.DryRun = s.DryRun || s.Simulate
 	sp := &spreader{session: s, op: op}
 	if err := sp.survey(); err != nil {
 		return err
@@ -266,7 +267,10 @@ func (sp *spreader) conclude() error {
 		if err := sp.checkEvacuated(sp.now.Cluster); err != nil {
 			return err
 		}
-		sp.good("[OK] The %s has no masters. Balancing avoids its nodes until they restart, for at most an hour.\n", sp.avoided)
+		sp.good("[OK] The %s has no masters.\n", sp.avoided)
+		if sp.now.infos[sp.nodes[0].ID].SpreadDelaySec > 0 {
+			sp.printf("Automatic balancing avoids its nodes until they restart, for at most an hour.\n")
+		}
 		return nil
 	}
 	sp.showVerdicts(sp.now)

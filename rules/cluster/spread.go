@@ -26,14 +26,13 @@ const (
 // spreading is the state of automatic balancing.
 type spreading struct {
 	changedAt  int64 // time of the last change of roles, slots, reachability or a bus.Placement
-	idle       bool  // this node has had no step to take since then
-	attempting bool  // it has started a failover
+	attempting bool  // this node has started a failover
 	failures   int   // of such failovers in a row
 	avoidUntil int64
 }
 
-// restartDelay notes a change that may alter the plan.
-func (m *Machine) restartDelay() { m.spread.changedAt, m.spread.idle = m.now, false }
+// restartDelay postpones the next plan by the whole delay.
+func (m *Machine) restartDelay() { m.spread.changedAt = m.now }
 
 // Avoid suspends balancing towards this node for a time; 0 resumes it. Real failovers are not affected.
 func (m *Machine) Avoid(ms int64) {
@@ -147,7 +146,7 @@ func (m *Machine) spreadMasters() {
 	if s.attempting {
 		m.endSpreadAttempt()
 	}
-	due := m.settings.SpreadDelay > 0 && !s.idle && m.now-s.changedAt >= m.spreadDelay()
+	due := m.settings.SpreadDelay > 0 && m.now-s.changedAt >= m.spreadDelay()
 	if !due || m.self.master == nil || !m.maySpread() {
 		return
 	}
@@ -155,7 +154,8 @@ func (m *Machine) spreadMasters() {
 	level := layout.Level()
 	step, ok := layout.NextCure(level)
 	if !ok || step.Replica != m.self.ID.String() {
-		s.idle, s.failures = true, 0
+		s.failures = 0
+		m.restartDelay() // so that a stable cluster plans only once per delay
 		return
 	}
 	master := m.self.master

@@ -102,7 +102,6 @@ func expect(t *testing.T, c *Cluster, command string, status int, parts ...strin
 	if have != status || slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(out, part) }) {
 		t.Fatalf("%s: status %d, want %d and %q:\n%s", command, have, status, parts, out)
 	}
-	t.Logf("%s\n%s", command, out)
 }
 
 func expectMasters(t *testing.T, c *Cluster, want string) {

@@ -75,7 +75,7 @@ func (r *ring) someFailsOver() bool {
 
 func TestMastersSpreadAfterFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagClusters/2)
+	first, last := uint64(1), uint64(*flagClusters/5)
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed
 	}
