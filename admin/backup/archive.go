@@ -59,19 +59,19 @@ func (a *archive) look(f func(*catalog)) {
 	f(a.catalog)
 }
 
-// reload replaces the catalog by a new listing, which shows what other processes have stored and what has been deleted.
-func (a *archive) reload(ctx context.Context) error {
+// reload replaces the catalog by a new listing, which shows what other processes have stored and what has been deleted. list
+// returns nil if it has none.
+func (a *archive) reload(list func() (*catalog, error)) error {
 	a.mu.Lock()
 	a.added = []string{}
 	for _, o := range a.queue {
 		a.added = append(a.added, o.name)
 	}
 	a.mu.Unlock()
-	listed := newCatalog()
-	err := a.eachData(ctx, listed.add)
+	listed, err := list()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err == nil {
+	if listed != nil {
 		for _, name := range a.added {
 			listed.add(name)
 		}
@@ -89,8 +89,13 @@ func (a *archive) full() bool {
 }
 
 // addSegment queues a segment.
-func (a *archive) addSegment(s segment, content []byte) {
-	o := object{name: s.name()}
+func (a *archive) addSegment(s segment, content []byte) { a.addObject(s.name(), content) }
+
+// addFlaw queues the record of a flaw.
+func (a *archive) addFlaw(f flaw) { a.addObject(f.name(), nil) }
+
+func (a *archive) addObject(name string, content []byte) {
+	o := object{name: name}
 	o.data = slices.Clone(seal(o.name, content)) // without the spare capacity
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -154,6 +159,20 @@ func (a *archive) addBatch(points []point) {
 	id := batchID{points[0].Time, points[len(points)-1].Time, a.generation, a.writer}
 	a.enqueue(object{id.name(), sealJSON(id.name(), batch{a.previous, points}), id.last})
 	a.previous = id.name()
+	a.stats.BaseMs.Store(a.catalog.baseTime(points[len(points)-1]))
+}
+
+// awaitsFirstCut reports whether this process has queued no point yet, although each shard of the newest one has a base.
+func (a *archive) awaitsFirstCut() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if newest, _ := parseBatch(a.previous); newest.writer == a.writer || len(a.waiting) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(a.waiting[len(a.waiting)-1].Shards, func(s shard) bool {
+		_, ok := a.catalog.reach(s.position)
+		return !ok
+	})
 }
 
 // upload stores the queued objects until the context ends, or until the queue is empty after last is closed.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -14,7 +15,6 @@ const (
 	partBytes    = 8 << 20
 	basesAtOnce  = 2                // transfers of RDB files: each needs memory here, and a fork in Redis
 	partPatience = 45 * time.Second // how long a part is retried; a server gives up a transfer that stalls for its repl-timeout
-	probeName    = "probe"
 )
 
 // storeBase stores the RDB file of a position, which it reads to its end. server is for messages.
@@ -30,6 +30,9 @@ func (a *archive) storeBase(ctx context.Context, at position, data io.Reader, se
 	w.last = true
 	if w.flush() != nil {
 		return w.err
+	}
+	if unusable != nil {
+		a.addFlaw(w.flaw())
 	}
 	a.mu.Lock()
 	for _, name := range w.stored {
@@ -128,9 +131,11 @@ func (w *partWriter) flush() error {
 
 // probe writes an object without meaning. A server is spared a snapshot that the store would not take.
 func (a *archive) probe(ctx context.Context) error {
-	err := a.put(ctx, probeName, seal(probeName, nil))
-	if err != nil {
+	name := fmt.Sprintf("%s%013d-%s", probesDir, time.Now().UnixMilli(), newName())
+	if err := a.put(ctx, name, seal(name, nil)); err != nil {
 		a.stats.StoreErrors.Add(1)
+		return err
 	}
-	return err
+	_ = a.Store.Delete(ctx, name) // retention deletes what a lock on the bucket protects now
+	return nil
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
 // catalog says which positions can be restored from a set of objects. It knows only their names, and its size does not grow with
@@ -12,12 +13,14 @@ import (
 //	ID B                         ├──────────┤  gap  base ├─────────►
 //	                     the fork: B's parent is A
 type catalog struct {
-	histories map[string]*history
+	histories   map[string]*history
+	flawedBases map[flaw]bool
 }
 
 // history is what is stored of one replication ID.
 type history struct {
-	spans   []span // sorted; no two touch
+	spans   spanSet
+	flaws   spanSet
 	forks   []position
 	bases   map[baseID]*base
 	flushes []segment
@@ -41,7 +44,9 @@ func (b *base) names() (names []string) {
 	return names
 }
 
-func newCatalog() *catalog { return &catalog{histories: map[string]*history{}} }
+func newCatalog() *catalog {
+	return &catalog{histories: map[string]*history{}, flawedBases: map[flaw]bool{}}
+}
 
 func (c *catalog) history(id string) *history {
 	if c.histories[id] == nil {
@@ -50,10 +55,12 @@ func (c *catalog) history(id string) *history {
 	return c.histories[id]
 }
 
-// add notes an object. It ignores other names than those of segments and parts.
+// add notes an object. It ignores other names than those of segments, flaws and parts.
 func (c *catalog) add(name string) {
 	if s, ok := parseSegment(name); ok {
 		c.history(s.id).addSegment(s)
+	} else if f, ok := parseFlaw(name); ok {
+		c.addFlaw(f)
 	} else if p, ok := parsePart(name); ok {
 		bases := c.history(p.ID).bases
 		if bases[p.baseID] == nil {
@@ -76,16 +83,34 @@ func (h *history) addSegment(s segment) {
 	if s.flush != "" {
 		h.flushes = append(h.flushes, s)
 	}
-	merged := s.span
-	h.spans = slices.DeleteFunc(h.spans, func(o span) bool {
-		if !o.touches(s.span) {
-			return false
-		}
-		merged = span{min(merged.from, o.from), max(merged.to, o.to)}
-		return true
-	})
-	at, _ := slices.BinarySearchFunc(h.spans, merged, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	h.spans = slices.Insert(h.spans, at, merged)
+	h.spans.add(s.span)
+}
+
+func (c *catalog) addFlaw(f flaw) {
+	if f.from == f.to {
+		c.flawedBases[f] = true
+	} else {
+		c.history(f.id).flaws.add(f.span)
+	}
+}
+
+// spanSet is a sorted list of spans of which no two touch.
+type spanSet []span
+
+func (set *spanSet) add(s span) {
+	list := *set
+	first := sort.Search(len(list), func(i int) bool { return list[i].to >= s.from })
+	end := first
+	for ; end < len(list) && list[end].touches(s); end++ {
+		s = span{min(s.from, list[end].from), max(s.to, list[end].to)}
+	}
+	*set = slices.Replace(list, first, end, s)
+}
+
+// overlaps reports whether the set has a byte of a span.
+func (set spanSet) overlaps(s span) bool {
+	at := sort.Search(len(set), func(i int) bool { return set[i].to > s.from })
+	return at < len(set) && max(set[at].from, s.from) < s.to
 }
 
 // plan is a way to a position: a base, and the pieces of streams that follow it.
@@ -132,6 +157,55 @@ func (c *catalog) planFrom(to position, tried map[position]bool) *plan {
 		}
 	}
 	return nil
+}
+
+// restorable reports whether a position has a plan without a known flaw. A restore tries any plan: a later version may know more commands.
+func (c *catalog) restorable(at position) bool {
+	p := c.plan(at)
+	if p == nil || c.flawedBases[p.base.flaw()] {
+		return false
+	}
+	return !slices.ContainsFunc(p.pieces, func(p piece) bool { return c.histories[p.id].flaws.overlaps(p.span) })
+}
+
+// edges returns the offsets of a stream at which restorable differs from the offset before, in ascending order.
+func (c *catalog) edges(id string) []int64 {
+	h := c.histories[id]
+	var offsets []int64
+	for _, s := range h.spans {
+		offsets = append(offsets, s.to+1)
+	}
+	for _, s := range h.flaws {
+		offsets = append(offsets, s.from+1)
+	}
+	for _, fork := range h.forks {
+		offsets = append(offsets, fork.Offset, fork.Offset+1)
+	}
+	for b := range h.bases {
+		offsets = append(offsets, b.Offset, b.Offset+1)
+	}
+	slices.Sort(offsets)
+	return slices.DeleteFunc(offsets, func(at int64) bool { return c.restorable(position{id, at}) == c.restorable(position{id, at - 1}) })
+}
+
+// hasBaseAfter reports whether a stream has a complete base beyond a position.
+func (c *catalog) hasBaseAfter(at position) bool {
+	for _, b := range c.history(at.ID).bases {
+		if b.Offset > at.Offset && b.complete() {
+			return true
+		}
+	}
+	return false
+}
+
+// baseTime returns the time of the oldest base on which a point builds, or 0.
+func (c *catalog) baseTime(p point) (oldest int64) {
+	for _, s := range p.Shards {
+		if way := c.plan(s.position); way != nil && (oldest == 0 || way.base.time < oldest) {
+			oldest = way.base.time
+		}
+	}
+	return oldest
 }
 
 // reach returns the highest position that can be restored, of those with the ID of limit and at most its offset.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,7 +29,10 @@ func (x *index) choose(ctx context.Context, w When, partly bool) (p point, about
 	} else if at > time.Now().Add(time.Minute).UnixMilli() {
 		return p, "", errors.New("the newest recovery point is dated " + formatMs(at) + ", so a clock is or was wrong: choose one with --at")
 	}
-	points, err := x.points(ctx, at-gapMs, at)
+	points, err := x.points(ctx, at, at) // a point that is named exactly needs no earlier batch, which may be damaged
+	if err == nil && len(points) == 0 {
+		points, err = x.points(ctx, at-gapMs, at)
+	}
 	if err != nil {
 		return p, "", err
 	}
@@ -41,18 +45,25 @@ func (x *index) choose(ctx context.Context, w When, partly bool) (p point, about
 
 // points returns the points from one time to another, oldest first.
 func (x *index) points(ctx context.Context, from, to int64) (points []point, err error) {
+	var names []string
 	for _, id := range x.batches {
-		if id.last < from || id.first > to {
-			continue
+		if id.last >= from && id.first <= to {
+			names = append(names, id.name())
+		}
+	}
+	err = x.fetch(ctx, names, func(name string, content []byte, err error) error {
+		if err != nil {
+			return err
 		}
 		var b batch
-		if err := x.getJSON(ctx, id.name(), &b); err != nil {
-			return nil, err
+		if err := json.Unmarshal(content, &b); err != nil {
+			return &objectError{name, err}
 		}
 		points = append(points, slices.DeleteFunc(b.Points, func(p point) bool { return p.Time < from || p.Time > to })...)
-	}
+		return nil
+	})
 	slices.SortStableFunc(points, func(a, b point) int { return int(a.Time - b.Time) })
-	return points, nil
+	return points, err
 }
 
 // errNoPointAt names the points around a time that is in no window. An older point would silently lack writes.

@@ -19,6 +19,7 @@ const (
 type cutter struct {
 	emit    func(segment, []byte) // gets borrowed bytes
 	unknown func(name []byte)     // gets each command that a restore cannot execute
+	flawed  func(flaw)            // gets the span of such commands before their segment is emitted
 	sizeMax int
 
 	at     position // of the start of buffer
@@ -29,6 +30,8 @@ type cutter struct {
 
 	split         splitter
 	inTransaction bool
+	unitUnknown   bool     // there is an unknown command behind whole
+	unknownSpan   span     // from the first to the last one before whole
 	flush         string   // the flush behind whole
 	begins        string   // kind of the present segment, if it begins with a flush
 	budgetAt      [2]int64 // for FLUSHDB and FLUSHALL: until when those with segments of their own have used their allowance
@@ -70,6 +73,7 @@ func (c *cutter) note(args [][]byte) {
 	case is(name, "flushdb") && c.flush == "":
 		c.flush = "flushdb"
 	case !isKnown(args):
+		c.unitUnknown = true
 		c.unknown(name)
 	}
 }
@@ -90,7 +94,10 @@ func (c *cutter) endUnit() {
 		c.cut()
 		c.begins = manyFlushes
 	}
-	c.whole, c.flush = c.parsed, ""
+	if c.unitUnknown {
+		c.unknownSpan = c.unknownSpan.extend(span{c.at.Offset + int64(c.whole), c.at.Offset + int64(c.parsed)})
+	}
+	c.whole, c.flush, c.unitUnknown = c.parsed, "", false
 	if own || c.whole >= c.sizeMax {
 		c.cut()
 	}
@@ -100,6 +107,10 @@ func (c *cutter) endUnit() {
 func (c *cutter) cut() {
 	end := c.at.Offset + int64(c.whole)
 	c.cutAt = max(time.Now().UnixMilli(), c.cutAt) + 1
+	if c.unknownSpan != (span{}) {
+		c.flawed(flaw{c.at.ID, c.unknownSpan, c.cutAt})
+		c.unknownSpan = span{}
+	}
 	c.emit(segment{c.at.ID, span{c.at.Offset, end}, c.cutAt, c.parent, c.begins}, c.buffer[:c.whole])
 	if rest := c.buffer[c.whole:]; cap(c.buffer) > 4*c.sizeMax { // it has had a large command
 		c.buffer = slices.Clone(rest)

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -13,9 +12,32 @@ import (
 
 // Contents is what a repository can restore.
 type Contents struct {
-	Windows []Window // oldest first; between two there is a gap
-	Flushes []Flush  // oldest first
-	Keep    time.Duration
+	Windows     []Window  // oldest first; between two there is a gap
+	Broken      []Window  // of points that cannot be restored
+	Flushes     []Flush   // oldest first
+	Restarts    []Restart // oldest first
+	Newest      time.Time // of all points, also broken ones
+	Keep        time.Duration
+	PendingKeep string // describes a shorter period that does not apply yet, or is ""
+}
+
+// Restart says that a master's stream does not continue the point before: it has restarted or was replaced, and may have lost data.
+type Restart struct {
+	Before                time.Time // the last point before it
+	Master                string
+	KeysBefore, KeysAfter *int64 // nil if not known
+}
+
+// String returns the time, the master, and its numbers of keys.
+func (r Restart) String() string {
+	text := Format(r.Before) + " master " + r.Master
+	if r.KeysBefore != nil {
+		text += fmt.Sprintf(", %d keys before", *r.KeysBefore)
+	}
+	if r.KeysAfter != nil {
+		text += fmt.Sprintf(", %d keys after", *r.KeysAfter)
+	}
+	return text
 }
 
 // Window is a time in which recovery points are at most five seconds apart.
@@ -38,15 +60,20 @@ const flushSpreadMs = 60_000
 
 // List returns what can be restored.
 func (r Repository) List(ctx context.Context) (*Contents, error) {
-	x, err := r.open(ctx)
+	x, err := r.open(ctx, noProgress)
 	if err != nil {
 		return nil, err
 	}
-	s, err := r.settings(ctx)
-	if err != nil && !errors.Is(err, errNoRepository) {
+	t, err := x.timeline(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return &Contents{x.windows(), x.flushes(), time.Duration(s.KeepMs) * time.Millisecond}, nil
+	now := time.Now().UnixMilli()
+	keep := x.retention.at(now)
+	c := &Contents{Flushes: x.flushes(), Restarts: t.restarts(x.catalog), Newest: time.UnixMilli(x.newestBatch().last),
+		Keep: milliseconds(keep.KeepMs), PendingKeep: keep.pending(now)}
+	c.Windows, c.Broken = t.divide(x.windows())
+	return c, nil
 }
 
 func (x *index) windows() (list []Window) {

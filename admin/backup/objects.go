@@ -15,9 +15,11 @@ import (
 // The objects of a repository. Their names say all that is needed to plan a restore. Numbers are decimal and have a fixed width, so that
 // names sort by them; times are Unix milliseconds.
 //
-//	repository                                 settings
+//	repository[.N]                             settings
 //	base/ID-OFFSET-TIME-WRITER/N[-last]        part N of the RDB file of a position
 //	log/ID/FROM-TO-TIME[-PARENT][-FLUSH]       the stream between two offsets
+//	flaws/ID/FROM-TO-TIME                      says that a part of the stream, or a base, cannot be restored
+//	probes/TIME-RANDOM                         shows that the store takes objects
 //	points/FIRST-LAST-GENERATION-WRITER        the recovery points from one time to another
 //	shared/HOUR-DIGEST                         shared users, settings and libraries, for the points of an hour
 //
@@ -29,6 +31,8 @@ const (
 	logDir       = "log/"
 	pointsDir    = "points/"
 	sharedDir    = "shared/"
+	flawsDir     = "flaws/"
+	probesDir    = "probes/"
 	magic        = "KVB1"
 	idLength     = 40
 )
@@ -52,6 +56,14 @@ type span struct{ from, to int64 }
 func (s span) has(offset int64) bool { return s.from <= offset && offset <= s.to }
 
 func (s span) touches(o span) bool { return s.from <= o.to && o.from <= s.to }
+
+// extend returns the span from the start of s, unless that is the zero value, to the end of a later one.
+func (s span) extend(later span) span {
+	if s == (span{}) {
+		return later
+	}
+	return span{s.from, later.to}
+}
 
 // segment is a piece of a replication stream. It may be empty.
 type segment struct {
@@ -91,6 +103,25 @@ func parseSegment(name string) (s segment, ok bool) {
 	}
 	return s, s.from <= s.to && s.name() == name
 }
+
+// flaw is a span of a stream that cannot be replayed. With an empty span it stands for the base of that offset and time.
+type flaw struct {
+	id string
+	span
+	time int64
+}
+
+func (f flaw) name() string {
+	return fmt.Sprintf("%s%s/%019d-%019d-%013d", flawsDir, f.id, f.from, f.to, f.time)
+}
+
+func parseFlaw(name string) (f flaw, ok bool) {
+	rest, isFlaw := strings.CutPrefix(name, flawsDir)
+	s, ok := parseSegment(logDir + rest)
+	return flaw{s.id, s.span, s.time}, ok && isFlaw
+}
+
+func (b baseID) flaw() flaw { return flaw{b.ID, span{b.Offset, b.Offset}, b.time} }
 
 // baseID names one upload of an RDB file.
 type baseID struct {
@@ -170,7 +201,7 @@ var (
 		return e
 	})
 	decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(fetchers))
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(4))
 		return d
 	})
 )

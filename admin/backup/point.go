@@ -28,6 +28,8 @@ type shard struct {
 	Slots ranges `json:"slots,omitempty"` // all slots for a server outside of a cluster
 	// Imports are slots of another shard that migrate here key by key. Of a key that both have, the other shard's counts.
 	Imports ranges `json:"imports,omitempty"`
+	// Keys is about how many the master had, for messages. Older points lack it.
+	Keys *int64 `json:"keys,omitempty"`
 	// Filters has the directives of RedisBloom, by name.
 	Filters map[string]string `json:"filters,omitempty"`
 }
@@ -64,6 +66,7 @@ type reading struct {
 	address string
 	pass    int
 	position
+	keys     int64
 	replicas []string // addresses of those that are online
 	filters  map[string]string
 
@@ -115,7 +118,7 @@ func assemble(readings []*reading) (shards []shard, again []*nodetable.Node, pro
 		return nil, slices.Collect(maps.Values(need)), problem
 	}
 	for _, r := range readings {
-		sh := shard{Master: r.address, Node: r.node, position: r.position, Filters: r.filters}
+		sh := shard{Master: r.address, Node: r.node, position: r.position, Keys: new(r.keys), Filters: r.filters}
 		if owned[r] != nil {
 			sh.Slots = rangesOf(owned[r])
 		}

@@ -34,13 +34,10 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 	if p == nil {
 		return nil, errNoPlan(s)
 	}
-	stream, err := x.slices(ctx, p.pieces)
-	if err != nil {
-		return nil, err
-	}
+	stream := x.slices(p.pieces)
 	files := []string{filepath.Join(dir, "base.rdb"), filepath.Join(dir, "stream.aof")}
 	step := o.Progress("Downloading "+title, p.base.parts+int64(len(stream)), "objects")
-	err = writeFile(files[0], func(w io.Writer) error { return x.copyBase(ctx, p.base, w, step) })
+	err := writeFile(files[0], func(w io.Writer) error { return x.copyBase(ctx, p.base, w, step) })
 	if err == nil {
 		err = writeFile(files[1], func(w io.Writer) error { return x.copyStream(ctx, files[0], stream, w, step) })
 	}
@@ -85,41 +82,6 @@ func writeFile(path string, fill func(io.Writer) error) error {
 		err = w.Flush()
 	}
 	return cmp.Or(err, f.Close())
-}
-
-// slice is a span of a segment.
-type slice struct {
-	of segment
-	span
-}
-
-// slices returns the parts of segments that make up some pieces. Segments of several processes overlap.
-func (x *index) slices(ctx context.Context, pieces []piece) (list []slice, err error) {
-	for _, p := range pieces {
-		var segments []segment // sorted by their starts
-		err := x.Store.List(ctx, logDir+p.id+"/", func(name string) {
-			if s, ok := parseSegment(name); ok && s.touches(p.span) {
-				segments = append(segments, s)
-			}
-		})
-		if err != nil {
-			return nil, fmt.Errorf("the repository cannot be listed: %w", err)
-		}
-		for at := p.from; at < p.to; {
-			var longest segment
-			for ; len(segments) > 0 && segments[0].from <= at; segments = segments[1:] {
-				if segments[0].to > longest.to {
-					longest = segments[0]
-				}
-			}
-			if longest.to <= at {
-				return nil, fmt.Errorf("the stream of %s has just been deleted", position{p.id, at})
-			}
-			list = append(list, slice{longest, span{at, min(longest.to, p.to)}})
-			at = longest.to
-		}
-	}
-	return list, nil
 }
 
 func (x *index) copyBase(ctx context.Context, b *base, w io.Writer, step Step) error {

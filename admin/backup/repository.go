@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"kvorum/admin/backup/store"
@@ -13,26 +13,6 @@ import (
 
 // Repository is the backup of one deployment.
 type Repository struct{ Store store.Store }
-
-const formatVersion = 1
-
-// settings is the content of the object settingsName.
-type settings struct {
-	Format int   `json:"format"`
-	KeepMs int64 `json:"keep_ms"`
-	// Sources are the addresses from which the deployment was followed. They keep another deployment out of the repository.
-	Sources []string `json:"sources"`
-	// Generation stands for the deployment. It changes with Options.NewSource, and is in the names of the batches.
-	Generation string `json:"generation"`
-	OneShard   bool   `json:"one_shard"` // the deployment is no cluster
-	// OneShardBefore are the earlier generations that were no cluster.
-	OneShardBefore []string `json:"one_shard_before,omitempty"`
-}
-
-// names reports whether the settings have one of some sources.
-func (s settings) names(sources []string) bool {
-	return slices.ContainsFunc(sources, func(source string) bool { return slices.Contains(s.Sources, source) })
-}
 
 var (
 	errTaken        = errors.New("another backup process has taken the repository; give each deployment its own")
@@ -50,17 +30,9 @@ type objectError struct {
 func (e *objectError) Error() string { return "object " + e.name + ": " + e.err.Error() }
 func (e *objectError) Unwrap() error { return e.err }
 
-const (
-	readAttempts = 3
-	readPause    = 500 * time.Millisecond
-)
-
-// get returns the content of an object. A store that fails is asked again.
+// get returns the content of an object.
 func (r Repository) get(ctx context.Context, name string) ([]byte, error) {
 	data, err := r.Store.Get(ctx, name)
-	for n := 1; err != nil && !errors.Is(err, store.ErrMissing) && n < readAttempts && pause(ctx, readPause); n++ {
-		data, err = r.Store.Get(ctx, name)
-	}
 	if err == nil {
 		data, err = unseal(name, data)
 	}
@@ -83,8 +55,17 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// fetchers is how many objects are read ahead.
-const fetchers = 4
+// prefetchBytesMax limits the objects that are read ahead.
+const prefetchBytesMax = 4 * partBytes
+
+// contentSize returns how large the content of an object can be, or 0 for the small kinds.
+func contentSize(name string) int64 {
+	if strings.HasPrefix(name, baseDir) {
+		return partBytes
+	}
+	s, _ := parseSegment(name) // empty for other names
+	return s.to - s.from
+}
 
 // fetch calls take with the content of each object, or with its error, in the order of the names. An error of take ends it.
 func (r Repository) fetch(ctx context.Context, names []string, take func(name string, content []byte, err error) error) error {
@@ -95,10 +76,12 @@ func (r Repository) fetch(ctx context.Context, names []string, take func(name st
 		err     error
 	}
 	var ahead []chan result
+	var aheadBytes int64
 	for i, name := range names {
-		for len(ahead) < fetchers && i+len(ahead) < len(names) {
+		for len(ahead) < store.RequestsAtOnce && aheadBytes < prefetchBytesMax && i+len(ahead) < len(names) {
 			next, done := names[i+len(ahead)], make(chan result, 1)
 			ahead = append(ahead, done)
+			aheadBytes += contentSize(next)
 			go func() {
 				content, err := r.get(ctx, next)
 				done <- result{content, err}
@@ -109,6 +92,7 @@ func (r Repository) fetch(ctx context.Context, names []string, take func(name st
 			return ctx.Err()
 		case got := <-ahead[0]:
 			ahead = ahead[1:]
+			aheadBytes -= contentSize(name)
 			if err := take(name, got.content, got.err); err != nil {
 				return err
 			}
@@ -131,84 +115,6 @@ func (r Repository) getJSON(ctx context.Context, name string, into any) error {
 func sealJSON(name string, value any) []byte {
 	data, _ := json.Marshal(value) // the types have only strings and integers
 	return seal(name, data)
-}
-
-func (r Repository) settings(ctx context.Context) (s settings, err error) {
-	err = r.getJSON(ctx, settingsName, &s)
-	switch {
-	case errors.Is(err, store.ErrMissing):
-		return s, errNoRepository
-	case err == nil && s.Format != formatVersion:
-		return s, &objectError{settingsName, errNewer}
-	}
-	return s, err
-}
-
-// batches returns the objects with recovery points, ordered by their first ones.
-func (r Repository) batches(ctx context.Context) (list []batchID, err error) {
-	err = r.Store.List(ctx, pointsDir, func(name string) {
-		if b, ok := parseBatch(name); ok {
-			list = append(list, b)
-		}
-	})
-	return list, err
-}
-
-// eachData calls see with the name of each part and each segment.
-func (r Repository) eachData(ctx context.Context, see func(name string)) error {
-	if err := r.Store.List(ctx, baseDir, see); err != nil {
-		return err
-	}
-	return r.Store.List(ctx, logDir, see)
-}
-
-// index is what the names of a repository's objects say at one moment.
-type index struct {
-	Repository
-	*catalog
-	batches       []batchID
-	oneShard      []string // the generations that are no cluster
-	lacksSettings bool
-}
-
-// index lists the repository. The points come first: what they need was stored before them.
-func (r Repository) index(ctx context.Context) (x *index, err error) {
-	x = &index{Repository: r, catalog: newCatalog()}
-	x.batches, err = r.batches(ctx)
-	if err == nil {
-		err = r.eachData(ctx, x.add)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the repository cannot be listed: %w", err)
-	}
-	return x, nil
-}
-
-// open returns the index of a repository that has recovery points. Its data can be read without the object of the settings.
-func (r Repository) open(ctx context.Context) (*index, error) {
-	s, errSettings := r.settings(ctx)
-	if errSettings != nil && !errors.Is(errSettings, errNoRepository) {
-		return nil, errSettings
-	}
-	x, err := r.index(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(x.batches) > 0:
-		x.oneShard, x.lacksSettings = s.OneShardBefore, errSettings != nil
-		if s.OneShard {
-			x.oneShard = append(x.oneShard, s.Generation)
-		}
-		return x, nil
-	case errSettings != nil:
-		return nil, errSettings
-	}
-	return nil, errNoPoints
-}
-
-// newestBatch returns the batch with the newest point. There must be one.
-func (x *index) newestBatch() batchID {
-	return slices.MaxFunc(x.batches, func(a, b batchID) int { return int(a.last - b.last) })
 }
 
 // Format returns a time as all commands print it, and as --at takes it.

@@ -56,16 +56,21 @@ var errLeftOut = errors.New("the key is left out")
 
 // Restore restores a recovery point. It needs room for the data in the directory for temporary files, and memory for the largest shard.
 func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
-	x, err := r.open(ctx)
+	x, err := r.open(ctx, o.Progress)
 	if err != nil {
 		return nil, err
 	}
 	p, about, err := x.choose(ctx, o.When, o.Partial())
 	if err != nil {
-		return nil, err
+		return nil, x.withReadablePoint(ctx, err, &o)
 	}
+	x.warnOfLoss(ctx, p, &o)
 	return o.run(ctx, about, p.Shards, func(i int, dir, title string) (*replayed, error) {
-		return x.replay(ctx, p.Shards[i], dir, title, &o)
+		data, err := x.replay(ctx, p.Shards[i], dir, title, &o)
+		if err != nil {
+			err = x.withAlternative(ctx, err, point{Time: p.Time, Shards: p.Shards[i : i+1]}, &o)
+		}
+		return data, err
 	})
 }
 

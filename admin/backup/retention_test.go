@@ -3,9 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,7 +32,7 @@ func (m *memory) Get(_ context.Context, name string) ([]byte, error) {
 }
 
 func (m *memory) List(_ context.Context, dir string, see func(string)) error {
-	for _, name := range slices.Sorted(maps.Keys(m.objects)) {
+	for name := range m.objects {
 		if strings.HasPrefix(name, dir) {
 			see(name)
 		}
@@ -101,7 +99,7 @@ func TestRetentionKeepsWhatThePointsNeed(t *testing.T) {
 	ctx := context.Background()
 	for seed := range uint64(20) {
 		const keepMs = 30 * 60_000
-		m := &memory{objects: map[string][]byte{settingsName: sealJSON(settingsName, settings{Format: formatVersion, KeepMs: keepMs})}}
+		m := &memory{objects: map[string][]byte{settingsName: sealJSON(settingsName, settings{Format: formatVersion, retention: retention{KeepMs: keepMs}})}}
 		w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), store: m, now: 1_800_000_000_000, points: map[string][]position{}}
 		w.heads = []position{{w.newID(), 0}, {w.newID(), 500}}
 		w.base(w.heads[0])
@@ -111,16 +109,17 @@ func TestRetentionKeepsWhatThePointsNeed(t *testing.T) {
 				t.Fatalf("seed %d: %s is deleted at %d", seed, name, w.now)
 			}
 		}
-		repo := Repository{m}
+		repo, log := Repository{m}, ""
+		logf := func(format string, args ...any) { log += fmt.Sprintf(format, args...) }
 		for n := range 300 {
 			w.step()
 			if n%7 != 0 {
 				continue
 			}
-			if err := repo.Prune(ctx, time.UnixMilli(w.now)); err != nil {
+			if _, err := repo.prune(ctx, time.UnixMilli(w.now), logf); err != nil {
 				t.Fatal(err)
 			}
-			x, _ := repo.index(ctx)
+			x, _ := repo.index(ctx, noProgress)
 			for _, b := range x.batches {
 				for _, at := range w.points[b.name()] {
 					if x.plan(at) == nil {
@@ -132,12 +131,45 @@ func TestRetentionKeepsWhatThePointsNeed(t *testing.T) {
 		if len(m.objects) > 400 {
 			t.Errorf("seed %d: %d objects are left", seed, len(m.objects))
 		}
-		m.deleted = func(string) {}
-		if err := repo.Prune(ctx, time.UnixMilli(w.now).Add(1000*time.Hour)); err != nil {
+		if !strings.Contains(log, "deleting the recovery points from") || !strings.Contains(log, "bases from") {
+			t.Errorf("seed %d: the log has %q", seed, log)
+		}
+		// An outage deletes nothing of the last period.
+		if _, err := repo.prune(ctx, time.UnixMilli(w.now).Add(1000*time.Hour), logf); err != nil {
 			t.Fatal(err)
 		}
-		if x, _ := repo.index(ctx); len(x.batches) != 1 || x.plan(w.heads[0]) == nil || x.plan(w.heads[1]) == nil {
-			t.Errorf("seed %d: the newest point is not the one that is left: %v", seed, x.batches)
+		if x, _ := repo.index(ctx, noProgress); x.batches[0].last < w.now-keepMs || x.plan(w.heads[0]) == nil || x.plan(w.heads[1]) == nil {
+			t.Errorf("seed %d: the last period is not what is left: %v", seed, x.batches)
+		}
+	}
+}
+
+func TestLastPointBeforeAGapStaysForAFullPeriod(t *testing.T) {
+	const keep, lost, back = 48, 100, 172
+	for now := int64(back); now < back+2*keep; now++ {
+		batches := []batchID{{first: 0, last: lost}, {first: back, last: now}}
+		if kept := cutoff(batches, now, keep) <= lost; kept != (now <= back+keep) {
+			t.Errorf("at %d the point is kept: %t", now, kept)
+		}
+	}
+}
+
+func TestMuchShorterRetentionWaits(t *testing.T) {
+	const day = 24 * 3_600_000
+	old := retention{KeepMs: 14 * day}
+	mistake := old.change(360_000, 0, false)
+	for name, c := range map[string]struct {
+		have retention
+		want int64
+	}{
+		"before its time":       {mistake.at(3*day - 1), 14 * day},
+		"after restarts":        {mistake.change(360_000, day, false).change(0, 2*day, false).at(3 * day), 360_000},
+		"corrected":             {mistake.change(180*day, day, false).at(9 * day), 180 * day},
+		"confirmed":             {mistake.change(360_000, 1, true), 360_000},
+		"only a little shorter": {old.change(7*day, 0, false), 7 * day},
+	} {
+		if c.have.KeepMs != c.want {
+			t.Errorf("%s: %+v", name, c.have)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (rs *rounds) take(ctx context.Context) (r round) {
 			break
 		}
 		if rs.finder.mode != cluster {
-			r.point.Shards, r.problem = []shard{{Master: known[0], position: r.readings[0].position, Slots: allSlots, Filters: r.readings[0].filters}}, nil
+			r.point.Shards, r.problem = []shard{{Master: known[0], position: r.readings[0].position, Slots: allSlots, Keys: new(r.readings[0].keys), Filters: r.readings[0].filters}}, nil
 			break
 		}
 		var again []*nodetable.Node
@@ -206,6 +206,7 @@ func (r *reading) read(c *client.Conn, m mode) error {
 	if m == cluster {
 		commands, infoAt = [][]string{{"CLUSTER", "NODES"}, commands[0], {"CLUSTER", "NODES"}}, 1
 	}
+	commands = append(commands, []string{"INFO", "keyspace"})
 	var request []byte
 	for _, words := range commands {
 		request = resp.AppendCommandStrings(request, words...)
@@ -224,6 +225,7 @@ func (r *reading) read(c *client.Conn, m mode) error {
 	}
 	info := nodeinfo.Parse(texts[infoAt])
 	r.position, r.replicas = positionOf(info), info.OnlineReplicas()
+	r.keys = nodeinfo.Parse(texts[len(texts)-1]).Keys()
 	if !info.Backlog.Active { // writes do not advance the offset, so it names no state
 		r.Offset = -1
 	}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kvorum/admin/backup/store"
 	"kvorum/base/lineage"
 	"kvorum/base/logx"
 )
@@ -40,6 +41,7 @@ const (
 type Options struct {
 	Deployment
 	Keep        time.Duration // how long recovery points are kept; it is saved, and the default is the saved one
+	ShortenNow  bool          // a much shorter Keep applies at once
 	BaseEvery   time.Duration
 	UploadEvery time.Duration
 	PointEvery  time.Duration
@@ -50,6 +52,7 @@ type Options struct {
 // Stats are the figures of Run. Any goroutine may read them.
 type Stats struct {
 	NewestPointMs atomic.Int64 // Unix time of the newest stored recovery point; 0 if there is none
+	BaseMs        atomic.Int64 // Unix time of the newest base of the shard for which that is oldest; 0 if there is none
 	QueuedBytes   atomic.Int64
 	UploadedBytes atomic.Int64
 	StoreErrors   atomic.Int64
@@ -84,6 +87,11 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	o.PointEvery = cmp.Or(o.PointEvery, DefaultPointEvery)
 	r := &runner{Options: o, bases: make(chan struct{}, basesAtOnce), streams: map[string]*stream{},
 		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: newName(), wake: make(chan struct{}, 1)}}
+	ctx, cancel := context.WithCancel(store.WithObserver(ctx, store.Observer{
+		Failed: func() { stats.StoreErrors.Add(1) },
+		Notice: func(text string) { o.Log.Warningf("%s", text) },
+	}))
+	defer cancel()
 	work, stop := context.WithCancel(context.WithoutCancel(ctx)) // goes on for the last points
 	defer stop()
 	if err := r.start(ctx, work); err != nil || ctx.Err() != nil {
@@ -91,7 +99,11 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	}
 	last, uploaded := make(chan struct{}), make(chan error, 1)
 	go func() { uploaded <- r.upload(work, last) }()
-	go r.maintain(ctx)
+	go r.renewBases(ctx)
+	go r.applyRetention(ctx)
+	if r.finder.mode == standalone {
+		go r.warnOfPromotions(ctx)
+	}
 	go r.archiveShared(ctx)
 
 	rs := &rounds{finder: r.finder, dial: dialWith(r.Servers), log: r.log, conns: map[string]*masterConn{}}
@@ -130,7 +142,7 @@ func (r *runner) start(ctx, work context.Context) error {
 				return usageError{err}
 			}
 			if err == nil || errors.Is(err, errNoRepository) {
-				x, err = r.index(ctx)
+				x, err = r.index(ctx, noProgress)
 			}
 			return err
 		})
@@ -154,8 +166,15 @@ func (r *runner) start(ctx, work context.Context) error {
 	if len(r.lastPoint.Shards) > 0 {
 		r.history = r.lastPoint.Shards[0].ID
 	}
+	r.stats.BaseMs.Store(x.baseTime(r.lastPoint))
 	r.finder = r.find(work, m, r.log)
-	return r.insist(ctx, "The backup cannot begin", func() error { return r.claim(ctx) })
+	if err := r.insist(ctx, "The backup cannot begin", func() error { return r.claim(ctx) }); err != nil {
+		return err
+	}
+	if !r.NewSource {
+		go r.inspectInherited(ctx, x.inspections(r.lastPoint.Shards))
+	}
+	return nil
 }
 
 // insist repeats a step until it succeeds, the context ends, or it returns a usageError. It logs each new error once.
@@ -185,7 +204,7 @@ func (r *runner) claim(ctx context.Context) error {
 	if err != nil && r.previous != "" && r.Keep == 0 { // the default may delete points that were to stay
 		return usageError{errors.New("the repository has recovery points, but has lost its settings: give --keep")}
 	}
-	own := r.sources()
+	own, unchanged := r.sources(), stored
 	if newest, ok := parseBatch(r.previous); err != nil && ok {
 		stored.Generation = newest.generation
 	}
@@ -208,15 +227,23 @@ func (r *runner) claim(ctx context.Context) error {
 				"Give each deployment its own; if this one replaces that one, add --new-source", strings.Join(stored.Sources, ", "))}
 		}
 	}
-	others := slices.DeleteFunc(stored.Sources, func(s string) bool { return slices.Contains(own, s) }) // another process may use them
-	r.generation = cmp.Or(stored.Generation, newName())
-	s := settings{formatVersion, cmp.Or(r.Keep.Milliseconds(), stored.KeepMs, DefaultKeep.Milliseconds()),
-		slices.Concat(own, others[:min(len(others), sourcesMax)]), r.generation, r.finder.mode != cluster, stored.OneShardBefore}
-	if err := r.put(ctx, settingsName, sealJSON(settingsName, s)); err != nil {
+
+	s := stored
+	s.Format, s.Generation, s.OneShard = formatVersion, cmp.Or(stored.Generation, newName()), r.finder.mode != cluster
+	if slices.ContainsFunc(own, func(source string) bool { return !slices.Contains(stored.Sources, source) }) {
+		others := slices.DeleteFunc(slices.Clone(stored.Sources), func(s string) bool { return slices.Contains(own, s) }) // another process may use them
+		s.Sources = slices.Concat(own, others[:min(len(others), sourcesMax)])
+	}
+	now := time.Now().UnixMilli()
+	s.retention = stored.change(r.Keep.Milliseconds(), now, r.ShortenNow || r.previous == "")
+	if err := r.saveSettings(ctx, unchanged, s); err != nil {
 		return err
 	}
-	r.Keep = time.Duration(s.KeepMs) * time.Millisecond
+	r.generation, r.Keep = s.Generation, milliseconds(s.KeepMs)
 	r.log.Noticef("Backing up %s; recovery points are kept for %s", strings.Join(r.Seeds, ", "), FormatDuration(r.Keep))
+	if s.NextKeepMs != 0 {
+		r.log.Warningf("%s", s.pending(now))
+	}
 	return nil
 }
 
@@ -270,6 +297,7 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 	points, uploads := time.NewTicker(r.PointEvery), time.NewTicker(r.UploadEvery)
 	defer points.Stop()
 	defer uploads.Stop()
+	began := time.Now()
 	var told string
 	var good time.Time // of the last round with a point
 	for {
@@ -281,6 +309,9 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 		} else if problem.Error() != told && time.Since(good).Milliseconds() > gapMs/2 {
 			told = problem.Error()
 			r.log.Warningf("No recovery points are taken: %s", told)
+		}
+		if r.awaitsFirstCut() && time.Since(began) < waitsTold {
+			r.cutAll()
 		}
 		for due := false; !due; {
 			select {
@@ -400,7 +431,7 @@ func (r *runner) warnOfCommand(name []byte) {
 	}
 	if _, logged := r.unknown.LoadOrStore(string(name), nil); !logged {
 		r.unknowns.Add(1)
-		r.log.Warningf("The stream has the command %.40q, which this version of kvorum does not know: it cannot restore later points, "+
-			"until there is a newer base", name)
+		r.log.Warningf("The stream has the command %.40q, which this version of kvorum does not know: later points cannot be restored "+
+			"until a new base is stored, which is now scheduled", name)
 	}
 }

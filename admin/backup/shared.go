@@ -5,7 +5,6 @@ package backup
 // loads the entries: they could lock its own user out, or make the target evict.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,22 +117,6 @@ func (r *runner) storeShared(ctx context.Context, c *client.Conn, digest string)
 	return name, r.put(ctx, name, seal(name, []byte(set.Text())))
 }
 
-// pruneShared deletes the objects that no point from a time on names.
-func (r Repository) pruneShared(ctx context.Context, since int64) error {
-	var old []string
-	err := r.Store.List(ctx, sharedDir, func(name string) {
-		var period int64
-		// The first points of the next period name it, too.
-		if parseNumbers(strings.Split(strings.TrimPrefix(name, sharedDir), "-"), &period) && period+2*sharedPeriodMs < since {
-			old = append(old, name)
-		}
-	})
-	for _, name := range old {
-		err = cmp.Or(err, r.Store.Delete(ctx, name))
-	}
-	return err
-}
-
 // noteMissingShared reports the objects that points name, and that the repository lacks.
 func (x *index) noteMissingShared(ctx context.Context, v *Verdict, named map[string]batchID, present []batchID) error {
 	err := x.Store.List(ctx, sharedDir, func(name string) { delete(named, name) })
@@ -148,7 +131,7 @@ func (x *index) noteMissingShared(ctx context.Context, v *Verdict, named map[str
 // Shared returns the shared entries of the newest recovery point that is not after a time, or of the newest one for the zero time, as a
 // payload of SHARED MERGE. The set has a new ID, so that the deployment which gets it never changes another one.
 func (r Repository) Shared(ctx context.Context, at time.Time) (payload string, err error) {
-	x, err := r.open(ctx)
+	x, err := r.open(ctx, noProgress)
 	if err != nil {
 		return "", err
 	}

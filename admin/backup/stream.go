@@ -188,7 +188,7 @@ func (s *stream) warnIfCounted(ctx context.Context, l *link) {
 
 // receive archives the stream of a link.
 func (s *stream) receive(ctx context.Context, l *link, from position, parent string) (err error) {
-	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, sizeMax: s.r.segmentBytes(), at: from, parent: parent}
+	c := &cutter{emit: s.r.addSegment, unknown: s.r.warnOfCommand, flawed: s.r.addFlaw, sizeMax: s.r.segmentBytes(), at: from, parent: parent}
 	s.mu.Lock()
 	c.cut() // records the fork
 	s.cutter, s.former = c, from.ID

@@ -6,15 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kvorum/admin/backup/store"
 )
 
 // Verdict is what Verify has found.
 type Verdict struct {
-	Objects, Bytes int64 // that were read; the bytes are not compressed
-	Points, Broken int   // recovery points that were read, and those of them that cannot be restored
-	Problems       []string
+	Objects, Bytes int64    // that were read; the bytes are not compressed
+	Points, Broken int      // recovery points that were read, and those of them that cannot be restored
+	Problems       []string // damage, and a newest point that cannot be restored
+	Notes          []string // about data that are intact, but cannot be replayed
 }
 
 // Verify reads all objects, and checks that each recovery point has what it needs. It may run while a backup is written and pruned. The
@@ -26,15 +28,23 @@ func (r Repository) Verify(ctx context.Context, progress Progress) (*Verdict, er
 		return nil, errSettings
 	}
 	x := &index{Repository: r, catalog: newCatalog()}
+	listed := newCatalog()
 	var names []string
 	var err error
-	x.batches, err = r.batches(ctx)
+	listing := progress("Listing the repository", 0, "objects")
+	x.batches, err = listBatches(ctx, r.listWith(listing))
 	if err == nil {
-		err = r.eachData(ctx, func(name string) { names = append(names, name) })
+		err = r.eachData(ctx, r.listWith(listing), func(name string) {
+			listed.add(name)
+			if !strings.HasPrefix(name, flawsDir) { // flaws are found anew
+				names = append(names, name)
+			}
+		})
 	}
 	if err == nil {
 		err = r.Store.List(ctx, sharedDir, func(name string) { names = append(names, name) })
 	}
+	listing.End()
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the repository cannot be listed: %w", err)
@@ -49,18 +59,43 @@ func (r Repository) Verify(ctx context.Context, progress Progress) (*Verdict, er
 	}
 	step := progress("Verifying", int64(len(names)+len(x.batches)), "objects")
 	defer step.End()
-	err = r.fetch(ctx, names, func(name string, content []byte, err error) error {
-		step.Add(1)
-		if !v.read(content, err) {
-			return stoppingError(err)
-		}
-		x.add(name)
-		return nil
-	})
-	if err != nil {
+	if err := x.verifyData(ctx, v, listed, names, step); err != nil {
 		return nil, err
 	}
 	return v, x.verifyPoints(ctx, v, step)
+}
+
+// verifyData reads the listed objects, and adds the intact ones to the catalog, with their flaws.
+func (x *index) verifyData(ctx context.Context, v *Verdict, listed *catalog, names []string, step Step) error {
+	in := inspector{Repository: x.Repository}
+	in.read = func(name string, content []byte, err error) {
+		step.Add(1)
+		if v.read(content, err) {
+			x.add(name)
+		}
+	}
+	in.found = func(f flaw, why error) {
+		if errors.As(why, new(*objectError)) { // it is left out of the catalog, and other objects may replace it
+			return
+		}
+		x.addFlaw(f)
+		if note := "Cannot be replayed: " + why.Error(); len(v.Notes) < unknownLogMost && !slices.Contains(v.Notes, note) {
+			v.Notes = append(v.Notes, note)
+		}
+	}
+	slices.Sort(names)
+	var others []string
+	for _, name := range names {
+		p, ok := parsePart(name)
+		if !ok || !listed.histories[p.ID].bases[p.baseID].complete() {
+			others = append(others, name)
+		} else if p.last {
+			if err := in.base(ctx, listed.histories[p.ID].bases[p.baseID]); err != nil {
+				return err
+			}
+		}
+	}
+	return in.segments(ctx, others)
 }
 
 // read counts an object, and reports whether it is intact.
@@ -86,7 +121,7 @@ type brokenBatch struct {
 	batchID
 	from, to int64
 	count    int
-	shard    shard // the first one without a plan
+	shard    shard // the first one that cannot be restored
 }
 
 // verifyPoints checks the points against the catalog of the intact objects.
@@ -112,7 +147,7 @@ func (x *index) verifyPoints(ctx context.Context, v *Verdict, step Step) error {
 		for _, p := range b.Points {
 			v.Points++
 			shared[p.Shared] = found.batchID
-			if i := slices.IndexFunc(p.Shards, func(s shard) bool { return x.plan(s.position) == nil }); i >= 0 {
+			if i := slices.IndexFunc(p.Shards, func(s shard) bool { return !x.restorable(s.position) }); i >= 0 {
 				found.count++
 				if found.count == 1 {
 					found.from, found.shard = p.Time, p.Shards[i]
@@ -128,12 +163,12 @@ func (x *index) verifyPoints(ctx context.Context, v *Verdict, step Step) error {
 	if err != nil {
 		return err
 	}
-	present, err := x.Repository.batches(ctx) // without those that retention has deleted meanwhile
+	present, err := listBatches(ctx, x.listFast) // without those that retention has deleted meanwhile
 	if err != nil || len(present) == 0 {
 		return errors.Join(err, errNoPoints)
 	}
 	v.noteMissing(previous, present)
-	v.noteBroken(slices.DeleteFunc(broken, func(b brokenBatch) bool { return !slices.Contains(present, b.batchID) }))
+	x.noteBroken(v, slices.DeleteFunc(broken, func(b brokenBatch) bool { return b.first < present[0].first }))
 	return x.noteMissingShared(ctx, v, shared, present)
 }
 
@@ -152,15 +187,23 @@ func (v *Verdict) noteMissing(named []string, present []batchID) {
 }
 
 // noteBroken reports each run of points that cannot be restored.
-func (v *Verdict) noteBroken(broken []brokenBatch) {
+func (x *index) noteBroken(v *Verdict, broken []brokenBatch) {
 	for len(broken) > 0 {
 		run := broken[0]
 		for broken = broken[1:]; len(broken) > 0 && broken[0].from-run.to <= gapMs; broken = broken[1:] {
 			run.to, run.count = max(run.to, broken[0].to), run.count+broken[0].count
 		}
 		v.Broken += run.count
-		v.Problems = append(v.Problems, fmt.Sprintf("%d recovery points from %s to %s cannot be restored: %v",
-			run.count, formatMs(run.from), formatMs(run.to), errNoPlan(run.shard)))
+		text := fmt.Sprintf("%d recovery points from %s to %s cannot be restored: ", run.count, formatMs(run.from), formatMs(run.to))
+		unreplayable := text + "master " + run.shard.Master + " has data that cannot be replayed"
+		switch {
+		case x.plan(run.shard.position) == nil:
+			v.Problems = append(v.Problems, text+errNoPlan(run.shard).Error())
+		case run.to == x.newestBatch().last:
+			v.Problems = append(v.Problems, unreplayable)
+		default: // a new base has ended it, and nothing is left to do
+			v.Notes = append(v.Notes, unreplayable)
+		}
 	}
 }
 

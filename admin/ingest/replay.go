@@ -23,6 +23,9 @@ const (
 	compressedAux = "kvorum-compressed-mem"
 )
 
+// ErrCommandsFailed says that commands of a log have replied with errors.
+var ErrCommandsFailed = errors.New("commands have failed")
+
 // Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
 // server's status. No key expires, and a command that fails is an error. progress gets the bytes of the log.
 // After an *UncertainError the file and the status are complete.
@@ -91,7 +94,7 @@ func (p *Private) save(ctx context.Context, mayFail bool) (nodeinfo.Status, erro
 		return nodeinfo.Status{}, err
 	}
 	if failed := info.Persistence.SkippedWrites; failed > 0 && !mayFail {
-		return nodeinfo.Status{}, fmt.Errorf("%d commands have failed:", failed)
+		return nodeinfo.Status{}, fmt.Errorf("%d %w:", failed, ErrCommandsFailed)
 	}
 	_, err = c.Call("SAVE")
 	return info, err

@@ -5,6 +5,10 @@
 //	go run ./bench/backup -keys 1000000 bin/kvorum
 //
 // The source has one replica, and gets 5000 SETs of 100 random digits per second from 5 clients. The repository is a directory.
+//
+//	go run ./bench/backup -days 14 bin/kvorum
+//
+// instead times list, the restore of one key, and run until its first point, with a repository of three shards in a mock S3.
 package main
 
 import (
@@ -36,6 +40,7 @@ import (
 var (
 	keys     = flag.Int("keys", 1_000_000, "keys of the base")
 	commands = flag.Int("commands", 1_000_000, "commands after the base, for the restore; 0: no restore")
+	days     = flag.Int("days", 0, "measure a repository of so many days, in an S3 that takes 100 ms per LIST and 20 ms per other request")
 	period   = flag.Duration("for", 30*time.Second, "length of each measurement at 5000 writes per second")
 )
 
@@ -75,6 +80,9 @@ type bench struct {
 func (b *bench) repository() string { return filepath.Join(b.dir, "repository") }
 
 func (b *bench) run() (err error) {
+	if *days > 0 {
+		return b.large(*days)
+	}
 	if b.source, err = launch.StartServer(b.ctx, b.program, []string{"--repl-diskless-sync-delay", "0"}); err != nil {
 		return err
 	}
@@ -152,7 +160,7 @@ func (b *bench) sourceCPU() (float64, error) {
 // age returns the age of the newest recovery point; ok is false if there is none.
 func (b *bench) age() (age time.Duration, ok bool) {
 	c, err := backup.Repository{Store: store.Directory(b.repository())}.List(b.ctx)
-	if err != nil {
+	if err != nil || len(c.Windows) == 0 {
 		return 0, false
 	}
 	return time.Since(c.Windows[len(c.Windows)-1].Last), true

@@ -197,6 +197,13 @@ groups:
         annotations:
           summary: "The backup {{ $labels.instance }} stores no recovery points"
           description: "Its log says whether the store fails or a master does not answer."
+      - alert: KvorumBackupBaseOld
+        expr: kvorum_backup_newest_base_age_seconds > 2 * kvorum_backup_base_interval_seconds
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup {{ $labels.instance }} stores no new bases"
+          description: "Restores take longer, and the repository grows. Its log says why."
       - alert: KvorumBackupNotRestorable
         expr: increase(kvorum_backup_unsupported_total[1h]) > 0
         labels: {severity: critical}

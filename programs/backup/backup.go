@@ -34,7 +34,7 @@ func Main(args []string, out, errOut io.Writer) int {
 	}
 	if err == nil {
 		o.tellTime(out, errOut)
-		err = o.execute(out)
+		err = o.execute(out, errOut)
 	}
 	if err != nil {
 		fmt.Fprintf(errOut, "kvorum backup: %v\n", err)
@@ -53,12 +53,17 @@ func (o *options) tellTime(out, errOut io.Writer) {
 	}
 }
 
-func (o *options) execute(out io.Writer) error {
+func (o *options) execute(out, errOut io.Writer) error {
 	s, err := store.Open(o.repository, os.Getenv)
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx := store.WithObserver(context.Background(), store.Observer{Notice: func(text string) { fmt.Fprintln(errOut, text) }})
+	ctx, stop := signal.NotifyContext(ctx, signals...)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	switch repo := (backup.Repository{Store: s}); o.command {
@@ -108,6 +113,18 @@ func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
 		}
 		fmt.Fprintf(out, "  %s to %s\n", backup.Format(w.First), backup.Format(w.Last))
 	}
+	if len(c.Broken) > 0 {
+		fmt.Fprintln(out, "Cannot be restored (kvorum backup verify says why):")
+	}
+	for _, w := range c.Broken {
+		fmt.Fprintf(out, "  %s to %s\n", backup.Format(w.First), backup.Format(w.Last))
+	}
+	if len(c.Restarts) > 0 {
+		fmt.Fprintln(out, "Restarts and failovers that may have lost data, by the last point before each:")
+	}
+	for _, r := range c.Restarts {
+		fmt.Fprintf(out, "  %s\n", r)
+	}
 	if n := len(c.Flushes); n > flushesShown {
 		fmt.Fprintf(out, "The last %d of %d flushes:\n", flushesShown, n)
 	} else if n > 0 {
@@ -120,15 +137,21 @@ func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
 		}
 		fmt.Fprintln(out)
 	}
-	if age := time.Since(c.Windows[len(c.Windows)-1].Last).Round(time.Second); age < 0 {
-		fmt.Fprintf(out, "The newest recovery point is %s ahead of this machine's clock.", -age)
+	if len(c.Windows) == 0 {
+		return errors.New("no recovery point can be restored")
+	}
+	if ahead := time.Until(c.Newest).Round(time.Second); ahead > 0 {
+		fmt.Fprintf(out, "The newest recovery point is %s ahead of this machine's clock.", ahead)
 	} else {
-		fmt.Fprintf(out, "The newest recovery point is %s old.", age)
+		fmt.Fprintf(out, "The newest recovery point is %s old.", time.Since(c.Windows[len(c.Windows)-1].Last).Round(time.Second))
 	}
 	if c.Keep > 0 {
 		fmt.Fprintf(out, " Points are kept for %s.", backup.FormatDuration(c.Keep))
 	}
 	fmt.Fprintln(out)
+	if c.PendingKeep != "" {
+		fmt.Fprintln(out, c.PendingKeep+".")
+	}
 	return nil
 }
 
@@ -137,12 +160,16 @@ func verify(ctx context.Context, repo backup.Repository, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("the repository is not verified: %w", err)
 	}
-	for _, problem := range v.Problems {
+	for _, problem := range append(v.Notes, v.Problems...) {
 		fmt.Fprintln(out, problem)
 	}
 	if len(v.Problems) > 0 {
 		return fmt.Errorf("the repository is damaged. Delete the damaged objects, if any: %d of the %d readable recovery points can be restored without them. "+
 			"Then restart kvorum backup run, which stores a new base if it needs one", v.Points-v.Broken, v.Points)
+	}
+	if v.Broken > 0 {
+		fmt.Fprintf(out, "No object is damaged. %d of %d recovery points can be restored, including the newest.\n", v.Points-v.Broken, v.Points)
+		return nil
 	}
 	fmt.Fprintf(out, "All %d recovery points are intact: %d objects with %d bytes of data.\n", v.Points, v.Objects, v.Bytes)
 	return nil

@@ -14,8 +14,11 @@ import (
 	"kvorum/admin/bar"
 )
 
-// lineEvery is the time between two lines about a step, where the output is no terminal.
-const lineEvery = 10 * time.Second
+// The times of the lines about a step, where the output is no terminal.
+const (
+	firstLineAfter = 2 * time.Second
+	lineEvery      = 10 * time.Second
+)
 
 // display shows the steps of a command: as a bar on a terminal, else as a line from time to time.
 type display struct {
@@ -42,9 +45,17 @@ func (s *step) End() { s.end() }
 func (d *display) begin(title string, total int64, unit string) backup.Step {
 	s := &step{}
 	s.total.Store(total)
-	words := func() string { return fmt.Sprintf("%s: %d of %d %s", title, s.done.Load(), s.total.Load(), unit) }
+	words := func() string {
+		if s.total.Load() == 0 {
+			return fmt.Sprintf("%s: %d %s", title, s.done.Load(), unit)
+		}
+		return fmt.Sprintf("%s: %d of %d %s", title, s.done.Load(), s.total.Load(), unit)
+	}
 	if f, ok := d.out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		d.bar = bar.Start(d.out, func(took time.Duration) string {
+			if s.total.Load() == 0 {
+				return words()
+			}
 			done := s.done.Load()
 			return bar.Text(float64(done)/float64(max(s.total.Load(), done, 1)), words(), done, unit, took)
 		})
@@ -56,7 +67,7 @@ func (d *display) begin(title string, total int64, unit string) backup.Step {
 	}
 	ended := make(chan struct{})
 	go func() {
-		for t := time.NewTicker(lineEvery); ; {
+		for t := time.NewTimer(firstLineAfter); ; t.Reset(lineEvery) {
 			select {
 			case <-ended:
 				return

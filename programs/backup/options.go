@@ -18,14 +18,14 @@ var page = usage.Page{
 	Usage: []string{"COMMAND LOCATION [OPTION]..."},
 	About: []string{
 		"Backs up a server, a master that Sentinels monitor, or a cluster, once or continuously, and restores keys into any of them. A continuous backup restores any second. The servers may be kvorum, Redis or Valkey.",
-		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN.",
+		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or KVORUM_S3_CREDENTIALS with profile, web-identity, container or instance. It reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN, and retries a request for five minutes.",
 		"BACKUP is a repository, a directory of save or of kvorum cluster backup, an RDB file, or an AOF or its directory. It is only read.",
 		"ADDRESS is HOST:PORT, a redis:// or rediss:// URI, or a Unix socket. A connection file can supply it.",
 	},
 	Commands: []usage.Command{
 		{Name: "save", Args: "DIRECTORY --from ADDRESS", Help: "take one backup of a deployment, into a new directory"},
 		{Name: "run", Args: "REPOSITORY --from ADDRESS", Help: "back up a deployment until the process is stopped"},
-		{Name: "list", Args: "REPOSITORY", Help: "show what can be restored, with gaps and flushes"},
+		{Name: "list", Args: "REPOSITORY", Help: "show what can be restored, with gaps, restarts and flushes"},
 		{Name: "verify", Args: "REPOSITORY", Help: "read all objects, and report those that are missing or damaged"},
 		{Name: "restore", Args: "BACKUP --to ADDRESS|--rdb FILE", Help: "restore a backup; of a repository, by default the newest recovery point"},
 		{Name: "shared", Args: "REPOSITORY [--at TIME]", Help: "print the shared users and settings, with their secrets, as a payload for SHARED MERGE"},
@@ -112,6 +112,7 @@ func sections() []usage.Group[options] {
 		}},
 		{Title: forRun, Rows: []setting{
 			duration("--keep", "how long recovery points are kept; the repository remembers it (14d)", time.Minute, 3650*day, func(o *options) *time.Duration { return &o.run.Keep }),
+			flag("--shorten-now", "apply a --keep of less than half the present one at once, not after three days", func(o *options) *bool { return &o.run.ShortenNow }),
 			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
 			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
 			text("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", func(o *options) *string { return &o.metrics }),
@@ -196,6 +197,8 @@ func parse(args []string) (o *options, err error) {
 	switch r := &o.restore; {
 	case slices.Contains(groups, forSource) && o.link.Addresses == nil:
 		return nil, errors.New(o.command + " needs --from")
+	case o.run.ShortenNow && o.run.Keep == 0:
+		return nil, errors.New("--shorten-now needs --keep")
 	case o.command == "restore" && (o.link.Addresses == nil) == (r.File == ""):
 		return nil, errors.New("restore needs either --to or --rdb")
 	case r.IgnoreMemory && r.File != "":

@@ -148,13 +148,21 @@ func TestCommandsThatCannotBeReplayed(t *testing.T) {
 		f := r.follow([]string{address(source)})
 		source.Must("SET", "text", "v")
 		good := f.awaitPoint()
-		in(t, source.Server, "DEBUG REPLICATE "+command)
+		in(t, source.Server, "CONFIG SET repl-diskless-sync-delay 600", "DEBUG REPLICATE "+command) // no new base mends it
 		f.awaitPoint()
 		r.fails(want, "restore", "--to", address(target))
 		if warned := f.stats.Unsupported.Load() > 0; keysOf(target) != "" || warned != (want == "Unknown command") {
 			t.Errorf("%s: keys %q, a warning: %t", command, keysOf(target), warned)
 		}
-		r.must("restore", "--to", address(target), "--at", good)
+		named := r.alternative(want)
+		if named < good {
+			t.Errorf("%s: the point of %s is named, although that of %s works", command, named, good)
+		}
+		r.must("restore", "--to", address(target), "--at", named)
+		if want == "Unknown command" {
+			r.fails("cannot be replayed", "verify")
+			find(t, `to (`+named+`)\nCannot be restored`, r.must("list"))
+		}
 	}
 }
 

@@ -121,9 +121,10 @@ func TestHistoryInS3(t *testing.T) {
 	if strings.Contains(p.log.Text(), secretKey) {
 		t.Errorf("the log has the secret key:\n%s", p.log.Text())
 	}
-	if err := (backup.Repository{Store: r.store}).Prune(context.Background(), time.Now().Add(365*24*time.Hour)); err != nil || len(r.names("points/")) != 1 {
-		t.Errorf("after the retention: %v, %v", err, r.names("points/"))
-	}
+	oldest := r.names("points/")[0]
+	f := r.follow([]string{address(source)}, func(o *backup.Options) { o.Keep, o.ShortenNow = time.Second, true })
+	wait.For(t, "the retention", func() bool { return r.names("points/")[0] != oldest })
+	f.stop()
 	r.must("verify")
 	r.env = append(r.env, "AWS_SECRET_ACCESS_KEY=wrong")
 	r.fails("signature", "list")

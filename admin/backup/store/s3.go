@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"strings"
@@ -14,22 +13,26 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 // bucket is a Store in S3.
 type bucket struct {
+	retrier
 	core   *minio.Core
+	keys   *credentials.Credentials
 	name   string
 	prefix string // "" or with a slash at its end
 }
 
-const (
-	silenceMax   = 20 * time.Second // how long the service may take to begin an answer, or to go on with it
-	uploadPerSec = 100 << 10        // bytes; a slower upload is given up
-)
+// uploadPerSec is the speed in bytes below which an upload is given up.
+const uploadPerSec = 100 << 10
 
-// openS3 connects to BUCKET/PREFIX with the variables of AWS's tools. Only static keys are used: the search for an instance's
-// credentials would send requests to a metadata address that nobody has named.
+func regionOf(getenv func(string) string) string {
+	return cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"))
+}
+
+// openS3 connects to BUCKET/PREFIX with the variables of AWS's tools.
 func openS3(location string, getenv func(string) string) (*bucket, error) {
 	name, prefix, _ := strings.Cut(location, "/")
 	if name == "" || strings.ContainsAny(name, "@:") || strings.Contains(prefix, "?") {
@@ -39,14 +42,20 @@ func openS3(location string, getenv func(string) string) (*bucket, error) {
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("AWS_ENDPOINT_URL must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
-	id, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-	if id == "" || secret == "" {
-		return nil, errors.New("S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("S3: %w", err)
 	}
-	core, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds:  credentials.NewStaticV4(id, secret, getenv("AWS_SESSION_TOKEN")),
-		Secure: endpoint.Scheme == "https", Region: cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION")), MaxRetries: 1,
-	})
+	provider, err := chooseProvider(getenv)
+	if err != nil {
+		return nil, err
+	}
+	secure, keys := endpoint.Scheme == "https", credentials.New(provider)
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, fmt.Errorf("S3: %w", err)
+	}
+	transport.MaxIdleConnsPerHost = RequestsAtOnce
+	core, err := minio.NewCore(endpoint.Host, &minio.Options{Creds: keys, Secure: secure, Region: regionOf(getenv), Transport: watchdog{transport}, MaxRetries: 1})
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
@@ -57,74 +66,80 @@ func openS3(location string, getenv func(string) string) (*bucket, error) {
 		}
 		prefix += "/"
 	}
-	return &bucket{core, name, prefix}, nil
+	return &bucket{core: core, keys: keys, name: name, prefix: prefix}, nil
+}
+
+// request sends a request, with retries. If the service says that the credentials have expired, their provider is asked again.
+func (b *bucket) request(ctx context.Context, send func() error) error {
+	return b.retry(ctx, func() error {
+		err := send()
+		switch minio.ToErrorResponse(err).Code {
+		case "ExpiredToken", "TokenRefreshRequired", "InvalidAccessKeyId":
+			b.keys.Expire()
+			return send()
+		}
+		return err
+	})
 }
 
 // Put implements Store. An object is one request, so a broken upload leaves no parts behind.
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, silenceMax+time.Duration(len(data)/uploadPerSec)*time.Second)
-	defer cancel()
-	_, err := b.core.Client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
-		minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, ContentType: "application/octet-stream"})
+	err := b.request(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, silenceMax+time.Duration(len(data)/uploadPerSec)*time.Second)
+		defer cancel()
+		_, err := b.core.Client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
+			minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, ContentType: "application/octet-stream"})
+		return err
+	})
+	if err == nil || transient(err) {
+		return err
+	}
+	// The bucket may forbid overwriting, and have the object from an attempt whose reply was lost.
+	if stored, errGet := b.Get(ctx, name); errGet == nil && bytes.Equal(stored, data) {
+		return nil
+	}
 	return err
 }
 
-// watchdog returns a context that ends when alive has not been called for silenceMax.
-func watchdog(parent context.Context) (ctx context.Context, alive, end func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	t := time.AfterFunc(silenceMax, func() { cancel(fmt.Errorf("S3 has not answered for %v", silenceMax)) })
-	return ctx, func() { t.Reset(silenceMax) }, func() { t.Stop(); cancel(nil) }
-}
-
-// Get implements Store.
+// Get implements Store. A download that breaks off resumes at the byte that it has reached.
 func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
-	ctx, alive, end := watchdog(ctx)
-	defer end()
-	body, _, _, err := b.core.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	var data bytes.Buffer
+	var first minio.ObjectInfo // of the reply with which data begins
+	err := b.request(ctx, func() error {
+		var options minio.GetObjectOptions
+		if data.Len() > 0 && int64(data.Len()) < first.Size {
+			options.Set("Range", fmt.Sprintf("bytes=%d-", data.Len()))
+		}
+		body, info, header, err := b.core.GetObject(ctx, b.name, b.prefix+name, options)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		switch {
+		case header.Get("Content-Range") == "": // the whole object
+			first = info
+			data.Reset()
+		case info.ETag != first.ETag:
+			data.Reset()
+			return errors.New("the object was replaced during its download")
+		}
+		_, err = data.ReadFrom(body)
+		return err
+	})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return nil, ErrMissing
 	}
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
-	}
-	defer body.Close()
-	var data bytes.Buffer
-	if _, err := data.ReadFrom(watched{body, alive}); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+		return nil, err
 	}
 	return data.Bytes(), nil
 }
 
-// watched is a reader that reports its progress.
-type watched struct {
-	io.Reader
-	alive func()
-}
-
-func (w watched) Read(p []byte) (int, error) {
-	w.alive()
-	return w.Reader.Read(p)
-}
-
-// List implements Store.
-func (b *bucket) List(ctx context.Context, dir string, see func(name string)) error {
-	ctx, alive, end := watchdog(ctx)
-	defer end()
-	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir, Recursive: true}) {
-		if o.Err != nil {
-			return cmp.Or(context.Cause(ctx), o.Err)
-		}
-		if !strings.HasSuffix(o.Key, "/") { // some services list directories
-			see(strings.TrimPrefix(o.Key, b.prefix))
-		}
-		alive()
-	}
-	return context.Cause(ctx) // a listing that is canceled ends as if it were complete
-}
-
 // Delete implements Store.
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, silenceMax)
-	defer cancel()
-	return b.core.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	err := b.request(ctx, func() error { return b.core.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) })
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return err
 }

@@ -4,8 +4,9 @@
 //
 //  1. After a Put that has returned nil, the object survives a crash.
 //  2. A reader finds a whole object or none, however a Put has ended.
+//  3. A request to S3 that fails in a way that may pass is retried for five minutes.
 //
-// The package must not know what the objects contain, and must not repeat a request: the caller decides how long to try.
+// The package must not know what the objects contain.
 package store
 
 import (
@@ -16,16 +17,18 @@ import (
 
 // Store is a place for objects.
 type Store interface {
-	// Put writes an object, or replaces it.
+	// Put writes an object. A store may refuse to replace one that has another content.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get reads an object. The error is ErrMissing if there is none.
 	Get(ctx context.Context, name string) ([]byte, error)
-	// List calls see for each object in a directory and below it, in ascending order of the names within each directory. dir ends
-	// with a slash.
+	// List calls see for each object in a directory and below it, in any order. dir ends with a slash.
 	List(ctx context.Context, dir string, see func(name string)) error
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, name string) error
 }
+
+// RequestsAtOnce is the number of concurrent requests for which a store keeps connections.
+const RequestsAtOnce = 32
 
 // ErrMissing says that an object does not exist.
 var ErrMissing = errors.New("no such object")
@@ -38,6 +41,9 @@ func Open(location string, getenv func(string) string) (Store, error) {
 	}
 	if location == "" || strings.Contains(location, "://") { // the location is not repeated, because it may contain a secret
 		return nil, errors.New("a repository is a directory or s3://BUCKET/PREFIX")
+	}
+	if lower := strings.ToLower(location); strings.HasPrefix(lower, "s3:") || strings.HasPrefix(lower, "s3//") {
+		return nil, errors.New("a bucket is written s3://BUCKET/PREFIX; for a directory of this name, put ./ in front of it")
 	}
 	return Directory(location), nil
 }

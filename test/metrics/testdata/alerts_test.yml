@@ -223,6 +223,15 @@ tests:
       - {series: 'kvorum_backup_newest_point_timestamp_seconds{job="cache", instance="b"}', values: 0+60x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupStale"}', value: 1}]}
+  - name: a backup stores no bases
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_backup_newest_base_age_seconds{job="cache", instance="a"}', values: 180000+60x40}
+      - {series: 'kvorum_backup_base_interval_seconds{job="cache", instance="a"}', values: 86400x40}
+      - {series: 'kvorum_backup_newest_base_age_seconds{job="cache", instance="b"}', values: 180000+60x40}
+      - {series: 'kvorum_backup_base_interval_seconds{job="cache", instance="b"}', values: 604800x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupBaseOld"}', value: 1}]}
   - name: a backup has met the command of a module
     interval: 1m
     input_series:
