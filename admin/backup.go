@@ -103,9 +103,6 @@ func (op Backup) run(s *session) error {
 	return nil
 }
 
-// misplacedSuffix ends the name of the RDB file with a master's misplaced keys, which no restore of the directory reads.
-const misplacedSuffix = ".misplaced"
-
 // stripStrays moves the keys that a master has in slots of other masters from its snapshot into a file of their own. They may be the only
 // copies, or clients may have deleted them at the owner. fetched has the temporary files by their final paths.
 func (s *session) stripStrays(n *node, path string, fetched map[string]string) error {
@@ -136,12 +133,12 @@ func (s *session) stripStrays(n *node, path string, fetched map[string]string) e
 		return nil
 	}
 	s.warn("*** Node %s has %d keys that clients do not see, because other nodes serve their slots. They are saved apart, in %s, "+
-		"and restored only from there. %s\n", n.address(), found.keys, path+misplacedSuffix, eitherKind)
+		"and restored only from there. %s\n", n.address(), found.keys, path+ingest.MisplacedSuffix, eitherKind)
 	f, err := os.OpenFile(fetched[path], os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	fetched[path+misplacedSuffix], err = vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o644, func(aside *os.File) error {
+	fetched[path+ingest.MisplacedSuffix], err = vfs.WriteTemp(filepath.Dir(path), "backup-*.tmp", 0o644, func(aside *os.File) error {
 		return hidden.Split(f, aside, &found.slots)
 	})
 	return errors.Join(err, f.Sync(), f.Close())

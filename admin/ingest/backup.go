@@ -15,6 +15,9 @@ import (
 // BackupIndex is the file in which a backup of a cluster lists the nodes. It is written last.
 const BackupIndex = "nodes.json"
 
+// MisplacedSuffix ends the name of the RDB file with a master's misplaced keys, which no restore of the directory reads.
+const MisplacedSuffix = ".misplaced"
+
 // BackupFile returns the name of the RDB file that a backup of a cluster has for a master.
 func BackupFile(host string, port int, id string) string {
 	return fmt.Sprintf("redis-node-%s-%d-%s.rdb", host, port, id)
@@ -117,6 +120,9 @@ func (j *Job) openMasters(masters []Saved) (*File, error) {
 		})
 		if err != nil {
 			return nil, err
+		}
+		if _, err := os.Stat(path + MisplacedSuffix); err == nil && j.Strays == "take" {
+			j.Out.Warn("*** --strays take does not read %s: import that file afterwards.\n", path+MisplacedSuffix)
 		}
 		if strays > 0 {
 			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so they may have been deleted there. "+
