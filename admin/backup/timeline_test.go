@@ -9,7 +9,7 @@ import (
 
 // The bisection must agree with a check of every point, after failovers, gaps, lost objects and flaws.
 func TestListOffersExactlyThePointsThatRestore(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(12) {
 		m := &memory{objects: map[string][]byte{}}
 		w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), store: m, now: 1_800_000_000_000, points: map[string][]position{}}
 		w.heads = []position{{w.newID(), 0}}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -128,4 +129,25 @@ func TestHistoryInS3(t *testing.T) {
 	r.must("verify")
 	r.env = append(r.env, "AWS_SECRET_ACCESS_KEY=wrong")
 	r.fails("signature", "list")
+}
+
+// A directory of more than one page is listed by prefixes.
+func TestLargeDirectoryInS3(t *testing.T) {
+	env := map[string]string{"AWS_ENDPOINT_URL": "http://" + startSeaweedFS(t), "AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": secretKey}
+	s, err := store.Open("s3://backups/shop", func(name string) string { return env[name] })
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want, have []string
+	for n := range 2500 {
+		want = append(want, fmt.Sprintf("log/id/%019d-x", n*7))
+		if err := s.Put(t.Context(), want[n], nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err = store.ListNumbered(t.Context(), s, "log/", func(name string) { have = append(have, name) })
+	slices.Sort(have)
+	if err != nil || !slices.Equal(have, want) {
+		t.Errorf("%d of %d names: %v", len(have), len(want), err)
+	}
 }
