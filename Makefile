@@ -42,6 +42,8 @@
 #                         if qemu-user-static is installed; needs root
 #   make chart-test       renders the charts, then runs them with Helm 3 and 4 on a real Kubernetes in namespaces
 #                         of its own; needs root and micromamba, and unpacks its programs into KUBETOOLS
+#   make hosts-test       docs/ops/production.md on hosts with the package and a real systemd, in namespaces of their own;
+#                         needs root, and caches a Debian root. tools/hosts.sh starts such hosts for manual trials
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -103,7 +105,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build built run test test-all test-rest quick deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random compressed lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test install clean
+	fuzz fuzz-short cross scripts random compressed lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -395,6 +397,12 @@ package: build
 # For CI: the package is installed into an empty root and serves there.
 package-try: package
 	tools/try-package.sh 'dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'
+
+hosts-test: HANGS = -timeout 7200s
+hosts-test: package
+	@tools/deps.sh hosts
+	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -count=1 -v $(TESTFLAGS) \
+		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts
 
 ARCHS ?= amd64 arm64
 image: LDFLAGS += -s -w

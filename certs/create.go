@@ -4,13 +4,17 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"math/big"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -32,40 +36,58 @@ func Create(dir string, hosts ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	ca, about, err := newCertificate("kvorum authority")
+	ca, caKey, err := NewAuthority("kvorum authority")
 	if err != nil {
 		return err
+	}
+	cert, key, err := Issue(ca, caKey, time.Now().AddDate(createdYears, 0, 0), hosts...)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.WriteFile(filepath.Join(dir, CreatedCA), ca, 0o644), os.WriteFile(filepath.Join(dir, CreatedCert), cert, 0o644),
+		os.WriteFile(filepath.Join(dir, CreatedKey), key, 0o600))
+}
+
+// NewAuthority returns the certificate and the key of a new CA as PEM. It is valid for ten years.
+func NewAuthority(name string) (cert, key []byte, err error) {
+	secret, about, err := newCertificate(name)
+	if err != nil {
+		return nil, nil, err
 	}
 	about.IsCA, about.BasicConstraintsValid, about.KeyUsage = true, true, x509.KeyUsageCertSign
-	authority, err := x509.CreateCertificate(rand.Reader, about, about, ca.Public(), ca)
+	return sign(about, secret, about, secret)
+}
+
+// Issue returns a certificate and its key as PEM, for a server that is also a client. It is valid for localhost and for hosts, which are
+// names or IP addresses, until expires or the CA's own expiry.
+func Issue(caCert, caKey []byte, expires time.Time, hosts ...string) (cert, key []byte, err error) {
+	ca, err := tls.X509KeyPair(caCert, caKey)
 	if err != nil {
-		return err
+		return nil, nil, fmt.Errorf("the CA cannot sign: %w", err)
 	}
-	key, own, err := newCertificate("kvorum")
+	secret, about, err := newCertificate("kvorum")
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	own.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	own.DNSNames, own.IPAddresses = append([]string{"localhost"}, hosts...), []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	cert, err := x509.CreateCertificate(rand.Reader, own, about, key.Public(), ca)
-	if err != nil {
-		return err
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	for _, file := range []struct {
-		name, kind string
-		der        []byte
-		mode       os.FileMode
-	}{{CreatedCA, "CERTIFICATE", authority, 0o644}, {CreatedCert, "CERTIFICATE", cert, 0o644}, {CreatedKey, "PRIVATE KEY", secret, 0o600}} {
-		text := pem.EncodeToMemory(&pem.Block{Type: file.kind, Bytes: file.der})
-		if err := os.WriteFile(filepath.Join(dir, file.name), text, file.mode); err != nil {
-			return err
+	about.NotAfter = slices.MinFunc([]time.Time{expires, ca.Leaf.NotAfter}, time.Time.Compare)
+	about.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	for _, host := range append([]string{"localhost", "127.0.0.1", "::1"}, hosts...) {
+		if ip := net.ParseIP(host); ip != nil {
+			about.IPAddresses = append(about.IPAddresses, ip)
+		} else {
+			about.DNSNames = append(about.DNSNames, host)
 		}
 	}
-	return nil
+	return sign(about, secret, ca.Leaf, ca.PrivateKey)
+}
+
+func sign(about *x509.Certificate, secret *ecdsa.PrivateKey, ca *x509.Certificate, caKey any) (cert, key []byte, err error) {
+	cert, err = x509.CreateCertificate(rand.Reader, about, ca, secret.Public(), caKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err = x509.MarshalPKCS8PrivateKey(secret)
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), err
 }
 
 // newCertificate returns a new key and what its certificate will say.

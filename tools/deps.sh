@@ -41,6 +41,7 @@ for group in "$@"; do
 		;;
 	prometheus) want promtool prometheus ;;
 	containers) want umoci umoci; want nsenter util-linux ;;
+	hosts) PATH=$PATH:/usr/sbin want debootstrap debootstrap; want nsenter util-linux ;;
 	coordinators) want etcd etcd-server; [ -e /usr/share/java/zookeeper.jar ] || need+=(zookeeper) ;;
 	*) echo "There is no group of programs called $group." >&2 && exit 2 ;;
 	esac

@@ -63,6 +63,9 @@ for unit in kvorum.service kvorum-sentinel.service; do
 		-e 's|^StateDirectory=kvorum|ReadWritePaths=-/var/lib/kvorum|' \
 		-e 's|^LogsDirectory=kvorum|ReadWritePaths=-/var/log/kvorum|' "docs/ops/$unit" >"$root/lib/systemd/system/$unit"
 done
+for unit in programs/host/units/*.service; do
+	cat "$unit" programs/host/units/common >"$root/lib/systemd/system/${unit##*/}"
+done
 install -m 755 tools/deb/preinst tools/deb/postinst tools/deb/prerm tools/deb/postrm "$root/DEBIAN"
 printf '%s\n' /etc/kvorum/kvorum.conf /etc/logrotate.d/kvorum >"$root/DEBIAN/conffiles"
 cat >"$root/DEBIAN/control" <<CONTROL

@@ -10,6 +10,7 @@ import (
 	"kvorum/programs/backup"
 	"kvorum/programs/cli"
 	"kvorum/programs/dashboard"
+	"kvorum/programs/host"
 	"kvorum/programs/kube/health"
 	"kvorum/programs/kube/pod"
 	"kvorum/programs/loadgen"
@@ -23,7 +24,7 @@ import (
 func pages() map[string]*usage.Page {
 	return map[string]*usage.Page{
 		"backup": backup.Page(), "cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page(),
-		"dashboard": dashboard.Page(), "status": status.Page(), "shared": shared.Page(),
+		"dashboard": dashboard.Page(), "status": status.Page(), "shared": shared.Page(), "init": host.InitPage(), "host": host.Page(),
 	}
 }
 
@@ -48,7 +49,7 @@ arguments, variables and directories. See docs/ops/containers.md.
 `,
 	"completion": "usage: kvorum completion " + strings.Join(usage.Shells, "|") +
 		"\n\nPrints a shell completion script. For bash, put this line into ~/.bashrc:\n  source <(kvorum completion bash)\n",
-	"manual":  "usage: kvorum manual kvorum|server|sentinel|up|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health >kvorum-cli.1\n\nPrints a manual page in the format of man.\n",
+	"manual":  "usage: kvorum manual kvorum|server|sentinel|up|init|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health >kvorum-cli.1\n\nPrints a manual page in the format of man.\n",
 	"pod":     pod.Help,
 	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n",
 	"help":    "usage: kvorum help [PROGRAM]\n\nPrints the list of programs, or all options of one of them.\n",

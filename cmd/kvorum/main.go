@@ -15,6 +15,7 @@ import (
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
 	"kvorum/programs/dashboard"
+	"kvorum/programs/host"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 	"kvorum/programs/kube/pod"
@@ -34,6 +35,8 @@ usage: kvorum <program> [arguments]
 
 programs:
   up        start a local deployment: cluster, sentinel, replication, proxy, single
+  init      write the configuration of a production deployment on several hosts
+  host      install, restart or stop this host's part of such a deployment
   cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
   shared    set users, settings and functions once for a whole deployment
   status    nodes, problems and fault tolerance of a deployment
@@ -102,6 +105,10 @@ func run(name, program string, args []string) int {
 		return manager.Main(args, os.Stdin, os.Stdout, os.Stderr)
 	case "shared":
 		return shared.Main(args, server.Version, os.Stdin, os.Stdout, os.Stderr)
+	case "init":
+		return host.Init(args, server.Version, os.Stdout, os.Stderr)
+	case "host":
+		return host.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "up":
 		return up.Main(args, os.Stdout, os.Stderr)
 	case "status":

@@ -1,0 +1,266 @@
+package host
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"kvorum/rules/placement"
+)
+
+// kind says how a deployment fails over.
+type kind string
+
+const (
+	clustered kind = "cluster"
+	monitored kind = "sentinel"
+)
+
+// All ports follow from the first one. The defaults are 6379, 6629, 9121, 16379 and 26379.
+const (
+	defaultPort    = 6379
+	proxyOffset    = 250
+	metricsOffset  = 9121 - defaultPort
+	busOffset      = 10000
+	sentinelOffset = 20000
+	portMin        = 1024
+	portMax        = 65535 - sentinelOffset
+
+	hostsMin        = 3
+	nodesPerHostMax = 100
+)
+
+// deployment is what every host knows about the whole.
+type deployment struct {
+	Name      string   `json:"name"`
+	ID        string   `json:"id"` // tells deployments of the same name apart
+	Kind      kind     `json:"kind"`
+	Hosts     []member `json:"hosts"`
+	Port      int      `json:"port"`
+	Shards    int      `json:"shards,omitempty"`
+	Sync      bool     `json:"sync"`
+	TLS       bool     `json:"tls"`
+	MaxMemory string   `json:"maxmemory,omitempty"`
+}
+
+// member is a host of a deployment.
+type member struct {
+	Name  string `json:"name"` // a host name or an IP address
+	Zone  string `json:"zone,omitempty"`
+	Nodes int    `json:"nodes"` // data servers, on consecutive ports
+}
+
+func (m member) isIP() bool {
+	_, err := netip.ParseAddr(m.Name)
+	return err == nil
+}
+
+var (
+	namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`)
+	hostPattern = regexp.MustCompile(`^([a-z0-9][a-z0-9-]*\.)*[0-9-]*[a-z][a-z0-9-]*$`)
+)
+
+func (d *deployment) index(host string) int {
+	return slices.IndexFunc(d.Hosts, func(m member) bool { return m.Name == host })
+}
+
+// check returns an error for a description that options or an editor have made unusable.
+func (d *deployment) check() error {
+	switch {
+	case !namePattern.MatchString(d.Name):
+		return fmt.Errorf("the name %q must consist of letters, digits, dots, hyphens and underscores", d.Name)
+	case d.Kind != clustered && d.Kind != monitored:
+		return fmt.Errorf("unknown kind of deployment %q: expected cluster or sentinel", d.Kind)
+	case len(d.Hosts) < hostsMin:
+		return fmt.Errorf("--hosts needs at least %d hosts, because a failover needs a majority. For one machine, use kvorum up", hostsMin)
+	case d.Port < portMin || d.Port > portMax:
+		return fmt.Errorf("--port must be between %d and %d", portMin, portMax)
+	}
+	for i, m := range d.Hosts {
+		switch {
+		case !m.isIP() && !hostPattern.MatchString(m.Name):
+			return fmt.Errorf("%q is neither a host name nor an IP address. A port goes into --port", m.Name)
+		case d.index(m.Name) != i:
+			return fmt.Errorf("the host %s is listed twice", m.Name)
+		case (m.Zone == "") != (d.Hosts[0].Zone == ""):
+			return fmt.Errorf("either all hosts have a zone or none, unlike %s and %s: see --zones", d.Hosts[0].Name, m.Name)
+		case m.Zone != "" && !namePattern.MatchString(m.Zone):
+			return fmt.Errorf("the zone %q must consist of letters, digits, dots, hyphens and underscores", m.Zone)
+		}
+	}
+	return nil
+}
+
+// copies returns the number of nodes in a shard of a cluster. A synchronous group needs three to stay writable without one.
+func (d *deployment) copies() int {
+	if d.Sync {
+		return 3
+	}
+	return 2
+}
+
+// domains returns the indexes of the hosts in each failure domain: a zone if there are enough of them, else a host.
+func (d *deployment) domains() (domains [][]int, areZones bool) {
+	var zones []string
+	var hosts [][]int
+	for i, m := range d.Hosts {
+		if !slices.Contains(zones, m.Zone) {
+			zones, domains = append(zones, m.Zone), append(domains, nil)
+		}
+		at := slices.Index(zones, m.Zone)
+		domains[at], hosts = append(domains[at], i), append(hosts, []int{i})
+	}
+	if len(zones) < hostsMin {
+		return hosts, false
+	}
+	return domains, true
+}
+
+// distribute divides the nodes of a new cluster evenly among the failure domains, and within each among its hosts.
+func (d *deployment) distribute(shards int) error {
+	domains, _ := d.domains()
+	if shards > nodesPerHostMax*len(domains)/d.copies() {
+		return fmt.Errorf("%d shards need more than %d nodes in a host or zone", shards, nodesPerHostMax)
+	}
+	if !placement.Feasible(shards, len(domains)) {
+		return fmt.Errorf("with --shards %d, one host or zone has at least half of the masters, and its loss stops the cluster. Use 3, or 5 and more", shards)
+	}
+	counts := make([]int, len(d.Hosts))
+	for node := range shards * d.copies() {
+		domain := domains[node%len(domains)]
+		counts[domain[node/len(domains)%len(domain)]]++
+	}
+	if idle := slices.Index(counts, 0); idle >= 0 {
+		return fmt.Errorf("%d shards leave the host %s without a node: raise --shards", shards, d.Hosts[idle].Name)
+	}
+	d.Shards = shards
+	for i, count := range counts {
+		d.Hosts[i].Nodes = count
+	}
+	return nil
+}
+
+// program is what a service runs.
+type program string
+
+const (
+	dataServer program = "server"
+	sentinel   program = "sentinel"
+	proxy      program = "proxy"
+)
+
+// service is one process of a deployment.
+type service struct {
+	program  program
+	host     string
+	instance string // of its template unit; it also names its files
+
+	port, metrics  int
+	bus, proxyPort int // of a cluster node; 0 for none
+}
+
+// services returns the processes of a host, in the order in which they start.
+func (d *deployment) services(m member) (list []service) {
+	add := func(p program, suffix string, port int) *service {
+		list = append(list, service{program: p, host: m.Name, instance: d.Name + "-" + suffix, port: port, metrics: d.Port + metricsOffset + len(list)})
+		return &list[len(list)-1]
+	}
+	for port := d.Port; port < d.Port+m.Nodes; port++ {
+		node := add(dataServer, strconv.Itoa(port), port)
+		if d.Kind == clustered {
+			node.bus = port + busOffset
+			list[0].proxyPort = d.Port + proxyOffset
+		}
+	}
+	if d.Kind == monitored {
+		add(sentinel, "sentinel", d.Port+sentinelOffset)
+		add(proxy, "proxy", d.Port+proxyOffset)
+	}
+	return list
+}
+
+// all returns the services of all hosts that run a program.
+func (d *deployment) all(p program) (list []service) {
+	for _, m := range d.Hosts {
+		list = append(list, d.services(m)...)
+	}
+	return slices.DeleteFunc(list, func(s service) bool { return s.program != p })
+}
+
+// add adds a host. In a cluster that has its shards, the host brings the nodes for one more.
+func (d *deployment) add(host string) {
+	m := member{Name: host, Nodes: 1}
+	if d.Shards > 0 {
+		m.Nodes = d.copies()
+		d.Shards++
+	}
+	d.Hosts = append(d.Hosts, m)
+}
+
+// addresses returns a port of all hosts.
+func (d *deployment) addresses(port int) (list []string) {
+	for _, m := range d.Hosts {
+		list = append(list, net.JoinHostPort(m.Name, strconv.Itoa(port)))
+	}
+	return list
+}
+
+// seeds returns the addresses from which clients discover the deployment.
+func (d *deployment) seeds() []string {
+	if d.Kind == monitored {
+		return d.addresses(d.Port + sentinelOffset)
+	}
+	return d.addresses(d.Port)
+}
+
+func (s service) address() string { return net.JoinHostPort(s.host, strconv.Itoa(s.port)) }
+
+func (s service) unit() string {
+	if s.program == dataServer {
+		return "kvorum@" + s.instance + ".service"
+	}
+	return "kvorum-" + string(s.program) + "@" + s.instance + ".service"
+}
+
+func (s service) file() string {
+	if s.program == proxy {
+		return s.instance + ".yml"
+	}
+	return s.instance + ".conf"
+}
+
+// ports returns all ports on which the service listens.
+func (s service) ports() []int {
+	return slices.DeleteFunc([]int{s.port, s.metrics, s.bus, s.proxyPort}, func(port int) bool { return port == 0 })
+}
+
+// The files of a host besides those of its services. They have the same names in its directory and in /etc/kvorum.
+const (
+	hostFile       = "host.json"
+	caFile         = "host-ca.crt"
+	certFile       = "host.crt"
+	keyFile        = "host.key"
+	connectionFile = "admin.connection"
+	dashboardFile  = "dashboard.env"
+	backupFile     = "backup.env"
+)
+
+// manifest is the content of hostFile.
+type manifest struct {
+	Host string `json:"host"`
+	deployment
+}
+
+func (m *manifest) own() []service { return m.services(m.Hosts[m.index(m.Host)]) }
+
+// root is the root directory of a host: "/", except in tests.
+type root string
+
+func (r root) path(name string) string { return filepath.Join(string(r), name) }
+func (r root) etc(name string) string  { return r.path("etc/kvorum/" + name) }
+func (r root) data(name string) string { return r.path("var/lib/kvorum/" + name) }
+func (r root) log(name string) string  { return r.path("var/log/kvorum/" + name) }

@@ -1,0 +1,211 @@
+package host
+
+// Real servers on three loopback addresses, each host with a temporary root, and a function in the place of systemctl.
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/programs/cmdline/link"
+	proxyprogram "kvorum/programs/proxy"
+	"kvorum/server"
+)
+
+func TestMain(m *testing.M) {
+	if os.Args[0] != "kvorum" {
+		os.Exit(m.Run())
+	}
+	switch args := os.Args[2:]; program(os.Args[1]) {
+	case proxy:
+		os.Exit(proxyprogram.Main("kvorum proxy", args, server.Version, os.Stdout, os.Stderr))
+	case sentinel:
+		os.Exit(server.MainSentinel(args))
+	default:
+		os.Exit(server.Main(args))
+	}
+}
+
+func kvorum(args ...string) *exec.Cmd {
+	return &exec.Cmd{Path: "/proc/self/exe", Args: append([]string{"kvorum"}, args...), SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
+}
+
+type fakeHost struct {
+	t *testing.T
+	root
+	manifest
+	source  string
+	running map[string]*exec.Cmd
+}
+
+func (h *fakeHost) exec(words ...string) (string, error) {
+	if words[0] == "runuser" {
+		if out, err := kvorum(words[5:]...).CombinedOutput(); err != nil {
+			return "", errors.New(string(out))
+		}
+	}
+	if strings.HasPrefix(words[1], "is-") && h.running[words[2]] == nil {
+		return "", errors.New("inactive")
+	}
+	for _, s := range h.own() {
+		switch {
+		case !slices.Contains(words, s.unit()):
+		case words[1] == "stop":
+			h.end(s, syscall.SIGTERM)
+		case words[1] == "start" && h.running[s.unit()] == nil:
+			cmd := kvorum(string(s.program), h.etc(s.file()))
+			if err := cmd.Start(); err != nil {
+				return "", err
+			}
+			h.running[s.unit()] = cmd
+			if err := eventually(func() error { closed, _ := probe([]service{s}); return errors.Join(closed...) }); err != nil {
+				return "", err
+			}
+		}
+	}
+	return "", nil
+}
+
+func eventually(check func() error) error {
+	return (&session{hostOptions: hostOptions{timeout: time.Minute}, out: io.Discard}).await(time.Minute, check)
+}
+
+func (h *fakeHost) end(s service, signal syscall.Signal) {
+	if cmd := h.running[s.unit()]; cmd != nil {
+		_, _ = cmd.Process.Signal(signal), cmd.Wait() // however it ends
+		delete(h.running, s.unit())
+	}
+}
+
+func (h *fakeHost) wipe() {
+	for _, s := range h.own() {
+		h.end(s, syscall.SIGKILL)
+		if log, err := os.ReadFile(h.log(s.instance + ".log")); err == nil && h.t.Failed() {
+			h.t.Logf("%s:\n%s", s.address(), log[max(0, len(log)-2000):])
+		}
+	}
+	must(h.t, errors.Join(os.RemoveAll(string(h.root)), os.MkdirAll(h.path("etc/systemd/system"), 0o700)))
+}
+
+func (h *fakeHost) run(args ...string) error {
+	m := machine{h.root, packageBinary, h.exec, func() (*owner, error) { return &owner{os.Getuid(), os.Getgid()}, nil }}
+	return run(append([]string{"--timeout", "90"}, args...), func() (machine, error) { return m, nil }, h.t.Output())
+}
+
+func (h *fakeHost) install() error { return h.run("install", h.source) }
+
+func (h *fakeHost) refuses(reason string, args ...string) {
+	h.t.Helper()
+	if err := h.run(args...); err == nil || !strings.Contains(err.Error(), reason) {
+		h.t.Fatalf("%v: have %v, want %q", args, err, reason)
+	}
+}
+
+// expect repeats a command of the application until its reply or error has a text.
+func (h *fakeHost) expect(offset int, command, want string) {
+	h.t.Helper()
+	app, err := link.ReadFile(filepath.Join(h.source, "..", appConnectionFile))
+	must(h.t, err)
+	var s session
+	defer s.disconnect()
+	s.dialer, _, err = app.Dialers()
+	must(h.t, err)
+	s.dialer.Timeout = askTimeout
+	must(h.t, eventually(func() error {
+		v, err := s.at(client.Address(h.Host, h.Port+offset))(strings.Fields(command)...)
+		if have := fmt.Sprint(string(v.Str), err); !strings.Contains(have, want) {
+			return fmt.Errorf("%s: have %s, want %s", command, have, want)
+		}
+		return nil
+	}))
+}
+
+// newHosts runs kvorum init for addresses that no other test has, and shortens the timers.
+func newHosts(t *testing.T, args string) (a, b, c *fakeHost) {
+	t.Parallel()
+	dir, subnet := t.TempDir(), fmt.Sprintf("127.%d.%d", 100+rand.IntN(100), rand.IntN(256))
+	o, err := parseInit(strings.Fields(fmt.Sprintf("%s %s/shop --port %d --hosts %s.1,%[4]s.2,%[4]s.3", args, dir, 3400+rand.IntN(1500), subnet)))
+	must(t, err)
+	rootOf := func(host string) root { return root(filepath.Join(dir, host)) }
+	must(t, initialize(o, rootOf, io.Discard))
+	for path, content := range contents(t, o.dir) {
+		must(t, os.WriteFile(filepath.Join(o.dir, path), []byte(strings.ReplaceAll(content, " 5000\n", " 2000\n")), 0))
+	}
+	var hosts []*fakeHost
+	for _, name := range o.hosts {
+		h := &fakeHost{t: t, root: rootOf(name), source: filepath.Join(o.dir, name), running: map[string]*exec.Cmd{}}
+		h.manifest, err = readManifest(directory{path: h.source})
+		must(t, err)
+		h.wipe()
+		t.Cleanup(h.wipe)
+		hosts = append(hosts, h)
+	}
+	return hosts[0], hosts[1], hosts[2]
+}
+
+func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for whole deployments")
+	}
+	t.Parallel()
+	for _, args := range []string{"cluster", "sentinel --sync"} {
+		t.Run(args, func(t *testing.T) {
+			a, b, c := newHosts(t, args)
+			must(t, errors.Join(topology.AskAll([]*fakeHost{a, b, c}, (*fakeHost).install)...))
+			b.expect(proxyOffset, "MSET a 1 b 2 c 3", "OK")
+			b.expect(0, "CONFIG GET masterauth", "NOPERM")
+			must(t, a.install())
+
+			a.wipe()
+			must(t, a.install())
+			must(t, b.run("stop"))
+			c.refuses("--force", "restart", "--timeout", "1")
+			must(t, b.run("restart"))
+			a.expect(proxyOffset, "GET b", "2<nil>")
+		})
+	}
+}
+
+func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
+	a, _, _ := newHosts(t, "sentinel --no-tls")
+	must(t, a.install())
+	a.expect(0, "SET k v", "READONLY")
+	a.expect(0, "PUBLISH news x", "<nil>")
+	a.expect(0, "PUBLISH __sentinel__:hello x", "NOPERM")
+	a.expect(sentinelOffset, "PUBLISH __sentinel__:hello x", "NOPERM")
+}
+
+func TestRefusals(t *testing.T) {
+	a, b, _ := newHosts(t, "cluster")
+	a.refuses("has not run", "restart")
+	a.refuses("one host", "install", filepath.Dir(a.source))
+	l, err := net.Listen("tcp", a.own()[1].address())
+	must(t, err)
+	a.refuses(fmt.Sprint("port ", a.Port+1), "install", a.source)
+	l.Close()
+	must(t, os.MkdirAll(a.data(a.own()[0].instance+"/appendonlydir"), 0o700))
+	a.refuses("data of another", "install", a.source)
+	a.wipe()
+	must(t, a.install())
+	a.refuses("already the host", "install", b.source)
+
+	other := &session{machine: machine{root: a.root}, manifest: b.manifest}
+	must(t, other.authenticate())
+	release, err := other.claim()
+	must(t, err)
+	defer release()
+	a.refuses("one host at a time", "stop")
+	must(t, a.run("stop", "--force"))
+}

@@ -1,0 +1,237 @@
+package host
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/rules/placement"
+)
+
+const (
+	projectFile       = "deployment.json"
+	appConnectionFile = "app.connection"
+)
+
+// project is the content of projectFile, from which all other files follow.
+type project struct {
+	deployment
+	Passwords passwords `json:"passwords"`
+}
+
+type passwords struct {
+	Admin       string `json:"admin"`
+	App         string `json:"app"`
+	Replication string `json:"replication"`
+	Sentinel    string `json:"sentinel"`
+	Proxy       string `json:"proxy"`
+}
+
+// passwordPattern allows what needs no quotes in any of the files.
+var passwordPattern = regexp.MustCompile(`^[A-Za-z0-9_.+/=-]+$`)
+
+// initialize is kvorum init. It writes nothing unless all options and certificates are in order.
+func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) error {
+	dir := directory{path: o.dir}
+	p, isNew, err := openProject(dir, o)
+	if err != nil {
+		return err
+	}
+	if err := p.apply(o); err != nil {
+		return err
+	}
+	top := []file{{".gitignore", "*\n"}, jsonFile(projectFile, p)}
+	fixed := make([][]file, len(p.Hosts))
+	var expiries []time.Time
+	if p.TLS {
+		ca, err := openIssuer(dir, p, o.certs, isNew)
+		if err != nil {
+			return err
+		}
+		for i, m := range p.Hosts {
+			id, expires, err := ca.identity(directory{path: filepath.Join(o.dir, m.Name)}, m.Name, o.renew)
+			if err != nil {
+				return err
+			}
+			fixed[i], expiries = id.files(), append(expiries, expires)
+		}
+		top = append(ca.files(), top...)
+	}
+
+	_, err = writeDirectory(o.dir, top, []file{
+		{connectionFile, p.connection("admin", p.Passwords.Admin, authorityCert)},
+		{appConnectionFile, p.connection("app", p.Passwords.App, authorityCert)},
+	}, out)
+	if err != nil {
+		return err
+	}
+	var updated []string
+	for i, m := range p.Hosts {
+		own := append(fixed[i], jsonFile(hostFile, manifest{m.Name, p.deployment}))
+		changed, err := writeDirectory(filepath.Join(o.dir, m.Name), own, renderer{p, rootOf(m.Name), m}.files(), out)
+		if err != nil {
+			return err
+		}
+		if changed {
+			updated = append(updated, m.Name)
+		}
+	}
+	p.describe(out, o.dir, expiries)
+	p.nextSteps(out, o.dir, updated)
+	return nil
+}
+
+// writeDirectory replaces the fixed files, and merges the editable ones.
+func writeDirectory(path string, fixed, editable []file, out io.Writer) (changed bool, err error) {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return false, err
+	}
+	replaced, err := directory{path: path}.write(fixed...)
+	if err != nil {
+		return false, err
+	}
+	merged, err := directory{path: path}.update(editable, out)
+	return len(replaced)+len(merged) > 0, err
+}
+
+func openProject(dir directory, o *initOptions) (p *project, isNew bool, err error) {
+	p = &project{}
+	if err := dir.readJSON(projectFile, p); !errors.Is(err, fs.ErrNotExist) {
+		return p, false, err
+	}
+	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
+		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
+	}
+	if o.renew {
+		return nil, false, fmt.Errorf("--renew needs the directory of an earlier kvorum init, and %s is none", dir.path)
+	}
+	absolute, err := filepath.Abs(dir.path)
+	p.deployment = deployment{Name: filepath.Base(absolute), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
+	p.Passwords = passwords{rand.Text(), rand.Text(), rand.Text(), rand.Text(), rand.Text()}
+	return p, true, err
+}
+
+// apply changes the project as the options say. Options that are not given keep their values.
+func (p *project) apply(o *initOptions) error {
+	if err := p.allows(o); err != nil {
+		return err
+	}
+	p.MaxMemory = cmp.Or(o.maxMemory, p.MaxMemory)
+	for i, name := range o.hosts {
+		if p.index(name) < 0 {
+			p.add(name)
+		}
+		if o.zones != nil {
+			p.Hosts[p.index(name)].Zone = o.zones[i]
+		}
+	}
+	if err := p.check(); err != nil {
+		return err
+	}
+	all := p.Passwords
+	for _, password := range []string{all.Admin, all.App, all.Replication, all.Sentinel, all.Proxy} {
+		if !passwordPattern.MatchString(password) {
+			return fmt.Errorf("the passwords in %s must consist of letters, digits and _.+/=-", projectFile)
+		}
+	}
+	if p.Kind != clustered || p.Shards != 0 {
+		return nil
+	}
+	if o.shards != 0 {
+		return p.distribute(o.shards)
+	}
+	for shards := len(p.Hosts); ; shards++ { // the fewest that are safe, and give every host a node
+		if err := p.distribute(shards); err == nil || shards > nodesPerHostMax {
+			return err
+		}
+	}
+}
+
+// allows refuses what installing new files host by host cannot change in a running deployment.
+func (p *project) allows(o *initOptions) error {
+	fixed := func(what string) error {
+		return fmt.Errorf("%s exists, and kvorum init cannot %s. If it is not installed yet, delete the directory and begin again", o.dir, what)
+	}
+	switch {
+	case o.kind != p.Kind:
+		return fixed("change its kind from " + string(p.Kind))
+	case o.port != 0 && o.port != p.Port:
+		return fixed("change its --port")
+	case o.sync && !p.Sync:
+		return fixed("turn on --sync; docs/ops/sync.md has the steps")
+	case o.noTLS && p.TLS:
+		return fixed("turn off TLS")
+	case !p.TLS && (o.renew || o.certs != ""):
+		return fixed("turn on TLS")
+	case o.shards != 0 && p.Shards != 0 && o.shards != p.Shards:
+		return fixed("change its --shards; each added host brings one more")
+	}
+	for _, m := range p.Hosts {
+		if o.hosts != nil && !slices.Contains(o.hosts, m.Name) {
+			return fixed("remove the host " + m.Name + "; --hosts must list all hosts")
+		}
+	}
+	return nil
+}
+
+func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
+	shape, replication := "a master with replicas and Sentinels", "asynchronous replication (a crash can lose the last writes)"
+	if p.Kind == clustered {
+		shape = fmt.Sprintf("a cluster of %d shards", p.Shards)
+	}
+	if p.Sync {
+		replication = "synchronous replication"
+	}
+	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
+	fmt.Fprintf(out, "Its secrets are in %s: keep that directory safe.\n", dir)
+	if p.TLS {
+		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))
+	}
+	domains, areZones := p.domains()
+	outvotes := slices.ContainsFunc(domains, func(hosts []int) bool { return 2*len(hosts) >= len(p.Hosts) })
+	if p.Kind == clustered {
+		outvotes = !placement.Feasible(p.Shards, len(domains))
+	}
+	if p.Hosts[0].Zone != "" && (!areZones || outvotes) {
+		fmt.Fprintln(out, "Warning: one zone has at least half of the votes, so its loss stops the deployment. Spread the hosts evenly over three zones.")
+	}
+}
+
+func (p *project) nextSteps(out io.Writer, dir string, updated []string) {
+	if len(updated) == 0 {
+		fmt.Fprintln(out, "No host's files have changed.")
+		return
+	}
+	nodes := slices.MaxFunc(p.Hosts, func(a, b member) int { return a.Nodes - b.Nodes }).Nodes
+	ports := func(first int) string {
+		if nodes == 1 {
+			return strconv.Itoa(first)
+		}
+		return fmt.Sprintf("%d-%d", first, first+nodes-1)
+	}
+	open := fmt.Sprintf("%d, %d and %d to the clients and the hosts", p.Port, p.Port+proxyOffset, p.Port+sentinelOffset)
+	if p.Kind == clustered {
+		open = fmt.Sprintf("%s and %d to the clients and the hosts, and %s to the hosts only", ports(p.Port), p.Port+proxyOffset, ports(p.Port+busOffset))
+	}
+	fmt.Fprintf(out, "\n1. Open the TCP ports %s.\n2. With the kvorum package on each host, in any order:\n", open)
+	for _, host := range updated {
+		source, target := filepath.Join(dir, host), host
+		if strings.Contains(host, ":") {
+			target = "[" + host + "]"
+		}
+		fmt.Fprintf(out, "     scp -r %s %s: && ssh -t %s sudo kvorum host install %[3]s\n", source, target, host)
+	}
+	fmt.Fprintf(out, "3. Check the result:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", filepath.Join(dir, connectionFile), p.addresses(p.Port)[0])
+	fmt.Fprintf(out, "4. Give the applications the addresses %s, and the credentials in %s.\n", strings.Join(p.seeds(), ","), filepath.Join(dir, appConnectionFile))
+	fmt.Fprintf(out, "   Clients without %s support use port %d of any host.\n", p.Kind, p.Port+proxyOffset)
+}

@@ -1,0 +1,158 @@
+package host
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kvorum/certs"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// runInit expects success if refusal is "", else a failure with that text.
+func runInit(t *testing.T, dir, args, refusal string) {
+	t.Helper()
+	var out strings.Builder
+	status := Init(append(strings.Fields(args), dir), "", &out, &out)
+	if (status == 0) != (refusal == "") || !strings.Contains(out.String(), refusal) {
+		t.Fatalf("init %s: status %d, want %q in:\n%s", args, status, refusal, &out)
+	}
+}
+
+// contents returns all files of a directory, which must be private.
+func contents(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	must(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
+		must(t, err)
+		info, err := e.Info()
+		must(t, err)
+		if info.Mode()&0o077 != 0 {
+			t.Errorf("%s has the mode %v", path, info.Mode())
+		}
+		if !e.IsDir() {
+			files[path], err = directory{path: dir}.read(path)
+		}
+		return err
+	}))
+	return files
+}
+
+func TestBadOptionsWriteNothing(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	for args, refusal := range map[string]string{
+		"ring --hosts a,b,c":                       "cluster or sentinel",
+		"cluster --hosts a,b":                      "at least 3",
+		"cluster --hosts a,b,A":                    "twice",
+		"cluster --hosts a:6379,b,c":               "--port",
+		"cluster --hosts a,b,../c":                 "neither",
+		"cluster --hosts a,b,10.0.0.300":           "neither",
+		"cluster --hosts a,b,c --shards 4":         "half of the masters",
+		"cluster --hosts a,b,c,d,e,f,g --shards 3": "without a node",
+		"cluster --hosts a,b,c --zones x,y":        "one zone for each",
+		"cluster --hosts a,b,c --maxmemory 4":      "4gb",
+		"cluster --hosts a,b,c --port 60000":       "between",
+		"cluster --hosts a,b,c --renew":            "earlier",
+		"cluster --hosts a,b,c --certs nowhere":    "nowhere",
+		"sentinel --hosts a,b,c --shards 3":        "for a cluster",
+	} {
+		runInit(t, dir, args, refusal)
+		if exists(dir) {
+			t.Fatalf("%s has written files", args)
+		}
+	}
+}
+
+func TestInitAgainKeepsSecretsAndEdits(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	runInit(t, dir, "sentinel --hosts a,b,c --maxmemory 1gb", "")
+	const conf = "a/shop-6379.conf"
+	must(t, os.WriteFile(filepath.Join(dir, conf), []byte(contents(t, dir)[conf]+"hz 20\n"), 0))
+	before := contents(t, dir)
+	runInit(t, dir, "sentinel --hosts c,b,a", "")
+	for _, args := range []string{"cluster", "sentinel --sync", "sentinel --no-tls", "sentinel --port 7000", "sentinel --hosts a,b,d"} {
+		runInit(t, dir, args, "cannot")
+	}
+	if !maps.Equal(before, contents(t, dir)) {
+		t.Fatal("files have changed")
+	}
+
+	runInit(t, dir, "sentinel --hosts a,b,c,d --renew --maxmemory 2gb", "")
+	after := contents(t, dir)
+	if after[conf] != strings.Replace(before[conf], "1gb", "2gb", 1) {
+		t.Error(after[conf])
+	}
+	if after["a/"+keyFile] == before["a/"+keyFile] || after["d/"+caFile] != before[authorityCert] {
+		t.Error("want new keys under the same CA")
+	}
+	var p project
+	must(t, directory{path: dir}.readJSON(projectFile, &p))
+	for path, content := range after {
+		if strings.Contains(path, "/") && (strings.Contains(content, after[authorityKey]) || strings.Contains(content, p.Passwords.App)) {
+			t.Errorf("%s has a secret that no host needs", path)
+		}
+	}
+}
+
+func TestEachZoneGetsAThirdOfTheNodes(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	runInit(t, dir, "cluster --hosts a,b,c,d --zones x,x,y,z --sync --no-tls", "")
+	m, err := readManifest(directory{path: dir + "/a"})
+	must(t, err)
+	if want := []member{{"a", "x", 3}, {"b", "x", 2}, {"c", "y", 5}, {"d", "z", 5}}; m.Shards != 5 || !slices.Equal(m.Hosts, want) {
+		t.Fatal(m)
+	}
+}
+
+func TestOwnCertificatesAndAChangeOfCA(t *testing.T) {
+	t.Parallel()
+	dir, own := filepath.Join(t.TempDir(), "shop"), directory{path: t.TempDir()}
+	supply := func(bundle, ca, caKey []byte, suffix string) string {
+		for _, host := range []string{"a", "b", "c"} {
+			cert, key, err := certs.Issue(ca, caKey, time.Now().Add(time.Hour), host+suffix)
+			must(t, err)
+			_, err = own.write(file{authorityCert, string(bundle)}, file{host + ".crt", string(cert)}, file{host + ".key", string(key)})
+			must(t, err)
+		}
+		return "cluster --hosts a,b,c --certs " + own.path
+	}
+	old, oldKey, err := certs.NewAuthority("old")
+	must(t, err)
+	next, nextKey, err := certs.NewAuthority("next")
+	must(t, err)
+	runInit(t, dir, supply(old, old, oldKey, ".example"), "not a")
+	runInit(t, dir, supply(old, old, oldKey, ""), "")
+	runInit(t, dir, "cluster --maxmemory 1gb", "")
+	runInit(t, dir, "cluster --renew", "--certs")
+	runInit(t, dir, supply(next, next, nextKey, ""), "both CAs")
+	runInit(t, dir, supply(slices.Concat(old, next), old, oldKey, ""), "")
+	runInit(t, dir, supply(slices.Concat(old, next), next, nextKey, ""), "")
+	runInit(t, dir, supply(next, next, nextKey, ""), "")
+}
+
+func TestMerge(t *testing.T) {
+	for _, c := range []struct{ former, next, live, want, kept string }{
+		{"maxmemory 1024mb\n", "maxmemory 2gb\n", "# x\nmaxmemory 1gb\nhz 20", "# x\nmaxmemory 2gb\nhz 20\n", ""},
+		{"maxmemory 1gb\n", "maxmemory 2gb\n", "maxmemory 3gb\n", "maxmemory 3gb\n", "maxmemory"},
+		{"replicaof a 1\n", "replicaof a 1\nhz 20\n", "", "hz 20\n", ""},
+		{"masterauth x\nhz 20\n", "masterauth y\n", "masterauth \"x\"\nhz 20\n", "masterauth y\n", ""},
+		{"user a on\n", "user a off\n", "user b on\r\nuser a on\r\n", "user b on\r\nuser a off\n", ""},
+		{"OPTIONS=-a\n", "OPTIONS=-b\n", "OPTIONS=-a\nKEY=1\n", "OPTIONS=-b\nKEY=1\n", ""},
+	} {
+		if have, kept := merge(c.former, c.next, c.live); have != c.want || strings.Join(kept, " ") != c.kept {
+			t.Errorf("%q: have %q, kept %q", c, have, kept)
+		}
+	}
+}

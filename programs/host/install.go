@@ -1,0 +1,198 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+)
+
+// install is kvorum host install. It never restarts a running service.
+func (s *session) install(source directory) error {
+	fixed, editable, err := s.readSource(source)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(checkLocal(s.Host), s.checkOccupant()); err != nil {
+		return err
+	}
+	stockOn, err := s.checkStock()
+	if err != nil {
+		return err
+	}
+	stopped := slices.DeleteFunc(s.own(), s.active)
+	if err := s.checkFree(stopped, stockOn); err != nil {
+		return err
+	}
+
+	etc, err := s.prepare()
+	if err != nil {
+		return err
+	}
+	replaced, err := etc.write(fixed...)
+	if err != nil {
+		return err
+	}
+	merged, err := etc.update(editable, s.out)
+	if err != nil {
+		return err
+	}
+	if changed := append(merged, replaced...); len(changed) > 0 {
+		s.say("Installed in %s: %s", etc.path, strings.Join(changed, " "))
+	}
+	if err := cmp.Or(s.authenticate(), s.checkConfig(s.own())); err != nil {
+		return err
+	}
+
+	if stockOn {
+		s.say("Disabling the package's unused %s.", stockUnit)
+		if err := s.systemctl("disable", "--now", stockUnit); err != nil {
+			return err
+		}
+	}
+	if err := s.aimAtMaster(etc); err != nil {
+		return err
+	}
+	if err := s.activate(stopped, merged); err != nil {
+		return err
+	}
+	return s.join(len(stopped) > 0)
+}
+
+// readSource reads a host's directory from kvorum init.
+func (s *session) readSource(source directory) (fixed, editable []file, err error) {
+	s.manifest, err = readManifest(source)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%s has no %s. Expected the directory of one host from kvorum init, such as shop/a", source.path, hostFile)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	fixed = []file{jsonFile(hostFile, s.manifest)}
+	if s.TLS {
+		id, err := readIdentity(source)
+		if err == nil {
+			_, err = id.verify(s.Host, id.ca)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		fixed = append(fixed, id.files()...)
+	}
+	editable = renderer{&project{deployment: s.deployment}, s.root, s.Hosts[s.index(s.Host)]}.files() // only for their names
+	for i, f := range editable {
+		editable[i].Text, err = source.read(f.Name)
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	return fixed, editable, nil
+}
+
+// idFile marks the data directories as this deployment's. It outlives a purge of the package.
+func (s *session) idFile() file { return file{s.Name + ".id", s.ID + " " + s.Host + "\n"} }
+
+// checkOccupant returns an error if the machine has the configuration or the data of another deployment or host.
+func (s *session) checkOccupant() error {
+	installed, err := readManifest(directory{path: s.etc("")})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case installed.ID != s.ID || installed.Host != s.Host:
+		return fmt.Errorf("this machine is already the host %s of a deployment %s, and these files are from another kvorum init or for another host. "+
+			"To remove that one, see Uninstall in docs/ops/production.md", installed.Host, installed.Name)
+	}
+	id, _ := directory{path: s.data("")}.read(s.idFile().Name) // without it, data are somebody else's
+	for _, own := range s.own() {
+		if s.hasRun(own) && id != s.idFile().Text {
+			return fmt.Errorf("%s has the data of another deployment or host. Move that directory away", s.data(own.instance))
+		}
+	}
+	return nil
+}
+
+func (s *session) hasRun(own service) bool {
+	entries, _ := os.ReadDir(s.data(own.instance)) // a missing directory is an empty one
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+}
+
+// prepare creates the units, the user and the directories that are missing, and returns the directory of the configuration.
+func (s *session) prepare() (etc directory, err error) {
+	if err := s.installUnits(); err != nil {
+		return etc, err
+	}
+	user, err := s.user()
+	if err != nil {
+		return etc, err
+	}
+	paths := []string{s.etc(""), s.log(""), s.data("")}
+	for _, own := range s.own() {
+		if own.program != proxy {
+			paths = append(paths, s.data(own.instance))
+		}
+	}
+	for _, path := range slices.DeleteFunc(paths, exists) {
+		if err := cmp.Or(os.MkdirAll(path, 0o750), os.Lchown(path, user.uid, user.gid)); err != nil {
+			return etc, err
+		}
+	}
+	_, err = directory{s.data(""), user}.write(s.idFile())
+	return directory{s.etc(""), user}, err
+}
+
+// activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.
+func (s *session) activate(stopped []service, changed []string) error {
+	for _, own := range s.own() {
+		switch {
+		case slices.Contains(stopped, own):
+			s.say("Starting %s.", own.unit())
+		case own.program == proxy:
+			if err := s.systemctl("reload", own.unit()); err != nil {
+				return err
+			}
+		case slices.Contains(changed, own.file()):
+			s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
+		}
+	}
+	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))
+}
+
+// join founds the deployment if this is the last host, or else joins it if it exists.
+func (s *session) join(started bool) error {
+	absent, closed := s.probeOthers()
+	founded, form := s.hasMaster, s.formReplication
+	if s.Kind == clustered {
+		founded, form = s.hasSlots, s.formCluster
+	}
+	switch {
+	case closed != nil:
+		return closed
+	case len(absent) > 0 && !founded():
+		return s.leaveToOthers(absent)
+	}
+	for _, host := range absent {
+		s.say("Warning: %v", host.err)
+	}
+	if err := form(); err != nil {
+		return err
+	}
+	return s.finish(started)
+}
+
+// leaveToOthers ends an installation that is not the last one. A host that refuses connections is up, and only not installed.
+func (s *session) leaveToOthers(absent []absentHost) (unreachable error) {
+	var names []string
+	for _, host := range absent {
+		names = append(names, host.name)
+		if !host.refuses {
+			unreachable = errors.Join(unreachable, host.err)
+		}
+	}
+	s.say("%s is installed. %s forms when kvorum host install has also run on %s.", s.Host, s.Name, strings.Join(names, ", "))
+	s.say("If it has, start the services there or open port %d, and repeat this command.", s.Port)
+	return unreachable
+}

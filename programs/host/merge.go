@@ -1,0 +1,192 @@
+package host
+
+// A generated file has three versions: the former one, the next one, and the live one, which an operator or CONFIG REWRITE may have
+// changed. They are merged by directive:
+//
+//	former = next                the live lines stay
+//	former = live, or no file    the next lines apply
+//	all three differ             the live lines stay, and the operator is told
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvorum/base/vfs"
+	"kvorum/config"
+)
+
+// formerFile has the former versions of a directory's generated files.
+const formerFile = ".generated.json"
+
+// file is a file's name within its directory, and its content.
+type file struct{ Name, Text string }
+
+// directory is a place for private files.
+type directory struct {
+	path  string
+	owner *owner // nil for the current user
+}
+
+type owner struct{ uid, gid int }
+
+// read follows no link out of the directory: root reads there what the services' user can write.
+func (d directory) read(name string) (string, error) {
+	f, err := os.OpenInRoot(d.path, name)
+	if err != nil {
+		return "", &fs.PathError{Op: "open", Path: filepath.Join(d.path, name), Err: errors.Unwrap(err)}
+	}
+	defer f.Close()
+	content, err := vfs.ReadAllLimited(f, config.FileBytesMax)
+	return string(config.Decode(content)), err
+}
+
+func (d directory) readJSON(name string, into any) error {
+	content, err := d.read(name)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal([]byte(content), into); err != nil {
+		return fmt.Errorf("%s is damaged: %w", filepath.Join(d.path, name), err)
+	}
+	return nil
+}
+
+func jsonFile(name string, value any) file {
+	content, _ := json.MarshalIndent(value, "", "  ") // our types have only texts and numbers
+	return file{name, string(content) + "\n"}
+}
+
+// write replaces files, and returns the names of those whose content has changed.
+func (d directory) write(files ...file) (changed []string, err error) {
+	for _, f := range files {
+		if live, err := d.read(f.Name); err == nil && live == f.Text {
+			continue
+		}
+		err := vfs.Replace(filepath.Join(d.path, f.Name), 0o600, func(out *os.File) error {
+			_, err := out.WriteString(f.Text)
+			if err == nil && d.owner != nil {
+				err = out.Chown(d.owner.uid, d.owner.gid)
+			}
+			return err
+		})
+		if err != nil {
+			return changed, err
+		}
+		changed = append(changed, f.Name)
+	}
+	return changed, nil
+}
+
+// update merges the next versions of generated files into the directory. It leaves files alone that it has not created.
+func (d directory) update(next []file, warnings io.Writer) (changed []string, err error) {
+	var former []file
+	if err := d.readJSON(formerFile, &former); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	merged := slices.Clone(next)
+	for i, f := range next {
+		live, err := d.read(f.Name)
+		at := slices.IndexFunc(former, func(old file) bool { return old.Name == f.Name })
+		var kept []string
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
+		case at >= 0:
+			merged[i].Text, kept = merge(former[at].Text, f.Text, live)
+		case live != f.Text:
+			merged[i].Text, kept = live, []string{"content"}
+		}
+		if len(kept) > 0 {
+			fmt.Fprintf(warnings, "Warning: %s has its own %s, which stays. To apply the new one, edit that file.\n",
+				filepath.Join(d.path, f.Name), strings.Join(kept, ", "))
+		}
+	}
+	changed, err = d.write(merged...)
+	if err == nil {
+		_, err = d.write(jsonFile(formerFile, next))
+	}
+	return changed, err
+}
+
+// merge returns the live text with the changes from former to next, and the directives whose change it has not applied.
+func merge(former, next, live string) (merged string, kept []string) {
+	if live == former {
+		return next, nil
+	}
+	seen := map[string]bool{"": true}
+	for line := range strings.Lines(next + "\n" + former) {
+		name := directiveOf(line)
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		was, wanted, is := valueOf(former, name), valueOf(next, name), valueOf(live, name)
+		switch {
+		case wanted == was || wanted == is:
+		case is == was:
+			live = withLines(live, name, linesOf(next, name))
+		default:
+			kept = append(kept, name)
+		}
+	}
+	return live, kept
+}
+
+// directiveOf returns what a line of a configuration, a proxy's pool or an environment file sets; "" for a comment.
+func directiveOf(line string) string {
+	words := strings.Fields(line)
+	if len(words) == 0 || words[0][0] == '#' {
+		return ""
+	}
+	if directive, known := config.Lookup(words[0]); known {
+		return directive.Name // also for an alias
+	}
+	if len(words) > 2 && (words[0] == "user" || words[0] == "sentinel") {
+		return words[0] + " " + words[1]
+	}
+	name, _, _ := strings.Cut(words[0], "=")
+	return name
+}
+
+func linesOf(content, name string) (lines string) {
+	for line := range strings.Lines(content) {
+		if directiveOf(line) == name {
+			lines += strings.TrimRight(line, " \r\n") + "\n"
+		}
+	}
+	return lines
+}
+
+// valueOf returns a directive's value in a form that CONFIG REWRITE does not change, as it does units, quotes and defaults.
+func valueOf(content, name string) string {
+	lines := linesOf(content, name)
+	parsed := config.New(config.Options{})
+	if parsed.Load([]byte(lines), config.Loader{}) == nil {
+		if value, known := parsed.Text(name); known {
+			return value
+		}
+	}
+	return lines
+}
+
+// withLines puts lines in the place of a directive's first line, or else at the end.
+func withLines(content, name, lines string) string {
+	var b strings.Builder
+	for line := range strings.Lines(content) {
+		if directiveOf(line) != name {
+			b.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+			continue
+		}
+		b.WriteString(lines)
+		lines = ""
+	}
+	return b.String() + lines
+}

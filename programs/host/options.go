@@ -1,0 +1,237 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/base/usage"
+	"kvorum/config"
+)
+
+// initOptions is the command line of kvorum init. Zero values were not given.
+type initOptions struct {
+	kind               kind
+	dir                string
+	hosts, zones       []string
+	port, shards       int
+	maxMemory, certs   string
+	sync, noTLS, renew bool
+}
+
+// hostOptions is the command line of kvorum host.
+type hostOptions struct {
+	force   bool
+	timeout time.Duration
+}
+
+const defaultTimeout = 10 * time.Minute
+
+func option[T any](name, value, help string, set func(*T, string) error) usage.Setting[T] {
+	return usage.Setting[T]{Option: usage.Option{Names: []string{name}, Value: value, Help: help, Common: true}, Set: set}
+}
+
+func initGroups() []usage.Group[initOptions] {
+	return []usage.Group[initOptions]{
+		{Title: "The deployment", Rows: []usage.Setting[initOptions]{
+			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", setHosts),
+			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts", func(o *initOptions, v string) error {
+				o.zones = splitList(v)
+				return nil
+			}),
+			option("--sync", "", "synchronous replication: no failover loses an acknowledged write", usage.Flag(func(o *initOptions) { o.sync = true })),
+			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
+			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
+			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
+		}},
+		{Title: "TLS", Rows: []usage.Setting[initOptions]{
+			option("--renew", "", "issue new certificates for all hosts", usage.Flag(func(o *initOptions) { o.renew = true })),
+			option("--certs", "DIR", "use your own ca.crt, HOST.crt and HOST.key from this directory", func(o *initOptions, v string) error {
+				o.certs = v
+				return nil
+			}),
+			option("--no-tls", "", "send passwords and data unencrypted", usage.Flag(func(o *initOptions) { o.noTLS = true })),
+		}},
+		{Title: "About the program", Rows: usage.About[initOptions]()},
+	}
+}
+
+func hostGroups() []usage.Group[hostOptions] {
+	return []usage.Group[hostOptions]{
+		{Title: "Options", Rows: []usage.Setting[hostOptions]{
+			option("--force", "", "restart or stop even if the deployment cannot do without this host", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (600)", func(o *hostOptions, v string) (err error) {
+				o.timeout, err = usage.Seconds(v)
+				if err == nil && o.timeout <= 0 {
+					return &usage.BadValue{Problem: "must be more than 0"}
+				}
+				return err
+			}),
+		}},
+		{Title: "About the program", Rows: usage.About[hostOptions]()},
+	}
+}
+
+func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+func setHosts(o *initOptions, list string) error {
+	for _, name := range splitList(strings.ToLower(list)) {
+		if ip, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
+			name = ip.String()
+		}
+		if slices.Contains(o.hosts, name) {
+			return &usage.BadValue{Problem: "lists " + name + " twice"}
+		}
+		o.hosts = append(o.hosts, name)
+	}
+	return nil
+}
+
+func setCount(count *int, value string) (err error) {
+	*count, err = strconv.Atoi(value)
+	if err != nil || *count <= 0 {
+		return &usage.BadValue{Problem: "must be a positive number"}
+	}
+	return nil
+}
+
+func setMaxMemory(o *initOptions, size string) error {
+	const leastBytes = 1 << 20 // below that, the unit was forgotten
+	parsed := config.New(config.Options{})
+	err := parsed.Set([][2]string{{"maxmemory", size}}, config.SetContext{})
+	if err != nil || (size != "0" && parsed.Int("maxmemory") < leastBytes) {
+		return &usage.BadValue{Problem: "must be a size such as 512mb or 4gb, or 0 for no limit"}
+	}
+	o.maxMemory = size
+	return nil
+}
+
+// InitPage returns the description of kvorum init.
+func InitPage() *usage.Page {
+	return usage.Describe(usage.Page{
+		Name: "kvorum init", Summary: "write the configuration of a production deployment",
+		Usage: []string{"cluster|sentinel NAME --hosts HOST,... [OPTION]..."},
+		About: []string{
+			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It contacts no host.",
+			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add hosts, renew certificates, and change --maxmemory and --zones.",
+		},
+		Commands: []usage.Command{
+			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts"},
+			{Name: "sentinel", Args: "NAME", Help: "one master; each host has a data server, a Sentinel and a proxy"},
+		},
+		Examples: []usage.Example{
+			{Line: "kvorum init cluster shop --hosts a,b,c --sync", Does: "Describe a cluster that loses no acknowledged write"},
+			{Line: "kvorum init cluster shop --renew", Does: "Renew its certificates"},
+		},
+		SeeAlso: []string{"kvorum-host"},
+	}, initGroups())
+}
+
+// Page returns the description of kvorum host.
+func Page() *usage.Page {
+	return usage.Describe(usage.Page{
+		Name: "kvorum host", Summary: "install, restart or stop this host's part of a deployment",
+		Usage: []string{"COMMAND [OPTION]..."},
+		About: []string{"The commands need root and systemd, ask no questions, and can be repeated. Restart or stop one host at a time."},
+		Commands: []usage.Command{
+			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form or join the deployment"},
+			{Name: "restart", Help: "fail the masters over, restart or start the services, and wait until all is in sync"},
+			{Name: "stop", Help: "fail the masters over, and stop the services until a restart or reboot"},
+		},
+		Examples: []usage.Example{
+			{Line: "sudo kvorum host install shop/a", Does: "Set up the host a"},
+			{Line: "sudo kvorum host restart", Does: "Run a newly installed version"},
+		},
+		SeeAlso: []string{"kvorum-init"},
+	}, hostGroups())
+}
+
+// parse applies the options, wherever they stand, and returns the other words.
+func parse[T any](options *T, groups []usage.Group[T], args []string) (words []string, err error) {
+	for {
+		args, err = usage.Take(options, groups, args)
+		if err != nil || len(args) == 0 {
+			return words, err
+		}
+		words, args = append(words, args[0]), args[1:]
+	}
+}
+
+func parseInit(args []string) (*initOptions, error) {
+	o := &initOptions{}
+	words, err := parse(o, initGroups(), args)
+	if err != nil {
+		return nil, err
+	}
+	if len(words) != 2 {
+		return nil, errors.New("expected cluster or sentinel, and a name, as in: kvorum init cluster shop --hosts a,b,c")
+	}
+	o.kind, o.dir = kind(words[0]), words[1]
+	switch {
+	case o.zones != nil && len(o.zones) != len(o.hosts):
+		return nil, fmt.Errorf("--zones has %d entries and --hosts has %d: give one zone for each host", len(o.zones), len(o.hosts))
+	case o.shards != 0 && o.kind == monitored:
+		return nil, errors.New("--shards is for a cluster")
+	case o.noTLS && (o.renew || o.certs != ""):
+		return nil, errors.New("--no-tls excludes --certs and --renew")
+	}
+	return o, nil
+}
+
+// Init runs kvorum init, and returns its exit status.
+func Init(args []string, version string, stdout, stderr io.Writer) int {
+	o, err := parseInit(args)
+	if err == nil {
+		err = initialize(o, func(string) root { return "/" }, stdout)
+	}
+	return exit(InitPage(), err, version, stdout, stderr)
+}
+
+// Main runs kvorum host, and returns its exit status.
+func Main(args []string, version string, stdout, stderr io.Writer) int {
+	return exit(Page(), run(args, thisMachine, stdout), version, stdout, stderr)
+}
+
+func run(args []string, open func() (machine, error), out io.Writer) error {
+	s := &session{hostOptions: hostOptions{timeout: defaultTimeout}, out: out}
+	words, err := parse(&s.hostOptions, hostGroups(), args)
+	var command func() error
+	switch {
+	case err != nil:
+		return err
+	case slices.Equal(words, []string{"restart"}):
+		command = s.restart
+	case slices.Equal(words, []string{"stop"}):
+		command = s.stop
+	case len(words) != 2 || words[0] != "install":
+		return errors.New("expected install DIR, restart or stop. See kvorum host --help")
+	case s.force:
+		return errors.New("--force is for restart and stop")
+	default:
+		command = func() error { return s.install(directory{path: words[1]}) }
+	}
+	s.machine, err = open()
+	if err != nil {
+		return err
+	}
+	defer s.disconnect()
+	return command()
+}
+
+func exit(page *usage.Page, err error, version string, stdout, stderr io.Writer) int {
+	switch shown, _ := errors.AsType[usage.Shown](err); {
+	case shown == "--version":
+		fmt.Fprintln(stdout, page.Name, version)
+	case shown != "":
+		fmt.Fprint(stdout, page.Full())
+	case err != nil:
+		fmt.Fprintf(stderr, "%s: %v\n", page.Name, err)
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,105 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"kvorum/client"
+	"kvorum/client/topology"
+)
+
+// checkLocal returns an error unless a name or an address is this machine's.
+func checkLocal(host string) error {
+	ips, err := net.LookupIP(host)
+	if err != nil {
+		return fmt.Errorf("these are the files of the host %s, whose name does not resolve here. Add it to DNS or /etc/hosts: %w", host, err)
+	}
+	own, err := net.InterfaceAddrs()
+	if err != nil {
+		return err
+	}
+	for _, ip := range ips {
+		isIt := func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") }
+		if ip.IsLoopback() || slices.ContainsFunc(own, isIt) {
+			return nil
+		}
+	}
+	return fmt.Errorf("wrong host: these are the files of %s (%s), and this machine has the addresses %v", host, ips[0], own)
+}
+
+// checkFree returns an error if another process has a port of some services. The package's own server is about to release its port.
+func (s *session) checkFree(services []service, stockOn bool) error {
+	bind := ""
+	if s.Hosts[s.index(s.Host)].isIP() {
+		bind = s.Host
+	}
+	for _, own := range services {
+		if state, _ := s.exec("systemctl", "show", "--value", "--property=SubState", own.unit()); state == "start" { // it is loading its data
+			continue
+		}
+		for _, port := range own.ports() {
+			if stockOn && port == defaultPort {
+				continue
+			}
+			l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(port)))
+			if err != nil {
+				return fmt.Errorf("%s needs port %d: %s. Stop the process that ss -ltnp shows there, or use kvorum init --port", own.unit(), port, client.Reason(err))
+			}
+			l.Close()
+		}
+	}
+	return nil
+}
+
+// absentHost is a host of which no port is open.
+type absentHost struct {
+	name    string
+	refuses bool
+	err     error
+}
+
+// probeOthers tries the ports that this host needs on the others. closed is about hosts that run, but cannot be used.
+func (s *session) probeOthers() (absent []absentHost, closed error) {
+	closed = s.await(patience/2, func() (closed error) { // a host may be starting its services right now
+		absent = nil
+		for _, m := range s.Hosts {
+			services := slices.DeleteFunc(s.services(m), func(other service) bool { return other.program == proxy })
+			failures, tried := probe(services)
+			switch {
+			case len(failures) == tried:
+				absent = append(absent, absentHost{m.Name, errors.Is(failures[0], syscall.ECONNREFUSED), failures[0]})
+			case len(failures) > 0:
+				closed = errors.Join(closed, errors.Join(failures...))
+			default:
+				if err := s.survey(services[:1])[0].err; err != nil {
+					closed = errors.Join(closed, fmt.Errorf("%w. Is it installed from the same kvorum init?", err))
+				}
+			}
+		}
+		return closed
+	})
+	return absent, closed
+}
+
+func probe(services []service) (failures []error, tried int) {
+	var ports []int
+	for _, s := range services {
+		ports = append(ports, s.port)
+		if s.bus != 0 {
+			ports = append(ports, s.bus)
+		}
+	}
+	failures = topology.AskAll(ports, func(port int) error {
+		conn, err := net.DialTimeout("tcp", client.Address(services[0].host, port), askTimeout)
+		if err != nil {
+			return fmt.Errorf("port %d of %s is closed or unreachable (%w). Check that host, its services and the firewall", port, services[0].host, err)
+		}
+		return conn.Close()
+	})
+	return slices.DeleteFunc(failures, func(err error) bool { return err == nil }), len(ports)
+}

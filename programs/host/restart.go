@@ -1,0 +1,118 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"kvorum/admin"
+	"kvorum/client"
+	"kvorum/client/topology"
+)
+
+// restart is kvorum host restart.
+func (s *session) restart() error {
+	if err := s.openInstalled(); err != nil {
+		return err
+	}
+	if err := s.checkConfig(s.own()); err != nil {
+		return err
+	}
+	return s.whileStopped(func() error {
+		s.say("Starting the services of %s.", s.Host)
+		if err := s.start(s.own()); err != nil {
+			return err
+		}
+		return errors.Join(s.finish(true), s.systemctl("try-restart", "kvorum-dashboard.service", "kvorum-backup.service"))
+	})
+}
+
+// stop is kvorum host stop.
+func (s *session) stop() error {
+	if err := s.openInstalled(); err != nil {
+		return err
+	}
+	return s.whileStopped(func() error {
+		s.say("%s is stopped until a reboot, or: kvorum host restart", s.Host)
+		return nil
+	})
+}
+
+func (s *session) openInstalled() (err error) {
+	s.manifest, err = readManifest(directory{path: s.etc("")})
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New("kvorum host install has not run on this machine. For the package's single server, use systemctl")
+	}
+	if err != nil {
+		return err
+	}
+	return s.authenticate()
+}
+
+// whileStopped stops the services once the deployment can do without them, and calls then. No other host does the same meanwhile.
+func (s *session) whileStopped(then func() error) error {
+	if slices.ContainsFunc(s.own(), s.active) {
+		release, err := s.claim()
+		defer release()
+		if err == nil {
+			err = s.vacate()
+		}
+		if err != nil && !s.force {
+			return fmt.Errorf("%s cannot do without %s now: %w\nNothing was stopped. See kvorum status, or accept an outage with --force", s.Name, s.Host, err)
+		}
+		if err != nil {
+			s.say("Warning: %v", err)
+		}
+		s.say("Stopping the services of %s.", s.Host)
+	}
+	if err := s.systemctl(unitsOf("stop", s.own())...); err != nil {
+		return err
+	}
+	s.disconnect()
+	return then()
+}
+
+// vacate fails this host's masters over, and returns nil if the rest works without the host.
+func (s *session) vacate() error {
+	if s.Kind == clustered {
+		return s.spread(admin.Spread{Avoid: s.Host, Partial: s.force})
+	}
+	if err := s.await(patience, s.vacateReplication); err != nil {
+		return err
+	}
+	// All Sentinels should have heard of a failover. But a broken service on this host must not prevent its own restart.
+	_ = s.await(patience/2, s.settled)
+	return s.vacateReplication()
+}
+
+// claimPrefix begins the name of the connections by which a host tells the others that it is restarting or stopping.
+const claimPrefix = "kvorum-host:"
+
+// claim returns an error if the command runs on another host too, as under Ansible without "serial: 1". Each host first opens a named
+// connection to every host, and then looks for those of others. The claim ends with the process.
+func (s *session) claim() (release func(), err error) {
+	dialer := s.dialer
+	dialer.Name = claimPrefix + s.Host
+	conns := topology.AskAll(s.addresses(s.Port), func(address string) *client.Conn {
+		conn, _ := dialer.Dial(context.Background(), address) // vacate judges the hosts that are down
+		return conn
+	})
+	conns = slices.DeleteFunc(conns, func(conn *client.Conn) bool { return conn == nil })
+	for _, conn := range conns {
+		list, _ := conn.Call("CLIENT", "LIST", "TYPE", "normal") // as above
+		for line := range strings.Lines(string(list.Str)) {
+			if other, claims := strings.CutPrefix(client.ClientFields(line)["name"], claimPrefix); claims && other != s.Host {
+				err = cmp.Or(err, fmt.Errorf("kvorum host is running on %s, too. Take one host at a time", other))
+			}
+		}
+	}
+	return func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}, err
+}

@@ -1,0 +1,144 @@
+package host
+
+// All servers are configured as replicas of the first host, also its own. So an empty server takes no writes and has nothing to give to
+// replicas, whichever host it is on and whatever it can reach. Only formReplication, or the Sentinels, make a master.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvorum/client"
+	"kvorum/client/topology"
+)
+
+// hasMaster reports whether a server that answers is a master, or has had one.
+func (s *session) hasMaster() bool {
+	return slices.ContainsFunc(s.survey(s.all(dataServer)), answer.isFounded)
+}
+
+func (a answer) isFounded() bool {
+	hasReplicated := a.Link.Up || a.Link.DownSec >= 0 || a.Group.Name != ""
+	return a.err == nil && (a.IsMaster() || hasReplicated || !isEmpty(a.Status))
+}
+
+// formReplication promotes the first host's server if the deployment is new.
+func (s *session) formReplication() error {
+	servers := s.survey(s.all(dataServer))
+	if slices.ContainsFunc(servers, answer.isFounded) {
+		return nil
+	}
+	for _, a := range servers {
+		if a.err != nil {
+			return a.err
+		}
+	}
+	s.say("All hosts are installed. %s becomes the first master.", servers[0].address())
+	for _, command := range []string{"REPLICAOF NO ONE", "CONFIG REWRITE"} {
+		if _, err := s.at(servers[0].address())(strings.Fields(command)...); err != nil {
+			return fmt.Errorf("%s: %s: %w", servers[0].address(), command, err)
+		}
+	}
+	// The Sentinels have tried to replace the missing master, which would delay their first real failover.
+	for _, watcher := range s.all(sentinel) {
+		if _, err := s.at(watcher.address())("SENTINEL", "RESET", s.Name); err != nil {
+			return fmt.Errorf("%s: SENTINEL RESET: %w", watcher.address(), err)
+		}
+	}
+	return nil
+}
+
+// agreedMaster returns the working master on which the other hosts' Sentinels agree, and those of them that answer.
+func (s *session) agreedMaster() (master answer, voters []answer, err error) {
+	var named []string
+	for _, a := range s.survey(s.all(sentinel)) {
+		if a.err != nil || a.host == s.Host {
+			continue
+		}
+		if host, _, err := topology.AskMaster(s.at(a.address()), s.Name); err == nil {
+			voters, named = append(voters, a), append(named, host)
+		}
+	}
+	if len(slices.Compact(named)) != 1 {
+		return master, voters, errors.New("the Sentinels of the other hosts do not answer, or name different masters")
+	}
+	master = s.survey([]service{{host: named[0], port: s.Port}})[0]
+	if !master.IsMaster() {
+		return master, voters, fmt.Errorf("the Sentinels have not replaced the master %s yet", master.address())
+	}
+	return master, voters, nil
+}
+
+// aimAtMaster configures an empty host, before its first start, for the current master of an existing deployment.
+func (s *session) aimAtMaster(etc directory) error {
+	server := s.own()[0]
+	if s.Kind != monitored || s.hasRun(server) {
+		return nil
+	}
+	host := s.Hosts[0].Name
+	if s.hasMaster() {
+		// Without a result the host starts anyway: the failover may need its Sentinel's vote.
+		_ = s.await(patience, func() error {
+			master, _, err := s.agreedMaster()
+			if err == nil {
+				host = master.host
+				s.say("%s exists, so this host joins it as a replica of %s.", s.Name, master.address())
+			}
+			return err
+		})
+	}
+	live, err := etc.read(server.file())
+	if err == nil {
+		_, err = etc.write(file{server.file(), withLines(live, "replicaof", fmt.Sprintf("replicaof %s %d\n", host, s.Port))})
+	}
+	return err
+}
+
+// knownToSentinel returns the servers and Sentinels that this host's Sentinel has discovered.
+func (s *session) knownToSentinel() (list []service) {
+	for _, what := range []string{"MASTERS", "REPLICAS " + s.Name, "SENTINELS " + s.Name} {
+		reply, _ := s.at(client.Address(s.Host, s.Port+sentinelOffset))(strings.Fields("SENTINEL " + what)...) // empty if it is down
+		for _, instance := range topology.ParseInstances(reply) {
+			found := service{program: dataServer, host: instance.Host}
+			found.port, _ = strconv.Atoi(instance.Port) // port 0 does not answer
+			if slices.Contains(instance.Flags, "sentinel") {
+				found.program = sentinel
+			}
+			list = append(list, found)
+		}
+	}
+	return list
+}
+
+// vacateReplication returns nil if the other hosts have the master, and all that it needs. It asks for a failover if only that is missing.
+func (s *session) vacateReplication() error {
+	master, voters, err := s.agreedMaster()
+	if err != nil {
+		return err
+	}
+	if majority := len(s.Hosts)/2 + 1; len(voters) < majority {
+		return fmt.Errorf("only %d of %d Sentinels would remain, and a failover needs %d", len(voters), len(s.Hosts), majority)
+	}
+	// A failover ends only when the replicas follow the new master, so a second copy also shows that it is over.
+	copies, needed := 0, max(2, master.Group.Needed+1, master.Group.Size-master.Group.Needed)
+	for _, a := range s.survey(s.all(dataServer)) {
+		follows := a.Link.Up && a.Position.SameStream(master.Position)
+		if a.host != s.Host && !a.Group.Broken() && (follows || a.RunID == master.RunID) {
+			copies++
+		}
+	}
+	if copies < needed {
+		return fmt.Errorf("only %d of the other data servers are in sync, and %d are needed", copies, needed)
+	}
+	if master.host != s.Host {
+		return nil
+	}
+	_, err = s.at(voters[0].address())(append(topology.SentinelFailover(s.Name), "COORDINATED")...)
+	if err == nil {
+		s.say("Failing over the master %s.", master.address())
+	}
+	return cmp.Or(err, errors.New("the master is still on this host"))
+}

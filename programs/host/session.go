@@ -1,0 +1,173 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"kvorum/admin"
+	"kvorum/base/nodeinfo"
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/programs/cmdline/link"
+	"kvorum/resp"
+)
+
+const (
+	askTimeout = 3 * time.Second
+	askEvery   = 250 * time.Millisecond
+	tellEvery  = 5 * time.Second  // the shortest time between two reasons for waiting
+	patience   = 30 * time.Second // for what copies no data, such as a failover
+)
+
+// session is one run of kvorum host.
+type session struct {
+	hostOptions
+	machine
+	manifest
+	out    io.Writer
+	dialer client.Dialer
+	idle   sync.Map // open connections, by address
+}
+
+func (s *session) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
+
+func readManifest(dir directory) (m manifest, err error) {
+	if err := dir.readJSON(hostFile, &m); err != nil {
+		return m, err
+	}
+	if m.index(m.Host) < 0 {
+		return m, fmt.Errorf("%s in %s does not list its own host", hostFile, dir.path)
+	}
+	return m, m.check()
+}
+
+// authenticate reads the installed credentials of the administrator.
+func (s *session) authenticate() error {
+	c, err := link.ReadFile(s.etc(connectionFile))
+	if err != nil {
+		return err
+	}
+	s.dialer, _, err = c.Dialers()
+	s.dialer.Timeout = askTimeout
+	return err
+}
+
+// at returns a way to send commands to a server. It connects when necessary, and returns error replies as errors.
+func (s *session) at(address string) client.Sender {
+	return func(words ...string) (v resp.Value, err error) {
+		kept, _ := s.idle.LoadAndDelete(address)
+		conn, open := kept.(*client.Conn)
+		if !open {
+			conn, err = s.dialer.Dial(context.Background(), address)
+			if err != nil {
+				return v, err
+			}
+		}
+		v, err = conn.Call(words...)
+		if err != nil {
+			conn.Close()
+			return v, err
+		}
+		s.idle.Store(address, conn)
+		return v, nil
+	}
+}
+
+func (s *session) disconnect() {
+	for _, conn := range s.idle.Range {
+		conn.(*client.Conn).Close()
+	}
+	s.idle.Clear()
+}
+
+// answer is the INFO of a service, or why there is none.
+type answer struct {
+	service
+	nodeinfo.Status
+	err error
+}
+
+func (s *session) survey(services []service) []answer {
+	return topology.AskAll(services, func(at service) answer {
+		status, err := client.AskStatus(s.at(at.address()))
+		if err != nil && !client.IsTimeout(err) { // the connection may be from before a restart
+			status, err = client.AskStatus(s.at(at.address()))
+		}
+		if err != nil {
+			err = fmt.Errorf("%s does not answer: %w", at.address(), err)
+		}
+		return answer{at, status, err}
+	})
+}
+
+func isEmpty(s nodeinfo.Status) bool {
+	return s.Keys() == 0 && s.Libraries == 0 && !s.Persistence.Loading
+}
+
+// await repeats check until it returns nil, and tells the operator what it is waiting for. After the limit it returns the last error.
+func (s *session) await(limit time.Duration, check func() error) error {
+	began := time.Now()
+	told, toldAt := "", began
+	for ; ; time.Sleep(askEvery) {
+		err := check()
+		if err == nil || time.Since(began) > min(limit, s.timeout) {
+			return err
+		}
+		if err.Error() != told && time.Since(toldAt) > tellEvery {
+			told, toldAt = err.Error(), time.Now()
+			s.say("Waiting: %s", told)
+		}
+	}
+}
+
+// settled returns nil if this host's services answer, and everything that runs agrees and is in sync.
+func (s *session) settled() error {
+	d := topology.Deployment{MasterName: s.Name}
+	for _, a := range s.survey(s.members()) {
+		p := topology.Process{Name: a.address(), Do: s.at(a.address())}
+		switch {
+		case a.err != nil && a.host == s.Host:
+			return a.err
+		case a.err != nil:
+		case a.program == sentinel:
+			d.Sentinels = append(d.Sentinels, p)
+		default:
+			d.Servers = append(d.Servers, p)
+		}
+	}
+	return topology.Settled(d)
+}
+
+// members returns the servers and Sentinels of the manifest, and those that have joined since it was written.
+func (s *session) members() []service {
+	list := append(s.all(dataServer), s.all(sentinel)...)
+	discover := s.knownToSentinel
+	if s.Kind == clustered {
+		discover = s.knownToNode
+	}
+	for _, found := range discover() {
+		if !slices.ContainsFunc(list, func(listed service) bool { return listed.address() == found.address() }) {
+			list = append(list, found)
+		}
+	}
+	return list
+}
+
+// finish waits until the deployment is in sync. A host whose nodes have just started then gets its share of a cluster's masters.
+func (s *session) finish(started bool) error {
+	err := s.await(s.timeout, s.settled)
+	if err == nil && started && s.Kind == clustered {
+		err = s.spread(admin.Spread{})
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("the services of %s are started, but %s is not in sync: %w", s.Host, s.Name, err),
+			errors.New("Do not stop another host before kvorum status succeeds. A longer --timeout allows for a large resync"))
+	}
+	s.say("%s is in sync with %s.", s.Host, s.Name)
+	return nil
+}

@@ -1,0 +1,149 @@
+package production
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"kvorum/internal/need"
+	"kvorum/programs/cmdline/link"
+)
+
+const (
+	sets      = 16 // of each writer; enough to be on all shards
+	writePace = 10 * time.Millisecond
+)
+
+// writer is an application that adds the numbers from 0 on to its sets in turn.
+type writer struct {
+	name string
+
+	mu        sync.Mutex
+	acked     []int
+	streak    int // acknowledgments since the last error
+	lastError string
+	lastAck   time.Time
+	pause     time.Duration // the longest one since the last audit
+}
+
+func (w *writer) key(n int) string { return fmt.Sprintf("%s:%d", w.name, n%sets) }
+
+func (w *writer) record(n int, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.streak, w.lastError = 0, err.Error()
+		return
+	}
+	w.acked = append(w.acked, n)
+	w.streak++
+	w.pause, w.lastAck = max(w.pause, time.Since(w.lastAck)), time.Now()
+}
+
+// audit waits until the writer has written to every shard again. It returns how many acknowledged writes have been lost since the last audit.
+func (w *writer) audit(t *testing.T, reader redis.Cmdable) (lost int) {
+	t.Helper()
+	w.record(0, errors.New("no reply"))
+	var acked []int
+	await(t, "writes of "+w.name, func() error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		acked = slices.Clone(w.acked)
+		if w.streak <= sets {
+			return errors.New(w.lastError)
+		}
+		return nil
+	})
+	stored := map[int]bool{}
+	for set := range sets {
+		var members []int
+		await(t, "a read", func() error { return reader.SMembers(t.Context(), w.key(set)).ScanSlice(&members) })
+		for _, n := range members {
+			stored[n] = true
+		}
+	}
+	missing := slices.DeleteFunc(acked, func(n int) bool { return stored[n] })
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t.Logf("    %s: %d acknowledged, %d lost, longest pause %.1f s", w.name, len(w.acked), len(missing), w.pause.Seconds())
+	w.acked, w.pause = slices.DeleteFunc(w.acked, func(n int) bool { return slices.Contains(missing, n) }), 0
+	return len(missing)
+}
+
+// trust verifies chains and host names.
+func trust(t *testing.T, app link.Connection) *tls.Config {
+	ca, err := os.ReadFile(app.Certs.CAFile)
+	must(t, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	return &tls.Config{RootCAs: roots}
+}
+
+// goRedis returns a client with the settings that the page recommends.
+func goRedis(t *testing.T, app link.Connection) redis.UniversalClient {
+	const timeout = 2 * time.Second
+	if app.MasterName == "" {
+		return redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: app.Addresses, Username: app.User, Password: app.Password, TLSConfig: trust(t, app),
+			DialTimeout: timeout, DialerRetries: 1, ReadTimeout: timeout, ClusterStateReloadInterval: timeout,
+		})
+	}
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout / 2}, Config: trust(t, app)}
+	return redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: app.MasterName, SentinelAddrs: app.Addresses, ReadTimeout: timeout, DialerRetries: 1,
+		Username: app.User, Password: app.Password, SentinelUsername: app.User, SentinelPassword: app.Password,
+		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dialer.DialContext(ctx, network, address)
+			if err != nil {
+				return nil, errors.New(err.Error()) // after a timeout, go-redis would not try another Sentinel
+			}
+			return conn, nil
+		},
+	})
+}
+
+func startGoRedis(t *testing.T, client redis.UniversalClient) *writer {
+	w := &writer{name: "go-redis", lastAck: time.Now()}
+	t.Cleanup(func() { client.Close() })
+	go func() {
+		pace := time.Tick(writePace)
+		for n := 0; t.Context().Err() == nil; n++ {
+			w.record(n, client.SAdd(t.Context(), w.key(n), n).Err())
+			<-pace
+		}
+	}()
+	return w
+}
+
+func startIORedis(t *testing.T, app link.Connection) *writer {
+	need.File(t, "../interop/node/node_modules/ioredis")
+	w := &writer{name: "ioredis", lastAck: time.Now()}
+	settings, err := json.Marshal(app)
+	must(t, err)
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "../interop/node/production.mjs", string(settings), strconv.Itoa(sets))
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
+	go func() {
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			w.record(strconv.Atoi(lines.Text()))
+		}
+	}()
+	return w
+}
