@@ -18,7 +18,7 @@ const checkUsage = `Usage: kvorum server --check-config FILE [options]
 
 // quiet are directives that a check changes: what it finds goes to the terminal, and the nodes.conf of a running node
 // stays alone.
-const quiet = "logfile ''\nsyslog-enabled no\ncluster-enabled no\n"
+const quiet = "logfile ''\nsyslog-enabled no\ncluster-enabled no\ncluster-plain-port 0\n"
 
 // checkConfig tests a configuration without a start: args are the words behind --check-config. It opens no port, loads no
 // data and writes no file, so that it may run beside the server that uses the configuration. It returns the exit status.

@@ -35,6 +35,7 @@ func TestCheckConfig(t *testing.T) {
 	}{
 		{[]string{conf}, 0, `The configuration is valid\.\n$`},
 		{[]string{conf, "--logfile", "new.log"}, 0, `The configuration is valid\.\n$`},
+		{[]string{conf, "--cluster-plain-port", "1"}, 0, `The configuration is valid\.\n$`},
 		{[]string{conf, "--logfile", "/nosuch/new.log"}, 1, `Can't open the log file: No such file or directory`},
 		{[]string{conf, "--nosuch", "1"}, 1, `Bad directive`},
 		{[]string{conf, "--aclfile", "none"}, 1, `Configuring Redis with users defined in redis\.conf`},
