@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 
 	"kvorum/base/logx"
@@ -35,6 +36,11 @@ func (m *Machine) learnOwnAddress(l *busLink, sender *Node) {
 }
 
 func isLoopback(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == "::1" }
+
+// spansHosts reports whether a node is on another host, by its name and its address.
+func (m *Machine) spansHosts() bool {
+	return slices.ContainsFunc(m.list, func(n *Node) bool { return n.Hostname != m.settings.Hostname && n.IP != "" && !isLoopback(n.IP) })
+}
 
 func (m *Machine) setOwnAddress(ip string) {
 	m.self.IP = ip

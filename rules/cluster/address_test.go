@@ -69,3 +69,28 @@ func TestNodeThatCallsItselfKeepsItsHostName(t *testing.T) {
 		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, sight, Viewer{}))
 	}
 }
+
+// Two nodes of a host restart, and the host's name is a loopback address there. They must not meet at it.
+func TestOwnHostNameAsLoopbackAddressIsNotUsed(t *testing.T) {
+	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	m := New(Settings{Timeout: 1000, Port: 1, BusPort: 11, Hostname: "here"}, 1)
+	if err := m.Load([]byte(a + " 10.0.0.1:1@11,here myself,master - 0 0 1 connected\n" + b + " 10.0.0.1:2@12,here master - 0 0 2 connected\n" +
+		c + " 10.0.0.2:1@11,there master - 0 0 3 connected 0-16383\nvars currentEpoch 3 lastVoteEpoch 0\n")); err != nil {
+		t.Fatal(err)
+	}
+	for now := int64(100); now < 5000; now += 100 {
+		m.Tick(now, Sight{UnixMs: now})
+		for _, d := range take(m).dials {
+			if d.IP != "here" {
+				m.Step(now, Sight{UnixMs: now}, LinkDown{Link: d.Link})
+				continue
+			}
+			m.Step(now, Sight{UnixMs: now}, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.1.1"})
+			if len(take(m).sends) > 0 {
+				t.Error("the node uses the connection")
+			}
+			return
+		}
+	}
+	t.Fatal("the name was not tried")
+}

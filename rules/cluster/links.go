@@ -66,6 +66,11 @@ func (m *Machine) linkUp(e LinkUp) {
 	if l == nil {
 		return
 	}
+	if l.named && isLoopback(e.Remote) && m.spansHosts() {
+		// Debian resolves a host's own name to 127.0.1.1. Both ends would note loopback addresses, and pass them on to other hosts.
+		m.hangUp(l)
+		return
+	}
 	l.open, l.local, l.remote, l.since = true, e.Local, e.Remote, m.now
 	l.madeAt = m.sight.UnixMs
 	waiting := l.node.pingSent
