@@ -85,6 +85,9 @@ func TestBlocksOfPages(t *testing.T) {
 	}
 	for _, path := range pages {
 		name := filepath.Base(path)
+		if name == "production.md" { // it needs several hosts: see test/production
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(path)

@@ -79,7 +79,7 @@ func newTrial(t *testing.T) *trial {
 	t.Cleanup(func() {
 		for _, host := range threeHosts {
 			if t.Failed() {
-				logs, _ := hosts("run", host, `sudo sh -c 'tail -n 30 /var/log/kvorum/shop*'`) // or why there are none
+				logs, _ := hosts("run", host, `sudo sh -c 'tail -n 15 /var/log/kvorum/shop*'`) // or why there are none
 				t.Logf("%s:\n%s", host, logs)
 			}
 		}

@@ -1,6 +1,14 @@
-## Set up three hosts
+## Set up Sentinels
 # The services are the first host. other_hosts runs the other two from copies of its files, each at its own address.
 ip address add 10.0.0.3/32 dev lo
+cat >>/etc/kvorum/kvorum.conf <<'END'
+appendonly yes
+requirepass ADMIN-PASSWORD
+masterauth ADMIN-PASSWORD
+user app on >APP-PASSWORD ~* &app:* +@all -@admin +role
+END
+echo 'replicaof 10.0.0.1 6379' >/run/part.conf
+export REDISCLI_AUTH=ADMIN-PASSWORD
 other_hosts() {
 	systemctl stop kvorum
 	for host in 10.0.0.2 10.0.0.3; do
@@ -13,7 +21,7 @@ other_hosts() {
 	done
 	printf 'bind 10.0.0.1 127.0.0.1\nbind-source-addr 10.0.0.1\n' | tee -a /etc/kvorum/{kvorum,sentinel}.conf
 }
-#replace sudo systemctl restart kvorum => other_hosts; sudo systemctl restart kvorum
+#replace sudo systemctl enable => other_hosts; sudo systemctl restart kvorum; sudo systemctl enable
 
 ## Troubleshooting
 # The deployment works for the application's user, and fails over as "Maintenance" says.
