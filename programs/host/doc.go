@@ -3,7 +3,7 @@
 //	options ─► deployment.json ─► NAME/HOST/* ── scp ──► /etc/kvorum/* ─► units ─► join ─► settled
 //	           (init.go)          (render.go)            (install.go)              (cluster.go, sentinel.go)
 //
-// I1: generated files are merged, never overwritten, so what an operator or a node has changed in them stays (merge.go).
+// I1: generated files are merged, never overwritten, so what an operator or a node has changed in them stays (merge.go, pending.go).
 // I2: a deployment is founded only while every host answers and none has belonged to one. An empty server never starts as the master
 // of Sentinels.
 // I3: the commands keep no record of their progress. After an interruption they are run again.

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -149,10 +150,26 @@ func TestMerge(t *testing.T) {
 		{"replicaof a 1\n", "replicaof a 1\nhz 20\n", "", "hz 20\n", ""},
 		{"masterauth x\nhz 20\n", "masterauth y\n", "masterauth \"x\"\nhz 20\n", "masterauth y\n", ""},
 		{"user a on\n", "user a off\n", "user b on\r\nuser a on\r\n", "user b on\r\nuser a off\n", ""},
+		{"user a &x ~* +get\n", "user a off\n", "user a sanitize-payload ~* resetchannels &x -@all +get\n", "user a off\n", ""},
 		{"OPTIONS=-a\n", "OPTIONS=-b\n", "OPTIONS=-a\nKEY=1\n", "OPTIONS=-b\nKEY=1\n", ""},
 	} {
 		if have, kept := merge(c.former, c.next, c.live); have != c.want || strings.Join(kept, " ") != c.kept {
 			t.Errorf("%q: have %q, kept %q", c, have, kept)
 		}
+	}
+}
+
+// The failover of kvorum host restart makes the old master rewrite its file, with the values that it has started with.
+func TestUpdatesSurviveARewriteBeforeTheRestart(t *testing.T) {
+	etc := directory{path: t.TempDir()}
+	for _, size := range []string{"1gb", "2gb", "3gb"} {
+		_, err := etc.stage([]file{{"a.conf", "maxmemory " + size + "\n"}}, io.Discard)
+		must(t, err)
+		_, err = etc.write(file{"a.conf", "maxmemory 1gb\nreplicaof b 1\n"})
+		must(t, err)
+	}
+	must(t, etc.commit())
+	if live, _ := etc.read("a.conf"); live != "maxmemory 3gb\nreplicaof b 1\n" {
+		t.Fatal(live)
 	}
 }

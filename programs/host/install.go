@@ -36,7 +36,7 @@ func (s *session) install(source directory) error {
 	if err != nil {
 		return err
 	}
-	merged, err := etc.update(editable, s.out)
+	merged, err := etc.stage(editable, s.out)
 	if err != nil {
 		return err
 	}

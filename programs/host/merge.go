@@ -90,6 +90,14 @@ func (d directory) update(next []file, warnings io.Writer) (changed []string, er
 	if err := d.readJSON(formerFile, &former); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	changed, err = d.mergeAll(former, next, warnings)
+	if err == nil {
+		_, err = d.write(jsonFile(formerFile, next))
+	}
+	return changed, err
+}
+
+func (d directory) mergeAll(former, next []file, warnings io.Writer) (changed []string, err error) {
 	merged := slices.Clone(next)
 	for i, f := range next {
 		live, err := d.read(f.Name)
@@ -109,11 +117,7 @@ func (d directory) update(next []file, warnings io.Writer) (changed []string, er
 				filepath.Join(d.path, f.Name), strings.Join(kept, ", "))
 		}
 	}
-	changed, err = d.write(merged...)
-	if err == nil {
-		_, err = d.write(jsonFile(formerFile, next))
-	}
-	return changed, err
+	return d.write(merged...)
 }
 
 // merge returns the live text with the changes from former to next, and the directives whose change it has not applied.
@@ -168,6 +172,9 @@ func linesOf(content, name string) (lines string) {
 // valueOf returns a directive's value in a form that CONFIG REWRITE does not change, as it does units, quotes and defaults.
 func valueOf(content, name string) string {
 	lines := linesOf(content, name)
+	if strings.HasPrefix(name, "user ") {
+		return userRules(lines)
+	}
 	parsed := config.New(config.Options{})
 	if parsed.Load([]byte(lines), config.Loader{}) == nil {
 		if value, known := parsed.Text(name); known {
@@ -175,6 +182,23 @@ func valueOf(content, name string) string {
 		}
 	}
 	return lines
+}
+
+// userRules returns the rules of a user line without those that CONFIG REWRITE adds. Only the order of those for commands matters.
+func userRules(line string) string {
+	var commands, others []string
+	for _, rule := range strings.Fields(line) {
+		switch {
+		case rule == "-@all":
+			commands = nil
+		case rule[0] == '+' || rule[0] == '-':
+			commands = append(commands, rule)
+		case rule != "sanitize-payload" && rule != "resetchannels":
+			others = append(others, rule)
+		}
+	}
+	slices.Sort(others)
+	return fmt.Sprint(others, commands)
 }
 
 // withLines puts lines in the place of a directive's first line, or else at the end.

@@ -73,6 +73,13 @@ func (s *session) whileStopped(then func() error) error {
 		return err
 	}
 	s.disconnect()
+	user, err := s.user()
+	if err == nil {
+		err = directory{s.etc(""), user}.commit()
+	}
+	if err != nil {
+		s.say("Warning: the last kvorum host install may not take effect: %v", err)
+	}
 	return then()
 }
 

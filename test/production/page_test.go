@@ -243,6 +243,7 @@ func (t *trial) followPage() {
 		return nil
 	})
 
+	t.lead("b")
 	t.run("kvorum cli -h b -p 6379 CONFIG SET slowlog-max-len 77; kvorum cli -h b -p 6379 CONFIG REWRITE")
 	t.follow("Change settings")
 	t.run("kvorum cli -h b -p 6379 CONFIG GET slowlog-max-len maxmemory | grep -cx -e 77 -e 1073741824 | grep -x 2")
