@@ -57,7 +57,7 @@ func (op Spread) run(s *session) error {
 	}
 	steps, after := sp.forecast()
 	if err := sp.checkEvacuated(after); err != nil && !op.Partial {
-		return wire.Failf("%w Nothing was changed; --partial moves the masters that can be moved.", err)
+		return wire.Failf("%w Nothing was changed; cluster spread --partial moves the masters that can be moved.", err)
 	}
 	if len(steps) == 0 {
 		s.printf("No planned failover would improve the placement.\n")

@@ -233,5 +233,5 @@ func (p *project) nextSteps(out io.Writer, dir string, updated []string) {
 	}
 	fmt.Fprintf(out, "3. Check the result:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", filepath.Join(dir, connectionFile), p.addresses(p.Port)[0])
 	fmt.Fprintf(out, "4. Give the applications the addresses %s, and the credentials in %s.\n", strings.Join(p.seeds(), ","), filepath.Join(dir, appConnectionFile))
-	fmt.Fprintf(out, "   Clients without %s support use port %d of any host.\n", p.Kind, p.Port+proxyOffset)
+	fmt.Fprintf(out, "   Clients without cluster or Sentinel support use port %d of any host.\n", p.Port+proxyOffset)
 }

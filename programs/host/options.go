@@ -153,6 +153,9 @@ func Page() *usage.Page {
 
 // parse applies the options, wherever they stand, and returns the other words.
 func parse[T any](options *T, groups []usage.Group[T], args []string) (words []string, err error) {
+	if slices.Contains(args, "") {
+		return nil, errors.New("an argument is empty")
+	}
 	for {
 		args, err = usage.Take(options, groups, args)
 		if err != nil || len(args) == 0 {
