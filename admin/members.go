@@ -56,7 +56,7 @@ func (op AddNode) run(s *session) error {
 	}
 	s.nodes = append(s.nodes, added)
 	if master != nil {
-		s.reviewReplica(added, master)
+		s.reviewReplica(added.ID, master.ID)
 	}
 	if s.DryRun {
 		role := "a master without slots"

@@ -57,7 +57,7 @@ func (s *session) examine(ids ...string) map[string]*plan.Server {
 		}
 	}
 	topology.AskAll(s.nodes, func(n *node) error {
-		if !slices.Contains(ids, n.ID) && !slices.Contains(ids, n.MasterID) {
+		if !slices.Contains(ids, n.ID) && !slices.Contains(ids, cmp.Or(n.MasterID, n.ID)) {
 			return nil
 		}
 		watch.Examine(servers[n.ID], s.at(n.address()))
@@ -115,8 +115,31 @@ func (s *session) reviewRemoval(gone *node) *plan.Server {
 	return servers[gone.ID]
 }
 
-// reviewReplica shows the risks of add-node --replica.
-func (s *session) reviewReplica(added, master *node) {
-	servers := s.examine(added.ID, master.ID)
-	s.showFindings(plan.NewReplica(servers[added.ID], servers[master.ID], true), "%s")
+// reviewReplica shows the risks of a node as the replica of another master.
+func (s *session) reviewReplica(id, masterID string) {
+	servers := s.examine(id, masterID)
+	s.showFindings(plan.NewReplica(servers[id], servers[masterID], true), "%s")
+}
+
+// review shows the risks of the steps of a Spread. Unlike the older operations, it refuses a failover that would stop writes.
+func (sp *spreader) review(steps []spreadStep) error {
+	for _, step := range steps {
+		for _, move := range step.moves {
+			sp.reviewReplica(move.Replica, move.To)
+		}
+		servers := sp.examine(step.failover.Master)
+		master, heir := servers[step.failover.Master], servers[step.failover.Replica]
+		if master == nil || !slices.Contains(master.Followers, heir) { // an earlier step makes it its replica
+			continue
+		}
+		switch decided, err := (plan.Failover{Master: master, Replicas: master.Followers, Heir: heir, Cluster: true, Majority: true}).Plan(); {
+		case err == nil:
+			sp.showFindings(decided.Findings, "%s")
+		case sp.Yes:
+			sp.warn("[WARNING] %s\n", err)
+		default:
+			return wire.Failf("%w Nothing was changed; --yes fails over all the same.", err)
+		}
+	}
+	return nil
 }

@@ -62,6 +62,9 @@ func (op Spread) run(s *session) error {
 	if len(steps) == 0 {
 		s.printf("No planned failover would improve the placement.\n")
 	}
+	if err := sp.review(steps); err != nil {
+		return err
+	}
 	if s.DryRun {
 		return sp.dryRun(steps, after)
 	}

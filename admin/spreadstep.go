@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client/topology"
@@ -71,7 +72,13 @@ func (sp *spreader) moveReplica(move placement.Move) error {
 	}
 	sp.step(">>> %s\n", sp.moveText(move))
 	memberID := replica.memberID()
-	if _, err := replica.do("CLUSTER", "REPLICATE", move.To); err != nil {
+	planned := &plan.Server{Address: replica.address(), Status: sp.now.infos[move.Replica]}
+	planned.Answered = planned.HasRole()
+	resync := Step{Changes: []*plan.Server{planned}, Do: func() error {
+		_, err := replica.do("CLUSTER", "REPLICATE", move.To)
+		return err
+	}}
+	if _, err := Execute(resync, sp.at); err != nil {
 		return err
 	}
 	return sp.settle(func() error {

@@ -12,7 +12,7 @@ func NewReplica(added, master *Server, automatic bool) (fs Findings) {
 	if synchronous(master) && !synchronous(added) {
 		fs.add("risk.add.outsider", added.Address)
 	}
-	if added.Group.Size > 1 && added.Group.Name != master.Group.Name {
+	if added.Group.Size > 1 && added.Group.Name != master.Group.Name && !added.Clustered { // CLUSTER REPLICATE leaves the group
 		fs.add("risk.add.group", added.Address)
 	}
 	used, limit := master.Memory.At(added.Memory), added.Memory.Max

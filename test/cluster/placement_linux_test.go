@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,6 +137,26 @@ func TestSpreadRepairsAClusterWithoutLosingWrites(t *testing.T) {
 			expect(t, c, "check --without 127.0.0.4", 0, "may stop now")
 		})
 	}
+}
+
+func TestSpreadChecksTheReplicaThatItPromotes(t *testing.T) {
+	t.Parallel()
+	c := startOnHosts(t, true, "AB AC BC")
+	heir := c.Replicas[1]
+	heir.Must("CONFIG", "SET", "maxmemory", "1kb", "save", "3600 1")
+	expect(t, c, "spread --dry-run", 0, "Once promoted, it will evict keys")
+
+	file := string(heir.Must("CONFIG", "GET", "dir").Elems[1].Str) + "/dump.rdb"
+	if err := errors.Join(os.RemoveAll(file), os.MkdirAll(file+"/in-the-way", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	c.Until("that a save has failed", func() bool {
+		heir.Ask("BGSAVE")
+		return strings.Contains(heir.Ask("PING"), "MISCONF")
+	})
+	expect(t, c, "spread", 1, "--yes fails over")
+	expectMasters(t, c, "AAB")
+	heir.Must("CONFIG", "SET", "save", "")
 }
 
 func TestMaintenanceOfZones(t *testing.T) {
