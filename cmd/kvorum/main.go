@@ -48,7 +48,7 @@ programs:
   benchmark measure throughput and latency (arguments of redis-benchmark)
   check-aof check and repair an AOF (arguments of redis-check-aof)
   check-rdb check or analyze an RDB file (arguments of redis-check-rdb; --report)
-  backup    continuous backup and point-in-time recovery of a deployment
+  backup    back up a deployment, once or continuously, and restore it
   restore   restore a server from an RDB file
   health    liveness and readiness check; the exit status is the result
   container the entry point of the container image
