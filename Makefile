@@ -54,7 +54,7 @@ SUITEFLAGS  ?=
 RUNFLAGS    ?=
 RANDOMTIME  ?= 10m
 RUNDIR      ?= $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kvorum
-RELEASE     := 0.1.0
+RELEASE     := $(shell sed -n 's/^const Release = "\(.*\)"/\1/p' server/main.go)
 VERSION     ?= $(shell tools/version.sh $(RELEASE))
 VERSION     := $(VERSION)
 LDFLAGS     := -X kvorum/server.Version=$(VERSION)
