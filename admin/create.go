@@ -12,6 +12,7 @@ import (
 	"kvorum/admin/bootstrap"
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -109,11 +110,9 @@ func (s *session) admit(n *node) error {
 // arrange decides who becomes a master of which slots and who a replica, and prints that.
 func (s *session) arrange(replicas int) *plan.Layout {
 	s.step(">>> Performing hash slots allocation on %d nodes...\n", len(s.nodes))
-	hosts := make([]string, len(s.nodes))
-	for i, n := range s.nodes {
-		hosts[i] = n.Host
-	}
-	l := plan.New(hosts, replicas)
+	sites := siting{infos: map[string]nodeinfo.Status{}}
+	sites.add(s.nodes...)
+	l := plan.New(sites.Cluster, replicas)
 	for i, m := range l.Masters {
 		s.printf("Master[%d] -> Slots %d - %d\n", i, m.First, m.Last)
 		s.nodes[m.Node].Slots = m.Slots()
@@ -124,15 +123,15 @@ func (s *session) arrange(replicas int) *plan.Layout {
 		}
 		s.printf("Adding replica %s to %s\n", s.nodes[f.Replica].address(), s.nodes[f.Master].address())
 	}
-	if l.Crowding(hosts) > 0 {
+	if l.Crowding() > 0 {
 		s.step(">>> Trying to optimize slaves allocation for anti-affinity\n")
-		switch score := l.Spread(hosts); {
+		switch score := l.Spread(); {
 		case score == 0:
 			s.good("[OK] Perfect anti-affinity obtained!\n")
 		case plan.SharesMaster(score):
-			s.warn("[WARNING] Some slaves are in the same host as their master\n")
+			s.warn("[WARNING] Some slaves are in the same %s as their master\n", sites.Level())
 		default:
-			s.warn("[WARNING] Some slaves of the same master are in the same host\n")
+			s.warn("[WARNING] Some slaves of the same master are in the same %s\n", sites.Level())
 		}
 	}
 	for _, f := range l.Follow {
@@ -145,7 +144,20 @@ func (s *session) arrange(replicas int) *plan.Layout {
 			s.printf("%s\n", n.describe(0))
 		}
 	}
+	sites.Cluster = l.Planned()
+	s.showVerdicts(sites)
 	return l
+}
+
+// add includes nodes that are in no cluster yet, and so do not know their own IP addresses.
+func (now *siting) add(nodes ...*node) {
+	for _, n := range nodes {
+		line := n.Node
+		line.Host = n.conn.IP
+		now.table = append(now.table, line)
+		now.infos[n.ID], _ = n.status() // admit has just read it
+	}
+	now.Cluster = plan.Placement(now.table, now.infos)
 }
 
 // join carries out what arrange has decided.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/rules/placement"
 )
 
 // leastReplicas returns the master with the fewest replicas.
@@ -40,19 +42,22 @@ func (op AddNode) run(s *session) error {
 		return err
 	}
 	var master *node
-	if op.Replica {
-		if op.MasterID != "" {
-			if master = s.byID(op.MasterID); master == nil {
-				return wire.Failf("No such master ID %s", op.MasterID)
-			}
-		} else {
-			master = s.leastReplicas(nil)
-			s.printf("Automatically selected master %s\n", master.address())
+	if op.Replica && op.MasterID != "" {
+		master = s.byID(op.MasterID)
+		if master == nil {
+			return wire.Failf("No such master ID %s", op.MasterID)
 		}
 	}
 	if err := s.admit(added); err != nil {
 		added.close()
 		return err
+	}
+	sites := s.askSiting()
+	sites.add(added)
+	if op.Replica {
+		master = s.placeReplica(sites.Cluster, added, master)
+	} else if risk := plan.ShapeRisk(sites.Cluster, len(s.masters())+1); risk != "" {
+		s.warn("[WARNING] Once this master has slots, losing one %s can stop the cluster. %s\n", sites.Level(), risk)
 	}
 	s.nodes = append(s.nodes, added)
 	if master != nil {
@@ -66,6 +71,11 @@ func (op AddNode) run(s *session) error {
 		s.wouldDo("%s would join the cluster as %s.", added.address(), role)
 		return nil
 	}
+	return s.enroll(added, first, master)
+}
+
+// enroll makes a node join the cluster of first, as a replica unless master is nil.
+func (s *session) enroll(added, first, master *node) error {
 	if master == nil {
 		if err := s.copyFunctions(first, added); err != nil {
 			return err
@@ -99,6 +109,30 @@ func (op AddNode) run(s *session) error {
 	}
 	s.good("[OK] New node added correctly.\n")
 	return nil
+}
+
+// placeReplica returns the master of a new replica, which it chooses unless the user has. It warns if the shard would still depend on the
+// replica's host or zone.
+func (s *session) placeReplica(sites placement.Cluster, added, master *node) *node {
+	sites = slices.DeleteFunc(sites, func(n placement.Node) bool { return n.MasterID != "" && s.byID(n.ID) == nil }) // replicas that are down
+	if master == nil {
+		var masters []string
+		for _, n := range s.masters() {
+			masters = append(masters, n.ID)
+		}
+		master = s.byID(plan.Assign(sites, []string{added.ID}, masters, len(sites))[added.ID])
+		s.printf("Automatically selected master %s\n", master.address())
+	}
+	replica, shard, level := sites.ByID(added.ID), sites.ByID(master.ID), sites.Level()
+	replica.MasterID = master.ID
+	shard.Group.Size++
+	for _, risk := range sites.Verdict(level).Risks {
+		crowded := risk.Cause == placement.NoCopy || risk.Inside > 1
+		if risk.Master == shard.Name && risk.Domain == replica.Domain(level) && crowded {
+			s.warn("[WARNING] %s\n", risk)
+		}
+	}
+	return master
 }
 
 // mayAddReplicaToOpenSlots reports whether add-node --replica goes on although slots are open. With min-sync-replicas, a shard may need

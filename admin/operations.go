@@ -58,7 +58,7 @@ type AddNode struct {
 	Node     string
 	New      string // HOST:PORT
 	Replica  bool
-	MasterID string // of a replica; "" chooses the master with the fewest replicas
+	MasterID string // of a replica; "" chooses a master with the fewest replicas, if possible on another host or in another zone
 }
 
 // DelNode removes a node without slots.

@@ -1,12 +1,11 @@
 package kvorumtest
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"kvorum/admin/plan"
 	"kvorum/base/slot"
 )
 
@@ -25,33 +24,17 @@ func Cluster(t testing.TB, masters, replicas int, directives ...string) *Deploym
 	}
 	d := newDeployment(t, directives)
 	d.sharded, d.servers = true, d.newNodes(masters*(1+replicas))
+	var founders []plan.Founder
 	for _, n := range d.servers {
 		n.busPort = d.reservePort(n)
+		founders = append(founders, plan.Founder{ID: n.id, Address: n.addr, BusPort: n.busPort})
 		d.check(n.configure(defaults, clusterDefaults, passwordFor("masterauth", directives), directives))
 	}
 	for _, n := range d.servers {
-		d.check(os.WriteFile(filepath.Join(n.dir, nodesFile), nodesConf(n, d.servers, masters), 0o600))
+		d.check(os.WriteFile(filepath.Join(n.dir, nodesFile), []byte(plan.NodesConf(n.id, founders, masters)), 0o600))
 	}
 	d.check(startAll(d.servers[:masters])) // a replica that finds no master waits before it tries again
 	d.check(startAll(d.servers[masters:]))
 	d.AwaitSettled()
 	return d
-}
-
-// nodesConf returns the nodes.conf of self. The first nodes are the masters, and the others follow them in turn. A cluster that
-// begins with these files needs no gossip to form.
-func nodesConf(self *node, nodes []*node, masters int) []byte {
-	var b strings.Builder
-	for i, n := range nodes {
-		shard := i % masters
-		flags, master, slots := "slave", nodes[shard].id, ""
-		if i < masters {
-			flags, master, slots = "master", "-", fmt.Sprintf(" %d-%d", shard*slot.Count/masters, (shard+1)*slot.Count/masters-1)
-		}
-		if n == self {
-			flags = "myself," + flags
-		}
-		fmt.Fprintf(&b, "%s %s@%d,,shard-id=%s %s %s 0 0 %d connected%s\n", n.id, n.addr, n.busPort, nodes[shard].id, flags, master, shard+1, slots)
-	}
-	return fmt.Appendf(nil, "%svars currentEpoch %d lastVoteEpoch 0\n", &b, masters)
 }

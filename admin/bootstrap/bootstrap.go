@@ -126,13 +126,13 @@ func (c *Cluster) Tend(index int) {
 
 const (
 	surveyEvery = 300 * time.Millisecond
-	quietFor    = 2 * time.Second // a reason to wait is logged when it has lasted so long
+	quietFor    = 3 * time.Second // a reason to wait is logged when it has lasted so long
 )
 
 // Repeat takes surveys of some nodes and calls step with each, until step returns nil or ctx ends. It returns the last result of step,
 // which says what it waits for.
 func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey) error) error {
-	logged, progressed := "", time.Now()
+	logged, since := "", time.Time{}
 	for ; ; time.Sleep(surveyEvery) {
 		s := c.Survey(nodes)
 		err := step(s)
@@ -141,17 +141,21 @@ func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey)
 		case err == nil || ctx.Err() != nil:
 			return err
 		case err == ErrChanged || err.Error() == logged:
-			progressed = time.Now()
-		case time.Since(progressed) > quietFor:
-			logged, progressed = err.Error(), time.Now()
+			since = time.Time{}
+		case since.IsZero():
+			since = time.Now()
+		case time.Since(since) > quietFor:
+			logged, since = err.Error(), time.Time{}
 			c.Logf("Waiting for the cluster: %s", logged)
 		}
 	}
 }
 
-// Tell logs why a node is changed, and sends it the command. It returns ErrChanged if that succeeds.
+// Tell sends a node a command. If that succeeds, it logs why, and returns ErrChanged.
 func (c *Cluster) Tell(m *Member, why string, words ...string) error {
+	if _, err := m.Conn.Do(words...); err != nil {
+		return err
+	}
 	c.Logf("%s %s.", m.Name, why)
-	_, err := m.Conn.Do(words...)
-	return cmp.Or(err, ErrChanged)
+	return ErrChanged
 }

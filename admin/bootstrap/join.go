@@ -9,7 +9,7 @@ import (
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
-	"kvorum/client/topology/nodetable"
+	"kvorum/rules/placement"
 )
 
 // place takes one step towards the places of some members. It returns nil if they are there.
@@ -34,17 +34,14 @@ func (c *Cluster) layout(s *Survey) *plan.Layout {
 	if c.Layout != nil {
 		return c.Layout
 	}
-	l := plan.New(s.domains(), c.Replicas)
-	l.Spread(s.domains())
-	return l
-}
-
-// domains returns the failure domain of each member.
-func (s *Survey) domains() (domains []string) {
-	for _, m := range s.Members {
-		domains = append(domains, m.Host)
+	// Roles and replication links change while the cluster forms, and must not change its layout.
+	var empty placement.Cluster
+	for _, n := range Placement(s.Members) {
+		empty = append(empty, placement.Node{Host: n.Host, Zone: n.Zone})
 	}
-	return domains
+	l := plan.New(empty, c.Replicas)
+	l.Spread()
+	return l
 }
 
 // found gives the masters of a new cluster their slots, or those that an interrupted call has left out. It returns nil if there is a
@@ -153,27 +150,15 @@ func (c *Cluster) planned(s *Survey) map[*Member]*Member {
 
 // needed distributes unassigned members over the masters that have fewer replicas than they should.
 func (c *Cluster) needed(s *Survey, members []*Member) map[*Member]*Member {
-	serving, domains := s.Serving(), s.domains()
-	domain := func(m *Member) string { return domains[slices.Index(s.Members, m)] }
-	expected := slices.DeleteFunc(s.Absent(), func(n nodetable.Node) bool { return c.isLost(s, &n) })
-	shards := make([]plan.Copies, len(serving))
-	for i, master := range serving {
-		shards[i] = plan.Copies{domain(master)}
-		for _, replica := range s.ReplicasOf(master.ID) {
-			shards[i] = append(shards[i], domain(replica))
-		}
-		for _, n := range expected {
-			if n.MasterID == master.ID {
-				shards[i] = append(shards[i], "")
-			}
+	sites := Placement(s.Members)
+	for _, n := range s.Absent() {
+		if !c.isLost(s, &n) {
+			sites = append(sites, placement.Node{ID: n.ID, MasterID: n.MasterID, Down: true})
 		}
 	}
-
 	masters := map[*Member]*Member{}
-	for _, m := range members {
-		if at := plan.ShardFor(shards, domain(m)); at >= 0 && len(shards[at]) <= c.Replicas {
-			masters[m], shards[at] = serving[at], append(shards[at], domain(m))
-		}
+	for replica, master := range plan.Assign(sites, IDs(members), IDs(s.Serving()), c.Replicas) {
+		masters[s.ByID(replica)] = s.ByID(master)
 	}
 	return masters
 }

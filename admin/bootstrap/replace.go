@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kvorum/admin/plan"
 	"kvorum/base/slot"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
@@ -63,10 +64,7 @@ func (s *Survey) orphans(n *nodetable.Node) slot.Set {
 // inherit finds a master for the slots of a lost node: its replica with the most data, else its successor m. The other
 // masters need not agree, as a majority of them may be lost, too.
 func (c *Cluster) inherit(s *Survey, m *Member, lost *nodetable.Node, slots *slot.Set) error {
-	if replicas := s.ReplicasOf(lost.ID); len(replicas) > 0 {
-		best := slices.MaxFunc(replicas, func(a, b *Member) int {
-			return cmp.Or(cmp.Compare(min(a.Info.Keys(), 1), min(b.Info.Keys(), 1)), cmp.Compare(a.Info.Link.Offset, b.Info.Link.Offset))
-		})
+	if best := Choose(plan.Forced, s.ReplicasOf(lost.ID)); best != nil {
 		return c.Tell(best, "takes the place of its master, whose volume is lost", topology.ClusterFailover(topology.Takeover)...)
 	}
 	if s.Silent != nil {

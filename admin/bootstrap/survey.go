@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
+	"kvorum/rules/placement"
 )
 
 // Member is a node that has answered. The embedded Node is its line about itself, with the address at which it has answered.
@@ -48,6 +50,7 @@ type SilentError struct {
 	Reason error
 }
 
+// Error names the node and the reason.
 func (e *SilentError) Error() string { return fmt.Sprintf("%s does not answer (%v)", e.Node, e.Reason) }
 
 // Survey asks some nodes at once. The caller closes the result.
@@ -136,6 +139,30 @@ func first(members []*Member, match func(*Member) bool) *Member {
 // all returns those of some members that meet a condition.
 func all(members []*Member, match func(*Member) bool) []*Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m *Member) bool { return !match(m) })
+}
+
+// IDs returns the node IDs of some members.
+func IDs(members []*Member) (ids []string) {
+	for _, m := range members {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+// Placement describes some members for package placement, in their order.
+func Placement(members []*Member) placement.Cluster {
+	var table nodetable.Table
+	infos := map[string]nodeinfo.Status{}
+	for _, m := range members {
+		table, infos[m.ID] = append(table, m.Node), m.Info
+	}
+	return plan.Placement(table, infos)
+}
+
+// Choose returns the replica to promote, nil if none is fit.
+func Choose(o plan.Occasion, replicas []*Member) *Member {
+	best, _ := plan.ChooseReplica(o, replicas, func(m *Member) nodeinfo.Status { return m.Info })
+	return best
 }
 
 // ByID returns the member with an ID, or nil.

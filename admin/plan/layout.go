@@ -5,14 +5,18 @@ import (
 	"slices"
 
 	"kvorum/base/slot"
+	"kvorum/rules/placement"
 )
 
 // Layout says which nodes of a new cluster become masters, and whom the others follow. Nodes are numbers:
-// their places in the list of hosts that New was given.
+// their places in the list that New was given.
 type Layout struct {
 	Masters []Share
 	Follow  []Follow // in the order in which they were found
 	Extra   int      // Follow[Extra:] are replicas beyond the number that was asked for
+
+	nodes placement.Cluster
+	level placement.Level
 }
 
 // Share is the range of slots of a master.
@@ -36,13 +40,16 @@ type Follow struct{ Replica, Master int }
 // LeastMasters is the smallest number of masters of a new cluster.
 const LeastMasters = 3
 
-// New divides nodes among masters and replicas. hosts has the host of each node; at least LeastMasters
-// nodes must become masters. Masters are spread over hosts, and a replica goes to another host than that of
-// its master if there is one left.
-func New(hosts []string, replicas int) *Layout {
-	order := interleave(hosts)
-	count := len(hosts) / (replicas + 1)
-	l := &Layout{Masters: make([]Share, count)}
+// New divides empty nodes among masters and replicas; at least LeastMasters must become masters. Masters are spread over the failure
+// domains, and a replica goes to another domain than that of its master if there is one left. Without zones it is redis-cli's layout.
+func New(nodes placement.Cluster, replicas int) *Layout {
+	count := len(nodes) / (replicas + 1)
+	l := &Layout{Masters: make([]Share, count), nodes: nodes, level: nodes.Level()}
+	order := make([]int, len(nodes))
+	for i := range order {
+		order[i] = i
+	}
+	order = l.interleave(l.interleave(order, placement.Host), l.level)
 	perNode, first := float32(slot.Count)/float32(count), 0
 	cursor := float32(0)
 	for i := range l.Masters {
@@ -54,25 +61,27 @@ func New(hosts []string, replicas int) *Layout {
 		first = last + 1
 		cursor += perNode
 	}
-	l.follow(hosts, order[count:], replicas)
+	l.follow(order[count:], replicas)
 	return l
 }
 
-// interleave returns the nodes by turns: one of each host, then the next one of each.
-func interleave(hosts []string) []int {
+func (l *Layout) domain(node int) string { return l.nodes[node].Domain(l.level) }
+
+// interleave returns some nodes by turns: one of each domain, then the next one of each.
+func (l *Layout) interleave(nodes []int, level placement.Level) (order []int) {
 	var names []string
-	byHost := map[string][]int{}
-	for i, h := range hosts {
-		if byHost[h] == nil {
-			names = append(names, h)
+	byDomain := map[string][]int{}
+	for _, n := range nodes {
+		name := l.nodes[n].Domain(level)
+		if byDomain[name] == nil {
+			names = append(names, name)
 		}
-		byHost[h] = append(byHost[h], i)
+		byDomain[name] = append(byDomain[name], n)
 	}
-	order := make([]int, 0, len(hosts))
-	for turn := 0; len(order) < len(hosts); turn++ {
-		for _, h := range names {
-			if turn < len(byHost[h]) {
-				order = append(order, byHost[h][turn])
+	for turn := 0; len(order) < len(nodes); turn++ {
+		for _, name := range names {
+			if turn < len(byDomain[name]) {
+				order = append(order, byDomain[name][turn])
 			}
 		}
 	}
@@ -80,20 +89,14 @@ func interleave(hosts []string) []int {
 }
 
 // follow gives each master its replicas, and then the nodes that are left.
-func (l *Layout) follow(hosts []string, free []int, replicas int) {
+func (l *Layout) follow(free []int, replicas int) {
 	if len(free) == 0 {
 		return
 	}
 	// The first free node often is on the host of the first master.
 	free = append(append([]int(nil), free[1:]...), free[0])
 	take := func(master int) {
-		at := 0
-		for i, n := range free {
-			if hosts[n] != hosts[master] {
-				at = i
-				break
-			}
-		}
+		at := max(0, slices.IndexFunc(free, func(n int) bool { return l.domain(n) != l.domain(master) }))
 		l.Follow = append(l.Follow, Follow{free[at], master})
 		free = append(free[:at], free[at+1:]...)
 	}
@@ -114,20 +117,27 @@ func (l *Layout) follow(hosts []string, free []int, replicas int) {
 // share a host.
 const sameAsMaster = 10000
 
-// Crowding returns how badly nodes that replace each other share hosts: 0 if they never do, sameAsMaster
-// or more if a replica is on the host of its master.
-func (l *Layout) Crowding(hosts []string) int {
+// Crowding returns how badly nodes that replace each other share failure domains: 0 if they never do, sameAsMaster
+// or more if a replica is in the domain of its master.
+func (l *Layout) Crowding() int {
+	if l.level == placement.Zone {
+		return l.crowding(placement.Zone) + l.crowding(placement.Host)
+	}
+	return l.crowding(placement.Host)
+}
+
+func (l *Layout) crowding(level placement.Level) int {
 	type place struct {
 		master int
-		host   string
+		domain string
 	}
 	replicas := map[place]int{}
 	for _, f := range l.Follow {
-		replicas[place{f.Master, hosts[f.Replica]}]++
+		replicas[place{f.Master, l.nodes[f.Replica].Domain(level)}]++
 	}
 	score := 0
 	for at, n := range replicas {
-		if hosts[at.master] == at.host {
+		if l.nodes[at.master].Domain(level) == at.domain {
 			score += sameAsMaster * n
 		} else if n > 1 {
 			score += n
@@ -136,23 +146,27 @@ func (l *Layout) Crowding(hosts []string) int {
 	return score
 }
 
-// SharesMaster reports whether a score of Crowding means that a replica is on the host of its master.
+// SharesMaster reports whether a score of Crowding means that a replica is in the domain of its master.
 func SharesMaster(score int) bool { return score >= sameAsMaster }
 
-// Spread exchanges the masters of replicas as long as this gets nodes that replace each other onto
-// different hosts. It returns the score of Crowding.
-func (l *Layout) Spread(hosts []string) int {
-	score := l.Crowding(hosts)
+// Spread exchanges the masters of replicas as long as this gets nodes that replace each other into
+// different domains. It returns the score of Crowding.
+func (l *Layout) Spread() int { return l.exchange(l.Follow) }
+
+// exchange is Spread for a part of l.Follow.
+func (l *Layout) exchange(movable []Follow) int {
+	score := l.Crowding()
 	for better := true; better && score > 0; {
 		better = false
-		for i := range l.Follow {
+		for i := range movable {
 			for j := range i {
-				a, b := &l.Follow[i], &l.Follow[j]
-				if a.Master == b.Master || hosts[a.Replica] == hosts[b.Replica] {
+				a, b := &movable[i], &movable[j]
+				together := l.domain(a.Replica) == l.domain(b.Replica) && l.nodes[a.Replica].Host == l.nodes[b.Replica].Host
+				if a.Master == b.Master || together {
 					continue
 				}
 				a.Master, b.Master = b.Master, a.Master
-				if now := l.Crowding(hosts); now < score {
+				if now := l.Crowding(); now < score {
 					score, better = now, true
 				} else {
 					a.Master, b.Master = b.Master, a.Master
@@ -163,29 +177,15 @@ func (l *Layout) Spread(hosts []string) int {
 	return score
 }
 
-// Copies has the failure domain of each node of a shard, the master first; "" where it is unknown.
-type Copies []string
-
-// ShardFor returns the index of the shard that a new replica in a domain should join, -1 if there are none. Among the shards with the
-// fewest copies it is one with the fewest in this domain.
-func ShardFor(shards []Copies, domain string) int {
-	nodes := map[string]int{}
-	for _, d := range slices.Concat(shards...) {
-		nodes[d]++
+// Planned returns the cluster that the layout makes.
+func (l *Layout) Planned() placement.Cluster {
+	c := slices.Clone(l.nodes)
+	for _, m := range l.Masters {
+		c[m.Node].HasSlots, c[m.Node].Group.Size = true, 1
 	}
-	best, lowest := -1, []int(nil)
-	for i, copies := range shards {
-		// The next replicas will be in the emptiest domains, and of no use to the shards there: these go first.
-		here, neighbors := 0, 0
-		for _, d := range copies {
-			neighbors += nodes[d]
-			if d == domain {
-				here++
-			}
-		}
-		if cost := []int{len(copies), here, neighbors}; best < 0 || slices.Compare(cost, lowest) < 0 {
-			best, lowest = i, cost
-		}
+	for _, f := range l.Follow {
+		c[f.Replica].MasterID = c[f.Master].ID
+		c[f.Master].Group.Size++
 	}
-	return best
+	return c
 }

@@ -82,9 +82,11 @@ func Balance(masters []*Weighted, threshold float32) (needed bool) {
 		}
 	}
 	// What rounding has left over goes to masters that receive slots anyway.
-	for total > 0 && slices.ContainsFunc(masters, func(m *Weighted) bool { return m.Balance <= 0 }) {
+	// COMPAT: rebalance-weight-zero: redis-cli also gives it to empty masters with the weight 0.
+	receives := func(m *Weighted) bool { return m.Balance <= 0 && m.Weight > 0 }
+	for total > 0 && slices.ContainsFunc(masters, receives) {
 		for _, m := range masters {
-			if m.Balance <= 0 && total > 0 {
+			if receives(m) && total > 0 {
 				m.Balance--
 				total--
 			}

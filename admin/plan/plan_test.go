@@ -33,7 +33,7 @@ func TestNewClustersAreComplete(t *testing.T) {
 		crowded  bool
 	}{{"a b c", 0, false}, {"a a a a a a", 1, true}, {"a a b b c c", 1, false}, {"a b c a b c a b c a", 2, false}, {"a a a b b b c", 1, false}, {"a a a a b b", 1, true}} {
 		hosts := strings.Fields(c.hosts)
-		l := New(hosts, c.replicas)
+		l := New(emptyNodes(hosts), c.replicas)
 		seen, next := map[int]bool{}, 0
 		for _, m := range l.Masters {
 			if m.First != next {
@@ -48,7 +48,7 @@ func TestNewClustersAreComplete(t *testing.T) {
 		if next != slot.Count || len(seen) != len(hosts) || len(l.Masters)+len(l.Follow) != len(hosts) {
 			t.Errorf("%s: %+v", c.hosts, l)
 		}
-		if score := l.Spread(hosts); SharesMaster(score) != c.crowded || score != l.Crowding(hosts) {
+		if score := l.Spread(); SharesMaster(score) != c.crowded || score != l.Crowding() {
 			t.Errorf("%s: score %d: %+v", c.hosts, score, l)
 		}
 	}
@@ -90,6 +90,17 @@ func TestBalanceMovesWhatIsTooMuch(t *testing.T) {
 	even := cluster(5461, 5462, 5461)
 	if Balance([]*Weighted{{Node: even[0], Weight: 1}, {Node: even[1], Weight: 1}, {Node: even[2], Weight: 1}}, 2) {
 		t.Error("an even cluster is balanced again")
+	}
+}
+
+func TestRoundingGivesNoSlotToTheWeightZero(t *testing.T) {
+	nodes := cluster(0, 8192, 8192, 0)
+	list := []*Weighted{{Node: nodes[0]}, {Node: nodes[1], Weight: 1}, {Node: nodes[2], Weight: 1}, {Node: nodes[3], Weight: 1}}
+	Balance(list, 2)
+	for _, m := range Transfers(list) {
+		if m.To != nodes[3] {
+			t.Errorf("%s gets %d slots", m.To.ID, m.Slots)
+		}
 	}
 }
 

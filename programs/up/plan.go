@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kvorum/base/slot"
+	"kvorum/admin/plan"
 )
 
 // The kinds of deployments.
@@ -221,22 +221,11 @@ func (d *deployment) sentinelConfig(s *spec, all []spec) string {
 
 // clusterView returns nodes.conf of a node: the finished cluster as this node sees it.
 func (d *deployment) clusterView(s *spec, all []spec) string {
-	var lines []string
-	for i, n := range all {
-		if !n.hasData() {
-			continue
+	var founders []plan.Founder
+	for _, n := range all {
+		if n.hasData() {
+			founders = append(founders, plan.Founder{ID: n.id, Address: host + ":" + n.name(), BusPort: n.port + busOffset})
 		}
-		flags, master, slots, epoch := "master", "-", "", i+1
-		if n.role == isReplica {
-			of := n.master - d.firstPort()
-			flags, master, epoch = "slave", all[of].id, of+1
-		} else {
-			slots = fmt.Sprintf(" %d-%d", i*slot.Count/d.Masters, (i+1)*slot.Count/d.Masters-1)
-		}
-		if n.port == s.port {
-			flags = "myself," + flags
-		}
-		lines = append(lines, fmt.Sprintf("%s %s:%d@%d %s %s 0 0 %d connected%s", n.id, host, n.port, n.port+busOffset, flags, master, epoch, slots))
 	}
-	return text(append(lines, fmt.Sprintf("vars currentEpoch %d lastVoteEpoch 0", d.Masters)))
+	return plan.NodesConf(s.id, founders, d.Masters)
 }

@@ -14,6 +14,8 @@ import (
 	kvclient "kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/internal/wait"
+	"kvorum/programs/kube/gather"
+	"kvorum/rules/placement"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
@@ -147,4 +149,74 @@ func TestBootstrapSaysWhatItWaitsFor(t *testing.T) {
 	})
 	s.nodes[1].Must("CONFIG", "SET", "cluster-announce-bus-port", "0")
 	must(t, s.Form(s.ctx))
+}
+
+// wantSafe checks that some of the nodes are a cluster that survives the loss of any domain.
+func (s *site) wantSafe(level placement.Level, nodes []deploy.Node) {
+	s.t.Helper()
+	deploy.AwaitSettled(s.t, nodes...)
+	survey := s.Survey(s.Nodes[:len(nodes)])
+	defer survey.Close()
+	if verdict := bootstrap.Placement(survey.Members).Verdict(level); !verdict.Survives() {
+		s.t.Fatalf("%v\n%s", verdict, nodes[0].Ask("CLUSTER", "NODES"))
+	}
+}
+
+// labelled gives the nodes of a site these labels, in their order.
+func labelled(directive, labels string) func(string) []string {
+	return func(string) []string {
+		label := labels[:1]
+		labels = labels[1:]
+		return []string{"--" + directive, label}
+	}
+}
+
+func TestCreatePlacesByZone(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 2, labelled("availability-zone", "ABACBC"))
+	wantManager(t, 0, "survives the loss of any zone", append([]string{"create", "--replicas", "1", "--yes"}, s.Nodes...)...)
+	s.wantSafe(placement.Zone, s.nodes)
+}
+
+func TestAddNodePlacesByHostAndWarns(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 2, labelled("cluster-physical-host", "abcabc"))
+	mustManage(t, true, append([]string{"create", "--yes"}, s.Nodes[:3]...)...)
+	wantManager(t, 0, "No placement of four masters on three hosts is safe", "add-node", s.Nodes[3], s.Nodes[0], "--dry-run")
+	wantManager(t, 0, "Losing host a would stop the shard", "add-node", s.Nodes[3], s.Nodes[0], "--dry-run",
+		"--replica", "--master-id", s.nodes[0].Ask("CLUSTER", "MYID"))
+	for _, added := range s.Nodes[3:] {
+		if out := mustManage(t, true, "add-node", added, s.Nodes[0], "--replica"); strings.Contains(out, "Losing host") {
+			t.Error(out)
+		}
+	}
+	s.wantSafe(placement.Host, s.nodes)
+}
+
+// What the pods and jobs of the chart do: six pods become ten, a master's pod ends, and six pods leave.
+func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 4, labelled("cluster-physical-host", "aabbccaabcxx"))
+	all := s.Nodes[:10]
+	join := func(pods ...int) {
+		must(t, errors.Join(topology.AskAll(pods, func(i int) error { return s.Join(s.ctx, i) })...))
+	}
+	s.Nodes, s.Replicas = all[:6], 1
+	join(0, 1, 2, 3, 4, 5)
+	s.wantSafe(placement.Host, s.nodes[:6])
+
+	s.Nodes = all
+	join(6, 7, 8, 9)
+	must(t, gather.Resize(s.ctx, &s.Cluster, nil))
+	s.wantSafe(placement.Host, s.nodes[:10])
+
+	gather.StepDown(&s.Cluster, 0)
+	if !s.nodes[0].Table().Myself().IsReplica() {
+		t.Error("the master has not stepped down")
+	}
+	deploy.AwaitSettled(t, s.nodes[:10]...)
+
+	s.Nodes, s.Replicas = all[:4], 0 // one of the masters that remain has a pod that leaves
+	must(t, gather.Resize(s.ctx, &s.Cluster, all[4:]))
+	deploy.AwaitSettled(t, s.nodes[:4]...)
 }

@@ -98,6 +98,16 @@
     {{- else -}}
       {{- include "kvorum.sizeEnv" (list $root "KVORUM_CLUSTER_REPLICAS" "replicas") | indent 4 }}
       {{- include "kvorum.sizeEnv" (list $root "KVORUM_CLUSTER_CREATE" "create") | indent 4 }}
+    - name: KVORUM_NODE_NAME
+      valueFrom:
+        fieldRef: {fieldPath: spec.nodeName}
+    - name: KVORUM_ZONE
+      valueFrom:
+        fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+    {{- /* Optional, because a rollback removes the key while these pods still run. */}}
+    - name: KVORUM_SPREAD_DELAY
+      valueFrom:
+        configMapKeyRef: {name: {{ include "kvorum.fullname" $root }}-size, key: spreadDelay, optional: true}
       {{- $env = concat $env (list "REDIS_AOF_ENABLED" $set.pod.useAOFPersistence) -}}
     {{- end -}}
     {{- include "kvorum.env" $env | indent 4 }}

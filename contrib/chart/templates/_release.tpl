@@ -143,3 +143,12 @@ type: {{ $secret.type }}
 data: {{ toJson $secret.data }}
 {{ end -}}
 {{- end -}}
+
+{{/* The default of cluster-spread-delay. An upgrade keeps what the release has, so that it undoes nobody's manual failovers. */}}
+{{- define "kvorum.spreadDelay" -}}
+{{- if .Release.IsInstall -}}
+300
+{{- else -}}
+{{- lookup "v1" "ConfigMap" (include "kvorum.namespace" .) (print (include "kvorum.fullname" .) "-size") | dig "data" "spreadDelay" "" -}}
+{{- end -}}
+{{- end -}}

@@ -16,6 +16,7 @@ data:
   pods: {{ int $v.cluster.nodes | quote }}
   replicas: {{ int $v.cluster.replicas | quote }}
   create: {{ $v.cluster.init | ternary "yes" "" | quote }}
+  spreadDelay: {{ include "kvorum.spreadDelay" . | quote }}
   {{- else }}
   pods: {{ eq $kind "standalone" | ternary 0 (int (last (include "kvorum.sets" . | fromYaml).sets | default dict).count) | quote }}
   {{- end }}

@@ -20,9 +20,9 @@ import (
 
 	"kvorum/admin"
 	"kvorum/admin/bootstrap"
+	"kvorum/admin/plan"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/process"
 )
@@ -43,7 +43,11 @@ const unevenKey = "__kvorum_resize__"
 // names the hosts whose nodes give their slots to the others and are removed. Clients go on meanwhile.
 func Resize(ctx context.Context, c *bootstrap.Cluster, leaving []string) error {
 	r := &resizing{Cluster: c, hasLeaving: len(leaving) > 0}
-	return c.Repeat(ctx, slices.Concat(c.Nodes, leaving), r.turn)
+	err := c.Repeat(ctx, slices.Concat(c.Nodes, leaving), r.turn)
+	if err == nil {
+		r.reviewPlacement()
+	}
+	return err
 }
 
 // turn takes one step. It returns nil if the cluster is as it should be.
@@ -196,18 +200,21 @@ func (r *resizing) moreMasters(s *bootstrap.Survey, staying []*bootstrap.Member)
 		return nil
 	}
 	op := admin.Rebalance{Node: masters[0].Address(), UseEmpty: true, Threshold: 0.01}
-	for _, m := range s.Members {
-		switch {
-		case m.IsReplica() || m.Slots.Len() > 0:
-		case missing > 0 && slices.Contains(staying, m):
-			missing--
-		default:
-			op.Weights = append(op.Weights, m.ID+"=0")
-		}
-	}
-	if missing > 0 {
+	sites := bootstrap.Placement(s.Members)
+	empty := bootstrap.IDs(slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return !m.Unassigned() }))
+	if missing > len(empty) {
 		spare := stayingReplicas(staying, mostFollowed(s.Members, staying)) // a master without slots may have the only replicas
 		return r.Tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
+	}
+	for range missing {
+		next := plan.NextMaster(sites, empty)
+		sites.ByID(next).HasSlots = true
+		empty = slices.DeleteFunc(empty, func(id string) bool { return id == next })
+	}
+	for _, n := range sites {
+		if n.MasterID == "" && !n.HasSlots {
+			op.Weights = append(op.Weights, n.ID+"=0")
+		}
 	}
 	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
 		r.Logf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
@@ -228,14 +235,14 @@ func mostFollowed(masters, staying []*bootstrap.Member) *bootstrap.Member {
 func (r *resizing) keepMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
 	for _, master := range s.Serving() {
 		replicas := stayingReplicas(staying, master)
-		switch {
+		switch heir := bootstrap.Choose(plan.Planned, replicas); {
 		case slices.Contains(staying, master):
 		case len(replicas) == 0:
-			return r.Follow(r.spare(s, staying), master)
-		case !replicas[0].Info.Link.Up:
+			return r.follow(s, r.spare(s, staying), master)
+		case heir == nil:
 			return fmt.Errorf("%s gets the data of %s", replicas[0].Name, master.Name)
 		default:
-			return r.Tell(replicas[0], "takes the place of "+master.Name, topology.ClusterFailover(topology.Coordinated)...)
+			return r.promote(s, heir, master)
 		}
 	}
 	return nil
@@ -265,14 +272,16 @@ func (r *resizing) spreadReplicas(s *bootstrap.Survey, staying []*bootstrap.Memb
 		return nil
 	}
 	count := func(m *bootstrap.Member) int { return len(stayingReplicas(staying, m)) }
-	least := slices.MinFunc(masters, func(a, b *bootstrap.Member) int { return count(a) - count(b) })
-	for _, m := range staying {
-		if m.Slots.Len() == 0 && !slices.Contains(masters, s.ByID(m.MasterID)) {
-			return r.Follow(m, least)
-		}
+	least, most := slices.MinFunc(masters, func(a, b *bootstrap.Member) int { return count(a) - count(b) }), mostFollowed(masters, staying)
+	free := slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool {
+		return m.Slots.Len() > 0 || slices.Contains(masters, s.ByID(m.MasterID))
+	})
+	if len(free) == 0 && count(most) > count(least)+1 {
+		free = stayingReplicas(staying, most)[count(most)-1:]
 	}
-	if most := mostFollowed(masters, staying); count(most) > count(least)+1 {
-		return r.Follow(stayingReplicas(staying, most)[count(most)-1], least)
+	if len(free) > 0 {
+		chosen := plan.Assign(bootstrap.Placement(staying), bootstrap.IDs(free), bootstrap.IDs(masters), len(staying))
+		return r.follow(s, free[0], s.ByID(chosen[free[0].ID]))
 	}
 	for _, m := range staying {
 		if m.IsReplica() && !m.Info.Link.Up {

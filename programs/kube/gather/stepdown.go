@@ -1,11 +1,11 @@
 package gather
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"kvorum/admin/bootstrap"
+	"kvorum/admin/plan"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -31,13 +31,10 @@ func StepDown(c *bootstrap.Cluster, index int) {
 	}
 	s := c.Survey(c.Nodes)
 	defer s.Close()
-	fit := slices.DeleteFunc(s.ReplicasOf(own.ID), func(m *bootstrap.Member) bool { return !m.Info.Link.Up || m.Is("nofailover") })
-	if len(fit) == 0 {
+	best := bootstrap.Choose(plan.Planned, slices.DeleteFunc(s.ReplicasOf(own.ID), func(m *bootstrap.Member) bool { return m.Is("nofailover") }))
+	if best == nil {
 		return
 	}
-	best := slices.MaxFunc(fit, func(a, b *bootstrap.Member) int {
-		return cmp.Compare(a.Info.Link.Offset, b.Info.Link.Offset)
-	})
 	if err := c.Tell(best, "takes the place of "+own.Name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != bootstrap.ErrChanged {
 		c.Logf("%s cannot be promoted: %v", best.Name, err)
 		return

@@ -36,6 +36,13 @@ func (p *set) clusterNode(s *container.Setup) error {
 		return err
 	}
 	s.Add("cluster-enabled", "yes")
+	for directive, variable := range map[string]string{
+		"cluster-physical-host": "KVORUM_NODE_NAME", "availability-zone": "KVORUM_ZONE", "cluster-spread-delay": "KVORUM_SPREAD_DELAY",
+	} {
+		if value := os.Getenv(variable); value != "" { // variables, because an older image would refuse the directives
+			s.Default(directive, value)
+		}
+	}
 	stepsDown := !s.Config.IsSet("shutdown-on-sigterm")
 	s.Default("shutdown-on-sigterm", "failover") // for a pod with a hook of the user's, and if StepDown fails
 	c, index := p.cluster(s.Access(), s.Log), p.index()

@@ -35,6 +35,10 @@ func TestRollbackMovesTheSlots(t *testing.T) {
 		d.shards(3)
 		d.rollBack(2)
 		d.shards(4)
+		// This pod has the settings of an upgrade, which keeps those of the installation.
+		if info := d.info("my-redis-cluster-3"); info["spread_delay_seconds"] != "300" || info["physical_host"] != d.pod("my-redis-cluster-3").Spec.NodeName {
+			t.Errorf("cluster-spread-delay is %q, and cluster-physical-host %q", info["spread_delay_seconds"], info["physical_host"])
+		}
 	})
 }
 
