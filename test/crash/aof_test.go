@@ -50,7 +50,7 @@ func boot(t *testing.T, fsys vfs.FS, dir string, lines ...string) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.s.Files().SetDisk(fsys, 2*time.Millisecond)
+	n.s.Files().SetDisk(fsys, 100*time.Millisecond) // clients are dropped after five times this, which a loaded machine must not need
 	go func() { n.done <- n.s.Run() }()
 	select {
 	case <-n.s.Started():
