@@ -67,6 +67,8 @@ func (m *Machine) findOrphan() (orphan *Node, most int) {
 // comesFirst reports whether this replica is the first among those whose masters have the given number of working replicas: those outside
 // the orphan's host or zone come first, and then the smallest ID. Redis, Valkey and older versions go by the ID alone. If one of them is
 // a candidate, all do so, or else two replicas would move.
+//
+// COMPAT: cluster-orphan-domain: Redis knows no hosts here.
 func (m *Machine) comesFirst(orphan *Node, most int) bool {
 	var candidates []*Node
 	for _, n := range m.list {

@@ -15,6 +15,15 @@ start_hosts() {
 shows master_link_status:up redis-cli -p 7003 INFO replication
 #replace redis-cli -p 7003 SHUTDOWN FAILOVER => shows role:master redis-cli -p 7003 INFO replication; redis-cli -p 7003 SHUTDOWN FAILOVER
 
+## Rolling restart
+is_down() { ! redis-cli -h $1 PING; }
+restart_host() {
+	redis-cli -h $1 -a PASSWORD --no-auth-warning SHUTDOWN
+	until_true is_down $1
+	until_true kvorum server /run/part.conf --bind $1 --bind-source-addr $1 --dir /run/$1
+}
+#replace ssh $host sudo systemctl restart kvorum || break => restart_host $host || exit 1
+
 ## Changing IP addresses
 #replace 10.0.2.1:6379 10.0.2.2:6379 10.0.2.3:6379 => 10.0.1.{1..6}:6379 -a PASSWORD
 #replace 10.0.2.1:6379 => 10.0.1.1:6379 -a PASSWORD
