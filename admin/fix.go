@@ -591,6 +591,9 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 	s.shareEpoch()
 	s.step(">>> Fixing slots coverage...\n")
 	masters := s.masters()
+	if len(masters) == 0 {
+		return 0, wire.Failf("No master answers that could take the slots. CLUSTER FAILOVER TAKEOVER promotes a replica.")
+	}
 	var sets [3]slot.Set // slots without keys, with keys in one node, and in several
 	holders := map[int][]*node{}
 	for _, m := range masters {
@@ -624,10 +627,17 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 			continue
 		}
 		owners := map[int]*node{}
+		if i == 0 {
+			owners = deal(set, masters)
+		}
 		for number := set.Next(0); number < slot.Count; number = set.Next(number + 1) {
-			if owners[number], err = s.cover(number, holders[number]); err != nil {
-				return fixed, err
+			if owners[number] == nil {
+				owners[number], err = mostKeys(holders[number], number)
+				if err != nil {
+					return fixed, err
+				}
 			}
+			s.cover(number, owners[number], holders[number])
 		}
 		for _, owner := range masters {
 			var own slot.Set
@@ -654,13 +664,28 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 	return fixed, nil
 }
 
-// cover chooses the new owner of a slot: the master that has most keys of it, or the one with the fewest slots.
-func (s *session) cover(number int, holders []*node) (owner *node, err error) {
-	if len(holders) == 0 {
-		owner = slices.MinFunc(s.masters(), func(a, b *node) int { return a.Slots.Len() - b.Slots.Len() })
-	} else if owner, err = mostKeys(holders, number); err != nil {
-		return nil, err
+// deal chooses the owners of slots without keys. The masters with the fewest slots get them, each a contiguous part.
+func deal(set *slot.Set, masters []*node) map[int]*node {
+	sizes := make([]int, len(masters))
+	for i, m := range masters {
+		sizes[i] = m.Slots.Len()
 	}
+	for range set.Len() {
+		sizes[slices.Index(sizes, slices.Min(sizes))]++
+	}
+
+	owners, number := map[int]*node{}, set.Next(0)
+	for i, m := range masters {
+		for range sizes[i] - m.Slots.Len() {
+			owners[number] = m
+			number = set.Next(number + 1)
+		}
+	}
+	return owners
+}
+
+// cover announces and notes the new owner of a slot. holders have keys of it.
+func (s *session) cover(number int, owner *node, holders []*node) {
 	if len(holders) > 1 {
 		s.step(">>> Covering slot %d moving keys to %s\n", number, owner.address())
 	} else {
@@ -671,7 +696,6 @@ func (s *session) cover(number int, holders []*node) (owner *node, err error) {
 		s.foresee(Reveal, owner, nil, number)
 	}
 	owner.Slots.Add(number)
-	return owner, nil
 }
 
 // unite brings the keys of a slot to its owner.

@@ -52,11 +52,7 @@ func (d *Deployment) askSentinel(n *node) (shard, error) {
 
 // askClusterNode returns no master if the node knows of none for the slot.
 func (d *Deployment) askClusterNode(n *node, slot int) (shard, error) {
-	reply, err := n.ask("CLUSTER", "NODES")
-	if err != nil {
-		return shard{}, err
-	}
-	table, err := nodetable.Parse(string(reply.Str))
+	table, err := topology.AskNodes(n.ask)
 	at := slices.IndexFunc(table, func(m nodetable.Node) bool { return m.Slots.Has(slot) })
 	if at < 0 {
 		return shard{}, err

@@ -6,6 +6,7 @@ import (
 	"os/signal"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"kvorum/base/logx"
 )
@@ -40,6 +41,16 @@ var fatalSignals = []os.Signal{
 // CatchInterrupt returns a context that also ends with SIGINT or SIGTERM. These signals do not end the process until release is called.
 func CatchInterrupt(ctx context.Context) (_ context.Context, release context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+}
+
+// Pause waits for some time, and reports false if the context ends before. Any goroutine may call it.
+func Pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 // QuitEnds lets SIGQUIT do what SIGTERM does in a program that has no Process: Go would write the stacks of all

@@ -9,6 +9,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client/topology"
+	"kvorum/process"
 )
 
 const (
@@ -201,7 +202,7 @@ func (a *archive) upload(ctx context.Context, last <-chan struct{}) error {
 				a.log.Warningf("The store fails, so there are no new recovery points; retrying: %v", err)
 			}
 			a.stats.StoreErrors.Add(1)
-			pause(ctx, wait)
+			process.Pause(ctx, wait)
 			failing, wait = true, min(2*wait, retryPauseMax)
 		case ending:
 			return nil

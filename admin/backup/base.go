@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/data/rdb"
+	"kvorum/process"
 )
 
 const (
@@ -120,7 +121,7 @@ func (w *partWriter) flush() error {
 			break
 		}
 		w.a.stats.StoreErrors.Add(1)
-		if time.Since(began) > partPatience || !pause(w.ctx, wait) {
+		if time.Since(began) > partPatience || !process.Pause(w.ctx, wait) {
 			return w.err
 		}
 	}

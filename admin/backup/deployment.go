@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -33,32 +33,23 @@ func dialWith(d client.Dialer) func(context.Context, string) (*client.Conn, erro
 	return d.Dial
 }
 
-// mode is a kind of deployment, as INFO calls it.
-type mode string
-
-const (
-	standalone mode = "standalone"
-	sentinel   mode = "sentinel"
-	cluster    mode = "cluster"
-)
-
 // usageError is an error that no later attempt can mend.
 type usageError struct{ error }
 
 // identify asks the seeds what they are, and completes MasterName.
-func (d *Deployment) identify(ctx context.Context) (mode, error) {
+func (d *Deployment) identify(ctx context.Context) (nodeinfo.Mode, error) {
 	var problems []error
 	for _, seed := range d.Seeds {
 		m, err := d.identifySeed(ctx, seed, d.Servers)
 		if client.IsReply(err) && d.Sentinels != d.Servers {
-			if other, errOther := d.identifySeed(ctx, seed, d.Sentinels); other == sentinel {
+			if other, errOther := d.identifySeed(ctx, seed, d.Sentinels); other == nodeinfo.Sentinel {
 				m, err = other, errOther
 			}
 		}
 		if client.IsReply(err, "WRONGPASS") && d.Sentinels == d.Servers { // Sentinels without a password do not know the servers' user
 			open := d.Servers
 			open.User, open.Password = "", ""
-			if other, errOther := d.identifySeed(ctx, seed, open); other == sentinel {
+			if other, errOther := d.identifySeed(ctx, seed, open); other == nodeinfo.Sentinel {
 				m, err, d.Sentinels = other, errOther, open
 			}
 		}
@@ -73,7 +64,7 @@ func (d *Deployment) identify(ctx context.Context) (mode, error) {
 	return "", errors.Join(problems...)
 }
 
-func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.Dialer) (mode, error) {
+func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.Dialer) (nodeinfo.Mode, error) {
 	c, err := dialWith(with)(ctx, seed)
 	if err != nil {
 		return "", err
@@ -83,11 +74,11 @@ func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.
 	if err != nil {
 		return "", err
 	}
-	m := mode(info.Mode)
+	m := info.Mode
 	switch {
-	case m == sentinel:
+	case m == nodeinfo.Sentinel:
 		return m, d.chooseMaster(c)
-	case m != standalone && m != cluster:
+	case m != nodeinfo.Standalone && m != nodeinfo.Cluster:
 		return m, usageError{errors.New("it is no server, Sentinel or cluster node")}
 	case d.MasterName != "":
 		return m, usageError{errors.New("--master-name is given, but this is no Sentinel")}
@@ -97,27 +88,21 @@ func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.
 
 // chooseMaster checks MasterName, or sets it to a Sentinel's only master.
 func (d *Deployment) chooseMaster(c *client.Conn) error {
-	masters, err := c.Call("SENTINEL", "MASTERS")
+	master, names, err := topology.AskMonitored(c.Do, d.MasterName)
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, m := range masters.Elems {
-		names = append(names, topology.ParseInstance(m).Name)
-	}
-	if d.MasterName == "" && len(names) == 1 {
-		d.MasterName = names[0]
-	}
-	if !slices.Contains(names, d.MasterName) {
+	if master == nil {
 		return usageError{fmt.Errorf("--master-name must be one of the masters of this Sentinel: %s", strings.Join(names, ", "))}
 	}
+	d.MasterName = master.Name
 	return nil
 }
 
 // finder knows the present masters of a deployment. Any goroutine may use it.
 type finder struct {
 	*topology.Follower
-	mode mode
+	mode nodeinfo.Mode
 
 	mu    sync.Mutex
 	view  *topology.View
@@ -125,7 +110,7 @@ type finder struct {
 }
 
 // find follows a deployment until the context ends. log may be nil.
-func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder {
+func (d *Deployment) find(ctx context.Context, m nodeinfo.Mode, log *logx.Logger) *finder {
 	f := &finder{mode: m, view: &topology.View{}, found: make(chan struct{})}
 	tell := sync.OnceFunc(func() { close(f.found) })
 	o := topology.Options{Seeds: d.Seeds, History: d.history, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
@@ -138,9 +123,9 @@ func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder
 			}
 		}}
 	switch m {
-	case cluster:
+	case nodeinfo.Cluster:
 		f.Follower = topology.FollowCluster(ctx, o)
-	case sentinel:
+	case nodeinfo.Sentinel:
 		o.Names = []string{d.MasterName}
 		f.Follower = topology.FollowSentinels(ctx, o)
 	default:
@@ -150,13 +135,13 @@ func (d *Deployment) find(ctx context.Context, m mode, log *logx.Logger) *finder
 }
 
 // look returns the present masters. role is what messages call the deployment.
-func (d *Deployment) look(ctx context.Context, m mode, role string) (*topology.View, error) {
+func (d *Deployment) look(ctx context.Context, m nodeinfo.Mode, role string) (*topology.View, error) {
 	limited, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
 	f := d.find(limited, m, nil)
 	select {
 	case <-f.found:
-		if problem := f.Problem(); m == standalone && problem != "" { // such as two masters, in a failover
+		if problem := f.Problem(); m == nodeinfo.Standalone && problem != "" { // such as two masters, in a failover
 			return nil, fmt.Errorf("the %s is not ready: %s", role, problem)
 		}
 		return f.current(), nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -44,7 +45,7 @@ func TestDefaultsOfFiltersAreRecorded(t *testing.T) {
 		"-NOPERM no\r\n": "",
 	} {
 		var log strings.Builder
-		rs := &rounds{finder: &finder{mode: standalone}, dial: dialWith(client.Dialer{}), log: logx.New(logx.Options{Stdout: &log}), conns: map[string]*masterConn{}}
+		rs := &rounds{finder: &finder{mode: nodeinfo.Standalone}, dial: dialWith(client.Dialer{}), log: logx.New(logx.Options{Stdout: &log}), conns: map[string]*masterConn{}}
 		failed := map[string]error{}
 		readings := rs.readAll(context.Background(), []string{redisWithBloom(t, config)}, 0, failed)
 		rs.closeOthers(nil)

@@ -68,7 +68,7 @@ func (r *runner) openFor(ctx context.Context, master string, suits func(replica,
 		m.close()
 		return nil, errors.New("it is a replica now")
 	}
-	if m.info.Clustered && r.finder.mode != cluster {
+	if m.info.Clustered && r.finder.mode != nodeinfo.Cluster {
 		m.close()
 		return nil, errBecameCluster
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/process"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 
 // applyRetention deletes old objects and updates the catalog, until the context ends.
 func (r *runner) applyRetention(ctx context.Context) {
-	for wait := r.UploadEvery; pause(ctx, wait); wait = min(pruneEveryMax, max(r.Keep/10, r.UploadEvery)) {
+	for wait := r.UploadEvery; process.Pause(ctx, wait); wait = min(pruneEveryMax, max(r.Keep/10, r.UploadEvery)) {
 		err := r.reload(func() (*catalog, error) { return r.prune(ctx, time.Now(), r.log.Noticef) })
 		if err != nil && ctx.Err() == nil {
 			r.stats.StoreErrors.Add(1)
@@ -31,7 +32,7 @@ func (r *runner) applyRetention(ctx context.Context) {
 
 // inspectInherited reads the objects of earlier processes on which new points build. A flaw leads to a new base.
 func (r *runner) inspectInherited(ctx context.Context, list []inspection) {
-	if !pause(ctx, r.UploadEvery) { // the first points are more urgent
+	if !process.Pause(ctx, r.UploadEvery) { // the first points are more urgent
 		return
 	}
 	for _, objects := range list {
@@ -64,7 +65,7 @@ type baseSchedule struct {
 // renewBases takes new bases until the context ends.
 func (r *runner) renewBases(ctx context.Context) {
 	schedules := map[string]baseSchedule{}
-	for n := 1; pause(ctx, r.UploadEvery); n++ {
+	for n := 1; process.Pause(ctx, r.UploadEvery); n++ {
 		maps.DeleteFunc(schedules, func(_ string, s baseSchedule) bool {
 			return time.Since(s.began) > r.BaseEvery && time.Now().After(s.retryAt)
 		})
@@ -157,7 +158,7 @@ func (r *runner) listBases(ctx context.Context) {
 // nothing says whether that is a failover or a copy for another purpose.
 func (r *runner) warnOfPromotions(ctx context.Context) {
 	var before *reading
-	for pause(ctx, r.UploadEvery) {
+	for process.Pause(ctx, r.UploadEvery) {
 		for _, s := range r.allStreams() {
 			s.mu.Lock()
 			now := s.latest

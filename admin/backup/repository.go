@@ -45,16 +45,6 @@ func (r Repository) get(ctx context.Context, name string) ([]byte, error) {
 	return data, nil
 }
 
-// pause waits, and reports false if the context has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // prefetchBytesMax limits the objects that are read ahead.
 const prefetchBytesMax = 4 * partBytes
 

@@ -18,7 +18,6 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
-	"kvorum/resp"
 )
 
 const (
@@ -67,7 +66,7 @@ func (rs *rounds) take(ctx context.Context) (r round) {
 		if len(r.readings) == 0 {
 			break
 		}
-		if rs.finder.mode != cluster {
+		if rs.finder.mode != nodeinfo.Cluster {
 			r.point.Shards, r.problem = []shard{{Master: known[0], position: r.readings[0].position, Slots: allSlots, Keys: new(r.readings[0].keys), Filters: r.readings[0].filters}}, nil
 			break
 		}
@@ -125,7 +124,7 @@ func (rs *rounds) noteOthers(readings []*reading, known []string) (follow []stri
 		rs.others = listed
 	}
 	for address, count := range rs.others {
-		if count >= emptyRounds && rs.finder.mode == cluster && !slices.Contains(known, address) {
+		if count >= emptyRounds && rs.finder.mode == nodeinfo.Cluster && !slices.Contains(known, address) {
 			follow = append(follow, address)
 		}
 	}
@@ -201,26 +200,18 @@ func (rs *rounds) readFilters(c *masterConn, r *reading) (err error) {
 }
 
 // read asks a master. In a cluster it asks for the slots before and after the position; a transaction would stop all other clients.
-func (r *reading) read(c *client.Conn, m mode) error {
+func (r *reading) read(c *client.Conn, m nodeinfo.Mode) error {
 	commands, infoAt := [][]string{{"INFO", "replication"}, {"INFO", "cluster"}}, 0 // before Redis 7.0, INFO takes one section
-	if m == cluster {
+	if m == nodeinfo.Cluster {
 		commands, infoAt = [][]string{{"CLUSTER", "NODES"}, commands[0], {"CLUSTER", "NODES"}}, 1
 	}
 	commands = append(commands, []string{"INFO", "keyspace"})
-	var request []byte
-	for _, words := range commands {
-		request = resp.AppendCommandStrings(request, words...)
-	}
-	if err := c.Send(request); err != nil {
+	replies, err := topology.Exchange(c, commands...)
+	if err := cmp.Or(err, client.ErrorOf(replies...)); err != nil {
 		return err
 	}
 	var texts []string
-	for range commands {
-		v, err := c.Read()
-		err = cmp.Or(err, client.ErrorOf(v))
-		if err != nil {
-			return err
-		}
+	for _, v := range replies {
 		texts = append(texts, string(v.Str))
 	}
 	info := nodeinfo.Parse(texts[infoAt])
@@ -236,7 +227,7 @@ func (r *reading) read(c *client.Conn, m mode) error {
 		return errors.New("it is a replica now")
 	case !isID(r.ID):
 		return errors.New("it has no replication ID; a backup needs Redis 7.0 or later")
-	case m == cluster:
+	case m == nodeinfo.Cluster:
 		return r.readSlots(texts[0], texts[2])
 	case nodeinfo.Parse(texts[1]).Clustered:
 		return errBecameCluster

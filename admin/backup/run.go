@@ -16,8 +16,11 @@ import (
 	"time"
 
 	"kvorum/admin/backup/store"
+	"kvorum/admin/reach"
 	"kvorum/base/lineage"
 	"kvorum/base/logx"
+	"kvorum/base/nodeinfo"
+	"kvorum/process"
 )
 
 // The defaults of Options.
@@ -101,7 +104,7 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	go func() { uploaded <- r.upload(work, last) }()
 	go r.renewBases(ctx)
 	go r.applyRetention(ctx)
-	if r.finder.mode == standalone {
+	if r.finder.mode == nodeinfo.Standalone {
 		go r.warnOfPromotions(ctx)
 	}
 	go r.archiveShared(ctx)
@@ -112,7 +115,7 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 		return err
 	}
 	r.takePoint(work, rs)
-	pause(work, catchUpWithin) // the streams bring the writes of the last point
+	process.Pause(work, catchUpWithin) // the streams bring the writes of the last point
 	r.follow(work, nil)
 	r.commit()
 	close(last)
@@ -129,7 +132,7 @@ func newName() string { return strings.ToLower(rand.Text()[:8]) }
 
 // start waits for the deployment and the store. The finder runs until work ends.
 func (r *runner) start(ctx, work context.Context) error {
-	var m mode
+	var m nodeinfo.Mode
 	var x *index
 	err := r.insist(ctx, "The deployment does not answer", func() (err error) {
 		m, err = r.identify(ctx)
@@ -189,7 +192,7 @@ func (r *runner) insist(ctx context.Context, what string, step func() error) err
 			told = err.Error()
 			r.log.Warningf("%s; retrying: %s", what, strings.ReplaceAll(told, "\n", "; "))
 		}
-		pause(ctx, wait)
+		process.Pause(ctx, wait)
 	}
 	return nil
 }
@@ -214,7 +217,7 @@ func (r *runner) claim(ctx context.Context) error {
 		}
 		stored.Sources, stored.Generation = nil, ""
 	}
-	if len(stored.Sources) > 0 && r.previous != "" && stored.OneShard == (r.finder.mode == cluster) {
+	if len(stored.Sources) > 0 && r.previous != "" && stored.OneShard == (r.finder.mode == nodeinfo.Cluster) {
 		return usageError{errors.New("only one of this deployment and the repository's is a cluster. If this one replaces that one, add --new-source")}
 	}
 	if len(stored.Sources) > 0 && !stored.names(own) {
@@ -229,7 +232,7 @@ func (r *runner) claim(ctx context.Context) error {
 	}
 
 	s := stored
-	s.Format, s.Generation, s.OneShard = formatVersion, cmp.Or(stored.Generation, newName()), r.finder.mode != cluster
+	s.Format, s.Generation, s.OneShard = formatVersion, cmp.Or(stored.Generation, newName()), r.finder.mode != nodeinfo.Cluster
 	if slices.ContainsFunc(own, func(source string) bool { return !slices.Contains(stored.Sources, source) }) {
 		others := slices.DeleteFunc(slices.Clone(stored.Sources), func(s string) bool { return slices.Contains(own, s) }) // another process may use them
 		s.Sources = slices.Concat(own, others[:min(len(others), sourcesMax)])
@@ -250,7 +253,7 @@ func (r *runner) claim(ctx context.Context) error {
 // sources returns the seeds in a form that differs between deployments.
 func (r *runner) sources() (list []string) {
 	for _, seed := range r.Seeds {
-		if host, _, err := net.SplitHostPort(seed); err != nil || host == "localhost" || net.ParseIP(host).IsLoopback() {
+		if host, _, err := net.SplitHostPort(seed); err != nil || reach.IsLoopback(host) {
 			machine, _ := os.Hostname() // without one, the addresses decide
 			seed += " on " + machine
 		}
@@ -390,7 +393,7 @@ func (r *runner) follow(ctx context.Context, masters []string, readings ...*read
 // formerID returns the replication ID that a master's shard had in the last point, or "". now may be nil.
 func (r *runner) formerID(address string, now *reading) string {
 	for _, s := range r.lastPoint.Shards {
-		if len(s.Slots) > 0 && (r.finder.mode != cluster || s.Master == address || now != nil && now.slots.Has(s.Slots[0][0])) {
+		if len(s.Slots) > 0 && (r.finder.mode != nodeinfo.Cluster || s.Master == address || now != nil && now.slots.Has(s.Slots[0][0])) {
 			return s.ID
 		}
 	}

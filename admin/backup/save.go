@@ -11,6 +11,7 @@ import (
 
 	"kvorum/admin"
 	"kvorum/admin/ingest"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 )
 
@@ -37,7 +38,7 @@ func (d *Deployment) Save(ctx context.Context, dir string, out io.Writer) error 
 	}
 
 	o := admin.Options{Console: admin.Console{Out: out, Err: out}, Dialer: d.Servers}
-	if m != cluster {
+	if m != nodeinfo.Cluster {
 		return admin.SaveData(ctx, master, filepath.Join(dir, ingest.DumpName), o)
 	}
 	if _, err := admin.Run(ctx, admin.Backup{Node: master, Dir: dir}, o); err != nil {

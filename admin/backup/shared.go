@@ -15,6 +15,7 @@ import (
 	"kvorum/admin/shared"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/process"
 	rules "kvorum/rules/shared"
 )
 
@@ -49,7 +50,7 @@ func (r *runner) archiveShared(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	told := false
-	for going := true; going; going = pause(ctx, r.UploadEvery) {
+	for going := true; going; going = process.Pause(ctx, r.UploadEvery) {
 		began := time.Now()
 		name, err := r.pollShared(ctx)
 		if ctx.Err() != nil {

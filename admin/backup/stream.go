@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/process"
 )
 
 const (
@@ -41,7 +42,7 @@ func (s *stream) run(ctx context.Context) {
 	var told string
 	for wait := retryPauseFirst; ctx.Err() == nil; {
 		if s.r.full() {
-			pause(ctx, wait)
+			process.Pause(ctx, wait)
 			continue
 		}
 		began := time.Now()
@@ -62,7 +63,7 @@ func (s *stream) run(ctx context.Context) {
 		}
 		s.r.finder.Hurry()
 		if !resynced || errors.As(err, new(baseError)) {
-			pause(ctx, wait)
+			process.Pause(ctx, wait)
 		} else if s.pauseUnlessRestarted(ctx, wait) {
 			wait = retryPauseFirst
 		}
@@ -72,7 +73,7 @@ func (s *stream) run(ctx context.Context) {
 // pauseUnlessRestarted ends a pause early, and says so, if the master has another history than the last link: then it has restarted or
 // was replaced, and the last full resync was not in vain.
 func (s *stream) pauseUnlessRestarted(ctx context.Context, wait time.Duration) bool {
-	for end := time.Now().Add(wait); time.Now().Before(end) && pause(ctx, retryPauseFirst); {
+	for end := time.Now().Add(wait); time.Now().Before(end) && process.Pause(ctx, retryPauseFirst); {
 		s.mu.Lock()
 		restarted := s.latest != nil && s.latest.ID != s.former
 		s.mu.Unlock()

@@ -14,10 +14,12 @@ import (
 	"kvorum/admin/ingest"
 	checks "kvorum/admin/plan"
 	"kvorum/admin/watch"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/data/rdb"
+	"kvorum/process"
 	"kvorum/proxy/move"
 )
 
@@ -31,7 +33,7 @@ const (
 type target struct {
 	ctx context.Context
 	*Restore
-	mode    mode
+	mode    nodeinfo.Mode
 	masters []string
 	writer  *ingest.Writer
 
@@ -191,7 +193,7 @@ func (t *target) keepsRecord(key string) (stays bool, err error) {
 // Sentinels have replaced accepts writes for some more seconds.
 func (t *target) settle() error {
 	goals := map[string]int64{} // by replication ID
-	for began := time.Now(); ; pause(t.ctx, settleEvery) {
+	for began := time.Now(); ; process.Pause(t.ctx, settleEvery) {
 		current := 0
 		err := t.each(func(_ int, c *client.Conn) error {
 			info, err := client.AskStatus(c.Do)

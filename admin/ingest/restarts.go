@@ -104,7 +104,6 @@ func (p *Pool) trySnapshots(j *Job) error {
 
 // save makes a server without an AOF complete a snapshot that begins after the call. runID is the process that has the keys, or "".
 func (s *Server) save(runID string, announce func()) error {
-	const lookEvery = 20 * time.Millisecond
 	r, err := s.dial()
 	if err != nil {
 		return err
@@ -117,46 +116,27 @@ func (s *Server) save(runID string, announce func()) error {
 	case runID != "" && info.RunID != runID:
 		return errors.New("it has restarted since the cutover and has probably lost keys; to return to the other side's copy, see " + move.LossManual)
 	}
-	points, err := r.Do("CONFIG", "GET", "save")
+	points, known, err := client.AskSetting(r.Do, "save")
 	switch { // a snapshot that no save point replaces would bring deleted keys back at a restart
 	case err != nil && !refused(err):
 		return err
-	case len(points.Elems) != 2:
+	case !known:
 		return volatile("it has no AOF, and CONFIG GET does not tell whether it has save points")
-	case len(points.Elems[1].Str) == 0:
+	case points == "":
 		return volatile("it has neither an AOF nor save points")
 	}
 	announce()
-	for begun := false; ; time.Sleep(lookEvery) {
-		if !begun {
-			_, err := r.Do("BGSAVE")
-			reply := refusal(err)
-			switch {
-			case err == nil:
-				begun = true
-			case reply == "" || refused(err):
-				return err
-			case !strings.Contains(reply, "in progress") && !strings.Contains(reply, "right now"): // as when Redis cannot fork
-				return r.failedSnapshot()
-			}
-		}
-		info, err := r.info("persistence")
-		switch {
-		case err != nil:
-			return err
-		case !begun || info.Persistence.Saving:
-		case info.Persistence.SaveFailed:
-			return r.failedSnapshot()
-		default:
-			return nil
-		}
+	failed, err := r.Save()
+	if failed || (refusal(err) != "" && !refused(err)) { // as when Redis cannot fork
+		return r.failedSnapshot()
 	}
+	return err
 }
 
 // failedSnapshot returns the error for a server whose BGSAVE has failed.
 func (r *reader) failedSnapshot() error {
-	stops, _ := r.Do("CONFIG", "GET", "stop-writes-on-bgsave-error") // without a reply the default counts
-	if len(stops.Elems) == 2 && string(stops.Elems[1].Str) == "no" {
+	stops, _, _ := client.AskSetting(r.Do, "stop-writes-on-bgsave-error") // without a reply the default counts
+	if stops == "no" {
 		return volatile(errSnapshot.Error() + ". Until one succeeds, a restart loads the last snapshot, whose older migration record can send proxies to the wrong side")
 	}
 	return errSnapshot

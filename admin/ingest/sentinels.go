@@ -33,14 +33,13 @@ const (
 
 // SeesSentinels reports whether a Sentinel is connected to an old server. Its name or its subscription shows it: either may be denied.
 func (p *Pool) SeesSentinels() bool {
-	const hello = "__sentinel__:hello"
 	return slices.Contains(topology.AskAll(p.Servers, func(s *Server) bool {
 		c, err := wire.Dial(s.Host, s.Port, s.Login)
 		if err != nil {
 			return false // whatever needs the server reports the error
 		}
 		defer c.Close()
-		if v, _ := c.Do("PUBSUB", "NUMSUB", hello); len(v.Elems) == 2 && v.Elems[1].Int > 0 { // an error has no elements
+		if count, _ := topology.CountSentinels(c.Do); count > 0 {
 			return true
 		}
 		v, _ := c.Do("CLIENT", "LIST") // an error has no names

@@ -11,6 +11,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
+	"kvorum/client"
 	"kvorum/data/rdb"
 	"kvorum/resp"
 )
@@ -69,9 +70,8 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 	}
 	k := &sink{to: to, peer: capability.Of(info), journal: j,
 		next: &batch{}, queue: make(chan *batch, batchQueue), free: make(chan *batch, batchQueue+2)}
-	if v, _ := to.Do("CONFIG", "GET", "proto-max-bulk-len"); len(v.Elems) == 2 { // CONFIG may be renamed or forbidden
-		k.bulkMax, _ = strconv.Atoi(string(v.Elems[1].Str))
-	}
+	bulkMax, _, _ := client.AskSetting(to.Do, "proto-max-bulk-len") // CONFIG may be renamed or forbidden
+	k.bulkMax, _ = strconv.Atoi(bulkMax)
 	for range cap(k.free) {
 		k.free <- &batch{}
 	}

@@ -299,28 +299,20 @@ func dial(ctx context.Context, address string, server, sentinel client.Dialer) (
 
 // monitored returns the addresses of a Sentinel's master and of its replicas, those that are down included.
 func monitored(sentinel client.Sender, name string) ([]string, error) {
-	masters, err := sentinel.Call("SENTINEL", "MASTERS")
+	listed, names, err := topology.AskMonitored(sentinel, name)
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, v := range masters.Elems {
-		names = append(names, topology.ParseInstance(v).Name)
-	}
-	if name == "" && len(names) == 1 {
-		name = names[0]
-	}
-	if !slices.Contains(names, name) {
+	if listed == nil {
 		return nil, fmt.Errorf("choose one of the Sentinel's masters with --master: %q", names)
 	}
-	host, port, err := topology.AskMaster(sentinel, name)
+	host, port, err := topology.AskMaster(sentinel, listed.Name)
 	if err != nil {
 		return nil, err
 	}
 	// During a failover, the old master is neither of the two answers above and below.
-	old := topology.ParseInstance(masters.Elems[slices.Index(names, name)])
-	addresses := []string{net.JoinHostPort(host, port), old.Address()}
-	replicas, err := sentinel.Call("SENTINEL", "REPLICAS", name)
+	addresses := []string{net.JoinHostPort(host, port), listed.Address()}
+	replicas, err := sentinel.Call("SENTINEL", "REPLICAS", listed.Name)
 	for _, replica := range topology.ParseInstances(replicas) {
 		addresses = append(addresses, replica.Address())
 	}

@@ -13,6 +13,7 @@ import (
 	"kvorum/admin/text"
 	"kvorum/client"
 	"kvorum/metrics"
+	"kvorum/process"
 )
 
 const (
@@ -41,10 +42,8 @@ func (s *Survey) watchBackup() {
 			last.NewestMs, last.problem = newest, ""
 		}
 		s.backup.Store(new(last))
-		select {
-		case <-s.ctx.Done():
+		if !process.Pause(s.ctx, backupEvery) {
 			return
-		case <-time.After(backupEvery):
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/process"
 )
 
 const (
@@ -77,10 +79,8 @@ func (p *probe) run(ctx context.Context) {
 			r.err = p.ask(ctx, r)
 		}
 		p.s.deliver(ctx, r)
-		select {
-		case <-ctx.Done():
+		if !process.Pause(ctx, pause-time.Since(began)) {
 			return
-		case <-time.After(pause - time.Since(began)):
 		}
 	}
 }
@@ -201,9 +201,6 @@ func (p *probe) listsDue(summary string) bool {
 	return true
 }
 
-// HelloChannel is the channel of each monitored server on which Sentinels announce themselves.
-const HelloChannel = "__sentinel__:hello"
-
 // maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
 func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
 	orphan := p.s.options.once && !info.Link.Up // its master may have been down since the start
@@ -212,7 +209,7 @@ func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
 		return
 	}
 	p.listenedAt = time.Now()
-	if v, err := p.conn.Do("PUBSUB", "NUMSUB", HelloChannel); err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
+	if count, _ := topology.CountSentinels(p.conn.Do); count == 0 {
 		return
 	}
 	p.s.listening.Add(1)
@@ -223,7 +220,7 @@ func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
 			return // the probe reports what is wrong with the server
 		}
 		defer c.Close()
-		if _, err := c.Do("SUBSCRIBE", HelloChannel); err != nil {
+		if _, err := c.Do("SUBSCRIBE", topology.HelloChannel); err != nil {
 			return
 		}
 		if v, err := c.Read(reach.Budget{Total: 4 << 10, Head: 1 << 10}); err == nil && len(v.Elems) == 3 {

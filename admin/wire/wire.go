@@ -1,6 +1,7 @@
 // Package wire is package client with the error messages of redis-cli --cluster, which name the server.
 //
 //	Dial ─► Conn ─┬─ Do         one request, one reply
+//	              ├─ Save       a snapshot on the server's own disk
 //	              └─ Sync       all data of the server
 //
 // A Conn belongs to one goroutine. Every wait has a limit, except the wait for a snapshot.
@@ -94,4 +95,23 @@ func (c *Conn) Sync(r replica.Request) (replica.Start, error) {
 		return s, Replied(c.Address, reply.Text)
 	}
 	return s, c.Failed(&resp.Value{}, err)
+}
+
+// Save has the server write a snapshot that begins after the call, and waits for its end. A running snapshot or rewrite only delays it.
+func (c *Conn) Save() (failed bool, err error) {
+	const lookEvery = 20 * time.Millisecond
+	for begun := false; ; time.Sleep(lookEvery) {
+		if !begun {
+			_, err := c.Do("BGSAVE")
+			busy := client.IsReply(err) && (strings.Contains(err.Error(), "in progress") || strings.Contains(err.Error(), "right now"))
+			if err != nil && !busy {
+				return false, err
+			}
+			begun = !busy
+		}
+		info, err := client.AskStatus(c.Do, "persistence")
+		if err != nil || (begun && !info.Persistence.Saving) {
+			return info.Persistence.SaveFailed, err
+		}
+	}
 }

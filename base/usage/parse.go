@@ -102,3 +102,14 @@ func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, 
 	}
 	return args, nil
 }
+
+// TakeAll is Take for options that may stand anywhere. It returns the other words.
+func TakeAll[T any](settings *T, groups []Group[T], args []string) (words []string, err error) {
+	for {
+		args, err = Take(settings, groups, args)
+		if err != nil || len(args) == 0 {
+			return words, err
+		}
+		words, args = append(words, args[0]), args[1:]
+	}
+}

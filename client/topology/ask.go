@@ -37,3 +37,28 @@ func AskMaster(sentinel client.Sender, name string) (host, port string, err erro
 	}
 	return string(v.Elems[0].Str), string(v.Elems[1].Str), nil
 }
+
+// AskMonitored returns the master that a Sentinel monitors under a name, or its only one for "". If there is none, master is nil, and
+// names are those to choose from.
+func AskMonitored(sentinel client.Sender, name string) (master *Instance, names []string, err error) {
+	v, err := sentinel.Call("SENTINEL", "MASTERS")
+	for _, m := range ParseInstances(v) {
+		if m.Name == name || (name == "" && len(v.Elems) == 1) {
+			return &m, nil, err
+		}
+		names = append(names, m.Name)
+	}
+	return nil, names, err
+}
+
+// HelloChannel is the channel of each monitored server on which Sentinels announce themselves.
+const HelloChannel = "__sentinel__:hello"
+
+// CountSentinels returns how many Sentinels have subscribed to the HelloChannel of a server; 0 after an error.
+func CountSentinels(server client.Sender) (int, error) {
+	v, err := server.Call("PUBSUB", "NUMSUB", HelloChannel)
+	if err != nil || len(v.Elems) != 2 {
+		return 0, err
+	}
+	return int(v.Elems[1].Int), nil
+}

@@ -238,7 +238,7 @@ func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
 
 // askStatus asks a master or a replica for its replication state and its zone. Before Redis 7.0, INFO takes one section.
 func askStatus(c *client.Conn) (nodeinfo.Status, error) {
-	replies, err := exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
+	replies, err := Exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
 	if err != nil {
 		return nodeinfo.Status{}, err
 	}

@@ -110,7 +110,7 @@ func (q question) askAbout(c *client.Conn, names []string) (answer, error) {
 			commands = append(commands, []string{"SENTINEL", subcommand, name})
 		}
 	}
-	replies, err := exchange(c, commands...)
+	replies, err := Exchange(c, commands...)
 	if err != nil {
 		return answer{}, err
 	}
@@ -192,7 +192,7 @@ func askMembers(c *client.Conn) (map[string][]string, error) {
 	for _, v := range masters.Elems {
 		commands = append(commands, []string{"SENTINEL", "REPLICAS", ParseInstance(v).Name})
 	}
-	replies, err := exchange(c, commands...)
+	replies, err := Exchange(c, commands...)
 	if err != nil {
 		return nil, err
 	}

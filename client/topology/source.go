@@ -127,8 +127,8 @@ func (s *source) trouble() string {
 	return s.kind + " " + s.address + ": " + s.problem
 }
 
-// exchange sends commands together and returns their replies, which may be error replies.
-func exchange(c *client.Conn, commands ...[]string) ([]resp.Value, error) {
+// Exchange sends commands together and returns their replies, which may be error replies.
+func Exchange(c *client.Conn, commands ...[]string) ([]resp.Value, error) {
 	var requests []byte
 	for _, words := range commands {
 		requests = resp.AppendCommandStrings(requests, words...)

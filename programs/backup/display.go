@@ -46,6 +46,9 @@ func (d *display) begin(title string, total int64, unit string) backup.Step {
 	s := &step{}
 	s.total.Store(total)
 	words := func() string {
+		if s.total.Load() == 0 && s.done.Load() == 0 { // nothing is measured yet
+			return title
+		}
 		if s.total.Load() == 0 {
 			return fmt.Sprintf("%s: %d %s", title, s.done.Load(), unit)
 		}

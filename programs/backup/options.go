@@ -160,15 +160,9 @@ var groupsOf = map[string][]string{
 func parse(args []string) (o *options, err error) {
 	defer func() { err = link.Redact(err) }()
 	o = &options{}
-	var words []string
-	for len(args) > 0 {
-		args, err = usage.Take(o, sections(), args)
-		if err != nil {
-			return nil, err
-		}
-		if len(args) > 0 {
-			words, args = append(words, args[0]), args[1:]
-		}
+	words, err := usage.TakeAll(o, sections(), args)
+	if err != nil {
+		return nil, err
 	}
 	if len(words) > 2 {
 		return nil, errors.New("too many arguments: put a time with spaces, or a pattern, in quotes")

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
+
+	"kvorum/admin/reach"
 )
 
 // contentPolicy lets the page run only its own scripts, and forbids them to turn text into markup.
@@ -60,16 +61,11 @@ func (d *Dashboard) originOf(r *http.Request) string {
 		}
 	}
 	from, _, _ := net.SplitHostPort(r.RemoteAddr) // a listener of TCP gives an address with a port
-	if !isLoopback(from) || !isLoopback((&url.URL{Host: r.Host}).Hostname()) {
+	if !reach.IsLoopback(from) || !reach.IsLoopback((&url.URL{Host: r.Host}).Hostname()) {
 		return ""
 	}
 	if r.TLS != nil {
 		return "https://" + r.Host
 	}
 	return "http://" + r.Host
-}
-
-func isLoopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
 }

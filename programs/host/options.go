@@ -156,13 +156,7 @@ func parse[T any](options *T, groups []usage.Group[T], args []string) (words []s
 	if slices.Contains(args, "") {
 		return nil, errors.New("an argument is empty")
 	}
-	for {
-		args, err = usage.Take(options, groups, args)
-		if err != nil || len(args) == 0 {
-			return words, err
-		}
-		words, args = append(words, args[0]), args[1:]
-	}
+	return usage.TakeAll(options, groups, args)
 }
 
 func parseInit(args []string) (*initOptions, error) {

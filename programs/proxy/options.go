@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"slices"
 	"strings"
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
 	"kvorum/netloop"
-
 	"kvorum/programs/proxy/member"
 )
 
@@ -160,11 +158,7 @@ func parse(name string, args []string) (*options, error) {
 	if isNutcracker(name) {
 		o.statsPort = statsDefault
 	}
-	rest, err := usage.Take(o, sections, spread(args))
-	if file := rest[:min(len(rest), 1)]; err == nil && len(rest) > 1 { // options may follow the file
-		rest, err = usage.Take(o, sections, rest[1:])
-		rest = slices.Concat(file, rest)
-	}
+	rest, err := usage.TakeAll(o, sections, spread(args))
 	if err != nil {
 		return nil, err
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"strings"
-	"time"
 
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
@@ -80,23 +78,10 @@ var errSaveFailed = errors.New("BGSAVE has failed; the server's log says why")
 // saveSnapshot has the server save its present data, and waits for that.
 func (s *service) saveSnapshot() error {
 	return s.withServer(func(c *wire.Conn) error {
-		for started := false; ; time.Sleep(lookEvery) {
-			info, err := client.AskStatus(c.Do, "persistence")
-			switch {
-			case err != nil:
-				return err
-			case info.Persistence.Saving:
-			case !started:
-				_, err := c.Do("BGSAVE")
-				if err != nil && !strings.Contains(err.Error(), "in progress") {
-					return err
-				}
-				started = err == nil
-			case info.Persistence.SaveFailed:
-				return errSaveFailed
-			default:
-				return nil
-			}
+		failed, err := c.Save()
+		if failed {
+			return errSaveFailed
 		}
+		return err
 	})
 }

@@ -32,8 +32,8 @@ func (v *sighting) ask(c *wire.Conn) (err error) {
 	if err != nil {
 		return err
 	}
-	reply, err := c.Do("PUBSUB", "NUMSUB", "__sentinel__:hello")
-	v.monitored = len(reply.Elems) == 2 && reply.Elems[1].Int > 0
+	count, err := topology.CountSentinels(c.Do)
+	v.monitored = count > 0
 	return err
 }
 

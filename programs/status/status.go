@@ -55,19 +55,16 @@ func Page() *usage.Page {
 
 // parse reads options and addresses in any order.
 func (c *commandLine) parse(args []string, o *survey.Options) error {
-	for {
-		rest, err := usage.Take(c, optionGroups(), args)
-		if err != nil {
-			return err
-		}
-		if len(rest) == 0 {
-			return dashboard.Aim(o, &c.link)
-		}
-		if err := c.link.Add(rest[0]); err != nil {
-			return err
-		}
-		args = rest[1:]
+	addresses, err := usage.TakeAll(c, optionGroups(), args)
+	if err != nil {
+		return err
 	}
+	for _, address := range addresses {
+		if err := c.link.Add(address); err != nil {
+			return err
+		}
+	}
+	return dashboard.Aim(o, &c.link)
 }
 
 // Main is the program kvorum status. It returns the exit status.

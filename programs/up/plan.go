@@ -1,13 +1,12 @@
 package up
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"kvorum/admin/plan"
+	"kvorum/process"
 )
 
 // The kinds of deployments.
@@ -141,15 +140,9 @@ func (d *deployment) nodes() []spec {
 func (d *deployment) newNodes() []spec {
 	list := d.nodes()
 	for i := range list {
-		list[i].id = newID()
+		list[i].id = process.NewID()
 	}
 	return list
-}
-
-func newID() string {
-	var b [20]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:])
 }
 
 // files returns the files that a new node begins with, by their names.

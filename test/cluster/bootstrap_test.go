@@ -210,7 +210,13 @@ func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 	must(t, gather.Resize(s.ctx, &s.Cluster, nil))
 	s.wantSafe(placement.Host, s.nodes[:10])
 
-	gather.StepDown(&s.Cluster, 0)
+	s.nodes[0].Must("ACL", "SETUSER", "local-only")
+	ending, log := s.Cluster, ""
+	ending.Logf = func(format string, args ...any) { log += fmt.Sprintf(format+"\n", args...) }
+	gather.StepDown(&ending, 0)
+	if !strings.Contains(log, "local-only") {
+		t.Errorf("no warning of the user that the replica lacks:\n%s", log)
+	}
 	if !s.nodes[0].Table().Myself().IsReplica() {
 		t.Error("the master has not stepped down")
 	}

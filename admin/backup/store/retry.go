@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"kvorum/process"
 )
 
 const (
@@ -66,10 +68,8 @@ func (r *retrier) retry(ctx context.Context, request func() error) error {
 			return fmt.Errorf("S3 has failed for %v: %w", limit, err)
 		}
 		r.report(ctx, err, limit)
-		select {
-		case <-ctx.Done():
+		if !process.Pause(ctx, backoff/2+rand.N(backoff/2)) {
 			return ctx.Err()
-		case <-time.After(backoff/2 + rand.N(backoff/2)):
 		}
 	}
 }

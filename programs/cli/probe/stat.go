@@ -2,10 +2,10 @@ package probe
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
+	"kvorum/base/num"
 	"kvorum/client"
 	"kvorum/programs/cli/tool"
 )
@@ -40,7 +40,7 @@ func Stat(t *tool.Tool) error {
 		if requests == 0 {
 			requests = now
 		}
-		t.Printf("%-11d%-8s %-8d%-8d%-19s %-12d%s\n", f.Keys(), human(f.Number("used_memory")), f.Number("connected_clients"),
+		t.Printf("%-11d%-8s %-8d%-8d%-19s %-12d%s\n", f.Keys(), num.HumanBytes(f.Number("used_memory")), f.Number("connected_clients"),
 			f.Number("blocked_clients"), fmt.Sprintf("%d (+%d)", now, now-requests), f.Number("total_connections_received"), child(f))
 		requests = now
 		if err := t.Sleep(interval); err != nil {
@@ -62,17 +62,4 @@ func child(f client.Info) string {
 		does = append(does, "LOAD")
 	}
 	return strings.Join(does, "+")
-}
-
-// human returns a number of bytes with three or more digits and a unit.
-func human(n int64) string {
-	if n < 1024 {
-		return strconv.FormatInt(n, 10) + "B"
-	}
-	size, unit := float64(n)/1024, 0
-	for size >= 1024 && unit < 3 {
-		size /= 1024
-		unit++
-	}
-	return fmt.Sprintf("%.2f%c", size, "KMGT"[unit])
 }

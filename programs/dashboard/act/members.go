@@ -14,6 +14,7 @@ import (
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/topology"
 )
 
 func (p *planner) add() error {
@@ -336,8 +337,8 @@ func (p *planner) riskOfUnknownSentinels(addresses ...string) {
 				known += len(g.Sentinels)
 			}
 		}
-		v, _ := reach.Once(p.ctx, address, p.Login, "PUBSUB", "NUMSUB", survey.HelloChannel) // the person may lack the permission
-		if len(v.Elems) == 2 && v.Elems[1].Int > int64(known) {
+		count, _ := topology.CountSentinels(p.at(p.ctx, address)) // the person may lack the permission
+		if count > known {
 			p.risk("risk.sentinel.unknown", addresses[0])
 			return
 		}

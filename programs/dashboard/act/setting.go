@@ -127,10 +127,9 @@ func (p *planner) examine(t *target, name string) error {
 	}
 	t.old = old
 	if name == "requirepass" {
-		v, _ := c.Do("CONFIG", "GET", "masteruser") // a server without the setting authenticates as the default user
-		t.masterUser = client.Fields(v)["masteruser"]
-		v, _ = c.Do("CONFIG", "GET", "aclfile")
-		t.hasACLFile = client.Fields(v)["aclfile"] != ""
+		t.masterUser, _, _ = client.AskSetting(c.Do, "masteruser") // a server without the setting authenticates as the default user
+		aclFile, _, _ := client.AskSetting(c.Do, "aclfile")
+		t.hasACLFile = aclFile != ""
 	}
 	if name == "dir" { // parsing a new value would change the working directory for a moment
 		return validate(c, name, old)

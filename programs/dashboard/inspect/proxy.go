@@ -11,6 +11,7 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/resp"
 )
 
@@ -30,10 +31,7 @@ func backends(ctx context.Context, c *reach.Conn) ([]*Table, error) {
 		return nil, err
 	}
 	began := time.Now()
-	select {
-	case <-time.After(rateOver):
-	case <-ctx.Done():
-	}
+	process.Pause(ctx, rateOver)
 	now, err := sample()
 	seconds := time.Since(began).Seconds()
 	t := &Table{Columns: []string{

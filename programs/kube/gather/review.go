@@ -10,7 +10,7 @@ import (
 	"kvorum/rules/placement"
 )
 
-// The checks of package plan review the steps that the job takes itself; admin.Run does so for the others. Findings are only logged,
+// The checks of package plan review the steps that the job or a pod takes itself; admin.Run does so for the others. Findings are only logged,
 // as nobody could answer a question.
 
 // examine returns a member, with its replicas as Followers.
@@ -25,28 +25,36 @@ func examine(s *bootstrap.Survey, m *bootstrap.Member) *plan.Server {
 	return server
 }
 
-func (r *resizing) warn(findings plan.Findings) {
+func warn(c *bootstrap.Cluster, findings plan.Findings) {
 	for _, f := range findings {
-		r.Logf("[WARNING] %s", f)
+		c.Logf("[WARNING] %s", f)
 	}
 }
 
 // follow makes m a replica of master.
 func (r *resizing) follow(s *bootstrap.Survey, m, master *bootstrap.Member) error {
-	r.warn(plan.NewReplica(examine(s, m), examine(s, master), true))
+	warn(r.Cluster, plan.NewReplica(examine(s, m), examine(s, master), true))
 	return r.Follow(m, master)
 }
 
 // promote begins a planned failover, unless it cannot succeed.
 func (r *resizing) promote(s *bootstrap.Survey, heir, master *bootstrap.Member) error {
+	if err := reviewFailover(r.Cluster, s, heir, master); err != nil {
+		return err
+	}
+	return r.Tell(heir, "takes the place of "+master.Name, topology.ClusterFailover(topology.Coordinated)...)
+}
+
+// reviewFailover logs the risks of a planned failover, or returns why it cannot succeed.
+func reviewFailover(c *bootstrap.Cluster, s *bootstrap.Survey, heir, master *bootstrap.Member) error {
 	old := examine(s, master)
 	at := slices.Index(s.ReplicasOf(master.ID), heir)
 	p, err := plan.Failover{Master: old, Replicas: old.Followers, Heir: old.Followers[at], Cluster: true, Majority: true}.Plan()
 	if err != nil {
 		return err
 	}
-	r.warn(p.Findings)
-	return r.Tell(heir, "takes the place of "+master.Name, topology.ClusterFailover(topology.Coordinated)...)
+	warn(c, p.Findings)
+	return nil
 }
 
 // reviewPlacement names a host or zone whose loss the cluster would not survive, unless pods are restarting.

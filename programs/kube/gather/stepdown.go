@@ -35,6 +35,9 @@ func StepDown(c *bootstrap.Cluster, index int) {
 	if best == nil {
 		return
 	}
+	if err := reviewFailover(c, s, best, own); err != nil { // the pod ends in any case
+		c.Logf("[WARNING] %s", err)
+	}
 	if err := c.Tell(best, "takes the place of "+own.Name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != bootstrap.ErrChanged {
 		c.Logf("%s cannot be promoted: %v", best.Name, err)
 		return

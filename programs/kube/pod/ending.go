@@ -69,13 +69,3 @@ func whenEnding(work func()) error {
 	}()
 	return nil
 }
-
-// pause waits for some time, and reports whether ctx is still not done.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/process"
 	"kvorum/programs/kube/health"
 )
 
@@ -45,12 +46,12 @@ func (r *relay) run(ending context.Context, l net.Listener) {
 		for {
 			if conn, err := l.Accept(); err == nil {
 				go r.pass(conn.(*net.TCPConn))
-			} else if !pause(ending, lookEvery) { // the process may be out of file descriptors
+			} else if !process.Pause(ending, lookEvery) { // the process may be out of file descriptors
 				return
 			}
 		}
 	}()
-	for pause(ending, roleEvery) {
+	for process.Pause(ending, roleEvery) {
 		if r.count(0) > 0 {
 			r.look()
 		}

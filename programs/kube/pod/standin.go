@@ -31,6 +31,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/process"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 )
@@ -178,7 +179,7 @@ func hasAllData(s nodeinfo.Status) bool {
 // takeBack makes the server of this pod the master, with all writes of the stand-in. It returns false if the pod ends first.
 func (h *standIn) takeBack(ending context.Context) bool {
 	lastProblem := ""
-	for answered := time.Now(); pause(ending, lookEvery); {
+	for answered := time.Now(); process.Pause(ending, lookEvery); {
 		other := h.ask()
 		next := nextMove(other, h.askOwn(), h.address)
 		if other.HasRole() {
@@ -214,14 +215,14 @@ func (h *standIn) dismiss(ending context.Context, mayLead bool) {
 	var unlabelling sync.WaitGroup
 	defer unlabelling.Wait()
 	if h.terms != "" {
-		if !h.awaitReady(ending) || !pause(ending, spreadTime) {
+		if !h.awaitReady(ending) || !process.Pause(ending, spreadTime) {
 			return
 		}
 		unlabelling.Go(func() { h.keepUnlabelled(ending, unlabelRetry, unlabelEvery) })
-		pause(ending, spreadTime)
+		process.Pause(ending, spreadTime)
 	}
 	for ending.Err() == nil && h.size > 0 && !h.repoint(mayLead) {
-		pause(ending, time.Second)
+		process.Pause(ending, time.Second)
 	}
 	<-ending.Done()
 }
@@ -249,7 +250,7 @@ func (h *standIn) keepUnlabelled(ending context.Context, afterFailure, afterSucc
 			h.log.Warningf("Cannot remove the label %s from the pod %s-0, retrying: %v", masterLabel, h.name, err)
 		}
 		wasFailing = failing
-		if !pause(ending, wait) {
+		if !process.Pause(ending, wait) {
 			return
 		}
 	}
@@ -265,7 +266,7 @@ func (h *standIn) awaitReady(ending context.Context) bool {
 		if h.api.get(h.api.path("api/v1", "pods/"+h.pod), &pod) == nil && slices.Contains(pod.Status.Conditions, condition{"Ready", "True"}) {
 			break
 		}
-		if !pause(ending, time.Second) {
+		if !process.Pause(ending, time.Second) {
 			return false
 		}
 	}

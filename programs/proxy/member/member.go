@@ -25,6 +25,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/netloop"
+	"kvorum/process"
 	"kvorum/programs/proxy/coordinator"
 	"kvorum/proxy"
 	"kvorum/proxy/codis"
@@ -157,10 +158,7 @@ func (m *Member) askDashboard() {
 			told = err.Error()
 			m.Log.Warningf("The proxy has not been added, and keeps asking: %s", told)
 		}
-		select {
-		case <-m.ctx.Done():
-		case <-time.After(time.Second):
-		}
+		process.Pause(m.ctx, time.Second)
 	}
 }
 

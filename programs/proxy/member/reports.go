@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/process"
 	"kvorum/proxy/codis"
 )
 
@@ -48,12 +49,7 @@ func (m *Member) startReports() {
 			continue
 		}
 		go func() {
-			for failed := false; ; {
-				select {
-				case <-m.ctx.Done():
-					return
-				case <-time.After(max(time.Duration(r.period), time.Second)):
-				}
+			for failed := false; process.Pause(m.ctx, max(time.Duration(r.period), time.Second)); {
 				err := r.send(f)
 				if err != nil && !failed && m.ctx.Err() == nil {
 					m.Log.Warningf("The statistics cannot be sent to %s: %s", r.to, logx.Reason(err))

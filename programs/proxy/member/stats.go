@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"kvorum/process"
@@ -34,12 +33,7 @@ type meter struct {
 // measure updates the meter once a second.
 func (m *Member) measure() {
 	calls, used, at := int64(0), cpuTime(), time.Now()
-	for {
-		select {
-		case <-m.ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
+	for process.Pause(m.ctx, time.Second) {
 		callsNow, usedNow, seconds := int64(0), cpuTime(), time.Since(at).Seconds()
 		for _, c := range m.proxy.Usage().Commands {
 			callsNow += c.Calls
@@ -52,9 +46,8 @@ func (m *Member) measure() {
 }
 
 func cpuTime() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // the call cannot fail for RUSAGE_SELF
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	user, system := process.ProcessorTimes()
+	return user + system
 }
 
 func (m *Member) resetStats() {
