@@ -211,7 +211,7 @@ func (s *session) remove(gone *node) error {
 			continue
 		}
 		if strings.EqualFold(n.MasterID, gone.ID) {
-			master := s.leastReplicas(gone)
+			master := s.chooseMaster(s.withoutLostReplicas(s.askSiting().Cluster), n, gone)
 			if master == nil {
 				return wire.Failf("No master is left for the replica %s", n.address())
 			}
@@ -219,7 +219,7 @@ func (s *session) remove(gone *node) error {
 			if _, err := n.do("CLUSTER", "REPLICATE", master.ID); err != nil {
 				return err
 			}
-			master.replicas++
+			n.MasterID = master.ID
 		}
 		_, err := n.do("CLUSTER", "FORGET", gone.ID)
 		if err != nil && !client.IsReply(err, unknownNode) {

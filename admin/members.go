@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -12,13 +11,20 @@ import (
 	"kvorum/rules/placement"
 )
 
-// leastReplicas returns the master with the fewest replicas.
-func (s *session) leastReplicas(except *node) *node {
-	masters := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == except })
-	if len(masters) == 0 {
-		return nil
+// withoutLostReplicas leaves out the replicas that are down.
+func (s *session) withoutLostReplicas(sites placement.Cluster) placement.Cluster {
+	return slices.DeleteFunc(sites, func(n placement.Node) bool { return n.MasterID != "" && s.byID(n.ID) == nil })
+}
+
+// chooseMaster returns the master that a replica should follow, nil if there is none. except may be nil.
+func (s *session) chooseMaster(sites placement.Cluster, replica, except *node) *node {
+	var masters []string
+	for _, n := range s.masters() {
+		if n != except {
+			masters = append(masters, n.ID)
+		}
 	}
-	return slices.MinFunc(masters, func(a, b *node) int { return cmp.Compare(a.replicas, b.replicas) })
+	return s.byID(plan.Assign(sites, []string{replica.ID}, masters, len(sites))[replica.ID])
 }
 
 // run lets an empty node join the cluster.
@@ -114,13 +120,9 @@ func (s *session) enroll(added, first, master *node) error {
 // placeReplica returns the master of a new replica, which it chooses unless the user has. It warns if the shard would still depend on the
 // replica's host or zone.
 func (s *session) placeReplica(sites placement.Cluster, added, master *node) *node {
-	sites = slices.DeleteFunc(sites, func(n placement.Node) bool { return n.MasterID != "" && s.byID(n.ID) == nil }) // replicas that are down
+	sites = s.withoutLostReplicas(sites)
 	if master == nil {
-		var masters []string
-		for _, n := range s.masters() {
-			masters = append(masters, n.ID)
-		}
-		master = s.byID(plan.Assign(sites, []string{added.ID}, masters, len(sites))[added.ID])
+		master = s.chooseMaster(sites, added, nil)
 		s.printf("Automatically selected master %s\n", master.address())
 	}
 	replica, shard, level := sites.ByID(added.ID), sites.ByID(master.ID), sites.Level()

@@ -193,6 +193,23 @@ func TestAddNodePlacesByHostAndWarns(t *testing.T) {
 	s.wantSafe(placement.Host, s.nodes)
 }
 
+func TestDelNodePlacesOrphansByHost(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 2, labelled("cluster-physical-host", "abcbaa"))
+	mustManage(t, true, append([]string{"create", "--yes"}, s.Nodes[:3]...)...)
+	mustManage(t, true, "add-node", s.Nodes[3], s.Nodes[0])
+	gone := s.nodes[3].Ask("CLUSTER", "MYID")
+	for _, orphan := range s.Nodes[4:] {
+		mustManage(t, true, "add-node", orphan, s.Nodes[0], "--replica", "--master-id", gone)
+	}
+	out := mustManage(t, true, "del-node", s.Nodes[0], gone)
+	for _, master := range s.Nodes[1:3] {
+		if !strings.Contains(out, "as replica of "+master) {
+			t.Errorf("%s has got no replica:\n%s", master, out)
+		}
+	}
+}
+
 // What the pods and jobs of the chart do: six pods become ten, a master's pod ends, and six pods leave.
 func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 	t.Parallel()
