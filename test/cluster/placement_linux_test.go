@@ -202,7 +202,7 @@ func TestSpreadMovesReplicas(t *testing.T) {
 			c.awaitClusterInfo("cluster_survives_host_loss:0", c.Masters[0])
 			c.Until("that writes are taken", c.takesAllWrites)
 			expect(t, c, "spread", 0, "No planned failover", "would stop the shard", "--move-replicas")
-			expect(t, c, "spread --avoid 127.0.0.2", 1, "Nothing was changed; --partial")
+			expect(t, c, "spread --avoid 127.0.0.2", 1, "Nothing was changed", "--partial")
 			expect(t, c, "spread --avoid 127.0.0.2 --partial --dry-run", 0)
 			expect(t, c, "spread --move-replicas", 0, "one copy fewer", "Move these replicas?", "[OK] The cluster survives")
 			c.awaitClusterInfo("cluster_survives_host_loss:1", c.Masters...)
