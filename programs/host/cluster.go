@@ -41,10 +41,10 @@ func (s *session) formCluster() error {
 	defer cancel()
 	c := s.cluster()
 	if slices.ContainsFunc(s.survey(s.all(dataServer)), func(a answer) bool { return a.err != nil }) {
-		for _, own := range s.own() {
-			if err := c.Join(ctx, slices.Index(c.Nodes, own.address())); err != nil {
-				return err
-			}
+		// All at once: where the host's name is a loopback address, its nodes hear of each other only through other hosts.
+		join := func(own service) error { return c.Join(ctx, slices.Index(c.Nodes, own.address())) }
+		if err := cmp.Or(topology.AskAll(s.own(), join)...); err != nil {
+			return err
 		}
 	} else if err := c.Form(ctx); err != nil {
 		return err

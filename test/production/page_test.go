@@ -287,3 +287,17 @@ func TestMistakes(test *testing.T) {
 	t.refuses("echo nonsense | ssh a sudo tee -a /etc/kvorum/shop-6380.conf; ssh a sudo kvorum host restart", "would not start")
 	t.run("kvorum status a:6379")
 }
+
+// Four hosts in three zones. One is replaced while the other one of its zone is off.
+func TestZones(test *testing.T) {
+	t := newTrial(test)
+	t.power("replace", "d")
+	t.run(`kvorum init cluster shop --hosts a,b,c,d --zones x,x,y,z
+		for host in a b c d; do scp -r shop/$host $host:; ssh $host sudo kvorum host install $host; done
+		kvorum status a:6379 | grep 'any zone: yes'`)
+	t.power("kill", "a", "b")
+	t.power("replace", "a")
+	t.run("scp -r shop/a a:; ssh a sudo kvorum host install a --timeout 120")
+	t.power("boot", "b")
+	t.run("ssh b sudo kvorum host install b; kvorum cluster spread a:6379; kvorum status a:6379")
+}
