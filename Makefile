@@ -398,10 +398,9 @@ package: build
 package-try: package
 	tools/try-package.sh 'dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'
 
-hosts-test: HANGS = -timeout 7200s
 hosts-test: package
 	@tools/deps.sh hosts
-	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -count=1 -v $(TESTFLAGS) \
+	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -timeout 7200s -count=1 -v $(TESTFLAGS) \
 		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts
 
 ARCHS ?= amd64 arm64
