@@ -84,6 +84,8 @@ func (d *deployment) check() error {
 		switch {
 		case !m.isIP() && !hostPattern.MatchString(m.Name):
 			return fmt.Errorf("%q is neither a host name nor an IP address. A port goes into --port", m.Name)
+		case m.Nodes < 1 || m.Nodes > nodesPerHostMax:
+			return fmt.Errorf("the host %s must have between 1 and %d nodes", m.Name, nodesPerHostMax)
 		case d.index(m.Name) != i:
 			return fmt.Errorf("the host %s is listed twice", m.Name)
 		case (m.Zone == "") != (d.Hosts[0].Zone == ""):
