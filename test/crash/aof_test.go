@@ -109,11 +109,11 @@ func (c *client) lines(replies int, commands ...[]string) ([]string, error) {
 			return nil, err
 		}
 		if _, err := c.r.Peek(1); err != nil {
+			if c.stop() { // a server whose disk has crashed may also close the connection
+				return nil, errGaveUp
+			}
 			if !errors.Is(err, os.ErrDeadlineExceeded) {
 				return nil, err
-			}
-			if c.stop() {
-				return nil, errGaveUp
 			}
 			continue
 		}
