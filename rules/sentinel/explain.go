@@ -83,7 +83,8 @@ func (e *explanation) master() {
 		e.say("The master %s at %s has restarted, and has been loading its data for %s. After %s it is considered down.",
 			w.Name, e.at(n.Addr), e.ago(n.foundAt), span(w.DownAfter))
 	case n.commands.open && n.loading && h.downSince == 0:
-		e.say("The master %s at %s is loading its data.", w.Name, e.at(n.Addr))
+		e.say("The master %s at %s is loading its data. It is not replaced, because its files may have writes that the replicas lack; "+
+			"SENTINEL FAILOVER promotes a replica all the same.", w.Name, e.at(n.Addr))
 	case h.downSince != 0 && n.lostData:
 		e.say("The master %s at %s has restarted without its data. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0 && n.saysReplica:
