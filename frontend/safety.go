@@ -127,7 +127,8 @@ func (s *Safety) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 }
 
 // shows returns what the replies wait for that a client has just got. Those to commands that concern no data wait for nothing, so
-// that Sentinels and operators are answered. On the client's loop.
+// that Sentinels and operators are answered. Nor do those to the source of an atomic slot migration, which would take the wait for lag:
+// they promise nothing, because slotmove.Keeper.Take commits the keys before it takes the slots. On the client's loop.
 func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
 	s, ran, messages := &f.safety, cl.Ran, cl.showsMessages
@@ -135,7 +136,7 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 		ran |= command.Write
 	}
 	cl.showsMessages, cl.mutedWrite = false, false
-	if !s.on() {
+	if !s.on() || cl.Import != nil {
 		return w
 	}
 	if messages {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,6 +66,29 @@ func carryLate(from, to net.Conn) {
 	}
 }
 
+// keepIncrementing has clients increment a key several times in each roundTrip, until they get another reply than a number. The returned
+// function waits for that, and returns how many increments were acknowledged.
+func (m *member) keepIncrementing(key string) (total func() int64) {
+	const clients = 8
+	var writers sync.WaitGroup
+	var acknowledged atomic.Int64
+	turns := time.Tick(roundTrip / clients)
+	for range clients {
+		writers.Go(func() {
+			for range turns {
+				if _, err := strconv.Atoi(m.ask("INCR " + key)); err != nil {
+					return
+				}
+				acknowledged.Add(1)
+			}
+		})
+	}
+	return func() int64 {
+		writers.Wait()
+		return acknowledged.Load()
+	}
+}
+
 // Replication, elections and migrations all pass a relay. The cluster bus does not.
 func TestNodesInDifferentRegions(t *testing.T) {
 	t.Parallel()
@@ -92,6 +117,7 @@ func TestNodesInDifferentRegions(t *testing.T) {
 	target.awaitWhole()
 	source[0].await("SET b 1", "OK") // slot 3300
 
+	increments := source[0].keepIncrementing("{b}n")
 	source[0].want("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+target[0].id(), "OK")
 	wait.For(t, "the slot has moved", func() bool {
 		job := source[0].ask("CLUSTER GETSLOTMIGRATIONS")
@@ -100,6 +126,7 @@ func TestNodesInDifferentRegions(t *testing.T) {
 		}
 		return strings.Contains(job, "state success")
 	}, source[0].explain)
+	target[0].want(fmt.Sprint("DECRBY {b}n ", increments()), "0")
 	target[0].want("INCR b", "2")
 
 	target[1].want("CLUSTER FAILOVER", "OK")
