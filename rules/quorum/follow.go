@@ -312,9 +312,18 @@ func (m *Machine) join(a *Message) {
 	f.chained, f.through, f.port = !direct, a.Master, a.At.Port
 	if changed {
 		f.waits = false // the master waits to hear that the disk has the group
-		m.save(s, func() { m.accept(end, direct) }, func() { f.pollAt = m.now + searchMs })
+		m.save(s, func() { m.accept(end, direct) }, m.joinUnsaved)
 	} else {
 		m.accept(end, direct)
+	}
+}
+
+// joinUnsaved is called when the disk has not taken the master's term or group. The master is not at fault, so no failover is advised.
+func (m *Machine) joinUnsaved() {
+	f := &m.following
+	f.pollAt = m.now + searchMs
+	if !f.joined {
+		f.trouble = fmt.Sprintf("replication from the master %s waits for this server to write its group file", f.master)
 	}
 }
 

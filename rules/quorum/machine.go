@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -432,6 +433,9 @@ func (m *Machine) addressOf(mb *Member) Address {
 		if h.ID == mb.ID {
 			return h.At
 		}
+	}
+	if mb.At.Host == "" && mb.ID == m.state.Term.Epoch.By { // a founder learns its host only from the servers that have joined it
+		return cmp.Or(m.state.Followed, mb.At)
 	}
 	return mb.At
 }

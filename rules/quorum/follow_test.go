@@ -1,0 +1,45 @@
+package quorum
+
+import (
+	"strings"
+	"testing"
+)
+
+// joinFounder returns a new node that has got the first answer of a master that does not know its own host. saveError is why the node
+// cannot write its file; "": it can.
+func joinFounder(master Address, saveError string) *Machine {
+	m := New(Config{K: 1, LeaseMs: leaseMs, Cluster: true}, State{}, 1)
+	view := View{Empty: true}
+	step := func(e Event, reason string) {
+		m.Step(1, view, e)
+		for m.next != nil {
+			m.Step(1, view, Done{Reason: reason})
+		}
+		m.Take()
+	}
+	step(Started{Master: master}, "")
+
+	epoch, at := Epoch{1, "founder"}, Address{Port: master.Port}
+	group := Group{Name: "g", Epoch: epoch, Lists: []List{{1, []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
+	answer := Message{ID: epoch.By, At: at, Standing: Leads, Promise: epoch, Term: Term{Epoch: epoch, History: "h"}, Group: group}
+	step(Answered{Call: m.following.poll, Message: answer}, saveError)
+	return m
+}
+
+// The second answer, which would name the host, is late.
+func TestFounderIsSoughtWhereItWasFound(t *testing.T) {
+	master := Address{"10.0.0.1", 7000}
+	m := joinFounder(master, "")
+	m.Tick(2*silenceMs, m.view)
+	if s := m.following.searches; len(s) != 1 || s[0].at != master {
+		t.Errorf("the replica of %s searches at %v", master, s)
+	}
+}
+
+func TestFullDiskIsNotBlamedOnTheMaster(t *testing.T) {
+	const full = "No space left on device"
+	trouble := joinFounder(Address{"10.0.0.1", 7000}, full).Status().Trouble
+	if !strings.Contains(trouble, full) || !strings.HasSuffix(trouble, "10.0.0.1:7000 waits for this server to write its group file") {
+		t.Error(trouble)
+	}
+}
