@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// replying returns a connected node that gives one reply to each request that ends with the word "target".
+// replying returns a connected node that gives one reply to each request that ends with the word "target" or "NODES".
 func replying(t *testing.T, reply string) *node {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -24,7 +24,7 @@ func replying(t *testing.T, reply string) *node {
 		}
 		defer conn.Close()
 		for lines := bufio.NewScanner(conn); lines.Scan(); {
-			if lines.Text() == "target" {
+			if lines.Text() == "target" || lines.Text() == "NODES" {
 				_, _ = io.WriteString(conn, reply+"\r\n") // the caller misses the reply if this fails
 			}
 		}
@@ -82,5 +82,13 @@ func TestRoundTripsDoNotShrinkMIGRATE(t *testing.T) {
 	}
 	if p.keys != keysMost {
 		t.Errorf("%d keys in a MIGRATE", p.keys)
+	}
+}
+
+// A drained master becomes a replica, and gives this reply during its full resync.
+func TestLoadingIsNoRestart(t *testing.T) {
+	s := &session{nodes: []*node{replying(t, "-LOADING Redis is loading the dataset in memory")}}
+	if err := s.awaitUndisturbed(); !isLoading(err) {
+		t.Error(err)
 	}
 }

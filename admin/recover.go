@@ -30,15 +30,21 @@ const (
 	fruitlessMax = 10               // attempts in a row that move no slot, after which the command fails
 )
 
-// disturbed reports whether a node has lost its connection to the manager, as by a restart, or a replica has been promoted.
-func (s *session) disturbed() bool {
+func (s *session) disturbed() bool { return s.disturbance() != nil }
+
+// isLoading reports whether an error is the reply LOADING. On a connection that has lasted it means a full resync, not a restart: a master
+// that has lost its last slot becomes a replica.
+func isLoading(err error) bool { return client.IsReply(err, "LOADING") }
+
+// disturbance returns an error if a node is loading or has lost its connection to the manager, as by a restart, or a replica has been promoted.
+func (s *session) disturbance() error {
 	return errors.Join(topology.AskAll(s.nodes, func(n *node) error {
 		lines, err := n.view()
 		if own := lines.Myself(); own != nil && n.IsReplica() && !own.IsReplica() { // promoted
 			return errFailed
 		}
 		return err
-	})...) != nil
+	})...)
 }
 
 // disturbedSoon reports whether the cluster is disturbed, now or within disturbLate.
@@ -54,14 +60,15 @@ func (s *session) disturbedSoon(interrupted func() bool) bool {
 // errDisturbed ends a wait for nodes that agree: the connections of the session cannot show this any more.
 var errDisturbed = errors.New("*** A node has restarted, failed over or stopped answering. The command check shows who serves the slots.")
 
-// awaitUndisturbed waits until all nodes agree about the slots, or returns errDisturbed.
+// awaitUndisturbed waits until all nodes agree about the slots, or returns errDisturbed or the reply LOADING.
 func (s *session) awaitUndisturbed() error {
 	var outcome error
 	err := s.await(func() bool {
 		if s.agree() {
 			return true
 		}
-		if s.disturbed() {
+		outcome = s.disturbance()
+		if outcome != nil && !isLoading(outcome) {
 			outcome = errDisturbed
 		}
 		return outcome != nil

@@ -114,6 +114,9 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 			return nil
 		case interrupted(), errors.As(err, new(cancelled)), fruitless >= fruitlessMax:
 			return err
+		case isLoading(err):
+			s.warn("\n*** A node is loading data, as a new replica does. The command continues.\n")
+			continue
 		case !s.disturbedSoon(interrupted) && !recovers: // after a disturbance nodes refuse for a while, for many reasons
 			return err
 		}
