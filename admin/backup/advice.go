@@ -24,7 +24,7 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 		return
 	}
 	t, _ := x.timeline(ctx) // if the store fails, so does the restore
-	for _, r := range slices.Backward(t.restarts(x.catalog)) {
+	for _, r := range slices.Backward(t.restarts(x)) {
 		if r.lostMostKeys() {
 			o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
 			return

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/admin/backup/store"
 	"kvorum/admin/hidden"
 	"kvorum/admin/ingest"
 	"kvorum/base/slot"
@@ -23,12 +24,25 @@ func IsRepository(path string) bool {
 	return errPoints == nil || (errSettings == nil && !settings.IsDir())
 }
 
+// otherData names the data sets that share the repository's directory, or returns "".
+func (r Repository) otherData() string {
+	if dir, local := r.Store.(store.Directory); local {
+		return strings.Join(ingest.SavedIn(string(dir)), ", ")
+	}
+	return ""
+}
+
 // Files is the path of an RDB file, an AOF, or a directory that Save or a backup of a cluster has written.
 type Files string
 
 // Restore does what Repository.Restore does. The files are only read.
 func (f Files) Restore(ctx context.Context, o Restore) (*Restored, error) {
 	path := string(f)
+	if lacks, consistent := ingest.PartOfAOF(path); consistent {
+		o.Say("Warning: %s", lacks)
+	} else if lacks != "" {
+		return nil, errors.New(lacks + "; to restore only this part, copy it to another directory")
+	}
 	saved, err := ingest.FindSaved(path)
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (r Restart) String() string {
 	return text
 }
 
-// Window is a time in which recovery points are at most five seconds apart.
+// Window is a time in which recovery points are at most five seconds apart, and no part of a stream is missing.
 type Window struct {
 	First, Last time.Time
 	NewSource   bool // the window before is of another deployment
@@ -70,9 +70,9 @@ func (r Repository) List(ctx context.Context) (*Contents, error) {
 	}
 	now := time.Now().UnixMilli()
 	keep := x.retention.at(now)
-	c := &Contents{Flushes: x.flushes(), Restarts: t.restarts(x.catalog), Newest: time.UnixMilli(x.newestBatch().last),
+	c := &Contents{Flushes: x.flushes(), Restarts: t.restarts(x), Newest: time.UnixMilli(x.newestBatch().last),
 		Keep: milliseconds(keep.KeepMs), PendingKeep: keep.pending(now)}
-	c.Windows, c.Broken = t.divide(x.windows())
+	c.Windows, c.Broken = t.divide(x.catalog, x.windows())
 	return c, nil
 }
 

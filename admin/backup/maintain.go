@@ -14,8 +14,8 @@ const (
 	// basesCheckEvery is the number of uploads after which the bases are listed. That is cheap, unlike a listing of the segments.
 	basesCheckEvery = 6
 	// An application may send unknown commands all the time. So the pause between the bases that follow flaws grows, and begins anew
-	// after Options.BaseEvery: that makes seven a day at most.
-	repairPauseFirst  = time.Minute
+	// after Options.BaseEvery: that makes eight a day at most.
+	repairPauseFirst  = 4 * time.Second
 	repairPauseFactor = 4
 )
 
@@ -60,6 +60,7 @@ type baseSchedule struct {
 	retryAt     time.Time
 	repairAt    time.Time // for one that follows a flaw
 	repairPause time.Duration
+	toldFlaw    bool // since the last base
 }
 
 // renewBases takes new bases until the context ends.
@@ -75,6 +76,13 @@ func (r *runner) renewBases(ctx context.Context) {
 		for _, s := range r.allStreams() {
 			at, linked := s.position()
 			schedule, known := schedules[at.ID]
+			if !known {
+				schedule = baseSchedule{began: time.Now(), repairPause: repairPauseFirst}
+			}
+			if linked && !schedule.toldFlaw && r.warnOfFlaw(s.master, at, schedule.repairAt) {
+				schedule.toldFlaw = true
+				schedules[at.ID] = schedule
+			}
 			if !linked || r.needsBase(at, schedule) == noBase {
 				continue
 			}
@@ -87,9 +95,7 @@ func (r *runner) renewBases(ctx context.Context) {
 			if err := r.takeBase(ctx, s.master); err != nil && ctx.Err() == nil {
 				r.log.Warningf("No new base of master %s: %s", s.master, client.Reason(err))
 			}
-			if !known {
-				schedule = baseSchedule{began: time.Now(), repairPause: repairPauseFirst}
-			}
+			schedule.toldFlaw = false
 			schedule.retryAt = time.Now().Add(min(r.BaseEvery, resyncPauseMax))
 			if need == repairBase {
 				schedule.repairAt = time.Now().Add(schedule.repairPause)
@@ -98,6 +104,16 @@ func (r *runner) renewBases(ctx context.Context) {
 			schedules[at.ID] = schedule
 		}
 	}
+}
+
+// warnOfFlaw logs and reports whether new points cannot be restored until the next base.
+func (r *runner) warnOfFlaw(master string, at position, repairAt time.Time) (flawed bool) {
+	r.look(func(c *catalog) { flawed = !c.restorable(at) && !c.hasBaseAfter(at) })
+	if flawed {
+		r.log.Warningf("New recovery points of master %s cannot be restored; kvorum backup verify says why. The next base begins within %v, "+
+			"or after a restart of the backup", master, (max(time.Until(repairAt), 0) + r.UploadEvery).Round(time.Second))
+	}
+	return flawed
 }
 
 type baseNeed int

@@ -20,6 +20,18 @@ type point struct {
 	Shared string  `json:"shared,omitempty"` // name of the object with the shared entries, or sharedUnknown
 }
 
+// keys returns the sum of shard.Keys, or nil if it is not known.
+func (p point) keys() *int64 {
+	var sum int64
+	for _, s := range p.Shards {
+		if s.Keys == nil {
+			return nil
+		}
+		sum += *s.Keys
+	}
+	return &sum
+}
+
 // shard says which keys a point takes from the data at a position.
 type shard struct {
 	Master string `json:"master"`         // its address, for messages

@@ -56,6 +56,9 @@ var errLeftOut = errors.New("the key is left out")
 
 // Restore restores a recovery point. It needs room for the data in the directory for temporary files, and memory for the largest shard.
 func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
+	if other := r.otherData(); other != "" {
+		o.Say("Warning: restoring from the repository, although its directory also has %s. To restore such a file, name it", other)
+	}
 	x, err := r.open(ctx, o.Progress)
 	if err != nil {
 		return nil, err

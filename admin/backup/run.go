@@ -207,6 +207,9 @@ func (r *runner) claim(ctx context.Context) error {
 	if err != nil && r.previous != "" && r.Keep == 0 { // the default may delete points that were to stay
 		return usageError{errors.New("the repository has recovery points, but has lost its settings: give --keep")}
 	}
+	if other := r.otherData(); err != nil && r.previous == "" && other != "" {
+		return usageError{fmt.Errorf("the directory has a backup or a server's data (%s): name a new directory for the repository", other)}
+	}
 	own, unchanged := r.sources(), stored
 	if newest, ok := parseBatch(r.previous); err != nil && ok {
 		stored.Generation = newest.generation

@@ -94,11 +94,27 @@ func midpoints(samples map[int][]sample) (next []int) {
 	return next
 }
 
-// divide splits windows where points begin or cease to be restorable.
-func (t timeline) divide(windows []Window) (restorable, broken []Window) {
+// continues reports whether a sample belongs to the same window as the one before, as far as their streams tell.
+func (s sample) continues(before sample, c *catalog) bool {
+	if !s.restorable || !before.restorable || maps.Equal(s.stretches, before.stretches) {
+		return s.restorable == before.restorable
+	}
+	for _, old := range before.Shards {
+		for _, now := range s.Shards {
+			bridges := func(stored span) bool { return stored.has(old.Offset) && stored.has(now.Offset) }
+			if now.ID == old.ID && now.Offset > old.Offset && !slices.ContainsFunc(c.histories[now.ID].spans, bridges) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// divide splits windows where points begin or cease to be restorable, and where a stream has a gap, however short.
+func (t timeline) divide(c *catalog, windows []Window) (restorable, broken []Window) {
 	for first := 0; first < len(t); {
 		end := first + 1
-		for end < len(t) && t[end].restorable == t[first].restorable {
+		for end < len(t) && t[end].continues(t[end-1], c) {
 			end++
 		}
 		for _, w := range windows {
@@ -130,17 +146,24 @@ func (t timeline) around(ms int64) (before, after *point) {
 	return before, after
 }
 
-// restarts returns where a shard's stream does not continue that of the point before.
-func (t timeline) restarts(c *catalog) (list []Restart) {
+// restarts returns where a shard's stream does not continue that of the point before. A new deployment never does, and may have other
+// shards, so it counts only if it lacks most keys of the old one.
+func (t timeline) restarts(x *index) (list []Restart) {
 	var before point
 	seen := map[string]bool{} // the points of two processes may alternate between the old stream and the new one
 	for _, now := range t {
+		newSource := len(before.Shards) > 0 && len(now.Shards) > 0 && x.generationAt(before.Time) != x.generationAt(now.Time)
+		if newSource {
+			if r := (Restart{time.UnixMilli(before.Time), now.Shards[0].Master, before.keys(), now.keys()}); r.lostMostKeys() {
+				list = append(list, r)
+			}
+		}
 		for _, s := range now.Shards {
 			if seen[s.ID] {
 				continue
 			}
 			seen[s.ID] = true
-			if old, ok := replacedShard(before, now.point, s); ok && !c.precedes(old.position, s.position) {
+			if old, ok := replacedShard(before, now.point, s); ok && !newSource && !x.precedes(old.position, s.position) {
 				list = append(list, Restart{time.UnixMilli(before.Time), s.Master, old.Keys, s.Keys})
 			}
 		}

@@ -15,8 +15,9 @@ import (
 type Verdict struct {
 	Objects, Bytes int64    // that were read; the bytes are not compressed
 	Points, Broken int      // recovery points that were read, and those of them that cannot be restored
-	Problems       []string // damage, and a newest point that cannot be restored
+	Problems       []string // damaged and missing objects
 	Notes          []string // about data that are intact, but cannot be replayed
+	NeedsBase      bool     // the newest point has such data
 }
 
 // Verify reads all objects, and checks that each recovery point has what it needs. It may run while a backup is written and pruned. The
@@ -195,15 +196,12 @@ func (x *index) noteBroken(v *Verdict, broken []brokenBatch) {
 		}
 		v.Broken += run.count
 		text := fmt.Sprintf("%d recovery points from %s to %s cannot be restored: ", run.count, formatMs(run.from), formatMs(run.to))
-		unreplayable := text + "master " + run.shard.Master + " has data that cannot be replayed"
-		switch {
-		case x.plan(run.shard.position) == nil:
+		if x.plan(run.shard.position) == nil {
 			v.Problems = append(v.Problems, text+errNoPlan(run.shard).Error())
-		case run.to == x.newestBatch().last:
-			v.Problems = append(v.Problems, unreplayable)
-		default: // a new base has ended it, and nothing is left to do
-			v.Notes = append(v.Notes, unreplayable)
+			continue
 		}
+		v.Notes = append(v.Notes, text+"master "+run.shard.Master+" has data that cannot be replayed")
+		v.NeedsBase = v.NeedsBase || run.to == x.newestBatch().last
 	}
 }
 

@@ -61,6 +61,9 @@ func (j *Job) OpenFile(path string) (*File, error) {
 	if j.Strays == "leave" {
 		return nil, wire.Failf("--strays leave needs the slots that the server of %s owned, and no %s next to it lists the file.", path, BackupIndex)
 	}
+	if lacks, _ := PartOfAOF(path); lacks != "" {
+		j.Out.Warn("*** %s.\n", lacks)
+	}
 	return j.openOne(path, func(*rdb.Item) {})
 }
 

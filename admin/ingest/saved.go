@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
+	"kvorum/data/aof"
 )
 
 // DumpName is the name of the RDB file in the backup of a single master.
@@ -63,6 +65,27 @@ func FindSaved(path string) ([]Saved, error) {
 		s.Slots.Add(number)
 	}
 	return []Saved{s}, nil
+}
+
+// PartOfAOF describes what a file lacks if a manifest next to it lists it among several, or returns "". consistent says that it is the
+// first of them, which has an earlier state of the data.
+func PartOfAOF(path string) (lacks string, consistent bool) {
+	dir := filepath.Dir(path)
+	for _, name := range manifests(dir) {
+		text, _ := os.ReadFile(name) // one that cannot be read lists nothing
+		m, err := aof.ParseManifest(text)
+		if err != nil || filepath.Dir(name) != dir {
+			continue
+		}
+		const format = "%s is only one part of an AOF, so %s. For all data, name the directory %s"
+		switch i := slices.IndexFunc(m.Files(), func(f aof.File) bool { return f.Name == filepath.Base(path) }); {
+		case i > 0:
+			return fmt.Sprintf(format, path, "keys can be missing or have wrong values", dir), false
+		case i == 0 && len(m.Files()) > 1:
+			return fmt.Sprintf(format, path, "later writes are left out", dir), true
+		}
+	}
+	return "", false
 }
 
 // savedMasters returns the masters that the index of a cluster's backup lists. Its directory may also have files of an earlier backup.

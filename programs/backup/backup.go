@@ -109,7 +109,7 @@ func list(ctx context.Context, repo backup.Repository, out io.Writer) error {
 		if w.NewSource {
 			fmt.Fprintln(out, "  another deployment from here on")
 		} else if i > 0 {
-			fmt.Fprintf(out, "  gap of %s\n", w.First.Sub(c.Windows[i-1].Last).Round(time.Second))
+			fmt.Fprintf(out, "  gap of %s\n", max(w.First.Sub(c.Windows[i-1].Last).Round(time.Second), time.Second))
 		}
 		fmt.Fprintf(out, "  %s to %s\n", backup.Format(w.First), backup.Format(w.Last))
 	}
@@ -166,6 +166,10 @@ func verify(ctx context.Context, repo backup.Repository, out io.Writer) error {
 	if len(v.Problems) > 0 {
 		return fmt.Errorf("the repository is damaged. Delete the damaged objects, if any: %d of the %d readable recovery points can be restored without them. "+
 			"Then restart kvorum backup run, which stores a new base if it needs one", v.Points-v.Broken, v.Points)
+	}
+	if v.NeedsBase {
+		return fmt.Errorf("no object is damaged, but the newest recovery point cannot be restored; %d of %d can. Remove the cause on the master. "+
+			"kvorum backup run stores a new base by itself, and at once if you restart it", v.Points-v.Broken, v.Points)
 	}
 	if v.Broken > 0 {
 		fmt.Fprintf(out, "No object is damaged. %d of %d recovery points can be restored, including the newest.\n", v.Points-v.Broken, v.Points)

@@ -3,11 +3,13 @@ package backup
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"kvorum/test/cluster"
+	"kvorum/test/peer"
 	"kvorum/test/ring"
 )
 
@@ -99,4 +101,29 @@ func TestFilesOfACrashedRedisAreOnlyRead(t *testing.T) {
 	}
 	shorten(dump.location)
 	dump.fails("nothing was restored", "restore", "--to", address(target), "--match", "*")
+}
+
+func TestOnePartOfAnAOF(t *testing.T) {
+	t.Parallel()
+	dir, to := t.TempDir(), address(cluster.Start(t, "k", "").Masters[0].Node)
+	server(t, false, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always").Must("INCR", "a")
+	dir = filepath.Join(dir, "appendonlydir")
+	incr := files(t, dir, "appendonly.aof.1.incr.aof")
+	incr.fails("name the directory "+dir, "restore", "--to", to)
+	find(t, "(later writes are left out)", files(t, dir, "appendonly.aof.1.base.rdb").must("restore", "--to", to))
+	out, err := exec.Command(peer.Binary(t), "cluster", "import", to, "--from-file", incr.location).CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("wrong values")) {
+		t.Errorf("import: %v\n%s", err, out)
+	}
+}
+
+func TestRepositoryDoesNotHideASavedBackup(t *testing.T) {
+	t.Parallel()
+	from, r := address(server(t, true)), newRepository(t)
+	r.must("save", "--from", from)
+	r.start("--from", from).awaitLog("name a new directory")
+
+	r.follow([]string{from}).awaitPoint() // its store does not show that it is a directory
+	find(t, `Warning.*(dump.rdb)`, r.must("restore", "--to", from))
+	r.start("--from", from).awaitLog("Backing up")
 }

@@ -71,6 +71,39 @@ func TestUnknownCommandIsFollowedByABase(t *testing.T) {
 	if keys := r.keysAt(); keys != "later" || f.stats.Bases.Load() != 2 {
 		t.Errorf("keys %q, %d bases", keys, f.stats.Bases.Load())
 	}
+	in(t, source.Server, "DEBUG REPLICATE JSON.NEWER k")
+	wait.For(t, "a second warning", func() bool { return strings.Count(f.log.Text(), "The next base begins") == 2 })
+}
+
+func TestShortGapIsListed(t *testing.T) {
+	t.Parallel()
+	source, r := server(t, false, "--repl-backlog-size", "16384"), newRepository(t)
+	for range 2 {
+		for range 20 {
+			source.Must("SET", "k", strings.Repeat("v", 20000))
+		}
+		f := r.follow([]string{address(source)})
+		f.awaitPoint()
+		f.stop()
+	}
+	find(t, "(gap of)", r.must("list"))
+}
+
+func TestNewSourceIsALossOnlyWithoutTheKeys(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	for _, empty := range []bool{false, false, true} {
+		source := server(t, true)
+		if !empty {
+			source.Must("SET", "k", "v")
+		}
+		f := r.follow([]string{address(source)}, func(o *backup.Options) { o.NewSource = true })
+		f.awaitPoint()
+		f.stop()
+		if out := r.must("list"); strings.Contains(out, "may have lost data") != empty {
+			t.Errorf("empty: %t\n%s", empty, out)
+		}
+	}
 }
 
 func TestDamageCostsOnlyThePointsUntilTheNextStart(t *testing.T) {

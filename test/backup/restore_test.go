@@ -160,7 +160,7 @@ func TestCommandsThatCannotBeReplayed(t *testing.T) {
 		}
 		r.must("restore", "--to", address(target), "--at", named)
 		if want == "Unknown command" {
-			r.fails("cannot be replayed", "verify")
+			find(t, "(no object is damaged)", r.fails("cannot be replayed", "verify"))
 			find(t, `to (`+named+`)\nCannot be restored`, r.must("list"))
 		}
 	}
