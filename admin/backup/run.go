@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kvorum/admin/backup/store"
@@ -180,13 +181,17 @@ func (r *runner) start(ctx, work context.Context) error {
 	return nil
 }
 
-// insist repeats a step until it succeeds, the context ends, or it returns a usageError. It logs each new error once.
+// insist repeats a step until it succeeds, the context ends, or the operator must act. It logs each new error once.
 func (r *runner) insist(ctx context.Context, what string, step func() error) error {
 	told := ""
 	for wait := retryPauseFirst; ctx.Err() == nil; wait = min(2*wait, retryPauseMax) {
 		err := step()
 		if err == nil || errors.As(err, new(usageError)) {
 			return err
+		}
+		if errors.As(err, new(*os.PathError)) && (errors.Is(err, syscall.EROFS) || errors.Is(err, os.ErrPermission)) {
+			return usageError{fmt.Errorf("%w. The repository must be a directory that this user can write. Under systemd it must also be outside /home, "+
+				"and in the unit's ReadWritePaths=: systemctl edit kvorum-backup", err)}
 		}
 		if err.Error() != told && ctx.Err() == nil {
 			told = err.Error()

@@ -43,6 +43,9 @@ type Cluster struct {
 	// Layout, if set, is the layout that the user has accepted. Otherwise it follows from the hosts and zones of the nodes.
 	Layout *plan.Layout
 
+	// Emptied, if set, is told of a node that has taken slots, such as "0-99,200-299", whose keys are lost.
+	Emptied func(node, slots string)
+
 	Dialer func() (client.Dialer, error)    // called for each connection, also concurrently, because certificates may be renewed
 	Logf   func(format string, args ...any) // gets a line for each change, and for each reason to wait
 }

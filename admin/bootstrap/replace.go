@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
@@ -79,11 +80,15 @@ func (c *Cluster) inherit(s *Survey, m *Member, lost *nodetable.Node, slots *slo
 		return fmt.Errorf("nobody serves the slots of the lost node %s: kvorum cluster fix gives them to other masters", lost.ID)
 	}
 	_, _ = m.Conn.Do("CLUSTER", "FORGET", lost.ID) // a new node seldom knows its predecessor
-	err := c.Tell(m, "serves the slots of its lost volume without their keys, because no replica has them", addSlots(slots)...)
-	if err != ErrChanged {
+	if _, err := m.Conn.Do(addSlots(slots)...); err != nil {
 		return err
 	}
-	_, err = m.Conn.Do("CLUSTER", "BUMPEPOCH")
+	ranges := strings.NewReplacer("[", "", "]", "").Replace(nodetable.SlotText(slots))
+	c.Logf("WARNING: %s serves the slots %s without their keys, because no replica has them. See kvorum backup restore --slots.", m.Name, ranges)
+	if c.Emptied != nil {
+		c.Emptied(m.Name, ranges)
+	}
+	_, err := m.Conn.Do("CLUSTER", "BUMPEPOCH")
 	return cmp.Or(err, ErrChanged)
 }
 

@@ -17,10 +17,11 @@ type Failover struct {
 	Proxies  []string  // those that send writes to the master whatever its role is
 	TLS      bool      // the addresses are TLS ports
 
-	Sentinels  bool
-	DownMostMs int64 // a Redis Sentinel promotes no replica whose link has been down for longer; 0 if unknown
-	Cluster    bool
-	Majority   bool // most masters of the cluster work
+	Sentinels   bool
+	Coordinated bool  // the Sentinel is asked to swap the roles, or else to abort
+	DownMostMs  int64 // a Redis Sentinel promotes no replica whose link has been down for longer; 0 if unknown
+	Cluster     bool
+	Majority    bool // most masters of the cluster work
 }
 
 // Way is the step that promotes a replica.
@@ -120,6 +121,8 @@ func (p *FailoverPlan) checkHeirs(heirs []*Server) error {
 	case !handsOver:
 		p.add("risk.writes", old.Address)
 		p.lostKeys(outsiders...)
+	case p.Coordinated:
+		p.lostKeys(where(outsiders, func(s *Server) bool { return s.Answered && lacksKeys(s, old) })...)
 	case p.Sentinels: // whether the master will swap roles cannot be known, and a Sentinel promotes the replica in any case
 		p.add("risk.sentinel.writes", old.Address)
 		p.lostKeys(outsiders...)

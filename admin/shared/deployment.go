@@ -311,7 +311,10 @@ func monitored(sentinel client.Sender, name string) ([]string, error) {
 		return nil, err
 	}
 	// During a failover, the old master is neither of the two answers above and below.
-	addresses := []string{net.JoinHostPort(host, port), listed.Address()}
+	addresses := []string{listed.Address()}
+	if host != "" {
+		addresses = []string{net.JoinHostPort(host, port), listed.Address()}
+	}
 	replicas, err := sentinel.Call("SENTINEL", "REPLICAS", listed.Name)
 	for _, replica := range topology.ParseInstances(replicas) {
 		addresses = append(addresses, replica.Address())

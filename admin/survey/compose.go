@@ -17,6 +17,9 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	for _, m := range s.sorted {
 		n := m.node()
 		n.Master = s.canonical(n.Master)
+		if slices.Contains(s.options.Proxies, n.Address) {
+			n.Role = cmp.Or(n.Role, Proxy)
+		}
 		p.Nodes, p.byAddress[n.Address] = append(p.Nodes, n), n
 	}
 	for address, a := range s.aliases {

@@ -95,6 +95,8 @@ func (s *Survey) find() []*ring {
 			delete(s.aliases, seed)
 			name(seed, false, false)
 		}
+	} else if s.view != nil {
+		s.mergeHostnames()
 	}
 	for _, m := range s.sorted {
 		given := slices.Contains(s.options.Seeds, m.address)
@@ -212,5 +214,18 @@ func (s *Survey) mergeAliases() {
 			s.aliases[other.address] = &alias{m, runID}
 		}
 		byRunID[runID] = m
+	}
+}
+
+// mergeHostnames is mergeAliases for cluster nodes that tell no run ID, neither at their address nor under their announced host name.
+func (s *Survey) mergeHostnames() {
+	fails := func(m *member) bool { return m != nil && (m.state == Silent || m.state == Refuses) }
+	for i := range s.view.lines {
+		line := &s.view.lines[i]
+		listed, byName := s.members[addressOf(line)], s.members[reach.At(line.Hostname, line.Port)]
+		if listed != byName && fails(listed) && fails(byName) {
+			s.drop(byName.address)
+			s.aliases[byName.address] = &alias{listed, listed.info.RunID}
+		}
 	}
 }

@@ -46,7 +46,7 @@ type Fix map[string]string
 
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
-	"problem.nobody", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.nobody", "problem.unformed", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
@@ -69,6 +69,10 @@ func problemsOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
 	if silent := p.Where(func(n *Node) bool { return n.State == Silent }); len(silent) == len(p.Nodes) && len(silent) > 0 {
 		d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
+		return d.found
+	}
+	if p.unformed() {
+		d.add(Bad, nil, text.Say("problem.unformed"), "")
 		return d.found
 	}
 	d.machines()
@@ -107,6 +111,22 @@ func problemsOf(p *Picture) []Problem {
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))
 	})
 	return d.found
+}
+
+// unformed reports whether the servers that answer are empty and wait for the rest of a new deployment: cluster nodes that know
+// nobody, or the replicas of a server that is configured as its own replica.
+func (p *Picture) unformed() (waits bool) {
+	for _, n := range p.Where(func(n *Node) bool { return n.State == Answers && n.HasData() }) {
+		info := n.member.info
+		alone := n.member.cluster.KnownNodes == 1 && n.member.own.id != "" && n.member.own.covered.Len() == 0
+		unlinked := info.IsReplica() && !info.Link.Up && info.Link.DownSec < 0
+		hasData := n.Keys > 0 || info.Persistence.Loading
+		if hasData || (!alone && !unlinked) {
+			return false
+		}
+		waits = waits || alone || n.follows == n.Address
+	}
+	return waits
 }
 
 // add notes a problem. n may be nil, and so may each fix.

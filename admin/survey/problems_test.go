@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/client/topology/nodetable"
 )
 
 // pictureOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
@@ -186,5 +188,19 @@ func TestRecoveringMasterStaysTheMaster(t *testing.T) {
 	})
 	if p.Node("a:1").Role != Master || len(p.Problems) != 1 || p.Problems[0].Says.Key != "problem.recovering" {
 		t.Errorf("role %s, problems %+v", p.Node("a:1").Role, p.Problems)
+	}
+}
+
+func TestDeadNodeIsListedOnceThoughItsHostnameWasGiven(t *testing.T) {
+	s := &Survey{options: Options{Seeds: []string{"a:1"}}, members: map[string]*member{}, aliases: map[string]*alias{}}
+	s.view = &clusterView{lines: nodetable.Table{{Host: "127.0.0.1", Port: 1, Hostname: "a"}, {Host: "127.0.0.2", Port: 1}}}
+	for address, state := range map[string]string{"a:1": Silent, "127.0.0.1:1": Silent, "127.0.0.2:1": Answers} {
+		s.members[address] = &member{address: address, state: state, stop: func() {}}
+	}
+	for range 2 {
+		s.find()
+		if len(s.sorted) != 2 || s.canonical("a:1") != "127.0.0.1:1" {
+			t.Fatalf("the members are %v", s.members)
+		}
 	}
 }

@@ -25,6 +25,7 @@ const (
 type Options struct {
 	Name          string   // name of the deployment; "" derives one
 	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
+	Proxies       []string // the seeds that are known to be proxies, even if they never answer
 	Login         client.Dialer
 	SentinelLogin client.Dialer
 	Backup        string // HOST:PORT of the metrics of kvorum backup run; "" if there is none

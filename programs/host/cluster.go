@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
 
 	"kvorum/admin"
 	"kvorum/admin/bootstrap"
@@ -40,6 +41,13 @@ func (s *session) formCluster() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
 	c := s.cluster()
+	var mu sync.Mutex
+	c.Emptied = func(node, slots string) {
+		mu.Lock()
+		defer mu.Unlock()
+		s.dataLoss = errors.Join(s.dataLoss, fmt.Errorf("DATA LOSS: the slots %s are empty, because all their copies were lost. Restore them, with a TIME before the loss:\n"+
+			"    kvorum backup restore REPOSITORY --to %s --slots %[1]s --at TIME --connection %[3]s", slots, node, s.etc(connectionFile)))
+	}
 	if slices.ContainsFunc(s.survey(s.all(dataServer)), func(a answer) bool { return a.err != nil }) {
 		// All at once: where the host's name is a loopback address, its nodes hear of each other only through other hosts.
 		join := func(own service) error { return c.Join(ctx, slices.Index(c.Nodes, own.address())) }

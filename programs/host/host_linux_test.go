@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,6 +23,7 @@ import (
 	"kvorum/client/topology"
 	"kvorum/programs/cmdline/link"
 	proxyprogram "kvorum/programs/proxy"
+	"kvorum/programs/status"
 	"kvorum/server"
 )
 
@@ -96,7 +99,7 @@ func (h *fakeHost) wipe() {
 			h.t.Logf("%s:\n%s", s.address(), log[max(0, len(log)-2000):])
 		}
 	}
-	must(h.t, errors.Join(os.RemoveAll(string(h.root)), os.MkdirAll(h.path("etc/systemd/system"), 0o700)))
+	must(h.t, errors.Join(os.RemoveAll(string(h.root)), os.MkdirAll(h.path("etc/systemd/system"), 0o700), os.Mkdir(h.path("run"), 0o700)))
 }
 
 func (h *fakeHost) run(args ...string) error {
@@ -127,6 +130,18 @@ func (h *fakeHost) expect(offset int, command, want string) {
 		v, err := s.at(client.Address(h.Host, h.Port+offset))(strings.Fields(command)...)
 		if have := fmt.Sprint(string(v.Str), err); !strings.Contains(have, want) {
 			return fmt.Errorf("%s: have %s, want %s", command, have, want)
+		}
+		return nil
+	}))
+}
+
+func (h *fakeHost) awaitStatus(exit int, want string) {
+	h.t.Helper()
+	must(h.t, eventually(func() error {
+		var out strings.Builder
+		have := status.Main([]string{h.own()[0].address(), "--connection", h.etc(connectionFile)}, "", &out, &out)
+		if have != exit || !strings.Contains(out.String(), want) {
+			return fmt.Errorf("status: want %d and %q, have %d and:\n%s", exit, want, have, &out)
 		}
 		return nil
 	}))
@@ -174,6 +189,19 @@ func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
 			c.refuses("--force", "restart", "--timeout", "1")
 			must(t, b.run("restart"))
 			a.expect(proxyOffset, "GET b", "2<nil>")
+
+			a.awaitStatus(0, "[OK]")
+			if a.Kind == monitored {
+				b.end(b.own()[2], syscall.SIGKILL)
+				a.awaitStatus(1, "Proxy "+b.own()[2].address()+" is unreachable")
+				return
+			}
+			a.wipe()
+			b.wipe()
+			err := errors.Join(topology.AskAll([]*fakeHost{a, b}, (*fakeHost).install)...)
+			if !regexp.MustCompile(`(?s)DATA LOSS.*backup restore .* --slots \d+-\d+ `).MatchString(fmt.Sprint(err)) {
+				t.Fatalf("a shard has come back empty, and the result is %v", err)
+			}
 		})
 	}
 }
@@ -182,6 +210,7 @@ func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 	a, _, _ := newHosts(t, "sentinel --no-tls")
 	must(t, a.install())
 	a.expect(0, "SET k v", "READONLY")
+	a.awaitStatus(1, "kvorum host install on every host")
 	a.expect(0, "PUBLISH news x", "<nil>")
 	a.expect(0, "PUBLISH __sentinel__:hello x", "NOPERM")
 	a.expect(sentinelOffset, "PUBLISH __sentinel__:hello x", "NOPERM")
@@ -198,11 +227,32 @@ func TestRefusals(t *testing.T) {
 	must(t, os.MkdirAll(a.data(a.own()[0].instance+"/appendonlydir"), 0o700))
 	a.refuses("data of another", "install", a.source)
 	a.wipe()
-	must(t, a.install())
+	for range 2 { // a first installation, and an update
+		source, name := directory{path: a.source}, a.own()[1].file()
+		must(t, os.MkdirAll(a.etc(""), 0o700))
+		before := contents(t, a.etc(""))
+		must(t, source.copyTo(source, []file{{Name: name}}, "appendonly", "apendonly"))
+		a.refuses("apendonly", "install", a.source)
+		if !maps.Equal(before, contents(t, a.etc(""))) {
+			t.Fatal("a rejected configuration has changed the installed files")
+		}
+		must(t, source.copyTo(source, []file{{Name: name}}, "apendonly", "appendonly"))
+		must(t, a.install())
+	}
 	a.refuses("already the host", "install", b.source)
+	a.awaitStatus(1, "kvorum host install on every host")
+
+	for _, noTLS := range []bool{false, true} {
+		o := &initOptions{kind: clustered, dir: filepath.Join(t.TempDir(), "shop"), port: a.Port, hosts: []string{a.Host, b.Host, a.Hosts[2].Name}, noTLS: noTLS}
+		must(t, initialize(o, func(string) root { return b.root }, io.Discard))
+		b.refuses("Nothing was installed", "install", filepath.Join(o.dir, b.Host))
+		if left := contents(t, string(b.root)); len(left) > 0 {
+			t.Fatalf("the files of another init have left %v", left)
+		}
+	}
 
 	other := &session{machine: machine{root: a.root}, manifest: b.manifest}
-	must(t, other.authenticate())
+	must(t, other.authenticate(directory{path: a.source}))
 	release, err := other.claim()
 	must(t, err)
 	defer release()

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -27,10 +29,16 @@ func (s *session) install(source directory) error {
 	if err := s.checkFree(stopped, stockOn); err != nil {
 		return err
 	}
+	if err := s.checkPeers(source); err != nil {
+		return err
+	}
 
 	etc, err := s.prepare()
 	if err != nil {
 		return err
+	}
+	if err := s.rehearse(etc, fixed, editable); err != nil {
+		return fmt.Errorf("%w\n%s is unchanged. Correct the file in %s, or there if it has the mistake, and repeat this command", err, etc.path, source.path)
 	}
 	replaced, err := etc.write(fixed...)
 	if err != nil {
@@ -43,7 +51,7 @@ func (s *session) install(source directory) error {
 	if changed := append(merged, replaced...); len(changed) > 0 {
 		s.say("Installed in %s: %s", etc.path, strings.Join(changed, " "))
 	}
-	if err := cmp.Or(s.authenticate(), s.checkConfig(s.own())); err != nil {
+	if err := s.authenticate(etc); err != nil {
 		return err
 	}
 
@@ -59,7 +67,8 @@ func (s *session) install(source directory) error {
 	if err := s.activate(stopped, merged); err != nil {
 		return err
 	}
-	return s.join(len(stopped) > 0)
+	err = s.join(len(stopped) > 0)
+	return errors.Join(err, s.dataLoss)
 }
 
 // readSource reads a host's directory from kvorum init.
@@ -142,6 +151,33 @@ func (s *session) prepare() (etc directory, err error) {
 	}
 	_, err = directory{s.data(""), user}.write(s.idFile())
 	return directory{s.etc(""), user}, err
+}
+
+// rehearse installs into a temporary copy of etc, and returns an error if a service would not start with the result.
+func (s *session) rehearse(etc directory, fixed, editable []file) error {
+	path, err := os.MkdirTemp(s.path("run"), "kvorum-check-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(path)
+	trial := directory{path, etc.owner}
+	if err := etc.copyTo(trial, append([]file{{Name: formerFile}, {Name: pendingFile}}, editable...)); err != nil {
+		return err
+	}
+	if _, err := trial.stage(editable, io.Discard); err != nil {
+		return err
+	}
+	if _, err := trial.write(fixed...); err != nil {
+		return err
+	}
+	var moved []string // the new certificates are not in etc yet
+	for _, f := range fixed {
+		moved = append(moved, s.etc(f.Name), filepath.Join(path, f.Name))
+	}
+	if err := cmp.Or(trial.copyTo(trial, editable, moved...), os.Lchown(path, etc.owner.uid, etc.owner.gid)); err != nil {
+		return err
+	}
+	return cmp.Or(s.checkConfig(trial, s.own()), s.authenticate(trial))
 }
 
 // activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.

@@ -84,6 +84,20 @@ func (d directory) write(files ...file) (changed []string, err error) {
 	return changed, nil
 }
 
+// copyTo copies those of the named files that exist, and replaces pairs of old and new texts in them.
+func (d directory) copyTo(target directory, named []file, oldNew ...string) error {
+	for _, f := range named {
+		live, err := d.read(f.Name)
+		if err == nil {
+			_, err = target.write(file{f.Name, strings.NewReplacer(oldNew...).Replace(live)})
+		}
+		if vfs.Gone(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // update merges the next versions of generated files into the directory. It leaves files alone that it has not created.
 func (d directory) update(next []file, warnings io.Writer) (changed []string, err error) {
 	var former []file

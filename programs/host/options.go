@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/base/usage"
@@ -64,7 +66,7 @@ func initGroups() []usage.Group[initOptions] {
 func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
-			option("--force", "", "restart or stop even if the deployment cannot do without this host", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files", usage.Flag(func(o *hostOptions) { o.force = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (600)", func(o *hostOptions, v string) (err error) {
 				o.timeout, err = usage.Seconds(v)
 				if err == nil && o.timeout <= 0 {
@@ -191,6 +193,8 @@ func Init(args []string, version string, stdout, stderr io.Writer) int {
 
 // Main runs kvorum host, and returns its exit status.
 func Main(args []string, version string, stdout, stderr io.Writer) int {
+	// A broken ssh connection must not end this command, or its systemctl, between stopping and starting.
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	return exit(Page(), run(args, thisMachine, stdout), version, stdout, stderr)
 }
 
@@ -207,8 +211,6 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 		command = s.stop
 	case len(words) != 2 || words[0] != "install":
 		return errors.New("expected install DIR, restart or stop. See kvorum host --help")
-	case s.force:
-		return errors.New("--force is for restart and stop")
 	default:
 		command = func() error { return s.install(directory{path: words[1]}) }
 	}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -54,6 +55,33 @@ func (s *session) checkFree(services []service, stockOn bool) error {
 		}
 	}
 	return nil
+}
+
+// checkPeers returns an error if this host is new, other hosts run, and none of them accepts the CA and the password of source.
+func (s *session) checkPeers(source directory) error {
+	if s.force || exists(s.etc(hostFile)) { // then checkOccupant has compared the IDs
+		return nil
+	}
+	if err := s.authenticate(source); err != nil {
+		return err
+	}
+	var rejection error
+	for _, a := range s.survey(s.all(dataServer)) {
+		if a.host == s.Host || client.IsTimeout(a.err) {
+			continue
+		}
+		if a.err == nil {
+			return nil
+		}
+		if failure, ok := errors.AsType[*net.OpError](a.err); !ok || failure.Op != "dial" {
+			rejection = cmp.Or(rejection, a.err)
+		}
+	}
+	if rejection == nil {
+		return nil
+	}
+	return fmt.Errorf("the running hosts reject these files, which seem to be from another kvorum init: %w\n"+
+		"Nothing was installed. Use the original directory, or see \"A lost directory\" in docs/ops/production.md. --force skips this check", rejection)
 }
 
 // absentHost is a host of which no port is open.

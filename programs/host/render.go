@@ -186,7 +186,7 @@ func (r renderer) proxyOptions(s service) string {
 func (p *project) connection(user, password, ca string) string {
 	c := link.Connection{Addresses: p.seeds(), User: user, Password: password, TLS: p.TLS}
 	if p.Kind == monitored {
-		c.MasterName = p.Name
+		c.MasterName, c.Proxies = p.Name, p.addresses(p.Port+proxyOffset)
 	}
 	if p.TLS {
 		c.Certs.CAFile = ca

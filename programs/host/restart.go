@@ -19,7 +19,7 @@ func (s *session) restart() error {
 	if err := s.openInstalled(); err != nil {
 		return err
 	}
-	if err := s.checkConfig(s.own()); err != nil {
+	if err := s.checkConfig(directory{path: s.etc("")}, s.own()); err != nil {
 		return err
 	}
 	return s.whileStopped(func() error {
@@ -50,7 +50,7 @@ func (s *session) openInstalled() (err error) {
 	if err != nil {
 		return err
 	}
-	return s.authenticate()
+	return s.authenticate(directory{path: s.etc("")})
 }
 
 // whileStopped stops the services once the deployment can do without them, and calls then. No other host does the same meanwhile.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -32,6 +33,9 @@ type session struct {
 	out    io.Writer
 	dialer client.Dialer
 	idle   sync.Map // open connections, by address
+
+	reviewed bool  // the risks of the failover have been shown
+	dataLoss error // about the shards that have come back empty
 }
 
 func (s *session) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
@@ -46,9 +50,9 @@ func readManifest(dir directory) (m manifest, err error) {
 	return m, m.check()
 }
 
-// authenticate reads the installed credentials of the administrator.
-func (s *session) authenticate() error {
-	c, err := link.ReadFile(s.etc(connectionFile))
+// authenticate reads the credentials of the administrator.
+func (s *session) authenticate(dir directory) error {
+	c, err := link.ReadFile(filepath.Join(dir.path, connectionFile))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,13 +106,13 @@ func (m machine) start(services []service) error {
 }
 
 // checkConfig lets the installed binary read the services' files, with the services' permissions.
-func (m machine) checkConfig(services []service) error {
+func (m machine) checkConfig(dir directory, services []service) error {
 	for _, s := range services {
 		flag := "--check-config"
 		if s.program == proxy {
 			flag = "--test-conf"
 		}
-		if _, err := m.exec("runuser", "-u", serviceUser, "--", m.binary, string(s.program), flag, m.etc(s.file())); err != nil {
+		if _, err := m.exec("runuser", "-u", serviceUser, "--", m.binary, string(s.program), flag, filepath.Join(dir.path, s.file())); err != nil {
 			return fmt.Errorf("%s would not start, so no service was started or stopped.\n%w", s.unit(), err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"kvorum/admin/reach"
 	"kvorum/admin/survey"
 	"kvorum/base/usage"
 	"kvorum/programs/cmdline/link"
@@ -64,7 +65,16 @@ func (c *commandLine) parse(args []string, o *survey.Options) error {
 			return err
 		}
 	}
-	return dashboard.Aim(o, &c.link)
+	if err := dashboard.Aim(o, &c.link); err != nil {
+		return err
+	}
+	// An address on another host may be that of another deployment than the file's.
+	first, _ := reach.Split(o.Seeds[0])
+	onSameHost := func(proxy string) bool { host, _ := reach.Split(proxy); return host == first }
+	if len(addresses) == 0 || slices.ContainsFunc(c.link.Proxies, onSameHost) {
+		o.Seeds, o.Proxies = slices.Concat(o.Seeds, c.link.Proxies), c.link.Proxies
+	}
+	return nil
 }
 
 // Main is the program kvorum status. It returns the exit status.

@@ -252,7 +252,7 @@ func (t *trial) followPage() {
 	t.follow("Add a host")
 	t.eventually("kvorum status d:6379")
 	t.follow("Backup and dashboard")
-	t.eventually("ssh c sudo kvorum backup restore /var/lib/kvorum/backup --rdb /tmp/restored.rdb; ssh c curl -fsS localhost:6619")
+	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb; ssh c curl -fsS localhost:6619")
 	t.run("curl -fsS a:9121/metrics a:9122/metrics")
 	t.run(`for host in a b c d; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`) // no user lacks a permission
 
@@ -286,6 +286,40 @@ func TestMistakes(test *testing.T) {
 	t.run("ssh b sudo kvorum host restart; ssh c sudo kvorum host restart; kvorum status a:6379")
 	t.refuses("echo nonsense | ssh a sudo tee -a /etc/kvorum/shop-6380.conf; ssh a sudo kvorum host restart", "would not start")
 	t.run("kvorum status a:6379")
+}
+
+func TestAccidents(test *testing.T) {
+	t := newTrial(test)
+	t.readPage()
+	t.follow("Install")
+	t.run("kvorum shared set a:6379 user app -flushall -flushdb")
+	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")
+
+	t.run("kvorum cli -h a -p 6379 ACL SETUSER local on nopass; ssh a sudo kvorum host restart | grep 'Warning: These ACL users'")
+
+	t.Log("== The ssh connection breaks, without and with a terminal")
+	for _, flag := range []string{"-T", "-tt"} {
+		t.run(`: >out; ssh ` + flag + ` a sudo kvorum host restart >out </dev/null &
+			until grep -q Stopping out; do kill -0 $!; sleep 0.01; done; kill -9 $!`)
+		t.eventually(`ssh a '! pgrep -f "kvorum [h]ost"'; kvorum status a:6379`)
+	}
+
+	t.follow("Backup and dashboard")
+	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb")
+	t.run("echo REPOSITORY=/opt/backup | ssh b sudo tee -a /etc/kvorum/backup.env; ssh b sudo systemctl start kvorum-backup")
+	t.eventually("ssh b sudo journalctl -u kvorum-backup | grep ReadWritePaths")
+	t.run("ssh b sudo systemctl stop kvorum-backup")
+
+	t.Log("== The directory is lost, and then a host")
+	t.power("replace", "c")
+	t.run("mv shop lost; kvorum init sentinel shop --hosts a,b,c")
+	t.refuses("scp -r shop/c c:; ssh c sudo kvorum host install c", "A lost directory")
+	t.run(`cp lost/deployment.json shop # the ID and the passwords
+		ssh a sudo cat /etc/kvorum/host-ca.crt >>shop/ca.crt
+		for host in a b; do ssh $host sudo tee /etc/kvorum/host-ca.crt <shop/ca.crt; done`)
+	t.follow("Renew the certificates")
+	t.follow("Upgrade")
+	t.run(`for host in a b c; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`)
 }
 
 // Four hosts in three zones. One is replaced while the other one of its zone is off.

@@ -15,7 +15,7 @@ import (
 	"kvorum/config"
 )
 
-// A connection file has lines "name value" in the syntax of kvorum.conf. The names are address, and the long options without their dashes.
+// A connection file has lines "name value" in the syntax of kvorum.conf. The names are address, proxy, and the long options without their dashes.
 
 const fileBytesMax = 1 << 20
 
@@ -39,6 +39,9 @@ func (c Connection) Text() string {
 	}
 	for _, address := range c.Addresses {
 		line("address", address)
+	}
+	for _, address := range c.Proxies {
+		line("proxy", address)
 	}
 	for _, f := range fileFields {
 		switch {
@@ -88,7 +91,7 @@ func (o *Options) readLine(line, dir string) error {
 	var f field
 	if at := slices.IndexFunc(fileFields, func(f field) bool { return slices.Contains(strings.Fields(f.names), "--"+name) }); at >= 0 {
 		f = fileFields[at]
-	} else if name != "address" {
+	} else if name != "address" && name != "proxy" {
 		return unknownName()
 	}
 	value, ok := readValue(strings.TrimSpace(line[len(first):]), f.isSecret())
@@ -97,6 +100,11 @@ func (o *Options) readLine(line, dir string) error {
 		return fmt.Errorf("%s takes one value. Put it in quotes if it has spaces, and a comment on a line of its own", name)
 	case name == "address":
 		return o.Add(value)
+	case name == "proxy":
+		if t, ok := plainAddress(value); !ok || t.Host == "" || t.Socket != "" {
+			return errors.New("proxy must be HOST:PORT")
+		}
+		o.Proxies = append(o.Proxies, value)
 	case f.flag != nil:
 		on := strings.EqualFold(value, "yes")
 		if !on && !strings.EqualFold(value, "no") {
@@ -126,7 +134,7 @@ func readValue(text string, secret bool) (value string, ok bool) {
 
 // unknownName does not quote the name, which may be "password=…".
 func unknownName() error {
-	names := []string{"address"}
+	names := []string{"address", "proxy"}
 	for _, f := range fileFields {
 		names = append(names, f.name())
 	}

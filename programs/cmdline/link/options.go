@@ -17,6 +17,7 @@ const (
 // Connection says how to reach a deployment. It is the content of a connection file. "" is a value that is not given.
 type Connection struct {
 	Addresses                      []string // HOST:PORT, or the absolute path of a Unix socket
+	Proxies                        []string // HOST:PORT of the proxies, which no server or Sentinel names; only a file has them
 	User, Password                 string
 	SentinelUser, SentinelPassword string // without a password, Sentinels get the credentials of the servers
 	MasterName                     string // the name under which Sentinels monitor the master

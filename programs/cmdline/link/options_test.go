@@ -43,6 +43,7 @@ func TestWrongFilesAreRefusedWithoutTheirPasswords(t *testing.T) {
 		"":                                       "is empty",
 		"tls true":                               "yes or no",
 		"cacert ca.crt":                          "tls yes",
+		"proxy a":                                "must be HOST:PORT",
 		"address a":                              `"a" is not HOST:PORT`,
 		"address me:secret@a:1":                  "not HOST:PORT",
 		"address http://:secret@a":               "scheme",
