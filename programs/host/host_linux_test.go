@@ -206,6 +206,38 @@ func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
 	}
 }
 
+func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a whole deployment")
+	}
+	a, b, c := newHosts(t, "sentinel")
+	all := []*fakeHost{a, b, c}
+	must(t, errors.Join(topology.AskAll(all, (*fakeHost).install)...))
+	must(t, a.run("restart"))
+	if state, _ := os.ReadFile(a.data("shop-sentinel/" + stateFile)); strings.Contains(linesOf(string(state), "sentinel monitor"), c.Host) {
+		b, c = c, b // b has the master
+	}
+	for i, h := range []*fakeHost{a, c, b} {
+		b.expect(0, fmt.Sprint("SET k ", i), "OK")
+		for _, s := range h.own() {
+			h.end(s, syscall.SIGKILL)
+		}
+		must(t, os.RemoveAll(h.etc("")))
+	}
+	must(t, errors.Join(a.install(), c.install(), b.install()))
+	c.expect(0, "GET k", "2<nil>")
+
+	a.wipe()
+	b.wipe()
+	_ = a.run("install", a.source, "--timeout", "1") // there is no master to wait for yet
+	if state, _ := os.ReadFile(a.data("shop-sentinel/" + stateFile)); !strings.Contains(string(state), fmt.Sprint(c.Host, " ", c.Port)) {
+		t.Fatalf("the new Sentinel does not know the only server with data:\n%s", state)
+	}
+	a.expect(0, "GET k", "2<nil>")
+	must(t, b.install())
+	b.expect(0, "GET k", "2<nil>")
+}
+
 func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 	a, _, _ := newHosts(t, "sentinel --no-tls")
 	must(t, a.install())

@@ -33,6 +33,7 @@ func (s *session) install(source directory) error {
 		return err
 	}
 
+	purged := s.hasRun(s.own()[0]) && !exists(s.etc(s.own()[0].file()))
 	etc, err := s.prepare()
 	if err != nil {
 		return err
@@ -61,13 +62,13 @@ func (s *session) install(source directory) error {
 			return err
 		}
 	}
-	if err := s.aimAtMaster(etc); err != nil {
+	if err := s.aimAtMaster(etc, purged); err != nil {
 		return err
 	}
 	if err := s.activate(stopped, merged); err != nil {
 		return err
 	}
-	err = s.join(len(stopped) > 0)
+	err = s.join(len(stopped) > 0, purged)
 	return errors.Join(err, s.dataLoss)
 }
 
@@ -198,7 +199,7 @@ func (s *session) activate(stopped []service, changed []string) error {
 }
 
 // join founds the deployment if this is the last host, or else joins it if it exists.
-func (s *session) join(started bool) error {
+func (s *session) join(started, purged bool) error {
 	absent, closed := s.probeOthers()
 	founded, form := s.hasMaster, s.formReplication
 	if s.Kind == clustered {
@@ -207,7 +208,7 @@ func (s *session) join(started bool) error {
 	switch {
 	case closed != nil:
 		return closed
-	case len(absent) > 0 && !founded():
+	case len(absent) > 0 && (purged || !founded()): // after a purge, the master may be on a host that comes later
 		return s.leaveToOthers(absent)
 	}
 	for _, host := range absent {

@@ -84,6 +84,15 @@ func (d directory) write(files ...file) (changed []string, err error) {
 	return changed, nil
 }
 
+// set replaces the lines of a directive in a file.
+func (d directory) set(name, directive, lines string) error {
+	live, err := d.read(name)
+	if err == nil {
+		_, err = d.write(file{name, withLines(live, directive, lines)})
+	}
+	return err
+}
+
 // copyTo copies those of the named files that exist, and replaces pairs of old and new texts in them.
 func (d directory) copyTo(target directory, named []file, oldNew ...string) error {
 	for _, f := range named {

@@ -150,7 +150,7 @@ func (r renderer) sentinel(t *text, s service) {
 	t.line("sentinel announce-ip %s\nsentinel resolve-hostnames yes\nsentinel announce-hostnames yes", s.host)
 
 	t.line("\n# The address is only that of the first master. The current one is in the state file.")
-	t.line("sentinel state-file %s", r.root.data(s.instance+"/sentinel.state"))
+	t.line("sentinel state-file %s", r.root.data(s.instance+"/"+stateFile))
 	t.line("sentinel monitor %s %s %d %d", r.Name, r.Hosts[0].Name, r.Port, len(r.Hosts)/2+1)
 	t.line("sentinel auth-user %s sentinel\nsentinel auth-pass %[1]s %s", r.Name, r.Passwords.Sentinel)
 	t.line("sentinel down-after-milliseconds %s 5000\nsentinel failover-timeout %[1]s 60000", r.Name)

@@ -13,9 +13,14 @@ import (
 
 	"kvorum/admin/plan"
 	"kvorum/admin/watch"
+	"kvorum/base/quote"
+	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
+
+// stateFile is in a Sentinel's data directory.
+const stateFile = "sentinel.state"
 
 // hasMaster reports whether a server that answers is a master, or has had one.
 func (s *session) hasMaster() bool {
@@ -74,14 +79,24 @@ func (s *session) agreedMaster() (master answer, voters []answer, err error) {
 	return master, voters, nil
 }
 
-// aimAtMaster configures an empty host, before its first start, for the current master of an existing deployment.
-func (s *session) aimAtMaster(etc directory) error {
-	server := s.own()[0]
-	if s.Kind != monitored || s.hasRun(server) {
+// aimAtMaster gives a new configuration its place in an existing deployment.
+func (s *session) aimAtMaster(etc directory, purged bool) error {
+	switch {
+	case s.Kind != monitored:
+		return nil
+	case purged:
+		return s.resumeRole(etc)
+	case s.hasRun(s.own()[0]):
 		return nil
 	}
-	host := s.Hosts[0].Name
+	host, known := s.Hosts[0].Name, ""
 	if s.hasMaster() {
+		// Sentinels learn of replicas only from a master. If that is lost, a new Sentinel would overlook the one with the data.
+		for _, other := range s.survey(s.all(dataServer)[1:]) { // the first one is in the line monitor
+			if other.isFounded() {
+				known += fmt.Sprintf("sentinel known-replica %s %s %d\n", s.Name, other.host, other.port)
+			}
+		}
 		// Without a result the host starts anyway: the failover may need its Sentinel's vote.
 		_ = s.await(patience, func() error {
 			master, _, err := s.agreedMaster()
@@ -92,11 +107,24 @@ func (s *session) aimAtMaster(etc directory) error {
 			return err
 		})
 	}
-	live, err := etc.read(server.file())
-	if err == nil {
-		_, err = etc.write(file{server.file(), withLines(live, "replicaof", fmt.Sprintf("replicaof %s %d\n", host, s.Port))})
+	return cmp.Or(etc.set(s.own()[1].file(), "sentinel known-replica", known), s.replicate(etc, host))
+}
+
+// resumeRole gives a server the role that it had before its configuration was purged. The host then returns as after a reboot.
+func (s *session) resumeRole(etc directory) error {
+	state, err := directory{path: s.data(s.own()[1].instance)}.read(stateFile)
+	words, _ := quote.Words(strings.TrimSpace(linesOf(state, "sentinel monitor"))) // NAME HOST PORT QUORUM follow
+	switch {
+	case len(words) < 4:
+		return vfs.Gone(err)
+	case words[3] == s.Host:
+		return etc.set(s.own()[0].file(), "replicaof", "")
 	}
-	return err
+	return s.replicate(etc, words[3])
+}
+
+func (s *session) replicate(etc directory, host string) error {
+	return etc.set(s.own()[0].file(), "replicaof", fmt.Sprintf("replicaof %s %d\n", host, s.Port))
 }
 
 // knownToSentinel returns the servers and Sentinels that this host's Sentinel has discovered.
