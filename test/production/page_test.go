@@ -292,7 +292,7 @@ func TestAccidents(test *testing.T) {
 	t := newTrial(test)
 	t.readPage()
 	t.follow("Install")
-	t.run("kvorum shared set a:6379 user app -flushall -flushdb")
+	t.run("kvorum shared set user app -flushall -flushdb")
 	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")
 
 	t.run("kvorum cli -h a -p 6379 ACL SETUSER local on nopass; ssh a sudo kvorum host restart | grep 'Warning: These ACL users'")
