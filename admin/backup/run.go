@@ -401,7 +401,11 @@ func (r *runner) follow(ctx context.Context, masters []string, readings ...*read
 // formerID returns the replication ID that a master's shard had in the last point, or "". now may be nil.
 func (r *runner) formerID(address string, now *reading) string {
 	for _, s := range r.lastPoint.Shards {
-		if len(s.Slots) > 0 && (r.finder.mode != nodeinfo.Cluster || s.Master == address || now != nil && now.slots.Has(s.Slots[0][0])) {
+		if len(s.Slots) == 0 {
+			continue
+		}
+		hasItsSlots := now != nil && now.slots.Has(s.Slots[0][0])
+		if r.finder.mode != nodeinfo.Cluster || s.Master == address || hasItsSlots {
 			return s.ID
 		}
 	}
