@@ -81,7 +81,7 @@ func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.
 	case m != nodeinfo.Standalone && m != nodeinfo.Cluster:
 		return m, usageError{errors.New("it is no server, Sentinel or cluster node")}
 	case d.MasterName != "":
-		return m, usageError{errors.New("--master-name is given, but this is no Sentinel")}
+		return m, usageError{errors.New("--master-name is given, but this is no Sentinel; if the name comes from a connection file, omit the address")}
 	}
 	return m, nil
 }

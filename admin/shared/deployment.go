@@ -253,7 +253,7 @@ func (d *Deployment) firstLeads(ctx context.Context, address string) (leads []le
 		return leads, err
 	}
 	if d.access.MasterName != "" {
-		return nil, errors.New("a master's name is given, but this is not a Sentinel")
+		return nil, errors.New("a master's name is given, but this is not a Sentinel; if the name comes from a connection file, omit the address")
 	}
 	leads = []lead{{address: address}}
 	d.cluster = info.Clustered
