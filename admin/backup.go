@@ -112,6 +112,7 @@ func (s *session) stripStrays(n *node, path string, fetched map[string]string) e
 	var settled, doubtful slot.Set
 	for number := range slot.Count {
 		switch owner := s.ownerOf(number); {
+		case n.Slots.Has(number): // the index promises these keys, whoever serves them by now
 		case owner == nil || isOpen(n.Importing, number) && !isOpen(owner.Migrating, number):
 			doubtful.Add(number)
 		case !isOpen(owner.Migrating, number):

@@ -193,13 +193,16 @@ func (n *node) straysIn(slots *slot.Set) (*stray, error) {
 	if err != nil {
 		return nil, err
 	}
-	served, err := n.servedNow()
+	lines, err := n.view()
 	if err != nil {
 		return nil, err
 	}
-	f := &stray{node: n}
+	f, own := &stray{node: n}, lines.Myself()
+	if own == nil || own.IsReplica() { // it has been demoted meanwhile, and its keys are copies of its master's
+		return f, nil
+	}
 	for number, keys := range counts {
-		if keys > 0 && slots.Has(number) && !served.Has(number) {
+		if keys > 0 && slots.Has(number) && !own.Slots.Has(number) {
 			f.slots.Add(number)
 			f.keys += keys
 		}

@@ -56,6 +56,9 @@ func (f Files) Restore(ctx context.Context, o Restore) (*Restored, error) {
 	for _, s := range saved {
 		shards = append(shards, shard{Slots: rangesOf(&s.Slots), Imports: rangesOf(&s.Imports)})
 		covered.AddAll(&s.Slots)
+		if _, err := os.Stat(s.Name + ingest.MisplacedSuffix); err == nil {
+			o.Say("Warning: %s has keys that clients did not see. To restore them too, name that file.", s.Name+ingest.MisplacedSuffix)
+		}
 	}
 	for i := range missing {
 		missing[i] = ^covered[i]

@@ -114,7 +114,7 @@ func (s *session) checkOccupant() error {
 		return err
 	case installed.ID != s.ID || installed.Host != s.Host:
 		return fmt.Errorf("this machine is already the host %s of a deployment %s, and these files are from another kvorum init or for another host. "+
-			"To remove that one, see Uninstall in docs/ops/production.md", installed.Host, installed.Name)
+			"See A lost directory, or Uninstall, in docs/ops/production.md", installed.Host, installed.Name)
 	}
 	id, _ := directory{path: s.data("")}.read(s.idFile().Name) // without it, data are somebody else's
 	for _, own := range s.own() {

@@ -266,7 +266,7 @@ func (r *request) checkBackup(s *service, see check.Visitor) error {
 	cfg, out := s.cfg, s.out
 	if info, err := os.Stat(r.backup); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory; an RDB file can be restored, such as dump.rdb. "+
-			"For the directory of a cluster backup, use kvorum cluster import --from-file", r.backup)
+			"For the directory of a cluster backup or of kvorum backup save, use kvorum backup restore", r.backup)
 	}
 	served, expired, now := int64(0), 0, time.Now().UnixMilli()
 	found, right, err := check.Sound(r.backup, out, func(key []byte, livesAt func(ms int64) bool) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/programs/manager"
 )
 
 // Nodes refuse to move keys while any slot has no owner. The repair of an open slot must not wait for that.
@@ -214,4 +216,25 @@ func TestBackupSavesMisplacedKeysApart(t *testing.T) {
 	says(t, other, "1", "DBSIZE")
 	mustManage(t, true, "import", owner.address(), "--from-file", apart[0])
 	says(t, owner, "planted", "GET", key)
+}
+
+func TestBackupIsWholeAfterAFailoverMeanwhile(t *testing.T) {
+	t.Parallel()
+	c, dir := Start(t, "kk", "kk"), t.TempDir()
+	old, heir := c.Masters[0], c.Replicas[0]
+	old.Must("SET", c.keyOf(0), "v")
+	reports := 0 // standard error tells of the beginning and the end of each snapshot
+	failOver := func() {
+		reports++
+		if reports == 2 {
+			c.Promote(heir, old)
+		}
+	}
+	var out bytes.Buffer
+	if status := manager.Main([]string{"backup", old.address(), dir}, nil, &out, onWrite(failOver)); status != 0 {
+		t.Fatalf("status %d\n%s", status, &out)
+	}
+	heir.Must("FLUSHALL")
+	mustManage(t, true, "import", heir.address(), "--from-file", dir)
+	says(t, heir, "1", "DBSIZE")
 }
