@@ -295,6 +295,8 @@ func (d *diagnosis) absent(n *Node) {
 		d.add(levelOf(n), n, text.Say("problem.busy", n.Address), n.Reason)
 	case strings.HasPrefix(n.Reason, "ERR max number of clients"):
 		d.add(Bad, n, text.Say("problem.clients.shut", n.Address), n.Reason)
+	case n.State == Refuses && n.Role == Proxy && !isAuthError(n.Reason): // it checks passwords at a master
+		d.add(Warning, n, text.Say("problem.proxy", n.Address), n.Reason)
 	case n.State == Refuses:
 		d.add(Warning, n, text.Say("problem.refuses", n.Address), n.Reason)
 	case n.State == Asked || n.Role == Master:
@@ -307,6 +309,11 @@ func (d *diagnosis) absent(n *Node) {
 	default:
 		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, remove)
 	}
+}
+
+func isAuthError(reply string) bool {
+	code, _, _ := strings.Cut(reply, " ")
+	return slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM", "DENIED"}, code) || strings.Contains(reply, "invalid password")
 }
 
 // levelOf returns the level of a problem that makes a server refuse writes.
