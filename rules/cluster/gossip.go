@@ -131,10 +131,12 @@ func (m *Machine) compareGossip(n *Node, g *bus.GossipView) {
 	m.moveTo(n, string(g.Addr), g.Port, g.OtherPort, g.BusPort)
 }
 
-// believe notes when another node has heard a node, unless this node waits for an answer itself.
+// believe notes when another node has heard a node, unless this node waits for an answer itself. That postpones the next ping, which
+// a node in FAIL state must get: only its own pong clears the state.
 func (m *Machine) believe(n *Node, pongAt int64) {
 	const ahead = 500 // ms that the clocks of two nodes may differ
-	if pongAt > n.pongAt && pongAt <= m.now+ahead && n.pingSent == 0 && m.reporters(n) == 0 {
+	isNews, needsPong := pongAt > n.pongAt && pongAt <= m.now+ahead, n.pingSent != 0 || n.is(bus.Down)
+	if isNews && !needsPong && m.reporters(n) == 0 {
 		n.pongAt = pongAt
 	}
 }
