@@ -260,7 +260,7 @@ func (o *operator) detectFailuresAfter(extra time.Duration) {
 	}
 	if o.topology == clustered {
 		for _, n := range o.nodes() {
-			o.order(n, fmt.Sprint("CONFIG SET cluster-node-timeout ", nodeTimeoutMs+extra.Milliseconds()))
+			o.set(n, "cluster-node-timeout", fmt.Sprint(nodeTimeoutMs+extra.Milliseconds())) // also in the file, or a restart brings the long one back
 		}
 	}
 }
