@@ -41,7 +41,8 @@ func TestSentinelReplacesALoadingMaster(t *testing.T) {
 	g[0].crashAndLoad(g[1].asMaster()...)
 	wait.For(t, "the Sentinel has seen the restart", func() bool { return strings.Contains(s.Log(), "+reboot master") })
 	ask(s, "SENTINEL", "SET", "main", "down-after-milliseconds", "1000")
-	wait.For(t, "a replica takes writes", func() bool { return g[1].ask("DEL {b}1") == "1" || g[2].ask("DEL {b}1") == "1" },
+	const update = "SET {b}1 new XX" // repeatable, because the Sentinel's CLIENT KILL may cut the first reply off
+	wait.For(t, "a replica takes writes", func() bool { return g[1].ask(update) == "OK" || g[2].ask(update) == "OK" },
 		g.explain, func() { t.Log(s.Log()) })
 }
 
