@@ -22,8 +22,8 @@
 #                         groups with min-sync-replicas, and 200 kills
 #   make sim              1000 simulated rings of Sentinels and 1000 clusters under
 #                         faults, 1000 clusters whose slots move and whose nodes hand
-#                         over, 400 masters that fail at once, a cluster of 1000 nodes, and
-#                         10000 groups with min-sync-replicas
+#                         over, 400 masters that fail at once, a cluster of 1000 nodes,
+#                         1000 lost sites, and 10000 groups with min-sync-replicas
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
 #                         more with an operator; asynchronous deployments through 500; needs root
 #   make chaos            replicas over bad networks, for longer; needs root
@@ -315,7 +315,7 @@ crash:
 	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 0 -v ./test/crash -seeds 500
 
 sim:
-	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
+	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
 
 # The release from which the operator of the histories upgrades.

@@ -121,6 +121,10 @@ type ClusterHost interface {
 	// SaveState writes the state to disk and returns when it is there, or why it cannot be saved. In a
 	// Task.
 	SaveState() error
+	// ChangeSite calls fn, which changes the site role, and returns when the change is on disk and in force. In a Task.
+	ChangeSite(fn func(m *cluster.Machine) error) error
+	// ResetFenced saves the data of a fenced node, and makes it an empty standby. path is "" if it had no keys. In a Task.
+	ResetFenced() (path string, err error)
 	// Publish gives a message to the other nodes, those of this shard only if it is sharded. Anywhere.
 	Publish(m cluster.Message)
 	// Buffered returns how many bytes wait for a connection to another node. Anywhere.
@@ -131,6 +135,9 @@ type ClusterHost interface {
 	// Moves returns what moves slots to other nodes and takes them from there. Anywhere.
 	Moves() MoveHost
 }
+
+// ErrFenced is the error of a fenced node.
+const ErrFenced = "-CLUSTERDOWN " + cluster.FencedReason
 
 // SentinelScript is one call of an operator's script by a Sentinel.
 type SentinelScript struct {

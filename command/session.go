@@ -165,6 +165,7 @@ type ReplicaInfo struct {
 	Ungrouped  bool   // the replica says that it belongs to no min-sync-replicas group; earlier releases do not
 	Observer   bool   // the follower counts for nothing, as a backup process
 	Urgent     bool   // writes wait for the snapshot that the replica asks for
+	Standby    bool   // the replica is at a standby site
 	Identifies bool   // the replica has asked who this server is
 	Valkey     int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
 	RDBOnly    bool   // the replica wants a snapshot and no stream

@@ -254,3 +254,11 @@ func checkPhysicalHost(name string) string {
 	}
 	return ""
 }
+
+func checkSite(name string) string {
+	const sizeMax, allowed = 64, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+	if len(name) > sizeMax || strings.Trim(name, allowed) != "" {
+		return "The name may have at most 64 letters, digits, hyphens, underscores and dots"
+	}
+	return ""
+}

@@ -90,6 +90,7 @@ var clusterRows = []Directive{
 	{Name: "cluster-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-slot-stats-enabled", Kind: KindEnumSet, Flags: MultiArg, Enum: slotStats, Default: "no"},
 	{Name: "cluster-physical-host", Kind: KindString, Flags: EmptyIsUnset, check: checkPhysicalHost},
+	{Name: "cluster-site", Kind: KindString, Flags: EmptyIsUnset, check: checkSite},
 	{Name: "cluster-spread-delay", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "cluster-plain-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: KindInt, Max: intMax, Default: "10"},

@@ -112,6 +112,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		publishes.when(message) |
 		usesKeyspace.when(flags&(mayPropagate|command.ReadOnly) != 0) |
 		usesData.when(dataFlags(s, spec, flags) != 0) |
+		subscribes.when(spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.Name == "ssubscribe") |
 		isPing.when(ping) |
 		sentinelPing.when(ping && s.IsSentinel()) |
 		tooNew.when(ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith) |
@@ -152,6 +153,7 @@ func (ad *admission) findRedirect(s *command.Session, flags command.Flags) bool 
 var fixedErrors = [verdictCount]string{
 	rejectMonitor:          "-ERR Replica can't interact with the keyspace",
 	rejectTargetPaused:     "ERR The target is paused by CLIENT PAUSE",
+	rejectFenced:           command.ErrFenced,
 	rejectNoReplicas:       errNoReplicas,
 	rejectReadOnly:         errReadOnly,
 	rejectMasterDown:       errMasterDown,

@@ -37,6 +37,7 @@ const (
 	publishes    // sends a Pub/Sub message
 	usesKeyspace // is itself a read, a write or a message
 	usesData     // may change or show data: dataFlags
+	subscribes
 	isPing
 	sentinelPing
 	takesSlots // is the last step of a slot migration
@@ -69,6 +70,7 @@ const (
 	mustWait
 	rejectMonitor
 	rejectTargetPaused
+	rejectFenced
 	rejectStandby
 	rejectRedirect
 	rejectTooNew
@@ -118,6 +120,10 @@ var admissionRules = [...]admissionRule{
 	// To Redis a monitor is a sort of replica: never paused, without access to keys.
 	{arrived, always, fromMonitor | usesKeyspace, 0, rejectMonitor},
 	{arrived, always, fromMonitor, 0, mayRun},
+
+	{starting, fenced, usesData, 0, rejectFenced},
+	{starting, fenced, publishes, 0, rejectFenced},
+	{starting, fenced, subscribes, 0, rejectFenced},
 
 	// A blocked client stays blocked.
 	{unblocked | retried, halted, 0, 0, mustWait},

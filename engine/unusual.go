@@ -31,6 +31,7 @@ const (
 	unconfirmed                     // commands with data are refused
 	deserted                        // the PING of a Sentinel is refused
 	soleMember                      // the master is the only member of its group: see promisesNothing
+	fenced                          // commands with data are refused: see SetFenced
 
 	standby = undecided | unconfirmed | deserted
 	paused  = pausedWrites | pausedAll
@@ -91,6 +92,15 @@ func (e *Engine) HoldReads(on bool) (released bool) {
 func (e *Engine) Thaw() {
 	e.unusual.And(^(frozen | recovering | outdated))
 	e.KS.Pins.Recheck()
+}
+
+// SetFenced has the commands of a fenced cluster node refused, also those without keys, or ends this. Any goroutine may call it.
+func (e *Engine) SetFenced(on bool) {
+	if on {
+		e.unusual.Or(fenced)
+		return
+	}
+	e.unusual.And(^fenced)
 }
 
 // Frozen reports whether all data stay as they are, or those of some slots.

@@ -25,8 +25,8 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	if f.Log.Enabled(logx.LevelVerbose) {
 		f.logAccepted(c)
 	}
-	if f.isTooEarly(c) {
-		l.Out = append(l.Out, errProxyLoading...)
+	if refusal := f.proxyRefusal(c); refusal != "" {
+		l.Out = append(l.Out, refusal...)
 		return false
 	}
 	state := l.User.(*loopState)

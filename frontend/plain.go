@@ -73,13 +73,31 @@ func (f *Frontend) OpenPlainPort(p ProxyPort) { f.proxy, f.Sockets.routed.data =
 // ownedByProxy reports whether a connection is one that the proxy behind the plain port has made.
 func (f *Frontend) ownedByProxy(c *netloop.Conn) bool { return f.proxy != nil && f.proxy.Owns(c) }
 
-// isTooEarly reports whether a connection has come through the plain port before the proxy is ready.
-func (f *Frontend) isTooEarly(c *netloop.Conn) bool {
-	_, plain := c.Data.(plainPort)
-	return plain && !f.proxy.Ready()
+// proxyRefusal returns the error for a connection that has come through the plain port while the proxy takes no clients, else "".
+func (f *Frontend) proxyRefusal(c *netloop.Conn) string {
+	switch _, plain := c.Data.(plainPort); {
+	case !plain:
+	case !f.proxy.Ready():
+		return "-LOADING Redis is loading the dataset in memory\r\n"
+	case f.eng.View().Fenced:
+		return command.ErrFenced + "\r\n"
+	}
+	return ""
 }
 
-const errProxyLoading = "-LOADING Redis is loading the dataset in memory\r\n"
+// CloseUnaware closes the clients that would not leave a fenced node by themselves: those of the plain port, and those that wait for
+// messages or invalidations. Not to be called on a loop.
+func (f *Frontend) CloseUnaware() {
+	for _, state := range f.loops {
+		state.run(func() {
+			for _, cl := range state.sessions {
+				if cl.guest != nil || cl.Flags&(command.Subscribed|command.Tracking) != 0 {
+					cl.Conn.CloseAfterWrite()
+				}
+			}
+		})
+	}
+}
 
 // listenRouted opens the sockets of cluster-plain-port, or makes them follow bind and the encryption of the node. It returns false
 // after a failure, which has been logged.

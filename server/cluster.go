@@ -38,6 +38,7 @@ type clustering struct {
 	worker    *engine.Worker // deletes all data; only Act uses it
 	session   *command.Session
 	moves     *slotmover.Mover
+	siteMu    sync.Mutex // held by CLUSTER SITE
 
 	mu       sync.Mutex  // guards pausedTo and unpause, and is held while writes are paused or go on
 	pausedTo time.Time   // end of a pause of writes that nobody ends earlier; zero: writes are not paused
@@ -118,6 +119,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	c.self.Store(v.Self)
 	c.held.Store(&holding{})
 	c.configure()
+	c.beginSite()
 	c.moves = c.newMover()
 	c.worker, c.session = s.eng.NewWorker(), s.eng.NewInternal()
 	s.cfg.OnChange(c.reconfigure)
@@ -204,7 +206,7 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		Port: announced("cluster-announce-port", int(cfg.Int("port"))), TLSPort: announced("cluster-announce-tls-port", int(cfg.Int("tls-port"))),
 		BusPort: announced("cluster-announce-bus-port", busPort(cfg)),
 		TLS:     cfg.Bool("tls-cluster"), ReplicationTLS: cfg.Bool("tls-replication"),
-		Host: cfg.String("cluster-physical-host"), Zone: cfg.String("availability-zone"),
+		Host: cfg.String("cluster-physical-host"), Zone: cfg.String("availability-zone"), Site: cfg.String("cluster-site"),
 		SpreadDelay: cfg.Int("cluster-spread-delay") * clock.MsPerSec,
 		Client:      clientAddress(cfg).Checked(),
 	}
@@ -423,6 +425,8 @@ func (c *clustering) act(a cluster.DataAction) {
 		c.s.group.LeaveShard(a.Flushes)
 	case cluster.DismissNode:
 		c.s.group.Dismiss(a.Node.String())
+	case cluster.ChangeSite:
+		c.changeSite(a.Site)
 	case cluster.PauseWrites:
 		c.pause(time.Duration(a.Ms) * time.Millisecond)
 	case cluster.ResumeWrites:

@@ -65,6 +65,7 @@ func (s *Server) groupChanged() {
 	}
 	c.moves.GroupChanged()
 	c.wakeMoves()
+	c.noteRefill()
 	_ = c.Change(func(m *cluster.Machine) error { m.GroupChanged(); return nil }, false) // the function returns no error
 	c.SettleSoon()
 }

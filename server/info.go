@@ -59,7 +59,7 @@ func sections() []section {
 		{title: "Commandstats", list: (*report).commandStats},
 		{title: "Errorstats", byDefault: true, list: (*report).errorStats},
 		{title: "Latencystats", list: (*report).latencyStats},
-		{title: "Cluster", byDefault: true, fields: []field{{"cluster_enabled", func(r *report) any { return oneIf(r.s.cluster != nil) }}}},
+		{title: "Cluster", byDefault: true, fields: []field{{"cluster_enabled", func(r *report) any { return oneIf(r.s.cluster != nil) }}}, list: (*report).siteLines},
 		{title: "Keyspace", byDefault: true, list: (*report).keyspace},
 		{title: "Kvorum", byDefault: true, fields: kvorumFields},
 		{title: "Debug", named: true, fields: debugFields},

@@ -44,6 +44,7 @@ type Status struct {
 	GoodReplicas  *int // nil without min-replicas-to-write
 	Backlog       Backlog
 	Group         Group
+	Site          Site
 
 	Memory      Memory
 	Persistence Persistence

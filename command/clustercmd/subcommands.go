@@ -304,7 +304,23 @@ var subcommands = []*command.Spec{
 		Summary: "Lists the shards with their nodes and hash slots.",
 		Arity:   2, Flags: command.Loading | command.Stale,
 		Tips:    []string{"nondeterministic_output"},
-		Handler: inCluster(shards),
+		Handler: inCluster(unlessFenced(shards)),
+	},
+	{
+		Name: "site", Since: "7.2.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
+		Summary: "Lists the sites of the nodes, or changes the site role of this node. kvorum cluster site uses it.",
+		Arity:   -3, Flags: command.Admin | command.Stale | command.NoScript | command.NoMulti,
+		Args: []command.Arg{
+			{Name: "action", Type: "oneof", Args: []command.Arg{
+				{Name: "nodes", Type: "pure-token", Token: "NODES"},
+				{Name: "standby", Type: "pure-token", Token: "STANDBY"},
+				{Name: "active", Type: "pure-token", Token: "ACTIVE"},
+				{Name: "takeover", Type: "pure-token", Token: "TAKEOVER"},
+				{Name: "reset", Type: "pure-token", Token: "RESET"},
+				{Name: "generation", Type: "integer", Token: "PROMOTE"},
+			}},
+		},
+		Handler: inCluster(site),
 	},
 	{
 		Name: "slaves", Since: "3.0.0", Group: "cluster", Complexity: "O(N) where N is the number of replicas.",
@@ -328,7 +344,7 @@ var subcommands = []*command.Spec{
 			{Since: "4.0.0", Text: "Added node IDs."},
 			{Since: "7.0.0", Text: "Added additional networking metadata field."},
 		},
-		Handler: inCluster(slots),
+		Handler: inCluster(unlessFenced(slots)),
 	},
 	{
 		Name: "syncslots", Since: "7.2.0", Group: "cluster", Complexity: "Depends on subcommand.",

@@ -57,6 +57,7 @@ func replconf(c *command.Ctx) {
 			r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
 			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
 			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
+			r.Standby = r.Standby || ascii.EqualFold(value, repl.CapaStandby)
 			r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)

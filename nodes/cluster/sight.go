@@ -3,6 +3,7 @@ package cluster
 import (
 	"kvorum/base/lineage"
 	rules "kvorum/rules/cluster"
+	"kvorum/rules/cluster/bus"
 	"kvorum/rules/repl"
 )
 
@@ -22,7 +23,7 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	if s.Diverged {
 		s.Offset = 0 // all nodes, also those of Redis, rank it behind every replica with data
 	}
-	if s.Offset != 0 {
+	if link.Known && !s.Diverged {
 		s.Position = position(m, end)
 	}
 	since := link.DownSince
@@ -47,4 +48,9 @@ func position(m *repl.Machine, end int64) (p lineage.Position) {
 		p.Offset = end
 	}
 	return p
+}
+
+// ReplicationSite returns what the machine of replication must know of a node's site role.
+func ReplicationSite(state rules.SiteState) repl.Site {
+	return repl.Site{Standby: state.Role == bus.SiteStandby, Suspended: state.Suspended}
 }

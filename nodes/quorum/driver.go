@@ -57,14 +57,15 @@ type Options struct {
 type Group struct {
 	Options
 	gate
-	files    stateFiles
-	loaded   rules.State // what ReadFile has found
-	obsolete []stateFile // files that the server has written under other ports
-	outdated bool        // loaded names another AOF than the configuration
-	peers    peers
-	settings atomic.Pointer[settings]
-	status   atomic.Pointer[rules.Status]
-	prepared atomic.Bool // Prepare has been called: later changes of the settings are events
+	files     stateFiles
+	loaded    rules.State // what ReadFile has found
+	obsolete  []stateFile // files that the server has written under other ports
+	outdated  bool        // loaded names another AOF than the configuration
+	peers     peers
+	settings  atomic.Pointer[settings]
+	status    atomic.Pointer[rules.Status]
+	withdrawn atomic.Bool // see Withdraw
+	prepared  atomic.Bool // Prepare has been called: later changes of the settings are events
 
 	mu      sync.Mutex // guards the following three
 	queue   []rules.Event
@@ -138,6 +139,9 @@ func (g *Group) configure() error {
 	if set.K > 0 && at.Port == 0 {
 		return errors.New("min-sync-replicas needs a port, at which the other servers reach this one: port, or tls-port with tls-replication yes")
 	}
+	if g.withdrawn.Load() {
+		set.K, set.Withdrawn = 0, true
+	}
 	old := g.settings.Swap(set)
 	if !g.prepared.Load() || old.Config == set.Config {
 		return nil
@@ -148,6 +152,13 @@ func (g *Group) configure() error {
 	}
 	g.post(rules.Configured{Config: set.Config, Master: master})
 	return nil
+}
+
+// Withdraw makes the effective min-sync-replicas 0, or ends this. The configuration is locked, or the server does not run yet.
+func (g *Group) Withdraw(on bool) {
+	if g.withdrawn.Swap(on) != on && g.prepared.Load() {
+		_ = g.configure() // it has accepted this configuration before
+	}
 }
 
 // configuredMaster returns the master that the configuration names. The configuration is locked, or the server does not run yet.

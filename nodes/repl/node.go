@@ -155,6 +155,14 @@ func (r *Node) BeginEnd(on, waits bool) { r.driver.Call(rules.Ending{On: on, Wai
 // HoldStream keeps the stream as it is while the cluster has this master pause writes for a replica, or ends this.
 func (r *Node) HoldStream(on bool) { r.driver.Call(rules.Pausing{On: on}) }
 
+// StartInSite says what the server is in the sites of its cluster. It is called before Run.
+func (r *Node) StartInSite(s rules.Site) {
+	r.driver.Change(func(m *rules.Machine) { m.StartInSite(s) })
+}
+
+// ChangeSite is StartInSite for a running server. When it returns, a suspended server applies no more of its master's stream.
+func (r *Node) ChangeSite(s rules.Site) { r.driver.Call(s) }
+
 // replSettings are settings that must be readable while another goroutine holds the lock of the
 // configuration.
 type replSettings struct {

@@ -88,7 +88,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	info := rules.PeerInfo{
 		Addr: c.RemoteAddr(), IP: sess.Replica.IP, Port: sess.Replica.Port,
 		EOF: sess.Replica.EOF, PSYNC2: sess.Replica.PSYNC2, RDBOnly: sess.Replica.RDBOnly,
-		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer,
+		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer, Standby: sess.Replica.Standby,
 		Urgent: sess.Replica.Urgent, Identifies: sess.Replica.Identifies, Default: sess.User == r.eng.Users.Default(),
 	}
 	software := sess.Replica.Peer()

@@ -13,7 +13,7 @@ import (
 )
 
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
-// module. And the old data of a member of a group may be all that is left if the master fails during the transfer. So on these
+// module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So on these
 // replicas the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
 // the payload is first staged in a file without a name, and checked on its way there.
 
@@ -41,7 +41,10 @@ func (s *staging) Write(p []byte) (n int, err error) {
 func (f *follower) mustStage() (must bool) {
 	diskFailed := f.stagingFailed
 	f.stagingFailed = false
-	f.node.driver.Ask(func(m *rules.Machine) { must = m.Link().Diverged != "" || m.IsBound() && !diskFailed })
+	f.node.driver.Ask(func(m *rules.Machine) {
+		mayBeLastCopy := m.IsStandby() || (m.IsBound() && !diskFailed)
+		must = m.Link().Diverged != "" || mayBeLastCopy
+	})
 	return must
 }
 

@@ -15,10 +15,14 @@ const dropAll = -2
 
 // filter says which packets are not read.
 type filter struct {
-	on     bool
-	kind   int64 // type of packets, or dropAll
-	hangUp bool  // the connection that has brought such a packet is closed
+	on      bool
+	kind    int64 // type of packets, or dropAll
+	hangUp  bool  // the connection that has brought such a packet is closed
+	noFence bool  // see IgnoreGenerations
 }
+
+// IgnoreGenerations takes the rule of fence.go out, to show that the simulation notices it.
+func (m *Machine) IgnoreGenerations() { m.filter.noFence = true }
 
 // Drop has packets of a type ignored; -1: none, -2: all.
 func (m *Machine) Drop(kind int64) { m.filter.on, m.filter.kind = kind != -1, kind }

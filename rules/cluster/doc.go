@@ -25,6 +25,8 @@
 //	spread.go     planned failovers that spread the masters over hosts or zones
 //	loss.go       a master that has lost its data
 //	group.go      shards with min-sync-replicas
+//	site.go       the roles of nodes in two sites  fence.go     generations
+//	standby.go    how far a standby has caught up; sites in INFO and nodes.conf
 //	move.go       slots that servers move with their keys
 //	lines.go      nodes.conf and CLUSTER NODES  manage.go   CLUSTER commands that change something
 //	view.go       what commands and CLUSTER SLOTS need to know

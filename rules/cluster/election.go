@@ -47,6 +47,9 @@ func (e *election) isWon(majority int, now, timeout int64) bool {
 //
 // COMPAT: cluster-election: the next attempt begins earlier.
 func (m *Machine) elect() {
+	if !m.self.isActive() {
+		return
+	}
 	master := m.self.master
 	m.checkOffset()
 	m.followGroup()

@@ -260,7 +260,8 @@ func (m *Machine) judgeHealth() {
 	if isMaster && !h.ok && m.booting(m.now) {
 		return
 	}
-	ok := !m.loss.suspected && !m.sight.Recovering && (!m.settings.NeedsAllSlots || m.covered())
+	mayServe := !m.loss.suspected && !m.sight.Recovering && m.siteAllowsServing()
+	ok := mayServe && (!m.settings.NeedsAllSlots || m.covered())
 	if reachable < m.majority() {
 		ok = false
 		if m.self.slotCount > 0 {

@@ -335,13 +335,7 @@ func (m *Machine) resign() {
 	if g.desertedAt == 0 {
 		g.desertedAt = m.now
 	}
-	working := 0
-	for _, r := range m.self.replicas {
-		if !r.IsDown() {
-			working++
-		}
-	}
-	if working >= voters && m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout && m.now-g.toldAt >= lossRepeat {
+	if m.self.working() >= voters && m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout && m.now-g.toldAt >= lossRepeat {
 		if g.toldAt < g.desertedAt {
 			m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
 		}

@@ -43,6 +43,7 @@ type lacks struct {
 // once that it is a replica now.
 func (m *Machine) noteGain(s int) {
 	follows := m.sight.Linked && m.sight.SilentMs <= lackFreshMs && !m.data.foreign
+	follows = follows && m.self.isActive() // a migration may give up waiting for a distant standby
 	if owner := m.slots.owner[s]; owner != nil && owner.Shard != m.self.Shard && !follows {
 		m.data.lacks.slots.Add(s)
 		m.data.lacks.upTo = -1
@@ -58,7 +59,7 @@ func (m *Machine) noteMasterEnd() {
 		return
 	}
 	for i := range l.slots {
-		if l.slots[i]&^claims[i] != 0 {
+		if l.slots[i]&^claims[i]&m.self.master.slots[i] != 0 { // some may have moved on since
 			return
 		}
 	}

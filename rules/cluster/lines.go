@@ -48,13 +48,10 @@ func (m *Machine) Lines() []byte {
 	if m.data.completeTo != 0 {
 		b = fmt.Appendf(b, " dataCompleteTo %d", m.data.completeTo)
 	}
-	if first := m.data.lacks.slots.Next(0); first < slot.Count {
-		b = append(b, " lackedSlots "...)
-		for _, r := range m.data.lacks.slots.Ranges() {
-			b = fmt.Appendf(b, "%d-%d,", r.First, r.Last)
-		}
-		b = b[:len(b)-1]
+	if m.data.lacks.slots != noSlots {
+		b = append(b, " lackedSlots "+rangesText(&m.data.lacks.slots)...)
 	}
+	b = m.appendSiteVars(b)
 	b = append(b, '\n')
 	m.textLen = len(b)
 	return b
@@ -186,6 +183,7 @@ func (m *Machine) Load(text []byte) error {
 	}
 	m.epoch = m.maxEpoch()
 	m.loss.suspected = m.self.votes() // until Adopt says that there are data
+	m.site.blank, m.site.told = true, m.SiteState()
 	if m.self.votes() {
 		m.loss.unconfirmed, m.lease.since = true, forever
 	}
@@ -225,7 +223,13 @@ func (m *Machine) loadVars(words []string) error {
 			}
 			continue
 		default:
-			m.log(logx.LevelNotice, "Skipping unknown cluster config variable '%s'", words[i])
+			known, err := m.loadSiteVar(words[i], words[i+1])
+			if err != nil {
+				return fmt.Errorf("%s: %w", words[i], err)
+			}
+			if !known {
+				m.log(logx.LevelNotice, "Skipping unknown cluster config variable '%s'", words[i])
+			}
 			continue
 		}
 		value, err := strconv.ParseUint(words[i+1], 10, 64)

@@ -18,7 +18,7 @@ import (
 //	the master is not     A replica that has been offered empty data by its master calls it down.
 //	of this program
 //
-// A master whose replicas are all silent for the node timeout, or have no data either, serves without.
+// A master whose replicas are all silent for the node timeout, or have no data either, serves without. For a silent standby it waits.
 //
 // A master with older data fetches the rest from its replicas (package rules/repl), and serves nobody meanwhile. One without any
 // does so only if no replica may be promoted, because a promotion is quicker than a full resync.
@@ -43,6 +43,7 @@ type loss struct {
 // replaced, so it serves as soon as a majority of the masters has answered. It must be called before the first event.
 func (m *Machine) Found() {
 	m.loss.suspected, m.loss.unconfirmed, m.lease.since, m.health.founder = false, false, 0, true
+	m.site.blank = false
 }
 
 // awaitSuccessor has a replica with data replace this master, which has none.
@@ -63,7 +64,7 @@ func (m *Machine) awaitSuccessor() {
 	case m.sight.Group.On: // the group gives the data back
 		l.suspected = false
 		m.changed(doState)
-	case l.fetches:
+	case l.fetches, !saved && m.awaitsStandby():
 	case len(m.self.replicas) == 0 || !saved && waited > m.settings.Timeout:
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")

@@ -49,8 +49,12 @@ func (m *Machine) announce() {
 		m.findOwnAddress()
 	}
 	m.announced = s.AnnounceIP
+	if n.siteName != s.Site {
+		n.siteName = s.Site
+		m.changed(0)
+	}
 	flags := n.Flags &^ bus.NoFailover
-	if s.NoFailover || m.isOutsider() {
+	if s.NoFailover || !n.isActive() || m.isOutsider() {
 		flags |= bus.NoFailover
 	}
 	if flags == n.Flags && n.Port == s.Port && n.TLSPort == s.TLSPort && n.BusPort == s.BusPort && n.Hostname == s.Hostname &&
@@ -84,6 +88,7 @@ func (m *Machine) look(now int64, s Sight) {
 	m.noteAge()
 	m.noteCaughtUp()
 	m.noteCatchUp()
+	m.noteProgress()
 }
 
 // Step gives the machine an event.
@@ -108,7 +113,13 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.look(now, s)
 	m.wakeAt = now + max(min(m.settings.Timeout/restShare, restMs), tickMs)
 	m.connectAll()
+	if m.isFenced() { // it only tells others that it is there
+		m.finish()
+		return
+	}
 	m.pingSome()
+	m.askMasterPosition()
+	m.watchBlank()
 	m.watchNodes()
 	m.renewLease()
 	m.awaitSuccessor()
@@ -173,6 +184,7 @@ func (m *Machine) finish() {
 		m.todo &^= doState
 		m.judgeHealth()
 	}
+	m.tellSite()
 }
 
 // changed notes that the state that is saved has changed, and what is to be looked at.

@@ -134,6 +134,9 @@ func (m *Machine) Import(s int, from []byte) error {
 	if m.self.is(bus.Replica) {
 		return errOnlyMasters
 	}
+	if err := m.siteRefusal(); err != nil {
+		return err
+	}
 	if m.slots.owner[s] == m.self {
 		return fmt.Errorf("I'm already the owner of hash slot %d", s)
 	}
@@ -260,6 +263,8 @@ func (m *Machine) Detach() error {
 	switch {
 	case m.self.is(bus.Master):
 		return nil
+	case m.isFenced():
+		return m.siteRefusal()
 	case m.sight.Group.On: // the other members would go on counting it as a voter
 		return errors.New("A replica cannot leave its shard this way with min-sync-replicas. Run CLUSTER RESET here, and CLUSTER FORGET on its master")
 	}
@@ -282,6 +287,8 @@ func (m *Machine) Failover(force, takeover bool) error {
 	switch {
 	case m.self.is(bus.Master):
 		return errors.New("You should send CLUSTER FAILOVER to a replica")
+	case !m.self.isActive():
+		return m.siteRefusal()
 	case master == nil:
 		return errors.New("I'm a replica but my master is unknown to me")
 	case !force && !takeover && (master.is(bus.Down) || master.out == nil || !master.out.open):
@@ -349,6 +356,7 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 		m.remove(n)
 	}
 	m.bans.clear()
+	m.leaveSite()
 	if hard {
 		m.epoch, m.voting.epoch, m.self.ConfigEpoch = 0, 0, 0
 		m.log(logx.LevelNotice, "configEpoch set to 0 via CLUSTER RESET HARD")
@@ -368,6 +376,7 @@ func (m *Machine) SaveAgain() { m.out.save = true }
 // load, which may have no keys; has reports whether they have keys of a slot.
 func (m *Machine) Adopt(loaded bool, has func(s int) bool) {
 	m.loss.suspected = m.loss.suspected && !loaded
+	m.site.blank = m.site.blank && !loaded
 	m.dirty = true
 	if m.self.is(bus.Replica) {
 		m.data.foreign = !loaded

@@ -28,6 +28,9 @@ func (m *Machine) MayTakeSlots(slots *slot.Set, from []byte) error {
 	if m.self.is(bus.Replica) {
 		return errors.New("Slot migration can only be used on primary nodes.")
 	}
+	if err := m.siteRefusal(); err != nil {
+		return err
+	}
 	n, err := m.find(from)
 	if err == nil && !n.Owned(slots) {
 		return ErrNotOwned

@@ -40,11 +40,11 @@ func (n *Node) leader() *Node {
 	return n
 }
 
-// working counts the replicas that are not down.
+// working counts the replicas that are neither down nor standbys.
 func (n *Node) working() int {
 	count := 0
 	for _, r := range n.replicas {
-		if !r.is(bus.Down) {
+		if !r.is(bus.Down) && !r.isStandby() {
 			count++
 		}
 	}

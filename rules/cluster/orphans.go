@@ -16,7 +16,8 @@ const orphanDelay = 5000
 // master has enough others. Of all replicas that could do so, the one that comesFirst does.
 func (m *Machine) adoptOrphan() {
 	own := m.self.master
-	if !m.settings.MovesReplicas || !m.health.ok || own == nil || m.sight.Group.On { // a group needs all its members
+	mayMove := m.settings.MovesReplicas && m.self.isActive() && !m.sight.Group.On // a group needs all its members
+	if !mayMove || !m.health.ok || own == nil {
 		return
 	}
 	orphan, most := m.findOrphan()
@@ -26,7 +27,7 @@ func (m *Machine) adoptOrphan() {
 	spare := 0
 	for _, r := range own.replicas {
 		switch {
-		case r.is(bus.Down | bus.MaybeDown):
+		case r.is(bus.Down | bus.MaybeDown), r.isStandby():
 		case r.placement.Is(bus.Unsynced):
 			return // it is no copy yet, and may be the first half of a swap of replicas
 		default:
@@ -76,6 +77,7 @@ func (m *Machine) comesFirst(orphan *Node, most int) bool {
 			candidates = append(candidates, n.replicas...)
 		}
 	}
+	candidates = slices.DeleteFunc(candidates, (*Node).isStandby)
 	goesByID := func(n *Node) bool { return !n.IsDown() && !n.placement.Is(bus.Placed) }
 	if !slices.ContainsFunc(candidates, goesByID) {
 		layout := m.Layout()

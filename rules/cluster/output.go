@@ -41,9 +41,10 @@ type DataAction struct {
 	Kind ActionKind
 	IP   string // FollowMaster: address of the master
 	Port int
-	Same bool   // FollowMaster: this node already has the data of the master's shard
-	Node bus.ID // FollowMaster: the master. DismissNode: the node that the cluster has forgotten
-	Ms   int64  // PauseWrites: for how long at most
+	Same bool      // FollowMaster: this node already has the data of the master's shard
+	Node bus.ID    // FollowMaster: the master. DismissNode: the node that the cluster has forgotten
+	Ms   int64     // PauseWrites: for how long at most
+	Site SiteState // ChangeSite
 	// Flushes is for LeaveGroup: Flush follows.
 	Flushes bool
 	// Slots are those of DeleteLost: other nodes have claimed them. Nobody changes the set.
@@ -84,7 +85,7 @@ func (m *Machine) Take() []Output {
 	}
 	outs = append(outs, p.links...)
 	first := 0
-	for first < len(p.data) && p.data[first].Kind == BecomeMaster {
+	for first < len(p.data) && p.data[first].precedesView() {
 		outs = append(outs, Output{Do: p.data[first]})
 		first++
 	}
@@ -107,6 +108,11 @@ func (m *Machine) Take() []Output {
 	return outs
 }
 
+// precedesView reports whether commands may use the new View only after the action. A master must have its group before it takes writes.
+func (a *DataAction) precedesView() bool {
+	return a.Kind == BecomeMaster || (a.Kind == ChangeSite && a.Site.Role == bus.SiteActive)
+}
+
 // ActionKind is the kind of a DataAction.
 type ActionKind uint8
 
@@ -121,6 +127,7 @@ const (
 	LeadGroup   // hold an election in the group of min-sync-replicas
 	LeaveGroup  // leave this group, and be the master of a new one
 	DismissNode // remove a node from this group, if it is a member
+	ChangeSite  // put another SiteState in force
 )
 
 // Message is a message for the subscribers of a channel.

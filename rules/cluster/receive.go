@@ -23,7 +23,7 @@ func (m *Machine) receive(e *Received) {
 	if err != nil {
 		m.log(logx.LevelWarning, "%s", err)
 	}
-	if !ok || m.drops(l) {
+	if !ok || m.drops(l) || !m.passesFence(l) {
 		return
 	}
 	sender := m.senderOf(l)
@@ -98,6 +98,7 @@ func (m *Machine) hear(n *Node) {
 		m.dirty = true // CLUSTER SLOTS shows replicas that have data
 	}
 	n.Offset = p.Offset
+	n.serving = p.Flags&bus.Master != 0 && !p.Failing && p.Marks&bus.Paused == 0
 	if m.self.master == n {
 		m.noteMasterEnd()
 		m.noteTenure()
@@ -139,6 +140,7 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 		return
 	}
 	if !l.inbound() && p.Type == bus.Pong {
+		m.noteCheckpoint(l)
 		m.confirm(l)
 	}
 	if !l.inbound() && l.node.is(bus.Handshake) {
@@ -347,6 +349,8 @@ func (m *Machine) readExtensions(n *Node) {
 		m.changed(0)
 	}
 	m.learnPlacement(n, p.Placement)
+	m.learnSite(n)
+	n.position = p.Position
 	shard := p.Shard
 	if shard == (bus.ID{}) {
 		shard = n.leader().Shard // older versions do not know shards

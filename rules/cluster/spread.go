@@ -45,7 +45,7 @@ func (m *Machine) AvoidedMs(now int64) int64 { return max(m.spread.avoidUntil-no
 
 // ownPlacement returns what this node tells the others.
 func (m *Machine) ownPlacement() bus.Placement {
-	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone}
+	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone, Site: m.settings.Site}
 	if m.settings.SpreadDelay > 0 {
 		p.State |= bus.Spreads
 	}
@@ -96,7 +96,7 @@ func (m *Machine) Layout() placement.Cluster {
 	labelled := slices.ContainsFunc(m.list, func(n *Node) bool { return n.placement.Host != "" })
 	layout := make(placement.Cluster, 0, len(m.list))
 	for _, n := range m.list {
-		if n.is(bus.Handshake) {
+		if n.is(bus.Handshake) || (n.isStandby() && n.slotCount == 0) {
 			continue
 		}
 		told := &n.placement
@@ -183,7 +183,7 @@ func (m *Machine) maySpread() bool {
 		if n.unreachable() {
 			return n.votes() // a real failover comes first
 		}
-		return !n.is(bus.Handshake) && !n.placement.Is(bus.Spreads)
+		return !n.is(bus.Handshake) && !n.isStandby() && !n.placement.Is(bus.Spreads)
 	})
 }
 

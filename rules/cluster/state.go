@@ -32,6 +32,7 @@ type Machine struct {
 	loss      loss
 	group     grouping
 	spread    spreading
+	site      siting
 	data      ownData
 	following bool  // the data follow self.master
 	mutualAt  int64 // time since which the master of this replica says that it follows this replica; 0: it does not
@@ -79,6 +80,7 @@ type Settings struct {
 	AnnounceIP     string
 	Hostname, Name string
 	Host, Zone     string            // cluster-physical-host, availability-zone
+	Site           string            // cluster-site
 	Client         bus.ClientAddress // has passed Checked
 	Port, TLSPort  int               // ports for clients that others are told; 0: none
 	BusPort        int
@@ -179,6 +181,11 @@ type Node struct {
 
 	placement bus.Placement // what the node has last told; not in nodes.conf, which Redis must still load
 
+	siteName string
+	siteRole bus.SiteRole
+	serving  bool             // by its last packet, the node is a master that takes writes
+	position lineage.Position // of the data of a node in this shard
+
 	taken Address // former bus address of the node, at which another one has answered
 
 	in         *busLink // connection from the node
@@ -209,6 +216,8 @@ type busLink struct {
 	named  bool   // the connection was made to the host name of the node, which has not proved its ID yet
 	since  int64
 	madeAt int64 // Unix time in ms at which the connection was made
+
+	outdated Address // where clients find the fenced node at the other end; zero: it is none
 
 	asks     int   // Pings and Meets without an answer
 	askedAt  int64 // when the oldest of them was sent, or an earlier one

@@ -15,6 +15,7 @@ type View struct {
 	Holds   uint64 // larger than that of older views with the same Number: changes with Held
 	OK      bool   // the cluster works, as this node sees it
 	Replica bool   // whether the node that made the View is a replica
+	Fenced  bool   // see fence.go
 	Shares  bool   // whether replicas may copy the data of the node that made the View
 	Shard   bus.ID // shard of the node that made the View
 	Self    *Place // the node that made the View
@@ -131,7 +132,7 @@ func (m *Machine) View() *View {
 	v := &View{
 		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Shard: m.self.Shard, Self: m.self.shown,
 		Migrating: make(map[int]*Place, len(m.slots.migrating)), Importing: make(map[int]*Place, len(m.slots.importing)),
-		parts: m.parts,
+		Fenced: m.isFenced(), parts: m.parts,
 	}
 	if m.self.master != nil {
 		v.Master = m.self.master.shown
@@ -170,7 +171,7 @@ func (m *Machine) showNodes() {
 	for _, n := range m.list {
 		var backups []*Place
 		for _, r := range n.replicas {
-			if !r.is(bus.Down) && m.offsetOf(r) != 0 {
+			if !r.is(bus.Down) && m.offsetOf(r) != 0 && !m.hides(r) {
 				backups = append(backups, r.shown)
 			}
 		}
@@ -179,6 +180,9 @@ func (m *Machine) showNodes() {
 		}
 	}
 }
+
+// hides reports whether clients are not told of a node, so that their reads do not cross sites.
+func (m *Machine) hides(n *Node) bool { return n.isStandby() && m.self.isActive() }
 
 // showSlots makes the parts whose slots have got other owners.
 func (m *Machine) showSlots() {
@@ -225,7 +229,7 @@ func (m *Machine) offsetOf(n *Node) int64 {
 // data, then those that do not answer just now, and last those that may only do so when they are told to. The
 // offset of a replica that has been synchronized a moment ago may still be 0 here.
 func (m *Machine) Successors() []*Node {
-	list := slices.DeleteFunc(slices.Clone(m.self.replicas), func(n *Node) bool { return n.is(bus.Down | bus.NoAddress) })
+	list := slices.DeleteFunc(slices.Clone(m.self.replicas), func(n *Node) bool { return n.is(bus.Down|bus.NoAddress) || n.isStandby() })
 	slices.SortStableFunc(list, func(a, b *Node) int {
 		return cmp.Or(
 			cmp.Compare(a.Flags&bus.NoFailover, b.Flags&bus.NoFailover),
@@ -239,7 +243,9 @@ func (m *Machine) Successors() []*Node {
 // this master. The old master and its other replicas are such nodes for a moment after a failover.
 func (m *Machine) AwaitsReplica() bool {
 	return slices.ContainsFunc(m.list, func(n *Node) bool {
-		return n.Shard == m.self.Shard && n.master != m.self && n.slotCount == 0 && !n.is(bus.Myself|bus.MaybeDown|bus.Down|bus.NoAddress)
+		eligible := !n.is(bus.Myself) && !n.unreachable() && !n.isStandby()
+		unattached := n.master != m.self && n.slotCount == 0
+		return n.Shard == m.self.Shard && eligible && unattached
 	})
 }
 
@@ -266,6 +272,9 @@ func (m *Machine) Shards(now int64, s Sight) []Shard {
 	byID := make(map[bus.ID][]*Node)
 	var ids []bus.ID
 	for _, n := range m.list {
+		if m.hides(n) {
+			continue
+		}
 		if byID[n.Shard] == nil {
 			ids = append(ids, n.Shard)
 		}

@@ -30,6 +30,8 @@ type Config struct {
 	// "": it has none.
 	Alters  string
 	Cluster bool // the server is a node of a cluster
+	// Withdrawn says that K is 0 because the node is a standby, fenced, or being promoted.
+	Withdrawn bool
 }
 
 // Call numbers a request, so that its answer can name it.

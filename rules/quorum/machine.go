@@ -345,17 +345,31 @@ func (m *Machine) configured(e Configured) {
 	switch {
 	case m.on() && !was:
 		m.begin(e.Master, false)
+	case was && e.Config.Withdrawn:
+		m.notice(reasonWithdrawn)
+		if m.leading != nil { // what it has not committed must not be acknowledged, and no member may go on following it
+			m.stop(m.turnOff)
+			return
+		}
+		m.turnOff()
 	case was && !m.on():
-		m.plain = ""
 		m.warn("min-sync-replicas is 0 now: this server leaves its group, and synchronous replication is off.")
-		m.quit(func(master Address) {
-			var plain Action = Promote{Alone: true}
-			if master != (Address{}) {
-				plain = Copy{From: master, Any: true}
-			}
-			m.then(plain, func() { m.serve(Rule{}, nothing) })
-		})
+		m.turnOff()
 	}
+}
+
+const reasonWithdrawn = "This node leaves its group: only active nodes of a cluster take part in synchronous replication."
+
+// turnOff leaves the group, and goes on as an ordinary master or replica.
+func (m *Machine) turnOff() {
+	m.plain = ""
+	m.quit(func(master Address) {
+		var plain Action = Promote{Alone: true}
+		if master != (Address{}) {
+			plain = Copy{From: master, Any: true}
+		}
+		m.then(plain, func() { m.serve(Rule{}, nothing) })
+	})
 }
 
 // asked handles the request of another server.

@@ -33,6 +33,9 @@ func (m *Machine) start(master Address) {
 		m.plain = m.state.Plain
 	}
 	switch {
+	case m.cfg.Withdrawn && m.bound():
+		m.notice(reasonWithdrawn)
+		m.quit(func(Address) {})
 	case !m.on() && m.bound():
 		m.warn("This server was in a group with min-sync-replicas, and has started with min-sync-replicas 0. It leaves the group.")
 		m.quit(func(Address) {})

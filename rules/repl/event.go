@@ -35,6 +35,7 @@ type PeerInfo struct {
 	Observer   bool   // the follower counts for nothing (observer.go)
 	Fresh      bool   // the replica must not get a snapshot that was ordered before it came
 	Urgent     bool   // the replica has sent CapaUrgent
+	Standby    bool   // the replica has sent CapaStandby
 	Identifies bool   // the replica has sent CapaIdentity
 	Default    bool   // the replica has authenticated as the default user
 	Filter     string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal

@@ -116,6 +116,9 @@ type masterLink struct {
 
 // connect begins an attempt to connect to the master.
 func (m *Machine) connect() {
+	if m.site.Suspended {
+		return
+	}
 	m.notice("Connecting to MASTER %s:%d", m.link.host, m.link.port)
 	m.dial()
 }
@@ -265,6 +268,9 @@ func (m *Machine) versionRequest() []string {
 	request := []string{"REPLCONF", "version", ValkeyVersion, "capa", CapaIdentity}
 	if m.Recovering() {
 		request = append(request, "capa", CapaUrgent)
+	}
+	if m.site.Standby {
+		request = append(request, "capa", CapaStandby)
 	}
 	return request
 }

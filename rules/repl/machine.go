@@ -83,6 +83,7 @@ type Machine struct {
 	failover failover
 	recovery recovery
 	bound    binding
+	site     Site
 }
 
 // New returns the machine of a master with a new history. newID returns a random ID of IDLen
@@ -192,6 +193,8 @@ func (m *Machine) ordered(e Event) {
 		m.abortFailover("Failover manually aborted")
 	case Ending:
 		m.ending(e.On, e.Waits)
+	case Site:
+		m.changeSite(e)
 	case Pausing:
 		m.pausing = e.On
 	case Configured:

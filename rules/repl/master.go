@@ -156,6 +156,9 @@ func (side *masterSide) takeOver(e Psync) {
 // admit gives a replica the rest of the stream, or all data, if this server is able to do so now.
 func (side *masterSide) admit(e Psync) {
 	switch {
+	case side.m.site.Suspended:
+		side.refuse(e, errSuspended)
+		return
 	// COMPAT: failover-return: no such refusal while this server still waits for a replica to catch
 	// up.
 	case side.m.failover.state == FailoverInProgress:

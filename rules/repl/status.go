@@ -106,7 +106,7 @@ func (l MasterLink) DownMs(nowMs int64) int64 {
 // that they are there.
 func (m *Machine) Good(nowMs, maxLagMs int64) (n int) {
 	for _, p := range m.master.replicas {
-		if p.State == PeerOnline && nowMs-p.AckMs <= maxLagMs {
+		if p.counts() && nowMs-p.AckMs <= maxLagMs {
 			n++
 		}
 	}
@@ -127,7 +127,7 @@ func (m *Machine) Online() (names []string) {
 // disk up to there.
 func (m *Machine) Acked(offset int64) (applied, synced int) {
 	for _, p := range m.master.replicas {
-		if p.State != PeerOnline {
+		if !p.counts() {
 			continue
 		}
 		if p.Ack >= offset {

@@ -44,6 +44,11 @@ func syncFields(t *testing.T) []string {
 	return append(fieldsIn(t, file, "func (s *Server) promiseLines("), fieldsIn(t, file, "func (r *report) groupLines(")...)
 }
 
+func siteFields(t *testing.T) []string {
+	t.Helper()
+	return fieldsIn(t, "server/site.go", "func (r *report) siteLines(")
+}
+
 // infoSections returns the sections whose fields have fixed names: those with a table, Replication and Sentinel.
 func infoSections(t *testing.T) (sections []infoSection) {
 	t.Helper()
@@ -68,4 +73,5 @@ func TestInfoPageIsFresh(t *testing.T) {
 func TestOwnInfoFieldsAreDescribed(t *testing.T) {
 	checkDescribed(t, infoPage, "The Kvorum section", tableFields(t, "kvorumFields"))
 	checkDescribed(t, infoPage, "Synchronous replication", syncFields(t))
+	checkDescribed(t, infoPage, "Sites", siteFields(t))
 }

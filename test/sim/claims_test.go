@@ -41,13 +41,13 @@ func (n *member) checkAlone() {
 }
 
 // checkOnly checks C6: no other node takes writes for the same slots. Who forces a failover accepts that the old master goes
-// on until it knows, or its time is over.
+// on until it knows, or its time is over. Who promotes a site accepts that the old one goes on until it is fenced.
 func (n *member) checkOnly() {
-	if !n.takesWrites() || n.r.now < n.r.forcedTo {
+	if !n.takesWrites() || n.r.now < n.r.forcedTo || n.r.noFence {
 		return
 	}
 	for _, other := range n.r.members {
-		if other == n || !other.takesWrites() {
+		if other == n || !other.takesWrites() || other.generation() != n.generation() {
 			continue
 		}
 		for _, part := range n.view.Served() {

@@ -31,6 +31,7 @@ type ring struct {
 	members  []*member
 	voted    map[string]string // receiver of a vote by voter and epoch
 	wins     int               // elections that were won
+	noFence  bool              // the nodes ignore generations
 	forcedTo int64             // time until which a forced failover may leave two masters
 	safe     map[int]int       // newest count of each slot that all nodes of a shard have had: one that any failover keeps
 	unsure   map[int]bool      // slots whose master has failed, and which may have lost their newest writes
@@ -81,7 +82,11 @@ func (r *ring) trouble() string {
 		if !n.view.OK {
 			return fmt.Sprintf("the cluster does not work for node %d", n.id)
 		}
-		if !slices.EqualFunc(n.view.Served(), first.Served(), sameOwner) || len(first.Served()) == 0 {
+		same := sameOwner
+		if n.site != "" { // only some nodes list the standbys
+			same = sameMaster
+		}
+		if !slices.EqualFunc(n.view.Served(), first.Served(), same) || len(first.Served()) == 0 {
 			return fmt.Sprintf("C2: nodes 0 and %d do not agree who serves which slots", n.id)
 		}
 	}
@@ -97,8 +102,10 @@ func (r *ring) trouble() string {
 	return ""
 }
 
+func sameMaster(a, b cluster.Served) bool { return a.Range == b.Range && a.Master.ID == b.Master.ID }
+
 func sameOwner(a, b cluster.Served) bool {
-	return a.Range == b.Range && a.Master.ID == b.Master.ID &&
+	return sameMaster(a, b) &&
 		slices.EqualFunc(a.Replicas, b.Replicas, func(a, b *cluster.Place) bool { return a.ID == b.ID })
 }
 

@@ -26,7 +26,7 @@
 //
 // Clusters under faults (cluster_test.go) check the invariants of package cluster. Clusters whose slots move (moves_test.go) count in
 // keys that change their node. A fault may follow any step of a move, a synchronization or a handover. Invariants V1 to V3 are
-// named there.
+// named there. Clusters with a standby site (site_test.go) check C7 and C8.
 //
 //	go test ./test/sim -seed 7          one world, with its whole transcript if it fails
 //	go test ./test/sim -worlds 5000     more worlds

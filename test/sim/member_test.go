@@ -48,6 +48,7 @@ type member struct {
 	leaves     bool               // the node was told to end in order
 	ending     bool               // the node is about to end, so its data stay as they are
 
+	site         string
 	physicalHost string
 	spreadDelay  int64 // ms
 }
@@ -86,7 +87,7 @@ func (n *member) changeMachine(fn func(), done func(error)) {
 func (n *member) settings() cluster.Settings {
 	return cluster.Settings{
 		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, BanMs: 60_000, Barrier: 1, MovesReplicas: true,
-		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, SpreadDelay: n.spreadDelay,
+		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, SpreadDelay: n.spreadDelay, Site: n.site,
 	}
 }
 
@@ -102,6 +103,10 @@ func (n *member) start() {
 	n.up, n.frozen, n.links, n.reached = true, false, map[cluster.LinkID]*cable{}, map[int]int64{}
 	n.starts, n.paused, n.handover, n.lease, n.leaves, n.ending = n.starts+1, false, 0, 0, false, false
 	n.load()
+	n.data.m.StartInSite(clusternode.ReplicationSite(n.m.SiteState()))
+	if n.r.noFence {
+		n.m.IgnoreGenerations()
+	}
 	n.m.Adopt(n.file != nil, func(int) bool { return false })
 	if n.moves != nil {
 		n.moves.begin()
@@ -300,6 +305,8 @@ func (n field) act(a cluster.DataAction) {
 	case cluster.BecomeMaster:
 		n.checkHandover()
 		n.data.step(repl.NoOne{})
+	case cluster.ChangeSite:
+		n.data.step(clusternode.ReplicationSite(a.Site))
 	case cluster.PauseWrites: // waits for the command that is running
 		n.pausedTo = n.now() + a.Ms
 		n.pausedAt = max(n.pausedAt, n.r.now) + int64(n.r.rnd.Intn(pauseMost))

@@ -142,6 +142,8 @@ const (
 	atWaives      = 2234
 	atMember      = 2235
 	atTimeout     = 2236
+	atFence       = 2240
+	atSiteRole    = 2244
 	atOtherPort   = 2246
 	atBusPort     = 2248
 	atFlags       = 2250

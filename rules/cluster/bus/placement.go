@@ -1,12 +1,15 @@
 package bus
 
+import "bytes"
+
 // Placement is where a node runs, and how it takes part in spreading the masters. Only nodes of kvorum get it.
 //
-//	| state 1 | host | 0 | zone | 0 |
+//	| state 1 | host | 0 | zone | 0 | site | 0 |
 type Placement struct {
 	State PlacementState // 0: the node does not say
 	Host  string         // cluster-physical-host; "": its IP address
 	Zone  string
+	Site  string // cluster-site
 }
 
 // PlacementState is a set of bits.
@@ -28,12 +31,16 @@ func appendPlacement(b []byte, p *Placement) []byte {
 	if !p.Is(Placed) {
 		return b
 	}
-	return appendExtension(b, extPlacement, append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"...))
+	return appendExtension(b, extPlacement, append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"+p.Site+"\x00"...))
 }
 
 // parsePlacement reads a value that is not empty.
 func parsePlacement(value []byte) Placement {
 	host := text(value[1:])
 	zone := text(value[min(len(host)+2, len(value)):])
-	return Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone)}
+	site := text(value[min(len(host)+len(zone)+3, len(value)):])
+	if bytes.ContainsFunc(site, notOfZone) { // it goes into nodes.conf
+		site = nil
+	}
+	return Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone), Site: string(site)}
 }

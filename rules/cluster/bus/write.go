@@ -29,6 +29,8 @@ type Header struct {
 	UnixMs      int64  // wall clock of the sender; 0: the sender does not say
 	Waives      bool   // answers to the packet do not let the sender take writes
 	Member      bool   // the sender belongs to a group of min-sync-replicas
+	SiteRole    SiteRole
+	Fence       uint32 // the generation that has fenced the sender; 0: none
 	Withheld    bool   // the answer does not prolong the time for which its receiver may take writes; see Withhold
 }
 
@@ -99,6 +101,8 @@ func AppendHeader(b []byte, h *Header) []byte {
 	}
 	be.PutUint64(b[atUnixMs:], uint64(h.UnixMs))
 	be.PutUint32(b[atTimeout:], uint32(h.Timeout))
+	be.PutUint32(b[atFence:], h.Fence)
+	b[atSiteRole] = uint8(h.SiteRole)
 	if h.Waives {
 		b[atWaives] = 1
 	}
