@@ -24,6 +24,7 @@ func (op Call) run(s *session) error {
 	if err := s.openFrom(op.Node); err != nil {
 		return err
 	}
+	s.includeStandbys()
 	if !s.DryRun {
 		s.step(">>> Calling")
 		s.printf(" %s\n", strings.Join(op.Command, " "))
@@ -82,6 +83,7 @@ func (op SetTimeout) run(s *session) error {
 	if err := s.open(first); err != nil {
 		return err
 	}
+	s.includeStandbys()
 	s.step(">>> Reconfiguring node timeout in every cluster node...\n")
 	good, bad := 0, 0
 	for _, n := range s.nodes {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -50,6 +51,9 @@ func (op Check) run(s *session) error {
 	}
 	if op.Without != "" {
 		return s.checkWithout(op.Without, err)
+	}
+	if !s.repair {
+		err = cmp.Or(err, s.checkSites())
 	}
 	if !s.repair && s.covered().Len() == slot.Count {
 		s.showVerdicts(s.askSiting())

@@ -97,9 +97,16 @@ func (s *session) admit(n *node) error {
 	if err := n.checkIsCluster(); err != nil {
 		return err
 	}
+	if err := s.checkSiteOf(n); err != nil {
+		return err
+	}
 	if _, err := n.load(); err != nil {
 		return err
 	}
+	return n.checkIsNew()
+}
+
+func (n *node) checkIsNew() error {
 	if err := n.checkIsEmpty(); err != nil || n.Slots.Len() == 0 {
 		return err
 	}

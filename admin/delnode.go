@@ -9,6 +9,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
+	"kvorum/rules/placement"
 )
 
 // del-node makes all nodes forget one of them, and resets that one. Both steps can lose data: a reset empties a replica, and a source
@@ -24,6 +25,7 @@ func (op DelNode) run(s *session) error {
 	if err := s.open(first); err != nil {
 		return err
 	}
+	s.includeStandbys()
 	gone := s.byID(op.ID)
 	down := gone == nil
 	if down {
@@ -89,7 +91,7 @@ func (op DelNode) run(s *session) error {
 // slots: it may have keys of one that is migrating to it, or that it has taken and no other node has heard of.
 func (s *session) expectsFailover(gone *node) bool {
 	return slices.ContainsFunc(s.nodes, func(n *node) bool {
-		return n.MasterID == gone.ID && (gone.Slots.Len() > 0 || n.memberID() != "" && n.mayHoldData())
+		return n.MasterID == gone.ID && !n.isStandby() && (gone.Slots.Len() > 0 || n.memberID() != "" && n.mayHoldData())
 	})
 }
 
@@ -203,6 +205,16 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 // unknownNode is the reply of a node that has not heard of the one that it is to forget.
 const unknownNode = "ERR Unknown node"
 
+// nextMaster chooses another master for a replica of gone. Standbys and other replicas are distributed separately.
+func (s *session) nextMaster(replica, gone *node) *node {
+	sites := s.askSiting().Cluster
+	if replica.isStandby() {
+		masters := slices.DeleteFunc(sites, func(n placement.Node) bool { return n.MasterID != "" })
+		sites = append(masters, s.standbySiting().Cluster...)
+	}
+	return s.chooseMaster(s.withoutLostReplicas(sites), replica, gone)
+}
+
 // remove makes all nodes forget one of them. Replicas of this node get another master.
 func (s *session) remove(gone *node) error {
 	s.step(">>> Sending CLUSTER FORGET messages to the cluster...\n")
@@ -211,7 +223,7 @@ func (s *session) remove(gone *node) error {
 			continue
 		}
 		if strings.EqualFold(n.MasterID, gone.ID) {
-			master := s.chooseMaster(s.withoutLostReplicas(s.askSiting().Cluster), n, gone)
+			master := s.nextMaster(n, gone)
 			if master == nil {
 				return wire.Failf("No master is left for the replica %s", n.address())
 			}

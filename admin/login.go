@@ -103,7 +103,7 @@ func (s *session) awaitReplicas() error {
 	for end := time.Now().Add(followMost); time.Now().Before(end); time.Sleep(joinLook) {
 		if !slices.ContainsFunc(s.masters(), func(n *node) bool {
 			info, err := n.status()
-			return err != nil || int(info.ReplicaCount) < n.replicas
+			return err != nil || int(info.ReplicaCount)-info.Site.StandbysOnline < n.replicas
 		}) {
 			return nil
 		}

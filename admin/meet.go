@@ -65,6 +65,19 @@ func (op Meet) run(s *session) error {
 	return s.awaitServing()
 }
 
+// meetAnew introduces a new node to all others if the time next has come. An earlier CLUSTER MEET may have been lost with its peer.
+func (s *session) meetAnew(added *node, next *time.Time) {
+	if time.Now().Before(*next) {
+		return
+	}
+	*next = time.Now().Add(meetAgain)
+	for _, peer := range s.nodes {
+		if peer != added {
+			_ = s.meet(added, peer) // the next turn tries again
+		}
+	}
+}
+
 // mustDiffer returns an error if a node was named twice, perhaps by two of its addresses.
 func (s *session) mustDiffer() error {
 	for _, n := range s.nodes {

@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
@@ -77,7 +78,7 @@ func (op AddNode) run(s *session) error {
 		s.wouldDo("%s would join the cluster as %s.", added.address(), role)
 		return nil
 	}
-	return s.enroll(added, first, master)
+	return s.enroll(added, s.nodes[0], master)
 }
 
 // enroll makes a node join the cluster of first, as a replica unless master is nil.
@@ -92,13 +93,22 @@ func (s *session) enroll(added, first, master *node) error {
 		return err
 	}
 	s.copySharedEntries(first, added)
+	next := time.Now().Add(meetAgain)
+	joined := func() bool {
+		if s.joined() {
+			return true
+		}
+		s.dropSilent(added, master)
+		s.meetAnew(added, &next)
+		return false
+	}
 	if master == nil {
 		// The next command finds the node wherever it asks, and can give it slots.
-		if err := s.await(func() bool { return s.joined() && added.serving() }); err != nil {
+		if err := s.await(func() bool { return joined() && added.serving() }); err != nil {
 			return err
 		}
 	} else {
-		if err := s.awaitJoin(func() bool { return s.joined() && s.agree() }); err != nil {
+		if err := s.awaitJoin(func() bool { return joined() && s.agree() }); err != nil {
 			return err
 		}
 		s.step(">>> Configure node as replica of %s.\n", master.address())
@@ -115,6 +125,21 @@ func (s *session) enroll(added, first, master *node) error {
 	}
 	s.good("[OK] New node added correctly.\n")
 	return nil
+}
+
+// dropSilent handles nodes whose connections have broken. It connects anew, or else counts them as lost, unless they are needed.
+func (s *session) dropSilent(needed ...*node) {
+	for _, n := range slices.Clone(s.nodes) {
+		if _, err := n.view(); err == nil || client.IsReply(err) {
+			continue
+		}
+		if again := (&node{Node: n.Node}); again.connect(&s.Options) == nil {
+			n.conn = again.conn
+		} else if !slices.Contains(needed, n) && len(s.nodes) > 2 {
+			s.warn("*** Node %s has stopped answering. It hears of the new node when it is back.\n", n.address())
+			s.nodes, s.lost = without(s.nodes, n), append(s.lost, n)
+		}
+	}
 }
 
 // placeReplica returns the master of a new replica, which it chooses unless the user has. It warns if the shard would still depend on the

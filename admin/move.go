@@ -57,6 +57,8 @@ type pair struct {
 	held     []int // databases in which the source has keys
 	database int   // database whose keys are being moved
 
+	standbys standbyWatch
+
 	note func(text string) // shows a message of moveWhole
 }
 
@@ -79,6 +81,9 @@ func (s *session) newPair(from, to *node) (*pair, error) {
 func (p *pair) close() {
 	p.from.close()
 	p.to.close()
+	for _, n := range p.standbys.nodes {
+		n.close()
+	}
 }
 
 // setSlots sends CLUSTER SETSLOT for several slots at once. id may be empty.
@@ -119,8 +124,8 @@ func (n *node) pipeline(requests []byte, count int) error {
 // asked before each slot; if it returns true the rest stays where it is.
 func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) error {
 	for batch := range slices.Chunk(slots, openSlots) {
-		if stop() {
-			return nil
+		if err := p.awaitStandbys(stop); err != nil || stop() {
+			return err
 		}
 		if err := p.mustFit(batch); err != nil {
 			return err

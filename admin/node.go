@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
@@ -26,6 +27,8 @@ type node struct {
 	repairs  bool // a repair: counts include the keys that only probe finds
 
 	refuses bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
+
+	report plan.SiteReport // checkIsCluster reads its Info, and a siteSession all of it
 
 	untold         error // the reply with which it has refused to count concealed keys
 	warnedOfUntold bool
@@ -82,6 +85,7 @@ func (n *node) load() (others []nodetable.Node, err error) {
 // checkIsCluster returns an error unless the node is in cluster mode.
 func (n *node) checkIsCluster() error {
 	info, err := n.status()
+	n.report.Info = info
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
 		return wire.Failf("Node %s %s", n.address(), reply.Text)

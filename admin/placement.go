@@ -58,6 +58,18 @@ func (d failureDomain) String() string { return string(d.level) + " " + d.name }
 
 func (d failureDomain) has(n placement.Node) bool { return d.name != "" && n.Domain(d.level) == d.name }
 
+// findDomain also finds a host or zone of the standby site, on which no master depends.
+func (s *session) findDomain(now siting, name string) (failureDomain, error) {
+	domain, err := now.findDomain(name)
+	if err == nil || slices.Contains(now.Domains(placement.Zone), name) || len(now.hostsOf(name)) > 0 {
+		return domain, err
+	}
+	if standby, errStandby := s.standbySiting().findDomain(name); errStandby == nil {
+		return standby, nil
+	}
+	return domain, err
+}
+
 // findDomain returns the zone or host with a name, or else the host of the nodes with that ID, address or host name.
 func (now siting) findDomain(name string) (failureDomain, error) {
 	hosts, zones := now.Domains(placement.Host), now.Domains(placement.Zone)
@@ -90,7 +102,7 @@ func (now siting) hostsOf(names ...string) []string {
 	var named placement.Cluster
 	for _, n := range now.table.Known() {
 		own := []string{n.ID, n.Host, n.Hostname, n.Address(), n.Hostname + ":" + strconv.Itoa(n.Port)}
-		if slices.ContainsFunc(names, func(name string) bool { return slices.Contains(own, name) }) {
+		if now.ByID(n.ID) != nil && slices.ContainsFunc(names, func(name string) bool { return slices.Contains(own, name) }) {
 			named = append(named, *now.ByID(n.ID))
 		}
 	}
@@ -160,7 +172,7 @@ func (now siting) automaticRemedy() string {
 // checkWithout returns an error unless a host or zone may stop now. checked is the result of the other checks.
 func (s *session) checkWithout(name string, checked error) error {
 	now := s.askSiting()
-	domain, err := now.findDomain(name)
+	domain, err := s.findDomain(now, name)
 	if err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		}
 		if err == nil {
 			s.close()
-			s.nodes, s.lost, s.unreachable = look.nodes, look.lost, look.unreachable
+			s.nodes, s.lost, s.unreachable, s.standbys = look.nodes, look.lost, look.unreachable, look.standbys
 			return nil
 		}
 		entry.close()

@@ -50,6 +50,7 @@ func (s *session) examine(ids ...string) map[string]*plan.Server {
 	for _, n := range all {
 		silent := slices.Contains(s.lost, n) && !n.refuses
 		servers[n.ID] = &plan.Server{Address: n.address(), Slots: n.Slots.Len(), Silent: silent, Failed: n.Is("fail")}
+		servers[n.ID].Site = n.report.Info.Site
 	}
 	for _, n := range all {
 		if master := servers[n.MasterID]; master != nil {

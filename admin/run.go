@@ -35,6 +35,7 @@ type Options struct {
 	Replace          bool // overwrite keys that the target has already
 	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
 	AtomicOnly       bool // fail instead of using MIGRATE
+	IgnoreStandbys   bool // migrate slots although a master has no standby that is in sync
 
 	// Found, if set, gets the risks before a change and the losses after it. Otherwise they are warnings on Err.
 	Found func(plan.Finding)

@@ -24,6 +24,7 @@ type session struct {
 	repair      bool       // check repairs what it finds
 	misplaced   misplaced
 	lost        []*node         // nodes that cannot be reached, as the first node describes them
+	standbys    []*node         // in neither list, before includeStandbys
 	unreachable int             // number of masters in lost
 	problems    []string        // what check has found
 	foreseen    []Change        // what the operation is to do to slots
@@ -113,6 +114,9 @@ func (s *session) open(first *node) error {
 		return err
 	}
 	others, err := first.load()
+	if err == nil {
+		others, err = s.setStandbysAside(first, others)
+	}
 	if err != nil {
 		return err
 	}
@@ -145,8 +149,9 @@ func (s *session) open(first *node) error {
 			s.unreachable++
 		}
 	}
+	err = s.leaveFirstStandby()
 	s.countReplicas()
-	return nil
+	return err
 }
 
 func (s *session) countReplicas() {
@@ -182,9 +187,9 @@ func withID(nodes []*node, id string) *node {
 	return nodes[at]
 }
 
-// masters returns the nodes that are no replicas.
+// masters returns the nodes that are neither replicas nor standbys.
 func (s *session) masters() []*node {
-	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.IsReplica() })
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.IsReplica() || n.isStandby() })
 }
 
 // tables returns CLUSTER NODES of all nodes. ok is false if one of them does not answer.

@@ -95,7 +95,7 @@ func (sp *spreader) survey() (err error) {
 		return err
 	}
 	if sp.op.Avoid != "" {
-		sp.avoided, err = sp.now.findDomain(sp.op.Avoid)
+		sp.avoided, err = sp.findDomain(sp.now, sp.op.Avoid)
 	}
 	return err
 }

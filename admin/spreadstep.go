@@ -162,6 +162,9 @@ func (sp *spreader) checkSettled() error {
 	for _, n := range sp.nodes {
 		running.Servers = append(running.Servers, topology.Process{Name: n.address(), Do: n.do})
 	}
+	for _, n := range sp.standbys {
+		running.Ignored = append(running.Ignored, n.ID)
+	}
 	return topology.Settled(running)
 }
 

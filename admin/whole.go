@@ -142,7 +142,10 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 	if err != nil {
 		return err
 	}
-	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}); len(slots) > 0 && !stop(); {
+	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}); len(slots) > 0; {
+		if err := p.awaitStandbys(stop); err != nil || stop() {
+			return err
+		}
 		var set slot.Set
 		n := 0
 		for keys := int64(0); n < len(slots) && (n == 0 || keys+counts[slots[n]] <= size.keys); n++ {

@@ -16,7 +16,8 @@ const (
 )
 
 // ChooseReplica returns the replica to promote: a member of the min-sync-replicas group before others, then the one with the most data,
-// then the first. Outside of a cluster it never has replica-priority 0. The caller leaves out replicas that do not answer.
+// then the first. It is no standby, and outside of a cluster it never has replica-priority 0.
+// The caller leaves out replicas that do not answer.
 func ChooseReplica[T any](o Occasion, replicas []T, status func(T) nodeinfo.Status) (best T, found bool) {
 	for _, r := range replicas {
 		if s := status(r); o.admits(s) && (!found || o.prefers(s, status(best))) {
@@ -28,7 +29,7 @@ func ChooseReplica[T any](o Occasion, replicas []T, status func(T) nodeinfo.Stat
 
 func (o Occasion) admits(s nodeinfo.Status) bool {
 	unwanted := s.Link.Priority == 0 && !s.Clustered
-	return !unwanted && (o != Planned || s.Link.Up)
+	return !unwanted && !s.Site.IsStandby() && (o != Planned || s.Link.Up)
 }
 
 // prefers reports whether a is a better choice than b.

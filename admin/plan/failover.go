@@ -55,7 +55,7 @@ func (f Failover) Plan() (*FailoverPlan, error) {
 	if f.Sentinels {
 		heirs = p.sentinelHeirs()
 	}
-	if len(heirs) == 0 {
+	if len(heirs) == 0 || heirs[0].Site.IsStandby() {
 		return nil, text.Say("error.heir", f.Master.Address)
 	}
 	if err := p.checkHeirs(heirs); err != nil {

@@ -57,3 +57,7 @@ func (f Finding) String() string { return f.Phrase().Error() }
 type Findings []Finding
 
 func (fs *Findings) add(kind Kind, args ...any) { *fs = append(*fs, Finding{Kind: kind, Args: args}) }
+
+func (fs *Findings) addGrave(kind Kind, args ...any) {
+	*fs = append(*fs, Finding{Kind: kind, Args: args, Grave: true})
+}

@@ -107,7 +107,7 @@ func (p *FailoverPlan) promotion(heir *Server) {
 	if limit > 0 && limit <= used && stricter {
 		p.add("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
-	p.fewReplicas(heir, followers)
+	p.fewReplicas(heir, where(followers, counts))
 }
 
 // HasLastCopy reports whether a replica keeps its data, and does not replicate, because its master has come back empty.

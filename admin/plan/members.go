@@ -15,18 +15,23 @@ func NewReplica(added, master *Server, automatic bool) (fs Findings) {
 	if added.Group.Size > 1 && added.Group.Name != master.Group.Name && !added.Clustered { // CLUSTER REPLICATE leaves the group
 		fs.add("risk.add.group", added.Address)
 	}
+	fs.noRoom(added, master)
+	if automatic {
+		fs.weakerPersistence(added, master)
+	}
+	return fs
+}
+
+// noRoom finds that a replica lacks the memory or the databases for the data of master.
+func (fs *Findings) noRoom(added, master *Server) {
 	used, limit := master.Memory.At(added.Memory), added.Memory.Max
 	alike := limit == master.Memory.Max && added.Memory.Policy == master.Memory.Policy && used == master.Memory.Used
 	if limit > 0 && limit <= used && !alike {
 		fs.add("risk.maxmemory.replica", added.Address, num.HumanBytes(used), num.HumanBytes(limit))
 	}
-	if automatic {
-		fs.weakerPersistence(added, master)
-	}
 	if added.Clustered && master.Settings.ClusterDatabases > max(added.Settings.ClusterDatabases, 1) {
 		fs.add("risk.add.databases", added.Address, master.Address)
 	}
-	return fs
 }
 
 // Removal returns what a shard loses with one of its servers, which may be the master itself.
@@ -38,7 +43,18 @@ func Removal(gone, master *Server, inCluster bool) (fs Findings) {
 		return fs
 	}
 
-	last := len(where(master.Followers, reachable)) == 1
+	if gone.Site.IsStandby() {
+		if len(where(master.Followers, func(s *Server) bool { return s.Site.IsStandby() })) == 1 {
+			fs.add("risk.site.last", master.Address)
+		}
+		fs.add(ReplicaReset, gone.Address)
+		if !master.alive() && len(where(master.Followers, reachable)) == 1 {
+			fs.add("risk.reset.last", gone.Address, master.Address)
+		}
+		return fs
+	}
+
+	last := len(where(master.Followers, counts)) == 1
 	serves := !inCluster || master.Slots > 0
 	if last && serves {
 		fs.add("risk.last.replica", master.Address)

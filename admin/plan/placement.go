@@ -10,10 +10,12 @@ import (
 )
 
 // Placement describes a cluster for package placement. The table has the addresses by which the nodes know each other. infos has the INFO
-// of the nodes that have answered, by their IDs; the others count as down.
+// of the nodes that have answered, by their IDs; the others count as down. Standbys are left out; for one that is down, infos needs
+// only Site.Role.
 func Placement(table nodetable.Table, infos map[string]nodeinfo.Status) (c placement.Cluster) {
+	table = slices.DeleteFunc(table.Known(), func(n nodetable.Node) bool { return infos[n.ID].Site.IsStandby() })
 	labelled := slices.ContainsFunc(table, func(n nodetable.Node) bool { return infos[n.ID].PhysicalHost != "" })
-	for _, line := range table.Known() {
+	for _, line := range table {
 		info := infos[line.ID]
 		group := infos[cmp.Or(line.MasterID, line.ID)].Group
 		n := placement.Node{

@@ -64,9 +64,9 @@ func (s *Server) hasMember(replica *Server) bool {
 	return s.Group.On && replica.Group.On && slices.ContainsFunc(s.Group.Members, isReplica)
 }
 
-// linked returns the direct replicas whose link is up.
+// linked returns the direct replicas whose link is up, without standbys.
 func (s *Server) linked() []*Server {
-	return where(s.Followers, func(r *Server) bool { return !r.Silent && r.Link.Up })
+	return where(s.Followers, func(r *Server) bool { return counts(r) && r.Link.Up })
 }
 
 func where(list []*Server, fits func(*Server) bool) []*Server {
@@ -76,6 +76,9 @@ func where(list []*Server, fits func(*Server) bool) []*Server {
 func without(list []*Server, one *Server) []*Server {
 	return where(list, func(s *Server) bool { return s != one })
 }
+
+// counts reports whether a replica can acknowledge writes and replace its master.
+func counts(s *Server) bool { return !s.Silent && !s.Site.IsStandby() }
 
 func reachable(s *Server) bool   { return !s.Silent }
 func synchronous(s *Server) bool { return s.Group.On }

@@ -23,7 +23,8 @@ type Process struct {
 type Deployment struct {
 	Servers    []Process
 	Sentinels  []Process
-	MasterName string // by which the Sentinels know the master
+	MasterName string   // by which the Sentinels know the master
+	Ignored    []string // IDs of cluster nodes that may be up or down
 }
 
 // Settled returns nil if the deployment has settled, else the first reason why it has not. Settled means:
@@ -50,7 +51,7 @@ func Settled(d Deployment) error {
 		servers[i] = surveyed{p, info}
 	}
 	if servers[0].Clustered {
-		return clusterSettled(servers)
+		return clusterSettled(servers, d.Ignored)
 	}
 	at := slices.IndexFunc(servers, func(s surveyed) bool { return s.IsMaster() })
 	if at < 0 {
@@ -107,7 +108,7 @@ func replicating(master surveyed, replicas []surveyed) error {
 	return nil
 }
 
-func clusterSettled(servers []surveyed) error {
+func clusterSettled(servers []surveyed, ignored []string) error {
 	tables := make([]nodetable.Table, len(servers))
 	for i, s := range servers {
 		table, err := AskNodes(s.call)
@@ -133,6 +134,7 @@ func clusterSettled(servers []surveyed) error {
 		for _, n := range tables[i] {
 			runs := running[n.ID]
 			switch {
+			case slices.Contains(ignored, n.ID):
 			case !runs && n.Slots.Len() > 0:
 				return fmt.Errorf("the master %s is down, and %s knows of no successor", n.Address(), s.Name)
 			case runs == n.Is("fail") || n.Is("fail?") || runs && !n.Connected:

@@ -42,6 +42,7 @@ func (o *options) withFileAddress(command string, words []string) []string {
 	}
 	switch command {
 	case "", "help":
+	case "site add", "site rejoin", "site switchover", "site promote": // the address chooses the site
 	case "create", "meet":
 		if len(words) == 0 {
 			return o.link.Addresses

@@ -28,9 +28,9 @@ func commands() []subcommand {
 		{"check", -1, checkOperation, anyNode, "search-multiple-owners,without <host|zone>"},
 		{"info", -1, infoOperation, anyNode, ""},
 		{"fix", -1, fixOperation, anyNode, "search-multiple-owners,fix-with-unreachable-masters,misplaced <move|delete>"},
-		{"reshard", -1, reshardOperation, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration"},
-		{"rebalance", -1, rebalanceOperation, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,use-atomic-slot-migration,by <slots|keys|bytes|requests>"},
-		{"drain", -2, drainOperation, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration"},
+		{"reshard", -1, reshardOperation, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys"},
+		{"rebalance", -1, rebalanceOperation, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys,by <slots|keys|bytes|requests>"},
+		{"drain", -2, drainOperation, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys"},
 		{"spread", -1, spreadOperation, anyNode, "avoid <host|zone>,partial,include-avoided,move-replicas"},
 		{"add-node", 2, addNodeOperation, "new_host:new_port existing_host:existing_port", "slave,master-id <arg>"},
 		{"del-node", 2, delNodeOperation, "host:port node_id", ""},
@@ -39,6 +39,11 @@ func commands() []subcommand {
 		{"set-timeout", 2, setTimeoutOperation, "host:port milliseconds", ""},
 		{"import", 1, importOperation, "host:port", "from <arg>,from-user <arg>,from-pass <arg>,from-askpass,from-tls,copy,replace,from-file <arg>,from-master <arg>,from-sentinels <arg>,databases <arg>,pattern <arg>,drop-search-indexes,allow-differences,resume,from-pool <arg>,from-codis <arg>,pool <arg>,strays <leave|take>,leftovers <delete|keep>,same-pool,hold <arg>,back,prefer <cluster|old>,close"},
 		{"backup", 2, backupOperation, "host:port backup_directory", ""},
+		{"site add", -2, siteAddOperation, "host:port new_host:new_port ...", ""},
+		{"site status", 1, siteStatusOperation, "host:port", ""},
+		{"site switchover", 1, siteSwitchoverOperation, "host:port", ""},
+		{"site promote", 1, sitePromoteOperation, "host:port", "accept-loss,accept-missing-slots,async"},
+		{"site rejoin", -2, siteRejoinOperation, "host:port old_host:old_port ...", ""},
 		{"help", 0, nil, "", ""},
 	}
 }
@@ -48,7 +53,7 @@ func helpText() string {
 	var b strings.Builder
 	b.WriteString("Cluster Manager Commands:\n")
 	for _, c := range commands() {
-		fmt.Fprintf(&b, "  %-*s%s\n", column, c.name, c.args)
+		fmt.Fprintf(&b, "  %-*s%s\n", column, c.name+" ", c.args)
 		for o := range strings.SplitSeq(c.options, ",") {
 			if o != "" {
 				fmt.Fprintf(&b, "%*s  --cluster-%s\n", column, "", o)
@@ -72,6 +77,8 @@ func Page() *usage.Page {
 			"Manages kvorum, Redis and Valkey clusters. NODE is the address of any healthy node: HOST:PORT, or a redis:// or rediss:// URI. A connection file can supply it.",
 			"Commands, options and output are those of redis-cli --cluster. Each option may also be written as redis-cli has it: --cluster-replicas is the same as --replicas. " +
 				"Options may stand anywhere.",
+			"site add NODE NEW... makes empty nodes standbys, and site status NODE shows their lag. site switchover NODE makes the site of NODE active, without loss; " +
+				"site promote NODE does so after a disaster, and site rejoin NODE OLD... then brings fenced nodes back.",
 		},
 		Commands: []usage.Command{
 			{Name: "create", Args: "NODE...", Help: "create a cluster from empty nodes"},
@@ -89,6 +96,7 @@ func Page() *usage.Page {
 			{Name: "set-timeout", Args: "NODE MS", Help: "change cluster-node-timeout of all nodes"},
 			{Name: "import", Args: "NODE", Help: "copy a server, a cluster, a pool or a file into the cluster"},
 			{Name: "backup", Args: "NODE DIR", Help: "save an RDB file of each master"},
+			{Name: "site", Args: "VERB NODE...", Help: "standby site: add, status, switchover, promote, rejoin"},
 			{Name: "help", Help: "show the options of each command"},
 		},
 		Examples: []usage.Example{

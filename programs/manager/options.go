@@ -31,6 +31,7 @@ type options struct {
 	rebalance admin.Rebalance
 	addNode   admin.AddNode
 	call      admin.Call
+	promote   admin.SitePromote
 	source    admin.Import
 }
 
@@ -87,6 +88,7 @@ func optionSections() []optionSection {
 			textOption("master-id primary-id primaries-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.addNode.MasterID }),
 		}},
 		{"For reshard, rebalance and drain", moveRows},
+		{"For site promote", promoteRows},
 		{"For import", importRows},
 		{"For import of a pool behind proxies", poolRows},
 	}
@@ -172,6 +174,7 @@ var moveRows = []option{
 		return nil
 	}},
 	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.Simulate }),
+	flagOption("ignore-standbys", "migrate although a master has no standby that is in sync", func(o *options) *bool { return &o.IgnoreStandbys }),
 	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.KeyByKey }),
 	flagOption("use-atomic-slot-migration", "fail instead of using MIGRATE if the nodes cannot migrate slots atomically", func(o *options) *bool { return &o.AtomicOnly }),
 	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.MigrateTimeoutMs }),
@@ -289,9 +292,12 @@ func parse(args []string) (command string, words []string, o *options, err error
 		}
 		sent := command == "call" && len(words) > 1 && word != "--dry-run" && !strings.HasPrefix(word, "--cluster-")
 		if len(word) < 2 || word[0] != '-' || sent {
-			if command == "" {
+			switch command {
+			case "":
 				command = word
-			} else {
+			case "site":
+				command += " " + word
+			default:
 				words = append(words, word)
 			}
 			continue
@@ -325,6 +331,9 @@ func parse(args []string) (command string, words []string, o *options, err error
 	}
 	if o.fix.Misplaced != "" && command != "fix" {
 		return "", nil, nil, errors.New("--misplaced is an option of fix")
+	}
+	if err := o.checkSiteOptions(command); err != nil {
+		return "", nil, nil, err
 	}
 	words, err = o.connect(command, words)
 	return command, words, o, err

@@ -1,0 +1,163 @@
+package admin
+
+import (
+	"cmp"
+	"time"
+
+	"kvorum/admin/plan"
+	"kvorum/admin/wire"
+	"kvorum/base/nodeinfo"
+	"kvorum/client"
+	"kvorum/client/topology"
+)
+
+// SiteSwitchover makes the site of a node the active one, and the other one the standby site. It loses no acknowledged write.
+type SiteSwitchover struct{ Node string }
+
+// failoverAgain is more than a master pauses for a manual failover that fails.
+const failoverAgain = 12 * time.Second
+
+func (op SiteSwitchover) run(s *session) error {
+	r, err := s.openSites(op.Node, wire.DialMost)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	if err := r.mustBeServing(); err != nil {
+		return err
+	}
+	if r.sites.Find(func(n *plan.SiteNode) bool { return n.Misfit(r.site) }) == nil {
+		s.good("[OK] Site %s is active already.\n", r.site)
+		return nil
+	}
+	s.awaitNews(func() bool { // an interrupted run may just have changed a role
+		lags := func(n *plan.SiteNode) bool { return n.Info.Site.IsStandby() && !plan.InSync(n.Info) }
+		err = r.refresh()
+		return err != nil || r.agreed() == nil && r.sites.Find(lags) == nil
+	})
+	if err := cmp.Or(err, r.mustNotMigrate()); err != nil {
+		return err
+	}
+
+	heirs, findings := r.sites.Switchover(r.site, r.examineAll())
+	s.step(">>> Switchover to site %s, one shard at a time\n", r.site)
+	for _, heir := range heirs {
+		shard := r.sites.ShardOf(heir.ID)
+		if heir == shard.Master {
+			s.printf("%s: %s stays the master, and its replicas change roles\n", slotsOf(shard), heir.Address())
+		} else {
+			s.printf("%s: failover from %s to %s\n", slotsOf(shard), shard.Master.Address(), heir.Address())
+		}
+	}
+	r.warnOfLogin()
+	if s.judge(findings) != nil {
+		return wire.Failf("Nothing was changed.")
+	}
+	if ok, err := r.accepted("Switch over?"); !ok {
+		return err
+	}
+
+	for _, heir := range heirs {
+		if err := r.until((&shardSwitch{siteSession: r, heirID: heir.ID, offset: -1}).advance); err != nil {
+			return err
+		}
+	}
+	s.good("[OK] Site %s is active, and site %s is the standby.\n", r.site, r.sites.Standby)
+	return nil
+}
+
+func (r *siteSession) mustNotMigrate() error {
+	return cmp.Or(topology.AskAll(r.masters(), func(n *node) error {
+		if n.migratesSlots() {
+			return wire.Failf("The master %s is migrating slots. Wait for the end; kvorum cluster fix finishes an interrupted migration.", n.address())
+		}
+		return nil
+	})...)
+}
+
+// shardSwitch moves one shard to the site of the session:
+//
+//	the site's standbys become active ─► coordinated failover ─► the other site's nodes become standbys, one at a time
+//
+// Each step waits until all active nodes follow the master and their group is stable, so the group never lacks its quorum.
+type shardSwitch struct {
+	*siteSession
+	heirID  string
+	offset  int64     // of the master at the last look; -1 before the first
+	askedAt time.Time // of the last CLUSTER FAILOVER
+}
+
+func (w *shardSwitch) advance() error {
+	shard := w.sites.ShardOf(w.heirID)
+	if shard == nil {
+		return pending("the shard has no master")
+	}
+	for _, n := range shard.At(w.site) {
+		if n.Misfit(w.site) {
+			return cmp.Or(w.tell(w.byID(n.ID), "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
+		}
+	}
+	if err := cmp.Or(w.agreed(), w.stable(shard)); err != nil {
+		return err
+	}
+	if shard.Master.Site != w.site {
+		return w.failOver(w.sites.ByID(w.heirID), shard.Master)
+	}
+	for _, n := range shard.Nodes {
+		if !n.Up() || !n.Misfit(w.site) {
+			continue
+		}
+		err := w.tell(w.byID(n.ID), "SITE", "STANDBY")
+		if client.IsReply(err, "ERR A failover", "ERR A master with slots") { // begun by an interrupted switchover in the other direction
+			err = nil
+		}
+		return cmp.Or(err, pendingf("%s is not a standby", n.Address()))
+	}
+	for _, n := range shard.Standbys {
+		if n.Up() {
+			if err := w.following(n, shard.Master); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stable returns pending until the active nodes of a shard follow its master, and their group lists no standby.
+func (w *shardSwitch) stable(shard *plan.SiteShard) error {
+	master, group := shard.Master, shard.Master.Info.Group
+	for _, n := range shard.Nodes {
+		if n.Up() && n.Role == nodeinfo.SiteActive {
+			if err := w.following(n, master); err != nil {
+				return err
+			}
+		}
+	}
+	switch {
+	case group.Broken():
+		return pendingf("%s acknowledges no writes: %s", master.Address(), group.Reason)
+	case group.Changing || group.Size > len(shard.Nodes)-len(shard.Standbys):
+		return pendingf("the group of %s still lists a former member, or is changing", master.Address())
+	}
+	return nil
+}
+
+// failOver asks for the failover once the heir keeps up with its master, whose clients wait while it catches up.
+func (w *shardSwitch) failOver(heir, master *plan.SiteNode) error {
+	keepsUp := w.offset >= 0 && heir.Info.Position.Offset >= w.offset
+	w.offset = master.Info.Position.Offset
+	if !keepsUp {
+		return pendingf("%s lags behind %s", heir.Address(), master.Address())
+	}
+	if time.Since(w.askedAt) > failoverAgain {
+		if err := w.mustNotMigrate(); err != nil {
+			return err
+		}
+		w.askedAt = time.Now()
+		n := w.byID(heir.ID)
+		if err := w.tell(n, "FAILOVER"); err != nil && !n.replication().IsMaster() { // an interrupted run may have asked, too
+			return err
+		}
+	}
+	return pendingf("%s has not been promoted (its log file says why)", heir.Address())
+}

@@ -1,0 +1,52 @@
+package manager
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"kvorum/admin"
+)
+
+var promoteRows = []option{
+	flagOption("accept-loss", "promote, and lose the writes that have not arrived", func(o *options) *bool { return &o.promote.AcceptLoss }),
+	flagOption("accept-missing-slots", "also serve slots whose keys are incomplete", func(o *options) *bool { return &o.promote.AcceptMissing }),
+	flagOption("async", "turn min-sync-replicas and min-replicas-to-write off in shards with too few nodes", func(o *options) *bool { return &o.promote.Async }),
+}
+
+// checkSiteOptions refuses a wrong site command, and options that would have no effect.
+func (o *options) checkSiteOptions(command string) error {
+	isSite := command == "site" || strings.HasPrefix(command, "site ")
+	switch {
+	case isSite && !slices.ContainsFunc(commands(), func(c subcommand) bool { return c.name == command }):
+		return errors.New("site needs one of add, status, switchover, promote and rejoin")
+	case isSite && (o.addNode != admin.AddNode{} || o.create.Replicas != 0):
+		return errors.New("the site commands choose the masters themselves: omit --replicas, --replica and --master-id")
+	case isSite && o.Simulate:
+		return errors.New("--simulate is no option of the site commands; use --dry-run")
+	case o.promote != admin.SitePromote{} && command != "site promote":
+		return errors.New("--accept-loss, --accept-missing-slots and --async are options of site promote")
+	case o.IgnoreStandbys && !slices.Contains([]string{"reshard", "rebalance", "drain"}, command):
+		return errors.New("--ignore-standbys is an option of reshard, rebalance and drain")
+	}
+	return nil
+}
+
+func siteAddOperation(_ *options, w []string) admin.Operation {
+	return admin.SiteAdd{Node: w[0], New: w[1:]}
+}
+
+func siteStatusOperation(_ *options, w []string) admin.Operation { return admin.SiteStatus{Node: w[0]} }
+
+func siteSwitchoverOperation(_ *options, w []string) admin.Operation {
+	return admin.SiteSwitchover{Node: w[0]}
+}
+
+func sitePromoteOperation(o *options, w []string) admin.Operation {
+	o.promote.Node = w[0]
+	return o.promote
+}
+
+func siteRejoinOperation(_ *options, w []string) admin.Operation {
+	return admin.SiteRejoin{Node: w[0], Old: w[1:]}
+}
