@@ -121,7 +121,8 @@ func (r *siteSession) refresh() error {
 	if err := cmp.Or(topology.AskAll(r.nodes, (*node).askReport)...); err != nil {
 		return err
 	}
-	table, reports := slices.Clone(r.nodes[0].report.View), map[string]plan.SiteReport{}
+	unasked := func(line nodetable.Node) bool { return r.byID(line.ID) == nil && withID(r.lost, line.ID) == nil } // it has joined meanwhile
+	table, reports := slices.DeleteFunc(slices.Clone(r.nodes[0].report.View), unasked), map[string]plan.SiteReport{}
 	for _, n := range r.nodes {
 		reports[n.ID] = n.report
 	}
@@ -224,16 +225,20 @@ func (r *siteSession) mustBeServing() error {
 			return wire.Failf("%s", f)
 		}
 	}
-	if err := r.nodes[0].checkNotFenced(); err != nil {
+	if err := cmp.Or(r.nodes[0].checkNotFenced(), r.mustHaveSlots()); err != nil {
 		return err
-	}
-	if len(r.sites.Shards) == 0 || r.sites.Shards[0].Master.Slots.Len() == 0 {
-		return wire.Failf("Node %s knows no master with slots. The first address must be that of a node of the cluster.", r.nodes[0].address())
 	}
 	for _, shard := range r.sites.Shards {
 		if m := shard.Master; !m.Up() || m.Role != nodeinfo.SiteActive {
 			return wire.Failf("The master %s is unreachable or fenced. Wait for its failover; if its site is lost, run kvorum cluster site promote.", m.Address())
 		}
+	}
+	return nil
+}
+
+func (r *siteSession) mustHaveSlots() error {
+	if len(r.sites.Shards) == 0 || r.sites.Shards[0].Master.Slots.Len() == 0 {
+		return wire.Failf("Node %s knows no master with slots. The first address must be that of a node of the cluster.", r.nodes[0].address())
 	}
 	return nil
 }

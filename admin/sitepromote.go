@@ -37,13 +37,13 @@ func (op SitePromote) run(s *session) error {
 		return err
 	}
 	defer r.close()
+	if err := r.mustHaveSlots(); err != nil {
+		return err
+	}
 	p := &promoter{r, op}
 	generation, begun := r.sites.NextGeneration(r.site)
 	if !begun && r.sites.Find(p.needsPromotion) == nil {
 		return p.repeat()
-	}
-	if len(r.sites.Shards) == 0 {
-		return r.mustBeServing()
 	}
 	if err := p.mustBeLost(); err != nil && !begun {
 		return err
@@ -83,7 +83,7 @@ func (op SitePromote) run(s *session) error {
 // needsPromotion reports whether a node shows that the site is not the only active one.
 func (p *promoter) needsPromotion(n *plan.SiteNode) bool {
 	if n.Site == p.site {
-		return n.ID == p.nodes[0].ID && n.Role == nodeinfo.SiteFenced || len(p.sites.Shards) == 0
+		return n.ID == p.nodes[0].ID && n.Role == nodeinfo.SiteFenced
 	}
 	return n.Role == nodeinfo.SiteActive || n.Slots.Len() > 0
 }
@@ -137,7 +137,7 @@ func (p *promoter) leaveOtherSite() error {
 	for _, n := range slices.Clone(p.nodes) {
 		if n.siteName() != p.site {
 			n.close()
-			p.nodes = without(p.nodes, n)
+			p.nodes, p.lost = without(p.nodes, n), append(p.lost, n)
 		}
 	}
 	return p.refresh()
@@ -313,7 +313,7 @@ func (p *promoter) writable(clusterUp bool) error {
 	for _, n := range p.masters() {
 		switch group := n.report.Info.Group; {
 		case n.Slots.Len() == 0:
-		case group.Broken():
+		case group.Broken() && len(n.Migrating) == 0: // with an open slot it stays broken until the repair
 			return pendingf("%s acknowledges no writes: %s", n.address(), group.Reason)
 		case clusterUp && !n.serving():
 			return pendingf("%s finds the cluster down", n.address())

@@ -24,7 +24,7 @@ func (op SiteStatus) run(s *session) error {
 		return err
 	}
 	defer r.close()
-	if err := r.nodes[0].checkNotFenced(); err != nil {
+	if err := cmp.Or(r.nodes[0].checkNotFenced(), r.mustHaveSlots()); err != nil {
 		return err
 	}
 	before, began := r.sites, time.Now()
