@@ -203,7 +203,7 @@ func (rs *rounds) readFilters(c *masterConn, r *reading) (err error) {
 func (r *reading) read(c *client.Conn, m nodeinfo.Mode) error {
 	commands, infoAt := [][]string{{"INFO", "replication"}, {"INFO", "cluster"}}, 0 // before Redis 7.0, INFO takes one section
 	if m == nodeinfo.Cluster {
-		commands, infoAt = [][]string{{"CLUSTER", "NODES"}, commands[0], {"CLUSTER", "NODES"}}, 1
+		commands, infoAt = [][]string{{"CLUSTER", "NODES"}, commands[0], {"CLUSTER", "NODES"}, commands[1]}, 1
 	}
 	commands = append(commands, []string{"INFO", "keyspace"})
 	replies, err := topology.Exchange(c, commands...)
@@ -228,9 +228,25 @@ func (r *reading) read(c *client.Conn, m nodeinfo.Mode) error {
 	case !isID(r.ID):
 		return errors.New("it has no replication ID; a backup needs Redis 7.0 or later")
 	case m == nodeinfo.Cluster:
-		return r.readSlots(texts[0], texts[2])
+		if err := r.readSlots(texts[0], texts[2]); err != nil {
+			return err
+		}
+		return r.checkSite(nodeinfo.Parse(texts[3]).Site)
 	case nodeinfo.Parse(texts[1]).Clustered:
 		return errBecameCluster
+	}
+	return nil
+}
+
+// checkSite refuses a master that claims slots whose present data are at another site, or may be.
+func (r *reading) checkSite(site nodeinfo.Site) error {
+	switch {
+	case site.Role == nodeinfo.SiteFenced:
+		return errors.New("it is fenced, because a site was promoted without it")
+	case site.Role == nodeinfo.SitePromoting:
+		return errors.New("the promotion of its site has not finished")
+	case site.Standbys > 0 && !site.HasData:
+		return errors.New("it has restarted without data, which a standby may have")
 	}
 	return nil
 }

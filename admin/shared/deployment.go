@@ -74,6 +74,7 @@ type Node struct {
 	position lineage.Position // unknown for a replica whose link is down
 	conn     *client.Conn     // nil if the node does not answer
 	status   status
+	site     nodeinfo.Site
 	next     []lead // the nodes that it names
 }
 
@@ -88,6 +89,7 @@ type lead struct {
 var (
 	errLoading     = errors.New("is loading its data")
 	errStranger    = errors.New("the server at this address is not part of the deployment")
+	errSuperseded  = errors.New("a site was promoted without this node: use a node of that site")
 	errNotAttached = errors.New("was detached, and takes its master's entries when its replication link is up")
 )
 
@@ -151,9 +153,15 @@ func Open(ctx context.Context, address string, access Access) (*Deployment, erro
 			d.Nodes, wave = append(d.Nodes, n), append(wave, n.next...)
 		}
 	}
-	if !slices.ContainsFunc(d.Nodes, func(n *Node) bool { return n.Err == nil }) {
+	d.excludeSuperseded()
+	usable := slices.IndexFunc(d.Nodes, func(n *Node) bool { return n.Err == nil })
+	if usable < 0 {
 		d.Close()
 		return nil, fmt.Errorf("%s: %w", d.Nodes[0].Address, d.Nodes[0].Err)
+	}
+	if errors.Is(d.Nodes[0].Err, errSuperseded) { // so is its list of nodes
+		d.Close()
+		return Open(ctx, d.Nodes[usable].Address, access)
 	}
 	d.sort()
 	for _, n := range d.Nodes {
@@ -164,6 +172,19 @@ func Open(ctx context.Context, address string, access Access) (*Deployment, erro
 		}
 	}
 	return d, nil
+}
+
+// excludeSuperseded leaves out the nodes of older site generations, so that what was changed there does not reach the promoted site.
+func (d *Deployment) excludeSuperseded() {
+	var newest int64
+	for _, n := range d.Nodes {
+		newest = max(newest, n.site.Generation, n.site.FencedBy)
+	}
+	for _, n := range d.Nodes {
+		if n.site.Role != "" && n.site.Generation < newest {
+			n.Err = errSuperseded
+		}
+	}
 }
 
 // isFormer reports whether a node's peer is a former one, and not among the nodes.
@@ -342,7 +363,7 @@ func (d *Deployment) visit(ctx context.Context, l lead) *Node {
 		n.Err = reason(err)
 		return n
 	}
-	n.conn, n.RunID, n.Master = c, info.RunID, info.IsMaster()
+	n.conn, n.RunID, n.Master, n.site = c, info.RunID, info.IsMaster(), info.Site
 	if n.Master || info.Link.Up {
 		n.position = info.Position
 	}

@@ -2,9 +2,10 @@ package topology
 
 // The nodes of a cluster are asked in turn for CLUSTER NODES: one in a regular round, several in a hurried one. The
 // seeds are asked only while no node that was learned answers. Each answer is merged into the table of slots
-// (slots.go), unless it comes from another cluster.
+// (slots.go), unless it comes from another cluster, or from a site that has been replaced (sites.go).
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -51,6 +52,8 @@ type cluster struct {
 
 	seedTables []nodetable.Table // the newest answer of each seed; nil if it has failed
 	newest     nodes             // the newest answer that was merged
+	current    nodetable.Table   // the newest table of the highest site generation
+	superseded nodetable.Table   // the last table before the newest promotion of a site
 
 	recalled    bool // the cluster is that of Options.Memory
 	checksSeeds bool // the seeds are still to be asked whether they were pointed to another cluster
@@ -71,6 +74,8 @@ type member struct {
 	serves   bool      // the table gives the node a slot
 	down     bool      // the cluster agrees that the node has failed
 	disputed bool      // an answer disagrees with the table about a slot of this node, so the next round asks it
+
+	noFailover bool // a replica with the flag nofailover, which every standby has
 }
 
 // nodes is the answer of one node.
@@ -98,6 +103,9 @@ func (c *cluster) round(hurried bool) {
 	}
 	for range count {
 		c.askNext(hurried)
+	}
+	if !hurried {
+		c.askStandby()
 	}
 	if c.slots.isEmpty() || c.checksSeeds || !within(c.lostAt, seedsAfter) {
 		c.askSeeds(hurried)
@@ -127,6 +135,7 @@ func (c *cluster) askMember(m *member, hurried bool) {
 	s := m.source
 	m.disputed = false
 	ask(s, askClusterNode, func(answer nodes, err error) {
+		err = cmp.Or(err, c.checkGeneration(answer))
 		if err == nil && !c.belongs(answer) {
 			err = errForeignNode
 			s.hangUp()
@@ -149,6 +158,7 @@ func (c *cluster) askSeeds(hurried bool) {
 		ask(s, askClusterNode, func(answer nodes, err error) {
 			s.hangUp()
 			c.seedTables[i] = answer.lines
+			err = cmp.Or(err, c.checkGeneration(answer))
 			switch {
 			case err != nil || c.belongs(answer):
 			case c.checksSeeds && !slices.ContainsFunc(c.seedTables, func(t nodetable.Table) bool { return !nodetable.Related(answer.lines, t) }):
@@ -185,13 +195,14 @@ func (c *cluster) beginAnew(why string, seed *source) {
 		m.setSource(nil)
 	}
 	c.members, c.turns, c.slots = map[string]*member{}, nil, newTable()
+	c.current, c.superseded = nil, nil
 }
 
 // belongs reports whether an answer comes from the cluster that is followed: whether it lists a master of the table. The
 // node that answers counts only if it still has one of its slots, since a node keeps its ID when it is reset and joins
 // another cluster.
 func (c *cluster) belongs(answer nodes) bool {
-	if c.slots.isEmpty() {
+	if c.slots.isEmpty() || c.isPromoted(answer) {
 		return true
 	}
 	if m := c.members[answer.myself.ID]; m != nil && c.slots.sharesSlot(m, answer.myself) {
@@ -210,9 +221,10 @@ func (c *cluster) belongs(answer nodes) bool {
 // merge learns from the answer of a node of the cluster.
 func (c *cluster) merge(answer nodes, from *source) {
 	if c.answeredAt.IsZero() {
-		c.f.after(startGrace, func() { c.waited = c.waited || 2*c.votes(c.newest) > len(c.seeds) })
+		c.f.after(startGrace, func() { c.waited = c.waited || 2*c.votes(c.newest) > len(c.seeds) && !c.mayHaveStandbys() })
 		c.f.after(idleEvery/2, func() { c.waited = true }) // the first answer may have come from another cluster
 	}
+	c.notePromotion(answer, from)
 	c.newest, c.answeredAt = answer, time.Now()
 	for i := range answer.lines {
 		n := &answer.lines[i]
@@ -222,6 +234,7 @@ func (c *cluster) merge(answer nodes, from *source) {
 			c.members[n.ID], c.turns = m, append(c.turns, m)
 		}
 		m.listedAt, m.masterID, m.down = c.answeredAt, n.MasterID, n.Is("fail")
+		m.noFailover = n.IsReplica() && n.Is("nofailover")
 		c.locate(m, n, answer, from)
 	}
 	for _, move := range c.slots.merge(answer, c.members, from.askedAt) {
@@ -350,6 +363,9 @@ func askClusterNode(c *client.Conn) (nodes, error) {
 	}
 	// CLUSTER SLOTS names each master as redirections do, according to cluster-preferred-endpoint-type.
 	if v, err = c.Do("CLUSTER", "SLOTS"); err != nil {
+		return nodes{}, err
+	}
+	if err := client.ErrorOf(v); client.IsReply(err, "CLUSTERDOWN") { // a fenced node
 		return nodes{}, err
 	}
 	endpoints := map[string]bool{}

@@ -191,6 +191,9 @@ func (m *meter) end(ended *measurement) {
 		g.usable, g.standbys = nil, nil
 		for _, address := range slices.Sorted(maps.Keys(g.replicas)) {
 			r := g.replicas[address]
+			if role := r.status.Site.Role; role != "" && role != nodeinfo.SiteActive {
+				continue // reads stay at the active site
+			}
 			if r.fresh() && r.status.IsReplica() && r.status.Position.SameStream(g.position) {
 				g.standbys = append(g.standbys, address)
 			}
@@ -236,7 +239,7 @@ func (g *gauge) lag(r *replica, began time.Time) (lag time.Duration, ok bool) {
 	return 0, true
 }
 
-// askStatus asks a master or a replica for its replication state and its zone. Before Redis 7.0, INFO takes one section.
+// askStatus asks a master or a replica for its replication state, its zone and its site. Before Redis 7.0, INFO takes one section.
 func askStatus(c *client.Conn) (nodeinfo.Status, error) {
 	replies, err := Exchange(c, []string{"INFO", "replication"}, []string{"INFO", "server"})
 	if err != nil {
@@ -246,6 +249,11 @@ func askStatus(c *client.Conn) (nodeinfo.Status, error) {
 		return nodeinfo.Status{}, err
 	}
 	s := nodeinfo.Parse(string(replies[0].Str))
-	s.Zone = nodeinfo.Parse(string(replies[1].Str)).Zone
-	return s, nil
+	server := nodeinfo.Parse(string(replies[1].Str))
+	s.Zone = server.Zone
+	if s.IsReplica() && server.Product == nodeinfo.Kvorum && server.Mode == nodeinfo.Cluster {
+		server, err = client.AskStatus(c.Do, "cluster")
+		s.Site = server.Site
+	}
+	return s, err
 }

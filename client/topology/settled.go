@@ -32,7 +32,7 @@ type Deployment struct {
 //  1. Every key has one running master.
 //  2. All running nodes know each other, are connected, and agree on the roles, the slots, their epochs and who is down.
 //  3. Every running replica has the writes that its master had when it was asked.
-//  4. With min-sync-replicas and enough replicas, each master acknowledges writes.
+//  4. With min-sync-replicas and enough replicas that are not standbys, each master acknowledges writes.
 //
 // It asks each process a few questions, one after the other, and does not wait: callers repeat it.
 func Settled(d Deployment) error {
@@ -80,7 +80,11 @@ func (p Process) call(words ...string) (resp.Value, error) {
 
 // replicating checks that a master counts on its replicas, and that they have its writes.
 func replicating(master surveyed, replicas []surveyed) error {
+	active := 0
 	for _, replica := range replicas {
+		if !replica.Site.IsStandby() {
+			active++
+		}
 		now, err := client.AskStatus(replica.call) // anew, so that its offset is not older than that of the master
 		isIt := func(member nodeinfo.Peer) bool { return member.Online() && member.ID == now.Group.MemberID }
 		switch {
@@ -99,10 +103,10 @@ func replicating(master surveyed, replicas []surveyed) error {
 	switch {
 	case len(online) < len(replicas):
 		return fmt.Errorf("%s does not list all its replicas as online", master.Name)
-	case needed == 0 || len(replicas) < needed: // waiting would not help
+	case needed == 0 || active < needed: // waiting would not help
 	case !master.Group.Holds || master.Group.Changing:
 		return fmt.Errorf("%s acknowledges no writes: %s", master.Name, master.Group.Reason)
-	case len(replicas) > needed && master.Group.Size == 1+len(replicas) && master.Group.NoFailover:
+	case active > needed && master.Group.Size == 1+active && master.Group.NoFailover:
 		return fmt.Errorf("%s could not be replaced: %s", master.Name, master.Group.Warning)
 	}
 	return nil

@@ -41,7 +41,7 @@ type Node struct {
 type Shard struct {
 	Name     string // the Sentinels' name of the master, the ID of the node, or the address of the fixed server
 	Master   Node   // Address is "" while no master is known
-	Replicas []Node // only with Options.Replicas: those that are connected, synchronized and not down, sorted by address
+	Replicas []Node // only with Options.Replicas: those that are connected, synchronized, not down and at the active site, sorted by address
 	// Standbys are the addresses of the replicas that answer and have the master's data, however old, also if they have lost their
 	// connection to it. They are sorted, and found only with Options.Replicas.
 	Standbys []string

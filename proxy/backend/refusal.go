@@ -35,6 +35,7 @@ var refusals = []struct {
 	{"TRYAGAIN Multiple keys request during rehashing", Unsettled, true},
 	{"CLUSTERDOWN The cluster is down", Unable, true},
 	{"CLUSTERDOWN Hash slot not served", Unable, true},
+	{"CLUSTERDOWN This node is fenced", Unable, true},
 	{"READONLY You can't write against a read only", Unable, false},
 	{"READONLY Can not run script with write flag on readonly", Unable, false},
 	{demotedSince, Unable, false},
