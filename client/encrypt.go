@@ -32,6 +32,13 @@ func EncryptAccepted(ctx context.Context, conn net.Conn, config *tls.Config) (ne
 	return under.shake(ctx, tls.Server(under, config))
 }
 
+// SwapSocket puts another connection below one that Encrypt has returned, and returns the former one. No read or write may be under way.
+func SwapSocket(conn, socket net.Conn) (former net.Conn) {
+	under := conn.(*encrypted).under
+	former, under.Conn = under.Conn, socket
+	return former
+}
+
 // transport is the connection below an encrypted one.
 type transport struct {
 	net.Conn

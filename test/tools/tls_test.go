@@ -2,6 +2,7 @@ package tools
 
 import (
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -43,8 +44,22 @@ func TestToolsEncrypt(t *testing.T) {
 	if r := uri.run(t); r.out != "x\n" {
 		t.Errorf("rediss://: %+v", r)
 	}
-	bench := call{name: "redis-benchmark", ours: true, args: append([]string{"-h", "127.0.0.1", "-p", port, "--tls", "--cacert", file(certs.CreatedCA), "-q", "-n", "1000", "-P", "10", "-t", "set"}, shown...)}
-	if r := bench.run(t); r.status != 0 || !strings.HasPrefix(r.out, "SET: ") {
-		t.Errorf("benchmark: %+v", r)
+	bench := func(options string, more ...string) *call {
+		target := []string{"-h", "127.0.0.1", "-p", port, "--tls", "--cacert", file(certs.CreatedCA), "-q", "-t", "set,get"}
+		return &call{name: "redis-benchmark", ours: true, args: slices.Concat(target, strings.Fields(options), more)}
+	}
+	for _, options := range []string{
+		"-n 1000 -P 10",
+		"-n 8 -c 2 -P 2 -d 6000000", // more than a socket takes at once
+		"-n 3 -c 1 -d 200000",       // a blocking socket
+		"-n 100 -c 2 -d 200000 --rate 20000",
+		"-n 6 -c 2 -k 0",
+	} {
+		if r := bench(options, shown...).run(t); r.status != 0 || !strings.Contains(r.out, "SET: ") || !strings.Contains(r.out, "GET: ") {
+			t.Errorf("benchmark %s: %+v", options, r)
+		}
+	}
+	if r := bench("-n 10 -c 2").run(t); r.status != 1 {
+		t.Errorf("benchmark without a client certificate: %+v", r)
 	}
 }

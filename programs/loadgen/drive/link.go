@@ -3,14 +3,13 @@ package drive
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"kvorum/client"
 	"kvorum/netloop/sock"
 	"kvorum/programs/cmdline/link"
 )
@@ -18,10 +17,11 @@ import (
 // conn is one connection of a worker. The worker reads and writes its socket without Go's runtime.
 type conn struct {
 	fd      int
-	blocks  bool   // the socket blocks: see worker.alone
-	node    int    // index of its server
-	tag     string // hash tag of its requests
-	rest    []byte // bytes that the socket has not taken yet; they belong to buf or to the connection
+	tls     *encryption // nil without TLS
+	blocks  bool        // the socket blocks: see worker.alone
+	node    int         // index of its server
+	tag     string      // hash tag of its requests
+	rest    []byte      // bytes that the socket has not taken yet; they belong to buf or to the connection
 	replies ReplyCounter
 	batch   batch
 	due     queue // times at which requests were due, in a run with a fixed rate
@@ -35,16 +35,28 @@ type batch struct {
 }
 
 // open connects to a server and logs in.
-func open(t *link.Target, hello [][]string) (fd int, err error) {
-	c, err := t.Raw(hello)
+func (c *conn) open(t *link.Target, hello [][]string) error {
+	c.fd, c.tls = -1, nil
+	socket, err := t.Raw(hello)
 	if err != nil {
-		return -1, err
+		return err
 	}
 	if t.TLS != nil {
-		return bridge(c)
+		c.tls = &encryption{session: socket}
+		socket = client.SwapSocket(socket, &c.tls.records)
+		c.tls.records.Conn = socket
 	}
-	defer c.Close() // the copy of the socket stays open
-	return steal(c)
+	defer socket.Close() // the copy of the socket stays open
+	c.fd, err = steal(socket)
+	return err
+}
+
+// close ends the connection.
+func (c *conn) close() {
+	if c.tls != nil {
+		c.endEncryption()
+	}
+	_ = unix.Close(c.fd) // all replies have been read, or an error is being reported
 }
 
 // steal returns a copy of the socket of a connection that Go's runtime does not watch.
@@ -64,30 +76,6 @@ func steal(c net.Conn) (fd int, err error) {
 	}
 	unix.CloseOnExec(fd)
 	return fd, unix.SetNonblock(fd, true)
-}
-
-// bridge returns a socket that leads to an encrypted connection by way of two goroutines, because the
-// worker knows bare sockets only. The load costs more then.
-func bridge(c net.Conn) (fd int, err error) {
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
-	if err != nil {
-		return -1, err
-	}
-	for _, end := range pair {
-		unix.CloseOnExec(end)
-	}
-	file := os.NewFile(uintptr(pair[1]), "")
-	inner, err := net.FileConn(file)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return -1, errors.Join(err, unix.Close(pair[0]))
-	}
-	forward := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from) // the worker sees the end of its socket
-		_, _ = to.Close(), from.Close()
-	}
-	go forward(c, inner)
-	go forward(inner, c)
-	return pair[0], unix.SetNonblock(pair[0], true)
 }
 
 // read reads from the socket once.
@@ -116,8 +104,12 @@ func countOrError(n int) (int, error) {
 
 // flush writes until the socket is full or nothing is left.
 func (c *conn) flush() error {
+	write := c.write
+	if c.tls != nil {
+		write = c.writeEncrypted
+	}
 	for len(c.rest) > 0 {
-		n, err := c.write(c.rest)
+		n, err := write(c.rest)
 		switch err {
 		case nil:
 			c.rest = c.rest[n:]
@@ -131,8 +123,8 @@ func (c *conn) flush() error {
 	return nil
 }
 
-// receive reads once and returns how many replies have become complete.
-func (c *conn) receive(buf []byte) (done int, err error) {
+// receive reads once and returns how many replies have become complete. scratch is for decrypted input.
+func (c *conn) receive(buf, scratch []byte) (done int, err error) {
 	n, err := c.read(buf)
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
@@ -141,6 +133,8 @@ func (c *conn) receive(buf []byte) (done int, err error) {
 		return 0, fmt.Errorf("Error: %s", link.Reason(err))
 	case n == 0:
 		return 0, errors.New("Error: Server closed the connection")
+	case c.tls != nil:
+		return c.decrypt(buf[:n], scratch)
 	}
 	return c.replies.Feed(buf[:n])
 }

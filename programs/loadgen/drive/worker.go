@@ -23,6 +23,7 @@ type worker struct {
 	poll     *poller
 	conns    []*conn
 	in       []byte
+	plain    []byte // decrypted input
 	weights  int    // sum of the weights of the mix
 	active   int    // connections that wait for replies
 	alone    bool   // the only connection sends one request at a time: the worker waits in its socket, without the poller
@@ -36,7 +37,7 @@ type worker struct {
 // worker opens the connections of part i of n. Each worker sends to all servers: one that starts late,
 // when the others have sent everything, leaves no server without load.
 func (r *Run) worker(i, n int) (*worker, error) {
-	w := &worker{Run: r, index: i, keys: r.Keys.prepare(i, r.given), in: make([]byte, readBytes)}
+	w := &worker{Run: r, index: i, keys: r.Keys.prepare(i, r.given), in: make([]byte, readBytes), plain: make([]byte, readBytes)}
 	w.alone = r.Conns == n && r.Depth == 1 && r.Sequence == 1 && r.Rate == 0 && r.Limit == 0
 	for _, m := range r.Mix {
 		w.weights += m.Weight
@@ -56,8 +57,8 @@ func (r *Run) worker(i, n int) (*worker, error) {
 	return w, nil
 }
 
-func (w *worker) dial(c *conn, id int) (err error) {
-	if c.fd, err = open(&w.Servers[c.node].Target, w.Hello); err != nil {
+func (w *worker) dial(c *conn, id int) error {
+	if err := c.open(&w.Servers[c.node].Target, w.Hello); err != nil {
 		return err
 	}
 	c.tag, c.replies = w.tag(c.node, &w.keys), ReplyCounter{}
@@ -69,7 +70,7 @@ func (w *worker) dial(c *conn, id int) (err error) {
 
 func (w *worker) close() {
 	for _, c := range w.conns {
-		_ = unix.Close(c.fd) // all replies have been read, or an error is being reported
+		c.close()
 	}
 	_ = w.poll.close() // all replies have been read, or an error is being reported
 }
@@ -201,7 +202,7 @@ func (w *worker) handle(id int) error {
 		return nil
 	}
 	if w.Renew {
-		_ = unix.Close(c.fd) // all replies have been read
+		c.close()
 		if err := w.dial(c, id); err != nil {
 			return err
 		}
@@ -230,7 +231,7 @@ func (w *worker) receive(c *conn, id int) (done int, err error) {
 			}
 		}
 	}
-	done, err = c.receive(w.in)
+	done, err = c.receive(w.in, w.plain)
 	if err != nil || c.replies.Errors == 0 {
 		return done, err
 	}
