@@ -6,6 +6,7 @@ import (
 
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/mem"
 )
 
 // With min-sync-replicas, a read at a replica waits only until the last writes to its own keys are committed. The stream records a key
@@ -74,22 +75,33 @@ func (p *KeyPositions) locate(hash uint64) (set *positionSet, tag uint32) {
 	return &p.sets.Load()[hash>>48%positionSets], uint32(hash)
 }
 
+// prefetch starts to fetch the sets of keys that are about to be recorded.
+func (p *KeyPositions) prefetch(keys []keyspace.Key) {
+	if p.piece == 0 {
+		return
+	}
+	for i := range min(len(keys), hintMax) {
+		set, _ := p.locate(keys[i].Hash)
+		mem.PrefetchValue(set)
+	}
+}
+
 // recordKey notes that the running piece changes a key.
 func (p *KeyPositions) recordKey(hash uint64) {
 	set, tag := p.locate(hash)
-	oldest := 0
+	// oldest has a position and, below it, its way. Finding the minimum then takes no branches, which would be unpredictable.
+	oldest := uint64(math.MaxUint64)
 	for i := range set.tags {
 		if set.tags[i].Load() == tag {
 			set.positions[i].Store(p.piece)
 			return
 		}
-		if set.positions[i].Load() < set.positions[oldest].Load() {
-			oldest = i
-		}
+		oldest = min(oldest, set.positions[i].Load()*positionWays+uint64(i))
 	}
-	set.evicted.Store(set.positions[oldest].Load())
-	set.tags[oldest].Store(tag)
-	set.positions[oldest].Store(p.piece)
+	way := oldest % positionWays
+	set.evicted.Store(set.positions[way].Load())
+	set.tags[way].Store(tag)
+	set.positions[way].Store(p.piece)
 }
 
 // record notes what a command of the running piece may change.

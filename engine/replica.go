@@ -98,6 +98,7 @@ func (ms *masterStream) executeAll(s *command.Session, in []byte) (used, need in
 	for used < len(in) && ms.w.unusual&paused == 0 {
 		n, size, more, perr := b.parse(&s.Parser, in[used:], &limits)
 		ms.works = ms.works || n > 0 && !b.onlyHeartbeats(n, size)
+		ms.e.KeyPositions.prefetch(b.keys)
 		b.prefetch(s.DB)
 		for i := range n {
 			req, spec, keys := b.request(i)

@@ -70,5 +70,5 @@ func (w *waited) put(q *queue, f *waitFilter) {
 // TouchWaited starts fetching what a change of a key with this hash reads while Waits is true. Safe
 // from any goroutine: it reads nothing itself.
 func (ks *Keyspace) TouchWaited(hash uint64) {
-	mem.PrefetchWord(ks.filters[ShardOf(hash)].word(hash))
+	mem.PrefetchValue(ks.filters[ShardOf(hash)].word(hash))
 }

@@ -10,5 +10,5 @@ func Prefetch(p unsafe.Pointer) {}
 // Prefetch16 does nothing on this processor: it is only a hint.
 func Prefetch16(addrs *[16]uintptr, n int) {}
 
-// PrefetchWord is Prefetch for a word in Go's own memory.
-func PrefetchWord(p *uint64) { Prefetch(unsafe.Pointer(p)) }
+// PrefetchValue is Prefetch for a value in Go's own memory.
+func PrefetchValue[T any](p *T) { Prefetch(unsafe.Pointer(p)) }
