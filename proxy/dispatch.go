@@ -220,7 +220,7 @@ func (s *session) connFor(r *rule, place int) (k *backend.Conn, again order.Agai
 	}
 	if k, problem = b.masterAt(place).ConnOf(&s.kind); k != nil && !r.reads {
 		s.writes = true
-		if n := len(s.wrote); n == 0 || s.wrote[n-1] != k {
+		if !slices.Contains(s.wrote, k) {
 			s.noteWrite(k)
 		}
 	} else if k == nil && place < 0 && o.Kind == Codis { // a job looks after the key's slot

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"cmp"
+	"slices"
 
 	"kvorum/acl"
 	"kvorum/base/slot"
@@ -228,7 +229,7 @@ func (g *Guest) Ran(count int) {
 	if !g.writes {
 		return
 	}
-	if k, n := s.loop.proxy.node.selfConn(s.loopPool), len(s.wrote); k != nil && (n == 0 || s.wrote[n-1] != k) {
+	if k := s.loop.proxy.node.selfConn(s.loopPool); k != nil && !slices.Contains(s.wrote, k) {
 		s.noteWrite(k)
 	}
 }

@@ -35,8 +35,7 @@ func (s *session) noteWrite(k *backend.Conn) {
 	case !witness.Overlaps(k):
 		k = witness
 	}
-	last := len(s.wrote) - 1
-	s.wrote[i], s.wrote[last] = s.wrote[last], k // the next write looks at the last one first
+	s.wrote[i] = k
 }
 
 // withoutFormerMasters bounds the connections that a client has written through: one of a former master says all that WAIT has to know.
