@@ -9,9 +9,13 @@ import (
 // Eviction, as far as it concerns the data: drawing candidates, and finding a candidate again. The
 // caller decides which candidate is evicted, and when.
 //
-// A draw is a random bucket and those that follow it. Keys lie in buckets by their hash, so
-// neighbours have nothing in common, and ten keys of one cache line are as good a sample as ten
-// keys of ten lines. The caller remembers the hash of a candidate and the handle of its record.
+// A draw is a run of buckets. Keys lie in buckets by their hash, so neighbours have nothing in
+// common, and ten keys of one cache line are as good a sample as ten keys of ten lines. Each draw
+// from a shard begins where the last one ended, like the hand of the CLOCK algorithm. This is
+// sampling without replacement: it finds an old key after about half as many samples as random
+// draws, and each sample costs a cache miss.
+//
+// The caller remembers the hash of a candidate and the handle of its record.
 // When it is the candidate's turn, the caller looks again whether the record is still that of the
 // key (FindRecord), and whether the key was used meanwhile.
 
@@ -42,7 +46,7 @@ func (ks *Keyspace) SpanBytes() int64 {
 // gatherMax is the largest number of records that a draw can be asked for.
 const gatherMax = 16
 
-// Draw is a set of records that Gather has found: up to gatherMax that were asked for, and the rest
+// Draw is a set of records that GatherNext or GatherRandom has found: up to gatherMax that were asked for, and the rest
 // of the last record's bucket.
 type Draw struct {
 	handles [gatherMax + table.SlotCount]mem.Handle
@@ -68,48 +72,71 @@ func (e Entry) Visit() {
 // Visited reports whether the record is marked as visited.
 func (e Entry) Visited() bool { return e.slot.Flag(table.Visited) }
 
-// Gather draws about want records (at most 16) of one shard, whose lock the caller holds, and
-// starts fetching them. The random number r chooses the bucket to begin with. It finds fewer
-// records only when the shard has fewer. It clears their visited marks.
-func (db *DB) Gather(shard int, r uint32, want int, d *Draw) {
-	d.n, d.visits = 0, 0
-	want = min(want, gatherMax)
-	tables := len(db.tables) / ShardCount
-	for i := range tables {
-		// Low bits of r choose the first table, high ones the bucket.
-		t := &db.tables[shard+(int(r)+i)%tables*ShardCount]
-		if d.gather(t, r, want); d.n >= want {
-			break
-		}
-	}
+// clockHand is where the next draw from a shard begins. The table may have shrunk since the last one.
+type clockHand struct {
+	table  uint32 // among the tables of the shard
+	bucket uint32
+}
+
+// GatherNext draws the next 16 or more records of one shard, whose lock the caller holds, and
+// starts fetching them. It finds fewer records only when the shard has fewer. It clears their
+// visited marks.
+func (db *DB) GatherNext(shard int, d *Draw) {
+	db.gather(shard, &db.hands[shard], gatherMax, d)
 	d.prefetch()
 }
 
-// gather adds records of a table until the draw has as many as wanted.
-func (d *Draw) gather(t *table.Table, r uint32, want int) {
-	buckets := t.Buckets()
-	at := int(uint64(r) * uint64(buckets) >> 32)
-	for range buckets {
-		var recs []mem.Handle
-		recs, d.visits = t.GatherVisits(at, d.handles[:d.n], d.visits)
-		d.n = len(recs)
-		if d.n >= want {
-			break
+// GatherRandom draws the records of one bucket of a shard, whose lock the caller holds. The random
+// number r chooses the bucket. It finds no record only when the shard has none.
+func (db *DB) GatherRandom(shard int, r uint32, d *Draw) {
+	d.n, d.visits = 0, 0
+	tables := uint32(len(db.tables) / ShardCount)
+	for i := range tables {
+		// Low bits of r choose the first table, high ones the bucket.
+		hand := clockHand{table: (r + i) % tables}
+		if t := &db.tables[shard+int(hand.table)*ShardCount]; t.Len() > 0 {
+			hand.bucket = uint32(uint64(r) * uint64(t.Buckets()) >> 32)
+			db.gather(shard, &hand, 1, d)
+			return
 		}
-		if at++; at == buckets {
-			at = 0
+	}
+}
+
+// gather advances a hand through the buckets of a shard until it has drawn want records, or is back
+// where it began.
+func (db *DB) gather(shard int, hand *clockHand, want int, d *Draw) {
+	d.n, d.visits = 0, 0
+	tables := uint32(len(db.tables) / ShardCount)
+	first := hand.bucket
+	for passed := uint32(0); ; passed++ {
+		t := &db.tables[shard+int(hand.table)*ShardCount]
+		end := uint32(t.Buckets())
+		if passed == tables {
+			end = min(end, first)
 		}
+		for ; hand.bucket < end && d.n < want; hand.bucket++ {
+			var recs []mem.Handle
+			recs, d.visits = t.GatherVisits(int(hand.bucket), d.handles[:d.n], d.visits)
+			d.n = len(recs)
+		}
+		if d.n >= want || passed == tables {
+			return
+		}
+		*hand = clockHand{table: (hand.table + 1) % tables}
 	}
 }
 
 // prefetch starts fetching the records drawn.
 func (d *Draw) prefetch() {
-	var addrs [gatherMax]uintptr
-	n := min(d.n, gatherMax)
-	for i, h := range d.handles[:n] {
-		addrs[i] = uintptr(mem.Ptr(h))
+	var addrs [16]uintptr
+	for left := d.Records(); len(left) > 0; {
+		n := min(len(left), len(addrs))
+		for i, h := range left[:n] {
+			addrs[i] = uintptr(mem.Ptr(h))
+		}
+		mem.Prefetch16(&addrs, n)
+		left = left[n:]
 	}
-	mem.Prefetch16(&addrs, n)
 }
 
 // fetch starts fetching the records of bucket i of a table.

@@ -131,6 +131,8 @@ type DB struct {
 
 	hiddenKeys atomic.Int64 // keys in hidden slots
 	reserved   reservedSet
+
+	hands [ShardCount]clockHand // of eviction, each guarded by the lock of its shard
 }
 
 // Key is a key with its hash. Bytes are borrowed.

@@ -83,9 +83,10 @@ type evictor struct {
 	full     bool   // nothing could be evicted at the last look and memory is short
 	dirty    uint64 // changes that the worker had made to the data at that look
 
-	pool [poolSize]candidate // by rank, the best last
-	n    int
-	draw keyspace.Draw
+	pool    [poolSize]candidate // by rank, the best last
+	n       int
+	draw    keyspace.Draw
+	sampled int // keys drawn that count for the next evictions
 
 	total  int64   // keys to choose from, at the last count
 	counts []int64 // keys to choose from in each database and all before it
@@ -349,30 +350,33 @@ func (ev *evictor) group(db *keyspace.DB, n int64) (group int) {
 	return group
 }
 
-// fillPool draws as many keys as maxmemory-samples says and puts those that are
-// better than others into the pool.
+// fillPool samples maxmemory-samples keys for one eviction, and puts the best into the pool. A draw
+// has more keys than that, so that their cache misses overlap. The surplus counts for the next
+// evictions, as long as the pool leaves them a choice.
 func (ev *evictor) fillPool() {
-	for found, draws := 0, 0; found < ev.limit.Samples && draws < drawsMax; draws++ {
-		db, group := ev.place()
-		found += ev.drawFrom(db, group, ev.limit.Samples-found)
+	if ev.n < poolSize/2 {
+		ev.sampled = 0
 	}
+	for draws := 0; ev.sampled < ev.limit.Samples && draws < drawsMax; draws++ {
+		ev.sampled += ev.drawFrom(ev.place())
+	}
+	ev.sampled = max(ev.sampled-ev.limit.Samples, 0)
 }
 
-// drawFrom draws about want keys of a group of a database and returns how many of
-// them the policy may choose.
-func (ev *evictor) drawFrom(db *keyspace.DB, group, want int) (found int) {
+// drawFrom draws keys of a group of a database and returns how many of them the policy may choose.
+func (ev *evictor) drawFrom(db *keyspace.DB, group int) (found int) {
 	ks := ev.s.ks
 	volatile := ev.limit.Policy.volatile()
 	first := ev.k.ctx.Rng.Intn(keyspace.GroupShards)
 	for i := 0; i < keyspace.GroupShards && found == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ks.Lock(shard)
-		db.Gather(shard, ev.k.ctx.Rng.Uint32(), want, &ev.draw)
+		db.GatherNext(shard, &ev.draw)
 		for n, rec := range ev.draw.Records() {
 			if volatile && object.Load(rec)&object.FlagVolatile == 0 || db.Protects(rec) {
 				continue
 			}
-			found++ // more than wanted, perhaps: their memory is on its way already
+			found++
 			ev.offer(db, rec, ev.draw.Visited(n))
 		}
 		ks.Unlock(shard)
@@ -469,7 +473,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 	for i := 0; i < keyspace.GroupShards && freed == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ev.k.host.LockShard(shard)
-		db.Gather(shard, ev.k.ctx.Rng.Uint32(), 1, &ev.draw)
+		db.GatherRandom(shard, ev.k.ctx.Rng.Uint32(), &ev.draw)
 		recs := ev.draw.Records()
 		for n, from := 0, ev.k.ctx.Rng.Intn(max(len(recs), 1)); n < len(recs); n++ {
 			rec := recs[(from+n)%len(recs)]
