@@ -12,18 +12,11 @@ import (
 // none does slice after slice, as long as the encoder keeps up.
 
 const (
-	// walkShare is the share of its time that a loop with requests gives, one in so many,
-	// and walkSharePressed that where processors are scarce: there it includes what writers
-	// spend on keys that they take out of turn, which costs as much for each byte. Elements
-	// of a large value (walkSharePart) are small: the encoder, the system and the disk have
-	// little to do with them, so that the loops' own time is nearly all that they take.
-	walkShare        = 3
-	walkSharePressed = 12
-	walkSharePart    = 5
-	// walkMostNs bounds a slice: between two of them there may be a long batch.
-	walkMostNs = 500_000
-	// inTurnLeast is the part of a pressed walk that is its own at least.
-	inTurnLeast = 0.2
+	// walkShare is the share of its time that a loop with requests gives, one in so many.
+	walkShare = 3
+	// walkMostNs bounds a slice, and so what it adds to the latency of a request. Slices are only this
+	// long if the loop's round of requests before has taken at least twice as long.
+	walkMostNs = 2_000_000
 	// walkIdleNs is how long a loop has no requests before it does nothing but walk.
 	walkIdleNs = 1_000_000
 	// walkWaitNs is the pause when there is nothing to do for the moment.
@@ -82,21 +75,17 @@ func (e *Engine) walked(s *snapshot.Snapshot) {
 func (tk *ticker) walk(nowNs int64) (restNs int64) {
 	list := tk.e.Snapshots()
 	if list == nil {
+		tk.walkedNs = 0
 		return -1
+	}
+	if tk.walkedNs == 0 {
+		tk.walkedNs = nowNs // the time before the cut earns no share
 	}
 	if tk.calls.all != tk.served {
 		tk.served, tk.servedNs = tk.calls.all, nowNs
 	}
 	idle := nowNs-tk.servedNs > walkIdleNs
-	share := int64(walkShare)
-	if list[0].ProcessorsBusy() {
-		pressed := float64(walkSharePressed)
-		if list[0].InPart() {
-			pressed = walkSharePart
-		}
-		share = int64(pressed / max(list[0].InTurn(), inTurnLeast))
-	}
-	ns := min(max((nowNs-tk.walkedNs)/share, upkeep.SliceNs), walkMostNs)
+	ns := min(max((nowNs-tk.walkedNs)/walkShare, upkeep.SliceNs), walkMostNs)
 	tk.walkedNs = nowNs
 	end := tk.e.clock.Ticks() + tk.e.clock.NsToTicks(ns)
 	moved := false
@@ -112,7 +101,7 @@ func (tk *ticker) walk(nowNs int64) (restNs int64) {
 	case idle:
 		return 0
 	}
-	return upkeep.SliceNs * share
+	return upkeep.SliceNs * walkShare
 }
 
 // stepWalks does a step of each walk, and reports whether any has gone on and has more to

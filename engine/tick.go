@@ -17,7 +17,7 @@ type ticker struct {
 	quiet      bool   // slices are rare, until the next requests
 
 	walks    bool   // a snapshot was under way at the last look
-	walkedNs int64  // when the last slice of a walk began
+	walkedNs int64  // when the last slice of a walk began; 0 between walks
 	served   uint64 // calls of Serve at the last walk
 	servedNs int64  // when served was seen to change
 }

@@ -1,8 +1,6 @@
 package process
 
 import (
-	"fmt"
-	"os"
 	"runtime"
 	"syscall"
 	"time"
@@ -38,15 +36,4 @@ func SleepThread(d time.Duration) {
 	left := syscall.NsecToTimespec(int64(d))
 	for syscall.Nanosleep(&left, &left) == syscall.EINTR {
 	}
-}
-
-// ThreadTimes returns for how many nanoseconds the calling thread has run, and how long it has
-// waited for a processor while it was ready to run. ok is false if the system does not tell.
-func ThreadTimes() (ran, waited int64, ok bool) {
-	text, err := os.ReadFile("/proc/thread-self/schedstat")
-	if err != nil {
-		return 0, 0, false
-	}
-	n, _ := fmt.Sscan(string(text), &ran, &waited)
-	return ran, waited, n == 2
 }

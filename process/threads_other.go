@@ -9,6 +9,3 @@ func StepBack() {}
 
 // SleepThread pauses the calling goroutine.
 func SleepThread(d time.Duration) { time.Sleep(d) }
-
-// ThreadTimes returns ok = false: this system does not tell.
-func ThreadTimes() (ran, waited int64, ok bool) { return 0, 0, false }

@@ -259,7 +259,7 @@ func (w *Walk) visit(s *section, t *table.Table, at uint64, budget int, bytes *i
 		return *bytes < budget
 	})
 	if next != at {
-		t.PrefetchVisit(next)
+		t.PrefetchVisit(next, w.flag)
 	}
 	return next
 }

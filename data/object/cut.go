@@ -359,7 +359,7 @@ func ReadCut(cut mem.Handle, walk int, fn func(e, value mem.Handle, kept bool) b
 		return fn(s.Handle(), beginValue(s.Handle(), walk), false)
 	})
 	if next != at {
-		t.PrefetchVisit(next)
+		t.PrefetchVisit(next, table.SavedA+table.Flag(walk))
 	}
 	mem.Store64(cut, cutPassed, next)
 	return next < table.PlaceEnd

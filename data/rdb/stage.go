@@ -125,17 +125,17 @@ func (f *Form) StageValue(dst []byte, rec mem.Handle) []byte {
 // StageElement appends the frames of an element of a hash, a set or a sorted set. timed says that
 // fields of the hash had TTLs when StageHead was called.
 func (f *Form) StageElement(dst []byte, t object.Type, timed bool, elem mem.Handle) []byte {
-	name := object.ElementName(elem)
 	switch t {
 	case object.Hash:
+		name, value := object.ElementPair(elem)
 		if timed {
-			return f.appendTimed(dst, name, object.ElementValue(elem), object.ElementDue(elem), baseParted)
+			return f.appendTimed(dst, name, value, object.ElementDue(elem), baseParted)
 		}
-		return appendString(appendString(dst, name), object.ElementValue(elem))
+		return appendString(appendString(dst, name), value)
 	case object.ZSet:
-		return appendScored(dst, name, object.ElementScore(elem))
+		return appendScored(dst, object.ElementName(elem), object.ElementScore(elem))
 	case object.Set:
-		return appendString(dst, name)
+		return appendString(dst, object.ElementName(elem))
 	}
 	invariants.Fail("rdb: the elements of a %s cannot be staged one by one", t.Name())
 	return nil

@@ -77,7 +77,7 @@ func (s *Snapshot) recycle(b []byte, part bool) {
 	}
 	s.mu.Lock()
 	if len(s.spares) < sparesMax && cap(b) < 2*chunkBytes {
-		s.spares = append(s.spares, b[:0])
+		s.spares = append(s.spares, b)
 	}
 	s.mu.Unlock()
 	if s.waiting() < walkAhead/2 {

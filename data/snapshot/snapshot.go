@@ -70,7 +70,7 @@ const (
 	// as much as encoding some hundred keys. The encoder is also woken at the end of a large key
 	// and at the end of the walk.
 	wakeChunks = 8
-	// sparesMax is the number of empty buffers kept for reuse: enough for a queue of the usual
+	// sparesMax is the number of buffers kept for reuse: enough for a queue of the usual
 	// length, so that its buffers do not pile up as garbage.
 	sparesMax = delayFrom / chunkBytes
 	// delayFrom is the length of the queue, in bytes, from which writers are slowed down. Each
@@ -93,7 +93,6 @@ type Snapshot struct {
 	stepped buffer              // buffer of the walk itself: Step alone uses it, and locks it only at the end
 	part    part                // large key that the walk is reading
 
-	busy    atomic.Bool  // the processors are busy (SetProcessorsBusy)
 	queued  atomic.Int64 // bytes in both queues and with the encoder
 	inParts atomic.Int64 // the part of queued that belongs to large keys
 	peak    atomic.Int64 // largest value of queued
@@ -101,7 +100,7 @@ type Snapshot struct {
 	mu     sync.Mutex
 	queue  [][]byte // chunks of whole keys
 	parts  [][]byte // chunks of keys in parts
-	spares [][]byte // empty buffers for reuse
+	spares [][]byte // buffers for reuse, with the length of their last use
 	closed bool     // no more chunks will come
 	reason error    // why the snapshot was cancelled
 
@@ -315,13 +314,18 @@ func closeHead(b []byte, from int) int {
 // spare returns an empty buffer, if possible a used one.
 func (s *Snapshot) spare() []byte {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := len(s.spares); n > 0 {
-		b := s.spares[n-1]
-		s.spares = s.spares[:n-1]
-		return b
+	n := len(s.spares)
+	if n == 0 {
+		s.mu.Unlock()
+		return make([]byte, 0, chunkBytes+chunkBytes/4)
 	}
-	return make([]byte, 0, chunkBytes+chunkBytes/4)
+	b := s.spares[n-1]
+	s.spares = s.spares[:n-1]
+	s.mu.Unlock()
+	// The buffer is in the cache of the encoder's CPU, or in none. Clearing it claims its cache lines
+	// in bulk; small appends would stall on them one by one.
+	clear(b)
+	return b[:0]
 }
 
 // push puts a chunk into the queue of whole keys.
@@ -379,9 +383,6 @@ func (s *Snapshot) StepUrgent(budget int) (bytes int) { return s.walk.StepUrgent
 // count: the encoder takes no other key before its end.
 func (s *Snapshot) Room() bool { return s.waiting() < walkAhead }
 
-// InPart reports whether the walk is reading a large key.
-func (s *Snapshot) InPart() bool { return s.part.open.Load() }
-
 // waiting returns the bytes that count against walkAhead.
 func (s *Snapshot) waiting() int64 {
 	if s.part.open.Load() {
@@ -421,23 +422,6 @@ func (s *Snapshot) Delay() int64 {
 		return 0
 	}
 	return min((over/delayStep+1)*delayUsec, delayMost)
-}
-
-// SetProcessorsBusy says whether processors are scarce; the goroutines that call Step then leave
-// more of the processors to others.
-func (s *Snapshot) SetProcessorsBusy(busy bool) { s.busy.Store(busy) }
-
-// ProcessorsBusy returns the last value given to SetProcessorsBusy.
-func (s *Snapshot) ProcessorsBusy() bool { return s.busy.Load() }
-
-// InTurn returns the share, 0 to 1, of the copied bytes that the walk copied itself. Writers copied
-// the rest, before they changed the keys.
-func (s *Snapshot) InTurn() float64 {
-	all := s.walk.Bytes()
-	if all == 0 {
-		return 1
-	}
-	return max(1-float64(s.walk.Preserved())/float64(all), 0)
 }
 
 // Drained returns a channel that gets a value when the encoder has made much room in the queue. A

@@ -3,7 +3,6 @@ package rdbfile
 import (
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
-	"kvorum/process"
 )
 
 // Size is the number of keys in a database, and of those with a TTL.
@@ -21,7 +20,6 @@ func (d *Dumps) Sizes() (out []Size) {
 // fromSnapshot passes the keys of a snapshot on to the sink of a walk.
 type fromSnapshot struct {
 	to    Sink
-	pace  pacer
 	sizes []Size // at the cut
 	db    int    // database of the last key, -1 at the start
 	open  bool   // the last frames were not the end of their key
@@ -29,7 +27,6 @@ type fromSnapshot struct {
 
 // Keys implements snapshot.Sink.
 func (f *fromSnapshot) Keys(db int, frames []byte, more bool) error {
-	f.pace.passed(len(frames))
 	if f.open {
 		f.open = more
 		return f.to.Frames(frames, 0)
@@ -44,40 +41,11 @@ func (f *fromSnapshot) Keys(db int, frames []byte, more bool) error {
 	return f.to.Frames(frames, 1)
 }
 
-// pacer finds out whether the event loops, which also do the walk of a snapshot, and the clients
-// need all processors. The thread of the encoder has a lower priority than all of them, so it waits
-// for a processor exactly when processors are scarce.
-type pacer struct {
-	snap        *snapshot.Snapshot
-	bytes       int
-	ran, waited int64 // nanoseconds that the thread ran and waited, at the last look
-}
-
-const (
-	// paceEvery is how many bytes pass between two looks at the thread's times.
-	paceEvery = 8 << 20
-	// paceBusyShare: processors count as scarce if the thread waits for more than one part in
-	// paceBusyShare of its running time.
-	paceBusyShare = 3
-)
-
-// passed records that the encoder has received more bytes.
-func (p *pacer) passed(bytes int) {
-	if p.bytes += bytes; p.bytes < paceEvery {
-		return
-	}
-	p.bytes = 0
-	if ran, waited, ok := process.ThreadTimes(); ok {
-		p.snap.SetProcessorsBusy((waited-p.waited)*paceBusyShare > ran-p.ran)
-		p.ran, p.waited = ran, waited
-	}
-}
-
 // WalkOf returns a walk that hands out a snapshot. The event loops do the steps of the snapshot.
 // sizes are the sizes of the databases at its cut.
 func WalkOf(snap *snapshot.Snapshot, sizes []Size) Walk {
 	return func(_ *rdb.Form, to Sink) error {
-		return snap.Run(&fromSnapshot{to: to, pace: pacer{snap: snap}, sizes: sizes, db: -1})
+		return snap.Run(&fromSnapshot{to: to, sizes: sizes, db: -1})
 	}
 }
 

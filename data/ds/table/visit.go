@@ -109,47 +109,61 @@ func (t *Table) clearChain(i uint32, f Flag) {
 
 const lineSize = 64 // bytes of a cache line
 
-// PrefetchVisit prefetches memory for a walk whose next step is Visit(at): the records of the
-// group after this step, and the buckets of the group after that one. The caller calls it
-// before each step, so the buckets whose records it needs were prefetched by the call before.
-func (t *Table) PrefetchVisit(at uint64) {
+// PrefetchVisit prefetches memory for a walk whose next step is Visit(at, f). It is a pipeline over
+// the three groups after that step: the records of the first, the overflow buckets of the second,
+// and the primary buckets of the third. The caller calls it before each step, so each stage reads
+// what the call before has prefetched.
+func (t *Table) PrefetchVisit(at uint64, f Flag) {
 	if t.buckets == 0 || at >= PlaceEnd {
 		return
 	}
-	if _, _, at = t.group(at); at >= PlaceEnd {
-		return
-	}
-	i, _, at := t.group(at)
-	t.prefetchBucketRecords(i)
-	if i < t.split {
-		t.prefetchBucketRecords(i + t.mask + 1)
-	}
-	if at >= PlaceEnd {
-		return
-	}
-	i, _, _ = t.group(at)
-	var addrs [16]uintptr
-	addrs[0] = uintptr(mem.Ptr(t.at(i)))
-	n := 1
-	if i < t.split {
-		addrs[1] = uintptr(mem.Ptr(t.at(i + t.mask + 1)))
-		n = 2
-	}
-	mem.Prefetch16(&addrs, n)
-}
-
-// prefetchBucketRecords prefetches the first two cache lines of each record of primary bucket
-// i. It leaves out overflow buckets, as they hold few records.
-func (t *Table) prefetchBucketRecords(i uint32) {
-	var first, second [16]uintptr
-	b, n := t.at(i), 0
-	for slot := range SlotCount {
-		if mem.Load8(b, slot) != 0 {
-			first[n] = uintptr(mem.Ptr(slotHandle(b, slot)))
-			second[n] = first[n] + lineSize
-			n++
+	const records, overflows, primaries = 0, 1, 2
+	var lines prefetchBatch
+	_, _, at = t.group(at)
+	for stage := records; stage <= primaries && at < PlaceEnd; stage++ {
+		var i uint32
+		for i, _, at = t.group(at); i < t.buckets; i += t.mask + 1 {
+			switch b := t.at(i); {
+			case stage == records:
+				lines.addRecords(b, f)
+			case stage == primaries:
+				lines.add(uintptr(mem.Ptr(b)))
+			case next(b) != 0:
+				lines.add(uintptr(mem.Ptr(next(b))))
+			}
 		}
 	}
-	mem.Prefetch16(&first, n)
-	mem.Prefetch16(&second, n)
+	lines.flush()
+}
+
+// prefetchBatch collects addresses to prefetch together, so that their TLB misses overlap.
+type prefetchBatch struct {
+	addrs [16]uintptr
+	n     int
+}
+
+func (p *prefetchBatch) add(addr uintptr) {
+	if p.n == len(p.addrs) {
+		p.flush()
+	}
+	p.addrs[p.n] = addr
+	p.n++
+}
+
+func (p *prefetchBatch) flush() {
+	mem.Prefetch16(&p.addrs, p.n)
+	p.n = 0
+}
+
+// addRecords adds the first two cache lines of each record in the chain of bucket b whose flag f is clear.
+func (p *prefetchBatch) addRecords(b mem.Handle, f Flag) {
+	for ; b != 0; b = next(b) {
+		for n := range int32(SlotCount) {
+			if s := (Slot{b, n}); mem.Load8(b, int(n)) != 0 && !s.Flag(f) {
+				first := uintptr(mem.Ptr(s.Handle()))
+				p.add(first)
+				p.add(first + lineSize)
+			}
+		}
+	}
 }
