@@ -34,7 +34,7 @@
 #   make backup           100 restores of each history, and the backup into a real S3 service; needs micromamba
 #   make reference        regenerate the tables in docs/reference from the code
 #   make profile          what the compiler is to know of hot code, measured anew
-#   make bench            side by side with the servers of make peers, else with redis-server; BENCHFLAGS=...
+#   make bench            measures and rewrites the tables of docs/benchmarks.md; needs make peers; BENCHFLAGS=-help
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
 #   make package          a Debian package and an archive in dist/
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
@@ -285,10 +285,11 @@ profile:
 	@tmp=$$(mktemp -d) && trap 'rm -r $$tmp' EXIT && \
 	$(GO) test -pgo=off ./engine -run '^$$' -bench '100K|Push|Pop|Add|LRange' -o $$tmp/test -cpuprofile $$tmp/cpu && \
 	$(GO) test -pgo=off ./proxy -run '^$$' -bench Pipelines -benchtime 3s -o $$tmp/test -cpuprofile $$tmp/proxy && \
-	$(GO) tool pprof -proto $$tmp/cpu $$tmp/proxy >$$tmp/profile && cp $$tmp/profile $(PROFILE)
+	$(GO) test -pgo=off ./bench/load -run '^$$' -bench Server -benchtime 3s -o $$tmp/test -cpuprofile $$tmp/server && \
+	$(GO) tool pprof -proto $$tmp/cpu $$tmp/proxy $$tmp/server >$$tmp/profile && cp $$tmp/profile $(PROFILE)
 
 bench: build
-	$(GO) run ./bench $(if $(filter -peer -peer=%,$(BENCHFLAGS)),,$(if $(wildcard $(PEERS)/valkey/bin/valkey-server),-newer '$(PEERS)')) $(BENCHFLAGS)
+	$(GO) run ./bench -peers '$(PEERS)' $(BENCHFLAGS)
 
 # A test that fails prints its seed: `make random RANDOMFLAGS='-seed N -run Storm'` begins with it.
 random: deps

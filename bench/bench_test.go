@@ -3,18 +3,16 @@
 package main
 
 import (
-	"math"
+	"encoding/xml"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"kvorum/base/hist"
-	"kvorum/bench/launch"
 	"kvorum/bench/load"
-	"kvorum/bench/proc"
-	"kvorum/programs/loadgen/drive"
 )
 
 func TestParseStandardCSV(t *testing.T) {
@@ -27,155 +25,107 @@ func TestParseStandardCSV(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
-	inf, nan := math.Inf(1), math.NaN()
-	others := map[string]float64{"one": 100}
-	for _, c := range []struct {
-		m          must
-		ours, peer float64
-		want       bool
-	}{
-		{must{kind: ratioAtLeast, bound: 1.4}, 140, 100, true},
-		{must{kind: ratioAtLeast, bound: 1.4}, 139, 100, false},
-		{must{kind: ratioAtMost, bound: 0.5}, 50, 100, true},
-		{must{kind: ratioAtMost, bound: 0.5}, 51, 100, false},
-		{must{kind: ratioAtMost, bound: 0.5}, 51, inf, true},
-		{must{kind: ratioAtMost, bound: 0.5}, inf, inf, false},
-		{must{kind: ratioAtMost, bound: 0.5}, 51, nan, false},
-		{must{kind: oursAtMost, bound: 2}, 2, 0, true},
-		{must{kind: oursAtMost, bound: 2}, inf, 0, false},
-		{must{kind: oursAtLeast, bound: 2}, 1, 0, false},
-		{must{kind: notBelow, bound: 0.95, other: "one"}, 95, 0, true},
-		{must{kind: notBelow, bound: 0.95, other: "one"}, 94, 0, false},
-		{must{kind: notBelow, bound: 0.95, other: "missing"}, 94, 0, false},
+// rowsOf runs a function as a section.
+func rowsOf(t *testing.T, o options, measure func(*run)) ([]row, error) {
+	return measureSection(t.Context(), &o, section{seconds: 60, measure: measure})
+}
+
+func TestEachRowHasItsBetterPeer(t *testing.T) {
+	values := map[string][2]float64{"kvorum": {100, 10}, "earlier": {900, 1}, "Redis": {80, 40}, "Valkey": {50, 5}, "Redis, I/O": {10, 90}, "Valkey, I/O": {79, 90}}
+	calls := map[string]int{}
+	rows, err := rowsOf(t, options{earlier: "old"}, func(r *run) {
+		r.compare("GET", bursts, r.withAllPeers(), func(s *side) figures {
+			calls[s.Name]++
+			drift := float64(calls[s.Name]) // the same for all sides of a round
+			return figures{requestRate(values[s.Name][0] * drift), cost("CPU", values[s.Name][1]*drift, "µs")}
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"| GET | 500 requests/s | Redis | 1.25 (1.25–1.25) | higher |", "| GET: CPU | 50 µs | Valkey | 2.00 (2.00–2.00) | lower |"} {
+		if got := rows[i].markdown(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	if calls["Redis, I/O"] != qualifyingRounds || calls["Valkey, I/O"] != bursts || calls["earlier"] != bursts {
+		t.Errorf("only the clear loser may drop out; rounds: %v", calls)
+	}
+}
+
+func TestSpreadOmitsTheOuterQuarters(t *testing.T) {
+	for want, values := range map[string][]float64{"1 230 000 (one run)": {1_234_567}, "2 (0.123–9000)": {9000, 0.1234, 2}, "5 (3–7)": {9, 8, 7, 6, 5, 4, 3, 2, 1}} {
+		if got := summarize(len(values), func(i int) float64 { return values[i] }).format(figureText); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestBrokenSectionIsCleanedUp(t *testing.T) {
+	for want, fault := range map[string]func(*run){
+		"refused":        func(r *run) { r.parallel(2, func(i int) { r.require(i == 0, "refused") }) },
+		"panic":          func(*run) { panic("bug") },
+		"not done after": func(*run) { <-t.Context().Done() },
 	} {
-		if got := c.m.holds(c.ours, c.peer, others); got != c.want {
-			t.Errorf("%s with %v against %v: %v", c.m.text(), c.ours, c.peer, got)
+		var o options
+		if want == "not done after" {
+			o.timeout = time.Millisecond
 		}
+		cleaned := make(chan struct{})
+		_, err := rowsOf(t, o, func(r *run) {
+			r.cleanup(func() { close(cleaned) })
+			fault(r)
+		})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		<-cleaned
 	}
 }
 
-func TestReportShowsFailuresAndGaps(t *testing.T) {
-	s := &scenario{name: "s", doc: "d", rows: []row{
-		{"a", "A", "ms", []must{{kind: ratioAtMost, bound: 1}}},
-		{"b", "B", "ms", []must{{kind: oursAtMost, bound: 1}}},
-		{"c", "C", "ms", nil},
-	}}
-	o := newOutcome(s, launch.Program{Name: sidePeer})
-	o.selected = []int{0, 1, 2}
-	o.values[sideOurs] = map[string][]float64{"a": {3, 1, 2}, "c": {1}}
-	o.values[sidePeer] = map[string][]float64{"a": {1}, "b": {7}, "c": {math.Inf(1)}}
-	o.foreign = []float64{3, 20}
-	text := renderReport(&options{rounds: 3}, []string{"fact"}, []*outcome{o})
-	for _, want := range []string{
-		"| s/a | A | ms | 2 [1-3] | 1 | 2.00 | ≤ 1 × | **fail** | 20 % |",
-		"| s/b | B | ms | n/a | 7 | - | ≤ 1 | **no data** | 20 % |",
-		"| s/c | C | ms | 1 | never | - |  | - | 20 % |",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no line %q in\n%s", want, text)
+// Every section has its place on the real page, the prose stays, and the chart shows what the tables say.
+func TestPublish(t *testing.T) {
+	read := func(file string) string {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(content)
+	}
+	original, base := read("../docs/benchmarks.md"), filepath.Join(t.TempDir(), "page")
+	if err := os.WriteFile(base+".md", []byte(original), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	rows := map[string][]row{}
+	for _, panel := range panels {
+		for _, h := range panel.rows {
+			rows[h.section] = append(rows[h.section], row{title: h.title, baseline: "Redis", ratio: summary{1.5, 1.25, 1.75, longRuns}})
 		}
 	}
-	if broken, failed := verdictCounts(&options{}, []*outcome{o}); broken != 0 || failed != 2 {
-		t.Errorf("counts %d, %d", broken, failed)
+	for _, s := range sections {
+		if err := publish(base+".md", s.name, rows[s.name], "a machine"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	blocks := regexp.MustCompile(`(?s)<!-- bench:.*?<!-- /bench -->`)
+	if prose := blocks.Split(original, -1); len(prose) != len(sections)+2 || !slices.Equal(prose, blocks.Split(read(base+".md"), -1)) {
+		t.Error("the prose has changed, or the page has a table that no section writes")
+	}
+	chart := read(base + ".svg")
+	if err := xml.Unmarshal([]byte(chart), new(struct{})); err != nil {
+		t.Error(err)
+	}
+	if strings.Count(chart, winColor) != len(panels[0].rows) || strings.Count(chart, lossColor) != len(panels[1].rows) || !strings.Contains(chart, "1.50 (1.25–1.75)") {
+		t.Errorf("wrong chart:\n%s", chart)
+	}
+	if publish(base+".md", "unknown", nil, "") == nil {
+		t.Error("a table without markers is no error")
 	}
 }
 
-// One slow window is not a step of latency; half a second of slow windows is.
-func TestLatencyStepWantsDuration(t *testing.T) {
-	pieces := func(slow ...int) []*hist.Fine {
-		var p []*hist.Fine
-		for i := range 31 {
-			h := &hist.Fine{}
-			ns := int64(100_000)
-			if slices.Contains(slow, i) {
-				ns = 1_000_000
-			}
-			h.Add(ns, 1000)
-			p = append(p, h)
-		}
-		return p
-	}
-	if s := latencyStep(pieces(10)); s > 1.01 {
-		t.Errorf("spike counts as a step of %v", s)
-	}
-	if s := latencyStep(pieces(10, 11, 12, 13, 14)); s < 9 || s > 11 {
-		t.Errorf("step of 10 seen as %v", s)
-	}
-}
-
-func TestMemoryStepIsWhatKeysDoNotExplain(t *testing.T) {
-	res := &load.Result{Result: &drive.Result{Began: time.Unix(0, 0)}}
-	res.Windows.Width = growthWindow
-	const perWindow, perKey = 1000, 100
-	var samples []proc.Sample
-	bytes := int64(0)
-	for i := range 20 {
-		d := time.Duration(i) * growthWindow
-		samples = append(samples, proc.Sample{At: res.Began.Add(d), Bytes: bytes})
-		res.Windows.Add(d, 1, perWindow)
-		res.Requests += perWindow
-		bytes += perWindow * perKey
-	}
-	if s := memoryStep(samples, res); s > 1 {
-		t.Errorf("even growth has a step of %v %%", s)
-	}
-	for i := 10; i < len(samples); i++ {
-		samples[i].Bytes += 2_000_000 // as much memory as the keys have taken, once more
-	}
-	if s := memoryStep(samples, res); s < 45 || s > 55 {
-		t.Errorf("a step of half the growth seen as %v %%", s)
-	}
-}
-
-func TestLagQuantileCountsTheMissing(t *testing.T) {
-	lags := []time.Duration{time.Millisecond, 2 * time.Millisecond}
-	if q := lagQuantile(lags, 4, 0.5); q != 2 {
-		t.Errorf("p50 = %v", q)
-	}
-	if q := lagQuantile(lags, 4, 0.99); !math.IsInf(q, 1) {
-		t.Errorf("p99 = %v", q)
-	}
-}
-
-// Every row has a name of its own, by which -run can select it and documents can refer to it.
-func TestRowNamesAreUniqueAndSelectable(t *testing.T) {
-	valid := regexp.MustCompile(`^[a-z0-9-]+/[a-z0-9-]+$`)
-	seen := map[string]bool{}
-	for _, s := range scenarios() {
-		if s.doc == "" || s.secs == 0 || s.run == nil {
-			t.Errorf("%s is incomplete", s.name)
-		}
-		for i := range s.rows {
-			name := s.rowName(i)
-			if seen[name] || !valid.MatchString(name) {
-				t.Errorf("bad or repeated row name %q", name)
-			}
-			seen[name] = true
-			for _, m := range s.rows[i].musts {
-				if m.kind == notBelow && !seen[s.name+"/"+m.other] {
-					t.Errorf("%s compares with unknown %q", name, m.other)
-				}
-			}
-		}
-	}
-}
-
-func TestEachRowHasItsBestPeer(t *testing.T) {
-	s := &scenario{name: "s", rows: []row{
-		{"time", "", "s", []must{{kind: ratioAtMost, bound: 1}}},
-		{"rate", "", "req/s", nil},
-		{"rare", "", "s", nil},
-	}}
-	o := newOutcome(s, launch.Program{Variant: "a"}, launch.Program{Variant: "b"})
-	o.selected = []int{0, 1, 2}
-	o.values[sideOurs] = map[string][]float64{"time": {3}, "rate": {3}, "rare": {3}}
-	o.values["a"] = map[string][]float64{"time": {2}, "rate": {2}}
-	o.values["b"] = map[string][]float64{"time": {4}, "rate": {4}, "rare": {6}}
-	text := renderReport(&options{}, nil, []*outcome{o})
-	for _, want := range []string{"| 3 | 2 (a) | 1.50 | ≤ 1 × | **fail** |", "| 3 | 4 (b) | 0.75 |", "| 3 | 6 (b) | 0.50 |"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no %q in\n%s", want, text)
-		}
+func TestQuickRunLeavesThePageAlone(t *testing.T) {
+	o, err := parseFlags([]string{"-quick", "-run", "^backup", "-skip", "history"})
+	if err != nil || o.page != "" || len(o.sections) != 1 {
+		t.Errorf("%+v, %v", o, err)
 	}
 }

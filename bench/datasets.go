@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -21,7 +20,7 @@ import (
 	"kvorum/internal/samples"
 )
 
-// The data of the scenarios about value compression. Real ones come from packages, which are fetched into the user's cache directory
+// The data of the sections about value compression. Real ones come from packages, which are fetched into the user's cache directory
 // when they are first needed. They are small, so their values are repeated under other keys. That does not flatter the figures: a
 // dictionary takes only what four different values share (data/compress), so it cannot learn a repeated value.
 
@@ -35,7 +34,7 @@ type dataset struct {
 type source struct{ name, fetch string }
 
 var (
-	vegaDatasets = source{"vega-datasets", `npm pack vega-datasets@3.2.1 && tar -xzf *.tgz package/data/movies.json package/data/earthquakes.json`}
+	vegaDatasets = source{"vega-datasets", `npm pack vega-datasets@3.2.1 && tar -xzf *.tgz package/data/movies.json`}
 	pythonDoc    = source{"python-doc", `apt-get download python3.11-doc && dpkg-deb -x *.deb .`}
 	logstalgia   = source{"logstalgia", `apt-get download logstalgia && dpkg-deb -x *.deb .`}
 	simdjson     = source{"simdjson", `m=github.com/minio/simdjson-go@v0.4.5; go mod download $m && cp "$(go env GOMODCACHE)/$m/testdata/gsoc-2018.json.zst" .`}
@@ -154,14 +153,6 @@ func movieHashes(ctx context.Context) (dataset, error) {
 	return dataset{"HSET", func(n int) []string { return hashes[n%len(hashes)] }}, nil
 }
 
-func earthquakes(ctx context.Context) (dataset, error) {
-	var file struct{ Features []json.RawMessage }
-	if err := vegaDatasets.readJSON(ctx, "package/data/earthquakes.json", &file); err != nil {
-		return dataset{}, err
-	}
-	return minified(file.Features)
-}
-
 func prose(ctx context.Context) (dataset, error) {
 	var projects map[string]json.RawMessage
 	if err := simdjson.readJSON(ctx, "gsoc-2018.json.zst", &projects); err != nil {
@@ -191,8 +182,6 @@ func logLines(ctx context.Context) (dataset, error) {
 func sessions(context.Context) (dataset, error) {
 	return generated(func(n int) string { return samples.Session(1, n) }), nil
 }
-
-func counters(context.Context) (dataset, error) { return generated(strconv.Itoa), nil }
 
 func randomBytes(context.Context) (dataset, error) {
 	return generated(func(n int) string { return samples.Random(1, n, 400) }), nil

@@ -3,26 +3,27 @@
 package launch
 
 import (
+	"cmp"
 	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 )
 
-// Facts returns lines of markdown that describe the machine on which figures are measured, and the programs:
-// kvorum, the peers and redis-benchmark.
-func Facts(ours, redisBench string, peers ...Program) []string {
-	facts := []string{
-		fmt.Sprintf("machine: %d CPUs, %s, %s memory", runtime.NumCPU(), fileField("/proc/cpuinfo", "model name"), fileField("/proc/meminfo", "MemTotal")),
-		fmt.Sprintf("kernel: Linux %s, transparent huge pages %s", readLine("/proc/sys/kernel/osrelease"), chosenOption(readLine("/sys/kernel/mm/transparent_hugepage/enabled"))),
-		fmt.Sprintf("ours: `%s`, built with %s", DisplayPath(ours), goVersion(ours)),
+// Facts describes the machine, and the versions of kvorum and of other programs.
+func Facts(ours string, others ...Program) string {
+	kilobytes, _ := strconv.ParseFloat(strings.TrimSuffix(fileField("/proc/meminfo", "MemTotal"), " kB"), 64) // 0 if unknown
+	text := fmt.Sprintf("Measured on %d CPUs (%s) with %.0f GiB of memory, Linux %s, and transparent huge pages set to `%s`:\nkvorum %s built with %s",
+		runtime.NumCPU(), fileField("/proc/cpuinfo", "model name"), kilobytes/(1<<20), versionNumber.FindString(readLine("/proc/sys/kernel/osrelease")),
+		chosenOption(readLine("/sys/kernel/mm/transparent_hugepage/enabled")), Version(ours), goVersion(ours))
+	for _, p := range others {
+		text += ", " + p.Name + " " + Version(p.Binary)
 	}
-	for _, p := range peers {
-		facts = append(facts, fmt.Sprintf("%s: `%s`, %s", p.Label(), DisplayPath(p.Binary), versionLine(p.Binary)))
-	}
-	return append(facts, "generator: "+versionLine(redisBench)+", and this program ("+runtime.Version()+")")
+	return text + "."
 }
 
 // fileField returns the value of the first "name : value" line of a file.
@@ -65,14 +66,10 @@ func goVersion(binary string) string {
 	return info.GoVersion
 }
 
-// versionLine returns the first line that a program prints for --version, without the build
-// hashes at its end.
-func versionLine(binary string) string {
-	out, err := exec.Command(binary, "--version").Output()
-	if err != nil {
-		return "unknown version"
-	}
-	line, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	line, _, _ = strings.Cut(line, " sha=")
-	return line
+var versionNumber = regexp.MustCompile(`\d+(\.\d+)+`)
+
+// Version returns the first version number that a program prints for --version.
+func Version(program string) string {
+	out, _ := exec.Command(program, "--version").CombinedOutput() // empty if the program is missing
+	return cmp.Or(versionNumber.FindString(string(out)), "of unknown version")
 }

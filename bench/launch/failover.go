@@ -5,11 +5,9 @@ package launch
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,9 +21,14 @@ func StartSentinel(ctx context.Context, p Program, groups [][]*Server, quorum, d
 		fmt.Fprintf(&conf, "sentinel monitor m%d 127.0.0.1 %s %d\n", i, group[0].Port, quorum)
 		fmt.Fprintf(&conf, "sentinel down-after-milliseconds m%d %d\n", i, downAfterMs)
 	}
+	return StartSentinelWith(ctx, p, conf.String())
+}
+
+// StartSentinelWith starts a Sentinel with some lines of configuration.
+func StartSentinelWith(ctx context.Context, p Program, conf string) (*Server, error) {
 	return StartProcess(ctx, p, func(port, dir string) ([]string, error) {
 		file := filepath.Join(dir, "sentinel.conf")
-		text := "bind 127.0.0.1\nport " + port + "\ndir " + dir + "\n" + conf.String()
+		text := "bind 127.0.0.1\nport " + port + "\ndir " + dir + "\n" + conf
 		args := []string{file, "--sentinel"}
 		if !p.IsRedis() {
 			args = []string{"sentinel", file}
@@ -35,9 +38,9 @@ func StartSentinel(ctx context.Context, p Program, groups [][]*Server, quorum, d
 }
 
 // AddReplicas gives each master a replica, and waits until all have their master's data.
-func (r *Ring) AddReplicas(ctx context.Context, p Program, extra ...string) error {
+func (r *Ring) AddReplicas(ctx context.Context, p Program) error {
 	for range r.Nodes {
-		s, err := startNode(ctx, p, extra)
+		s, err := startNode(ctx, p, nil)
 		if err != nil {
 			return err
 		}
@@ -58,47 +61,31 @@ func (r *Ring) AddReplicas(ctx context.Context, p Program, extra ...string) erro
 	if err := await(ctx, r.Replicas, "INFO replication", "master_link_status:up"); err != nil {
 		return err
 	}
+	// A master votes only for a node that it knows as a replica.
+	var roles []string
+	for i, id := range r.IDs {
+		roles = append(roles, "slave "+id)
+		if _, err := r.Nodes[i].Do("SET", r.keyOf(i), "v"); err != nil { // a replica at offset 0 may count as having no data
+			return err
+		}
+	}
+	if err := await(ctx, r.Nodes, "CLUSTER NODES", roles...); err != nil {
+		return err
+	}
 	return await(ctx, r.Replicas, "CLUSTER INFO", "cluster_state:ok")
 }
 
-// ReplaceAll kills all masters, one after the other at random moments. It returns the seconds until the replica of
-// each took a write, in ascending order, and the most elections that one of them needed.
-func (r *Ring) ReplaceAll(ctx context.Context, limit time.Duration) (seconds []float64, most int, err error) {
-	for i, master := range r.Nodes {
-		time.Sleep(rand.N(time.Second))
-		replica := r.Replicas[i]
-		before, err := replica.epoch()
-		if err != nil {
-			return nil, 0, err
-		}
-		start := time.Now()
-		if err := master.Kill(); err != nil {
-			return nil, 0, err
-		}
-		took, err := load.FirstWritable([]string{replica.Addr}, r.Tags(i, 1)[0], start, limit)
-		if err != nil {
-			return nil, 0, err
-		}
-		if err := await(ctx, slices.Concat(r.Nodes[i+1:], r.Replicas), "CLUSTER INFO", "cluster_state:ok"); err != nil {
-			return nil, 0, err
-		}
-		after, err := replica.epoch()
-		if err != nil {
-			return nil, 0, err
-		}
-		seconds, most = append(seconds, took.Seconds()), max(most, after-before)
+// ReplaceNext kills the first master that is still alive, and returns the time until its replica accepts a write.
+func (r *Ring) ReplaceNext(ctx context.Context, limit time.Duration) (time.Duration, error) {
+	i := slices.IndexFunc(r.Nodes, (*Server).Alive)
+	key := r.keyOf(i)
+	start := time.Now()
+	if err := r.Nodes[i].Kill(); err != nil {
+		return 0, err
 	}
-	slices.Sort(seconds)
-	return seconds, most, nil
-}
-
-// epoch returns the newest epoch that a node of a cluster knows. Every election has a new one.
-func (s *Server) epoch() (int, error) {
-	info, err := s.Do("CLUSTER", "INFO")
+	took, err := load.FirstWritable([]string{r.Replicas[i].Addr}, key, start, limit)
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(info, "cluster_current_epoch:")
-	epoch, _, _ := strings.Cut(rest, "\r")
-	return strconv.Atoi(epoch)
+	return took, await(ctx, slices.Concat(r.Nodes[i+1:], r.Replicas), "CLUSTER INFO", "cluster_state:ok")
 }

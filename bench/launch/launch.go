@@ -3,7 +3,6 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,21 +18,15 @@ import (
 	"kvorum/internal/child"
 )
 
-// Program is one of the two programs that are compared.
+// Program is a server to measure.
 type Program struct {
-	Name   string // "ours" or "peer"
+	Name   string // for tables
 	Binary string
-
-	Variant string   // tells several peers apart; "" if there is only one
-	Flags   []string // directives of this variant
+	Flags  []string // directives that all its data servers get
 }
 
-// Label returns the name of the program in reports.
-func (p Program) Label() string { return cmp.Or(p.Variant, p.Name) }
-
 const (
-	startTimeout = 2 * time.Minute // a server may have to load its data
-	stopTimeout  = 30 * time.Second
+	startTimeout = 2 * time.Minute        // a server may have to load its data
 	outputDelay  = 100 * time.Millisecond // a process that writes a snapshot outlives the server that was killed
 	MaxClients   = 11_000
 )
@@ -44,7 +37,7 @@ func (p Program) IsRedis() bool {
 	return strings.HasPrefix(base, "redis-server") || strings.HasPrefix(base, "valkey-server")
 }
 
-// CommandLine returns the arguments for a server without persistence. Both sides get the same;
+// CommandLine returns the arguments for a server without persistence. All programs get the same;
 // kvorum's own binary needs its subcommand first.
 func (p Program) CommandLine(port, dir string, extra []string) []string {
 	var args []string
@@ -52,7 +45,7 @@ func (p Program) CommandLine(port, dir string, extra []string) []string {
 		args = append(args, "server")
 	}
 	args = append(args, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-		"--daemonize", "no", "--dir", dir, "--maxclients", strconv.Itoa(MaxClients))
+		"--daemonize", "no", "--dir", dir, "--maxclients", strconv.Itoa(MaxClients), "--tcp-backlog", "4096", "--repl-diskless-sync-delay", "0")
 	return slices.Concat(args, p.Flags, extra)
 }
 
@@ -63,9 +56,7 @@ type Server struct {
 	Log  child.Log
 	Addr string // host and port
 	Port string
-
-	insists bool   // SIGTERM is repeated until the server ends
-	dir     string // temporary folder, which Stop removes
+	Dir  string // temporary directory, which Stop removes
 }
 
 // StartServer starts a data server on a free port and waits until it answers PING.
@@ -84,7 +75,7 @@ func StartProcess(ctx context.Context, p Program, args func(port, dir string) ([
 	if err != nil {
 		return nil, err
 	}
-	srv := &Server{Port: port, Addr: "127.0.0.1:" + port, insists: p.IsRedis(), dir: dir}
+	srv := &Server{Port: port, Addr: "127.0.0.1:" + port, Dir: dir}
 	words, err := args(port, dir)
 	if err == nil {
 		cmd := exec.CommandContext(ctx, p.Binary, words...)
@@ -108,38 +99,19 @@ func (s *Server) ping() error {
 	return err
 }
 
-// Stop ends the process by SIGTERM, or SIGKILL if needed, and removes its folder.
+// Stop kills the process with its children, and removes its directory. It may be called again.
 func (s *Server) Stop() error {
 	if s.Alive() {
-		s.End(stopTimeout, s.insists)
+		_ = syscall.Kill(-s.Pid(), syscall.SIGKILL) // fails if the process has just ended
+		<-s.Done()
 	}
-	return os.RemoveAll(s.dir)
+	return os.RemoveAll(s.Dir)
 }
 
 // FreePort returns a port that no other program gets as long as this one runs.
 func FreePort() (string, error) {
 	port, _, err := child.ReservePort()
 	return strconv.Itoa(port), err
-}
-
-// FindBinary returns the absolute path of a program that the command line names.
-func FindBinary(name string) (string, error) {
-	p, err := exec.LookPath(name)
-	if err != nil {
-		return "", fmt.Errorf("program %s: %w", name, err)
-	}
-	return filepath.Abs(p)
-}
-
-// DisplayPath returns a short form of a path for the report: relative to the working directory if
-// it is below it, else only the name.
-func DisplayPath(p string) string {
-	if wd, err := os.Getwd(); err == nil {
-		if rel, err := filepath.Rel(wd, p); err == nil && !strings.HasPrefix(rel, "..") {
-			return rel
-		}
-	}
-	return filepath.Base(p)
 }
 
 // RaiseFileLimit raises the limit of open files to the hard limit, for this program and the

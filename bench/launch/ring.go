@@ -24,13 +24,8 @@ type Ring struct {
 	Replicas []*Server // one for each of Nodes, or none
 }
 
-// StartRing starts masters that have the same number of slots each.
-func StartRing(ctx context.Context, p Program, masters int, extra ...string) (*Ring, error) {
-	return StartRingWith(ctx, p, masters, func() ([]string, error) { return extra, nil })
-}
-
-// StartRingWith does what StartRing does. It calls args for the further arguments of each node.
-func StartRingWith(ctx context.Context, p Program, masters int, args func() ([]string, error)) (*Ring, error) {
+// StartRing starts masters that have the same number of slots each. It calls args for the further arguments of each node.
+func StartRing(ctx context.Context, p Program, masters int, args func() ([]string, error)) (*Ring, error) {
 	r := &Ring{}
 	for range masters {
 		extra, err := args()
@@ -50,8 +45,8 @@ func StartRingWith(ctx context.Context, p Program, masters int, args func() ([]s
 }
 
 // Grow adds a master without slots.
-func (r *Ring) Grow(ctx context.Context, p Program, extra ...string) error {
-	s, err := startNode(ctx, p, extra)
+func (r *Ring) Grow(ctx context.Context, p Program) error {
+	s, err := startNode(ctx, p, nil)
 	if err != nil {
 		return err
 	}
@@ -158,15 +153,13 @@ func (s *Server) busPort() (string, error) {
 	return "", errors.Join(errors.New("CLUSTER NODES does not name the node that was asked"), err)
 }
 
-// Tags returns hash tags of different slots that a node served in the beginning, from the last slot down.
-func (r *Ring) Tags(node, count int) (tags []string) {
-	last := (node+1)*slot.Count/len(r.Nodes) - 1
-	for i := 0; len(tags) < count; i++ {
-		if tag := "{t" + strconv.Itoa(i) + "}"; slot.Of([]byte(tag)) == last-len(tags) {
-			tags = append(tags, tag)
+// keyOf returns a key that a master served in the beginning.
+func (r *Ring) keyOf(master int) string {
+	for i := 0; ; i++ {
+		if key := strconv.Itoa(i); slot.Of([]byte(key)) == master*slot.Count/len(r.Nodes) {
+			return key
 		}
 	}
-	return tags
 }
 
 // Fill stores count keys in the slots from first on that are below behind, and returns the keys. The server has to
@@ -199,13 +192,4 @@ func (s *Server) Fill(first, behind, count int, value string) (keys []string, er
 		}
 	}
 	return keys, nil
-}
-
-// Open lets keys of a slot move from one node to another.
-func (r *Ring) Open(slot string, from, to int) error {
-	if _, err := r.Nodes[to].Do("CLUSTER", "SETSLOT", slot, "IMPORTING", r.IDs[from]); err != nil {
-		return err
-	}
-	_, err := r.Nodes[from].Do("CLUSTER", "SETSLOT", slot, "MIGRATING", r.IDs[to])
-	return err
 }

@@ -4,10 +4,10 @@ package load
 
 import (
 	"context"
-	"fmt"
+	"crypto/tls"
 	"net"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
 	"kvorum/base/hist"
@@ -32,6 +32,9 @@ type Load struct {
 	Duration time.Duration
 	Window   time.Duration   // width of Result.Windows; 0 for none
 	Stop     <-chan struct{} // ends the load before Duration; may be nil
+
+	TLS     bool
+	Started func() // called at the first reply, when all connections are established; may be nil
 }
 
 // beat is the time between two bursts of an open loop. The generator shares the processors with the server.
@@ -43,29 +46,27 @@ type Result struct {
 	Windows Windows
 }
 
-// Describe returns a line about the load for reports.
-func (l *Load) Describe() string {
-	text := strings.Join(l.Request, " ")
-	if most := 80; len(text) > most {
-		text = text[:most] + "..."
-	}
-	if l.Rate > 0 {
-		return fmt.Sprintf("own generator, open loop: %d requests/s over %d connections, `%s`", l.Rate, l.Conns, text)
-	}
-	return fmt.Sprintf("own generator, closed loop: %d connections, %d requests per write, `%s`", l.Conns, l.Depth, text)
-}
-
 // Run sends the load. An error reply ends it with an error.
 func (l *Load) Run(ctx context.Context) (*Result, error) {
 	target, err := target(l.Addr)
 	if err != nil {
 		return nil, err
 	}
+	if l.TLS {
+		target.Encrypted, target.TLS = true, &tls.Config{InsecureSkipVerify: true}
+	}
 	r := &Result{Windows: Windows{Width: l.Window}}
 	run := &drive.Run{
 		Servers: []link.Shard{{Target: target}}, Conns: l.Conns, Depth: max(l.Depth, 1), Rate: float64(l.Rate), Beat: beat,
 		Mix: []drive.Weighted{{Template: drive.NewTemplate(l.Request).Extended(), Weight: 1}}, Keys: l.Keys,
 		Requests: int64(l.Total), Duration: l.Duration, WarmUp: l.WarmUp, Answered: r.Windows.Add,
+	}
+	if l.Started != nil {
+		started := sync.OnceFunc(l.Started)
+		run.Answered = func(sinceBegin, took time.Duration, count int) {
+			started()
+			r.Windows.Add(sinceBegin, took, count)
+		}
 	}
 	over := make(chan struct{})
 	defer close(over)

@@ -132,7 +132,7 @@ func TestErrorReplyFailsTheRun(t *testing.T) {
 		{Addr: f.addr, Conns: 1, Rate: 1000, Duration: 5 * time.Millisecond, Request: []string{"GET", "a"}},
 	} {
 		if _, err := l.Run(context.Background()); err == nil || !strings.Contains(err.Error(), "ERR no") {
-			t.Errorf("%s: error %v", l.Describe(), err)
+			t.Errorf("%+v: error %v", l, err)
 		}
 	}
 }

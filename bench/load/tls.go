@@ -3,6 +3,9 @@
 package load
 
 import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
@@ -15,12 +18,25 @@ import (
 	"time"
 )
 
-// KeyBits is the size of the RSA key of WriteCertificate.
-const KeyBits = 2048
+// KeyKind is the algorithm of a certificate's key.
+type KeyKind uint8
+
+// The kinds of keys.
+const (
+	RSA   KeyKind = iota // 2048 bits
+	ECDSA                // P-256
+)
+
+func (k KeyKind) generate() (crypto.Signer, error) {
+	if k == RSA {
+		return rsa.GenerateKey(rand.Reader, 2048)
+	}
+	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+}
 
 // WriteCertificate writes a certificate that is signed with its own key.
-func WriteCertificate(certFile, keyFile string) error {
-	key, err := rsa.GenerateKey(rand.Reader, KeyBits)
+func WriteCertificate(certFile, keyFile string, kind KeyKind) error {
+	key, err := kind.generate()
 	if err != nil {
 		return err
 	}
@@ -29,40 +45,16 @@ func WriteCertificate(certFile, keyFile string) error {
 	if err != nil {
 		return err
 	}
-	secret := x509.MarshalPKCS1PrivateKey(key)
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
 	return errors.Join(
 		os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600),
-		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: secret}), 0o600))
+		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600))
 }
 
 // DialTLS opens an encrypted connection.
 func DialTLS(addr string) (net.Conn, error) {
 	return tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
-}
-
-// Handshakes opens encrypted connections, perSecond of them in a second, and closes each after a PING. end
-// stops this and returns their number.
-func Handshakes(addr string, perSecond int) (end func() (total int, err error)) {
-	stop, done := make(chan struct{}), make(chan error, 1)
-	total := 0
-	go func() {
-		t := time.NewTicker(time.Second / time.Duration(perSecond))
-		defer t.Stop()
-		for !IsClosed(stop) {
-			<-t.C
-			c, err := greet(DialTLS, addr)
-			if err != nil {
-				done <- err
-				return
-			}
-			_ = c.Close() // the server has answered
-			total++
-		}
-		done <- nil
-	}()
-	return func() (int, error) {
-		close(stop)
-		err := <-done
-		return total, err
-	}
 }

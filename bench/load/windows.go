@@ -30,16 +30,6 @@ func (w *Windows) Add(sinceStart, took time.Duration, count int) {
 	w.Pieces[i].Add(int64(took), uint64(count))
 }
 
-// Merge adds the requests of other windows, which have the same width.
-func (w *Windows) Merge(other *Windows) {
-	for i, p := range other.Pieces {
-		for len(w.Pieces) <= i {
-			w.Pieces = append(w.Pieces, &hist.Fine{})
-		}
-		w.Pieces[i].Merge(p)
-	}
-}
-
 // Between returns the sum of the windows that overlap [from, to).
 func (w *Windows) Between(from, to time.Duration) *hist.Fine {
 	sum := &hist.Fine{}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
 // Figures from /proc: CPU time and memory of a server, and CPU time of all other processes.
@@ -22,15 +23,26 @@ const (
 	nsPerTick   = 1e9 / ticksPerSec
 )
 
-// CPU returns the user and system time of all threads of a process, ended ones included,
-// in nanoseconds (exact to 10 ms).
-func CPU(pid int) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+// CPU returns the user and system time of all threads of a process. Unlike that in /proc/PID/stat, it is exact enough for a short burst.
+func CPU(pid int) (time.Duration, error) {
+	var t syscall.Timespec
+	clockID := ^pid<<3 | 2 // as clock_getcpuclockid(3) returns it
+	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(clockID), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
+		return 0, fmt.Errorf("proc: CPU time of %d: %w", pid, errno)
+	}
+	return time.Duration(t.Nano()), nil
+}
+
+// Peak returns the largest resident memory that a process has had, in bytes.
+func Peak(pid int) (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
-	ns, _, err := parseProcessCPU(b)
-	return ns, err
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kilobytes int64
+	_, err = fmt.Sscan(rest, &kilobytes)
+	return kilobytes << 10, err
 }
 
 // parseProcessCPU returns the CPU time of a process, and of its children that have ended, in
@@ -57,7 +69,7 @@ func parseProcessCPU(stat []byte) (ownNs, reapedNs int64, err error) {
 func Resident(pid int) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {
-		return residentFast(pid)
+		return ResidentFast(pid)
 	}
 	for line := range strings.Lines(string(b)) {
 		if f := strings.Fields(line); len(f) >= 2 && f[0] == "Rss:" {
@@ -68,9 +80,9 @@ func Resident(pid int) (int64, error) {
 	return 0, fmt.Errorf("proc: no Rss in smaps_rollup of %d", pid)
 }
 
-// residentFast returns the resident memory from the kernel's counters. It is wrong by a few pages
+// ResidentFast returns the resident memory from the kernel's counters. It is wrong by a few pages
 // and costs the process nothing.
-func residentFast(pid int) (int64, error) {
+func ResidentFast(pid int) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {
 		return 0, err
@@ -212,20 +224,4 @@ func irqTimeAccounted() bool {
 		}
 	}
 	return false
-}
-
-// AwaitQuiet waits, at most for limit, until other processes use less than maxPercent of a core.
-// No child of this program may be running.
-func AwaitQuiet(maxPercent float64, limit time.Duration) {
-	const look = 300 * time.Millisecond
-	for end := time.Now().Add(limit); time.Now().Before(end); {
-		m, err := BeginForeign()
-		if err != nil {
-			return
-		}
-		time.Sleep(look)
-		if share, err := m.Share(); err != nil || share < maxPercent {
-			return
-		}
-	}
 }

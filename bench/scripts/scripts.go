@@ -17,8 +17,7 @@ import (
 
 // Script is a script that is measured, with the data that it needs.
 type Script struct {
-	Name, Title string
-	Must        float64 // ratio to the other server to reach
+	Title string
 
 	source   string
 	args     []string // arguments of EVALSHA after the hash: number of keys, keys, other arguments
@@ -31,13 +30,12 @@ const (
 	Clients = 50 // connections of a burst
 	Depth   = 16 // requests in a pipeline
 
-	burstTime  = 500 * time.Millisecond
 	fillDepth  = 512     // requests in a pipeline while data are added
 	keyCount   = 100_000 // keys of the scripts that name one key
 	value      = "0123456789abcdef0123456789abcdef"
-	checkCount = 50      // replies that are compared
-	lockCount  = 200_000 // locks that one burst releases
-	jobCount   = 1000    // jobs that go round in the queue
+	checkCount = 50     // replies that are compared
+	lockCount  = 60_000 // locks that one burst releases
+	jobCount   = 1000   // jobs that go round in the queue
 )
 
 // moveJob does what queues do when a worker takes a job, and when it has done it.
@@ -70,26 +68,26 @@ return {allowed and 1 or 0, math.floor(tokens)}`
 func All() []Script { return slices.Clone(all) }
 
 var all = []Script{
-	{Name: "get", Title: "one GET", source: `return redis.call('GET', KEYS[1])`,
-		args: []string{"1", "key:__rand_int__"}, fill: "SET key:__rand_int__ " + value, fillKeys: keyCount, Must: 1.2},
-	{Name: "unlock", Title: "releasing a lock: GET, compare, DEL",
+	{Title: "one GET", source: `return redis.call('GET', KEYS[1])`,
+		args: []string{"1", "key:__rand_int__"}, fill: "SET key:__rand_int__ " + value, fillKeys: keyCount},
+	{Title: "releasing a lock: GET, compare, DEL",
 		source: `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0`,
-		args:   []string{"1", "lock:__rand_int__", "owner"}, fill: "SET lock:__rand_int__ owner", fillKeys: lockCount, once: true, Must: 1.2},
-	{Name: "limiter", Title: "a token bucket: HMGET, arithmetic, HSET, EXPIRE", source: takeTokens,
-		args: []string{"1", "bucket:__rand_int__", "100", "0.5", "__unix_time__"}, Must: 1.2},
-	{Name: "queue", Title: "moving a job through a queue: ten calls", source: moveJob,
+		args:   []string{"1", "lock:__rand_int__", "owner"}, fill: "SET lock:__rand_int__ owner", fillKeys: lockCount, once: true},
+	{Title: "a token bucket: HMGET, arithmetic, HSET, EXPIRE", source: takeTokens,
+		args: []string{"1", "bucket:__rand_int__", "100", "0.5", "__unix_time__"}},
+	{Title: "moving a job through a queue: ten calls", source: moveJob,
 		args: []string{"5", "queue:wait", "queue:active", "queue:job:", "queue:events", "queue:done", "worker", "__unix_time__"},
-		fill: "EVALSHA FILL 2 queue:wait queue:job:__rand_int__ __same_int__", fillKeys: jobCount, Must: 1.2},
-	{Name: "board", Title: "a leaderboard: ZINCRBY, ZREVRANK",
+		fill: "EVALSHA FILL 2 queue:wait queue:job:__rand_int__ __same_int__", fillKeys: jobCount},
+	{Title: "a leaderboard: ZINCRBY, ZREVRANK",
 		source: `local score = redis.call('ZINCRBY', KEYS[1], ARGV[1], ARGV[2]) return {score, redis.call('ZREVRANK', KEYS[1], ARGV[2])}`,
-		args:   []string{"1", "board", "3", "player:__rand_int__"}, Must: 1.2},
-	{Name: "arithmetic", Title: "1 000 steps of arithmetic", source: `local x = 0 for i = 1, 1000 do x = x + i * 2 end return x`,
-		args: []string{"0"}, Must: 0.6},
-	{Name: "sort", Title: "building and sorting a table of 1 000 elements",
+		args:   []string{"1", "board", "3", "player:__rand_int__"}},
+	{Title: "1 000 steps of arithmetic", source: `local x = 0 for i = 1, 1000 do x = x + i * 2 end return x`,
+		args: []string{"0"}},
+	{Title: "building and sorting a table of 1 000 elements",
 		source: `local t, x = {}, 42 for i = 1, 1000 do x = x * 16807 % 2147483647 t[i] = x end table.sort(t) return {t[1], t[500], t[1000]}`,
-		args:   []string{"0"}, Must: 0.6},
-	{Name: "json", Title: "cjson: 2 KB decoded and encoded", source: `return cjson.encode(cjson.decode(ARGV[1]))`,
-		args: []string{"0", jsonDocument()}, Must: 0.6},
+		args:   []string{"0"}},
+	{Title: "cjson: 2 KB decoded and encoded", source: `return cjson.encode(cjson.decode(ARGV[1]))`,
+		args: []string{"0", jsonDocument()}},
 }
 
 // jsonDocument returns a document of about 2 KB, such as an order in a shop.
@@ -169,20 +167,16 @@ func same(a, b string) bool {
 	return a == b || json.Unmarshal([]byte(a), &x) == nil && json.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
 }
 
-// Burst runs the script on one server for a moment, and returns how often in a second.
-func (s *Script) Burst(ctx context.Context, addr string) (float64, error) {
+// Burst prepares a server, and returns a load that runs the script for about the time d.
+func (s *Script) Burst(ctx context.Context, addr string, d time.Duration) (*load.Load, error) {
 	hash, err := s.prepare(ctx, addr)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	l := &load.Load{Addr: addr, Conns: Clients, Depth: Depth, Request: append([]string{"EVALSHA", hash}, s.args...),
-		Keys: drive.Keys{Count: keyCount, TimeSpan: 1_000_000}, Duration: burstTime}
+		Keys: drive.Keys{Count: keyCount, TimeSpan: 1_000_000}, Duration: d}
 	if s.once {
 		l.Duration, l.Total, l.Keys = 0, s.fillKeys, drive.Keys{InOrder: true, Count: uint64(s.fillKeys)}
 	}
-	res, err := l.Run(ctx)
-	if err != nil {
-		return 0, err
-	}
-	return res.Rate(), nil
+	return l, nil
 }

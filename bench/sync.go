@@ -1,0 +1,79 @@
+//go:build linux
+
+package main
+
+import (
+	"math/rand/v2"
+	"runtime"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"kvorum/bench/launch"
+	"kvorum/bench/load"
+)
+
+// Synchronous replication.
+
+// withSyncReplicas returns the sides of kvorum with min-sync-replicas 1, and of baselines without it.
+func (r *run) withSyncReplicas(baselines ...launch.Program) []*side {
+	sides := r.kvorumAnd(baselines...)
+	for _, s := range sides {
+		if s.role != baseline {
+			s.Flags = []string{"--min-sync-replicas", "1"}
+		}
+	}
+	return sides
+}
+
+// startGroups gives each side a master with two replicas and the usual keys.
+func (r *run) startGroups(sides []*side, flags ...string) []*side {
+	return r.prepare(sides, func(s *side) {
+		s.srv = r.startGroup(s.Program, flags...)[0]
+		r.fill(s.srv, setRequest, usualKeys)
+	})
+}
+
+func synchronous(r *run) {
+	sides := r.startGroups(r.withSyncReplicas(r.kvorum("asynchronous")))
+	r.compare("SET by redis-benchmark, P=16", bursts, sides, func(s *side) figures { return r.usualBenchmark(s.srv, "SET", 16)[:1] })
+	r.compareRate("SET", sides, setRequest, 16, usualKeys)
+	r.compareRate("GET", sides, getRequest, 16, usualKeys)
+	r.compare("SET and GET mixed, P=16", bursts, sides, func(s *side) figures {
+		sets, gets := r.burst(s.srv, setRequest, 16, usualKeys), r.burst(s.srv, getRequest, 16, usualKeys)
+		sets.Conns, gets.Conns = clients/2, clients/2
+		return r.rate(sets, gets)
+	})
+	r.compareRate("SET", sides, setRequest, 1, usualKeys)
+	r.compare("SET, one client", bursts, sides, func(s *side) figures {
+		l := r.burst(s.srv, setRequest, 1, usualKeys)
+		l.Conns = 1
+		return figures{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
+	})
+	r.compare("SET, which on the peers is followed by `WAIT 1 0`", bursts, r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), func(s *side) figures {
+		var wait []string
+		if s.IsRedis() {
+			wait = request("WAIT 1 0")
+		}
+		var conns [clients]*load.Client
+		for i := range conns {
+			conns[i] = r.dial(s.srv)
+		}
+		return r.goroutineRate(func(i int, key string) error { return conns[i].Pipeline([]string{"SET", key, usualValue}, wait) })
+	})
+	r.compareFailover("Sentinel, killed master", sides, syscall.SIGKILL)
+}
+
+// goroutineRate returns the throughput of a burst in which each client is a goroutine.
+func (r *run) goroutineRate(write func(index int, key string) error) figures {
+	defer runtime.GC() // otherwise the next side pays for the garbage
+	var count atomic.Int64
+	began := time.Now()
+	r.parallel(clients, func(i int) {
+		for more := true; more; more = time.Since(began) < r.span(burstTime) {
+			r.check(write(i, keyName(rand.IntN(usualKeys))))
+			count.Add(1)
+		}
+	})
+	return figures{requestRate(float64(count.Load()) / time.Since(began).Seconds())}
+}
