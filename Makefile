@@ -247,6 +247,7 @@ race:
 # For machines without a C compiler, which the race detector needs.
 memdebug:
 	$(GOTEST) $(OVERLAP) -short -tags memdebug $(TESTFLAGS) $(MEMDEBUG_PKGS)
+	$(GOTEST) -short -tags memdebug $(TESTFLAGS) ./server ./kvorumtest -run LargeValue
 
 portable:
 	$(GOTEST) $(OVERLAP) -short -tags portable $(TESTFLAGS) $(PORTABLE_PKGS)

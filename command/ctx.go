@@ -146,6 +146,10 @@ type Ctx struct {
 	// would escape to the heap.
 	List  list.List
 	ZSets [2]zset.Set
+
+	// ReplyLarge is W.Bulk for the whole reply of a command that only reads key 0. It may write the string to the client's
+	// socket without a copy. nil outside of an engine.
+	ReplyLarge func(value []byte)
 }
 
 // Packing holds the limits within which collections stay packed.

@@ -26,6 +26,7 @@ type batch struct {
 	requests [batchMax]resp.Request
 	prepared [batchMax]prepared
 	named    *command.Spec // the row of the name that was prepared last
+	count    int           // number of requests, in Serve
 	running  int           // index of the request that runs
 	scripts  bool          // a request of the batch runs a script
 	keys     []keyspace.Key

@@ -176,6 +176,8 @@ type Engine struct {
 
 	// KeyPositions says which keys of a replica may have uncommitted writes.
 	KeyPositions KeyPositions
+
+	largeReads [keyspace.ShardCount]largeReads // by shard
 }
 
 // feedWindow is the tail of the stream that stays readable while nobody asked

@@ -18,7 +18,7 @@ const (
 // in its buffer.
 type output struct {
 	resp.Writer
-	replyAt int // where the reply to the running request begins
+	replyAt int // where the reply to the running request begins; negative if its beginning was sent (direct.go)
 	fullAt  int // size from which on Serve lets the caller write the replies
 }
 

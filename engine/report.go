@@ -63,6 +63,13 @@ func (r *reporter) expect(input int) {
 	}
 }
 
+// expectReply is called for a reply of size bytes that is not all in the worker's output.
+func (r *reporter) expectReply(size int) {
+	if size >= r.replyFrom {
+		r.from = math.MinInt64
+	}
+}
+
 // threshold returns the ticks from which on a command is looked at: the lower
 // of the thresholds in force.
 func (r *reporter) threshold() int64 {

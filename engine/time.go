@@ -33,6 +33,9 @@ func (t *workerTime) endCommand() (spent int64) {
 // measureFrom has the running command measured from a time of the tick clock on.
 func (t *workerTime) measureFrom(ticks int64) { t.last = ticks }
 
+// exclude leaves some ticks out of the duration of the running command.
+func (t *workerTime) exclude(ticks int64) { t.last += ticks }
+
 // keepUp reads the wall clock if it must be read again.
 func (t *workerTime) keepUp() {
 	if t.last >= t.readAt {

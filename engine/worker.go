@@ -40,6 +40,8 @@ type Worker struct {
 	// LendInput is called in Serve when a large request goes on in a Task. It reports whether its arguments
 	// stay where they are until Finish has returned; otherwise the worker copies them. May be nil.
 	LendInput func() bool
+	// Direct lets Serve write large strings to the socket itself; the replies that it returns lack these bytes. May be nil.
+	Direct DirectWriter
 
 	rng  rng.Rand
 	long *offLoop            // command that this worker runs in slices; nil on event loops
@@ -126,7 +128,7 @@ func (w *Worker) init() {
 	w.apart = apart{w: w}
 	w.tracker.init()
 	w.ctx.Held, w.ctx.ServeLater = w.locks.holds, w.waiters.serveLater
-	w.ctx.Feed = e.hooks.Feed
+	w.ctx.Feed, w.ctx.ReplyLarge = e.hooks.Feed, w.replyLarge
 	w.ctx.FindScript = w.scripting.known.scriptOf
 	w.ctx.Scripts, w.ctx.RunScript = &e.Scripts, w.scripting.runScript
 	w.ctx.Functions, w.ctx.RunFunction, w.ctx.ScriptHost = e.Functions, w.scripting.runFunction, &w.scripting
@@ -243,7 +245,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	for consumed < len(in) {
 		limits.Unauth = w.mustAuth(s)
 		n, used, more, perr := w.batch.parse(&s.Parser, in[consumed:], &limits)
-		need = more
+		need, w.batch.count = more, n
 		w.calls.noteWork(&w.batch, n, used)
 		w.batch.prefetch(s.DB)
 		w.reporter.expect(used)

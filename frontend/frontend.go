@@ -144,6 +144,7 @@ type loopState struct {
 	deadlines   deadlines     // clients that wait for keys until a certain time
 	suspended   *Client       // client whose script runs for long
 	serving     *Client       // client whose requests are being executed; the crash report shows it
+	direct      directReplies
 	counts      loopCounts
 	clientBytes atomic.Int64      // sum of Client.counted; written on the loop, read anywhere
 	holders     holders           // clients with held replies
@@ -235,7 +236,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 	f.Sockets.tls.tls = f.listenerTLS()
 	for _, l := range f.net.Loops() {
 		state := &loopState{f: f, loop: l, worker: eng.NewWorker(), sessions: make(map[uint64]*Client)}
-		state.worker.SingleUse, state.worker.LendInput = true, state.lendInput
+		state.worker.SingleUse, state.worker.LendInput, state.worker.Direct = true, state.lendInput, state
 		state.worker.SuspendScripts(func(run func()) { f.Guard(l, run) })
 		f.loops = append(f.loops, state)
 		state.inbox = state.newInbox()

@@ -47,6 +47,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LogMark()
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
+	state.direct = directReplies{logged: logged}
 	if !cl.mutedWrite {
 		cl.generation = h.f.safety.generation.Load()
 	}
@@ -64,7 +65,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 		l.Out = l.Out[:from] // replicas expect no replies, so no later step is for them
 		return len(in), 0
 	}
-	state.countServed(cl, cl.Commands-commands, consumed, len(l.Out)-from)
+	state.countServed(cl, cl.Commands-commands, consumed, state.direct.sent+len(l.Out)-from)
 	if len(l.Out) > replyFree {
 		cl.checkOutput(c.PendingOut()) // before replies are held, as PendingOut does not count held ones
 	}

@@ -367,6 +367,9 @@ func (c *Conn) tellPending() {
 
 // release gives the buffers of c back to the loop.
 func (c *Conn) release() {
+	if c.loop.warm == c {
+		c.loop.warm = nil
+	}
 	c.dropInput(0)
 	if c.out != nil {
 		if !c.sysWriting() {

@@ -32,10 +32,12 @@
 //	N2  Closed runs exactly once for every connection whose Open returned true,
 //	    and no callback runs for this connection afterwards.
 //	N3  Replies reach the socket in the order in which they were appended to
-//	    Loop.Out or given to Send, whatever part of them had to be queued.
+//	    Loop.Out or given to Send, whatever part of them had to be queued. WriteDirect
+//	    is only possible while none of them waits.
 //	N4  A connection without unconsumed input and without queued output holds no
 //	    buffer, with one exception: its loop may grant it an input buffer, up to
-//	    grantsMax bytes for all connections, until TrimInput finds the client idle.
+//	    grantsMax bytes for all connections, until TrimInput finds the client idle or
+//	    another connection needs the buffer.
 //	N5  Kept input is bounded: a connection is closed when what Serve did not
 //	    consume, or what arrived while it was paused, exceeds Config.MaxInput. A parked
 //	    connection is not read (the portable loop reads at most readAheadMax ahead).

@@ -135,6 +135,7 @@ type sysConn struct {
 	fd     int32
 	armed  uint32 // events registered with epoll
 	peer   peerAddr
+	bulky  bool    // the last input was too long for the ring (togetherRoom), so the next one is read without it
 	medium *medium // nil for a TCP connection without encryption
 }
 
@@ -498,7 +499,7 @@ func (c *Conn) receive(b []byte) int {
 	return n
 }
 
-// readable reads once from c and serves its input. Input of a paused connection is only kept.
+// readable reads from c and serves its input. Input of a paused connection is only kept.
 func (l *Loop) readable(c *Conn) {
 	switch {
 	case c.flags&(flagPaused|flagLater) != 0:
@@ -509,22 +510,10 @@ func (l *Loop) readable(c *Conn) {
 		}
 	case len(c.in) == 0:
 		if n := c.receive(l.rbuf); n > 0 {
-			if rest := l.serve(c, l.rbuf[:n]); len(rest) > 0 {
-				c.keep(rest)
-			}
+			l.serveFresh(c, l.rbuf[:n])
 		}
 	case c.direct():
-		n := c.receive(c.room())
-		if n == 0 {
-			return
-		}
-		c.in = c.in[:len(c.in)+n]
-		c.noteUse()
-		if len(c.in) < c.need {
-			c.inputGrew()
-			return
-		}
-		c.keep(l.serve(c, c.in))
+		l.readDirect(c)
 	default:
 		prefix := copy(l.rbuf, c.in)
 		n := c.receive(l.rbuf[prefix:])
@@ -777,9 +766,4 @@ func (c *Conn) sysClose() {
 	}
 	closeFd(int(c.fd))
 	c.fd = -1
-}
-
-// direct reports whether the next read goes to the connection's own buffer.
-func (c *Conn) direct() bool {
-	return len(c.in) > prefixMax || c.need >= directMin && len(c.in) > 0
 }

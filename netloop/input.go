@@ -32,6 +32,9 @@ import (
 // request in parts usually sends the next one in parts too. TrimInput takes back buffers that
 // were not used. When a loop has nothing left to grant, and for buffers larger than bufferLarge, the rules
 // above hold.
+//
+// Only one connection of a loop, Loop.warm, keeps an empty buffer of more than grantCalm bytes, and the next one that needs a
+// large buffer takes it. So clients that take turns use the same memory, which is still in the CPU's cache.
 
 const (
 	prefixMax = 16 << 10 // longest beginning of a request that is copied to the loop's buffer (prefix mode)
@@ -170,6 +173,9 @@ func (c *Conn) move(input []byte, size int) {
 			return
 		}
 	}
+	if size >= directMin {
+		c.loop.reclaimWarm(c)
+	}
 	granted := max(size, grantMin)
 	if c.need <= growLarge {
 		granted = max(granted, c.need)
@@ -208,6 +214,20 @@ func (c *Conn) emptyInput() {
 		return
 	}
 	c.in, c.need = c.in[:0], 0
+	if cap(c.in) > grantCalm {
+		c.loop.reclaimWarm(c)
+		c.loop.warm = c
+	}
+}
+
+// reclaimWarm takes back the buffer of Loop.warm for the sake of another connection, unless it is in use again.
+func (l *Loop) reclaimWarm(other *Conn) {
+	c := l.warm
+	l.warm = nil
+	if c != nil && c != other && len(c.in) == 0 {
+		c.dropInput(0)
+		c.tellKept()
+	}
 }
 
 // dropInput gives the buffer of c back, with the kept input in it; need is the new c.need.
@@ -302,7 +322,7 @@ type bufferCache struct {
 func (b *bufferCache) take(size int) []byte {
 	b.used = true
 	best := -1
-	for i, buf := range b.free {
+	for i, buf := range slices.Backward(b.free) { // the newest is most likely in the CPU's cache
 		if n := cap(buf); n >= size && (n <= 4*size || n <= bufferSmall) && (best < 0 || n < cap(b.free[best])) {
 			best = i
 		}

@@ -57,11 +57,13 @@ type Loop struct {
 
 	buffers      bufferCache
 	grantedBytes int              // size of all input buffers that connections may keep (see Grants in input.go)
+	warm         *Conn            // the connection that has emptied a large granted buffer last, or nil
 	lent         map[*Conn][]byte // input that handlers still use: see LendInput
 	lends        bool             // the running call of Serve has lent its input
 	chunks       [][]byte         // free output chunks of chunkSize
-	queues       []*outQueue      // empty output queues for reuse
-	smallReplies int              // replies in a row that did not need an Out larger than outKeep
+	spares       spares
+	queues       []*outQueue // empty output queues for reuse
+	smallReplies int         // replies in a row that did not need an Out larger than outKeep
 	stopping     bool
 	localAddr    *string    // the newest answer of Conn.LocalAddr; connections with an equal address share it
 	posts        []func()   // functions of the last emptied mailbox; the memory is reused
@@ -326,7 +328,7 @@ func (l *Loop) sendReply(c *Conn) {
 	case l.delayReplies && c.out == nil && len(l.Out) <= roundMax:
 		l.delayReply(c, l.Out)
 	case l.write(c, l.Out):
-		l.Out = make([]byte, 0, outMin)
+		l.Out = l.spares.take(outMin, 2*len(l.Out))
 	case cap(l.Out) > outKeep:
 		l.shrinkOut()
 	}
@@ -347,7 +349,7 @@ func (l *Loop) write(c *Conn, b []byte) (taken bool) {
 	}
 	rest := b[n:]
 	if taken = len(rest) >= giveMin && cap(rest) <= 2*len(rest); taken {
-		c.queue().give(rest)
+		c.queue().giveOut(b, n)
 	} else {
 		c.queue().add(l, rest)
 	}

@@ -1,11 +1,16 @@
 package netloop
 
-import "math"
+import (
+	"math"
+	"slices"
+	"weak"
+)
 
 const (
 	chunkSize      = 16 << 10 // size of the chunks that collect small Sends
 	chunksKeep     = 64       // free chunks that a loop keeps
 	queuesKeep     = 64       // free queues that a loop keeps
+	sparesKeep     = 64       // large free buffers that a loop remembers
 	giveMin        = 64 << 10 // output of at least this size is queued without a copy, if the queue may keep it
 	batchMax       = 64       // most chunks in one system call
 	shareMin       = 512      // shared output of at least this size is queued without a copy
@@ -27,6 +32,7 @@ type chunk struct {
 	b      []byte
 	mem    int32 // bytes that the chunk adds to outQueue.capacity
 	shared bool  // other queues hold the same bytes: nothing may be appended to them
+	spare  bool  // a large buffer of the loop, which becomes a spare when it is written
 }
 
 // takeQueue returns an empty queue.
@@ -70,6 +76,32 @@ func (l *Loop) putChunk(c chunk) {
 	if cap(c.b) == chunkSize && !c.shared && len(l.chunks) < chunksKeep {
 		l.chunks = append(l.chunks, c.b[:0])
 	}
+	if c.spare {
+		l.spares.put(c.b)
+	}
+}
+
+// spares are large output buffers that have been written, oldest first. A new buffer costs more than the reply in it: it is
+// zeroed, faulted in and collected. The references are weak, so a spare takes memory only as long as garbage would.
+type spares []weak.Pointer[[]byte]
+
+func (s *spares) put(b []byte) {
+	if len(*s) == sparesKeep {
+		*s = slices.Delete(*s, 0, 1)
+	}
+	empty := b[:0]
+	*s = append(*s, weak.Make(&empty))
+}
+
+// take returns an empty buffer with a capacity of least to most bytes: the newest such spare, or else a new one.
+func (s *spares) take(least, most int) []byte {
+	for i, ref := range slices.Backward(*s) {
+		if b := ref.Value(); b != nil && cap(*b) >= least && cap(*b) <= most {
+			*s = slices.Delete(*s, i, i+1)
+			return *b
+		}
+	}
+	return make([]byte, 0, least)
 }
 
 // add appends a copy of b to the queue.
@@ -84,13 +116,23 @@ func (q *outQueue) add(l *Loop, b []byte) {
 	if len(b) == 0 {
 		return
 	}
-	var room []byte
-	if len(b) <= chunkSize {
-		room = l.takeChunk()
-	} else {
-		room = make([]byte, 0, len(b))
+	switch {
+	case len(b) <= chunkSize:
+		q.put(append(l.takeChunk(), b...))
+	case len(b) < giveMin:
+		q.put(append(make([]byte, 0, len(b)), b...))
+	default:
+		q.put(append(l.spares.take(len(b), len(b)+len(b)/4), b...))
+		q.chunks[len(q.chunks)-1].spare = true
 	}
-	q.put(append(room, b...))
+}
+
+// giveOut is give for Loop.Out, of which the first bytes may be written already; then the queue is empty.
+func (q *outQueue) giveOut(out []byte, written int) {
+	q.give(out[written:])
+	last := &q.chunks[len(q.chunks)-1]
+	last.b, last.spare = out, true
+	q.offset += written
 }
 
 // give appends b to the queue without a copy; b belongs to the queue from now on.

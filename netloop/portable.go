@@ -252,6 +252,12 @@ func (s *Server) startRings() {
 // sysWrite writes nothing: all output is queued for writeLoop.
 func (c *Conn) sysWrite([]byte) int { return 0 }
 
+// CanWriteDirect returns false: only writeLoop writes.
+func (c *Conn) CanWriteDirect() bool { return false }
+
+// WriteDirect writes nothing.
+func (c *Conn) WriteDirect(head, body, tail []byte) int { return 0 }
+
 // sysSendFile returns ok = false: the caller has to read the file itself.
 func (c *Conn) sysSendFile(*os.File, int64, int) (sent int, ok bool) { return 0, false }
 

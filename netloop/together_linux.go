@@ -100,7 +100,7 @@ func (l *Loop) receiveAll(events []syscall.EpollEvent) {
 	r.Begin()
 	for i := range events {
 		c := l.connOf(&events[i])
-		if c != nil && events[i].Events == evIn && c.flags&special == 0 && len(c.in) == 0 && c.medium == nil {
+		if c != nil && events[i].Events == evIn && c.flags&special == 0 && len(c.in) == 0 && c.medium == nil && !c.bulky {
 			r.Receive(i, c.fd, l.room[i*togetherRoom:][:togetherRoom])
 		}
 	}
@@ -132,9 +132,7 @@ func (l *Loop) serveReceived(c *Conn, input []byte) {
 		}
 		input = l.rbuf[:n]
 	}
-	if rest := l.serve(c, input); len(rest) > 0 {
-		c.keep(rest)
-	}
+	l.serveFresh(c, input)
 }
 
 // sendDelayed writes the delayed replies and notes in each how much the socket took.

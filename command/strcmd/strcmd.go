@@ -84,14 +84,20 @@ func replyString(c *command.Ctx, e keyspace.Entry) {
 // reply replies bytes of a string, for a command that does nothing else. If they are many, the
 // command leaves the loop and copies them in steps.
 func reply(c *command.Ctx, s []byte) {
-	if !c.LeftLoop() {
-		if !c.Long(len(s) / command.BytesPerElement) {
-			c.W.Bulk(s)
-		}
-		return
+	switch {
+	case c.LeftLoop():
+		c.Large(s, len(s))
+	case c.Long(len(s) / command.BytesPerElement):
+		// The handler is called again.
+	case len(s) >= largeMin && c.ReplyLarge != nil:
+		c.ReplyLarge(s)
+	default:
+		c.W.Bulk(s)
 	}
-	c.Large(s, len(s))
 }
+
+// largeMin is the size in bytes from which on the copy of a reply costs more than a system call of its own.
+const largeMin = 16 << 10
 
 // Parts of rows that many commands share.
 var (

@@ -18,6 +18,7 @@ const (
 	// saved, the next request should find the pages in place: getting new ones takes longer than the copy.
 	SingleUseMin = 8 << 20
 
+	streamMin  = 64 << 10 // smallest value that is stored past the CPU's caches
 	copyInPart = 2 << 20  // bytes that are there twice while a value is copied
 	clearMin   = 1 << 20  // smallest memory that the system clears
 	systemPage = 64 << 10 // a multiple of the page size of every system
@@ -58,8 +59,12 @@ func isSingleUse(b []byte) bool {
 // CopyIn copies src, an argument of a command, to the start of dst, which has room for it.
 // The caller does not read src afterwards.
 func CopyIn(dst, src []byte) {
-	if len(src) < SingleUseMin || !isSingleUse(src) {
+	if len(src) < streamMin {
 		copy(dst, src)
+		return
+	}
+	if len(src) < SingleUseMin || !isSingleUse(src) {
+		streamCopy(dst, src)
 		return
 	}
 	const kept = 4 << 10 // the slow log shows the beginning of each argument

@@ -1,0 +1,99 @@
+//go:build !portable
+
+package netloop
+
+// Large requests and replies bypass the loop's buffers: input in direct mode (input.go), output with WriteDirect.
+
+// burstMax is the size in bytes of the longest request that is read in one turn, if it arrives fast enough. Its buffer is then filled,
+// served and free again before the next connection needs one, so a loop needs few buffers, and they stay in the CPU's cache.
+const burstMax = 4 << 20
+
+// direct reports whether the next read goes to the connection's own buffer.
+func (c *Conn) direct() bool {
+	return len(c.in) > prefixMax || c.need >= directMin && len(c.in) > 0
+}
+
+// serveFresh serves input in the loop's memory, of a connection that has kept none.
+func (l *Loop) serveFresh(c *Conn, input []byte) {
+	c.bulky = len(input) >= togetherRoom
+	rest := l.serve(c, input)
+	if len(rest) == 0 {
+		return
+	}
+	c.keep(rest)
+	// If a request was served, its reply must be written before a read can find the end of the stream.
+	if len(rest) == len(input) && c.inBurst(len(input)) {
+		l.readDirect(c)
+	}
+}
+
+// readDirect reads into the buffer of c, and serves the input once it is as long as needed.
+func (l *Loop) readDirect(c *Conn) {
+	if c.need >= directMin && cap(c.in) < directMin {
+		c.move(c.in, target(len(c.in), c.need))
+	}
+	for {
+		n := c.receive(c.room())
+		if n == 0 {
+			return
+		}
+		c.in = c.in[:len(c.in)+n]
+		c.noteUse()
+		if len(c.in) >= c.need {
+			c.keepAfterDirect(l.serve(c, c.in))
+			return
+		}
+		c.inputGrew()
+		if !c.inBurst(n) {
+			return
+		}
+	}
+}
+
+// keepAfterDirect is keep for what Serve has left of the buffer of c. In a pipeline of large requests that is the beginning of the
+// next one. It waits for its turn in a small buffer, so that other connections can use the large one meanwhile.
+func (c *Conn) keepAfterDirect(rest []byte) {
+	nextBegun := len(rest) > 0 && len(rest) <= prefixMax && c.need >= directMin
+	if !nextBegun || cap(c.in) <= grantCalm {
+		c.keep(rest)
+		return
+	}
+	small := append(c.loop.buffers.take(len(rest)), rest...)
+	c.dropInput(c.need)
+	c.in = small
+	c.tellKept()
+}
+
+// inBurst reports whether c is read again at once, after a read of n bytes that has left a request incomplete. Even if that read has
+// emptied the socket, it has opened the TCP window for more.
+func (c *Conn) inBurst(n int) bool {
+	if c.Closing() || c.encrypted() { // decrypting megabytes would keep others waiting
+		return false
+	}
+	return n >= directMin && len(c.in) < c.need && c.need <= burstMax
+}
+
+// CanWriteDirect reports whether WriteDirect may be called: c is being served, has no TLS, and no output waits for it.
+func (c *Conn) CanWriteDirect() bool {
+	outputWaits := c.out != nil || c.flags&flagDelayed != 0 || len(c.loop.Out) > 0
+	return c.loop.serving == c && !outputWaits && !c.encrypted()
+}
+
+// WriteDirect writes three parts of a reply, none of them empty, with one system call, and returns how many bytes the socket
+// took. The handler appends the rest to Loop.Out; an error is found when that is written. WriteDirect does not block, calls no
+// hook and keeps no reference, so the caller may hold a lock that guards the bytes.
+func (c *Conn) WriteDirect(head, body, tail []byte) int {
+	l := c.loop
+	if c.Closing() || l.server.silent.Load() {
+		return 0
+	}
+	iov := l.iov[:3]
+	for i, part := range [...][]byte{head, body, tail} {
+		iov[i].Base = &part[0]
+		iov[i].SetLen(len(part))
+	}
+	l.Writes++
+	n := sendAll(c.fd, iov)
+	clear(iov)
+	return max(n, 0)
+}
