@@ -2,11 +2,16 @@
 
 package netloop
 
+import "math"
+
 // Large requests and replies bypass the loop's buffers: input in direct mode (input.go), output with WriteDirect.
 
 // burstMax is the size in bytes of the longest request that is read in one turn, if it arrives fast enough. Its buffer is then filled,
 // served and free again before the next connection needs one, so a loop needs few buffers, and they stay in the CPU's cache.
 const burstMax = 4 << 20
+
+// optionsRoom is how many bytes are read beyond a large argument, for short ones that follow it.
+const optionsRoom = 1 << 10
 
 // direct reports whether the next read goes to the connection's own buffer.
 func (c *Conn) direct() bool {
@@ -27,27 +32,42 @@ func (l *Loop) serveFresh(c *Conn, input []byte) {
 	}
 }
 
-// readDirect reads into the buffer of c, and serves the input once it is as long as needed.
+// readDirect reads into the buffer of c, and serves the input once it is as long as needed. It first reads only a little beyond a
+// large argument: that usually ends the request, and what is read of the next one has to be copied.
 func (l *Loop) readDirect(c *Conn) {
 	if c.need >= directMin && cap(c.in) < directMin {
 		c.move(c.in, target(len(c.in), c.need))
 	}
-	for {
-		n := c.receive(c.room())
-		if n == 0 {
+	if c.need >= directMin && c.need > len(c.in) {
+		incomplete := l.readUpTo(c, c.need+optionsRoom)
+		if !incomplete || c.flags&flagUnread == 0 || c.Closing() {
 			return
+		}
+	}
+	l.readUpTo(c, math.MaxInt)
+}
+
+// readUpTo is readDirect for at most end bytes of input in all. It reports whether Serve has found that more arguments follow.
+func (l *Loop) readUpTo(c *Conn, end int) (incomplete bool) {
+	for {
+		room := c.room()
+		n := c.receive(room[:min(len(room), end-len(c.in))])
+		if n == 0 {
+			return false
 		}
 		c.in = c.in[:len(c.in)+n]
 		c.noteUse()
 		if len(c.in) >= c.need {
-			c.keepAfterDirect(l.serve(c, c.in))
-			return
+			break
 		}
 		c.inputGrew()
 		if !c.inBurst(n) {
-			return
+			return false
 		}
 	}
+	have := len(c.in)
+	c.keepAfterDirect(l.serve(c, c.in))
+	return len(c.in) == have && c.need > have
 }
 
 // keepAfterDirect is keep for what Serve has left of the buffer of c. In a pipeline of large requests that is the beginning of the
