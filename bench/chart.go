@@ -23,7 +23,7 @@ var panels = []struct {
 		{"SET", "throughput", "SET by redis-benchmark"},
 		{"GET, pipelined", "pipelines", "GET by redis-benchmark, P=16"},
 		{"SET, pipelined", "pipelines", "SET by redis-benchmark, P=16"},
-		{"GET over TLS, pipelined", "tls", "GET by redis-benchmark, P=16"},
+		{"GET over TLS, pipelined", "tls", "GET, P=16"},
 		{"SET into a full cache, pipelined", "eviction", "SET of 1 KB into a full cache, P=16"},
 		{"GET of 200 KB", "large-values", "GET of 200 KB"},
 		{"SET of 200 KB", "large-values", "SET of 200 KB"},

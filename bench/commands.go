@@ -149,7 +149,7 @@ func encrypted(r *run) {
 			})
 		}
 	}
-	r.compare("GET by redis-benchmark, P=16", longBursts, sides, func(s *side) figures {
+	r.compare("GET by redis-benchmark, P=16", longRuns, sides, func(s *side) figures {
 		const options = "-t get -P 16 -r %d --tls --insecure --tls-ciphersuites TLS_AES_128_GCM_SHA256"
 		return r.redisBenchmark(r.otherPort(s.srv, "tls-port"), 400_000, options, r.size(usualKeys))[:1]
 	})

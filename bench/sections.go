@@ -31,7 +31,7 @@ var sections = []section{
 	{"json", 45, true, jsonDocuments},
 	{"bloom", 10, true, bloomFilters},
 	{"aof", 40, true, appendOnly},
-	{"tls", 70, true, encrypted},
+	{"tls", 85, true, encrypted},
 	{"growth", 95, true, growth},
 	{"stalls", 70, true, stalls},
 	{"bgsave", 110, true, backgroundSaves},
