@@ -1,6 +1,6 @@
-//go:build !amd64 || race
+//go:build !amd64 || race || memdebug
 
 package mem
 
-// streamCopy is an ordinary copy on this processor, and for the race detector, which does not see assembly.
+// streamCopy is an ordinary copy on this processor, and in checked builds: the race detector does not see assembly.
 func streamCopy(dst, src []byte) { copy(dst, src) }
