@@ -19,8 +19,10 @@ import (
 // The site operations keep no state. Each derives its next step from what the nodes say, so repeating one finishes an interrupted run.
 
 const (
-	probeMax    = 2 * time.Second // for each exchange with a site that may be lost, and then swallows packets
-	siteWaitMax = time.Minute     // for a step, not counting resyncs
+	probeMax    = 2 * time.Second  // for each exchange with a site that may be lost, and then swallows packets
+	greetMax    = 15 * time.Second // the same for operations that need both sites
+	siteQuiet   = 5 * time.Second  // after which the reason for waiting is printed
+	siteWaitMax = time.Minute      // for a step, not counting resyncs
 )
 
 // siteSession has the nodes of both sites. It ignores their flags: each site may have flagged the other as failed.
@@ -47,12 +49,17 @@ func (s *session) openSites(address string, limit time.Duration) (*siteSession, 
 	for _, line := range first.report.View.Known().Others() {
 		others = append(others, &node{Node: line})
 	}
-	r.include(others, func(n *node) time.Duration {
+	errs := r.include(others, func(n *node) time.Duration {
 		if listing(r.listed, n.ID).Name == r.site {
-			return wire.DialMost
+			return max(limit, wire.DialMost)
 		}
 		return limit
 	})
+	for _, err := range errs {
+		if client.IsReply(err) { // "unreachable" would not explain a refused login
+			s.report(err)
+		}
+	}
 	if err := r.refresh(); err != nil {
 		r.close()
 		return nil, err
@@ -141,7 +148,7 @@ func pendingf(format string, args ...any) error { return pending(fmt.Sprintf(for
 // until calls advance with a fresh assessment for as long as it returns pending.
 func (r *siteSession) until(advance func() error) error {
 	resyncs := func(n *plan.SiteNode) bool { return n.Info.Link.Syncing || n.Info.Persistence.Loading }
-	tellAt := time.Now().Add(spreadWaitQuiet)
+	tellAt := time.Now().Add(siteQuiet)
 	for end := time.Now().Add(siteWaitMax); ; time.Sleep(joinLook) {
 		if r.ctx.Err() != nil {
 			return errSiteInterrupted

@@ -39,7 +39,7 @@ func (op SiteAdd) run(s *session) error    { return s.enlist(op.Node, op.New, fa
 func (op SiteRejoin) run(s *session) error { return s.enlist(op.Node, op.Old, true) }
 
 func (s *session) enlist(address string, named []string, rejoins bool) error {
-	r, err := s.openSites(address, wire.DialMost)
+	r, err := s.openSites(address, greetMax)
 	if err != nil {
 		return err
 	}
@@ -217,8 +217,10 @@ func (e *enlister) assign() map[*node]*node {
 		if n.siteName() == e.sites.Active {
 			role = "replica"
 		}
-		if n.isFenced() {
-			before = fmt.Sprintf(" saves its %d keys to a file, is reset, and", n.report.Info.Keys())
+		if keys := n.report.Info.Keys(); n.isFenced() && keys > 0 {
+			before = fmt.Sprintf(" saves its %d keys to a file, is reset, and", keys)
+		} else if n.isFenced() {
+			before = " is reset, and"
 		}
 		e.printf("%s (site %s)%s becomes a %s of %s\n", n.address(), n.siteName(), before, role, master.address())
 		server := &plan.Server{Address: n.address()}

@@ -107,7 +107,7 @@ func (p *promoter) mustBeLost() error {
 		if n.Slots.Len() == 0 {
 			continue
 		}
-		serves := n.Up() && p.byID(n.ID).serving()
+		serves := n.Up() && p.byID(n.ID).serving() && !p.byID(n.ID).replication().IsReplica() // it may just have heard of its successor
 		healthy = healthy && serves
 		switch lost := withID(p.lost, n.ID); {
 		case n.Site == p.site:

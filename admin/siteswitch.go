@@ -18,7 +18,7 @@ type SiteSwitchover struct{ Node string }
 const failoverAgain = 12 * time.Second
 
 func (op SiteSwitchover) run(s *session) error {
-	r, err := s.openSites(op.Node, wire.DialMost)
+	r, err := s.openSites(op.Node, greetMax)
 	if err != nil {
 		return err
 	}
@@ -159,5 +159,5 @@ func (w *shardSwitch) failOver(heir, master *plan.SiteNode) error {
 			return err
 		}
 	}
-	return pendingf("%s has not been promoted (its log file says why)", heir.Address())
+	return pendingf("%s has not been promoted yet; its log file tells more", heir.Address())
 }

@@ -173,7 +173,7 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 	}
 	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinLook) {
 		sinceMs := time.Since(w.began).Milliseconds()
-		topology.AskAll(w.nodes, func(n *node) error { return n.greet(p.s.Options, probeMax) })
+		topology.AskAll(w.nodes, func(n *node) error { return n.greet(p.s.Options, wire.DialMost) })
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n.conn == nil })
 		exposed := slices.DeleteFunc([]*node{p.to, p.from}, func(master *node) bool {
 			return slices.ContainsFunc(w.nodes, func(n *node) bool {
