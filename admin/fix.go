@@ -590,12 +590,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 	}
 	s.shareEpoch()
 	s.step(">>> Fixing slots coverage...\n")
-	for _, n := range s.standbys {
-		if withID(s.lost, n.MasterID) != nil {
-			s.warn("*** The standby %s may have the keys of an unreachable master, and loses them with its slots. "+
-				"To keep them, send it CLUSTER SITE ACTIVE and CLUSTER FAILOVER FORCE instead.\n", n.address())
-		}
-	}
+	s.warnOfOrphanedStandbys()
 	masters := s.masters()
 	if len(masters) == 0 {
 		return 0, wire.Failf("No master answers that could take the slots. CLUSTER FAILOVER TAKEOVER promotes a replica.")

@@ -130,6 +130,16 @@ func (s *session) checkSiteOf(added *node) error {
 	return nil
 }
 
+// warnOfOrphanedStandbys comes before a repair that gives the slots of unreachable masters away.
+func (s *session) warnOfOrphanedStandbys() {
+	for _, n := range s.standbys {
+		if withID(s.lost, n.MasterID) != nil {
+			s.warn("*** The standby %s may have the keys of an unreachable master, and loses them with its slots. "+
+				"To keep them, send it CLUSTER SITE ACTIVE and CLUSTER FAILOVER FORCE instead.\n", n.address())
+		}
+	}
+}
+
 // standbySiting is askSiting for the standbys alone.
 func (s *session) standbySiting() siting {
 	now := siting{infos: map[string]nodeinfo.Status{}}
