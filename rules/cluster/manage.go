@@ -376,7 +376,7 @@ func (m *Machine) SaveAgain() { m.out.save = true }
 // load, which may have no keys; has reports whether they have keys of a slot.
 func (m *Machine) Adopt(loaded bool, has func(s int) bool) {
 	m.loss.suspected = m.loss.suspected && !loaded
-	m.site.blank = m.site.blank && !loaded
+	m.site.noteLoaded(loaded, has)
 	m.dirty = true
 	if m.self.is(bus.Replica) {
 		m.data.foreign = !loaded

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kvorum/base/logx"
+	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
 )
@@ -25,6 +26,7 @@ type siting struct {
 	fence    uint32    // the generation that has fenced this node; 0: none
 	told     SiteState // what the last ChangeSite has said
 	blank    bool      // the node has started without data, and has not got any since
+	waited   bool      // it has waited for its standbys. Its files may have a position since, which does not show that it has data
 	warned   bool      // the log has told that the node waits for its standbys
 	loggedAt int64     // time of the last log line about an unknown node of a newer generation
 	progress progress
@@ -224,14 +226,26 @@ func (m *Machine) watchBlank() {
 	s, g := &m.site, &m.sight.Group
 	switch master := m.self.master; {
 	case !s.blank:
+		s.waited = false
 	case master == nil && m.health.ok:
 		s.blank = false
 	case master != nil && m.sight.Linked:
 		s.blank = (g.On || g.Apart) && !master.serving // a group also replicates while its master waits
+	case !s.waited && g.On && m.awaitsStandby():
+		s.waited = true
+		m.changed(0)
 	case !s.warned && m.now-m.health.firstAt > m.settings.Timeout && m.awaitsStandby():
 		s.warned = true
 		m.log(logx.LevelWarning, "This master has started without data, and serves nothing because a standby may have them. "+
 			"Run 'kvorum cluster site promote' at the standby site. To start empty instead, CLUSTER FORGET the standbys of this shard.")
+	}
+}
+
+// noteLoaded is the part of Adopt that concerns sites.
+func (s *siting) noteLoaded(loaded bool, has func(s int) bool) {
+	s.blank = s.blank && (!loaded || s.waited)
+	for i := 0; s.blank && s.waited && i < slot.Count; i++ {
+		s.blank = !has(i)
 	}
 }
 

@@ -145,7 +145,7 @@ func (m *Machine) SiteLines() (b []byte) {
 
 // appendSiteVars adds variables of nodes.conf. Redis would not load unknown fields in the lines of the nodes.
 //
-//	siteNodes ID:ROLE:NAME,...   siteFence GENERATION   siteCaughtUp UNIXMS:REPLID:OFFSET
+//	siteNodes ID:ROLE:NAME,...   siteFence GENERATION   siteCaughtUp UNIXMS:REPLID:OFFSET   siteWaited 1
 func (m *Machine) appendSiteVars(b []byte) []byte {
 	before := " siteNodes "
 	for _, n := range m.list {
@@ -156,6 +156,9 @@ func (m *Machine) appendSiteVars(b []byte) []byte {
 	}
 	if m.site.fence != 0 {
 		b = fmt.Appendf(b, " siteFence %d", m.site.fence)
+	}
+	if m.site.blank && m.site.waited {
+		b = append(b, " siteWaited 1"...)
 	}
 	if c := &m.site.progress.reached; c.unixMs != 0 {
 		b = fmt.Appendf(b, " siteCaughtUp %d:%s:%d", c.unixMs, c.position.ID, c.position.Offset)
@@ -177,6 +180,8 @@ func (m *Machine) loadSiteVar(name, value string) (known bool, err error) {
 				n.siteRole, n.siteName = role, fields[2]
 			}
 		}
+	case "siteWaited":
+		m.site.waited = true
 	case "siteFence":
 		var fence uint64
 		fence, err = strconv.ParseUint(value, 10, 32)
