@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strconv"
 	"strings"
+
+	"kvorum/base/nodeinfo"
 )
 
 // AddInfo adds the metrics for the text of INFO ALL. The text of CLUSTER INFO may be appended to it. Each database with a number
@@ -22,6 +24,9 @@ func (p *Page) AddInfo(text string, databases int) {
 		}
 	}
 	p.addIdentity(info)
+	if info["site_role"] != "" {
+		p.addSite(nodeinfo.Parse(text).Site)
+	}
 	for _, name := range names {
 		p.addField(info, name)
 	}
@@ -45,6 +50,25 @@ func (p *Page) addIdentity(info map[string]string) {
 	p.Add(Gauge, "redis_master_link_up", "1 while the replica follows its master.", OneIf(info["master_link_status"] == "up"), master...)
 	for _, name := range []string{"master_last_io_seconds_ago", "master_sync_in_progress", "slave_repl_offset"} {
 		p.Add(Gauge, "redis_"+name, helpOf(name), number(info[name]), master...)
+	}
+}
+
+// addSite adds the part of a cluster node in its site.
+func (p *Page) addSite(site nodeinfo.Site) {
+	p.Add(Gauge, "kvorum_site_info", "The node's site and its role there, in labels.", 1, "site_name", site.Name, "site_role", string(site.Role))
+	p.Add(Gauge, "kvorum_site_fenced_peers", "Fenced nodes that are connected to this one.", float64(len(site.FencedPeers)))
+	if !site.IsStandby() {
+		return
+	}
+	missing, first := 0, -1
+	for _, r := range site.Missing {
+		missing, first = missing+r.Last-r.First+1, site.Missing[0].First
+	}
+	p.Add(Gauge, "kvorum_site_promotable", "1 while the standby has a copy of all slots of its shard, of any age.", OneIf(site.HasData && missing == 0))
+	p.Add(Gauge, "kvorum_site_missing_slots", "Slots of the standby's shard whose keys it may lack.", float64(missing))
+	p.Add(Gauge, "kvorum_site_first_missing_slot", "The lowest of the missing slots, or -1.", float64(first))
+	if site.HasData && site.LagMs >= 0 {
+		p.Add(Gauge, "kvorum_site_lag_seconds", "Time since the standby was last known to have all writes of its shard.", float64(site.LagMs)/perMs)
 	}
 }
 

@@ -87,7 +87,9 @@ groups:
           description: "Replace its file: the server reads it without a restart."
 
       - alert: KvorumReplicaDisconnected
-        expr: redis_master_link_up == 0 unless on (job, instance) redis_master_sync_in_progress == 1
+        expr: |
+          redis_master_link_up == 0 unless on (job, instance) redis_master_sync_in_progress == 1
+          unless on (job, instance) kvorum_site_info{site_role=~"fenced|promoting"}
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -159,7 +161,7 @@ groups:
           description: "The Sentinel {{ $labels.instance }} reaches none."
 
       - alert: KvorumClusterDown
-        expr: redis_cluster_state == 0 or redis_cluster_slots_ok < 16384
+        expr: (redis_cluster_state == 0 or redis_cluster_slots_ok < 16384) unless on (job, instance) kvorum_site_info{site_role!="active"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -168,12 +170,61 @@ groups:
 
       # The wait leaves time for maintenance, and for several steps of cluster-spread-delay.
       - alert: KvorumClusterPlacementUnsafe
-        expr: min by (job, namespace) (kvorum_cluster_survives_host_loss == 0 or kvorum_cluster_survives_zone_loss == 0)
+        expr: |
+          min by (job, namespace) ((kvorum_cluster_survives_host_loss == 0 or kvorum_cluster_survives_zone_loss == 0)
+          unless on (job, instance) kvorum_site_info{site_role!="active"})
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "A cluster of {{ $labels.job }} would not survive the loss of one host or zone"
           description: "kvorum cluster check names it and the remedy, usually kvorum cluster spread."
+
+      # Only nodes with cluster-site have these metrics. Both sites of a cluster belong in one job.
+      - alert: KvorumActiveSiteDown
+        expr: |
+          group by (job, namespace) (redis_cluster_state == 0 and on (job, instance) kvorum_site_info{site_role="standby"})
+          unless group by (job, namespace) (redis_cluster_state == 1 and on (job, instance) kvorum_site_info{site_role="active"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Neither the standbys of {{ $labels.job }} nor Prometheus see a working active site"
+          description: "No site is promoted automatically. kvorum status, with the address of a standby, has the next step."
+      - alert: KvorumPromotionUnfinished
+        expr: group by (job, namespace, site_name) (kvorum_site_info{site_role="promoting"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The promotion of site {{ $labels.site_name }} is unfinished"
+          description: "Run kvorum cluster site promote again."
+      - alert: KvorumNodesFenced
+        expr: group by (job, namespace) (kvorum_site_info{site_role="fenced"} or kvorum_site_fenced_peers > 0)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A promotion has left nodes of {{ $labels.job }} out"
+          description: "kvorum status lists them. kvorum cluster site rejoin saves their data and adds them again."
+      - alert: KvorumNoStandby
+        expr: kvorum_site_standbys_online == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} has no standby that is in sync"
+          description: "Its writes would be lost with its site. See kvorum cluster site status."
+      - alert: KvorumStandbyLagging
+        expr: kvorum_site_lag_seconds > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} last caught up {{ $value | humanizeDuration }} ago"
+          description: "A promotion could lose the writes since then. Check the network between the sites."
+      # During a healthy resharding, ever different slots are missing for a moment.
+      - alert: KvorumStandbyIncomplete
+        expr: kvorum_site_missing_slots > 0 and changes(kvorum_site_first_missing_slot[5m]) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} may lack the keys of {{ $value }} slots"
+          description: "It has missed a slot migration. kvorum cluster site status says whether its site is promotable."
 
       - alert: KvorumProxyServerDown
         expr: kvorum_proxy_server_up == 0

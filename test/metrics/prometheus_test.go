@@ -110,7 +110,8 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 	proxy, _ := startProxy(t, d.master)
 	secure := startServer(t, "0", peer.SecureArgs(certstest.New(t), peer.ReservePort(t))...)
 	d.node.await(t, "CLUSTER INFO", "cluster_state:ok")
-	programs := append(startGroup(t, 3), d.master, d.replica, d.sentinel, d.node, proxy, secure, startBackup(t, d.master))
+	active, standby := startSites(t)
+	programs := append(startGroup(t, 3), active, standby, d.master, d.replica, d.sentinel, d.node, proxy, secure, startBackup(t, d.master))
 	p := startPrometheus(t, programs)
 	awaitData := func(t *testing.T, expression string) {
 		until(t, func() string {

@@ -238,3 +238,50 @@ tests:
       - {series: 'kvorum_backup_unsupported_total{job="cache", instance="a"}', values: 0x10 1x30}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupNotRestorable"}', value: 1}]}
+  - name: the active site is lost
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_info{job="cache", instance="b", site_role="standby"}', values: 1x40}
+      - {series: 'redis_cluster_state{job="cache", instance="b"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumActiveSiteDown"}', value: 1}]}
+  - name: the sites are partitioned
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_info{job="cache", instance="a", site_role="active"}', values: 1x40}
+      - {series: 'redis_cluster_state{job="cache", instance="a"}', values: 1x40}
+      - {series: 'kvorum_site_standbys_online{job="cache", instance="a"}', values: 0x40}
+      - {series: 'kvorum_site_info{job="cache", instance="b", site_role="standby"}', values: 1x40}
+      - {series: 'redis_cluster_state{job="cache", instance="b"}', values: 0x40}
+      - {series: 'kvorum_site_lag_seconds{job="cache", instance="b"}', values: 0+60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumNoStandby"}', value: 1}, {labels: '{alertname="KvorumStandbyLagging"}', value: 1}]}
+  - name: a promotion was interrupted
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_info{job="cache", instance="b", site_role="promoting"}', values: 1x40}
+      - {series: 'redis_cluster_state{job="cache", instance="b"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumPromotionUnfinished"}', value: 1}]}
+  - name: the old site is back
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_info{job="cache", instance="b", site_role="fenced"}', values: 1x40}
+      - {series: 'redis_cluster_state{job="cache", instance="b"}', values: 0x40}
+      - {series: 'redis_master_link_up{job="cache", instance="b"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumNodesFenced"}', value: 1}]}
+  - name: a standby follows a long resharding
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_missing_slots{job="cache", instance="b"}', values: 1x40}
+      - {series: 'kvorum_site_first_missing_slot{job="cache", instance="b"}', values: 0+50x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a standby has missed a migration
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_site_missing_slots{job="cache", instance="b"}', values: 1x40}
+      - {series: 'kvorum_site_first_missing_slot{job="cache", instance="b"}', values: 7x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumStandbyIncomplete"}', value: 1}]}
