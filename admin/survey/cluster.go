@@ -20,6 +20,9 @@ type clusterView struct {
 	epoch  int64 // cluster_current_epoch of the author
 	lines  nodetable.Table
 	own    ownView
+
+	generation int64               // site_generation of the author
+	sites      []nodeinfo.SiteNode // CLUSTER SITE NODES
 }
 
 // ownView is the part of a node's view that no other node can tell.
@@ -28,6 +31,8 @@ type ownView struct {
 	covered slot.Set // the slots that have a master, as far as the node knows
 	open    []nodetable.OpenSlot
 	moves   []move
+
+	standbyView nodetable.Table // of a standby: its whole view, by which it would be promoted
 }
 
 // move is a number of slots that a node gives to another one.
@@ -40,14 +45,14 @@ func (p *probe) askCluster(r *report) error {
 	}
 	state := *r.cluster
 	state.Group = nodeinfo.Group{} // CLUSTER NODES does not show it
-	if !p.listsDue(fmt.Sprintln(r.info.Role, r.info.Link.Host, r.info.Link.Port, state)) {
+	if !p.listsDue(fmt.Sprintln(r.info.Role, r.info.Link.Host, r.info.Link.Port, r.info.Site.Role, r.info.Site.Standbys, state)) {
 		return nil
 	}
 	v, err := p.conn.Do("CLUSTER", "NODES")
 	if err != nil {
 		return err
 	}
-	view := &clusterView{author: p.member, epoch: r.cluster.CurrentEpoch}
+	view := &clusterView{author: p.member, epoch: r.cluster.CurrentEpoch, generation: r.info.Site.Generation}
 	view.lines, err = nodetable.Parse(string(v.Str))
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
@@ -64,6 +69,14 @@ func (p *probe) askCluster(r *report) error {
 		}
 	}
 	r.view = view
+	if r.info.Site.IsStandby() {
+		view.own.standbyView = view.lines
+	}
+	if r.info.Site.Role != "" {
+		if err := p.askSites(view); err != nil {
+			return err
+		}
+	}
 	if r.info.IsMaster() && (r.info.Product == nodeinfo.Kvorum || r.info.Is(nodeinfo.Valkey, 9, 0)) {
 		return p.askMoves(&view.own)
 	}
@@ -103,6 +116,12 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 	}
 	if old != nil && old.own.covered == (slot.Set{}) && view.own.covered != (slot.Set{}) {
 		old = nil // the view before came from a node which has not joined the cluster yet
+	}
+	if old != nil && old.generation != view.generation && old.overlaps(view) {
+		if view.generation < old.generation {
+			return // a promotion has left the node out
+		}
+		old = nil
 	}
 	if old != nil && old.author != view.author && old.author.state == Answers && s.members[old.author.address] == old.author {
 		known := old.lines.ByID(view.own.id) != nil

@@ -17,6 +17,9 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	for _, m := range s.sorted {
 		n := m.node()
 		n.Master = s.canonical(n.Master)
+		if role := s.leftOut(m); role != "" {
+			n.Role, n.Master, n.Link = role, "", ""
+		}
 		if slices.Contains(s.options.Proxies, n.Address) {
 			n.Role = cmp.Or(n.Role, Proxy)
 		}
@@ -34,6 +37,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	s.groupsOfRings(p, rings)
 	if s.view != nil {
 		s.groupsOfCluster(p)
+		p.assessSites(s.view, before)
 		p.place(s.view.lines, before)
 	}
 	p.groupTheRest()
@@ -123,6 +127,7 @@ func (m *member) node() *Node {
 	n.Kvorum, n.HasShared = info.Product == nodeinfo.Kvorum, info.Shared.Digest != ""
 	if !isProxy(info) {
 		n.RunID, n.Status = info.RunID, info
+		n.Site, n.SiteRole = text.Line(info.Site.Name), info.Site.Role
 	}
 	switch {
 	case isProxy(info):

@@ -82,6 +82,9 @@ func (s *Survey) find() []*ring {
 	for _, m := range s.sorted {
 		if m.state == Answers {
 			anybody = true
+			if s.leftOut(m) != "" { // the cluster has forgotten it
+				m.named = true
+			}
 			stale := m.at.Add(-m.took).Before(s.forgotAt) // the answer may name a server that has been removed since
 			for _, address := range m.neighbours() {
 				if !stale || s.members[s.canonical(address)] != nil {
@@ -175,7 +178,10 @@ func compareAddresses(a, b string) int {
 // neighbours returns the addresses that INFO names: the servers of a proxy, or the master and the replicas of a server.
 func (m *member) neighbours() (addresses []string) {
 	if m.info.Clustered {
-		return nil // CLUSTER NODES names them
+		for _, address := range m.info.Site.FencedPeers { // CLUSTER NODES names all others
+			addresses = append(addresses, reach.Join(reach.Split(address)))
+		}
+		return addresses
 	}
 	addresses = append(addresses, reach.At(m.info.Link.Host, m.info.Link.Port))
 	for _, replica := range m.info.Replicas {

@@ -54,6 +54,9 @@ func (j *journal) compare(before, now *Picture) []Event {
 }
 
 func (j *journal) compareNodes(before, now *Picture) {
+	if before.sites != nil && now.sites != nil && before.sites.Active != now.sites.Active {
+		j.add(now, Note, text.Say("event.site", now.sites.Active))
+	}
 	for _, n := range now.Nodes {
 		switch old := before.Node(n.Address); {
 		case old == nil:

@@ -16,6 +16,8 @@ const (
 	Replica  = "replica"
 	Sentinel = "sentinel"
 	Proxy    = "proxy"
+	Fenced   = "fenced"   // the promotion of a site has left the node out
+	Outdated = "outdated" // the same, but the node has not heard of it
 )
 
 // The states of a node.
@@ -39,15 +41,20 @@ type Picture struct {
 	Events   []Event   `json:"events"` // the newest first
 	Total    Figures   `json:"total"`
 	Backup   *Backup   `json:"backup,omitempty"` // nil without Options.Backup
+	Sites    []*Site   `json:"sites,omitempty"`
 	// Unsure says that there may be further masters: see Unknown.
 	Unsure bool `json:"unsure,omitempty"`
 
 	byAddress map[string]*Node
 	byAlias   map[string]*Node
+	sites     *plan.Sites // nil if no node has cluster-site
+	gap       slotGap
 	placed    placement.Cluster
 	misplaced []Problem // of placed
 	once      bool      // see Once
 	undecided bool      // a later picture may have more nodes or problems, although nothing changes
+
+	noSiteServes bool // see siteOutage
 }
 
 // Figures are the numbers of a server, or of all servers together. Rates are per second.
@@ -102,6 +109,9 @@ type Node struct {
 	Status      nodeinfo.Status `json:"-"`                   // the newest answer, however old that is; zero for a proxy
 	Kvorum      bool            `json:"-"`                   // the server is kvorum
 	HasShared   bool            `json:"-"`                   // the server has shared entries
+
+	Site     string            `json:"site,omitempty"`
+	SiteRole nodeinfo.SiteRole `json:"siteRole,omitempty"`
 
 	masters  []string // those of a proxy's Backends that are masters
 	pinned   []string // the masters of a proxy's fixed pool, which no failover changes

@@ -66,6 +66,8 @@ type probe struct {
 	listedAt   time.Time // when the long replies were last asked for
 	watches    []watch
 	listenedAt time.Time
+
+	sitesRefused bool // the account may not send CLUSTER SITE
 }
 
 func (p *probe) run(ctx context.Context) {

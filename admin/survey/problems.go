@@ -46,7 +46,7 @@ type Fix map[string]string
 
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
-	"problem.nobody", "problem.unformed", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.shard", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
@@ -54,6 +54,8 @@ var problemOrder = []string{
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind",
+	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
+	"problem.standby.behind", "problem.site.incomplete",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
@@ -69,6 +71,10 @@ func problemsOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
 	if silent := p.Where(func(n *Node) bool { return n.State == Silent }); len(silent) == len(p.Nodes) && len(silent) > 0 {
 		d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
+		return d.found
+	}
+	p.noSiteServes = d.siteOutage()
+	if p.noSiteServes {
 		return d.found
 	}
 	if p.unformed() {
@@ -103,6 +109,7 @@ func problemsOf(p *Picture) []Problem {
 		d.pinnedReplica(n)
 		d.others(n)
 	}
+	d.siteFaults()
 	d.placement()
 	d.shared()
 	d.backup()
@@ -154,7 +161,7 @@ func setting(name string, value any) Fix {
 func (d *diagnosis) machines() {
 	all, silent := map[string]int{}, map[string]int{}
 	var hosts []string
-	for _, n := range d.Nodes {
+	for _, n := range d.Where(func(n *Node) bool { return !n.IsStandby() && !n.isOutsider() }) {
 		host, _ := reach.Split(n.Address)
 		if all[host]++; all[host] == 1 {
 			hosts = append(hosts, host)
@@ -183,7 +190,7 @@ func (d *diagnosis) slots() {
 	for _, n := range d.Nodes {
 		unserved -= n.SlotCount
 		masterDown = masterDown || n.SlotCount > 0 && n.down()
-		if n.State != Answers {
+		if n.State != Answers || n.IsStandby() || n.isOutsider() {
 			continue
 		}
 		if state := n.member.cluster; state.KnownNodes > 0 && !state.OK {
@@ -201,6 +208,9 @@ func (d *diagnosis) slots() {
 }
 
 func (d *diagnosis) master(g *Group) {
+	if d.onlyStandbyHasData(g) {
+		return
+	}
 	n := d.Node(g.Master)
 	switch successor := d.Successor(g); {
 	case !n.down():
@@ -253,8 +263,8 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 		d.add(Bad, n, text.Say("problem.syncs", n.Address, count), cmp.Or(m.info.Backlog.LastFullError, m.info.Backlog.LastPartialError),
 			setting("client-output-buffer-limit", "replica 1gb 512mb 120"), setting("repl-backlog-size", strconv.FormatInt(backlog, 10)+"mb"))
 	}
-	othersHave := d.Cluster && n.SlotCount > 0 && slices.ContainsFunc(d.Groups, func(g *Group) bool { return len(g.Replicas) > 0 })
-	if len(g.Replicas) == 0 && (othersHave || len(g.Sentinels) > 0) {
+	othersHave := d.Cluster && n.SlotCount > 0 && slices.ContainsFunc(d.Groups, d.hasReplica)
+	if !d.hasReplica(g) && (othersHave || len(g.Sentinels) > 0) {
 		d.add(Warning, n, text.Say("problem.unprotected", n.Address), "", Fix{"action": "add", "role": Replica, "group": g.Name})
 	}
 }
@@ -300,6 +310,7 @@ func (d *diagnosis) absent(n *Node) {
 	case n.State == Refuses:
 		d.add(Warning, n, text.Say("problem.refuses", n.Address), n.Reason)
 	case n.State == Asked || n.Role == Master:
+	case n.IsStandby() && n.ID != "", n.Role == Fenced: // see siteFaults
 	case n.Role == Replica:
 		d.add(Warning, n, text.Say("problem.replica.down", n.Address), n.Reason, remove)
 	case n.Role == Sentinel:
@@ -365,6 +376,7 @@ func (d *diagnosis) replica(n *Node) {
 		return // the problem is the master's
 	}
 	switch info := n.member.info; {
+	case n.IsStandby() && (info.IsMaster() || n.Link == "up"): // see siteFaults
 	case info.IsMaster():
 		d.add(Warning, n, text.Say("problem.replica.master", n.Address), "")
 	case d.keepsLastCopy(n): // see emptied

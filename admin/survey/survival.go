@@ -24,13 +24,15 @@ type Survival struct {
 // oneNode is the level at which each node is a failure domain of its own.
 const oneNode placement.Level = "node"
 
-// Survivals returns the verdicts on nodes and hosts, and on zones if there are any. It returns none if a node refuses the login.
+// Survivals returns the verdicts on nodes and hosts, and on zones if there are any. It returns none if a node refuses the login,
+// or no site is serving.
 func (p *Picture) Survivals() (list []Survival) {
-	if len(p.Holders()) == 0 || slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Refuses }) {
+	if len(p.Holders()) == 0 || p.noSiteServes || slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Refuses }) {
 		return nil
 	}
 	levels := []placement.Level{oneNode, placement.Host}
-	if !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.HasData() && n.Works() && n.Status.Zone == "" }) {
+	serving := p.Where(func(n *Node) bool { return n.HasData() && n.Works() && !n.IsStandby() })
+	if !slices.ContainsFunc(serving, func(n *Node) bool { return n.Status.Zone == "" }) {
 		levels = append(levels, placement.Zone)
 	}
 	for _, level := range levels {
@@ -45,7 +47,7 @@ func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 		switch {
 		case !p.Node(g.Master).Works():
 			reasons = append(reasons, fmt.Sprintf("Master %s is down already.", g.Master))
-		case len(g.Replicas) == 0:
+		case !p.hasReplica(g):
 			reasons = append(reasons, fmt.Sprintf("Master %s has no replica.", g.Master))
 		case p.Cluster:
 		case len(g.Sentinels) == 0:
@@ -130,6 +132,9 @@ func (p *Picture) place(table nodetable.Table, before *Picture) {
 	for _, n := range p.Where(func(n *Node) bool { return n.ID != "" && n.State == Answers }) {
 		infos[n.ID] = n.Status
 	}
+	for _, n := range p.Where((*Node).IsStandby) { // also those that are down
+		infos[n.ID] = nodeinfo.Status{Site: nodeinfo.Site{Role: n.SiteRole}}
+	}
 	p.placed = plan.Placement(table, infos)
 	slices.SortFunc(p.placed, func(a, b placement.Node) int { return cmp.Compare(a.ID, b.ID) })
 	if before != nil && slices.Equal(p.placed, before.placed) {
@@ -152,7 +157,8 @@ func (d *diagnosis) placement() {
 		unlinked := n.Role == Replica && n.Link != "up"
 		return n.ID != "" && (!n.Works() || unlinked)
 	}
-	if !slices.ContainsFunc(d.Nodes, missing) && slices.ContainsFunc(d.Nodes, func(n *Node) bool { return n.Role == Replica }) {
+	nodes := d.Where(func(n *Node) bool { return !n.IsStandby() })
+	if !slices.ContainsFunc(nodes, missing) && slices.ContainsFunc(nodes, func(n *Node) bool { return n.Role == Replica }) {
 		d.found = append(d.found, d.misplaced...)
 	}
 }

@@ -170,7 +170,7 @@ func (d *Dashboard) verify(ctx context.Context, login client.Dialer) error {
 	login.Name = "" // the connection is closed after AUTH
 	p, _ := d.survey.Picture()
 	servers := p.Where(func(n *survey.Node) bool { return n.State != survey.Silent })
-	order := []string{survey.Master, survey.Replica, survey.Proxy, survey.Sentinel, ""}
+	order := []string{survey.Master, survey.Replica, survey.Proxy, survey.Sentinel, "", survey.Fenced, survey.Outdated}
 	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return slices.Index(order, a.Role) - slices.Index(order, b.Role) })
 	var err error = text.Say("error.nobody")
 	for _, n := range servers[:min(len(servers), triedMax)] {

@@ -9,6 +9,7 @@ import (
 
 	"kvorum/admin/survey"
 	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 )
 
@@ -19,6 +20,17 @@ type report struct {
 	Nodes    []node            `json:"nodes"` // each master is followed by its replicas
 	Problems []problem         `json:"problems"`
 	Survival []survey.Survival `json:"survival"`
+	Sites    []site            `json:"sites,omitempty"`
+}
+
+type site struct {
+	Name       string            `json:"name"`
+	Role       nodeinfo.SiteRole `json:"role"`
+	Nodes      int               `json:"nodes"`
+	Reachable  int               `json:"reachable"`
+	LagMs      *int64            `json:"lagMs,omitempty"`
+	Promotable bool              `json:"promotable"`
+	Reasons    []string          `json:"reasons,omitempty"`
 }
 
 type node struct {
@@ -30,6 +42,9 @@ type node struct {
 	Slots   int    `json:"slots,omitempty"`
 	Keys    int64  `json:"keys"`
 	Memory  int64  `json:"memory"`
+
+	Site     string            `json:"site,omitempty"`
+	SiteRole nodeinfo.SiteRole `json:"siteRole,omitempty"`
 
 	hasFigures bool
 }
@@ -53,6 +68,13 @@ func newReport(p *survey.Picture) *report {
 	for _, n := range p.Nodes {
 		r.addNode(n)
 	}
+	for _, s := range p.Sites {
+		shown := site{Name: s.Name, Role: s.Role, Nodes: s.Nodes, Reachable: s.Reachable, LagMs: s.LagMs, Promotable: s.Promotable}
+		for _, obstacle := range s.Obstacles {
+			shown.Reasons = append(shown.Reasons, obstacle.Error())
+		}
+		r.Sites = append(r.Sites, shown)
+	}
 
 	for _, found := range p.Problems {
 		r.addProblem(p, found)
@@ -70,7 +92,8 @@ func (r *report) addNode(n *survey.Node) {
 	}
 	r.Nodes = append(r.Nodes, node{
 		Address: n.Address, Role: cmp.Or(n.Role, "unknown"), State: stateOf(n), Version: n.Version, Master: n.Master,
-		Slots: n.SlotCount, Keys: n.Keys, Memory: n.Memory, hasFigures: n.HasData() && n.State == survey.Answers,
+		Slots: n.SlotCount, Keys: n.Keys, Memory: n.Memory, hasFigures: (n.HasData() || n.SiteRole != "") && n.State == survey.Answers,
+		Site: n.Site, SiteRole: n.SiteRole,
 	})
 }
 
@@ -114,6 +137,7 @@ const reasonsShown = 3
 func (r *report) text() string {
 	var b strings.Builder
 	r.writeNodes(&b)
+	r.writeSites(&b)
 
 	if len(r.Survival) > 0 {
 		b.WriteString("\n")
@@ -151,9 +175,18 @@ func (r *report) text() string {
 
 func (r *report) writeNodes(b *strings.Builder) {
 	table := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	writeSite := func(name string) {
+		if len(r.Sites) > 0 {
+			fmt.Fprint(table, cmp.Or(name, "-"), "\t")
+		}
+	}
+	writeSite("SITE")
 	fmt.Fprintln(table, "NODE\tROLE\tSTATE\tVERSION\tKEYS\tMEMORY")
 	for _, n := range r.Nodes {
 		role, figures := n.Role, "-\t-"
+		if n.SiteRole == nodeinfo.SiteStandby {
+			role = string(n.SiteRole)
+		}
 		if n.Master != "" {
 			role += " of " + n.Master
 		} else if n.Slots > 0 {
@@ -162,7 +195,33 @@ func (r *report) writeNodes(b *strings.Builder) {
 		if n.hasFigures {
 			figures = fmt.Sprintf("%d\t%s", n.Keys, num.HumanBytes(n.Memory))
 		}
+		writeSite(n.Site)
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.Address, role, n.State, cmp.Or(n.Version, "-"), figures)
 	}
 	_ = table.Flush() // a Builder does not fail
+}
+
+func (r *report) writeSites(b *strings.Builder) {
+	if len(r.Sites) > 0 {
+		b.WriteString("\n")
+	}
+	for _, s := range r.Sites {
+		fmt.Fprintf(b, "Site %s: %s, %d of %d nodes reachable", s.Name, s.Role, s.Reachable, s.Nodes)
+		lag := "unknown"
+		if s.LagMs != nil {
+			lag = fmt.Sprintf("%.1f s", float64(*s.LagMs)/1000)
+		}
+		switch {
+		case s.Promotable:
+			fmt.Fprintf(b, ", lag %s, promotable now", lag)
+		case s.Role == nodeinfo.SiteStandby:
+			fmt.Fprintf(b, ", lag %s, not promotable", lag)
+		case len(r.Sites) == 1:
+			b.WriteString(", no standby site")
+		}
+		b.WriteString("\n")
+		for _, reason := range s.Reasons {
+			fmt.Fprintf(b, "    %s\n", reason)
+		}
+	}
 }

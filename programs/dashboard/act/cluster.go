@@ -202,6 +202,9 @@ func (p *planner) repair() error {
 		if heir := p.picture.Successor(p.picture.GroupOf(n.Address)); heir != nil {
 			return text.Say("error.abandon", heir.Address, n.Address)
 		}
+		if standby := p.picture.StandbyCopy(n); standby != nil {
+			return text.Say("error.abandon.standby", standby.Address, n.Address)
+		}
 		p.risk("risk.abandon", n.Address, n.SlotCount)
 		p.abandoned = append(p.abandoned, n.ID)
 	}

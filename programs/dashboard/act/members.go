@@ -215,6 +215,8 @@ func (p *planner) remove() error {
 	p.risksOfRemoval(n, g)
 	gone := []string{n.Address}
 	switch {
+	case n.Role == survey.Fenced && n.State == survey.Answers:
+		return text.Say("risk.site.fenced", n.Address)
 	case n.ID != "" && n.SlotCount > 0:
 		return text.Say("error.has.slots", n.Address, n.SlotCount)
 	case n.ID != "":

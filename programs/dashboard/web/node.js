@@ -4,7 +4,7 @@ import { ask, live } from './api.js';
 import { actionButton } from './actions.js';
 import { charts } from './charts.js';
 import { ofProxies, ofServers } from './figures.js';
-import { stateOf } from './overview.js';
+import { roleOf, stateOf } from './overview.js';
 import { button, failure, field, nodeLink, switches } from './parts.js';
 import { t, whole, bytes, duration, clock } from './words.js';
 
@@ -56,7 +56,7 @@ function actionsOf(n) {
   const p = live.picture;
   const group = p.groups.find((g) => g.master === n.address || g.replicas.includes(n.address));
   return [
-    group?.replicas.length > 0 && actionButton({ action: 'failover', group: group.name, to: n.role === 'replica' && !group.sentinels.length ? n.address : '' }),
+    group?.replicas.length > 0 && roleOf(n) !== 'standby' && actionButton({ action: 'failover', group: group.name, to: n.role === 'replica' && !group.sentinels.length ? n.address : '' }),
     n.slotCount > 0 && [actionButton({ action: 'move', node: n.address }), actionButton({ action: 'drain', node: n.address })],
     group && actionButton({ action: 'save', node: n.address }),
     actionButton({ action: 'remove', node: n.address }),
@@ -70,7 +70,7 @@ export function nodeView(address) {
   if (shown.node !== address || !parts.includes(shown.part)) load(address, parts[0]);
   const tables = shown.tables?.map(table).filter(Boolean);
   return [
-    h('div.heading.title', h('h2.address', address), n.role && h('span', t(`role.${n.role}`)), n.master && h('span', t('node.follows'), ' ', nodeLink(n.master)), stateOf(n),
+    h('div.heading.title', h('h2.address', address), n.role && h('span', t(`role.${roleOf(n)}`)), n.master && h('span', t('node.follows'), ' ', nodeLink(n.master)), stateOf(n),
       h('bdi.quiet', n.version), h('div.buttons', actionsOf(n))),
     n.role !== 'sentinel' && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n.state === 'ok' ? n : null),
     h('section', { 'aria-label': t('details') },

@@ -26,8 +26,10 @@ const advice = (problem) => [
     problem.node && h('a', { href: `#node/${encodeURIComponent(problem.node)}` }, t('details'))),
 ];
 
+export const roleOf = (n) => (n.siteRole === 'standby' ? 'standby' : n.role);
+
 function summary(p) {
-  const counts = ['master', 'replica', 'sentinel', 'proxy'].map((role) => [role, p.nodes.filter((n) => n.role === role).length]);
+  const counts = ['master', 'replica', 'standby', 'sentinel', 'proxy'].map((role) => [role, p.nodes.filter((n) => roleOf(n) === role).length]);
   const parts = counts.filter(([, count]) => count).map(([role, count]) => (count === 1 ? t(`one.${role}`) : t(`count.${role}`, count)));
   return [p.cluster && t('cluster'), ...parts, ...new Set(p.nodes.map((n) => n.version))].filter(Boolean).join(' · ');
 }
@@ -67,7 +69,18 @@ function slots(p) {
     p.moves.map((m) => h('p.job', phrase({ key: 'slots.moving', args: [m.slots, m.from, m.to] }))));
 }
 
+const siteRow = (s) => h('tr', { key: s.name }, h('th', { scope: 'row' }, h('bdi', s.name)), h('td', t(`site.${s.role}`)),
+  h('td', h('span.state', { class: s.reachable === s.nodes ? 'good' : s.reachable ? 'warn' : 'bad' }, t('site.reachable', s.reachable, s.nodes))),
+  h('td', s.role === 'standby' && (s.lagMs === undefined ? t('site.lag.unknown') : t('site.lag', duration(s.lagMs * 1000)))),
+  h('td', s.role === 'standby' && h('span.state', { class: s.promotable ? 'good' : 'warn' }, s.promotable ? t('site.promotable') : t('site.unpromotable')),
+    (s.obstacles ?? []).map((says) => h('p.quiet', phrase(says)))));
+
+const sites = (p) => h('section', { 'aria-labelledby': 'sites' },
+  h('div.heading', h('h2', { id: 'sites' }, t('sites')), p.sites.length === 1 && h('span.quiet', t('site.alone'))),
+  h('div.card', h('table', { 'aria-labelledby': 'sites' }, h('tbody', p.sites.map(siteRow)))));
+
 export function stateOf(n) {
+  if (n.state === 'ok' && ['fenced', 'promoting'].includes(n.siteRole)) return h('span.state.warn', t('state.suspended'));
   const [level, words] = n.state === 'silent' ? ['bad', t('state.silent')]
     : n.failed ? ['bad', t('state.failed')]
       : n.state === 'refuses' ? ['warn', t('state.refuses')]
@@ -92,8 +105,8 @@ const columns = [
 ];
 
 function row(n) {
-  const has = (name) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica' || (n.role === 'proxy' ? name !== 'keys' : name === 'clients'));
-  return h('tr', { key: n.address, class: n.role }, h('th', { scope: 'row' }, nodeLink(n.address)), h('td.role', n.role && t(`role.${n.role}`)), h('td.condition', stateOf(n)),
+  const has = (name) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica' || n.site || (n.role === 'proxy' ? name !== 'keys' : name === 'clients'));
+  return h('tr', { key: n.address, class: n.role }, h('th', { scope: 'row' }, nodeLink(n.address)), h('td.role', n.role && t(`role.${roleOf(n)}`), n.site && h('bdi.quiet', ` · ${n.site}`)), h('td.condition', stateOf(n)),
     columns.map(([name, show]) => h('td.number', { 'data-label': t(`figure.${name}`) }, has(name) && show(n))));
 }
 
@@ -107,7 +120,7 @@ function groupRows(p, g, i) {
       h('bdi', p.cluster ? t('count.slots', whole(master.slotCount ?? 0)) : g.sentinels.length ? g.name : t('replication')),
       h('span.quiet', p.cluster ? ranges.slice(0, 4).join(', ') + (ranges.length > 4 ? ', …' : '') : g.sentinels.length > 0 && t('watched', answering, g.sentinels.length, g.quorum)),
       g.failingOver && h('span.state.warn', t('state.failover')),
-      g.replicas.some((address) => !down(live.byAddress.get(address))) && actionButton({ action: 'failover', group: g.name }, { class: 'slight', 'aria-label': `${t('action.failover')}: ${g.master}` })))),
+      g.replicas.map((address) => live.byAddress.get(address)).some((n) => !down(n) && roleOf(n) !== 'standby') && actionButton({ action: 'failover', group: g.name }, { class: 'slight', 'aria-label': `${t('action.failover')}: ${g.master}` })))),
     [g.master, ...g.replicas].map((address) => row(live.byAddress.get(address))));
 }
 
@@ -137,5 +150,5 @@ const events = (p) => h('section', { 'aria-labelledby': 'events' }, h('div.headi
 export function overview() {
   const p = live.picture;
   const known = p.nodes.some((n) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica'));
-  return [charts(ofServers, '', known ? p.total : null), p.cluster && slots(p), servers(p), events(p)];
+  return [charts(ofServers, '', known ? p.total : null), p.sites && sites(p), p.cluster && slots(p), servers(p), events(p)];
 }
