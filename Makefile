@@ -130,7 +130,8 @@ run: build
 LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitIntoALoweredLimitAndArriveByRestore \
 	TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing TestDoctorEstimatesWhatCompressionSaves TestSnapshotOfWhatFallsApart \
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
-	TestDebuggedScriptsWorkOnACopy
+	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
+	TestLostShardIsNotEmptiedWhileAStandbyHasIt
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
 
 test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -71,8 +72,11 @@ func (s *session) meetAnew(added *node, next *time.Time) {
 		return
 	}
 	*next = time.Now().Add(meetAgain)
+	// Debian resolves a host's own name to a loopback address, which is wrong on other hosts.
+	isRemote := func(n *node) bool { return !net.ParseIP(n.conn.IP).IsLoopback() }
+	allLocal := !slices.ContainsFunc(s.nodes, isRemote)
 	for _, peer := range s.nodes {
-		if peer != added {
+		if peer != added && (allLocal || isRemote(peer)) {
 			_ = s.meet(added, peer) // the next turn tries again
 		}
 	}

@@ -11,6 +11,7 @@
 // B1: each step follows from the newest survey, so a caller may be killed at any moment, and several callers with the same list may
 // run at once. B2: nodes take the slots of a new cluster only if all answer, and have nothing but their parts of that cluster. B3: an
 // empty node gets the slots of its predecessor only if no replica has their keys. B4: nodes of different clusters are never introduced.
+// B5: standbys, fenced nodes and those of an unfinished promotion are never changed, counted or forgotten.
 //
 // A Survey belongs to one goroutine. The package must not read variables or files.
 package bootstrap
@@ -95,6 +96,9 @@ func (c *Cluster) Join(ctx context.Context, index int) error {
 
 func (c *Cluster) join(s *Survey, index int) error {
 	m := s.Listed[index]
+	if m == nil && errors.Is(s.reasons[index], errNotActive) {
+		return nil
+	}
 	if m == nil {
 		return s.reasons[index]
 	}
@@ -141,7 +145,7 @@ func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey)
 		err := step(s)
 		s.Close()
 		switch {
-		case err == nil || ctx.Err() != nil:
+		case err == nil || ctx.Err() != nil || errors.Is(err, errOnlyStandby):
 			return err
 		case err == ErrChanged || err.Error() == logged:
 			since = time.Time{}

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,6 +63,8 @@ func (s *Survey) orphans(n *nodetable.Node) slot.Set {
 	return left
 }
 
+var errOnlyStandby = errors.New("only the standby site may still have the keys")
+
 // inherit finds a master for the slots of a lost node: its replica with the most data, else its successor m. The other
 // masters need not agree, as a majority of them may be lost, too.
 func (c *Cluster) inherit(s *Survey, m *Member, lost *nodetable.Node, slots *slot.Set) error {
@@ -74,6 +77,12 @@ func (c *Cluster) inherit(s *Survey, m *Member, lost *nodetable.Node, slots *slo
 	for _, n := range s.Absent() {
 		if n.MasterID == lost.ID && !failed(&n) {
 			return fmt.Errorf("the replica %s, which is not listed, may have the keys that %s has lost", n.ID, m.Name)
+		}
+	}
+	for _, n := range s.absent() {
+		if n.MasterID == lost.ID && s.isStandby(n) {
+			return fmt.Errorf("%w that %s has lost. Run kvorum cluster site promote there. To serve the slots empty instead, "+
+				"CLUSTER FORGET the standby %s", errOnlyStandby, m.Name, n.ID)
 		}
 	}
 	if m.IsReplica() {

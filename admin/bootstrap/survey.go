@@ -25,6 +25,8 @@ type Member struct {
 	Conn  *wire.Conn
 	Table nodetable.Table // what the node says about all nodes, without handshakes
 	Info  nodeinfo.Status
+
+	sites []nodeinfo.SiteNode // the roles that the node knows
 }
 
 // Unassigned reports whether the node has neither slots nor a master.
@@ -52,6 +54,12 @@ type SilentError struct {
 
 // Error names the node and the reason.
 func (e *SilentError) Error() string { return fmt.Sprintf("%s does not answer (%v)", e.Node, e.Reason) }
+
+// Unwrap returns the reason.
+func (e *SilentError) Unwrap() error { return e.Reason }
+
+// errNotActive makes a node count as silent: nothing is sent to it, and no cluster is founded beside it.
+var errNotActive = errors.New("it is not active")
 
 // Survey asks some nodes at once. The caller closes the result.
 func (c *Cluster) Survey(nodes []string) *Survey {
@@ -113,11 +121,19 @@ func (m *Member) read() (err error) {
 	if m.Info.Persistence.Loading || m.Info.Recovering {
 		return errors.New("the node is loading its data")
 	}
+	if role := m.Info.Site.Role; role != "" && role != nodeinfo.SiteActive {
+		return fmt.Errorf("%w, but %s: see kvorum cluster site status", errNotActive, role)
+	}
 	lines, err := topology.AskNodes(m.Conn.Do)
 	if own := lines.Myself(); own != nil {
 		m.Node = *own
 	}
 	m.Table = lines.Known()
+	if err != nil || m.Info.Site.Role == "" {
+		return err
+	}
+	roles, err := m.Conn.Do("CLUSTER", "SITE", "NODES")
+	m.sites = nodeinfo.ParseSiteNodes(string(roles.Str))
 	return err
 }
 
@@ -219,8 +235,16 @@ func (s *Survey) oneCluster() error {
 }
 
 // Absent returns the nodes of which a member knows and which have not answered, each with all that the members know of it: a
-// member that has only heard of a node from others knows neither its name nor its slots.
-func (s *Survey) Absent() (nodes nodetable.Table) {
+// member that has only heard of a node from others knows neither its name nor its slots. Standbys are left out.
+func (s *Survey) Absent() nodetable.Table { return slices.DeleteFunc(s.absent(), s.isStandby) }
+
+func (s *Survey) isStandby(n nodetable.Node) bool {
+	isIt := func(listed nodeinfo.SiteNode) bool { return listed.ID == n.ID && listed.Role == nodeinfo.SiteStandby }
+	return slices.ContainsFunc(s.Members, func(m *Member) bool { return slices.ContainsFunc(m.sites, isIt) })
+}
+
+// absent is Absent with the standbys.
+func (s *Survey) absent() (nodes nodetable.Table) {
 	for _, m := range s.Members {
 		for _, seen := range m.Table {
 			if s.ByID(seen.ID) != nil {

@@ -17,12 +17,15 @@ import (
 	"kvorum/client/topology"
 )
 
+// activeSite returns the hosts that have the masters.
+func (s *session) activeSite() *deployment { return s.site(s.secondActive) }
+
 func (s *session) cluster() *bootstrap.Cluster {
 	c := &bootstrap.Cluster{
-		Replicas: s.copies() - 1, Create: true, Repair: true, Logf: s.say,
+		Replicas: s.copies() - 1, Create: !s.secondActive && !s.promoted, Repair: true, Logf: s.say,
 		Dialer: func() (client.Dialer, error) { return s.dialer, nil },
 	}
-	for _, node := range s.all(dataServer) {
+	for _, node := range s.activeSite().all(dataServer) {
 		c.Nodes = append(c.Nodes, node.address())
 	}
 	return c
@@ -48,7 +51,8 @@ func (s *session) formCluster() error {
 		s.dataLoss = errors.Join(s.dataLoss, fmt.Errorf("DATA LOSS: the slots %s are empty, because all their copies were lost. Restore them, with a TIME before the loss:\n"+
 			"    kvorum backup restore REPOSITORY --to %s --slots %[1]s --at TIME --connection %[3]s", slots, node, s.etc(connectionFile)))
 	}
-	if slices.ContainsFunc(s.survey(s.all(dataServer)), func(a answer) bool { return a.err != nil }) {
+	isAway := func(a answer) bool { return a.err != nil || !a.isActive() }
+	if s.atSecond() == s.secondActive && slices.ContainsFunc(s.survey(s.home().all(dataServer)), isAway) {
 		// All at once: where the host's name is a loopback address, its nodes hear of each other only through other hosts.
 		join := func(own service) error { return c.Join(ctx, slices.Index(c.Nodes, own.address())) }
 		if err := cmp.Or(topology.AskAll(s.own(), join)...); err != nil {
@@ -97,11 +101,12 @@ func (s *session) seatShard(c *bootstrap.Cluster, now *bootstrap.Survey) error {
 	return nil
 }
 
-// knownToNode returns the nodes that this host's first node knows.
+// knownToNode returns the nodes that this host's first node knows, without standbys.
 func (s *session) knownToNode() (list []service) {
 	table, _ := topology.AskNodes(s.at(s.own()[0].address())) // empty if it is down
 	for _, n := range table.Known().Others() {
-		if n.Connected {
+		isStandby := s.hasSites() && n.Is("nofailover")
+		if n.Connected && !isStandby {
 			list = append(list, service{program: dataServer, host: cmp.Or(n.Hostname, n.Host), port: n.Port})
 		}
 	}
@@ -110,8 +115,8 @@ func (s *session) knownToNode() (list []service) {
 
 // spread runs kvorum cluster spread. It asks a node of another host, because this host's name may lead to a loopback address.
 func (s *session) spread(op admin.Spread) error {
-	nodes := s.survey(s.all(dataServer))
-	at := slices.IndexFunc(nodes, func(a answer) bool { return a.err == nil && a.host != s.Host })
+	nodes := s.survey(s.home().all(dataServer))
+	at := slices.IndexFunc(nodes, func(a answer) bool { return a.err == nil && a.host != s.Host && !a.isFenced() })
 	if at < 0 {
 		return errors.New("no other host answers")
 	}

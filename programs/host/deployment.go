@@ -45,6 +45,7 @@ type deployment struct {
 	Sync      bool     `json:"sync"`
 	TLS       bool     `json:"tls"`
 	MaxMemory string   `json:"maxmemory,omitempty"`
+	Sites     []string `json:"sites,omitempty"` // none, or the names of the first and the second site
 }
 
 // member is a host of a deployment.
@@ -52,6 +53,8 @@ type member struct {
 	Name  string `json:"name"` // a host name or an IP address
 	Zone  string `json:"zone,omitempty"`
 	Nodes int    `json:"nodes"` // data servers, on consecutive ports
+
+	Second bool `json:"secondSite,omitempty"` // it is one of --standby-hosts
 }
 
 func (m member) isIP() bool {
@@ -71,6 +74,8 @@ func (d *deployment) index(host string) int {
 // check returns an error for a description that options or an editor have made unusable.
 func (d *deployment) check() error {
 	switch {
+	case d.hasSites():
+		return d.checkSites()
 	case !namePattern.MatchString(d.Name):
 		return fmt.Errorf("the name %q must consist of letters, digits, dots, hyphens and underscores", d.Name)
 	case d.Kind != clustered && d.Kind != monitored:
@@ -89,7 +94,7 @@ func (d *deployment) check() error {
 		case d.index(m.Name) != i:
 			return fmt.Errorf("the host %s is listed twice", m.Name)
 		case (m.Zone == "") != (d.Hosts[0].Zone == ""):
-			return fmt.Errorf("either all hosts have a zone or none, unlike %s and %s: see --zones", d.Hosts[0].Name, m.Name)
+			return fmt.Errorf("either all hosts have a zone or none, unlike %s and %s: see --zones and --standby-zones", d.Hosts[0].Name, m.Name)
 		case m.Zone != "" && !namePattern.MatchString(m.Zone):
 			return fmt.Errorf("the zone %q must consist of letters, digits, dots, hyphens and underscores", m.Zone)
 		}
@@ -122,7 +127,7 @@ func (d *deployment) domains() (domains [][]int, areZones bool) {
 	return domains, true
 }
 
-// distribute divides the nodes of a new cluster evenly among the failure domains, and within each among its hosts.
+// distribute is divide for a new cluster, whose shape must survive the loss of a failure domain.
 func (d *deployment) distribute(shards int) error {
 	domains, _ := d.domains()
 	if shards > nodesPerHostMax*len(domains)/d.copies() {
@@ -131,13 +136,19 @@ func (d *deployment) distribute(shards int) error {
 	if !placement.Feasible(shards, len(domains)) {
 		return fmt.Errorf("with --shards %d, one host or zone has at least half of the masters, and its loss stops the cluster. Use 3, or 5 and more", shards)
 	}
+	return d.divide(shards)
+}
+
+// divide divides the nodes evenly among the failure domains, and within each among its hosts.
+func (d *deployment) divide(shards int) error {
+	domains, _ := d.domains()
 	counts := make([]int, len(d.Hosts))
 	for node := range shards * d.copies() {
 		domain := domains[node%len(domains)]
 		counts[domain[node/len(domains)%len(domain)]]++
 	}
 	if idle := slices.Index(counts, 0); idle >= 0 {
-		return fmt.Errorf("%d shards leave the host %s without a node: raise --shards", shards, d.Hosts[idle].Name)
+		return fmt.Errorf("%d shards leave the host %s without a node: raise --shards, or list fewer hosts", shards, d.Hosts[idle].Name)
 	}
 	d.Shards = shards
 	for i, count := range counts {

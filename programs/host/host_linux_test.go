@@ -147,26 +147,50 @@ func (h *fakeHost) awaitStatus(exit int, want string) {
 	}))
 }
 
-// newHosts runs kvorum init for addresses that no other test has, and shortens the timers.
-func newHosts(t *testing.T, args string) (a, b, c *fakeHost) {
+// fleet has hosts at addresses that no other test has.
+type fleet struct {
+	t           *testing.T
+	dir, subnet string
+	port        int
+	hosts       []*fakeHost
+}
+
+func newFleet(t *testing.T) *fleet {
 	t.Parallel()
-	dir, subnet := t.TempDir(), fmt.Sprintf("127.%d.%d", 100+rand.IntN(100), rand.IntN(256))
-	o, err := parseInit(strings.Fields(fmt.Sprintf("%s %s/shop --port %d --hosts %s.1,%[4]s.2,%[4]s.3", args, dir, 3400+rand.IntN(1500), subnet)))
+	return &fleet{t: t, dir: t.TempDir(), subnet: fmt.Sprintf("127.%d.%d", 100+rand.IntN(100), rand.IntN(256)), port: 3400 + rand.IntN(1500)}
+}
+
+// init runs kvorum init for three hosts and those in args, where NET is the subnet. It shortens the timers, and returns all hosts.
+func (f *fleet) init(args string) []*fakeHost {
+	t := f.t
+	args = strings.ReplaceAll("--hosts NET.1,NET.2,NET.3 "+args, "NET", f.subnet)
+	o, err := parseInit(strings.Fields(fmt.Sprintf("%s %s/shop --port %d", args, f.dir, f.port)))
 	must(t, err)
-	rootOf := func(host string) root { return root(filepath.Join(dir, host)) }
+	rootOf := func(host string) root { return root(filepath.Join(f.dir, host)) }
 	must(t, initialize(o, rootOf, io.Discard))
-	for path, content := range contents(t, o.dir) {
-		must(t, os.WriteFile(filepath.Join(o.dir, path), []byte(strings.ReplaceAll(content, " 5000\n", " 2000\n")), 0))
+	quicker := strings.NewReplacer(" 5000\n", " 2000\n")
+	if o.standbyHosts != nil { // so many nodes need the real node timeout
+		quicker = strings.NewReplacer(" 2000\n", " 5000\n", "appendonly yes\n", "appendonly yes\nrepl-diskless-sync-delay 0\n")
 	}
-	var hosts []*fakeHost
-	for _, name := range o.hosts {
+	for path, content := range contents(t, o.dir) {
+		must(t, os.WriteFile(filepath.Join(o.dir, path), []byte(quicker.Replace(content)), 0))
+	}
+	for _, name := range slices.Concat(o.hosts, o.standbyHosts) {
+		if slices.ContainsFunc(f.hosts, func(h *fakeHost) bool { return h.Host == name }) {
+			continue
+		}
 		h := &fakeHost{t: t, root: rootOf(name), source: filepath.Join(o.dir, name), running: map[string]*exec.Cmd{}}
 		h.manifest, err = readManifest(directory{path: h.source})
 		must(t, err)
 		h.wipe()
 		t.Cleanup(h.wipe)
-		hosts = append(hosts, h)
+		f.hosts = append(f.hosts, h)
 	}
+	return f.hosts
+}
+
+func newHosts(t *testing.T, args string) (a, b, c *fakeHost) {
+	hosts := newFleet(t).init(args)
 	return hosts[0], hosts[1], hosts[2]
 }
 

@@ -50,6 +50,9 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.apply(o); err != nil {
 		return err
 	}
+	if err := p.applySites(o); err != nil {
+		return err
+	}
 	top := []file{{".gitignore", "*\n"}, jsonFile(projectFile, p)}
 	fixed := make([][]file, len(p.Hosts))
 	var expiries []time.Time
@@ -175,10 +178,19 @@ func (p *project) allows(o *initOptions) error {
 		return fixed("turn on TLS")
 	case o.shards != 0 && p.Shards != 0 && o.shards != p.Shards:
 		return fixed("change its --shards; each added host brings one more")
+	case o.sites != nil && p.hasSites() && !slices.Equal(o.sites, p.Sites):
+		return fixed("rename its --sites")
 	}
 	for _, m := range p.Hosts {
-		if o.hosts != nil && !slices.Contains(o.hosts, m.Name) {
-			return fixed("remove the host " + m.Name + "; --hosts must list all hosts")
+		own, other, option := o.hosts, o.standbyHosts, "--hosts"
+		if m.Second {
+			own, other, option = other, own, "--standby-hosts"
+		}
+		switch {
+		case slices.Contains(other, m.Name):
+			return fixed("move the host " + m.Name + " to the other site; it stays in " + option + " whichever site is active")
+		case own != nil && !slices.Contains(own, m.Name):
+			return fixed("remove the host " + m.Name + "; " + option + " must list all hosts")
 		}
 	}
 	return nil
@@ -197,12 +209,25 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 	if p.TLS {
 		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))
 	}
-	domains, areZones := p.domains()
-	outvotes := slices.ContainsFunc(domains, func(hosts []int) bool { return 2*len(hosts) >= len(p.Hosts) })
-	if p.Kind == clustered {
-		outvotes = !placement.Feasible(p.Shards, len(domains))
+	p.site(false).warnOfZones(out)
+	if !p.hasSites() {
+		return
 	}
-	if p.Hosts[0].Zone != "" && (!areZones || outvotes) {
+	second := p.site(true)
+	fmt.Fprintf(out, "The site %s founds the cluster, and the %d hosts of %s begin as its standby site.\n", p.Sites[0], len(second.Hosts), p.Sites[1])
+	second.warnOfZones(out)
+	if !placement.Feasible(p.Shards, len(second.Hosts)) {
+		fmt.Fprintf(out, "Warning: while %s is active, one of its hosts has at least half of the masters, and its loss stops the cluster.\n", p.Sites[1])
+	}
+}
+
+func (d *deployment) warnOfZones(out io.Writer) {
+	domains, areZones := d.domains()
+	outvotes := slices.ContainsFunc(domains, func(hosts []int) bool { return 2*len(hosts) >= len(d.Hosts) })
+	if d.Kind == clustered {
+		outvotes = !placement.Feasible(d.Shards, len(domains))
+	}
+	if d.Hosts[0].Zone != "" && (!areZones || outvotes) {
 		fmt.Fprintln(out, "Warning: one zone has at least half of the votes, so its loss stops the deployment. Spread the hosts evenly over three zones.")
 	}
 }

@@ -112,7 +112,7 @@ func TestEachZoneGetsAThirdOfTheNodes(t *testing.T) {
 	runInit(t, dir, "cluster --hosts a,b,c,d --zones x,x,y,z --sync --no-tls", "")
 	m, err := readManifest(directory{path: dir + "/a"})
 	must(t, err)
-	if want := []member{{"a", "x", 3}, {"b", "x", 2}, {"c", "y", 5}, {"d", "z", 5}}; m.Shards != 5 || !slices.Equal(m.Hosts, want) {
+	if want := []member{{"a", "x", 3, false}, {"b", "x", 2, false}, {"c", "y", 5, false}, {"d", "z", 5, false}}; m.Shards != 5 || !slices.Equal(m.Hosts, want) {
 		t.Fatal(m)
 	}
 }
@@ -171,5 +171,33 @@ func TestUpdatesSurviveARewriteBeforeTheRestart(t *testing.T) {
 	must(t, etc.commit())
 	if live, _ := etc.read("a.conf"); live != "maxmemory 3gb\nreplicaof b 1\n" {
 		t.Fatal(live)
+	}
+}
+
+func TestBothSitesHaveTheSameShards(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	for _, step := range [][2]string{
+		{"sentinel --hosts a,b,c --standby-hosts x,y,z", "for a cluster"},
+		{"cluster --hosts a,b,c --standby-hosts x,y", "--standby-hosts needs at least 3"},
+		{"cluster --hosts a,b,c --standby-hosts x,y,a", "in both"},
+		{"cluster --hosts a,b,c --sites east,west", "--standby-hosts needs"},
+		{"cluster --hosts a,b,c --standby-hosts x,y,z --sites east", "two different names"},
+		{"cluster --hosts a,b,c --standby-hosts x,y,z --standby-zones p", "one zone for each"},
+		{"cluster --hosts a,b,c --standby-hosts x,y,z --standby-zones p,q,r", ""},
+		{"cluster --hosts x,y,z --standby-hosts a,b,c", "whichever site is active"},
+		{"cluster --sites east,west", "rename"},
+		{"cluster --hosts a,b,c,d", "as many hosts"},
+		{"cluster --hosts a,b,c,d --standby-hosts x,y,z,w --standby-zones p,q,r,p", ""},
+		{"cluster --renew", ""},
+	} {
+		runInit(t, dir, step[0], step[1])
+	}
+	files := contents(t, dir)
+	for name, want := range map[string]string{
+		"d/shop-6380.conf": "cluster-site site1", "w/shop-6380.conf": "cluster-site site2", "w/host.crt": "CERTIFICATE", "app.connection": "z:6379",
+	} {
+		if !strings.Contains(files[name], want) {
+			t.Errorf("%s lacks %q", name, want)
+		}
 	}
 }

@@ -68,7 +68,11 @@ func (s *session) install(source directory) error {
 	if err := s.activate(stopped, merged); err != nil {
 		return err
 	}
-	err = s.join(len(stopped) > 0, purged)
+	join := s.join
+	if s.hasSites() {
+		join = s.joinSites
+	}
+	err = join(len(stopped) > 0, purged)
 	return errors.Join(err, s.dataLoss)
 }
 
@@ -200,7 +204,7 @@ func (s *session) activate(stopped []service, changed []string) error {
 
 // join founds the deployment if this is the last host, or else joins it if it exists.
 func (s *session) join(started, purged bool) error {
-	absent, closed := s.probeOthers()
+	absent, closed := s.probeOthers(s.home())
 	founded, form := s.hasMaster, s.formReplication
 	if s.Kind == clustered {
 		founded, form = s.hasSlots, s.formCluster

@@ -24,6 +24,8 @@ type initOptions struct {
 	port, shards       int
 	maxMemory, certs   string
 	sync, noTLS, renew bool
+
+	standbyHosts, standbyZones, sites []string
 }
 
 // hostOptions is the command line of kvorum host.
@@ -41,7 +43,9 @@ func option[T any](name, value, help string, set func(*T, string) error) usage.S
 func initGroups() []usage.Group[initOptions] {
 	return []usage.Group[initOptions]{
 		{Title: "The deployment", Rows: []usage.Setting[initOptions]{
-			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", setHosts),
+			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", func(o *initOptions, v string) error {
+				return addHosts(&o.hosts, v)
+			}),
 			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
 				return nil
@@ -50,6 +54,19 @@ func initGroups() []usage.Group[initOptions] {
 			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
 			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
 			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
+		}},
+		{Title: "A standby site, for a cluster", Rows: []usage.Setting[initOptions]{
+			option("--standby-hosts", "HOST,...", "three or more hosts of a second site, which begins as the standby", func(o *initOptions, v string) error {
+				return addHosts(&o.standbyHosts, v)
+			}),
+			option("--standby-zones", "ZONE,...", "the availability zone of each of these hosts", func(o *initOptions, v string) error {
+				o.standbyZones = splitList(v)
+				return nil
+			}),
+			option("--sites", "NAME,NAME", "names of the sites of --hosts and --standby-hosts (site1,site2)", func(o *initOptions, v string) error {
+				o.sites = splitList(v)
+				return nil
+			}),
 		}},
 		{Title: "TLS", Rows: []usage.Setting[initOptions]{
 			option("--renew", "", "issue new certificates for all hosts", usage.Flag(func(o *initOptions) { o.renew = true })),
@@ -66,7 +83,7 @@ func initGroups() []usage.Group[initOptions] {
 func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
-			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (600)", func(o *hostOptions, v string) (err error) {
 				o.timeout, err = usage.Seconds(v)
 				if err == nil && o.timeout <= 0 {
@@ -81,15 +98,18 @@ func hostGroups() []usage.Group[hostOptions] {
 
 func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-func setHosts(o *initOptions, list string) error {
+func addHosts(hosts *[]string, list string) error {
+	if len(splitList(list)) == 0 {
+		return &usage.BadValue{Problem: "lists no host"}
+	}
 	for _, name := range splitList(strings.ToLower(list)) {
 		if ip, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
 			name = ip.String()
 		}
-		if slices.Contains(o.hosts, name) {
+		if slices.Contains(*hosts, name) {
 			return &usage.BadValue{Problem: "lists " + name + " twice"}
 		}
-		o.hosts = append(o.hosts, name)
+		*hosts = append(*hosts, name)
 	}
 	return nil
 }
@@ -120,7 +140,7 @@ func InitPage() *usage.Page {
 		Usage: []string{"cluster|sentinel NAME --hosts HOST,... [OPTION]..."},
 		About: []string{
 			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It contacts no host.",
-			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add hosts, renew certificates, and change --maxmemory and --zones.",
+			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add hosts or a standby site, renew certificates, and change --maxmemory and --zones.",
 		},
 		Commands: []usage.Command{
 			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts"},
@@ -128,6 +148,7 @@ func InitPage() *usage.Page {
 		},
 		Examples: []usage.Example{
 			{Line: "kvorum init cluster shop --hosts a,b,c --sync", Does: "Describe a cluster that loses no acknowledged write"},
+			{Line: "kvorum init cluster shop --standby-hosts x,y,z", Does: "Add a standby site"},
 			{Line: "kvorum init cluster shop --renew", Does: "Renew its certificates"},
 		},
 		SeeAlso: []string{"kvorum-host"},
@@ -174,6 +195,10 @@ func parseInit(args []string) (*initOptions, error) {
 	switch {
 	case o.zones != nil && len(o.zones) != len(o.hosts):
 		return nil, fmt.Errorf("--zones has %d entries and --hosts has %d: give one zone for each host", len(o.zones), len(o.hosts))
+	case o.standbyZones != nil && len(o.standbyZones) != len(o.standbyHosts):
+		return nil, errors.New("--standby-zones needs one zone for each of --standby-hosts")
+	case slices.ContainsFunc(o.standbyHosts, func(host string) bool { return slices.Contains(o.hosts, host) }):
+		return nil, errors.New("a host cannot be in both --hosts and --standby-hosts")
 	case o.shards != 0 && o.kind == monitored:
 		return nil, errors.New("--shards is for a cluster")
 	case o.noTLS && (o.renew || o.certs != ""):

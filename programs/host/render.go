@@ -125,6 +125,9 @@ func (r renderer) clusterNode(t *text, s service) {
 	t.line("\n# The cluster fails over after 5 seconds, and spreads its masters over the hosts again after 5 stable minutes.")
 	t.line("cluster-enabled yes\ncluster-node-timeout 5000\ncluster-spread-delay 300\ncluster-allow-replica-migration no")
 	t.line("cluster-physical-host %s", s.host)
+	if r.hasSites() {
+		t.line("cluster-site %s", r.siteName(r.host.Second))
+	}
 	if r.TLS {
 		t.line("tls-cluster yes")
 	}

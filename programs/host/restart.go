@@ -85,6 +85,9 @@ func (s *session) whileStopped(then func() error) error {
 
 // vacate fails this host's masters over, and returns nil if the rest works without the host.
 func (s *session) vacate() error {
+	if s.isPassive() {
+		return nil
+	}
 	if s.Kind == clustered {
 		return s.spread(admin.Spread{Avoid: s.Host, Partial: s.force})
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -36,6 +37,10 @@ type session struct {
 
 	reviewed bool  // the risks of the failover have been shown
 	dataLoss error // about the shards that have come back empty
+
+	// What an installation has found out from the nodes.
+	secondActive bool // the second site has the masters
+	promoted     bool // a site has been promoted at some time
 }
 
 func (s *session) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
@@ -129,27 +134,39 @@ func (s *session) await(limit time.Duration, check func() error) error {
 	}
 }
 
-// settled returns nil if this host's services answer, and everything that runs agrees and is in sync.
+// settled returns nil if this host's services answer, and everything that runs agrees and is in sync. Standbys do not count.
 func (s *session) settled() error {
 	d := topology.Deployment{MasterName: s.Name}
+	var witness answer
 	for _, a := range s.survey(s.members()) {
 		p := topology.Process{Name: a.address(), Do: s.at(a.address())}
 		switch {
 		case a.err != nil && a.host == s.Host:
 			return a.err
-		case a.err != nil:
+		case a.Site.Role == nodeinfo.SitePromoting:
+			return plan.Finding{Kind: plan.Promoting, Args: []any{a.address(), a.Site.Name}}.Phrase()
+		case a.err != nil || !a.isActive():
 		case a.program == sentinel:
 			d.Sentinels = append(d.Sentinels, p)
 		default:
-			d.Servers = append(d.Servers, p)
+			d.Servers, witness = append(d.Servers, p), a
+		}
+	}
+	listed, err := s.siteNodes(witness)
+	if err != nil {
+		return err
+	}
+	for _, n := range listed {
+		if n.Role != nodeinfo.SiteActive {
+			d.Ignored = append(d.Ignored, n.ID)
 		}
 	}
 	return topology.Settled(d)
 }
 
-// members returns the servers and Sentinels of the manifest, and those that have joined since it was written.
+// members returns the servers and Sentinels of this host's site, and those that have joined since the manifest was written.
 func (s *session) members() []service {
-	list := append(s.all(dataServer), s.all(sentinel)...)
+	list := append(s.home().all(dataServer), s.all(sentinel)...)
 	discover := s.knownToSentinel
 	if s.Kind == clustered {
 		discover = s.knownToNode
@@ -164,14 +181,31 @@ func (s *session) members() []service {
 
 // finish waits until the deployment is in sync. A host whose nodes have just started then gets its share of a cluster's masters.
 func (s *session) finish(started bool) error {
-	err := s.await(s.timeout, s.settled)
-	if err == nil && started && s.Kind == clustered {
+	var warnings []string
+	passive := false
+	err := s.await(s.timeout, func() (err error) {
+		passive = s.isPassive() // a node that has just started may be about to be fenced
+		if passive || s.hasSites() {
+			warnings, err = s.siteWarnings()
+		}
+		if passive || err != nil {
+			return err
+		}
+		return s.settled()
+	})
+	takesMasters := started && s.Kind == clustered && !passive
+	if err == nil && takesMasters {
 		err = s.spread(admin.Spread{})
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("the services of %s are started, but %s is not in sync: %w", s.Host, s.Name, err),
 			errors.New("Do not stop another host before kvorum status succeeds. A longer --timeout allows for a large resync"))
 	}
-	s.say("%s is in sync with %s.", s.Host, s.Name)
+	for _, warning := range warnings {
+		s.say("Warning: %s", warning)
+	}
+	if len(warnings) == 0 {
+		s.say("%s is in sync with %s.", s.Host, s.Name)
+	}
 	return nil
 }
