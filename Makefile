@@ -26,6 +26,7 @@
 #                         1000 lost sites, and 10000 groups with min-sync-replicas
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
 #                         more with an operator; asynchronous deployments through 500; needs root
+#   make sites            a standby site through all disasters, and its latency, lag and recovery times; needs root
 #   make chaos            replicas over bad networks, for longer; needs root
 #   make dashboard        the dashboard in a real browser; leaves pictures in bin/pictures
 #   make metrics          the board and the alerts of contrib with a real Prometheus
@@ -105,7 +106,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build built run test test-all test-rest quick deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random compressed lua crash chaos histories dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test install clean
+	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -320,6 +321,11 @@ crash:
 sim:
 	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
+
+sites: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
+sites: deps build
+	$(GO) test -count=1 -timeout 0 -parallel $$((2 * $(CPUS))) ./test/site -all
+	$(GO) test -count=1 -timeout 0 -v -run Figures ./test/site -figures
 
 # The release from which the operator of the histories upgrades.
 RELEASED := 0079528c
