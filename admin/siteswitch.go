@@ -62,6 +62,9 @@ func (op SiteSwitchover) run(s *session) error {
 			return err
 		}
 	}
+	if n := r.sites.Find(func(n *plan.SiteNode) bool { return n.Up() && n.Misfit(r.site) }); n != nil {
+		return wire.Failf("The cluster has changed meanwhile, and %s still has its former role. Run the command again.", n.Address())
+	}
 	s.good("[OK] Site %s is active, and site %s is the standby.\n", r.site, r.sites.Standby)
 	return nil
 }

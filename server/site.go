@@ -95,7 +95,8 @@ func (c *clustering) ResetFenced() (path string, err error) {
 		saveEmpty()
 	}
 
-	s.shared.ResetSoon() // what the old site has changed meanwhile must not reach the new one
+	s.shared.ResetSoon()       // what the old site has changed meanwhile must not reach the new one
+	defer s.shared.ResetSoon() // until the node has forgotten its siblings, they give the entries back
 	return path, c.changeDurably((*cluster.Machine).ResetFenced)
 }
 

@@ -21,7 +21,7 @@ func (m *Machine) adoptOrphan() {
 		return
 	}
 	orphan, most := m.findOrphan()
-	if orphan == nil || most < 2 || own.working() != most {
+	if orphan == nil || most < 2 || own.working() != most || m.isSwitchingOver() {
 		return
 	}
 	spare := 0

@@ -44,6 +44,14 @@ func (n *Node) hasSite() bool   { return n.siteName != "" || !n.isActive() }
 
 func (m *Machine) isFenced() bool { return m.self.siteRole == bus.SiteFenced }
 
+// isSwitchingOver reports whether both sites have active nodes. Replica migration and balancing would work against the switchover.
+func (m *Machine) isSwitchingOver() bool {
+	return m.self.siteName != "" && slices.ContainsFunc(m.list, func(n *Node) bool {
+		atOtherSite := n.siteName != "" && n.siteName != m.self.siteName
+		return atOtherSite && n.isActive() && !n.unreachable()
+	})
+}
+
 // SiteState returns the present state.
 func (m *Machine) SiteState() SiteState {
 	awaitsTakeover := m.self.siteRole == bus.SitePromoting && generationOf(m.self.leader().ConfigEpoch) < m.generation()

@@ -179,7 +179,7 @@ func (m *Machine) spreadMasters() {
 
 // maySpread reports whether the cluster works, and all reachable nodes have balancing enabled.
 func (m *Machine) maySpread() bool {
-	return m.health.ok && !slices.ContainsFunc(m.list, func(n *Node) bool {
+	return m.health.ok && !m.isSwitchingOver() && !slices.ContainsFunc(m.list, func(n *Node) bool {
 		if n.unreachable() {
 			return n.votes() // a real failover comes first
 		}

@@ -42,6 +42,20 @@ func TestReplicaStaysWhileItsSiblingLoads(t *testing.T) {
 	}
 }
 
+func TestNothingMovesByItselfDuringASwitchover(t *testing.T) {
+	for site, moves := range map[string]bool{"east": true, "west": false} {
+		m, _, orphan := withOrphan(t)
+		m.self.siteName, orphan.siteName = "east", site
+		spreads := m.maySpread()
+		m.adoptOrphan()
+		m.now += 2 * orphanDelay
+		m.adoptOrphan()
+		if (m.self.master == orphan) != moves || spreads != moves {
+			t.Errorf("with an active node in the %s, want moves: %t", site, moves)
+		}
+	}
+}
+
 func TestNodeOfAnotherServerDisablesSpreading(t *testing.T) {
 	m, sibling, _ := withOrphan(t)
 	before := m.maySpread()
