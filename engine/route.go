@@ -255,6 +255,9 @@ func (r *routing) sendAway(s *command.Session, spec *command.Spec, text string) 
 	} else if s.Txn != nil {
 		s.Txn.Failed = true
 	}
+	if r.View != nil && r.View.Fenced { // ioredis knows only the active site, and returns to its seeds when it has lost all those nodes
+		s.Flags |= command.CloseAfterReply
+	}
 	r.admission.reply(spec, text)
 }
 
