@@ -4,6 +4,6 @@
 //	  ╲       │ 50 ms    east is active at first
 //	   ╰──── west
 //
-// Without flags only the drills run, and nothing depends on speed. make sites adds -all for the other disasters, and -figures, which
+// Without flags only the asynchronous drill runs, and asserts no speed. make sites adds -all for the rest, and -figures, which
 // measures at 5,000 writes/s and checks the limits.
 package site

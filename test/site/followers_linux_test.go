@@ -53,9 +53,11 @@ func (f *followers) startProxy(seeds []string) {
 }
 
 func (f *followers) startGoRedis(seeds []string) {
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds, Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		return f.net.Dial(ctx, app, &net.Dialer{Timeout: 5 * time.Second}, network, address)
-	}})
+	}
+	// CLUSTERDOWN does not make go-redis read the slots again.
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds, Dialer: dial, ClusterStateReloadInterval: 2 * time.Second})
 	f.repeat(nil, len(tags), countEvery, func(_ *caller, shard, _ int) { c.Incr(f.Context(), tags[shard]+"go-redis") })
 	f.Cleanup(func() { c.Close() })
 	f.libraries = append(f.libraries, "go-redis")

@@ -73,6 +73,9 @@ func inBothModes(t *testing.T, test func(*world)) {
 	t.Parallel()
 	for _, m := range []mode{asynchronous, synchronous} {
 		t.Run(m.name, func(t *testing.T) {
+			if m == synchronous {
+				onlyWithAll(t)
+			}
 			t.Parallel()
 			w := newWorld(t, m)
 			w.addStandbys(west)
