@@ -9,15 +9,17 @@ import (
 
 // startSites returns the only master of a cluster, and its standby when that has caught up.
 func startSites(t *testing.T) (master, standby *program) {
-	start := func(site string) (deploy.Node, *program) {
+	start := func(site, place string) (deploy.Node, *program) {
 		port := freePort(t)
-		n := deploy.Spec{Ours: true}.Server(t, append(deploy.InCluster(t, 15000), "--cluster-site", site, "--metrics-port", port)...)
+		n := deploy.Spec{Ours: true}.Server(t, append(deploy.InCluster(t, 15000), "--cluster-site", site, "--metrics-port", port,
+			"--cluster-physical-host", place, "--availability-zone", place)...)
 		return n, &program{n.Server, n.Sock(), "127.0.0.1:" + port}
 	}
-	a, master := start("east")
-	b, standby := start("west")
+	a, master := start("east", "a")
+	local, _ := start("east", "b") // with it the master exports its placement verdicts
+	b, standby := start("west", "c")
 	b.Must("CLUSTER", "SITE", "STANDBY")
-	deploy.Form([][]deploy.Node{{a, b}})
+	deploy.Form([][]deploy.Node{{a, local, b}})
 	master.awaitMetric(t, "kvorum_site_standbys_online 1")
 	standby.awaitMetric(t, "kvorum_site_lag_seconds 0.")
 	return master, standby
