@@ -32,14 +32,16 @@ type cache struct {
 	told []string // keyspace events
 }
 
-func newCache(t *testing.T) *cache {
+func newCache(t *testing.T) *cache { return newCacheOf(t, keyspace.New(16)) }
+
+func newCacheOf(t *testing.T, ks *keyspace.Keyspace) *cache {
 	t.Helper()
 	table, err := command.NewTable(all.Families()...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &cache{t: t, hand: clock.NewManual(evictStartMs)}
-	c.Engine = engine.New(keyspace.New(16), table, c.hand.Clock(), engine.Hooks{
+	c.Engine = engine.New(ks, table, c.hand.Clock(), engine.Hooks{
 		OnEvent: func(_ uint32, event string, key []byte, db int) {
 			c.told = append(c.told, fmt.Sprintf("%s %d %s", event, db, key))
 		},
@@ -509,5 +511,32 @@ func TestEvictionOnAReplica(t *testing.T) {
 	fresh.Tick(1)
 	if total := c.Totals(); total.ExpiredKeys != 0 || total.EvictedKeys < 50 {
 		t.Errorf("%d expired, %d evicted", total.ExpiredKeys, total.EvictedKeys)
+	}
+}
+
+// A draw has the keys of one database and one shard, which may all be hot.
+func TestLRUFindsColdKeysThatLieTogether(t *testing.T) {
+	const hot, cold, rounds = 7000, 600, 16
+	for name, at := range map[string]struct {
+		ks *keyspace.Keyspace
+		db string
+	}{"another database": {keyspace.New(16), "1"}, "a few hash tags": {keyspace.NewBySlot(1), "0"}} {
+		c := newCacheOf(t, at.ks)
+		c.limit(upkeep.AllKeysLRU, 12<<20)
+		c.fill("k", 0, hot, "")
+		for round := range rounds {
+			c.want("+OK", "SELECT "+at.db)
+			for tag := range 6 {
+				c.fill(fmt.Sprintf("{t%d}%d:", tag, round), 0, cold/6, "")
+			}
+			c.hand.Advance(1000)
+			c.want("+OK", "SELECT 0")
+			for i := range hot {
+				c.do("TOUCH k" + strconv.Itoa(i))
+			}
+		}
+		if left := c.exists("k", 0, hot); left < hot*99/100 || c.KS.Len() > hot+cold*rounds/2 {
+			t.Errorf("cold keys in %s: %d of %d hot keys are left, and %d keys in all", name, left, hot, c.KS.Len())
+		}
 	}
 }

@@ -78,11 +78,11 @@ type clockHand struct {
 	bucket uint32
 }
 
-// GatherNext draws the next 16 or more records of one shard, whose lock the caller holds, and
+// GatherNext draws the next want (at most 16) or more records of one shard, whose lock the caller holds, and
 // starts fetching them. It finds fewer records only when the shard has fewer. It clears their
 // visited marks.
-func (db *DB) GatherNext(shard int, d *Draw) {
-	db.gather(shard, &db.hands[shard], gatherMax, d)
+func (db *DB) GatherNext(shard, want int, d *Draw) {
+	db.gather(shard, &db.hands[shard], min(want, gatherMax), d)
 	d.prefetch()
 }
 

@@ -27,7 +27,7 @@ func TestDrawsSampleWithoutReplacement(t *testing.T) {
 		var d Draw
 		seen := make(map[mem.Handle]bool)
 		for len(seen) < keys*2/3 {
-			w.ks.DB(0).GatherNext(0, &d)
+			w.ks.DB(0).GatherNext(0, gatherMax, &d)
 			if len(d.Records()) < gatherMax {
 				t.Fatalf("a draw has %d of %d keys", len(d.Records()), keys)
 			}
@@ -53,7 +53,7 @@ func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 			for table := range uint32(len(db.tables) / ShardCount) {
 				for bucket := range uint32(6) {
 					db.hands[0] = clockHand{table, bucket}
-					db.GatherNext(0, &d)
+					db.GatherNext(0, gatherMax, &d)
 					if len(d.Records()) != keys {
 						t.Errorf("from table %d, bucket %d: %d of %d keys", table, bucket, len(d.Records()), keys)
 					}

@@ -83,10 +83,12 @@ type evictor struct {
 	full     bool   // nothing could be evicted at the last look and memory is short
 	dirty    uint64 // changes that the worker had made to the data at that look
 
-	pool    [poolSize]candidate // by rank, the best last
-	n       int
-	draw    keyspace.Draw
-	sampled int // keys drawn that count for the next evictions
+	pool [poolSize]candidate // by rank, the best last
+	n    int
+	draw keyspace.Draw
+
+	samplings []sampling // by database
+	tagged    int        // evictions for which the last hash tag in a draw still counts
 
 	total  int64   // keys to choose from, at the last count
 	counts []int64 // keys to choose from in each database and all before it
@@ -301,6 +303,9 @@ func (ev *evictor) countKeys() bool {
 	ks := ev.s.ks
 	ev.counts = ev.counts[:0]
 	ev.total = 0
+	if ev.samplings == nil {
+		ev.samplings = make([]sampling, ks.DBCount())
+	}
 	volatile := ev.limit.Policy.volatile()
 	for i := range ks.DBCount() {
 		db := ks.DB(i)
@@ -350,28 +355,15 @@ func (ev *evictor) group(db *keyspace.DB, n int64) (group int) {
 	return group
 }
 
-// fillPool samples maxmemory-samples keys for one eviction, and puts the best into the pool. A draw
-// has more keys than that, so that their cache misses overlap. The surplus counts for the next
-// evictions, as long as the pool leaves them a choice.
-func (ev *evictor) fillPool() {
-	if ev.n < poolSize/2 {
-		ev.sampled = 0
-	}
-	for draws := 0; ev.sampled < ev.limit.Samples && draws < drawsMax; draws++ {
-		ev.sampled += ev.drawFrom(ev.place())
-	}
-	ev.sampled = max(ev.sampled-ev.limit.Samples, 0)
-}
-
 // drawFrom draws keys of a group of a database and returns how many of them the policy may choose.
 func (ev *evictor) drawFrom(db *keyspace.DB, group int) (found int) {
 	ks := ev.s.ks
 	volatile := ev.limit.Policy.volatile()
-	first := ev.k.ctx.Rng.Intn(keyspace.GroupShards)
+	first := ev.firstShard(db, group)
 	for i := 0; i < keyspace.GroupShards && found == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ks.Lock(shard)
-		db.GatherNext(shard, &ev.draw)
+		ev.gather(db, shard)
 		for n, rec := range ev.draw.Records() {
 			if volatile && object.Load(rec)&object.FlagVolatile == 0 || db.Protects(rec) {
 				continue
@@ -469,7 +461,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 	ks := ev.s.ks
 	db, group := ev.place()
 	volatile := ev.limit.Policy.volatile()
-	first := ev.k.ctx.Rng.Intn(keyspace.GroupShards)
+	first := ev.firstShard(db, group)
 	for i := 0; i < keyspace.GroupShards && freed == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ev.k.host.LockShard(shard)
