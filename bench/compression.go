@@ -91,8 +91,8 @@ func (r *run) compressIdle(srv *launch.Server, data dataset, keys int, shrinks b
 	countThen, sizeThen := 0, 0.0
 	for changed := time.Now(); time.Since(changed) < r.span(calm); r.pause(time.Second) {
 		count, size := r.compressedKeys(srv), r.resident(srv)
-		notBegun := shrinks && count == 0
-		if notBegun || count > countThen+countThen/100 || size < 0.99*sizeThen {
+		unfinished := shrinks && count < r.size(keys*3/4) // on a busy machine the sweep may stall
+		if unfinished || count > countThen+countThen/100 || size < 0.99*sizeThen {
 			countThen, sizeThen, changed = count, size, time.Now()
 		}
 	}

@@ -26,7 +26,7 @@ var sections = []section{
 	{"latency", 40, true, latency},
 	{"memory", 100, false, memory},
 	{"connections-memory", 35, false, connectionsMemory},
-	{"compression-memory", 200, false, compressionMemory},
+	{"compression-memory", 200, true, compressionMemory},
 	{"compression", 95, true, compressionSpeed},
 	{"json", 45, true, jsonDocuments},
 	{"bloom", 10, true, bloomFilters},
