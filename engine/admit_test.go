@@ -47,6 +47,7 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 		{state: older, more: tooNew,
 			read:  byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew},
 			write: byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew}},
+		{state: fenced, read: byPhase{rejectFenced, rejectFenced}, write: byPhase{rejectFenced, rejectFenced}},
 		{state: undecided, read: byPhase{wait, wait}, write: byPhase{wait, wait, run, run, wait}},
 		{state: unconfirmed, read: byPhase{rejectStandby, rejectStandby}, write: byPhase{rejectStandby, rejectStandby, run, run, wait}},
 		{state: standby, more: outsideStandby, write: byPhase{run, run, run, run, wait}},

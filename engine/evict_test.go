@@ -535,8 +535,8 @@ func TestLRUFindsColdKeysThatLieTogether(t *testing.T) {
 				c.do("TOUCH k" + strconv.Itoa(i))
 			}
 		}
-		if left := c.exists("k", 0, hot); left < hot*99/100 || c.KS.Len() > hot+cold*rounds/2 {
-			t.Errorf("cold keys in %s: %d of %d hot keys are left, and %d keys in all", name, left, hot, c.KS.Len())
+		if left := c.exists("k", 0, hot); left < hot*99/100 || c.Totals().EvictedKeys < 4000 {
+			t.Errorf("cold keys in %s: %d of %d hot keys are left, after %d evictions", name, left, hot, c.Totals().EvictedKeys)
 		}
 	}
 }

@@ -40,10 +40,16 @@ type shardSizes struct {
 // fillPool samples keys for one eviction, and puts the best into the pool.
 func (ev *evictor) fillPool() {
 	ev.tagged = max(ev.tagged-1, 0)
-	before, draws := int64(0), 0
-	for i, upTo := range ev.counts {
-		keys := upTo - before
-		if before = upTo; keys == 0 {
+	draws, i := 0, ev.k.ctx.Rng.Intn(len(ev.counts)) // among keys of one rank the pool prefers the first
+	for range ev.counts {
+		if i++; i == len(ev.counts) {
+			i = 0
+		}
+		keys := ev.counts[i]
+		if i > 0 {
+			keys -= ev.counts[i-1]
+		}
+		if keys == 0 {
 			continue
 		}
 		db, s := ev.s.ks.DB(i), &ev.samplings[i]
