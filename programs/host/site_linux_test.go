@@ -113,6 +113,7 @@ func TestLostShardIsNotEmptiedWhileAStandbyHasIt(t *testing.T) {
 		t.Fatalf("a shard is lost at the active site, and the result is %v", err)
 	}
 	hosts[2].awaitStatus(1, "only the standby site is known to have their keys")
+	powerOff(hosts[:3]) // the other shards may still serve, and then the promotion is refused
 	hosts[3].manage(admin.SitePromote{Node: hosts[3].address(), AcceptLoss: true})
 	hosts[3].expect(proxyOffset, "GET a", "1<nil>")
 	hosts[3].expect(proxyOffset, "GET b", "2<nil>")
