@@ -91,7 +91,8 @@ func (op DelNode) run(s *session) error {
 // slots: it may have keys of one that is migrating to it, or that it has taken and no other node has heard of.
 func (s *session) expectsFailover(gone *node) bool {
 	return slices.ContainsFunc(s.nodes, func(n *node) bool {
-		return n.MasterID == gone.ID && !n.isStandby() && (gone.Slots.Len() > 0 || n.memberID() != "" && n.mayHoldData())
+		isCandidate := n.MasterID == gone.ID && !n.isStandby()
+		return isCandidate && (gone.Slots.Len() > 0 || n.memberID() != "" && n.mayHoldData())
 	})
 }
 

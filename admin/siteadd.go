@@ -139,11 +139,22 @@ func (e *enlister) addSiblings() {
 	}
 }
 
+func (e *enlister) isMember(line nodetable.Node) bool { return e.sites.ByID(line.ID) != nil }
+
+// isJoining reports whether an interrupted run has begun to add a standby that gossip has not made known to all members yet. It may know
+// others in the same state, and it has no data unless it replicates a member.
+func (e *enlister) isJoining(n *node) bool {
+	if n.mayHoldData() {
+		return e.sites.ByID(n.MasterID) != nil
+	}
+	others := n.report.View.Known().Others()
+	return len(others) == 0 || slices.ContainsFunc(others, e.isMember)
+}
+
 // isLeftOut reports whether a node was a member of this cluster before a promotion.
 func (e *enlister) isLeftOut(n *node) bool {
 	site := n.report.Info.Site
-	isMember := func(line nodetable.Node) bool { return e.sites.ByID(line.ID) != nil }
-	return site.Generation < e.sites.Generation && site.FencedBy <= e.sites.Generation && slices.ContainsFunc(n.report.View.Others(), isMember)
+	return site.Generation < e.sites.Generation && site.FencedBy <= e.sites.Generation && slices.ContainsFunc(n.report.View.Others(), e.isMember)
 }
 
 // check returns an error unless the cluster and the added nodes make two sites.
@@ -174,7 +185,6 @@ func (e *enlister) check() error {
 // checkNode returns an error unless a node is empty, or a member, or may be reset.
 func (e *enlister) checkNode(n *node) error {
 	standby := n.isStandby()
-	isStranger := func(line nodetable.Node) bool { return e.sites.ByID(line.ID) == nil }
 	switch member := e.byID(n.ID) != nil; {
 	case n.isFenced() && !e.rejoins:
 		return n.checkNotFenced()
@@ -188,8 +198,7 @@ func (e *enlister) checkNode(n *node) error {
 	case member && !standby && n.siteName() != e.sites.Active:
 		return wire.Failf("Node %s is an active member of the cluster. kvorum cluster site switchover, with a node of site %s, makes it a standby.",
 			n.address(), e.sites.Active)
-	case member:
-	case standby && !n.mayHoldData() && !slices.ContainsFunc(n.report.View.Known().Others(), isStranger): // it has begun to join
+	case member, standby && e.isJoining(n):
 	default:
 		return n.checkIsNew()
 	}

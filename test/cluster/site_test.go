@@ -263,7 +263,11 @@ func TestSitePromotionAfterResharding(t *testing.T) {
 	reshard := "reshard --slots 100 --from " + s.a[0].ID + " --to " + s.a[1].ID
 	s.tool(0, "Moving slot 99 ", reshard, s.b[0])
 	absent := s.standbyOf(s.a[1])
+	s.Until("that the standby knows that it has the moved slots", func() bool {
+		return absent.Table().ByID(s.a[1].ID).Slots.Has(99) && len(absent.siteStatus().Site.Missing) == 0
+	})
 	absent.Must("SAVE")
+	absent.Must("CLUSTER", "SAVECONFIG")
 	s.each((*peer.Server).Kill, absent)
 	s.tool(1, "--ignore-standbys", reshard, s.a[0])
 	s.tool(1, "--ignore-standbys", "drain --key-by-key -- "+s.a[1].ID, s.a[0])
