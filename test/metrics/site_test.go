@@ -41,6 +41,6 @@ func TestMetricsFollowAPromotion(t *testing.T) {
 	standby.awaitMetric(t, "kvorum_site_promotable 1")
 	standby.ask(t, "CLUSTER SITE PROMOTE 1")
 	standby.awaitMetric(t, "kvorum_site_generation 1")
-	standby.awaitMetric(t, "kvorum_site_fenced_peers 1")
+	standby.awaitMetric(t, "kvorum_site_fenced_peers 2")
 	master.awaitMetric(t, `kvorum_site_info{site_name="east",site_role="fenced"} 1`)
 }
