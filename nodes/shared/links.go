@@ -38,17 +38,22 @@ func (l *linker) list(serving bool) (links []rules.Link) {
 		})
 		return links
 	}
-	role := l.o.Repl.Role()
-	if role.Replica && role.Host != "" && role.Port != 0 {
-		links = append(links, rules.Link{Address: client.Address(role.Host, role.Port), Relation: rules.Master, Up: role.State == repl.LinkConnected.String()})
-	}
+	l.o.Repl.Ask(func(m *repl.Machine) {
+		if link := m.Link(); followsMaster(m) && link.Host != "" && link.Port != 0 {
+			links = append(links, rules.Link{Address: client.Address(link.Host, link.Port), Relation: rules.Master, Up: link.State == repl.LinkConnected})
+		}
+	})
 	if serving {
-		for _, address := range l.replicas(role.Replicas) {
+		for _, address := range l.replicas(l.o.Repl.Role().Replicas) {
 			links = append(links, rules.Link{Address: address, Relation: rules.Replica, Up: true})
 		}
 	}
 	return links
 }
+
+// followsMaster reports whether the server is a replica. A master that recovers its last writes from a replica is none: it must not
+// adopt the entries that this replica has changed while it was detached.
+func followsMaster(m *repl.Machine) bool { return m.IsReplica() && !m.Recovering() }
 
 // replicas returns the addresses of the replicas that run kvorum and have authenticated as a user who may change shared entries. A
 // user with nothing but PSYNC could otherwise announce a port, and hand out administrators there.
@@ -84,7 +89,7 @@ func (l *linker) standing() (role rules.Role, history string) {
 	l.o.Repl.Ask(func(m *repl.Machine) {
 		history, _, _ = m.History()
 		switch {
-		case !m.IsReplica():
+		case !followsMaster(m):
 			role = rules.IsMaster
 		case m.Link().State == repl.LinkConnected:
 			role = rules.IsReplica

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -152,6 +153,31 @@ func TestServerThatCannotReachItsDeploymentIsDetachedByHand(t *testing.T) {
 	check(t, master.StartAgain())
 	wantUnharmed(t, master)
 	attach(copied, master)
+	wantUnharmed(t, master, copied)
+}
+
+// For its recovery, the master replicates the detached server.
+func TestRecoveringMasterTakesNoChangesOfADetachedReplica(t *testing.T) {
+	t.Parallel()
+	nodes := production(t, "kk")
+	master, copied := nodes[0], nodes[1]
+	master.Must("MSET", "a", "1", "b", "2", "c", "3")
+	deploy.AwaitSettled(t, nodes...)
+	check(t, master.Kill())
+	copied.Must("REPLICAOF", "NO", "ONE")
+	copied.Must("SHARED", "DETACH")
+	stage(t, copied)
+	copied.Must("CONFIG", "SET", "rdb-key-save-delay", "300000") // the recovery lasts for several exchanges
+	attach(copied, master)
+	check(t, master.StartAgain())
+	masterPeer := regexp.MustCompile(`relation\W+master`)
+	wait.For(t, "the recovery", func() bool {
+		// The link is up for milliseconds only, so that a wrong exchange is rare. Its cause shows all the time.
+		if status := master.Must("SHARED", "STATUS"); masterPeer.MatchString(status.Text()) {
+			t.Fatalf("the replica counts as the master: %s", status.Text())
+		}
+		return strings.Contains(master.Log(), "Recovery from the replicas finished")
+	})
 	wantUnharmed(t, master, copied)
 }
 
