@@ -100,7 +100,12 @@ func (l *Loop) receiveAll(events []syscall.EpollEvent) {
 	r.Begin()
 	for i := range events {
 		c := l.connOf(&events[i])
-		if c != nil && events[i].Events == evIn && c.flags&special == 0 && len(c.in) == 0 && c.medium == nil && !c.bulky {
+		if c == nil {
+			continue
+		}
+		onlyInput := events[i].Events == evIn && c.flags&special == 0
+		usesSharedBuffer := len(c.in) == 0 && c.medium == nil && !c.bulky
+		if onlyInput && usesSharedBuffer {
 			r.Receive(i, c.fd, l.room[i*togetherRoom:][:togetherRoom])
 		}
 	}
