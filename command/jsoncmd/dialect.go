@@ -34,7 +34,8 @@ func (x *call) chooseDialect() {
 
 // reviewDialect ends a write. If Valkey has connected while it ran, nobody has noted whether it suits Valkey, so it is taken not to.
 func (x *call) reviewDialect() {
-	if !x.strict && x.changed && !x.Sess.Replays() && !x.World.MayFeed(capability.RedisJSON) && x.DB.Find(x.Keys[0]).OK() {
+	uncheckedWrite := x.changed && !x.strict && !x.Sess.Replays()
+	if uncheckedWrite && !x.World.MayFeed(capability.RedisJSON) && x.DB.Find(x.Keys[0]).OK() {
 		x.dialect, x.varies = command.DialectValkey, true
 	}
 }

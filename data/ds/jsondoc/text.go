@@ -37,13 +37,13 @@ func skipValue(t []byte, p, limit int) int {
 	return p
 }
 
-// skipContainer returns the offset after the container at p, or -1 if t ends first.
-func skipContainer(t []byte, p int) int {
-	depth := 0
-	for ; p < len(t); p++ {
+// skipContainer returns the offset after the container at from, or -1 if t ends first. An unsigned offset needs no bounds checks.
+func skipContainer(t []byte, from int) int {
+	depth, end := 0, uint(len(t))
+	for p := uint(from); p < end; p++ {
 		switch t[p] {
 		case '"':
-			for p++; p < len(t) && t[p] != '"'; p++ {
+			for p++; p < end && t[p] != '"'; p++ {
 				if t[p] == '\\' {
 					p++
 				}
@@ -53,7 +53,7 @@ func skipContainer(t []byte, p int) int {
 		case ']', '}':
 			depth--
 			if depth == 0 {
-				return p + 1
+				return int(p) + 1
 			}
 		}
 	}
