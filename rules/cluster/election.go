@@ -372,6 +372,7 @@ func (m *Machine) judge(r *request) {
 	from.successor, from.master.successor, from.master.votedAt = nil, from, m.now
 	from.promised = max(from.promised, m.now+m.timeoutOf(from)) // the vote lets the replica take writes as an answer would
 	m.changed(0)
+	m.askCandidate(from)
 	m.send(from.out, m.header(bus.Vote, 0), machine.Synced)
 	m.log(logx.LevelNotice, "Failover auth granted to %s for epoch %d", from.describe(), m.epoch)
 }

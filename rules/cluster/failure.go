@@ -64,6 +64,9 @@ func (m *Machine) watchNodes() {
 	if interval == 0 {
 		interval = timeout / 2
 	}
+	if m.self.siteRole == bus.SitePromoting { // the site serves nothing until all nodes agree, and a packet may have been overtaken
+		interval = min(interval, standbyPingMs)
+	}
 	if m.large() && m.now < m.detection.lookAt && m.detection.suspects == 0 && m.manual.until == 0 {
 		m.wakeAt = min(m.wakeAt, m.detection.lookAt)
 		return // a look at all nodes takes long

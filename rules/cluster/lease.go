@@ -123,8 +123,8 @@ func (m *Machine) renewLease() {
 	}
 }
 
-// askMasters pings so many masters that a majority has answered lately. It begins anywhere in the list, so that not all
-// nodes ask the same ones.
+// askMasters pings so many masters that a majority has answered lately, and one more: the answer of a master stops counting when it
+// fails over. It begins anywhere in the list, so that not all nodes ask the same ones.
 func (m *Machine) askMasters() {
 	parts := int64(renewals)
 	if m.large() {
@@ -133,7 +133,7 @@ func (m *Machine) askMasters() {
 	hasAnswered := func(n *Node) bool {
 		return n.confirmed != 0 && m.now-n.confirmed < min(n.lets, m.settings.Timeout)/parts
 	}
-	missing, shortest := m.majority()-1, m.settings.Timeout
+	missing, shortest := m.majority(), m.settings.Timeout
 	for _, n := range m.list {
 		if n == m.self || !n.votes() || n.confirmed == 0 {
 			continue
@@ -158,6 +158,13 @@ func (m *Machine) askMasters() {
 		}
 		m.ping(n.out, bus.Ping)
 		missing--
+	}
+}
+
+// askCandidate pings a replica that is about to become a master, so that its answer counts from then on.
+func (m *Machine) askCandidate(n *Node) {
+	if n.out != nil && n.out.asks == 0 {
+		m.ping(n.out, bus.Ping)
 	}
 }
 

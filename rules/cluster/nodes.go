@@ -117,7 +117,7 @@ func (m *Machine) setMaster(n *Node) {
 			n.Flags |= bus.MigrateTo
 		}
 	}
-	n.Flags = n.Flags&^bus.Replica | bus.Master
+	n.Flags, n.promotedAt = n.Flags&^bus.Replica|bus.Master, m.now
 	m.changed(doState)
 }
 

@@ -161,7 +161,7 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 	}
 	if m.mutual(sender) {
 		m.endMutual(sender) // until then its slots are known here
-	} else {
+	} else if !m.predatesPromotion(sender) {
 		if sender == m.self.master {
 			m.mutualAt = 0
 		}
@@ -276,6 +276,14 @@ func (m *Machine) answered(n *Node) {
 	}
 }
 
+// predatesPromotion reports whether the sender of the present packet has been promoted since it sent it. Two nodes have two connections, so
+// packets overtake each other. A node that goes on telling the older epoch has restarted with an old nodes.conf, and is believed.
+func (m *Machine) predatesPromotion(n *Node) bool {
+	p := &m.packet
+	justPromoted := n.votes() && n.promotedAt != 0 && m.now-n.promotedAt < newsDelay
+	return justPromoted && p.Master != (bus.ID{}) && p.ConfigEpoch < n.ConfigEpoch
+}
+
 // learnRole notes whether the sender is a master or a replica, and whose.
 func (m *Machine) learnRole(n *Node) {
 	p := &m.packet
@@ -287,9 +295,11 @@ func (m *Machine) learnRole(n *Node) {
 		return
 	}
 	if n.is(bus.Master) {
+		former := *n.slots
 		m.releaseAll(n)
 		n.Flags = n.Flags&^(bus.Master|bus.MigrateTo) | bus.Replica
 		m.changed(doState)
+		m.learnSuccessor(n, &former)
 	}
 	if master := m.nodes[p.Master]; master != nil && n.master != master {
 		m.join(n, master)
@@ -298,6 +308,25 @@ func (m *Machine) learnRole(n *Node) {
 		}
 		m.setShard(n, master.Shard)
 		m.changed(0)
+	}
+}
+
+// learnSuccessor passes the slots of a former master on to the replica that has replaced it. The packet of the old master may come before
+// the claim of the new one, and the cluster would be down in between. It has the new master's epoch and slots, as an Update does.
+func (m *Machine) learnSuccessor(old *Node, slots *slot.Set) {
+	p := &m.packet
+	heir := m.nodes[p.Master]
+	wasItsReplica := heir != nil && heir != m.self && heir.master == old
+	if !wasItsReplica || p.ConfigEpoch <= heir.ConfigEpoch {
+		return
+	}
+	for i := range slots {
+		slots[i] &= p.Claims[i]
+	}
+	if *slots != noSlots {
+		m.setMaster(heir)
+		heir.ConfigEpoch = p.ConfigEpoch
+		m.claim(heir, p.ConfigEpoch, slots)
 	}
 }
 

@@ -76,3 +76,11 @@ func TestStrangerLearnsTheShardFromItsFirstPong(t *testing.T) {
 		t.Errorf("the answer has the type %v and the shard %s", pong.Type, pong.Shard)
 	}
 }
+
+func TestSlotsStayServedIfTheOldMasterReportsItsFailoverFirst(t *testing.T) {
+	m, old, successor, hear := newReplica(t)
+	hear(bus.Header{Sender: old.ID, ConfigEpoch: 5, Flags: bus.Replica, Master: successor.ID})
+	if !m.covered() || m.OwnerOf(0) != successor || m.self.master != successor {
+		t.Errorf("the successor has %d slots, and the replica follows %s", successor.slotCount, m.self.master.ID)
+	}
+}

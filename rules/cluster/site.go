@@ -242,6 +242,7 @@ func (m *Machine) watchBlank() {
 	case !s.waited && g.On && m.awaitsStandby():
 		s.waited = true
 		m.changed(0)
+	case m.sight.Recovering: // it may be fetching the data from a standby
 	case !s.warned && m.now-m.health.firstAt > m.settings.Timeout && m.awaitsStandby():
 		s.warned = true
 		m.log(logx.LevelWarning, "This master has started without data, and serves nothing because a standby may have them. "+

@@ -190,6 +190,7 @@ type Node struct {
 
 	in         *busLink // connection from the node
 	addedAt    int64
+	promotedAt int64 // time at which the node last turned from a replica into a master; 0: never
 	failedAt   int64 // time at which the node was flagged Down
 	orphanedAt int64 // time since which this master has no working replica; 0: it has one
 }

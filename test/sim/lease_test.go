@@ -235,3 +235,26 @@ func TestMasterGoesOnAfterItsReplicaHasFailed(t *testing.T) {
 		}
 	}
 }
+
+// Planned failovers of one shard after the other, as in a switchover of sites, never take the cluster down on any node.
+func TestClusterStaysUpThroughPlannedFailovers(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(*flagClusters) {
+		masters := 3 + int(seed%3)
+		r := newCluster(t, seed+1, masters, 1)
+		r.run(2 * clusterTimeout)
+		for _, heir := range slices.Concat(r.members[masters:], r.members[:masters]) {
+			heir.change(func() error { return heir.m.Failover(false, false) })
+			for end := r.now + settleMs; !heir.takesWrites() || r.trouble() != ""; r.run(1) {
+				if r.now > end {
+					r.fail("node %d has not been promoted", heir.id)
+				}
+				for _, n := range r.members {
+					if !n.view.OK {
+						r.fail("node %d finds the cluster down", n.id)
+					}
+				}
+			}
+		}
+	}
+}

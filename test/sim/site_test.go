@@ -306,6 +306,28 @@ func TestSitesNeedGenerations(t *testing.T) {
 	}
 }
 
+// A node misses the announcements of the takeovers. The promotion does not wait for the next regular ping.
+func TestPromotingNodesAgreeQuickly(t *testing.T) {
+	t.Parallel()
+	s := newSites(t, 1, 3, 2)
+	for _, n := range s.standby {
+		n.timeout = 60_000
+		n.reconfigure()
+		s.order(n, func() error { return n.m.Promote(1) })
+	}
+	s.run(2000)
+	observer := s.standby[len(s.standby)-1]
+	observer.m.Drop(int64(bus.Pong))
+	for _, n := range s.standby[:s.shards] {
+		s.order(n, n.m.TakeOverShard)
+	}
+	s.await("the node knows all roles", 1000, func() bool {
+		return !slices.ContainsFunc(observer.view.Served(), func(p cluster.Served) bool {
+			return slices.Contains(s.active, s.members[p.Master.Port-s.ports])
+		})
+	})
+}
+
 // The stream stalls while the bus works, and the clocks of the sites differ.
 func TestStandbyHasAllWritesBeforeItsCatchUpTime(t *testing.T) {
 	t.Parallel()
