@@ -34,6 +34,9 @@ func (s *session) mayFix(what string) error {
 		}
 	}
 	covered := s.covered()
+	if err := s.mustKeepStandbys(); err != nil && covered.Len() < slot.Count {
+		return err
+	}
 	if s.unreachable == 0 || s.WithUnreachable || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
 		return nil
 	}
@@ -590,7 +593,6 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 	}
 	s.shareEpoch()
 	s.step(">>> Fixing slots coverage...\n")
-	s.warnOfOrphanedStandbys()
 	masters := s.masters()
 	if len(masters) == 0 {
 		return 0, wire.Failf("No master answers that could take the slots. CLUSTER FAILOVER TAKEOVER promotes a replica.")

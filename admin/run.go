@@ -35,7 +35,7 @@ type Options struct {
 	Replace          bool // overwrite keys that the target has already
 	KeyByKey         bool // use MIGRATE even if the nodes support atomic slot migration
 	AtomicOnly       bool // fail instead of using MIGRATE
-	IgnoreStandbys   bool // migrate slots although a master has no standby that is in sync
+	IgnoreStandbys   bool // migrate or reassign slots although standbys may lose their keys
 
 	// Found, if set, gets the risks before a change and the losses after it. Otherwise they are warnings on Err.
 	Found func(plan.Finding)

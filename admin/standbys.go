@@ -130,14 +130,16 @@ func (s *session) checkSiteOf(added *node) error {
 	return nil
 }
 
-// warnOfOrphanedStandbys comes before a repair that gives the slots of unreachable masters away.
-func (s *session) warnOfOrphanedStandbys() {
-	for _, n := range s.standbys {
-		if withID(s.lost, n.MasterID) != nil {
-			s.warn("*** The standby %s may have the keys of an unreachable master, and loses them with its slots. "+
-				"To keep them, send it CLUSTER SITE ACTIVE and CLUSTER FAILOVER FORCE instead.\n", n.address())
-		}
+// mustKeepStandbys returns an error if a standby may be the last copy of its shard. It would drop its keys to follow the next owner of
+// the slots.
+func (s *session) mustKeepStandbys() error {
+	orphans := slices.DeleteFunc(slices.Clone(s.standbys), func(n *node) bool { return !n.IsReplica() || s.byID(n.MasterID) != nil })
+	if len(orphans) == 0 || s.IgnoreStandbys {
+		return nil
 	}
+	return wire.Failf("These standbys may have the last copy of an unreachable master's keys: %s. To keep the keys, start that master again, "+
+		"even without its data, or send CLUSTER SITE ACTIVE to the shard's standbys and CLUSTER FAILOVER FORCE to one of them. "+
+		"--ignore-standbys gives the keys up.", addresses(orphans))
 }
 
 // standbySiting is askSiting for the standbys alone.

@@ -27,7 +27,7 @@ func commands() []subcommand {
 		{"create", -2, createOperation, "host1:port1 ... hostN:portN", "replicas <arg>"},
 		{"check", -1, checkOperation, anyNode, "search-multiple-owners,without <host|zone>"},
 		{"info", -1, infoOperation, anyNode, ""},
-		{"fix", -1, fixOperation, anyNode, "search-multiple-owners,fix-with-unreachable-masters,misplaced <move|delete>"},
+		{"fix", -1, fixOperation, anyNode, "search-multiple-owners,fix-with-unreachable-masters,misplaced <move|delete>,ignore-standbys"},
 		{"reshard", -1, reshardOperation, anyNode, "from <arg>,to <arg>,slots <arg>,yes,timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys"},
 		{"rebalance", -1, rebalanceOperation, anyNode, "weight <node1=w1...nodeN=wN>,use-empty-masters,timeout <arg>,simulate,pipeline <arg>,threshold <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys,by <slots|keys|bytes|requests>"},
 		{"drain", -2, drainOperation, "host:port node_id ...", "timeout <arg>,pipeline <arg>,replace,key-by-key,use-atomic-slot-migration,ignore-standbys"},

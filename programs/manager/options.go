@@ -174,7 +174,7 @@ var moveRows = []option{
 		return nil
 	}},
 	flagOption("simulate", "only show which slots rebalance would migrate", func(o *options) *bool { return &o.Simulate }),
-	flagOption("ignore-standbys", "migrate although a master has no standby that is in sync", func(o *options) *bool { return &o.IgnoreStandbys }),
+	flagOption("ignore-standbys", "migrate or reassign slots although standbys may lose their keys", func(o *options) *bool { return &o.IgnoreStandbys }),
 	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.KeyByKey }),
 	flagOption("use-atomic-slot-migration", "fail instead of using MIGRATE if the nodes cannot migrate slots atomically", func(o *options) *bool { return &o.AtomicOnly }),
 	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.MigrateTimeoutMs }),

@@ -26,8 +26,8 @@ func (o *options) checkSiteOptions(command string) error {
 		return errors.New("--simulate is no option of the site commands; use --dry-run")
 	case o.promote != admin.SitePromote{} && command != "site promote":
 		return errors.New("--accept-loss, --accept-missing-slots and --async are options of site promote")
-	case o.IgnoreStandbys && !slices.Contains([]string{"reshard", "rebalance", "drain"}, command):
-		return errors.New("--ignore-standbys is an option of reshard, rebalance and drain")
+	case o.IgnoreStandbys && !slices.Contains([]string{"reshard", "rebalance", "drain", "fix"}, command):
+		return errors.New("--ignore-standbys is an option of reshard, rebalance, drain and fix")
 	}
 	return nil
 }

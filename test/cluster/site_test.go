@@ -336,6 +336,33 @@ func TestSiteStandbysInOrdinaryCommands(t *testing.T) {
 	}
 }
 
+// The active site loses all nodes of one shard. fix does not give its keys up, and the steps that it names bring them back.
+func TestSiteStandbyIsTheLastCopy(t *testing.T) {
+	t.Parallel()
+	for syncReplicas := range 2 {
+		t.Run(strconv.Itoa(syncReplicas), func(t *testing.T) {
+			t.Parallel()
+			s := startSites(t, 1+syncReplicas, nil, "--min-sync-replicas", strconv.Itoa(syncReplicas))
+			fill(t, s.clientAt(s.a), 0, 300)
+			s.addStandbys()
+			a, lost := s.a[0], s.a[2]
+			elsewhere := func(n *Node) bool { return n.Table().Myself().MasterID != lost.ID }
+			standbys := slices.DeleteFunc(slices.Clone(s.b), elsewhere)
+			s.each((*peer.Server).Kill, append(slices.DeleteFunc(slices.Clone(s.a), elsewhere), lost)...)
+
+			s.tool(1, "last copy.*"+standbys[0].address()+".*--ignore-standbys", "fix --fix-with-unreachable-masters", a)
+			s.tool(1, "Covering slot 16383", "fix --fix-with-unreachable-masters --ignore-standbys --dry-run", a)
+			for _, n := range standbys {
+				n.Must("CLUSTER", "SITE", "ACTIVE")
+			}
+			standbys[0].Must("CLUSTER", "FAILOVER", "FORCE")
+			s.Until("that the shard serves", func() bool { return standbys[0].Ask("EXISTS", "{a}") == "0" })
+			s.Until("that the others serve", func() bool { return a.Ask("EXISTS", "{b}") == "0" && s.a[1].Ask("EXISTS", "{c}") == "0" })
+			check(t, s.clientAt(standbys[:1]), 300)
+		})
+	}
+}
+
 // add-node succeeds although the node to which it has sent the new one is killed at that moment.
 func TestAddNodeSurvivesItsPeer(t *testing.T) {
 	t.Parallel()
