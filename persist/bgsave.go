@@ -46,6 +46,16 @@ func (s *Saves) BackgroundSave(schedule, later bool) (scheduled bool, err error)
 	return false, errRewriting
 }
 
+// SaveResynced schedules a save after a full resync, if snapshots are all the persistence that the server has. The new keys count as no
+// changes, so no save point would bring them to the disk, and a crash after a promotion would lose them all. No command runs.
+func (s *Saves) SaveResynced() {
+	if s.HasSavePoints() && !s.aof.LogWanted() && s.ks.Len() > 0 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.scheduled = true
+	}
+}
+
 // CancelSave implements command.SaveHost.
 func (s *Saves) CancelSave() (scheduled bool, err error) {
 	s.mu.Lock()

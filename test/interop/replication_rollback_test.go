@@ -397,3 +397,16 @@ func TestRememberedMasterYieldsOnlyToASuccessor(t *testing.T) {
 	b.comeBack(t)
 	bothHave(t, c, b, 20)
 }
+
+// The keys of a full resync reach a replica's disk without a save point, as they do in Redis.
+func TestPromotedReplicaKeepsResyncedKeysInACrash(t *testing.T) {
+	t.Parallel()
+	master, replica := startNode(t, peer.StartKvorum, withRDB...), startNode(t, peer.StartKvorum, withRDB...)
+	master.addKeys(t, "k", 10, 10)
+	replica.replies(t, "OK", "REPLICAOF", "127.0.0.1", strconv.Itoa(master.port))
+	replica.await(t, "rdb_saves", "1")
+	noError(t, master.Kill())
+	replica.replies(t, "OK", "REPLICAOF", "NO", "ONE")
+	replica.crashAndComeBack(t)
+	replica.replies(t, "10", "DBSIZE")
+}
