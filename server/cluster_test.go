@@ -67,3 +67,33 @@ func TestNodesServeNothingBeforeTheyKnowTheCluster(t *testing.T) {
 		})
 	}
 }
+
+// A restarted member takes commands before its group has begun to work. CLUSTER RESET must make it leave the group all the same.
+func TestNodeKnowsOfItsGroupFromItsStart(t *testing.T) {
+	dir := t.TempDir()
+	state, err := os.ReadFile("../test/upgrade/testdata/0079528c/group/b/syncgroup.json")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "syncgroup-6379.json"), state, 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := config.New(config.Options{Dir: dir})
+	lines := "maxclients 100\nmin-sync-replicas 1\ncluster-enabled yes\ncluster-config-file " + filepath.Join(dir, "nodes.conf")
+	if err := cfg.Load([]byte(lines), config.Loader{}); err != nil {
+		t.Fatal(err)
+	}
+	s, err := New(cfg, "", logx.New(logx.Options{Level: logx.LevelNothing})) // it never listens
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.applyConfig(); err != nil {
+		t.Fatal(err)
+	}
+	s.repl.Prepare()
+	s.group.Prepare()
+	if !s.cluster.groupSight().On {
+		t.Error("the node believes that it has no group")
+	}
+}

@@ -94,7 +94,8 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 // groupSight returns what a node must know of its group.
 func (c *clustering) groupSight() (g cluster.GroupSight) {
 	status := c.s.group.Status()
-	g.On, g.Name, g.Yields = status.Group.Name != "", status.Group.Name, status.Yields
+	g.On = status.Group.Name != "" || status.Rejoining // commands may come before the group's first status
+	g.Name, g.Yields = status.Group.Name, status.Yields
 	g.Lone, g.Seeks, g.Shard, g.Lists = status.Lone, status.Seeks, status.Group.Shard, status.Group.ListsNode
 	g.Apart, g.Misled, g.Leader = status.Standing != quorum.Off && !g.On, status.Misled, status.Leader
 	g.Epoch, g.Taken = c.moves.Opening()
