@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/watch"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
+	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
@@ -67,6 +68,9 @@ func (s *session) enlist(address string, named []string, rejoins bool) error {
 		if ok, err := r.accepted("Add these nodes?"); !ok {
 			return err
 		}
+	}
+	if err := e.forgetReplaced(); err != nil {
+		return err
 	}
 	// The named nodes go last: after an interruption, the others are found through them.
 	for _, n := range slices.Backward(e.added) {
@@ -195,6 +199,8 @@ func (e *enlister) checkNode(n *node) error {
 		}
 	case n.isFenced():
 		return wire.Failf("Node %s is fenced, but not by a promotion of this cluster.", n.address())
+	case member && n.Slots.Len() > 0 && e.rejoins:
+		return wire.Failf("Node %s is a master of the cluster, and no promotion has left it out.", n.address())
 	case member && !standby && n.siteName() != e.sites.Active:
 		return wire.Failf("Node %s is an active member of the cluster. kvorum cluster site switchover, with a node of site %s, makes it a standby.",
 			n.address(), e.sites.Active)
@@ -237,6 +243,23 @@ func (e *enlister) assign() map[*node]*node {
 		e.showFindings(plan.NewStandby(server, servers[master.ID]), "%s")
 	}
 	return masters
+}
+
+// forgetReplaced removes the standbys at whose addresses other nodes answer. A switchover would wait for them.
+func (e *enlister) forgetReplaced() error {
+	for _, old := range e.lost {
+		replaced := old.replaced || old.Is("noaddr")
+		if !replaced || listing(e.listed, old.ID).Role != nodeinfo.SiteStandby {
+			continue
+		}
+		e.step(">>> Forgetting the standby %s, which no longer exists\n", old.ID)
+		for _, n := range e.nodes {
+			if _, err := n.do("CLUSTER", "FORGET", old.ID); err != nil && !client.IsReply(err, unknownNode) {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // join makes a node a standby of master.

@@ -22,6 +22,7 @@ type SitePromote struct {
 	Node          string
 	AcceptLoss    bool // without it, the operation only reports what would be lost, and fails
 	AcceptMissing bool // also serve slots whose keys are incomplete
+	AcceptSplit   bool // also promote fenced nodes, which cannot fence the site that has replaced them
 	Async         bool // turn min-sync-replicas and min-replicas-to-write off in shards with too few nodes for them
 }
 
@@ -170,6 +171,13 @@ func (p *promoter) review() (short []*plan.SiteNode, err error) {
 	if len(promotion.Findings) > 0 && !p.op.AcceptMissing {
 		lacking += " --accept-missing-slots"
 	}
+	if p.isReplaced() {
+		p.warn("*** These nodes are fenced. They lack all writes since the promotion that has left them out, and cannot fence the nodes that " +
+			"were promoted then. Delete the nodes.conf of those before they start again, or both sides serve clients.\n")
+		if !p.op.AcceptSplit {
+			lacking += " --accept-split-brain"
+		}
+	}
 	if len(short) > 0 && !p.op.Async {
 		lacking += " --async"
 	}
@@ -177,6 +185,11 @@ func (p *promoter) review() (short []*plan.SiteNode, err error) {
 		return nil, wire.Failf("Nothing was changed. To promote site %s, add%s.", p.site, lacking)
 	}
 	return short, nil
+}
+
+// isReplaced reports whether the reachable nodes have missed a promotion. Its nodes have forgotten them, and ignore what they send.
+func (p *promoter) isReplaced() bool {
+	return p.sites.Find(func(n *plan.SiteNode) bool { return n.Info.Site.FencedBy > p.sites.Generation }) != nil
 }
 
 func lossText(heir *plan.SiteNode) string {

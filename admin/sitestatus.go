@@ -42,7 +42,9 @@ func (op SiteStatus) run(s *session) error {
 			s.printf("  standby %s, %s\n", n.Address(), lagText(n))
 		}
 	}
-	_ = s.judge(sites.Findings) // only the promotion decides the result
+	for _, f := range sites.Findings { // only the promotion decides the result
+		s.warn("[WARNING] %s\n", f)
+	}
 	if sites.Standby == "" {
 		return wire.Failf("The cluster has no standby site.")
 	}
@@ -63,6 +65,9 @@ func (op SiteStatus) run(s *session) error {
 func backlogText(before, now nodeinfo.Status, elapsed time.Duration) string {
 	if !now.HasRole() {
 		return "unreachable"
+	}
+	if now.Site.Standbys > 0 && !now.Site.HasData {
+		return "has restarted without its data; if it does not recover them, promote the standby site"
 	}
 	covered := "more than an hour"
 	if lineage.Compare(now.Position, before.Position) == lineage.Ahead {

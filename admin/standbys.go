@@ -108,6 +108,7 @@ func (n *node) greet(o Options, limit time.Duration) error {
 	}
 	info, err := n.status()
 	if err == nil && cmp.Or(info.NodeID, n.ID) != n.ID {
+		n.replaced = true
 		err = wire.Failf("Another node answers at %s.", n.address())
 	}
 	if err != nil {
@@ -121,10 +122,11 @@ func (n *node) greet(o Options, limit time.Duration) error {
 
 // checkSiteOf returns an error unless a new node belongs to the active site.
 func (s *session) checkSiteOf(added *node) error {
+	bothNamed := len(s.nodes) > 0 && s.nodes[0].siteName() != "" && added.siteName() != ""
 	switch {
 	case added.isStandby():
 		return wire.Failf("Node %s is a standby. Add it with kvorum cluster site add, or send it CLUSTER RESET first.", added.address())
-	case len(s.standbys) > 0 && added.siteName() != s.nodes[0].siteName():
+	case (bothNamed || len(s.standbys) > 0) && added.siteName() != s.nodes[0].siteName():
 		return wire.Failf("Node %s needs cluster-site %s to join the active site. kvorum cluster site add adds standbys.", added.address(), s.nodes[0].siteName())
 	}
 	return nil
@@ -137,9 +139,8 @@ func (s *session) mustKeepStandbys() error {
 	if len(orphans) == 0 || s.IgnoreStandbys {
 		return nil
 	}
-	return wire.Failf("These standbys may have the last copy of an unreachable master's keys: %s. To keep the keys, start that master again, "+
-		"even without its data, or send CLUSTER SITE ACTIVE to the shard's standbys and CLUSTER FAILOVER FORCE to one of them. "+
-		"--ignore-standbys gives the keys up.", addresses(orphans))
+	return wire.Failf("These standbys may have the last copy of an unreachable master's keys: %s. Start a node of that shard with its data, "+
+		"or run kvorum cluster site promote %s. --ignore-standbys gives the keys up.", addresses(orphans), orphans[0].address())
 }
 
 // standbySiting is askSiting for the standbys alone.

@@ -189,7 +189,7 @@ func (d *diagnosis) slots() {
 	var sayDown []*Node
 	for _, n := range d.Nodes {
 		unserved -= n.SlotCount
-		masterDown = masterDown || n.SlotCount > 0 && n.down()
+		masterDown = masterDown || (n.SlotCount > 0 && (n.down() || n.awaitsStandby()))
 		if n.State != Answers || n.IsStandby() || n.isOutsider() {
 			continue
 		}

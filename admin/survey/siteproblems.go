@@ -108,15 +108,25 @@ func (d *diagnosis) standbyBehind(n *Node) {
 	}
 }
 
+// awaitsStandby reports whether a master has restarted empty, and serves nothing because a standby may have its data.
+func (n *Node) awaitsStandby() bool {
+	empty := n.State == Answers && !n.Status.Site.HasData && !n.Status.Persistence.Loading
+	return empty && n.Status.Site.Standbys > 0 && !n.member.cluster.OK
+}
+
 // onlyStandbyHasData finds a shard whose data the active site has lost: its nodes are down, or have restarted empty.
 func (d *diagnosis) onlyStandbyHasData(g *Group) (found bool) {
 	if d.sites == nil {
 		return false
 	}
 	master, successor := d.Node(g.Master), d.Successor(g)
-	blank := master.State == Answers && !master.Status.Site.HasData && !master.member.cluster.OK && !master.Status.Persistence.Loading
+	blank := master.awaitsStandby()
 	lost := (master.down() || blank) && (successor == nil || !successor.Status.Site.HasData)
 	standby := d.StandbyCopy(master)
+	silent := d.Where(func(n *Node) bool { return n.IsStandby() && n.Master == master.Address && n.State == Silent })
+	if blank && standby == nil && len(silent) > 0 {
+		standby = silent[0]
+	}
 	if lost && standby != nil {
 		d.add(Bad, master, text.Say("problem.site.shard", master.Address, standby.Address), master.Reason)
 	}

@@ -16,7 +16,6 @@ import (
 	"kvorum/admin"
 	"kvorum/admin/plan"
 	"kvorum/base/nodeinfo"
-	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
@@ -231,7 +230,6 @@ func (s *session) addStandbys() error {
 	if op.Node == "" {
 		return fmt.Errorf("no node of the active site %s answers", sites.Active)
 	}
-	s.forgetReplaced(sites, nodes)
 	lacksStandby := func(shard *plan.SiteShard) bool { return len(shard.At(sites.Standby)) < s.copies() }
 	if !slices.ContainsFunc(sites.Shards, lacksStandby) {
 		s.say("No shard needs more standbys. The new nodes join when a host is added to site %s.", sites.Active)
@@ -260,25 +258,6 @@ func (s *session) awaitClaim() (release func(), err error) {
 		return nil
 	})
 	return release, err
-}
-
-// forgetReplaced removes the standbys at whose addresses other nodes answer.
-func (s *session) forgetReplaced(sites *plan.Sites, nodes []siteAnswer) {
-	for _, n := range sites.Nodes {
-		succeeds := func(a siteAnswer) bool {
-			return a.needsMaster() && a.NodeID != n.ID && a.address() == client.Address(cmp.Or(n.Hostname, n.Host), n.Port)
-		}
-		replaced := n.Is("noaddr") || slices.ContainsFunc(nodes, succeeds)
-		if n.Role != nodeinfo.SiteStandby || n.Up() || !replaced {
-			continue
-		}
-		s.say("The cluster forgets the standby %s, which no longer exists.", n.ID)
-		for _, a := range nodes {
-			if sites.ByID(a.NodeID) != nil {
-				_, _ = s.at(a.address())("CLUSTER", "FORGET", n.ID) // another node may have told this one already
-			}
-		}
-	}
 }
 
 // isPassive reports whether this host's nodes are standbys, fenced, or waiting to become standbys. No master depends on them.

@@ -42,7 +42,7 @@ func commands() []subcommand {
 		{"site add", -2, siteAddOperation, "host:port new_host:new_port ...", ""},
 		{"site status", 1, siteStatusOperation, "host:port", ""},
 		{"site switchover", 1, siteSwitchoverOperation, "host:port", ""},
-		{"site promote", 1, sitePromoteOperation, "host:port", "accept-loss,accept-missing-slots,async"},
+		{"site promote", 1, sitePromoteOperation, "host:port", "accept-loss,accept-missing-slots,accept-split-brain,async"},
 		{"site rejoin", -2, siteRejoinOperation, "host:port old_host:old_port ...", ""},
 		{"help", 0, nil, "", ""},
 	}

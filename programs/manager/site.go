@@ -11,6 +11,7 @@ import (
 var promoteRows = []option{
 	flagOption("accept-loss", "promote, and lose the writes that have not arrived", func(o *options) *bool { return &o.promote.AcceptLoss }),
 	flagOption("accept-missing-slots", "also serve slots whose keys are incomplete", func(o *options) *bool { return &o.promote.AcceptMissing }),
+	flagOption("accept-split-brain", "also promote fenced nodes, which cannot fence the site that has replaced them", func(o *options) *bool { return &o.promote.AcceptSplit }),
 	flagOption("async", "turn min-sync-replicas and min-replicas-to-write off in shards with too few nodes", func(o *options) *bool { return &o.promote.Async }),
 }
 
@@ -25,7 +26,7 @@ func (o *options) checkSiteOptions(command string) error {
 	case isSite && o.Simulate:
 		return errors.New("--simulate is no option of the site commands; use --dry-run")
 	case o.promote != admin.SitePromote{} && command != "site promote":
-		return errors.New("--accept-loss, --accept-missing-slots and --async are options of site promote")
+		return errors.New("--accept-loss, --accept-missing-slots, --accept-split-brain and --async are options of site promote")
 	case o.IgnoreStandbys && !slices.Contains([]string{"reshard", "rebalance", "drain", "fix"}, command):
 		return errors.New("--ignore-standbys is an option of reshard, rebalance, drain and fix")
 	}

@@ -336,7 +336,7 @@ func TestSiteStandbysInOrdinaryCommands(t *testing.T) {
 	}
 }
 
-// The active site loses all nodes of one shard. fix does not give its keys up, and the steps that it names bring them back.
+// The active site loses all nodes of one shard. fix does not give its keys up, and the promotion that it names brings them back.
 func TestSiteStandbyIsTheLastCopy(t *testing.T) {
 	t.Parallel()
 	for syncReplicas := range 2 {
@@ -352,15 +352,37 @@ func TestSiteStandbyIsTheLastCopy(t *testing.T) {
 
 			s.tool(1, "last copy.*"+standbys[0].address()+".*--ignore-standbys", "fix --fix-with-unreachable-masters", a)
 			s.tool(1, "Covering slot 16383", "fix --fix-with-unreachable-masters --ignore-standbys --dry-run", a)
-			for _, n := range standbys {
-				n.Must("CLUSTER", "SITE", "ACTIVE")
+			for _, n := range s.a[:2] {
+				s.Until("that the cluster is down", func() bool { return strings.Contains(n.Ask("CLUSTER", "INFO"), "cluster_state:fail") })
 			}
-			standbys[0].Must("CLUSTER", "FAILOVER", "FORCE")
-			s.Until("that the shard serves", func() bool { return standbys[0].Ask("EXISTS", "{a}") == "0" })
-			s.Until("that the others serve", func() bool { return a.Ask("EXISTS", "{b}") == "0" && s.a[1].Ask("EXISTS", "{c}") == "0" })
-			check(t, s.clientAt(standbys[:1]), 300)
+			s.tool(0, "Site b is active", "site promote --accept-loss", standbys[0])
+			check(t, s.clientAt(s.b), 300)
 		})
 	}
+}
+
+// Mistakes of an operator before and after a promotion.
+func TestSiteCommandsRefuseMistakes(t *testing.T) {
+	t.Parallel()
+	s := startSites(t, 1, nil)
+	a, b := s.a[0], s.b[0]
+	s.tool(1, "needs cluster-site a", "add-node --replica", b, a)
+	s.addStandbys()
+	s.tool(1, "no promotion has left it out", "site rejoin", b, a)
+
+	b.Must("CLUSTER", "RESET", "HARD") // as if it had lost its disk
+	s.tool(0, "Forgetting the standby "+b.ID, "site add", a, b)
+	s.tool(0, "nothing was changed", "site switchover --dry-run", b)
+
+	s.each((*peer.Server).Pause, s.a...)
+	s.tool(0, "Site b is active", "site promote --accept-loss", b)
+	s.each((*peer.Server).Resume, s.a...)
+	for _, n := range s.a {
+		s.Until("that the old site is fenced", func() bool { return n.siteStatus().Site.Role == nodeinfo.SiteFenced })
+	}
+	s.each((*peer.Server).Kill, s.b...)
+	s.tool(1, "lack all writes since.*add --accept-split-brain", "site promote --accept-loss", a)
+	s.tool(0, "Site a is active", "site promote --accept-loss --accept-split-brain", a)
 }
 
 // add-node succeeds although the node to which it has sent the new one is killed at that moment.

@@ -95,6 +95,18 @@ func TestStatusNamesAShardWithoutAStandby(t *testing.T) {
 	awaitStatus(t, east[1].address(), 1, "Master "+east[0].address()+" has no standby", "not promotable")
 }
 
+func TestStatusExplainsAnEmptyMasterThatWaitsForItsStandby(t *testing.T) {
+	t.Parallel()
+	east, west, p := startTwoSites(t)
+	p.awaitSites("east:active west:standby promotable")
+	west[0].kill()
+	east[0].kill()
+	if err := east[0].StartAgain(); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, east[1].address(), 1, "only the standby site", "site promote "+west[0].address())
+}
+
 func TestBrowserShowsSites(t *testing.T) {
 	needBrowser(t)
 	_, west, p := startTwoSites(t)
