@@ -46,9 +46,9 @@ func (s *Saves) BackgroundSave(schedule, later bool) (scheduled bool, err error)
 	return false, errRewriting
 }
 
-// SaveResynced schedules a save after a full resync, if snapshots are all the persistence that the server has. The new keys count as no
-// changes, so no save point would bring them to the disk, and a crash after a promotion would lose them all. No command runs.
-func (s *Saves) SaveResynced() {
+// SaveSoon schedules a save of keys that no save point may bring to the disk, if snapshots are all the persistence that the server has.
+// It is called while no command runs.
+func (s *Saves) SaveSoon() {
 	if s.HasSavePoints() && !s.aof.LogWanted() && s.ks.Len() > 0 {
 		s.mu.Lock()
 		defer s.mu.Unlock()

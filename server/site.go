@@ -35,6 +35,7 @@ func (c *clustering) changeSite(state cluster.SiteState) {
 	s.cfgMu.RUnlock()
 	if fenced {
 		s.front.CloseUnaware()
+		s.eng.Exclusive(s.files.SaveSoon) // no other site has its last writes
 	}
 }
 

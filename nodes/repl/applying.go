@@ -170,7 +170,7 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on
 			f.node.group.Replacing()     // again: whoever has asked the master meanwhile has named the old offset
 			f.node.onDisk.clear()
-			f.node.files.SaveResynced()
+			f.node.files.SaveSoon() // the new keys count as no changes
 			// If the master is a replica itself, its stream may continue without a SELECT. The
 			// snapshot then names the selected database.
 			f.apply.session.DB = f.node.ks.DB(0)

@@ -374,12 +374,15 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 	s.tool(0, "Forgetting the standby "+b.ID, "site add", a, b)
 	s.tool(0, "nothing was changed", "site switchover --dry-run", b)
 
+	a.Must("CONFIG", "SET", "save", "3600 1")
+	a.Must("SET", "b", "kept")
 	s.each((*peer.Server).Pause, s.a...)
 	s.tool(0, "Site b is active", "site promote --accept-loss", b)
 	s.each((*peer.Server).Resume, s.a...)
 	for _, n := range s.a {
 		s.Until("that the old site is fenced", func() bool { return n.siteStatus().Site.Role == nodeinfo.SiteFenced })
 	}
+	s.Until("that a fenced node saves its keys", func() bool { return strings.Contains(a.Ask("INFO", "persistence"), "rdb_saves:1") })
 	s.each((*peer.Server).Kill, s.b...)
 	s.tool(1, "lack all writes since.*add --accept-split-brain", "site promote --accept-loss", a)
 	s.tool(0, "Site a is active", "site promote --accept-loss --accept-split-brain", a)
