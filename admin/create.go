@@ -30,6 +30,11 @@ func (op Create) run(s *session) error {
 	if err := cmp.Or(topology.AskAll(s.nodes, s.admit)...); err != nil {
 		return err
 	}
+	for _, n := range s.nodes {
+		if err := s.checkSiteOf(n); err != nil {
+			return err
+		}
+	}
 	count := len(s.nodes) / (op.Replicas + 1)
 	if count < plan.LeastMasters {
 		return fmt.Errorf("*** ERROR: Invalid configuration for cluster creation.\n"+
@@ -95,9 +100,6 @@ func (s *session) admit(n *node) error {
 		return err
 	}
 	if err := n.checkIsCluster(); err != nil {
-		return err
-	}
-	if err := s.checkSiteOf(n); err != nil {
 		return err
 	}
 	if _, err := n.load(); err != nil {

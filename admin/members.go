@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -55,7 +56,7 @@ func (op AddNode) run(s *session) error {
 			return wire.Failf("No such master ID %s", op.MasterID)
 		}
 	}
-	if err := s.admit(added); err != nil {
+	if err := cmp.Or(s.admit(added), s.checkSiteOf(added)); err != nil {
 		added.close()
 		return err
 	}

@@ -159,7 +159,8 @@ func (p *promoter) review() (short []*plan.SiteNode, err error) {
 	}
 	for _, n := range p.sites.Nodes {
 		if n.Site == p.site && !n.Up() {
-			p.warn("[WARNING] %s is unreachable, and may have newer data. It is left out, and fenced when it returns.\n", n.Address())
+			p.warn("[WARNING] %s is unreachable, and may have newer data. It is left out, and fenced when it returns. "+
+				"If it runs at another address, introduce it with CLUSTER MEET first.\n", n.Address())
 		}
 	}
 	p.warn("*** Later writes are lost. Stop the other site's clients: if that site is only partitioned, it still accepts their writes.\n")

@@ -122,7 +122,7 @@ func (n *node) greet(o Options, limit time.Duration) error {
 
 // checkSiteOf returns an error unless a new node belongs to the active site.
 func (s *session) checkSiteOf(added *node) error {
-	bothNamed := len(s.nodes) > 0 && s.nodes[0].siteName() != "" && added.siteName() != ""
+	bothNamed := s.nodes[0].siteName() != "" && added.siteName() != ""
 	switch {
 	case added.isStandby():
 		return wire.Failf("Node %s is a standby. Add it with kvorum cluster site add, or send it CLUSTER RESET first.", added.address())

@@ -366,6 +366,7 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 	t.Parallel()
 	s := startSites(t, 1, nil)
 	a, b := s.a[0], s.b[0]
+	s.tool(1, "needs cluster-site b", "create", b, s.b[1], StartNode(t, true, "--cluster-site", "a"))
 	s.tool(1, "needs cluster-site a", "add-node --replica", b, a)
 	s.addStandbys()
 	s.tool(1, "no promotion has left it out", "site rejoin", b, a)
