@@ -172,8 +172,10 @@ func (n *Node) lacksDataOf(other *Node) bool {
 	return other.hasKeys && !n.hasKeys
 }
 
-// restartedBehind reports whether n has restarted as a master, with less data than a replica has.
+// restartedBehind reports whether n has restarted as a master, with less data than a replica has. If a Sentinel has made it a replica
+// since, the restart shows by a replication ID of its own.
 func (n *Node) restartedBehind(other *Node) bool {
-	restarted := n.stray && !n.replicated
+	branchedOff := n.position.Parent().SameStream(other.position) && n.offset < other.offset
+	restarted := (n.stray || branchedOff) && !n.replicated
 	return restarted && other.saysReplica && n.lacksDataOf(other)
 }

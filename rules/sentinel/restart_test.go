@@ -36,3 +36,18 @@ func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 		})
 	}
 }
+
+// The master has restarted from an old snapshot at a replica's address, and a Sentinel has made it a replica. Its new replication ID does
+// not make its data newer.
+func TestRestartedMasterDoesNotOutrankAReplicaWithMoreData(t *testing.T) {
+	explained(t, func(_ *Machine, w *Watch) {
+		w.master.health = health{lastValid: 80_000, silentSince: 80_000, downSince: 85_000}
+		restarted, replica := w.replicas[0], w.replicas[1]
+		restarted.position = lineage.Position{ID: "new", Offset: 100, Former: []lineage.Span{{ID: "old", To: 100}}}
+		restarted.hasKeys, restarted.offset, restarted.replicated = true, 100, false
+		replica.position, replica.hasKeys, replica.offset = lineage.Position{ID: "old", Offset: 200}, true, 200
+		if w.choose(false) != replica {
+			t.Errorf("the replica is not chosen: %q", replica.inferiority())
+		}
+	})
+}

@@ -126,6 +126,7 @@ func (o *operator) prepareUnrelated(at place) (n *node, digest string) {
 	o.order(n, "MSET {unrelated}1 a {unrelated}2 b")
 	digest = n.ask("DEBUG DIGEST")
 	o.stop(n)
+	at.plainPort = n.plainPort // the clients of the test would write to it there by themselves
 	o.move(n, at)
 	return n, digest
 }
