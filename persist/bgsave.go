@@ -13,9 +13,10 @@ import (
 
 // backgroundJob is a background save.
 type backgroundJob struct {
-	startMs int64
-	snap    *snapshot.Snapshot
-	done    chan struct{}
+	startMs  int64
+	optional bool // only SaveSoon has asked for it
+	snap     *snapshot.Snapshot
+	done     chan struct{}
 }
 
 // saveRetrySec is how many seconds after a failed save the next one may begin.
@@ -37,7 +38,7 @@ func (s *Saves) BackgroundSave(schedule, later bool) (scheduled bool, err error)
 		}
 		s.scheduled = true
 		return true, nil
-	case s.beginBackground() == nil:
+	case s.beginBackground(false) == nil:
 		return false, nil
 	case schedule:
 		s.scheduled = true
@@ -47,12 +48,12 @@ func (s *Saves) BackgroundSave(schedule, later bool) (scheduled bool, err error)
 }
 
 // SaveSoon schedules a save of keys that no save point may bring to the disk, if snapshots are all the persistence that the server has.
-// It is called while no command runs.
+// Nobody has asked for this save, so its failure stops no writes. It is called while no command runs.
 func (s *Saves) SaveSoon() {
 	if s.HasSavePoints() && !s.aof.LogWanted() && s.ks.Len() > 0 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.scheduled = true
+		s.advised = true
 	}
 }
 
@@ -73,9 +74,9 @@ func (s *Saves) CancelSave() (scheduled bool, err error) {
 
 // beginBackground begins a background save with the present data. No command runs, the caller holds
 // s.mu, and no other save is running. Error: keyspace.ErrWalks.
-func (s *Saves) beginBackground() error {
+func (s *Saves) beginBackground(optional bool) error {
 	set := s.dumps.Settings.Load()
-	job := &backgroundJob{startMs: s.clock.NowMs(), done: make(chan struct{})}
+	job := &backgroundJob{startMs: s.clock.NowMs(), optional: optional, done: make(chan struct{})}
 	form, sizes := s.dumps.Form(set), s.dumps.Sizes()
 	changes := s.eng.TotalsExclusive().Dirty
 	o := rdbfile.WriteOptions{Settings: set, Head: s.dumps.Head()}
@@ -84,7 +85,7 @@ func (s *Saves) beginBackground() error {
 		return err
 	}
 	o.Stopped = job.snap.Cancelled
-	s.saving, s.job, s.scheduled = true, job, false
+	s.saving, s.job, s.scheduled, s.advised = true, job, false, false
 	s.generation = s.recorder.snapshotGeneration(changes)
 	s.lastTry.Store(job.startMs / clock.MsPerSec)
 	s.dumps.KeysWritten.Store(0)
@@ -112,8 +113,10 @@ func (s *Saves) endBackground(job *backgroundJob, changes uint64, err error) {
 		job.snap.Cancel(err) // the save may have failed before it read the snapshot
 		awaitRelease(job.snap, func() bool { return false })
 		s.log.Warningf("Background saving error")
-		s.failures.Add(1)
-		s.updateSaveDenial()
+		if !job.optional {
+			s.failures.Add(1)
+			s.updateSaveDenial()
+		}
 	}
 	s.lastTook.Store((s.clock.NowMs() - job.startMs) / clock.MsPerSec)
 	s.lastPreserved.Store(job.snap.Stats().Preserved)
@@ -152,12 +155,12 @@ func (s *Saves) SaveCron(lastCount *time.Time) (soon bool) {
 	}
 	now := s.clock.NowMs() / clock.MsPerSec
 	s.mu.Lock()
-	busy, scheduled := s.saving, s.scheduled
+	busy, scheduled, advised := s.saving, s.scheduled, s.advised
 	s.mu.Unlock()
 	if busy || s.aof.inProgress() || s.failures.Load() > 0 && now-s.lastTry.Load() <= saveRetrySec {
 		return scheduled
 	}
-	if !scheduled {
+	if !scheduled && !advised {
 		changes, seconds, due := s.pointReached(set, now, lastCount)
 		if !due {
 			return false
@@ -167,7 +170,8 @@ func (s *Saves) SaveCron(lastCount *time.Time) (soon bool) {
 	s.eng.Exclusive(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.saving && s.beginBackground() != nil {
+		optional := advised && !s.scheduled
+		if !s.saving && s.beginBackground(optional) != nil && !optional {
 			s.scheduled = true // begin it as soon as another walk over the keyspace has ended
 		}
 		soon = s.scheduled

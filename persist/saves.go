@@ -43,6 +43,7 @@ type Saves struct {
 	saving    bool           // a goroutine is writing the file
 	job       *backgroundJob // the running background save, or nil
 	scheduled bool           // BGSAVE SCHEDULE or a failed attempt asks for a save as soon as one can begin
+	advised   bool           // the same for SaveSoon
 
 	tasks sync.WaitGroup // running background saves
 }

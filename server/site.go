@@ -35,7 +35,9 @@ func (c *clustering) changeSite(state cluster.SiteState) {
 	s.cfgMu.RUnlock()
 	if fenced {
 		s.front.CloseUnaware()
-		s.eng.Exclusive(s.files.SaveSoon) // no other site has its last writes
+	}
+	if state.Suspended { // the node may have the only copy of its data now
+		s.eng.Exclusive(s.files.SaveSoon)
 	}
 }
 

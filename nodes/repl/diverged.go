@@ -72,6 +72,8 @@ func (l *lostChanges) changedNothing(offset int64) bool {
 // save writes what a resync would discard to files. It reports false if ctx has ended before that was done.
 func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bool) {
 	switch relation := lineage.Compare(d.Old, d.New); {
+	case l.isEmptyClusterNode(): // its stream may end with the FLUSHALL of a reset, which nobody must replay
+		return true
 	case d.Writable:
 	case relation == lineage.Equal, relation == lineage.Behind:
 		return true
@@ -83,6 +85,13 @@ func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bo
 		}
 	}
 	return d.Elsewhere || l.saveKeys(ctx, d, alive)
+}
+
+func (l *lostChanges) isEmptyClusterNode() (empty bool) {
+	if ks := l.node.ks; ks.BySlot() {
+		l.node.eng.Exclusive(func() { empty = ks.Len() == 0 })
+	}
+	return empty
 }
 
 // saveTail writes the last commands of the stream whose results get lost. It reports whether no earlier ones can be lost.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -207,6 +208,9 @@ func TestSiteCommands(t *testing.T) {
 		if _, err := os.Stat(file); err != nil {
 			t.Error(err)
 		}
+		if found, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "diverged-*")); found != nil {
+			t.Errorf("the reset counts as a lost write: %v", found)
+		}
 	}
 	s.tool(0, `^\[OK\] In sync`, "site rejoin", b, a)
 	s.tool(0, "Site a is active", "site switchover", a)
@@ -375,15 +379,21 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 	s.tool(0, "Forgetting the standby "+b.ID, "site add", a, b)
 	s.tool(0, "nothing was changed", "site switchover --dry-run", b)
 
-	a.Must("CONFIG", "SET", "save", "3600 1")
+	heir := s.standbyOf(a)
 	a.Must("SET", "b", "kept")
+	s.Until("that the standby has the key", func() bool { return heir.Ask("DBSIZE") == "1" })
+	for _, n := range []*Node{a, heir} {
+		n.Must("CONFIG", "SET", "save", "3600 1")
+	}
 	s.each((*peer.Server).Pause, s.a...)
 	s.tool(0, "Site b is active", "site promote --accept-loss", b)
 	s.each((*peer.Server).Resume, s.a...)
 	for _, n := range s.a {
 		s.Until("that the old site is fenced", func() bool { return n.siteStatus().Site.Role == nodeinfo.SiteFenced })
 	}
-	s.Until("that a fenced node saves its keys", func() bool { return strings.Contains(a.Ask("INFO", "persistence"), "rdb_saves:1") })
+	for _, n := range []*Node{a, heir} {
+		s.Until("that fenced and promoted nodes save", func() bool { return !strings.Contains(n.Ask("INFO", "persistence"), "rdb_saves:0") })
+	}
 	s.each((*peer.Server).Kill, s.b...)
 	s.tool(1, "lack all writes since.*add --accept-split-brain", "site promote --accept-loss", a)
 	s.tool(0, "Site a is active", "site promote --accept-loss --accept-split-brain", a)

@@ -410,3 +410,16 @@ func TestPromotedReplicaKeepsResyncedKeysInACrash(t *testing.T) {
 	replica.crashAndComeBack(t)
 	replica.replies(t, "10", "DBSIZE")
 }
+
+func TestFailedSaveAfterAResyncStopsNoReplica(t *testing.T) {
+	t.Parallel()
+	master, replica := startNode(t, peer.StartKvorum, withRDB...), startNode(t, peer.StartKvorum, withRDB...)
+	master.addKeys(t, "k", 10, 10)
+	obstacle := replica.pathOf(t, "dump.rdb")
+	noError(t, os.Mkdir(obstacle, 0o755))
+	replica.replies(t, "OK", "REPLICAOF", "127.0.0.1", strconv.Itoa(master.port))
+	wait.For(t, "that the save fails", func() bool { return strings.Contains(replica.Log(), "Background saving error") })
+	replica.await(t, "rdb_bgsave_in_progress", "0")
+	replica.replies(t, "PONG", "PING")
+	noError(t, os.Remove(obstacle))
+}
