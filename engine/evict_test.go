@@ -540,3 +540,22 @@ func TestLRUFindsColdKeysThatLieTogether(t *testing.T) {
 		}
 	}
 }
+
+// Most keys are hot and share a hash tag, and each of the other shards has hardly one key.
+func TestLRUFindsColdKeysBesideAHotHashTag(t *testing.T) {
+	const hot, cold, rounds = 600, 40, 40
+	c := newCacheOf(t, keyspace.NewBySlot(1))
+	c.fill("{h}", 0, hot, "")
+	c.fill("c", 0, 10*cold, "")
+	c.limit(upkeep.AllKeysLRU, 0)
+	for round := range rounds {
+		c.hand.Advance(1000)
+		for i := range hot {
+			c.do("TOUCH {h}" + strconv.Itoa(i))
+		}
+		c.fill(fmt.Sprint(round, ":"), 0, cold, "")
+	}
+	if left := c.exists("{h}", 0, hot); left < hot*98/100 || c.Totals().EvictedKeys < 1000 {
+		t.Errorf("%d of %d hot keys are left, after %d evictions", left, hot, c.Totals().EvictedKeys)
+	}
+}

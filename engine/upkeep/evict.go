@@ -357,9 +357,13 @@ func (ev *evictor) group(db *keyspace.DB, n int64) (group int) {
 
 // drawFrom draws keys of a group of a database and returns how many of them the policy may choose.
 func (ev *evictor) drawFrom(db *keyspace.DB, group int) (found int) {
+	return ev.drawFromShard(db, group, ev.firstShard(db, group))
+}
+
+// drawFromShard is drawFrom for a draw that begins with a given shard of the group.
+func (ev *evictor) drawFromShard(db *keyspace.DB, group, first int) (found int) {
 	ks := ev.s.ks
 	volatile := ev.limit.Policy.volatile()
-	first := ev.firstShard(db, group)
 	for i := 0; i < keyspace.GroupShards && found == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ks.Lock(shard)

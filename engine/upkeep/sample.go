@@ -14,7 +14,7 @@ import (
 //
 //   - each database is sampled at a steady rate of its own;
 //   - in a cluster, where hash tags make some shards large, a shard is drawn in proportion to its keys;
-//   - while there are hash tags, each eviction has a draw of its own.
+//   - while there are hash tags, each eviction has a draw of its own, and another one in which small shards are as likely as large ones.
 
 const (
 	// databaseBoost is by how much the samples of a database exceed its share of the keys, up to maxmemory-samples.
@@ -61,6 +61,10 @@ func (ev *evictor) fillPool() {
 	}
 	if draws == 0 && (ev.n < poolSize/2 || ev.tagged > 0) {
 		ev.drawFrom(ev.place())
+	}
+	if ev.tagged > 0 {
+		db, _ := ev.place()
+		ev.drawFromShard(db, ev.k.ctx.Rng.Intn(keyspace.GroupCount), ev.k.ctx.Rng.Intn(keyspace.GroupShards))
 	}
 }
 
