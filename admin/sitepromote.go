@@ -157,6 +157,7 @@ func (p *promoter) review() (short []*plan.SiteNode, err error) {
 	for _, f := range findings {
 		p.warn("[WARNING] %s\n", f)
 	}
+	p.warnOfDisks(p.site, servers)
 	for _, n := range p.sites.Nodes {
 		if n.Site == p.site && !n.Up() {
 			p.warn("[WARNING] %s is unreachable, and may have newer data. It is left out, and fenced when it returns. "+

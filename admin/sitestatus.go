@@ -57,8 +57,18 @@ func (op SiteStatus) run(s *session) error {
 			s.warn("[WARNING] %s A promotion needs --async.\n", f)
 		}
 	}
+	r.warnOfDisks(sites.Standby, servers)
 	s.good("[OK] Site %s is promotable.\n", sites.Standby)
 	return nil
+}
+
+// warnOfDisks names the nodes of a site that would reject writes as masters. servers has all nodes by ID.
+func (r *siteSession) warnOfDisks(site string, servers map[string]*plan.Server) {
+	for _, n := range r.nodes {
+		if n.siteName() == site && servers[n.ID].DiskFails {
+			r.warn("[WARNING] %s\n", plan.Finding{Kind: "risk.disk", Args: []any{n.address()}})
+		}
+	}
 }
 
 // backlogText says for how long a standby may be away without a full resync, at the master's present write rate.
