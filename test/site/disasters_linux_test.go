@@ -63,9 +63,10 @@ func TestOneWayPartition(t *testing.T) {
 				w.awaitCaughtUp(w.west...)
 				w.net.Way(way[0], way[1]).Blocked.Store(true)
 				checkPromise := old.promised()
-				w.promote()
 				w.failOverEast()
-				old.finish()
+				old.await(10) // not later: an east that hears the west is fenced at once
+				w.promote()
+				old.stop()
 				checkPromise()
 			})
 		})

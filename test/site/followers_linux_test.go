@@ -54,10 +54,10 @@ func (f *followers) startProxy(seeds []string) {
 
 func (f *followers) startGoRedis(seeds []string) {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		return f.net.Dial(ctx, app, &net.Dialer{Timeout: 5 * time.Second}, network, address)
+		return f.net.Dial(ctx, app, &net.Dialer{Timeout: 2 * time.Second}, network, address)
 	}
-	// CLUSTERDOWN does not make go-redis read the slots again.
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds, Dialer: dial, ClusterStateReloadInterval: 2 * time.Second})
+	// CLUSTERDOWN does not make go-redis read the slots again, and it tries all known nodes before its seeds.
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds, Dialer: dial, DialerRetries: 1, ClusterStateReloadInterval: 2 * time.Second})
 	f.repeat(nil, len(tags), countEvery, func(_ *caller, shard, _ int) { c.Incr(f.Context(), tags[shard]+"go-redis") })
 	f.Cleanup(func() { c.Close() })
 	f.libraries = append(f.libraries, "go-redis")
