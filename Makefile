@@ -319,7 +319,7 @@ crash:
 	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 0 -v ./test/crash -seeds 500
 
 sim:
-	$(GO) test $(HANGS) ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
+	$(GO) test -timeout 3600s ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
 
 sites: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum

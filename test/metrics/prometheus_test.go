@@ -148,12 +148,13 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 			}
 		}
 	})
-	t.Run("a server that has ended raises the only alert", func(t *testing.T) {
+	t.Run("a server that has ended raises one alert", func(t *testing.T) {
 		if err := secure.Kill(); err != nil {
 			t.Fatal(err)
 		}
 		awaitData(t, `ALERTS{alertname="KvorumDown", alertstate="firing", instance="`+secure.metrics+`"}`)
-		if alerts := p.query(t, "ALERTS"); len(alerts) != 1 {
+		awaitData(t, `ALERTS{alertname="KvorumClusterPlacementUnsafe"}`) // startSites has a single master
+		if alerts := p.query(t, "ALERTS"); len(alerts) != 2 {
 			t.Errorf("alerts: %v", alerts)
 		}
 	})

@@ -285,3 +285,10 @@ tests:
       - {series: 'kvorum_site_first_missing_slot{job="cache", instance="b"}', values: 7x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumStandbyIncomplete"}', value: 1}]}
+  - name: a resync has discarded data
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_diverged_files_saved_total{job="cache", instance="a"}', values: 0x10 1x29}
+      - {series: 'kvorum_diverged_files_unsaved_total{job="cache", instance="a"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumDataDiscarded"}', value: 1}]}
