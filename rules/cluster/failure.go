@@ -82,8 +82,12 @@ func (m *Machine) watchNodes() {
 		} else {
 			m.detection.lookAt = min(m.detection.lookAt, m.now-silent+timeout/2+1)
 		}
-		if l := n.out; l != nil && l.open && m.now-l.since > timeout && n.pingSent != 0 && silent > timeout/2 {
-			m.hangUp(l) // the connection may be broken although the node lives
+		// The node's own packets, on the other connection, neither clear its flags nor renew the lease.
+		needsAnswer := n.unreachable() || (m.self.votes() && m.now >= m.lease.until)
+		overdue := n.pingSent != 0 && (silent > timeout/2 || (needsAnswer && m.now-n.pingSent > timeout/2))
+		established := n.out != nil && n.out.open && m.now-n.out.since > timeout
+		if overdue && established {
+			m.hangUp(n.out) // the connection may be broken although the node lives
 		}
 		connected := n.out != nil && n.out.open
 		if connected && n.pingSent == 0 && m.now-n.pongAt > interval {

@@ -258,3 +258,17 @@ func TestClusterStaysUpThroughPlannedFailovers(t *testing.T) {
 		}
 	}
 }
+
+// The answers to a master's pings are lost, while the other masters go on pinging it.
+func TestUnansweredPingsAreRepeated(t *testing.T) {
+	t.Parallel()
+	r := newCluster(t, 1, 3, 0)
+	n := r.members[0]
+	n.m.Drop(int64(bus.Pong))
+	r.run(2 * clusterTimeout)
+	n.m.Drop(-1)
+	r.run(3 * clusterTimeout)
+	if !n.takesWrites() {
+		r.fail("the master has not got its lease back")
+	}
+}
