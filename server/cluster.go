@@ -354,10 +354,13 @@ func (c *clustering) Endpoint(p *cluster.Place) string {
 func (c *clustering) sight() (s cluster.Sight) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
 	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
-	s.Group, s.Ending = c.groupSight(), c.s.ending.Load()
+
+	status := c.s.group.Status()
+	epoch, taken := c.moves.Opening()
+	s.Ending = c.s.ending.Load()
 	s.Migrating = c.moves.Running()
-	s.Recovering = (s.Recovering || c.startSlots.Load() != nil) && !s.Group.On
-	return s
+	s.Recovering = s.Recovering || c.startSlots.Load() != nil
+	return clusternode.WithGroup(s, status, epoch, taken)
 }
 
 // showAlone has commands use a View while none runs, and reports whether no client has to be told anything.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	clusternode "kvorum/nodes/cluster"
 	groupnode "kvorum/nodes/quorum"
 	"kvorum/rules/cluster"
 	"kvorum/rules/quorum"
@@ -27,14 +28,7 @@ func (s *Server) placeInCluster() (p quorum.Place) {
 	if s.cluster == nil {
 		return p
 	}
-	p.Node = s.cluster.Self().ID.String()
-	if v := s.cluster.latest.Load(); v != nil {
-		p.Shard, p.Replica = v.Shard.String(), v.Replica
-		if v.Master != nil {
-			p.Master = v.Master.ID.String()
-		}
-	}
-	return p
+	return clusternode.PlaceOf(s.cluster.Self().ID, s.cluster.latest.Load())
 }
 
 // slotsTrouble says why a node that is the master of its group refuses writes to some or all of its slots; "": it does not.
@@ -89,25 +83,6 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 		g.s.groupChanged()
 	}
 	g.Group.Open(epoch, reason)
-}
-
-// groupSight returns what a node must know of its group.
-func (c *clustering) groupSight() (g cluster.GroupSight) {
-	status := c.s.group.Status()
-	g.On = status.Group.Name != "" || status.Rejoining // commands may come before the group's first status
-	g.Name, g.Yields = status.Group.Name, status.Yields
-	g.Lone, g.Seeks, g.Shard, g.Lists = status.Lone, status.Seeks, status.Group.Shard, status.Group.ListsNode
-	g.Apart, g.Misled, g.Leader = status.Standing != quorum.Off && !g.On, status.Misled, status.Leader
-	g.Epoch, g.Taken = c.moves.Opening()
-	g.Followers = len(status.Group.Members) - 1 + status.Joining
-	if lists := status.Group.Lists; len(lists) > 0 {
-		g.Shape.Size, g.Shape.Needed = len(status.Group.Members), lists[len(lists)-1].K
-	}
-	if status.Deserted {
-		l := status.Group.Lists[0]
-		g.Voters = len(l.IDs) - l.K
-	}
-	return g
 }
 
 // promiseLines calls line with the rows of INFO and CLUSTER INFO that say whether the promise of min-sync-replicas holds, and

@@ -204,16 +204,30 @@ func (w world) Sight() rules.View {
 	if !w.On() {
 		return rules.View{Place: w.Place()}
 	}
-	p := w.Repl.Progress()
-	v := rules.View{
-		History: w.Repl.History(), End: w.Engine.Feed.Settle(), Logged: w.Files.LogWanted(), GrantedAt: w.Repl.GrantedAt() + 1, Place: w.Place(),
-		Before: p.Before, Dropped: p.Dropped, Acknowledged: p.Acknowledged, Hindrance: p.Hindrance, Unable: p.Unable, Resyncs: p.Resyncs,
-		Executing: w.piece.Load() != 0,
-	}
+
+	v := ViewOf(w.Repl.Progress())
+	v.History = w.Repl.History()
+	v.End = w.Engine.Feed.Settle()
+	v.Logged = w.Files.LogWanted()
+	v.GrantedAt = w.Repl.GrantedAt() + 1
+	v.Place = w.Place()
+	v.Executing = w.piece.Load() != 0
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })
 	}
 	return v
+}
+
+// ViewOf returns the part of a View that comes from the machine of replication.
+func ViewOf(p repl.Progress) rules.View {
+	return rules.View{
+		Before:       p.Before,
+		Dropped:      p.Dropped,
+		Acknowledged: p.Acknowledged,
+		Hindrance:    p.Hindrance,
+		Unable:       p.Unable,
+		Resyncs:      p.Resyncs,
+	}
 }
 
 // Do implements driver.World: it leaves the action to Run.
@@ -337,8 +351,7 @@ func (g *Group) showStatus() {
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
 		g.Repl.NoteMaster(now.Master.Host, now.Master.Port, now.Group.Name != "" && now.Group.Name == before.Group.Name)
 	}
-	if now.Standing != before.Standing || now.Established != before.Established || now.Epoch != before.Epoch || now.Yields != before.Yields || now.Deserted != before.Deserted ||
-		now.Group.Name != before.Group.Name {
+	if now.AffectsCluster(before) {
 		g.safety.Want()
 		g.Changed()
 	}
@@ -363,7 +376,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 	case rules.Copy:
 		g.Demoting()
 		g.source.Store(&a.From)
-		g.Repl.Bind(repl.Binding{Host: a.From.Host, Port: a.From.Port, History: a.History, Least: a.Least, Any: a.Any, Epoch: a.Epoch, ID: a.ID})
+		g.Repl.Bind(a)
 	case rules.Name:
 		g.Repl.NameData()
 	case rules.Promote:

@@ -28,18 +28,41 @@ func (g *Group) order(most time.Duration, event func(rules.Call) rules.Event) (r
 	return reasonLate
 }
 
+// Sender says who wants a server to change its master.
+type Sender uint8
+
+// The senders.
+const (
+	FromCluster  Sender = iota // the server's own machine of the cluster
+	FromSentinel               // REPLICAOF of a Sentinel
+	FromOperator               // REPLICAOF of any other client
+)
+
+// OrderFor returns the order to follow a master, or to become one if master has no host. foreign says that the master's data are wanted
+// even if it belongs to another group.
+func OrderFor(call rules.Call, master rules.Address, sender Sender, foreign bool) rules.Event {
+	if master.Host == "" {
+		// The cluster promotes a node after it has won the group's election. If another member has won since, a second election would
+		// depose that one, so the node only stands when the group has no master.
+		return rules.Lead{Call: call, Stays: sender == FromCluster}
+	}
+
+	// An operator may name a server that no member can follow. A master that obeyed would leave its group without one.
+	return rules.Follow{Call: call, Master: master, Foreign: foreign, Vet: sender == FromOperator}
+}
+
 // ChangeMaster implements repl.Group.
 func (g *Group) ChangeMaster(host string, port int, by *command.Session, foreign bool) (reason string) {
-	most := orderWait
-	if by != nil && by.IsSentinel() {
-		most = sentinelWait
+	sender, most := FromOperator, orderWait
+	switch {
+	case by == nil:
+		sender = FromCluster
+	case by.IsSentinel():
+		sender, most = FromSentinel, sentinelWait
 	}
-	reason = g.order(most, func(call rules.Call) rules.Event {
-		if host == "" {
-			return rules.Lead{Call: call, Stays: by == nil}
-		}
-		return rules.Follow{Call: call, Master: rules.Address{Host: host, Port: port}, Foreign: foreign, Vet: by != nil && !by.IsSentinel()}
-	})
+
+	master := rules.Address{Host: host, Port: port}
+	reason = g.order(most, func(call rules.Call) rules.Event { return OrderFor(call, master, sender, foreign) })
 	if reason == reasonLate && most == sentinelWait {
 		return ""
 	}

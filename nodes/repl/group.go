@@ -43,17 +43,6 @@ type Group interface {
 // SetGroup gives the node the group of its server. It is called before HookConfig.
 func (r *Node) SetGroup(g Group) { r.group = g }
 
-// Binding says whose data a member of a group takes, as the action Copy of package rules/quorum does.
-type Binding struct {
-	Host    string
-	Port    int
-	History string
-	Least   int64
-	Any     bool
-	Epoch   uint64 // 0: the server tells the master nothing
-	ID      string
-}
-
 // confirmer tells a master how much of its stream this member has.
 type confirmer struct {
 	on        atomic.Bool  // to.Epoch is not 0
@@ -61,7 +50,7 @@ type confirmer struct {
 	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
 
 	mu      sync.Mutex // guards the following fields
-	to      Binding
+	to      quorum.Copy
 	link    *masterConn // link of the last confirmation
 	conn    *client.Conn
 	told    int64 // offset of the last confirmation
@@ -115,7 +104,7 @@ func (c *confirmer) send(end int64) {
 }
 
 // confirmTo says to whom the server confirms from now on. When it returns, no confirmation to anybody else is under way.
-func (r *Node) confirmTo(b Binding) {
+func (r *Node) confirmTo(b quorum.Copy) {
 	c := &r.confirmer
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,42 +117,11 @@ func (r *Node) confirmTo(b Binding) {
 // goroutine.
 func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
 
-// Progress is how a member stands with the master of its last Binding.
-type Progress struct {
-	Acknowledged int64  // offset of the last confirmation, -1 if there was none
-	Hindrance    string // why the server confirms nothing; "" if no reason is known
-	Resyncs      bool   // the server awaits, receives or loads a snapshot
-	Unable       bool   // the server has failed to apply or to load what the master has sent
-	Dropped      bool   // the data were dropped to make room for those of the master, which have not come yet
-	Before       string // replication ID before the present one, "" if there was none
-}
-
 // Progress returns how this member stands with its master. Any goroutine.
-func (r *Node) Progress() Progress {
-	var link rules.MasterLink
-	p := Progress{Acknowledged: r.confirmer.last.Load()}
-	r.driver.Ask(func(m *rules.Machine) {
-		link = m.Link()
-		if _, before, _ := m.History(); before != rules.NoID {
-			p.Before = before
-		}
-	})
-	p.Dropped, p.Unable = link.Dropped, link.BacksOff
-	p.Resyncs = link.State >= rules.LinkPsync && link.State < rules.LinkConnected
-	switch {
-	case link.Diverged != "":
-		p.Hindrance = "it has diverged from its master: " + link.Diverged
-	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
-		p.Hindrance = "its full resync has not completed"
-	case link.State != rules.LinkConnected && link.Reason == rules.ReasonEmpty:
-		p.Hindrance = link.Reason + ". If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address on all other servers"
-	case link.State != rules.LinkConnected && link.Reason != "":
-		p.Hindrance = "its replication link is down: " + link.Reason
-	case link.State != rules.LinkConnected:
-		p.Hindrance = "its replication link is down"
-	default:
-		p.Hindrance = r.files.Undurable()
-	}
+func (r *Node) Progress() (p Progress) {
+	acknowledged := r.confirmer.last.Load()
+	diskError := r.files.Undurable() // not under the lock of the driver
+	r.driver.Ask(func(m *rules.Machine) { p = ProgressOf(m, acknowledged, diskError) })
 	return p
 }
 
@@ -178,10 +136,12 @@ func (r *Node) StartBound(host string, port int) {
 	r.driver.Change(func(m *rules.Machine) { m.FollowBound(host, port) })
 }
 
-// Bind makes the server a replica that takes only what a Binding allows. It returns when no other data come any more.
-func (r *Node) Bind(b Binding) {
-	r.confirmTo(Binding{})
-	r.driver.Call(rules.Bind{Host: b.Host, Port: b.Port, History: b.History, Least: b.Least, Any: b.Any})
+// Bind makes the server a replica that takes only what its group allows. It returns when no other data come any more.
+func (r *Node) Bind(b quorum.Copy) {
+	// Acknowledgements end first, and resume last. In between, an offset of the new master's stream could reach the old master, which would
+	// commit a write that this server does not have.
+	r.confirmTo(quorum.Copy{})
+	r.driver.Call(rules.Bind{Host: b.From.Host, Port: b.From.Port, History: b.History, Least: b.Least, Any: b.Any})
 	r.files.RequirePosition(b.Least)
 	r.confirmTo(b)
 	r.confirm()
@@ -190,7 +150,7 @@ func (r *Node) Bind(b Binding) {
 // Rise makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
 // alone says that it belongs to no group any more.
 func (r *Node) Rise(history string, alone bool) {
-	r.confirmTo(Binding{})
+	r.confirmTo(quorum.Copy{})
 	r.files.RequirePosition(0)
 	r.driver.Call(rules.Rise{History: history, Alone: alone})
 	r.eng.Feed.DropMessages(false)

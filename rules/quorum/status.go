@@ -32,6 +32,14 @@ type Status struct {
 	NeedsEmpty  bool // the machine needs View.Empty
 }
 
+// AffectsCluster reports whether a node's cluster must look at this Status at once, and not at its next Tick.
+func (s *Status) AffectsCluster(before *Status) bool {
+	otherTerm := s.Group.Name != before.Group.Name || s.Epoch != before.Epoch
+	otherRole := s.Standing != before.Standing || s.Established != before.Established // a winner asks for the slots
+	otherPeers := s.Yields != before.Yields || s.Deserted != before.Deserted          // a replica stands for election, or a master resigns
+	return otherTerm || otherRole || otherPeers
+}
+
 // Outlook says whether the group could replace its master.
 type Outlook struct {
 	NoFailover bool   `json:"noFailover,omitempty"` // no election could succeed without the master
