@@ -9,7 +9,8 @@ import (
 
 // watchdog checks that the event loops do not hang, while watchdog-period is not 0. It posts a
 // function to every loop. If a loop does not run it within the period, the stacks of all
-// goroutines are written to the log, once until the loop runs again.
+// goroutines are written to the log, once for each stall: a loop that hangs with a lock soon stops
+// the others, too.
 //
 // The cost is one posted function per loop and quarter of the period, and nothing when it is off.
 type watchdog struct {
@@ -24,7 +25,7 @@ type watchdog struct {
 type question struct {
 	answer chan struct{} // closed when the loop runs the function; nil if none is posted
 	at     time.Time     // when the function was posted
-	told   bool          // the hanging loop has been logged
+	told   bool          // it has been unanswered during a stall that is logged
 }
 
 func newWatchdog(p *Process) *watchdog {
@@ -74,10 +75,10 @@ func (w *watchdog) ask() {
 	}
 }
 
-// look finds the loops that have not run their function for a whole period, and logs the stacks
-// if there is a new one.
+// look logs the stacks if a loop has not run its function for a whole period, unless that belongs
+// to a stall that is logged already.
 func (w *watchdog) look(period time.Duration) {
-	expired := false
+	expired, logged := false, false
 	for i := range w.asked {
 		q := &w.asked[i]
 		if q.answer == nil {
@@ -87,12 +88,17 @@ func (w *watchdog) look(period time.Duration) {
 		case <-q.answer:
 			q.answer = nil
 		default:
-			if !q.told && time.Since(q.at) >= period {
-				q.told, expired = true, true
-			}
+			expired = expired || time.Since(q.at) >= period
+			logged = logged || q.told
 		}
 	}
-	if expired && !w.p.crash.begun.Load() {
+	if !expired {
+		return
+	}
+	for i := range w.asked {
+		w.asked[i].told = true // ask resets it for the loops that have answered
+	}
+	if !logged && !w.p.crash.begun.Load() {
 		w.p.Log.Log(logx.LevelWarning, "\n--- WATCHDOG TIMER EXPIRED ---")
 		logStacks(w.p.Log)
 		w.p.Log.Log(logx.LevelWarning, "--------\n")

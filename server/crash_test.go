@@ -149,8 +149,9 @@ func TestUnguardedPanicReachesLog(t *testing.T) {
 }
 
 // An event loop that hangs for longer than watchdog-period is logged once, with its stack, and
-// the server continues.
+// the server continues. The loops that wait for it get no reports of their own.
 func TestWatchdog(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "4")
 	dir := shortDir(t)
 	p := launch(t, dir)
 	c := dial(t, dir)

@@ -513,6 +513,7 @@ func TestAsManyLoopsAsProcessorsGiveWay(t *testing.T) {
 	if !netloop.DefaultScheduling() {
 		t.Skip("the test itself runs with another priority than 0, which the server keeps")
 	}
+	t.Setenv("GOMAXPROCS", strconv.Itoa(runtime.NumCPU()))
 	for loops, want := range map[int]string{runtime.NumCPU(): "3", max(runtime.NumCPU()-1, 1): "0"} {
 		if loops == runtime.NumCPU() && want == "0" {
 			continue // the machine has one processor
