@@ -63,10 +63,19 @@ TESTFLAGS   ?=
 # Ends a package whose tests hang. Slow machines need most of it: bounds of speed belong in bench/.
 HANGS       := -timeout 1200s
 PROFILE     := tools/hot.pgo
+CPUS        := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
+# `GOMAXPROCS=16 make test` gives tests and servers the event loops of a machine with 16 CPUs. How many compilers and tests run at a
+# time still follows from this machine. Go's test cache ignores the variable, but not GODEBUG, whose unknown settings have no effect.
+ifdef GOMAXPROCS
+BUILD_LOAD  := -p=$(CPUS)
+TOOL_LOAD   := GOMAXPROCS=$(CPUS)
+TEST_LOAD   := -parallel $(CPUS)
+export GODEBUG := testcpus=$(GOMAXPROCS),$(GODEBUG)
+endif
 # The program, its tests and the checks are compiled with the same flags, so that they share their packages.
 export CGO_ENABLED := 0
 # With fewer garbage collections the compiler takes a quarter less time. -toolexec keeps the setting away from tests and servers.
-export GOFLAGS := $(GOFLAGS) -trimpath '-pgo=$(CURDIR)/$(PROFILE)' '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
+export GOFLAGS := $(GOFLAGS) $(BUILD_LOAD) -trimpath '-pgo=$(CURDIR)/$(PROFILE)' '-toolexec=env $(TOOL_LOAD) GOGC=400 GOMEMLIMIT=1GiB'
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -e -o pipefail -c
@@ -80,9 +89,8 @@ dirs = $(foreach d,$(1),$(if $(wildcard $(d)/.),./$(d)/...,$(error Makefile name
 only   = "^($$(echo $(1) | tr ' ' '|'))\$$"
 having = $$(grep -rlF --include='*_test.go' $(foreach name,$(1),-e 'func $(name)') . | xargs -n 1 dirname | sort -ur)
 
-CPUS    := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 # What vet finds, the step vet has found.
-GOTEST  := $(GO) test -vet=off $(HANGS)
+GOTEST  := $(GO) test -vet=off $(HANGS) $(TEST_LOAD)
 # Many tests wait for timers, so more of them run at a time than there are CPUs. Four in one process fit into `ulimit -n 1024`.
 OVERLAP := -p $$(($(CPUS) + 1)) -parallel 4
 
