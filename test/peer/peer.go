@@ -268,24 +268,24 @@ func (s *Server) begin(t testing.TB, dir string) {
 	}
 }
 
-// loopsAsAsked returns the environment for a kvorum that makes as many event loops as its
-// arguments say, even on a machine with fewer processors: threads are then interrupted at more
-// places.
-func loopsAsAsked(args []string) []string {
-	env := os.Environ()
+// Environment returns the environment for a kvorum with these arguments. A server then has several event loops, as on its users'
+// machines, or as many as --io-threads says, even if this machine has fewer CPUs.
+func Environment(args ...string) []string {
+	cpus := 3 // by default a server leaves one CPU without an event loop
 	if at := slices.Index(args, "--io-threads"); at >= 0 {
-		if n, err := strconv.Atoi(args[at+1]); err == nil && n > runtime.NumCPU() {
-			env = append(env, "GOMAXPROCS="+args[at+1])
-		}
+		cpus, _ = strconv.Atoi(args[at+1]) // the server reports a wrong number
 	}
-	return env
+	if cpus <= runtime.GOMAXPROCS(0) {
+		return os.Environ()
+	}
+	return append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(cpus))
 }
 
 // launch starts the process.
 func (s *Server) launch() error {
 	cmd := exec.Command(s.bin, s.words...)
 	if s.ours {
-		cmd.Env = loopsAsAsked(s.words)
+		cmd.Env = Environment(s.words...)
 	}
 	proc, err := child.Start(cmd, s.log)
 	if err == nil {

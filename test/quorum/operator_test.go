@@ -98,7 +98,7 @@ func newOperator(t *testing.T, seed uint64, kind topology) *operator {
 		persistence: pick(random, []persistence{noAOF, everysec, always, always}),
 		settings: map[string]string{
 			"min-sync-replicas": "1", "min-sync-timeout": "1000", "save": `""`, "repl-diskless-sync-delay": "0",
-			"maxclients": strconv.Itoa(clientsMax), "shutdown-timeout": "2", "io-threads": "1",
+			"maxclients": strconv.Itoa(clientsMax), "shutdown-timeout": "2",
 			"shutdown-on-sigterm": pick(random, []string{"default", "failover"}),
 			"repl-backlog-size":   pick(random, []string{"16kb", "1mb"}), // the small one makes full resyncs common
 			"rdb-key-save-delay":  pick(random, []string{"0", "5000"}),   // the delay stands for a large data set

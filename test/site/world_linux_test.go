@@ -113,7 +113,7 @@ func (w *world) startServer(host int, args ...string) node {
 
 // startNode starts a node with the default node timeout, and without persistence.
 func (w *world) startNode(host int, site string) node {
-	n := w.startServer(host, append(deploy.InCluster(w, 15000), "--cluster-site", site, "--min-sync-replicas", fmt.Sprint(w.syncReplicas), "--io-threads", "1")...)
+	n := w.startServer(host, append(deploy.InCluster(w, 15000), "--cluster-site", site, "--min-sync-replicas", fmt.Sprint(w.syncReplicas))...)
 	w.Cleanup(func() {
 		if w.Failed() {
 			w.Logf("%s:\n%s%s%s", n.address(), n.Ask("INFO", "cluster", "replication"), n.Ask("CLUSTER", "NODES"), n.Log())
