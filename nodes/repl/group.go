@@ -120,8 +120,10 @@ func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
 // Progress returns how this member stands with its master. Any goroutine.
 func (r *Node) Progress() (p Progress) {
 	acknowledged := r.confirmer.last.Load()
-	diskError := r.files.Undurable() // not under the lock of the driver
-	r.driver.Ask(func(m *rules.Machine) { p = ProgressOf(m, acknowledged, diskError) })
+	r.driver.Ask(func(m *rules.Machine) { p = ProgressOf(m, acknowledged) })
+	if p.Hindrance == "" { // only a linked replica asks: the group of a master must not wait for the lock of the AOF
+		p.Hindrance = r.files.Undurable()
+	}
 	return p
 }
 

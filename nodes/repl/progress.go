@@ -14,12 +14,12 @@ type Progress struct {
 	Before       string // replication ID before the present one, "" if there was none
 }
 
-// ProgressOf returns the Progress of a member. diskError says why its AOF keeps it from acknowledging; "": it does not.
-func ProgressOf(m *rules.Machine, acknowledged int64, diskError string) Progress {
+// ProgressOf returns the Progress of a member, as far as the machine knows it.
+func ProgressOf(m *rules.Machine, acknowledged int64) Progress {
 	link := m.Link()
 	p := Progress{
 		Acknowledged: acknowledged,
-		Hindrance:    noAckReason(&link, diskError),
+		Hindrance:    noAckReason(&link),
 		Resyncs:      link.State >= rules.LinkPsync && link.State < rules.LinkConnected,
 		Unable:       link.BacksOff,
 		Dropped:      link.Dropped,
@@ -31,12 +31,12 @@ func ProgressOf(m *rules.Machine, acknowledged int64, diskError string) Progress
 }
 
 // noAckReason says why a replica acknowledges nothing; "" if no reason is known.
-func noAckReason(link *rules.MasterLink, diskError string) string {
+func noAckReason(link *rules.MasterLink) string {
 	switch {
 	case link.Diverged != "":
 		return "it has diverged from its master: " + link.Diverged
 	case link.State == rules.LinkConnected:
-		return diskError
+		return ""
 	case link.State == rules.LinkPayload || link.State == rules.LinkTransfer:
 		return "its full resync has not completed"
 	case link.Reason == rules.ReasonEmpty:
