@@ -141,7 +141,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
 	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
 	TestLostShardIsNotEmptiedWhileAStandbyHasIt
-SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10
+SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
 test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 
@@ -327,7 +327,7 @@ crash:
 	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 0 -v ./test/crash -seeds 500
 
 sim:
-	$(GO) test -timeout 3600s ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss' -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
+	$(GO) test -timeout 3600s ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss|TestSynchronous' -groups 1000 -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
 	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
 
 sites: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum

@@ -11,6 +11,9 @@ import (
 // reach notes which masters the node can exchange packets with now.
 func (n *member) reach() {
 	for _, part := range n.view.Served() {
+		if part.Master.Port == 0 { // another node has answered at its address
+			continue
+		}
 		other := n.r.members[part.Master.Port-1000]
 		if _, known := n.reached[other.id]; !known || other == n || other.up && !other.frozen && n.r.open(n.id, other.id) && n.r.open(other.id, n.id) {
 			n.reached[other.id] = n.r.now
@@ -21,6 +24,9 @@ func (n *member) reach() {
 // checkAlone checks C3: a master that has not reached most masters for some time takes no writes. It may reach
 // them one after the other, never all at once.
 func (n *member) checkAlone() {
+	if n.r.sync != nil { // nodes swap addresses there, by which reach knows them
+		return
+	}
 	n.reach()
 	if !n.view.OK || n.view.Replica {
 		return
@@ -41,9 +47,10 @@ func (n *member) checkAlone() {
 }
 
 // checkOnly checks C6: no other node takes writes for the same slots. Who forces a failover accepts that the old master goes
-// on until it knows, or its time is over. Who promotes a site accepts that the old one goes on until it is fenced.
+// on until it knows, or its time is over. Who promotes a site accepts that the old one goes on until it is fenced. With
+// min-sync-replicas a replaced master may execute writes, but acknowledges none (G1).
 func (n *member) checkOnly() {
-	if !n.takesWrites() || n.r.now < n.r.forcedTo || n.r.noFence {
+	if !n.takesWrites() || n.r.now < n.r.forcedTo || n.r.noFence || n.r.sync != nil {
 		return
 	}
 	for _, other := range n.r.members {
@@ -76,7 +83,7 @@ func (n field) checkVote(c *cable, packet []byte) {
 	if p.Type != bus.Vote {
 		return
 	}
-	key, to := fmt.Sprint(n.id, " ", p.Epoch), fmt.Sprint(c.peer.owner.id)
+	key, to := fmt.Sprint(p.Sender, " ", p.Epoch), fmt.Sprint(c.peer.owner.id)
 	if before := n.r.voted[key]; before != "" && before != to {
 		n.r.fail("C1: node %d votes for %s and %s in epoch %d", n.id, before, to, p.Epoch)
 	}

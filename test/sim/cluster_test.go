@@ -38,12 +38,35 @@ type ring struct {
 }
 
 func newCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
+	r := emptyCluster(t, seed)
+	r.meet(masters, replicas)
+	r.run(6000)
+	for i, n := range r.members[masters:] {
+		master := r.members[i%masters].m.Self().ID
+		n.change(func() error { return n.m.Replicate(master[:], false) })
+	}
+	r.run(6000)
+	if why := r.trouble(); why != "" {
+		r.fail("the cluster does not come into being: %s", why)
+	}
+	return r
+}
+
+func emptyCluster(t *testing.T, seed uint64) *ring {
 	r := &ring{world: newWorld(t, seed, 0), voted: map[string]string{}, safe: map[int]int{}, unsure: map[int]bool{}}
 	r.now, r.ports, r.fails = 1, 1000, 0 // a replica whose snapshots fail again and again rests for minutes
 	r.trace = append(r.trace, fmt.Sprint("seed ", seed))
+	return r
+}
+
+// meet starts the nodes, gives the first ones slots, and introduces all to node 0.
+func (r *ring) meet(masters, replicas int) {
 	for i := range masters * (replicas + 1) {
 		n := &member{r: r, id: i, ip: hostIP, timeout: clusterTimeout, drift: int64(r.rnd.Intn(2*driftMost+1)) - driftMost}
 		r.members = append(r.members, n)
+		if r.sync != nil {
+			r.sync.hosts[i] = &syncHost{member: n}
+		}
 		n.start()
 	}
 	for i, n := range r.members {
@@ -56,16 +79,6 @@ func newCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
 			n.change(func() error { return n.m.Meet(hostIP, 1000, busPort) })
 		}
 	}
-	r.run(6000)
-	for i, n := range r.members[masters:] {
-		master := r.members[i%masters].m.Self().ID
-		n.change(func() error { return n.m.Replicate(master[:], false) })
-	}
-	r.run(6000)
-	if why := r.trouble(); why != "" {
-		r.fail("the cluster does not come into being: %s", why)
-	}
-	return r
 }
 
 // run lets simulated time pass, also while nobody has anything to do.
@@ -98,6 +111,9 @@ func (r *ring) trouble() string {
 		if n.view.Replica != n.data.m.IsReplica() {
 			return fmt.Sprintf("node %d is a replica: %t, its data are copied: %t", n.id, n.view.Replica, n.data.m.IsReplica())
 		}
+		if master := n.view.Master; r.sync != nil && master != nil && master.Port != n.data.m.Link().Port {
+			return fmt.Sprintf("node %d copies another node than its master", n.id)
+		}
 	}
 	return ""
 }
@@ -110,18 +126,23 @@ func sameOwner(a, b cluster.Served) bool {
 }
 
 // disturb causes a random fault, which ends after some time.
-func (r *ring) disturb() {
+func (r *ring) disturb() { r.disturbNode(r.members[r.rnd.Intn(len(r.members))]) }
+
+// disturbNode is disturb for a given node. With min-sync-replicas the faults of the network concern that node, too.
+func (r *ring) disturbNode(n *member) {
 	for _, n := range r.members {
 		if n.up && !n.frozen {
 			n.reach()
 		}
 	}
-	n := r.members[r.rnd.Intn(len(r.members))]
 	hosts := []int{}
 	for i := range r.members {
 		hosts = append(hosts, i)
 	}
 	a, b := r.rnd.Intn(len(hosts)), r.rnd.Intn(len(hosts))
+	if r.sync != nil {
+		a = n.id
+	}
 	later := func(repair func()) { r.after(int64(r.rnd.Intn(12_000)), repair) }
 	switch r.rnd.Intn(10) {
 	case 0:
@@ -157,15 +178,14 @@ func (r *ring) disturb() {
 	case 8, 9:
 		if n.up && !n.frozen && n.view.Replica {
 			r.note("node %d is told to take over", n.id)
-			kind := r.rnd.Intn(4)
-			n.changeMachine(func() { _ = n.m.Failover(kind == 1, false) }, nil)
+			force := r.rnd.Intn(4) == 1 && !field{n}.Sight().Group.Apart // outside of the group, FORCE accepts a loss
+			n.changeMachine(func() { _ = n.m.Failover(force, false) }, nil)
 			n.rest()
 		}
 	}
 }
 
-// heal ends all faults and returns the time until the cluster works.
-func (r *ring) heal() int64 {
+func (r *ring) endFaults() {
 	r.note("all faults end")
 	clear(r.cut)
 	clear(r.deaf)
@@ -173,6 +193,11 @@ func (r *ring) heal() int64 {
 		n.freeze(false)
 		n.restart()
 	}
+}
+
+// heal ends all faults and returns the time until the cluster works.
+func (r *ring) heal() int64 {
+	r.endFaults()
 	began := r.now
 	for why := r.trouble(); why != ""; why = r.trouble() {
 		if r.now-began > settleMs {

@@ -20,6 +20,7 @@ type conn struct {
 	up, down            direction
 	sent                int64
 	streaming           bool
+	ungrouped           bool // the replica has said that it belongs to no group
 }
 
 // direction is the messages on the way to one end of a connection.
@@ -72,7 +73,13 @@ func (n *node) endLink() (e repl.LinkEnded) {
 
 // loaded describes the payload that has been loaded.
 func (n *node) loaded() repl.Loaded {
-	return repl.Loaded{OK: true, Keys: int64(len(n.pending.log)), Kept: int64(len(n.log))}
+	count := func(log []byte) int64 {
+		if n.group != nil && !hasKeys(log) {
+			return 0
+		}
+		return int64(len(log))
+	}
+	return repl.Loaded{OK: true, Keys: count(n.pending.log), Kept: count(n.log)}
 }
 
 // lose lets the master notice the end of a connection.
@@ -177,6 +184,11 @@ func (n *node) serve(c *conn, args []string) {
 			n.step(repl.Ack{Peer: c.id, Offset: offset, Synced: -1})
 			return
 		}
+		if args[1] == "HAVE" {
+			n.group.have(args)
+			return
+		}
+		c.ungrouped = c.ungrouped || slices.Contains(args, repl.CapaUngrouped)
 		if slices.Contains(args, repl.CapaIdentity) {
 			n.reply(c, "+"+n.m.Introduction())
 			return
@@ -189,6 +201,7 @@ func (n *node) serve(c *conn, args []string) {
 		}
 		offset, _ := strconv.ParseInt(args[2], 10, 64)
 		info := repl.PeerInfo{Addr: fmt.Sprintf("node%d:1", c.replica.id), IP: c.replica.ip, Port: n.w.ports + c.replica.id, EOF: true, PSYNC2: true}
+		info.Bound = !c.ungrouped
 		n.step(repl.Psync{Peer: c.id, Info: info, ID: args[1], Offset: offset, Failover: slices.Contains(args, "FAILOVER")})
 	}
 }

@@ -21,6 +21,7 @@
 // that end in order hand over before.
 //
 //	member: cluster ─► node: repl       the data, which are what the stream says (keys_test.go)
+//	           ├─────► group: quorum    with min-sync-replicas: group_test.go, commit_test.go, groupmember_test.go
 //	           └─────► mover: slotmove  connections of moves: leaving_test.go, coming_test.go
 //	                   farewell: handover
 //
@@ -28,9 +29,15 @@
 // keys that change their node. A fault may follow any step of a move, a synchronization or a handover. Invariants V1 to V3 are
 // named there. Clusters with a standby site (site_test.go) check C7 and C8.
 //
+// With min-sync-replicas, clusters (synccluster_test.go), Sentinels (syncsentinel_test.go) and the switchover between sites
+// (syncsite_test.go) check G1 to G3 of durability_test.go. No slots move there: the simulation in rules/quorum covers that. Scripted
+// failovers are in scenario_test.go, and their transcripts in testdata.
+//
 //	go test ./test/sim -seed 7          one world, with its whole transcript if it fails
 //	go test ./test/sim -worlds 5000     more worlds
 //	go test ./test/sim -rings 1000      more rings of Sentinels
 //	go test ./test/sim -masters 400     more masters that fail at once
 //	go test ./test/sim -moves 1000      more clusters whose slots move
+//	go test ./test/sim -groups 1000     more deployments with min-sync-replicas
+//	go test ./test/sim -run TestScenario -update     rewrites the transcripts
 package sim

@@ -47,6 +47,7 @@ type member struct {
 	moves      *mover             // moves slots; nil: nothing does
 	leaves     bool               // the node was told to end in order
 	ending     bool               // the node is about to end, so its data stay as they are
+	followed   cluster.DataAction // with min-sync-replicas: the last order to follow a master
 
 	site         string
 	physicalHost string
@@ -122,9 +123,10 @@ func (n *member) load() {
 	host, port := "", 0
 	if master := n.m.View().Master; master != nil {
 		host, port = master.IP, master.Port
+		n.followed = cluster.DataAction{IP: host, Port: port, Node: master.ID}
 	}
 	n.data = n.r.startNode(n.id, host, port, n.file)
-	n.data.ip, n.data.shares = n.ip, func() bool { return n.view.Shares }
+	n.data.ip, n.data.shares = n.ip, func() bool { return n.view.Shares || n.data.group.on() }
 }
 
 // master returns the node whose data this replica copies, nil if there is none.
@@ -194,7 +196,7 @@ func (n *member) step(e cluster.Event) {
 type field struct{ *member }
 
 func (n field) Sight() cluster.Sight {
-	return clusternode.SeeData(n.data.m, n.r.now, 1_700_000_000_000+n.r.now+n.wrong, n.data.end())
+	return n.data.group.addTo(clusternode.SeeData(n.data.m, n.r.now, 1_700_000_000_000+n.r.now+n.wrong, n.data.end()))
 }
 
 func (n field) Write() {
@@ -246,6 +248,9 @@ func (n field) Do(a cluster.Action) {
 			end()
 		})
 	case cluster.DataAction:
+		if a.Kind == cluster.BecomeMaster && n.r.sync != nil {
+			n.checkTakeover()
+		}
 		n.do(func(end func()) { n.carryOut(a, end) })
 	case cluster.Notice:
 		n.tell(a)
@@ -280,17 +285,19 @@ func (n *member) show(v *cluster.View) {
 
 // carryOut changes the data. A node becomes a master when this is written, so that it is one also after a crash.
 func (n field) carryOut(a cluster.DataAction, end func()) {
-	if a.Kind != cluster.BecomeMaster {
+	act := func() {
+		if n.data.group != nil {
+			n.actInGroup(a, end)
+			return
+		}
 		n.act(a)
 		end()
+	}
+	if a.Kind != cluster.BecomeMaster {
+		act()
 		return
 	}
-	n.data.later(0, func() {
-		n.core.AwaitWritten(n.now(), func(error) {
-			n.act(a)
-			end()
-		})
-	})
+	n.data.later(0, func() { n.core.AwaitWritten(n.now(), func(error) { act() }) })
 }
 
 func (n field) act(a cluster.DataAction) {
@@ -338,7 +345,7 @@ func (n field) tell(x cluster.Notice) {
 	switch {
 	case strings.Contains(x.Text, "election won"):
 		n.r.wins++
-	case strings.HasPrefix(x.Text, "All master replication stream processed"):
+	case strings.HasPrefix(x.Text, "All master replication stream processed") && n.r.sync == nil:
 		n.handover = n.master().starts + 1
 	case strings.HasPrefix(x.Text, "Manual failover timed out"), strings.HasPrefix(x.Text, "Manual failover aborted"):
 		n.handover = 0

@@ -23,6 +23,7 @@ type node struct {
 	kept  bool
 	from  int64 // lowest offset of the stream that replicas can still get
 	past  []name
+	group *group // nil without min-sync-replicas
 
 	up        *conn    // to the master
 	pending   *payload // has arrived
@@ -60,9 +61,16 @@ type payload struct {
 }
 
 func (w *world) config(i int) repl.Config {
-	return repl.Config{
+	cfg := repl.Config{
 		Port: w.ports + i, DisklessSync: true, DisklessDelay: int64(w.rnd.Intn(3)) * 500, PingPeriod: 1000, Timeout: 5000, BacklogTTL: 20_000,
 	}
+	if w.sync != nil {
+		cfg.KeepOverEmpty = true
+		if mb := w.sync.hosts[i].member; mb != nil {
+			cfg.NodeID, cfg.MasterNode = mb.nodeID, mb.masterAt
+		}
+	}
+	return cfg
 }
 
 // newNode returns a server without data.
@@ -224,7 +232,9 @@ func (n *node) do(a repl.Action) (result repl.Event) {
 		n.paused = true
 	case repl.ResumeWrites:
 		n.paused = false
-	case repl.Apply, repl.ResizeStream, repl.RoleChanged, repl.StopSnapshot, repl.FreeSnapshot, repl.AcksChanged:
+	case repl.Apply, repl.RoleChanged, repl.AskToLead:
+		n.group.hear(a)
+	case repl.ResizeStream, repl.StopSnapshot, repl.FreeSnapshot, repl.AcksChanged:
 	case repl.Reply:
 		if c := n.peers[a.Peer]; c != nil {
 			for line := range strings.SplitSeq(strings.TrimSuffix(a.Text, "\n"), "\n") {
@@ -263,6 +273,9 @@ func (n *node) do(a repl.Action) (result repl.Event) {
 // append adds bytes to the stream of a master and sends them to its replicas.
 func (n *node) append(b []byte) {
 	n.log = append(n.log, b...)
+	if n.group != nil {
+		n.group.streamGrew()
+	}
 	for _, c := range n.ordered() {
 		n.pump(c)
 	}
@@ -296,6 +309,9 @@ func (n *node) apply(c *conn, at int64, data []byte) {
 func (w *world) write(n *node) bool {
 	if n.m.IsReplica() || n.paused {
 		return false
+	}
+	if n.group != nil {
+		return n.group.write()
 	}
 	n.append(fmt.Appendf(nil, "%c", 'a'+n.id))
 	return true

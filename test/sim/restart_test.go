@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/base/lineage"
+	"kvorum/rules/quorum"
 	"kvorum/rules/repl"
 )
 
@@ -38,6 +39,10 @@ func (f *saved) first(bytes int) *saved {
 func (w *world) restart(n *node, file *saved, silent bool) *node {
 	w.trace = append(w.trace, fmt.Sprintf("%d: %d: restarts at %d, with a file: %v", w.now, n.id, n.end(), file != nil))
 	link := n.m.Link()
+	if w.sync != nil {
+		configured := w.sync.hosts[n.id].replicaOf
+		link.Host, link.Port = configured.Host, configured.Port
+	}
 	for _, c := range n.ordered() {
 		if !silent {
 			n.closePeer(c.id)
@@ -57,6 +62,9 @@ func (w *world) startNode(id int, host string, port int, file *saved) *node {
 	n := w.newNode(id)
 	if host != "" {
 		n.changeMachine(func() { n.m.Follow(host, port) })
+	}
+	if w.sync != nil {
+		n.startGroup(quorum.Address{Host: host, Port: port})
 	}
 	if file != nil {
 		n.log = bytes.Clone(file.log)

@@ -34,6 +34,9 @@ func (w *world) kill(n *node) {
 	n.hangup()
 	n.dead, n.endedAt = true, w.now
 	n.hangUpAll()
+	if n.group != nil {
+		n.group.hangUp()
+	}
 }
 
 // hangUpAll closes the connections of Sentinels.
@@ -190,14 +193,11 @@ func (w *world) disturbRing() {
 	case 8, 9, 10:
 		if !n.dead {
 			w.kill(n)
-			empty := w.rnd.Intn(4) == 0
+			empty := w.rnd.Intn(4) == 0 && w.sync == nil // a group loses files by damageServer
 			later(func() { w.revive(n.id, empty) })
 		}
 	case 11:
-		if !n.dead {
-			w.restartFromLog(n)
-			n.hangUpAll()
-		}
+		w.restartAtOnce(n)
 	case 12:
 		w.note("server %d stands still", n.id)
 		n.frozen = true
@@ -214,10 +214,24 @@ func (w *world) disturbRing() {
 			g.rest()
 		}
 	case 14:
-		if !n.dead && n.m.CheckFailover(repl.Failover{}) == "" {
+		f := repl.Failover{TimeoutMs: 3000, Successors: n.group.successors()}
+		if !n.dead && n.m.CheckFailover(f) == "" {
 			w.note("server %d hands over by itself", n.id)
-			n.step(repl.Failover{TimeoutMs: 3000})
+			n.step(f)
 		}
+	}
+}
+
+// restartAtOnce restarts a server that runs.
+func (w *world) restartAtOnce(n *node) {
+	switch {
+	case n.dead:
+	case n.group != nil:
+		w.kill(n)
+		w.revive(n.id, false)
+	default:
+		w.restartFromLog(n)
+		n.hangUpAll()
 	}
 }
 
@@ -241,8 +255,7 @@ func (w *world) sunder(some, others []int) {
 	})
 }
 
-// healRing ends all faults. It returns the time until all Sentinels name one master, which all other servers follow.
-func (w *world) healRing() int64 {
+func (w *world) endRingFaults() {
 	w.note("all faults end")
 	clear(w.cut)
 	clear(w.deaf)
@@ -254,6 +267,11 @@ func (w *world) healRing() int64 {
 		g.frozen = false
 		g.restart()
 	}
+}
+
+// healRing ends all faults. It returns the time until all Sentinels name one master, which all other servers follow.
+func (w *world) healRing() int64 {
+	w.endRingFaults()
 	began := w.now
 	for why := w.trouble(); why != ""; why = w.trouble() {
 		if w.now-began > healthyMs {

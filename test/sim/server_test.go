@@ -20,7 +20,7 @@ func (n *node) obey(s *session, words []string) {
 	}
 	switch name {
 	case "PING":
-		s.reply(status("+PONG"))
+		s.reply(status(n.group.pingReply()))
 	case "INFO":
 		s.reply(bulk(n.info()))
 	case "PUBLISH":
@@ -53,7 +53,7 @@ func (n *node) obey(s *session, words []string) {
 			s.reply(status("+OK"))
 			return
 		}
-		f := repl.Failover{Host: words[2], TimeoutMs: 5000}
+		f := repl.Failover{Host: words[2], TimeoutMs: 5000, Successors: n.group.successors()}
 		f.Port, _ = strconv.Atoi(words[3])
 		if refusal := n.m.CheckFailover(f); refusal != "" {
 			s.reply(status("-ERR " + refusal))
@@ -69,6 +69,10 @@ func (n *node) obey(s *session, words []string) {
 // change executes a command of a transaction.
 func (n *node) change(s *session, words []string) {
 	if words[0] != "SLAVEOF" || n.m.FailoverState() != repl.FailoverNone { // the server refuses SLAVEOF during a FAILOVER
+		return
+	}
+	if n.group.on() {
+		n.group.obeySentinel(words)
 		return
 	}
 	if words[1] == "NO" {
@@ -142,7 +146,10 @@ func (n *node) info() string {
 	line("master_replid2", id2)
 	line("master_repl_offset", n.end())
 	line("second_repl_offset", to)
-	if len(n.log) > 0 {
+	if n.group.on() {
+		n.group.info(line)
+	}
+	if hasKeys(n.log) || n.group == nil && len(n.log) > 0 {
 		line("db0", "keys=1,expires=0,avg_ttl=0")
 	}
 	return b.String()

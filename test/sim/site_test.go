@@ -9,7 +9,7 @@ import (
 	"kvorum/rules/cluster/bus"
 )
 
-// Clusters that span two sites. The test plays the part of kvorum cluster site. Groups are not simulated here.
+// Clusters that span two sites. The test plays the part of kvorum cluster site. Those with groups are in syncsite_test.go.
 
 const fencedWithinMs = 5000
 
@@ -21,7 +21,11 @@ type sites struct {
 }
 
 func newSites(t *testing.T, seed uint64, shards, standbys int) *sites {
-	r := newCluster(t, seed, shards, 1+standbys)
+	return splitSites(newCluster(t, seed, shards, 1+standbys), shards)
+}
+
+// splitSites leaves two nodes of each shard active, and makes the others standbys.
+func splitSites(r *ring, shards int) *sites {
 	s := &sites{r, shards, r.members[:2*shards], r.members[2*shards:]}
 	for _, n := range r.members {
 		n.site = "a"
@@ -45,14 +49,6 @@ func (n *member) generation() uint64 { return n.m.NewestEpoch() >> 32 }
 // keys returns the writes of clients in the node's data.
 func (n *member) keys() []byte {
 	return slices.DeleteFunc(bytes.Clone(n.data.log), func(b byte) bool { return b == '~' || b == '?' })
-}
-
-func (s *sites) await(what string, ms int64, holds func() bool) {
-	for end := s.now + ms; !holds(); s.run(20) {
-		if s.now > end {
-			s.fail("not within %d ms: %s", ms, what)
-		}
-	}
 }
 
 func all(nodes []*member, holds func(*member) bool) bool {

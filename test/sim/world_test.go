@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"container/heap"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,23 +15,37 @@ type item struct {
 	run     func()
 }
 
-type agenda []item
-
-func (a agenda) Len() int { return len(a) }
-
-func (a agenda) Less(i, j int) bool {
-	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].seq < a[j].seq
+func (it *item) before(other *item) bool {
+	return it.at < other.at || it.at == other.at && it.seq < other.seq
 }
 
-func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
+// agenda is a binary heap. container/heap would allocate twice for each item.
+type agenda []item
 
-func (a *agenda) Push(x any) { *a = append(*a, x.(item)) }
+func (a *agenda) push(it item) {
+	h := append(*a, it)
+	i := len(h) - 1
+	for ; i > 0 && it.before(&h[(i-1)/2]); i = (i - 1) / 2 {
+		h[i] = h[(i-1)/2]
+	}
+	h[i], *a = it, h
+}
 
-func (a *agenda) Pop() any {
-	last := len(*a) - 1
-	x := (*a)[last]
-	*a = (*a)[:last]
-	return x
+func (a *agenda) pop() item {
+	h, n := *a, len(*a)-1
+	first, last := h[0], h[n]
+	i := 0
+	for child := 1; child < n; child = 2*i + 1 {
+		if h[child+1].before(&h[child]) {
+			child++
+		}
+		if !h[child].before(&last) {
+			break
+		}
+		h[i], i = h[child], child
+	}
+	h[i], *a = last, h[:n]
+	return first
 }
 
 // world is one deployment.
@@ -49,6 +62,7 @@ type world struct {
 	cut   map[[2]int]bool // pairs of servers that cannot reach each other
 	conns repl.PeerID
 	trace []string
+	sync  *syncWorld // nil: the servers have no min-sync-replicas
 
 	group    int               // servers per master that Sentinels watch
 	guards   []*guard          // Sentinels that watch the servers
@@ -70,16 +84,19 @@ func newWorld(t *testing.T, seed uint64, size int) *world {
 
 func (w *world) after(ms int64, run func()) {
 	w.seq++
-	heap.Push(&w.todo, item{w.now + ms, w.seq, run})
+	w.todo.push(item{w.now + ms, w.seq, run})
 }
 
 // run lets simulated time pass.
 func (w *world) run(ms int64) {
 	end := w.now + ms
 	for len(w.todo) > 0 && w.todo[0].at <= end {
-		it := heap.Pop(&w.todo).(item)
+		it := w.todo.pop()
 		w.now = it.at
 		it.run()
+		if w.sync != nil {
+			w.sync.checkMasters()
+		}
 	}
 	w.now = end
 }
@@ -122,4 +139,13 @@ func (w *world) note(format string, args ...any) {
 // open reports whether packets pass from one host to another.
 func (w *world) open(from, to int) bool {
 	return !w.cut[[2]int{min(from, to), max(from, to)}] && !w.deaf[[2]int{from, to}]
+}
+
+// await lets time pass until a condition holds.
+func (w *world) await(what string, ms int64, holds func() bool) {
+	for end := w.now + ms; !holds(); w.run(20) {
+		if w.now > end {
+			w.fail("not within %d ms: %s", ms, what)
+		}
+	}
 }

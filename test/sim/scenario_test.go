@@ -1,0 +1,172 @@
+package sim
+
+import (
+	"bytes"
+	"testing"
+)
+
+// Scripted failovers with min-sync-replicas: one for each history that a rule at the boundary between the machines prevents. G1 and G2 are
+// checked throughout. Nodes 0, 3 and 6 are the first shard, with node 0 as its master; 1, 4 and 7 are the second.
+
+// scenario is a healthy cluster, and what has happened to it since.
+type scenario struct {
+	*ring
+	shard *syncShard // the first one
+	transcript
+}
+
+func newScenario(t *testing.T, replicas int) *scenario {
+	t.Parallel()
+	r := newSyncCluster(t, max(*flagSeed, 1), 3, replicas)
+	r.run(3000)
+	return &scenario{r, r.sync.shards[0], beginTranscript(r)}
+}
+
+// cutOff cuts the network between a node and some others, until healSync.
+func (s *scenario) cutOff(id int, from ...int) {
+	s.note("node %d is cut off from %v", id, from)
+	for _, other := range from {
+		s.cut[[2]int{min(id, other), max(id, other)}] = true
+	}
+}
+
+// awaitNewTerm waits until the first shard acknowledges writes after an election.
+func (s *scenario) awaitNewTerm() {
+	old := s.shard.by
+	s.await("writes are acknowledged in a new term", 10*clusterTimeout, func() bool { return s.shard.by != old })
+}
+
+// expectKeptData lets time pass, in which no full resync may replace the data of a node with other ones.
+func (s *scenario) expectKeptData(n *member, ms int64) {
+	had := n.data.log[:len(n.data.log)/2] // the end may be uncommitted
+	for end := s.now + ms; s.now < end; s.run(10) {
+		if !bytes.HasPrefix(n.data.log, had) {
+			s.fail("node %d has replaced the data of its shard", n.id)
+		}
+	}
+}
+
+// swapMasters restarts the first two masters at each other's address.
+func (s *scenario) swapMasters() {
+	a, b := s.members[0], s.members[1]
+	a.crash()
+	b.crash()
+	s.swapAddresses(a, b)
+	a.restart()
+	b.restart()
+}
+
+// Only node 6 has the last acknowledged writes, and only node 3 may be promoted. Its election in the group brings it these writes.
+func TestScenarioMasterCrash(t *testing.T) {
+	s := newScenario(t, 2)
+	settings := s.members[6].settings()
+	settings.NoFailover = true
+	s.note("operator 6: CONFIG SET cluster-replica-no-failover yes")
+	s.members[6].changeMachine(func() { s.members[6].m.Configure(settings) }, nil)
+	s.cutOff(3, 0)
+	s.run(1000)
+
+	s.members[0].crash()
+	s.awaitNewTerm()
+	s.healSync()
+	s.record("master-crash")
+}
+
+// The other masters still reach the master, so nobody but itself can report it as failed.
+func TestScenarioPartition(t *testing.T) {
+	s := newScenario(t, 2)
+	s.cutOff(0, 3, 6)
+	s.awaitNewTerm()
+	s.healSync()
+	s.record("partition")
+}
+
+func TestScenarioPlannedFailover(t *testing.T) {
+	s := newScenario(t, 2)
+	n := s.members[3]
+	n.command("FAILOVER", func() error { return n.m.Failover(false, false) })
+	s.awaitNewTerm()
+	s.healSync()
+	if n.view.Replica {
+		s.fail("another node has become the master")
+	}
+	s.record("planned-failover")
+}
+
+func TestScenarioRestartWithoutData(t *testing.T) {
+	s := newScenario(t, 2)
+	n := s.members[0]
+	n.crash()
+	s.note("node 0 loses its data")
+	n.file = nil
+	n.restart()
+	s.awaitNewTerm()
+	s.healSync()
+	s.record("restart-without-data")
+}
+
+// Until it reaches its new master, a moved replica has the data and the group of its former shard. An election there must not give it the
+// slots of the new one, and the former master must not win it back.
+func TestScenarioMovedReplica(t *testing.T) {
+	s := newScenario(t, 2)
+	n, master := s.members[3], s.members[1]
+	s.cutOff(3, 1)
+	n.command("REPLICATE "+master.nodeID(), func() error { return n.replicate(master) })
+	s.run(2 * clusterTimeout)
+
+	if n.command("FAILOVER TAKEOVER", func() error { return n.m.Failover(false, true) }) {
+		s.fail("a replica in transit accepts a takeover")
+	}
+	s.healSync()
+	s.record("moved-replica")
+}
+
+// The replicas find the master of another shard at the address of theirs.
+func TestScenarioSwappedAddresses(t *testing.T) {
+	s := newScenario(t, 2)
+	s.cutOff(3, 1) // else the bus would tell it the new address at once
+	s.swapMasters()
+	s.expectKeptData(s.members[3], 2500)
+	s.healSync()
+	s.record("swapped-addresses")
+}
+
+// Without its group file a replica knows no replication ID to expect. It tells the wrong master by its node ID.
+func TestReplicaJoinsOnlyTheGroupOfItsMaster(t *testing.T) {
+	s := newScenario(t, 3)
+	n := s.members[9]
+	n.crash()
+	s.sync.hosts[n.id].groupFile = nil
+	s.run(removeMs + 2000)
+	s.swapMasters()
+	s.run(2 * clusterTimeout)
+
+	s.cutOff(n.id, 1, 2, 3, 4, 5, 6, 7, 8, 10, 11)
+	n.restart()
+	s.expectKeptData(n, 2*clusterTimeout)
+	s.healSync()
+}
+
+// The last member cannot win alone. The masters would vote for the other replica, which has missed acknowledged writes.
+func TestReplicaOutsideOfTheGroupIsNotPromoted(t *testing.T) {
+	s := newScenario(t, 2)
+	n := s.members[3]
+	n.crash()
+	s.sync.hosts[n.id].groupFile = nil
+	s.run(1000)
+
+	s.cutOff(0, 1, 2, 3, 4, 5, 6, 7, 8)
+	n.restart()
+	s.run(30 * clusterTimeout)
+	s.healSync()
+}
+
+// The cluster gives no slots to a node ID that it does not know. If that node won the election, the members would follow it for ever.
+func TestMasterWithoutNodesConfLeavesItsGroup(t *testing.T) {
+	s := newScenario(t, 2)
+	n := s.members[0]
+	n.crash()
+	n.disk = nil
+	n.restart()
+	s.awaitNewTerm()
+}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"cmp"
+	"strconv"
+	"testing"
+
+	groupnode "kvorum/nodes/quorum"
+	"kvorum/rules/quorum"
+	"kvorum/rules/repl"
+)
+
+// Sentinels that watch a group with min-sync-replicas, in rounds of faults as in synccluster_test.go.
+
+const writeEveryMs = 150
+
+// newSyncRing returns three Sentinels and a healthy group of 2k+1 servers. Clients write to every server that lets them.
+func newSyncRing(t *testing.T, seed uint64, k int) *world {
+	w := newRing(t, seed, 3, 1, 2*k, 2, ringDownAfter)
+	w.fails = 0
+	w.enableSync(k, 1)
+	for _, n := range w.groupOf(0) {
+		link := n.m.Link()
+		w.sync.hosts[n.id] = &syncHost{replicaOf: quorum.Address{Host: link.Host, Port: link.Port}}
+		w.restart(n, nil, false)
+	}
+	w.keepWriting()
+	w.sync.awaitHealthy(healthyMs, w.trouble)
+	w.run(3000) // the Sentinels find the replicas and each other
+	return w
+}
+
+func (w *world) keepWriting() {
+	for _, n := range w.groupOf(0) {
+		w.write(n)
+	}
+	w.after(writeEveryMs, w.keepWriting)
+}
+
+// obeySentinel executes REPLICAOF, and the CONFIG REWRITE after it. The Sentinel sees the outcome in INFO.
+func (g *group) obeySentinel(words []string) {
+	var master quorum.Address
+	if port, err := strconv.Atoi(words[2]); err == nil {
+		master = quorum.Address{Host: words[1], Port: port}
+	}
+	g.changeMaster(master, groupnode.FromSentinel, false, func() { g.host.replicaOf = g.status.Master })
+}
+
+// pingReply returns the answer to the PING of a Sentinel. g may be nil.
+func (g *group) pingReply() string {
+	if g != nil {
+		if s := g.tracker.Standby(g.nowNs(), g.status); s.QuorumLost {
+			return s.Refusal
+		}
+	}
+	return "+PONG"
+}
+
+// successors returns the replicas to which FAILOVER may hand over. g may be nil.
+func (g *group) successors() (all []repl.Address) {
+	if g != nil {
+		for _, at := range g.status.Followers {
+			all = append(all, repl.Address(at))
+		}
+	}
+	return all
+}
+
+// info writes the fields of INFO about the group that Sentinels read.
+func (g *group) info(line func(name string, v any)) {
+	s, digit := g.status, map[bool]int{true: 1}
+	promise := "holds"
+	if s.Trouble != "" {
+		promise = "broken"
+	}
+	line("sync_promise", promise)
+	line("sync_failover_possible", digit[!s.Outlook.NoFailover])
+	line("sync_rejoining", digit[s.Rejoining])
+	line("sync_group", cmp.Or(s.Group.Name, "none"))
+	line("sync_replicas_needed", g.cfg.K)
+	line("sync_members", len(s.Group.Members))
+}
+
+// damageServer restarts a server with some of its files lost.
+func (w *world) damageServer(n *node) {
+	if !n.dead {
+		w.kill(n)
+	}
+	w.restart(n, w.sync.damageFiles(n.id, n.save(), w.sync.shards[0]), true)
+}
+
+func TestSynchronousSentinels(t *testing.T) {
+	forEachSeed(t, func(t *testing.T, seed uint64) {
+		w := newSyncRing(t, seed, 1+int(seed%4/3))
+		for range 3 {
+			damageAt := w.rnd.Intn(faultsPerRound)
+			for i := range faultsPerRound {
+				if i == damageAt {
+					w.damageServer(w.groupOf(0)[w.rnd.Intn(w.group)])
+				} else {
+					w.disturbRing()
+				}
+				w.run(w.pause())
+			}
+
+			w.endRingFaults()
+			op := w.sync.newOperator()
+			w.sync.awaitHealthy(healthyMs, func() string {
+				op.look()
+				return w.trouble()
+			})
+		}
+	})
+}
