@@ -60,6 +60,13 @@ func (us *Users) Declare(name string, words []string) error {
 	return nil
 }
 
+// Unlisted returns a user for a session that the server opens itself. Nobody can authenticate as it, list it or change it.
+func (us *Users) Unlisted(name string, words []string) (*User, error) {
+	own := New(us.Commands)
+	err := own.Declare(name, words)
+	return own.Find(name), err
+}
+
 // mistakesBytesMax is the length from which on the error about an ACL file names no more mistakes.
 const mistakesBytesMax = 1 << 20
 

@@ -264,6 +264,18 @@ func (r *Rules) ReadsAll(q *Request) bool {
 	})
 }
 
+// WritesAll reports whether one selector allows overwriting and deleting every key of every database.
+func (r *Rules) WritesAll(cs *Commands) bool {
+	set, del := cs.byName["set"], cs.byName["del"]
+	if set == nil || del == nil {
+		return false
+	}
+	return slices.ContainsFunc(r.selectors, func(s *selector) bool {
+		writes := s.commands.has(set.ID) && s.commands.has(del.ID)
+		return writes && s.allowsAll(Write) && !s.databases.restricted
+	})
+}
+
 // Hears reports whether the user may subscribe to a channel, or if literal is set, to a pattern.
 func (r *Rules) Hears(channel []byte, literal bool) bool {
 	return slices.ContainsFunc(r.selectors, func(s *selector) bool { return s.allowsChannel(channel, literal) })

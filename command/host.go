@@ -61,7 +61,8 @@ type DebuggerHost interface {
 	DebugScript(s *Session, args [][]byte, sync bool) Task
 }
 
-// Dialogue is between a client and a request of this client that has not ended: a script that it debugs.
+// Dialogue is between a client and a request of this client that has not ended: a script that it debugs, or a PSYNC whose
+// connection is reversed.
 type Dialogue interface {
 	// Hear takes input, which is borrowed, and returns its length. On the client's loop.
 	Hear(input []byte) int

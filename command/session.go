@@ -171,6 +171,8 @@ type ReplicaInfo struct {
 	RDBOnly    bool   // the replica wants a snapshot and no stream
 	Filtered   bool   // the replica wants only a part of the snapshot
 	Functions  bool   // the functions belong to the wanted part
+
+	Offer *string // what follows repl.CapaOffer, else nil; a pointer takes less room in every session
 }
 
 // KeepsMoves reports whether the replica takes over which slots are moving: CLUSTER SETSLOT in the stream.

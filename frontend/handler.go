@@ -19,6 +19,11 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		out.Opened(c)
 		return true
 	}
+	if prepare, ok := c.Data.(relayedClient); ok {
+		f.clients.Add(1)
+		prepare(l.User.(*loopState).openSession(c).Session)
+		return true
+	}
 	if f.ownedByProxy(c) {
 		return f.proxy.Open(l, c)
 	}

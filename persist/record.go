@@ -11,6 +11,9 @@ import (
 // no valid record. It may be called before Load, once the hooks of the configuration have run.
 func (s *Store) Recalled() datadir.Replication { return s.recorder.state().Record.Replication }
 
+// StartsEmpty reports whether the files of this start are known to have no keys. It is called before Load.
+func (s *Store) StartsEmpty() bool { return s.recorder.state().IsEmpty(s.FS()) }
+
 // Remember has the record say r. It does not wait: the channel is closed when r or a later value is on disk, or the write has failed,
 // which is logged. Any goroutine may call it, until Run of the server returns.
 func (s *Store) Remember(r datadir.Replication) <-chan struct{} {

@@ -180,6 +180,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 		PauseWrites: func() { s.freeze(frozenForFailover) }, ResumeWrites: func() { s.thaw(frozenForFailover) },
 		RoleKnown: func() { _ = s.process.ApplyOOM() }, Synchronized: s.synchronized, StreamBegins: s.streamBegins, // errors are logged
 		NodeID:     func() string { return s.cluster.latest.Load().Self.ID.String() },
+		Membership: s.membership, RunID: s.runID, Stopping: s.ending.Load,
 		IsNewNode:  func() bool { return s.cluster.isNew },
 		MasterNode: func(host string, port int) string { return s.cluster.masterAt(host, port) }, Sentinels: s.hasSentinels, NextConfig: s.nextConfig,
 	})

@@ -59,6 +59,9 @@ func replconf(c *command.Ctx) {
 			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
 			r.Standby = r.Standby || ascii.EqualFold(value, repl.CapaStandby)
 			r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
+			if offer, ok := strings.CutPrefix(string(value), repl.CapaOffer); ok {
+				r.Offer = &offer
+			}
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return

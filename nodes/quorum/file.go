@@ -49,6 +49,16 @@ func (g *Group) ReadFile() (err error) {
 	return g.Config.Set([][2]string{{setting, strconv.Itoa(k())}}, config.SetContext{})
 }
 
+// RecordedSelf returns what the group file says about this server, if it starts as a member. It is called after ReadFile.
+func (g *Group) RecordedSelf() (self rules.Member, ok bool) {
+	for _, member := range g.loaded.Group.Members {
+		if member.ID == g.loaded.ID && member.At.Host != "" {
+			return member, g.On()
+		}
+	}
+	return self, false
+}
+
 // findFilesOfOtherPorts looks for group files that this server has written while it had another port, and takes the state from there
 // if own does not exist. Several servers may share a directory, but not an AOF. So a file is this server's if it names its AOF.
 func (g *Group) findFilesOfOtherPorts(own stateFile) {

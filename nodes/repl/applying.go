@@ -117,8 +117,8 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 // loadPayload loads a payload into the databases fresh. hasOld says that this server has keys, which may have to make room.
 func (f *follower) loadPayload(ctx context.Context, in io.Reader, fresh []*keyspace.DB, hasOld bool, alive func()) (rdbfile.Payload, error) {
 	mustDrop := func(usedMem int64) bool { return hasOld && !f.fits(usedMem) }
-	if hasOld && f.mustStage() {
-		var staged staging
+	if must, ifRoom := f.mustStage(); hasOld && (must || ifRoom) {
+		staged := staging{ifRoom: ifRoom}
 		checked, err := f.stage(&staged, in, alive)
 		if staged.file != nil {
 			defer f.node.closeAside(staged.file)
@@ -128,7 +128,7 @@ func (f *follower) loadPayload(ctx context.Context, in io.Reader, fresh []*keysp
 			return rdbfile.Payload{}, err
 		}
 		in = checked
-		mustDrop = func(int64) bool { return staged.file != nil }
+		mustDrop = func(int64) bool { return staged.dropsOld }
 	}
 	return f.node.files.Dumps().LoadPayload(in, fresh, alive, func(usedMem int64) {
 		if mustDrop(usedMem) {
@@ -206,7 +206,7 @@ func (f *follower) BeginApply(conn net.Conn, fromValkey bool) {
 	link := f.newMasterConn(conn)
 	f.apply.session.Peer = link
 	f.link.Store(link)
-	f.node.record.noteLink(link.RemoteAddr())
+	f.node.noteLink(conn)
 	f.node.confirm()
 	f.node.opts.Synchronized(f.adopted.Swap(false))
 }

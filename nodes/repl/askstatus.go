@@ -1,11 +1,14 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
-	"kvorum/base/lineage"
 	"kvorum/base/logx"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
@@ -17,11 +20,22 @@ const askTimeout = time.Second
 
 var errNoHistory = errors.New("it does not report its replication ID")
 
+// closedError says that a server has accepted no connection.
+type closedError struct{ error }
+
+func (e closedError) Unwrap() error { return e.error }
+
+var errProtected = closedError{errors.New("it is in protected mode")}
+
+func isProtected(err error) bool {
+	return client.IsReply(err) && strings.HasPrefix(err.Error(), "DENIED")
+}
+
 // askStatus returns a section of INFO of a master or a replica. It gives up when ctx ends.
 func (r *Node) askStatus(ctx context.Context, host string, port int, section string) (s nodeinfo.Status, err error) {
 	conn, err := r.Dial(ctx, host, port, askTimeout)
 	if err != nil {
-		return s, err
+		return s, closedError{err}
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -32,6 +46,9 @@ func (r *Node) askStatus(ctx context.Context, host string, port int, section str
 	wrongPassword := ""
 	if auth := cfg.Auth(); auth != nil {
 		_, err := other.Call(auth...)
+		if isProtected(err) {
+			return s, errProtected
+		}
 		if client.IsReply(err) { // a server that wants no password refuses AUTH, and answers INFO
 			wrongPassword = err.Error() + ", "
 		} else if err != nil {
@@ -39,6 +56,9 @@ func (r *Node) askStatus(ctx context.Context, host string, port int, section str
 		}
 	}
 	s, err = client.AskStatus(other.Do, section)
+	if isProtected(err) {
+		return s, errProtected
+	}
 	if client.IsReply(err) {
 		return s, &client.ReplyError{Text: wrongPassword + err.Error()}
 	}
@@ -58,27 +78,78 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 		}
 		if err != nil {
 			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)
+			answer.Closed = errors.As(err, new(closedError))
+		}
+		if answer.Linked || answer.Refused {
+			answer.OtherMaster = r.otherMasterOf(client.Address(host, port))
 		}
 		told(answer)
 	})
 }
 
-// hasSucceeded reports whether a server is or follows a new master that has continued this server's stream, and has all that the record
-// knows of it; false if it does not tell.
-func (r *Node) hasSucceeded(host string, port int, last lineage.Position) bool {
-	other, err := r.Connect(context.Background(), host, port, askTimeout, false)
-	if err != nil {
-		return false
+// otherMasterOf returns the address of the running master to which a replica is linked, "" if there is none. After a power loss the
+// replica takes its link for up, too, but then its master's address is silent, or this server's, or that of an unrelated one.
+func (r *Node) otherMasterOf(replica string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	follower, err := r.askPeer(ctx, replica)
+	if err != nil || !follower.Linked || r.listensAt(follower.Master) {
+		return ""
 	}
-	defer other.Close()
-	s, _ := client.AskStatus(other.Do, "replication") // after an error it has no role
-	if s.Role != nodeinfo.Master && !s.Link.Up {
-		return false
+
+	master, err := r.askPeer(ctx, follower.Master)
+	isSelf := slices.Contains(master.Runs, r.opts.RunID)
+	hasSource := master.Master == "" || master.Linked
+	switch {
+	case client.IsReply(err): // a server runs there. If it is this one, the replica's next acknowledgement makes it reconnect
+	case err != nil, isSelf, !hasSource, !master.Position.SameStream(follower.Position):
+		return ""
+	}
+	return follower.Master
+}
+
+// askPeers asks all addresses at once, with one deadline, and returns the answers that have come.
+func (r *Node) askPeers(ctx context.Context, addresses []string) []rules.Answer {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := make([]rules.Answer, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() {
+			r.guard(func() { answers[i], _ = r.askPeer(ctx, address) }) // an error counts as silence
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(answers, func(a rules.Answer) bool { return a.Address == "" })
+}
+
+// askPeer asks the server at an address who it is. After an error the answer is the zero value.
+func (r *Node) askPeer(ctx context.Context, address string) (rules.Answer, error) {
+	host, port := splitAddress(address)
+	conn, err := r.Dial(ctx, host, port, askTimeout)
+	if err != nil {
+		return rules.Answer{}, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	other := client.New(conn, askTimeout)
+	if err := r.authenticate(other, false); err != nil {
+		return rules.Answer{}, err
+	}
+
+	s, err := client.AskStatus(other.Do)
+	a := rules.Answer{Address: address, Member: s.Group.MemberID, Position: s.Position, Loading: s.Persistence.Loading}
+	if s.IsReplica() {
+		a.Master, a.Linked = client.Address(s.Link.Host, s.Link.Port), s.Link.Up
 	}
 	reply, _ := other.Do("REPLCONF", "capa", rules.CapaIdentity) // without a reply INFO counts
-	if p, ok := rules.IntroducedPosition("+" + string(reply.Str)); ok {
-		s.Position = p
+	if !a.Complete("+"+string(reply.Str)) && !s.HasRole() {
+		return rules.Answer{}, cmp.Or(err, errNoHistory)
 	}
-	reach, continues := s.Position.Reach(last.ID)
-	return continues && s.Position.ID != last.ID && reach >= last.Offset
+
+	if a.Master != "" {
+		host, port := splitAddress(a.Master)
+		a.Master, a.MasterIsElsewhere = client.Address(host, port), r.isElsewhere(host, port)
+	}
+	return a, nil
 }

@@ -61,6 +61,11 @@ type Options struct {
 	PauseWrites, ResumeWrites func()
 	// IsNewNode reports whether this cluster node has started without nodes.conf.
 	IsNewNode func() bool
+	// Membership is called before Prepare returns.
+	Membership func() Membership
+	RunID      string
+	// Stopping reports whether a shutdown has begun.
+	Stopping func() bool
 	// RoleKnown is called when the configuration contains the present master. ConfigMu is locked
 	// then.
 	RoleKnown func()
@@ -101,9 +106,11 @@ type Node struct {
 	driver *driver.Driver
 	group  Group
 
-	record    record
-	confirmer confirmer
-	noteMu    sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
+	startup     startup
+	roleOrdered atomic.Bool // the role has been set since the start
+	record      record
+	confirmer   confirmer
+	noteMu      sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
 
 	mu        sync.Mutex // guards the fields from here to role
 	peers     map[rules.PeerID]*replicaConn
@@ -142,7 +149,14 @@ func New(o Options) *Node {
 func (r *Node) Attach(files *persist.Store) { r.files = files }
 
 // Run carries out the decisions of the machine until stop is closed.
-func (r *Node) Run(stop <-chan struct{}) { r.driver.Run(stop) }
+func (r *Node) Run(stop <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(context.Background(), askAgainFor)
+	var asking sync.WaitGroup
+	asking.Go(func() { r.guard(func() { r.askAgain(ctx) }) })
+	r.driver.Run(stop)
+	cancel()
+	asking.Wait()
+}
 
 // Ask calls read with the machine, which read must not change. Any goroutine that does not hold
 // ConfigMu may call Ask.
@@ -176,12 +190,16 @@ type replSettings struct {
 	backlog      int64 // repl-backlog-size
 	backlogDisk  int64 // repl-backlog-disk-size
 	timeoutMs    int64 // repl-timeout
+
+	announcedIP   string // replica-announce-ip
+	announcedPort int    // the port that the master is told
 }
 
 // applySettings is a hook of the configuration.
 func (r *Node) applySettings() error {
-	cfg := r.cfg
+	cfg, machine := r.cfg, r.replConfig()
 	r.settings.Store(&replSettings{
+		announcedIP: machine.AnnounceIP, announcedPort: machine.Port,
 		readOnly: cfg.Bool("replica-read-only"), serveStale: cfg.Bool("replica-serve-stale-data"),
 		keepsAll: cfg.Bool("replica-ignore-maxmemory"), least: int(cfg.Int("min-replicas-to-write")), lagMax: cfg.Int("min-replicas-max-lag"),
 		panics:       cfg.Enum("propagation-error-behavior") != "ignore" && cfg.Bool("replica-read-only"),
@@ -190,7 +208,7 @@ func (r *Node) applySettings() error {
 		timeoutMs: cfg.Int("repl-timeout") * clock.MsPerSec,
 	})
 	r.refreshRules() // at once, so that the next command follows the new settings
-	r.driver.Post(rules.Configured{Config: r.replConfig()})
+	r.driver.Post(rules.Configured{Config: machine})
 	return nil
 }
 
@@ -213,6 +231,7 @@ func (r *Node) replConfig() rules.Config {
 		PingPeriod:  ms("repl-ping-replica-period"), Timeout: ms("repl-timeout"), BacklogTTL: ms("repl-backlog-ttl"),
 		KeepOverEmpty: r.cfg.Bool("replica-keep-data-over-empty-master"),
 		DisklessLoad:  r.cfg.Enum("repl-diskless-load") != "disabled",
+		Self:          r.self, Offer: r.offer,
 	}
 	if r.cfg.Bool("cluster-enabled") {
 		cfg.NodeID, cfg.MasterNode = r.opts.NodeID, r.opts.MasterNode
@@ -511,6 +530,7 @@ func (r *Node) ChangeMaster(host string, port int, keepOverEmpty bool) {
 // changeMaster changes the master and returns the reply to REPLICAOF. by is nil if the server itself wants the
 // change.
 func (r *Node) changeMaster(host string, port int, by *command.Session, keepOverEmpty bool) string {
+	r.roleOrdered.Store(true)
 	text := ""
 	r.driver.Ask(func(m *rules.Machine) {
 		link := m.Link()

@@ -1,10 +1,11 @@
 package repl
 
 import (
+	"cmp"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kvorum/base/lineage"
@@ -19,11 +20,10 @@ import (
 //	its identity                          others can tell it from an unrelated server (rules/repl/identity.go)
 //	its replication IDs and replicas      a master recovers what its files lack (rules/repl/recovery.go)
 //	a role that a failover has given it   a restart does not bring the configured role back, and discard writes
+//	its address and its run IDs           a start can tell a copy of the directory from a move (rules/repl/start.go)
 //
 // The role is remembered from a FAILOVER or an election on, through all later changes, until it is the configured one again. REPLICAOF
 // alone does not begin this: Kubernetes operators and scripts rely on a restart to undo it.
-//
-// COMPAT: repl-role: Redis has the configured role after every restart.
 
 // recordWait is how long a change waits for the record to reach the disk. Replication goes on if the disk hangs.
 const recordWait = 250 * time.Millisecond
@@ -35,10 +35,13 @@ type record struct {
 	// restored says that kvorum restore has filled a directory without an identity. The server stands in for a lost master, so it
 	// records none, which would make it unrelated after a restart, until it has a replica or a master.
 	restored bool
-	recalled bool // recall has run; only the load uses it
+
+	shown   atomic.Pointer[datadir.Replication] // a copy of now
+	address atomic.Pointer[string]              // this server's address on its newest replication connection; nil before the first
 
 	mu         sync.Mutex // guards the following fields
 	now        datadir.Replication
+	unwritten  bool   // now has not been written in this run
 	master     string // address of the present master, "" for none
 	configured string // that of the configured one
 	resolved   string // the IP address and port at which the configured one was reached
@@ -57,58 +60,41 @@ func configuredMaster(cfg *config.Config) string {
 	return masterAddress(host, port)
 }
 
-// Prepare gives the server the role and the identity with which it starts. It is called when the hooks of the configuration have run.
-func (r *Node) Prepare() {
-	c := &r.record
-	c.last, c.clustered, c.configured = r.files.Recalled(), r.cfg.Bool("cluster-enabled"), configuredMaster(r.cfg)
-	c.now, c.master = c.last, c.configured
-	c.restored = r.files.Origin().Recorded && c.last.Identity == lineage.Identity{}
-	host, port, _ := r.cfg.ReplicaOf()
-	switch role := c.last.Role; {
-	case role == nil:
-	case role.Configured != c.configured || c.clustered:
-		c.now.Role = nil
-		r.log.Noticef("The configured replicaof has changed, so this server forgets the role that it had after its last failover.")
-	case r.group.On(): // the group file has the role
-	case role.Master == "" && r.hasSucceeded(host, port, c.last.Position):
-		c.now.Role = nil
-		r.log.Noticef("Another server has been promoted since, so this one is a replica of %s again, as configured.", c.configured)
-	default:
-		c.master = role.Master
-		r.resumeRole(role.Master)
+// beginRecord makes the record of this run from that of the last one, and from the decision of the start.
+func (r *Node) beginRecord(last datadir.Replication) {
+	c, facts, d := &r.record, &r.startup.facts, r.startup.decision
+	if d.Verdict == rules.Copied { // the rest concerns the original
+		last = datadir.Replication{Identity: last.Identity, Position: last.Position}
 	}
+	c.last, c.now, c.unwritten = last, last, true
+	c.clustered, c.configured, c.master = facts.Clustered, facts.Configured, d.Master
+	c.restored = facts.Files != rules.FilesUnrecorded && last.Identity == lineage.Identity{}
 
-	if host, port, ok := r.cfg.ReplicaOf(); ok {
-		r.driver.Change(func(m *rules.Machine) { m.Follow(host, port) })
+	c.now.Runs = append(slices.Clone(last.Runs[max(len(last.Runs)+1-runsMax, 0):]), r.opts.RunID)
+	if d.Verdict != rules.AsConfigured && d.Verdict != rules.Remembered {
+		c.now.Role = nil
 	}
-	r.restoreIdentity(true) // clients see the server before the end of the load only if that takes a while
+	if d.Resigns {
+		c.now.Resigned = last.Position
+	} else if d.Master == "" {
+		c.now.Resigned = lineage.Position{}
+	}
+	c.shown.Store(new(c.now))
 }
 
-// restoreIdentity gives the machine the recorded identity.
-func (r *Node) restoreIdentity(hasKeys bool) {
-	last := &r.record.last
-	identity := last.Identity
-	identity.Established = hasKeys
-	r.driver.Change(func(m *rules.Machine) {
-		m.RestoreIdentity(identity, last.Watched == masterAddress(m.Link().Host, m.Link().Port))
-	})
+// published returns the present record without taking its lock, which is held while the machine is asked.
+func (c *record) published() *datadir.Replication {
+	return cmp.Or(c.shown.Load(), &datadir.Replication{})
 }
 
-// resumeRole puts a remembered role into the configuration.
-func (r *Node) resumeRole(master string) {
-	host, number, _ := net.SplitHostPort(master) // no address, no master
-	port, _ := strconv.Atoi(number)
-	r.cfgMu.Lock()
-	r.cfg.SetReplicaOf(host, port)
-	r.opts.RoleKnown()
-	r.cfgMu.Unlock()
-
-	role := "a master"
-	if host != "" {
-		role = "a replica of " + master
+// self implements rules.Config.Self.
+func (r *Node) self() rules.Self {
+	now := r.record.published()
+	s := rules.Self{Runs: now.Runs, Stopping: r.opts.Stopping(), Sentinels: r.opts.Sentinels()}
+	if role := now.Role; role != nil && !r.group.On() {
+		s.Promoted, s.Revertible = role.Master == "", role.Configured == ""
 	}
-	r.log.Warningf("This server has been %s since a failover, and keeps that role although its configuration says otherwise. "+
-		"To change it, use FAILOVER, REPLICAOF or REPLICAOF NO ONE.", role)
+	return s
 }
 
 // Restore implements persist.Replication.
@@ -131,22 +117,21 @@ func (r *Node) Restore(id string, offset int64, replicas []string) (saved string
 
 // Loaded implements persist.Replication.
 func (r *Node) Loaded() {
-	if !r.record.recalled {
+	if !r.startup.recalled {
 		r.recall(rules.LastRun{})
 	}
 }
 
 // recall tells the machine about the last run when the data are loaded. run counts if there is no record.
 func (r *Node) recall(run rules.LastRun) {
-	c, origin := &r.record, r.files.Origin()
-	c.recalled = true
+	last, s := &r.record.last, &r.startup
+	s.recalled = true
+	s.facts.Files = r.fileOrigin() // the load may have found an edit
 	switch {
-	case c.clustered && r.opts.IsNewNode(): // the replicas of the last run refuse its new node ID
+	case !s.facts.Decide(s.answers).Recovers:
 		run = rules.LastRun{}
-	case origin.Own:
-		run = rules.LastRun{Position: c.last.Position, Stopped: c.last.Stopped, Complete: origin.Complete, Replicas: c.last.Replicas}
-	case origin.Recorded: // an operator wants these data
-		run = rules.LastRun{}
+	case s.facts.Files == rules.FilesOwn:
+		run = rules.LastRun{Position: last.Position, Stopped: last.Stopped, Complete: r.files.Origin().Complete, Replicas: last.Replicas}
 	}
 	r.eng.Exclusive(func() { run.Empty = r.ks.Len() == 0 })
 	r.restoreIdentity(!run.Empty)
@@ -183,6 +168,12 @@ func (c *record) see(m *rules.Machine) {
 	if !c.restored || len(m.Online()) > 0 || link.Synced {
 		now.Identity = m.Identity()
 	}
+	if address := c.address.Load(); address != nil {
+		now.Address = *address
+	}
+	if link.Synced {
+		now.Resigned = lineage.Position{}
+	}
 	now.Watched, c.swaps = "", m.Swaps()
 	if link.Watched {
 		now.Watched = masterAddress(link.Host, link.Port)
@@ -208,6 +199,9 @@ func (r *Node) recordMaster(master string, failover bool) {
 	r.changeRecord(func(c *record) {
 		changed := master != c.master
 		c.master = master
+		if changed && master != c.configured {
+			c.now.Resigned = lineage.Position{}
+		}
 		if changed && (failover || c.now.Role != nil) {
 			r.noteRoleLocked()
 		}
@@ -238,9 +232,21 @@ func (r *Node) noteRoleLocked() {
 	}
 }
 
-// noteLink notes the address at which a master has been reached. FAILOVER names servers by IP addresses, and after a failback the
-// configured host name is the better one.
-func (c *record) noteLink(address string) {
+// noteOwnAddress notes where peers know this server, given its end of a replication connection. Any goroutine.
+func (r *Node) noteOwnAddress(ip string, port int) {
+	if set := r.settings.Load(); set.announcedIP != "" {
+		ip, port = set.announcedIP, set.announcedPort
+	}
+	r.record.address.Store(new(client.Address(ip, port)))
+}
+
+// noteLink notes both ends of the link to the master. FAILOVER names servers by IP addresses, and after a failback the configured host
+// name is the better one.
+func (r *Node) noteLink(conn net.Conn) {
+	if local, ok := conn.LocalAddr().(*net.TCPAddr); ok {
+		r.noteOwnAddress(local.IP.String(), r.settings.Load().announcedPort)
+	}
+	c, address := &r.record, conn.RemoteAddr().String()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.master != "" && c.master == c.configured {
@@ -257,10 +263,12 @@ func (r *Node) changeRecord(change func(c *record)) {
 	c.mu.Lock()
 	before := c.now
 	change(c)
-	if sameRecord(&before, &c.now) {
+	if !c.unwritten && sameRecord(&before, &c.now) {
 		c.mu.Unlock()
 		return
 	}
+	c.unwritten = false
+	c.shown.Store(new(c.now))
 	written := r.files.Remember(c.now)
 	c.mu.Unlock()
 
@@ -273,5 +281,6 @@ func (r *Node) changeRecord(change func(c *record)) {
 func sameRecord(a, b *datadir.Replication) bool {
 	sameData := a.Identity == b.Identity && a.Position.ID == b.Position.ID && a.Stopped == b.Stopped
 	samePlace := a.Watched == b.Watched && a.Role == b.Role && slices.Equal(a.Replicas, b.Replicas)
-	return sameData && samePlace
+	sameSelf := a.Address == b.Address && a.Resigned.ID == b.Resigned.ID
+	return sameData && samePlace && sameSelf
 }

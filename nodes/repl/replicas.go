@@ -2,6 +2,7 @@ package repl
 
 import (
 	"math"
+	"net"
 	"net/netip"
 	"sync/atomic"
 
@@ -73,6 +74,7 @@ type replicaConn struct {
 	ended          bool         // the connection has ended
 	onSnapshotSent func()       // called once when the socket has accepted the end of the snapshot
 	stuckSinceMs   int64        // monotonic time since which the socket accepts nothing of the snapshot, 0 if it does
+	reversed       net.Conn     // the loop's end of the pipe of a reversed connection (reverse.go), else nil
 	bytes          atomic.Int64 // memory of the connection at the last write to it
 }
 
@@ -90,6 +92,7 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		EOF: sess.Replica.EOF, PSYNC2: sess.Replica.PSYNC2, RDBOnly: sess.Replica.RDBOnly,
 		Bound: sess.Replica.Kvorum && !sess.Replica.Ungrouped, Observer: sess.Replica.Observer, Standby: sess.Replica.Standby,
 		Urgent: sess.Replica.Urgent, Identifies: sess.Replica.Identifies, Default: sess.User == r.eng.Users.Default(),
+		Offer: r.offerOf(sess),
 	}
 	software := sess.Replica.Peer()
 	isValkey9 := software.Has(capability.ValkeyFormats) && !software.Has(capability.RedisFormats)
@@ -123,6 +126,9 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 	r.mu.Lock()
 	r.peers[id] = rc
 	r.mu.Unlock()
+	if !c.Unix() && port != 0 && !info.Observer {
+		r.noteOwnAddress(splitAddress(c.LocalAddr()))
+	}
 	r.compareAddress(info.IP, info.Addr)
 	if req.Failover {
 		info.Client = c.Data.(*frontend.Client).Describe()
@@ -536,6 +542,9 @@ func (rc *replicaConn) releaseHold() {
 // output queue is checked, too.
 func (rc *replicaConn) end() {
 	rc.ended = true
+	if rc.reversed != nil {
+		rc.reversed.Close()
+	}
 	if rc.streamHold != nil && (rc.snapshotSent || rc.snapshotQueued && rc.cl.Conn.PendingOut() == 0) {
 		rc.streamHold.keepWhileAway(rc.r.NowMs() + rc.r.settings.Load().timeoutMs)
 		rc.streamHold = nil

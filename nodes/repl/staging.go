@@ -7,14 +7,15 @@ import (
 	"os"
 	"strconv"
 
+	"kvorum/base/vfs"
 	"kvorum/data/rdb"
 	"kvorum/persist/rdbfile"
 	rules "kvorum/rules/repl"
 )
 
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
-// module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So on these
-// replicas the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
+// module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So may those
+// of a recovering master if its replica does. On these servers the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
 // the payload is first staged in a file without a name, and checked on its way there.
 
 // aliveEvery is how many items of a payload are staged between two signs of life.
@@ -25,6 +26,9 @@ type staging struct {
 	head bytes.Buffer
 	file *os.File // nil while it is not known that the old data must go
 	err  error    // of a write to file
+
+	ifRoom   bool // without room on the disk, the payload is loaded unchecked
+	dropsOld bool // the old data must make room
 }
 
 // Write implements io.Writer.
@@ -38,14 +42,27 @@ func (s *staging) Write(p []byte) (n int, err error) {
 
 // mustStage reports whether the old data may go only for a payload that has been checked. After the disk has failed to take one, a
 // member does without it once: otherwise its group would never get writes back.
-func (f *follower) mustStage() (must bool) {
+// A recovering master stages only if the disk has room.
+func (f *follower) mustStage() (must, ifRoom bool) {
 	diskFailed := f.stagingFailed
 	f.stagingFailed = false
 	f.node.driver.Ask(func(m *rules.Machine) {
 		mayBeLastCopy := m.IsStandby() || (m.IsBound() && !diskFailed)
 		must = m.Link().Diverged != "" || mayBeLastCopy
+		ifRoom = m.Recovering() && !must
 	})
-	return must
+	return must, ifRoom
+}
+
+// hasRoomToStage reports whether a payload can be staged whose data take usedMem bytes of memory. It is hardly ever larger than that.
+func (f *follower) hasRoomToStage(usedMem int64) bool {
+	file, err := f.node.files.SpoolFile()
+	if err != nil {
+		return false
+	}
+	defer f.node.closeAside(file)
+	room, err := vfs.Room(file)
+	return err == nil && room > usedMem
 }
 
 // stage returns a reader of the whole payload in. If the old data will have to make room for it, the payload has arrived
@@ -57,7 +74,8 @@ func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, err
 	if err != nil {
 		return nil, err
 	}
-	if it.Kind == rdb.KindEnd || f.fits(usedMem) {
+	s.dropsOld = it.Kind != rdb.KindEnd && !f.fits(usedMem)
+	if !s.dropsOld || (s.ifRoom && !f.hasRoomToStage(usedMem)) {
 		return io.MultiReader(&s.head, in), nil
 	}
 	s.file, err = f.node.files.SpoolFile()

@@ -15,6 +15,13 @@ type Replication struct {
 	Watched string `json:"watched,omitempty"`
 	// Role is nil unless a failover has given the server another role than its configuration says.
 	Role *Role `json:"role,omitempty"`
+	// Resigned is the stream of a remembered master that has taken its configured role, until it has replicated from that master.
+	Resigned lineage.Position `json:"resigned,omitzero"`
+	// Address is where its master or its replicas last knew the server.
+	Address string `json:"address,omitempty"`
+	// Runs are the run IDs of the last starts from this directory, the newest last. Together they are the server's ID. A constant one
+	// would stay the same in two servers after an unnoticed copy.
+	Runs []string `json:"runs,omitempty"`
 }
 
 // Role is a role that differs from the configured one. An address is HOST:PORT, and "" stands for the role of a master.
@@ -24,4 +31,6 @@ type Role struct {
 }
 
 // needsRecord reports whether even a server without data files has something to remember.
-func (r *Replication) needsRecord() bool { return len(r.Replicas) > 0 || r.Role != nil }
+func (r *Replication) needsRecord() bool {
+	return len(r.Replicas) > 0 || r.Role != nil || r.Resigned.Known()
+}

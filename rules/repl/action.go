@@ -80,6 +80,10 @@ type (
 		Host string
 		Port int
 	}
+	// Reverse is Dial over the connection of a replica, which is first sent ReverseLine.
+	Reverse struct{ Peer PeerID }
+	// ServeMaster lets the master use the connection as a replica of this server, until Hangup or LinkDown.
+	ServeMaster struct{}
 	// Send writes a request to the master. The single word SYNC is sent as a plain line.
 	Send struct{ Args []string }
 	// Hangup closes the connection to the master. No LinkDown follows. A payload that was received,
@@ -146,6 +150,8 @@ func (ResizeStream) isAction() {}
 func (ForgetStream) isAction() {}
 func (MarkHistory) isAction()  {}
 func (Dial) isAction()         {}
+func (Reverse) isAction()      {}
+func (ServeMaster) isAction()  {}
 func (Send) isAction()         {}
 func (Hangup) isAction()       {}
 func (EndLink) isAction()      {}

@@ -23,7 +23,11 @@ func (b *binding) waits() bool { return b.on && b.history == "" }
 
 // lendsTo reports whether a member without a master link gives its data to a replica. They may be outdated, as after a start from an
 // old snapshot. A candidate of the group checks that; a backup tool or an ordinary replica would replace newer data with them.
+// Any replica gives them to its own master over a reversed connection.
 func (m *Machine) lendsTo(p *PeerInfo) bool {
+	if m.isServingMaster() {
+		return p.Urgent
+	}
 	return m.bound.waits() && m.link.cached && p.Bound && !p.Observer
 }
 

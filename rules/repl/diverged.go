@@ -33,6 +33,9 @@ type FailedWrite struct {
 func (m *Machine) see(nowMs int64, view View) {
 	isNew := view.Failed.Count != m.view.Failed.Count
 	m.now, m.view = nowMs, view
+	if view.Sentinels {
+		m.sentinelsAt = nowMs
+	}
 	if !isNew {
 		return
 	}

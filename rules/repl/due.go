@@ -12,7 +12,7 @@ const (
 )
 
 // Begin tells the machine when it starts to work. The first Tick is due a little later, so that the server is ready by then.
-func (m *Machine) Begin(nowMs int64) { m.ticked = nowMs }
+func (m *Machine) Begin(nowMs int64) { m.ticked, m.sentinelsAt = nowMs, nowMs }
 
 // Due returns the time at which Tick must be called. Events make it earlier or later.
 func (m *Machine) Due() int64 {

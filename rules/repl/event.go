@@ -38,6 +38,7 @@ type PeerInfo struct {
 	Standby    bool   // the replica has sent CapaStandby
 	Identifies bool   // the replica has sent CapaIdentity
 	Default    bool   // the replica has authenticated as the default user
+	Offer      Offer  // reverse.go
 	Filter     string // which parts of a snapshot the replica wants; replicas share a snapshot only if their filters are equal
 }
 
@@ -89,14 +90,16 @@ type (
 	StreamLost struct{ Peer PeerID }
 	// Told is the answer to AskReplica.
 	Told struct {
-		Name     string // name of the replica
-		Reason   string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
-		Refused  bool   // the replica works, and does not allow this server to ask
-		ID       string // ID of the history that the replica has
-		End      int64  // offset up to which the replica has this history
-		Linked   bool   // the replica takes the link to its master for up
-		Loading  bool   // the replica is loading its files
-		Writable bool   // it has replica-read-only no
+		Name        string // name of the replica
+		Reason      string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
+		Refused     bool   // the replica works, and does not allow this server to ask
+		Closed      bool   // the replica accepts no connection from this server
+		OtherMaster string // the address of another running master to which the replica is linked; else ""
+		ID          string // ID of the history that the replica has
+		End         int64  // offset up to which the replica has this history
+		Linked      bool   // the replica takes the link to its master for up
+		Loading     bool   // the replica is loading its files
+		Writable    bool   // it has replica-read-only no
 	}
 	// AskAcks: a client waits for acknowledgements. At most one such event per turn of an event
 	// loop.

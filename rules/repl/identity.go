@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"kvorum/base/lineage"
@@ -28,17 +29,42 @@ const CapaIdentity = "kvorum-identity"
 // ReasonUnrelated is the reason of a MasterLink that has reached another server than its master.
 const ReasonUnrelated = "the server at the master's address is unrelated"
 
+// sentinelsGoneMs is how long a replica runs without hearing a Sentinel until it no longer counts on one to name another master.
+const sentinelsGoneMs = 10 * 60 * 1000
+
+// Self is what a server tells a peer that is starting (start.go).
+type Self struct {
+	Runs       []string `json:"runs,omitempty"`       // the run IDs of the last starts from its directory, the present one last
+	Stopping   bool     `json:"stopping,omitempty"`   // it is shutting down
+	Sentinels  bool     `json:"sentinels,omitempty"`  // a Sentinel monitors it
+	Promoted   bool     `json:"promoted,omitempty"`   // it is configured as a replica, and remembers being a master
+	Revertible bool     `json:"revertible,omitempty"` // it is configured as a master, and remembers being a replica
+}
+
+func (m *Machine) self() Self {
+	if m.cfg.Self == nil {
+		return Self{}
+	}
+	return m.cfg.Self()
+}
+
 // introduction is what a master tells a replica about itself.
 type introduction struct {
 	Identity    lineage.Identity `json:"identity"`
 	Established bool             `json:"established,omitempty"`
 	Node        string           `json:"node,omitempty"` // "" outside of a cluster
 	Position    lineage.Position `json:"position"`
+	Master      string           `json:"master,omitempty"` // HOST:PORT; "" on a master
+	Linked      bool             `json:"linked,omitempty"`
+	Self
 }
 
 // Introduction returns the status reply to CapaIdentity.
 func (m *Machine) Introduction() string {
-	i := introduction{Identity: m.identity, Established: m.identity.Established, Position: m.Position()}
+	i := introduction{Identity: m.identity, Established: m.identity.Established, Position: m.Position(), Self: m.self()}
+	if m.IsReplica() && !m.Recovering() {
+		i.Master, i.Linked = m.link.host+":"+strconv.Itoa(m.link.port), m.link.state == LinkConnected
+	}
 	if m.cfg.NodeID != nil {
 		i.Node = m.cfg.NodeID()
 	}
@@ -56,12 +82,19 @@ func parseIntroduction(line string) *introduction {
 	return &i
 }
 
-// IntroducedPosition returns the position in the reply to CapaIdentity. Unlike INFO it has all former replication IDs.
-func IntroducedPosition(line string) (p lineage.Position, ok bool) {
-	if i := parseIntroduction(line); i != nil {
-		return i.Position, true
+// Complete adds the reply to CapaIdentity to what INFO has told, and reports whether that reply alone is a whole answer. Unlike INFO it
+// has all former replication IDs, and needs no more permissions than a replica has.
+func (a *Answer) Complete(line string) (whole bool) {
+	i := parseIntroduction(line)
+	if i == nil {
+		return false
 	}
-	return p, false
+	a.Position, a.Node, a.Self = i.Position, i.Node, i.Self
+	if len(i.Runs) == 0 { // kvorum 0.2.0 does not tell its role here
+		return false
+	}
+	a.Master, a.Linked = i.Master, i.Linked
+	return true
 }
 
 // Identity returns to which deployment the data belong.
@@ -110,9 +143,11 @@ func (m *Machine) stranger() string {
 	}
 
 	foreign := peer.Identity.ForeignTo(l.expects) && !lineage.Compare(m.Position(), peer.Position).Related()
-	if foreign && (l.watched || m.view.Sentinels) {
-		return fmt.Sprintf("its dataset_id is %s, not %s. This replica keeps its data until the Sentinels name another master. To replace "+
-			"them by those of that server, run REPLICAOF %s %d here", peer.Identity.Dataset, l.expects, l.host, l.port)
+	watched := m.view.Sentinels || (l.watched && m.now-m.sentinelsAt < sentinelsGoneMs)
+	if foreign && watched {
+		return fmt.Sprintf("its dataset_id is %s, not %s. This replica keeps its data until the Sentinels name another master, or "+
+			"have been silent for ten minutes. To replace them by those of that server, run REPLICAOF %s %d here",
+			peer.Identity.Dataset, l.expects, l.host, l.port)
 	}
 	return ""
 }

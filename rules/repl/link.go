@@ -76,6 +76,8 @@ type masterLink struct {
 	state LinkState
 	steps []step // requests without reply in LinkHandshake, in their order
 	ended bool   // the connection has ended because of EndLink; state is what it was before
+	// reversed: the replica has opened the present connection, and its master recovers over it (reverse.go).
+	reversed bool
 
 	peer      *introduction // what the server has said about itself in the last handshake; nil: nothing
 	expects   string        // dataset ID of the master that was at this address; "": any server will do
@@ -136,7 +138,10 @@ func (m *Machine) dial() {
 	l.attempts++
 	l.dialed++
 	l.heard, l.tried, l.delayMs = m.now, m.now, 0
-	m.do(Dial{l.host, l.port})
+	l.reversed = m.reverse()
+	if !l.reversed {
+		m.do(Dial{l.host, l.port})
+	}
 }
 
 // hangup closes the connection to the master, or ends an attempt to connect.
@@ -235,7 +240,7 @@ func (m *Machine) pingReply(line string) {
 	c := &m.cfg
 	if auth := m.recoveryAuth(line); auth != nil {
 		m.handshake(stepAuth, auth...)
-	} else if auth := c.AuthAfter(line); auth != nil {
+	} else if auth := c.AuthAfter(line); auth != nil && !m.link.reversed {
 		m.handshake(stepAuth, auth...)
 	}
 	m.handshake(stepPort, "REPLCONF", "listening-port", strconv.Itoa(c.Port))
@@ -268,6 +273,8 @@ func (m *Machine) versionRequest() []string {
 	request := []string{"REPLCONF", "version", ValkeyVersion, "capa", CapaIdentity}
 	if m.Recovering() {
 		request = append(request, "capa", CapaUrgent)
+	} else if offer := m.offer(); offer != "" {
+		request = append(request, "capa", offer)
 	}
 	if m.site.Standby {
 		request = append(request, "capa", CapaStandby)
@@ -339,6 +346,8 @@ func (m *Machine) psyncReply(line string) {
 		m.fail(reason)
 	case m.Recovering() && !m.takesAnswer(line):
 		m.notice("The replica refuses to send the missing part of the replication stream: %s", line)
+	case line == ReverseLine:
+		m.serveMaster()
 	case m.failover.state == FailoverInProgress && line == errFailoverToMaster:
 		// The other server took over after an earlier request, whose answer was lost.
 		//
@@ -568,6 +577,10 @@ func (m *Machine) linkDown(e LinkDown) {
 	l := &m.link
 	was := l.state
 	if was <= LinkConnect {
+		return
+	}
+	if m.isServingMaster() { // the master has ended its recovery
+		m.reconnect()
 		return
 	}
 	l.state, l.steps, l.reason = LinkConnect, nil, e.Reason

@@ -38,6 +38,10 @@ type Config struct {
 	NodeID func() string // returns the ID of this cluster node; nil outside of a cluster
 	// MasterNode returns the ID of the master that the cluster has named at an address, else "". It is nil outside of a cluster.
 	MasterNode func(host string, port int) string
+
+	// Self and Offer return what the server tells its peers and its master. They are nil if it keeps no record.
+	Self  func() Self
+	Offer func() Offer
 }
 
 // Auth returns the request that logs this server in at its master, nil if none is needed.
@@ -74,6 +78,8 @@ type Machine struct {
 	ancestors []lineage.Span   // IDs before id2, the oldest first (ancestors.go)
 	identity  lineage.Identity // identity.go
 	swaps     int              // see Swaps
+	// sentinelsAt is when a Sentinel last monitored the server, or else when it started.
+	sentinelsAt int64
 
 	diverged FailedWrite // the write that the data of this replica lack; the zero value if they lack none
 
@@ -380,7 +386,7 @@ func (m *Machine) noteLeft(was LinkState) {
 func (m *Machine) noOne(by string) {
 	if !m.IsReplica() {
 		if m.Recovering() && by != "" { // the client does not want what the files lack
-			m.endRecovery()
+			m.endRecovery("REPLICAOF NO ONE")
 			m.cancelRecovery()
 		}
 		return

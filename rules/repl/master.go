@@ -111,6 +111,10 @@ func (side *masterSide) psync(e Psync) {
 	if side.find(e.Peer) != nil {
 		return
 	}
+	if side.m.acceptsResignation(&e) {
+		side.m.leave(func() { side.m.succeed(e) })
+		return
+	}
 	side.m.resumeRecovery(e)
 	if side.m.Recovering() {
 		side.m.hold(e)

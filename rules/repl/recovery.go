@@ -1,6 +1,8 @@
 package repl
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -22,7 +24,8 @@ import (
 // The server has recorded the replication IDs of its last run. Only positions on that stream count, so their offsets can be compared.
 // Files without such a position are older than all of them.
 //
-// The replica stays a replica. Real servers give the stream only while their own link is up:
+// The replica stays a replica. The master uses that replica's connection if it can (reverse.go), and else opens one. On that, a replica
+// gives the stream only while its own link is up:
 //
 //	replica ── PSYNC ID 901 ──► master, whose AOF ends at 500      the request is held
 //	replica ◄── +CONTINUE ID ── master                             the replica takes its link for up, and gets nothing
@@ -43,7 +46,7 @@ const (
 	recoverMs = 4000
 	// promotionMs is how long a master that cannot recover waits for Sentinels to replace it. They begin after six seconds.
 	promotionMs = 12000
-	// reconnectMs is the time within which Sentinels connect to a server that has restarted.
+	// reconnectMs is the time within which Sentinels and replicas connect to a server that has restarted.
 	reconnectMs = 1500
 	// inquireMs is the time between two questions to a replica.
 	inquireMs = 200
@@ -76,6 +79,8 @@ type recovery struct {
 	from     string           // name of the replica that is followed, or awaited, because it has most; "" before
 	target   int64            // the replica that is followed has the history up to here, or unknownEnd
 	moved    int64            // monotonic time at which this replica last gave something, or was asked for it
+	asked    int64            // monotonic time at which it was asked
+	gained   bool             // a replica has given something
 	deadline int64            // monotonic time until which writes wait for the replica from to connect
 }
 
@@ -91,7 +96,11 @@ type source struct {
 	asking   bool  // the answer to a question has not come yet
 	askedAt  int64 // monotonic time of the last question
 	refuses  bool  // the replica has not given what it has more
-	told     bool  // the log says that the replica cannot be reached
+	told     bool  // the log says why nothing is known of the replica
+	closed   bool  // the replica has not accepted the connection of the last question
+	reversed bool  // its own connection has been tried
+	absent   bool  // it has more, but has not connected in time
+	taken    bool  // it is linked to another running master
 }
 
 // heldRequest is a request of a replica. feigned says that the replica was told that its link is up: see feignLink.
@@ -113,10 +122,23 @@ func (r *recovery) source(name string) *source {
 
 // offsetOn returns the offset of a position that is on the stream of the last run, else -1.
 func (r *recovery) offsetOn(id string, offset int64) int64 {
-	if lineage.Compare(lineage.Position{ID: id, Offset: offset}, r.last) != lineage.Behind {
+	if !isOnStream(lineage.Position{ID: id, Offset: offset}, r.last) {
 		return -1
 	}
 	return offset
+}
+
+// endOf returns up to which offset the replica of a request has the stream of the last run, else -1.
+func (r *recovery) endOf(q *heldRequest) int64 {
+	if !q.Info.PSYNC2 {
+		return -1
+	}
+	return r.offsetOn(q.ID, q.Offset-1)
+}
+
+// staysRefused reports whether a replica has not given what it has, and its new request offers no other way to get it.
+func (s *source) staysRefused(q *heldRequest) bool {
+	return s.refuses && (s.reversed || !q.Info.Offer.Reversible)
 }
 
 // LastRun is what a server has recorded before its restart.
@@ -163,7 +185,7 @@ func (m *Machine) resumeRecovery(e Psync) {
 		return
 	}
 	q := heldRequest{Psync: e}
-	if s := r.source(q.name()); s != nil && s.refuses {
+	if s := r.source(q.name()); s != nil && s.staysRefused(&q) {
 		return
 	}
 	serves := !e.Info.Observer && e.Info.Port != 0
@@ -179,10 +201,12 @@ func (m *Machine) resumeRecovery(e Psync) {
 func (m *Machine) Recovering() bool { return m.recovery.state > recoveryIdle }
 
 // Outdated reports whether a recovery is about to replace the data: a replica has more, or the first question to it is still open.
+// One that accepts no connections gets the time to connect by itself.
 func (m *Machine) Outdated() bool {
 	r := &m.recovery
 	return m.Recovering() && slices.ContainsFunc(r.sources, func(s source) bool {
-		open := !s.asked && !s.final
+		reconnects := s.closed && m.now < r.begun+reconnectMs
+		open := (!s.asked || reconnects) && !s.final
 		return open || (s.end > r.end && !s.refuses)
 	})
 }
@@ -200,6 +224,7 @@ func (m *Machine) tickRecovery() {
 		m.inquire()
 		m.seek()
 	default:
+		m.inquireUnasked()
 		m.watchFetch()
 	}
 }
@@ -207,15 +232,28 @@ func (m *Machine) tickRecovery() {
 // inquire asks the replicas how much of the history they have.
 func (m *Machine) inquire() {
 	for i := range m.recovery.sources {
-		s := &m.recovery.sources[i]
-		host, port := splitName(s.name)
-		needless := s.asking || (s.asked && s.final)
-		if needless || port == 0 || m.now-s.askedAt < inquireMs {
-			continue
+		if s := &m.recovery.sources[i]; !s.asked || !s.final {
+			m.ask(s)
 		}
-		s.asking, s.askedAt = true, m.now
-		m.do(AskReplica{s.name, host, port})
 	}
+}
+
+// inquireUnasked asks the replicas that have connected during a fetch. When their turn comes, it is known whether they can be reached.
+func (m *Machine) inquireUnasked() {
+	for i := range m.recovery.sources {
+		if s := &m.recovery.sources[i]; !s.asked {
+			m.ask(s)
+		}
+	}
+}
+
+func (m *Machine) ask(s *source) {
+	host, port := splitName(s.name)
+	if s.asking || port == 0 || m.now-s.askedAt < inquireMs {
+		return
+	}
+	s.asking, s.askedAt = true, m.now
+	m.do(AskReplica{s.name, host, port})
 }
 
 // told handles the answer of a replica. If its link was up it may still have executed what had come before the failure,
@@ -226,9 +264,14 @@ func (m *Machine) told(e Told) {
 	if s == nil {
 		return
 	}
-	s.asking, s.asked, s.loading, s.writable = false, true, e.Loading, e.Writable
+	s.asking, s.asked, s.loading, s.closed = false, true, e.Loading, e.Closed
+	s.writable = s.writable || e.Writable
 	switch {
-	case s.final, s.loading:
+	case s.final, s.loading, s.taken:
+	case e.OtherMaster != "":
+		// Nothing is lost there: this server has started from a copy or a backup of that master's directory.
+		m.notice("Replica %s is linked to a running master at %s. This server recovers nothing from it, unless it connects here.", s.name, e.OtherMaster)
+		s.end, s.linked, s.taken = -1, false, true
 	case e.Refused:
 		m.notice("Replica %s does not report its replication offset (%s). Requesting the replication stream from it instead.", s.name, e.Reason)
 		s.end, s.final, s.linked = unknownEnd, true, true
@@ -256,40 +299,52 @@ func (m *Machine) hold(e Psync) {
 		r.sources = append(r.sources, source{name: q.name()})
 		s = &r.sources[len(r.sources)-1]
 	}
-	s.end, s.final, s.linked = -1, true, false
-	if e.Info.PSYNC2 {
-		s.end = r.offsetOn(e.ID, e.Offset-1)
-	}
-	if r.state == recoveryFetching && r.from == s.name {
-		r.target = s.end
-		m.feignLink(&q)
-	}
 	r.held = append(r.held, q)
+
+	s.end, s.final = -1, true
+	s.linked, s.taken, s.absent = false, false, false
+	for i := range r.held { // replicas behind one NAT have the same name
+		if other := &r.held[i]; other.name() == s.name {
+			s.end = max(s.end, r.endOf(other))
+		}
+	}
+	s.refuses, s.writable = s.staysRefused(&q), s.writable || q.Info.Offer.Writable
+	if s.closed { // it may only have been down
+		s.asked, s.closed = false, false
+	}
+
+	if r.state != recoveryFetching || r.from != s.name {
+		return
+	}
+	r.target = s.end
+	m.feignLink(&r.held[len(r.held)-1])
+	untried := q.Info.Offer.Reversible && !s.reversed
+	if untried && m.link.state < LinkPayload { // this server's own connection may never work
+		r.moved, r.asked = m.now, m.now
+		m.hangup()
+		m.connect()
+	}
 }
 
 // seek follows the replica that has most of the history beyond what this server has. If none has more, or if a client has
 // written since the start, the recovery ends.
 func (m *Machine) seek() {
 	r := &m.recovery
-	var best *source
-	known, loading := true, false
+	best, known, loading := r.best(), true, false
 	for i := range r.sources {
 		s := &r.sources[i]
 		known = known && s.final
 		loading = loading || (s.loading && !s.final)
-		if s.end > r.end && !s.refuses && s.isBetterThan(best) {
-			best = s
-		}
 	}
 	early := m.now < r.begun+recoverMs
 	switch {
 	case r.late && m.view.Changes != r.changes: // a write has slipped in before the pause
-		m.endRecovery()
+		m.endRecovery("a client's write")
 		m.cancelRecovery()
 	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
 	case best == nil && m.awaitsPromotion():
 	case best == nil:
-		m.endRecovery()
+		m.endRecovery("")
 	case best.linked || slices.ContainsFunc(r.held, func(q heldRequest) bool { return q.name() == best.name }):
 		m.fetch(best)
 	case early:
@@ -299,20 +354,34 @@ func (m *Machine) seek() {
 			"for it, for at most %d seconds. REPLICAOF NO ONE ends the wait and discards these changes.", best.name, r.lacks(best), m.cfg.Timeout/clock.MsPerSec)
 	case m.now >= r.deadline:
 		m.giveUp(best, "it has not connected to this server")
-		best.end, best.refuses = -1, false // it may still come
+		best.end, best.refuses, best.absent = -1, false, true // it may still come
 	}
+}
+
+// best returns the replica to ask next, nil if none has more than this server.
+func (r *recovery) best() (best *source) {
+	for i := range r.sources {
+		if s := &r.sources[i]; s.end > r.end && !s.refuses && s.isBetterThan(best) {
+			best = s
+		}
+	}
+	return best
+}
+
+// isWithheld reports whether a replica has not given what it has more than this server.
+func (r *recovery) isWithheld() bool {
+	return slices.ContainsFunc(r.sources, func(s source) bool { return s.refuses && s.end > r.end })
 }
 
 // awaitsPromotion reports whether Sentinels get time to promote a replica that refuses to give what it has more. The end of the
 // recovery would overwrite that replica at once.
 func (m *Machine) awaitsPromotion() bool {
 	r := &m.recovery
-	withheld := slices.ContainsFunc(r.sources, func(s source) bool { return s.refuses && s.end > r.end })
 	limit := int64(reconnectMs)
 	if m.view.Subscribed {
 		limit = promotionMs
 	}
-	return withheld && m.now < r.begun+limit
+	return r.isWithheld() && m.now < r.begun+limit
 }
 
 // isBetterThan reports whether s is asked before other, which may be nil. A writable replica comes last: by then a partial resync is
@@ -338,7 +407,8 @@ func (r *recovery) lacks(s *source) string {
 // fetch follows a replica.
 func (m *Machine) fetch(s *source) {
 	r := &m.recovery
-	r.state, r.from, r.target, r.moved = recoveryFetching, s.name, s.end, m.now
+	r.state, r.from, r.target = recoveryFetching, s.name, s.end
+	r.moved, r.asked = m.now, m.now
 	if s.end != unknownEnd {
 		m.notice("Replica %s has %s that the data files lack. Recovering them from it. To roll a master and its replicas back to a "+
 			"backup, use kvorum restore.", s.name, r.lacks(s))
@@ -354,9 +424,9 @@ func (m *Machine) fetch(s *source) {
 }
 
 // feignLink tells a replica of the history that its link is up. From now on it must be sent nothing, not even an empty
-// line, because it counts the bytes.
+// line, because it counts the bytes. A connection that can be reversed is kept for that.
 func (m *Machine) feignLink(q *heldRequest) {
-	if m.recovery.offsetOn(q.ID, q.Offset-1) >= 0 && !q.feigned {
+	if m.recovery.offsetOn(q.ID, q.Offset-1) >= 0 && !q.feigned && !q.Info.Offer.Reversible {
 		q.feigned = true
 		m.do(Reply{q.Peer, "+CONTINUE " + q.ID + "\r\n"})
 	}
@@ -388,30 +458,39 @@ func (m *Machine) takesAnswer(line string) bool {
 	case f[0] == "+FULLRESYNC" && r.offsetOn(f[1], offset) >= 0:
 		r.source(r.from).end, r.target = offset, offset // the replica has no more than the files
 	case f[0] == "-NOAUTH" && m.cfg.OwnPassword != "": // recoveryAuth needs the replica to connect first
-	case f[0] != "-NOMASTERLINK" && f[0] != "-MASTERDOWN" && f[0] != "-LOADING":
+	case !isTransient(line):
 		r.moved = m.now - recoverMs
 	}
 	m.fail(line)
 	return false
 }
 
+// isTransient reports whether a replica that has refused the stream with an error will soon give it.
+func isTransient(reply string) bool {
+	code, _, _ := strings.Cut(reply, " ")
+	return code == "-NOMASTERLINK" || code == "-MASTERDOWN" || code == "-LOADING"
+}
+
 // watchFetch ends the link when the replica has given everything, or nothing for a while. While all data are on their way
-// only repl-timeout counts. If the loaded data had to make room for them, there is no way back.
+// only repl-timeout counts.
 func (m *Machine) watchFetch() {
 	r, l := &m.recovery, &m.link
 	switch {
 	case l.synced && m.view.End > r.end:
-		r.end, r.moved = m.view.End, m.now
+		r.end, r.moved, r.gained = m.view.End, m.now, true
 	case l.state == LinkPayload || l.state == LinkTransfer:
 		r.moved = m.now
 	case l.state == LinkPsync && l.heard-l.tried > keepaliveMs: // the replica sends empty lines while it delays its snapshot
 		r.moved = max(r.moved, l.heard)
 	}
 	switch s := r.source(r.from); {
-	case r.end >= r.target:
+	case r.end >= r.target && !m.dropped:
 	case r.target == unknownEnd && l.state == LinkConnected && m.now-max(r.moved, l.upSince) >= quietMs:
 		s.end = r.end
-	case m.now-r.moved < recoverMs || m.dropped:
+	case m.now-r.moved < recoverMs && !m.hasHadItsChance(s):
+		return
+	case m.dropped:
+		m.leave(m.fetchElsewhere)
 		return
 	default:
 		m.giveUp(s, l.reason)
@@ -419,10 +498,43 @@ func (m *Machine) watchFetch() {
 	m.leave(m.endFetch)
 }
 
+// hasHadItsChance reports whether a replica has failed before it gave anything, and the time that all replicas share is over. So a
+// restart takes no longer with ten unreachable replicas than with one.
+func (m *Machine) hasHadItsChance(s *source) bool {
+	r, l := &m.recovery, &m.link
+	if m.dropped || m.now < r.begun+recoverMs || r.moved > r.asked {
+		return false
+	}
+	refused := l.state == LinkConnect && !isTransient(l.reason)
+	hopeless := l.state == LinkConnecting && s.closed && !l.reversed
+	return refused || hopeless
+}
+
+// fetchElsewhere goes on after the loaded data have made room for a full resync that has failed. That happens only if the disk cannot
+// stage it. An empty master would overwrite its files, so the replicas are tried in turn, without a limit.
+func (m *Machine) fetchElsewhere() {
+	r := &m.recovery
+	if !m.dropped { // the payload has arrived after all
+		m.endFetch()
+		return
+	}
+	m.warn("The full resync from replica %s has failed, and the loaded data had made room for it. This server keeps trying its replicas. "+
+		"To load its own files instead, kill it and start it again.", r.from)
+	next := r.source(r.from)
+	next.refuses = true
+	if r.best() == nil {
+		for i := range r.sources {
+			r.sources[i].refuses = false
+		}
+	}
+	m.fetch(cmp.Or(r.best(), next))
+}
+
 // endFetch makes the server a master again, and looks whether another replica has more.
 func (m *Machine) endFetch() {
 	r := &m.recovery
 	if m.link.synced {
+		r.gained = r.gained || m.view.End > r.end
 		r.end = m.view.End
 	}
 	m.hangup()
@@ -438,17 +550,21 @@ func (m *Machine) giveUp(s *source, why string) {
 	if why == "" {
 		why = "it does not answer"
 	}
+	advice := ""
+	if !s.reversed {
+		advice = " To prevent this, the server must be able to connect to its replicas and to authenticate there with masteruser and masterauth."
+	}
 	m.warn("Replica %s may have %s that the data files lack, which this server could not recover (%s). If no other replica has them, they "+
-		"are lost, except for its diverged-* files. To prevent this, the server must be able to connect to its replicas and to authenticate "+
-		"there with masteruser and masterauth.", s.name, m.recovery.lacks(s), why)
+		"are lost, except for its diverged-* files.%s", s.name, m.recovery.lacks(s), why, advice)
 }
 
 // endRecovery answers the held requests and lets clients write. Replicas whose link was feigned come back at once.
-func (m *Machine) endRecovery() {
+// cancelledBy is what has cut the recovery short, else "".
+func (m *Machine) endRecovery(cancelledBy string) {
 	r := &m.recovery
 	held := r.held
 	r.state, r.held, r.from, r.changes = recoveryIdle, nil, "", m.view.Changes
-	m.notice("Recovery from the replicas finished: the replication stream ends at offset %d.", m.view.End)
+	m.logOutcome(cancelledBy)
 	for _, q := range held {
 		if q.feigned {
 			m.do(Drop{q.Peer})
@@ -459,12 +575,35 @@ func (m *Machine) endRecovery() {
 	m.do(ResumeWrites{})
 }
 
+// logOutcome says how the recovery has ended.
+func (m *Machine) logOutcome(cancelledBy string) {
+	r := &m.recovery
+	serves := "the data of its own files"
+	if r.gained {
+		serves = "what it has recovered"
+	}
+	rest := fmt.Sprintf("This master serves %s, up to offset %d.", serves, m.view.End)
+	unheard := slices.ContainsFunc(r.sources, func(s source) bool { return s.absent || (!s.final && !s.taken) })
+
+	switch {
+	case cancelledBy != "":
+		m.warn("Recovery from the replicas was cancelled by %s. %s", cancelledBy, rest)
+	case r.isWithheld():
+		m.warn("Recovery from the replicas failed: a replica may have later writes. %s", rest)
+	case unheard:
+		m.warn("Recovery from the replicas ended without the data of some, which may have later writes. %s", rest)
+	default:
+		m.notice("Recovery from the replicas finished. %s", rest)
+	}
+}
+
 // cancelRecovery ends a recovery because the server gets another role. Replicas have to ask again.
 func (m *Machine) cancelRecovery() {
 	if !m.Recovering() {
 		m.recovery = recovery{}
 		return
 	}
+	m.notice("Recovery from the replicas was cancelled: this server has been given its role.")
 	for _, q := range m.recovery.held {
 		if q.feigned {
 			m.do(Drop{q.Peer})

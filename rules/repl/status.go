@@ -37,6 +37,9 @@ func (m *Machine) Kept() bool { return m.kept }
 // until the next call that changes the machine.
 func (m *Machine) Peers() []*Peer { return m.master.replicas }
 
+// HasHadReplica reports whether a replica has been admitted under the present replication ID.
+func (m *Machine) HasHadReplica() bool { return m.idShared }
+
 // Syncs returns how many replicas got all data, how many got the rest of the stream, and how many
 // were refused the rest of the stream.
 func (m *Machine) Syncs() (full, partial, refused int64) {

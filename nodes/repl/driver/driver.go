@@ -67,6 +67,10 @@ type Node interface {
 	AcksChanged()
 	// AskReplica asks a replica how much of the stream it has, and calls told once, from any goroutine.
 	AskReplica(name, host string, port int, told func(repl.Told))
+	// Reverse turns the connection of a replica into one on which this server is the client. If the replica is gone, reads fail.
+	Reverse(peer repl.PeerID) net.Conn
+	// AdmitMaster returns a connection to this server on which its master, at a host, can ask for the stream. The link's goroutine calls it.
+	AdmitMaster(host string) (net.Conn, error)
 	KeepStream()
 	ResizeStream()
 	ForgetStream()

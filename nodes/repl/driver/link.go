@@ -45,7 +45,7 @@ type masterConn struct {
 	mu      sync.Mutex // guards conn and master
 	conn    net.Conn
 	master  *client.Conn     // speaks over conn
-	orders  chan repl.Action // Receive and Apply actions, from run to the link's goroutine
+	orders  chan repl.Action // Receive, Apply and ServeMaster, from run to the link's goroutine
 	ended   chan struct{}    // closed when the goroutine has ended
 	loaded  *repl.Loaded     // result of the last Node.Load, until the machine has handled this event
 	heardAt atomic.Int64     // monotonic milliseconds of the last LinkActive
@@ -58,7 +58,11 @@ func (d *Driver) doLink(a repl.Action) (result repl.Event) {
 	switch a := a.(type) {
 	case repl.Dial:
 		d.hangup()
-		d.link = newLink(d, a)
+		d.link = newLink(d, func(ctx context.Context) (net.Conn, error) { return d.dial(ctx, a.Host, a.Port, dialTimeout) })
+	case repl.Reverse:
+		d.hangup()
+		conn := d.node.Reverse(a.Peer)
+		d.link = newLink(d, func(context.Context) (net.Conn, error) { return conn, nil })
 	case repl.Hangup:
 		d.hangup()
 	case repl.EndLink:
@@ -67,7 +71,7 @@ func (d *Driver) doLink(a repl.Action) (result repl.Event) {
 		if d.link != nil {
 			d.link.send(a.Args)
 		}
-	case repl.Receive, repl.Apply:
+	case repl.Receive, repl.Apply, repl.ServeMaster:
 		if d.link != nil {
 			select {
 			case d.link.orders <- a:
@@ -111,12 +115,15 @@ func (d *Driver) endLink() (e repl.LinkEnded) {
 	return e
 }
 
-func newLink(d *Driver, to repl.Dial) *masterConn {
+// connector makes the connection of a link.
+type connector func(context.Context) (net.Conn, error)
+
+func newLink(d *Driver, connect connector) *masterConn {
 	l := &masterConn{d: d, orders: make(chan repl.Action, 2), ended: make(chan struct{}), blankAt: -blankEvery.Milliseconds()}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	go func() {
 		defer close(l.ended)
-		if err := l.run(to); err != nil {
+		if err := l.run(connect); err != nil {
 			var corrupt corruptError
 			l.post(repl.LinkDown{
 				Reason: reason(err), Corrupt: errors.As(err, &corrupt),
@@ -193,8 +200,8 @@ func (l *masterConn) heard() {
 
 // run is the goroutine of a link. It reads the lines of the handshake, then a payload if the master
 // sends one, then the stream.
-func (l *masterConn) run(to repl.Dial) error {
-	conn, err := l.d.dial(l.ctx, to.Host, to.Port, dialTimeout)
+func (l *masterConn) run(connect connector) error {
+	conn, err := connect(l.ctx)
 	if err != nil {
 		return err
 	}
@@ -217,7 +224,7 @@ func (l *masterConn) run(to repl.Dial) error {
 		l.post(repl.LinkLine{Line: line})
 		// After these lines a payload or the stream follows. Nothing of it may be read before the
 		// machine has decided what it is.
-		if strings.HasPrefix(line, "+CONTINUE") || strings.HasPrefix(line, "$") {
+		if strings.HasPrefix(line, "+CONTINUE") || strings.HasPrefix(line, "$") || line == repl.ReverseLine {
 			break
 		}
 	}
@@ -230,6 +237,8 @@ func (l *masterConn) run(to repl.Dial) error {
 			switch a := a.(type) {
 			case repl.Receive:
 				l.receive(a)
+			case repl.ServeMaster:
+				return l.serveMaster()
 			case repl.Apply:
 				return l.apply(a)
 			}

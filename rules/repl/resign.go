@@ -1,0 +1,43 @@
+package repl
+
+import "kvorum/base/lineage"
+
+// After a FAILOVER from A to B, both remember their roles, and A knows B only by its IP address. If B comes back at another address, as a
+// recreated container does, A would wait for it for ever. But B can find A, through its configured replicaof. So they swap back:
+//
+//	B ── asks A (start.go) ─────────────► A      A still follows B's old address, so B resigns: it starts as A's replica
+//	B ── PSYNC, with Offer.Resigned ────► A      A's own master says that it is none, so A takes its configured role
+//	B ── the writes that A lacks ───────► A      a recovery (recovery.go), before A accepts writes
+//
+// B resigns before A is promoted, so there are never two masters.
+
+// acceptsResignation reports whether a request comes from the master that this replica remembers, which has resigned.
+func (m *Machine) acceptsResignation(e *Psync) bool {
+	stream := e.Info.Offer.Resigned
+	if !stream.Known() || !m.self().Revertible {
+		return false
+	}
+	orphaned := m.IsReplica() && m.link.state < LinkPayload
+	busy := m.bound.on || m.atRest || m.Recovering()
+	followedIt := !m.link.cached || isOnStream(m.Position(), stream) // else it has had another master since
+	return orphaned && !busy && followedIt
+}
+
+// succeed makes this replica the master of the server that has resigned. The link has ended.
+func (m *Machine) succeed(e Psync) {
+	m.warn("The master that this server has followed since a failover has restarted as its replica, at %s. This server is a master "+
+		"again, as configured.", (&Peer{Info: e.Info}).Name())
+
+	var own lineage.Position
+	if m.link.cached {
+		own = m.Position()
+	}
+	r := &m.recovery
+	*r = recovery{state: recoverySeeking, last: e.Info.Offer.Resigned, changes: m.view.Changes}
+	r.last.Offset = unknownEnd
+	r.end = r.offsetOn(own.ID, own.Offset)
+
+	m.do(PauseWrites{})
+	m.becomeMaster()
+	m.hold(e)
+}

@@ -1,0 +1,25 @@
+package server
+
+import (
+	"kvorum/client"
+	replnode "kvorum/nodes/repl"
+)
+
+// membership returns the IDs and addresses that the server had in its cluster and its group. It is called before either runs.
+func (s *Server) membership() (m replnode.Membership) {
+	if self, ok := s.group.RecordedSelf(); ok {
+		m.Member, m.Addresses = self.ID, []string{self.At.String()}
+	}
+	if c := s.cluster; c != nil && !c.isNew {
+		self := c.Self()
+		m.Node = self.ID.String()
+		port := self.Port
+		if s.cfg.Bool("tls-replication") {
+			port = self.TLSPort
+		}
+		if self.IP != "" && port != 0 {
+			m.Addresses = append(m.Addresses, client.Address(self.IP, port))
+		}
+	}
+	return m
+}
