@@ -108,7 +108,10 @@ func TestCrashedMasterDoesNotRollItsReplicasBack(t *testing.T) {
 
 func TestMasterThatCannotRecoverIsReplaced(t *testing.T) {
 	t.Parallel()
-	r := Start(t, Plan{Sentinels: "kkk", Masters: []string{"kk"}, Save: true, MasterLines: []string{"down-after-milliseconds 3600000"}})
+	r := Start(t, Plan{
+		Sentinels: "kkk", Masters: []string{"kk"}, Save: true, MasterLines: []string{"down-after-milliseconds 3600000"},
+		NodeLines: []string{"user default on nopass ~* &* +@all -del"}, // so the master cannot use the replica's connection either
+	})
 	old, replica := r.Nodes[0][0], r.Nodes[0][1]
 	r.writeToAll("saved")
 	old.Must("SAVE")
