@@ -116,11 +116,17 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		isPing.when(ping) |
 		sentinelPing.when(ping && s.IsSentinel()) |
 		tooNew.when(ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith) |
-		allowsStale.when(every&command.Stale != 0) |
+		allowsStale.when(every&command.Stale != 0 || isRecovery(s, spec)) |
 		allowsLoading.when(every&command.Loading != 0) |
 		allowsBusy.when(every&command.AllowBusy != 0) |
 		staleInGroup.when(ad.unusual&stale != 0 && ad.groupAllowsStale(s, spec)) |
 		outsideStandby.when(clusterReplica || ad.promisesNothing(s, spec))
+}
+
+// isRecovery reports whether a restarted master asks for the stream. It needs the data of a replica whose link is down, and replication
+// decides whether it gets them.
+func isRecovery(s *command.Session, spec *command.Spec) bool {
+	return s.Replica.Urgent && spec.Name == "psync"
 }
 
 // relaysMessages reports whether messages are in the stream. They are not in a cluster, whose nodes tell each other, nor

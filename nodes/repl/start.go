@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"kvorum/base/lineage"
 	"kvorum/client"
 	"kvorum/frontend"
 	"kvorum/persist/datadir"
@@ -186,7 +185,7 @@ func (r *Node) askAgain(ctx context.Context) {
 		answers := r.askPeers(ctx, facts.Questions())
 
 		settled := r.roleOrdered.Load() || r.opts.Stopping() || r.group.On()
-		r.driver.Sync() // the machine has seen the end of the stream
+		r.driver.Call(rules.StreamMoved{}) // so that the machine sees the end of the stream
 		r.driver.Ask(func(m *rules.Machine) {
 			settled = settled || m.HasHadReplica()
 			if now := m.Position(); !m.Recovering() && now.Offset > now.Parent().Offset {
@@ -200,16 +199,16 @@ func (r *Node) askAgain(ctx context.Context) {
 		facts.Written = r.eng.Counts().Dirty != changes
 		if d := facts.Decide(answers); d.Verdict != rules.Remembered {
 			r.logDecision(d)
-			r.takeConfiguredRole(d, facts.Stream)
+			r.takeConfiguredRole(d)
 			return
 		}
 	}
 }
 
 // takeConfiguredRole carries out a decision of askAgain.
-func (r *Node) takeConfiguredRole(d rules.Decision, stream lineage.Position) {
+func (r *Node) takeConfiguredRole(d rules.Decision) {
 	if d.Resigns {
-		r.changeRecord(func(c *record) { c.now.Resigned = stream })
+		r.changeRecord(func(c *record) { c.now.Resigned = c.last.Position })
 	}
 	host, port := splitAddress(d.Master)
 	r.ChangeMaster(host, port, true)

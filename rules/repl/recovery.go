@@ -136,6 +136,14 @@ func (r *recovery) endOf(q *heldRequest) int64 {
 	return r.offsetOn(q.ID, q.Offset-1)
 }
 
+// mustConnect reports whether only the replica's own connection can tell what it has.
+func (s source) mustConnect() bool {
+	if s.final {
+		return s.refuses && s.end == unknownEnd
+	}
+	return s.closed
+}
+
 // staysRefused reports whether a replica has not given what it has, and its new request offers no other way to get it.
 func (s *source) staysRefused(q *heldRequest) bool {
 	return s.refuses && (s.reversed || !q.Info.Offer.Reversible)
@@ -205,9 +213,9 @@ func (m *Machine) Recovering() bool { return m.recovery.state > recoveryIdle }
 func (m *Machine) Outdated() bool {
 	r := &m.recovery
 	return m.Recovering() && slices.ContainsFunc(r.sources, func(s source) bool {
-		reconnects := s.closed && m.now < r.begun+reconnectMs
-		open := (!s.asked || reconnects) && !s.final
-		return open || (s.end > r.end && !s.refuses)
+		open := !s.asked && !s.final
+		reconnects := s.mustConnect() && m.now < r.begun+reconnectMs
+		return open || reconnects || (s.end > r.end && !s.refuses)
 	})
 }
 
@@ -342,6 +350,7 @@ func (m *Machine) seek() {
 		m.endRecovery("a client's write")
 		m.cancelRecovery()
 	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
+	case best == nil && early && slices.ContainsFunc(r.sources, source.mustConnect):
 	case best == nil && m.awaitsPromotion():
 	case best == nil:
 		m.endRecovery("")

@@ -11,6 +11,15 @@ import "kvorum/base/lineage"
 //
 // B resigns before A is promoted, so there are never two masters.
 
+// resignedStream returns the stream that this server hands back: the recorded one, or its own if that continues it. Clients can write
+// between the decision of a running master and the change of its role.
+func (m *Machine) resignedStream(recorded lineage.Position) lineage.Position {
+	if own := m.Position(); own.Continues(recorded.ID) && !m.isUnusedID() {
+		return own
+	}
+	return recorded
+}
+
 // acceptsResignation reports whether a request comes from the master that this replica remembers, which has resigned.
 func (m *Machine) acceptsResignation(e *Psync) bool {
 	stream := e.Info.Offer.Resigned
@@ -19,7 +28,7 @@ func (m *Machine) acceptsResignation(e *Psync) bool {
 	}
 	orphaned := m.IsReplica() && m.link.state < LinkPayload
 	busy := m.bound.on || m.atRest || m.Recovering()
-	followedIt := !m.link.cached || isOnStream(m.Position(), stream) // else it has had another master since
+	followedIt := !m.link.cached || stream.Continues(m.id) // else it has had another master since
 	return orphaned && !busy && followedIt
 }
 

@@ -46,7 +46,9 @@ func (m *Machine) offer() string {
 	if m.cfg.Offer == nil || m.bound.on || m.Recovering() {
 		return ""
 	}
-	text, _ := json.Marshal(m.cfg.Offer()) // strings and numbers cannot fail
+	o := m.cfg.Offer()
+	o.Resigned = m.resignedStream(o.Resigned)
+	text, _ := json.Marshal(o) // strings and numbers cannot fail
 	return CapaOffer + string(text)
 }
 
