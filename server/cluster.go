@@ -421,7 +421,8 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now
 		c.s.repl.ChangeMaster("", 0, false)
-		c.moves.SetReplica(c.s.eng.IsReplica())
+		recovering := c.sight().Recovering // then it follows a standby for a moment, and stays the master
+		c.moves.SetReplica(c.s.eng.IsReplica() && !recovering)
 	case cluster.LeadGroup:
 		c.s.group.Elect()
 	case cluster.LeaveGroup:

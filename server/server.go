@@ -182,6 +182,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 		NodeID:     func() string { return s.cluster.latest.Load().Self.ID.String() },
 		Membership: s.membership, RunID: s.runID, Stopping: s.ending.Load,
 		IsNewNode:  func() bool { return s.cluster.isNew },
+		Standbys:   s.outageStandbys,
 		MasterNode: func(host string, port int) string { return s.cluster.masterAt(host, port) }, Sentinels: s.hasSentinels, NextConfig: s.nextConfig,
 	})
 	parts.Repl = s.repl

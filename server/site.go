@@ -10,6 +10,7 @@ import (
 	clusternode "kvorum/nodes/cluster"
 	"kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/outage"
 )
 
 // The server as a node of a cluster that spans two sites.
@@ -52,6 +53,9 @@ func (c *clustering) noteRefill() {
 		_ = c.Change(func(m *cluster.Machine) error { m.Refilled(); return nil }, false) // the function returns no error
 	}
 }
+
+// outageStandbys implements repl.Options.Standbys.
+func (s *Server) outageStandbys() outage.Standbys { return s.cluster.latest.Load().Standbys }
 
 func (c *clustering) siteInfo() (info *cluster.SiteInfo) {
 	c.Read(func(m *cluster.Machine, nowMs int64, s cluster.Sight) { info = m.SiteInfo(nowMs, s) })
@@ -151,4 +155,10 @@ func (r *report) siteLines() {
 		fenced = append(fenced, client.Address(at.IP, at.Port))
 	}
 	r.line("site_fenced_peers", strings.Join(fenced, ","))
+	var awaited []string
+	for _, standby := range info.Awaited {
+		awaited = append(awaited, client.Address(standby.Host, standby.Port))
+	}
+	r.line("site_awaited_standbys", strings.Join(awaited, ","))
+	r.line("site_wait_left_ms", info.WaitLeftMs)
 }

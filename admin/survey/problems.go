@@ -46,7 +46,7 @@ type Fix map[string]string
 
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
-	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.shard", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
@@ -75,6 +75,9 @@ func problemsOf(p *Picture) []Problem {
 	}
 	p.noSiteServes = d.siteOutage()
 	if p.noSiteServes {
+		return d.found
+	}
+	if d.standbyWaits() {
 		return d.found
 	}
 	if p.unformed() {

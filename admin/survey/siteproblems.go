@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"kvorum/admin/plan"
@@ -34,6 +35,26 @@ func (d *diagnosis) siteOutage() (found bool) {
 		return false
 	}
 	return true
+}
+
+// standbyWaits finds the shards that wait for their standbys after a crash. That explains the other problems for up to a minute, and their
+// advice, such as a failover or the removal of a silent standby, would lose writes.
+func (d *diagnosis) standbyWaits() (found bool) {
+	for _, master := range d.Where(func(n *Node) bool { return n.Role == Master && n.State == Answers }) {
+		site := master.Status.Site
+		if len(site.Awaited) == 0 {
+			continue
+		}
+		copies := d.Where(func(n *Node) bool { return n.Master == master.Address && !n.IsStandby() && n.Status.Site.HasData })
+		if !site.HasData && len(copies) == 0 {
+			continue // see onlyStandbyHasData
+		}
+
+		left := time.Duration(site.WaitLeftMs) * time.Millisecond
+		d.add(Bad, master, text.Say("problem.site.waits", master.Address, strings.Join(site.Awaited, ", "), int(left.Seconds())), "")
+		found = true
+	}
+	return found
 }
 
 // outsiders finds the nodes of a site that are no members of the cluster. Each kind is one problem.

@@ -113,6 +113,8 @@ var fields = map[string]func(s *Status, v string){
 	"site_standbys":              func(s *Status, v string) { s.Site.Standbys = int(number(v)) },
 	"site_standbys_online":       func(s *Status, v string) { s.Site.StandbysOnline = int(number(v)) },
 	"site_fenced_peers":          func(s *Status, v string) { s.Site.FencedPeers = splitList(v) },
+	"site_awaited_standbys":      func(s *Status, v string) { s.Site.Awaited = splitList(v) },
+	"site_wait_left_ms":          func(s *Status, v string) { s.Site.WaitLeftMs = number(v) },
 
 	"used_memory":               func(s *Status, v string) { s.Memory.Used = number(v) },
 	"used_memory_dataset":       func(s *Status, v string) { s.Memory.Dataset = number(v) },

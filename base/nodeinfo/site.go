@@ -35,6 +35,10 @@ type Site struct {
 	Standbys       int      // of a master: the standbys that it knows
 	StandbysOnline int      // of a master: those that are reachable and in sync
 	FencedPeers    []string // HOST:PORT of the nodes of older generations that are connected to this one
+
+	// After a crash of all active nodes of its shard: HOST:PORT of the standbys that the node waits for, and for how long at most.
+	Awaited    []string
+	WaitLeftMs int64
 }
 
 // IsStandby reports whether the node is a standby.

@@ -17,6 +17,8 @@ func site(c *command.Ctx) {
 		changeSite(c, (*cluster.Machine).Activate)
 	case bare && c.Is(2, "takeover"):
 		changeSite(c, (*cluster.Machine).TakeOverShard)
+	case bare && c.Is(2, "skipwait"):
+		changeSite(c, (*cluster.Machine).SkipWait)
 	case bare && c.Is(2, "reset"):
 		resetFenced(c)
 	case len(c.Args) == 4 && c.Is(2, "promote"):

@@ -308,13 +308,14 @@ var subcommands = []*command.Spec{
 	},
 	{
 		Name: "site", Since: "7.2.0", Group: "cluster", Complexity: "O(N) where N is the total number of Cluster nodes",
-		Summary: "Lists the sites of the nodes, or changes the site role of this node. kvorum cluster site uses it.",
+		Summary: "Lists the sites of the nodes, changes the site role of this node, or ends its wait for standbys. kvorum cluster site uses it.",
 		Arity:   -3, Flags: command.Admin | command.Stale | command.NoScript | command.NoMulti,
 		Args: []command.Arg{
 			{Name: "action", Type: "oneof", Args: []command.Arg{
 				{Name: "nodes", Type: "pure-token", Token: "NODES"},
 				{Name: "standby", Type: "pure-token", Token: "STANDBY"},
 				{Name: "active", Type: "pure-token", Token: "ACTIVE"},
+				{Name: "skipwait", Type: "pure-token", Token: "SKIPWAIT"},
 				{Name: "takeover", Type: "pure-token", Token: "TAKEOVER"},
 				{Name: "reset", Type: "pure-token", Token: "RESET"},
 				{Name: "generation", Type: "integer", Token: "PROMOTE"},

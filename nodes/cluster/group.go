@@ -21,6 +21,7 @@ func PlaceOf(id bus.ID, view *rules.View) quorum.Place {
 
 	p.Shard = view.Shard.String()
 	p.Replica = view.Replica
+	p.Standbys = view.Standbys
 	if view.Master != nil {
 		p.Master = view.Master.ID.String()
 	}

@@ -43,6 +43,7 @@ import (
 	"kvorum/persist"
 	"kvorum/process"
 	"kvorum/pubsub"
+	"kvorum/rules/outage"
 	rules "kvorum/rules/repl"
 )
 
@@ -75,9 +76,10 @@ type Options struct {
 	// StreamBegins is called when a replica that understands CLUSTER SETSLOT gets the stream: what is added to the
 	// stream from now on reaches the replica.
 	StreamBegins func()
-	// NodeID returns the ID of this cluster node. It is called only in a cluster, as is MasterNode: see rules.Config.
+	// NodeID returns the ID of this cluster node. It is called only in a cluster, as are MasterNode and Standbys: see rules.Config.
 	NodeID     func() string
 	MasterNode func(host string, port int) string
+	Standbys   func() outage.Standbys
 	// Sentinels reports whether a Sentinel monitors the server.
 	Sentinels func() bool
 	// NextConfig returns the configuration that a restart would read now; nil if that cannot be told.
@@ -235,6 +237,7 @@ func (r *Node) replConfig() rules.Config {
 	}
 	if r.cfg.Bool("cluster-enabled") {
 		cfg.NodeID, cfg.MasterNode = r.opts.NodeID, r.opts.MasterNode
+		cfg.Standbys = r.opts.Standbys
 	}
 	return cfg
 }

@@ -27,6 +27,7 @@
 //	group.go      shards with min-sync-replicas
 //	site.go       the roles of nodes in two sites  fence.go     generations
 //	standby.go    how far a standby has caught up; sites in INFO and nodes.conf
+//	outage.go     a shard whose active nodes have all crashed waits for its standbys
 //	move.go       slots that servers move with their keys
 //	lines.go      nodes.conf and CLUSTER NODES  manage.go   CLUSTER commands that change something
 //	view.go       what commands and CLUSTER SLOTS need to know

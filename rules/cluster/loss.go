@@ -44,6 +44,7 @@ type loss struct {
 func (m *Machine) Found() {
 	m.loss.suspected, m.loss.unconfirmed, m.lease.since, m.health.founder = false, false, 0, true
 	m.site.blank = false
+	m.site.outage = outageState{}
 }
 
 // awaitSuccessor has a replica with data replace this master, which has none.

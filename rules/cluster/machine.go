@@ -184,6 +184,7 @@ func (m *Machine) finish() {
 		m.todo &^= doState
 		m.judgeHealth()
 	}
+	m.watchOutage()
 	m.tellSite()
 }
 

@@ -379,6 +379,7 @@ func (m *Machine) readExtensions(n *Node) {
 	}
 	m.learnPlacement(n, p.Placement)
 	m.learnSite(n)
+	m.learnFreshness(n)
 	n.position = p.Position
 	shard := p.Shard
 	if shard == (bus.ID{}) {

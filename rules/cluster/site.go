@@ -10,6 +10,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
+	"kvorum/rules/outage"
 )
 
 // A cluster can span two sites (docs/design/standby-site.md). CLUSTER SITE changes the role of a node:
@@ -30,6 +31,8 @@ type siting struct {
 	warned   bool      // the log has told that the node waits for its standbys
 	loggedAt int64     // time of the last log line about an unknown node of a newer generation
 	progress progress
+	outage   outageState
+	standbys outage.Standbys // as of the last watchOutage
 }
 
 // SiteState is what the role of a node means for the rest of the server. The zero value is that of an ordinary node.
@@ -252,6 +255,7 @@ func (m *Machine) watchBlank() {
 
 // noteLoaded is the part of Adopt that concerns sites.
 func (s *siting) noteLoaded(loaded bool, has func(s int) bool) {
+	s.outage.loaded = true
 	s.blank = s.blank && (!loaded || s.waited)
 	for i := 0; s.blank && s.waited && i < slot.Count; i++ {
 		s.blank = !has(i)

@@ -10,6 +10,7 @@ import (
 	"kvorum/base/lineage"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/outage"
 )
 
 // A standby must know what a promotion would lose. A link that is up says nothing about that, and clocks of two sites may differ. So:
@@ -84,6 +85,8 @@ type SiteInfo struct {
 	Missing                  string
 	Standbys, StandbysOnline int
 	FencedPeers              []Address
+	Awaited                  []outage.Standby
+	WaitLeftMs               int64
 }
 
 // SiteInfo returns nil if the node has nothing to do with sites.
@@ -106,6 +109,7 @@ func (m *Machine) SiteInfo(now int64, s Sight) *SiteInfo {
 		missing[i] &= self.leader().slots[i]
 	}
 	info.Missing = rangesText(&missing)
+	info.Awaited, info.WaitLeftMs = m.standbyWait()
 
 	for _, r := range self.replicas {
 		if r.isStandby() {
@@ -145,7 +149,7 @@ func (m *Machine) SiteLines() (b []byte) {
 
 // appendSiteVars adds variables of nodes.conf. Redis would not load unknown fields in the lines of the nodes.
 //
-//	siteNodes ID:ROLE:NAME,...   siteFence GENERATION   siteCaughtUp UNIXMS:REPLID:OFFSET   siteWaited 1
+//	siteNodes ID:ROLE:NAME,...   siteFence GENERATION   siteCaughtUp UNIXMS:REPLID:OFFSET   siteWaited 1   siteCrashed 1
 func (m *Machine) appendSiteVars(b []byte) []byte {
 	before := " siteNodes "
 	for _, n := range m.list {
@@ -159,6 +163,9 @@ func (m *Machine) appendSiteVars(b []byte) []byte {
 	}
 	if m.site.blank && m.site.waited {
 		b = append(b, " siteWaited 1"...)
+	}
+	if m.site.outage.crashed {
+		b = append(b, " siteCrashed 1"...)
 	}
 	if c := &m.site.progress.reached; c.unixMs != 0 {
 		b = fmt.Appendf(b, " siteCaughtUp %d:%s:%d", c.unixMs, c.position.ID, c.position.Offset)
@@ -182,6 +189,8 @@ func (m *Machine) loadSiteVar(name, value string) (known bool, err error) {
 		}
 	case "siteWaited":
 		m.site.waited = true
+	case "siteCrashed":
+		m.site.outage.crashed = true
 	case "siteFence":
 		var fence uint64
 		fence, err = strconv.ParseUint(value, 10, 32)

@@ -110,6 +110,10 @@ type Sight struct {
 	Dropped bool
 	// Recovering says that a restarted master may still fetch writes from its replicas, so its data are not final.
 	Recovering bool
+	// ActsAsMaster says that replication runs as a master: a recovery, or the election of the node's group, is over.
+	ActsAsMaster bool
+	// Crashed says that the server has started from files that may have lost acknowledged writes in a crash.
+	Crashed bool
 	// Ending says that the server is shutting down: a replica gets no more writes of its master.
 	Ending bool
 	// Migrating says that an atomic slot migration to or from this node is running.
@@ -183,8 +187,13 @@ type Node struct {
 
 	siteName string
 	siteRole bus.SiteRole
-	serving  bool             // by its last packet, the node is a master that takes writes
-	position lineage.Position // of the data of a node in this shard
+
+	// What the node has said about its data since this one has started (outage.go).
+	freshness      bus.Freshness
+	freshnessKnown bool
+	report         standbyReport
+	serving        bool             // by its last packet, the node is a master that takes writes
+	position       lineage.Position // of the data of a node in this shard
 
 	taken Address // former bus address of the node, at which another one has answered
 

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/outage"
 )
 
 // View is what commands need to know of the cluster. Nobody changes a View.
@@ -28,6 +29,8 @@ type View struct {
 	Held      *slot.Set      // own slots whose requests wait; nil: none
 	Aliased   []*Place       // nodes that have another address for clients
 	Fallen    []*Place       // other masters of Shard that are down: Self has replaced them, but perhaps not for all slots (lacks.go)
+
+	Standbys outage.Standbys // see outage.go
 
 	parts *parts // the node that serves each slot
 }
@@ -132,7 +135,7 @@ func (m *Machine) View() *View {
 	v := &View{
 		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Shard: m.self.Shard, Self: m.self.shown,
 		Migrating: make(map[int]*Place, len(m.slots.migrating)), Importing: make(map[int]*Place, len(m.slots.importing)),
-		Fenced: m.isFenced(), parts: m.parts,
+		Fenced: m.isFenced(), Standbys: m.outageStandbys(), parts: m.parts,
 	}
 	if m.self.master != nil {
 		v.Master = m.self.master.shown

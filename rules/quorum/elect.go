@@ -45,6 +45,8 @@ type campaign struct {
 	progress fetchProgress
 	wayUntil int64 // see givesWay
 	told     bool  // the log says that too few members answer
+
+	fromStandby bool // source is a standby (outage.go)
 }
 
 // fetchProgress measures for how long a fetch has brought nothing.
@@ -416,6 +418,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		if c.allTried() {
 			m.endCampaign(c.salvageRisk(m, own))
 		}
+	case m.awaitsStandbys():
 	case v != tooFew:
 		if c.salvage {
 			number += salvageJump
@@ -621,17 +624,23 @@ func (m *Machine) choose(v verdict, own *Message) {
 			"be missing, unless all members answered and have appendfsync always.", best.Data.Start, best.Data.Epoch.Number)
 	}
 	if best == own {
-		m.win()
+		m.copyStandbyOrWin()
 		return
 	}
 	m.notice("%s has the newest data, up to offset %d. This server copies it before it becomes the master.", c.source.at, best.Data.Start)
+	m.beginFetch(best.Data)
+}
+
+// beginFetch has the data of the campaign's source copied. want is their rank.
+func (m *Machine) beginFetch(want Term) {
+	c := m.campaign
 	c.stage, c.progress = fetching, fetchProgress{end: m.view.End, lookedAt: m.now}
 	s := m.state
-	s.remember(m.continued(best.Data.History))
-	s.remember(best.Data)
+	s.remember(m.continued(want.History))
+	s.remember(want)
 	m.save(s, func() {
-		m.data.accepted = best.Data
-		m.then(Copy{From: c.source.at, History: best.Data.History, Least: best.Data.Start}, nothing)
+		m.data.accepted = want
+		m.then(Copy{From: c.source.at, History: want.History, Least: want.Start}, nothing)
 	}, func() { m.lose("it cannot save the state of its group") })
 }
 
@@ -641,7 +650,9 @@ func (m *Machine) fetch() {
 	c.progress.update(m.now, &m.view)
 	switch {
 	case m.view.History == want.History && m.view.End >= want.Start:
-		m.win()
+		m.copyStandbyOrWin()
+	case c.fromStandby:
+		m.watchStandbyFetch()
 	case m.view.Unable && m.now-c.beganAt > fenceMs:
 		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot copy it (%s)", c.source.at, m.view.Hindrance))
 	case m.now-c.source.heardAt > fenceMs:

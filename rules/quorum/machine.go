@@ -62,6 +62,8 @@ type Machine struct {
 	campaign  *campaign // nil: the server holds no election
 	leading   *leading  // nil: the server is not the master
 
+	standbyFailures map[Address]int // how often the copy of a standby has failed since this server has won an election
+
 	omitted rules
 }
 

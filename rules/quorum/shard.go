@@ -3,6 +3,8 @@ package quorum
 import (
 	"fmt"
 	"slices"
+
+	"kvorum/rules/outage"
 )
 
 // In a cluster, whoever wins an election in the group of a shard gets its slots. So the group carries the ID of its shard, and:
@@ -23,6 +25,8 @@ type Place struct {
 	Shard   string // ID of its shard
 	Replica bool
 	Master  string // ID of its master; "" if it is a master, or does not know its master
+
+	Standbys outage.Standbys // see outage.go
 }
 
 // ListsNode reports whether a node of a cluster is a member.

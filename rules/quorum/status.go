@@ -63,6 +63,8 @@ func (m *Machine) Status() Status {
 				"master",
 				l.claim.master, l.claim.master.Host, l.claim.master.Port)
 		}
+	case c != nil && m.awaitsStandbys():
+		st.Trouble = reasonAwaitsStandbys
 	case c != nil && c.stage == fetching:
 		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s (%s)", c.source.at, m.fetchState())
 	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):

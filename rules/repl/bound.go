@@ -28,6 +28,9 @@ func (m *Machine) lendsTo(p *PeerInfo) bool {
 	if m.isServingMaster() {
 		return p.Urgent
 	}
+	if m.lendsAsStandby(p) {
+		return true
+	}
 	return m.bound.waits() && m.link.cached && p.Bound && !p.Observer
 }
 

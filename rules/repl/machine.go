@@ -7,6 +7,7 @@ import (
 	"kvorum/base/lineage"
 	"kvorum/internal/invariants"
 	"kvorum/rules/machine"
+	"kvorum/rules/outage"
 )
 
 // The contract that Core of package nodes/driver needs.
@@ -42,6 +43,8 @@ type Config struct {
 	// Self and Offer return what the server tells its peers and its master. They are nil if it keeps no record.
 	Self  func() Self
 	Offer func() Offer
+	// Standbys returns what the cluster knows of this shard's standbys. It is nil outside of a cluster.
+	Standbys func() outage.Standbys
 }
 
 // Auth returns the request that logs this server in at its master, nil if none is needed.
@@ -88,6 +91,7 @@ type Machine struct {
 	next     func()     // what the server does when EndLink has closed the link; nil unless EndLink is under way
 	failover failover
 	recovery recovery
+	lastRun  LastRun
 	bound    binding
 	site     Site
 }
@@ -395,6 +399,7 @@ func (m *Machine) noOne(by string) {
 		m.cancelRecovery()
 		m.becomeMaster()
 		m.notice("MASTER MODE enabled (user request from '%s')", by)
+		m.recoverAfterPromotion()
 	})
 }
 

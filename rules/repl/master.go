@@ -168,7 +168,7 @@ func (side *masterSide) admit(e Psync) {
 	case side.m.failover.state == FailoverInProgress:
 		side.refuse(e, errFailingOver)
 		return
-	case side.m.IsReplica() && side.m.link.state != LinkConnected && !side.m.lendsTo(&e.Info):
+	case side.m.IsReplica() && side.m.link.state != LinkConnected && !side.m.lendsTo(&e.Info), side.m.withholdsFrom(&e.Info):
 		side.refuse(e, errNoMasterLink)
 		return
 	}

@@ -101,6 +101,7 @@ type source struct {
 	reversed bool  // its own connection has been tried
 	absent   bool  // it has more, but has not connected in time
 	taken    bool  // it is linked to another running master
+	reported bool  // the cluster bus has told its position (outage.go)
 }
 
 // heldRequest is a request of a replica. feigned says that the replica was told that its link is up: see feignLink.
@@ -162,6 +163,7 @@ type LastRun struct {
 // the files name a position.
 func (m *Machine) Recover(view View, run LastRun) {
 	m.view = view
+	m.lastRun = run
 	r := recovery{state: recoveryIdle, last: run.Position, changes: view.Changes}
 	r.last.Offset = unknownEnd
 	r.end = r.offsetOn(m.id2, m.id2To-1)
@@ -180,7 +182,7 @@ func (m *Machine) Recover(view View, run LastRun) {
 		r.sources = append(r.sources, source{name: name, end: -1, askedAt: -inquireMs})
 	}
 	m.recovery = r
-	if len(r.sources) > 0 {
+	if len(r.sources) > 0 || m.needsStandbys() {
 		m.recovery.state = recoverySeeking
 		m.do(PauseWrites{})
 	}
@@ -337,6 +339,7 @@ func (m *Machine) hold(e Psync) {
 // seek follows the replica that has most of the history beyond what this server has. If none has more, or if a client has
 // written since the start, the recovery ends.
 func (m *Machine) seek() {
+	awaitsStandbys := m.addStandbySources()
 	r := &m.recovery
 	best, known, loading := r.best(), true, false
 	for i := range r.sources {
@@ -349,6 +352,7 @@ func (m *Machine) seek() {
 	case r.late && m.view.Changes != r.changes: // a write has slipped in before the pause
 		m.endRecovery("a client's write")
 		m.cancelRecovery()
+	case awaitsStandbys:
 	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
 	case best == nil && early && slices.ContainsFunc(r.sources, source.mustConnect):
 	case best == nil && m.awaitsPromotion():

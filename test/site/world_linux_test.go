@@ -90,13 +90,19 @@ func onlyWithAll(t *testing.T) {
 	}
 }
 
-// newWorld starts the active site.
-func newWorld(t *testing.T, m mode) *world {
+// newNetwork returns a world without nodes.
+func newNetwork(t *testing.T, m mode) *world {
 	w := &world{T: t, mode: m, net: netns.New(t, 0, 3)}
 	for _, near := range []int{east, app} {
 		w.net.Way(near, west).Delay.Store(int64(*roundTrip / 2))
 		w.net.Way(west, near).Delay.Store(int64(*roundTrip / 2))
 	}
+	return w
+}
+
+// newWorld starts the active site.
+func newWorld(t *testing.T, m mode) *world {
+	w := newNetwork(t, m)
 	shards := make([][]deploy.Node, len(tags))
 	for i := range m.east * len(tags) {
 		n := w.startNode(east, "east")

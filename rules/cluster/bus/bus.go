@@ -144,6 +144,7 @@ const (
 	atTimeout     = 2236
 	atFence       = 2240
 	atSiteRole    = 2244
+	atFreshness   = 2245
 	atOtherPort   = 2246
 	atBusPort     = 2248
 	atFlags       = 2250

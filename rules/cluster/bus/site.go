@@ -23,3 +23,13 @@ func ParseSiteRole(word string) (r SiteRole, ok bool) {
 	i := slices.Index(siteRoleNames, word)
 	return SiteRole(i), i >= 0
 }
+
+// Freshness says whether a node has had the current data of its shard since its start.
+type Freshness uint8
+
+// The degrees. Nodes that know nothing of them count as Current.
+const (
+	Current Freshness = iota // it has, or it is a master whose files lack nothing
+	Stale                    // it has no data, or is a replica that has not reached its master yet
+	Crashed                  // it has only its files, which may have lost acknowledged writes in a crash
+)

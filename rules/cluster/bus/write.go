@@ -30,6 +30,7 @@ type Header struct {
 	Waives      bool   // answers to the packet do not let the sender take writes
 	Member      bool   // the sender belongs to a group of min-sync-replicas
 	SiteRole    SiteRole
+	Freshness   Freshness
 	Fence       uint32 // the generation that has fenced the sender; 0: none
 	Withheld    bool   // the answer does not prolong the time for which its receiver may take writes; see Withhold
 }
@@ -103,6 +104,7 @@ func AppendHeader(b []byte, h *Header) []byte {
 	be.PutUint32(b[atTimeout:], uint32(h.Timeout))
 	be.PutUint32(b[atFence:], h.Fence)
 	b[atSiteRole] = uint8(h.SiteRole)
+	b[atFreshness] = uint8(h.Freshness)
 	if h.Waives {
 		b[atWaives] = 1
 	}
