@@ -3,7 +3,12 @@ package sock
 import (
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
+
+// pollEnded is the event by which poll reports the end of the peer's stream.
+const pollEnded = unix.POLLRDHUP
 
 // Recv reads into b, which must not be empty. It returns the bytes read, 0 at the end of the
 // stream, or -errno.

@@ -2,7 +2,14 @@
 
 package sock
 
-import "syscall"
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// pollEnded is the event by which poll reports the end of the peer's stream.
+const pollEnded = unix.POLLHUP
 
 // Recv reads into b, which must not be empty. It returns the bytes read, 0 at the end of the
 // stream, or -errno.
