@@ -62,7 +62,7 @@ func (j *job) tryAnonymous() {
 	switch {
 	case l != nil:
 		j.known, j.kind.Login = true, l
-	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.gone: // no server has answered: the client may try again
+	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.canceled: // no server has answered: the client may try again
 		j.Answer(problem)
 		j.End()
 	}

@@ -169,7 +169,7 @@ func (j *job) fixLastIDs(r *rule, args [][]byte, needed bool, w *waiter, t *time
 		switch {
 		case reply == nil:
 			return j.abandonWait(w)
-		case wire.IsError(reply) && (needed || j.gone):
+		case wire.IsError(reply) && (needed || j.canceled):
 			return reply
 		case wire.IsError(reply):
 		case len(wire.Elements(reply)) > 0:
@@ -247,7 +247,7 @@ func (b *loopPool) hasLost(p *backend.Backend, key []byte) bool {
 // awaitWaiting waits for the reply to a request that may wait at its server. key is the key that it waits for, or nil.
 func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *timeout, key []byte) {
 	done := func() bool { return q.Done }
-	if j.await(j.loop.now()+int64(hangUpAfter), done) || j.gone {
+	if j.await(j.loop.now()+int64(hangUpAfter), done) || j.canceled {
 		return
 	}
 	j.beginWait(w)
@@ -271,7 +271,7 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 	if delete(j.loopPool.paused, j); ends {
 		j.unblockAtServer(k, q, w.asError)
 	}
-	if !q.Done && !j.gone {
+	if !q.Done && !j.canceled {
 		k.Abort("no reply after the timeout of the command")
 		j.await(never, done)
 	}
@@ -285,7 +285,7 @@ func (j *job) unblockAtServer(k *backend.Conn, q *order.Question, asError bool) 
 	}
 	e := newSubrequest(nil, true, wire.Words("CLIENT", "UNBLOCK", string(k.ClientID), how)...)
 	e.kind = &backend.Kind{Proto: 2}
-	for limit := j.replyLimit(); !q.Done && !j.gone && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
+	for limit := j.replyLimit(); !q.Done && !j.canceled && j.loop.now() < limit; { // the server may read UNBLOCK before the request itself
 		if reply, _ := j.attempt(e, k.Backend); wire.IsError(reply) {
 			k.Abort("CLIENT UNBLOCK has failed: " + string(wire.ErrorText(reply)))
 		}

@@ -77,7 +77,7 @@ func (j *job) awaitServer(key []byte, w *waiter, t *timeout) bool {
 		w.pauses++
 		j.pause(w.pauses, never, b.layout) // also lets the event loop notice a client that has hung up
 		p := b.masterOf(key)
-		if j.gone || w.unblocked || j.loop.now() >= t.waitLimit(j.loopPool.layout.options, p) {
+		if j.canceled || w.unblocked || j.loop.now() >= t.waitLimit(j.loopPool.layout.options, p) {
 			return false
 		}
 		if j.responsive(p, j.kind, backend.SilenceShort) && !w.unblocked {

@@ -104,7 +104,7 @@ func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte
 		if w.woken && !w.unblocked && takes(false) { // an element is taken before the servers are asked again
 			return reply
 		}
-		if !w.unblocked && !j.gone && j.loop.now() < limit() {
+		if !w.unblocked && !j.canceled && j.loop.now() < limit() {
 			continue
 		}
 		if unavailable != nil {
@@ -156,7 +156,7 @@ func (j *job) take(r *rule, sources []source, t *timeout, first bool) (reply []b
 	var streams [][]byte
 	j.since = j.loop.now()
 	for _, s := range sources {
-		if j.gone {
+		if j.canceled {
 			return errGone, nil
 		}
 		reply := j.takeFrom(r, s, t)

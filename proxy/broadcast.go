@@ -18,7 +18,7 @@ import (
 // awaitMasters waits until the pool has heard who its masters are, for as long as a request may wait.
 func (j *job) awaitMasters() {
 	b := j.loopPool
-	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.Masters, b.group.Nobody)) && !j.gone; try++ {
+	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.Masters, b.group.Nobody)) && !j.canceled; try++ {
 		b.group.Nobody.NoteFailure(j.loop.now())
 		until := b.group.Nobody.PatientUntil(j.since)
 		if j.loop.now() >= until {
@@ -63,6 +63,7 @@ func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]b
 		if k != nil {
 			j.awaitReply(k, questions[i])
 			replies[i], why[i] = j.result(e, k, questions[i])
+			j.executed = j.executed || !e.reads && why[i] == backend.NotRefused
 		}
 	}
 	return replies, why
@@ -94,6 +95,7 @@ func (j *job) askAllFor(e *subrequest, more, except []*backend.Backend) [][]byte
 				answers[p] = replies[i]
 				continue
 			}
+			j.noteOutage()
 			p.NoteFailure(j.loop.now())
 			failure, until = replies[i], min(until, p.PatientUntil(j.since))
 		}
@@ -104,7 +106,7 @@ func (j *job) askAllFor(e *subrequest, more, except []*backend.Backend) [][]byte
 			}
 			return all
 		}
-		if !tried.options.follows() || j.gone || j.loop.now() >= until {
+		if !tried.options.follows() || j.canceled || j.loop.now() >= until {
 			return [][]byte{failure}
 		}
 		j.pause(try, until, tried)

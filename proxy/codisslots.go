@@ -119,7 +119,7 @@ func (p *Proxy) FillSlots(ctx context.Context, list []*codis.Slot) error {
 func (j *job) attemptInSlot(e *subrequest) (p *backend.Backend, reply []byte, why backend.Refusal) {
 	b, s := j.loopPool, e.slot
 	switch {
-	case j.gone:
+	case j.canceled:
 		return b.group.Nobody, errGone, backend.NotRefused
 	case s.Locked:
 		j.pause(pauseLongest, never, b.layout)
@@ -177,7 +177,7 @@ func (j *job) askFormerMaster(e *subrequest, from *backend.Backend) (reply []byt
 		case "0":
 			return nil, backend.NotRefused
 		case "1": // the key is on its way, and the request would change it
-			if j.pause(min(try, 3), never, j.loopPool.layout); j.gone {
+			if j.pause(min(try, 3), never, j.loopPool.layout); j.canceled {
 				return errGone, backend.NotRefused
 			}
 		default: // the reply to the request, or why it cannot be executed

@@ -19,7 +19,7 @@
 // The files:
 //
 //	a request         session, admission, dispatch, commandrules, multikey; memcached for that protocol
-//	several steps     job, subrequest, retry, broadcast
+//	several steps     job, subrequest, retry, abandoned, broadcast
 //	pools             proxy, options, pool, looppool, layout, reload, eject*, migration, codis*
 //	clients           auth*, policy, quota, outputbuffer, proxyprotocol, drain, handover
 //	commands          blocking*, transaction, publish, subscribe*, tracking, cachedreads, script*, waitreplicas, scan, info ...
@@ -33,6 +33,7 @@
 //     have their own rule (blockingfailover.go).
 //  2. The requests of a client that name the same key are executed in their order, also when some of them are sent again.
 //  3. A request that blocks at a server, or changes the state of its connection, has a private backend connection.
+//  4. A request that has waited through an outage is not sent if its client has disconnected, nor is any later one (abandoned.go).
 //
 // The package must not execute commands or know package server.
 package proxy

@@ -234,7 +234,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 		s.begin(func(j *job) {
 			j.awaitMasters()
 			j.restoreWrites(a.Wrote)
-			if a.Tracking != nil && !j.gone {
+			if a.Tracking != nil && !j.canceled {
 				j.restoreTracking(a.Tracking)
 			}
 		})

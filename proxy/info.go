@@ -168,6 +168,7 @@ func infoText(all []*section) string {
 // census is what all event loops have of a pool.
 type census struct {
 	clients, waiting, subscribers, caching int
+	stalled                                int                      // backend connections
 	servers                                map[string]*serverCensus // by address
 	cache                                  cache.Figures
 }
@@ -199,6 +200,9 @@ func (b *loopPool) addTo(c *census) {
 		to := c.servers[s.Address]
 		for k := range p.Open {
 			to.conns += k.Sockets()
+			if k.Stalled() {
+				c.stalled++
+			}
 		}
 		to.requests, to.away = to.requests+p.Counts.Requests, to.away || p.Down()
 		to.faults += p.Counts.Errors + p.Counts.Timeouts + p.Counts.EOFs
@@ -241,6 +245,8 @@ func (b *loopPool) proxySection(c *census) *section {
 	s := newSection("Proxy", "pool", b.pool.name, "pool_kind", l.options.Kind.String(), "event_loops", strconv.Itoa(len(b.pool.loopPools)),
 		"shards", strconv.Itoa(len(l.shards)), "commands_with_keys_apart", strconv.FormatInt(b.pool.apart.Load(), 10))
 	s.set("proxy_connected_clients", strconv.Itoa(c.clients))
+	s.set("abandoned_requests", strconv.FormatInt(b.pool.abandoned.Load(), 10))
+	s.set("stalled_connections", strconv.Itoa(c.stalled))
 	if usage := b.loop.proxy.usage; usage != nil {
 		user, system, resident := usage()
 		s.set("proxy_used_cpu_user", fmt.Sprintf("%.6f", user.Seconds()))

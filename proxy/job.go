@@ -17,7 +17,8 @@ import (
 //
 //	request ─► all earlier replies are sent ─► job ─ask─► wait ─► ... ─► reply ─► next request
 //
-// When its client is gone, a job does not wait any more: await returns false, and the job has to come to its end.
+// A job is canceled when its client is gone, or has abandoned the request (abandoned.go). It does not wait any more then: await returns
+// false, and the job has to come to its end.
 
 // job serves one request of a client in steps.
 type job struct {
@@ -33,6 +34,11 @@ type job struct {
 	final   bool          // the connection ends after the reply
 	loss    []byte        // the newest error that stands for a lost reply to a write
 	pushes  []byte        // messages that the client gets behind the reply
+
+	begun    int64 // when the job began
+	held     int64 // nanoseconds for which the request has been held: see abandoned.go
+	executed bool  // a server has executed a write that belongs to the request, or may have
+	canceled bool
 }
 
 // never is a time that does not come.
@@ -40,7 +46,7 @@ const never = math.MaxInt64
 
 // begin starts a job for the client, which has none.
 func (s *session) begin(steps func(j *job)) {
-	j := &job{session: s, since: s.loop.net.Now}
+	j := &job{session: s, since: s.loop.net.Now, begun: s.loop.net.Now, canceled: s.gone || s.abandoned}
 	j.alarm.Fn = j.Wake
 	j.resume, _ = iter.Pull(func(yield func(struct{}) bool) { // a job always runs to its end, so nobody has to stop it
 		j.yield = yield
@@ -57,7 +63,7 @@ func (s *session) beginRequest(r *rule, args [][]byte, steps func(j *job, r *rul
 	s.kind.Use = r.use // no earlier request is on a connection
 	s.begin(func(j *job) {
 		reply := steps(j, r, args)
-		if s.gone {
+		if j.canceled {
 			return
 		}
 		j.record(r, args, since)
@@ -125,18 +131,24 @@ func (j *job) end() {
 	if len(j.pushes) > 0 {
 		s.push(j.pushes)
 	}
+	if s.abandoned && !s.Ending() {
+		s.Answer(abandonedReply(j.executed))
+		s.End()
+	} else if j.loss != nil {
+		s.dropInputIfAbandoned(j.begun)
+	}
 	s.conn.Resume()
 	if !s.Ending() {
 		s.Out.KeepOpen(false)
 	}
 }
 
-// await waits until a condition holds, and returns true then. It returns false when the time has come or the client is gone.
+// await waits until a condition holds, and returns true then. It returns false when the time has come or the job is canceled.
 // Whoever makes the condition true must wake the job.
 func (j *job) await(until int64, holds func() bool) bool {
 	lp := j.loop
 	defer lp.timers.Stop(&j.alarm)
-	for !j.gone {
+	for !j.canceled {
 		if holds() {
 			return true
 		}
@@ -164,7 +176,10 @@ func (j *job) pause(try int, until int64, tried *layout) {
 	b.paused[j] = struct{}{}
 	j.await(min(until, begun+int64(min(pauseMin<<min(try, 10), pauseMax))), func() bool { return b.layout != tried })
 	delete(b.paused, j)
-	j.delayed += j.loop.now() - begun
+	paused := j.loop.now() - begun
+	j.delayed += paused
+	j.held += paused
+	j.cancelIfAbandoned()
 }
 
 // onAllLoops calls fn for the client's pool on each event loop, one after the other, and returns false if the client is gone.

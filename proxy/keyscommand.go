@@ -106,7 +106,7 @@ func (f *keyFile) close() {
 // sendKeys sends the file to the client, as fast as the client reads.
 func (j *job) sendKeys(f *keyFile) {
 	piece := make([]byte, spoolPiece)
-	for at, pause := int64(0), keysPauseMin; at < f.size && !j.gone; {
+	for at, pause := int64(0), keysPauseMin; at < f.size && !j.canceled; {
 		if pause = min(2*pause, keysPauseMax); j.backlog() < spoolPiece {
 			n, err := f.file.ReadAt(piece[:min(f.size-at, spoolPiece)], at)
 			if err != nil {

@@ -17,6 +17,7 @@ type PoolFigures struct {
 	Clients, Waiting, Subscribers int   // all clients now; clients that wait for keys or replicas; clients with subscriptions
 	ClosedClients                 int64 // connections of clients that have ended
 	ForwardErrors                 int64 // requests that could not be sent to a server
+	Abandoned                     int64 // held requests that were dropped because their clients had disconnected
 	Ejects                        int64
 	ShardsWithoutMaster           int
 	Servers                       []*ServerFigures           // the servers that the pool has now, by address in ascending order
@@ -51,7 +52,7 @@ func (p *Proxy) Figures() (all []*PoolFigures) {
 func (pool *Pool) figures() *PoolFigures {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Latency: map[string]*hist.Histogram{}}
+	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Abandoned: pool.abandoned.Load(), Latency: map[string]*hist.Histogram{}}
 	if pool.setup.options.Cache != nil {
 		f.Cache = &cache.Figures{}
 	}

@@ -173,7 +173,7 @@ func (pool *Pool) release(e move.Entry) {
 
 // overtaken reports whether the pool is about to move or has moved, and has another layout than the one with which the job has failed.
 func (j *job) overtaken(tried *layout) bool {
-	return tried.options.Move != nil && j.loopPool.layout != tried && !j.gone
+	return tried.options.Move != nil && j.loopPool.layout != tried && !j.canceled
 }
 
 // masterCalled returns the address of the old server with a name, "" if the layout has none.

@@ -71,6 +71,9 @@ type Pool struct {
 	holding      bool               // requests wait for the end of a move
 	endWatch     context.CancelFunc // ends the watcher; nil if there has been none
 
+	abandoned   atomic.Int64 // held requests that were dropped, one for each client at most
+	abandonedAt atomic.Int64 // netloop.Server.Mono of the newest one; 0: there is none
+
 	apart   atomic.Int64 // commands that named keys of several servers and went to one of them
 	apartAt atomic.Int64 // netloop.Server.Mono of the newest line in the log about them; 0: there is none
 }

@@ -46,10 +46,11 @@ func (j *job) awaitHolders(idle bool) holders {
 		tried := b.layout
 		h, until := j.askHolders(idle), b.group.PatientUntil(j.since)
 		if h.silent != nil {
+			j.noteOutage()
 			h.silent.NoteFailure(j.loop.now())
 			until = h.silent.PatientUntil(j.since)
 		}
-		if h.stranger == "" && h.silent == nil || j.gone || j.loop.now() >= until {
+		if h.stranger == "" && h.silent == nil || j.canceled || j.loop.now() >= until {
 			return h
 		}
 		b.pool.hurry()
@@ -273,7 +274,7 @@ func (j *job) awaitMovedSlots() {
 		return
 	}
 	until := b.group.PatientUntil(j.loop.now())
-	for try := 0; b.layout.sharedStamp == tried.sharedStamp && !j.gone && j.loop.now() < until; try++ {
+	for try := 0; b.layout.sharedStamp == tried.sharedStamp && !j.canceled && j.loop.now() < until; try++ {
 		b.pool.hurry()
 		j.pause(try, until, b.layout)
 	}

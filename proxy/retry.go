@@ -39,21 +39,37 @@ type again struct {
 // sendAgain gives all requests that are set aside their replies.
 func (j *job) sendAgain() {
 	j.since = 0
-	for _, a := range j.planAgain() {
+	plan := j.planAgain()
+	for i, a := range plan {
 		j.since = max(j.since, a.Since())
 		reply, since := forClient(bytes.Clone(a.Reply()), j.loopPool.layout.settings), a.Since()
 		j.noteMissingScript(a, reply)
-		if !a.giveUp {
+		j.executed = false
+		if isOutage(a.Reply(), j.loopPool.layout.settings) {
+			j.held = max(j.held, j.begun-since)
+		}
+		j.cancelIfAbandoned()
+		if !a.giveUp && !j.canceled {
 			j.served, j.delayed = nil, j.loop.now()-since
 			reply = j.execute(a.rule, a.args, bytes.Clone(a.Reply()))
 		}
 		if j.gone {
 			return
 		}
+		if j.abandoned {
+			j.dropAside(plan[i:])
+			return
+		}
 		j.record(a.rule, a.args, since)
 		j.closeIfLost(reply)
 		j.Finish(a.Entry, reply)
 	}
+}
+
+// isOutage reports whether a request was set aside because its server was unavailable. A reason that is no refusal is the proxy's own error.
+func isOutage(reason []byte, o *backend.Settings) bool {
+	why := backend.RefusalOf(reason, o)
+	return why == backend.Unable || why == backend.NotRefused && len(reason) > 0
 }
 
 // noteMissingScript has all scripts loaded ahead again if a server lacks one that the proxy has sent.

@@ -30,6 +30,7 @@ type session struct {
 	known     bool // the client has logged in, or need not
 	anonymous bool // the servers have not been asked yet whether they let a client in that does not log in
 	gone      bool
+	abandoned bool // a held request was dropped, and no further one is sent
 	noEvict   bool
 	cacheable bool   // the request that is being served may be cached, so it must not go to a replica
 	writes    bool   // a request without a reply may change data
@@ -122,6 +123,7 @@ func (s *session) closed() {
 		s.spool.remove()
 	}
 	if s.job != nil {
+		s.job.canceled = true
 		s.job.Wake()
 	}
 	s.loop.proxy.clients.Delete(s.id)

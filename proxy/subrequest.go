@@ -74,6 +74,7 @@ func (j *job) runOrGiveUp(e *subrequest) ([]byte, backend.Refusal) {
 		}
 		if why == backend.NotRefused {
 			j.since = j.loop.now()
+			j.executed = j.executed || !e.reads && !j.abandoned
 			return reply, backend.NotRefused
 		}
 		if !j.prepareAgain(e, p, reply, why, try, tried) {
@@ -95,6 +96,7 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 	e.to, e.asking = nil, false
 	until := b.group.PatientUntil(j.since)
 	if why == backend.Unable {
+		j.noteOutage()
 		p.NoteFailure(j.loop.now())
 		until = p.PatientUntil(j.since)
 	}
@@ -105,11 +107,11 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 		e.to, e.asking = b.backendAt(b.locate(address)), why == backend.Asked
 		return true
 	}
-	if j.gone || e.impatient || j.loop.now() >= until {
+	if j.canceled || e.impatient || j.loop.now() >= until {
 		return false
 	}
 	j.pause(try, until, tried)
-	return !j.gone
+	return !j.canceled
 }
 
 // addScript gives a subrequest the text of the script that it calls, once. It reports false if there is none to give.
@@ -153,12 +155,16 @@ func (j *job) attempt(e *subrequest, p *backend.Backend) (reply []byte, why back
 	return j.result(e, k, e.asked)
 }
 
-// errGone is the reply that a job has when its client is gone.
+// errGone is the reply that a canceled job has.
 var errGone = []byte("-ERR the client is gone\r\n")
 
 // readyConn returns a connection to a server that is ready: a private one, or the one that clients share. Otherwise
 // it returns an error reply, and whether another attempt may succeed.
 func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *backend.Conn, problem []byte, why backend.Refusal) {
+	j.cancelIfAbandoned()
+	if j.abandoned {
+		return nil, errGone, backend.NotRefused
+	}
 	if own {
 		k, problem = p.Borrow(kind)
 	} else {
@@ -180,8 +186,9 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 	}
 	j.await(until, func() bool { return k.Settled() })
 	j.delayed += j.loop.now() - begun
+	j.cancelIfAbandoned()
 	switch {
-	case j.gone:
+	case j.canceled:
 		problem, why = errGone, backend.NotRefused
 	case k.Ready():
 		return k, nil, backend.NotRefused
@@ -205,6 +212,9 @@ var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 // send sends the requests of a subrequest through a connection.
 func (j *job) send(k *backend.Conn, e *subrequest) *order.Question {
 	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
+	if k.Kind.Use == backend.Private && !e.reads && !e.impatient { // blocking commands have their own rule
+		k.ProbeIfSilent()
+	}
 	k.Send(e.before)
 	if e.asking {
 		k.Send(askingRequest)
@@ -232,7 +242,7 @@ func (j *job) replyLimit() int64 {
 // awaitReply waits until a question has its reply, or has failed because the reply is late, or until the client is gone.
 func (j *job) awaitReply(k *backend.Conn, q *order.Question) {
 	done, since := func() bool { return q.Done }, j.loop.now()
-	if k.Kind.Use == backend.Private && !j.await(j.replyLimit(), done) && !j.gone { // the loop looks after the other connections
+	if k.Kind.Use == backend.Private && !j.await(j.replyLimit(), done) && !j.canceled { // the loop looks after the other connections
 		k.TimeOut(since)
 	}
 	j.await(never, done)

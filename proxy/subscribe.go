@@ -201,7 +201,7 @@ func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []by
 func (j *job) subscribe(r *rule, args [][]byte) []byte {
 	c, w := &j.loopPool.channels, j.writer()
 	kind, _ := kindOf(r.spec.Name, "subscribe")
-	if j.awaitMasters(); j.gone {
+	if j.awaitMasters(); j.canceled {
 		return errGone
 	}
 	c.Want(true)

@@ -77,7 +77,7 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 	if problem != "" {
 		return wire.Line(problem)
 	}
-	if j.awaitMasters(); j.gone {
+	if j.awaitMasters(); j.canceled {
 		return errGone
 	}
 	c.turnOn(j.session, mode)

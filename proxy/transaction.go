@@ -164,7 +164,7 @@ func (j *job) exec(*rule, [][]byte) []byte {
 	results, all := wire.Elements(reply), resp.AppendArrayHead(nil, len(t.queue.rules))
 	for _, c := range t.queue.all() {
 		switch {
-		case j.gone:
+		case j.canceled:
 			return errGone
 		case c.rule.spec.Name == "ssubscribe":
 			all = append(all, wire.Line("-ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")...)
@@ -286,7 +286,7 @@ func (j *job) watchedKeysStay(t *transaction) bool {
 		}
 		q := j.send(w.conn, &subrequest{request: []byte(request), count: 1})
 		j.awaitReply(w.conn, q)
-		if j.gone || wire.IsError(q.Reply) || !w.conn.Ready() {
+		if j.canceled || wire.IsError(q.Reply) || !w.conn.Ready() {
 			return false
 		}
 	}
@@ -303,12 +303,12 @@ func (j *job) updateWatchConn() bool {
 	accepts := func(request ...string) bool {
 		q := j.send(k, newSubrequest(nil, true, wire.Words(request...)...))
 		j.awaitReply(k, q)
-		return !j.gone && !wire.IsError(q.Reply) && k.Ready()
+		return !j.canceled && !wire.IsError(q.Reply) && k.Ready()
 	}
 	if kind.DB != k.Kind.DB && accepts("SELECT", strconv.Itoa(int(kind.DB))) {
 		k.Kind.DB = kind.DB
 	}
-	if kind.Proto != k.Kind.Proto && !j.gone && accepts("HELLO", strconv.Itoa(int(kind.Proto))) {
+	if kind.Proto != k.Kind.Proto && !j.canceled && accepts("HELLO", strconv.Itoa(int(kind.Proto))) {
 		k.Kind.Proto = kind.Proto
 	}
 	if kind.Use = backend.Private; kind != k.Kind {

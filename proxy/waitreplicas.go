@@ -200,7 +200,7 @@ func (j *job) waitAt(p *backend.Backend, args [][]byte, t *timeout, answered fun
 func (j *job) mark(k *backend.Conn) (problem []byte, failed bool) {
 	const slotsMax, keysMax = 8, 1 << 16 // slots that are tried, since some may be moving; names that are tried for them
 	problem = wire.Error("server " + k.Backend.Server.Title + " is not the master any more")
-	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.gone; n++ {
+	for n, slots := 0, 0; n < keysMax && slots < slotsMax && !j.canceled; n++ {
 		key := []byte(move.WaitKeyPrefix + strconv.Itoa(n))
 		if j.loopPool.layout.options.Kind == Cluster && j.loopPool.masterOf(key) != k.Backend {
 			continue

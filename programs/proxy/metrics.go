@@ -83,6 +83,7 @@ func addPool(p *metrics.Page, f *proxy.PoolFigures) {
 	add(metrics.Gauge, "pubsub_clients", "Clients with subscriptions.", int64(f.Subscribers))
 	add(metrics.Counter, "connections_received_total", "Connections that clients have made.", f.ClosedClients+int64(f.Clients))
 	add(metrics.Counter, "forward_errors_total", "Requests that could not be sent to a server.", f.ForwardErrors)
+	add(metrics.Counter, "abandoned_requests_total", "Requests that were dropped because their client disconnected while they waited for a master.", f.Abandoned)
 	add(metrics.Counter, "ejects_total", "How often a server was ejected from the pool.", f.Ejects)
 	add(metrics.Gauge, "shards_without_master", "Parts of the keys for which the proxy knows no master.", int64(f.ShardsWithoutMaster))
 	if c := f.Cache; c != nil {

@@ -32,6 +32,7 @@ type Conn struct {
 	multiplexed int           // what Group.multiplexed said when the connection was made
 	Kind        Kind
 	state       connState
+	sending     bool        // requests go to the socket: the connection is ready, and not stalled (silence.go)
 	refused     bool        // a reply of the current input has said that the server cannot serve
 	doomed      bool        // the server has withheld a reply, so it closes the connection and executes no further request
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
@@ -42,7 +43,8 @@ type Conn struct {
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
 	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it
-	waiting     []byte      // requests that are sent when the connection is ready
+	waiting     []byte      // requests that are sent when the connection is ready, or its stall ends
+	sentUpTo    int64       // during a stall: the value of Replies at which all that was sent is answered
 	coalesced   []byte      // requests that wait for those of the next rounds
 	waiters     []Waiter    // wait until the connection is ready or broken
 	subscriber  *Subscriber // not nil for a subscriber connection
@@ -107,7 +109,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 // Handshaking reports whether the connection is made, and is not ready yet.
 func (k *Conn) Handshaking() bool { return k.state == handshaking }
 
-// Ready reports whether requests are sent at once. Before that they wait in the Conn.
+// Ready reports whether the handshake has succeeded. Before that, requests wait in the Conn.
 func (k *Conn) Ready() bool { return k.state == ready }
 
 // Broken reports whether the connection has ended, and all its requests have been answered or set aside.
@@ -161,11 +163,11 @@ const closedByServer = "it has closed the connection (Broken pipe)"
 
 // end sets all requests of the connection aside or answers them with an error, and gives up the connection's place.
 func (k *Conn) end(reply []byte) {
-	lp, unsent := k.Backend.Group.Loop, k.state != ready
+	lp, unsent, stalled := k.Backend.Group.Loop, k.state != ready, k.Stalled()
 	if protocol := k.Backend.Group.Settings.Dialect.Protocol; protocol != nil {
 		reply = protocol.Error(reply)
 	}
-	k.state, k.waiting, k.Ending = broken, nil, reply
+	k.state, k.sending, k.waiting, k.Ending = broken, false, nil, reply
 	k.Backend.forget(k)
 	if !unsent {
 		k.chooseSuccessor()
@@ -174,7 +176,11 @@ func (k *Conn) end(reply []byte) {
 		lp.timed = without(lp.timed, k)
 	}
 	k.CloseOnLoss = k.Backend.Group.Settings.CloseOnLoss
-	k.Fail(reply, unsent)
+	if stalled {
+		k.failStalled(reply)
+	} else {
+		k.Fail(reply, unsent)
+	}
 	k.wakeWaiters()
 	if k.subscriber != nil {
 		k.subscriber.ended()
@@ -260,13 +266,10 @@ func (k *Conn) RoundTrip() time.Duration {
 
 // waitsSince returns since when the connection waits for its server.
 func (k *Conn) waitsSince() (since int64, waits bool) {
-	switch {
-	case k.state == connecting: // connecting has a limit of its own
-		return 0, false
-	case !k.Idle():
+	if !k.Idle() {
 		return k.Since(), true
 	}
-	return k.CreatedAt, k.state == handshaking
+	return k.CreatedAt, k.state != ready
 }
 
 // TimeOut closes a connection that has waited for its server for too long.
@@ -306,6 +309,7 @@ func (k *Conn) Closed() {
 	}
 	p.Group.owner.Refresh()
 	k.noteClosed()
+	k.EachClient(p.Group.owner.Interrupted)
 	k.end(p.Group.Settings.Dialect.ServerError("server " + p.Server.Title + wire.NotAnswered + k.problem))
 }
 
@@ -345,6 +349,9 @@ func (k *Conn) Serve(in []byte) (consumed, need int) {
 	}
 	if len(k.scripts.unsure) > 0 && k.Idle() {
 		k.scripts.unsure = k.scripts.unsure[:0]
+	}
+	if !k.sending {
+		k.endStall()
 	}
 	if k.doomed && k.Idle() {
 		k.hangUp() // a script may have returned the error, and then the server does not close the connection
@@ -400,7 +407,7 @@ func (k *Conn) Send(b []byte) {
 // Share does what Send does for requests that never change any more. It avoids the copy if it can. Short ones are copied
 // all the same: what follows shared bytes needs a new buffer, which would be mostly empty.
 func (k *Conn) Share(b []byte) {
-	if len(b) < sendNowMin || k.state != ready || k.socket == nil || len(k.coalesced) > 0 {
+	if len(b) < sendNowMin || !k.sending || k.socket == nil || len(k.coalesced) > 0 {
 		k.Send(b)
 		return
 	}
@@ -409,7 +416,7 @@ func (k *Conn) Share(b []byte) {
 
 // Give does what Coalesce does for large requests whose memory belongs to the connection from now on. It avoids the copy if it can.
 func (k *Conn) Give(b []byte) {
-	if k.state != ready || k.socket == nil {
+	if !k.sending || k.socket == nil {
 		k.Coalesce(b)
 		return
 	}
@@ -417,10 +424,10 @@ func (k *Conn) Give(b []byte) {
 	k.socket.Give(b)
 }
 
-// write gives requests to the socket, or keeps them until the connection is ready.
+// write gives requests to the socket, or keeps them for startSending.
 func (k *Conn) write(b []byte) {
 	switch {
-	case k.state != ready:
+	case !k.sending:
 		k.waiting = append(k.waiting, b...)
 	case k.shared != nil:
 		k.shared.send(b)

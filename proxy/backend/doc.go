@@ -9,7 +9,7 @@
 // Clients that need the same [Kind] of connection (user, database, protocol) share one [Conn], so what they send in one round of the event
 // loop reaches the server in one write. A request that blocks, or changes its connection, borrows a private one.
 //
-//	connecting ─► handshaking ─► ready ─► broken      requests wait in the Conn until it is ready
+//	connecting ─► handshaking ─► ready ─► broken      requests wait in the Conn until it is ready, and while its server is silent
 //
 // A goroutine dials, and hands the socket to the event loop. Everything else runs on the event loop, whose handler passes the socket's
 // events to [Conn.Opened], [Conn.Serve] and [Conn.Closed]. Only [Access], [Server] and [Multiplexer] may be used by any goroutine.

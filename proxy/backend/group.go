@@ -50,6 +50,8 @@ type Owner interface {
 	Expects(k *Conn, nodeID string) bool
 	// Rejected is told that a server has rejected the Login of a connection, before the connection's requests fail.
 	Rejected(k *Conn)
+	// Interrupted is told of each request, with its time, whose connection has ended by a fault, before the request fails or is set aside.
+	Interrupted(cl *order.Client, since int64)
 	// Sweep is called now and then while the Group has connections, and has to call Group.CloseUnused.
 	Sweep()
 
@@ -82,6 +84,7 @@ type Group struct {
 	owner       Owner
 	multiplexer *Multiplexer
 	sweep       timer.Timer
+	refreshAt   int64 // a silent server causes no Owner.Refresh before this time
 }
 
 // Init prepares a Group without backends. The groups of a pool on all event loops have the same Multiplexer.

@@ -109,8 +109,7 @@ func (k *Conn) Admit() {
 	a := &k.Backend.away
 	k.state, k.readyAt = ready, k.Backend.Group.Loop.Now()
 	a.reply, a.slow, a.rejects = nil, false, false
-	k.Send(k.waiting)
-	k.waiting = nil
+	k.startSending()
 	k.wakeWaiters()
 }
 

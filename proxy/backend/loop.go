@@ -38,7 +38,7 @@ func (lp *Loop) ConnectionsMade() int64 { return lp.connections }
 // lateEvery is how often connections are looked at for late replies.
 const lateEvery = 5 * time.Millisecond
 
-// CloseLate closes the connections whose replies are late, and returns when to look again; -1 if no connection waits for a reply.
+// CloseLate stalls or closes the connections whose replies are late, and returns when to look again; -1 if no connection waits.
 func (lp *Loop) CloseLate(now int64) (next int64) {
 	if now < lp.lateAt {
 		return lp.lateAt
@@ -50,9 +50,13 @@ func (lp *Loop) CloseLate(now int64) (next int64) {
 		if !waits || timeout == 0 {
 			continue
 		}
-		if next = now + int64(lateEvery); now-since > timeout {
+		switch {
+		case now-since > timeout && k.state != connecting: // connecting has a limit of its own
 			k.TimeOut(since)
+		case now-since >= int64(SilenceShort):
+			k.noteSilence(now)
 		}
+		next = now + int64(lateEvery)
 		lp.lateAt = next
 	}
 	return next

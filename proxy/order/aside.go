@@ -1,5 +1,10 @@
 package order
 
+import (
+	"bytes"
+	"slices"
+)
+
 // SetAside adds a request to the queue that cannot be sent now. reason is an error reply.
 func (cl *Client) SetAside(r *Request, reason []byte) {
 	c := cl.calls.takeFor(r)
@@ -45,6 +50,16 @@ func (e Entry) Aside() bool { return e.c.state == setAside }
 
 // Unknown reports whether the connection ended after the request was sent, so that nobody knows whether it was executed.
 func (e Entry) Unknown() bool { return e.c.unknown }
+
+// PartlyExecuted reports whether the entry is a part of a split request of which a server may have executed another part.
+func (e Entry) PartlyExecuted() bool {
+	if e.c.whole == nil {
+		return false
+	}
+	return slices.ContainsFunc(e.c.whole.parts, func(part *call) bool {
+		return part.state == answered && (part.unknown || !bytes.HasPrefix(part.held, []byte("-")))
+	})
+}
 
 // Again returns what Request.Again was.
 func (e Entry) Again() Again { return e.c.again }

@@ -3,6 +3,7 @@ package order
 import (
 	"bytes"
 	"errors"
+	"math"
 
 	"kvorum/resp"
 )
@@ -165,28 +166,41 @@ func (k *Link) finish(b []byte, refused bool) {
 	k.calls.deliver(c, b, true)
 }
 
-// CloseClients disconnects the clients that have requests in the queue, and reports whether there are any. Fail has to follow.
-func (k *Link) CloseClients() (closed bool) {
+// EachClient calls fn with the client and the time of each entry that has a client.
+func (k *Link) EachClient(fn func(cl *Client, since int64)) {
 	for c := k.first; c != nil; c = c.after {
 		if c.client != nil {
-			c.client.Out.Close()
-			closed = true
+			fn(c.client, c.since)
 		}
 	}
+}
+
+// CloseClients disconnects the clients that have requests in the queue, and reports whether there are any. Fail has to follow.
+func (k *Link) CloseClients() (closed bool) {
+	k.EachClient(func(cl *Client, _ int64) {
+		cl.Out.Close()
+		closed = true
+	})
 	return closed
 }
 
 // Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
 // sent. unsent says that the server has got none of the requests.
-func (k *Link) Fail(reply []byte, unsent bool) {
+func (k *Link) Fail(reply []byte, unsent bool) { k.fail(reply, unsent, math.MaxInt64) }
+
+// FailSent does what Fail does for the oldest requests, which are the only ones that the server may have got. Fail has to follow.
+func (k *Link) FailSent(reply []byte, requests int64) { k.fail(reply, false, requests) }
+
+func (k *Link) fail(reply []byte, unsent bool, requests int64) {
 	cut := k.partial
 	k.partial, k.cutter = 0, resp.ReplyCutter{}
-	for ; k.first != nil; cut = 0 {
+	for ; k.first != nil && requests > 0; cut = 0 {
 		if c := k.first; c.bundle != nil {
 			k.calls.dissolve(c.bundle)
 			c.client.release()
 		}
 		c := k.remove()
+		requests -= int64(c.left)
 		if q := c.question; q != nil {
 			q.Reply, q.Lost, q.Unsent, q.Cut = q.Reply[:0], true, unsent, cut > 0
 			k.calls.deliver(c, reply, true)
