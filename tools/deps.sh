@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need beside Go: a real redis-server and its tools to
 # compare with, the real twemproxy, HAProxy, memcached, Lua and exporter for Prometheus, openssl, tcl for the Tcl suite, a C compiler for the race
-# detector, ip for tests in network namespaces, Celery and Sidekiq, node with npm and the client
+# detector, ip for tests in network namespaces, redis-py, Celery and Sidekiq, node with npm and the client
 # libraries of test/interop/node. KVORUM_NO_NODE=1 leaves the last two out, and their tests then
 # say that they are skipped.
 # Arguments name groups of further programs, which only some targets of make need.

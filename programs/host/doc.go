@@ -7,7 +7,8 @@
 // I2: a deployment is founded only while every host answers and none has belonged to one. An empty server never starts as the master
 // of Sentinels.
 // I3: the commands keep no record of their progress. After an interruption they are run again.
-// I4: a host's directory has neither the CA's key, nor another host's, nor the applications' password.
+// I4: a host's directory has neither the CA's key, nor another host's, nor the applications' password. That password is the only
+// secret in the directory for application hosts (appproxy.go).
 //
 // Other hosts are reached only on their client ports. Nothing of this package keeps running.
 package host

@@ -89,8 +89,15 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 			updated = append(updated, m.Name)
 		}
 	}
+	appProxyChanged, err := p.writeAppProxy(dir, rootOf(appProxyDir), out)
+	if err != nil {
+		return err
+	}
 	p.describe(out, o.dir, expiries)
 	p.nextSteps(out, o.dir, updated)
+	if appProxyChanged {
+		p.appProxySteps(out, o.dir)
+	}
 	return nil
 }
 

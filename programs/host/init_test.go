@@ -101,8 +101,12 @@ func TestInitAgainKeepsSecretsAndEdits(t *testing.T) {
 	var p project
 	must(t, directory{path: dir}.readJSON(projectFile, &p))
 	for path, content := range after {
-		if strings.Contains(path, "/") && (strings.Contains(content, after[authorityKey]) || strings.Contains(content, p.Passwords.App)) {
-			t.Errorf("%s has a secret that no host needs", path)
+		secrets := []string{after[authorityKey], p.Passwords.App}
+		if filepath.Dir(path) == appProxyDir {
+			secrets = []string{"PRIVATE KEY", p.Passwords.Admin, p.Passwords.Replication, p.Passwords.Sentinel, p.Passwords.Proxy}
+		}
+		if strings.Contains(path, "/") && slices.ContainsFunc(secrets, func(secret string) bool { return strings.Contains(content, secret) }) {
+			t.Errorf("%s has a secret that its host does not need", path)
 		}
 	}
 }

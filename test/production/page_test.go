@@ -213,6 +213,7 @@ func (t *trial) followPage() {
 	t.follow("Install")
 	t.startApplications()
 	t.follow("Connect applications")
+	t.run("env -u KVORUM_CONNECTION kvorum cli -u redis://app:" + t.app.Password + "@127.0.0.1:6630 GET greeting | grep -x hello")
 	t.follow("Upgrade")
 	t.follow("Stop a host for maintenance")
 
