@@ -48,6 +48,8 @@ const (
 	LookAgain     // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
 	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
 	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
+	Throttled     // repl-lag-target: writes have to wait; the frontend decides this before each batch
+	Paced         // the next request is Postponed because of Throttled
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.
@@ -109,6 +111,7 @@ type Session struct {
 	LastSeen    int64     // Unix ms of the last request
 	NetIn       uint64
 	NetOut      uint64
+	TurnEnd     uint64 // the input up to this value of NetIn has been Paced, and is not Throttled again
 	// ReplyPeak and ReplyRoom are sizes in bytes for CLIENT LIST: the most that was sent as replies
 	// at once, and the buffer that such replies would need.
 	ReplyPeak, ReplyRoom int32

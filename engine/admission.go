@@ -27,7 +27,7 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		return false
 	}
 	cutover := spec.Name == "syncslots" && len(args) > 2 && string(args[2]) == "TAKE"
-	v := ad.decide(arrived, s, spec, flags, takesSlots.when(cutover))
+	v := ad.decide(arrived, s, spec, flags, takesSlots.when(cutover)|overLagWindow.when(isThrottled(s, spec, flags)))
 	if v == mayRun {
 		return false
 	}
@@ -36,6 +36,8 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 	switch {
 	case v == mustWait:
 		s.Flags |= command.Postponed
+	case v == mustAwaitTurn:
+		s.Flags |= command.Postponed | command.Paced
 	case v == rejectRedirect && spec.Mode == command.Transaction:
 		ad.abort(s, ad.redirect)
 		ad.reply(spec, ad.redirect)
@@ -44,6 +46,17 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		ad.refuse(s, spec, ad.errorOf(v, spec))
 	}
 	return true
+}
+
+// isThrottled reports whether repl-lag-target delays a request. A transaction waits once, at its EXEC. A slot migration does not wait,
+// because the clients of its keys would wait with it.
+func isThrottled(s *command.Session, spec *command.Spec, flags command.Flags) bool {
+	if s.Flags&command.Throttled == 0 {
+		return false
+	}
+	queued := s.Txn != nil && spec.Mode != command.Transaction
+	migrates := spec.Name == "migrate" || spec.Name == "restore-asking"
+	return !queued && !migrates && dataFlags(s, spec, flags)&command.Write != 0
 }
 
 // revokes is forbids for a request that was admitted in a state, and has then waited for the gate. Whoever had the gate before may have
@@ -76,7 +89,7 @@ func (ad *admission) isOrdinary(s *command.Session, spec *command.Spec, flags co
 	if spec.Came > ad.settings.CompatibleWith {
 		stop |= older
 	}
-	return ad.unusual&stop == 0 && s.Flags&(command.Monitor|command.Replica) == 0
+	return ad.unusual&stop == 0 && s.Flags&(command.Monitor|command.Replica|command.Throttled) == 0
 }
 
 // when returns f if they hold, and else no facts.

@@ -57,6 +57,7 @@ const (
 	needsNoCluster // a script with the flag no-cluster is on a cluster node
 	outOfMemory    // it needs memory, and none is left
 	slotsFrozen    // see Engine.Frozen
+	overLagWindow  // it may write, and its session is Throttled
 
 	// heldByPause is derived by admit: CLIENT PAUSE WRITE and Freeze apply to the request.
 	heldByPause
@@ -68,6 +69,7 @@ type verdict uint8
 const (
 	mayRun verdict = iota
 	mustWait
+	mustAwaitTurn
 	rejectMonitor
 	rejectTargetPaused
 	rejectFenced
@@ -164,6 +166,9 @@ var admissionRules = [...]admissionRule{
 	// A long read that has arrived before CLIENT PAUSE ALL completes.
 	{arrived, pausedAll, 0, fromSubscriber, mustWait},
 	{starting, halted, heldByPause, fromSubscriber, mustWait},
+
+	// Last, so that repl-lag-target delays no error.
+	{starting, always, overLagWindow, fromSubscriber, mustAwaitTurn},
 }
 
 // admit decides what happens to a request in a state of the server. It is pure.
@@ -189,7 +194,7 @@ func admit(state uint32, request facts, at phase) verdict {
 
 // rareFacts are those that few requests have. Without them a write runs in all states but stopWrites, and another command in all but
 // stopReads, so that a GET at a replica need not go through the table.
-const rareFacts = fromMigration | fromMonitor | redirectable | tooNew | breaksReadOnly | needsNoCluster | outOfMemory | slotsFrozen
+const rareFacts = fromMigration | fromMonitor | redirectable | tooNew | breaksReadOnly | needsNoCluster | outOfMemory | slotsFrozen | overLagWindow
 
 var stopWrites, stopReads = statesThatStop(rareFacts), statesThatStop(rareFacts | isWrite)
 

@@ -37,7 +37,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		return
 	}
 	counted := ^command.Flags(0) // flags that go into s.Ran
-	if w.unusual != 0 || s.Flags&command.Replica != 0 {
+	if w.unusual != 0 || s.Flags&(command.Replica|command.Throttled) != 0 {
 		if w.admission.forbids(s, spec, flags, args) {
 			return
 		}

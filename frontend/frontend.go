@@ -100,6 +100,7 @@ type Frontend struct {
 	Memory  ClientMemory
 	Rest    Rest
 	Reserve Reserve
+	Pacer   Pacer
 	// Slowlog is the log of slow commands.
 	Slowlog Slowlog
 	// LargeRequests and LargeReplies are the logs large-request and large-reply of COMMANDLOG.
@@ -139,6 +140,7 @@ type loopState struct {
 	sessions    map[uint64]*Client
 	roster      roster
 	postponed   []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
+	pacing      loopPacing    // clients that repl-lag-target keeps waiting
 	probations  []*probation  // connections above maxclients that may be those of members, the oldest first
 	inbox       *pubsub.Inbox // messages for the clients of the loop
 	deadlines   deadlines     // clients that wait for keys until a certain time

@@ -135,6 +135,9 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	if len(state.postponed) > 0 {
 		wait = state.pauseTick(wait)
 	}
+	if state.pacing.waiting > 0 {
+		wait = state.paceTick(nowMono, wait)
+	}
 	if len(state.deadlines) > 0 {
 		wait = state.expireWaits(wait)
 	}

@@ -51,6 +51,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if !cl.mutedWrite {
 		cl.generation = h.f.safety.generation.Load()
 	}
+	cl.throttle()
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {
@@ -150,6 +151,8 @@ func (h handler) halt(cl *Client, held bool) (goesOn bool) {
 		state.suspend(cl)
 	case cl.Flags&command.Postponed != 0 && cl.PinWait != nil:
 		cl.Conn.Park() // wake resumes it; the request is served even if the client has disconnected by then
+	case cl.Flags&command.Paced != 0:
+		state.enqueuePaced(cl)
 	case cl.Flags&command.Postponed != 0:
 		state.postpone(cl)
 	case cl.Flags&command.Blocked != 0:

@@ -88,6 +88,10 @@ func (p *Page) addField(info map[string]string, name string) {
 		p.addCommand(command, parts(value), info["latency_percentiles_usec_"+command])
 	} else if code, ok := strings.CutPrefix(name, "errorstat_"); ok {
 		p.Add(Counter, "redis_errors_total", "Error replies by their first word.", number(parts(value)["count"]), "err", code)
+	} else if isNumbered(name, "replica_lag") {
+		replica := parts(value)
+		p.Add(Gauge, "kvorum_replica_lag_seconds", "Age of the oldest write that a replica has not acknowledged.", number(replica["seconds"]),
+			"slave_ip", replica["ip"], "slave_port", replica["port"])
 	} else if isNumbered(name, "db") {
 		db := parts(value)
 		p.addKeys(name, number(db["keys"]), number(db["expires"]))

@@ -55,6 +55,7 @@ func (r *report) replication() {
 		priority = 0 // Sentinels, also those of Redis, never choose such a replica
 	}
 	announced := r.setting(func(c *config.Config) any { return oneIf(c.Bool("replica-announced")) })
+	noFailover := r.setting(func(c *config.Config) any { return oneIf(c.Bool("cluster-replica-no-failover")) })
 	backlog := r.setting(func(c *config.Config) any { return c.Memory("repl-backlog-size") })
 	least, lagMost, readOnly := node.Limits()
 	node.Ask(func(m *repl.Machine) {
@@ -100,8 +101,24 @@ func (r *report) replication() {
 		r.line("repl_backlog_histlen", length)
 		r.line("connected_observers", m.Observers())
 		r.identityLines(m)
+		r.lagLines(m, now)
+		if m.IsReplica() && r.s.cluster != nil {
+			r.line("replica_no_failover", noFailover)
+		}
 	})
 	r.groupLines()
+}
+
+// lagLines writes the rows about replication lag. They are not part of slaveN, which tools match as a whole.
+func (r *report) lagLines(m *repl.Machine, now int64) {
+	for n, p := range m.Peers() {
+		if ms, known := m.LagMs(p, now); known {
+			ip, port := p.Address()
+			r.line("replica_lag"+strconv.Itoa(n), fmt.Sprintf("ip=%s,port=%d,seconds=%.3f", ip, port, float64(ms)/clock.MsPerSec))
+		}
+	}
+	r.line("repl_lag_target", m.LagTargetMs()/clock.MsPerSec)
+	r.line("repl_paced_writes", r.s.front.Pacer.Delays())
 }
 
 // identityLines writes the rows by which Sentinels and tools tell whom they have reached.

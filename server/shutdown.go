@@ -112,13 +112,17 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	sh.s.cfgMu.RLock()
 	timeout := time.Duration(sh.s.cfg.Int("shutdown-timeout")) * time.Second
 	sh.s.cfgMu.RUnlock()
-	deadline := time.Now().Add(timeout) // of all waits together
+	timer := newShutdownTimer(time.Now(), timeout)
+	if !sh.s.watches() && !sh.awaitCatchUp(flags, timer) {
+		sh.callOff()
+		return false
+	}
 	// There is nothing to save while data are loaded, and nothing whole if a script has to be cut off.
 	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, cmp.Or(timeout, scriptPatience)) {
 		sh.s.Stop()
 		return true
 	}
-	if flags&config.ShutdownFailover != 0 && (!sh.handOver(alone, deadline.Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
+	if flags&config.ShutdownFailover != 0 && (!sh.handOver(alone, timer.deadline().Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
 		sh.callOff()
 		return false
 	}
@@ -126,7 +130,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	// lost.
 	sh.s.freeze(frozenForEnd)
 	sh.s.repl.BeginEnd(true, flags&config.ShutdownNow == 0)
-	if !sh.awaitReplicas(flags, time.Until(deadline)) || !sh.finish(flags) {
+	if !sh.awaitReplicas(flags, timer) || !sh.finish(flags) {
 		sh.callOff()
 		return false
 	}
@@ -211,6 +215,7 @@ func (sh *shutdown) callOff() {
 	sh.s.eng.EndScripts(engine.EndNone)
 	sh.s.thaw(frozenForEnd)
 	sh.s.repl.BeginEnd(false, false)
+	sh.s.repl.Drain(false)
 	sh.mu.Lock()
 	sh.s.ending.Store(false)
 	close(sh.over)
@@ -237,28 +242,16 @@ func (sh *shutdown) AbortShutdown() bool {
 // COMPAT: shutdown-no-promotion: a replica of Redis can be promoted until it exits.
 func (sh *shutdown) RefusesPromotion() bool { return sh.s.ending.Load() && sh.s.eng.IsReplica() }
 
-// awaitReplicas waits until the replicas have the whole stream, at most for patience. It
+// awaitReplicas waits until the replicas have the whole stream, or the timer expires. It
 // returns false if the shutdown was aborted meanwhile.
-func (sh *shutdown) awaitReplicas(flags int64, patience time.Duration) bool {
-	if flags&config.ShutdownNow != 0 || patience <= 0 || sh.replicasInStep() {
+func (sh *shutdown) awaitReplicas(flags int64, timer *shutdownTimer) bool {
+	if flags&config.ShutdownNow != 0 || timer.timeout == 0 || sh.replicasInStep() {
 		return true
 	}
-	sh.deadlineMs.Store(sh.s.clock.NowMs() + patience.Milliseconds())
-	defer sh.deadlineMs.Store(0)
-	return !sh.abortable(func(cancel <-chan struct{}) {
-		sh.s.log.Noticef("Waiting for replicas before shutting down.")
-		look := time.NewTicker(shutdownLook)
-		defer look.Stop()
-		for sh.s.clock.NowMs() < sh.deadlineMs.Load() && !sh.replicasInStep() {
-			select {
-			case <-cancel:
-				return
-			case <-sh.s.stop:
-				return
-			case <-look.C:
-			}
-		}
-	})
+	if lacks, _ := sh.s.repl.AtRisk(); lacks > 0 {
+		timer.leave(time.Now(), drainPatience) // writers may have hidden the replica's progress until now
+	}
+	return sh.await(timer, "Waiting for replicas before shutting down.", sh.replicasInStep)
 }
 
 // replicasInStep reports whether all replicas have acknowledged the whole stream.

@@ -44,7 +44,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	slices.SortStableFunc(p.Groups, p.compareGroups)
 	for _, n := range p.Nodes {
 		if master := p.Node(n.Master); master != nil && n.State == Answers {
-			n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
+			p.measureLag(n, master)
 		}
 		// Sentinels may list a replica under another master than it names itself.
 		if master := p.Resolve(reach.At(n.member.info.Link.Host, n.member.info.Link.Port)); master != nil && !p.Cluster {

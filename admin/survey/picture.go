@@ -120,6 +120,8 @@ type Node struct {
 	replaced bool     // the replica has just replaced its data with those of a master that had come back empty
 	waited   bool     // see Waited
 	member   *member  // only the owner's goroutine may use the member
+
+	lagReported bool // BehindMs is what the master has measured
 }
 
 // Works reports whether the node answers, and nobody counts it as failed.

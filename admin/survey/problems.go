@@ -53,7 +53,7 @@ var problemOrder = []string{
 	"problem.syncs", "problem.cluster",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
-	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind",
+	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
@@ -389,6 +389,8 @@ func (d *diagnosis) replica(n *Node) {
 		d.add(Warning, n, text.Say("problem.syncing", n.Address, n.Master), info.Link.FullReason)
 	case n.follows != "" && n.follows != n.Master && !slices.ContainsFunc(d.Groups, func(g *Group) bool { return g.FailingOver }):
 		d.add(Warning, n, text.Say("problem.replica.other", n.Address, n.follows, n.Master), "")
+	case n.lagReported:
+		d.reportedLag(n)
 	case n.BehindMs >= behindDoubtMs && d.confirmed(time.Duration(n.BehindMs)*time.Millisecond, behindWarnMs*time.Millisecond):
 		d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
 	}

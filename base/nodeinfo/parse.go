@@ -75,6 +75,8 @@ var fields = map[string]func(s *Status, v string){
 	"slave_priority":                 func(s *Status, v string) { s.Link.Priority = int(number(v)) },
 	"slave_read_only":                func(s *Status, v string) { s.Link.ReadOnly = v == "1" },
 	"replica_diverged_reason":        func(s *Status, v string) { s.Link.Diverged = v },
+	"replica_no_failover":            func(s *Status, v string) { s.Link.NoFailover = v == "1" },
+	"repl_lag_target":                func(s *Status, v string) { s.LagTargetSec = number(v) },
 	"master_sync_last_error":         func(s *Status, v string) { s.Link.LastError = v },
 	"master_sync_last_full_reason":   func(s *Status, v string) { s.Link.FullReason = v },
 	"master_link_status":             func(s *Status, v string) { s.Link.Up = v == "up" },
@@ -164,6 +166,10 @@ func (s *Status) addNumbered(name, value string) {
 	case name:
 	case "slave":
 		s.Replicas = append(s.Replicas, parsePeer(strings.Clone(value)))
+	case "replica_lag":
+		if n := number(name[len(kind):]); n < int64(len(s.Replicas)) {
+			s.Replicas[n].BehindMs = parsePeer(value).BehindMs
+		}
 	case "sync_member":
 		s.Group.Members = append(s.Group.Members, parsePeer(strings.Clone(value)))
 	case "db":
@@ -194,6 +200,9 @@ func parsePeer(value string) (p Peer) {
 			p.Offset = number(v)
 		case "lag":
 			p.LagSec = number(v)
+		case "seconds":
+			seconds, _ := strconv.ParseFloat(v, 64) // 0 if it is no number
+			p.BehindMs = int64(seconds * 1000)
 		}
 	}
 	return p

@@ -41,7 +41,8 @@ type Status struct {
 	ReplicaCount  int64 // also counts those that the server does not list
 	Observable    bool  // the server can send its stream to a tool without counting it as a replica
 	Observers     int
-	GoodReplicas  *int // nil without min-replicas-to-write
+	GoodReplicas  *int  // nil without min-replicas-to-write
+	LagTargetSec  int64 // repl-lag-target, if it is in effect
 	Backlog       Backlog
 	Group         Group
 	Site          Site
@@ -71,6 +72,7 @@ type Link struct {
 	Priority    int
 	ReadOnly    bool
 	Unannounced bool
+	NoFailover  bool   // cluster-replica-no-failover; only kvorum tells it
 	Diverged    string // the write that the replica could not apply
 	LastError   string
 	FullReason  string
@@ -155,6 +157,8 @@ type Peer struct {
 	State  string
 	Offset int64
 	LagSec int64
+	// BehindMs is the age of the oldest write that a replica has not acknowledged; 0 if the server does not tell it.
+	BehindMs int64
 }
 
 // Online reports whether the peer is being sent the replication stream.

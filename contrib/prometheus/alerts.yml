@@ -102,6 +102,22 @@ groups:
         annotations:
           summary: "The replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} has not answered {{ $labels.instance }} for {{ $value }} s"
           description: "It hangs, or the network between the two is overloaded."
+      # The limit is repl-lag-target, or 10 seconds without one.
+      - alert: KvorumReplicaLagging
+        expr: |
+          kvorum_replica_lag_seconds > on (job, instance) group_left ()
+          (kvorum_repl_lag_target_seconds > 0 or kvorum_repl_lag_target_seconds + 10)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
+          description: "Its promotion would lose the writes of this time. Check its CPU and its network."
+      - alert: KvorumReplicaDiverged
+        expr: kvorum_replica_diverged == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not apply a write of its master, and needs a full resync"
+          description: "The field replica_diverged_reason of INFO names the write."
       - alert: KvorumFullSyncsRepeat
         expr: increase(redis_replica_resyncs_full[30m]) > 2 * clamp_min(redis_connected_slaves, 1) + 1
         labels: {severity: warning}

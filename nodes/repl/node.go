@@ -234,6 +234,7 @@ func (r *Node) replConfig() rules.Config {
 		KeepOverEmpty: r.cfg.Bool("replica-keep-data-over-empty-master"),
 		DisklessLoad:  r.cfg.Enum("repl-diskless-load") != "disabled",
 		Self:          r.self, Offer: r.offer,
+		LagTarget:     ms("repl-lag-target"),
 	}
 	if r.cfg.Bool("cluster-enabled") {
 		cfg.NodeID, cfg.MasterNode = r.opts.NodeID, r.opts.MasterNode
@@ -302,6 +303,7 @@ func (r *Node) Refresh() {
 	r.RefreshRole()
 	r.holdOutdatedReads()
 	r.updateRecord(false)
+	r.refreshPace()
 	r.checkLimits(r.NowMs(), r.eng.Feed.Offset())
 }
 

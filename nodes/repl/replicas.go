@@ -58,8 +58,9 @@ type replicaConn struct {
 	askPause int                   // the value of askIn after the last question
 	tooOld   string                // name and version of a replica that cannot follow; "" for others
 
-	askedCompression bool // see compression.go
-	warnedOfJSON     bool // see capabilities.go
+	askedCompression bool  // see compression.go
+	warnedOfJSON     bool  // see capabilities.go
+	askPromotableAt  int64 // see pace.go
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory

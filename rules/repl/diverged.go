@@ -36,6 +36,7 @@ func (m *Machine) see(nowMs int64, view View) {
 	if view.Sentinels {
 		m.sentinelsAt = nowMs
 	}
+	m.master.written.note(nowMs, view.End)
 	if !isNew {
 		return
 	}

@@ -33,6 +33,7 @@ type Config struct {
 	PingPeriod    int64  // between PINGs in the stream
 	Timeout       int64  // a silent master or replica is given up
 	BacklogTTL    int64  // keep the stream so long after the last replica has left, 0: for ever
+	LagTarget     int64  // repl-lag-target, 0: writes are never paced
 	KeepOverEmpty bool   // a master that comes back without data does not empty this replica
 	DisklessLoad  bool   // only changes log lines
 

@@ -53,6 +53,9 @@ type Peer struct {
 	end      int64  // end of the stream at its last acknowledgement
 	syncing  bool   // in a full synchronization: it has not loaded its data yet
 	tooOld   uint64 // number of the last snapshot that the replica must not get; see PeerInfo.Fresh
+
+	progress      progress // lag.go
+	neverPromoted bool     // see SetPromotable
 }
 
 // snapshot is a snapshot for replicas that is being made.
@@ -78,6 +81,9 @@ type masterSide struct {
 	// idleSince is when the last replica left, -1 while there are replicas or if there never was
 	// one.
 	idleSince int64
+
+	written writeTimes // lag.go
+	pacing  pacing     // pace.go
 
 	fullSyncs, partialSyncs, partialErrs int64
 	trouble                              Trouble
@@ -434,6 +440,7 @@ func (side *masterSide) payloadStuck(e PayloadStuck) {
 func (side *masterSide) online(p *Peer, from int64) {
 	p.State = PeerOnline
 	p.AckMs = side.m.now
+	p.progress = progress{offset: from, atMs: side.m.now}
 	side.m.do(Stream{p.ID, from})
 }
 
@@ -455,6 +462,8 @@ func (side *masterSide) ack(e Ack) {
 	}
 	if p.State == PeerOnline {
 		side.caughtUp(p)
+		side.noteProgress(p)
+		side.updatePace()
 	}
 	side.m.tickFailover()
 }
@@ -496,6 +505,7 @@ func (side *masterSide) forget(p *Peer, why string) {
 	}
 	side.peers = slices.DeleteFunc(side.peers, func(other *Peer) bool { return other == p })
 	side.replicas = slices.DeleteFunc(side.replicas, func(other *Peer) bool { return other == p })
+	side.updatePace()
 	if len(side.peers) == 0 {
 		side.idleSince = side.m.now
 	}
@@ -536,7 +546,7 @@ func (side *masterSide) mayAdd() bool {
 // askAcks asks the replicas to acknowledge at once.
 func (side *masterSide) askAcks() {
 	if side.mayAdd() && len(side.replicas) > 0 {
-		side.m.do(Control{[]string{"REPLCONF", "GETACK", "*"}})
+		side.control("REPLCONF", "GETACK", "*")
 	}
 }
 
@@ -546,7 +556,7 @@ func (side *masterSide) tick() {
 	if side.m.now-side.pinged >= side.m.cfg.PingPeriod {
 		side.pinged = side.m.now
 		if side.mayAdd() {
-			side.m.do(Control{[]string{"ping"}})
+			side.control("ping")
 		}
 	}
 	if side.m.now-side.keepaliveAt >= keepaliveMs {
@@ -563,6 +573,7 @@ func (side *masterSide) tick() {
 		}
 	}
 	side.dropSilent()
+	side.tickLag()
 	side.tickRests()
 	side.tickSnapshot()
 	side.tickBacklog()

@@ -131,6 +131,36 @@ tests:
       - {series: 'redis_connected_slave_lag_seconds{job="cache", instance="a", slave_state="online"}', values: 30x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaSilent"}', value: 1}]}
+  - name: a replica lags
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="b"}', values: 29x40}
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="c"}', values: 1x40}
+      - {series: 'kvorum_repl_lag_target_seconds{job="cache", instance="a"}', values: 0x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaLagging"}', value: 1}]}
+  - name: a replica lags within its target
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="b"}', values: 29x40}
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="c"}', values: 1x40}
+      - {series: 'kvorum_repl_lag_target_seconds{job="cache", instance="a"}', values: 60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+  - name: a replica misses its target
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="b"}', values: 5x40}
+      - {series: 'kvorum_replica_lag_seconds{job="cache", instance="a", slave_ip="c"}', values: 1x40}
+      - {series: 'kvorum_repl_lag_target_seconds{job="cache", instance="a"}', values: 3x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaLagging"}', value: 1}]}
+  - name: a replica has diverged
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_replica_diverged{job="cache", instance="a"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumReplicaDiverged"}', value: 1}]}
   - name: a replica synchronizes every minute
     interval: 1m
     input_series:

@@ -1,0 +1,56 @@
+package survey
+
+import (
+	"kvorum/admin/plan"
+	"kvorum/admin/reach"
+	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
+)
+
+// ackDelayMs is how much lag a master may report of a replica that has none: replicas acknowledge once a second.
+const ackDelayMs = 1200
+
+// measureLag sets the lag of a replica. A kvorum master knows it, whereas the survey's estimate reaches back only as far as the survey
+// has run. The estimate is more exact for a replica that keeps up.
+func (p *Picture) measureLag(n, master *Node) {
+	n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
+	if master.State != Answers {
+		return
+	}
+	info := &master.member.info
+	for _, peer := range info.Replicas {
+		if peer.BehindMs > ackDelayMs && p.Resolve(reach.At(peer.Host, peer.Port)) == n {
+			n.BehindMs, n.LagKnown, n.lagReported = peer.BehindMs, true, true
+			if peer.Offset > 0 { // 0 until the first acknowledgement
+				n.BehindBytes = max(info.Position.Offset-peer.Offset, 0)
+			}
+		}
+	}
+}
+
+// lagLimitMs returns the lag from which a replica is a problem: its master's repl-lag-target, if it has one.
+func (d *diagnosis) lagLimitMs(n *Node) (ms int64, isTarget bool) {
+	if target := d.Node(n.Master).member.info.LagTargetSec; target > 0 {
+		return target * 1000, true
+	}
+	return behindWarnMs, false
+}
+
+// reportedLag judges the lag that a replica's master reports.
+func (d *diagnosis) reportedLag(n *Node) {
+	limit, isTarget := d.lagLimitMs(n)
+	if n.BehindMs < limit {
+		return
+	}
+	if isTarget && !d.Cluster {
+		siblings := d.Where(func(r *Node) bool { return r.Master == n.Master && r.State == Answers && r.Link == "up" })
+		status := func(r *Node) nodeinfo.Status { return r.member.info }
+		preferred, _ := plan.ChooseReplica(plan.BySentinels, siblings, status)
+		best, _ := plan.ChooseReplica(plan.Planned, siblings, status)
+		if preferred == n && best.BehindMs < limit {
+			d.add(Warning, n, text.Say("problem.behind.preferred", n.Address, n.BehindMs/1000, best.Address), "")
+			return
+		}
+	}
+	d.add(Warning, n, text.Say("problem.behind", n.Address, n.BehindMs/1000), "")
+}

@@ -1,0 +1,156 @@
+package frontend
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvorum/base/clock"
+	"kvorum/command"
+	"kvorum/rules/repl"
+)
+
+// The queue of the writers that repl-lag-target delays; rules/repl/pace.go sets the limit.
+//
+//	Serve: the stream is at its limit ─► Throttled ─► the engine postpones a write: Paced ─► queue ─► paceTick ─► the client's turn
+//
+// A turn covers all input that has been read of the client, so a pipeline waits once, and not once for each request. All loops share
+// the queue, which keeps the order of arrival among them. Each loop resumes its own clients, and leaves room for those of the others.
+
+const (
+	// paceLook is the time between two looks of a loop at the queue.
+	paceLook = 5 * time.Millisecond
+	// pacedInputMax is how much input of a waiting client stops further reads. Up to there a disconnect is noticed, and drops the
+	// write. From there on TCP slows down a client that does not wait for replies.
+	pacedInputMax = 32 << 10
+)
+
+// Pacer delays writers for a lagging replica. Any goroutine may call its exported methods.
+type Pacer struct {
+	pace   atomic.Pointer[repl.Pace] // nil: there is no limit
+	queued atomic.Int64              // sum of the sizes in queue
+	delays atomic.Uint64
+
+	mu    sync.Mutex
+	queue []pacedClient // in the order of arrival
+}
+
+// pacedClient is a client whose next request is a write that waits.
+type pacedClient struct {
+	cl      *Client
+	owner   *loopState
+	sinceMs int64
+	size    int64 // of its input, which is the estimate of what it will add to the stream
+}
+
+// loopPacing is one event loop's part of the Pacer.
+type loopPacing struct {
+	waiting int   // its clients in the queue
+	dueMono int64 // time of its next look at the queue
+}
+
+// Set puts a limit in force.
+func (p *Pacer) Set(pace repl.Pace) {
+	switch {
+	case pace != repl.Pace{}:
+		p.pace.Store(new(pace))
+	case p.pace.Load() != nil: // every Serve reads this cache line
+		p.pace.Store(nil)
+	}
+}
+
+// Delays returns how often a client has had to wait.
+func (p *Pacer) Delays() uint64 { return p.delays.Load() }
+
+// ResetDelays is for CONFIG RESETSTAT.
+func (p *Pacer) ResetDelays() { p.delays.Store(0) }
+
+func (f *Frontend) monoMs() int64 { return f.Clock.MonoNs() / clock.NsPerMs }
+
+// throttle decides whether the writes among the client's next requests have to wait.
+func (cl *Client) throttle() {
+	f := cl.state.f
+	cl.Flags &^= command.Throttled
+	pace := f.Pacer.pace.Load()
+	if pace == nil || cl.NetIn < cl.TurnEnd || cl.PinWait != nil {
+		return
+	}
+	if now := f.monoMs(); !pace.Admits(now, now, f.eng.Feed.Offset()+f.Pacer.queued.Load()) {
+		cl.Flags |= command.Throttled
+	}
+}
+
+// enqueuePaced lets a client wait for its turn.
+func (state *loopState) enqueuePaced(cl *Client) {
+	f, p := state.f, &state.f.Pacer
+	cl.Conn.Pause()
+	state.pacing.waiting++
+	f.blocked.Add(1)
+	p.delays.Add(1)
+	waiter := pacedClient{cl: cl, owner: state, sinceMs: f.monoMs()}
+	p.measure(&waiter)
+	p.mu.Lock()
+	p.queue = append(p.queue, waiter)
+	p.mu.Unlock()
+}
+
+// measure updates the size of a waiting client's input. On its loop.
+func (p *Pacer) measure(w *pacedClient) {
+	size := int64(w.cl.Conn.InputBuffered())
+	if size != w.size {
+		p.queued.Add(size - w.size)
+		w.size = size
+	}
+	if size >= pacedInputMax {
+		w.cl.Conn.Park()
+	}
+}
+
+// paceTick resumes the loop's clients whose turn has come. It returns the time until the next look, at most wait; a negative wait
+// means no limit.
+func (state *loopState) paceTick(nowMono int64, wait time.Duration) time.Duration {
+	if nowMono >= state.pacing.dueMono {
+		state.pacing.dueMono = nowMono + int64(paceLook)
+		state.resumePaced()
+		return 0
+	}
+	if left := time.Duration(state.pacing.dueMono - nowMono); wait < 0 || left < wait {
+		return left
+	}
+	return wait
+}
+
+// resumePaced takes the loop's clients out of the queue that may write now, or have disconnected.
+func (state *loopState) resumePaced() {
+	f, p := state.f, &state.f.Pacer
+	pace, now, end := p.pace.Load(), f.monoMs(), f.eng.Feed.Offset()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range p.queue {
+		w := &p.queue[i]
+		admitted := pace == nil || pace.Admits(now, w.sinceMs, end)
+		end += w.size
+		switch {
+		case w.owner != state:
+		case w.cl.closed:
+			state.dequeuePaced(w)
+		case admitted:
+			w.cl.TurnEnd = w.cl.NetIn + uint64(w.cl.Conn.InputBuffered())
+			w.cl.Flags &^= command.Postponed | command.Paced
+			w.cl.Conn.Resume()
+			state.dequeuePaced(w)
+		default:
+			p.measure(w)
+		}
+	}
+	p.queue = slices.DeleteFunc(p.queue, func(w pacedClient) bool { return w.cl == nil })
+}
+
+// dequeuePaced marks an entry of the queue for deletion.
+func (state *loopState) dequeuePaced(w *pacedClient) {
+	state.pacing.waiting--
+	state.f.blocked.Add(-1)
+	state.f.Pacer.queued.Add(-w.size)
+	w.cl = nil
+}
