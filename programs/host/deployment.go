@@ -46,6 +46,8 @@ type deployment struct {
 	TLS       bool     `json:"tls"`
 	MaxMemory string   `json:"maxmemory,omitempty"`
 	Sites     []string `json:"sites,omitempty"` // none, or the names of the first and the second site
+
+	Defaults []laterDefault `json:"defaults,omitempty"`
 }
 
 // member is a host of a deployment.

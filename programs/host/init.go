@@ -127,6 +127,7 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	}
 	absolute, err := filepath.Abs(dir.path)
 	p.deployment = deployment{Name: filepath.Base(absolute), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
+	p.Defaults = slices.Clone(laterDefaults)
 	p.Passwords = passwords{rand.Text(), rand.Text(), rand.Text(), rand.Text(), rand.Text()}
 	return p, true, err
 }

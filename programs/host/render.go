@@ -112,6 +112,8 @@ func (r renderer) server(t *text, s service) {
 	}
 	if r.Sync {
 		t.line("\n# A write is acknowledged once a replica has it.\nmin-sync-replicas 1")
+	} else if r.hasDefault(lagTarget) {
+		t.line("\n# Writes are slowed down, so that the best replica stays within 10 seconds of its master.\nrepl-lag-target 10")
 	}
 	if r.Kind == clustered {
 		r.clusterNode(t, s)
