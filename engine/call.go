@@ -118,7 +118,9 @@ func (w *Worker) callFinding(s *command.Session, spec *command.Spec, args [][]by
 // (args are nil for a transaction), the client learns what it has changed itself of what it
 // caches, and clients that wait for keys that have changed are served.
 func (w *Worker) settle(s *command.Session, args [][]byte, held []keyspace.Key) {
-	w.master.passOn(s, args)
+	if w.master.raw != nil && !w.master.inRun {
+		w.master.passOn(s, args)
+	}
 	w.tracker.tellOwn(s)
 	w.waiters.serve(held)
 }

@@ -57,9 +57,8 @@ type requestOutcome struct {
 	stopped bool          // Hooks.OnFailedWrite has been told
 }
 
-// beginOutcome begins the outcome of a request.
-func (ms *masterStream) beginOutcome(spec *command.Spec, args [][]byte) {
-	dirty := ms.w.totals.Dirty
+// beginOutcome begins the outcome of a request. dirty is the worker's count of changes before it.
+func (ms *masterStream) beginOutcome(spec *command.Spec, args [][]byte, dirty uint64) {
 	ms.outcome = requestOutcome{spec: spec, args: args, dirtyBefore: dirty, dirtyChecked: dirty}
 }
 

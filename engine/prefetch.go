@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"kvorum/command"
 	"kvorum/data/ds/table"
 	"kvorum/data/keyspace"
 	"kvorum/data/mem"
+	"kvorum/data/object"
 )
 
 // keyspaceHint is the place of one key, between the two stages of prefetching.
@@ -51,6 +53,31 @@ func (b *batch) prefetch(db *keyspace.DB) {
 		}
 	}
 	mem.Prefetch16(&addrs, at)
+}
+
+// prefetchDeeply is prefetch for n requests of a master's stream. It also fetches what comes before the buckets, since the stream
+// pushes that out of the cache, and what comes after the records: the roots of collections.
+func (b *batch) prefetchDeeply(db *keyspace.DB, n int) {
+	if len(b.keys) < 2 {
+		return
+	}
+	b.finder.ks.FetchShards(db, b.keys[:min(len(b.keys), hintMax)])
+	b.prefetch(db)
+
+	const rootTail = 55 // a small root often lies in two cache lines
+	var heads, tails [batchMax]uintptr
+	roots := 0
+	for _, p := range b.prepared[:n] {
+		if p.from == p.to || p.from >= hintMax || p.spec.Categories&command.CatString != 0 {
+			continue
+		}
+		if root := object.RootHint(b.hints[p.from].Candidate()); root != 0 {
+			heads[roots], tails[roots] = root, root+rootTail
+			roots++
+		}
+	}
+	mem.Prefetch16(&heads, roots)
+	mem.Prefetch16(&tails, roots)
 }
 
 // nextElement returns which element of the same value the request behind request i is about, if that is one of the same

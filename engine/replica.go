@@ -90,6 +90,7 @@ type masterStream struct {
 	scripted bool
 	ended    bool // the running script was ended before it was done: EndScripts
 	works    bool // the running call of Replicate has found more than heartbeats
+	inRun    bool // runPlainWrites adds the running request to the stream
 }
 
 // executeAll is Replicate within a batch.
@@ -99,9 +100,17 @@ func (ms *masterStream) executeAll(s *command.Session, in []byte) (used, need in
 		n, size, more, perr := b.parse(&s.Parser, in[used:], &limits)
 		ms.works = ms.works || n > 0 && !b.onlyHeartbeats(n, size)
 		ms.e.KeyPositions.prefetch(b.keys)
-		b.prefetch(s.DB)
-		for i := range n {
+		b.prefetchDeeply(s.DB, n)
+		for i := 0; i < n; {
 			req, spec, keys := b.request(i)
+			if isPlainWrite(req, spec, in[used]) && ms.takesPlainWrites(s) {
+				count, done := ms.runPlainWrites(s, i, n, in[used:])
+				i, used, size = i+count, used+done, size-done
+				if ms.outcome.stopped {
+					return used, 0, ErrFailedWrite
+				}
+				continue
+			}
 			if req.Inline {
 				return used, 0, ErrMasterInline
 			}
@@ -119,8 +128,7 @@ func (ms *masterStream) executeAll(s *command.Session, in []byte) (used, need in
 			if ms.outcome.stopped {
 				return used, 0, ErrFailedWrite
 			}
-			used += req.Size
-			size -= req.Size
+			i, used, size = i+1, used+req.Size, size-req.Size
 		}
 		if perr != nil {
 			return used, 0, perr
@@ -238,11 +246,19 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 	ms.raw = raw
 	db := s.DB
 	ms.recordPositions(s, spec, keys)
-	ms.beginOutcome(spec, args)
+	ms.beginOutcome(spec, args, ms.w.totals.Dirty)
 	ms.beginScripted(s, spec)
 	defer ms.endScripted()
 	seq := ms.e.KS.Pins.Seq()
 	ms.w.execute(s, spec, args, keys)
+	ms.complete(s, spec, args, keys, seq)
+	if ms.outcome.stopped {
+		s.DB = db // the stream ends in front of a SELECT in the failed transaction, too
+	}
+}
+
+// complete brings a request to its end after the first attempt to execute it. seq is that of the pins before this attempt.
+func (ms *masterStream) complete(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, seq uint64) {
 	for s.Flags&command.Postponed != 0 { // a long command reads what this one is to change
 		s.Flags &^= command.Postponed
 		pinWait := s.PinWait
@@ -263,9 +279,6 @@ func (ms *masterStream) execute(s *command.Session, spec *command.Spec, args [][
 		ms.finishTask(s)
 	}
 	ms.passOn(s, args)
-	if ms.outcome.stopped {
-		s.DB = db // the stream ends in front of a SELECT in the failed transaction, too
-	}
 	ms.reportErrors()
 }
 

@@ -205,10 +205,22 @@ func (db *DB) Hint(hash uint64) table.Hint { return tableIn(db.tables, hash).Hin
 // FetchTables starts to fetch what Hint reads for some keys, if the database has a table for each slot of a cluster. The few tables of
 // other databases stay in the processor's cache.
 func (db *DB) FetchTables(keys []Key) {
-	tables := db.tables
-	if len(tables) <= ShardCount {
-		return
+	if tables := db.tables; len(tables) > ShardCount {
+		fetchTables(tables, keys)
 	}
+}
+
+// FetchShards starts to fetch the locks of some keys, and the tables that FetchTables leaves out.
+func (ks *Keyspace) FetchShards(db *DB, keys []Key) {
+	for i := range keys {
+		mem.PrefetchValue(&ks.shards[ShardOf(keys[i].Hash)])
+	}
+	if tables := db.tables; len(tables) == ShardCount {
+		fetchTables(tables, keys)
+	}
+}
+
+func fetchTables(tables []table.Table, keys []Key) {
 	var addrs [16]uintptr
 	for some := range slices.Chunk(keys, len(addrs)) {
 		for i := range some {

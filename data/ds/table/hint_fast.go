@@ -61,8 +61,18 @@ func (h Hint) Bucket() uintptr { return uintptr(mem.Ptr(h.bucket)) }
 // whose tag matches, for prefetching, or 0, 0 if there is none. It reads the bucket, which
 // should be prefetched by then.
 func (h Hint) Record() (first, second uintptr) {
-	if h.bucket == 0 {
+	record := h.Candidate()
+	if record == 0 {
 		return 0, 0
+	}
+	first = uintptr(mem.Ptr(record))
+	return first, first + recordTail
+}
+
+// Candidate returns the handle of the record that Record finds, or 0.
+func (h Hint) Candidate() mem.Handle {
+	if h.bucket == 0 {
+		return 0
 	}
 	x := mem.Load64(h.bucket, 0) ^ uint64(h.tag)*ones
 	i := 0
@@ -72,10 +82,9 @@ func (h Hint) Record() (first, second uintptr) {
 		y := uint32(mem.Load16(h.bucket, 8)) ^ uint32(h.tag)*0x0101
 		z := (y - 0x0101) &^ y & 0x8080
 		if z == 0 {
-			return 0, 0
+			return 0
 		}
 		i = 8 + bits.TrailingZeros32(z)>>3
 	}
-	first = uintptr(mem.Ptr(slotHandle(h.bucket, i)))
-	return first, first + recordTail
+	return slotHandle(h.bucket, i)
 }

@@ -2,6 +2,8 @@
 
 package table
 
+import "kvorum/data/mem"
+
 // Hint stands for the place where the search for a hash will begin. It is always empty here.
 type Hint struct{}
 
@@ -20,3 +22,6 @@ func (h Hint) Bucket() uintptr { return 0 }
 
 // Record returns 0, 0: there is nothing to prefetch.
 func (h Hint) Record() (first, second uintptr) { return 0, 0 }
+
+// Candidate returns 0: there is nothing to prefetch.
+func (h Hint) Candidate() mem.Handle { return 0 }
