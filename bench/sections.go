@@ -22,6 +22,7 @@ var sections = []section{
 	{"large-values", 110, true, largeValues},
 	{"eviction", 60, true, eviction},
 	{"restart", 115, true, restart},
+	{"catch-up", 90, true, catchUp},
 	{"scripts", 60, true, luaScripts},
 	{"latency", 40, true, latency},
 	{"memory", 100, false, memory},
