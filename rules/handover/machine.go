@@ -102,13 +102,26 @@ func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
 	case m.isNode:
 		m.askReplica()
 	case len(s.Sentinels) > 0:
-		m.sentinels = s.Sentinels
+		m.sentinels = remoteFirst(s.Sentinels)
 		m.askSentinel()
 	default:
 		m.log("No Sentinel monitors this server: it fails over to a replica by itself.")
 		m.stage = beginning
 		m.do(Failover{})
 	}
+}
+
+// remoteFirst puts the Sentinels of the master's host last. In a reboot they stop, too, and a failover that one of them leads ends with it.
+func remoteFirst(sentinels []Sentinel) []Sentinel {
+	var remote, local []Sentinel
+	for _, s := range sentinels {
+		if s.IP == s.MasterHost {
+			local = append(local, s)
+		} else {
+			remote = append(remote, s)
+		}
+	}
+	return append(remote, local...)
 }
 
 // Step implements machine.Machine.
