@@ -9,6 +9,7 @@ import (
 
 	"kvorum/admin/plan"
 	"kvorum/base/slot"
+	"kvorum/client/topology/nodetable"
 	"kvorum/rules/placement"
 )
 
@@ -104,6 +105,9 @@ func (c *Cluster) assign(s *Survey, members []*Member) (result error) {
 	if slices.ContainsFunc(members, func(m *Member) bool { return m.Covered() < slot.Count }) {
 		return errors.New("some slots have no master yet")
 	}
+	if c.Create && s.missesNewNode() {
+		return s.Silent // a layout without that node may leave it only the shard on its own host
+	}
 	masters := c.planned(s)
 	if masters == nil {
 		masters = c.needed(s, all(s.Members, (*Member).Unassigned)) // callers that run at once come to the same result
@@ -121,6 +125,17 @@ func (c *Cluster) assign(s *Survey, members []*Member) (result error) {
 		}
 	}
 	return cmp.Or(result, s.mayNeed(members[0]))
+}
+
+// missesNewNode reports whether the cluster has no keys yet, and the nodes that have not answered are only slow: the members reach them.
+func (s *Survey) missesNewNode() bool {
+	if s.Silent == nil || errors.Is(s.Silent, errNotActive) {
+		return false
+	}
+	hasKeys := slices.ContainsFunc(s.Members, func(m *Member) bool { return m.Info.Keys() > 0 })
+	absent := s.Absent()
+	anyDown := slices.ContainsFunc(absent, func(n nodetable.Node) bool { return !n.Connected || failed(&n) })
+	return !hasKeys && len(absent) > 0 && !anyDown
 }
 
 // Follow makes a member the replica of another. It returns ErrChanged if that succeeds.

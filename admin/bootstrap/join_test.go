@@ -55,3 +55,29 @@ func TestDifferentClustersAreNotMerged(t *testing.T) {
 		}
 	}
 }
+
+// A node of a new cluster misses one survey. No member has a connection here, so any command would end the test.
+func TestNewClusterAssignsNoReplicaWithoutASlowNode(t *testing.T) {
+	nodes, err := nodetable.Parse(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
+b 127.0.0.2:1@2 master - 0 0 2 connected 5001-10000
+c 127.0.0.3:1@2 master - 0 0 3 connected 10001-16383
+d 127.0.0.1:3@4 master - 0 0 4 connected
+e 127.0.0.2:3@4 master - 0 0 5 connected
+f 127.0.0.3:3@4 master - 0 0 6 connected
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Survey{Silent: errors.New("f does not answer")}
+	for _, n := range nodes[:5] {
+		s.Members = append(s.Members, &Member{Node: n, Name: n.ID, Table: nodes})
+	}
+	c := &Cluster{Nodes: make([]string, len(nodes)), Replicas: 1, Create: true, Logf: t.Logf}
+	if err := c.assign(s, s.Members[3:]); !errors.Is(err, s.Silent) {
+		t.Errorf("the result is %v", err)
+	}
+	nodes[5].Connected = false
+	if s.missesNewNode() {
+		t.Error("the others wait for a node that is down")
+	}
+}
