@@ -268,9 +268,9 @@ func (s *Server) begin(t testing.TB, dir string) {
 	}
 }
 
-// Environment returns the environment for a kvorum with these arguments. A server then has several event loops, as on its users'
+// environment returns the environment for a kvorum with these arguments. A server then has several event loops, as on its users'
 // machines, or as many as --io-threads says, even if this machine has fewer CPUs.
-func Environment(args ...string) []string {
+func environment(args ...string) []string {
 	cpus := 3 // by default a server leaves one CPU without an event loop
 	if at := slices.Index(args, "--io-threads"); at >= 0 {
 		cpus, _ = strconv.Atoi(args[at+1]) // the server reports a wrong number
@@ -285,7 +285,7 @@ func Environment(args ...string) []string {
 func (s *Server) launch() error {
 	cmd := exec.Command(s.bin, s.words...)
 	if s.ours {
-		cmd.Env = Environment(s.words...)
+		cmd.Env = environment(s.words...)
 	}
 	proc, err := child.Start(cmd, s.log)
 	if err == nil {

@@ -20,6 +20,7 @@ func TestObserverCommitsNothing(t *testing.T) {
 	id, end := info["master_replid"], info.Number("master_repl_offset")
 
 	master.send("SET k 2")
+	master.awaitCalls("set", "2")
 	observer := master.send("REPLCONF capa psync2 capa observer").want("OK")
 	observer.send(fmt.Sprint("PSYNC ", id, " ", end+1)).want("CONTINUE", "") // and a command that no member has
 	observer.send("REPLCONF ACK 1000000000", fmt.Sprint("REPLCONF HAVE 1000000000 ", member, " ", info["sync_epoch"]))
