@@ -34,27 +34,39 @@ func TestReleasedClusterBackupIsRestored(t *testing.T) {
 	t.Parallel()
 	eachSample(t, "backup", func(t *testing.T, repository string) {
 		runBackup(t, "verify", repository)
-		s := peer.StartKvorum(t, "--bind", "127.0.0.1", "--port", strconv.Itoa(peer.ReservePort(t)), "--user", "old", "on")
-		runBackup(t, "restore", repository, "--to", s.Sock())
-		c := dial(t, s)
-		for request, want := range map[string]string{
-			"DBSIZE":                               "7",
-			"MGET base deleted":                    "[2 nil]",
-			"PEXPIRETIME base":                     strconv.Itoa(farFuture),
-			"JSON.GET json":                        `{"n":2}`,
-			"BF.MEXISTS bloom base stream absent":  "[1 1 0]",
-			"CF.MEXISTS cuckoo base stream absent": "[1 1 0]",
-			"CMS.QUERY countmin stream":            "[3]",
-			"TOPK.LIST topk":                       "[stream]",
-			"TDIGEST.MAX tdigest":                  "5",
-			"FCALL total 0":                        "7",
-		} {
-			c.talk().Want(request, want)
-		}
+		c := restoreCluster(t, repository)
 		entries := runBackup(t, "shared", repository)
 		c.Must("SHARED", "MERGE", entries)
 		c.wantSharedEntries(entries)
 	})
+}
+
+// The sample saved is the same cluster, from kvorum backup save.
+func TestReleasedSingleBackupIsRestored(t *testing.T) {
+	t.Parallel()
+	eachSample(t, "saved", func(t *testing.T, path string) { restoreCluster(t, path) })
+}
+
+// restoreCluster restores a backup of that cluster into a new server, and checks its keys.
+func restoreCluster(t *testing.T, backup string) *client {
+	s := peer.StartKvorum(t, "--bind", "127.0.0.1", "--port", strconv.Itoa(peer.ReservePort(t)), "--user", "old", "on")
+	runBackup(t, "restore", backup, "--to", s.Sock())
+	c := dial(t, s)
+	for request, want := range map[string]string{
+		"DBSIZE":                               "7",
+		"MGET base deleted":                    "[2 nil]",
+		"PEXPIRETIME base":                     strconv.Itoa(farFuture),
+		"JSON.GET json":                        `{"n":2}`,
+		"BF.MEXISTS bloom base stream absent":  "[1 1 0]",
+		"CF.MEXISTS cuckoo base stream absent": "[1 1 0]",
+		"CMS.QUERY countmin stream":            "[3]",
+		"TOPK.LIST topk":                       "[stream]",
+		"TDIGEST.MAX tdigest":                  "5",
+		"FCALL total 0":                        "7",
+	} {
+		c.talk().Want(request, want)
+	}
+	return c
 }
 
 // runBackup runs kvorum backup, and returns its standard output.

@@ -191,8 +191,14 @@ func TestRecordThatOthersHaveOutdatedIsVoid(t *testing.T) {
 		"Redis appends":         abandoned + "redis yes; has 1; SET a 3; kill; void; start; has 3",
 		"Redis after a crash":   streamed + "kill; redis yes; has 2; SET a 3; kill; void",
 		"Redis loads a new AOF": abandoned + "start; stop; redis yes; has 2",
-		"release saves":         withRDB + "stop; released; has 1; SET a 3; stop; void; start; has 3",
-		"release appends":       abandoned + "released; has 1; SET a 3; kill; void; start; has 3",
-		"release after a crash": streamed + "kill; released; has 2; SET a 3; kill; void",
+	})
+}
+
+// After a rollback, the last release reads this version's record and continues it.
+func TestRecordSurvivesARollback(t *testing.T) {
+	stories(t, map[string]string{
+		"release saves":         withRDB + "stop; released; has 1; SET a 3; stop; own; start; has 3",
+		"release appends":       abandoned + "released; has 2; SET a 3; kill; complete; start; has 3",
+		"release after a crash": streamed + "kill; released; has 2; SET a 3; kill; complete",
 	})
 }

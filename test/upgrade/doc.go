@@ -23,4 +23,8 @@
 //	migration/                   migration_test.go: the records and the journal of a pool migration
 //	import-journal               import_test.go: an interrupted cluster import
 //	backup/                      backup_test.go: a repository of kvorum backup; testdata/backup-1 is an older one
+//	saved/                       backup_test.go: a directory of kvorum backup save
+//	records/                     records_test.go: data directories whose records decide the start
+//	sites/                       sites_test.go: an active, a standby and a fenced node
+//	init/                        programs/host/released_linux_test.go: the directories of kvorum init
 package upgrade

@@ -86,14 +86,14 @@ func startMembers(t *testing.T, path string, powerLoss bool) (members []*client)
 func copyMember(t *testing.T, from string, ports *strings.Replacer) string {
 	entries, err := os.ReadDir(from)
 	must(t, err)
-	files := map[string]string{}
+	dir := t.TempDir()
 	for _, entry := range entries {
-		if entry.IsDir() {
+		source, target := filepath.Join(from, entry.Name()), filepath.Join(dir, ports.Replace(entry.Name()))
+		if entry.IsDir() || filepath.Ext(source) == ".rdb" {
+			copyOut(t, source, target)
 			continue
 		}
-		files[ports.Replace(entry.Name())] = ports.Replace(readText(t, from, entry.Name()))
+		must(t, os.WriteFile(target, []byte(ports.Replace(readText(t, source))), 0o644))
 	}
-	dir := dirWith(t, files)
-	copyOut(t, filepath.Join(from, "appendonlydir"), filepath.Join(dir, "appendonlydir"))
 	return dir
 }

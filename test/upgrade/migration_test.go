@@ -18,7 +18,7 @@ import (
 )
 
 // The sample migration has the fields of the migration record of the pool users, whose only server is called one, as the released import and
-// proxy have left them at four steps. journal belongs to the step given-up: the import of pool.yml had copied the keys kept and deleted.
+// proxy have left them at some steps. journal belongs to the step given-up: the import of pool.yml had copied the keys kept and deleted.
 
 // recordedServer is the address of that server, in the records that have one.
 const recordedServer = "127.0.0.1:23122"
@@ -55,9 +55,9 @@ func startSides(t *testing.T) *migration {
 // eachMigration runs a test with the record that each release has left at a step. serverName is the old server's name in the pool's file.
 func eachMigration(t *testing.T, step, serverName string, test func(m *migration)) {
 	t.Parallel()
-	eachSample(t, "migration", func(t *testing.T, path string) {
+	eachSample(t, filepath.Join("migration", step+".json"), func(t *testing.T, path string) {
 		m := startSides(t)
-		m.sample = path
+		m.sample = filepath.Dir(path)
 		m.installRecord(step, serverName == "one")
 		m.startProxy(serverName)
 		test(m)

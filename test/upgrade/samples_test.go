@@ -38,7 +38,7 @@ func samples(t *testing.T, name string) []string {
 func eachSample(t *testing.T, name string, test func(t *testing.T, path string)) {
 	t.Helper()
 	for _, path := range samples(t, name) {
-		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { test(t, path) })
+		t.Run(strings.Split(filepath.ToSlash(path), "/")[1], func(t *testing.T) { test(t, path) })
 	}
 }
 
