@@ -140,6 +140,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing TestDoctorEstimatesWhatCompressionSaves TestSnapshotOfWhatFallsApart \
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
 	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
+	TestShippedCluster TestShippedSynchronousCluster TestReleasedDeploymentGetsThePermissionsForAHandover \
 	TestLostShardIsNotEmptiedWhileAStandbyHasIt
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
@@ -336,7 +337,7 @@ sites: deps build
 	$(GO) test -count=1 -timeout 0 -v -run Figures ./test/site -figures
 
 # The release from which the operator of the histories upgrades.
-RELEASED := 0079528c
+RELEASED := 377293a5
 bin/kvorum-$(RELEASED):
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
 		GOFLAGS=-trimpath $(GO) -C "$$src" build -o '$(CURDIR)/$@' ./cmd/kvorum

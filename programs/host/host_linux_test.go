@@ -1,6 +1,7 @@
 package host
 
-// Real servers on three loopback addresses, each host with a temporary root, and a function in the place of systemctl.
+// Real servers on three loopback addresses, each host with a temporary root, and a function in the place of systemctl. A denial in
+// the ACL LOG of any process fails the test.
 
 import (
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,8 +23,11 @@ import (
 
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/programs/backup"
 	"kvorum/programs/cmdline/link"
+	"kvorum/programs/manager"
 	proxyprogram "kvorum/programs/proxy"
+	"kvorum/programs/shared"
 	"kvorum/programs/status"
 	"kvorum/server"
 )
@@ -36,13 +41,22 @@ func TestMain(m *testing.M) {
 		os.Exit(proxyprogram.Main("kvorum proxy", args, server.Version, os.Stdout, os.Stderr))
 	case sentinel:
 		os.Exit(server.MainSentinel(args))
+	case "backup":
+		os.Exit(backup.Main(args, os.Stdout, os.Stderr))
+	case "cluster":
+		os.Exit(manager.Main(args, os.Stdin, os.Stdout, os.Stderr))
+	case "shared":
+		os.Exit(shared.Main(args, server.Version, os.Stdin, os.Stdout, os.Stderr))
 	default:
 		os.Exit(server.Main(args))
 	}
 }
 
 func kvorum(args ...string) *exec.Cmd {
-	return &exec.Cmd{Path: "/proc/self/exe", Args: append([]string{"kvorum"}, args...), SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
+	return &exec.Cmd{
+		Path: "/proc/self/exe", Args: append([]string{"kvorum"}, args...), SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
+		Env: append(os.Environ(), fmt.Sprint("GOMAXPROCS=", max(4, runtime.GOMAXPROCS(0)))), // several event loops, also in a proxy
+	}
 }
 
 type fakeHost struct {
@@ -51,6 +65,8 @@ type fakeHost struct {
 	manifest
 	source  string
 	running map[string]*exec.Cmd
+
+	provoked string // the user whose denials on this host the test causes on purpose
 }
 
 func (h *fakeHost) exec(words ...string) (string, error) {
@@ -82,13 +98,27 @@ func (h *fakeHost) exec(words ...string) (string, error) {
 }
 
 func eventually(check func() error) error {
-	return (&session{hostOptions: hostOptions{timeout: time.Minute}, out: io.Discard}).await(time.Minute, check)
+	const limit = 3 * time.Minute // after a split vote, Sentinels wait for twice their failover-timeout
+	return (&session{hostOptions: hostOptions{timeout: limit}, out: io.Discard}).await(limit, check)
 }
 
-func (h *fakeHost) end(s service, signal syscall.Signal) {
-	if cmd := h.running[s.unit()]; cmd != nil {
-		_, _ = cmd.Process.Signal(signal), cmd.Wait() // however it ends
-		delete(h.running, s.unit())
+func (h *fakeHost) end(s service, signal syscall.Signal) { h.endAll([]service{s}, signal) }
+
+// endAll sends services a signal at the same time, and waits until they have exited.
+func (h *fakeHost) endAll(services []service, signal syscall.Signal) {
+	var ending []*exec.Cmd
+	for _, s := range services {
+		if cmd := h.running[s.unit()]; cmd != nil {
+			h.checkDenials(s)
+			ending = append(ending, cmd)
+			delete(h.running, s.unit())
+		}
+	}
+	for _, cmd := range ending {
+		_ = cmd.Process.Signal(signal) // fails if it has exited
+	}
+	for _, cmd := range ending {
+		_ = cmd.Wait() // however it ends
 	}
 }
 
@@ -153,6 +183,8 @@ type fleet struct {
 	dir, subnet string
 	port        int
 	hosts       []*fakeHost
+	unedited    bool     // init does not shorten the timers
+	keys        []string // those of write
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -166,27 +198,36 @@ func (f *fleet) init(args string) []*fakeHost {
 	args = strings.ReplaceAll("--hosts NET.1,NET.2,NET.3 "+args, "NET", f.subnet)
 	o, err := parseInit(strings.Fields(fmt.Sprintf("%s %s/shop --port %d", args, f.dir, f.port)))
 	must(t, err)
-	rootOf := func(host string) root { return root(filepath.Join(f.dir, host)) }
-	must(t, initialize(o, rootOf, io.Discard))
+	must(t, initialize(o, f.rootOf, io.Discard))
 	quicker := strings.NewReplacer(" 5000\n", " 2000\n")
 	if o.standbyHosts != nil { // so many nodes need the real node timeout
 		quicker = strings.NewReplacer(" 2000\n", " 5000\n", "appendonly yes\n", "appendonly yes\nrepl-diskless-sync-delay 0\n")
+	}
+	if f.unedited {
+		quicker = strings.NewReplacer()
 	}
 	for path, content := range contents(t, o.dir) {
 		must(t, os.WriteFile(filepath.Join(o.dir, path), []byte(quicker.Replace(content)), 0))
 	}
 	for _, name := range slices.Concat(o.hosts, o.standbyHosts) {
-		if slices.ContainsFunc(f.hosts, func(h *fakeHost) bool { return h.Host == name }) {
-			continue
+		if !slices.ContainsFunc(f.hosts, func(h *fakeHost) bool { return h.Host == name }) {
+			f.addHost(name)
 		}
-		h := &fakeHost{t: t, root: rootOf(name), source: filepath.Join(o.dir, name), running: map[string]*exec.Cmd{}}
-		h.manifest, err = readManifest(directory{path: h.source})
-		must(t, err)
-		h.wipe()
-		t.Cleanup(h.wipe)
-		f.hosts = append(f.hosts, h)
 	}
 	return f.hosts
+}
+
+func (f *fleet) rootOf(host string) root { return root(filepath.Join(f.dir, host)) }
+
+// addHost adds an empty host, whose directory init has written.
+func (f *fleet) addHost(name string) {
+	source := filepath.Join(f.dir, "shop", name)
+	m, err := readManifest(directory{path: source})
+	must(f.t, err)
+	h := &fakeHost{t: f.t, root: f.rootOf(name), manifest: m, source: source, running: map[string]*exec.Cmd{}}
+	h.wipe()
+	f.t.Cleanup(h.wipe)
+	f.hosts = append(f.hosts, h)
 }
 
 func newHosts(t *testing.T, args string) (a, b, c *fakeHost) {
@@ -204,6 +245,7 @@ func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
 			a, b, c := newHosts(t, args)
 			must(t, errors.Join(topology.AskAll([]*fakeHost{a, b, c}, (*fakeHost).install)...))
 			b.expect(proxyOffset, "MSET a 1 b 2 c 3", "OK")
+			b.provoked = "app"
 			b.expect(0, "CONFIG GET masterauth", "NOPERM")
 			must(t, a.install())
 
@@ -254,8 +296,12 @@ func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
 	a.wipe()
 	b.wipe()
 	_ = a.run("install", a.source, "--timeout", "1") // there is no master to wait for yet
-	if state, _ := os.ReadFile(a.data("shop-sentinel/" + stateFile)); !strings.Contains(string(state), fmt.Sprint(c.Host, " ", c.Port)) {
-		t.Fatalf("the new Sentinel does not know the only server with data:\n%s", state)
+	// The command may give up before the new Sentinel has saved its state for the first time.
+	for _, path := range []string{a.etc(a.own()[1].file()), a.data("shop-sentinel/" + stateFile)} {
+		must(t, eventually(func() error { _, err := os.Stat(path); return err }))
+		if content, _ := os.ReadFile(path); !strings.Contains(string(content), fmt.Sprint(c.Host, " ", c.Port)) {
+			t.Fatalf("the new Sentinel does not know the only server with data:\n%s", content)
+		}
 	}
 	a.expect(0, "GET k", "2<nil>")
 	must(t, b.install())
@@ -268,6 +314,7 @@ func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 	a.expect(0, "SET k v", "READONLY")
 	a.awaitStatus(1, "kvorum host install on every host")
 	a.expect(0, "PUBLISH news x", "<nil>")
+	a.provoked = "app"
 	a.expect(0, "PUBLISH __sentinel__:hello x", "NOPERM")
 	a.expect(sentinelOffset, "PUBLISH __sentinel__:hello x", "NOPERM")
 }
@@ -298,6 +345,7 @@ func TestRefusals(t *testing.T) {
 	a.refuses("already the host", "install", b.source)
 	a.awaitStatus(1, "kvorum host install on every host")
 
+	a.provoked = "admin"
 	for _, noTLS := range []bool{false, true} {
 		o := &initOptions{kind: clustered, dir: filepath.Join(t.TempDir(), "shop"), port: a.Port, hosts: []string{a.Host, b.Host, a.Hosts[2].Name}, noTLS: noTLS}
 		must(t, initialize(o, func(string) root { return b.root }, io.Discard))

@@ -197,6 +197,9 @@ func (s *session) activate(stopped []service, changed []string) error {
 			}
 		case slices.Contains(changed, own.file()):
 			s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
+			s.grantMissing(own)
+		default:
+			s.grantMissing(own) // an earlier installation may have failed to
 		}
 	}
 	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))

@@ -25,7 +25,12 @@ const (
 	// On Sentinels.
 	peerRules      = "&__sentinel__:hello +ping +publish +client|setname +sentinel|myid +sentinel|is-master-down-by-addr"
 	discoveryRules = "&* +@connection -@admin +@pubsub -publish +info +role +sentinel|get-master-addr-by-name +sentinel|master " +
-		"+sentinel|masters +sentinel|replicas +sentinel|slaves +sentinel|sentinels"
+		"+sentinel|masters +sentinel|replicas +sentinel|slaves +sentinel|sentinels" + addedDiscoveryRules
+	handoverRules = "+info +sentinel|failover +sentinel|get-master-addr-by-name" // of a master that shuts down
+
+	// What the first release lacks: see grants.
+	addedClusterRules   = " +cluster|failover +cluster|nodes"
+	addedDiscoveryRules = " +sentinel|myid"
 )
 
 // text is a file that is being written.
@@ -93,7 +98,7 @@ func (r renderer) server(t *text, s service) {
 	r.listener(t, s)
 	if r.Kind == clustered {
 		t.user("app", r.Passwords.App, "&* "+appRules)
-		t.user("replication", r.Passwords.Replication, replicationRules+clusterRules)
+		t.user("replication", r.Passwords.Replication, replicationRules+clusterRules+addedClusterRules)
 	} else {
 		t.user("app", r.Passwords.App, appChannels+" "+appRules)
 		t.user("replication", r.Passwords.Replication, replicationRules)
@@ -148,6 +153,7 @@ func (r renderer) sentinel(t *text, s service) {
 	t.user("app", r.Passwords.App, discoveryRules)
 	t.user("proxy", r.Passwords.Proxy, discoveryRules)
 	t.user("sentinel", r.Passwords.Sentinel, peerRules)
+	t.user("replication", r.Passwords.Replication, handoverRules)
 	t.line("sentinel sentinel-user sentinel\nsentinel sentinel-pass %s", r.Passwords.Sentinel)
 
 	t.line("\n# A replacement of this host gets the same ID, so the other Sentinels do not count it twice.")

@@ -23,9 +23,7 @@ func (h *fakeHost) manage(op admin.Operation) {
 
 func powerOff(hosts []*fakeHost) {
 	for _, h := range hosts {
-		for _, s := range h.own() {
-			h.end(s, syscall.SIGKILL)
-		}
+		h.endAll(h.own(), syscall.SIGKILL)
 	}
 }
 
