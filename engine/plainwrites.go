@@ -32,10 +32,10 @@ func isPlainWrite(req *resp.Request, spec *command.Spec, first byte) bool {
 // ends the run.
 func (ms *masterStream) runPlainWrites(s *command.Session, from, n int, in []byte) (count, size int) {
 	w, b := ms.w, &ms.w.batch
-	seq := ms.e.KS.Pins.Seq()
+	seq, beganMs := ms.e.KS.Pins.Seq(), w.ctx.Now
 	ms.outcome.stopped = false
 	ms.inRun = true
-	for i := from; i < n; i++ {
+	for i := from; i < n && w.ctx.Now == beganMs; i++ { // after slow writes the master must see progress, or it stops pacing
 		req, spec, keys := b.request(i)
 		if !isPlainWrite(req, spec, in[size]) {
 			break
