@@ -39,7 +39,7 @@ type ring struct {
 
 func newCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
 	r := emptyCluster(t, seed)
-	r.meet(masters, replicas)
+	r.meet(masters, masters*(replicas+1))
 	r.run(6000)
 	for i, n := range r.members[masters:] {
 		master := r.members[i%masters].m.Self().ID
@@ -60,12 +60,12 @@ func emptyCluster(t *testing.T, seed uint64) *ring {
 }
 
 // meet starts the nodes, gives the first ones slots, and introduces all to node 0.
-func (r *ring) meet(masters, replicas int) {
-	for i := range masters * (replicas + 1) {
+func (r *ring) meet(masters, nodes int) {
+	for i := range nodes {
 		n := &member{r: r, id: i, ip: hostIP, timeout: clusterTimeout, drift: int64(r.rnd.Intn(2*driftMost+1)) - driftMost}
 		r.members = append(r.members, n)
 		if r.sync != nil {
-			r.sync.hosts[i] = &syncHost{member: n}
+			r.sync.hosts[i].member = n
 		}
 		n.start()
 	}

@@ -38,6 +38,7 @@ type syncWorld struct {
 // syncHost is what outlives the process of a server.
 type syncHost struct {
 	groupFile []byte
+	async     bool           // the server has no min-sync-replicas
 	member    *member        // nil outside of a cluster
 	replicaOf quorum.Address // outside of a cluster: the master in the configuration file
 }

@@ -90,7 +90,7 @@ func (g *group) config(withdrawn bool) quorum.Config {
 	cfg := quorum.Config{
 		LeaseMs: syncLeaseMs, RemoveMs: removeMs, At: quorum.Address{Port: g.n.w.ports + g.n.id}, Cluster: g.host.member != nil, Withdrawn: withdrawn,
 	}
-	if !withdrawn {
+	if !withdrawn && !g.host.async {
 		cfg.K = g.n.w.sync.k
 	}
 	return cfg

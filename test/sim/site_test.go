@@ -21,12 +21,12 @@ type sites struct {
 }
 
 func newSites(t *testing.T, seed uint64, shards, standbys int) *sites {
-	return splitSites(newCluster(t, seed, shards, 1+standbys), shards)
+	return splitSites(newCluster(t, seed, shards, 1+standbys), shards, 2*shards)
 }
 
-// splitSites leaves two nodes of each shard active, and makes the others standbys.
-func splitSites(r *ring, shards int) *sites {
-	s := &sites{r, shards, r.members[:2*shards], r.members[2*shards:]}
+// splitSites leaves the first nodes active, and makes the others standbys.
+func splitSites(r *ring, shards, active int) *sites {
+	s := &sites{r, shards, r.members[:active], r.members[active:]}
 	for _, n := range r.members {
 		n.site = "a"
 		if slices.Contains(s.standby, n) {

@@ -8,16 +8,28 @@ import (
 // Clusters with min-sync-replicas under faults. A history has several rounds. Each has any number of crashes, stalls, partitions and
 // planned failovers, and one fault that destroys a copy of the data or changes an identity: that is what min-sync-replicas 1 tolerates.
 
+// faultyShards is how many shards, from the first on, suffer random faults and exchange replicas.
+const faultyShards = 2
+
 // newSyncCluster returns a healthy cluster with min-sync-replicas 1. Node i begins in shard i modulo masters.
 func newSyncCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
-	r := emptyCluster(t, seed)
+	return newSparseCluster(t, seed, masters, masters, replicas)
+}
+
+// newSparseCluster is newSyncCluster with groups in the first shards only. The other masters have neither replicas nor min-sync-replicas,
+// and are there to vote: the cost of a history grows with the square of the nodes.
+func newSparseCluster(t *testing.T, seed uint64, masters, groups, replicas int) *ring {
+	r, nodes := emptyCluster(t, seed), masters+groups*replicas
 	r.enableSync(1, masters)
-	r.meet(masters, replicas)
+	for i := range nodes {
+		r.sync.hosts[i] = &syncHost{async: i >= groups && i < masters}
+	}
+	r.meet(masters, nodes)
 	r.await("the nodes know each other", settleMs, func() bool {
 		return all(r.members, func(n *member) bool { return n.view.OK && all(r.members, n.knows) })
 	})
 	for i, n := range r.members[masters:] {
-		n.change(func() error { return n.replicate(r.members[i%masters]) })
+		n.change(func() error { return n.replicate(r.members[i%groups]) })
 	}
 	r.sync.awaitHealthy(settleMs, r.trouble)
 	return r
@@ -68,6 +80,7 @@ func (r *ring) swapAddresses(a, b *member) {
 	a.file, b.file = b.file, a.file
 	x, y := r.sync.hosts[a.id], r.sync.hosts[b.id]
 	x.groupFile, y.groupFile = y.groupFile, x.groupFile
+	x.async, y.async = y.async, x.async
 }
 
 // damage destroys the copy of one node, or changes its identity.
@@ -84,8 +97,7 @@ func (r *ring) damage(n *member) {
 		restartLater(n)
 		restartLater(other)
 	case kind <= 2 && movable:
-		served := n.view.Served()
-		master := served[r.rnd.Intn(len(served))].Master.ID
+		master := n.view.Served()[r.rnd.Intn(faultyShards)].Master.ID
 		shard.lostVoter = n.command("REPLICATE "+master.String(), func() error { return n.m.Replicate(master[:], true) })
 	case kind == 3 && movable:
 		shard.lostVoter = n.command("RESET", func() error { return n.m.Reset(false, true) })
@@ -98,7 +110,7 @@ func (r *ring) damage(n *member) {
 
 // addAgain makes a node that was reset a replica in the smallest shard, one step at each call.
 func (r *ring) addAgain(n *member) {
-	smallest := slices.MinFunc(r.sync.shards, func(a, b *syncShard) int { return len(r.nodesOf(a)) - len(r.nodesOf(b)) })
+	smallest := slices.MinFunc(r.sync.shards[:faultyShards], func(a, b *syncShard) int { return len(r.nodesOf(a)) - len(r.nodesOf(b)) })
 	for _, master := range r.nodesOf(smallest) {
 		switch {
 		case master.view.Replica:
@@ -127,10 +139,10 @@ func (r *ring) healSync() {
 
 func TestSynchronousClusters(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) {
-		r := newSyncCluster(t, seed, 3, 2)
+		r := newSparseCluster(t, seed, 3, faultyShards, 2)
 		for range 2 {
 			// Faults of different shards hardly interact, so most of a round's faults hit one.
-			victims := r.nodesOf(r.sync.shards[r.rnd.Intn(len(r.sync.shards))])
+			victims := r.nodesOf(r.sync.shards[r.rnd.Intn(faultyShards)])
 			victim := func() *member { return victims[r.rnd.Intn(len(victims))] }
 			damageAt := r.rnd.Intn(faultsPerRound)
 			for i := range faultsPerRound {

@@ -12,7 +12,7 @@ import (
 
 // newSyncSites is newSites with min-sync-replicas 1.
 func newSyncSites(t *testing.T, seed uint64, shards, standbys int) *sites {
-	s := splitSites(newSyncCluster(t, seed, shards, 1+standbys), shards)
+	s := splitSites(newSyncCluster(t, seed, shards, 1+standbys), shards, 2*shards)
 	s.sync.awaitHealthy(settleMs, s.trouble)
 	return s
 }
@@ -46,21 +46,38 @@ func (s *sites) switchStep(shard *syncShard, site string) bool {
 }
 
 func TestSynchronousSwitchover(t *testing.T) {
-	const faultySteps, stepsMost = 6, 20
 	forEachSeed(t, func(t *testing.T, seed uint64) {
-		s := newSyncSites(t, seed, 3, 2)
-		shard := s.sync.shards[0]
-		nodes := s.nodesOf(shard)
-		for step := 0; s.switchStep(shard, "b"); step++ {
-			if step > stepsMost {
-				s.fail("the switchover does not end")
-			}
-			s.run(int64(s.rnd.Intn(800)))
-			if step < faultySteps {
-				s.disturbNode(nodes[s.rnd.Intn(len(nodes))])
-			}
-			s.run(s.pause())
-			s.healSync()
-		}
+		const masters, standbys = 3, 2
+		replicas := 1 + int(seed%4/3) // at the active site
+		s := splitSites(newSparseCluster(t, seed, masters, 1, replicas+standbys), masters, masters+replicas)
+		s.healSync()
+		s.switchShard(s.sync.shards[0], "b", 6)
 	})
+}
+
+func TestAllGroupsSwitchOverAndBack(t *testing.T) {
+	t.Parallel()
+	s := newSyncSites(t, max(*flagSeed, 1), 3, 2)
+	for _, site := range []string{"b", "a"} {
+		for _, shard := range s.sync.shards {
+			s.switchShard(shard, site, 0)
+		}
+	}
+}
+
+// switchShard moves a shard to a site, with a fault after each of the first steps.
+func (s *sites) switchShard(shard *syncShard, site string, faultySteps int) {
+	const stepsMost = 20
+	nodes := s.nodesOf(shard)
+	for step := 0; s.switchStep(shard, site); step++ {
+		if step > stepsMost {
+			s.fail("the switchover does not end")
+		}
+		s.run(int64(s.rnd.Intn(800)))
+		if step < faultySteps {
+			s.disturbNode(nodes[s.rnd.Intn(len(nodes))])
+		}
+		s.run(s.pause())
+		s.healSync()
+	}
 }
