@@ -45,6 +45,7 @@ type group struct {
 
 	calls    quorum.Call
 	orders   map[quorum.Call]func() // what follows the outcome of each order
+	refusal  string                 // why the last order has failed
 	requests []*request             // of other members, not answered yet
 	opened   term                   // in a cluster: the term in which the node may serve slots
 }
@@ -209,6 +210,7 @@ func (g *group) carryOut() {
 
 	g.publishStatus()
 	for _, o := range g.outcomes {
+		g.refusal = o.Reason
 		if o.Reason != "" {
 			g.n.w.note("group %d: The order is refused: %s", g.n.id, o.Reason)
 		}

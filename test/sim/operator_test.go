@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	groupnode "kvorum/nodes/quorum"
 	"kvorum/rules/quorum"
 )
 
@@ -41,24 +42,46 @@ func (s *syncWorld) damageFiles(id int, file *saved, shard *syncShard) *saved {
 type operator struct {
 	*syncWorld
 	actedAt int64
+	tried   map[attempt]bool
 }
 
-func (s *syncWorld) newOperator() *operator { return &operator{s, s.w.now} }
+type attempt struct {
+	node int
+	step string
+}
 
-// look takes at most one step: the first one that some server advises, and the harmless ones first.
+// The steps that a server may advise, the harmless ones first.
+const (
+	stepForget  = "SYNCGROUP FORGET"
+	stepElect   = "If no failover follows"
+	stepSalvage = "SYNCGROUP SALVAGE"
+)
+
+func (s *syncWorld) newOperator() *operator {
+	for _, n := range s.w.nodes {
+		if !n.dead {
+			n.group.refusal = ""
+		}
+	}
+	return &operator{s, s.w.now, map[attempt]bool{}}
+}
+
+// look takes at most one step, and repeats one only after it has tried all others.
 func (o *operator) look() {
 	if o.w.now-o.actedAt < patienceMs {
 		return
 	}
 	o.actedAt = o.w.now
-	for _, step := range []string{"SYNCGROUP FORGET", "SYNCGROUP SALVAGE"} {
+	for _, step := range []string{stepForget, stepElect, stepSalvage} {
 		for _, n := range o.newestFirst() {
-			if o.follow(n.group, step) {
-				o.w.note("operator %d: %s", n.id, step)
+			if a := (attempt{n.id, step}); !o.tried[a] && n.group.advises(step) {
+				o.tried[a] = true
+				n.group.take(step)
 				return
 			}
 		}
 	}
+	clear(o.tried)
 }
 
 // newestFirst returns the running servers, those with more data first.
@@ -68,25 +91,39 @@ func (o *operator) newestFirst() []*node {
 	return nodes
 }
 
-// follow takes a step if the server advises it.
-func (o *operator) follow(g *group, step string) bool {
-	shard, status := o.shards[0], g.status
-	if mb := g.host.member; mb != nil {
-		shard = mb.shard()
-	}
-	_, rest, advised := strings.Cut(status.Trouble+" "+status.Outlook.Warning, step)
-	if !advised || shard == nil || !shard.lostVoter {
-		return false
-	}
+// advice returns what INFO says, and the error of the last order.
+func (g *group) advice() string {
+	return g.status.Trouble + " " + g.status.Outlook.Warning + " " + g.refusal
+}
 
-	if step == "SYNCGROUP SALVAGE" {
-		shard.mayLose = true
-		g.order(func(call quorum.Call) quorum.Event { return quorum.Salvage{Call: call, Accepted: true} }, nil)
-		return true
+// shard returns the shard in which the server believes to be, nil if there is none.
+func (g *group) shard() *syncShard {
+	if mb := g.host.member; mb != nil {
+		return mb.shard()
 	}
-	if status.Standing != quorum.Leads {
+	return g.n.w.sync.shards[0]
+}
+
+func (g *group) advises(step string) bool {
+	if step == stepForget && g.status.Standing != quorum.Leads { // replicas repeat what their master says
 		return false
 	}
-	g.order(func(call quorum.Call) quorum.Event { return quorum.Forget{Call: call, Name: strings.Fields(rest)[0]} }, nil)
-	return true
+	return g.shard() != nil && g.shard().lostVoter && strings.Contains(g.advice(), step)
+}
+
+func (g *group) take(step string) {
+	_, rest, _ := strings.Cut(g.advice(), step)
+	g.refusal = ""
+	g.n.w.note("operator %d: follows the advice %q", g.n.id, step)
+	switch mb := g.host.member; {
+	case step == stepForget:
+		g.order(func(call quorum.Call) quorum.Event { return quorum.Forget{Call: call, Name: strings.Fields(rest)[0]} }, nil)
+	case step == stepSalvage:
+		g.shard().mayLose = true
+		g.order(func(call quorum.Call) quorum.Event { return quorum.Salvage{Call: call, Accepted: true} }, nil)
+	case mb == nil:
+		g.changeMaster(quorum.Address{}, groupnode.FromOperator, false, nil)
+	default:
+		mb.command("FAILOVER FORCE", func() error { return mb.m.Failover(true, false) })
+	}
 }
