@@ -100,6 +100,8 @@ func (m *Machine) elect() {
 	case m.now < e.at, !isManual && m.now < m.oldMasterStops():
 		m.explain("Waiting the delay before I can start a new failover.")
 	case grouped && !m.leadsGroup():
+		// The voters know nothing of acknowledgements. If another replica has acknowledged the last write, they would give the slots to
+		// this one without it. The group's election copies that write here first, and keeps the old master from committing more.
 		m.askGroup()
 	case m.manual.unvoted:
 		m.raiseEpoch()

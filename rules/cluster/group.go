@@ -86,10 +86,16 @@ func (m *Machine) isOutsider() bool {
 	return (master.member || master.heardAt == 0) && slices.ContainsFunc(master.replicas, isMember)
 }
 
-// leadsGroup reports whether this replica has won an election of its group. A group that it has founded has none of the shard's data.
+// leadsGroup reports whether this replica has won an election that entitles it to its master's slots.
 func (m *Machine) leadsGroup() bool {
-	epoch := m.sight.Group.Epoch
-	return epoch > 1 && !m.sight.Group.Lone && !m.inTransit() && (epoch != m.group.servedIn || m.sight.Group.Name != m.group.served)
+	g := &m.sight.Group
+	if g.Epoch <= 1 || g.Lone {
+		return false // it leads no group, or one that it has founded, which has none of the shard's data
+	}
+
+	// A master that the cluster has just demoted still leads its old term for a moment. It would ask for the slots back.
+	servedAlready := g.Epoch == m.group.servedIn && g.Name == m.group.served
+	return !servedAlready && !m.inTransit()
 }
 
 // isMember reports whether the group of this node lists a node.
@@ -100,6 +106,9 @@ func (m *Machine) isMember(n *Node) bool {
 
 // inTransit reports whether this replica has been moved to another shard, and is still in the group of the former one. Two shards may
 // have one ID, because a soft reset of Redis keeps it. Then it shows by a member that serves other slots.
+//
+// Without this rule, a replica that wins an election in shard A and then gets CLUSTER REPLICATE would ask for the slots of shard B,
+// with the data of A.
 func (m *Machine) inTransit() bool {
 	g, master := &m.sight.Group, m.self.master
 	if !g.On || master == nil || m.isMember(master) {
@@ -113,12 +122,19 @@ func (m *Machine) memberServes() bool {
 	return slices.ContainsFunc(m.list, func(n *Node) bool { return n.votes() && m.isMember(n) })
 }
 
-// mayLackWrites reports whether this replica is outside of a group that its master may have. What it knows from before its start may be
-// outdated: the master may have got the setting meanwhile, and another replica may have confirmed writes.
+// mayLackWrites reports whether this replica is outside of a group that its master may have.
+//
+// Without this rule, a replica that restarts without its group file while the master is down would be promoted as in a cluster without
+// groups. The writes that another replica has acknowledged meanwhile would be lost.
 func (m *Machine) mayLackWrites() bool {
 	g := &m.sight.Group
-	outdated := g.Apart && m.sight.SilentMs < 0 && len(m.self.master.replicas) > 1
-	return g.Seeks || outdated || m.isOutsider()
+	if g.Seeks || m.isOutsider() {
+		return true
+	}
+
+	// The master had no group before this node's start. It may have formed one with another replica since.
+	neverLinked := m.sight.SilentMs < 0
+	return g.Apart && neverLinked && len(m.self.master.replicas) > 1
 }
 
 // resolveShardCollision gives this master of a group a new shard ID if the sender of a packet is the master of another shard with the
@@ -179,6 +195,9 @@ func (m *Machine) askGroup() {
 }
 
 // claimTaken gives this node, which takes over, the slots that its group has taken.
+//
+// Without this rule, a slot would stay with its former owner if the master imported it and failed before this node heard the claim. The
+// writes that this shard has acknowledged for the slot would be out of reach.
 func (m *Machine) claimTaken() {
 	taken := m.sight.Group.Taken
 	if taken == nil {
@@ -326,6 +345,9 @@ func (m *Machine) watchStrangers() {
 func (m *Machine) HasStranger() bool { return m.group.warned }
 
 // resign calls this master down if its members work, and do not reach it. They can go on without it.
+//
+// Without this rule, a partition between a master and its replicas alone would stop writes for as long as it lasts: the master commits
+// nothing, and the other masters, which still reach it, see no failure.
 func (m *Machine) resign() {
 	g, voters := &m.group, m.sight.Group.Voters
 	if voters == 0 || !m.self.votes() {
@@ -335,11 +357,17 @@ func (m *Machine) resign() {
 	if g.desertedAt == 0 {
 		g.desertedAt = m.now
 	}
-	if m.self.working() >= voters && m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout && m.now-g.toldAt >= lossRepeat {
-		if g.toldAt < g.desertedAt {
-			m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
-		}
-		g.toldAt = m.now
-		m.callDown(m.self)
+
+	electionPossible := m.self.working() >= voters
+	waitedEnough := m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout
+	toldLately := m.now-g.toldAt < lossRepeat
+	if !electionPossible || !waitedEnough || toldLately {
+		return
 	}
+
+	if g.toldAt < g.desertedAt {
+		m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
+	}
+	g.toldAt = m.now
+	m.callDown(m.self)
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -27,6 +28,50 @@ func TestMemberFollowsTheSuccessorAndNotATwin(t *testing.T) {
 		m.Step(100, sight, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
 		if m.self.master != want {
 			t.Errorf("the replica follows %s", m.self.master.ID)
+		}
+	}
+}
+
+// replicaOfTwoShards returns a replica whose master has the slots up to 99, and the ID of the other shard.
+func replicaOfTwoShards(t *testing.T) (m *Machine, otherShard string) {
+	own, master, other := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	m = New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
+	err := m.Load([]byte(own + " 127.0.0.1:1@11,,shard-id=" + master + " myself,slave " + master + " 0 0 4 connected\n" +
+		master + " 127.0.0.1:2@12,,shard-id=" + master + " master - 0 0 4 connected 0-99\n" +
+		other + " 127.0.0.1:3@13,,shard-id=" + other + " master - 0 0 3 connected 100-16383\n" +
+		"vars currentEpoch 4 lastVoteEpoch 0\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Adopt(true, nil)
+	return m, other
+}
+
+// The master has imported slot 100, and has failed before its replica heard the claim. Only the group's ledger tells of it.
+func TestNewMasterClaimsWhatItsGroupHasImported(t *testing.T) {
+	m, _ := replicaOfTwoShards(t)
+	var imported slot.Set
+	imported.Add(100)
+	m.Change(100, Sight{Group: GroupSight{On: true, Epoch: 2, Taken: &imported}}, func() {
+		if err := m.Failover(false, true); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if own := m.self.OwnSlots(); !own.Has(100) || own.Len() != 101 {
+		t.Errorf("the new master has the slots %v", own.Ranges())
+	}
+}
+
+func TestOnlyAnElectionInTheOwnShardLeadsToVotes(t *testing.T) {
+	for _, moved := range []bool{false, true} {
+		m, other := replicaOfTwoShards(t)
+		won := GroupSight{On: true, Epoch: 2, Shard: m.self.Shard.String()}
+		if moved {
+			won.Shard = other
+		}
+		m.Change(100, Sight{Group: won}, m.GroupChanged)
+		if m.election.asked == moved {
+			t.Errorf("moved since its election: %t; asks for votes: %t", moved, m.election.asked)
 		}
 	}
 }

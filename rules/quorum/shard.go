@@ -39,16 +39,27 @@ func (g *Group) isOf(shard, master string) bool {
 	return g.Shard == "" || g.Shard == shard || g.ListsNode(master)
 }
 
-// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them, or no node. The cluster would
-// never give it the slots, so it must not win an election there.
+// isAnotherNode reports whether a group knows its members as nodes of a cluster, and this server is none of them, or no node.
+//
+// Without this rule, a master that restarts without its nodes.conf would win the group's election under a new node ID. The cluster would
+// never give it the slots, and the members, which hear a master, would not stand for election.
 func (m *Machine) isAnotherNode(g *Group) bool {
 	return !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
 }
 
 // inTransit reports whether this node is a replica in another shard than that of its group.
+//
+// Without this rule, a replica that gets CLUSTER REPLICATE and cannot reach its new master at once would find the former one through its
+// group. It would go on with the data of one shard as the replica of another.
 func (m *Machine) inTransit() bool {
 	p := &m.view.Place
-	return p.Replica && !m.state.Group.isOf(p.Shard, p.Master) && (p.Master == "" || m.listed != p.Master)
+	if !p.Replica || m.state.Group.isOf(p.Shard, p.Master) {
+		return false
+	}
+
+	// This node's version of the group may be from before its master joined.
+	listedElsewhere := p.Master != "" && m.listed == p.Master
+	return !listedElsewhere
 }
 
 // noteListed looks whether another member's version of the group lists the master that the cluster has given this node.
@@ -80,8 +91,13 @@ func (m *Machine) leaveLoneGroup(next func()) {
 }
 
 // isImpostor reports whether the answer to a poll has come from another node than the master of this one, and from outside its group.
+//
+// Without this rule, a replica without a group would join that of whichever master has the address now, as after two pods have swapped
+// theirs, and replace its data with those of another shard.
 func (m *Machine) isImpostor(a *Message) bool {
-	return a.Node != "" && m.view.Master != "" && a.Node != m.view.Master && (a.Group.Name == "" || a.Group.Name != m.state.Group.Name)
+	otherNode := a.Node != "" && m.view.Master != "" && a.Node != m.view.Master
+	sameGroup := a.Group.Name != "" && a.Group.Name == m.state.Group.Name // the group may know of a failover before the cluster
+	return otherNode && !sameGroup
 }
 
 // impostorTrouble says why this node does not follow the sender of such an answer.

@@ -108,14 +108,22 @@ func (m *Machine) forbidden(line string) string {
 	if !m.bound.on || line == "" {
 		return ""
 	}
+
 	f := append(strings.Fields(line), "", "", "")
+	full, id := f[0] == "+FULLRESYNC", f[1]
 	offset, _ := strconv.ParseInt(f[2], 10, 64)
+	goesBack := offset < m.bound.least || id == m.id && offset < m.view.End
+
 	switch {
-	case f[0] != "+CONTINUE" && f[0] != "+FULLRESYNC":
+	case !full && f[0] != "+CONTINUE":
+		// The fallback to SYNC would bring data without any replication ID.
 		return line
-	case f[1] != m.bound.history:
+	case id != m.bound.history:
+		// The link reconnects without asking the group. If the master has restarted empty, or another server has its address, a full
+		// resync would replace writes that this member has acknowledged.
 		return "the master has a different replication ID than the group agreed on"
-	case f[0] == "+FULLRESYNC" && (offset < m.bound.least || f[1] == m.id && offset < m.view.End):
+	case full && goesBack:
+		// A master that has restarted from an old file has the right ID, and only a beginning of the stream.
 		return "the master has lost part of its replication stream"
 	}
 	return ""

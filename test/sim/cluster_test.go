@@ -190,6 +190,7 @@ func (r *ring) endFaults() {
 	clear(r.cut)
 	clear(r.deaf)
 	for _, n := range r.members {
+		n.busStalled = false
 		n.freeze(false)
 		n.restart()
 	}

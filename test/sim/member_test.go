@@ -20,6 +20,7 @@ type member struct {
 	view       *cluster.View
 	up         bool
 	frozen     bool
+	busStalled bool // nothing arrives on the cluster bus
 	disk       []byte
 	written    []byte // state that survives the end of the process, but not that of the machine
 	timer      int64

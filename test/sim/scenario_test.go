@@ -30,6 +30,12 @@ func (s *scenario) cutOff(id int, from ...int) {
 	}
 }
 
+// stallBus holds back the packets that the cluster bus brings to a node, until healSync.
+func (s *scenario) stallBus(id int) {
+	s.note("node %d gets no packets on the cluster bus", id)
+	s.members[id].busStalled = true
+}
+
 // awaitNewTerm waits until the first shard acknowledges writes after an election.
 func (s *scenario) awaitNewTerm() {
 	old := s.shard.by
@@ -124,7 +130,8 @@ func TestScenarioMovedReplica(t *testing.T) {
 // The replicas find the master of another shard at the address of theirs.
 func TestScenarioSwappedAddresses(t *testing.T) {
 	s := newScenario(t, 2)
-	s.cutOff(3, 1) // else the bus would tell it the new address at once
+	s.stallBus(3) // else it would learn the new address at once
+	s.cutOff(3, 1)
 	s.swapMasters()
 	s.expectKeptData(s.members[3], 2500)
 	s.healSync()
@@ -141,7 +148,8 @@ func TestReplicaJoinsOnlyTheGroupOfItsMaster(t *testing.T) {
 	s.swapMasters()
 	s.run(2 * clusterTimeout)
 
-	s.cutOff(n.id, 1, 2, 3, 4, 5, 6, 7, 8, 10, 11)
+	s.cutOff(n.id, 1)
+	s.stallBus(n.id)
 	n.restart()
 	s.expectKeptData(n, 2*clusterTimeout)
 	s.healSync()
@@ -169,4 +177,22 @@ func TestMasterWithoutNodesConfLeavesItsGroup(t *testing.T) {
 	n.disk = nil
 	n.restart()
 	s.awaitNewTerm()
+}
+
+// The master comes back as an empty server without min-sync-replicas, which offers a full resync to whoever asks.
+func TestMembersRejectAnotherReplicationID(t *testing.T) {
+	t.Parallel()
+	w := newSyncRing(t, max(*flagSeed, 1), 1)
+	for _, g := range w.guards {
+		g.stop()
+	}
+	servers, before := w.groupOf(0), *w.sync.shards[0]
+	w.sync.shards[0].mayLose = true // that server promises nothing to its clients
+	w.kill(servers[0])
+	w.sync.hosts[servers[0].id] = &syncHost{async: true}
+	w.revive(servers[0].id, true)
+	w.run(5000)
+	if !before.isIn(servers[1].log) && !before.isIn(servers[2].log) {
+		w.fail("no member has kept the acknowledged writes")
+	}
 }
