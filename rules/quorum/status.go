@@ -181,6 +181,8 @@ func (m *Machine) forgetStep(away []Member) string {
 	switch {
 	case len(away) == 0:
 		return ""
+	case m.isOvertaken(): // it changes the group only after an election, for which the absent members may be needed
+		return salvageStep
 	case m.isStuck() && !m.mayExcludeWithout(away[0].ID):
 		return salvageStep
 	}

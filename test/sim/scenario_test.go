@@ -196,3 +196,29 @@ func TestMembersRejectAnotherReplicationID(t *testing.T) {
 		w.fail("no member has kept the acknowledged writes")
 	}
 }
+
+// A partitioned master comes back after its successor is lost for good and the third member has restarted. That member has promised a newer
+// epoch, so the old master can change nothing: SYNCGROUP FORGET would wait for ever.
+func TestDeposedMasterAdvisesASalvage(t *testing.T) {
+	t.Parallel()
+	w := newSyncRing(t, max(*flagSeed, 1), 1)
+	for _, g := range w.guards {
+		g.stop()
+	}
+	old, shard := w.nodes[1].group, w.sync.shards[0]
+	w.cut[[2]int{1, 2}], w.cut[[2]int{1, 3}] = true, true
+	w.nodes[2].group.take(stepElect)
+	w.await("the successor acknowledges writes", 5000, func() bool { return shard.by.epoch > 1 })
+	w.kill(w.nodes[2])
+	w.restartAtOnce(w.nodes[3])
+	shard.lostVoter = true
+	w.run(5000) // no request of the election is retransmitted any more
+	clear(w.cut)
+	w.run(10_000)
+
+	if old.advises(stepForget) || !old.advises(stepSalvage) {
+		w.fail("the old master says: %s", old.advice())
+	}
+	old.take(stepSalvage)
+	w.sync.awaitHealthy(10_000, func() string { return "" })
+}
