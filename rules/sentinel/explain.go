@@ -85,6 +85,8 @@ func (e *explanation) master() {
 	case n.commands.open && n.loading && h.downSince == 0:
 		e.say("The master %s at %s is loading its data. It is not replaced, because its files may have writes that the replicas lack; "+
 			"SENTINEL FAILOVER promotes a replica all the same.", w.Name, e.at(n.Addr))
+	case h.downSince != 0 && n.isLeftByGroup():
+		e.say("The master %s at %s is considered down: its min-sync-replicas group continues without it.", w.Name, e.at(n.Addr))
 	case h.downSince != 0 && n.lostData:
 		e.say("The master %s at %s has restarted without its data. It has been considered down for %s.", w.Name, e.at(n.Addr), e.ago(h.downSince))
 	case h.downSince != 0 && n.saysReplica:

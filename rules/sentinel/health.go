@@ -136,7 +136,7 @@ func (n *Node) check(p *plan) {
 func (n *Node) failsAsMaster(p *plan) bool {
 	w := n.watch
 	switch {
-	case n.lostData:
+	case n.lostData, n.isLeftByGroup():
 	case n.isReplaceableWhileLoading() && (n.health.downSince != 0 || p.due(n.foundAt+w.DownAfter)):
 	case n.recoveringAt != 0 && p.due(n.recoveringAt+recoveryMs):
 	case n.followsItself() && p.due(n.saysSince+w.DownAfter):

@@ -101,6 +101,21 @@ func (n *Node) isReplaceableWhileLoading() bool {
 	})
 }
 
+// isLeftByGroup reports whether the master is alone in a new group, while the deployment's group commits writes under another server.
+//
+// Without this rule, a master that has lost its group file would stay the master after a salvage of the others. The Sentinels would demote
+// each server that the group elects, in favor of one that acknowledges nothing and that no member may follow.
+func (n *Node) isLeftByGroup() bool {
+	if n.members != 1 || !n.isOfOtherGroup() {
+		return false
+	}
+	return slices.ContainsFunc(n.watch.replicas, func(r *Node) bool {
+		leads := !r.saysReplica && r.group == n.watch.own.group
+		commits := r.promiseTrouble == "" && r.health.downSince == 0 // a deposed master that comes back does not
+		return leads && commits
+	})
+}
+
 // recoveryMs is how long a restarted master may fetch writes from its replicas before one of them is promoted instead. It waits
 // for silent replicas for four seconds.
 const recoveryMs = 6000

@@ -222,3 +222,18 @@ func TestDeposedMasterAdvisesASalvage(t *testing.T) {
 	old.take(stepSalvage)
 	w.sync.awaitHealthy(10_000, func() string { return "" })
 }
+
+// The master loses its group file while the replicas are out of reach, and they are salvaged. The Sentinels reach all three.
+func TestSentinelsFollowASalvagedGroup(t *testing.T) {
+	t.Parallel()
+	w := newSyncRing(t, max(*flagSeed, 1), 1)
+	w.cut[[2]int{1, 2}], w.cut[[2]int{1, 3}] = true, true
+	w.sync.hosts[1].groupFile = nil
+	w.restartAtOnce(w.nodes[1])
+	w.run(2000)
+
+	w.nodes[2].group.take(stepSalvage)
+	w.await("the Sentinels name a member", 20_000, func() bool { return w.guards[0].master("m0") != 1 })
+	w.endRingFaults()
+	w.sync.awaitHealthy(healthyMs, w.trouble)
+}

@@ -69,11 +69,12 @@ func (g *group) successors() (all []repl.Address) {
 // info writes the fields of INFO about the group that Sentinels read.
 func (g *group) info(line func(name string, v any)) {
 	s, digit := g.status, map[bool]int{true: 1}
-	promise := "holds"
-	if s.Trouble != "" {
-		promise = "broken"
+	if s.Trouble != "" || s.Standing == quorum.Leads && !g.tracker.Commits() {
+		line("sync_promise", "broken")
+		line("sync_promise_reason", g.tracker.Trouble(s))
+	} else {
+		line("sync_promise", "holds")
 	}
-	line("sync_promise", promise)
 	line("sync_failover_possible", digit[!s.Outlook.NoFailover])
 	line("sync_rejoining", digit[s.Rejoining])
 	line("sync_group", cmp.Or(s.Group.Name, "none"))
