@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/base/quote"
 	"kvorum/certs"
 	"kvorum/client"
 	"kvorum/programs/dashboard"
@@ -103,7 +104,7 @@ func (r *run) startPage(port string) error {
 func (r *run) dashboardCommand() string {
 	line := fmt.Sprintf("%s dashboard --connect %s --user NAME", os.Args[0], client.Address(host, r.d.Port))
 	if r.d.TLS {
-		line += " --tls --cacert " + shellWord(filepath.Join(r.dir, tlsFolder, certs.CreatedCA))
+		line += " --tls --cacert " + quote.Shell(filepath.Join(r.dir, tlsFolder, certs.CreatedCA))
 	}
 	return line
 }

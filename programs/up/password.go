@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvorum/base/quote"
 	"kvorum/base/vfs"
 	"kvorum/client"
 	"kvorum/config"
@@ -263,14 +264,14 @@ func shownDirectives(args []string) []string {
 			secret := config.Redact(name) && !strings.HasSuffix(strings.ToLower(name), "user")
 			secretNext = secret && value == ""
 			if value != "" && (secret || strings.EqualFold(name, "user") && strings.ContainsAny(value, "<>")) {
-				shown = append(shown, shellWord("--"+name), placeholder)
+				shown = append(shown, quote.Shell("--"+name), placeholder)
 			} else {
-				shown = append(shown, shellWord(word))
+				shown = append(shown, quote.Shell(word))
 			}
 		case strings.EqualFold(name, "user") && strings.ContainsAny(word, "<>"):
 			shown = append(shown, `\>`+placeholder)
 		default:
-			shown = append(shown, shellWord(word))
+			shown = append(shown, quote.Shell(word))
 		}
 	}
 	return shown

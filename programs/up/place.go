@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"kvorum/base/quote"
 )
 
 // folder returns the folder of the deployment that the user wants. Without --dir it has the name of the kind. If another port
@@ -96,17 +98,9 @@ func (r *request) choose(dir string) (*deployment, error) {
 func command(words ...string) string {
 	line := os.Args[0] + " up"
 	for _, w := range words {
-		line += " " + shellWord(w)
+		line += " " + quote.Shell(w)
 	}
 	return line
-}
-
-// shellWord quotes a word for a shell, if necessary.
-func shellWord(w string) string {
-	if w == "" || strings.ContainsAny(w, " \t'\"\\$&;()<>|*?[]`#~!{}") {
-		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-	}
-	return w
 }
 
 // command returns the command line that does something else with the deployment of this request.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/quote"
 	"kvorum/base/vfs"
 	"kvorum/persist/datadir"
 )
@@ -60,8 +61,8 @@ func (n *node) checkSavedDir() (warning string, err error) {
 		return fmt.Sprintf("%s names dir %s, but %d works in %s. Writes that only the files in %[2]s have are not loaded.",
 			n.configPath(), saved, n.port, dir), nil
 	}
-	aside := shellWord(filepath.Join(dir, time.Now().Format("replaced-20060102-150405")))
-	load := fmt.Sprintf("cp -a %s %s", n.stateIn(saved), shellWord(dir))
+	aside := quote.Shell(filepath.Join(dir, time.Now().Format("replaced-20060102-150405")))
+	load := fmt.Sprintf("cp -a %s %s", n.stateIn(saved), quote.Shell(dir))
 	if files := n.stateIn(dir); files != "" {
 		load = fmt.Sprintf("mkdir %s && mv %s %[1]s && %[3]s", aside, files, load)
 	}
@@ -81,7 +82,7 @@ func (n *node) stateIn(dir string) string {
 		cmp.Or(cfg.String("min-sync-file"), fmt.Sprintf("syncgroup-%d.json", n.port)), cfg.String("cluster-config-file"),
 	} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			words = append(words, shellWord(filepath.Join(dir, name)))
+			words = append(words, quote.Shell(filepath.Join(dir, name)))
 		}
 	}
 	return strings.Join(words, " ")
