@@ -230,6 +230,7 @@ func (r *recorder) write(record *datadir.Record, places []datadir.Place) (failed
 	if !record.Needed() {
 		places = nil
 	}
+	record.NoteInodes(fsys)
 
 	for _, at := range places {
 		old := r.copies[at]

@@ -13,7 +13,11 @@ const (
 	unchanged verdict = iota
 	changed
 	foreign
+	shared
 )
+
+// byOperator reports whether somebody may have chosen the file on purpose.
+func (v verdict) byOperator() bool { return v == changed || v == foreign }
 
 // finding is a file on the disk, with what the record says about it if it is unchanged.
 type finding struct {
@@ -52,7 +56,7 @@ func (c *comparison) find(p Place) finding {
 	switch {
 	case !ok && c.writtenByOthers(first, found):
 		f.verdict = foreign
-	case !ok || c.putInPlace(first):
+	case !ok || c.putInPlace(&known, first):
 		f.verdict = changed
 	case p.IsAOF() && found.Exists() && !c.running:
 		c.compareEnd(&f, &known)
@@ -78,8 +82,8 @@ func (c *comparison) writtenByOthers(path string, found File) bool {
 }
 
 // putInPlace reports whether a file was replaced by a copy with the same modification time, as by cp -p. Only the time of its inode
-// tells, which also changes with a hard link, or with that of the record when the whole directory is copied or gets another owner.
-func (c *comparison) putInPlace(path string) bool {
+// tells, which also changes with a hard link, a mode or an owner, or with that of the record when the whole directory is copied.
+func (c *comparison) putInPlace(known *File, path string) bool {
 	const slackNs = int64(time.Second) // for the steps of one save, or of one cp -a
 	file := timesOf(c.fs, path)
 	recordUntouched := c.times.modifiedNs == c.record.WrittenNs && c.times.changedNs < c.record.WrittenNs+slackNs
@@ -87,7 +91,8 @@ func (c *comparison) putInPlace(path string) bool {
 	if last := &c.record.Replication; last.Stopped && len(last.Replicas) > 0 { // no save was under way, and a restore may follow at once
 		ownNs = c.times.changedNs
 	}
-	return recordUntouched && !file.linked && file.changedNs > ownNs
+	explained := known.Inode.explains(file.inode) || linkedByOthers(c.fs, known.Place, path)
+	return recordUntouched && !explained && file.changedNs > ownNs
 }
 
 // compareEnd judges the last file of an AOF whose first file is unchanged.

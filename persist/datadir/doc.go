@@ -5,6 +5,7 @@
 //
 //	unchanged   also if the whole directory was copied; an AOF may have lost its end in a crash
 //	changed     by an operator: the configuration alone says what is loaded
+//	shared      an RDB file that another server in the directory has saved: loaded like a changed one, but it is no restore
 //	foreign     written since by a server that keeps no record: the whole record is void
 //
 // Age is a generation number, which rises whenever the AOF begins or ceases to get the writes. A file has that of its beginning:

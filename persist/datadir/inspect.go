@@ -40,7 +40,7 @@ type State struct {
 	RDBNewer bool
 
 	Recorded bool // there is a valid record
-	Own      bool // Source is as the server has left it
+	Own      bool // Source is as the server, or another one in its directory, has left it
 	Complete bool // Source has every acknowledged write of the last run
 	Edited   bool // Source is an AOF whose replication offsets are wrong
 	// KeepRDB says that the RDB file is the only one with the last saved writes, and an operator has made the start pass over it.
@@ -124,10 +124,21 @@ func (in *inspection) findRecord() {
 // idleRecords yields the records of a directory that no running server holds, except that of the configured place.
 func (in *inspection) idleRecords(dir string) func(yield func(Place, *Record) bool) {
 	return func(yield func(Place, *Record) bool) {
+		for at, r := range in.otherRecords(dir) {
+			if !inUse(in.fs, at) && !yield(at, r) {
+				return
+			}
+		}
+	}
+}
+
+// otherRecords also yields those of running servers.
+func (in *inspection) otherRecords(dir string) func(yield func(Place, *Record) bool) {
+	return func(yield func(Place, *Record) bool) {
 		names, _ := in.fs.List(dir) // the load reports a directory that cannot be read
 		for _, name := range names {
 			at := Place{Dir: dir, Name: name}
-			if isRecord, _ := path.Match(NamePattern, name); !isRecord || at == in.Layout.Record || inUse(in.fs, at) {
+			if isRecord, _ := path.Match(NamePattern, name); !isRecord || at == in.Layout.Record {
 				continue
 			}
 			if r, _ := read(in.fs, at); r != nil && !yield(at, r) { // a damaged one is its owner's concern
@@ -150,6 +161,9 @@ func (c *comparison) describes(l Layout, appendOnly bool) bool {
 // compare compares the files with the record, and finds out whether that is valid.
 func (in *inspection) compare() {
 	in.rdb, in.aof = in.find(in.Layout.RDB), in.find(in.Layout.AOF)
+	if in.rdb.verdict == changed && in.savedByAnother() {
+		in.rdb.verdict = shared
+	}
 	in.followMove()
 
 	known := in.record.At(in.aof.Place)
@@ -158,6 +172,22 @@ func (in *inspection) compare() {
 	if !in.Recorded {
 		in.notef("Ignoring %s: Redis, Valkey or an earlier kvorum has written the data files since.", in.Layout.Record.Path())
 	}
+}
+
+// savedByAnother reports whether another server in the directory has saved the RDB file, and nobody has touched it since.
+func (in *inspection) savedByAnother() bool {
+	known := in.record.At(in.rdb.Place)
+	touched := known != nil && known.Stamp.sameContent(in.rdb.Stamp) && known.Inode.Number == timesOf(in.fs, in.rdb.Path()).inode.Number
+	if touched || !in.rdb.Exists() {
+		return false
+	}
+	for at, r := range in.otherRecords(in.rdb.Dir) {
+		other := comparison{fs: in.fs, record: r, times: timesOf(in.fs, at.Path())}
+		if f := other.find(in.rdb.Place); f.verdict == unchanged && !f.Adopted {
+			return true
+		}
+	}
+	return false
 }
 
 // followMove looks for a newer AOF in another directory. There is one after CONFIG SET dir without CONFIG REWRITE, and after both if the
@@ -284,7 +314,7 @@ func (in *inspection) choose() {
 	}
 
 	in.Source, in.Edited = source.Place, source.edited
-	in.Own = in.Recorded && !in.record.Restored && source.verdict == unchanged && !in.lostNewest(source)
+	in.Own = in.Recorded && !in.record.Restored && !source.verdict.byOperator() && !in.lostNewest(source)
 	durable := source.End != Stamp{} || in.record.Always || !in.hostFailed()
 	in.Complete = in.Own && source.Live && !source.short && durable
 }
@@ -307,7 +337,7 @@ func (in *inspection) lostNewest(source *finding) bool {
 		}
 		switch f.Place {
 		case in.rdb.Place:
-			if in.rdb.verdict != unchanged {
+			if in.rdb.verdict.byOperator() {
 				return true
 			}
 		case in.aof.Place:
@@ -327,6 +357,7 @@ func (in *inspection) lostNewest(source *finding) bool {
 func (in *inspection) carryOver() {
 	r := *in.record
 	r.Files, r.Restored, r.WorkDir = nil, !in.Own, in.Layout.Record.Dir
+	in.rdb.Adopted = in.rdb.Adopted || in.rdb.verdict != unchanged
 	if in.aof.edited {
 		in.aof.End = Stamp{} // so that the edit is found again
 	}

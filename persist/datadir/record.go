@@ -74,6 +74,8 @@ type File struct {
 	Place
 	Stamp      Stamp `json:"stamp,omitzero"` // of an AOF: of its first file. Zero: there is no file
 	Generation int64 `json:"generation,omitempty"`
+	Inode      Inode `json:"inode,omitzero"`    // of the file that Stamp is about, when the record was written
+	Adopted    bool  `json:"adopted,omitempty"` // the server has found the file at a start, and has not written it
 
 	// The other fields concern an AOF.
 	End   Stamp `json:"end,omitzero"`    // of its last file; zero while a server appends to it

@@ -116,7 +116,7 @@ func Modified(fsys vfs.FS, p Place) time.Time {
 // times are what the inode of a file says; zero on a simulated file system.
 type times struct {
 	modifiedNs, changedNs int64
-	linked                bool // the file has several names
+	inode                 Inode
 }
 
 func timesOf(fsys vfs.FS, path string) times {
@@ -124,7 +124,8 @@ func timesOf(fsys vfs.FS, path string) times {
 	if info, err := fsys.Stat(path); err != nil || info.ModUnix == 0 || unix.Stat(path, &st) != nil {
 		return times{}
 	}
-	return times{modifiedNs: st.Mtim.Nano(), changedNs: st.Ctim.Nano(), linked: st.Nlink > 1}
+	inode := Inode{Number: st.Ino, Mode: uint32(st.Mode), User: st.Uid, Group: st.Gid, Links: uint64(st.Nlink)}
+	return times{modifiedNs: st.Mtim.Nano(), changedNs: st.Ctim.Nano(), inode: inode}
 }
 
 // head is what the beginning of an RDB file says.

@@ -58,6 +58,7 @@ func ForgetRole(cfg *config.Config) error {
 func (s *State) MarkRestored() error {
 	r := s.Record
 	r.Restored, r.Files = true, []File{Look(vfs.OS{}, s.Layout.RDB)}
+	r.Files[0].Adopted = true
 	return r.replace(s.Layout.Record)
 }
 
@@ -71,6 +72,7 @@ func (s *State) UnmarkRestored() error {
 
 // replace writes the record for a server that may run as another user: the owner of the directory.
 func (r *Record) replace(at Place) error {
+	r.NoteInodes(vfs.OS{})
 	f, err := r.Write(vfs.OS{}, at)
 	if err != nil {
 		return err
