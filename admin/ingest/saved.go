@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/data/aof"
+	"kvorum/persist/datadir"
 )
 
 // DumpName is the name of the RDB file in the backup of a single master.
@@ -24,6 +25,7 @@ type Saved struct {
 }
 
 // SavedIn returns the paths of the data sets in a directory: manifests, the index of a cluster's backup, and RDB files that are part of neither.
+// What a recovery has kept counts only if there is nothing else.
 func SavedIn(dir string) []string {
 	found := manifests(dir)
 	entries, _ := os.ReadDir(dir) // none for a file
@@ -33,6 +35,10 @@ func SavedIn(dir string) []string {
 		if name == BackupIndex || (filepath.Ext(name) == ".rdb" && !isPart) {
 			found = append(found, filepath.Join(dir, name))
 		}
+	}
+	present := slices.DeleteFunc(slices.Clone(found), func(path string) bool { return datadir.IsKept(filepath.Base(path)) })
+	if len(present) > 0 {
+		return present
 	}
 	return found
 }

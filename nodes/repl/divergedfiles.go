@@ -14,6 +14,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/persist"
+	rules "kvorum/rules/repl"
 )
 
 const divergedPrefix = "diverged-"
@@ -36,6 +37,16 @@ type divergedFiles struct {
 	node  *Node
 	mu    sync.Mutex // guards count
 	count Diverged
+	kept  sync.Once // a server recovers once in a run, though perhaps from several replicas
+}
+
+// keepBeforeRecovery keeps the data files if the server has become a replica in order to recover. Nothing has been fetched yet.
+func (d *divergedFiles) keepBeforeRecovery() {
+	recovering := false
+	d.node.driver.Ask(func(m *rules.Machine) { recovering = m.Recovering() })
+	if recovering && d.node.SavesDiverged() {
+		d.kept.Do(d.node.files.KeepBeforeRecovery)
+	}
 }
 
 // limits returns how many files of each format may exist, and the largest number of stream bytes in one of them.

@@ -437,6 +437,7 @@ func (r *Node) RoleChanged(isReplica bool) {
 	r.RefreshRole()
 	role := logx.RoleMaster
 	if isReplica {
+		r.lost.files.keepBeforeRecovery()
 		role = logx.RoleReplica
 	}
 	r.log.SetRole(role)
