@@ -3,9 +3,9 @@ package persist
 import (
 	"errors"
 
+	"kvorum/base/keptfile"
 	"kvorum/base/vfs"
 	"kvorum/data/aof"
-	"kvorum/persist/datadir"
 )
 
 // A server that starts with appendonly yes and finds no log begins one. The data may still be elsewhere: in the RDB file,
@@ -31,7 +31,7 @@ func (s *Store) loadForNewLog() error {
 		saved = info.ModUnix
 	}
 	for _, other := range a.dir.Others() {
-		if other.Changed <= saved || datadir.IsKept(other.Name) || a.inUse(other.Dir) {
+		if other.Changed <= saved || keptfile.IsBeforeRecovery(other.Name) || a.inUse(other.Dir) {
 			continue
 		}
 		s.log.Warningf("There is no AOF %s in %s, but %s in %s has newer data than the RDB file. Restore the values of appendfilename and "+

@@ -433,6 +433,8 @@ var kvorumFields = []field{
 	{"diverged_files_saved", func(r *report) any { return r.s.repl.Diverged().Saved }},
 	{"diverged_files_unsaved", func(r *report) any { return r.s.repl.Diverged().Unsaved }},
 	{"diverged_last_file", func(r *report) any { return r.s.repl.Diverged().Last }},
+	{"diverged_recent_files", func(r *report) any { return strings.Join(r.s.repl.Diverged().Recent, ",") }},
+	{"diverged_recent_dir", (*report).divergedDir},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
 	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.
 	linkField("master_current_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Attempts }),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"kvorum/base/clock"
 	"kvorum/config"
@@ -199,4 +200,12 @@ func (r *report) masterLines(link repl.MasterLink, now int64, st feed.Stats) {
 		}
 		r.line("master_link_down_since_seconds", since)
 	}
+}
+
+// divergedDir returns the directory of the recent diverged-* files, "" if there are none or its name would break the line.
+func (r *report) divergedDir() any {
+	if d := r.s.repl.Diverged(); len(d.Recent) > 0 && !strings.ContainsAny(d.Dir, "\r\n") {
+		return d.Dir
+	}
+	return ""
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"kvorum/admin/wire"
+	"kvorum/base/keptfile"
 	"kvorum/base/slot"
 	"kvorum/data/aof"
-	"kvorum/persist/datadir"
 )
 
 // DumpName is the name of the RDB file in the backup of a single master.
@@ -36,7 +36,7 @@ func SavedIn(dir string) []string {
 			found = append(found, filepath.Join(dir, name))
 		}
 	}
-	present := slices.DeleteFunc(slices.Clone(found), func(path string) bool { return datadir.IsKept(filepath.Base(path)) })
+	present := slices.DeleteFunc(slices.Clone(found), func(path string) bool { return keptfile.IsBeforeRecovery(filepath.Base(path)) })
 	if len(present) > 0 {
 		return present
 	}

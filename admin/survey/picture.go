@@ -36,7 +36,8 @@ type Picture struct {
 	Cluster  bool      `json:"cluster"`
 	Nodes    []*Node   `json:"nodes"` // sorted by address
 	Groups   []*Group  `json:"groups"`
-	Problems []Problem `json:"problems"` // the worst first
+	Problems []Problem `json:"problems"`        // the worst first
+	Notes    []Problem `json:"notes,omitempty"` // see notesOf
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
 	Total    Figures   `json:"total"`

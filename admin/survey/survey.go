@@ -249,7 +249,7 @@ func (s *Survey) publish() {
 	p := s.compose(rings, before)
 	p.Backup, p.once, p.undecided = s.backup.Load(), s.options.once, s.listening.Load() > 0
 	if p.Ready {
-		p.Problems = problemsOf(p)
+		p.Problems, p.Notes = problemsOf(p), notesOf(p)
 		p.Events = s.journal.compare(before, p)
 		s.history.add(p)
 	}

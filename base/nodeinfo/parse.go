@@ -82,6 +82,9 @@ var fields = map[string]func(s *Status, v string){
 	"master_link_status":             func(s *Status, v string) { s.Link.Up = v == "up" },
 	"replica_announced":              func(s *Status, v string) { s.Link.Unannounced = v == "0" },
 
+	"diverged_recent_dir":   func(s *Status, v string) { s.DivergedFiles.Dir = v },
+	"diverged_recent_files": func(s *Status, v string) { s.DivergedFiles.Names = strings.Fields(strings.ReplaceAll(v, ",", " ")) },
+
 	"repl_backlog_active":            func(s *Status, v string) { s.Backlog.Active = v == "1" },
 	"repl_backlog_size":              func(s *Status, v string) { s.Backlog.Size = number(v) },
 	"repl_backlog_first_byte_offset": func(s *Status, v string) { s.Backlog.FirstByte = number(v) },

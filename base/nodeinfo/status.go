@@ -46,6 +46,7 @@ type Status struct {
 	Backlog       Backlog
 	Group         Group
 	Site          Site
+	DivergedFiles DivergedFiles
 
 	Memory      Memory
 	Persistence Persistence
@@ -76,6 +77,12 @@ type Link struct {
 	Diverged    string // the write that the replica could not apply
 	LastError   string
 	FullReason  string
+}
+
+// DivergedFiles are the recent files with data that a resync has discarded.
+type DivergedFiles struct {
+	Dir   string
+	Names []string // the newest first
 }
 
 // Backlog is the replication backlog, and how well it has served.

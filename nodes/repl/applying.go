@@ -165,6 +165,7 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.eng.Tracking.Flushed(&tracking.Actor{})
 			f.node.files.Record(persist.ForReplicas, true)
 			f.node.eng.Feed.Reset(offset)
+			f.lost.lastWrite.reset(f.node.eng, offset)
 			f.node.history.Store(&id)
 			f.unlogged.Store(false)
 			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on

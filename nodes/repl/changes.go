@@ -17,6 +17,7 @@ const alignWork = 8
 type changes struct {
 	text  []byte // commands, with SELECT where the database changes
 	count int    // number of commands without SELECT
+	first int    // index in the piece at which the first of them begins
 	// skipped is the size in bytes of commands that were left out because their database is unknown.
 	skipped int64
 }
@@ -43,6 +44,9 @@ func changesOf(piece []byte, from, last int, lost func(db int, args [][]byte) bo
 		case db < 0:
 			c.skipped += int64(len(raw))
 		case lost(db, args):
+			if c.count == 0 {
+				c.first = begin + end - len(raw)
+			}
 			if written != db {
 				c.text, written = appendSelect(c.text, db), db
 			}

@@ -20,15 +20,17 @@ import (
 //	Unrelated or Unknown                                           diverged-TIME-ID-END.rdb
 //
 // A file is written only for data that differ from the master's: see judge.go. A server without persistence writes no RDB file. So the
-// commands that the backlog still has are saved in any case, unless they came from an unrelated master.
+// commands that the backlog still has are saved in any case, unless they came from an unrelated master. Deletions of expired keys
+// alone are not worth a file: see lastwrite.go.
 //
 // COMPAT: repl-diverged: Redis drops these data without a word.
 
 // lostChanges saves what gets lost when a master's data replace those of its replica. The link's goroutine calls its methods,
 // while no stream is executed.
 type lostChanges struct {
-	node  *Node
-	files divergedFiles
+	node      *Node
+	files     divergedFiles
+	lastWrite lastWrite
 	// atAdopt writes a file for a payload whose link has ended, and which may never come into use; else nil.
 	atAdopt func()
 }
@@ -77,6 +79,8 @@ func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bo
 	case d.Writable:
 	case relation == lineage.Equal, relation == lineage.Behind:
 		return true
+	case relation.Related() && l.lastWrite.endsBy(l.node.eng, d.common):
+		return true
 	case d.Recovery && !l.node.files.LogWanted(): // the old data are an earlier snapshot of the new ones
 		return true
 	case relation.Related(), relation == lineage.Unrelated && d.Own:
@@ -107,7 +111,7 @@ func (l *lostChanges) saveTail(ctx context.Context, d resync) (whole bool) {
 	judge.close()
 	whole = d.common >= from && tail.skipped == 0
 	switch {
-	case tail.count == 0:
+	case tail.count == 0, l.lastWrite.endsBy(l.node.eng, from+int64(tail.first)):
 	case ctx.Err() != nil:
 		l.atAdopt = func() { l.writeTail(d, tail, from, end) }
 	default:

@@ -1,7 +1,9 @@
 package repl
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"kvorum/resp"
 )
@@ -35,5 +37,15 @@ func TestChangesOfPiece(t *testing.T) {
 		if string(text) != c.want || count != c.count || skipped != int64(c.skipped) {
 			t.Errorf("%s: %d changes, %d bytes skipped\n%q instead of\n%q", c.name, count, skipped, text, c.want)
 		}
+	}
+}
+
+func TestRecentFilesAreThoseOfAWeek(t *testing.T) {
+	names := []string{
+		"diverged-20270101T000000.000-0a-1.rdb", "diverged-20270103T000000.000-0a-1-2.aof", "diverged-20270104T000000.000-0a-slot-1-ff.aof",
+		"diverged-20270105T000000.000-0a-1.rdb.seen", "diverged-x.aof", "dump.rdb",
+	}
+	if have := recentOf(names, time.Date(2027, 1, 9, 0, 0, 0, 0, time.UTC)); !slices.Equal(have, []string{names[2], names[1]}) {
+		t.Error(have)
 	}
 }

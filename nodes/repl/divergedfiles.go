@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/base/keptfile"
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/persist"
@@ -30,6 +31,9 @@ type Diverged struct {
 	Saved   int64
 	Unsaved int64  // saving was turned off, or has failed
 	Last    string // name of the newest file
+
+	Recent []string // names of the recent files in Dir, also of earlier runs; the newest first
+	Dir    string
 }
 
 // divergedFiles names, writes, counts and rotates the diverged-* files. Any goroutine may call its methods.
@@ -37,7 +41,8 @@ type divergedFiles struct {
 	node  *Node
 	mu    sync.Mutex // guards count
 	count Diverged
-	kept  sync.Once // a server recovers once in a run, though perhaps from several replicas
+	added chan struct{} // wakes watchRecent
+	kept  sync.Once     // a server recovers once in a run, though perhaps from several replicas
 }
 
 // keepBeforeRecovery keeps the data files if the server has become a replica in order to recover. Nothing has been fetched yet.
@@ -115,7 +120,7 @@ func (d *divergedFiles) add(content, ext string, write func(name string) error) 
 		}
 	}
 
-	name = divergedPrefix + time.UnixMilli(d.node.clock.NowMs()).UTC().Format("20060102T150405.000") + "-" + content + ext
+	name = divergedPrefix + time.UnixMilli(d.node.clock.NowMs()).UTC().Format(keptfile.DivergedTime) + "-" + content + ext
 	files, _ := d.limits()
 	err = errFilesOff
 	if files > 0 {
@@ -123,6 +128,10 @@ func (d *divergedFiles) add(content, ext string, write func(name string) error) 
 	}
 	if err == nil {
 		d.prune(older, files-1)
+		select {
+		case d.added <- struct{}{}:
+		default:
+		}
 	}
 
 	d.mu.Lock()

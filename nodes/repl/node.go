@@ -140,6 +140,7 @@ func New(o Options) *Node {
 	r.follower.node, r.follower.lost.node, r.follower.apply = r, r, newApplier(o.Engine)
 	r.snapshots.node, r.snapshots.list = r, make(map[uint64]*syncSnapshot)
 	r.ackWaits.node, r.lost.files.node = r, r
+	r.lost.files.added = make(chan struct{}, 1)
 	r.onDisk.r, r.onDisk.lagMax = r, streamLagMax
 	r.onDisk.create = func() (spool, error) { return r.files.SpoolFile() }
 	r.onDisk.free = func(f spool) (int64, error) { return vfs.Room(f.(*os.File)) }
@@ -155,6 +156,7 @@ func (r *Node) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(context.Background(), askAgainFor)
 	var asking sync.WaitGroup
 	asking.Go(func() { r.guard(func() { r.askAgain(ctx) }) })
+	go r.guard(func() { r.lost.files.watchRecent(stop) })
 	r.driver.Run(stop)
 	cancel()
 	asking.Wait()
@@ -304,6 +306,7 @@ func (r *Node) Refresh() {
 	r.holdOutdatedReads()
 	r.updateRecord(false)
 	r.refreshPace()
+	r.lost.lastWrite.sample(r.eng, r.NowMs())
 	r.checkLimits(r.NowMs(), r.eng.Feed.Offset())
 }
 

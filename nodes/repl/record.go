@@ -99,6 +99,7 @@ func (r *Node) self() rules.Self {
 
 // Restore implements persist.Replication.
 func (r *Node) Restore(id string, offset int64, replicas []string) (saved string) {
+	r.lost.lastWrite.reset(r.eng, offset)
 	now := r.NowMs()
 	r.driver.Change(func(m *rules.Machine) {
 		m.Restore(now, id, offset, r.record.last.Position)

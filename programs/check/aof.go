@@ -22,6 +22,8 @@ const (
 Checks an AOF and reports where it is corrupt. --fix truncates it there, after
 asking for confirmation. --truncate-to-timestamp removes all commands after a
 Unix time. No server may use the AOF meanwhile.
+
+--print <file.aof> prints the commands of one file instead, one per line.
 `
 )
 
@@ -35,6 +37,12 @@ func AOF(name string, args []string, stdin io.Reader, stdout io.Writer) int {
 	defer func() { _ = c.out.Flush() }() // an error of standard output cannot be reported anywhere
 	if asksForHelp(args) {
 		fmt.Fprintf(c.out, aofHelp, name)
+		return 0
+	}
+	if len(args) == 2 && args[0] == "--print" {
+		if c.print(args[1]) != nil {
+			return 1
+		}
 		return 0
 	}
 	file, ok := c.arguments(args)

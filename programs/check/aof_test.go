@@ -227,3 +227,23 @@ func TestLogInUseIsNotShortened(t *testing.T) {
 		t.Errorf("after the end of the server: status %d: %s", status, out)
 	}
 }
+
+func TestPrintShowsCommands(t *testing.T) {
+	for _, c := range []struct {
+		text, want string
+		exit       int
+	}{
+		{command("SET", "a b", "\x1b\n") + "#TS:5\r\n" + command("DEL", "k"), `"SET" "a b" "\x1b\n"` + "\n" + `"DEL" "k"` + "\n", 0},
+		{command("DEL", "k") + "*2\r\n", "\"k\"\nCannot read", 1},
+		{"REDIS0011\xff", "does not begin with a command", 1},
+	} {
+		file := filepath.Join(t.TempDir(), "a.aof")
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		if exit := AOF("check-aof", []string{"--print", file}, nil, &out); exit != c.exit || !strings.Contains(out.String(), c.want) {
+			t.Errorf("%q: exit status %d\n%s", c.text, exit, &out)
+		}
+	}
+}

@@ -19,6 +19,7 @@ type report struct {
 	Healthy  bool              `json:"healthy"`
 	Nodes    []node            `json:"nodes"` // each master is followed by its replicas
 	Problems []problem         `json:"problems"`
+	Notes    []problem         `json:"notes"` // they do not count for Healthy
 	Survival []survey.Survival `json:"survival"`
 	Sites    []site            `json:"sites,omitempty"`
 }
@@ -59,7 +60,7 @@ type problem struct {
 }
 
 func newReport(p *survey.Picture) *report {
-	r := &report{Name: p.Name, Problems: []problem{}, Survival: append([]survey.Survival{}, p.Survivals()...)}
+	r := &report{Name: p.Name, Problems: []problem{}, Notes: []problem{}, Survival: append([]survey.Survival{}, p.Survivals()...)}
 	for _, g := range p.Groups {
 		for _, address := range append([]string{g.Master}, g.Replicas...) {
 			r.addNode(p.Node(address))
@@ -77,10 +78,13 @@ func newReport(p *survey.Picture) *report {
 	}
 
 	for _, found := range p.Problems {
-		r.addProblem(p, found)
+		r.Problems = append(r.Problems, describe(p, found))
+	}
+	for _, note := range p.Notes {
+		r.Notes = append(r.Notes, describe(p, note))
 	}
 	if len(r.Problems) == 0 && (!p.Ready || len(p.Groups) == 0) {
-		r.addProblem(p, survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")})
+		r.Problems = append(r.Problems, describe(p, survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")}))
 	}
 	r.Healthy = len(r.Problems) == 0
 	return r
@@ -115,20 +119,25 @@ func stateOf(n *survey.Node) string {
 	return "up"
 }
 
-func (r *report) addProblem(p *survey.Picture, found survey.Problem) {
+// describe returns a problem or a note as the report has it.
+func describe(p *survey.Picture, found survey.Problem) problem {
+	_, code, _ := strings.Cut(found.Says.Key, ".")
 	shown := problem{
-		Level: "warning", Code: strings.TrimPrefix(found.Says.Key, "problem."), Node: found.Node, Text: found.Says.Error(),
+		Level: "warning", Code: code, Node: found.Node, Text: found.Says.Error(),
 		Remedy: text.Phrase{Key: found.Says.Key + ".do", Args: found.Says.Args}.Error(), Detail: found.Reason,
 	}
-	if found.Level == survey.Bad {
+	switch found.Level {
+	case survey.Bad:
 		shown.Level = "error"
+	case survey.Note:
+		shown.Level = "note"
 	}
 	// The dashboard has a button for the repair.
 	repairs := slices.ContainsFunc(found.Fixes, func(f survey.Fix) bool { return f["action"] == "repair" && f["abandon"] == "" })
 	if entries := p.Where(func(n *survey.Node) bool { return n.ID != "" && n.Works() }); repairs && len(entries) > 0 {
 		shown.Remedy += " Run: kvorum cluster fix " + entries[0].Address
 	}
-	r.Problems = append(r.Problems, shown)
+	return shown
 }
 
 // reasonsShown is how many reasons of a verdict the text has; the JSON has all.
@@ -161,7 +170,7 @@ func (r *report) text() string {
 		}
 	}
 
-	for _, p := range r.Problems {
+	for _, p := range slices.Concat(r.Problems, r.Notes) {
 		fmt.Fprintf(&b, "\n[%s] %s\n    %s\n", strings.ToUpper(p.Level), p.Text, p.Remedy)
 		if p.Detail != "" {
 			fmt.Fprintf(&b, "    %s\n", p.Detail)

@@ -47,7 +47,7 @@ func Page() *usage.Page {
 		About: []string{
 			"Prints the nodes of a kvorum, Redis or Valkey deployment, its problems with their remedies, and which failures it would survive. " +
 				"ADDRESS is HOST:PORT or a URI of any server, Sentinel or proxy; by default those of the connection file, or else 127.0.0.1:6379.",
-			"The exit status is 0 if there is no problem, 1 if there is one, even a warning, and 2 for a wrong command line.",
+			"The exit status is 0 if there is no problem, 1 if there is one, even a warning, and 2 for a wrong command line. Notes do not change it.",
 		},
 		Examples: []usage.Example{{Line: "kvorum status 10.0.0.1:6379", Does: "Check the deployment of this node"}},
 		SeeAlso:  []string{"kvorum-dashboard", "kvorum-cluster"},

@@ -153,7 +153,7 @@ func TestCommandInTheLogUndoesARecovery(t *testing.T) {
 
 			work, port := t.TempDir(), strconv.Itoa(master.port)
 			lines := []string{"bind 127.0.0.1", "port " + port, "dir " + strconv.Quote(dir), "appendonly " + c.appendOnly,
-				"repl-diskless-sync-delay 0", "logfile log", "pidfile " + work + "/pid"}
+				"repl-diskless-sync-delay 0", "logfile log", "unixsocket " + master.Sock(), "pidfile " + work + "/pid"}
 			noError(t, os.WriteFile(work+"/a.conf", []byte(strings.Join(lines, "\n")), 0o600))
 			t.Cleanup(func() { shellIn(t, work, "kvorum cli -p "+port+" SHUTDOWN NOSAVE; while [ -e pid ]; do sleep 0.05; done") })
 			shellIn(t, work, undo+" --config a.conf --service no-such-service")
@@ -195,4 +195,39 @@ func TestKeptFilesAreNoSecondDataSet(t *testing.T) {
 	shellIn(t, dir, "rm -r appendonlydir dump.rdb")
 	master.comeBack(t)
 	master.replies(t, "0", "DBSIZE")
+}
+
+// A replaced master returns, and expires a key and a field whose TTLs its successor has removed.
+func TestExpiryAloneMakesNoDivergedFile(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, deleted, files string
+		args                 []string
+	}{
+		{"snapshot", "none", "0", withRDB},
+		{"AOF", "none", "0", withAOF},
+		{"a client deletes too", "lasting", "1", withRDB},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			old, successor := startPair(t, c.args...)
+			old.replies(t, "OK", "SET", "lasting", "v", "EX", "3600")
+			old.replies(t, "OK", "SET", "session", "v", "EX", "2")
+			old.replies(t, "1", "HSETEX", "hash", "EX", "2", "FIELDS", "1", "f", "v")
+			old.replies(t, "1", "WAIT", "1", "0")
+			old.shutDown(t)
+			successor.replies(t, "OK", "REPLICAOF", "NO", "ONE")
+			successor.replies(t, "OK", "SET", "session", "v")
+			successor.do(t, "HSET", "hash", "f", "v")
+
+			old.comeBack(t)
+			wait.For(t, "the expiry", func() bool { return old.do(t, "DBSIZE") == "1" })
+			old.do(t, "DEL", c.deleted)
+			old.replies(t, "OK", "REPLICAOF", "127.0.0.1", strconv.Itoa(successor.port))
+			bothHave(t, successor, old, 3)
+			if have := old.info(t, "diverged_files_saved"); have != c.files {
+				t.Errorf("%s files\n%s", have, old.Log())
+			}
+		})
+	}
 }

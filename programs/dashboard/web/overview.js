@@ -36,6 +36,13 @@ function summary(p) {
 
 const problemsShown = 4;
 let allProblems = false;
+const notesShown = 2;
+let allNotes = false;
+
+const noteList = (notes) => h('ul',
+  notes.slice(0, allNotes ? Infinity : notesShown).map((note) =>
+    h('li', { key: note.says.key + note.says.args }, sign(note.level), h('div', h('h2', phrase(note.says)), advice(note)))),
+  !allNotes && notes.length > notesShown && h('li', button(t('notes.more', notes.length - notesShown), () => { allNotes = true; })));
 
 // status is the top of every view. Only the first view has the advice, and the other problems.
 export function status(full) {
@@ -50,6 +57,7 @@ export function status(full) {
     full && others.length > 0 && h('ul', others.slice(0, allProblems ? Infinity : problemsShown).map((problem) =>
       h('li', { key: problem.says.key + problem.node }, sign(problem.level), h('div', h('h2', phrase(problem.says)), advice(problem)))),
     !allProblems && others.length > problemsShown && h('li', button(t('problems.more', others.length - problemsShown), () => { allProblems = true; }))),
+    full && !live.lost && p?.notes && noteList(p.notes),
     p?.job && h('p.job', t('job.runs', t(`action.${p.job.action}`), p.job.user), button(t('job.show'), showJob)),
     missedErrors());
 }

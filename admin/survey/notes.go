@@ -1,0 +1,37 @@
+package survey
+
+import (
+	"path"
+	"time"
+
+	"kvorum/admin/text"
+	"kvorum/base/keptfile"
+	"kvorum/base/quote"
+)
+
+// notesOf returns what an operator should know although nothing is wrong now. A note has the form of a Problem, with the level Note and
+// a key that begins with "note.".
+func notesOf(p *Picture) []Problem {
+	d := &diagnosis{Picture: p}
+	d.divergedFiles()
+	return d.found
+}
+
+// divergedFiles notes each recent diverged-* file.
+func (d *diagnosis) divergedFiles() {
+	for _, n := range d.Where(func(n *Node) bool { return n.State == Answers }) {
+		files := n.Status.DivergedFiles
+		for _, name := range files.Names {
+			at, ok := keptfile.DivergedAt(name)
+			if !ok {
+				continue
+			}
+			show := "kvorum check-aof --print "
+			if path.Ext(name) == ".rdb" {
+				show = "kvorum check-rdb --report "
+			}
+			show += quote.Shell(path.Join(files.Dir, name))
+			d.add(Note, n, text.Say("note.diverged", n.Address, at.Format(time.DateTime), name, show), "")
+		}
+	}
+}
