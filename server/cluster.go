@@ -33,6 +33,7 @@ type clustering struct {
 	path      string           // of nodes.conf, as last configured; guarded by the lock of the configuration
 	machine   *cluster.Machine // belongs to the Driver once it runs
 	isNew     bool             // the node has started without nodes.conf
+	startFile []byte           // the text of nodes.conf at the start
 	listeners []net.Listener
 	settings  atomic.Pointer[busSettings]
 	worker    *engine.Worker // deletes all data; only Act uses it
@@ -99,6 +100,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	} else if err := c.machine.Load(text); err != nil {
 		return errors.Join(err, file.Close())
 	}
+	c.startFile = text
 	c.Driver = clusternode.New(clusternode.Options{
 		Machine: c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showAlone, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
 		Publish: c.publish, Guard: func(run func()) { s.guard(nil, run) },

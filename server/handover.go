@@ -27,7 +27,7 @@ func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 	}
 	sh.s.cfgMu.RUnlock()
 	if c := sh.s.cluster; c != nil {
-		if v := c.View(); v.Fenced || !slices.ContainsFunc(v.Served(), func(part cluster.Served) bool { return part.Master == v.Self }) {
+		if v := c.View(); v.Fenced || v.Copied != "" || !slices.ContainsFunc(v.Served(), func(part cluster.Served) bool { return part.Master == v.Self }) {
 			return true // the node serves no slots that a replica could take over
 		}
 		o.Shard = c.shard

@@ -11,14 +11,9 @@ func (s *Server) membership() (m replnode.Membership) {
 		m.Member, m.Addresses = self.ID, []string{self.At.String()}
 	}
 	if c := s.cluster; c != nil && !c.isNew {
-		self := c.Self()
-		m.Node = self.ID.String()
-		port := self.Port
-		if s.cfg.Bool("tls-replication") {
-			port = self.TLSPort
-		}
-		if self.IP != "" && port != 0 {
-			m.Addresses = append(m.Addresses, client.Address(self.IP, port))
+		m.Node = c.Self().ID.String()
+		if at := c.machine.LoadedAddress(); at.IP != "" && at.Port != 0 {
+			m.Addresses = append(m.Addresses, client.Address(at.IP, at.Port))
 		}
 	}
 	return m

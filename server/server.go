@@ -235,6 +235,9 @@ func (s *Server) Run() error {
 	if !s.watches() {
 		s.repl.Prepare()
 	}
+	if s.cluster != nil {
+		s.cluster.isolateCopy()
+	}
 	if err := s.openShared(); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func (c *clustering) beginSite() {
 	state := c.machine.SiteState()
 	c.s.eng.SetFenced(state.Role == bus.SiteFenced)
 	c.s.repl.StartInSite(clusternode.ReplicationSite(state))
-	c.s.group.Withdraw(state.Role != bus.SiteActive)
+	c.s.group.Withdraw(state.Withdrawn())
 }
 
 // changeSite puts another role in force.
@@ -32,7 +32,7 @@ func (c *clustering) changeSite(state cluster.SiteState) {
 	}
 	s.repl.ChangeSite(clusternode.ReplicationSite(state))
 	s.cfgMu.RLock()
-	s.group.Withdraw(state.Role != bus.SiteActive)
+	s.group.Withdraw(state.Withdrawn())
 	s.cfgMu.RUnlock()
 	if fenced {
 		s.front.CloseUnaware()

@@ -99,6 +99,8 @@ func (r *Router) Judge(s *command.Session, spec *command.Spec, writes, channels 
 	}
 	v, owner := r.View, r.View.Owner(at)
 	switch {
+	case v.Copied != "" && (writes || !set.ReadsWhenDown):
+		return "-CLUSTERDOWN " + v.Copied
 	case v.Fenced:
 		return command.ErrFenced
 	case owner == nil:

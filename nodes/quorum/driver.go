@@ -161,6 +161,13 @@ func (g *Group) Withdraw(on bool) {
 	}
 }
 
+// Disown says that the group file is a copy of another server's, so there is no group to rejoin or to leave. It is called after Withdraw
+// and before Prepare.
+func (g *Group) Disown() {
+	g.loaded = rules.State{}
+	_ = g.configure() // it has accepted this configuration before
+}
+
 // configuredMaster returns the master that the configuration names. The configuration is locked, or the server does not run yet.
 func (g *Group) configuredMaster() (master rules.Address) {
 	if host, port, ok := g.Config.ReplicaOf(); ok {

@@ -30,6 +30,9 @@ func (l *linker) expire() { l.lookedAt = time.Time{} }
 func (l *linker) list(serving bool) (links []rules.Link) {
 	if host := l.o.Host.Cluster; host != nil {
 		host.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+			if m.IsCopy() {
+				return
+			}
 			for _, n := range m.Others() {
 				if at := m.AddressOf(n); at.IP != "" && at.Port != 0 {
 					links = append(links, rules.Link{Address: client.Address(at.IP, at.Port), Relation: rules.Cluster, Up: n.Flags&(bus.MaybeDown|bus.Down) == 0})

@@ -36,6 +36,9 @@ func flagText(flags bus.Flags) string {
 
 // Lines returns the text of nodes.conf. Load reads it.
 func (m *Machine) Lines() []byte {
+	if m.IsCopy() {
+		return m.isolation.file
+	}
 	b := make([]byte, 0, m.textLen+m.textLen/16)
 	for _, n := range m.list {
 		if !n.is(bus.Handshake) {
@@ -189,6 +192,7 @@ func (m *Machine) Load(text []byte) error {
 		m.loss.unconfirmed, m.lease.since = true, forever
 	}
 	m.log(logx.LevelNotice, "Node configuration loaded, I'm %s", m.self.ID)
+	m.loadedAt = m.AddressOf(m.self)
 	m.announce()
 	m.dirty = true
 	return nil

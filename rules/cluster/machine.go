@@ -102,6 +102,9 @@ func (m *Machine) Step(now int64, s Sight, e Event) {
 		m.linkDown(e.Link)
 	case Accepted:
 		m.links[e.Link] = &busLink{id: e.Link, open: true, local: e.Local, remote: e.Remote, since: now, madeAt: s.UnixMs}
+		if m.IsCopy() {
+			m.hangUp(m.links[e.Link])
+		}
 	case *Received:
 		m.receive(e)
 	}
@@ -112,6 +115,9 @@ func (m *Machine) Step(now int64, s Sight, e Event) {
 func (m *Machine) Tick(now int64, s Sight) {
 	m.look(now, s)
 	m.wakeAt = now + max(min(m.settings.Timeout/restShare, restMs), tickMs)
+	if m.IsCopy() {
+		return
+	}
 	m.connectAll()
 	if m.isFenced() { // it only tells others that it is there
 		m.finish()

@@ -40,6 +40,9 @@ func (m *Machine) find(id []byte) (*Node, error) {
 
 // Meet begins a handshake with the node at an address. It does nothing if one is under way.
 func (m *Machine) Meet(ip string, port, busPort int64) error {
+	if m.IsCopy() {
+		return errors.New(m.isolation.reason)
+	}
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || port <= 0 || port > portMax || busPort <= 0 || busPort > portMax {
 		return fmt.Errorf("Invalid node address specified: %s:%d", ip, port)
@@ -331,6 +334,8 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	if m.self.is(bus.Master) && hasKeys {
 		return errors.New("CLUSTER RESET can't be called with master nodes containing keys")
 	}
+	hard = hard || m.IsCopy() // the ID belongs to the original
+	m.isolation = isolation{}
 	if m.sight.Group.On {
 		m.act(DataAction{Kind: LeaveGroup, Flushes: m.self.is(bus.Replica)})
 	}

@@ -132,9 +132,9 @@ func (m *Machine) watchOutage() {
 		m.timeStandbyWait()
 	}
 
-if o.restarted && m.sight.Recovering && m.health.ok {
-m.judgeHealth() // a promoted replica has begun to recover, and must not serve reads of its old data
-}
+	if o.restarted && m.sight.Recovering && m.health.ok {
+		m.judgeHealth() // a promoted replica has begun to recover, and must not serve reads of its old data
+	}
 	if now := m.outageStandbys(); !sameStandbys(now, m.site.standbys) {
 		m.site.standbys = now
 		m.dirty = true

@@ -39,7 +39,11 @@ type siting struct {
 type SiteState struct {
 	Role      bus.SiteRole
 	Suspended bool // the node neither receives nor sends a replication stream
+	Copy      bool // see copy.go
 }
+
+// Withdrawn reports whether the node must not be a member of a group.
+func (s SiteState) Withdrawn() bool { return s.Role != bus.SiteActive || s.Copy }
 
 func (n *Node) isActive() bool  { return n.siteRole == bus.SiteActive }
 func (n *Node) isStandby() bool { return n.siteRole == bus.SiteStandby }
@@ -58,7 +62,7 @@ func (m *Machine) isSwitchingOver() bool {
 // SiteState returns the present state.
 func (m *Machine) SiteState() SiteState {
 	awaitsTakeover := m.self.siteRole == bus.SitePromoting && generationOf(m.self.leader().ConfigEpoch) < m.generation()
-	return SiteState{m.self.siteRole, awaitsTakeover || m.isFenced()}
+	return SiteState{Role: m.self.siteRole, Suspended: awaitsTakeover || m.isFenced() || m.IsCopy(), Copy: m.IsCopy()}
 }
 
 // tellSite has the server follow a change of the SiteState.

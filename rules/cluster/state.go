@@ -33,6 +33,8 @@ type Machine struct {
 	group     grouping
 	spread    spreading
 	site      siting
+	isolation isolation
+	loadedAt  Address // see LoadedAddress
 	data      ownData
 	following bool  // the data follow self.master
 	mutualAt  int64 // time since which the master of this replica says that it follows this replica; 0: it does not

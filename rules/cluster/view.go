@@ -17,6 +17,7 @@ type View struct {
 	OK      bool   // the cluster works, as this node sees it
 	Replica bool   // whether the node that made the View is a replica
 	Fenced  bool   // see fence.go
+	Copied  string // why a copy of another node serves nothing (copy.go); else ""
 	Shares  bool   // whether replicas may copy the data of the node that made the View
 	Shard   bus.ID // shard of the node that made the View
 	Self    *Place // the node that made the View
@@ -135,7 +136,7 @@ func (m *Machine) View() *View {
 	v := &View{
 		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Shard: m.self.Shard, Self: m.self.shown,
 		Migrating: make(map[int]*Place, len(m.slots.migrating)), Importing: make(map[int]*Place, len(m.slots.importing)),
-		Fenced: m.isFenced(), Standbys: m.outageStandbys(), parts: m.parts,
+		Fenced: m.isFenced(), Copied: m.isolation.reason, Standbys: m.outageStandbys(), parts: m.parts,
 	}
 	if m.self.master != nil {
 		v.Master = m.self.master.shown

@@ -155,7 +155,9 @@ func TestCommandInTheLogUndoesARecovery(t *testing.T) {
 			lines := []string{"bind 127.0.0.1", "port " + port, "dir " + strconv.Quote(dir), "appendonly " + c.appendOnly,
 				"repl-diskless-sync-delay 0", "logfile log", "unixsocket " + master.Sock(), "pidfile " + work + "/pid"}
 			noError(t, os.WriteFile(work+"/a.conf", []byte(strings.Join(lines, "\n")), 0o600))
-			t.Cleanup(func() { shellIn(t, work, "kvorum cli -p "+port+" SHUTDOWN NOSAVE; while [ -e pid ]; do sleep 0.05; done") })
+			t.Cleanup(func() {
+				shellIn(t, work, "kvorum cli -p "+port+" SHUTDOWN NOSAVE; while [ -e pid ]; do sleep 0.05; done")
+			})
 			shellIn(t, work, undo+" --config a.conf --service no-such-service")
 			master.dial(t)
 			bothHave(t, master, replica, 10)

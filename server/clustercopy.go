@@ -1,0 +1,18 @@
+package server
+
+// isolateCopy keeps a copy of a running node away from that node's cluster, master and group (rules/cluster/copy.go). It is called after
+// Prepare of replication, and before the server listens.
+//
+// Outside of a cluster, a copied member of a group needs no operator: it takes a new ID by itself (rules/quorum/start.go).
+func (c *clustering) isolateCopy() {
+	s, original := c.s, c.s.repl.CopyOf()
+	if original == "" || c.isNew {
+		return
+	}
+	s.log.Warningf("%s.", c.machine.Isolate(original, c.startFile))
+	v := c.machine.View()
+	c.latest.Store(v)
+	s.eng.SetViewAlone(v)
+	c.beginSite()
+	s.group.Disown()
+}
