@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"slices"
 
 	"kvorum/admin/plan"
@@ -21,11 +20,7 @@ type Step struct {
 // succeeded, it returns how the targets have lost keys meanwhile. at leads to the server with an address.
 func Execute(step Step, at func(address string) client.Sender) (losses plan.Findings, err error) {
 	for _, planned := range step.Changes {
-		if !planned.Answered { // the plan has relied on no identity
-			continue
-		}
-		now, err := client.AskStatus(at(planned.Address))
-		if err = cmp.Or(err, planned.Recheck(now)); err != nil {
+		if err := watch.Recheck(planned, at(planned.Address)); err != nil {
 			return nil, err
 		}
 	}

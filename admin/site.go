@@ -184,6 +184,17 @@ func (r *siteSession) tell(n *node, words ...string) error {
 	return err
 }
 
+// replicate gives a node a master, whose data replace its own, unless the node has been promoted since its last report. The commands of
+// CLUSTER SITE need no such check: the node itself refuses them in any other state than the planned one.
+func (r *siteSession) replicate(n *node, masterID string) error {
+	step := Step{
+		Changes: []*plan.Server{plan.Seen(n.address(), n.report.Info)},
+		Do:      func() error { return r.tell(n, "REPLICATE", masterID) },
+	}
+	_, err := Execute(step, r.at)
+	return err
+}
+
 // agreed returns pending until all nodes know each other's roles and slots.
 func (r *siteSession) agreed() error {
 	var tables []nodetable.Table

@@ -289,7 +289,7 @@ func (e *enlister) join(n, master *node) (err error) {
 		return err
 	}
 	e.copySharedEntries(master, n)
-	return e.tell(n, "REPLICATE", cmp.Or(master.MasterID, master.ID)) // it may have failed over
+	return e.replicate(n, cmp.Or(master.MasterID, master.ID)) // it may have failed over
 }
 
 // saveMax is how long a fenced node may take to save its data.

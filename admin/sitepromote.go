@@ -244,7 +244,7 @@ func (p *promoter) takeOver() error {
 			if heir := heirs[n]; heir == nil { // it was being added
 				err = p.tell(n, "SITE", "TAKEOVER")
 			} else if seen := n.report.View.ByID(heir.ID); seen != nil && !seen.IsReplica() && n.MasterID != heir.ID {
-				err = p.tell(n, "REPLICATE", heir.ID)
+				err = p.replicate(n, heir.ID)
 			}
 			if err != nil {
 				return err

@@ -72,8 +72,7 @@ func (sp *spreader) moveReplica(move placement.Move) error {
 	}
 	sp.step(">>> %s\n", sp.moveText(move))
 	memberID := replica.memberID()
-	planned := &plan.Server{Address: replica.address(), Status: sp.now.infos[move.Replica]}
-	planned.Answered = planned.HasRole()
+	planned := plan.Seen(replica.address(), sp.now.infos[move.Replica])
 	resync := Step{Changes: []*plan.Server{planned}, Do: func() error {
 		_, err := replica.do("CLUSTER", "REPLICATE", move.To)
 		return err

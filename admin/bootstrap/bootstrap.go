@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/watch"
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 )
@@ -160,6 +161,10 @@ func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey)
 
 // Tell sends a node a command. If that succeeds, it logs why, and returns ErrChanged.
 func (c *Cluster) Tell(m *Member, why string, words ...string) error {
+	// The check of admin.Execute: a replica that was promoted since the survey must not be reset or moved.
+	if err := watch.Recheck(plan.Seen(m.Name, m.Info), m.Conn.Do); err != nil {
+		return err
+	}
 	if _, err := m.Conn.Do(words...); err != nil {
 		return err
 	}

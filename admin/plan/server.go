@@ -48,6 +48,11 @@ const (
 	AppendOnly
 )
 
+// Seen returns a server of which only INFO is known. status is zero if it has not answered.
+func Seen(address string, status nodeinfo.Status) *Server {
+	return &Server{Address: address, Status: status, Answered: status.HasRole()}
+}
+
 // Recheck returns an error if another process answers at the server's address now, or if it was a replica and may have data of its own.
 func (s *Server) Recheck(now nodeinfo.Status) error {
 	if now.RunID != s.RunID || (s.IsReplica() && now.IsMaster()) {

@@ -74,3 +74,15 @@ func askSettings(send client.Sender) plan.Settings {
 	s.MinSyncReplicas, s.ClusterDatabases, s.TLSReplication = number("min-sync-replicas"), number("cluster-databases"), get("tls-replication")
 	return s
 }
+
+// Recheck asks a server again, and returns an error if it is no longer the one that a plan has judged.
+func Recheck(planned *plan.Server, do client.Sender) error {
+	if !planned.Answered { // the plan has relied on no identity
+		return nil
+	}
+	now, err := client.AskStatus(do)
+	if err != nil {
+		return err
+	}
+	return planned.Recheck(now)
+}

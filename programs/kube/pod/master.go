@@ -98,7 +98,7 @@ func (p *set) fetchData(w *waiter, a health.Access, lends bool) {
 			return
 		}
 		if reason == "" {
-			err := w.fetch(a, holder.host, lends && holder == &servers[0])
+			err := w.fetch(a, holder, lends && holder == &servers[0])
 			if err == nil {
 				return
 			}
@@ -140,7 +140,7 @@ func findData(servers []server, waited, emptyWait time.Duration) (holder *server
 		switch s := &servers[i]; {
 		case s.info.Persistence.Loading || s.info.Recovering:
 			return nil, s.host + " loads its data"
-		case s.info.Keys() > 0 && (holder == nil || s.info.Position.Offset > holder.info.Position.Offset):
+		case s.info.Keys() > 0 && (holder == nil || isNewer(s.info, holder.info)):
 			holder = s
 		}
 	}
@@ -182,7 +182,8 @@ func (w *waiter) wait(reason string, needsPods bool) {
 // fetch makes the data of a replica the RDB file of this server. A replica without a link gives its data to nobody, so it is a
 // master meanwhile. The file gets its name only when the replica follows this pod again: if the process is killed before,
 // the next start repeats everything. With hasWriters the replica takes no writes meanwhile, since the file would lack them.
-func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
+func (w *waiter) fetch(a health.Access, holder *server, hasWriters bool) error {
+	host := holder.host
 	w.tell("this pod has no data, and fetches those of "+host, false)
 	name := w.Config.String("dbfilename")
 	temp := "temp-fetched-" + name
@@ -194,12 +195,12 @@ func (w *waiter) fetch(a health.Access, host string, hasWriters bool) error {
 		}
 		return errors.Join(err, send(a, host, "REPLICAOF", w.own, strconv.Itoa(health.AccessOf(w.Config).Port)))
 	}
-	var err error
-	if hasWriters {
-		err = whileWritesPause(a, host, pauseLasts, copyData)
-	} else {
-		err = copyData()
-	}
+	err := holder.change(a, func() error {
+		if hasWriters {
+			return whileWritesPause(a, host, pauseLasts, copyData)
+		}
+		return copyData()
+	})
 	if err != nil {
 		return fmt.Errorf("the data of %s cannot be fetched: %w", host, err)
 	}

@@ -19,8 +19,8 @@ func outcome(c choice) string {
 	switch {
 	case c.follow != nil:
 		return "follow " + c.follow.master
-	case c.fetch != "":
-		return "fetch " + c.fetch
+	case c.fetch != nil:
+		return "fetch " + c.fetch.host
 	case c.replaceBy != nil:
 		return "failover"
 	case c.needsPods:

@@ -122,7 +122,7 @@ type choice struct {
 	wait      string   // look again, for this reason
 	needsPods bool     // the wait is for pods that do not answer
 	replaceBy *opinion // ask this Sentinel for a failover before the next look
-	fetch     string   // fetch the data of this host before the next look
+	fetch     *server  // fetch the data of this server before the next look
 }
 
 // choose decides how a data server among Sentinels starts.
@@ -153,7 +153,7 @@ func (s *sight) choose() choice {
 			return choice{wait: "this pod has no data, so the Sentinels are to make a replica the master", replaceBy: &s.opinions[i]}
 		}
 	}
-	return choice{fetch: holder.host}
+	return choice{fetch: holder}
 }
 
 // node is the role "node": a data server that Sentinels watch.
@@ -185,7 +185,7 @@ func (p *set) chooseRole(s *container.Setup) error {
 			s.Log.Noticef("The Sentinels say that %s is the master.", c.follow.master)
 			s.Add("replicaof", c.follow.master, c.follow.port)
 			return nil
-		case c.fetch != "":
+		case c.fetch != nil:
 			if err := w.fetch(a, c.fetch, false); err != nil {
 				w.wait(err.Error(), false)
 			} else {

@@ -86,6 +86,12 @@ func (h *standIn) ask() nodeinfo.Status { return askServer(h.access, h.host(0)).
 
 func (h *standIn) tell(words ...string) error { return send(h.access, h.host(0), words...) }
 
+// changeRole sends REPLICAOF to the stand-in, if it still is as it was seen.
+func (h *standIn) changeRole(seen nodeinfo.Status, host, port string) error {
+	s := server{h.host(0), seen}
+	return s.change(h.access, func() error { return h.tell("REPLICAOF", host, port) })
+}
+
 // awaited reports whether a stand-in that has not answered since some time is still waited for. A stand-in that runs and refuses
 // the login may take writes, and is waited for without a limit.
 func (h *standIn) awaited(since time.Time) bool {
@@ -165,7 +171,7 @@ func nextMove(other, own nodeinfo.Status, ownAddress string) move {
 		return moveSwap
 	case other.IsMaster():
 		return moveWait
-	case otherOffset > ownOffset || otherOffset <= 1 && other.Keys() > 0: // after a power failure a log may not know its offset
+	case isNewer(other, own), otherOffset <= 1 && other.Keys() > 0: // after a power failure a log may not know its offset
 		return movePromote
 	}
 	return moveLead
@@ -197,7 +203,7 @@ func (h *standIn) takeBack(ending context.Context) bool {
 		case moveAbort:
 			err = h.tell("FAILOVER", "ABORT")
 		case movePromote:
-			err = h.tell("REPLICAOF", "NO", "ONE")
+			err = h.changeRole(other, "NO", "ONE")
 		case moveLead:
 			err = send(h.note.Access, h.note.Host, "REPLICAOF", "NO", "ONE")
 		}
@@ -234,7 +240,7 @@ func (h *standIn) repoint(mayLead bool) bool {
 		return false
 	}
 	stray := net.ParseIP(other.Link.Host) != nil || mayLead && other.IsMaster()
-	return !stray || h.tell("REPLICAOF", h.own(), strconv.Itoa(h.note.Port)) == nil
+	return !stray || h.changeRole(other, h.own(), strconv.Itoa(h.note.Port)) == nil
 }
 
 // keepUnlabelled removes the stand-in's label again and again until the pod ends. One success is not enough: a slow API server may
