@@ -50,6 +50,7 @@ func (o *Options) migrateTimeoutMs() int { return cmp.Or(o.MigrateTimeoutMs, 600
 
 // Run carries out an operation. It tells the console what it does, and why it fails. The end of ctx stops slot migrations and imports
 // in order, and ends waits for nodes. A dry run returns the changes of slots that it foresees, in their order, even with an error.
+// The error is a *Failure.
 func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	s := &session{Options: o, ctx: ctx}
 	err := op.run(s)
@@ -59,8 +60,9 @@ func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	s.close()
 	if err != nil {
 		s.report(err)
+		return s.foreseen, s.failure(err)
 	}
-	return s.foreseen, err
+	return s.foreseen, nil
 }
 
 // interruptible returns the context of a phase that must stop in order. The caller calls end after the phase.

@@ -2,6 +2,7 @@ package act
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -42,10 +43,8 @@ func (p *planner) manage(says text.Phrase, op admin.Operation) error {
 	var findings plan.Findings
 	dry.DryRun, dry.Found = true, func(f plan.Finding) { findings = append(findings, f) }
 	changes, err := admin.Run(p.ctx, op, dry)
-	// The dry run of fix fails whenever it has found something, and ends with a line of stars if it would not repair it.
-	_, fixes := op.(admin.Fix)
-	if last := lastLine(out.String()); err != nil && (!fixes || strings.HasPrefix(last, "***") || !strings.Contains(out.String(), ">>> Check")) {
-		return text.Say("error.manager", strings.TrimPrefix(strings.TrimLeft(last, "* "), "[ERR] "))
+	if failure, failed := errors.AsType[*admin.Failure](err); failed && !failure.Repairable {
+		return text.Say("error.manager", failure.Reason)
 	}
 	p.describe(changes)
 	p.found(findings...)
@@ -89,11 +88,6 @@ func (p *planner) describe(changes []admin.Change) {
 	if len(changes) == 0 && (p.Action == "balance" || p.Action == "repair") {
 		p.Changes = append(p.Changes, text.Say("change.none"))
 	}
-}
-
-func lastLine(output string) string {
-	output = strings.TrimSpace(output)
-	return output[strings.LastIndexByte(output, '\n')+1:]
 }
 
 var (
