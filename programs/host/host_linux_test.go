@@ -109,6 +109,7 @@ func (h *fakeHost) endAll(services []service, signal syscall.Signal) {
 	var ending []*exec.Cmd
 	for _, s := range services {
 		if cmd := h.running[s.unit()]; cmd != nil {
+			_ = cmd.Process.Signal(syscall.SIGCONT) // a test may have paused it
 			h.checkDenials(s)
 			ending = append(ending, cmd)
 			delete(h.running, s.unit())
