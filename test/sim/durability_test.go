@@ -172,9 +172,15 @@ func (s *syncWorld) trouble(since int64) string {
 			faults = append(faults, fmt.Sprintf("the group of node %d is changing", n.id))
 		case st.Standing == quorum.Leads && (!st.Settled || len(st.There) < len(st.Group.Members)):
 			faults = append(faults, fmt.Sprintf("node %d misses members: %s", n.id, st.Outlook.Warning))
+		case slices.ContainsFunc(st.Group.Members, s.isGone): // a late poll of an ended process makes it seem online for a moment
+			faults = append(faults, fmt.Sprintf("node %d lists a member that no longer exists", n.id))
 		}
 	}
 	return strings.Join(faults, "\n")
+}
+
+func (s *syncWorld) isGone(mb quorum.Member) bool {
+	return !slices.ContainsFunc(s.w.nodes, func(n *node) bool { return !n.dead && n.group.status.ID == mb.ID })
 }
 
 // awaitHealthy checks G3. deployment returns what is wrong with the cluster or the Sentinels, and is called ten times a second.
