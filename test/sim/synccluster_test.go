@@ -110,6 +110,10 @@ func (r *ring) damage(n *member) {
 
 // addAgain makes a node that was reset a replica in the smallest shard, one step at each call.
 func (r *ring) addAgain(n *member) {
+	if hasKeys(n.data.log) && !n.data.m.IsReplica() && n.data.group.status.Lone { // it has crashed during the reset
+		r.note("operator %d: FLUSHALL", n.id)
+		n.data.append([]byte{flushAll})
+	}
 	smallest := slices.MinFunc(r.sync.shards[:faultyShards], func(a, b *syncShard) int { return len(r.nodesOf(a)) - len(r.nodesOf(b)) })
 	for _, master := range r.nodesOf(smallest) {
 		switch {
