@@ -20,6 +20,8 @@ type masterConn struct {
 	id      uint64
 	created int64
 
+	checkedAt int64 // monotonic milliseconds; only checkStalledLink uses it
+
 	db       atomic.Int32
 	seenMs   atomic.Int64
 	netIn    atomic.Uint64 // bytes of the stream that were executed

@@ -305,6 +305,7 @@ func (r *Node) Refresh() {
 	r.RefreshRole()
 	r.holdOutdatedReads()
 	r.updateRecord(false)
+	r.checkStalledLink()
 	r.refreshPace()
 	r.lost.lastWrite.sample(r.eng, r.NowMs())
 	r.checkLimits(r.NowMs(), r.eng.Feed.Offset())

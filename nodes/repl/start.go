@@ -19,8 +19,8 @@ import (
 const (
 	// runsMax is how many run IDs a record keeps. A copy is recognized until the original has restarted so often.
 	runsMax = 32
-	// A remembered master without replicas repeats its questions every askAgainEvery, for askAgainFor. Its peers may start later, and
-	// one whose link has broken silently notices that only after repl-timeout.
+	// A server that is a master although it remembers a failover repeats its questions every askAgainEvery, for askAgainFor.
+	// Its peers may start later, and one whose link has broken silently notices that only after repl-timeout.
 	askAgainEvery = time.Second
 	askAgainFor   = 3 * time.Minute
 )
@@ -167,10 +167,12 @@ func (r *Node) restoreIdentity(hasKeys bool) {
 	})
 }
 
-// askAgain repeats the questions of a remembered master until a replica has connected, its role has been set, or ctx ends.
+// askAgain repeats the questions of a server that is a master because nobody has objected: it remembers that role, or has forgotten that
+// of a replica. It ends when a replica has connected, the role has been set, or ctx ends.
 func (r *Node) askAgain(ctx context.Context) {
-	facts := r.startup.facts
-	if d := r.startup.decision; d.Verdict != rules.Remembered || d.Master != "" {
+	facts, first := r.startup.facts, r.startup.decision
+	unopposed := first.Verdict == rules.Remembered || first.Verdict == rules.Unconfirmed
+	if !unopposed || first.Master != "" {
 		return
 	}
 	facts.Running, facts.Vacated = true, nil
@@ -197,19 +199,20 @@ func (r *Node) askAgain(ctx context.Context) {
 		}
 
 		facts.Written = r.eng.Counts().Dirty != changes
-		if d := facts.Decide(answers); d.Verdict != rules.Remembered {
+		if d := facts.Decide(answers); d.Master != "" {
 			r.logDecision(d)
-			r.takeConfiguredRole(d)
+			r.stepDown(d)
 			return
 		}
 	}
 }
 
-// takeConfiguredRole carries out a decision of askAgain.
-func (r *Node) takeConfiguredRole(d rules.Decision) {
+// stepDown carries out a decision of askAgain.
+func (r *Node) stepDown(d rules.Decision) {
 	if d.Resigns {
 		r.changeRecord(func(c *record) { c.now.Resigned = c.last.Position })
 	}
 	host, port := splitAddress(d.Master)
 	r.ChangeMaster(host, port, true)
+	r.changeRecord(func(*record) { r.noteRoleLocked() })
 }

@@ -45,6 +45,9 @@ func (m *Machine) succeed(e Psync) {
 	*r = recovery{state: recoverySeeking, last: e.Info.Offer.Resigned, changes: m.view.Changes}
 	r.last.Offset = unknownEnd
 	r.end = r.offsetOn(own.ID, own.Offset)
+	for _, name := range e.Info.Offer.Replicas {
+		r.sources = append(r.sources, source{name: name, end: -1, askedAt: -inquireMs})
+	}
 
 	m.do(PauseWrites{})
 	m.becomeMaster()

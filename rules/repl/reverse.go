@@ -31,6 +31,8 @@ type Offer struct {
 	Writable   bool `json:"writable,omitempty"`   // it has replica-read-only no
 	// Resigned is the stream of which the replica was the master until its restart (resign.go).
 	Resigned lineage.Position `json:"resigned,omitzero"`
+	// Replicas are those that it had then, if it has crashed. They may have more of that stream than both servers.
+	Replicas []string `json:"replicas,omitempty"`
 }
 
 // ParseOffer reads what follows CapaOffer. A malformed text offers nothing.

@@ -127,7 +127,10 @@ func (s *Start) Decide(answers []Answer) Decision {
 
 	switch {
 	case s.Role != nil && s.isReconfigured():
+		// The new replicaof may only be the new address of the same server, which still follows this one.
 		d.Verdict = Reconfigured
+		swappable := !s.Clustered && !s.Grouped && s.Files != FilesRestored
+		d.Resigns = swappable && s.Role.Master == "" && s.Configured != ""
 	case !s.claimsRole():
 	case s.Role.Master == "":
 		d.Verdict, d.Witness = s.judgeMaster(answers)
@@ -152,12 +155,14 @@ func (s *Start) judgeMaster(answers []Answer) (v Verdict, witness string) {
 	// make these two the replicas of each other. Only Sentinels would end that.
 	successor := firstAnswer(answers, func(a *Answer) bool { return s.isSuccessor(a) && (waiting == nil || a.Sentinels) })
 
+	swaps := waiting != nil && s.isStranded(waiting) && !s.wouldAbandon(answers, waiting)
+
 	switch {
 	case successor != nil && !s.Written:
 		return Succeeded, successor.Address
-	case successor == nil && waiting != nil && s.isStranded(waiting):
+	case successor == nil && swaps:
 		return Moved, waiting.Address
-	case s.isDisposable() && firstAnswer(answers, s.isFollower) == nil:
+	case s.isDisposable() && !s.Running && firstAnswer(answers, s.isFollower) == nil:
 		return Unconfirmed, ""
 	}
 	return Remembered, ""
@@ -179,7 +184,7 @@ func (s *Start) claimsRole() bool { return s.Role != nil && !s.isReconfigured() 
 
 // isDisposable reports whether the server has nothing to lose, and was stopped on purpose, like a test fixture. After a crash its
 // deployment presumably goes on.
-func (s *Start) isDisposable() bool { return s.Empty && s.Stopped && !s.Running }
+func (s *Start) isDisposable() bool { return s.Empty && s.Stopped }
 
 // isOriginal reports whether another process runs from the directory of which this server has a copy. One that is shutting down is
 // being replaced by this one. A process at another address than this server's own may itself be the copy, as a replica that was seeded.
@@ -228,9 +233,20 @@ func (s *Start) isStranded(a *Answer) bool {
 	return stranded && s.Files != FilesRestored // its newer data would undo the restore
 }
 
+// wouldAbandon reports whether a third server may have writes that a crash has taken from this one, and that the waiting one lacks, too.
+// While it follows the old address, the waiting one could not recover them.
+func (s *Start) wouldAbandon(answers []Answer, waiting *Answer) bool {
+	return !s.Stopped && slices.ContainsFunc(answers, func(a Answer) bool {
+		return s.isFollower(&a) && a.Master == waiting.Master && a.Position.Offset > waiting.Position.Offset
+	})
+}
+
 // isRememberedMaster reports whether the remembered master of a replica still has the stream that this replica had.
 func (s *Start) isRememberedMaster(a *Answer) bool {
 	related := lineage.Compare(s.Position, a.Position).Related()
+	if s.Running { // this server is a master meanwhile, and gives that up only for proof
+		return a.Address == s.Role.Master && related && a.Master == ""
+	}
 	mayBeRelated := a.Loading || a.Promoted || !s.Position.Known()
 	works := a.Master == "" || a.Linked || a.Master != s.Address
 	return a.Address == s.Role.Master && works && (related || mayBeRelated)

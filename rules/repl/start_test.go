@@ -55,6 +55,7 @@ func promotedAt(offset int64) trait {
 		a.Position = lineage.Position{ID: otherID, Offset: 900, Former: []lineage.Span{span(masterID, offset)}}
 	}
 }
+func ahead(a *repl.Answer)     { a.Position.Offset++ }
 func linked(a *repl.Answer)    { a.Linked = true }
 func monitored(a *repl.Answer) { a.Sentinels = true }
 func unrelated(a *repl.Answer) { a.Position.ID = strings.Repeat("c", repl.IDLen) }
@@ -81,7 +82,7 @@ func TestStartDecides(t *testing.T) {
 		{"no remembered role", startOfB(isPlain), nil, plain},
 		{"restored files", startOfB(isPlain, isRestored), nil, repl.Decision{}},
 		{"a lost nodes.conf", startOfB(isPlain, func(s *repl.Start) { s.NewNode = true }), nil, repl.Decision{}},
-		{"a changed replicaof", startOfB(func(s *repl.Start) { s.Configured = atC }), nil, repl.Decision{Verdict: repl.Reconfigured, Master: atC, Recovers: true}},
+		{"a changed replicaof", startOfB(func(s *repl.Start) { s.Configured = atC }), nil, repl.Decision{Verdict: repl.Reconfigured, Master: atC, Resigns: true, Recovers: true}},
 		{"a group file", startOfB(isDemoted, func(s *repl.Start) { s.Grouped = true }), nil, plain},
 
 		{"silent peers", startOfB(wasStopped, hasMoved), nil, stays},
@@ -100,6 +101,8 @@ func TestStartDecides(t *testing.T) {
 		{"moved", startOfB(hasMoved), says(answer(atA, stranded)), resigns},
 		{"moved, with a record of 0.2.0", startOfB(func(s *repl.Start) { s.Address = "" }), says(answer(atA, stranded)), resigns},
 		{"moved, and written since", startOfB(isRunning, wasWritten), says(answer(atA, stranded)), resigns},
+		{"crashed and moved, and a third server has most", startOfB(hasMoved), says(answer(atA, stranded), answer(atC, stranded, ahead)), stays},
+		{"that server follows the configured master", startOfB(hasMoved), says(answer(atA, stranded), answer(atC, follows(atA), ahead)), resigns},
 		{"moved and restored", startOfB(hasMoved, isRestored), says(answer(atA, stranded)), repl.Decision{Verdict: repl.Remembered}},
 		{"the old address may still work", startOfB(hasMoved), says(answer(atA, stranded, linked)), stays},
 		{"address translation", startOfB(hasMoved), says(answer(atA, stranded, follows("1.1.1.1:1"))), stays},
@@ -111,6 +114,8 @@ func TestStartDecides(t *testing.T) {
 		{"an empty replica alone", startOfB(isDemoted, isEmpty, wasStopped), nil, forgets},
 		{"an empty replica and a new server", startOfB(isDemoted, isEmpty, wasStopped), says(answer(atA, unrelated)), forgets},
 		{"an empty replica of its replica", startOfB(isDemoted, isEmpty, wasStopped), says(answer(atA, follows(atB))), forgets},
+		{"its master answers late", startOfB(isDemoted, isEmpty, wasStopped, isRunning, wasWritten), says(answer(atA)), staysReplica},
+		{"a new server answers late", startOfB(isDemoted, isEmpty, wasStopped, isRunning), says(answer(atA, unrelated)), forgets},
 		{"an empty master after a crash", startOfB(isEmpty), nil, stays},
 		{"an empty master whose replica runs", startOfB(isEmpty, wasStopped), says(answer(atC, follows(atB))), stays},
 		{"an empty master alone", startOfB(isEmpty, wasStopped), nil, repl.Decision{Verdict: repl.Unconfirmed, Master: atA, Resigns: true, Recovers: true}},

@@ -100,6 +100,30 @@ func TestEmptyServersForgetTheirRolesOnlyAfterAnOrderlyStop(t *testing.T) {
 	bothHave(t, a, b, 0)
 }
 
+func TestEmptyServerReturnsToAMasterThatAnswersLate(t *testing.T) {
+	t.Parallel()
+	a, b := startSwapped(t, asACache...)
+	a.shutDown(t)
+	noError(t, b.Pause())
+	a.comeBack(t)
+	a.replies(t, "OK", "SET", "astray", "v")
+	noError(t, b.Resume())
+	bothHave(t, b, a, 10)
+}
+
+func TestRolesSwapBackWhenBothHaveMoved(t *testing.T) {
+	t.Parallel()
+	a, b := startSwapped(t, withRDB...)
+	a.shutDown(t)
+	b.await(t, "connected_slaves", "0")
+	b.addKeys(t, "late", 10, 10)
+	b.shutDown(t)
+	a.comeBack(t, onHost(2)...)
+	b.comeBack(t, append(onHost(3), "--replicaof", hostIP(2), strconv.Itoa(a.port))...)
+	a.await(t, "role", "master")
+	bothHave(t, a, b, 20)
+}
+
 func TestCopiedDirectoryTakesNothingFromProduction(t *testing.T) {
 	t.Parallel()
 	for logged, args := range map[string][]string{
