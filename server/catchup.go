@@ -16,7 +16,7 @@ import (
 const (
 	// catchUpMax is how long a shutdown is extended at most.
 	catchUpMax = 5 * time.Minute
-	// drainPatience is how long the lag may fail to shrink before the shutdown goes on, and pauses the writers.
+	// drainPatience is the least time that a replica gets to show progress once the writers are paused.
 	drainPatience = 3 * time.Second
 )
 
@@ -54,15 +54,16 @@ func (t *shutdownTimer) leave(now time.Time, left time.Duration) {
 
 // awaitCatchUp slows writers down while a lagging replica catches up. It returns false if the shutdown was aborted meanwhile.
 func (sh *shutdown) awaitCatchUp(flags int64, timer *shutdownTimer) bool {
-	_, lagMs := sh.s.repl.AtRisk()
-	if flags&config.ShutdownNow != 0 || timer.timeout == 0 || lagMs <= repl.PaceFromMs {
+	risk := sh.s.repl.AtRisk()
+	if flags&config.ShutdownNow != 0 || timer.timeout == 0 || risk.LagMs <= repl.PaceFromMs {
 		return true
 	}
-	notice := fmt.Sprintf("The best replica lags by %d ms. Waiting while it catches up, for at most %.0f seconds.", lagMs, catchUpMax.Seconds())
+	notice := fmt.Sprintf("The best replica lags by %d ms. Waiting while it catches up, for at most %.0f seconds.", risk.LagMs, catchUpMax.Seconds())
 	sh.s.repl.Drain(true) // until the server exits, or callOff
+	catchUp := repl.NewCatchUp(sh.s.repl.NowMs(), timer.timeout.Milliseconds(), risk)
 	return sh.await(timer, notice, func() bool {
-		_, lagMs := sh.s.repl.AtRisk()
-		return lagMs <= repl.PaceFromMs || time.Since(timer.restarted) > drainPatience
+		timer.leave(time.Now(), timer.timeout) // the steps after this one get all of it
+		return catchUp.Over(sh.s.repl.NowMs(), sh.s.repl.AtRisk()) || time.Since(timer.began) > catchUpMax
 	})
 }
 
@@ -76,8 +77,7 @@ func (sh *shutdown) await(timer *shutdownTimer, notice string, done func() bool)
 		look := time.NewTicker(shutdownLook)
 		defer look.Stop()
 		for {
-			lacks, _ := sh.s.repl.AtRisk()
-			timer.note(time.Now(), lacks)
+			timer.note(time.Now(), sh.s.repl.AtRisk().Bytes)
 			if time.Now().After(timer.deadline()) || done() {
 				return
 			}

@@ -248,7 +248,7 @@ func (sh *shutdown) awaitReplicas(flags int64, timer *shutdownTimer) bool {
 	if flags&config.ShutdownNow != 0 || timer.timeout == 0 || sh.replicasInStep() {
 		return true
 	}
-	if lacks, _ := sh.s.repl.AtRisk(); lacks > 0 {
+	if sh.s.repl.AtRisk().Bytes > 0 {
 		timer.leave(time.Now(), drainPatience) // writers may have hidden the replica's progress until now
 	}
 	return sh.await(timer, "Waiting for replicas before shutting down.", sh.replicasInStep)

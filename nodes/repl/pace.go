@@ -52,7 +52,7 @@ func (r *Node) askPromotable(rc *replicaConn) {
 func (r *Node) Drain(on bool) { r.driver.Change(func(m *rules.Machine) { m.Drain(on) }) }
 
 // AtRisk is rules.Machine.AtRisk, now. Any goroutine.
-func (r *Node) AtRisk() (bytes, lagMs int64) {
-	r.driver.Ask(func(m *rules.Machine) { bytes, lagMs = m.AtRisk(r.NowMs()) })
-	return bytes, lagMs
+func (r *Node) AtRisk() (risk rules.Risk) {
+	r.driver.Ask(func(m *rules.Machine) { risk = m.AtRisk(r.NowMs()) })
+	return risk
 }

@@ -78,16 +78,6 @@ func (m *Machine) LagTargetMs() int64 {
 	return m.cfg.LagTarget
 }
 
-// AtRisk returns how many bytes of writes the best promotable replica lacks, and its lag. Both are 0 without such a replica, and
-// without a target.
-func (m *Machine) AtRisk(nowMs int64) (bytes, lagMs int64) {
-	p, written := m.master.bestReplica(math.MaxInt64), &m.master.written
-	if p == nil {
-		return 0, 0
-	}
-	return max(written.lastEnd-p.progress.offset, 0), written.ageMs(nowMs, p.progress.offset)
-}
-
 // hasTarget reports whether repl-lag-target applies. With min-sync-replicas, commits pace the writers already.
 func (side *masterSide) hasTarget() bool {
 	return side.m.cfg.LagTarget > 0 && !side.m.IsReplica() && !side.m.bound.on

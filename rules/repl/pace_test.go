@@ -240,7 +240,7 @@ func TestDrainWorksTheLagOff(t *testing.T) {
 	f.m.Drain(true)
 	for range 120 {
 		f.run(100)
-		if _, lagMs := f.m.AtRisk(f.now); lagMs <= repl.PaceFromMs {
+		if f.m.AtRisk(f.now).LagMs <= repl.PaceFromMs {
 			return
 		}
 	}
