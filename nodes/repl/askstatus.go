@@ -74,7 +74,7 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 		}
 		answer := rules.Told{
 			Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading,
-			Writable: s.Role == nodeinfo.Replica && !s.Link.ReadOnly,
+			Writable: s.Role == nodeinfo.Replica && !s.Link.ReadOnly, Self: s.RunID == r.opts.RunID,
 		}
 		if err != nil {
 			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)

@@ -34,7 +34,7 @@ func (r *Node) offerOf(sess *command.Session) (o rules.Offer) {
 // offer implements rules.Config.Offer.
 func (r *Node) offer() rules.Offer {
 	o := rules.Offer{Reversible: true, Writable: !r.settings.Load().readOnly, Resigned: r.record.published().Resigned}
-	if last := &r.record.last; o.Resigned.Known() && !last.Stopped && len(last.Replicas) > 1 { // one of them is the master itself
+	if last := &r.record.last; o.Resigned.Known() && !last.Stopped {
 		o.Replicas = last.Replicas
 	}
 	return o

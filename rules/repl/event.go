@@ -94,6 +94,7 @@ type (
 		Reason      string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
 		Refused     bool   // the replica works, and does not allow this server to ask
 		Closed      bool   // the replica accepts no connection from this server
+		Self        bool   // this server itself has answered
 		OtherMaster string // the address of another running master to which the replica is linked; else ""
 		ID          string // ID of the history that the replica has
 		End         int64  // offset up to which the replica has this history

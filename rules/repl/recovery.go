@@ -278,6 +278,8 @@ func (m *Machine) told(e Told) {
 	s.writable = s.writable || e.Writable
 	switch {
 	case s.final, s.loading, s.taken:
+	case e.Self: // it was among the replicas of a master that has resigned
+		s.final = true
 	case e.OtherMaster != "":
 		// Nothing is lost there: this server has started from a copy or a backup of that master's directory.
 		m.notice("Replica %s is linked to a running master at %s. This server recovers nothing from it, unless it connects here.", s.name, e.OtherMaster)

@@ -126,6 +126,21 @@ func TestOnlyTheRememberedMasterOfAnOrphanCanResign(t *testing.T) {
 	}
 }
 
+func TestSuccessorRecoversFromTheOtherReplicasOfACrashedMaster(t *testing.T) {
+	cfg := config()
+	cfg.Self = func() repl.Self { return repl.Self{Revertible: true} }
+	b := newBench(t, cfg)
+	b.connected(1)
+	b.step(repl.LinkDown{}, "Dial{Host:m Port:1}")
+	b.step(repl.LinkDown{})
+	b.logged(offers(2, 50, repl.Offer{Resigned: lineage.Position{ID: masterID}, Replicas: []string{"self:1", third}}))
+	b.step(repl.Told{Name: "self:1", Self: true})
+	b.step(told(second, 50, false))
+	b.pass(100, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}")
+	b.step(offers(3, 300, repl.Offer{Reversible: true}))
+	b.pass(100, "RoleChanged{Replica:true}\nReverse{Peer:3}")
+}
+
 func TestReplicaFollowsAnUnrelatedServerTenMinutesAfterTheLastSentinel(t *testing.T) {
 	other := newBench(t, config()).m
 	other.ChangeID()
