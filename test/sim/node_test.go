@@ -64,6 +64,7 @@ func (w *world) config(i int) repl.Config {
 	cfg := repl.Config{
 		Port: w.ports + i, DisklessSync: true, DisklessDelay: int64(w.rnd.Intn(3)) * 500, PingPeriod: 1000, Timeout: 5000, BacklogTTL: 20_000,
 	}
+	cfg.Standbys = w.standbys[i]
 	if w.sync != nil {
 		cfg.KeepOverEmpty = true
 		if mb := w.sync.hosts[i].member; mb != nil {

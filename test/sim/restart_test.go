@@ -22,6 +22,8 @@ type saved struct {
 	end  int64
 	// online has the replicas of a master that has ended without notice.
 	online []string
+	// record is what the server has recorded of its last run; nil: nothing.
+	record *repl.LastRun
 }
 
 // save returns a file with the present data.
@@ -72,6 +74,9 @@ func (w *world) startNode(id int, host string, port int, file *saved) *node {
 		if file.id != "" {
 			n.base, n.from = file.base, file.end
 			n.restore(file.id, file.end, lineage.Position{ID: file.id}, file.online)
+		}
+		if file.record != nil {
+			n.changeMachine(func() { n.m.Recover(n.view(), *file.record) })
 		}
 	}
 	if id == len(w.nodes) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/base/rng"
+	"kvorum/rules/outage"
 	"kvorum/rules/repl"
 )
 
@@ -50,6 +51,8 @@ func (a *agenda) pop() item {
 
 // world is one deployment.
 type world struct {
+	standbys map[int]func() outage.Standbys // repl.Config.Standbys, by node
+
 	t     *testing.T
 	rnd   *rng.Rand
 	now   int64
