@@ -20,6 +20,7 @@ import (
 // A1: no write is lost that all replicas have acknowledged. A2: a planned failover loses no write that the master has acknowledged.
 // A3: writes come back without the operator; in plain replication, when the master is back. A4: replicas end with the data of their
 // master. A5: an unrelated server keeps its data and its role.
+// A6: a copy of a data directory neither joins the deployment nor takes data from it.
 
 var asyncSteps = []step{
 	{name: "switchover", take: func(o *operator, sh *shard) { o.switchOver(sh, o.awaitMaster(sh)) }},
@@ -34,6 +35,10 @@ var asyncFaults = slices.Concat(commonFaults, []fault{
 	killBriefly, killBriefly, // a service manager makes this the most common one
 	{name: "terminate", events: func(o *operator, _ *shard, n *node) []event { return []event{{do: func() { o.restart(n) }}} }},
 	{name: "terminate-all", events: func(o *operator, sh *shard, _ *node) []event { return []event{{do: func() { o.restart(sh.nodes...) }}} }},
+	{name: "new-address", slowIn: []topology{sentinels}, events: (*operator).restartElsewhere},
+	// A copy is recognized only if its original answers in time, which on a busy machine it may not.
+	{name: "copied-directory", slowIn: []topology{manual, sentinels, clustered}, events: (*operator).runCopy},
+	{name: "closed-replicas", events: (*operator).crashBehindClosedReplicas},
 })
 
 func TestAsynchronousDeployments(t *testing.T) {

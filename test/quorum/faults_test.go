@@ -28,7 +28,9 @@ type fault struct {
 	// several says that several processes of a group end, which only appendfsync always survives.
 	several bool
 	// moves says that an address passes to another server. That overlaps no step, and needs Sentinels or a cluster.
-	moves  bool
+	moves bool
+	// slowIn are the kinds of sites that meet the fault only with -slow.
+	slowIn []topology
 	events func(o *operator, sh *shard, victim *node) []event
 }
 
@@ -82,8 +84,14 @@ func (o *operator) schedule(events []event) {
 	o.advanceFault()
 }
 
-// advanceFault carries out the events that are due.
+// advanceFault carries out the events that are due. An event may wait for something, and the next one does not begin meanwhile.
 func (o *operator) advanceFault() {
+	if o.inEvent {
+		return
+	}
+	o.inEvent = true
+	defer func() { o.inEvent = false }()
+
 	for len(o.events) > 0 && o.events[0].due(o.eventAt) {
 		e := o.events[0]
 		o.events = o.events[1:]

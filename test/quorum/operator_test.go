@@ -29,7 +29,7 @@ var (
 	deployments = flag.Int("deployments", 3, "deployments with an operator; each has the next seed, and -faults faults")
 	onlyStep    = flag.String("step", "", "the only steps of the operator, with commas between them")
 	onlyFault   = flag.String("with", "", "the only faults that the operator meets, with commas between them")
-	slowFaults  = flag.Bool("slow", false, "addresses also change under Sentinels, which can take them half a minute")
+	slowFaults  = flag.Bool("slow", false, "addresses also change under Sentinels, which can take them half a minute, and directories are copied")
 	// The default only ends tests that hang: on a busy machine no bound holds.
 	recovery = flag.Duration("recovery", 2*time.Minute, "time within which writes must come back")
 )
@@ -57,6 +57,7 @@ type operator struct {
 
 	events      []event // what is left of the present fault
 	eventAt     time.Time
+	inEvent     bool
 	partitioned int // host that the present fault has cut off, or noMachine
 
 	attendedAt    time.Time
@@ -244,6 +245,8 @@ func (o *operator) chooseFault(st step, overlaps bool) fault {
 	allowed := slices.DeleteFunc(slices.Clone(o.faults), func(f fault) bool {
 		switch {
 		case f.moves && (overlaps || !o.addressesMayChange()):
+			return true
+		case slices.Contains(f.slowIn, o.topology) && !*slowFaults:
 			return true
 		case o.async:
 			return false
