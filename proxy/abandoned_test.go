@@ -88,7 +88,7 @@ func TestAbandonedSplitRequestIsPartlyExecuted(t *testing.T) {
 
 // stalledRig returns a pool whose master does not answer a half-closed client's INCR n, behind which a transaction waits.
 func stalledRig(t *testing.T) (r *rig, first *talker, master *servertest.Conn) {
-	s := servertest.Start(t)
+	s := servertest.Start(t, "io-threads 1") // CLIENT KILL visits several loops in turn, and could hit the next connection, too
 	r = startRig(t, proxy.PoolOptions{Kind: proxy.Sentinels, Sentinels: []string{t.TempDir() + "/s"}, Place: placesOf(s)})
 	r.client().want("SET n 0", "OK")
 	master = s.Dial()
