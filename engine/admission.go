@@ -133,7 +133,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		allowsLoading.when(every&command.Loading != 0) |
 		allowsBusy.when(every&command.AllowBusy != 0) |
 		staleInGroup.when(ad.unusual&stale != 0 && ad.groupAllowsStale(s, spec)) |
-		outsideStandby.when(clusterReplica || ad.promisesNothing(s, spec))
+		quorumExempt.when(clusterReplica || ad.promisesNothing(s, spec))
 }
 
 // isRecovery reports whether a restarted master asks for the stream. It needs the data of a replica whose link is down, and replication
@@ -190,7 +190,7 @@ var fixedErrors = [verdictCount]string{
 // errorOf returns the error for the verdict that decide has just returned, "" if the command is not rejected.
 func (ad *admission) errorOf(v verdict, spec *command.Spec) string {
 	switch v {
-	case rejectStandby:
+	case rejectNoQuorum:
 		return *ad.e.refusal.Load()
 	case rejectRedirect:
 		return ad.redirect

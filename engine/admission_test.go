@@ -30,11 +30,11 @@ func TestLongWriteWaitsForAnElectionUntilItsClientLeaves(t *testing.T) {
 	stays, leaves := b.e.NewSession(nil), b.e.NewSession(nil)
 	b.want(stays, "", "ZUNIONSTORE a 1 z")
 	b.want(leaves, "", "ZUNIONSTORE b 1 z")
-	b.e.SetStandby(engine.Standby{Waits: true})
+	b.e.SetQuorumState(engine.QuorumState{Waits: true})
 	first, second := b.start(stays), b.start(leaves)
 	b.w.EndSession(leaves)
 	b.end(leaves, second)
-	b.e.SetStandby(engine.Standby{})
+	b.e.SetQuorumState(engine.QuorumState{})
 	if have := b.end(stays, first) + b.piece("EXISTS", "b"); have != ":20000\r\n:0\r\n" {
 		t.Errorf("%q", have)
 	}

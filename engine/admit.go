@@ -47,8 +47,8 @@ const (
 	allowsStale
 	allowsLoading
 	allowsBusy
-	staleInGroup   // see groupAllowsStale
-	outsideStandby // the node is a replica in its cluster, or see promisesNothing
+	staleInGroup // see groupAllowsStale
+	quorumExempt // the node is a replica in its cluster, or see promisesNothing
 
 	// What only some phases know.
 	noShebang      // the script declares no flags
@@ -73,7 +73,7 @@ const (
 	rejectMonitor
 	rejectTargetPaused
 	rejectFenced
-	rejectStandby
+	rejectNoQuorum
 	rejectRedirect
 	rejectTooNew
 	rejectDisk
@@ -129,12 +129,12 @@ var admissionRules = [...]admissionRule{
 
 	// A blocked client stays blocked.
 	{unblocked | retried, halted, 0, 0, mustWait},
-	{retried, readOnly | stale | fewReplicas | loading | noWrites | slowScript | standby, isWrite, 0, mustWait},
+	{retried, readOnly | stale | fewReplicas | loading | noWrites | slowScript | noQuorum, isWrite, 0, mustWait},
 	{retried, always, slotsFrozen, 0, mustWait},
 
-	{starting, unconfirmed, usesData, outsideStandby | facts(loading), rejectStandby},
-	{starting, deserted, sentinelPing, outsideStandby | facts(loading), rejectStandby},
-	{starting, undecided, usesData, outsideStandby | facts(loading), mustWait},
+	{starting, unconfirmed, usesData, quorumExempt | facts(loading), rejectNoQuorum},
+	{starting, quorumLost, sentinelPing, quorumExempt | facts(loading), rejectNoQuorum},
+	{starting, undecided, usesData, quorumExempt | facts(loading), mustWait},
 
 	// A recovering master is a replica for a while, which its clients are not to see.
 	{starting, recovering, facts(frozen) | heldByPause, fromSubscriber, mustWait},

@@ -49,10 +49,10 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 			write: byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew}},
 		{state: fenced, read: byPhase{rejectFenced, rejectFenced}, write: byPhase{rejectFenced, rejectFenced}},
 		{state: undecided, read: byPhase{wait, wait}, write: byPhase{wait, wait, run, run, wait}},
-		{state: unconfirmed, read: byPhase{rejectStandby, rejectStandby}, write: byPhase{rejectStandby, rejectStandby, run, run, wait}},
-		{state: standby, more: outsideStandby, write: byPhase{run, run, run, run, wait}},
-		{state: deserted, more: sentinelPing,
-			read: byPhase{rejectStandby, rejectStandby}, write: byPhase{rejectStandby, rejectStandby, run, run, wait}},
+		{state: unconfirmed, read: byPhase{rejectNoQuorum, rejectNoQuorum}, write: byPhase{rejectNoQuorum, rejectNoQuorum, run, run, wait}},
+		{state: noQuorum, more: quorumExempt, write: byPhase{run, run, run, run, wait}},
+		{state: quorumLost, more: sentinelPing,
+			read: byPhase{rejectNoQuorum, rejectNoQuorum}, write: byPhase{rejectNoQuorum, rejectNoQuorum, run, run, wait}},
 	} {
 		covered |= c.state
 		var read, write byPhase

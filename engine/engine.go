@@ -160,7 +160,7 @@ type Engine struct {
 	pauseEnd    atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
 	noWrite     atomic.Pointer[string]
 	scriptsRead atomic.Bool                  // see CountScriptsAsReads
-	refusal     atomic.Pointer[string]       // error reply for refused commands: Standby.Refusal
+	refusal     atomic.Pointer[string]       // error reply for refused commands: QuorumState.Refusal
 	view        atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
 	lease       atomic.Pointer[lease]        // see ServeUntil
 	observer    keyspace.Observer            // told of changes that no worker makes

@@ -27,16 +27,16 @@ const (
 	slowScript                      // a script runs for long: commands without the flag AllowBusy are refused
 	older                           // commands that write are refused if they are newer than compatible-with
 	importing                       // import-mode: expired keys stay
-	undecided                       // commands with data are postponed: see Standby
+	undecided                       // commands with data are postponed: see QuorumState
 	unconfirmed                     // commands with data are refused
-	deserted                        // the PING of a Sentinel is refused
+	quorumLost                      // the PING of a Sentinel is refused
 	soleMember                      // the master is the only member of its group: see promisesNothing
 	fenced                          // commands with data are refused: see SetFenced
 
-	standby = undecided | unconfirmed | deserted
-	paused  = pausedWrites | pausedAll
-	halted  = paused | frozen
-	roles   = replica | readOnly | ownWrites | stale | keepsAll | fewReplicas
+	noQuorum = undecided | unconfirmed | quorumLost
+	paused   = pausedWrites | pausedAll
+	halted   = paused | frozen
+	roles    = replica | readOnly | ownWrites | stale | keepsAll | fewReplicas
 )
 
 // Pause postpones commands that may write, or all commands, until a Unix time in

@@ -94,13 +94,13 @@ func (s *Server) promiseLines(p *groupnode.Promise, status *quorum.Status, line 
 		line("sync_promise", "broken")
 		line("sync_promise_reason", p.Trouble)
 	}
-	line("sync_failover_possible", oneIf(!status.Outlook.NoFailover))
+	line("sync_failover_possible", oneIf(!status.FailoverReadiness.NoFailover))
 	var warnings []string
 	if s.cluster != nil && s.cluster.hasStranger() {
 		warnings = append(warnings, cluster.StrangerWarning)
 	}
-	if status.Outlook.Warning != "" {
-		warnings = append(warnings, status.Outlook.Warning)
+	if status.FailoverReadiness.Warning != "" {
+		warnings = append(warnings, status.FailoverReadiness.Warning)
 	}
 	if len(warnings) > 0 {
 		line("sync_warning", strings.Join(warnings, ". Also, "))
@@ -156,7 +156,7 @@ func memberState(p *groupnode.Promise, status *quorum.Status, id string) string 
 		return ""
 	case id == status.ID:
 		return ",state=master"
-	case slices.Contains(status.There, id):
+	case slices.Contains(status.OnlineMembers, id):
 		return ",state=online,offset=" + strconv.FormatInt(p.Confirmed[id], 10)
 	}
 	return ",state=away,offset=" + strconv.FormatInt(p.Confirmed[id], 10)

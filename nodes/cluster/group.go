@@ -39,19 +39,19 @@ func WithGroup(s rules.Sight, status *quorum.Status, epoch uint64, taken *slot.S
 	inGroup := group.Name != "" || status.Rejoining
 
 	s.Group = rules.GroupSight{
-		On:        inGroup,
-		Apart:     enabled && !inGroup,
-		Name:      group.Name,
-		Shard:     group.Shard,
-		Lists:     group.ListsNode,
-		Epoch:     epoch,
-		Taken:     taken,
-		Leader:    status.Leader,
-		Yields:    status.Yields,
-		Lone:      status.Lone,
-		Seeks:     status.Seeks,
-		Misled:    status.Misled,
-		Followers: len(group.Members) - 1 + status.Joining,
+		InGroup:           inGroup,
+		NotJoined:         enabled && !inGroup,
+		Name:              group.Name,
+		Shard:             group.Shard,
+		IsMember:          group.ListsNode,
+		Epoch:             epoch,
+		Taken:             taken,
+		Leader:            status.Leader,
+		OtherCandidate:    status.OtherCandidate,
+		FounderOnly:       status.FounderOnly,
+		MayLackWrites:     status.MayLackWrites,
+		WrongNodeAtMaster: status.WrongNodeAtMaster,
+		Followers:         len(group.Members) - 1 + status.Joining,
 	}
 
 	// While the members change there are two lists. The shape is that of the new one.
@@ -59,9 +59,9 @@ func WithGroup(s rules.Sight, status *quorum.Status, epoch uint64, taken *slot.S
 		s.Group.Shape.Size = len(group.Members)
 		s.Group.Shape.Needed = group.Lists[n-1].K
 	}
-	if status.Deserted {
+	if status.QuorumLost {
 		old := group.Lists[0]
-		s.Group.Voters = len(old.IDs) - old.K
+		s.Group.VotersIfQuorumLost = len(old.IDs) - old.K
 	}
 
 	// A member gets missing writes back in an election, not by a recovery from its replicas.

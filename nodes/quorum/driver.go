@@ -231,8 +231,8 @@ func ViewOf(p repl.Progress) rules.View {
 		Before:       p.Before,
 		Dropped:      p.Dropped,
 		Acknowledged: p.Acknowledged,
-		Hindrance:    p.Hindrance,
-		Unable:       p.Unable,
+		NoAckReason:  p.NoAckReason,
+		ApplyFailed:  p.ApplyFailed,
 		Resyncs:      p.Resyncs,
 	}
 }
@@ -380,14 +380,14 @@ func (g *Group) do(a rules.Action) *rules.Done {
 		if err := g.files.write(a.State); err != nil {
 			return &rules.Done{Reason: logx.Reason(err)}
 		}
-	case rules.Copy:
+	case rules.Replicate:
 		g.Demoting()
 		g.source.Store(&a.From)
 		g.Repl.Bind(a)
-	case rules.Name:
+	case rules.AssignReplID:
 		g.Repl.NameData()
 	case rules.Promote:
-		g.Repl.Rise(a.History, a.Alone)
+		g.Repl.Promote(a.History, a.Alone)
 	case rules.Serve:
 		g.Engine.SetSoleMember(isSoleMember(&a.Rule))
 		g.serve(a.Rule)

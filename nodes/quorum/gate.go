@@ -30,11 +30,11 @@ type gate struct {
 	piece       atomic.Uint64 // position of that piece in a group; 0: none is executed
 	pieceBegun  chan struct{} // wakes reportExecution
 
-	gateMu    sync.Mutex // guards the following fields; taken by lock
-	tracker   rules.CommitTracker
-	watermark rules.Watermark // what was published last
-	standby   rules.Standby   // what the engine was told last
-	awaiting  []*awaiting
+	gateMu      sync.Mutex // guards the following fields; taken by lock
+	tracker     rules.CommitTracker
+	watermark   rules.Watermark   // what was published last
+	quorumState rules.QuorumState // what the engine was told last
+	awaiting    []*awaiting
 }
 
 // awaiting is a goroutine that waits as a held reply does.
@@ -69,7 +69,7 @@ func (t *gate) serve(r rules.Rule) {
 	t.lock()
 	defer t.gateMu.Unlock()
 	if t.tracker.Drain(t.g.Clock.MonoNs(), r) {
-		t.standBy()
+		t.publishQuorumState()
 		t.gateMu.Unlock()
 		t.g.Engine.Exclusive(func() {})
 		t.await(drainMost, false)
@@ -108,7 +108,7 @@ func (t *gate) carryOut(e rules.Effects) {
 		t.mark()
 	}
 	t.publish()
-	t.standBy()
+	t.publishQuorumState()
 	if e.EndWaits {
 		t.safety.EndWaits(e.Refusal)
 	}
@@ -139,15 +139,15 @@ func (t *gate) publish() {
 	})
 }
 
-// standBy tells the engine whether commands with data may run. The mutex is held.
-func (t *gate) standBy() {
-	s := t.tracker.Standby(t.g.Clock.MonoNs(), t.g.Status())
-	if s == t.standby {
+// publishQuorumState tells the engine whether commands with data may run. The mutex is held.
+func (t *gate) publishQuorumState() {
+	s := t.tracker.QuorumState(t.g.Clock.MonoNs(), t.g.Status())
+	if s == t.quorumState {
 		return
 	}
-	waited := t.standby.Waits
-	t.standby = s
-	t.g.Engine.SetStandby(engine.Standby{Waits: s.Waits, Refusal: s.Refusal, Deserted: s.QuorumLost})
+	waited := t.quorumState.Waits
+	t.quorumState = s
+	t.g.Engine.SetQuorumState(engine.QuorumState{Waits: s.Waits, Refusal: s.Refusal, QuorumLost: s.QuorumLost})
 	if waited {
 		t.g.Frontend.ResumeAll()
 	}
@@ -302,7 +302,7 @@ func (t *gate) Open(epoch uint64, reason string) {
 	t.lock()
 	defer t.gateMu.Unlock()
 	t.tracker.Open(epoch, reason)
-	t.standBy()
+	t.publishQuorumState()
 }
 
 // IsSafe implements command.GroupHost.

@@ -63,7 +63,7 @@ type promiseLog struct {
 // lookAtFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
 func (l *promiseLog) lookAtFailover(g *Group, status *rules.Status, now int64) {
 	switch {
-	case status.Standing != rules.Leads || !status.Outlook.NoFailover:
+	case status.Standing != rules.Leads || !status.FailoverReadiness.NoFailover:
 		if l.noFailoverTold && status.Standing == rules.Leads {
 			g.Log.Noticef("A failover is possible again.")
 		}
@@ -72,7 +72,7 @@ func (l *promiseLog) lookAtFailover(g *Group, status *rules.Status, now int64) {
 		l.noFailoverSince = now
 	case !l.noFailoverTold && l.holds && now-l.noFailoverSince > int64(g.settings.Load().timeout):
 		l.noFailoverTold = true
-		g.Log.Warningf("No failover is possible: %s.", status.Outlook.Warning)
+		g.Log.Warningf("No failover is possible: %s.", status.FailoverReadiness.Warning)
 	}
 }
 

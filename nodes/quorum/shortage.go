@@ -27,5 +27,5 @@ func (g *Group) LacksReplicas() bool {
 		return false
 	}
 	replicas := len(status.Group.Members) - 1 + status.Joining
-	return replicas < g.settings.Load().K || status.Deserted
+	return replicas < g.settings.Load().K || status.QuorumLost
 }

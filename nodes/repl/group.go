@@ -50,7 +50,7 @@ type confirmer struct {
 	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
 
 	mu      sync.Mutex // guards the following fields
-	to      quorum.Copy
+	to      quorum.Replicate
 	link    *masterConn // link of the last confirmation
 	conn    *client.Conn
 	told    int64 // offset of the last confirmation
@@ -104,7 +104,7 @@ func (c *confirmer) send(end int64) {
 }
 
 // confirmTo says to whom the server confirms from now on. When it returns, no confirmation to anybody else is under way.
-func (r *Node) confirmTo(b quorum.Copy) {
+func (r *Node) confirmTo(b quorum.Replicate) {
 	c := &r.confirmer
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,8 +121,8 @@ func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
 func (r *Node) Progress() (p Progress) {
 	acknowledged := r.confirmer.last.Load()
 	r.driver.Ask(func(m *rules.Machine) { p = ProgressOf(m, acknowledged) })
-	if p.Hindrance == "" { // only a linked replica asks: the group of a master must not wait for the lock of the AOF
-		p.Hindrance = r.files.Undurable()
+	if p.NoAckReason == "" { // only a linked replica asks: the group of a master must not wait for the lock of the AOF
+		p.NoAckReason = r.files.Undurable()
 	}
 	return p
 }
@@ -139,22 +139,22 @@ func (r *Node) StartBound(host string, port int) {
 }
 
 // Bind makes the server a replica that takes only what its group allows. It returns when no other data come any more.
-func (r *Node) Bind(b quorum.Copy) {
+func (r *Node) Bind(b quorum.Replicate) {
 	// Acknowledgements end first, and resume last. In between, an offset of the new master's stream could reach the old master, which would
 	// commit a write that this server does not have.
-	r.confirmTo(quorum.Copy{})
+	r.confirmTo(quorum.Replicate{})
 	r.driver.Call(rules.Bind{Host: b.From.Host, Port: b.From.Port, History: b.History, Least: b.Least, Any: b.Any})
 	r.files.RequirePosition(b.Least)
 	r.confirmTo(b)
 	r.confirm()
 }
 
-// Rise makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
+// Promote makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
 // alone says that it belongs to no group any more.
-func (r *Node) Rise(history string, alone bool) {
-	r.confirmTo(quorum.Copy{})
+func (r *Node) Promote(history string, alone bool) {
+	r.confirmTo(quorum.Replicate{})
 	r.files.RequirePosition(0)
-	r.driver.Call(rules.Rise{History: history, Alone: alone})
+	r.driver.Call(rules.Promote{History: history, Alone: alone})
 	r.eng.Feed.DropMessages(false)
 }
 

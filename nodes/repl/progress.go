@@ -7,9 +7,9 @@ import rules "kvorum/rules/repl"
 // Progress is how a member stands with the master that its group has named last.
 type Progress struct {
 	Acknowledged int64  // offset of the last acknowledgement, -1 if there was none
-	Hindrance    string // why the server acknowledges nothing; "" if no reason is known
+	NoAckReason  string // why the server acknowledges nothing; "" if no reason is known
 	Resyncs      bool   // the server awaits, receives or loads a snapshot
-	Unable       bool   // the server has failed to apply or to load what the master has sent
+	ApplyFailed  bool   // the server has failed to apply or to load what the master has sent
 	Dropped      bool   // the data were dropped to make room for those of the master, which have not come yet
 	Before       string // replication ID before the present one, "" if there was none
 }
@@ -19,9 +19,9 @@ func ProgressOf(m *rules.Machine, acknowledged int64) Progress {
 	link := m.Link()
 	p := Progress{
 		Acknowledged: acknowledged,
-		Hindrance:    noAckReason(&link),
+		NoAckReason:  noAckReason(&link),
 		Resyncs:      link.State >= rules.LinkPsync && link.State < rules.LinkConnected,
-		Unable:       link.BacksOff,
+		ApplyFailed:  link.BacksOff,
 		Dropped:      link.Dropped,
 	}
 	if _, before, _ := m.History(); before != rules.NoID {

@@ -53,7 +53,7 @@ func (m *Machine) elect() {
 	master := m.self.master
 	m.checkOffset()
 	m.followGroup()
-	isManual, grouped := m.manual.isReady(), m.sight.Group.On // the group gives its master the newest data
+	isManual, grouped := m.manual.isReady(), m.sight.Group.InGroup // the group gives its master the newest data
 	if master == nil || !m.canReplace(master) || !isManual && (!master.is(bus.Down) || m.settings.NoFailover) {
 		m.election.reason = ""
 		return

@@ -27,20 +27,20 @@ const (
 
 // GroupSight is what a node must know of its group.
 type GroupSight struct {
-	On     bool                   // the node belongs to a group
-	Name   string                 // name of the group; the epochs of another one count from 1 again
-	Epoch  uint64                 // epoch in which the node leads its group and may serve its slots; 0 if there is none
-	Taken  *slot.Set              // with Epoch: slots that the group has taken from others, of which this node may not have heard
-	Yields bool                   // another member holds an election, or has won one
-	Lone   bool                   // the node has founded its group, which has never had another member
-	Seeks  bool                   // the node has the setting and no group, and its master may have one that has acknowledged writes
-	Apart  bool                   // the node has the setting and no group
-	Misled bool                   // another node answers at the address of the node's master
-	Shard  string                 // ID of the shard that the group names; "": none
-	Leader string                 // ID of the node that this one follows in its group, and hears; "": none
-	Lists  func(node string) bool // reports whether the node with an ID is a member; nil: none is
-	// Voters is, on a master that too few members follow, how many members an election needs; otherwise 0.
-	Voters int
+	InGroup           bool                   // the node belongs to a group
+	Name              string                 // name of the group; the epochs of another one count from 1 again
+	Epoch             uint64                 // epoch in which the node leads its group and may serve its slots; 0 if there is none
+	Taken             *slot.Set              // with Epoch: slots that the group has taken from others, of which this node may not have heard
+	OtherCandidate    bool                   // another member holds an election, or has won one
+	FounderOnly       bool                   // the node has founded its group, which has never had another member
+	MayLackWrites     bool                   // the node has the setting and no group, and its master may have one that has acknowledged writes
+	NotJoined         bool                   // the node has the setting and no group
+	WrongNodeAtMaster bool                   // another node answers at the address of the node's master
+	Shard             string                 // ID of the shard that the group names; "": none
+	Leader            string                 // ID of the node that this one follows in its group, and hears; "": none
+	IsMember          func(node string) bool // reports whether the node with an ID is a member; nil: none is
+	// VotersIfQuorumLost is, on a master that too few members follow, how many members an election needs; otherwise 0.
+	VotersIfQuorumLost int
 	// Followers is, on a master of a group, how many other servers are members or about to become members.
 	Followers int
 	// Shape is the size of the group and its min-sync-replicas.
@@ -68,7 +68,7 @@ func (m *Machine) GroupChanged() {
 // tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
 // on an outsider, so that no node counts on its promotion.
 func (m *Machine) tellMembership() {
-	if on := m.sight.Group.On; on != m.group.member {
+	if on := m.sight.Group.InGroup; on != m.group.member {
 		m.group.member = on
 		m.pong(true, machine.Unsaved)
 	}
@@ -79,7 +79,7 @@ func (m *Machine) tellMembership() {
 // may hear only that replica.
 func (m *Machine) isOutsider() bool {
 	g, master := &m.sight.Group, m.self.master
-	if master == nil || g.On || g.Apart {
+	if master == nil || g.InGroup || g.NotJoined {
 		return false
 	}
 	isMember := func(n *Node) bool { return n != m.self && n.member }
@@ -89,7 +89,7 @@ func (m *Machine) isOutsider() bool {
 // leadsGroup reports whether this replica has won an election that entitles it to its master's slots.
 func (m *Machine) leadsGroup() bool {
 	g := &m.sight.Group
-	if g.Epoch <= 1 || g.Lone {
+	if g.Epoch <= 1 || g.FounderOnly {
 		return false // it leads no group, or one that it has founded, which has none of the shard's data
 	}
 
@@ -100,7 +100,7 @@ func (m *Machine) leadsGroup() bool {
 
 // isMember reports whether the group of this node lists a node.
 func (m *Machine) isMember(n *Node) bool {
-	lists := m.sight.Group.Lists
+	lists := m.sight.Group.IsMember
 	return lists != nil && lists(n.ID.String())
 }
 
@@ -111,7 +111,7 @@ func (m *Machine) isMember(n *Node) bool {
 // with the data of A.
 func (m *Machine) inTransit() bool {
 	g, master := &m.sight.Group, m.self.master
-	if !g.On || master == nil || m.isMember(master) {
+	if !g.InGroup || master == nil || m.isMember(master) {
 		return false
 	}
 	return g.Shard != "" && g.Shard != m.self.Shard.String() || m.memberServes()
@@ -128,13 +128,13 @@ func (m *Machine) memberServes() bool {
 // groups. The writes that another replica has acknowledged meanwhile would be lost.
 func (m *Machine) mayLackWrites() bool {
 	g := &m.sight.Group
-	if g.Seeks || m.isOutsider() {
+	if g.MayLackWrites || m.isOutsider() {
 		return true
 	}
 
 	// The master had no group before this node's start. It may have formed one with another replica since.
 	neverLinked := m.sight.SilentMs < 0
-	return g.Apart && neverLinked && len(m.self.master.replicas) > 1
+	return g.NotJoined && neverLinked && len(m.self.master.replicas) > 1
 }
 
 // resolveShardCollision gives this master of a group a new shard ID if the sender of a packet is the master of another shard with the
@@ -143,7 +143,7 @@ func (m *Machine) mayLackWrites() bool {
 func (m *Machine) resolveShardCollision(n *Node) {
 	g := &m.sight.Group
 	switch {
-	case n.Shard != m.self.Shard || !n.is(bus.Master) || !m.self.votes() || g.Epoch == 0 || g.Voters > 0 || m.isMember(n),
+	case n.Shard != m.self.Shard || !n.is(bus.Master) || !m.self.votes() || g.Epoch == 0 || g.VotersIfQuorumLost > 0 || m.isMember(n),
 		m.slots.outdated(n, m.packet.ConfigEpoch, (*slot.Set)(m.packet.Claims)) < slot.Count:
 		n.twinAt = 0
 	case n.twinAt == 0:
@@ -160,7 +160,7 @@ func (m *Machine) resolveShardCollision(n *Node) {
 // slot that comes to its shard, or its group may have taken that slot. So a group replaces it, unless the shard has another master.
 // After a salvage the master is no member any more.
 func (m *Machine) canReplace(master *Node) bool {
-	return master.slotCount > 0 || m.sight.Group.On && (m.isMember(master) || m.leadsGroup()) && !m.memberServes()
+	return master.slotCount > 0 || m.sight.Group.InGroup && (m.isMember(master) || m.leadsGroup()) && !m.memberServes()
 }
 
 // followLeader makes a member of a shard without slots follow the master that has won the election of its group. No claim tells of
@@ -188,7 +188,7 @@ func (m *Machine) followGroup() {
 // askGroup has this replica hold an election in its group, unless another one is ahead.
 func (m *Machine) askGroup() {
 	m.explain("Waiting for the election in the group of min-sync-replicas.")
-	if !m.inTransit() && (m.manual.isReady() || !m.sight.Group.Yields) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
+	if !m.inTransit() && (m.manual.isReady() || !m.sight.Group.OtherCandidate) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
 		m.group.askedAt = m.now
 		m.act(DataAction{Kind: LeadGroup})
 	}
@@ -254,7 +254,7 @@ func (m *Machine) ServedByShardOf(s int, id []byte) bool {
 // it: an election may come between the claim and CLUSTER SETSLOT NODE.
 func (m *Machine) forgetEndedMoves() {
 	o := &m.slots
-	if open := len(o.migrating) + len(o.importing); open > 0 && m.sight.Group.On && m.sight.Group.Epoch == 0 && m.self.master != nil {
+	if open := len(o.migrating) + len(o.importing); open > 0 && m.sight.Group.InGroup && m.sight.Group.Epoch == 0 && m.self.master != nil {
 		if o.keepMoves(m.self.master); len(o.migrating)+len(o.importing) < open {
 			m.changed(doState)
 		}
@@ -266,7 +266,7 @@ func (m *Machine) forgetEndedMoves() {
 // down. But if a member serves slots, a master outside of the group is of another shard with the same ID. Where the members are not
 // known as nodes, claimant comes first: the master that has just taken the last slots.
 func (m *Machine) heirInGroup(claimant *Node) (heir *Node) {
-	if !m.sight.Group.On || m.self.leader().slotCount > 0 {
+	if !m.sight.Group.InGroup || m.self.leader().slotCount > 0 {
 		return nil
 	}
 	anyMember := m.memberServes()
@@ -349,7 +349,7 @@ func (m *Machine) HasStranger() bool { return m.group.warned }
 // Without this rule, a partition between a master and its replicas alone would stop writes for as long as it lasts: the master commits
 // nothing, and the other masters, which still reach it, see no failure.
 func (m *Machine) resign() {
-	g, voters := &m.group, m.sight.Group.Voters
+	g, voters := &m.group, m.sight.Group.VotersIfQuorumLost
 	if voters == 0 || !m.self.votes() {
 		g.desertedAt = 0
 		return

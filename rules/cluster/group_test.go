@@ -17,7 +17,7 @@ func TestMemberFollowsTheSuccessorAndNotATwin(t *testing.T) {
 	lines := own + " 127.0.0.1:1@11" + shard + " myself,slave " + old + " 0 0 4 connected\n" + old + " 127.0.0.1:2@12" + shard + " master - 0 0 4 connected 0-99\n" +
 		successor + " 127.0.0.1:3@13" + shard + " slave " + old + " 0 0 4 connected\n"
 	for _, text := range []string{twinLine + lines, lines + twinLine} {
-		m, sight := New(Settings{Timeout: 1000}, 1), Sight{Group: GroupSight{On: true}}
+		m, sight := New(Settings{Timeout: 1000}, 1), Sight{Group: GroupSight{InGroup: true}}
 		if err := m.Load([]byte(text + "vars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +52,7 @@ func TestNewMasterClaimsWhatItsGroupHasImported(t *testing.T) {
 	m, _ := replicaOfTwoShards(t)
 	var imported slot.Set
 	imported.Add(100)
-	m.Change(100, Sight{Group: GroupSight{On: true, Epoch: 2, Taken: &imported}}, func() {
+	m.Change(100, Sight{Group: GroupSight{InGroup: true, Epoch: 2, Taken: &imported}}, func() {
 		if err := m.Failover(false, true); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestNewMasterClaimsWhatItsGroupHasImported(t *testing.T) {
 func TestOnlyAnElectionInTheOwnShardLeadsToVotes(t *testing.T) {
 	for _, moved := range []bool{false, true} {
 		m, other := replicaOfTwoShards(t)
-		won := GroupSight{On: true, Epoch: 2, Shard: m.self.Shard.String()}
+		won := GroupSight{InGroup: true, Epoch: 2, Shard: m.self.Shard.String()}
 		if moved {
 			won.Shard = other
 		}

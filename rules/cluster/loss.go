@@ -62,7 +62,7 @@ func (m *Machine) awaitSuccessor() {
 	}
 	waited := m.now - m.health.firstAt
 	switch {
-	case m.sight.Group.On: // the group gives the data back
+	case m.sight.Group.InGroup: // the group gives the data back
 		l.suspected = false
 		m.changed(doState)
 	case l.fetches, !saved && m.awaitsStandby():

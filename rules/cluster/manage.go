@@ -268,7 +268,7 @@ func (m *Machine) Detach() error {
 		return nil
 	case m.isFenced():
 		return m.siteRefusal()
-	case m.sight.Group.On: // the other members would go on counting it as a voter
+	case m.sight.Group.InGroup: // the other members would go on counting it as a voter
 		return errors.New("A replica cannot leave its shard this way with min-sync-replicas. Run CLUSTER RESET here, and CLUSTER FORGET on its master")
 	}
 	m.log(logx.LevelNotice, "Leaving the shard to become an empty master (CLUSTER REPLICATE NO ONE).")
@@ -300,16 +300,16 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
 	case m.inTransit():
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or run SYNCGROUP LEAVE here first")
-	case !takeover && m.sight.Group.Seeks && master.slotCount == 0 && m.data.foreign:
+	case !takeover && m.sight.Group.MayLackWrites && master.slotCount == 0 && m.data.foreign:
 		return errors.New("This replica has not reached its master yet, and knows none of its slots. Fail over on another replica, or run kvorum cluster fix to serve the slots without their keys")
-	case !takeover && m.sight.Group.Seeks && (m.data.foreign || m.sight.Group.Misled):
+	case !takeover && m.sight.Group.MayLackWrites && (m.data.foreign || m.sight.Group.WrongNodeAtMaster):
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or use TAKEOVER to serve the slots without their keys")
 	}
 	m.endManual()
 	m.election = election{}
 	m.manual.until = m.now + m.settings.ManualTimeout
 	switch {
-	case takeover && m.sight.Group.On && m.canReplace(master):
+	case takeover && m.sight.Group.InGroup && m.canReplace(master):
 		m.log(logx.LevelNotice, "Taking over the master (user request), after an election in the group.")
 		m.manual.ready, m.manual.unvoted = true, true
 		m.todo |= doElection
@@ -336,7 +336,7 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	}
 	hard = hard || m.IsCopy() // the ID belongs to the original
 	m.isolation = isolation{}
-	if m.sight.Group.On {
+	if m.sight.Group.InGroup {
 		m.act(DataAction{Kind: LeaveGroup, Flushes: m.self.is(bus.Replica)})
 	}
 	// COMPAT: cluster-reset-shard: after a soft reset Redis keeps the ID, which two shards have when the node is added again.

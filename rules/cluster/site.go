@@ -245,8 +245,8 @@ func (m *Machine) watchBlank() {
 	case master == nil && m.health.ok:
 		s.blank = false
 	case master != nil && m.sight.Linked:
-		s.blank = (g.On || g.Apart) && !master.serving // a group also replicates while its master waits
-	case !s.waited && g.On && m.awaitsStandby():
+		s.blank = (g.InGroup || g.NotJoined) && !master.serving // a group also replicates while its master waits
+	case !s.waited && g.InGroup && m.awaitsStandby():
 		s.waited = true
 		m.changed(0)
 	case m.sight.Recovering: // it may be fetching the data from a standby

@@ -30,7 +30,7 @@ func runFrom(t *testing.T, conf string, sight Sight, loaded, hasKeys bool) *Mach
 
 // While the master of a group waits, pings to its members give its empty files a position.
 func TestSecondRestartDoesNotEndTheWaitForAStandby(t *testing.T) {
-	sight := Sight{Group: GroupSight{On: true}}
+	sight := Sight{Group: GroupSight{InGroup: true}}
 	first := runFrom(t, siteConf, sight, false, false)
 	if first.View().OK || runFrom(t, string(first.Lines()), sight, true, false).View().OK {
 		t.Error("the master serves without data")

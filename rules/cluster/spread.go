@@ -69,7 +69,7 @@ func (m *Machine) inSync() bool {
 	s := &m.sight
 	follows := s.Linked && !s.Stopped && !s.Ending
 	complete := !m.data.foreign && !s.Diverged && m.data.lacks.slots == noSlots
-	outsideGroup := s.Group.Seeks || m.inTransit()
+	outsideGroup := s.Group.MayLackWrites || m.inTransit()
 	return follows && complete && !outsideGroup
 }
 

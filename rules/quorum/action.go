@@ -11,12 +11,12 @@ type View struct {
 	Dropped   bool   // the data were dropped to make room for a full resync, which has not ended
 	Logged    bool   // the server has an append-only log
 	GrantedAt int64  // when this server has last told a master that it has more of the stream, which grants a lease
-	// Acknowledged is the offset that this replica has last told the master of the last Copy, -1 if it has told it none.
+	// Acknowledged is the offset that this replica has last told the master of the last Replicate, -1 if it has told it none.
 	Acknowledged int64
-	Hindrance    string // why this replica acknowledges nothing; "" if no reason is known
+	NoAckReason  string // why this replica acknowledges nothing; "" if no reason is known
 	Resyncs      bool   // this replica awaits, receives or loads a snapshot, which repl-timeout limits
 	Executing    bool   // this replica is executing a piece of the stream
-	Unable       bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
+	ApplyFailed  bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
 	Place
 }
 
@@ -49,7 +49,7 @@ type (
 		Config Config
 		Master Address
 	}
-	// Done says that Save, Copy, Name, Promote or Serve has been carried out. It comes before any other event.
+	// Done says that Save, Replicate, AssignReplID, Promote or Serve has been carried out. It comes before any other event.
 	Done struct{ Reason string } // why Save has failed; "": it has not
 	// Asked is a request of another server. Answer follows. Message.At has a host.
 	Asked struct {
@@ -140,11 +140,11 @@ type Action interface{ isAction() }
 type (
 	// Save brings a state to the disk. A state without ID removes the file.
 	Save struct{ State State }
-	// Copy makes the server a replica of From, and ends a link to another server. The server takes data only of the given
+	// Replicate makes the server a replica of From, and ends a link to another server. The server takes data only of the given
 	// History, and none if History is "". If Epoch is not 0 it tells From, as the member ID, how much of the stream it has.
 	// It takes no snapshot from before the offset Least, nor from before its own end in this history: a master that has started
 	// again may have only a beginning of its history. With Any it takes every history, as servers without a group do.
-	Copy struct {
+	Replicate struct {
 		From    Address
 		History string
 		Least   int64
@@ -152,8 +152,8 @@ type (
 		Epoch   uint64
 		ID      string
 	}
-	// Name gives data whose history is not known a new one, so that another server can copy them.
-	Name struct{}
+	// AssignReplID gives data whose history is not known a new one, so that another server can copy them.
+	AssignReplID struct{}
 	// Promote makes the server a master, whose stream gets the replication ID History unless that is "". If it is a master already,
 	// it keeps its history. Alone says that there is no group any more.
 	Promote struct {
@@ -190,15 +190,15 @@ type (
 	}
 )
 
-func (Save) isAction()    {}
-func (Copy) isAction()    {}
-func (Name) isAction()    {}
-func (Promote) isAction() {}
-func (Serve) isAction()   {}
-func (Ask) isAction()     {}
-func (Answer) isAction()  {}
-func (Outcome) isAction() {}
-func (Log) isAction()     {}
+func (Save) isAction()         {}
+func (Replicate) isAction()    {}
+func (AssignReplID) isAction() {}
+func (Promote) isAction()      {}
+func (Serve) isAction()        {}
+func (Ask) isAction()          {}
+func (Answer) isAction()       {}
+func (Outcome) isAction()      {}
+func (Log) isAction()          {}
 
 // Mode says how a server finds out what is safe.
 type Mode uint8
@@ -216,9 +216,9 @@ type Rule struct {
 	Mode Mode
 	// Awaited says that clients take this Replica for the master, so that it must not answer them.
 	Awaited bool
-	// Lonely says that this Master has just started without a group. It refuses writes at once: it may belong to a group that it has forgotten.
-	Lonely bool
-	Self   string // ID of the Master
-	Term   Term   // term of the Master
-	Lists  []List // members whose data the Master counts
+	// Bootstrapping says that this Master has just started without a group. It refuses writes at once: it may belong to a group that it has forgotten.
+	Bootstrapping bool
+	Self          string // ID of the Master
+	Term          Term   // term of the Master
+	Lists         []List // members whose data the Master counts
 }

@@ -11,7 +11,7 @@ import (
 // Machine.
 //
 //	Machine ───── SetRule ──────────────────────►┌───────────────┐─► Watermark   which held output may leave (release.go)
-//	master ────── Mark, Acknowledged, Synced ───►│ CommitTracker │─► Standby     whether commands with data run
+//	master ────── Mark, Acknowledged, Synced ───►│ CommitTracker │─► QuorumState whether commands with data run
 //	replica ───── Confirmed, Skipped, Replaced ─►│               │─► Effects     probes, questions to the master, ends of waits
 //	timer, waiting clients ── Tick, Assign ─────►└───────────────┘
 //
@@ -48,18 +48,18 @@ type ServerState struct {
 	OnDisk       int64  // for a Master: the argument of Synced
 }
 
-// Effects is what the caller of a CommitTracker has to do, beside publishing the Watermark and the Standby.
+// Effects is what the caller of a CommitTracker has to do, beside publishing the Watermark and the QuorumState.
 type Effects struct {
 	Probe     bool // add to the stream a command that changes nothing, so that the members acknowledge it
 	AskMaster bool // ask the master whether the stream so far is committed, and call Confirmed if it is
 	// EndWaits closes the connections of clients that cache keys: nobody would tell them when another master changes these keys.
-	// Unless Refusal is "", blocked clients get it as their error. The Standby must be in force first, so that no others follow.
+	// Unless Refusal is "", blocked clients get it as their error. The QuorumState must be in force first, so that no others follow.
 	EndWaits bool
 	Refusal  string
 }
 
-// Standby says whether commands with data may run. With the zero Standby they do.
-type Standby struct {
+// QuorumState says whether commands with data may run. With the zero QuorumState they do.
+type QuorumState struct {
 	Waits      bool   // the commands are postponed, because a change of the master is under way
 	Refusal    string // error for the commands, which counts before Waits; "": none is refused
 	QuorumLost bool   // Sentinels get the error for PING, so that they replace this master
@@ -156,7 +156,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 		t.generation++ // the next master may lack what is not committed
 	}
 	t.wasMaster = t.wasMaster || t.tally != nil || t.rule.Awaited
-	t.rule, t.ruleSince, t.refuses = r, now, r.Lonely
+	t.rule, t.ruleSince, t.refuses = r, now, r.Bootstrapping
 	t.tally, t.opened, t.closedFor = nil, 0, ""
 	t.busy = busyState{}
 
@@ -285,7 +285,7 @@ func (t *CommitTracker) Tick(now int64, wanted bool, position uint64, status *St
 	refused := t.refuses
 	t.refuses = t.lacksMembers(now)
 	if t.refuses && !refused {
-		e.EndWaits, e.Refusal = true, t.Standby(now, status).Refusal
+		e.EndWaits, e.Refusal = true, t.QuorumState(now, status).Refusal
 	}
 	e.Probe = !t.refuses && t.needsProbe(now, wanted)
 	return e
@@ -293,7 +293,7 @@ func (t *CommitTracker) Tick(now int64, wanted bool, position uint64, status *St
 
 // lacksMembers reports whether a master has to refuse commands (Q5).
 func (t *CommitTracker) lacksMembers(now int64) bool {
-	if t.rule.Lonely && t.tally.SafeEnd < 0 {
+	if t.rule.Bootstrapping && t.tally.SafeEnd < 0 {
 		return true // a master that has started without a group stays empty until it has one
 	}
 	oldest, pending := t.tally.Oldest()
@@ -314,8 +314,8 @@ func (t *CommitTracker) needsProbe(now int64, wanted bool) bool {
 	return now-t.markedAt > idleProbeEvery
 }
 
-// Standby returns whether commands with data may run.
-func (t *CommitTracker) Standby(now int64, status *Status) (s Standby) {
+// QuorumState returns whether commands with data may run.
+func (t *CommitTracker) QuorumState(now int64, status *Status) (s QuorumState) {
 	switch t.rule.Mode {
 	case Plain:
 	case Closed:
@@ -325,7 +325,7 @@ func (t *CommitTracker) Standby(now int64, status *Status) (s Standby) {
 		s.Waits = t.rule.Awaited || t.settings.Cluster
 	case Master:
 		s.Waits = t.awaitsSlots()
-		s.QuorumLost = t.refuses && status.Deserted
+		s.QuorumLost = t.refuses && status.QuorumLost
 	}
 	waitedTooLong := s.Waits && now-t.ruleSince > int64(t.settings.Timeout)
 	if t.refuses || waitedTooLong {

@@ -90,7 +90,7 @@ func (c *commitStory) expect(want string, outputs ...*heldOutput) {
 // expectCommands checks whether commands with data "run", "wait", or are "refused".
 func (c *commitStory) expectCommands(want string) {
 	c.t.Helper()
-	have, s := "run", c.standby()
+	have, s := "run", c.quorumState()
 	if strings.HasPrefix(s.Refusal, "-NOREPLICAS ") {
 		have = "refused"
 	} else if s.Waits {
@@ -210,13 +210,13 @@ func TestMasterWithoutMembersRefusesUntilTheyAreBack(t *testing.T) {
 	c.expect("held", write, read)
 	c.expectCommands("run")
 
-	c.status = Status{Trouble: "B is down", Deserted: true}
+	c.status = Status{Trouble: "B is down", QuorumLost: true}
 	c.pass(5 * hostTickMs)
 	c.expect("-UNCONFIRMED", write)
 	c.expect("-NOREPLICAS", read)
-	want := Standby{Refusal: "-NOREPLICAS Not enough good replicas: B is down.", QuorumLost: true}
-	if c.standby() != want || !slices.Equal(c.endedWaits, []string{want.Refusal}) || c.tracker.Commits() {
-		t.Fatalf("the engine is told %+v, and blocked clients %q", c.standby(), c.endedWaits)
+	want := QuorumState{Refusal: "-NOREPLICAS Not enough good replicas: B is down.", QuorumLost: true}
+	if c.quorumState() != want || !slices.Equal(c.endedWaits, []string{want.Refusal}) || c.tracker.Commits() {
+		t.Fatalf("the engine is told %+v, and blocked clients %q", c.quorumState(), c.endedWaits)
 	}
 	if c.tracker.Drain(c.nowNs(), Rule{Mode: Closed}) {
 		t.Fatal("a failover would wait for members that are down")
@@ -237,7 +237,7 @@ func TestIdleMasterNoticesTheLossOfItsMembers(t *testing.T) {
 func TestBootstrappingMasterRefusesUntilItHasAMember(t *testing.T) {
 	c := newCommitStory(t, storySettings)
 	r := c.masterRule(c.epoch, 1)
-	r.Lonely = true
+	r.Bootstrapping = true
 	c.setRule(r)
 	c.expectCommands("refused")
 	c.pass(hostTickMs)
@@ -255,7 +255,7 @@ func TestMasterOfAClusterWaitsForItsSlots(t *testing.T) {
 	c.tracker.Open(0, "the ledger is not read yet")
 	c.expectCommands("wait")
 	c.pass(hostTimeoutMs + 1)
-	if s := c.standby(); !strings.Contains(s.Refusal, "the ledger is not read yet") || c.tracker.Commits() {
+	if s := c.quorumState(); !strings.Contains(s.Refusal, "the ledger is not read yet") || c.tracker.Commits() {
 		t.Fatalf("the engine is told %+v", s)
 	}
 	c.tracker.Open(c.epoch, "")

@@ -69,7 +69,7 @@ func (h *trackerHost) pass(ms int64) {
 	h.runUntil(ms, nil)
 }
 
-func (h *trackerHost) standby() Standby { return h.tracker.Standby(h.nowNs(), &h.status) }
+func (h *trackerHost) quorumState() QuorumState { return h.tracker.QuorumState(h.nowNs(), &h.status) }
 
 func (h *trackerHost) tickAlways() {
 	h.after(hostTickMs, h.tickAlways)

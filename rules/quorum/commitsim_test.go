@@ -80,7 +80,7 @@ func (w *commitWorld) run() {
 		}
 		w.apply(changes)
 	}
-	if w.traffic > 0 && w.standby() == (Standby{}) {
+	if w.traffic > 0 && w.quorumState() == (QuorumState{}) {
 		w.request()
 	}
 }
@@ -307,7 +307,7 @@ func (w *commitWorld) checkRefusal() {
 	w.become(Master)
 	w.setDown(true)
 	w.pass(3000 + 1000 + hostTimeoutMs + 3*hostTickMs) // the slowest acknowledgement, then the probe of an idle master
-	if w.standby().Refusal == "" {
+	if w.quorumState().Refusal == "" {
 		w.fail("Q5: a master without members does not refuse")
 	}
 }

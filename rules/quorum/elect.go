@@ -23,18 +23,18 @@ const (
 type stage uint8
 
 const (
-	surveying stage = iota
+	preVoting stage = iota
 	fencing
 	fetching
 )
 
 // campaign is an election in which this server is the candidate.
 type campaign struct {
-	polite    bool       // the server gives way to a master or a candidate that others hear
-	salvage   bool       // the members that answer suffice, however few they are
-	accepted  bool       // the operator has accepted what the salvage may lose
-	exclusion *exclusion // not nil: the master goes on with the members that answer (exclude.go)
-	orders    []Call     // orders that wait for the outcome
+	defersToLeader bool       // the server gives way to a master or a candidate that others hear
+	salvage        bool       // the members that answer suffice, however few they are
+	accepted       bool       // the operator has accepted what the salvage may lose
+	exclusion      *exclusion // not nil: the master goes on with the members that answer (exclude.go)
+	orders         []Call     // orders that wait for the outcome
 
 	stage    stage
 	beganAt  int64 // when the stage began
@@ -87,12 +87,12 @@ type voter struct {
 
 // hurries reports whether the machine must look at the campaign often.
 func (c *campaign) hurries(nowMs int64) bool {
-	return c.stage != surveying || nowMs-c.beganAt < orderMs
+	return c.stage != preVoting || nowMs-c.beganAt < orderMs
 }
 
 // orderLead handles Lead.
 func (m *Machine) orderLead(e Lead) {
-	m.following.heir = m.following.heir || e.Stays
+	m.following.standsForElection = m.following.standsForElection || e.Stays
 	switch c := m.campaign; {
 	case m.leading != nil:
 		m.outcome(e.Call, "")
@@ -103,10 +103,10 @@ func (m *Machine) orderLead(e Lead) {
 	case e.Stays: // the cluster has made this server a master because it has led the group; another member has won since
 		m.outcome(e.Call, "another server has won an election since")
 	case c != nil:
-		if c.polite && c.stage == surveying {
+		if c.defersToLeader && c.stage == preVoting {
 			c.beganAt = m.now
 		}
-		c.polite, c.orders = false, append(c.orders, e.Call)
+		c.defersToLeader, c.orders = false, append(c.orders, e.Call)
 	default:
 		m.beginCampaign(campaign{orders: []Call{e.Call}})
 	}
@@ -137,8 +137,8 @@ func (m *Machine) newerOutsider() *Message {
 		return nil
 	}
 	own := m.message("")
-	for i := range m.leading.pupils {
-		a := &m.leading.pupils[i].last
+	for i := range m.leading.followers {
+		a := &m.leading.followers[i].last
 		if m.state.Group.member(a.ID) == nil && m.isNewer(a, &own) && a.Group.member(own.ID) == nil && a.Promise.compare(own.Promise) > 0 {
 			return a
 		}
@@ -149,7 +149,7 @@ func (m *Machine) newerOutsider() *Message {
 // beginCampaign begins an election with its survey.
 func (m *Machine) beginCampaign(c campaign) {
 	c.beganAt, c.group = m.now, m.state.Group
-	c.polite = c.polite && !m.restored
+	c.defersToLeader = c.defersToLeader && !m.restored
 	m.campaign = &c
 }
 
@@ -164,8 +164,8 @@ func (m *Machine) endCampaign(reason string) {
 		m.outcome(call, reason)
 	}
 	m.following.electAt = m.now + retryMs + int64(m.random.Intn(holdMs))
-	quiet := c.polite
-	if c.stage != surveying {
+	quiet := c.defersToLeader
+	if c.stage != preVoting {
 		quiet = m.failed != "" // a disk that fails each attempt is in the log once
 	}
 	if reason != "" && !quiet && (!c.salvage || c.accepted) {
@@ -177,7 +177,7 @@ func (m *Machine) endCampaign(reason string) {
 // unless another one wins.
 func (m *Machine) lose(reason string) {
 	m.endCampaign(reason)
-	m.following.heir = true
+	m.following.standsForElection = true
 	m.following.hurry()
 	m.stop(nothing)
 }
@@ -203,12 +203,12 @@ func (c *campaign) take(m *Machine, e *Answered) {
 		m.cancelRestore()
 		m.lose("the group has the data of another backup")
 		return
-	case c.stage == surveying && a.Unsaved != "":
+	case c.stage == preVoting && a.Unsaved != "":
 		v.reason = "it cannot save its promise: " + a.Unsaved
-	case c.stage != surveying && a.Promise.compare(c.epoch) > 0:
+	case c.stage != preVoting && a.Promise.compare(c.epoch) > 0:
 		m.lose(fmt.Sprintf("%s has promised the newer epoch %d", v.at, a.Promise.Number))
 		return
-	case c.stage != surveying && a.Promise != c.epoch:
+	case c.stage != preVoting && a.Promise != c.epoch:
 		v.reason = "it cannot save its promise"
 	case c.stage == fetching && v == c.source && (a.Run != v.answer.Run || a.Data.History != v.answer.Data.History):
 		m.lose(fmt.Sprintf("%s restarted while its data was being copied", v.at))
@@ -218,12 +218,12 @@ func (c *campaign) take(m *Machine, e *Answered) {
 		return
 	}
 	if v.reason != "" {
-		if v.askAt = m.now + retryMs; c.stage == surveying {
+		if v.askAt = m.now + retryMs; c.stage == preVoting {
 			v.answer = nil
 		}
 		return
 	}
-	if v.answer == nil || c.stage == surveying {
+	if v.answer == nil || c.stage == preVoting {
 		v.leaseEnd = m.now + a.LeaseLeftMs
 	}
 	v.answer, v.heardAt = &a, m.now
@@ -246,9 +246,9 @@ func (c *campaign) askVoters(m *Machine) {
 		if mb == nil || v.call != 0 || m.now < v.askAt {
 			continue
 		}
-		kind := Fence
-		if c.stage == surveying {
-			kind = Survey
+		kind := Prepare
+		if c.stage == preVoting {
+			kind = Query
 		}
 		v.at = m.addressOf(mb)
 		v.call = m.ask(v.at, m.message(kind))
@@ -373,7 +373,7 @@ func (m *Machine) elect() {
 		}
 	}
 	switch {
-	case c.stage == surveying:
+	case c.stage == preVoting:
 		m.surveyed(v, &own)
 	case c.stage == fetching:
 		m.fetch()
@@ -398,7 +398,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		if a.Standing == Elects {
 			master, ok = c.voters[i].at, true
 		}
-		if ok && c.polite && a.Promise.compare(own.Promise) >= 0 {
+		if ok && c.defersToLeader && a.Promise.compare(own.Promise) >= 0 {
 			m.redirect(master)
 			return
 		}
@@ -406,11 +406,11 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 	switch {
 	case m.restored && c.group.member(own.ID) == nil:
 		m.detach()
-	case m.leading != nil && c.polite && !newer: // the term of this master is not over, so the members may come back to it
+	case m.leading != nil && c.defersToLeader && !newer: // the term of this master is not over, so the members may come back to it
 		if x := m.exclusion(); m.isStuck() && c.excludes(m, x, own) {
 			m.beginExclusion(x, number)
 		}
-	case c.polite && !m.following.heir && v != tooFew && c.givesWay(m):
+	case c.defersToLeader && !m.following.standsForElection && v != tooFew && c.givesWay(m):
 	case c.salvage && v == doubtful && c.betterPlace(m, own) != nil:
 		m.endCampaign(fmt.Sprintf("%s is not a member, but has newer data than the members that answer, and would lose it. "+
 			"Run SYNCGROUP SALVAGE on that server", c.betterPlace(m, own).At))
@@ -425,7 +425,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 		m.beginFence(Epoch{number + 1, m.state.ID})
 	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
-	case !m.mayCampaign() || !c.polite && (!m.restored || len(c.orders) > 0):
+	case !m.mayCampaign() || !c.defersToLeader && (!m.restored || len(c.orders) > 0):
 		m.endCampaign(c.lacking(m) + salvageStep)
 	case !c.told:
 		c.told = true
@@ -457,9 +457,9 @@ func (c *campaign) newest(m *Machine, own *Message) *Message {
 // noteOutsider keeps the request of a server of this group that is not in the list of members, as a new replica is. Such a server
 // polls one member, and surveys all while it hears no master.
 func (m *Machine) noteOutsider(a *Message) {
-	m.outsiders = slices.DeleteFunc(m.outsiders, func(p pupil) bool { return p.last.ID == a.ID || m.now-p.heardAt > silenceMs })
+	m.outsiders = slices.DeleteFunc(m.outsiders, func(p follower) bool { return p.last.ID == a.ID || m.now-p.heardAt > silenceMs })
 	if m.leading == nil && m.state.Group.member(a.ID) == nil {
-		m.outsiders = append(m.outsiders, pupil{last: *a, heardAt: m.now})
+		m.outsiders = append(m.outsiders, follower{last: *a, heardAt: m.now})
 	}
 }
 
@@ -540,7 +540,7 @@ func (m *Machine) name(next func()) {
 		next()
 		return
 	}
-	m.then(Name{}, func() {
+	m.then(AssignReplID{}, func() {
 		m.data.reached.History, m.data.reached.Start = m.view.History, 0
 		next()
 	})
@@ -567,7 +567,7 @@ func (m *Machine) fenced(e Asked) {
 			m.cancelRestore()
 		}
 		if f := &m.following; !m.inTransit() {
-			f.heir = f.heir || m.leading != nil
+			f.standsForElection = f.standsForElection || m.leading != nil
 			f.turnTo(a.At, m.now)
 			f.heard = true
 		}
@@ -640,7 +640,7 @@ func (m *Machine) beginFetch(want Term) {
 	s.remember(want)
 	m.save(s, func() {
 		m.data.accepted = want
-		m.then(Copy{From: c.source.at, History: want.History, Least: want.Start}, nothing)
+		m.then(Replicate{From: c.source.at, History: want.History, Least: want.Start}, nothing)
 	}, func() { m.lose("it cannot save the state of its group") })
 }
 
@@ -653,8 +653,8 @@ func (m *Machine) fetch() {
 		m.copyStandbyOrWin()
 	case c.fromStandby:
 		m.watchStandbyFetch()
-	case m.view.Unable && m.now-c.beganAt > fenceMs:
-		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot copy it (%s)", c.source.at, m.view.Hindrance))
+	case m.view.ApplyFailed && m.now-c.beganAt > fenceMs:
+		m.lose(fmt.Sprintf("%s has the newest data, and this server cannot copy it (%s)", c.source.at, m.view.NoAckReason))
 	case m.now-c.source.heardAt > fenceMs:
 		m.lose(fmt.Sprintf("%s has the newest data, and has stopped answering", c.source.at))
 	case c.progress.idleMs > fetchMs+m.stalled.idleMs:
@@ -665,7 +665,7 @@ func (m *Machine) fetch() {
 
 // fetchState says how far a fetch is, or what hinders it.
 func (m *Machine) fetchState() string {
-	return cmp.Or(m.view.Hindrance, fmt.Sprintf("offset %d of %d", m.view.End, m.data.accepted.Start))
+	return cmp.Or(m.view.NoAckReason, fmt.Sprintf("offset %d of %d", m.view.End, m.data.accepted.Start))
 }
 
 // awaited says what an election waits for before its fetch.

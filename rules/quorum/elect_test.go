@@ -28,7 +28,7 @@ func TestLateRequestForAPromiseNamesNoDataOfAFollower(t *testing.T) {
 		m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
 		m.following.joined = joined
 		m.fenced(Asked{Call: 1, Message: Message{ID: "winner", Promise: saved.Promise}})
-		if _, named := m.out[0].Do.(Name); named == joined {
+		if _, named := m.out[0].Do.(AssignReplID); named == joined {
 			t.Errorf("follows a master: %v; action %#v", joined, m.out[0].Do)
 		}
 	}

@@ -29,12 +29,12 @@ func (m *Machine) dismiss(e Dismiss) {
 	m.dismissed = append(m.dismissed, dismissal{e.Node, m.now + dismissMs})
 }
 
-// isPupil reports whether a process has polled this master under an ID.
-func (m *Machine) isPupil(id, run string) bool {
+// isFollower reports whether a process has polled this master under an ID.
+func (m *Machine) isFollower(id, run string) bool {
 	if m.leading == nil {
 		return false
 	}
-	p := m.leading.pupil(id)
+	p := m.leading.follower(id)
 	return p != nil && p.last.Run == run
 }
 
@@ -145,7 +145,7 @@ func (m *Machine) mayExcludeWithout(id string) bool {
 		case id == m.state.ID:
 			return &Message{Complete: true}
 		case l.isThere(id, m.now):
-			return &l.pupil(id).last
+			return &l.follower(id).last
 		}
 		return nil
 	})
@@ -166,7 +166,7 @@ func (c *campaign) hasMissedAJump(m *Machine, own *Message) bool {
 func (m *Machine) beginExclusion(x *exclusion, number uint64) {
 	c, l := m.campaign, m.leading
 	m.notice("The group cannot be changed without its absent members. Those that answer have all acknowledged writes, and continue without the others.")
-	c.polite, c.exclusion = false, x
+	c.defersToLeader, c.exclusion = false, x
 	for _, e := range l.forgets {
 		c.orders = append(c.orders, e.Call)
 	}

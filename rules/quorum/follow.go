@@ -17,30 +17,30 @@ const (
 
 // following is the side of a server towards its master.
 type following struct {
-	master     Address // whom the server follows; zero: nobody
-	redirected bool    // the group has named this master, and no order
-	foreign    bool    // the server leaves its group if the master does not belong to it
-	heir       bool    // the server holds an election when it hears no master
-	volunteers bool    // the server does so, too, until it has joined a term
-	joined     bool    // the master has answered with its term, and the server may take its history
-	heardAt    int64   // when the master has last answered as a master or a candidate, or was named
-	isSole     bool    // the master has last answered as the only member of its group
-	misled     bool    // the last answer has come from another node than the master
-	heard      bool    // the master has answered since it was named
-	trouble    string  // why the server cannot join the master's term
-	port       int     // port that the master has last announced
-	chained    bool    // the master is a replica itself
-	through    Address // with chained: the master of that replica
-	outlook    Outlook // what the master has last said about a failover
-	debt       debt
-	hindered   bool // the last poll has said that this server acknowledges nothing
+	master            Address           // whom the server follows; zero: nobody
+	redirected        bool              // the group has named this master, and no order
+	foreign           bool              // the server leaves its group if the master does not belong to it
+	standsForElection bool              // the server holds an election when it hears no master
+	volunteers        bool              // the server does so, too, until it has joined a term
+	joined            bool              // the master has answered with its term, and the server may take its history
+	heardAt           int64             // when the master has last answered as a master or a candidate, or was named
+	isSole            bool              // the master has last answered as the only member of its group
+	wrongNode         bool              // the last answer has come from another node than the master
+	heard             bool              // the master has answered since it was named
+	trouble           string            // why the server cannot join the master's term
+	port              int               // port that the master has last announced
+	chained           bool              // the master is a replica itself
+	through           Address           // with chained: the master of that replica
+	readiness         FailoverReadiness // what the master has last said about a failover
+	debt              debt
+	hindered          bool // the last poll has said that this server acknowledges nothing
 
 	poll     Call     // poll that is under way; 0: none
 	pollAt   int64    // time of the next poll
 	waits    bool     // the next poll may wait for news
 	searches []search // requests of the last search that are under way
 	searchAt int64    // time of the next search
-	electAt  int64    // time before which an heir holds no election
+	electAt  int64    // time before which the server holds no election
 }
 
 // debt is a part of the master's stream that this server has heard of.
@@ -66,7 +66,7 @@ func (f *following) hurry() { f.poll, f.pollAt, f.waits = 0, 0, false }
 
 // turnTo names another master.
 func (f *following) turnTo(master Address, nowMs int64) {
-	*f = following{master: master, heir: f.heir, volunteers: f.volunteers, redirected: true, heardAt: nowMs, electAt: f.electAt}
+	*f = following{master: master, standsForElection: f.standsForElection, volunteers: f.volunteers, redirected: true, heardAt: nowMs, electAt: f.electAt}
 }
 
 // hearsMaster reports whether a master, or a candidate that this server has promised, has answered lately.
@@ -76,14 +76,14 @@ func (m *Machine) hearsMaster() bool {
 
 // mayCampaign reports whether this server holds an election when it hears no master.
 func (m *Machine) mayCampaign() bool {
-	return m.restored || (m.following.heir || m.following.volunteers) && !m.view.Unable && !m.inTransit()
+	return m.restored || (m.following.standsForElection || m.following.volunteers) && !m.view.ApplyFailed && !m.inTransit()
 }
 
 // stop makes the server a replica that takes no data, and calls next. A server without a group takes any data instead.
 func (m *Machine) stop(next func()) {
 	from, rule := m.following.master, Rule{Mode: Replica}
 	if !m.bound() {
-		m.then(Copy{From: from, Any: true}, func() { m.serve(Rule{}, next) })
+		m.then(Replicate{From: from, Any: true}, func() { m.serve(Rule{}, next) })
 		return
 	}
 	if rule.Awaited = from == (Address{}); rule.Awaited {
@@ -91,7 +91,7 @@ func (m *Machine) stop(next func()) {
 	}
 	m.following.joined, m.data.catchUp = false, -1
 	demote := func() {
-		m.then(Copy{From: from}, func() {
+		m.then(Replicate{From: from}, func() {
 			m.data.accepted = Term{}
 			m.serve(rule, next)
 		})
@@ -119,10 +119,10 @@ func (m *Machine) orderFollow(e Follow) {
 		m.chosen = e.Master
 	}
 	switch {
-	case e.Vet && m.leading != nil && !m.state.isLone():
-		m.vetting = vetting{m.ask(e.Master, m.message(Survey)), e}
+	case e.Vet && m.leading != nil && !m.state.isFounderOnly():
+		m.vetting = vetting{m.ask(e.Master, m.message(Query)), e}
 	case f.master == e.Master && m.leading == nil && m.campaign == nil:
-		f.heir, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
+		f.standsForElection, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
 		done()
 	default:
 		m.endCampaign("this server was told to follow " + e.Master.String())
@@ -134,13 +134,13 @@ func (m *Machine) orderFollow(e Follow) {
 // follow polls the master, and looks for another one if it is silent.
 func (m *Machine) follow() {
 	f := &m.following
-	if m.campaign != nil && m.campaign.stage != surveying {
+	if m.campaign != nil && m.campaign.stage != preVoting {
 		return
 	}
-	if m.chosen == f.master && m.view.Hindrance == "" { // the data have come
+	if m.chosen == f.master && m.view.NoAckReason == "" { // the data have come
 		m.chosen = Address{}
 	}
-	if hindered := m.hindrance() != ""; f.joined && hindered != f.hindered {
+	if hindered := m.noAckReason() != ""; f.joined && hindered != f.hindered {
 		f.hindered = hindered
 		f.hurry()
 	}
@@ -152,14 +152,14 @@ func (m *Machine) follow() {
 	switch {
 	case !m.bound() || m.campaign != nil || m.now-f.heardAt <= silenceMs:
 	case m.mayCampaign() && m.now >= f.electAt:
-		m.beginCampaign(campaign{polite: true})
+		m.beginCampaign(campaign{defersToLeader: true})
 		m.elect()
 	case m.now >= f.searchAt:
 		f.searches, f.searchAt = f.searches[:0], m.now+searchMs
 		for i := range m.state.Group.Members {
 			if mb := &m.state.Group.Members[i]; mb.ID != m.state.ID {
 				at := m.addressOf(mb)
-				f.searches = append(f.searches, search{m.ask(at, m.message(Survey)), at})
+				f.searches = append(f.searches, search{m.ask(at, m.message(Query)), at})
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func (m *Machine) masterOf(a *Message, at Address) (master Address, ok bool) {
 func (m *Machine) redirect(master Address) {
 	m.notice("The master of the group is %s. This server follows it.", master)
 	m.endCampaign("the group has a master: " + master.String())
-	m.following.heir = m.following.heir || m.leading != nil
+	m.following.standsForElection = m.following.standsForElection || m.leading != nil
 	m.following.turnTo(master, m.now)
 	m.stop(nothing)
 }
@@ -204,10 +204,10 @@ func (m *Machine) pollAnswered(e *Answered) {
 	f, a := &m.following, &e.Message
 	f.pollAt, f.waits = m.now, true
 	if e.Reason == "" {
-		f.misled = m.isImpostor(a)
+		f.wrongNode = m.isImpostor(a)
 	}
 	switch {
-	case e.Reason == "" && f.misled:
+	case e.Reason == "" && f.wrongNode:
 		m.cannotJoin(searchMs, "%s", m.impostorTrouble())
 	case m.notePlain(e):
 	case m.mustLeaveFor(e):
@@ -218,7 +218,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 	case e.Reason != "":
 		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, fmt.Sprintf("%s does not answer (%s)%s", f.master, e.Reason, m.silentStep())
 	case a.Run == m.run:
-		f.heir = true
+		f.standsForElection = true
 		m.cannotJoin(searchMs, "%s is the address of this server", f.master)
 	case a.Twin || a.ID == m.state.ID:
 		m.warn(reasonTwin)
@@ -272,11 +272,11 @@ func (m *Machine) join(a *Message) {
 		return
 	case m.mistrusts(a):
 		f.pollAt, f.waits, f.trouble = m.now+retryMs, false, "this server has not caught up with the master yet"
-		if m.view.Hindrance != "" {
-			f.trouble += ": " + m.view.Hindrance
+		if m.view.NoAckReason != "" {
+			f.trouble += ": " + m.view.NoAckReason
 		}
 		return
-	case foreign && (s.isLone() || a.Term.History == m.view.History):
+	case foreign && (s.isFounderOnly() || a.Term.History == m.view.History):
 		// A master that goes on with this server's history has founded its group anew.
 		m.renew()
 		return
@@ -293,11 +293,11 @@ func (m *Machine) join(a *Message) {
 		f.pollAt, f.trouble = m.now+retryMs, fmt.Sprintf("%s is the master of epoch %d, which is over", f.master, a.Term.Epoch.Number)
 		return
 	}
-	if c := m.campaign; c != nil && c.polite {
+	if c := m.campaign; c != nil && c.defersToLeader {
 		m.endCampaign("the group has a master")
 	}
 	f.heard, f.heardAt, f.trouble, f.foreign = true, m.now, "", false
-	f.outlook = a.Outlook
+	f.readiness = a.FailoverReadiness
 	changed := s.Term != a.Term || s.Followed != f.master || a.Group.compare(&s.Group) > 0 || len(s.Ranks) == 0
 	if s.Promise != a.Term.Epoch {
 		m.promisedTo = ""
@@ -338,7 +338,7 @@ func (m *Machine) mistrusts(a *Message) bool {
 // that the master itself has told it.
 func (m *Machine) accept(end int64, direct bool) {
 	f, d, term := &m.following, &m.data, m.state.Term
-	f.heir, f.volunteers = f.heir && m.cfg.Cluster, false
+	f.standsForElection, f.volunteers = f.standsForElection && m.cfg.Cluster, false
 	if !f.joined || !f.debt.stagnates(&m.view) {
 		f.debt = debt{end, m.view.Acknowledged, m.now}
 	}
@@ -353,7 +353,7 @@ func (m *Machine) accept(end int64, direct bool) {
 	}
 	m.notice("This server follows %s, the master of epoch %d of its group.", f.master, term.Epoch.Number)
 	f.joined, d.accepted = true, term
-	m.then(Copy{From: f.master, History: term.History, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
+	m.then(Replicate{From: f.master, History: term.History, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
 }
 
 // heldPoll is a poll of another server that waits for news.

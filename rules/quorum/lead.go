@@ -11,9 +11,9 @@ import (
 // Each step begins when the one before is settled: enough members of each list have it on disk, and have the stream up to
 // the place where it began.
 
-// lonelyMs is how long a master that has started without files admits no members. If it had a group before, the replicas of that
+// bootstrapMs is how long a master that has started without files admits no members. If it had a group before, the replicas of that
 // group come meanwhile.
-const lonelyMs = 500
+const bootstrapMs = 500
 
 // twinMs is for how long two processes must poll with one ID until the newer one counts as a copy of the other.
 const twinMs = 5000
@@ -27,7 +27,7 @@ type leading struct {
 	overtakenBy Epoch // newest epoch after this term that a server has promised, which so cannot follow it any more; zero: none
 	served      bool  // see found
 	claim       claim
-	pupils      []pupil
+	followers   []follower
 	departures  []Departure // members that have left
 	self        Address     // address at which others have reached this server
 	forgets     []Forget    // orders to remove members; Name is an ID
@@ -35,8 +35,8 @@ type leading struct {
 	retryAt     int64       // time before which the group is not changed
 }
 
-// pupil is a server that polls this master.
-type pupil struct {
+// follower is a server that polls this master.
+type follower struct {
 	last      Message // last poll of the server
 	heardAt   int64
 	olderRun  string // Run that the server had before its present one
@@ -49,7 +49,7 @@ type pupil struct {
 func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
 	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}, Shard: m.view.Shard}
-	m.state.Lone = true
+	m.state.FounderOnly = true
 	if atStart {
 		m.state.Origin = m.view.Before
 	}
@@ -59,13 +59,13 @@ func (m *Machine) found(call Call, atStart, served bool) {
 	}, func() {
 		m.outcome(call, "it cannot save the state of its group")
 		m.state.Group = g
-		m.following = following{heir: true}
+		m.following = following{standsForElection: true}
 		m.stop(nothing)
 	})
 }
 
 // beginTerm makes this server the master of an epoch, and calls began or failed.
-func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed func()) {
+func (m *Machine) beginTerm(epoch Epoch, g Group, bootstrapping bool, began, failed func()) {
 	saveTerm := func() {
 		s := m.state
 		s.Promise, s.Followed, s.Group = epoch, Address{}, g
@@ -76,12 +76,12 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
 			m.restored = false
 			m.leading = &leading{beganAt: m.now, changedEnd: s.Term.Start}
-			if lonely {
-				m.leading.retryAt = m.now + lonelyMs
+			if bootstrapping {
+				m.leading.retryAt = m.now + bootstrapMs
 			}
-			m.following, m.probes = following{heir: m.following.heir && m.cfg.Cluster}, nil
+			m.following, m.probes = following{standsForElection: m.following.standsForElection && m.cfg.Cluster}, nil
 			m.notice("This server is the master of epoch %d of its group, from offset %d on.", epoch.Number, s.Term.Start)
-			m.count(g.Lists, lonely, began)
+			m.count(g.Lists, bootstrapping, began)
 		}, failed)
 	}
 	promote := func(history string) {
@@ -97,8 +97,8 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, lonely bool, began, failed fun
 }
 
 // count has the master count what the members of lists have, and calls next.
-func (m *Machine) count(lists []List, lonely bool, next func()) {
-	r := Rule{Mode: Master, Lonely: lonely, Self: m.state.ID, Term: m.state.Term, Lists: lists}
+func (m *Machine) count(lists []List, bootstrapping bool, next func()) {
+	r := Rule{Mode: Master, Bootstrapping: bootstrapping, Self: m.state.ID, Term: m.state.Term, Lists: lists}
 	if !m.keeps(awaitStart) {
 		r.Term.Start = 0
 	}
@@ -122,10 +122,10 @@ func (m *Machine) endLead(reason string) {
 	m.leading = nil
 }
 
-// pupil returns the server with an ID, nil if it has not polled this master.
-func (l *leading) pupil(id string) *pupil {
-	if i := slices.IndexFunc(l.pupils, func(p pupil) bool { return p.last.ID == id }); i >= 0 {
-		return &l.pupils[i]
+// follower returns the server with an ID, nil if it has not polled this master.
+func (l *leading) follower(id string) *follower {
+	if i := slices.IndexFunc(l.followers, func(p follower) bool { return p.last.ID == id }); i >= 0 {
+		return &l.followers[i]
 	}
 	return nil
 }
@@ -133,8 +133,8 @@ func (l *leading) pupil(id string) *pupil {
 // displace counts the server that has polled from an address as away, because a new one polls from there. So one change of the group
 // replaces the old server by the new one, and no list has both. If the old one lives, its next poll brings it back.
 func (l *leading) displace(at Address, nowMs int64) {
-	for i := range l.pupils {
-		if p := &l.pupils[i]; p.last.At == at {
+	for i := range l.followers {
+		if p := &l.followers[i]; p.last.At == at {
 			p.heardAt = min(p.heardAt, nowMs-silenceMs-1)
 		}
 	}
@@ -154,13 +154,13 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	case a.Promise.compare(m.state.Promise) > 0 && a.Promise.compare(l.overtakenBy) > 0:
 		l.overtakenBy = a.Promise
 	}
-	p := l.pupil(a.ID)
+	p := l.follower(a.ID)
 	if p == nil {
 		if g.member(a.ID) == nil {
 			l.displace(a.At, m.now)
 		}
-		l.pupils = append(l.pupils, pupil{last: *a})
-		p = &l.pupils[len(l.pupils)-1]
+		l.followers = append(l.followers, follower{last: *a})
+		p = &l.followers[len(l.followers)-1]
 	}
 	switch a.Run {
 	case p.twin:
@@ -185,7 +185,7 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 func (l *leading) isSettled(m *Machine) bool {
 	g := &m.state.Group
 	has := func(id string) bool {
-		p := l.pupil(id)
+		p := l.follower(id)
 		return id == m.state.ID || p != nil && p.last.Group.compare(g) == 0 && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedEnd
 	}
 	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(has) <= list.others() })
@@ -195,7 +195,7 @@ func (l *leading) isSettled(m *Machine) bool {
 
 // isThere reports whether a server has polled this master lately.
 func (l *leading) isThere(id string, nowMs int64) bool {
-	p := l.pupil(id)
+	p := l.follower(id)
 	return p != nil && nowMs-p.heardAt <= silenceMs && l.departure(id) == nil
 }
 
@@ -204,8 +204,8 @@ func (m *Machine) isOvertaken() bool {
 	return m.leading != nil && m.leading.overtakenBy != Epoch{}
 }
 
-// isDeserted reports whether too few members have polled this master for a while, although the group has enough.
-func (m *Machine) isDeserted() bool {
+// isQuorumLost reports whether too few members have polled this master for a while, although the group has enough.
+func (m *Machine) isQuorumLost() bool {
 	l := m.leading
 	return m.now-l.beganAt > silenceMs && slices.ContainsFunc(m.state.Group.Lists, func(list List) bool {
 		return len(list.IDs) > list.K && list.count(func(id string) bool { return id == m.state.ID || l.isThere(id, m.now) }) <= list.K
@@ -216,15 +216,15 @@ func (m *Machine) isDeserted() bool {
 func (m *Machine) lead() {
 	l, g := m.leading, m.state.Group
 	if m.view.History != m.state.Term.History { // an operator has said DEBUG CHANGE-REPL-ID
-		m.following = following{heir: true}
+		m.following = following{standsForElection: true}
 		m.stop(nothing)
 		return
 	}
-	l.pupils = slices.DeleteFunc(l.pupils, func(p pupil) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
-	switch doubts := m.isOvertaken() || m.isDeserted() || m.isStuck(); { // the survey finds out whether another master has been chosen
+	l.followers = slices.DeleteFunc(l.followers, func(p follower) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
+	switch doubts := m.isOvertaken() || m.isQuorumLost() || m.isStuck(); { // the survey finds out whether another master has been chosen
 	case doubts && m.campaign == nil:
-		m.beginCampaign(campaign{polite: true})
-	case !doubts && m.campaign != nil && m.campaign.polite:
+		m.beginCampaign(campaign{defersToLeader: true})
+	case !doubts && m.campaign != nil && m.campaign.defersToLeader:
 		m.campaign = nil
 	}
 	if settled := l.isSettled(m); settled || !m.keeps(settleNotes) {
@@ -291,9 +291,9 @@ func (m *Machine) change(g Group) {
 func (m *Machine) attending() []string {
 	l, g := m.leading, &m.state.Group
 	ids := []string{m.state.ID}
-	for i := range l.pupils {
-		a := &l.pupils[i].last
-		caughtUp := a.Complete && a.Data.Epoch == g.Epoch && a.Hindrance == ""
+	for i := range l.followers {
+		a := &l.followers[i].last
+		caughtUp := a.Complete && a.Data.Epoch == g.Epoch && a.NoAckReason == ""
 		if l.isThere(a.ID, m.now) && (g.member(a.ID) != nil || caughtUp) {
 			ids = append(ids, a.ID)
 		}
@@ -308,7 +308,7 @@ func (m *Machine) wantedList() List {
 	there := len(ids)
 	for _, mb := range g.Members {
 		away := m.now - l.beganAt
-		if p := l.pupil(mb.ID); p != nil {
+		if p := l.follower(mb.ID); p != nil {
 			away = m.now - p.heardAt
 		}
 		switch {
@@ -330,7 +330,7 @@ func (m *Machine) canSettle(list *List) bool {
 // placeOf returns the address of a server as this master knows it.
 func (m *Machine) placeOf(id string) Address {
 	l := m.leading
-	switch p, mb := l.pupil(id), m.state.Group.member(id); {
+	switch p, mb := l.follower(id), m.state.Group.member(id); {
 	case id == m.state.ID && m.cfg.At.Host != "":
 		return m.cfg.At
 	case id == m.state.ID && l.self != Address{} && (mb == nil || !l.isKnownAs(mb.At, m.now)):
@@ -345,7 +345,7 @@ func (m *Machine) placeOf(id string) Address {
 
 // nodeOf returns the ID that a server has in its cluster, as this master knows it.
 func (m *Machine) nodeOf(id string) string {
-	switch p, mb := m.leading.pupil(id), m.state.Group.member(id); {
+	switch p, mb := m.leading.follower(id), m.state.Group.member(id); {
 	case id == m.state.ID:
 		return m.view.Node
 	case p != nil:
@@ -358,7 +358,7 @@ func (m *Machine) nodeOf(id string) string {
 
 // isKnownAs reports whether a server that is there reaches this master at an address. Different servers may use different ones.
 func (l *leading) isKnownAs(at Address, nowMs int64) bool {
-	return slices.ContainsFunc(l.pupils, func(p pupil) bool { return p.last.You == at && nowMs-p.heardAt <= silenceMs })
+	return slices.ContainsFunc(l.followers, func(p follower) bool { return p.last.You == at && nowMs-p.heardAt <= silenceMs })
 }
 
 // members returns the servers of lists and this master, with their present addresses.

@@ -24,7 +24,7 @@ func (m *Machine) quit(next func(master Address)) {
 		master = Address{}
 	}
 	s := State{Left: old.Left}
-	if m.bound() && !old.isLone() {
+	if m.bound() && !old.isFounderOnly() {
 		// A master that has stepped down leaves alone, unless its group was to go with it (vetted).
 		led := (m.leading != nil || m.following.foreign) && old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete
 		s.Left = Departure{old.Group.Name, old.ID, old.Promise, led}
@@ -40,7 +40,7 @@ func (m *Machine) quit(next func(master Address)) {
 	gone := func() {
 		m.state = s
 		if old.Followed != (Address{}) {
-			m.ask(old.Followed, m.message(Survey))
+			m.ask(old.Followed, m.message(Query))
 		}
 		next(master)
 	}
@@ -82,7 +82,7 @@ func (m *Machine) mustLeaveFor(e *Answered) bool {
 		return true
 	}
 	outside := e.Refused || a.Group.Name != s.Group.Name && a.Standing != Idle
-	return outside && (s.isLone() || (m.following.foreign || m.inTransit()) && !m.isSameShard(a))
+	return outside && (s.isFounderOnly() || (m.following.foreign || m.inTransit()) && !m.isSameShard(a))
 }
 
 // vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the

@@ -40,7 +40,7 @@ type Machine struct {
 	startedAt   int64
 	firstMaster Address // the master that was named at the start
 	restored    bool    // the data are a backup, which is to replace those of all members
-	selfSurvey  Call    // request to this server's own address, for whose end all else waits; 0: none
+	selfQuery   Call    // request to this server's own address, for whose end all else waits; 0: none
 	promisedTo  string  // Run of the candidate that has got the present promise; "": it is not known
 	polledAt    int64   // when another server last took this one for its master
 	chosen      Address // master whose data an operator wants here, whatever they are, until they have come; zero: none
@@ -53,9 +53,9 @@ type Machine struct {
 	rule        Rule
 	hints       []Member // addresses from which members have last been heard
 	held        []heldPoll
-	outsiders   []pupil // servers that poll this one while it is not the master, and are no members
-	failed      string  // why the last Save has failed; "": it has not
-	savedAt     int64   // when the last Save has ended
+	outsiders   []follower // servers that poll this one while it is not the master, and are no members
+	failed      string     // why the last Save has failed; "": it has not
+	savedAt     int64      // when the last Save has ended
 
 	stalled   stalledFetch
 	following following
@@ -206,13 +206,13 @@ func (m *Machine) advance() {
 	if m.next == nil && m.leading != nil {
 		m.lead()
 	}
-	if m.next == nil && m.selfSurvey == 0 && m.campaign != nil {
+	if m.next == nil && m.selfQuery == 0 && m.campaign != nil {
 		m.elect()
 	}
-	if m.next == nil && m.selfSurvey == 0 && m.on() && m.leading == nil {
+	if m.next == nil && m.selfQuery == 0 && m.on() && m.leading == nil {
 		m.follow()
 	}
-	if m.next == nil && m.selfSurvey == 0 && m.needsProbes() {
+	if m.next == nil && m.selfQuery == 0 && m.needsProbes() {
 		m.sendProbes()
 	}
 	if m.next == nil && m.failed != "" && m.bound() && m.now-m.savedAt >= probeMs { // finds out when the disk works again
@@ -248,7 +248,7 @@ func (m *Machine) catchUpAfterDrop(before *View) int64 {
 		return -1
 	}
 	end := max(d.accepted.Start, m.view.Acknowledged)
-	if before.History == d.accepted.History { // View.Acknowledged begins anew with each Copy
+	if before.History == d.accepted.History { // View.Acknowledged begins anew with each Replicate
 		end = max(end, before.End)
 	}
 	return end
@@ -265,8 +265,8 @@ func (m *Machine) then(a Action, next func()) {
 // save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
 func (m *Machine) save(s State, saved, failed func()) {
 	s.Format, s.Reached, s.Plain = format, m.data.reached, m.plain
-	s.Restored, s.Lone = false, s.Lone && len(s.Group.Members) == 1
-	if !s.Lone {
+	s.Restored, s.FounderOnly = false, s.FounderOnly && len(s.Group.Members) == 1
+	if !s.FounderOnly {
 		s.Origin = ""
 	}
 	if len(s.Ranks) > 0 || m.view.History != "" || m.restored { // else a second start must come to the same conclusion as loadedWithoutPosition
@@ -368,7 +368,7 @@ func (m *Machine) turnOff() {
 	m.quit(func(master Address) {
 		var plain Action = Promote{Alone: true}
 		if master != (Address{}) {
-			plain = Copy{From: master, Any: true}
+			plain = Replicate{From: master, Any: true}
 		}
 		m.then(plain, func() { m.serve(Rule{}, nothing) })
 	})
@@ -382,25 +382,25 @@ func (m *Machine) asked(e Asked) {
 		m.hint(msg.ID, msg.At)
 		m.noteListed(&msg.Group)
 	}
-	if ours && (msg.Kind == Poll || msg.Kind == Survey) {
+	if ours && (msg.Kind == Poll || msg.Kind == Query) {
 		m.noteOutsider(msg)
 	}
-	if m.isPupil(msg.Left.ID, msg.Run) {
+	if m.isFollower(msg.Left.ID, msg.Run) {
 		m.noteDeparture(msg)
 	}
 	switch {
-	case ours && m.state.Lone && len(msg.Group.Members) > 1: // this server's disk has gone back to before the others joined
+	case ours && m.state.FounderOnly && len(msg.Group.Members) > 1: // this server's disk has gone back to before the others joined
 		m.rejoin(msg)
 		m.answer(e.Call) // no longer as a master, or the sender would take its data
 	case msg.Kind == Poll:
 		m.polledAt = m.now
 		m.polled(e)
-	case msg.Kind == Fence && ours:
+	case msg.Kind == Prepare && ours:
 		m.fenced(e)
-	case msg.Kind == Survey && m.standsIn(msg):
+	case msg.Kind == Query && m.standsIn(msg):
 		m.answer(e.Call)
 		m.takePlace(msg)
-	case msg.Kind == Survey && m.isClaimedBy(msg):
+	case msg.Kind == Query && m.isClaimedBy(msg):
 		m.answer(e.Call)
 		m.noteClaim(msg)
 	case msg.Kind == TakeOver && ours:
@@ -418,7 +418,7 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 func (m *Machine) answered(e *Answered) {
 	m.noteListed(&e.Message.Group)
 	switch f := &m.following; {
-	case e.Call == m.selfSurvey:
+	case e.Call == m.selfQuery:
 		m.selfAnswered(e)
 	case e.Call == m.vetting.call:
 		m.vetted(e)

@@ -11,8 +11,8 @@ type Kind string
 // The kinds of requests.
 const (
 	Poll     Kind = "poll"     // a server asks its master for the term and the group
-	Survey   Kind = "survey"   // a server asks how another one stands, which changes nothing there
-	Fence    Kind = "fence"    // a candidate asks for a promise
+	Query    Kind = "survey"   // a server asks how another one stands, which changes nothing there
+	Prepare  Kind = "fence"    // a candidate asks for a promise
 	TakeOver Kind = "takeover" // a master asks a replica to hold an election
 )
 
@@ -46,16 +46,16 @@ type Message struct {
 	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
 	Empty       bool  `json:"empty,omitempty"` // the data have reached no epoch, and have no keys
 
-	Restores  bool              `json:"restores,omitempty"`  // the data of the sender are a backup, which is to replace those of all members
-	Node      string            `json:"node,omitempty"`      // ID of the sender in its cluster
-	Left      Departure         `json:"left,omitzero"`       // last group that the sender has left
-	Hindrance string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
-	Unable    bool              `json:"unable,omitempty"`    // see View
-	K         int               `json:"k,omitempty"`         // min-sync-replicas of the sender; 0 from versions that do not tell it
-	Unsaved   string            `json:"unsaved,omitempty"`   // why the sender cannot save its state, and so promises nothing
-	Alters    string            `json:"alters,omitempty"`    // see Config
-	Unreached map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
-	Outlook   Outlook           `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
+	Restores          bool              `json:"restores,omitempty"`  // the data of the sender are a backup, which is to replace those of all members
+	Node              string            `json:"node,omitempty"`      // ID of the sender in its cluster
+	Left              Departure         `json:"left,omitzero"`       // last group that the sender has left
+	NoAckReason       string            `json:"hindrance,omitempty"` // of a replica: why it acknowledges nothing
+	ApplyFailed       bool              `json:"unable,omitempty"`    // see View
+	K                 int               `json:"k,omitempty"`         // min-sync-replicas of the sender; 0 from versions that do not tell it
+	Unsaved           string            `json:"unsaved,omitempty"`   // why the sender cannot save its state, and so promises nothing
+	Alters            string            `json:"alters,omitempty"`    // see Config
+	Unreached         map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
+	FailoverReadiness FailoverReadiness `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
 
 	Histories []string `json:"histories,omitempty"` // in a probe that finds another server at a member's address: earlier replication IDs of the group
 
@@ -104,8 +104,8 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs, msg.Restores = m.data.complete, m.leaseLeft(), m.restored
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
-	msg.Unsaved, msg.Alters, msg.Unable, msg.K = m.failed, m.cfg.Alters, m.view.Unable, m.cfg.K
-	msg.Hindrance, msg.Unreached, msg.Outlook = m.hindrance(), m.unreached(), m.outlook()
+	msg.Unsaved, msg.Alters, msg.ApplyFailed, msg.K = m.failed, m.cfg.Alters, m.view.ApplyFailed, m.cfg.K
+	msg.NoAckReason, msg.Unreached, msg.FailoverReadiness = m.noAckReason(), m.unreached(), m.readiness()
 	return msg
 }
 
@@ -116,7 +116,7 @@ func (m *Machine) standing() Standing {
 		return Off
 	case m.leading != nil:
 		return Leads
-	case m.campaign != nil && m.campaign.stage != surveying:
+	case m.campaign != nil && m.campaign.stage != preVoting:
 		return Elects
 	case m.following.joined && m.hearsMaster():
 		return Follows

@@ -21,7 +21,7 @@ const reasonAwaitsStandbys = "after a crash the members may lack acknowledged wr
 // the link between the sites is back.
 func (m *Machine) awaitsStandbys() bool {
 	c := m.campaign
-	if !m.view.Standbys.Awaited() || c.stage != surveying {
+	if !m.view.Standbys.Awaited() || c.stage != preVoting {
 		return false
 	}
 	if m.restored || c.salvage { // an operator has chosen the data, or accepted the loss

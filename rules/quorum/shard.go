@@ -80,7 +80,7 @@ func (m *Machine) ownShard() string {
 // leaveLoneGroup is called when a server has got the order to follow a master, and calls next. A node gives a group of its own up at
 // once: it has nothing to lose there.
 func (m *Machine) leaveLoneGroup(next func()) {
-	if !m.view.Replica || !m.state.isLone() {
+	if !m.view.Replica || !m.state.isFounderOnly() {
 		next()
 		return
 	}

@@ -20,10 +20,10 @@ func (s *State) Setting() int {
 	return s.Group.newest().K
 }
 
-// isLone reports whether the server is the founder of a group that has never had another member. Nothing was acknowledged there, so it
-// may leave for any master. A file without the field Lone shows that by a group that has changed at elections only.
-func (s *State) isLone() bool {
-	return len(s.Group.Members) == 1 && (s.Lone || s.Group.Version == s.Term.Epoch.Number)
+// isFounderOnly reports whether the server is the founder of a group that has never had another member. Nothing was acknowledged there, so it
+// may leave for any master. A file without the field FounderOnly shows that by a group that has changed at elections only.
+func (s *State) isFounderOnly() bool {
+	return len(s.Group.Members) == 1 && (s.FounderOnly || s.Group.Version == s.Term.Epoch.Number)
 }
 
 // start begins the work of a server that has loaded its data.
@@ -57,16 +57,16 @@ func (m *Machine) resume(master Address) {
 	m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
 	m.firstMaster = master
 	wasMaster, alone := s.Term.Epoch.By == s.ID, len(s.Group.Members) == 1
-	if s.Restored || wasMaster && alone && !s.isLone() && !m.cfg.Cluster {
+	if s.Restored || wasMaster && alone && !s.isFounderOnly() && !m.cfg.Cluster {
 		master = Address{} // the line is from before the restore, or from before the salvage that has left it the only copy
 	}
-	m.following = following{master: master, heir: master == Address{}, volunteers: wasMaster && !alone, heardAt: m.now}
+	m.following = following{master: master, standsForElection: master == Address{}, volunteers: wasMaster && !alone, heardAt: m.now}
 	if own := s.Group.member(s.ID); own != nil && own.At.Host != "" && !alone {
-		m.selfSurvey = m.ask(own.At, m.message(Survey))
+		m.selfQuery = m.ask(own.At, m.message(Query))
 	}
 	campaigns := func() {
 		if m.mayCampaign() {
-			m.beginCampaign(campaign{polite: true})
+			m.beginCampaign(campaign{defersToLeader: true})
 		}
 	}
 	m.restored = s.Restored
@@ -82,7 +82,7 @@ func (m *Machine) resume(master Address) {
 // selfAnswered handles the answer from the address that the group knows for this server. A copy of a member's files must not act
 // under its ID: acknowledgements and promises of the two would count as those of one. So the server has done nothing until now.
 func (m *Machine) selfAnswered(e *Answered) {
-	m.selfSurvey = 0
+	m.selfQuery = 0
 	if a := &e.Message; e.Reason == "" && a.ID == m.state.ID && a.Run != m.run {
 		m.warn(reasonTwin)
 		m.detach() // whether the copy is to be a member, its own configuration says
@@ -146,7 +146,7 @@ func (m *Machine) mayHaveForgotten(a *Message) bool {
 	case m.isAnotherNode(&a.Group):
 		return false
 	}
-	return v.Empty || s.isLone() && !m.leading.served // else it has keys that it has acknowledged, with or without the setting
+	return v.Empty || s.isFounderOnly() && !m.leading.served // else it has keys that it has acknowledged, with or without the setting
 }
 
 // hasLostItsFile reports whether a poll shows that this server was the master of the sender's group before. The sender has found

@@ -134,13 +134,13 @@ type State struct {
 	Group    Group   `json:"group"`
 
 	// Versions of kvorum that do not know the following fields pass over them, and drop them when they write the file.
-	Ranks    []Term    `json:"ranks,omitempty"`    // which epoch the data of a replication ID have reached: see rank.go
-	Left     Departure `json:"left,omitzero"`      // last group that the server has left
-	Restored bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
-	Lone     bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
-	Origin   string    `json:"origin,omitempty"`   // with Lone: replication ID of the data with which the server has started and founded the group
-	Plain    string    `json:"plain,omitempty"`    // ID of the node that this replica in a cluster has last followed, if that had no group
-	AOF      string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
+	Ranks       []Term    `json:"ranks,omitempty"`    // which epoch the data of a replication ID have reached: see rank.go
+	Left        Departure `json:"left,omitzero"`      // last group that the server has left
+	Restored    bool      `json:"restored,omitempty"` // the data are a backup, which is to replace those of all members after the next start
+	FounderOnly bool      `json:"lone,omitempty"`     // the server has founded the group, which has never had another member
+	Origin      string    `json:"origin,omitempty"`   // with FounderOnly: replication ID of the data with which the server has started and founded the group
+	Plain       string    `json:"plain,omitempty"`    // ID of the node that this replica in a cluster has last followed, if that had no group
+	AOF         string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
 
 	Moved bool `json:"-"` // the state was found in the file of another port
 }

@@ -39,7 +39,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 // No request or answer of another server makes the machine fail.
 func FuzzMessage(f *testing.F) {
 	_, saved := savedState(f)
-	for _, kind := range []Kind{Poll, Survey, Fence, TakeOver} {
+	for _, kind := range []Kind{Poll, Query, Prepare, TakeOver} {
 		for _, standing := range []Standing{Leads, Follows, Elects} {
 			msg := Message{Kind: kind, ID: saved.Promise.By, Standing: standing, Promise: Epoch{5, saved.Promise.By}, Term: saved.Term, Group: saved.Group, Complete: true}
 			f.Add([]byte(msg.Text()), standing == Leads)
@@ -61,7 +61,7 @@ func FuzzMessage(f *testing.F) {
 				switch a := o.Do.(type) {
 				case Ask:
 					events = append(events, Answered{Call: a.Call, Message: msg}, Asked{1, msg})
-				case Save, Copy, Name, Promote, Serve:
+				case Save, Replicate, AssignReplID, Promote, Serve:
 					events = append([]Event{Done{}}, events...)
 				}
 			}

@@ -9,39 +9,39 @@ import (
 
 // Status is what a server tells about its group. Nobody changes its slices.
 type Status struct {
-	Standing    Standing
-	ID          string
-	Epoch       uint64 // number of the term that the server leads or has joined last
-	Group       Group
-	Master      Address   // whom the server follows; zero: it is the master, or wants to be
-	Leader      string    // in a cluster: the node whose term this server has joined, while it answers
-	Complete    bool      // the server has all that it has ever confirmed
-	Settled     bool      // the server is the master, and all later masters will know Group
-	Established bool      // the server is the master, and a version of the group has been settled in its term
-	Yields      bool      // the server hears a master or a candidate that the group has named, and no order
-	There       []string  // on a master: IDs of the members that have polled it lately, and its own
-	Followers   []Address // on a master: the servers that have polled it lately, members or not
-	Lone        bool      // the server has founded its group, which has never had another member
-	Seeks       bool      // the server has no group, and its master may have one that has acknowledged writes
-	Misled      bool      // another node of the cluster has last answered at the address of the master
-	Rejoining   bool      // the member has started and loads its own files, which are no restored backup. The driver sets it
-	Joining     int       // on a master: servers that poll it and are no members yet
-	Deserted    bool      // on a master: too few members have polled it for a while, although the group has enough
-	Trouble     string    // why the server can confirm nothing, or does not count; "" if all is well
-	Outlook     Outlook
-	NeedsEmpty  bool // the machine needs View.Empty
+	Standing          Standing
+	ID                string
+	Epoch             uint64 // number of the term that the server leads or has joined last
+	Group             Group
+	Master            Address   // whom the server follows; zero: it is the master, or wants to be
+	Leader            string    // in a cluster: the node whose term this server has joined, while it answers
+	Complete          bool      // the server has all that it has ever confirmed
+	Settled           bool      // the server is the master, and all later masters will know Group
+	Established       bool      // the server is the master, and a version of the group has been settled in its term
+	OtherCandidate    bool      // the server hears a master or a candidate that the group has named, and no order
+	OnlineMembers     []string  // on a master: IDs of the members that have polled it lately, and its own
+	Followers         []Address // on a master: the servers that have polled it lately, members or not
+	FounderOnly       bool      // the server has founded its group, which has never had another member
+	MayLackWrites     bool      // the server has no group, and its master may have one that has acknowledged writes
+	WrongNodeAtMaster bool      // another node of the cluster has last answered at the address of the master
+	Rejoining         bool      // the member has started and loads its own files, which are no restored backup. The driver sets it
+	Joining           int       // on a master: servers that poll it and are no members yet
+	QuorumLost        bool      // on a master: too few members have polled it for a while, although the group has enough
+	Trouble           string    // why the server can confirm nothing, or does not count; "" if all is well
+	FailoverReadiness FailoverReadiness
+	NeedsEmpty        bool // the machine needs View.Empty
 }
 
 // AffectsCluster reports whether a node's cluster must look at this Status at once, and not at its next Tick.
 func (s *Status) AffectsCluster(before *Status) bool {
 	otherTerm := s.Group.Name != before.Group.Name || s.Epoch != before.Epoch
-	otherRole := s.Standing != before.Standing || s.Established != before.Established // a winner asks for the slots
-	otherPeers := s.Yields != before.Yields || s.Deserted != before.Deserted          // a replica stands for election, or a master resigns
+	otherRole := s.Standing != before.Standing || s.Established != before.Established            // a winner asks for the slots
+	otherPeers := s.OtherCandidate != before.OtherCandidate || s.QuorumLost != before.QuorumLost // a replica stands for election, or a master resigns
 	return otherTerm || otherRole || otherPeers
 }
 
-// Outlook says whether the group could replace its master.
-type Outlook struct {
+// FailoverReadiness says whether the group could replace its master.
+type FailoverReadiness struct {
 	NoFailover bool   `json:"noFailover,omitempty"` // no election could succeed without the master
 	Warning    string `json:"warning,omitempty"`    // why not, or what else would go wrong in an election; "": nothing is known
 }
@@ -49,13 +49,13 @@ type Outlook struct {
 // Status returns what this server tells about its group.
 func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
-	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, Outlook: m.outlook()}
-	st.Lone, st.Seeks, st.Misled = s.isLone(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.misled
+	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, FailoverReadiness: m.readiness()}
+	st.FounderOnly, st.MayLackWrites, st.WrongNodeAtMaster = s.isFounderOnly(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.wrongNode
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
 	case l != nil:
-		st.Settled, st.Established, st.Deserted = l.settled, l.established, m.isDeserted()
+		st.Settled, st.Established, st.QuorumLost = l.settled, l.established, m.isQuorumLost()
 		m.describeMembers(&st)
 		if m.isClaimed() {
 			st.Trouble = fmt.Sprintf("the group of %s is missing a member at the address of this server, which therefore admits no replicas. "+
@@ -67,15 +67,15 @@ func (m *Machine) Status() Status {
 		st.Trouble = reasonAwaitsStandbys
 	case c != nil && c.stage == fetching:
 		st.Trouble = fmt.Sprintf("this server has won an election, and copies the newest data from %s (%s)", c.source.at, m.fetchState())
-	case c != nil && (c.stage != surveying || m.now-c.beganAt < holdMs || !c.allTried()):
+	case c != nil && (c.stage != preVoting || m.now-c.beganAt < holdMs || !c.allTried()):
 		st.Trouble = "this server holds an election, and waits for " + c.awaited(m)
-		if c.stage == surveying && m.bound() && !m.seesQuorum() { // a cluster repeats a hopeless election every few seconds
+		if c.stage == preVoting && m.bound() && !m.seesQuorum() { // a cluster repeats a hopeless election every few seconds
 			st.Trouble += salvageStep
 		}
 	case c != nil:
 		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
 	default:
-		st.Master, st.Yields, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
+		st.Master, st.OtherCandidate, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
 		if leader := s.Group.member(s.Term.Epoch.By); leader != nil && f.joined && f.trouble == "" && m.hearsMaster() {
 			st.Leader = leader.Node
 		}
@@ -102,25 +102,25 @@ func (m *Machine) followerTrouble() string {
 		return f.master.String() + " has not answered" + m.silentStep()
 	case f.chained:
 		return fmt.Sprintf("this server follows the replica %s, so it is not a member. To make it one, run REPLICAOF %s %d here", f.master, f.through.Host, f.through.Port)
-	case m.view.Unable:
-		return "this server acknowledges nothing: " + m.hindrance()
+	case m.view.ApplyFailed:
+		return "this server acknowledges nothing: " + m.noAckReason()
 	case !m.data.complete || m.data.reached != m.state.Term:
 		return "this server has not caught up with the master yet"
-	case m.hindrance() != "":
-		return "this server acknowledges nothing: " + m.hindrance()
+	case m.noAckReason() != "":
+		return "this server acknowledges nothing: " + m.noAckReason()
 	case !slices.Contains(m.state.Group.Lists[0].IDs, m.state.ID): // the older list, if the group changes
 		return "this server is not a member of the group yet"
 	}
 	return ""
 }
 
-// hindrance says why a replica that has joined a term acknowledges nothing; "": it does, or it is no such replica.
-func (m *Machine) hindrance() string {
+// noAckReason says why a replica that has joined a term acknowledges nothing; "": it does, or it is no such replica.
+func (m *Machine) noAckReason() string {
 	switch f, v := &m.following, &m.view; {
 	case !f.joined:
 		return ""
-	case v.Hindrance != "":
-		return v.Hindrance
+	case v.NoAckReason != "":
+		return v.NoAckReason
 	case v.Acknowledged < m.state.Term.Start:
 		return "it has not caught up with the master yet"
 	case f.debt.stagnates(v) && m.now-f.debt.since > stallMs:
@@ -203,25 +203,25 @@ func (m *Machine) describeMembers(st *Status) {
 			away = append(away, mb.At.String())
 			continue
 		}
-		st.There = append(st.There, mb.ID)
+		st.OnlineMembers = append(st.OnlineMembers, mb.ID)
 	}
 	if len(away) > 0 {
 		faults = append(faults, "these members are unreachable: "+strings.Join(away, ", "))
 	}
-	for i := range l.pupils {
-		a := &l.pupils[i].last
+	for i := range l.followers {
+		a := &l.followers[i].last
 		if g.member(a.ID) == nil {
 			st.Joining++
 		}
 		if l.isThere(a.ID, m.now) {
 			st.Followers = append(st.Followers, a.At)
 		}
-		if a.Hindrance != "" && l.isThere(a.ID, m.now) {
-			faults = append(faults, fmt.Sprintf("%s acknowledges nothing (%s)", a.At, a.Hindrance))
+		if a.NoAckReason != "" && l.isThere(a.ID, m.now) {
+			faults = append(faults, fmt.Sprintf("%s acknowledges nothing (%s)", a.At, a.NoAckReason))
 		}
 	}
 	counts := func(id string) bool {
-		return id == m.state.ID || l.isThere(id, m.now) && l.pupil(id).last.Hindrance == ""
+		return id == m.state.ID || l.isThere(id, m.now) && l.follower(id).last.NoAckReason == ""
 	}
 	for i := range g.Lists {
 		list, why := &g.Lists[i], faults
@@ -234,30 +234,30 @@ func (m *Machine) describeMembers(st *Status) {
 	}
 }
 
-// outlook returns whether the group could replace its master. A replica repeats what its master says, as long as it hears one.
-func (m *Machine) outlook() Outlook {
+// readiness returns whether the group could replace its master. A replica repeats what its master says, as long as it hears one.
+func (m *Machine) readiness() FailoverReadiness {
 	switch {
 	case m.leading != nil:
-		o := m.masterOutlook()
+		o := m.masterReadiness()
 		if list := m.state.Group.newest(); list.K < m.cfg.K && !m.canSettle(&List{m.cfg.K, list.IDs}) {
 			notInForce := fmt.Sprintf("min-sync-replicas %d is not in force, because too few members are present: writes are acknowledged with %d", m.cfg.K, list.K)
 			o.Warning = strings.TrimSuffix(notInForce+". Also, "+o.Warning, ". Also, ")
 		}
 		return o
 	case !m.on():
-		return Outlook{}
+		return FailoverReadiness{}
 	case !m.bound():
-		return Outlook{true, "this server belongs to no group yet"}
+		return FailoverReadiness{true, "this server belongs to no group yet"}
 	case m.hearsMaster():
-		return m.following.outlook
+		return m.following.readiness
 	case !m.seesQuorum():
-		return Outlook{true, "no election could succeed without the last master: too few members answer this server, have caught up since their start, and can write their group files"}
+		return FailoverReadiness{true, "no election could succeed without the last master: too few members answer this server, have caught up since their start, and can write their group files"}
 	}
-	return Outlook{}
+	return FailoverReadiness{}
 }
 
-// masterOutlook returns the Outlook of a master.
-func (m *Machine) masterOutlook() Outlook {
+// masterReadiness returns the FailoverReadiness of a master.
+func (m *Machine) masterReadiness() FailoverReadiness {
 	l, g := m.leading, &m.state.Group
 	var faults []string
 	possible := false
@@ -269,11 +269,11 @@ func (m *Machine) masterOutlook() Outlook {
 			faults = append(faults, mb.At.String()+" is unreachable")
 			continue
 		}
-		a := &l.pupil(mb.ID).last
-		possible = possible || !a.Unable && m.couldWin(a)
+		a := &l.follower(mb.ID).last
+		possible = possible || !a.ApplyFailed && m.couldWin(a)
 		switch {
-		case a.Unable:
-			faults = append(faults, fmt.Sprintf("%s cannot take the data (%s)", mb.At, a.Hindrance))
+		case a.ApplyFailed:
+			faults = append(faults, fmt.Sprintf("%s cannot take the data (%s)", mb.At, a.NoAckReason))
 		case !a.Complete:
 			faults = append(faults, mb.At.String()+" has not caught up since its start")
 		}
@@ -284,29 +284,29 @@ func (m *Machine) masterOutlook() Outlook {
 	}
 	if !possible {
 		list, why := g.newest(), cmp.Or(strings.Join(faults, ", "), "the master has no replicas that are members")
-		return Outlook{true, fmt.Sprintf("no election could succeed without the master: it needs %d of the %d members with all their data, and %s%s",
+		return FailoverReadiness{true, fmt.Sprintf("no election could succeed without the master: it needs %d of the %d members with all their data, and %s%s",
 			list.voters(), len(list.IDs), why, m.removalStep())}
 	}
 	for _, mb := range g.Members {
-		switch p := l.pupil(mb.ID); {
+		switch p := l.follower(mb.ID); {
 		case p == nil:
 		case p.last.Alters != "":
-			return Outlook{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
+			return FailoverReadiness{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
 		case p.last.K != 0 && p.last.K < m.cfg.K:
-			return Outlook{Warning: fmt.Sprintf("%s has min-sync-replicas %d, which would apply after a failover to it", mb.At, p.last.K)}
+			return FailoverReadiness{Warning: fmt.Sprintf("%s has min-sync-replicas %d, which would apply after a failover to it", mb.At, p.last.K)}
 		}
 	}
 	if own := m.describeUnreached("the master", m.unreached()); len(own) > 0 {
-		return Outlook{Warning: "after a restart or a failover the master may not find its group: " + strings.Join(own, ", ")}
+		return FailoverReadiness{Warning: "after a restart or a failover the master may not find its group: " + strings.Join(own, ", ")}
 	}
-	return Outlook{}
+	return FailoverReadiness{}
 }
 
 // couldWin reports whether the sender of a poll would get enough answers in an election without this master.
 func (m *Machine) couldWin(candidate *Message) bool {
 	l := m.leading
 	answers := func(id string) bool {
-		return l.isThere(id, m.now) && l.pupil(id).last.mayVote() && candidate.Unreached[id] == ""
+		return l.isThere(id, m.now) && l.follower(id).last.mayVote() && candidate.Unreached[id] == ""
 	}
 	return m.state.Group.hasVoters(answers)
 }

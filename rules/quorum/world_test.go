@@ -178,7 +178,7 @@ type server struct {
 	history      string
 	before       string // history that the server has loaded, if it has started as a master
 	isReplica    bool
-	copy         Copy
+	copy         Replicate
 	link         *link
 	outlinks     []*link
 	grantedAt    int64
@@ -225,7 +225,7 @@ func (s *server) start() {
 	s.life++
 	s.up, s.paused, s.busy, s.queue, s.tickAt = true, 0, false, nil, 0
 	s.asked, s.notes = make(map[Call]func(Message)), make(map[Call]string)
-	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Copy{}, CommitTracker{}, nil, 0
+	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Replicate{}, CommitTracker{}, nil, 0
 	s.tracker.Configure(CommitSettings{Lease: leaseMs * time.Millisecond, Timeout: time.Second})
 	s.before = ""
 	if !s.isReplica && s.disk.Group.Name == "" && s.history != "" { // a master continues its data under a new ID
@@ -398,7 +398,7 @@ func (s *server) carryOut(a Action) {
 // change carries out an action that concerns the data.
 func (s *server) change(a Action) {
 	switch a := a.(type) {
-	case Copy:
+	case Replicate:
 		if s.node != nil {
 			s.node.demote()
 		}
@@ -407,7 +407,7 @@ func (s *server) change(a Action) {
 		}
 		s.isReplica, s.copy, s.acknowledged = true, a, -1
 		s.confirm()
-	case Name:
+	case AssignReplID:
 		s.rename()
 	case Promote:
 		s.hangUp()
@@ -612,7 +612,7 @@ func (s *server) request(write bool, sent func()) bool {
 		return false
 	}
 	s.tickTracker(false)
-	if s.tracker.Standby(s.clockNs(), &Status{}) != (Standby{}) {
+	if s.tracker.QuorumState(s.clockNs(), &Status{}) != (QuorumState{}) {
 		if w.mistake != dropsTail || tally.SafeEnd < 0 {
 			return false
 		}

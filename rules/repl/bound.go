@@ -70,8 +70,8 @@ func (m *Machine) bind(e Bind) {
 	})
 }
 
-// rise handles Rise.
-func (m *Machine) rise(e Rise) {
+// promote handles Promote.
+func (m *Machine) promote(e Promote) {
 	m.bound = binding{on: !e.Alone}
 	m.leave(func() {
 		m.cancelRecovery()

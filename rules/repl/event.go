@@ -199,9 +199,9 @@ type (
 		Least   int64
 		Any     bool
 	}
-	// Rise makes the server a master that records its stream. Alone says that it belongs to no group any more.
+	// Promote makes the server a master that records its stream. Alone says that it belongs to no group any more.
 	// A replica that rises gets the replication ID History, unless that is "".
-	Rise struct {
+	Promote struct {
 		History string
 		Alone   bool
 	}
@@ -210,7 +210,7 @@ type (
 )
 
 func (Bind) isEvent()          {}
-func (Rise) isEvent()          {}
+func (Promote) isEvent()       {}
 func (NameData) isEvent()      {}
 func (Psync) isEvent()         {}
 func (Ack) isEvent()           {}

@@ -190,8 +190,8 @@ func (m *Machine) ordered(e Event) {
 	switch e := e.(type) {
 	case Bind:
 		m.bind(e)
-	case Rise:
-		m.rise(e)
+	case Promote:
+		m.promote(e)
 	case NameData:
 		m.nameData()
 	case ReplicaOf:

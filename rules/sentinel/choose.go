@@ -119,13 +119,13 @@ func (n *Node) exclusion() string {
 		return "its priority is 0"
 	case n.diverged && w.master.health.downSince == 0: // a planned failover would lose writes that the master still has
 		return "it has diverged from its master, which is still up"
-	case w.master.promises && !n.promises:
+	case w.master.syncEnabled && !n.syncEnabled:
 		return "the master has min-sync-replicas, and this replica does not"
 	case n.isOfOtherGroup():
 		return "it is not in the master's min-sync-replicas group"
-	case w.master.followsItself() && n.restartedBehind(w.master) && !n.promises:
+	case w.master.followsItself() && n.restartedBehind(w.master) && !n.syncEnabled:
 		return "the replica at the master's address has newer data"
-	case n.masterDownFor > linkDownMax && !n.promises: // a member of a group gets the newest data in its election
+	case n.masterDownFor > linkDownMax && !n.syncEnabled: // a member of a group gets the newest data in its election
 		return excludedLost
 	}
 	return ""

@@ -117,7 +117,7 @@ func (e *explanation) unrelated() {
 // promise says whether confirmed writes are safe, as far as the last INFO of each server has told.
 func (e *explanation) promise() {
 	master := e.w.master
-	if !master.promises {
+	if !master.syncEnabled {
 		return
 	}
 	switch {

@@ -48,7 +48,7 @@ type fence struct {
 // needsFence reports whether the master could acknowledge writes during the promotion.
 func (w *Watch) needsFence() bool {
 	n := w.master
-	if !n.isTrusted() || n.isSilent() || n.promises {
+	if !n.isTrusted() || n.isSilent() || n.syncEnabled {
 		return false
 	}
 	return w.failover.swapFailed || (n.hasIdentity && !n.saysReplica)
@@ -72,7 +72,7 @@ func (w *Watch) beginFence() {
 
 // cancelSwap ends a FAILOVER that this Sentinel has ordered. Its TIMEOUT does not cover a master that cannot connect to the replica.
 func (w *Watch) cancelSwap() {
-	if n := w.master; w.failover.agreed && n.swapping && !n.promises {
+	if n := w.master; w.failover.agreed && n.swapping && !n.syncEnabled {
 		n.order("FAILOVER", "ABORT")
 	}
 }

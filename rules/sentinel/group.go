@@ -8,12 +8,12 @@ import "fmt"
 // master is down its last INFO is outdated, and so is what replicas repeat of it. Then the Sentinel counts the replicas that answer.
 func (w *Watch) groupWarning() (warning string, noElection bool) {
 	master := w.master
-	if !master.promises || master.health.downSince == 0 {
+	if !master.syncEnabled || master.health.downSince == 0 {
 		return master.syncWarning, master.noElection
 	}
 	answering := 0
 	for _, n := range w.replicas {
-		if n.promises && n.health.downSince == 0 {
+		if n.syncEnabled && n.health.downSince == 0 {
 			answering++
 		}
 	}
@@ -35,7 +35,7 @@ func (w *Watch) groupRemarks() (remarks []string, noElection bool) {
 		remarks = append(remarks, "Warning about min-sync-replicas: "+warning)
 	}
 	switch master := w.master; {
-	case master.promises && master.health.downSince != 0:
+	case master.syncEnabled && master.health.downSince != 0:
 		remarks = append(remarks, "The durability guarantee of min-sync-replicas does not hold: the master is down")
 	case master.promiseTrouble != "":
 		remarks = append(remarks, "The durability guarantee of min-sync-replicas does not hold: "+master.promiseTrouble)

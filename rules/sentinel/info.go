@@ -19,7 +19,7 @@ func (n *Node) infoPeriod() int64 {
 	w := n.watch
 	m, f := w.machine, &w.failover
 	period := m.timing.InfoPeriod
-	if n.promises { // CKQUORUM and EXPLAIN repeat what a member says about its group
+	if n.syncEnabled { // CKQUORUM and EXPLAIN repeat what a member says about its group
 		period = min(period, urgentInfoMs)
 	}
 	since := int64(0)
@@ -52,7 +52,7 @@ func (n *Node) infoPeriod() int64 {
 func reportOf(s *nodeinfo.Status) report {
 	g, l := &s.Group, &s.Link
 	r := report{
-		group: g.Name, promises: g.On, promiseTrouble: g.Reason, syncWarning: g.Warning,
+		group: g.Name, syncEnabled: g.On, promiseTrouble: g.Reason, syncWarning: g.Warning,
 		members: g.Size, needed: g.Needed, noElection: g.NoFailover, rejoining: g.Rejoining,
 
 		saysReplica: s.Role == nodeinfo.Replica && !s.Recovering, recovering: s.Recovering,
@@ -258,7 +258,7 @@ func (n *Node) act() {
 		f.fence.measured = f.fence.holds
 		gaveUp := f.agreed && !n.swapping && !n.saysReplica
 		swapPending := f.handover && f.state == failoverWaitPromotion
-		if gaveUp && swapPending && !n.promises {
+		if gaveUp && swapPending && !n.syncEnabled {
 			w.endSwap()
 		}
 	case n.promoted && f.state == failoverWaitPromotion && !n.saysReplica:

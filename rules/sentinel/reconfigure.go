@@ -214,7 +214,7 @@ func (w *Watch) deadEnd(p *plan) string {
 		}
 	case moved != nil:
 		best := moved.restartedBehind(n) && !n.wouldRollBack()
-		if best && !n.promises && p.due(n.correctedAt+m.timing.PublishPeriod) {
+		if best && !n.syncEnabled && p.due(n.correctedAt+m.timing.PublishPeriod) {
 			return "has swapped addresses with a master that has older data"
 		}
 	default:

@@ -59,7 +59,7 @@ func (n *Node) awaitsMaster() bool {
 	switch {
 	case n.replicated:
 		return false
-	case n.promises: // a member of a group gets the newest data in its election
+	case n.syncEnabled: // a member of a group gets the newest data in its election
 		return false
 	case w.master.isBackWithoutData(), w.movedMaster() != nil:
 		return false

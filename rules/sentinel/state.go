@@ -160,7 +160,7 @@ type Node struct {
 // report is the part of a nodeinfo.Status that a Sentinel keeps. The whole is several times as large.
 type report struct {
 	group           string // name of its group; "": the server does not tell
-	promises        bool   // the server has min-sync-replicas
+	syncEnabled     bool   // the server has min-sync-replicas
 	promiseTrouble  string // why the server confirms nothing, or does not count; "" if all is well
 	syncWarning     string // sync_warning
 	members, needed int    // sync_members, sync_replicas_needed

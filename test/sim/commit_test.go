@@ -28,8 +28,8 @@ type commits struct {
 	ticking  bool
 
 	// The following fields concern a replica.
-	source       quorum.Copy // to whom it acknowledges
-	via          *conn       // link of the last acknowledgement
+	source       quorum.Replicate // to whom it acknowledges
+	via          *conn            // link of the last acknowledgement
 	acknowledged int64
 	grantedAt    int64
 }
@@ -94,7 +94,7 @@ func (g *group) tickTracker() {
 
 // admits reports whether the group lets commands with data run. g may be nil.
 func (g *group) admits() bool {
-	return g == nil || g.tracker.Standby(g.nowNs(), g.status) == quorum.Standby{}
+	return g == nil || g.tracker.QuorumState(g.nowNs(), g.status) == quorum.QuorumState{}
 }
 
 // write executes a write on a master, and holds its reply.
@@ -144,7 +144,7 @@ func (g *group) streamGrew() {
 	g.acknowledge()
 }
 
-func (g *group) acknowledgeTo(source quorum.Copy) {
+func (g *group) acknowledgeTo(source quorum.Replicate) {
 	g.source, g.via, g.acknowledged = source, nil, -1
 	g.acknowledge()
 }

@@ -170,8 +170,8 @@ func (s *syncWorld) trouble(since int64) string {
 			faults = append(faults, fmt.Sprintf("node %d: %s", n.id, st.Trouble))
 		case st.Standing == quorum.Off || len(st.Group.Lists) != 1:
 			faults = append(faults, fmt.Sprintf("the group of node %d is changing", n.id))
-		case st.Standing == quorum.Leads && (!st.Settled || len(st.There) < len(st.Group.Members)):
-			faults = append(faults, fmt.Sprintf("node %d misses members: %s", n.id, st.Outlook.Warning))
+		case st.Standing == quorum.Leads && (!st.Settled || len(st.OnlineMembers) < len(st.Group.Members)):
+			faults = append(faults, fmt.Sprintf("node %d misses members: %s", n.id, st.FailoverReadiness.Warning))
 		case slices.ContainsFunc(st.Group.Members, s.isGone): // a late poll of an ended process makes it seem online for a moment
 			faults = append(faults, fmt.Sprintf("node %d lists a member that no longer exists", n.id))
 		}

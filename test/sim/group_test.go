@@ -234,17 +234,17 @@ func (g *group) change(a quorum.Action) {
 		})
 	case quorum.Serve:
 		g.serve(a.Rule, done)
-	case quorum.Copy:
-		g.acknowledgeTo(quorum.Copy{})
+	case quorum.Replicate:
+		g.acknowledgeTo(quorum.Replicate{})
 		n.step(repl.Bind{Host: a.From.Host, Port: a.From.Port, History: a.History, Least: a.Least, Any: a.Any})
 		g.acknowledgeTo(a)
 		done()
-	case quorum.Name:
+	case quorum.AssignReplID:
 		n.step(repl.NameData{})
 		done()
 	case quorum.Promote:
-		g.acknowledgeTo(quorum.Copy{})
-		n.step(repl.Rise{History: a.History, Alone: a.Alone})
+		g.acknowledgeTo(quorum.Replicate{})
+		n.step(repl.Promote{History: a.History, Alone: a.Alone})
 		done()
 	default:
 		n.w.fail("unknown action %T", a)

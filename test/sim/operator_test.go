@@ -93,7 +93,7 @@ func (o *operator) newestFirst() []*node {
 
 // advice returns what INFO says, and the error of the last order.
 func (g *group) advice() string {
-	return g.status.Trouble + " " + g.status.Outlook.Warning + " " + g.refusal
+	return g.status.Trouble + " " + g.status.FailoverReadiness.Warning + " " + g.refusal
 }
 
 // shard returns the shard in which the server believes to be, nil if there is none.

@@ -110,7 +110,7 @@ func (r *ring) damage(n *member) {
 
 // addAgain makes a node that was reset a replica in the smallest shard, one step at each call.
 func (r *ring) addAgain(n *member) {
-	if hasKeys(n.data.log) && !n.data.m.IsReplica() && n.data.group.status.Lone { // it has crashed during the reset
+	if hasKeys(n.data.log) && !n.data.m.IsReplica() && n.data.group.status.FounderOnly { // it has crashed during the reset
 		r.note("operator %d: FLUSHALL", n.id)
 		n.data.append([]byte{flushAll})
 	}

@@ -49,7 +49,7 @@ func (g *group) obeySentinel(words []string) {
 // pingReply returns the answer to the PING of a Sentinel. g may be nil.
 func (g *group) pingReply() string {
 	if g != nil {
-		if s := g.tracker.Standby(g.nowNs(), g.status); s.QuorumLost {
+		if s := g.tracker.QuorumState(g.nowNs(), g.status); s.QuorumLost {
 			return s.Refusal
 		}
 	}
@@ -75,7 +75,7 @@ func (g *group) info(line func(name string, v any)) {
 	} else {
 		line("sync_promise", "holds")
 	}
-	line("sync_failover_possible", digit[!s.Outlook.NoFailover])
+	line("sync_failover_possible", digit[!s.FailoverReadiness.NoFailover])
 	line("sync_rejoining", digit[s.Rejoining])
 	line("sync_group", cmp.Or(s.Group.Name, "none"))
 	line("sync_replicas_needed", g.cfg.K)

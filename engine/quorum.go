@@ -5,28 +5,28 @@ import (
 	"kvorum/data/keyspace"
 )
 
-// Standby says why a server that clients take for a master cannot serve them, because of min-sync-replicas. It does not concern a node
+// QuorumState says why a server that clients take for a master cannot serve them, because of min-sync-replicas. It does not concern a node
 // that its cluster knows as a replica.
-type Standby struct {
-	Waits    bool   // commands with data are postponed, because an election is under way
-	Refusal  string // error for commands with data; "" if none is refused
-	Deserted bool   // Sentinels get the error for PING, so that they replace this master
+type QuorumState struct {
+	Waits      bool   // commands with data are postponed, because an election is under way
+	Refusal    string // error for commands with data; "" if none is refused
+	QuorumLost bool   // Sentinels get the error for PING, so that they replace this master
 }
 
-// SetStandby puts a Standby in force. Postponed requests have to be served again afterwards. Anywhere, one goroutine at a time.
-func (e *Engine) SetStandby(s Standby) {
+// SetQuorumState puts a QuorumState in force. Postponed requests have to be served again afterwards. Anywhere, one goroutine at a time.
+func (e *Engine) SetQuorumState(s QuorumState) {
 	bits := uint32(0)
 	switch {
 	case s.Refusal != "":
 		e.refusal.Store(&s.Refusal)
-		if bits = unconfirmed; s.Deserted {
-			bits |= deserted
+		if bits = unconfirmed; s.QuorumLost {
+			bits |= quorumLost
 		}
 	case s.Waits:
 		bits = undecided
 	}
 	e.unusual.Or(bits)
-	e.unusual.And(^(standby &^ bits))
+	e.unusual.And(^(noQuorum &^ bits))
 	e.KS.Pins.Recheck() // long commands wait for an election, too
 }
 
@@ -76,8 +76,8 @@ func dataFlags(s *command.Session, spec *command.Spec, flags command.Flags) comm
 
 // groupAllowsStale reports whether min-sync-replicas exempts a request from replica-serve-stale-data no.
 func (ad *admission) groupAllowsStale(s *command.Session, spec *command.Spec) bool {
-	// A master is a replica without a link until it is elected. Its clients are to see a master, so only the Standby applies.
-	if v := ad.route.View; ad.unusual&standby != 0 && (v == nil || !v.Replica) {
+	// A master is a replica without a link until it is elected. Its clients are to see a master, so only the QuorumState applies.
+	if v := ad.route.View; ad.unusual&noQuorum != 0 && (v == nil || !v.Replica) {
 		return true
 	}
 	// A candidate copies the newest data from a member that has left its master. Replication refuses PSYNC at any other time.
