@@ -18,6 +18,10 @@ import (
 // askTimeout is the time limit for each exchange with another server about its history.
 const askTimeout = time.Second
 
+// answerTimeout is the deadline of the questions of a start. Only a process that has accepted the connection within askTimeout can use
+// it up. That may be a busy original, whose silence would let its copy take its place.
+const answerTimeout = 5 * time.Second
+
 var errNoHistory = errors.New("it does not report its replication ID")
 
 // closedError says that a server has accepted no connection.
@@ -90,7 +94,7 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 // otherMasterOf returns the address of the running master to which a replica is linked, "" if there is none. After a power loss the
 // replica takes its link for up, too, but then its master's address is silent, or this server's, or that of an unrelated one.
 func (r *Node) otherMasterOf(replica string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	follower, err := r.askPeer(ctx, replica)
 	if err != nil || !follower.Linked || r.listensAt(follower.Master) {
@@ -110,7 +114,7 @@ func (r *Node) otherMasterOf(replica string) string {
 
 // askPeers asks all addresses at once, with one deadline, and returns the answers that have come.
 func (r *Node) askPeers(ctx context.Context, addresses []string) []rules.Answer {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	answers := make([]rules.Answer, len(addresses))
 	var asking sync.WaitGroup
@@ -132,7 +136,7 @@ func (r *Node) askPeer(ctx context.Context, address string) (rules.Answer, error
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	other := client.New(conn, askTimeout)
+	other := client.New(conn, answerTimeout)
 	if err := r.authenticate(other, false); err != nil {
 		return rules.Answer{}, err
 	}

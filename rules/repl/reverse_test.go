@@ -136,7 +136,7 @@ func TestSuccessorRecoversFromTheOtherReplicasOfACrashedMaster(t *testing.T) {
 	b.logged(offers(2, 50, repl.Offer{Resigned: lineage.Position{ID: masterID}, Replicas: []string{"self:1", third}}))
 	b.step(repl.Told{Name: "self:1", Self: true})
 	b.step(told(second, 50, false))
-	b.pass(100, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}")
+	b.pass(100, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}\nReply{Peer:2 Text:\n}")
 	b.step(offers(3, 300, repl.Offer{Reversible: true}))
 	b.pass(100, "RoleChanged{Replica:true}\nReverse{Peer:3}")
 }
