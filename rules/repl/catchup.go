@@ -5,12 +5,8 @@ import "math"
 // Before a shutdown, a master with repl-lag-target goes on serving while its best promotable replica catches up. CatchUp decides for how
 // long. Only after that does the master pause its writers and hand over, for which Sentinels and clusters allow a few seconds.
 
-const (
-	// largeWriteMs is how long a replica may acknowledge the same offset again and again. A large value may be on its way.
-	largeWriteMs = 60_000
-	// trendMs is the time within which a replica that advances must also come closer. If not, the writers outrun it although they are paced.
-	trendMs = 4000
-)
+// largeWriteMs is how long a replica may acknowledge the same offset again and again. A large value may be on its way.
+const largeWriteMs = 60_000
 
 // Risk says what a failover to the best promotable replica would lose. It is the zero value without such a replica, or without a target.
 type Risk struct {
@@ -37,32 +33,19 @@ type CatchUp struct {
 	heardMs    int64
 	offset     int64 // the most that a replica has had
 	advancedMs int64 // when that has last grown
-
-	trendBytes, trendFromMs int64 // what the replica lacked at the beginning of the present trendMs
 }
 
 // NewCatchUp begins a wait. A replica that freezes or loses its link has patienceMs to come back.
 func NewCatchUp(nowMs, patienceMs int64, r Risk) *CatchUp {
-	return &CatchUp{patienceMs: patienceMs, heardMs: nowMs, offset: r.Offset, advancedMs: nowMs, trendBytes: r.Bytes, trendFromMs: nowMs}
+	return &CatchUp{patienceMs: patienceMs, heardMs: nowMs, offset: r.Offset, advancedMs: nowMs}
 }
 
 // Over reports whether the replica has caught up, or will not. It is called several times a second.
 func (c *CatchUp) Over(nowMs int64, r Risk) bool {
 	c.heardMs = max(c.heardMs, r.HeardMs)
-	switch {
-	case r.Connected && r.LagMs <= PaceFromMs:
-		return true
-	case r.Offset <= c.offset:
-		return nowMs-c.heardMs > c.patienceMs || nowMs-c.advancedMs > largeWriteMs
+	if r.Offset > c.offset {
+		c.offset, c.advancedMs = r.Offset, nowMs
 	}
-
-	// Writers are not paced during a stall, so what they have added then says nothing.
-	resumed := nowMs-c.advancedMs >= stallMs
-	c.offset, c.advancedMs = r.Offset, nowMs
-	if !resumed && nowMs-c.trendFromMs < trendMs {
-		return false
-	}
-	outrun := !resumed && r.Bytes >= c.trendBytes
-	c.trendBytes, c.trendFromMs = r.Bytes, nowMs
-	return outrun
+	caughtUp := r.Connected && r.LagMs <= PaceFromMs
+	return caughtUp || nowMs-c.heardMs > c.patienceMs || nowMs-c.advancedMs > largeWriteMs
 }

@@ -10,7 +10,7 @@ import (
 func TestCatchUpOutlastsInterruptions(t *testing.T) {
 	for _, c := range []struct {
 		name                       string
-		interruptedSec, writes     int64 // writes per second; the replica applies 100
+		interruptedSec             int64
 		disconnected, acknowledges bool
 		wantSec                    int64
 	}{
@@ -20,7 +20,6 @@ func TestCatchUpOutlastsInterruptions(t *testing.T) {
 		{name: "a large value", interruptedSec: 20, acknowledges: true, wantSec: 50},
 		{name: "dead", interruptedSec: 1000, disconnected: true, wantSec: 13},
 		{name: "stuck", interruptedSec: 1000, acknowledges: true, wantSec: 63},
-		{name: "outrun", writes: 100, wantSec: 4},
 	} {
 		r := repl.Risk{Connected: true, Bytes: 3000}
 		wait, sec := repl.NewCatchUp(0, 10_000, r), int64(0)
@@ -28,7 +27,7 @@ func TestCatchUpOutlastsInterruptions(t *testing.T) {
 			sec++
 			interrupted := sec > 2 && sec <= 2+c.interruptedSec
 			if !interrupted {
-				r.Offset, r.Bytes = r.Offset+100, r.Bytes-100+c.writes
+				r.Offset, r.Bytes = r.Offset+100, r.Bytes-100
 			}
 			if !interrupted || c.acknowledges {
 				r.HeardMs = sec * 1000

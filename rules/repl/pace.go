@@ -17,6 +17,7 @@ import (
 // the window already, after a burst or a full resync, writers get half of the replica's rate, and the other half reduces the lag.
 //
 //	P1  Pacing refuses nothing, and delays a request by at most a second. If that is not enough, the target is missed.
+//	    Only a shutdown, which would pause the writers anyway, lifts this bound and P2 (Drain).
 //	P2  A replica without progress for stallMs paces nobody. Until then its last rate counts, so its death does not stall steady writers.
 //	P3  Without a target nothing waits, and nothing is added to the stream.
 
@@ -39,6 +40,7 @@ type Pace struct {
 	Offset, AtMs int64 // the limit at a monotonic time
 	BytesPerSec  int64
 	UntilMs      int64 // there is no limit from then on (P2)
+	Strict       bool  // writes wait for longer than P1 allows
 }
 
 func (p Pace) limit(nowMs int64) int64 { return p.Offset + p.BytesPerSec*(nowMs-p.AtMs)/clock.MsPerSec }
@@ -46,7 +48,8 @@ func (p Pace) limit(nowMs int64) int64 { return p.Offset + p.BytesPerSec*(nowMs-
 // Admits reports whether a write that has arrived at sinceMs may run. end is where the stream will end after the writes that
 // have arrived before it.
 func (p Pace) Admits(nowMs, sinceMs, end int64) bool {
-	return nowMs >= p.UntilMs || nowMs-sinceMs >= paceWaitMaxMs || end < p.limit(nowMs)
+	overdue := !p.Strict && nowMs-sinceMs >= paceWaitMaxMs
+	return nowMs >= p.UntilMs || overdue || end < p.limit(nowMs)
 }
 
 // pacing is the master's state of flow control.
@@ -119,8 +122,12 @@ func (side *masterSide) tickLag() {
 func (side *masterSide) updatePace() {
 	state, now, end := &side.pacing, side.m.now, side.m.view.End
 	p := side.bestReplica(stallMs)
-	if p == nil || side.lagMs(p) <= PaceFromMs || p.progress.bytesPerSec() == 0 {
+	keepsUp := p != nil && side.lagMs(p) <= PaceFromMs
+	if p == nil || keepsUp || p.progress.bytesPerSec() == 0 {
 		state.pace = Pace{}
+		if state.draining && side.hasTarget() && !keepsUp { // a write that is acknowledged now may never reach a replica
+			state.pace = Pace{Offset: end, AtMs: now, UntilMs: never, Strict: true}
+		}
 		return
 	}
 	rate, awaitedMs := p.progress.bytesPerSec(), side.awaitedMs(p)
@@ -141,6 +148,9 @@ func (side *masterSide) updatePace() {
 	}
 	if state.draining || carried > next.Offset {
 		next.Offset, next.BytesPerSec = carried, reduced
+	}
+	if state.draining {
+		next.UntilMs, next.Strict = never, true
 	}
 	state.pace = next
 

@@ -238,6 +238,10 @@ func TestDrainWorksTheLagOff(t *testing.T) {
 	f.attach(linkRate, ordinary)
 	f.run(20_000)
 	f.m.Drain(true)
+	f.run(100)
+	if pace := f.m.Pace(); pace.Admits(f.now+5000, f.now, pace.Offset+linkRate) {
+		t.Error("writers can outrun the replica by waiting")
+	}
 	for range 120 {
 		f.run(100)
 		if f.m.AtRisk(f.now).LagMs <= repl.PaceFromMs {
