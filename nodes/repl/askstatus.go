@@ -124,7 +124,9 @@ func (r *Node) askPeers(ctx context.Context, addresses []string) []rules.Answer 
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(answers, func(a rules.Answer) bool { return a.Address == "" })
+	return slices.DeleteFunc(answers, func(a rules.Answer) bool {
+		return a.Address == "" || slices.Contains(a.Runs, r.opts.RunID) // an old address may lead to this server itself
+	})
 }
 
 // askPeer asks the server at an address who it is. After an error the answer is the zero value.

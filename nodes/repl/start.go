@@ -78,6 +78,9 @@ func (r *Node) startFacts(last *datadir.Replication) rules.Start {
 		Role: (*rules.RememberedRole)(last.Role), Runs: last.Runs, Position: last.Position, Stream: last.Position,
 		Stopped: last.Stopped, Address: last.Address, Files: r.fileOrigin(), Empty: last.Role != nil && r.files.StartsEmpty(),
 	}
+	if host, port := splitAddress(s.Configured); slices.Contains([]string{"127.0.0.1", "::1", "localhost"}, host) {
+		s.Placeholder = r.listensAt(client.Address("127.0.0.1", port))
+	}
 	s.NewNode = s.Clustered && r.opts.IsNewNode()
 	for _, name := range last.Replicas {
 		s.Replicas = append(s.Replicas, masterAddress(splitAddress(name)))
@@ -141,6 +144,8 @@ func (r *Node) logDecision(d rules.Decision) {
 			"To change it, use FAILOVER, REPLICAOF or REPLICAOF NO ONE.", role)
 	case rules.Reconfigured:
 		r.log.Noticef("The configured replicaof has changed, so this server forgets the role that it had after its last failover.")
+	case rules.Managed:
+		r.log.Noticef("replicaof names this server itself, so it forgets the role that it had after its last failover, and waits for REPLICAOF.")
 	case rules.Copied:
 		if !d.Isolated { // else the cluster or the group says what follows
 			r.log.Warningf("The data directory is a copy: its original runs at %s. This server forgets the role and the replicas of the "+
@@ -164,6 +169,9 @@ func (r *Node) restoreIdentity(hasKeys bool) {
 	identity.Established = hasKeys
 	r.driver.Change(func(m *rules.Machine) {
 		m.RestoreIdentity(identity, last.Watched == masterAddress(m.Link().Host, m.Link().Port))
+		if d := r.startup.decision; d.Verdict == rules.Remembered && d.Master == masterAddress(m.Link().Host, m.Link().Port) {
+			m.ExpectRememberedMaster()
+		}
 	})
 }
 

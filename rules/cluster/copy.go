@@ -22,7 +22,7 @@ func (m *Machine) Isolate(original string, file []byte) (reason string) {
 		commands = "CLUSTER RESET HARD"
 	}
 	reason = fmt.Sprintf("This node has started from a copy of the directory of %s, and does not join the cluster. To make it a new, "+
-		"empty node, run %s here. To replace the original, stop that and restart this node", original, commands)
+		"empty node, run %s here", original, commands)
 	m.isolation = isolation{reason, file}
 	m.site.told = m.SiteState()
 	return reason

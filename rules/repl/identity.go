@@ -18,6 +18,7 @@ import (
 //
 //	in a cluster      the server must have the node ID of the master
 //	under Sentinel    it must not belong to another deployment than the master that was there before
+//	after a failover  the same, if the address comes only from the record: nobody has configured it
 //	in a group        it must have the replication ID that the group has agreed on (bound.go)
 //	otherwise         nobody would name another master, so the replica follows whoever has the address
 //
@@ -112,6 +113,13 @@ func (m *Machine) RestoreIdentity(i lineage.Identity, watched bool) {
 	}
 }
 
+// ExpectRememberedMaster says that the address of the master, if there is one, comes from the record. It is called after RestoreIdentity.
+func (m *Machine) ExpectRememberedMaster() {
+	if m.IsReplica() {
+		m.link.expects, m.link.remembered = m.identity.Dataset, true
+	}
+}
+
 // nameDataset gives a master an identity if it has none. Its replication ID is as good as any random number.
 func (m *Machine) nameDataset() { m.identity.Dataset = cmp.Or(m.identity.Dataset, m.id) }
 
@@ -143,6 +151,10 @@ func (m *Machine) stranger() string {
 	}
 
 	foreign := peer.Identity.ForeignTo(l.expects) && !lineage.Compare(m.Position(), peer.Position).Related()
+	if foreign && l.remembered {
+		return fmt.Sprintf("its dataset_id is %s, not %s. This replica keeps its data until its master connects, or REPLICAOF names one",
+			peer.Identity.Dataset, l.expects)
+	}
 	watched := m.view.Sentinels || (l.watched && m.now-m.sentinelsAt < sentinelsGoneMs)
 	if foreign && watched {
 		return fmt.Sprintf("its dataset_id is %s, not %s. This replica keeps its data until the Sentinels name another master, or "+

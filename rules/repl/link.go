@@ -79,10 +79,11 @@ type masterLink struct {
 	// reversed: the replica has opened the present connection, and its master recovers over it (reverse.go).
 	reversed bool
 
-	peer      *introduction // what the server has said about itself in the last handshake; nil: nothing
-	expects   string        // dataset ID of the master that was at this address; "": any server will do
-	watched   bool          // Sentinels monitored this server when the link last worked
-	elsewhere bool          // see Resync
+	peer       *introduction // what the server has said about itself in the last handshake; nil: nothing
+	expects    string        // dataset ID of the master that was at this address; "": any server will do
+	watched    bool          // Sentinels monitored this server when the link last worked
+	remembered bool          // the master's address comes from the record, and has not worked since the start
+	elsewhere  bool          // see Resync
 
 	// cached: the data are the state of their history (Machine.id) at the end of the stream, so a
 	// master may continue the stream there.
@@ -543,6 +544,7 @@ func (m *Machine) connected() {
 	l.cached, l.ownData, l.synced, l.keepOverEmpty = true, false, true, true
 	l.heard, l.acked = m.now, m.now
 	l.upSince, l.stopped, l.elsewhere = m.now, false, false
+	l.remembered = false
 	m.inheritIdentity()
 	if l.downSince > 0 {
 		l.downMs += m.now - l.downSince

@@ -16,9 +16,11 @@ import (
 type Start struct {
 	// From the configuration.
 	Configured string // replicaof
-	Clustered  bool   // nodes.conf has the role
-	Grouped    bool   // the group file has the role
-	NewNode    bool   // a cluster node has started without nodes.conf
+	// Placeholder says that replicaof names the server itself on loopback. Kubernetes operators start every pod so, and assign the roles.
+	Placeholder bool
+	Clustered   bool // nodes.conf has the role
+	Grouped     bool // the group file has the role
+	NewNode     bool // a cluster node has started without nodes.conf
 
 	// From nodes.conf and the group file.
 	Node, Member string
@@ -81,6 +83,7 @@ const (
 	AsConfigured Verdict = iota // no role is remembered, or the group file decides
 	Remembered                  // nothing overrules the remembered role
 	Reconfigured                // replicaof has changed
+	Managed                     // replicaof is a placeholder
 	Copied                      // the original of this directory runs
 	Succeeded                   // another server was promoted later
 	Moved                       // the configured master waits at the old address
@@ -131,6 +134,9 @@ func (s *Start) Decide(answers []Answer) Decision {
 		d.Verdict = Reconfigured
 		swappable := !s.Clustered && !s.Grouped && s.Files != FilesRestored
 		d.Resigns = swappable && s.Role.Master == "" && s.Configured != ""
+	case s.Role != nil && s.Placeholder && !s.Grouped:
+		// All its peers may have new addresses, and the operator may have promoted one of them.
+		d.Verdict = Managed
 	case !s.claimsRole():
 	case s.Role.Master == "":
 		d.Verdict, d.Witness = s.judgeMaster(answers)
@@ -180,7 +186,10 @@ func firstAnswer(answers []Answer, matches func(*Answer) bool) *Answer {
 func (s *Start) isReconfigured() bool { return s.Role.Configured != s.Configured || s.Clustered }
 
 // claimsRole reports whether the remembered role counts unless peers overrule it.
-func (s *Start) claimsRole() bool { return s.Role != nil && !s.isReconfigured() && !s.Grouped }
+func (s *Start) claimsRole() bool {
+	decidedElsewhere := s.Grouped || s.Placeholder
+	return s.Role != nil && !s.isReconfigured() && !decidedElsewhere
+}
 
 // isDisposable reports whether the server has nothing to lose, and was stopped on purpose, like a test fixture. After a crash its
 // deployment presumably goes on.

@@ -83,6 +83,7 @@ func TestStartDecides(t *testing.T) {
 		{"restored files", startOfB(isPlain, isRestored), nil, repl.Decision{}},
 		{"a lost nodes.conf", startOfB(isPlain, func(s *repl.Start) { s.NewNode = true }), nil, repl.Decision{}},
 		{"a changed replicaof", startOfB(func(s *repl.Start) { s.Configured = atC }), nil, repl.Decision{Verdict: repl.Reconfigured, Master: atC, Resigns: true, Recovers: true}},
+		{"a placeholder", startOfB(func(s *repl.Start) { s.Placeholder = true }), nil, repl.Decision{Verdict: repl.Managed, Master: atA, Recovers: true}},
 		{"a group file", startOfB(isDemoted, func(s *repl.Start) { s.Grouped = true }), nil, plain},
 
 		{"silent peers", startOfB(wasStopped, hasMoved), nil, stays},

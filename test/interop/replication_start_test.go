@@ -124,6 +124,22 @@ func TestRolesSwapBackWhenBothHaveMoved(t *testing.T) {
 	bothHave(t, a, b, 20)
 }
 
+func TestRememberedReplicaRefusesAStrangerAtItsMastersAddress(t *testing.T) {
+	t.Parallel()
+	a, b := startSwapped(t, withRDB...)
+	stranger := startNode(t, peer.StartKvorum, slices.Concat(onHost(1), withRDB)...)
+	stranger.addKeys(t, "other", 1, 10)
+	for _, n := range []*server{a, b, stranger} {
+		n.shutDown(t)
+	}
+	stranger.comeBack(t, "--port", strconv.Itoa(b.port))
+	a.comeBack(t)
+	a.awaitLog(t, "is not this replica's master")
+	b.comeBack(t, onHost(3)...)
+	a.await(t, "role", "master")
+	bothHave(t, a, b, 10)
+}
+
 func TestCopiedDirectoryTakesNothingFromProduction(t *testing.T) {
 	t.Parallel()
 	for logged, args := range map[string][]string{
