@@ -495,7 +495,7 @@ func (c *clustering) shard() (s handover.Shard) {
 			at := m.AddressOf(n)
 			s.Replicas = append(s.Replicas, client.Address(at.IP, at.Port))
 		}
-		s.Joining = m.AwaitsReplica()
+		s.Joining, s.HasSlots = m.AwaitsReplica(), m.HasSlots()
 	})
 	return s
 }

@@ -110,9 +110,27 @@ func (m *Machine) elect() {
 		m.askForVotes(master)
 	case e.isWon(m.majority(), m.now, m.settings.Timeout):
 		m.win()
+	case isManual && m.isOvertaken():
+		clear(e.votes)
+		m.askForVotes(master)
 	default:
 		m.explain("Waiting for votes, but majority still not reached.")
 	}
+}
+
+// isOvertaken reports whether another shard has won the epoch of this replica's election, or a later one. A master votes once per
+// epoch, so a manual failover would wait in vain, with writes paused. Voters grant the same replica a new epoch at once. Those of
+// Redis do not, so with them the replica keeps the votes that it has.
+func (m *Machine) isOvertaken() bool {
+	if m.health.mixed {
+		return false
+	}
+	for _, n := range m.list {
+		if n.votes() && n.Shard != m.self.Shard && n.ConfigEpoch >= m.election.epoch {
+			return true
+		}
+	}
+	return false
 }
 
 // oldMasterStops returns the time until which the old master may take writes although others have called it down. Nodes of Redis

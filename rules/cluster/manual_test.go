@@ -78,3 +78,32 @@ func TestLargerOffsetOfAnotherHistoryIsNotEnough(t *testing.T) {
 		}
 	}
 }
+
+// Of two manual failovers in one epoch, the loser asks again at once, without its old votes. Voters of Redis would refuse that.
+func TestOvertakenManualFailoverAsksAgain(t *testing.T) {
+	a, b, c := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40)
+	for _, test := range []struct {
+		otherEpoch, epoch uint64
+		mixed             bool
+		votes             int
+	}{{5, 6, false, 1}, {6, 7, false, 0}, {7, 8, false, 0}, {6, 6, true, 1}} {
+		m := New(Settings{Timeout: 5000, ManualTimeout: 5000}, 1)
+		if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 4 connected\n" +
+			b + " 127.0.0.1:2@12 master - 0 0 4 connected 0-9999\n" +
+			c + " 127.0.0.1:3@13 master - 0 0 5 connected 10000-16383\nvars currentEpoch 5 lastVoteEpoch 0\n")); err != nil {
+			t.Fatal(err)
+		}
+		m.Adopt(true, nil)
+		m.manual = manual{until: 5000, offset: 70}
+		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70})
+		m.election.votes[m.self.master] = true
+
+		m.Find([]byte(c)).ConfigEpoch = test.otherEpoch
+		m.epoch, m.health.mixed = max(m.epoch, test.otherEpoch), test.mixed
+		m.elect()
+		m.elect()
+		if e := &m.election; e.epoch != test.epoch || len(e.votes) != test.votes {
+			t.Errorf("%+v: the election has epoch %d and %d votes", test, e.epoch, len(e.votes))
+		}
+	}
+}

@@ -253,6 +253,9 @@ func (m *Machine) AwaitsReplica() bool {
 	})
 }
 
+// HasSlots reports whether this node is the master of any slot.
+func (m *Machine) HasSlots() bool { return m.self.slotCount > 0 }
+
 // Self returns this node.
 func (m *Machine) Self() *Node { return m.self }
 

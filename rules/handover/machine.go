@@ -353,6 +353,8 @@ func (m *Machine) look() {
 		m.replicaAt = m.now
 	}
 	switch {
+	case m.awaitsVotes():
+		m.limit = 0
 	case m.stage == awaiting && s.IsReplica:
 		m.do(HangUp{m.lastLink})
 		m.end("")
@@ -378,6 +380,13 @@ func (m *Machine) look() {
 	case m.stage == learning && m.behind(s.Sentinels) == nil:
 		m.end("")
 	}
+}
+
+// awaitsVotes reports whether this node has stepped down in its group (min-sync-replicas), while its successor still lacks the votes
+// of the cluster. The node is one of the voters, so it stays until Stopped: if two of three masters left now, no majority would remain.
+func (m *Machine) awaitsVotes() bool {
+	waits := m.stage == awaiting || m.stage == seeking
+	return waits && m.sight.IsReplica && m.sight.Shard.HasSlots
 }
 
 // learn waits until every Sentinel that is alive has told that it knows the new master. If one of them did not learn of the

@@ -19,10 +19,11 @@ type Sight struct {
 	Shard       Shard      // other nodes of the shard, if the server is a node of a cluster
 }
 
-// Shard is what a master of a cluster knows of the other nodes of its shard.
+// Shard is what a master of a cluster knows of its shard.
 type Shard struct {
 	Replicas []string // addresses of the replicas that could take over, the best one first
 	Joining  bool     // a node that works has not said yet that it follows this master, as right after a failover
+	HasSlots bool     // the cluster has not given the slots of this node to another one yet
 }
 
 // Action is something that the machine can have done. All actions are below.

@@ -67,7 +67,7 @@ type door struct{ *farewell }
 // Sight implements driver.World.
 func (d door) Sight() handover.Sight {
 	n := d.n
-	s := handover.Sight{IsReplica: n.data.m.IsReplica(), Shard: handover.Shard{Joining: n.m.AwaitsReplica()}}
+	s := handover.Sight{IsReplica: n.data.m.IsReplica(), Shard: handover.Shard{Joining: n.m.AwaitsReplica(), HasSlots: n.m.HasSlots()}}
 	for _, other := range n.m.Successors() {
 		at := n.m.AddressOf(other)
 		s.Shard.Replicas = append(s.Shard.Replicas, fmt.Sprintf("%s:%d", at.IP, at.Port))
