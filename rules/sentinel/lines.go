@@ -96,6 +96,9 @@ var ofMasters = map[string]func(m *Machine, w *Watch, value string) error{
 	"auth-user":                        func(_ *Machine, w *Watch, value string) error { w.AuthUser = value; return nil },
 	"master-reboot-down-after-period":  rebootDownAfter,
 	"primary-reboot-down-after-period": rebootDownAfter,
+	"fast-failover": func(_ *Machine, w *Watch, value string) error {
+		return yesOrNo(&w.FastFailover, value, "Please specify yes or no for the fast-failover option.")
+	},
 	"config-epoch": func(m *Machine, w *Watch, value string) error {
 		w.ConfigEpoch = epoch(value)
 		m.epoch = max(m.epoch, w.ConfigEpoch)
@@ -310,7 +313,7 @@ func (m *Machine) Lines() []config.Lines {
 	b.addDefault("announce-hostnames", yesNo(s.AnnounceHostnames), !s.AnnounceHostnames)
 	b.begin("monitor", "down-after-milliseconds", "failover-timeout", "parallel-syncs", "notification-script",
 		"client-reconfig-script", "auth-pass", "auth-user", "master-reboot-down-after-period", "primary-reboot-down-after-period",
-		"config-epoch", "leader-epoch", "known-replica", "known-slave", "known-sentinel", "rename-command")
+		"fast-failover", "config-epoch", "leader-epoch", "known-replica", "known-slave", "known-sentinel", "rename-command")
 	for _, w := range m.watches {
 		m.linesOf(w, b)
 	}
@@ -341,6 +344,9 @@ func (m *Machine) linesOf(w *Watch, b *lineBuilder) {
 	b.addSet("auth-pass", w.Name, w.AuthPass)
 	b.addSet("auth-user", w.Name, w.AuthUser)
 	b.addSet("master-reboot-down-after-period", w.Name, intOrNothing(w.RebootDownAfter, 0, "master-reboot-down-after-period"))
+	if w.FastFailover || slices.Contains(w.included, "fast-failover") { // Redis cannot read this line
+		b.add("fast-failover", w.Name, yesNo(w.FastFailover))
+	}
 	b.add("config-epoch", w.Name, strconv.FormatUint(w.ConfigEpoch, 10))
 	b.add("leader-epoch", w.Name, strconv.FormatUint(w.VotedEpoch, 10))
 	for _, n := range w.replicas {

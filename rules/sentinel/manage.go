@@ -145,6 +145,7 @@ func (m *Machine) Set(nowMs int64, name string, words []string) error {
 var setOptions = []string{
 	"down-after-milliseconds", "failover-timeout", "parallel-syncs", "notification-script", "client-reconfig-script",
 	"auth-pass", "auth-user", "quorum", "rename-command", "master-reboot-down-after-period", "primary-reboot-down-after-period",
+	"fast-failover",
 }
 
 // setOption changes one option. values begins with its value or values.
@@ -170,6 +171,8 @@ func (m *Machine) setOption(w *Watch, option string, values []string) error {
 			return errors.New("ERR " + strings.TrimSuffix(err.Error(), "."))
 		}
 		return nil
+	case "fast-failover":
+		return yesOrNo(&w.FastFailover, value, wrong(value).Error())
 	case "auth-pass":
 		w.AuthPass = value
 		m.dropLinks(w)

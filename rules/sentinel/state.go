@@ -74,6 +74,7 @@ type Watch struct {
 	FailoverTimeout int64 // ms
 	ParallelSyncs   int
 	RebootDownAfter int64  // ms that a restarted master may take; 0: a restart alone is no failure
+	FastFailover    bool   // fast-failover
 	NotifyScript    string // notification-script
 	ReconfigScript  string // client-reconfig-script
 	AuthUser        string
