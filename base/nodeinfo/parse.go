@@ -77,6 +77,7 @@ var fields = map[string]func(s *Status, v string){
 	"replica_diverged_reason":        func(s *Status, v string) { s.Link.Diverged = v },
 	"replica_no_failover":            func(s *Status, v string) { s.Link.NoFailover = v == "1" },
 	"repl_lag_target":                func(s *Status, v string) { s.LagTargetSec = number(v) },
+	"master_sync_read_bytes":         func(s *Status, v string) { s.Link.SyncBytes = number(v) },
 	"master_sync_last_error":         func(s *Status, v string) { s.Link.LastError = v },
 	"master_sync_last_full_reason":   func(s *Status, v string) { s.Link.FullReason = v },
 	"master_link_status":             func(s *Status, v string) { s.Link.Up = v == "up" },

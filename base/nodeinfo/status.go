@@ -69,6 +69,7 @@ type Link struct {
 	Up          bool
 	DownSec     int64 // -1: it has not been up since the start
 	Syncing     bool  // a full resync is in progress
+	SyncBytes   int64 // what that has received
 	Offset      int64 // unlike that of Position, at most 1 if the replica cannot continue its stream
 	Priority    int
 	ReadOnly    bool
