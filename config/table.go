@@ -50,6 +50,7 @@ var networkRows = []Directive{
 	{Name: "socket-mark-id", Kind: KindInt, Flags: Immutable | Unsigned, Max: uintMax, Default: "0"},
 	{Name: "maxclients", Kind: KindInt, Flags: Unsigned, Min: 1, Max: uintMax, Default: "10000", Unit: "connections"},
 	{Name: "io-threads", Kind: KindInt, Flags: Immutable, Min: 1, Max: 128, Default: "1", Unit: "event loops"},
+	{Name: "servers-per-host", Kind: KindInt, Flags: Immutable, Min: 1, Max: 1024, Default: "1", Unit: "servers"},
 	{Name: "io-threads-do-reads", Kind: KindBool, Flags: Immutable, Default: "no", NoEffect: ownLoops},
 	{Name: "io-uring", Kind: KindEnum, Flags: Immutable, Enum: ioUringModes, Default: "auto"},
 	{Name: "proto-max-bulk-len", Kind: KindMemory, Min: 1 << 20, Max: longMax, Default: "512mb", Unit: "bytes"},

@@ -216,7 +216,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 		f.Log.Noticef("%s", netloop.SeccompNotice)
 	}
 	f.net, err = netloop.New(netloop.Config{
-		Loops:       loopCount(int(f.Config.Int("io-threads")), f.Config.IsSet("io-threads"), processors),
+		Loops:       loopCount(int(f.Config.Int("io-threads")), f.Config.IsSet("io-threads"), processors, int(f.Config.Int("servers-per-host"))),
 		MaxInput:    f.inputLimit,
 		Overflow:    f.overflow,
 		Kept:        f.kept,
@@ -250,12 +250,13 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 
 // loopCount returns the number of event loops. If io-threads is set it is used, but at most the
 // number of processors, because more loops would only take turns. The default is one less than
-// the processors: clients and the kernel's network code need one too (docs/design/0001).
-func loopCount(ioThreads int, set bool, processors int) int {
+// the processors: clients and the kernel's network code need one too (docs/design/0001). The servers
+// of a host divide that default among them.
+func loopCount(ioThreads int, set bool, processors, servers int) int {
 	if set {
 		return max(min(ioThreads, processors), 1)
 	}
-	return max(processors-1, 1)
+	return max((processors-1)/servers, 1)
 }
 
 // FollowConfig registers the hooks that apply the directives about clients. Hooks run in the

@@ -29,6 +29,7 @@ const (
 func (f *follower) fits(usedMem int64) bool {
 	f.node.cfgMu.RLock()
 	how, limit := f.node.cfg.Enum("repl-diskless-load"), int64(min(f.node.cfg.Memory("maxmemory"), 1<<62))
+	servers := f.node.cfg.Int("servers-per-host") // all of them may resync at once, as after a reboot
 	f.node.cfgMu.RUnlock()
 	switch how {
 	case loadBeside:
@@ -36,7 +37,7 @@ func (f *follower) fits(usedMem int64) bool {
 	case loadAfter, loadFlush:
 		return false
 	}
-	if most := process.AvailableMemory(); most > 0 && (limit == 0 || most < limit) {
+	if most := process.AvailableMemory() / servers; most > 0 && (limit == 0 || most < limit) {
 		limit = most
 	}
 	need := f.node.eng.UsedMemory() + usedMem
