@@ -62,11 +62,19 @@ func Ptr(h Handle) unsafe.Pointer {
 	return unsafe.Add(seg, uintptr(h)<<unitShift&(1<<segShift-1))
 }
 
+// livePtr is Ptr for a handle in a span. Its segment was set before the span was handed out, so it needs no atomic load, which is
+// slow under the race detector.
+func livePtr(h Handle) unsafe.Pointer {
+	return unsafe.Add(segments[h>>segUnitShift], uintptr(h)<<unitShift&(1<<segShift-1))
+}
+
 // at returns the address off bytes after h. It checks that size bytes from there
 // on belong to the live block that h lies in.
+//
+//go:norace
 func at(h Handle, off, size int) unsafe.Pointer {
 	checkAccess(h, off, size)
-	return unsafe.Add(Ptr(h), off)
+	return unsafe.Add(livePtr(h), off)
 }
 
 // RangeBytes returns the size of the range, which is never limited in this build.

@@ -199,6 +199,12 @@ func blockOf(sp *span, h Handle) Handle {
 
 // checkAccess checks that the size bytes that begin off bytes after h belong to
 // the live block that h lies in.
+//
+// The race detector watches the access itself, which conflicts with the fill of a
+// concurrent Free. Watching the dozen loads of this check, too, would take most of a test's time.
+//
+//go:norace
+//go:nocheckptr
 func checkAccess(h Handle, off, size int) {
 	e := uint32(0)
 	if h < Limit() {
@@ -209,7 +215,7 @@ func checkAccess(h Handle, off, size int) {
 	}
 	sp := spanAt(e)
 	b := blockOf(sp, h)
-	if v := zone(sp, b)[0]; v != zoneWord(b, liveMark, 0) {
+	if v := *(*uint64)(unsafe.Add(livePtr(b), sp.size)); v != zoneWord(b, liveMark, 0) {
 		invariants.Fail("mem: access to %#x in block %#x of %d bytes: freed or overrun, red zone %#x",
 			uint64(h), uint64(b), sp.size, v)
 	}
