@@ -9,8 +9,8 @@
 // SetFormat chooses other forms: logfmt, JSON, and other forms of the time.
 //
 // Lines go to standard output or to a file. The file is opened for each line, as in Redis: when
-// log rotation has moved the file away, the next line begins a new file, and a disk that is full
-// or gone costs lines but never the server.
+// log rotation has moved the file away, the next line begins a new file, and a disk that is full,
+// stalled or gone costs lines but never the server.
 //
 // Who may call what: any goroutine, under any lock. A Logger takes its own mutex last and calls
 // nothing but its writer and Options.Copy. A line costs a few system calls, so code that serves
@@ -85,9 +85,6 @@ const (
 // without its final zero byte).
 const MessageBytesMax = 1023
 
-// fileMode is the permissions of a new log file before the umask, as with C's fopen.
-const fileMode = 0o666
-
 // Options describe a Logger. The zero value logs every level to standard output, in the role of a
 // master.
 type Options struct {
@@ -106,6 +103,7 @@ type Options struct {
 type Logger struct {
 	level atomic.Int32
 	role  atomic.Int32
+	file  fileQueue
 
 	mu    sync.Mutex // guards the fields below
 	opt   Options
@@ -316,14 +314,5 @@ func (l *Logger) write(b []byte) {
 		_, _ = l.opt.Stdout.Write(b) // a failure cannot be reported anywhere
 		return
 	}
-	f, err := open(l.opt.Path)
-	if err != nil {
-		return
-	}
-	_, _ = f.Write(b) // a failure cannot be reported anywhere
-	_ = f.Close()     // a failure cannot be reported anywhere
-}
-
-func open(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, fileMode)
+	l.file.write(l.opt.Path, b)
 }
