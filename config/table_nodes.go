@@ -66,6 +66,7 @@ var replicationRows = []Directive{
 	{Name: "repl-backlog-disk-size", Kind: KindMemory, Max: longMax, Default: "0", Unit: "bytes"},
 	{Name: "repl-backlog-size", Kind: KindMemory, Min: 1, floor: backlogBytesMin, Max: longMax, Default: "1mb", Unit: "bytes"},
 	{Name: "repl-backlog-ttl", Kind: KindInt, Max: longMax, Default: "3600", Unit: "s"},
+	{Name: "repl-fast-failover", Kind: KindBool, Default: "no"},
 	{Name: "repl-lag-target", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Kind: KindInt, Max: intMax, Default: "0"},
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Kind: KindInt, Max: intMax, Default: "10", Unit: "s"},

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"kvorum/base/serving"
 	"kvorum/command"
 	"kvorum/engine/tally"
 )
@@ -173,6 +174,7 @@ var fixedErrors = [verdictCount]string{
 	rejectMonitor:          "-ERR Replica can't interact with the keyspace",
 	rejectTargetPaused:     "ERR The target is paused by CLIENT PAUSE",
 	rejectFenced:           command.ErrFenced,
+	rejectStalled:          "-" + serving.StalledError,
 	rejectNoReplicas:       errNoReplicas,
 	rejectReadOnly:         errReadOnly,
 	rejectMasterDown:       errMasterDown,

@@ -77,6 +77,7 @@ const (
 	rejectRedirect
 	rejectTooNew
 	rejectDisk
+	rejectStalled
 	rejectNoReplicas
 	rejectReadOnly
 	rejectMasterDown
@@ -154,6 +155,7 @@ var admissionRules = [...]admissionRule{
 	{starting | scriptCalls, older, tooNew, 0, rejectTooNew},
 	{starting | scriptCalls, noWrites, isWrite, scriptHasWrite, rejectDisk},
 	{starting | scriptCalls, noWrites, isPing, scriptHasWrite, rejectDisk},
+	{starting, diskStalled, sentinelPing, 0, rejectStalled},
 	{starting | scriptBegins | scriptCalls, fewReplicas, isWrite, scriptHasWrite, rejectNoReplicas},
 	{starting | unblocked | scriptCalls, readOnly, isWrite, 0, rejectReadOnly},
 	{starting, stale, 0, allowsStale | staleInGroup, rejectMasterDown},

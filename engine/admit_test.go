@@ -43,6 +43,8 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 			read:  byPhase{rejectLoading, rejectLoading, rejectLoading, run, run, run, rejectLoading},
 			write: byPhase{rejectLoading, rejectLoading, rejectLoading, run, wait, run, rejectLoading}},
 		{state: noWrites, write: byPhase{rejectDisk, rejectDisk, run, run, wait, rejectScriptDisk, rejectDisk}},
+		{state: diskStalled},
+		{state: diskStalled, more: sentinelPing, read: byPhase{rejectStalled, rejectStalled}, write: byPhase{rejectStalled, rejectStalled}},
 		{state: slowScript, read: byPhase{rejectBusy, rejectBusy}, write: byPhase{rejectBusy, rejectBusy, run, run, wait}},
 		{state: older, more: tooNew,
 			read:  byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew},

@@ -22,6 +22,15 @@ func (e *Engine) SetLoading(on bool) {
 // Loading reports whether data are being loaded.
 func (e *Engine) Loading() bool { return e.unusual.Load()&loading != 0 }
 
+// SetDiskStalled has the PING of Sentinels refused, or no longer. Anywhere.
+func (e *Engine) SetDiskStalled(on bool) {
+	if on {
+		e.unusual.Or(diskStalled)
+		return
+	}
+	e.unusual.And(^diskStalled)
+}
+
 // RefuseWrites has commands that write, and PING, refused with an error from now on,
 // or no longer if it is empty. Anywhere.
 func (e *Engine) RefuseWrites(text string) {

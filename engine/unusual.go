@@ -32,6 +32,7 @@ const (
 	quorumLost                      // the PING of a Sentinel is refused
 	soleMember                      // the master is the only member of its group: see promisesNothing
 	fenced                          // commands with data are refused: see SetFenced
+	diskStalled                     // the PING of a Sentinel is refused
 
 	noQuorum = undecided | unconfirmed | quorumLost
 	paused   = pausedWrites | pausedAll

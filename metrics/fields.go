@@ -172,6 +172,7 @@ var plainFields = map[string]plain{
 	"total_net_repl_input_bytes":                {kind: Counter, name: "kvorum_replication_input_bytes_total", help: "Bytes that came from a master."},
 	"total_net_repl_output_bytes":               {kind: Counter, name: "kvorum_replication_output_bytes_total", help: "Bytes that went to replicas."},
 	"sync_full_failed":                          {kind: Counter, name: "kvorum_full_syncs_failed_total", help: "Failed full resyncs of replicas."},
+	"serving_state_ms":                          {kind: Gauge, name: "kvorum_unable_to_serve_seconds", divisor: perMs, help: "For how long the server has been unable to serve; 0 while it can."},
 	"master_recovering":                         {kind: Gauge, name: "kvorum_master_recovering", help: "1 while a restarted master pauses writes to recover data from its replicas."},
 	"diverged_files_saved":                      {kind: Counter, name: "kvorum_diverged_files_saved_total", help: "Files written with data that a resync has discarded."},
 	"diverged_files_unsaved":                    {kind: Counter, name: "kvorum_diverged_files_unsaved_total", help: "Files with such data that were not written, because saving is off or has failed."},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvorum/base/lineage"
+	"kvorum/base/serving"
 )
 
 // defaultPriority is the priority of a server that reports none.
@@ -50,6 +51,8 @@ var fields = map[string]func(s *Status, v string){
 	"spread_avoided_seconds": func(s *Status, v string) { s.Avoided = number(v) > 0 },
 	"uptime_in_seconds":      func(s *Status, v string) { s.UptimeSec = number(v) },
 	"server_time_usec":       func(s *Status, v string) { s.TimeUs = number(v) },
+	"serving_state":          func(s *Status, v string) { s.Serving.Reason = serving.Parse(v) },
+	"serving_state_ms":       func(s *Status, v string) { s.Serving.ForMs = number(v) },
 	"master_recovering":      func(s *Status, v string) { s.Recovering = v == "1" },
 	"master_failover_state":  func(s *Status, v string) { s.FailoverState = v },
 	"connected_observers":    func(s *Status, v string) { s.Observable, s.Observers = true, int(number(v)) },

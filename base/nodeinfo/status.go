@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvorum/base/lineage"
+	"kvorum/base/serving"
 )
 
 // Status is what a server says in INFO. Fields that the reply lacks are zero.
@@ -31,6 +32,7 @@ type Status struct {
 	PoolKind       string // of that proxy's pool
 	Tilt           bool   // of a Sentinel
 
+	Serving       serving.State
 	Role          Role
 	Position      lineage.Position
 	Identity      lineage.Identity

@@ -210,6 +210,12 @@ func (m *Machine) resumeRecovery(e Psync) {
 // until it has this part.
 func (m *Machine) Recovering() bool { return m.recovery.state > recoveryIdle }
 
+// RecoveryResync reports whether a recovery is a full resync at present, and up to which offset its source has the stream.
+func (m *Machine) RecoveryResync() (target int64, running bool) {
+	transfers := m.link.state == LinkPayload || m.link.state == LinkTransfer
+	return m.recovery.target, m.recovery.state == recoveryFetching && (transfers || m.dropped)
+}
+
 // Outdated reports whether a recovery is about to replace the data: a replica has more, or the first question to it is still open.
 // One that accepts no connections gets the time to connect by itself.
 func (m *Machine) Outdated() bool {

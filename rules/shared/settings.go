@@ -28,7 +28,7 @@ var settings = []string{
 	"maxclients", "maxmemory", "maxmemory-clients", "maxmemory-eviction-tenacity", "maxmemory-policy", "maxmemory-samples",
 	"min-replicas-max-lag", "min-replicas-to-write", "min-sync-timeout", "no-appendfsync-on-rewrite", "notify-keyspace-events",
 	"proto-max-bulk-len", "rdbcompression", "repl-backlog-disk-size", "repl-backlog-size", "repl-backlog-ttl", "repl-diskless-sync",
-	"repl-diskless-sync-delay", "repl-lag-target",
+	"repl-diskless-sync-delay", "repl-fast-failover", "repl-lag-target",
 	"repl-ping-replica-period", "repl-timeout", "replica-read-only", "replica-serve-stale-data", "save",
 	"set-max-intset-entries", "set-max-listpack-entries", "set-max-listpack-value", "shutdown-timeout",
 	"slowlog-log-slower-than", "slowlog-max-len", "stop-writes-on-bgsave-error", "stream-node-max-bytes", "stream-node-max-entries",

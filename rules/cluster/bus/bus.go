@@ -3,7 +3,7 @@
 //	| header 2256 | gossip entry 104 | ... | extension | ... |       Ping, Pong, Meet
 //	| header 2256 | data of the type |                              other types
 //
-// Four extensions are kvorum's own: Heard, Pardoned, Placement and the replication IDs. Only nodes of kvorum get them.
+// Five extensions are kvorum's own: Heard, Pardoned, Placement, Serving and the replication IDs. Only nodes of kvorum get them.
 //
 // All numbers are big-endian. The header says who sends the packet, which slots the sender (or its
 // master) serves, and under which epoch. The length of a packet must be exactly what its type and
@@ -167,4 +167,5 @@ const (
 	extPardoned   = 0x6b77 // only nodes of kvorum get it, too
 	extLineage    = 0x6b78 // likewise: an ID and an offset for each replication ID, the present one last
 	extPlacement  = 0x6b79 // likewise
+	extServing    = 0x6b7a // likewise: a serving.Reason and the ID of the successor
 )

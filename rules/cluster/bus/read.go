@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"kvorum/base/lineage"
+	"kvorum/base/serving"
 	"kvorum/base/slot"
 )
 
@@ -211,6 +212,8 @@ func (p *Packet) parseExtension(packetLen int, data []byte) (rest []byte, err er
 		p.Client.Zone = string(text(value))
 	case kind == extPlacement && len(value) > 0:
 		p.Placement = parsePlacement(value)
+	case kind == extServing && len(value) > IDLen:
+		p.Serving = Serving{serving.Reason(value[0]), ID(value[1:])}
 	case kind == extLineage:
 		p.Position = parsePosition(value)
 	case kind == extHeard && len(value) >= 8:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"kvorum/base/lineage"
+	"kvorum/base/serving"
 	"kvorum/base/slot"
 )
 
@@ -57,6 +58,13 @@ type Extension struct {
 	Pardoned  []Pardoned       // only for nodes whose packets say Header.Pardons
 	Position  lineage.Position // of the sender's data; only for such nodes, too
 	Placement Placement        // likewise
+	Serving   Serving          // likewise
+}
+
+// Serving tells the nodes of a shard whether the sender can serve.
+type Serving struct {
+	Reason    serving.Reason
+	Successor ID // the replica that the sender asks to take over; none: it asks nobody
 }
 
 // Forgotten is a node that the operators have removed from the cluster.
@@ -157,6 +165,9 @@ func AppendExtensions(b []byte, e *Extension) []byte {
 			spans = appendSpan(spans, s.ID, s.To)
 		}
 		b = appendExtension(b, extLineage, appendSpan(spans, p.ID, p.Offset))
+	}
+	if s := &e.Serving; s.Reason != serving.Unknown {
+		b = appendExtension(b, extServing, append([]byte{byte(s.Reason)}, s.Successor[:]...))
 	}
 	b = appendPlacement(b, &e.Placement)
 	return appendClientAddress(appendExtension(b, extShard, e.Shard[:]), &e.Client)
