@@ -8,9 +8,10 @@ import (
 
 // End tells when a certificate ends.
 type End struct {
-	Kind   string // "server", "client" or "ca"
-	Serial string // hexadecimal
-	At     time.Time
+	Kind     string // "server", "client" or "ca"
+	Serial   string // hexadecimal
+	At       time.Time
+	Lifetime time.Duration
 }
 
 // ends returns one End for the server's own certificate, for the one that it shows to other servers, and
@@ -30,5 +31,5 @@ func ends(own, shown *tls.Certificate, authorities []*x509.Certificate) []End {
 }
 
 func endOf(kind string, cert *x509.Certificate) End {
-	return End{Kind: kind, Serial: cert.SerialNumber.Text(16), At: cert.NotAfter}
+	return End{Kind: kind, Serial: cert.SerialNumber.Text(16), At: cert.NotAfter, Lifetime: cert.NotAfter.Sub(cert.NotBefore)}
 }

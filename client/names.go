@@ -11,6 +11,9 @@ const (
 	UpName        = "kvorum-up"
 )
 
+// BackupName is the name of the connections on which kvorum backup run reads replication streams. A server remembers having had one.
+const BackupName = "kvorum-backup"
+
 // SetName returns the command that names a connection and leaves it in RESP2. Unlike CLIENT SETNAME, HELLO needs no ACL permission.
 func SetName(name string) []string { return []string{"HELLO", "2", "SETNAME", name} }
 
@@ -20,7 +23,7 @@ func TurnsAway(reply string) bool {
 }
 
 // pollCommands read a server's state. None of them touches keys or changes anything.
-var pollCommands = []string{"hello", "info", "cluster|info", "cluster|nodes", "cluster|getslotmigrations", "config|get", "pubsub|numsub"}
+var pollCommands = []string{"hello", "info", "cluster|info", "cluster|nodes", "cluster|getslotmigrations", "config|get", "acl|list", "acl|dryrun", "pubsub|numsub"}
 
 // IsPoll reports whether a command on a connection with a name is one that the dashboard or kvorum up repeats all the time. On a busy
 // host such polls would push the requests of applications out of the slow log. command is in lower case, as in cluster|info.

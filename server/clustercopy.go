@@ -16,3 +16,11 @@ func (c *clustering) isolateCopy() {
 	c.beginSite()
 	s.group.Disown()
 }
+
+// copyOf returns the row cluster_copy_of, which only an isolated copy has.
+func (r *report) copyOf() any {
+	if c := r.s.cluster; c != nil && c.View().Copied != "" {
+		return r.s.repl.CopyOf()
+	}
+	return nil
+}

@@ -373,9 +373,9 @@ var kvorumFields = []field{
 	{"loops_with_io_uring", func(r *report) any { return r.s.front.Rings() }},
 	{"tls_handshakes_failed", func(r *report) any { return r.s.front.Figures().BadHandshakes }},
 	// COMPAT: info-certificates: figures of a newer Valkey are here, not in a section of their own.
-	certificateField("server", "serial"), certificateField("server", "expires_in_seconds"),
-	certificateField("client", "serial"), certificateField("client", "expires_in_seconds"),
-	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"),
+	certificateField("server", "serial"), certificateField("server", "expires_in_seconds"), certificateField("server", "lifetime_seconds"),
+	certificateField("client", "serial"), certificateField("client", "expires_in_seconds"), certificateField("client", "lifetime_seconds"),
+	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"), certificateField("ca", "lifetime_seconds"),
 	{"shared_entries", func(r *report) any { return r.ifShared(r.s.shared.Figures().Entries) }},
 	{"shared_digest", func(r *report) any { return r.ifShared(r.s.shared.Figures().Digest) }},
 	{"shared_drift", func(r *report) any { return r.ifShared(r.s.shared.Figures().Drift) }},
@@ -385,6 +385,7 @@ var kvorumFields = []field{
 	{"go_heap_bytes", func(r *report) any { r.memory(); return r.sampled.goHeap.heapBytes }},
 	{"go_gc_cpu_ns", func(r *report) any { r.memory(); return r.sampled.goHeap.gcCPUNs }},
 	{"go_gc_cycles", func(r *report) any { r.memory(); return r.sampled.goHeap.gcCycles }},
+	{"mem_process_limit", func(r *report) any { return ifKnown(r.s.available.Load()) }},
 	{"mem_records", func(r *report) any { return r.memory().Used[mem.KindRecord] }},
 	{"mem_blobs", func(r *report) any { return r.memory().Used[mem.KindBlob] }},
 	{"mem_tables", func(r *report) any { return r.memory().Used[mem.KindTable] }},
@@ -428,6 +429,7 @@ var kvorumFields = []field{
 		return evicted
 	}},
 	{"client_output_buffer_limit_disconnections", func(r *report) any { return r.s.front.Figures().Slow }},
+	{"disk_available_bytes", (*report).diskAvailable},
 	{"aof_load_skipped_writes", func(r *report) any { return r.files().SkippedWrites }},
 	{"uncertain_writes", func(r *report) any { return r.s.eng.Uncertain() }},
 	{"diverged_files_saved", func(r *report) any { return r.s.repl.Diverged().Saved }},
@@ -435,6 +437,9 @@ var kvorumFields = []field{
 	{"diverged_last_file", func(r *report) any { return r.s.repl.Diverged().Last }},
 	{"diverged_recent_files", func(r *report) any { return strings.Join(r.s.repl.Diverged().Recent, ",") }},
 	{"diverged_recent_dir", (*report).divergedDir},
+	{"cluster_copy_of", (*report).copyOf},
+	{"backup_link", func(r *report) any { return string(r.s.repl.Backup()) }},
+	{"slaves_unsynced", func(r *report) any { return strings.Join(r.s.repl.Unsynced(), ",") }},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
 	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.
 	linkField("master_current_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Attempts }),

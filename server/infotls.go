@@ -10,8 +10,11 @@ func certificateField(kind, what string) field {
 			if end.Kind != kind {
 				continue
 			}
-			if what == "serial" {
+			switch what {
+			case "serial":
 				return end.Serial
+			case "lifetime_seconds":
+				return int64(end.Lifetime / time.Second)
 			}
 			return int64(max(time.Until(end.At), 0) / time.Second)
 		}

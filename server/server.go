@@ -108,6 +108,7 @@ type Server struct {
 	compression compression
 
 	latency    latencyMonitor
+	diskSpace  diskSpace
 	metrics    *metricsPort
 	repl       *replnode.Node
 	group      *groupnode.Group
@@ -234,6 +235,7 @@ func (s *Server) Run() error {
 	}
 	if !s.watches() {
 		s.repl.Prepare()
+		s.diskSpace.measure(s.files.Dir())
 	}
 	if s.cluster != nil {
 		s.cluster.isolateCopy()

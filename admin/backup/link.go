@@ -148,6 +148,11 @@ func inBacklog(info nodeinfo.Status, at position) bool {
 // psync asks for the stream from a position on, or for an RDB file if its ID is "". The server goes on under the ID of now. If it sends
 // an RDB file first, now is the position of that, and the caller must read it to its end.
 func (l *link) psync(from position) (now position, rdbFile io.Reader, err error) {
+	if l.hidden() { // by the name, kvorum status learns when the backup has stopped
+		if _, err := l.Do(client.SetName(client.BackupName)...); err != nil {
+			return now, nil, err
+		}
+	}
 	return l.sync(replica.Request{ID: from.ID, Offset: from.Offset})
 }
 

@@ -12,6 +12,9 @@ package reach
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -36,7 +39,9 @@ const (
 
 // Conn is a connection to a server.
 type Conn struct {
-	Address string
+	Address     string
+	Certificate *x509.Certificate // the server's; nil without TLS
+
 	conn    *client.Conn
 	replies replyReader
 	unwatch func() bool // after this call the end of the context no longer closes the connection
@@ -54,6 +59,8 @@ func (tooLarge) Unwrap() error   { return text.Say("error.large") }
 type Silence struct {
 	Address, Reason string
 	TimedOut        bool
+	Expired         bool // the server runs, but its certificate or that of its CA has expired
+	Untrusted       bool // the server runs, but no trusted CA has signed its certificate
 }
 
 // Error names the server and the reason.
@@ -63,7 +70,12 @@ func (s *Silence) Error() string { return s.Unwrap().Error() }
 func (s *Silence) Unwrap() error { return text.Say("error.silent", s.Address, s.Reason) }
 
 func silence(address string, err error) error {
-	return &Silence{address, client.Reason(err), client.IsTimeout(err)}
+	s := &Silence{Address: address, Reason: client.Reason(err), TimedOut: client.IsTimeout(err)}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
+		s.Expired = invalid.Reason == x509.Expired && time.Now().After(invalid.Cert.NotAfter) // the same reason means "not valid yet"
+	}
+	_, s.Untrusted = errors.AsType[x509.UnknownAuthorityError](err)
+	return s
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:%-]{0,252}$`)
@@ -107,6 +119,9 @@ func DialWithin(ctx context.Context, address string, login client.Dialer, most t
 		return nil, silence(address, err)
 	}
 	c := &Conn{Address: address, conn: client.New(socket, most)}
+	if secure, ok := socket.(interface{ ConnectionState() tls.ConnectionState }); ok {
+		c.Certificate = secure.ConnectionState().PeerCertificates[0]
+	}
 	c.replies.in = bufio.NewReader(c.conn.Rest())
 	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
 	if err := login.Greet(c.Do); err != nil {

@@ -31,6 +31,8 @@ type Status struct {
 	Proxy          bool   // a kvorum proxy has answered
 	PoolKind       string // of that proxy's pool
 	Tilt           bool   // of a Sentinel
+	CopyOf         string // address of the cluster node of which this one is an isolated clone
+	Certificates   Certificates
 
 	Serving       serving.State
 	Role          Role
@@ -43,8 +45,10 @@ type Status struct {
 	ReplicaCount  int64 // also counts those that the server does not list
 	Observable    bool  // the server can send its stream to a tool without counting it as a replica
 	Observers     int
-	GoodReplicas  *int  // nil without min-replicas-to-write
-	LagTargetSec  int64 // repl-lag-target, if it is in effect
+	Backup        BackupLink
+	Unsynced      []string // addresses of replicas that have lately hung up without taking the data
+	GoodReplicas  *int     // nil without min-replicas-to-write
+	LagTargetSec  int64    // repl-lag-target, if it is in effect
 	Backlog       Backlog
 	Group         Group
 	Site          Site
@@ -81,6 +85,16 @@ type Link struct {
 	LastError   string
 	FullReason  string
 }
+
+// BackupLink says whether kvorum backup run follows a server; "" if the server does not tell.
+type BackupLink string
+
+// The states of a BackupLink.
+const (
+	BackupNone      BackupLink = "none"
+	BackupConnected BackupLink = "connected"
+	BackupGone      BackupLink = "gone" // it has been connected since the last CONFIG RESETSTAT
+)
 
 // DivergedFiles are the recent files with data that a resync has discarded.
 type DivergedFiles struct {
@@ -128,6 +142,8 @@ type Memory struct {
 	Uncompressed   int64
 	NotCounted     int64
 	System         int64
+	Resident       int64
+	ProcessLimit   int64 // what the host and the control groups allow the process
 	Max            int64
 	Policy         string
 	EvictedKeys    int64
@@ -148,8 +164,11 @@ type Persistence struct {
 	RewriteScheduled bool
 	RewriteFailed    bool
 	WriteFailed      bool
-	SkippedWrites    int64 // commands of the AOF that have failed
-	UncertainWrites  int64 // replayed commands that may have had another result at first
+	AOFBytes         int64
+	AOFBaseBytes     int64  // its size after the last rewrite
+	DiskAvailable    *int64 // bytes; nil without persistence, or if the server does not tell
+	SkippedWrites    int64  // commands of the AOF that have failed
+	UncertainWrites  int64  // replayed commands that may have had another result at first
 }
 
 // Shared is the state of the shared users, settings and functions.

@@ -39,6 +39,7 @@ func (r *Node) Traffic() Traffic { return Traffic{r.follower.received.all.Load()
 // ResetStats resets the figures that CONFIG RESETSTAT resets.
 func (r *Node) ResetStats() {
 	r.sentBytes.Store(0)
+	r.departed.setHadBackup(r.hasBackup())
 	r.front.Pacer.ResetDelays()
 	r.follower.received.all.Store(0)
 	r.driver.Change((*rules.Machine).ResetSyncs)

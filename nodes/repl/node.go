@@ -112,6 +112,7 @@ type Node struct {
 	roleOrdered atomic.Bool // the role has been set since the start
 	record      record
 	confirmer   confirmer
+	departed    departed
 	noteMu      sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
 
 	mu        sync.Mutex // guards the fields from here to role
@@ -141,6 +142,7 @@ func New(o Options) *Node {
 	r.snapshots.node, r.snapshots.list = r, make(map[uint64]*syncSnapshot)
 	r.ackWaits.node, r.lost.files.node = r, r
 	r.lost.files.added = make(chan struct{}, 1)
+	r.departed.unsynced, r.departed.backupChanged = map[string]int64{}, make(chan struct{}, 1)
 	r.onDisk.r, r.onDisk.lagMax = r, streamLagMax
 	r.onDisk.create = func() (spool, error) { return r.files.SpoolFile() }
 	r.onDisk.free = func(f spool) (int64, error) { return vfs.Room(f.(*os.File)) }
@@ -157,6 +159,7 @@ func (r *Node) Run(stop <-chan struct{}) {
 	var asking sync.WaitGroup
 	asking.Go(func() { r.guard(func() { r.askAgain(ctx) }) })
 	go r.guard(func() { r.lost.files.watchRecent(stop) })
+	go r.guard(func() { r.keepBackupMark(stop) })
 	r.driver.Run(stop)
 	cancel()
 	asking.Wait()

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
+	"kvorum/client"
 	"kvorum/command"
 	"kvorum/data/rdb"
 	"kvorum/feed"
@@ -47,6 +48,7 @@ type replicaConn struct {
 	newEnough    bool   // the replica understands all that this server sends, or wants no stream
 	snapshotOnly bool   // the replica wants a snapshot without the stream behind it
 	observer     bool   // the follower has no influence on what the stream contains
+	backup       bool   // the observer is kvorum backup run
 	keepsMoves   bool   // the replica understands CLUSTER SETSLOT in the stream
 	valkey       bool   // see admitValkey
 	keepsCopies  bool   // if promoted, the replica keeps the keys of an unfinished atomic slot migration
@@ -116,6 +118,10 @@ func (r *Node) AskStream(sess *command.Session, req command.StreamRequest) {
 		valkey:      software.Product == nodeinfo.Valkey && !sess.Replica.RDBOnly && !req.Old,
 		keepsMoves:  sess.Replica.KeepsMoves() && !info.Observer,
 		keepsCopies: !software.Has(capability.AtomicMigration) && !sess.Replica.RDBOnly && !info.Observer && port != 0,
+	}
+	rc.backup = info.Observer && sess.Name == client.BackupName
+	if rc.backup {
+		r.departed.setHadBackup(true)
 	}
 	r.warnOfOtherProduct(rc, isValkey9)
 	if rc.valkey {
@@ -208,6 +214,7 @@ func (r *Node) Answered(cl *frontend.Client, reply []byte) {
 func (r *Node) Gone(cl *frontend.Client) {
 	id := rules.PeerID(cl.ID)
 	if rc := r.forgetPeer(id); rc != nil {
+		r.noteDeparture(rc)
 		rc.end()
 		r.driver.Post(rules.PeerGone{Peer: id})
 	}

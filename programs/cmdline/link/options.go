@@ -3,6 +3,7 @@ package link
 import (
 	"strings"
 
+	"kvorum/base/quote"
 	"kvorum/base/usage"
 	"kvorum/certs"
 )
@@ -30,6 +31,8 @@ type Options struct {
 	Connection
 	DB    int
 	Login bool // there is a password, if only an empty one. Before Resolve: it is on the command line
+
+	FileAddresses []string // after Resolve: those of the connection file, even if the command line has others
 
 	file       string     // of --connection
 	server     *Target    // what -h, -p, -s and -u name; nil without them
@@ -141,6 +144,14 @@ func (of Rows[T]) row(f field) usage.Setting[T] {
 			}
 			return nil
 		}}
+}
+
+// Environment returns the assignment that gives another tool the file of --connection in a shell, or "" without that option.
+func (o *Options) Environment() string {
+	if o.file == "" {
+		return ""
+	}
+	return fileVariable + "=" + quote.Shell(o.file)
 }
 
 // SetPassword sets the password of the servers. Even an empty one counts.

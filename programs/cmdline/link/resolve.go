@@ -31,7 +31,7 @@ func (o *Options) Resolve() error {
 			return err
 		}
 		o.fill(file)
-		o.Proxies = file.Proxies
+		o.Proxies, o.FileAddresses = file.Proxies, file.Addresses
 	}
 	o.fill(Connection{
 		User: o.User, Password: cmp.Or(os.Getenv(passwordVariable), os.Getenv("VALKEYCLI_AUTH")),
