@@ -141,7 +141,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
 	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
 	TestShippedCluster TestShippedSynchronousCluster TestReleasedDeploymentGetsThePermissionsForAHandover \
-	TestLostShardIsNotEmptiedWhileAStandbyHasIt
+	TestLostShardIsNotEmptiedWhileAStandbyHasIt TestSyncIsTurnedOnAndADeadHostReplaced
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
 test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
@@ -416,10 +416,17 @@ package: build
 package-try: package
 	tools/try-package.sh 'dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'
 
-hosts-test: package
+hosts-test: package bin/kvorum-$(RELEASED).deb
 	@tools/deps.sh hosts
+	$(GOTEST) -timeout 1800s -count=1 -run TestChanges $(TESTFLAGS) ./programs/host -changes
 	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -timeout 7200s -count=1 -v $(TESTFLAGS) \
-		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts
+		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts \
+		-released '$(CURDIR)/bin/kvorum-$(RELEASED).deb'
+
+# With that release's own units and maintainer scripts.
+bin/kvorum-$(RELEASED).deb: bin/kvorum-$(RELEASED)
+	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
+		BINARY='$(CURDIR)/$<' "$$src/tools/package.sh" 0~$(RELEASED) && mv "$$src"/dist/*.deb $@
 
 ARCHS ?= amd64 arm64
 image: LDFLAGS += -s -w

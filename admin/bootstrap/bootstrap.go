@@ -38,6 +38,7 @@ type Cluster struct {
 
 	Create    bool // empty nodes may form a new cluster
 	Repair    bool // nodes whose places others have taken are failed over and forgotten
+	Apart     bool // a node stays without a shard rather than join one that has a node on its host
 	Announced bool // Nodes are all that there should be, and each node of kvorum has its host as cluster-announce-hostname
 
 	// FirstIP, if set, is where the others meet the first node. Then the other addresses need not be valid between the nodes.
@@ -93,6 +94,27 @@ func (c *Cluster) Step(s *Survey) error {
 // Join is Form for Nodes[index] alone. In a cluster that exists, it does not wait for nodes that this one can do without.
 func (c *Cluster) Join(ctx context.Context, index int) error {
 	return c.Repeat(ctx, c.Nodes, func(s *Survey) error { return c.join(s, index) })
+}
+
+// JoinTogether is Join for count consecutive Nodes, such as those of a host. Separate calls could choose the same shard for them.
+func (c *Cluster) JoinTogether(ctx context.Context, index, count int) error {
+	return c.Repeat(ctx, c.Nodes, func(s *Survey) (err error) {
+		if members := s.Listed[index : index+count]; !slices.Contains(members, nil) && s.oneCluster() == nil {
+			return c.place(s, members)
+		}
+		for i := index; i < index+count && err == nil; i++ {
+			err = c.join(s, i)
+		}
+		return err
+	})
+}
+
+// Unite is Meet for all members of a survey, unless they belong to different clusters.
+func (c *Cluster) Unite(s *Survey) error {
+	if err := s.oneCluster(); err != nil {
+		return err
+	}
+	return c.Meet(s, s.Members)
 }
 
 func (c *Cluster) join(s *Survey, index int) error {

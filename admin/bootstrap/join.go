@@ -172,8 +172,15 @@ func (c *Cluster) needed(s *Survey, members []*Member) map[*Member]*Member {
 		}
 	}
 	masters := map[*Member]*Member{}
-	for replica, master := range plan.Assign(sites, IDs(members), IDs(s.Serving()), c.Replicas) {
-		masters[s.ByID(replica)] = s.ByID(master)
+	chosen := plan.Assign(sites, IDs(members), IDs(s.Serving()), c.Replicas)
+	for _, m := range members {
+		master, own := chosen[m.ID], sites.ByID(m.ID)
+		isNeighbor := func(n placement.Node) bool { return n.Host == own.Host && cmp.Or(n.MasterID, n.ID) == master }
+		if master == "" || c.Apart && slices.ContainsFunc(sites, isNeighbor) {
+			continue
+		}
+		masters[m] = s.ByID(master)
+		own.MasterID = master
 	}
 	return masters
 }

@@ -22,6 +22,11 @@ func (k Kind) Inherent() bool {
 	return k == LeftWithoutSlots || k == ReplicaReset || k == ReplicasReassigned
 }
 
+// IsAboutMemory reports whether a finding says that data may not fit into a target.
+func (k Kind) IsAboutMemory() bool {
+	return k == ExceedsMaxmemory || k == ExceedsSystemMemory || k == MayExceedMaxmemory
+}
+
 // IsLoss reports whether a finding says what has happened to a target, and not what may happen.
 func (k Kind) IsLoss() bool { return strings.HasPrefix(string(k), "loss.") }
 

@@ -69,6 +69,8 @@ func (i identity) canFollow(former identity, host string) error {
 type issuer struct {
 	ca, key  string // no key if the operator brings the certificates
 	supplied string // the directory of --certs
+
+	next authority // in a step of --rotate-ca
 }
 
 func openIssuer(dir directory, p *project, supplied string, isNew bool) (issuer, error) {
@@ -89,7 +91,11 @@ func openIssuer(dir directory, p *project, supplied string, isNew bool) (issuer,
 }
 
 func (s issuer) files() []file {
-	return slices.DeleteFunc([]file{{authorityKey, s.key}, {authorityCert, s.ca}}, func(f file) bool { return f.Text == "" })
+	list := []file{{authorityKey, s.key}, {authorityCert, s.ca}}
+	if s.next.Key != "" {
+		list = slices.Insert(list, 0, jsonFile(nextAuthorityFile, s.next))
+	}
+	return slices.DeleteFunc(list, func(f file) bool { return f.Text == "" })
 }
 
 // identity returns the identity that a host's directory is to have.

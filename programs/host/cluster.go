@@ -1,18 +1,14 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
-	"sync"
 
 	"kvorum/admin"
 	"kvorum/admin/bootstrap"
-	"kvorum/admin/plan"
 	"kvorum/client"
 	"kvorum/client/topology"
 )
@@ -22,8 +18,8 @@ func (s *session) activeSite() *deployment { return s.site(s.secondActive) }
 
 func (s *session) cluster() *bootstrap.Cluster {
 	c := &bootstrap.Cluster{
-		Replicas: s.copies() - 1, Create: !s.secondActive && !s.promoted, Repair: true, Logf: s.say,
-		Dialer: func() (client.Dialer, error) { return s.dialer, nil },
+		Replicas: s.copies() - 1, Create: !s.secondActive && !s.promoted, Repair: true, Apart: true, Logf: s.say,
+		Dialer: func() (client.Dialer, error) { return s.toolDialer(), nil },
 	}
 	for _, node := range s.activeSite().all(dataServer) {
 		c.Nodes = append(c.Nodes, node.address())
@@ -44,70 +40,50 @@ func (s *session) formCluster() error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
 	c := s.cluster()
-	var mu sync.Mutex
 	c.Emptied = func(node, slots string) {
-		mu.Lock()
-		defer mu.Unlock()
 		s.dataLoss = errors.Join(s.dataLoss, fmt.Errorf("DATA LOSS: the slots %s are empty, because all their copies were lost. Restore them, with a TIME before the loss:\n"+
 			"    kvorum backup restore REPOSITORY --to %s --slots %[1]s --at TIME --connection %[3]s", slots, node, s.etc(connectionFile)))
 	}
 	isAway := func(a answer) bool { return a.err != nil || !a.isActive() }
-	if s.atSecond() == s.secondActive && slices.ContainsFunc(s.survey(s.home().all(dataServer)), isAway) {
-		// All at once: where the host's name is a loopback address, its nodes hear of each other only through other hosts.
-		join := func(own service) error { return c.Join(ctx, slices.Index(c.Nodes, own.address())) }
-		if err := cmp.Or(topology.AskAll(s.own(), join)...); err != nil {
-			return err
+	atActive := s.atSecond() == s.secondActive
+	if atActive && slices.ContainsFunc(s.survey(s.home().all(dataServer)), isAway) {
+		first := slices.Index(c.Nodes, s.own()[0].address())
+		err := c.JoinTogether(ctx, first, len(s.own()))
+		if err == nil && slices.ContainsFunc(s.emptyMasters(s.own()), func(a siteAnswer) bool { return len(a.Replicas) == 0 }) {
+			s.say("Warning: %s has nodes that get no shard while a host is down. Repeat this command when that is back, or see kvorum init --remove.", s.Host)
 		}
-	} else if err := c.Form(ctx); err != nil {
 		return err
 	}
-	return c.Repeat(ctx, c.Nodes, func(now *bootstrap.Survey) error { return s.seatShard(c, now) })
-}
-
-// seatShard takes one step in making a shard of an added host's nodes. The first one is its master. Each other one first joins an
-// existing shard, which then gives up a replica on another host. So no shard ever has fewer copies, or all of them on one host.
-func (s *session) seatShard(c *bootstrap.Cluster, now *bootstrap.Survey) error {
-	hostOf := func(m *bootstrap.Member) string {
-		host, _, _ := net.SplitHostPort(m.Name) // cluster has joined them
-		return host
+	if err := c.Form(ctx); err != nil || !atActive {
+		return err
 	}
-	hostsOf := func(master *bootstrap.Member) (hosts plan.Copies) {
-		for _, m := range append(now.ReplicasOf(master.ID), master) {
-			hosts = append(hosts, hostOf(m))
-		}
-		return hosts
-	}
-	spare := slices.DeleteFunc(slices.Clone(now.Members), func(m *bootstrap.Member) bool { return !m.Unassigned() || hostOf(m) != s.Host })
-	if len(spare) == 0 {
+	if len(s.emptyMasters(s.home().all(dataServer))) == 0 && !s.wasReshaped() {
 		return nil
 	}
-	if err := s.settled(); err != nil {
+	if err := s.reshape(); err != nil {
 		return err
 	}
-	master, seats := spare[0], hostsOf(spare[0])
-	var shards []plan.Copies
-	for _, donor := range now.Serving() {
-		shards = append(shards, hostsOf(donor))
-		replicas := now.ReplicasOf(donor.ID)
-		elsewhere := slices.IndexFunc(replicas, func(m *bootstrap.Member) bool { return !slices.Contains(seats, hostOf(m)) })
-		if len(seats) < s.copies() && len(replicas) > c.Replicas && elsewhere >= 0 {
-			return c.Follow(replicas[elsewhere], master)
-		}
+	for _, a := range s.emptyMasters(s.own()) {
+		s.say("The shard of %s has no slots. To move its share there: kvorum cluster rebalance %[1]s --use-empty-masters", a.address())
 	}
-	if len(spare) > 1 && len(shards) > 0 {
-		return c.Follow(spare[1], now.Serving()[plan.ShardFor(shards, s.Host)])
-	}
-	s.say("The shard of %s has no slots. To move its share there: kvorum cluster rebalance %[1]s --use-empty-masters", master.Name)
 	return nil
 }
 
-// knownToNode returns the nodes that this host's first node knows, without standbys.
-func (s *session) knownToNode() (list []service) {
-	table, _ := topology.AskNodes(s.at(s.own()[0].address())) // empty if it is down
+// emptyMasters returns those of some nodes that have neither slots nor a master.
+func (s *session) emptyMasters(nodes []service) []siteAnswer {
+	return slices.DeleteFunc(s.askViews(nodes), func(a siteAnswer) bool {
+		own := a.view.Myself()
+		return own == nil || own.IsReplica() || own.Slots.Len() > 0
+	})
+}
+
+// knownToNode returns the other nodes to which a node is connected, without standbys.
+func (s *session) knownToNode(address string) (list []service) {
+	table, _ := topology.AskNodes(s.at(address)) // empty if it is down
 	for _, n := range table.Known().Others() {
 		isStandby := s.hasSites() && n.Is("nofailover")
 		if n.Connected && !isStandby {
-			list = append(list, service{program: dataServer, host: cmp.Or(n.Hostname, n.Host), port: n.Port})
+			list = append(list, service{program: dataServer, host: hostOf(n), port: n.Port})
 		}
 	}
 	return list
@@ -127,7 +103,7 @@ func (s *session) spread(op admin.Spread) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.dialer}); err != nil {
+	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer()}); err != nil {
 		return fmt.Errorf("moving the masters: %w", err)
 	}
 	return nil

@@ -47,6 +47,9 @@ type deployment struct {
 	MaxMemory string   `json:"maxmemory,omitempty"`
 	Sites     []string `json:"sites,omitempty"` // none, or the names of the first and the second site
 
+	Removed   []member `json:"removed,omitempty"`   // by --remove. Only their nodes are ever deleted
+	SyncAdded bool     `json:"syncAdded,omitempty"` // it has begun without --sync
+
 	Defaults []laterDefault `json:"defaults,omitempty"`
 }
 
@@ -93,7 +96,7 @@ func (d *deployment) check() error {
 			return fmt.Errorf("%q is neither a host name nor an IP address. A port goes into --port", m.Name)
 		case m.Nodes < 1 || m.Nodes > nodesPerHostMax:
 			return fmt.Errorf("the host %s must have between 1 and %d nodes", m.Name, nodesPerHostMax)
-		case d.index(m.Name) != i:
+		case d.index(m.Name) != i || d.isRemoved(m.Name):
 			return fmt.Errorf("the host %s is listed twice", m.Name)
 		case (m.Zone == "") != (d.Hosts[0].Zone == ""):
 			return fmt.Errorf("either all hosts have a zone or none, unlike %s and %s: see --zones and --standby-zones", d.Hosts[0].Name, m.Name)
@@ -270,7 +273,15 @@ type manifest struct {
 	deployment
 }
 
-func (m *manifest) own() []service { return m.services(m.Hosts[m.index(m.Host)]) }
+// self returns this host, which may be a removed one.
+func (m *manifest) self() member {
+	if at := m.index(m.Host); at >= 0 {
+		return m.Hosts[at]
+	}
+	return m.Removed[m.removed().index(m.Host)]
+}
+
+func (m *manifest) own() []service { return m.services(m.self()) }
 
 // root is the root directory of a host: "/", except in tests.
 type root string

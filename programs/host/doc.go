@@ -9,6 +9,8 @@
 // I3: the commands keep no record of their progress. After an interruption they are run again.
 // I4: a host's directory has neither the CA's key, nor another host's, nor the applications' password. That password is the only
 // secret in the directory for application hosts (appproxy.go).
+// I5: only the nodes of hosts that --remove has named are deleted, and only when others have their data (removal.go, reshape.go).
+// I6: no node joins a shard that has one on its host.
 //
 // Other hosts are reached only on their client ports. Nothing of this package keeps running.
 package host

@@ -344,6 +344,9 @@ func TestRefusals(t *testing.T) {
 		must(t, a.install())
 	}
 	a.refuses("already the host", "install", b.source)
+	cache := filepath.Join(t.TempDir(), "cache")
+	runInit(t, cache, "cluster --port 7000 --hosts 127.0.0.2,127.0.0.3,"+a.Host, "")
+	a.refuses("a host keeps one deployment", "install", filepath.Join(cache, a.Host))
 	a.awaitStatus(1, "kvorum host install on every host")
 
 	a.provoked = "admin"

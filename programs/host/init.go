@@ -47,6 +47,8 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err != nil {
 		return err
 	}
+	before := p.deployment
+	before.Hosts = slices.Clone(p.Hosts)
 	if err := p.apply(o); err != nil {
 		return err
 	}
@@ -58,11 +60,14 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	var expiries []time.Time
 	if p.TLS {
 		ca, err := openIssuer(dir, p, o.certs, isNew)
+		if err == nil {
+			err = ca.rotate(dir, o.rotateCA)
+		}
 		if err != nil {
 			return err
 		}
 		for i, m := range p.Hosts {
-			id, expires, err := ca.identity(directory{path: filepath.Join(o.dir, m.Name)}, m.Name, o.renew)
+			id, expires, err := ca.identity(directory{path: filepath.Join(o.dir, m.Name)}, m.Name, o.renew || o.rotateCA == issueFromNewCA)
 			if err != nil {
 				return err
 			}
@@ -93,12 +98,18 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err != nil {
 		return err
 	}
+	if err := p.writeRemoved(o.dir); err != nil {
+		return err
+	}
 	p.describe(out, o.dir, expiries)
-	p.nextSteps(out, o.dir, updated)
+	p.describeChanges(out, &before)
+	p.nextSteps(out, o.dir, updated, o.remove)
 	if appProxyChanged {
 		p.appProxySteps(out, o.dir)
 	}
-	return nil
+	advice, err := o.rotateCA.conclude(o.dir)
+	fmt.Fprint(out, advice)
+	return err
 }
 
 // writeDirectory replaces the fixed files, and merges the editable ones.
@@ -122,8 +133,8 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
 	}
-	if o.renew {
-		return nil, false, fmt.Errorf("--renew needs the directory of an earlier kvorum init, and %s is none", dir.path)
+	if o.renew || o.rotateCA != "" {
+		return nil, false, fmt.Errorf("--renew and --rotate-ca need the directory of an earlier kvorum init, and %s is none", dir.path)
 	}
 	absolute, err := filepath.Abs(dir.path)
 	p.deployment = deployment{Name: filepath.Base(absolute), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
@@ -138,15 +149,10 @@ func (p *project) apply(o *initOptions) error {
 		return err
 	}
 	p.MaxMemory = cmp.Or(o.maxMemory, p.MaxMemory)
-	for i, name := range o.hosts {
-		if p.index(name) < 0 {
-			p.add(name)
-		}
-		if o.zones != nil {
-			p.Hosts[p.index(name)].Zone = o.zones[i]
-		}
+	if err := p.applyHosts(o); err != nil {
+		return err
 	}
-	if err := p.check(); err != nil {
+	if err := p.applySync(o); err != nil {
 		return err
 	}
 	all := p.Passwords
@@ -173,16 +179,17 @@ func (p *project) allows(o *initOptions) error {
 	fixed := func(what string) error {
 		return fmt.Errorf("%s exists, and kvorum init cannot %s. If it is not installed yet, delete the directory and begin again", o.dir, what)
 	}
+	hasSites := p.hasSites() || o.standbyHosts != nil
 	switch {
 	case o.kind != p.Kind:
 		return fixed("change its kind from " + string(p.Kind))
 	case o.port != 0 && o.port != p.Port:
 		return fixed("change its --port")
-	case o.sync && !p.Sync:
-		return fixed("turn on --sync; docs/ops/sync.md has the steps")
+	case hasSites && (o.sync && !p.Sync || slices.ContainsFunc(o.remove, func(host string) bool { return p.index(host) >= 0 })):
+		return errors.New("with a standby site, kvorum init can neither turn on --sync nor remove a host. A host can be replaced under its own name")
 	case o.noTLS && p.TLS:
 		return fixed("turn off TLS")
-	case !p.TLS && (o.renew || o.certs != ""):
+	case !p.TLS && (o.renew || o.certs != "" || o.rotateCA != ""):
 		return fixed("turn on TLS")
 	case o.shards != 0 && p.Shards != 0 && o.shards != p.Shards:
 		return fixed("change its --shards; each added host brings one more")
@@ -197,8 +204,8 @@ func (p *project) allows(o *initOptions) error {
 		switch {
 		case slices.Contains(other, m.Name):
 			return fixed("move the host " + m.Name + " to the other site; it stays in " + option + " whichever site is active")
-		case own != nil && !slices.Contains(own, m.Name):
-			return fixed("remove the host " + m.Name + "; " + option + " must list all hosts")
+		case own != nil && !slices.Contains(own, m.Name) && !slices.Contains(o.remove, m.Name):
+			return fmt.Errorf("%s cannot leave out the host %s. To remove or replace it, add --remove %[2]s", option, m.Name)
 		}
 	}
 	return nil
@@ -217,6 +224,7 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 	if p.TLS {
 		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))
 	}
+	p.warnOfLoopback(out)
 	p.site(false).warnOfZones(out)
 	if !p.hasSites() {
 		return
@@ -240,7 +248,7 @@ func (d *deployment) warnOfZones(out io.Writer) {
 	}
 }
 
-func (p *project) nextSteps(out io.Writer, dir string, updated []string) {
+func (p *project) nextSteps(out io.Writer, dir string, updated, removed []string) {
 	if len(updated) == 0 {
 		fmt.Fprintln(out, "No host's files have changed.")
 		return
@@ -257,7 +265,10 @@ func (p *project) nextSteps(out io.Writer, dir string, updated []string) {
 		open = fmt.Sprintf("%s and %d to the clients and the hosts, and %s to the hosts only", ports(p.Port), p.Port+proxyOffset, ports(p.Port+busOffset))
 	}
 	fmt.Fprintf(out, "\n1. Open the TCP ports %s.\n2. With the kvorum package on each host, in any order:\n", open)
-	for _, host := range updated {
+	for i, host := range slices.Concat(updated, removed) {
+		if i == len(updated) {
+			fmt.Fprintln(out, "   Last, on a removed host that still runs:")
+		}
 		source, target := filepath.Join(dir, host), host
 		if strings.Contains(host, ":") {
 			target = "[" + host + "]"

@@ -83,7 +83,7 @@ func TestInitAgainKeepsSecretsAndEdits(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, conf), []byte(contents(t, dir)[conf]+"hz 20\n"), 0))
 	before := contents(t, dir)
 	runInit(t, dir, "sentinel --hosts c,b,a", "")
-	for _, args := range []string{"cluster", "sentinel --sync", "sentinel --no-tls", "sentinel --port 7000", "sentinel --hosts a,b,d"} {
+	for _, args := range []string{"cluster", "sentinel --no-tls", "sentinel --port 7000", "sentinel --hosts a,b,d"} {
 		runInit(t, dir, args, "cannot")
 	}
 	if !maps.Equal(before, contents(t, dir)) {

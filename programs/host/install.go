@@ -18,6 +18,9 @@ func (s *session) install(source directory) error {
 	if err != nil {
 		return err
 	}
+	if s.isRemoved(s.Host) {
+		return s.retire()
+	}
 	if err := cmp.Or(checkLocal(s.Host), s.checkOccupant()); err != nil {
 		return err
 	}
@@ -29,7 +32,7 @@ func (s *session) install(source directory) error {
 	if err := s.checkFree(stopped, stockOn); err != nil {
 		return err
 	}
-	if err := s.checkPeers(source); err != nil {
+	if err := s.consultPeers(source, editable); err != nil {
 		return err
 	}
 
@@ -41,6 +44,7 @@ func (s *session) install(source directory) error {
 	if err := s.rehearse(etc, fixed, editable); err != nil {
 		return fmt.Errorf("%w\n%s is unchanged. Correct the file in %s, or there if it has the mistake, and repeat this command", err, etc.path, source.path)
 	}
+	before := s.installedFiles()
 	replaced, err := etc.write(fixed...)
 	if err != nil {
 		return err
@@ -65,8 +69,11 @@ func (s *session) install(source directory) error {
 	if err := s.aimAtMaster(etc, purged); err != nil {
 		return err
 	}
-	if err := s.activate(stopped, merged); err != nil {
+	if err := s.activate(stopped, before); err != nil {
 		return err
+	}
+	if s.leavesRenewalToOthers() {
+		return nil
 	}
 	join := s.join
 	if s.hasSites() {
@@ -76,13 +83,22 @@ func (s *session) install(source directory) error {
 	return errors.Join(err, s.dataLoss)
 }
 
+// consultPeers checks the files against the running deployment, and adapts them to it.
+func (s *session) consultPeers(source directory, editable []file) error {
+	if err := s.authenticate(source); err != nil {
+		return err
+	}
+	defer s.disconnect()
+	return cmp.Or(s.checkPeers(), s.checkRotation(source), s.checkMemory(), s.holdBack(editable))
+}
+
 // readSource reads a host's directory from kvorum init.
 func (s *session) readSource(source directory) (fixed, editable []file, err error) {
 	s.manifest, err = readManifest(source)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s has no %s. Expected the directory of one host from kvorum init, such as shop/a", source.path, hostFile)
 	}
-	if err != nil {
+	if err != nil || s.isRemoved(s.Host) {
 		return nil, nil, err
 	}
 	fixed = []file{jsonFile(hostFile, s.manifest)}
@@ -116,6 +132,8 @@ func (s *session) checkOccupant() error {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
+	case installed.Name != s.Name:
+		return fmt.Errorf("a host keeps one deployment, and this machine is already the host %s of %s. Give %s other hosts", installed.Host, installed.Name, s.Name)
 	case installed.ID != s.ID || installed.Host != s.Host:
 		return fmt.Errorf("this machine is already the host %s of a deployment %s, and these files are from another kvorum init or for another host. "+
 			"See A lost directory, or Uninstall, in docs/ops/production.md", installed.Host, installed.Name)
@@ -186,7 +204,8 @@ func (s *session) rehearse(etc directory, fixed, editable []file) error {
 }
 
 // activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.
-func (s *session) activate(stopped []service, changed []string) error {
+func (s *session) activate(stopped []service, before map[service]string) error {
+	after := s.installedFiles()
 	for _, own := range s.own() {
 		switch {
 		case slices.Contains(stopped, own):
@@ -195,23 +214,51 @@ func (s *session) activate(stopped []service, changed []string) error {
 			if err := s.systemctl("reload", own.unit()); err != nil {
 				return err
 			}
-		case slices.Contains(changed, own.file()):
-			s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
-			s.grantMissing(own)
 		default:
-			s.grantMissing(own) // an earlier installation may have failed to
+			s.grantMissing(own) // also if the file is the same: an earlier installation may have failed to
+			if err := s.lowerQuorum(own, after[own]); err != nil {
+				return err
+			}
+			if s.needsRestart(own, before[own], after[own]) {
+				s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
+			}
 		}
 	}
 	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))
 }
 
-// join founds the deployment if this is the last host, or else joins it if it exists.
+// join founds the deployment if this is the last host, or else joins it if it exists. The last host also carries out a change.
 func (s *session) join(started, purged bool) error {
-	absent, closed := s.probeOthers(s.home())
-	founded, form := s.hasMaster, s.formReplication
+	founded, form, change := s.hasMaster, s.formReplication, s.forgetRemoved
 	if s.Kind == clustered {
-		founded, form = s.hasSlots, s.formCluster
+		founded, form, change = s.hasSlots, s.formCluster, s.reshape
 	}
+	if err := s.checkNotLeftBehind(founded); err != nil {
+		return err
+	}
+	if !purged { // otherwise the missing members come with the next hosts
+		if err := s.checkQuorums(); err != nil {
+			return err
+		}
+	}
+	leavers := s.leavers()
+	asynchronous, _ := s.syncProgress()
+	if len(asynchronous) > 0 {
+		if err := s.markReadyForSync(); err != nil {
+			return err
+		}
+	}
+	if len(leavers)+len(asynchronous) > 0 && founded() {
+		if s.leavesChangeToOthers(leavers) {
+			return nil
+		}
+		if err := change(); err != nil {
+			return err
+		}
+		started = true // the masters need spreading, whichever host is the last
+	}
+
+	absent, closed := s.probeOthers(s.home())
 	switch {
 	case closed != nil:
 		return closed
@@ -222,6 +269,9 @@ func (s *session) join(started, purged bool) error {
 		s.say("Warning: %v", host.err)
 	}
 	if err := form(); err != nil {
+		return err
+	}
+	if err := s.enableSync(); err != nil {
 		return err
 	}
 	return s.finish(started)

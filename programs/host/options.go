@@ -26,7 +26,13 @@ type initOptions struct {
 	sync, noTLS, renew bool
 
 	standbyHosts, standbyZones, sites []string
+
+	remove   []string
+	rotateCA rotationStep
 }
+
+// listed returns the hosts of both sites.
+func (o *initOptions) listed() []string { return slices.Concat(o.hosts, o.standbyHosts) }
 
 // hostOptions is the command line of kvorum host.
 type hostOptions struct {
@@ -45,6 +51,9 @@ func initGroups() []usage.Group[initOptions] {
 		{Title: "The deployment", Rows: []usage.Setting[initOptions]{
 			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", func(o *initOptions, v string) error {
 				return addHosts(&o.hosts, v)
+			}),
+			option("--remove", "HOST,...", "hosts that leave, dead or alive; new names in --hosts take their places", func(o *initOptions, v string) error {
+				return addHosts(&o.remove, v)
 			}),
 			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
@@ -70,6 +79,13 @@ func initGroups() []usage.Group[initOptions] {
 		}},
 		{Title: "TLS", Rows: []usage.Setting[initOptions]{
 			option("--renew", "", "issue new certificates for all hosts", usage.Flag(func(o *initOptions) { o.renew = true })),
+			option("--rotate-ca", "STEP", "replace the CA in three steps: trust, issue, finish", func(o *initOptions, v string) error {
+				o.rotateCA = rotationStep(v)
+				if !slices.Contains([]rotationStep{trustNewCA, issueFromNewCA, dropOldCA}, o.rotateCA) {
+					return &usage.BadValue{Problem: "must be trust, issue or finish"}
+				}
+				return nil
+			}),
 			option("--certs", "DIR", "use your own ca.crt, HOST.crt and HOST.key from this directory", func(o *initOptions, v string) error {
 				o.certs = v
 				return nil
@@ -83,7 +99,7 @@ func initGroups() []usage.Group[initOptions] {
 func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
-			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (600)", func(o *hostOptions, v string) (err error) {
 				o.timeout, err = usage.Seconds(v)
 				if err == nil && o.timeout <= 0 {
@@ -140,7 +156,7 @@ func InitPage() *usage.Page {
 		Usage: []string{"cluster|sentinel NAME --hosts HOST,... [OPTION]..."},
 		About: []string{
 			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It contacts no host.",
-			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add hosts or a standby site, renew certificates, and change --maxmemory and --zones.",
+			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add, replace and remove hosts, add a standby site, turn on --sync, renew certificates, and change --maxmemory and --zones.",
 		},
 		Commands: []usage.Command{
 			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts"},
@@ -148,6 +164,7 @@ func InitPage() *usage.Page {
 		},
 		Examples: []usage.Example{
 			{Line: "kvorum init cluster shop --hosts a,b,c --sync", Does: "Describe a cluster that loses no acknowledged write"},
+			{Line: "kvorum init cluster shop --hosts d,b,c --remove a", Does: "Replace the host a by d"},
 			{Line: "kvorum init cluster shop --standby-hosts x,y,z", Does: "Add a standby site"},
 			{Line: "kvorum init cluster shop --renew", Does: "Renew its certificates"},
 		},
@@ -162,7 +179,7 @@ func Page() *usage.Page {
 		Usage: []string{"COMMAND [OPTION]..."},
 		About: []string{"The commands need root and systemd, ask no questions, and can be repeated. Restart or stop one host at a time."},
 		Commands: []usage.Command{
-			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form or join the deployment"},
+			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form, join or leave the deployment"},
 			{Name: "restart", Help: "fail the masters over, restart or start the services, and wait until all is in sync"},
 			{Name: "stop", Help: "fail the masters over, and stop the services until a restart or reboot"},
 		},
@@ -179,12 +196,36 @@ func parse[T any](options *T, groups []usage.Group[T], args []string) (words []s
 	if slices.Contains(args, "") {
 		return nil, errors.New("an argument is empty")
 	}
-	return usage.TakeAll(options, groups, args)
+	var split []string
+	for _, arg := range args {
+		if name, value, _ := strings.Cut(arg, "="); value != "" && strings.HasPrefix(name, "--") {
+			split = append(split, name, value)
+		} else {
+			split = append(split, arg)
+		}
+	}
+	return usage.TakeAll(options, groups, split)
+}
+
+// joinLists undoes what the shell does to a list with spaces after its commas.
+func joinLists(args []string) (joined []string) {
+	for i, arg := range args {
+		if i > 0 && strings.HasSuffix(args[i-1], ",") && !strings.HasPrefix(arg, "-") {
+			joined[len(joined)-1] += arg
+		} else {
+			joined = append(joined, arg)
+		}
+	}
+	return joined
 }
 
 func parseInit(args []string) (*initOptions, error) {
 	o := &initOptions{}
 	words, err := parse(o, initGroups(), args)
+	if len(words) > 2 {
+		o = &initOptions{}
+		words, err = parse(o, initGroups(), joinLists(args))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +240,10 @@ func parseInit(args []string) (*initOptions, error) {
 		return nil, errors.New("--standby-zones needs one zone for each of --standby-hosts")
 	case slices.ContainsFunc(o.standbyHosts, func(host string) bool { return slices.Contains(o.hosts, host) }):
 		return nil, errors.New("a host cannot be in both --hosts and --standby-hosts")
+	case slices.ContainsFunc(o.remove, func(host string) bool { return slices.Contains(o.listed(), host) }):
+		return nil, errors.New("a host cannot be in both --hosts and --remove")
+	case o.rotateCA != "" && o.certs != "":
+		return nil, errors.New("--rotate-ca creates a CA, and --certs brings your own: give one of them")
 	case o.shards != 0 && o.kind == monitored:
 		return nil, errors.New("--shards is for a cluster")
 	case o.noTLS && (o.renew || o.certs != ""):

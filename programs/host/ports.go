@@ -36,7 +36,7 @@ func checkLocal(host string) error {
 // checkFree returns an error if another process has a port of some services. The package's own server is about to release its port.
 func (s *session) checkFree(services []service, stockOn bool) error {
 	bind := ""
-	if s.Hosts[s.index(s.Host)].isIP() {
+	if s.self().isIP() {
 		bind = s.Host
 	}
 	for _, own := range services {
@@ -57,17 +57,14 @@ func (s *session) checkFree(services []service, stockOn bool) error {
 	return nil
 }
 
-// checkPeers returns an error if this host is new, other hosts run, and none of them accepts the CA and the password of source.
-func (s *session) checkPeers(source directory) error {
+// checkPeers returns an error if this host is new, other hosts run, and none of them accepts the CA and the password of its files.
+func (s *session) checkPeers() error {
 	if s.force || exists(s.etc(hostFile)) { // then checkOccupant has compared the IDs
 		return nil
 	}
-	if err := s.authenticate(source); err != nil {
-		return err
-	}
 	var rejection error
 	for _, a := range s.survey(s.all(dataServer)) {
-		if a.host == s.Host || client.IsTimeout(a.err) {
+		if a.host == s.Host || client.IsTimeout(a.err) || isExpired(a.err) {
 			continue
 		}
 		if a.err == nil {

@@ -15,7 +15,6 @@ import (
 	"kvorum/admin/watch"
 	"kvorum/base/quote"
 	"kvorum/base/vfs"
-	"kvorum/client"
 	"kvorum/client/topology"
 )
 
@@ -45,14 +44,14 @@ func (s *session) formReplication() error {
 	}
 	s.say("All hosts are installed. %s becomes the first master.", servers[0].address())
 	for _, command := range []string{"REPLICAOF NO ONE", "CONFIG REWRITE"} {
-		if _, err := s.at(servers[0].address())(strings.Fields(command)...); err != nil {
-			return fmt.Errorf("%s: %s: %w", servers[0].address(), command, err)
+		if err := s.insist(servers[0].address(), strings.Fields(command)...); err != nil {
+			return err
 		}
 	}
 	// The Sentinels have tried to replace the missing master, which would delay their first real failover.
 	for _, watcher := range s.all(sentinel) {
-		if _, err := s.at(watcher.address())("SENTINEL", "RESET", s.Name); err != nil {
-			return fmt.Errorf("%s: SENTINEL RESET: %w", watcher.address(), err)
+		if err := s.insist(watcher.address(), "SENTINEL", "RESET", s.Name); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -127,10 +126,10 @@ func (s *session) replicate(etc directory, host string) error {
 	return etc.set(s.own()[0].file(), "replicaof", fmt.Sprintf("replicaof %s %d\n", host, s.Port))
 }
 
-// knownToSentinel returns the servers and Sentinels that this host's Sentinel has discovered.
-func (s *session) knownToSentinel() (list []service) {
+// knownToSentinel returns the servers and Sentinels that a Sentinel has discovered.
+func (s *session) knownToSentinel(address string) (list []service) {
 	for _, what := range []string{"MASTERS", "REPLICAS " + s.Name, "SENTINELS " + s.Name} {
-		reply, _ := s.at(client.Address(s.Host, s.Port+sentinelOffset))(strings.Fields("SENTINEL " + what)...) // empty if it is down
+		reply, _ := s.at(address)(strings.Fields("SENTINEL " + what)...) // empty if it is down
 		for _, instance := range topology.ParseInstances(reply) {
 			found := service{program: dataServer, host: instance.Host}
 			found.port, _ = strconv.Atoi(instance.Port) // port 0 does not answer

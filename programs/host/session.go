@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,10 +21,11 @@ import (
 )
 
 const (
-	askTimeout = 3 * time.Second
-	askEvery   = 250 * time.Millisecond
-	tellEvery  = 5 * time.Second  // the shortest time between two reasons for waiting
-	patience   = 30 * time.Second // for what copies no data, such as a failover
+	askTimeout   = 3 * time.Second  // for a connection
+	replyTimeout = 15 * time.Second // a busy server, or one that waits for its disk, is not down
+	askEvery     = 250 * time.Millisecond
+	tellEvery    = 5 * time.Second  // the shortest time between two reasons for waiting
+	patience     = 30 * time.Second // for what copies no data, such as a failover
 )
 
 // session is one run of kvorum host.
@@ -49,7 +51,7 @@ func readManifest(dir directory) (m manifest, err error) {
 	if err := dir.readJSON(hostFile, &m); err != nil {
 		return m, err
 	}
-	if m.index(m.Host) < 0 {
+	if m.index(m.Host) < 0 && !m.isRemoved(m.Host) {
 		return m, fmt.Errorf("%s in %s does not list its own host", hostFile, dir.path)
 	}
 	return m, m.check()
@@ -76,6 +78,7 @@ func (s *session) at(address string) client.Sender {
 			if err != nil {
 				return v, err
 			}
+			conn.SetTimeout(max(s.dialer.Timeout, replyTimeout))
 		}
 		v, err = conn.Call(words...)
 		if err != nil {
@@ -85,6 +88,26 @@ func (s *session) at(address string) client.Sender {
 		s.idle.Store(address, conn)
 		return v, nil
 	}
+}
+
+// tell sends a command whose reply does not matter.
+func (s *session) tell(address string, words ...string) error {
+	if _, err := s.at(address)(words...); err != nil {
+		return fmt.Errorf("%s: %s: %w", address, strings.Join(words, " "), err)
+	}
+	return nil
+}
+
+// insist is tell for a command that may be repeated. Sentinels close the connections of clients when they reconfigure a server.
+func (s *session) insist(address string, words ...string) error {
+	return s.await(patience, func() error { return s.tell(address, words...) })
+}
+
+// toolDialer returns a dialer with the time limits of kvorum cluster, for nodes that are busy with resyncs.
+func (s *session) toolDialer() client.Dialer {
+	dialer := s.dialer
+	dialer.Timeout = 0
+	return dialer
 }
 
 func (s *session) disconnect() {
@@ -141,7 +164,7 @@ func (s *session) settled() error {
 	for _, a := range s.survey(s.members()) {
 		p := topology.Process{Name: a.address(), Do: s.at(a.address())}
 		switch {
-		case a.err != nil && a.host == s.Host:
+		case a.err != nil && a.host == s.Host && !s.isRemoved(s.Host):
 			return a.err
 		case a.Site.Role == nodeinfo.SitePromoting:
 			return plan.Finding{Kind: plan.Promoting, Args: []any{a.address(), a.Site.Name}}.Phrase()
@@ -171,7 +194,8 @@ func (s *session) members() []service {
 	if s.Kind == clustered {
 		discover = s.knownToNode
 	}
-	for _, found := range discover() {
+	witness := s.seeds()[max(0, s.index(s.Host))] // a removed host asks another one
+	for _, found := range discover(witness) {
 		if !slices.ContainsFunc(list, func(listed service) bool { return listed.address() == found.address() }) {
 			list = append(list, found)
 		}

@@ -236,11 +236,9 @@ func (s *session) addStandbys() error {
 		return nil
 	}
 
-	dialer := s.dialer
-	dialer.Timeout = 0 // that of kvorum cluster: the nodes are busy with resyncs
 	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
-	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: dialer, Yes: true}); err != nil {
+	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true}); err != nil {
 		return fmt.Errorf("adding the standbys: %w", err)
 	}
 	return nil

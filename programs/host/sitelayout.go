@@ -26,7 +26,7 @@ func (d *deployment) siteName(second bool) string {
 	return d.Sites[0]
 }
 
-func (m *manifest) atSecond() bool { return m.Hosts[m.index(m.Host)].Second }
+func (m *manifest) atSecond() bool { return m.self().Second }
 
 // home returns the part of the deployment at this host's site.
 func (m *manifest) home() *deployment { return m.site(m.atSecond()) }

@@ -1,6 +1,7 @@
 package production
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"flag"
@@ -66,6 +67,8 @@ type trial struct {
 	app     link.Connection
 	reader  redis.UniversalClient
 	writers []*writer
+
+	stopApplications func()
 }
 
 func newTrial(t *testing.T) *trial {
@@ -123,7 +126,7 @@ func (t *trial) readPage() {
 	if t.sync {
 		afterInit = " --sync" + afterInit
 	}
-	changes := []string{" --sync\n", afterInit, " || break", ""}
+	changes := []string{"a,b,c --sync\n", "a,b,c" + afterInit, " || break", ""}
 	if !t.cluster {
 		changes = append(changes, "init cluster", "init sentinel", "kvorum cluster ", ": ")
 	}
@@ -166,7 +169,9 @@ func (t *trial) startApplications() {
 	app, err := link.ReadFile(filepath.Join(dir, "app.connection"))
 	must(t.T, err)
 	t.app, t.reader = app, goRedis(t.T, app)
-	t.writers = []*writer{startGoRedis(t.T, t.reader), startIORedis(t.T, app)}
+	ctx, stop := context.WithCancel(t.Context())
+	t.stopApplications = stop
+	t.writers = []*writer{startGoRedis(ctx, t.T, t.reader), startIORedis(ctx, t.T, app)}
 }
 
 // lead makes a host the master of the Sentinels, so that its loss matters. In a cluster, each host has a master.
@@ -213,9 +218,10 @@ func (t *trial) followPage() {
 	t.follow("Install")
 	t.startApplications()
 	t.follow("Connect applications")
-	t.run("env -u KVORUM_CONNECTION kvorum cli -u redis://app:" + t.app.Password + "@127.0.0.1:6630 GET greeting | grep -x hello")
+	t.useAppProxy()
 	t.follow("Upgrade")
 	t.follow("Stop a host for maintenance")
+	t.reboot("b")
 
 	for _, host := range threeHosts {
 		t.lead(host)
@@ -244,6 +250,8 @@ func (t *trial) followPage() {
 		return nil
 	})
 
+	t.rotateCA()
+
 	t.lead("b")
 	t.run("kvorum cli -h b -p 6379 CONFIG SET slowlog-max-len 77; kvorum cli -h b -p 6379 CONFIG REWRITE")
 	t.follow("Change settings")
@@ -252,12 +260,14 @@ func (t *trial) followPage() {
 	t.power("replace", "d")
 	t.follow("Add a host")
 	t.eventually("kvorum status d:6379")
+	t.changeHosts()
 	t.follow("Backup and dashboard")
 	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb; ssh c curl -fsS localhost:6619")
-	t.run("curl -fsS a:9121/metrics a:9122/metrics")
-	t.run(`for host in a b c d; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`) // no user lacks a permission
+	t.run("curl -fsS b:9121/metrics b:9122/metrics")
+	t.run(`for host in b c d; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`) // no user lacks a permission
 
 	t.writers = nil
+	t.power("replace", "a")
 	t.follow("Uninstall")
 	t.run(`ssh c '! pgrep -a kvorum && ! find /etc -name "kvorum*" 2>/dev/null | grep . && sudo test -d /var/lib/kvorum/shop-6379'`)
 	for heading := range t.blocks {

@@ -116,25 +116,25 @@ func goRedis(t *testing.T, app link.Connection) redis.UniversalClient {
 	})
 }
 
-func startGoRedis(t *testing.T, client redis.UniversalClient) *writer {
+func startGoRedis(ctx context.Context, t *testing.T, client redis.UniversalClient) *writer {
 	w := &writer{name: "go-redis", lastAck: time.Now()}
 	t.Cleanup(func() { client.Close() })
 	go func() {
 		pace := time.Tick(writePace)
-		for n := 0; t.Context().Err() == nil; n++ {
-			w.record(n, client.SAdd(t.Context(), w.key(n), n).Err())
+		for n := 0; ctx.Err() == nil; n++ {
+			w.record(n, client.SAdd(ctx, w.key(n), n).Err())
 			<-pace
 		}
 	}()
 	return w
 }
 
-func startIORedis(t *testing.T, app link.Connection) *writer {
+func startIORedis(ctx context.Context, t *testing.T, app link.Connection) *writer {
 	need.File(t, "../interop/node/node_modules/ioredis")
 	w := &writer{name: "ioredis", lastAck: time.Now()}
 	settings, err := json.Marshal(app)
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "../interop/node/production.mjs", string(settings), strconv.Itoa(sets))
+	cmd := exec.CommandContext(ctx, need.Program(t, "node"), "../interop/node/production.mjs", string(settings), strconv.Itoa(sets))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	must(t, err)

@@ -1,0 +1,186 @@
+package plan
+
+// Hosts come and go, and the nodes that stay are to form shards of equal size, each on as many hosts. Masters keep their shards. Which
+// shards get the other nodes of a host is a minimum-cost flow:
+//
+//	source ─► host ─────────────────────► shard in a domain ───────────────────► shard ─► sink
+//	          at most one node; it costs  a second node costs more than all      up to the size
+//	          1 unless it is there now    resyncs together                       of a shard
+//
+// Each step is planned anew from what the nodes say, and lowers that cost, so a caller may be interrupted at any time.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"kvorum/rules/placement"
+)
+
+// Reshape is a cluster whose nodes all answer, and what it is to become.
+type Reshape struct {
+	Nodes   placement.Cluster
+	Slots   map[string]int // their number, by the ID of the master
+	Leaving []string       // hosts
+	Shards  int            // more stay if they have slots, and there are nodes for them
+	Copies  int            // nodes in a shard
+}
+
+// ReshapeStep has one of its fields set; none at the end.
+type ReshapeStep struct {
+	Drain  []string // IDs of the masters that give up their slots
+	Move   *placement.Move
+	Vacate string // a leaving host, whose masters fail over
+	Delete string // ID of a leaving node, on which nothing depends
+}
+
+// Done reports whether nothing is left to do.
+func (s ReshapeStep) Done() bool {
+	return s.Drain == nil && s.Move == nil && s.Vacate == "" && s.Delete == ""
+}
+
+// Next returns the next step. The caller lets the cluster settle before each. A node never joins a shard that has one on its host, and
+// a leaving node stays until its shard is complete without it.
+func (r Reshape) Next() (step ReshapeStep, err error) {
+	r.Nodes = slices.SortedFunc(slices.Values(r.Nodes), func(a, b placement.Node) int { return cmp.Compare(a.Name, b.Name) })
+	kept, surplus := r.chooseShards()
+	if len(surplus) > 0 {
+		return ReshapeStep{Drain: surplus}, nil
+	}
+	for _, n := range r.Nodes {
+		isInUse := slices.Contains(kept, shardOf(n)) || len(r.members(n.ID)) > 1
+		if r.leaves(n) && !isInUse {
+			return ReshapeStep{Delete: n.ID}, nil
+		}
+	}
+	if at := slices.IndexFunc(kept, r.isIncomplete); at >= 0 {
+		step.Move = r.safest(r.moves(kept))
+		if step.Move == nil {
+			err = fmt.Errorf("there are no nodes to put the shard of %s on %d hosts", r.Nodes.ByID(kept[at]).Name, r.Copies)
+		}
+		return step, err
+	}
+	for _, n := range r.Nodes {
+		switch {
+		case !r.leaves(n):
+		case r.Slots[n.ID] > 0:
+			return ReshapeStep{Vacate: n.Host}, nil
+		default:
+			step.Delete = n.ID
+		}
+	}
+	return step, nil
+}
+
+// shardOf returns the ID of a node's master, or its own.
+func shardOf(n placement.Node) string { return cmp.Or(n.MasterID, n.ID) }
+
+func (r Reshape) leaves(n placement.Node) bool { return slices.Contains(r.Leaving, n.Host) }
+
+func (r Reshape) staying() placement.Cluster {
+	return slices.DeleteFunc(slices.Clone(r.Nodes), r.leaves)
+}
+
+func (r Reshape) members(shard string) placement.Cluster {
+	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n placement.Node) bool { return shardOf(n) != shard })
+}
+
+func (r Reshape) isIncomplete(shard string) bool {
+	return len(slices.DeleteFunc(r.members(shard), r.leaves).Domains(placement.Host)) < r.Copies
+}
+
+// chooseShards returns the shards that stay, and the others that have slots. A new node is a shard without slots. Those with the fewest
+// slots go, so an interrupted drain continues.
+func (r Reshape) chooseShards() (kept, surplus []string) {
+	serving := 0
+	for _, n := range r.Nodes {
+		if r.Slots[n.ID] > 0 {
+			serving++
+		}
+		if r.Slots[n.ID] > 0 || n.MasterID == "" && !r.leaves(n) {
+			kept = append(kept, n.ID)
+		}
+	}
+	slices.SortStableFunc(kept, func(a, b string) int { return cmp.Or(r.Slots[b]-r.Slots[a], len(r.members(b))-len(r.members(a))) })
+	count := min(max(r.Shards, serving), len(r.staying())/r.Copies, len(kept))
+	return kept[:count], kept[count:max(count, serving)]
+}
+
+// seat is the place of a replica.
+type seat struct{ host, shard string }
+
+// seats returns the cheapest places for some nodes in the kept shards.
+func (r Reshape) seats(movable placement.Cluster, kept []string) []seat {
+	var flow network
+	level, domains := r.staying().Level(), map[string]string{}
+	for _, n := range movable {
+		flow.connect("source", "host "+n.Host, 1, 0)
+		domains[n.Host] = n.Domain(level)
+	}
+	var seats []seat
+	edges := map[seat]int{}
+	for _, shard := range kept {
+		master, free := *r.Nodes.ByID(shard), r.Copies-1
+		if r.leaves(master) {
+			free++
+		}
+		flow.connect(shard, "sink", free, 0)
+		for _, domain := range movable.Domains(level) {
+			if r.leaves(master) || domain != master.Domain(level) {
+				flow.connect(shard+" in "+domain, shard, 1, 0)
+			}
+			flow.connect(shard+" in "+domain, shard, free, len(r.Nodes))
+		}
+		present := r.members(shard).Domains(placement.Host)
+		for _, host := range movable.Domains(placement.Host) {
+			resyncs := 1
+			if slices.Contains(present, host) {
+				resyncs = 0
+			}
+			if host != master.Host {
+				seats = append(seats, seat{host, shard})
+				edges[seat{host, shard}] = flow.connect("host "+host, shard+" in "+domains[host], 1, resyncs)
+			}
+		}
+	}
+	flow.fill("source", "sink")
+	return slices.DeleteFunc(seats, func(s seat) bool { return !flow.isFull(edges[s]) })
+}
+
+// moves returns each way to put a node that has no seat on a vacant one.
+func (r Reshape) moves(kept []string) (moves []placement.Move) {
+	movable := slices.DeleteFunc(r.staying(), func(n placement.Node) bool { return slices.Contains(kept, n.ID) })
+	vacant := r.seats(movable, kept)
+	var unseated placement.Cluster
+	for _, n := range movable {
+		if at := slices.Index(vacant, seat{n.Host, n.MasterID}); at >= 0 {
+			vacant = slices.Delete(vacant, at, at+1)
+		} else {
+			unseated = append(unseated, n)
+		}
+	}
+	for _, n := range unseated {
+		for _, s := range vacant {
+			if s.host == n.Host {
+				moves = append(moves, placement.Move{Replica: n.ID, From: shardOf(n), To: s.shard})
+			}
+		}
+	}
+	return moves
+}
+
+// safest returns a move of a node without keys, or else out of the largest shard; nil if no node can be spared.
+func (r Reshape) safest(moves []placement.Move) (best *placement.Move) {
+	largest := r.Copies - 1
+	for _, move := range moves {
+		size := len(r.members(move.From))
+		switch {
+		case move.Replica == move.From && size > 1: // its replicas go first
+		case r.Slots[move.From] == 0:
+			return &move
+		case size > largest:
+			best, largest = &move, size
+		}
+	}
+	return best
+}

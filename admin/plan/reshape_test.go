@@ -1,0 +1,90 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvorum/rules/placement"
+)
+
+// A shard is written as its hosts, the master first, and with "-" if it has no slots. The host x leaves.
+func TestReshapeNeedsFewResyncsAndKeepsAllCopies(t *testing.T) {
+	for _, c := range []struct {
+		name, before            string
+		shards, copies, resyncs int
+	}{
+		{"nothing to do", "ab bc ca", 3, 2, 0},
+		{"a dead host is replaced", "bc cb bc -d -d -d", 3, 3, 3},
+		{"a running host is replaced", "xb bc cx -d -d", 3, 2, 2},
+		{"third nodes", "ab bc ca -a -b -c", 3, 3, 3},
+		{"a host is added", "abc bca cab -d -d -d", 4, 3, 4},
+		{"a host is removed", "abc bcx cxa xab", 3, 3, 2},
+		{"its shard has no slots", "ab bc cx -xa", 3, 2, 1},
+		{"the free node is on the wrong host", "ab ba cx xc", 3, 2, 2},
+		{"a host's nodes are in one shard", "dddbc bc cb", 3, 3, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := Reshape{Slots: map[string]int{}, Leaving: []string{"x"}, Shards: c.shards, Copies: c.copies}
+			for i, shard := range strings.Fields(c.before) {
+				hosts, empty := strings.CutPrefix(shard, "-")
+				master := ""
+				for j, host := range hosts {
+					id := fmt.Sprint(i, ".", j)
+					r.Nodes = append(r.Nodes, placement.Node{ID: id, Name: id, MasterID: master, Host: string(host)})
+					master = fmt.Sprint(i, ".0")
+				}
+				if !empty {
+					r.Slots[master] = 100
+				}
+			}
+			if resyncs := carryOut(t, &r); resyncs != c.resyncs || len(r.Nodes) != c.shards*c.copies {
+				t.Errorf("%d resyncs lead to %v", resyncs, r.Nodes)
+			}
+			for _, n := range r.Nodes {
+				if n.Host == "x" || len(r.members(shardOf(n)).Domains(placement.Host)) != c.copies {
+					t.Fatalf("the shard of %s is %v", n.ID, r.members(shardOf(n)))
+				}
+			}
+		})
+	}
+}
+
+func carryOut(t *testing.T, r *Reshape) (resyncs int) {
+	mustBeSpare := func(id string) {
+		if shard := shardOf(*r.Nodes.ByID(id)); r.Slots[shard] > 0 && (shard == id || len(r.members(shard)) <= r.Copies) {
+			t.Fatalf("%s leaves %v", id, r.members(shard))
+		}
+	}
+	for range 100 {
+		step, err := r.Next()
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case step.Done():
+			return resyncs
+		case step.Drain != nil:
+			delete(r.Slots, step.Drain[0])
+		case step.Move != nil:
+			n := r.Nodes.ByID(step.Move.Replica)
+			mustBeSpare(n.ID)
+			if slices.Contains(r.members(step.Move.To).Domains(placement.Host), n.Host) {
+				t.Fatalf("%s joins a shard on its own host", n.ID)
+			}
+			n.MasterID = step.Move.To
+			resyncs++
+		case step.Delete != "":
+			mustBeSpare(step.Delete)
+			r.Nodes = slices.DeleteFunc(r.Nodes, func(n placement.Node) bool { return n.ID == step.Delete })
+		default:
+			for i, n := range r.Nodes {
+				if master := r.Nodes.ByID(shardOf(n)); master.Host == step.Vacate {
+					r.Nodes[i].Host, master.Host = master.Host, n.Host
+				}
+			}
+		}
+	}
+	t.Fatal("the steps do not end")
+	return resyncs
+}

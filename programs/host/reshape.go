@@ -1,0 +1,166 @@
+package host
+
+// Carries out plan.Reshape, by the operations of kvorum cluster:
+//
+//	forget dead nodes ─► meet ─► drain surplus shards ─► fill the others ─► fail over ─► delete the leaving nodes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"kvorum/admin"
+	"kvorum/admin/bootstrap"
+	"kvorum/admin/plan"
+	"kvorum/client/topology/nodetable"
+)
+
+// action is a step that changes the cluster.
+type action func() error
+
+var errLastCopy = errors.New("may have the last copy")
+
+// reshape gives the cluster the shape that the manifest describes. All its hosts must run.
+func (s *session) reshape() error {
+	release, err := s.awaitClaim()
+	if err != nil {
+		return err
+	}
+	defer release()
+	for {
+		var next action
+		choose := func() (err error) {
+			next, err = s.nextAction()
+			return err
+		}
+		err := s.await(patience, choose)
+		if err != nil && !errors.Is(err, errLastCopy) { // that needs only a failover
+			err = s.await(s.timeout, choose)
+		}
+		if err == nil && next == nil {
+			return nil
+		}
+		if err == nil {
+			err = next()
+		}
+		if err != nil {
+			return fmt.Errorf("%w\nThe change of %s is unfinished. It continues when you repeat this command", err, s.Name)
+		}
+	}
+}
+
+// nextAction returns nil if nothing is left to do. An error says what to wait for.
+func (s *session) nextAction() (action, error) {
+	c := s.cluster()
+	var addresses []string
+	for _, node := range s.members() {
+		addresses = append(addresses, node.address())
+	}
+	now := c.Survey(addresses)
+	defer now.Close()
+	if slices.Contains(now.Listed[:len(c.Nodes)], nil) {
+		return nil, now.Silent
+	}
+	if forget, err := s.forgetDeadNode(now); forget != nil || err != nil {
+		return forget, err
+	}
+	if err := c.Unite(now); err != nil {
+		return nil, err
+	}
+	// The plan is made from this survey, so that must not be from the middle of a change either.
+	if err := cmp.Or(nodetable.Agree(now.Tables()), s.settled()); err != nil {
+		return nil, err
+	}
+
+	shape := plan.Reshape{Nodes: bootstrap.Placement(now.Members), Slots: map[string]int{}, Shards: s.Shards, Copies: s.copies()}
+	for _, m := range now.Serving() {
+		shape.Slots[m.ID] = m.Slots.Len()
+	}
+	for _, m := range s.Removed {
+		shape.Leaving = append(shape.Leaving, m.Name)
+	}
+	step, err := shape.Next()
+	if err != nil || step.Done() {
+		return nil, err
+	}
+	if step.Drain != nil && (len(s.Removed) == 0 || slices.ContainsFunc(now.Absent(), s.stays)) {
+		return nil, errors.New("the cluster has more shards than these files, or nodes that are down. See kvorum status")
+	}
+	return func() error { return s.take(step, now) }, nil
+}
+
+func hostOf(n nodetable.Node) string { return cmp.Or(n.Hostname, n.Host) }
+
+func (s *session) stays(n nodetable.Node) bool { return !s.isRemoved(hostOf(n)) }
+
+// forgetDeadNode returns the deletion of a removed host's node that does not answer, if one can go.
+func (s *session) forgetDeadNode(now *bootstrap.Survey) (forget action, err error) {
+	for _, m := range now.Members {
+		for _, n := range m.Table {
+			switch {
+			case s.stays(n) || now.ByID(n.ID) != nil:
+			case n.Slots.Len() > 0:
+				return nil, fmt.Errorf("%s does not answer, and %w of the slots %s: no replica has replaced it. Start that host, or see kvorum status. "+
+					"If the keys are lost: kvorum cluster fix %s --fix-with-unreachable-masters", hostOf(n), errLastCopy, nodetable.SlotText(&n.Slots), m.Name)
+			case !n.Is("fail") && !n.Is("noaddr"):
+				err = fmt.Errorf("%s has not noticed whether %s is up", m.Name, hostOf(n))
+			case forget == nil && len(now.ReplicasOf(n.ID)) == 0: // the plan finds other shards for the replicas of an empty master
+				forget = func() error { return s.manage(admin.DelNode{Node: m.Name, ID: n.ID}) }
+			}
+		}
+	}
+	return forget, err
+}
+
+// take carries out a step that was planned on a survey.
+func (s *session) take(step plan.ReshapeStep, then *bootstrap.Survey) error {
+	nodes := s.home().all(dataServer)
+	entry := nodes[slices.IndexFunc(nodes, func(n service) bool { return n.host != s.Host })].address() // see spread
+	switch {
+	case step.Drain != nil:
+		return s.drain(admin.Drain{Node: entry, IDs: step.Drain})
+	case step.Vacate != "":
+		return s.spread(admin.Spread{Avoid: step.Vacate})
+	case step.Delete != "":
+		return s.manage(admin.DelNode{Node: entry, ID: step.Delete})
+	}
+	replica, master := then.ByID(step.Move.Replica), then.ByID(step.Move.To)
+	s.say("%s becomes a replica of %s.", replica.Name, master.Name)
+	follow := admin.Step{Changes: []*plan.Server{plan.Seen(replica.Name, replica.Info)}, Do: func() error {
+		return s.tell(replica.Name, "CLUSTER", "REPLICATE", master.ID)
+	}}
+	return s.await(patience, func() error { // a drained master may still be deleting keys
+		_, err := admin.Execute(follow, s.at)
+		return err
+	})
+}
+
+// drain moves the slots of some shards to the others, unless these lack the memory.
+func (s *session) drain(op admin.Drain) error {
+	var risks error
+	trial := admin.Options{Console: admin.Console{Out: io.Discard, Err: io.Discard}, Dialer: s.toolDialer(), DryRun: true}
+	trial.Found = func(f plan.Finding) {
+		if f.Kind.IsAboutMemory() {
+			risks = errors.Join(risks, f.Phrase())
+		}
+	}
+	_, _ = admin.Run(context.Background(), op, trial) // the real run fails alike, or finishes an interrupted migration
+	if risks != nil && !s.force {
+		return fmt.Errorf("%w\nGive the nodes more memory, or accept that with --force", risks)
+	}
+	return s.manage(op)
+}
+
+func (s *session) manage(op admin.Operation) error {
+	o := admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true, Resume: true}
+	o.Found = func(f plan.Finding) {
+		if !f.Kind.Inherent() {
+			s.say("Warning: %s", f)
+		}
+	}
+	_, err := admin.Run(context.Background(), op, o)
+	return err
+}
