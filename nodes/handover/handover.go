@@ -16,6 +16,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/client"
@@ -185,7 +186,7 @@ func (w *world) failover() rules.Event {
 func (w *world) connect(a rules.Connect) rules.Event {
 	c, info, err := w.login(w.ctx, a.Address)
 	if err != nil {
-		return rules.Broken{Reason: err.Error()}
+		return rules.Broken{Reason: err.Error(), Refused: errors.Is(err, syscall.ECONNREFUSED)}
 	}
 	w.links[a.Link] = c
 	return rules.Connected{Link: a.Link, Ours: strings.Contains(info, "kvorum_version:"), Itself: strings.Contains(info, "run_id:"+w.RunID)}

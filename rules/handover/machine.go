@@ -42,6 +42,8 @@ type Machine struct {
 	sentinels []Sentinel // Sentinels: the first one is asked, the others later
 	best      *leader    // Sentinel that leads the handover, nil if none has answered yet
 
+	laggards laggards
+
 	replicaAt int64 // time since which the master has been waiting for the Sentinel without any replica
 
 	lastLink    LinkID
@@ -129,10 +131,12 @@ func (m *Machine) Step(nowMs int64, s Sight, e Event) {
 	m.now, m.sight = nowMs, s
 	switch e := e.(type) {
 	case Connected:
+		m.laggards.checked(false)
 		m.connected(e)
 	case Replied:
 		m.replied(e)
 	case Broken:
+		m.laggards.checked(e.Refused)
 		m.fail(e.Reason)
 	case Stopped:
 		m.stopped = true
@@ -379,6 +383,8 @@ func (m *Machine) look() {
 		m.end("all replicas are gone")
 	case m.stage == learning && m.behind(s.Sentinels) == nil:
 		m.end("")
+	case m.stage == learning:
+		m.checkLaggard(m.behind(s.Sentinels))
 	}
 }
 
@@ -394,6 +400,7 @@ func (m *Machine) awaitsVotes() bool {
 func (m *Machine) learn() {
 	m.resume()
 	m.stage, m.limit = learning, m.now+learnMs
+	m.laggards.checkAt = m.now + laggardMs
 }
 
 // behind returns a Sentinel that has not told yet that it knows the new master, nil if there is none.
@@ -401,6 +408,9 @@ func (m *Machine) behind(hellos []Sentinel) *Sentinel {
 	s := m.best
 	for i := range hellos {
 		h := &hellos[i]
+		if slices.Contains(m.laggards.stopped, h.Address) {
+			continue
+		}
 		if h.Master == s.Master && (h.ConfigEpoch <= s.ConfigEpoch || h.MasterHost == s.MasterHost && h.MasterPort == s.MasterPort) {
 			return h
 		}

@@ -61,7 +61,7 @@ func (s *server) take(theirs bool) {
 		case Failover:
 			s.todo = append(s.todo, func() Event {
 				if !s.works() {
-					return Broken{"no replica"}
+					return Broken{Reason: "no replica"}
 				}
 				s.asked, s.sight.FailingOver = true, true
 				return Replied{}
@@ -69,7 +69,7 @@ func (s *server) take(theirs bool) {
 		case Connect:
 			s.todo = append(s.todo, func() Event {
 				if !s.works() {
-					return Broken{"refused"}
+					return Broken{Reason: "refused"}
 				}
 				s.links[a.Link] = true
 				return Connected{Link: a.Link, Ours: !theirs}
@@ -85,7 +85,7 @@ func (s *server) answer(a Ask, theirs bool) Event {
 	case !s.links[a.Link]:
 		s.fail("a question on a connection that is closed")
 	case !s.works():
-		return Broken{"closed"}
+		return Broken{Reason: "closed"}
 	case !s.works():
 		return Replied{Text: []string{"ERR no", "INPROG", "NOGOODSLAVE"}[s.rnd.Intn(3)], IsError: true}
 	case a.Words[1] == "GET-MASTER-ADDR-BY-NAME":

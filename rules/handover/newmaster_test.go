@@ -146,7 +146,7 @@ func TestSilenceOfOurSentinelDoesNotEndItsFailover(t *testing.T) {
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
 	k.after(lookMs, askMaster)
-	k.step(Broken{"timeout"}, "")
+	k.step(Broken{Reason: "timeout"}, "")
 	k.sight.IsReplica, k.sight.Sentinels = true, nil
 	k.after(lookMs, "")
 	k.after(lookMs, "HangUp{1} Done{}")

@@ -96,7 +96,10 @@ type Replied struct {
 }
 
 // Broken says that a request could not be sent, or that there is no reply.
-type Broken struct{ Reason string }
+type Broken struct {
+	Reason  string
+	Refused bool // Connect has failed with ECONNREFUSED
+}
 
 // Stopped says that the time for the handover is over, or that nobody wants it any more.
 type Stopped struct{}
