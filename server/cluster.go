@@ -209,8 +209,9 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		BusPort: announced("cluster-announce-bus-port", busPort(cfg)),
 		TLS:     cfg.Bool("tls-cluster"), ReplicationTLS: cfg.Bool("tls-replication"),
 		Host: cfg.String("cluster-physical-host"), Zone: cfg.String("availability-zone"), Site: cfg.String("cluster-site"),
-		SpreadDelay: cfg.Int("cluster-spread-delay") * clock.MsPerSec,
-		Client:      clientAddress(cfg).Checked(),
+		FastFailover: cfg.Bool("repl-fast-failover"),
+		SpreadDelay:  cfg.Int("cluster-spread-delay") * clock.MsPerSec,
+		Client:       clientAddress(cfg).Checked(),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/config"
 	clusternode "kvorum/nodes/cluster"
 	groupnode "kvorum/nodes/quorum"
 	"kvorum/rules/cluster"
@@ -130,6 +131,9 @@ func (r *report) groupLines() {
 	r.s.promiseLines(&p, status, r.line)
 	if status.Rejoining {
 		r.line("sync_rejoining", 1)
+	}
+	if r.setting(func(cfg *config.Config) any { return cfg.Bool("repl-fast-failover") }).(bool) {
+		r.line("sync_fast_failover", 1)
 	}
 	r.line("sync_id", status.ID)
 	name := status.Group.Name

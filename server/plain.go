@@ -34,6 +34,7 @@ const (
 	failoverTimeouts  = 2
 	electionTime      = 2 * time.Second
 	plainTimeoutMaxMs = 3600_000 // a longer cluster-node-timeout counts as this one
+	fastTimeoutMinMs  = 5000     // with repl-fast-failover, so does a shorter one: slow commands and restarts take as long as ever
 )
 
 // newPlainPort returns nil if the configuration has no plain port.
@@ -108,11 +109,15 @@ func (p *plainPort) configure() error {
 	if access.Password = cmp.Or(cfg.String("masterauth"), cfg.String("requirepass")); cfg.String("masterauth") != "" {
 		access.User = cfg.String("masteruser")
 	}
+	nodeTimeoutMs := min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs)
+	if cfg.Bool("repl-fast-failover") {
+		nodeTimeoutMs = max(nodeTimeoutMs, fastTimeoutMinMs)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.node.Configure(proxy.NodeSettings{
 		Access: access, Address: address, Source: cfg.String("bind-source-addr"), BulkMax: cfg.Int("proto-max-bulk-len"),
-		Timeout:    failoverTimeouts*time.Duration(min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs))*time.Millisecond + electionTime,
+		Timeout:    failoverTimeouts*time.Duration(nodeTimeoutMs)*time.Millisecond + electionTime,
 		SlowerThan: time.Duration(cfg.Int("slowlog-log-slower-than")) * time.Microsecond, SlowlogMax: int(cfg.Int("slowlog-max-len")),
 		CertUsers: cfg.Enum("tls-auth-clients-user") != "off" && encryption != nil, Version: cfg.String("announce-version"),
 	})

@@ -103,6 +103,7 @@ var fields = map[string]func(s *Status, v string){
 
 	"sync_promise_reason":    func(s *Status, v string) { s.Group.Reason = v },
 	"sync_warning":           func(s *Status, v string) { s.Group.Warning = v },
+	"sync_fast_failover":     func(s *Status, v string) { s.Group.FastFailover = v == "1" },
 	"sync_rejoining":         func(s *Status, v string) { s.Group.Rejoining = v == "1" },
 	"sync_id":                func(s *Status, v string) { s.Group.MemberID = v },
 	"sync_epoch":             func(s *Status, v string) { s.Group.Epoch = number(v) },

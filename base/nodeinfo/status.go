@@ -116,11 +116,14 @@ type Backlog struct {
 
 // Group is the server's group of min-sync-replicas. CLUSTER INFO has some of its fields, too.
 type Group struct {
-	On         bool
-	Holds      bool   // the durability guarantee holds
-	Reason     string // why it does not
-	Warning    string
-	Rejoining  bool   // the member has started and loads its own files, which are no restored backup
+	On        bool
+	Holds     bool   // the durability guarantee holds
+	Reason    string // why it does not
+	Warning   string
+	Rejoining bool // the member has started and loads its own files, which are no restored backup
+
+	FastFailover bool // the server has repl-fast-failover
+
 	NoFailover bool   // no election could succeed without the master
 	Name       string // "" until the server has joined one
 	MemberID   string

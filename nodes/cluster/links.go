@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"kvorum/base/logx"
@@ -62,7 +64,7 @@ func (w world) dial(to rules.Dial) {
 			conn, err = w.o.Encrypt(ctx, conn, to.IP)
 		}
 		if err != nil {
-			w.down(l, logx.Reason(err))
+			w.down(l, err)
 			return
 		}
 		w.serve(l, conn, func(local, remote string) rules.Event {
@@ -104,7 +106,7 @@ func (d *Driver) accept(from net.Listener) {
 				defer cancel()
 				var err error
 				if conn, err = d.o.EncryptAccepted(ctx, conn); err != nil {
-					d.down(l, logx.Reason(err))
+					d.down(l, err)
 					return
 				}
 			}
@@ -127,7 +129,7 @@ func (d *Driver) serve(l *busConn, conn net.Conn, opened func(local, remote stri
 	d.core.Step(d.o.NowMs(), opened(hostOf(conn.LocalAddr()), hostOf(conn.RemoteAddr())))
 	d.mu.Unlock()
 	d.start(func() { d.write(l) })
-	d.down(l, logx.Reason(d.read(l)))
+	d.down(l, d.read(l))
 }
 
 // hostOf returns the IP address in a, as packets contain it.
@@ -207,7 +209,7 @@ func (d *Driver) messageMax() int64 {
 }
 
 // down tells the machine that a connection has ended, or could not be made.
-func (d *Driver) down(l *busConn, reason string) {
+func (d *Driver) down(l *busConn, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l.gone {
@@ -216,7 +218,7 @@ func (d *Driver) down(l *busConn, reason string) {
 	delete(d.links, l.id)
 	l.close()
 	if !d.ended {
-		d.core.Step(d.o.NowMs(), rules.LinkDown{Link: l.id, Reason: reason})
+		d.core.Step(d.o.NowMs(), rules.LinkDown{Link: l.id, Reason: logx.Reason(err), Refused: errors.Is(err, syscall.ECONNREFUSED)})
 	}
 }
 
@@ -255,7 +257,7 @@ func (d *Driver) write(l *busConn) {
 			}
 			written, err := queue.WriteTo(l.conn)
 			if err != nil {
-				d.down(l, logx.Reason(err))
+				d.down(l, err)
 				return
 			}
 			d.mu.Lock()

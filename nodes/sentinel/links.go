@@ -2,7 +2,9 @@ package sentinel
 
 import (
 	"context"
+	"errors"
 	"net"
+	"syscall"
 	"time"
 
 	"kvorum/base/clock"
@@ -80,26 +82,47 @@ func (d *Driver) dialAll() {
 		err := d.connect(next)
 		d.mu.Lock()
 		if err != nil {
-			d.ended(next.link, logx.Reason(err))
+			d.ended(next.link, logx.Reason(err), errors.Is(err, syscall.ECONNREFUSED))
 			d.wake()
 		}
 	}
 	d.links.dialers--
 }
 
-// connect makes a connection and gives it to the loop.
-func (d *Driver) connect(next dial) error {
-	limit := time.Now().Add(time.Duration(next.to.TimeoutMs) * time.Millisecond)
-	ip, err := d.names.find(next.to.Host, limit)
+// dialTCP makes a TCP connection, and returns it with the IP address of the host.
+func (d *Driver) dialTCP(host string, port int, limit time.Time) (conn net.Conn, ip string, err error) {
+	ip, err = d.names.find(host, limit)
 	if err != nil {
-		return err
+		return nil, "", err
 	}
 	dialer := net.Dialer{Timeout: time.Until(limit), KeepAlive: -1} // PINGs tell whether the other side lives
 	source := ""
 	if d.o.Source != nil {
 		source = d.o.Source()
 	}
-	conn, err := client.Dial(context.Background(), dialer, source, client.Address(ip, next.to.Port), func(error) {})
+	conn, err = client.Dial(context.Background(), dialer, source, client.Address(ip, port), func(error) {})
+	return conn, ip, err
+}
+
+// probe is a goroutine that carries out a Probe.
+func (d *Driver) probe(p rules.Probe) {
+	conn, _, err := d.dialTCP(p.Host, p.Port, time.Now().Add(time.Duration(p.TimeoutMs)*time.Millisecond))
+	if err != nil {
+		return
+	}
+	_ = conn.Close() // nothing was written
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed {
+		d.core.Step(d.now(), rules.Probed{Host: p.Host, Port: p.Port})
+		d.wake()
+	}
+}
+
+// connect makes a connection and gives it to the loop.
+func (d *Driver) connect(next dial) error {
+	limit := time.Now().Add(time.Duration(next.to.TimeoutMs) * time.Millisecond)
+	conn, ip, err := d.dialTCP(next.to.Host, next.to.Port, limit)
 	if err != nil {
 		return err
 	}
@@ -165,13 +188,13 @@ func (w world) send(id rules.LinkID, words []string) {
 }
 
 // ended tells the machine that a connection has ended, or could not be made.
-func (d *Driver) ended(l *serverConn, reason string) {
+func (d *Driver) ended(l *serverConn, reason string, refused bool) {
 	if l.gone {
 		return
 	}
 	l.gone = true
 	delete(d.links.open, l.id)
-	d.core.Step(d.now(), rules.LinkDown{Link: l.id, Reason: reason})
+	d.core.Step(d.now(), rules.LinkDown{Link: l.id, Reason: reason, Refused: refused})
 }
 
 // Links returns how many connections are open or being made.
@@ -228,7 +251,7 @@ func (h handler) Closed(_ *netloop.Loop, c *netloop.Conn) {
 	if l.failure == "" {
 		l.failure = "Server closed the connection"
 	}
-	h.ended(l, l.failure)
+	h.ended(l, l.failure, false)
 	h.wake() // the connection may have ended after this round's Tick
 }
 

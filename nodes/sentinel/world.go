@@ -36,6 +36,8 @@ func (w world) Do(a rules.Action) {
 	switch a := a.(type) {
 	case rules.Dial:
 		w.dial(a)
+	case rules.Probe:
+		w.start(func() { w.probe(a) })
 	case rules.HangUp:
 		w.hangUp(a.Link)
 	case rules.Send:

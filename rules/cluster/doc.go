@@ -25,6 +25,7 @@
 //	spread.go     planned failovers that spread the masters over hosts or zones
 //	loss.go       a master that has lost its data
 //	group.go      shards with min-sync-replicas
+//	fast.go       repl-fast-failover: a crash is suspected before the node timeout
 //	site.go       the roles of nodes in two sites  fence.go     generations
 //	standby.go    how far a standby has caught up; sites in INFO and nodes.conf
 //	outage.go     a shard whose active nodes have all crashed waits for its standbys

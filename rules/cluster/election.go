@@ -153,6 +153,9 @@ func (m *Machine) schedule(atOnce bool) {
 	*e = election{at: m.now, votes: make(map[*Node]bool), reason: e.reason, loggedAt: e.loggedAt}
 	if !atOnce {
 		start := min(m.settings.Timeout/startShare, startMax)
+		if m.hasFastGroup() {
+			start = min(start, fastStartMax)
+		}
 		e.rank, e.shards = m.rank(), m.shardRank()
 		e.at += start + int64(m.random.Intn(int(start)+1)) + int64(e.rank)*rankDelay + e.shards*shardDelay
 	}
@@ -242,6 +245,9 @@ func (m *Machine) countVote(from *Node) {
 // win makes this node the master after an election.
 func (m *Machine) win() {
 	m.log(logx.LevelNotice, "Failover election won: I'm the new master.")
+	if !m.health.mixed { // this node is a voter from now on, and must not help another shard to the same epoch: see isOvertaken
+		m.voting.epoch = max(m.voting.epoch, m.election.epoch)
+	}
 	if m.self.ConfigEpoch < m.election.epoch {
 		m.self.ConfigEpoch = m.election.epoch
 		m.log(logx.LevelNotice, "configEpoch set to %d after successful failover", m.election.epoch)

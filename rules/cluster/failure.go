@@ -110,7 +110,7 @@ func (m *Machine) watchNodes() {
 	}
 }
 
-// doubt notes that a node has not answered for the node timeout.
+// doubt notes that a node has not answered for the node timeout, or seems to have crashed.
 func (m *Machine) doubt(n *Node) {
 	if !n.is(bus.MaybeDown | bus.Down) {
 		n.Flags |= bus.MaybeDown
@@ -237,7 +237,7 @@ func (m *Machine) rejoinDelay() int64 { return min(max(m.settings.Timeout, rejoi
 
 // booting reports whether the node has started so recently that it may not have heard yet of a replica that has replaced it.
 func (m *Machine) booting(now int64) bool {
-	return !m.health.founder && now-m.health.firstAt < bootDelay
+	return !m.health.founder && now-m.health.firstAt < bootDelay && !m.isConfirmedAfterBoot(now)
 }
 
 // judgeHealth looks whether the cluster works as this node sees it.

@@ -129,6 +129,8 @@ func (m *Machine) askMasters() {
 	parts := int64(renewals)
 	if m.large() {
 		parts = renewalsMany
+	} else if m.hasFastGroup() {
+		parts = fastRenewals
 	}
 	hasAnswered := func(n *Node) bool {
 		return n.confirmed != 0 && m.now-n.confirmed < min(n.lets, m.settings.Timeout)/parts

@@ -177,6 +177,7 @@ func (m *Machine) header(t bus.Type, nodes int) []byte {
 		IP: s.AnnounceIP, Port: self.port(s.TLS), OtherPort: self.port(!s.TLS), BusPort: self.BusPort,
 		Flags: self.Flags, Failing: !m.health.ok, Pardons: true, Timeout: s.timeout(), Waives: m.now < m.lease.since,
 		UnixMs: m.sight.UnixMs, Member: m.sight.Group.InGroup, SiteRole: self.siteRole, Fence: m.site.fence, Freshness: m.freshness(),
+		Fast: s.FastFailover,
 	}
 	_, h.Roster = m.order()
 	if self.master != nil {

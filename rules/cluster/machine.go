@@ -99,6 +99,7 @@ func (m *Machine) Step(now int64, s Sight, e Event) {
 	case LinkUp:
 		m.linkUp(e)
 	case LinkDown:
+		m.watchCrash(e)
 		m.linkDown(e.Link)
 	case Accepted:
 		m.links[e.Link] = &busLink{id: e.Link, open: true, local: e.Local, remote: e.Remote, since: now, madeAt: s.UnixMs}

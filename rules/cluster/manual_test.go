@@ -107,3 +107,24 @@ func TestOvertakenManualFailoverAsksAgain(t *testing.T) {
 		}
 	}
 }
+
+// With the vote of the new master, and that of its own master, another shard would win the same epoch.
+func TestWinnerDoesNotVoteInItsOwnEpoch(t *testing.T) {
+	a, b, c, d := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("c", 40), strings.Repeat("d", 40)
+	m := New(Settings{Timeout: 5000, ManualTimeout: 5000}, 1)
+	if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 4 connected\n" +
+		b + " 127.0.0.1:2@12 master - 0 0 4 connected 0-9999\n" + c + " 127.0.0.1:3@13 master - 0 0 5 connected 10000-16383\n" +
+		d + " 127.0.0.1:4@14 slave " + c + " 0 0 5 connected\nvars currentEpoch 5 lastVoteEpoch 0\n")); err != nil {
+		t.Fatal(err)
+	}
+	m.Adopt(true, nil)
+	m.manual = manual{until: 5000, offset: 70}
+	m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70})
+	m.win()
+	for _, want := range []string{"already voted for epoch 6", ""} {
+		if have := m.objection(&request{from: m.Find([]byte(d)), epoch: m.epoch, configEpoch: 5, forced: true}); have != want {
+			t.Errorf("epoch %d: have %q, want %q", m.epoch, have, want)
+		}
+		m.epoch++
+	}
+}

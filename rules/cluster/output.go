@@ -153,8 +153,9 @@ type LinkUp struct {
 
 // LinkDown says that a connection has ended, or that a Dial has failed.
 type LinkDown struct {
-	Link   LinkID
-	Reason string
+	Link    LinkID
+	Reason  string
+	Refused bool // the Dial has failed with ECONNREFUSED
 }
 
 // Accepted says that another node has made a connection.

@@ -80,6 +80,8 @@ func (m *Machine) hear(n *Node) {
 	p := &m.packet
 	n.heardAt, n.rosterSum, n.pardons, n.member = m.now, p.Roster, p.Pardons, p.Member
 	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
+	n.fast = p.Fast
+	n.crash.Answered()
 	m.learnTimeout(n)
 	m.compareClocks(n)
 	n.resigned = n.resigned && p.Failing

@@ -5,6 +5,7 @@ import (
 	"kvorum/base/rng"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/crash"
 	"kvorum/rules/machine"
 )
 
@@ -76,6 +77,7 @@ type Settings struct {
 	SpreadDelay    int64 // cluster-spread-delay, ms
 	Barrier        int   // cluster-migration-barrier
 	NoFailover     bool  // cluster-replica-no-failover
+	FastFailover   bool  // repl-fast-failover
 	MovesReplicas  bool  // cluster-allow-replica-migration
 	NeedsAllSlots  bool  // cluster-require-full-coverage
 	TLS            bool  // tls-cluster: the bus and the links to masters are encrypted
@@ -196,6 +198,9 @@ type Node struct {
 	report         standbyReport
 	serving        bool             // by its last packet, the node is a master that takes writes
 	position       lineage.Position // of the data of a node in this shard
+
+	fast  bool // the node says that it has repl-fast-failover
+	crash crash.Detector
 
 	taken Address // former bus address of the node, at which another one has answered
 

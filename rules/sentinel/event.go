@@ -20,8 +20,15 @@ type LinkUp struct {
 
 // LinkDown says that a connection has ended, or could not be made. It does not follow a Hangup.
 type LinkDown struct {
-	Link   LinkID
-	Reason string
+	Link    LinkID
+	Reason  string
+	Refused bool // the Dial has failed with ECONNREFUSED
+}
+
+// Probed says that a host has accepted the TCP connection of a Probe.
+type Probed struct {
+	Host string
+	Port int
 }
 
 // Received is a reply or a message that came through a connection. Replies come in the order of the
@@ -45,3 +52,4 @@ func (LinkUp) event()    {}
 func (LinkDown) event()  {}
 func (*Received) event() {}
 func (Resolved) event()  {}
+func (Probed) event()    {}

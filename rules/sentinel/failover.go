@@ -262,7 +262,7 @@ func (w *Watch) countVotes(p *plan) {
 	}
 	limit := min(m.timing.ElectionTimeout, w.FailoverTimeout)
 	if v.others > 0 { // with another epoch the one who asks first may get all votes
-		limit = min(limit, int64(1000)<<min(e.failed, 10))
+		limit = w.splitVoteWait(min(limit, int64(1000)<<min(e.failed, 10)))
 	}
 	if v.mine+v.missing >= w.needed() && !p.due(f.since+limit) {
 		return
@@ -295,6 +295,9 @@ func (w *Watch) abortBecause(event, reason string) {
 	e.failed++
 	e.noReplica = event == "-failover-abort-no-good-slave"
 	e.notBefore = m.now + retryMin + w.turn() + int64(m.random.Intn(int(w.turnLength())))
+	if event == "-failover-abort-not-elected" && w.isFirstFastElection() {
+		e.notBefore = m.now + w.turn()
+	}
 	m.wake(&w.timer)
 }
 

@@ -101,6 +101,7 @@ func (l *instanceLink) pong(v *resp.Value) {
 			m.wake(t)
 		}
 	case strings.HasPrefix(text, "BUSY") && n != nil && n.isTrusted():
+		n.busyAt = m.now
 		if n.health.downSince != 0 && !n.scriptKilled {
 			l.send(request{}, n.watch.words("SCRIPT", "KILL"))
 			n.scriptKilled = true
@@ -112,7 +113,7 @@ func (l *instanceLink) pong(v *resp.Value) {
 func (n *Node) check(p *plan) {
 	w, h := n.watch, &n.health
 	m := w.machine
-	silent := h.silentSince != 0 && p.due(h.silentSince+w.DownAfter)
+	silent := h.silentSince != 0 && (p.due(n.silenceEnd()) || n.hasCrashed())
 	unidentified := h.downSince != 0 && n.commands.open && !n.greeted // a PONG may be that of any server
 	absent := silent || unidentified || n.unrelated != ""
 	down := absent || (n == w.master && n.failsAsMaster(p))
@@ -157,6 +158,7 @@ func (l *instanceLink) checkPeers(p *plan) {
 		switch {
 		case down && peer.downSince == 0:
 			peer.downSince = m.now
+			m.wake(&w.timer) // an election may be waiting for its vote
 			m.noticeOf(w, logx.LevelWarning, "+sdown", m.describePeer(peer), "")
 		case !down && peer.downSince != 0:
 			peer.downSince = 0
@@ -178,7 +180,7 @@ func (w *Watch) checkObjectivelyDown() {
 			}
 		}
 	}
-	down := agree > 0 && agree >= w.Quorum
+	down := agree > 0 && agree >= w.downQuorum()
 	if down == (n.votedDownSince != 0) {
 		return
 	}

@@ -55,12 +55,15 @@ func (m *Machine) Step(nowMs int64, _ machine.Nothing, e Event) {
 		}
 	case LinkDown:
 		if l := m.links[e.Link]; l != nil {
+			l.watchCrash(e)
 			l.down(e.Reason)
 		}
 	case *Received:
 		if l := m.links[e.Link]; l != nil {
 			l.received(&e.Value)
 		}
+	case Probed:
+		m.probed(e)
 	case Resolved:
 		m.resolved(e)
 	}
@@ -355,6 +358,9 @@ func (l *instanceLink) received(v *resp.Value) {
 	m := l.machine
 	l.heardAt = m.now
 	n := l.node
+	if n != nil {
+		n.crash.Answered()
+	}
 	if n != nil && l == n.messages && (v.Type == '*' || v.Type == '>') {
 		l.message(v)
 		return
@@ -499,6 +505,7 @@ func (n *Node) run(p *plan) {
 	if m.tiltedAt != 0 {
 		return
 	}
+	n.probe(p)
 	n.check(p)
 	if n == w.master {
 		w.reinstate(p)
@@ -540,7 +547,7 @@ func (n *Node) pingPeriod() int64 {
 	w := n.watch
 	period := max(1, min(w.machine.timing.PingPeriod, w.DownAfter))
 	if n == w.master {
-		period = min(period, max(redialMin, w.DownAfter/pingsMin))
+		period = min(period, max(redialMin, w.DownAfter/w.pingsPerTimeout()))
 	}
 	return period
 }

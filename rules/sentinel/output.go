@@ -19,6 +19,13 @@ type Dial struct {
 	TimeoutMs int64
 }
 
+// Probe makes a TCP connection, without TLS, and closes it. Probed follows if that succeeds, and otherwise nothing.
+type Probe struct {
+	Host      string // IP address or host name
+	Port      int
+	TimeoutMs int64
+}
+
 // HangUp closes a connection, or gives up a Dial. No LinkDown follows.
 type HangUp struct{ Link LinkID }
 
@@ -58,3 +65,4 @@ func (Lookup) action() {}
 func (Script) action() {}
 func (Notice) action() {}
 func (Exit) action()   {}
+func (Probe) action()  {}

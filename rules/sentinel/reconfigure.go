@@ -107,6 +107,9 @@ func (w *Watch) switchMaster(to Address) {
 		w.replicas = append(w.replicas, old)
 	}
 	w.failover, w.election, w.VotedFor = failover{}, election{}, ""
+	for _, p := range w.peers {
+		p.saysDown = false // that was about the old master
+	}
 	w.master.expect(m.now, false)
 	for _, n := range w.replicas {
 		n.expect(m.now, true)

@@ -128,6 +128,7 @@ type Node struct {
 	health   health
 	timer    timer
 	admission
+	presence
 
 	votedDownSince int64 // objectively down since; 0 if not; masters only
 	infoAt         int64 // time of the last INFO reply; 0 if none came
@@ -166,6 +167,7 @@ type report struct {
 	syncWarning     string // sync_warning
 	members, needed int    // sync_members, sync_replicas_needed
 	rejoining       bool   // sync_rejoining:1
+	failsOverFast   bool   // sync_fast_failover:1
 	noElection      bool   // sync_failover_possible:0: no election could succeed without the master
 
 	saysReplica   bool   // role:slave, except during a recovery

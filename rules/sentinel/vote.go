@@ -238,7 +238,7 @@ func (w *Watch) mayBegin(p *plan) bool {
 	case v.others >= w.needed() && !w.isGone(v.other):
 		wait = 2 * w.FailoverTimeout
 	case v.others+v.missing >= w.needed():
-		wait = min(doubtMs, 2*w.FailoverTimeout)
+		wait = w.splitVoteWait(min(doubtMs, 2*w.FailoverTimeout))
 	}
 	if p.due(e.votedAt + wait) {
 		return true

@@ -8,11 +8,12 @@ import (
 
 // cable is one end of a connection between two nodes.
 type cable struct {
-	owner *member
-	link  cluster.LinkID
-	peer  *cable
-	out   direction
-	ended bool
+	owner   *member
+	link    cluster.LinkID
+	peer    *cable
+	out     direction
+	ended   bool
+	refused bool
 }
 
 func (n field) dial(d cluster.Dial) {
@@ -36,7 +37,8 @@ func (n *member) connect(c *cable, host string, to int, until int64) {
 			return
 		}
 		c.drop()
-	case !other.up:
+	case !other.up || r.rejects(n.id, to):
+		c.refused = true
 		c.drop()
 	default:
 		other.accepted++
@@ -70,7 +72,7 @@ func (c *cable) drop() {
 	c.ended = true
 	if n := c.owner; n.links[c.link] == c {
 		delete(n.links, c.link)
-		n.step(cluster.LinkDown{Link: c.link, Reason: "closed"})
+		n.step(cluster.LinkDown{Link: c.link, Reason: "closed", Refused: c.refused})
 	}
 }
 

@@ -189,6 +189,7 @@ func (r *ring) endFaults() {
 	r.note("all faults end")
 	clear(r.cut)
 	clear(r.deaf)
+	r.rejected = nil
 	for _, n := range r.members {
 		n.busStalled = false
 		n.freeze(false)

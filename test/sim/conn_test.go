@@ -40,7 +40,7 @@ func (n *node) dial(a repl.Dial) {
 			return
 		}
 		to := w.server(a.Port)
-		if c.master = to; !w.reaches(n, to) || to.ip != a.Host {
+		if c.master = to; !w.reaches(n, to) || to.ip != a.Host || w.rejects(n.id, to.id) {
 			n.up = nil
 			n.step(repl.LinkDown{Reason: "Connection refused"})
 			return

@@ -39,6 +39,7 @@ type syncWorld struct {
 type syncHost struct {
 	groupFile []byte
 	async     bool           // the server has no min-sync-replicas
+	older     bool           // the server does not know repl-fast-failover
 	member    *member        // nil outside of a cluster
 	replicaOf quorum.Address // outside of a cluster: the master in the configuration file
 }

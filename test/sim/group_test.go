@@ -306,7 +306,7 @@ func (g *group) ask(a *quorum.Ask) {
 	a.Message.At.Host = g.n.ip
 	w.transmit(g.n.id, a.To.Port-w.ports, func() {
 		to := w.server(a.To.Port).group
-		if to.n.dead {
+		if to.n.dead || w.rejects(g.n.id, to.n.id) {
 			to.reply(q, &quorum.Answered{Reason: "connection refused"})
 			return
 		}

@@ -90,6 +90,7 @@ func (n *member) settings() cluster.Settings {
 	return cluster.Settings{
 		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, BanMs: 60_000, Barrier: 1, MovesReplicas: true,
 		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, SpreadDelay: n.spreadDelay, Site: n.site,
+		FastFailover: n.r.fast && (n.r.sync == nil || !n.r.sync.hosts[n.id].older),
 	}
 }
 

@@ -167,6 +167,8 @@ func (g outside) Do(a sentinel.Action) {
 	switch a := a.(type) {
 	case sentinel.Dial:
 		g.dial(a)
+	case sentinel.Probe:
+		g.probe(a)
 	case sentinel.HangUp:
 		g.hangUp(a.Link)
 	case sentinel.Send:
@@ -197,12 +199,12 @@ func (g *guard) connect(s *session, d sentinel.Dial, until int64) {
 		s.guard = w.guards[d.Port-guardPort]
 		s.guard.served = append(s.guard.served, s)
 		g.step(sentinel.LinkUp{Link: s.link, Local: hostIP, Remote: hostIP})
-	case d.Port < guardPort && !w.nodes[d.Port].dead:
+	case d.Port < guardPort && !w.nodes[d.Port].dead && !w.rejects(g.id, d.Port):
 		s.node = w.nodes[d.Port]
 		s.node.sessions = append(s.node.sessions, s)
 		g.step(sentinel.LinkUp{Link: s.link, Local: hostIP, Remote: hostIP})
 	default:
-		s.drop("Connection refused")
+		s.drop(reasonRefused)
 	}
 }
 
@@ -259,7 +261,7 @@ func (s *session) drop(reason string) {
 	s.end()
 	if g := s.from; g.sessions[s.link] == s {
 		delete(g.sessions, s.link)
-		g.step(sentinel.LinkDown{Link: s.link, Reason: reason})
+		g.step(sentinel.LinkDown{Link: s.link, Reason: reason, Refused: reason == reasonRefused})
 	}
 }
 

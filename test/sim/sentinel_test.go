@@ -259,6 +259,7 @@ func (w *world) endRingFaults() {
 	w.note("all faults end")
 	clear(w.cut)
 	clear(w.deaf)
+	w.rejected = nil
 	for _, n := range w.nodes[1:] {
 		n.frozen = false
 		w.revive(n.id, false)

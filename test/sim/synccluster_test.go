@@ -144,6 +144,9 @@ func (r *ring) healSync() {
 func TestSynchronousClusters(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) {
 		r := newSparseCluster(t, seed, 3, faultyShards, 2)
+		if seed%3 != 0 {
+			r.enableFastNodes()
+		}
 		for range 2 {
 			// Faults of different shards hardly interact, so most of a round's faults hit one.
 			victims := r.nodesOf(r.sync.shards[r.rnd.Intn(faultyShards)])
@@ -152,6 +155,8 @@ func TestSynchronousClusters(t *testing.T) {
 			for i := range faultsPerRound {
 				if i == damageAt {
 					r.damage(victim())
+				} else if r.fast && r.rnd.Intn(falseRefusalShare) == 0 {
+					r.rejectFalsely(victim().id, r.rejectAtNode)
 				} else {
 					r.disturbNode(victim())
 				}

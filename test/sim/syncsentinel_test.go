@@ -77,6 +77,7 @@ func (g *group) info(line func(name string, v any)) {
 	}
 	line("sync_failover_possible", digit[!s.FailoverReadiness.NoFailover])
 	line("sync_rejoining", digit[s.Rejoining])
+	line("sync_fast_failover", digit[g.n.w.fast && !g.host.older])
 	line("sync_group", cmp.Or(s.Group.Name, "none"))
 	line("sync_replicas_needed", g.cfg.K)
 	line("sync_members", len(s.Group.Members))
@@ -93,11 +94,16 @@ func (w *world) damageServer(n *node) {
 func TestSynchronousSentinels(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) {
 		w := newSyncRing(t, seed, 1+int(seed%4/3))
+		if seed%3 != 0 {
+			w.enableFastSentinels(ringDownAfter)
+		}
 		for range 3 {
 			damageAt := w.rnd.Intn(faultsPerRound)
 			for i := range faultsPerRound {
 				if i == damageAt {
 					w.damageServer(w.groupOf(0)[w.rnd.Intn(w.group)])
+				} else if w.fast && w.rnd.Intn(falseRefusalShare) == 0 {
+					w.rejectFalsely(w.guards[0].master("m0"), w.rejectAtServer)
 				} else {
 					w.disturbRing()
 				}

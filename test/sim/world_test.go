@@ -67,6 +67,9 @@ type world struct {
 	trace []string
 	sync  *syncWorld // nil: the servers have no min-sync-replicas
 
+	network
+	fast bool // all servers and Sentinels have the directives for fast failover
+
 	group    int               // servers per master that Sentinels watch
 	guards   []*guard          // Sentinels that watch the servers
 	deaf     map[[2]int]bool   // packets from the first to the second host are lost
@@ -103,8 +106,6 @@ func (w *world) run(ms int64) {
 	}
 	w.now = end
 }
-
-func (w *world) delay() int64 { return 1 + int64(w.rnd.Intn(delayMost)) }
 
 // reaches reports whether packets pass between two servers that run.
 func (w *world) reaches(a, b *node) bool {

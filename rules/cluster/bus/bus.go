@@ -152,6 +152,9 @@ const (
 	atMarks       = 2253
 )
 
+// fastBit is Header.Fast in the byte atPardons, which earlier releases only compare with zero.
+const fastBit = 2
+
 // Types of extensions.
 const (
 	extHostname   = 0

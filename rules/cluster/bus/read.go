@@ -85,7 +85,7 @@ func (p *Packet) Parse(b []byte) (ok bool, err error) {
 		Roster: be.Uint64(b[atRoster:]), Withheld: b[atWithheld] != 0, Pardons: b[atPardons] != 0,
 		Timeout: int64(be.Uint32(b[atTimeout:])), Waives: b[atWaives] != 0, Member: b[atMember] != 0,
 		UnixMs: int64(be.Uint64(b[atUnixMs:])), Fence: be.Uint32(b[atFence:]), SiteRole: SiteRole(b[atSiteRole]),
-		Freshness: Freshness(b[atFreshness]),
+		Freshness: Freshness(b[atFreshness]), Fast: b[atPardons]&fastBit != 0,
 	}}
 	p.Gossip, p.Unknown, p.Forgotten, p.Pardoned = gossip, unknown, forgotten, pardoned
 	p.Claims, p.From = b[atSlots:atSlots+len(slot.Set{})], text(b[atIP:atIP+ipLen])

@@ -30,6 +30,7 @@ type Header struct {
 	UnixMs      int64  // wall clock of the sender; 0: the sender does not say
 	Waives      bool   // answers to the packet do not let the sender take writes
 	Member      bool   // the sender belongs to a group of min-sync-replicas
+	Fast        bool   // the sender has repl-fast-failover; only with Pardons
 	SiteRole    SiteRole
 	Freshness   Freshness
 	Fence       uint32 // the generation that has fenced the sender; 0: none
@@ -107,6 +108,9 @@ func AppendHeader(b []byte, h *Header) []byte {
 	be.PutUint64(b[atRoster:], h.Roster)
 	if h.Pardons {
 		b[atPardons] = 1
+	}
+	if h.Fast {
+		b[atPardons] |= fastBit
 	}
 	be.PutUint64(b[atUnixMs:], uint64(h.UnixMs))
 	be.PutUint32(b[atTimeout:], uint32(h.Timeout))

@@ -1,0 +1,210 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// Fast failover with the settings of kvorum init --sync, on three hosts in a LAN: how long writes pause, and what causes no failover.
+
+var flagPauses = flag.Int("pauses", 4, "how many deployments of each kind suffer each fault with fast failover")
+
+const (
+	lanLatencyMs = 3
+	clientGapMs  = 25
+)
+
+func (r *ring) enableFastNodes() {
+	r.fast = true
+	for _, n := range r.members {
+		n.changeMachine(func() { n.m.Configure(n.settings()) }, nil)
+	}
+	r.run(2 * clusterTimeout)
+}
+
+func (w *world) enableFastSentinels(downAfter int) {
+	w.fast = true
+	w.setOnSentinels("fast-failover", "yes", "down-after-milliseconds", fmt.Sprint(downAfter))
+}
+
+func (w *world) setOnSentinels(words ...string) {
+	for _, g := range w.guards {
+		g.core.Change(w.now, func() {
+			if err := g.m.Set(w.now, "m0", words); err != nil {
+				w.fail("%v", err)
+			}
+		}, nil)
+		g.rest()
+	}
+	w.run(2000)
+}
+
+// fastTrial is a healthy deployment, and what can happen to the master of its first shard.
+type fastTrial struct {
+	*world
+	master  *node
+	onHost  [3][]int // the master is on the first host
+	crash   func()
+	stall   func(on bool)
+	reject  func(id int, from ...int)
+	enable  func()
+	visible func() bool // reports whether clients are sent to another master
+}
+
+func newFastCluster(t *testing.T, seed uint64) *fastTrial {
+	r := newSparseCluster(t, seed, 3, 1, 2)
+	master := r.members[0]
+	return &fastTrial{
+		world: r.world, master: master.data, onHost: [3][]int{{0}, {1, 3}, {2, 4}},
+		crash: master.crash, stall: master.freeze, reject: r.rejectAtNode, enable: r.enableFastNodes,
+		visible: func() bool { return r.members[1].view.Owner(0).ID != master.m.Self().ID },
+	}
+}
+
+func newFastSentinels(t *testing.T, seed uint64) *fastTrial {
+	w := newSyncRing(t, seed, 1)
+	master := w.nodes[1]
+	return &fastTrial{
+		world: w, master: master, onHost: [3][]int{{1, guardPort}, {2, guardPort + 1}, {3, guardPort + 2}},
+		crash: func() { w.kill(master) }, stall: func(on bool) { master.frozen = on }, reject: w.rejectAtServer,
+		enable: func() { w.enableFastSentinels(2000) },
+		visible: func() bool {
+			_, port, _ := w.guards[1].m.MasterAddress("m0")
+			return port != "1"
+		},
+	}
+}
+
+func forEachFastTrial(t *testing.T, trial func(f *fastTrial)) {
+	t.Parallel()
+	for kind, start := range map[string]func(*testing.T, uint64) *fastTrial{"cluster": newFastCluster, "sentinel": newFastSentinels} {
+		for seed := 1; seed <= *flagPauses; seed++ {
+			t.Run(fmt.Sprint(kind, seed), func(t *testing.T) {
+				f := start(t, uint64(seed))
+				f.latencyMost = lanLatencyMs
+				f.enable()
+				f.writeFor(int64(100 + f.rnd.Intn(2000)))
+				trial(f)
+			})
+		}
+	}
+}
+
+func (f *fastTrial) writeFor(ms int64) {
+	for end := f.now + ms; f.now < end; f.run(clientGapMs) {
+		for _, n := range f.nodes {
+			if !n.dead {
+				f.write(n)
+			}
+		}
+	}
+}
+
+func (f *fastTrial) cutHosts(a, b int) {
+	for _, x := range f.onHost[a] {
+		for _, y := range f.onHost[b] {
+			f.cut[[2]int{min(x, y), max(x, y)}] = true
+		}
+	}
+}
+
+// expectFailover checks when clients find another master that acknowledges their writes.
+func (f *fastTrial) expectFailover(leastMs, mostMs int64) {
+	shard := f.sync.shards[0]
+	old, began := shard.by, f.now
+	for (shard.by == old || !f.visible()) && f.now-began <= mostMs {
+		f.writeFor(clientGapMs)
+	}
+	if took := f.now - began; took < leastMs || took > mostMs {
+		f.fail("%d ms have passed, and the failover should take from %d to %d ms", took, leastMs, mostMs)
+	}
+}
+
+// expectNoFailover lets a fault last for some time, and ends it.
+func (f *fastTrial) expectNoFailover(fault string, ms int64) {
+	shard := f.sync.shards[0]
+	old := shard.by
+	f.writeFor(ms)
+	f.stall(false)
+	clear(f.cut)
+	f.network, f.master.frozen = network{latencyMost: lanLatencyMs}, false
+	f.writeFor(5000)
+	if shard.by != old || f.visible() || f.now-shard.at > syncLeaseMs {
+		f.fail("%s has caused a failover, or has stopped the writes", fault)
+	}
+}
+
+func TestFastFailoverAfterACrash(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.crash()
+		f.expectFailover(syncLeaseMs, 1000)
+	})
+}
+
+func TestFastFailoverOfASilentHost(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.cutHosts(0, 1)
+		f.cutHosts(0, 2)
+		f.expectFailover(2000, 3250) // a proxy adds 250 ms
+	})
+}
+
+func TestFastFailoverOfAHungProcess(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.stall(true)
+		f.expectFailover(2000, 6500)
+	})
+}
+
+// The master goes on committing writes until the election, and answering reads until its lease ends. G1 is checked after each event.
+func TestFastFailoverAfterFalseRefusals(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.reject(f.master.id, slices.Concat(f.onHost[1], f.onHost[2])...)
+		f.expectFailover(syncLeaseMs, 1900)
+	})
+}
+
+func TestFastFailoverNeedsAllServers(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.sync.hosts[f.onHost[2][0]].older = true
+		f.enable()
+		f.crash()
+		f.expectFailover(1300, 6000) // a Sentinel counts its timeout from the last reply
+	})
+}
+
+func TestFastFailoverSparesAWorkingMaster(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		f.stall(true)
+		f.expectNoFailover("a stall", 1500)
+		f.master.frozen = true // the cluster bus goes on
+		f.expectNoFailover("a script", 4000)
+		f.lossPercent = 5
+		f.expectNoFailover("packet loss", 20_000)
+		f.cutHosts(0, 1)
+		f.expectNoFailover("a cut link", 8000)
+		f.reject(f.master.id, f.onHost[2]...)
+		f.expectNoFailover("a rejected observer", 8000)
+
+		f.setOnSentinels("quorum", "1")
+		f.reject(f.master.id, f.onHost[1]...)
+		f.expectNoFailover("a rejected observer, for less than the timeout,", 1200)
+	})
+}
+
+// An asynchronous master is not replaced early, and serves as soon as its lease is renewed.
+func TestFastFailoverLetsAnAsynchronousMasterRestart(t *testing.T) {
+	t.Parallel()
+	for _, downMs := range []int64{100, 700} {
+		r := newCluster(t, max(*flagSeed, 1), 3, 2)
+		r.latencyMost = lanLatencyMs
+		r.enableFastNodes()
+		n := r.members[0]
+		n.crash()
+		r.run(downMs)
+		n.restart()
+		r.await("the master takes writes", 1500, n.takesWrites)
+	}
+}
