@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"syscall"
+	"time"
 
 	"kvorum/base/logx"
 )
@@ -22,6 +23,20 @@ const (
 	notifySocketEnv = "NOTIFY_SOCKET"
 	upstartJobEnv   = "UPSTART_JOB"
 )
+
+// backoffEnv is "yes" in a unit whose RestartSec is so short that failing starts would flood the log. systemd has a backoff of its own only
+// from version 254 on.
+const (
+	backoffEnv = "KVORUM_RESTART_BACKOFF"
+	backoff    = 2 * time.Second
+)
+
+// DelayRestart waits after a failed start, if the unit asks for that.
+func DelayRestart() {
+	if os.Getenv(backoffEnv) == "yes" {
+		time.Sleep(backoff)
+	}
+}
 
 // Supervisor is the program that has started the process and wants to be told its state: systemd
 // or upstart.

@@ -64,6 +64,7 @@ func Start(args []string, watches bool, complete func(cfg *config.Config, load f
 	status, err := b.start()
 	if err != nil {
 		b.reportFailure(err)
+		process.DelayRestart()
 	}
 	return status
 }

@@ -216,6 +216,9 @@ sysctl:
   resources: {}
   resourcesPreset: ""
 
+# Sets repl-fast-failover on the servers, and fast-failover on the Sentinels: docs/ops/sync.md.
+fastFailover: false
+
 commonConfiguration: |-
   appendonly yes
   save ""

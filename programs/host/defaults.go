@@ -7,9 +7,13 @@ import "slices"
 // every deployment gets them.
 type laterDefault string
 
-const lagTarget laterDefault = "repl-lag-target"
+const (
+	lagTarget    laterDefault = "repl-lag-target"
+	fastFailover laterDefault = "fast-failover"
+	minReplicas  laterDefault = "min-replicas-to-write"
+)
 
 // laterDefaults are those that a new deployment gets. Their names are in files, and never change.
-var laterDefaults = []laterDefault{lagTarget}
+var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas}
 
 func (d *deployment) hasDefault(name laterDefault) bool { return slices.Contains(d.Defaults, name) }

@@ -220,6 +220,9 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 		replication = "synchronous replication"
 	}
 	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
+	if p.needsReplicaToWrite() {
+		fmt.Fprintln(out, minReplicasPrice)
+	}
 	fmt.Fprintf(out, "Its secrets are in %s: keep that directory safe.\n", dir)
 	if p.TLS {
 		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))

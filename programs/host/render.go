@@ -120,6 +120,7 @@ func (r renderer) server(t *text, s service) {
 	} else if r.hasDefault(lagTarget) {
 		t.line("\n# Writes are slowed down, so that the best replica stays within 10 seconds of its master.\nrepl-lag-target 10")
 	}
+	r.serverFailover(t)
 	if r.Kind == clustered {
 		r.clusterNode(t, s)
 		return
@@ -129,8 +130,8 @@ func (r renderer) server(t *text, s service) {
 }
 
 func (r renderer) clusterNode(t *text, s service) {
-	t.line("\n# The cluster fails over after 5 seconds, and spreads its masters over the hosts again after 5 stable minutes.")
-	t.line("cluster-enabled yes\ncluster-node-timeout 5000\ncluster-spread-delay 300\ncluster-allow-replica-migration no")
+	t.line("\n# The cluster fails over after %d seconds, and spreads its masters over the hosts again after 5 stable minutes.", r.failureTimeoutMs()/1000)
+	t.line("cluster-enabled yes\ncluster-node-timeout %d\ncluster-spread-delay 300\ncluster-allow-replica-migration no", r.failureTimeoutMs())
 	t.line("cluster-physical-host %s", s.host)
 	if r.hasSites() {
 		t.line("cluster-site %s", r.siteName(r.host.Second))
@@ -164,8 +165,11 @@ func (r renderer) sentinel(t *text, s service) {
 	t.line("sentinel state-file %s", r.root.data(s.instance+"/"+stateFile))
 	t.line("sentinel monitor %s %s %d %d", r.Name, r.Hosts[0].Name, r.Port, len(r.Hosts)/2+1)
 	t.line("sentinel auth-user %s sentinel\nsentinel auth-pass %[1]s %s", r.Name, r.Passwords.Sentinel)
-	t.line("sentinel down-after-milliseconds %s 5000\nsentinel failover-timeout %[1]s 60000", r.Name)
+	t.line("sentinel down-after-milliseconds %s %d\nsentinel failover-timeout %[1]s 60000", r.Name, r.failureTimeoutMs())
 	t.line("sentinel parallel-syncs %s 2", r.Name)
+	if r.hasDefault(fastFailover) {
+		t.line("sentinel fast-failover %s yes", r.Name)
+	}
 }
 
 func (r renderer) proxy(t *text, s service) {

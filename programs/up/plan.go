@@ -158,7 +158,7 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 		"bind " + host, "port " + s.name(), "appendonly yes", "repl-diskless-sync-delay 0",
 	}
 	if d.Sync {
-		lines = append(lines, "min-sync-replicas 1")
+		lines = append(lines, "min-sync-replicas 1", "repl-fast-failover yes")
 	}
 	if !d.isCluster() {
 		if s.role == isReplica {
@@ -200,6 +200,9 @@ func (d *deployment) sentinelConfig(s *spec, all []spec) string {
 		fmt.Sprintf("sentinel monitor %s %s %d %d", masterName, host, d.Port, sentinelCount/2+1),
 		"sentinel down-after-milliseconds " + masterName + " 5000",
 		"sentinel failover-timeout " + masterName + " 30000",
+	}
+	if d.Sync {
+		lines = append(lines, "sentinel fast-failover "+masterName+" yes")
 	}
 	for _, other := range all {
 		switch {

@@ -26,12 +26,14 @@ password.
 {{- $v := .Values -}}
 {{- $kind := include "kvorum.kind" . -}}
 {{- $files := dict -}}
+{{- $fast := has (toString $v.fastFailover) (list "yes" "true") -}}
+{{- $fastLine := $fast | ternary "repl-fast-failover yes" "" -}}
 {{- if eq $kind "cluster" -}}
-  {{- $lines := list $v.redis.defaultConfigOverride $v.redis.configmap -}}
+  {{- $lines := list $fastLine $v.redis.defaultConfigOverride $v.redis.configmap -}}
   {{- if has (toString $v.redis.useAOFPersistence) (list "yes" "true") }}{{ $lines = prepend $lines "save \"\"" }}{{ end -}}
   {{- $_ := set $files "redis.conf" $lines -}}
 {{- else -}}
-  {{- $_ := set $files "redis.conf" (list $v.commonConfiguration (include "kvorum.userLines" (list . false))) -}}
+  {{- $_ := set $files "redis.conf" (list $fastLine $v.commonConfiguration (include "kvorum.userLines" (list . false))) -}}
   {{- range (include "kvorum.sets" . | fromYaml).sets -}}
     {{- $lines := list .pod.configuration -}}
     {{- range .pod.disableCommands }}{{ $lines = append $lines (printf "rename-command %s \"\"" .) }}{{ end -}}
@@ -43,6 +45,7 @@ password.
         (printf "sentinel down-after-milliseconds %s %d" .masterSet (int .downAfterMilliseconds))
         (printf "sentinel failover-timeout %s %d" .masterSet (int .failoverTimeout))
         (printf "sentinel parallel-syncs %s %d" .masterSet (int .parallelSyncs))
+        ($fast | ternary (printf "sentinel fast-failover %s yes" .masterSet) "")
         (include "kvorum.userLines" (list $ true)) .configuration) -}}
 {{- end }}{{ end -}}
 {{- range $file, $lines := $files }}
