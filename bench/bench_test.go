@@ -129,3 +129,10 @@ func TestQuickRunLeavesThePageAlone(t *testing.T) {
 		t.Errorf("%+v, %v", o, err)
 	}
 }
+
+func TestCellShowsMediansAndAllLosses(t *testing.T) {
+	c := cell{outcomes: []outcome{{[]float64{9, 17}, 2}, {[]float64{0.5, 1}, 0}, {[]float64{0.71, 18}, 1}}}
+	if got, want := c.text(), "0.7 / > 15 s, 3 lost"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

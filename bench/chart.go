@@ -36,7 +36,8 @@ var panels = []struct {
 		{"GET latency of one client", "latency", "GET, one client: p50"},
 		{"Restart from a snapshot", "restart", "500 000 strings: start from an RDB file"},
 		{"BGSAVE under full load", "bgsave", savedStrings + ": duration"},
-		{"Sentinel failover", "failover", "Sentinel, killed master: until the new master accepts a write"},
+		{"Failover after a crash", "failover", crashRow},
+		{"Failover after a crash, with --sync", "failover", syncCrashRow},
 	}},
 }
 

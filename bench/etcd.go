@@ -21,9 +21,7 @@ import (
 // againstEtcd compares SET with the puts of etcd. Each side gets its load as from its own benchmark: kvorum from the generator of
 // kvorum benchmark, and etcd from a goroutine for each client.
 func againstEtcd(r *run) {
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	grpc, etcd := &http.Client{Transport: transport}, &side{Program: launch.Program{Name: "etcd " + launch.Version(r.etcd)}}
+	grpc, etcd := newGRPCClient(), &side{Program: launch.Program{Name: "etcd " + launch.Version(r.etcd)}}
 	for _, c := range []struct{ title, place, flags string }{
 		{"SET, with etcd's files in memory", "/dev/shm", ""},
 		{"SET, both with fsync to disk", "", "--appendonly yes --appendfsync always"},
@@ -38,6 +36,12 @@ func againstEtcd(r *run) {
 			})
 		})
 	}
+}
+
+func newGRPCClient() *http.Client {
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	return &http.Client{Transport: transport}
 }
 
 // startEtcd starts three members, and returns the URL of their leader.

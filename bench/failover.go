@@ -3,110 +3,129 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
-	"slices"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"kvorum/bench/launch"
-	"kvorum/bench/load"
 )
+
+// The longest pause of writes after each fault. This file plans the trials and makes the table. Each trial is another process of this
+// program, in namespaces of its own (failover_trial.go), with a new deployment (failover_systems.go) and one fault (failover_faults.go).
 
 const (
-	faults        = 5 // rounds of a failover
-	downAfter     = time.Second
-	failoverLimit = time.Minute
+	faultRounds  = 5
+	trialsPerCPU = 5 // they mostly wait
+
+	crashRow     = "Sentinel, `kill -9`"
+	syncCrashRow = "Sentinel with `--sync`, `kill -9`"
 )
 
+// cell is the trials of one fault in one kind of deployment.
+type cell struct {
+	trial
+	outcomes []outcome
+}
+
 func failovers(r *run) {
-	r.scope(func() { r.compareFailover("Sentinel, killed master", r.withDefaultPeers(), syscall.SIGKILL) })
-	r.scope(func() { r.compareFailover("Sentinel, unresponsive master", r.withDefaultPeers(), syscall.SIGSTOP) })
-
-	sides := r.prepare(r.withDefaultPeers(), func(s *side) {
-		s.Flags = []string{"--cluster-node-timeout", "2000"}
-		r.startCluster(s, max(3, r.repeats(faults)))
-		r.check(s.ring.AddReplicas(r.ctx, s.Program))
-	})
-	r.compareAtOnce("cluster, killed master", faults, sides, func(s *side) figures {
-		r.pause(rand.N(time.Second))
-		took, err := s.ring.ReplaceNext(r.ctx, failoverLimit)
+	r.require(os.Geteuid() == 0, "the namespaces and loop devices need root")
+	for _, program := range []string{"ip", "nft", "mkfs.ext4", "fsfreeze", r.etcd} {
+		_, err := exec.LookPath(program)
 		r.check(err)
-		return figures{cost("until its slots accept a write", took.Seconds(), "s")}
-	})
-}
-
-// monitored is a Sentinel deployment with a group of servers for each round.
-type monitored struct {
-	groups    [][]*launch.Server
-	sentinels []string
-	failed    int // number of groups that have been used
-}
-
-func (r *run) startMonitored(p launch.Program) *monitored {
-	const sentinels, quorum, replicas = 3, 2, 2
-	m := &monitored{groups: make([][]*launch.Server, r.repeats(faults))}
-	r.parallel(len(m.groups), func(i int) { m.groups[i] = r.startGroup(p) })
-	for range sentinels {
-		m.sentinels = append(m.sentinels, r.own(launch.StartSentinel(r.ctx, p, m.groups, quorum, int(downAfter.Milliseconds()))).Addr)
 	}
-	for i := range m.groups {
-		for _, addr := range m.sentinels {
-			r.check(load.AwaitWatched(addr, fmt.Sprint("m", i), replicas, sentinels, failoverLimit))
+	var all []*cell
+	var lines [][]*cell
+	for i := range faults {
+		etcd := &cell{trial: trial{Program: launch.Program{Name: "etcd", Binary: r.etcd}, Kind: etcdKind, Fault: i}}
+		if !faults[i].slowLoad {
+			all = append(all, etcd)
 		}
-	}
-	return m
-}
-
-// compareFailover sends a signal to masters at random moments, and measures how soon Sentinels replace them.
-func (r *run) compareFailover(title string, sides []*side, fault syscall.Signal) {
-	deployments := make([]*monitored, len(sides))
-	r.parallel(len(sides), func(i int) { deployments[i] = r.startMonitored(sides[i].Program) })
-	r.compareAtOnce(title, faults, sides, func(s *side) figures {
-		m := deployments[slices.Index(sides, s)]
-		group, follower := m.groups[m.failed], load.Follower(m.sentinels, fmt.Sprint("m", m.failed))
-		defer follower.Close()
-		m.failed++
-		write := func() error { return follower.Set(r.ctx, "k", "v", 0).Err() }
-		r.check(write())
-		r.pause(rand.N(time.Second))
-		began := time.Now()
-		r.check(group[0].Signal(fault))
-		var resumed time.Duration
-		done := r.spawn(func() {
-			for write() != nil || time.Since(began) < downAfter/10 { // the old master may answer for a moment
-				r.pause(time.Millisecond)
+		for _, kind := range []string{sentinelKind, clusterKind} {
+			var line []*cell
+			for column, p := range []launch.Program{r.kvorum("kvorum --sync"), r.kvorum("kvorum"), r.peer("Redis"), r.peer("Valkey")} {
+				line = append(line, &cell{trial: trial{Program: p, Kind: kind, Sync: column == 0, Fault: i}})
 			}
-			resumed = time.Since(began)
-		})
-		took, err := load.FirstWritable([]string{group[1].Addr, group[2].Addr}, "k", began, failoverLimit)
-		r.check(err)
-		r.join(done)
-		return figures{cost("until the new master accepts a write", took.Seconds(), "s"), cost("until a go-redis client writes again", resumed.Seconds(), "s")}
-	})
-}
-
-func busySentinel(r *run) {
-	const infoPeriod = 10 * time.Second
-	sides := r.withDefaultPeers()
-	for _, s := range sides { // one at a time: a Sentinel that opens all its connections needs a whole CPU
-		f := &fleet{masters: r.size(250), replicas: 2, infoSize: 5000}
-		server, err := f.start()
-		r.check(err)
-		r.cleanup(func() { server.Shutdown(context.Background()) })
-		var conf strings.Builder
-		for i := range f.masters {
-			fmt.Fprintf(&conf, "sentinel monitor m%d %s %d 1\n", i, f.host(i, 0), f.port)
-		}
-		s.srv = r.own(launch.StartSentinelWith(r.ctx, s.Program, conf.String()))
-		for strings.Count(r.do(s.srv, "INFO", "sentinel"), ",slaves=2,") < f.masters {
-			r.pause(500 * time.Millisecond)
+			all, lines = append(all, line...), append(lines, append(line, etcd))
 		}
 	}
-	r.pause(r.span(3 * time.Second))
-	r.compareAtOnce("one Sentinel that monitors 250 simulated masters with 2 replicas each", longRuns, sides, func(s *side) figures {
-		return figures{r.cpuShare(s.srv, infoPeriod), cost("RSS", r.resident(s.srv)/1e6, "MB")}
+
+	slots := make(chan struct{}, trialsPerCPU*runtime.NumCPU())
+	r.parallel(len(all), func(i int) {
+		r.pause(time.Duration(i) * 700 * time.Millisecond) // starting a deployment is what takes CPU time
+		slots <- struct{}{}
+		defer func() { <-slots }()
+		r.fillCell(all[i])
 	})
+
+	table := "| Fault | Deployment | kvorum `--sync` | kvorum | Redis | Valkey | etcd |\n|---|---|--:|--:|--:|--:|--:|"
+	for _, line := range lines {
+		table += "\n| " + faults[line[0].Fault].title + " | " + line[0].Kind + " |"
+		for _, c := range line {
+			table += " " + c.text() + " |"
+		}
+		if line[0].isHeadline() {
+			r.recordPauses(crashRow, line[1], line[2], line[3])
+			r.recordPauses(syncCrashRow, line[0], line[2], line[3])
+		}
+	}
+	r.rows = append(r.rows, row{appendix: table})
+	fmt.Println(table)
+}
+
+func (c *cell) isHeadline() bool { return c.Kind == sentinelKind && faults[c.Fault].headline }
+
+// fillCell runs the trials of a cell. Those of Redis and Valkey take longest, so they have fewer.
+func (r *run) fillCell(c *cell) {
+	rounds := r.repeats(faultRounds)
+	if c.IsRedis() && !c.isHeadline() {
+		rounds = r.repeats(longRuns)
+	}
+	for endless := 0; len(c.outcomes) < rounds && endless <= rounds/2; { // more would not change the median
+		o := r.isolate(c.trial)
+		c.outcomes = append(c.outcomes, o)
+		if o.Pauses[0] >= pauseLimit.Seconds() {
+			endless++
+		}
+	}
+	fmt.Printf("%v: %s\n", c.trial, c.text())
+}
+
+// text returns the median pause of each route, and the acknowledged writes that all trials have lost.
+func (c *cell) text() string {
+	if len(c.outcomes) == 0 {
+		return "–"
+	}
+	var routes []string
+	for route := range c.outcomes[0].Pauses {
+		seconds := summarize(len(c.outcomes), func(i int) float64 { return c.outcomes[i].Pauses[route] }).median
+		if seconds >= pauseLimit.Seconds() {
+			routes = append(routes, fmt.Sprint("> ", pauseLimit.Seconds()))
+		} else {
+			routes = append(routes, fmt.Sprintf("%.1f", seconds))
+		}
+	}
+	text, lost := strings.Join(routes, " / ")+" s", 0
+	for _, o := range c.outcomes {
+		lost += o.Lost
+	}
+	if lost > 0 {
+		text += fmt.Sprintf(", %d lost", lost)
+	}
+	return text
+}
+
+// recordPauses adds a row with the ratio of the first cell to the best of the others.
+func (r *run) recordPauses(title string, cells ...*cell) {
+	sides, results := make([]*side, len(cells)), make([]series, len(cells))
+	for i, c := range cells {
+		sides[i] = &side{Program: c.Program}
+		for _, o := range c.outcomes {
+			results[i] = append(results[i], figures{cost("", o.Pauses[0], "s")})
+		}
+	}
+	sides[0].role = subject
+	r.record(title, sides, results)
 }

@@ -52,7 +52,9 @@ func main() {
 	// Load generators spin, and goroutines that take samples must not have to wait for them.
 	runtime.GOMAXPROCS(runtime.NumCPU() + 4)
 	o, err := parseFlags(os.Args[1:])
-	if err == nil {
+	if spec := os.Getenv(trialVariable); err == nil && spec != "" {
+		err = o.executeTrial(spec)
+	} else if err == nil {
 		err = o.execute()
 	}
 	if err != nil {

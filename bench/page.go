@@ -19,11 +19,15 @@ type row struct {
 	own            summary
 	baseline       string // empty if kvorum is compared with nothing
 	ratio          summary
+	appendix       string // if not empty, the row is this text, which follows the table
 }
 
 const tableHead = "| Measurement | kvorum | Compared with | Ratio (spread) | Better is |\n|---|--:|---|---|---|"
 
 func (l row) markdown() string {
+	if l.appendix != "" {
+		return "\n" + l.appendix
+	}
 	better := "lower"
 	if l.higherIsBetter {
 		better = "higher"

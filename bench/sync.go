@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"kvorum/bench/launch"
@@ -61,7 +60,6 @@ func synchronous(r *run) {
 		}
 		return r.goroutineRate(func(i int, key string) error { return conns[i].Pipeline([]string{"SET", key, usualValue}, wait) })
 	})
-	r.compareFailover("Sentinel, killed master", sides, syscall.SIGKILL)
 }
 
 // goroutineRate returns the throughput of a burst in which each client is a goroutine.

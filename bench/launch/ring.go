@@ -19,9 +19,8 @@ import (
 
 // Ring is a cluster.
 type Ring struct {
-	Nodes    []*Server // masters
-	IDs      []string  // by which the nodes know the masters, in the order of Nodes
-	Replicas []*Server // one for each of Nodes, or none
+	Nodes []*Server // masters
+	IDs   []string  // by which the nodes know the masters, in the order of Nodes
 }
 
 // StartRing starts masters that have the same number of slots each. It calls args for the further arguments of each node.
@@ -64,7 +63,7 @@ func (r *Ring) Grow(ctx context.Context, p Program) error {
 
 // Stop ends all nodes.
 func (r *Ring) Stop() (err error) {
-	for _, s := range slices.Concat(r.Nodes, r.Replicas) {
+	for _, s := range r.Nodes {
 		err = errors.Join(err, s.Stop())
 	}
 	return err
@@ -151,15 +150,6 @@ func (s *Server) busPort() (string, error) {
 		}
 	}
 	return "", errors.Join(errors.New("CLUSTER NODES does not name the node that was asked"), err)
-}
-
-// keyOf returns a key that a master served in the beginning.
-func (r *Ring) keyOf(master int) string {
-	for i := 0; ; i++ {
-		if key := strconv.Itoa(i); slot.Of([]byte(key)) == master*slot.Count/len(r.Nodes) {
-			return key
-		}
-	}
 }
 
 // Fill stores count keys in the slots from first on that are below behind, and returns the keys. The server has to

@@ -3,7 +3,6 @@
 //	Load: requests at a fixed rate, or as fast as replies arrive ─► Result: histogram, Windows
 //	Client: single commands, such as INFO
 //	Rest: connections that do nothing after a PING
-//	FirstWritable, Follower: clients that wait for a new master
 //
 // The generator of kvorum benchmark sends the requests of a Load. The package works on Linux only.
 package load
