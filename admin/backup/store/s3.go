@@ -55,7 +55,7 @@ func openS3(location string, getenv func(string) string) (*bucket, error) {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
 	transport.MaxIdleConnsPerHost = RequestsAtOnce
-	core, err := minio.NewCore(endpoint.Host, &minio.Options{Creds: keys, Secure: secure, Region: regionOf(getenv), Transport: watchdog{transport}, MaxRetries: 1})
+	core, err := minio.NewCore(endpoint.Host, &minio.Options{Creds: keys, Secure: secure, Region: regionOf(getenv), Transport: gatewayFilter{watchdog{transport}}, MaxRetries: 1})
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
@@ -112,7 +112,7 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 		}
 		body, info, header, err := b.core.GetObject(ctx, b.name, b.prefix+name, options)
 		if err != nil {
-			return err
+			return b.confirmMissing(name, err)
 		}
 		defer body.Close()
 		switch {
@@ -137,7 +137,9 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 
 // Delete implements Store.
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	err := b.request(ctx, func() error { return b.core.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) })
+	err := b.request(ctx, func() error {
+		return b.confirmMissing(name, b.core.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return nil
 	}
