@@ -3,10 +3,13 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"kvorum/base/logx"
@@ -59,9 +62,23 @@ func (d *Deployment) identify(ctx context.Context) (nodeinfo.Mode, error) {
 		if err == nil {
 			return m, nil
 		}
-		problems = append(problems, fmt.Errorf("%s: %w", seed, err))
+		problems = append(problems, fmt.Errorf("%s: %w%s", seed, err, d.tlsHint(err)))
 	}
 	return "", errors.Join(problems...)
+}
+
+// tlsHint returns the end of the message about an error that occurs if only one side uses TLS; "" for other errors.
+func (d *Deployment) tlsHint(err error) string {
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	noHandshake := closed || client.IsTimeout(err) || errors.As(err, new(tls.RecordHeaderError))
+	switch {
+	case d.Servers.TLS == nil && closed:
+		return ". The server may require TLS: add --tls and --cacert, or a connection file, such as --connection /etc/kvorum/admin.connection"
+	case (&client.ConnectError{Err: err}).Handshake() && noHandshake:
+		return ". The server does not answer the TLS handshake. If it has no TLS, omit --tls and --connection, and unset KVORUM_CONNECTION: " +
+			"a connection file applies to every address"
+	}
+	return ""
 }
 
 func (d *Deployment) identifySeed(ctx context.Context, seed string, with client.Dialer) (nodeinfo.Mode, error) {
