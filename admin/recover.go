@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/admin/plan"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -25,9 +26,10 @@ import (
 // The goal of a transfer is a shard, whichever of its nodes is the master. Its source is whoever serves the slots.
 
 const (
-	settleMost   = 90 * time.Second // longest wait for a restart or a failover
-	disturbLate  = time.Second      // a failover ends a move up to so long before the new master shows itself
-	fruitlessMax = 10               // attempts in a row that move no slot, after which the command fails
+	settleMost    = 90 * time.Second // longest wait for a restart or a failover, after the last progress
+	progressEvery = 5 * time.Second
+	disturbLate   = time.Second // a failover ends a move up to so long before the new master shows itself
+	fruitlessMax  = 10          // attempts in a row that move no slot, after which the command fails
 )
 
 func (s *session) disturbed() bool { return s.disturbance() != nil }
@@ -103,7 +105,8 @@ func (s *session) masterAmong(shard []string) *node {
 // settle waits until the cluster can go on with some transfers, and gives the session new connections to the nodes that are reachable then.
 func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	known := slices.DeleteFunc(slices.Concat(s.nodes, s.lost), func(n *node) bool { return n.Host == "" || n.Port == 0 })
-	for try, end := 0, time.Now().Add(settleMost); ; try++ {
+	wait := newRecoveryWait(time.Duration(s.MigrateTimeoutMs) * time.Millisecond)
+	for try := 0; ; try++ {
 		// Each look goes through another node, because any of them may be down or know outdated news.
 		entry := &node{Node: known[try%len(known)].Node}
 		look := &session{Options: s.Options}
@@ -124,11 +127,53 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		if interrupted() {
 			return fmt.Errorf("*** Interrupted while the cluster recovers: %w\n%s", err, next)
 		}
-		if time.Now().After(end) {
-			return fmt.Errorf("*** The cluster has not recovered within %.0f s: %w\n%s", settleMost.Seconds(), err, next)
+		if wait.isOver(func() map[string]nodeinfo.Status { return s.askAnew(known) }) {
+			return fmt.Errorf("*** The cluster has not recovered within %.0f s: %w\n%s", time.Since(wait.began).Seconds(), err, next)
 		}
 		time.Sleep(joinLook)
 	}
+}
+
+// recoveryWait decides how long settle waits: settleMost, and beyond that while nodes load or resync, up to a given timeout.
+type recoveryWait struct {
+	timeout                 time.Duration // 0 for none
+	began, looked, advanced time.Time
+	progress                nodeinfo.Progress
+}
+
+func newRecoveryWait(timeout time.Duration) *recoveryWait {
+	now := time.Now()
+	return &recoveryWait{timeout: timeout, began: now, looked: now, advanced: now}
+}
+
+func (w *recoveryWait) isOver(ask func() map[string]nodeinfo.Status) bool {
+	if time.Since(w.looked) >= progressEvery {
+		if w.progress.Advanced(ask()) {
+			w.advanced = time.Now()
+		}
+		w.looked = time.Now()
+	}
+	timedOut := w.timeout > 0 && time.Since(w.began) > max(w.timeout, settleMost)
+	return timedOut || time.Since(w.advanced) > settleMost
+}
+
+// askAnew returns by ID the INFO of those nodes that answer on a new connection.
+func (s *session) askAnew(nodes []*node) map[string]nodeinfo.Status {
+	infos := topology.AskAll(nodes, func(known *node) (info nodeinfo.Status) {
+		n := &node{Node: known.Node}
+		if n.Port != 0 && !n.Is("noaddr") && n.connect(&s.Options) == nil {
+			info, _ = n.status() // empty after an error
+			n.close()
+		}
+		return info
+	})
+	byID := map[string]nodeinfo.Status{}
+	for i, info := range infos {
+		if info.HasRole() {
+			byID[nodes[i].ID] = info
+		}
+	}
+	return byID
 }
 
 // whyUnsettled returns what keeps some transfers from going on, or nil. Nodes that are down do not matter if no slot needs them.

@@ -11,6 +11,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
+	"kvorum/base/serving"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/rules/placement"
@@ -96,6 +97,7 @@ func (sp *spreader) moveReplica(move placement.Move) error {
 // end it is enough that all masters run and the nodes agree.
 func (sp *spreader) settle(done func() error) error {
 	began, told := time.Now(), false
+	var progress nodeinfo.Progress
 	for end := began.Add(spreadWaitMax); ; time.Sleep(spreadPoll) {
 		if sp.ctx.Err() != nil {
 			return errors.New("*** Interrupted.")
@@ -111,7 +113,7 @@ func (sp *spreader) settle(done func() error) error {
 		switch {
 		case reason == nil:
 			return sp.refresh() // replicas may have caught up since the last one
-		case sp.resyncing():
+		case progress.Advanced(sp.now.infos) || sp.resyncing():
 			end = time.Now().Add(spreadWaitMax)
 		case time.Now().Before(end):
 		case required != nil:
@@ -159,6 +161,11 @@ func (sp *spreader) checkSettled() error {
 	}
 	var running topology.Deployment
 	for _, n := range sp.nodes {
+		// A node whose disk fails does not get in sync, and its shard may be waiting for this very failover.
+		if info := sp.now.infos[n.ID]; info.Persistence.WriteFailed || info.Serving.Reason == serving.DiskFailing {
+			running.Ignored = append(running.Ignored, n.ID)
+			continue
+		}
 		running.Servers = append(running.Servers, topology.Process{Name: n.address(), Do: n.do})
 	}
 	for _, n := range sp.standbys {
@@ -169,18 +176,9 @@ func (sp *spreader) checkSettled() error {
 
 // returning returns a node that counts as lost although it answers, as just after a restart, and its INFO; or nil.
 func (sp *spreader) returning() (*node, nodeinfo.Status) {
-	infos := make([]nodeinfo.Status, len(sp.lost))
-	topology.AskAll(sp.lost, func(lost *node) (err error) {
-		n := &node{Node: lost.Node}
-		if n.Port == 0 || n.Is("noaddr") || n.connect(&sp.Options) != nil {
-			return nil
-		}
-		defer n.close()
-		infos[slices.Index(sp.lost, lost)], err = n.status()
-		return err
-	})
-	for i, info := range infos {
-		if n := sp.lost[i]; info.HasRole() && cmp.Or(info.NodeID, n.ID) == n.ID {
+	infos := sp.askAnew(sp.lost)
+	for _, n := range sp.lost {
+		if info, answers := infos[n.ID]; answers && cmp.Or(info.NodeID, n.ID) == n.ID {
 			return n, info
 		}
 	}

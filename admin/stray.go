@@ -131,7 +131,7 @@ func (s *session) confirmDiscards(list []*transfer) error {
 
 func everySlot() *slot.Set { return slotmove.Set([]slot.Range{{First: 0, Last: slot.Count - 1}}) }
 
-// cleanupMost is how long a node gets to delete the keys of slots that it has just lost.
+// cleanupMost is how long a node may pause in deleting the keys of slots that it has just lost.
 const cleanupMost = 5 * time.Second
 
 // revival is the refusal of mustReviveNothing, which no further attempt gets past.
@@ -173,7 +173,11 @@ func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
 	found, err := n.straysIn(slots)
 	for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
 		time.Sleep(downPause)
+		before := found.keys
 		found, err = n.straysIn(slots)
+		if err == nil && found.keys < before {
+			end = time.Now().Add(cleanupMost)
+		}
 	}
 	if err != nil || n.repairs || s.DryRun || s.Simulate {
 		return found, err
