@@ -31,29 +31,19 @@ func (op Import) run(s *session) error {
 		return err
 	}
 	what := s.source.From + s.source.File + s.source.Master + s.source.Pool.source()
-	if !s.source.Pool.Back && !s.source.Pool.Close {
-		s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
-	}
-	if err := s.open(first); err != nil {
+	if err := s.openTarget(first, what); err != nil {
 		return err
-	}
-	if err := s.awaitAgreement(); err != nil {
-		return err
-	}
-	if err := s.inspect(true); err != nil {
-		return err
-	}
-	if !s.source.Pool.Back && !s.source.Pool.Close { // these two write nothing to the cluster
-		if err := s.awaitGroups(); err != nil {
-			return err
-		}
 	}
 	job := &ingest.Job{
 		What: what, Pattern: s.source.Pattern, Replace: s.Replace, Move: !s.source.Copy && s.source.File == "", Resume: s.Resume, Databases: s.source.Databases,
 		DropSearchIndexes: s.source.DropSearchIndexes, AllowDifferences: s.source.AllowDifferences, Strays: s.source.Pool.Strays,
 		Out: ingest.Messages{Writer: s.Out, Terminal: isTerminal(s.Out), Good: s.good, Warn: s.warn, Bad: s.bad, OK: s.paint(green, "OK\n")},
 	}
-	if job.Journal, err = journalPath(what, first.address()); err != nil {
+	target := first.address()
+	if t := s.monitored; t != nil {
+		target, job.Target, job.Confirm = t.journalKey(), "deployment", t.confirm
+	}
+	if job.Journal, err = journalPath(what, target); err != nil {
 		return err
 	}
 	for _, m := range s.masters() {
@@ -76,6 +66,36 @@ func (op Import) run(s *session) error {
 		return s.importPool(job)
 	}
 	return s.importServers(job)
+}
+
+// openTarget connects to the masters that get the keys, and checks them.
+func (s *session) openTarget(first *node, what string) (err error) {
+	s.monitored, err = s.openMonitored(first)
+	if err != nil {
+		return err
+	}
+	if t := s.monitored; t != nil {
+		s.step(">>> Importing data from %s to %s, the master of %s\n", what, t.master.address(), t.name)
+		return nil
+	}
+	if !s.source.Pool.Back && !s.source.Pool.Close {
+		s.step(">>> Importing data from %s to cluster %s\n", what, first.address())
+	}
+	if err := s.open(first); err != nil {
+		return withSentinelHint(err, first)
+	}
+	if err := s.awaitAgreement(); err != nil {
+		return err
+	}
+	if err := s.inspect(true); err != nil {
+		return err
+	}
+	if !s.source.Pool.Back && !s.source.Pool.Close { // these two write nothing to the cluster
+		if err := s.awaitGroups(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkImport returns an error if the options of import do not fit together.
@@ -163,6 +183,10 @@ func (s *session) announceImport(job *ingest.Job, sizes map[int]int64) error {
 		if err != nil {
 			return err
 		}
+		if len(missing) > 0 && s.monitored != nil {
+			return wire.Failf("The master %s has no database %s. Start all servers with 'databases %d' or more, or choose other databases with --databases.",
+				m.address(), numbers(missing), slices.Max(chosen)+1)
+		}
 		if len(missing) > 0 {
 			return wire.Failf("Keys keep their databases in a cluster that has several, and node %s has no database %s. "+
 				"Start all nodes with 'cluster-databases %d' or more, or choose other databases with --databases.", m.address(), numbers(missing), slices.Max(chosen)+1)
@@ -203,6 +227,9 @@ func (s *session) importServers(job *ingest.Job) error {
 	if err != nil {
 		return err
 	}
+	if s.monitored != nil && s.monitored.hasMember(info) {
+		return wire.Failf("The source is a server of %s itself.", s.monitored.name)
+	}
 	if !info.Clustered {
 		job.Sources = []*ingest.Server{{Host: source.Host, Port: source.Port, Login: login}}
 		return s.importFrom(job)
@@ -220,7 +247,7 @@ func (s *session) importFrom(job *ingest.Job) error {
 	}
 	if job.Pattern == "" && !job.Resume { // else only some of the keys are new
 		short, _ := job.Shortage(job.Sources, false) // the import reports an error, unless only this estimate has it
-		s.warnOf("The cluster seems to have too little memory:", short)
+		s.warnOf("The "+job.TargetName()+" seems to have too little memory:", short)
 	}
 	if err := job.WarnOfMinReplicas(job.Sources); err != nil || s.DryRun {
 		return err

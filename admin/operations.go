@@ -83,9 +83,10 @@ type SetTimeout struct {
 // Backup saves an RDB file of each master, and nodes.json, in a directory that exists.
 type Backup struct{ Node, Dir string }
 
-// Import moves or copies keys into the cluster. One of From, File, Master and Pool names the source.
+// Import moves or copies keys into the cluster, or into the master of a Sentinel deployment. One of From, File, Master and Pool names the source.
 type Import struct {
 	Node string
+	To   SentinelTarget
 
 	From                           string // HOST:PORT of a server, or of any node of a cluster
 	File                           string // RDB file, AOF or directory of a Backup

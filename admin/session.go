@@ -18,7 +18,8 @@ import (
 // session is a cluster as its nodes describe it.
 type session struct {
 	Options
-	source      Import // what an import was asked to do
+	source      Import           // what an import was asked to do
+	monitored   *monitoredTarget // where it goes; nil for a cluster
 	nodes       []*node
 	telling     sync.Mutex // held to use the connections of nodes while slots move
 	repair      bool       // check repairs what it finds

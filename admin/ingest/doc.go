@@ -1,5 +1,5 @@
 // Package ingest copies keys into a cluster: those of running servers while clients go on writing to them, and
-// those of files.
+// those of files. The master of a Sentinel deployment counts as a cluster of one node.
 //
 //	server ─► source ─► part ─┬─► sink ─► master of the cluster
 //	file   ───────────► part ─┴─► sink ─► ...

@@ -84,12 +84,12 @@ func (j *Job) cutOver() error {
 			return j.explain(err)
 		}
 		if done && len(j.scanned()) == len(j.parts) {
-			j.Out.Good("[OK] The cluster has all keys that were found.\n")
+			j.Out.Good("[OK] The %s has all keys that were found.\n", j.TargetName())
 			j.tellMissing()
 			return nil
 		}
 		if done {
-			j.Out.Good("[OK] All keys are in the cluster. Writers were paused for %d ms.\n", waited.Milliseconds())
+			j.Out.Good("[OK] All keys are in the %s. Writers were paused for %d ms.\n", j.TargetName(), waited.Milliseconds())
 			j.tellMissing()
 			return j.tellWrites()
 		}
@@ -134,7 +134,7 @@ func (j *Job) lastTurn() (done bool, err error) {
 	if len(differ) > 0 {
 		return false, j.list(differ)
 	}
-	if err := errors.Join(j.deleteGone(), j.functions()); err != nil || !j.Move {
+	if err := errors.Join(j.deleteGone(), j.functions(), j.confirm()); err != nil || !j.Move {
 		return err == nil, err
 	}
 	return j.empty()
@@ -175,7 +175,7 @@ func (j *Job) list(differ []difference) error {
 	for _, d := range differ[:min(len(differ), listMost)] {
 		j.Out.Bad("    - %s: %s\n", d.key, d.what)
 	}
-	return wire.Failf("%d keys differ between the source and the cluster.", len(differ))
+	return wire.Failf("%d keys differ between the source and the %s.", len(differ), j.TargetName())
 }
 
 // pause lets the writers of the source wait, if that is possible and of use. Otherwise the import ends when nobody happens to
@@ -306,11 +306,11 @@ func (j *Job) tellWrites() error {
 		defer j.mu.Unlock()
 		switch {
 		case keys > 0:
-			j.Out.Warn("*** Clients still write to %s, which was emptied. What they write there stays there: let them use the cluster.\n", p.src.asks.Address)
+			j.Out.Warn("*** Clients still write to %s, which was emptied. What they write there stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
 		case left != "":
-			j.Out.Good("The imported keys of %s are gone there. What clients write there from now on stays there: let them use the cluster.\n", p.src.asks.Address)
+			j.Out.Good("The imported keys of %s are gone there. What clients write there from now on stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
 		default:
-			j.Out.Good("%s is empty. What clients write there from now on stays there: let them use the cluster.\n", p.src.asks.Address)
+			j.Out.Good("%s is empty. What clients write there from now on stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
 		}
 		if left != "" {
 			j.Out.Warn("*** %s still has the keys of other databases:%s\n", p.src.asks.Address, left)

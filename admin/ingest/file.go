@@ -277,6 +277,9 @@ func (j *Job) RunFile(file *File) (err error) {
 			return err
 		}
 	}
+	if err := j.confirm(); err != nil {
+		return err
+	}
 	if p.left > 0 {
 		return wire.Failf("%d keys are imported, %d are left out. The first is %w", j.copied.Load(), p.left, p.leftFor)
 	}

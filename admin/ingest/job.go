@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,6 +36,10 @@ type Job struct {
 
 	DropSearchIndexes bool // a source with search indexes is accepted
 	AllowDifferences  bool // so is an AOF whose commands fail, or whose result is uncertain
+
+	Target string // what messages call the masters; "" is "cluster"
+	// Confirm, if set, must succeed before the import does, and before a source is emptied. It gets each connection that has written keys.
+	Confirm func(master client.Sender) error
 
 	home    func(key []byte) int // index in Masters of the old server that gets a key; nil unless a pool moves back
 	inPool  bool                 // the keys of a pool move, to the cluster or back
@@ -158,6 +163,19 @@ func (j *Job) mayEnd() bool {
 	return j.ending
 }
 
+// TargetName returns what messages call the masters.
+func (j *Job) TargetName() string { return cmp.Or(j.Target, "cluster") }
+
+// confirm calls Confirm. No request may be under way.
+func (j *Job) confirm() error {
+	if j.Confirm == nil {
+		return nil
+	}
+	return j.each(func(p *part) error {
+		return eachOf(p.sinks, func(k *sink) error { return j.Confirm(k.to.Do) })
+	})
+}
+
 // each calls f for all parts at the same time, and waits.
 func (j *Job) each(f func(p *part) error) error { return eachOf(j.parts, f) }
 
@@ -168,7 +186,7 @@ func (j *Job) begin() (err error) {
 		return err
 	}
 	if !j.Replace && Exists(j.Journal) && !wentElsewhere(j.Journal, j.Masters) {
-		return wire.Failf("There was an import with this source and this cluster that is not complete. --resume continues it; --replace starts over, and overwrites keys of the cluster.")
+		return wire.Failf("There was an import with this source and this %s that is not complete. --resume continues it; --replace starts over, and overwrites keys of the %[1]s.", j.TargetName())
 	}
 	var own []uint64
 	if !j.Replace { // else every key may be overwritten
@@ -237,6 +255,9 @@ func (j *Job) Run() (err error) {
 	err = j.compare()
 	j.warnOfLosses() // also the cause of a difference
 	if err != nil {
+		return err
+	}
+	if err := j.confirm(); err != nil { // replicas catch up now, and not while writers wait
 		return err
 	}
 	return j.cutOver()

@@ -154,5 +154,8 @@ func setTimeoutOperation(_ *options, w []string) admin.Operation {
 
 func importOperation(o *options, w []string) admin.Operation {
 	o.source.Node, o.source.From = w[0], o.from
+	to := &o.source.To
+	to.MasterName, to.Addresses = o.link.MasterName, o.link.Addresses
+	to.User, to.Password = o.link.SentinelUser, o.link.SentinelPassword
 	return o.source
 }

@@ -90,6 +90,7 @@ func optionSections() []optionSection {
 		{"For reshard, rebalance and drain", moveRows},
 		{"For site promote", promoteRows},
 		{"For import", importRows},
+		{"For import into a Sentinel deployment", linkOptions(slices.Concat(linkRows.Master(), linkRows.Sentinels()))},
 		{"For import of a pool behind proxies", poolRows},
 	}
 }
@@ -177,7 +178,7 @@ var moveRows = []option{
 	flagOption("ignore-standbys", "migrate or reassign slots although standbys may lose their keys", func(o *options) *bool { return &o.IgnoreStandbys }),
 	flagOption("key-by-key", "migrate keys with MIGRATE even if the nodes support atomic slot migration", func(o *options) *bool { return &o.KeyByKey }),
 	flagOption("use-atomic-slot-migration", "fail instead of using MIGRATE if the nodes cannot migrate slots atomically", func(o *options) *bool { return &o.AtomicOnly }),
-	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000)", func(o *options) *int { return &o.MigrateTimeoutMs }),
+	numberOption("timeout", "MS", "timeout of each MIGRATE, in milliseconds (60000); if given, it also ends a wait of more than 90 s for a node that loads", func(o *options) *int { return &o.MigrateTimeoutMs }),
 	numberOption("pipeline", "COUNT", "keys per MIGRATE; by default adapted to how long one takes", func(o *options) *int { return &o.Pipeline }),
 	flagOption("replace", "overwrite keys that the target has already, also those of an import", func(o *options) *bool { return &o.Replace }),
 }
@@ -325,6 +326,10 @@ func parse(args []string) (command string, words []string, o *options, err error
 	}
 	if o.spread != (admin.Spread{}) && command != "spread" {
 		return "", nil, nil, errors.New("--avoid, --partial, --include-avoided and --move-replicas are options of spread")
+	}
+	o.source.To.Required = o.link.MasterName+o.link.SentinelUser+o.link.SentinelPassword != ""
+	if o.source.To.Required && command != "import" {
+		return "", nil, nil, errors.New("--master-name, --sentinel-user and --sentinel-password are options of import")
 	}
 	if o.AtomicOnly && o.KeyByKey {
 		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")
