@@ -6,7 +6,7 @@ groups:
       # A program that has ended gives no redis_up. Prometheus's own metric up says that it cannot be read.
       - alert: KvorumDown
         expr: |
-          up{job=~".*kvorum.*"} == 0
+          up{job=~".*kvorum.*", kvorum_program!="backup"} == 0
           or (up == 0 and on (job, instance) max_over_time(kvorum_build_info[1d]))
         for: 30s
         labels: {severity: critical}
@@ -257,6 +257,16 @@ groups:
           summary: "The proxy {{ $labels.instance }} knows no master for a part of the pool {{ $labels.pool }}"
           description: "The field problem of INFO proxy says why."
 
+      # kvorum init lists the backup's port on every host, and the backup runs on one of them.
+      - alert: KvorumBackupDown
+        expr: |
+          max by (job) (up{kvorum_program="backup"}) == 0
+          and on (job) max_over_time(kvorum_backup_newest_point_timestamp_seconds[7d])
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} has stopped"
+          description: "It answers on no host. See systemctl status kvorum-backup where it ran."
       - alert: KvorumBackupStale
         expr: time() - kvorum_backup_newest_point_timestamp_seconds > 300
         for: 5m

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +36,7 @@ func (s *session) hasSlots() bool {
 
 // formCluster gives all nodes their places, or only those of this host if another one is down.
 func (s *session) formCluster() error {
-	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
+	ctx, cancel := s.longWait()
 	defer cancel()
 	c := s.cluster()
 	c.Emptied = func(node, slots string) {
@@ -101,7 +100,7 @@ func (s *session) spread(op admin.Spread) error {
 	if s.force {
 		limit = min(limit, patience)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := s.within(limit)
 	defer cancel()
 	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer()}); err != nil {
 		return fmt.Errorf("moving the masters: %w", err)

@@ -17,6 +17,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -63,8 +64,9 @@ type fakeHost struct {
 	t *testing.T
 	root
 	manifest
-	source  string
-	running map[string]*exec.Cmd
+	source   string
+	running  map[string]*exec.Cmd
+	stopping sync.Map // the units that have got their signal, and have not exited
 
 	provoked string // the user whose denials on this host the test causes on purpose
 }
@@ -74,6 +76,9 @@ func (h *fakeHost) exec(words ...string) (string, error) {
 		if out, err := kvorum(words[5:]...).CombinedOutput(); err != nil {
 			return "", errors.New(string(out))
 		}
+	}
+	if _, stopping := h.stopping.Load(words[len(words)-1]); stopping && words[1] == "show" {
+		return "deactivating", nil
 	}
 	if strings.HasPrefix(words[1], "is-") && h.running[words[2]] == nil {
 		return "", errors.New("inactive")
@@ -117,6 +122,10 @@ func (h *fakeHost) endAll(services []service, signal syscall.Signal) {
 	}
 	for _, cmd := range ending {
 		_ = cmd.Process.Signal(signal) // fails if it has exited
+	}
+	for _, s := range services {
+		h.stopping.Store(s.unit(), true)
+		defer h.stopping.Delete(s.unit())
 	}
 	for _, cmd := range ending {
 		_ = cmd.Wait() // however it ends

@@ -55,7 +55,11 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.applySites(o); err != nil {
 		return err
 	}
-	top := []file{{".gitignore", "*\n"}, jsonFile(projectFile, p)}
+	offers := p.offers()
+	if o.adoptDefaults {
+		p.adoptDefaults()
+	}
+	top := []file{{".gitignore", "*\n"}, jsonFile(projectFile, p), p.prometheusTargets()}
 	fixed := make([][]file, len(p.Hosts))
 	var expiries []time.Time
 	if p.TLS {
@@ -102,6 +106,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		return err
 	}
 	p.describe(out, o.dir, expiries)
+	showOffers(out, offers, o.adoptDefaults)
 	p.describeChanges(out, &before)
 	p.nextSteps(out, o.dir, updated, o.remove)
 	if appProxyChanged {
@@ -227,6 +232,8 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 	if p.TLS {
 		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))
 	}
+	noteTargets(out, dir)
+	p.noteMemory(out)
 	p.warnOfLoopback(out)
 	p.site(false).warnOfZones(out)
 	if !p.hasSites() {

@@ -155,6 +155,7 @@ func TestMerge(t *testing.T) {
 		{"masterauth x\nhz 20\n", "masterauth y\n", "masterauth \"x\"\nhz 20\n", "masterauth y\n", ""},
 		{"user a on\n", "user a off\n", "user b on\r\nuser a on\r\n", "user b on\r\nuser a off\n", ""},
 		{"user a &x ~* +get\n", "user a off\n", "user a sanitize-payload ~* resetchannels &x -@all +get\n", "user a off\n", ""},
+		{"user a +get (&* +psubscribe)\n", "user a off\n", "user a -@all +get (&* -@all +psubscribe)\n", "user a off\n", ""},
 		{"OPTIONS=-a\n", "OPTIONS=-b\n", "OPTIONS=-a\nKEY=1\n", "OPTIONS=-b\nKEY=1\n", ""},
 	} {
 		if have, kept := merge(c.former, c.next, c.live); have != c.want || strings.Join(kept, " ") != c.kept {

@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -210,8 +211,10 @@ func valueOf(content, name string) string {
 // userRules returns the rules of a user line without those that CONFIG REWRITE adds. Only the order of those for commands matters.
 func userRules(line string) string {
 	var commands, others []string
-	for _, rule := range strings.Fields(line) {
+	for _, rule := range splitRules(line) {
 		switch {
+		case rule[0] == '(':
+			others = append(others, userRules(strings.Trim(rule, "()")))
 		case rule == "-@all":
 			commands = nil
 		case rule[0] == '+' || rule[0] == '-':
@@ -223,6 +226,11 @@ func userRules(line string) string {
 	slices.Sort(others)
 	return fmt.Sprint(others, commands)
 }
+
+// rulePattern matches a selector in parentheses, or else a word.
+var rulePattern = regexp.MustCompile(`\([^()]*\)|\S+`)
+
+func splitRules(line string) []string { return rulePattern.FindAllString(line, -1) }
 
 // withLines puts lines in the place of a directive's first line, or else at the end.
 func withLines(content, name, lines string) string {

@@ -24,6 +24,7 @@ type initOptions struct {
 	port, shards       int
 	maxMemory, certs   string
 	sync, noTLS, renew bool
+	adoptDefaults      bool
 
 	standbyHosts, standbyZones, sites []string
 
@@ -38,6 +39,8 @@ func (o *initOptions) listed() []string { return slices.Concat(o.hosts, o.standb
 type hostOptions struct {
 	force   bool
 	timeout time.Duration
+
+	followsProgress bool // no --timeout is given, so the timeout counts from the last progress
 }
 
 const defaultTimeout = 10 * time.Minute
@@ -63,6 +66,7 @@ func initGroups() []usage.Group[initOptions] {
 			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
 			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
 			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
+			option("--adopt-defaults", "", "give an existing deployment the newer defaults that init lists", usage.Flag(func(o *initOptions) { o.adoptDefaults = true })),
 		}},
 		{Title: "A standby site, for a cluster", Rows: []usage.Setting[initOptions]{
 			option("--standby-hosts", "HOST,...", "three or more hosts of a second site, which begins as the standby", func(o *initOptions, v string) error {
@@ -100,7 +104,8 @@ func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
 			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
-			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (600)", func(o *hostOptions, v string) (err error) {
+			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
+				o.followsProgress = false
 				o.timeout, err = usage.Seconds(v)
 				if err == nil && o.timeout <= 0 {
 					return &usage.BadValue{Problem: "must be more than 0"}
@@ -269,7 +274,7 @@ func Main(args []string, version string, stdout, stderr io.Writer) int {
 }
 
 func run(args []string, open func() (machine, error), out io.Writer) error {
-	s := &session{hostOptions: hostOptions{timeout: defaultTimeout}, out: out}
+	s := &session{hostOptions: hostOptions{timeout: defaultTimeout, followsProgress: true}, out: out}
 	words, err := parse(&s.hostOptions, hostGroups(), args)
 	var command func() error
 	switch {

@@ -18,6 +18,8 @@ type grant struct {
 
 var grants = []grant{
 	{clustered, dataServer, "replication", addedClusterRules},
+	{clustered, dataServer, "app", addedAppRules},
+	{monitored, dataServer, "app", addedAppRules + addedAppSelector},
 	{monitored, sentinel, "replication", ""},
 	{monitored, sentinel, "app", addedDiscoveryRules},
 	{monitored, sentinel, "proxy", addedDiscoveryRules},
@@ -54,9 +56,9 @@ func (s *session) grant(own service, g grant) error {
 	var missing []string
 	switch {
 	case g.rules == "" && running == "" && installed != "":
-		missing = strings.Fields(installed)[2:]
+		missing = splitRules(installed)[2:]
 	case g.rules != "" && userRules(running+g.rules) == userRules(installed):
-		missing = strings.Fields(g.rules)
+		missing = splitRules(g.rules)
 	default:
 		return nil
 	}

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/client"
 )
 
 // releasedInit has a directory for each kind, from: kvorum init KIND shop --hosts 127.0.9.1,127.0.9.2,127.0.9.3 --no-tls
@@ -81,6 +83,12 @@ func TestReleasedDeploymentGetsThePermissionsForAHandover(t *testing.T) {
 						t.Fatalf("%s at %s: %s, %v", command, address, v.Str, err)
 					}
 				}
+				for _, server := range a.all(dataServer) {
+					forApp := map[kind]string{clustered: "CLIENT LIST", monitored: "PSUBSCRIBE jobs.*"}[k]
+					if v, err := a.admin().at(server.address())(strings.Fields("ACL DRYRUN app " + forApp)...); (string(v.Str) == "OK") != want {
+						t.Fatalf("%s at %s: %s, %v", forApp, server.address(), v.Str, err)
+					}
+				}
 			}
 			rewrite()
 			wantPermitted(false)
@@ -95,6 +103,15 @@ func TestReleasedDeploymentGetsThePermissionsForAHandover(t *testing.T) {
 			f.reboot(f.masterHost())
 			wantPermitted(true)
 			f.write()
+
+			rewrite()
+			must(t, installAtOnce(f.init(string(k)+" --adopt-defaults")))
+			must(t, a.run("restart"))
+			for name, want := range map[string]string{"save": "", "repl-lag-target": "10", "repl-backlog-disk-size": "2147483648"} {
+				if have, _, err := client.AskSetting(a.admin().at(a.address()), name); have != want || err != nil {
+					t.Errorf("%s is %q after the adoption: %v", name, have, err)
+				}
+			}
 		})
 	}
 }

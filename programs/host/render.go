@@ -13,7 +13,7 @@ import (
 // The permissions of the users. docs/ops/security.md explains the minimal ones.
 const (
 	adminRules = "~* &* +@all"
-	appRules   = "~* +@all -@admin +role"
+	appRules   = "~* +@all -@admin +role" + addedAppRules
 	// ACLs cannot exclude a channel. These patterns match the names that do not begin with __s, as __sentinel__:hello does.
 	appChannels      = "&[^_]* &_[^_]* &__[^s]*"
 	replicationRules = "+psync +replconf +ping +info +shared"
@@ -31,6 +31,9 @@ const (
 	// What the first release lacks: see grants.
 	addedClusterRules   = " +cluster|failover +cluster|nodes"
 	addedDiscoveryRules = " +sentinel|myid"
+	addedAppRules       = " +client|list" // a worker of RQ looks for its own connection
+	// PSUBSCRIBE needs &* or its very pattern. In a selector, that allows no PUBLISH.
+	addedAppSelector = " (&* +psubscribe)"
 )
 
 // text is a file that is being written.
@@ -57,8 +60,10 @@ func (r renderer) files() []file {
 		switch s.program {
 		case dataServer:
 			r.server(t, s)
+			r.serverResources(t)
 		case sentinel:
 			r.sentinel(t, s)
+			r.sentinelResources(t)
 		case proxy:
 			r.proxy(t, s)
 			list = append(list, file{s.instance + ".env", r.proxyOptions(s)})
@@ -71,7 +76,7 @@ func (r renderer) files() []file {
 		file{connectionFile, r.connection("admin", r.Passwords.Admin, caFile)},
 		file{dashboardFile, "# For kvorum-dashboard.service.\n" + connect + "OPTIONS=--name " + r.Name + " --connect " + seeds + "\n"},
 		file{backupFile, "# For kvorum-backup.service, which also needs a line REPOSITORY=s3://BUCKET/PATH and the credentials for it.\n" +
-			connect + "OPTIONS=--from " + seeds + "\n"})
+			connect + "OPTIONS=--from " + seeds + r.backupMetricsOption() + "\n"})
 }
 
 // listener writes what servers and Sentinels have in common.
@@ -100,7 +105,7 @@ func (r renderer) server(t *text, s service) {
 		t.user("app", r.Passwords.App, "&* "+appRules)
 		t.user("replication", r.Passwords.Replication, replicationRules+clusterRules+addedClusterRules)
 	} else {
-		t.user("app", r.Passwords.App, appChannels+" "+appRules)
+		t.user("app", r.Passwords.App, appChannels+" "+appRules+addedAppSelector)
 		t.user("replication", r.Passwords.Replication, replicationRules)
 		t.user("sentinel", r.Passwords.Sentinel, sentinelRules)
 		t.user("proxy", r.Passwords.Proxy, proxyRules)

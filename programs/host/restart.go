@@ -22,7 +22,7 @@ func (s *session) restart() error {
 	if err := s.checkConfig(directory{path: s.etc("")}, s.own()); err != nil {
 		return err
 	}
-	return s.whileStopped(func() error {
+	return s.whileStopped(s.checkDisks, func() error {
 		s.say("Starting the services of %s.", s.Host)
 		if err := s.start(s.own()); err != nil {
 			return err
@@ -36,7 +36,7 @@ func (s *session) stop() error {
 	if err := s.openInstalled(); err != nil {
 		return err
 	}
-	return s.whileStopped(func() error {
+	return s.whileStopped(func() error { return nil }, func() error {
 		s.say("%s is stopped until a reboot, or: kvorum host restart", s.Host)
 		return nil
 	})
@@ -54,7 +54,9 @@ func (s *session) openInstalled() (err error) {
 }
 
 // whileStopped stops the services once the deployment can do without them, and calls then. No other host does the same meanwhile.
-func (s *session) whileStopped(then func() error) error {
+// mayStop is a last check, after the masters have moved.
+func (s *session) whileStopped(mayStop, then func() error) error {
+	replicated := false
 	if slices.ContainsFunc(s.own(), s.active) {
 		release, err := s.claim()
 		defer release()
@@ -67,9 +69,13 @@ func (s *session) whileStopped(then func() error) error {
 		if err != nil {
 			s.say("Warning: %v", err)
 		}
+		if err := mayStop(); err != nil && !s.force {
+			return err
+		}
+		replicated = err == nil && !s.isPassive() // vacate does not check that a standby's master is up
 		s.say("Stopping the services of %s.", s.Host)
 	}
-	if err := s.systemctl(unitsOf("stop", s.own())...); err != nil {
+	if err := s.stopServices(replicated); err != nil {
 		return err
 	}
 	s.disconnect()

@@ -159,7 +159,8 @@ func (s *session) vacateReplication() error {
 		if follows {
 			replicas = append(replicas, a)
 		}
-		if a.host != s.Host && !a.Group.Broken() && (follows || a.RunID == master.RunID) {
+		sound := !a.Group.Broken() && !a.Persistence.WriteFailed
+		if a.host != s.Host && sound && (follows || a.RunID == master.RunID) {
 			copies++
 		}
 	}

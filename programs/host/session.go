@@ -143,11 +143,12 @@ func isEmpty(s nodeinfo.Status) bool {
 
 // await repeats check until it returns nil, and tells the operator what it is waiting for. After the limit it returns the last error.
 func (s *session) await(limit time.Duration, check func() error) error {
-	began := time.Now()
-	told, toldAt := "", began
+	ctx, cancel := s.within(limit)
+	defer cancel()
+	told, toldAt := "", time.Now()
 	for ; ; time.Sleep(askEvery) {
 		err := check()
-		if err == nil || time.Since(began) > min(limit, s.timeout) {
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		if err.Error() != told && time.Since(toldAt) > tellEvery {
@@ -223,7 +224,7 @@ func (s *session) finish(started bool) error {
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("the services of %s are started, but %s is not in sync: %w", s.Host, s.Name, err),
-			errors.New("Do not stop another host before kvorum status succeeds. A longer --timeout allows for a large resync"))
+			errors.New("Do not stop another host before kvorum status succeeds. Without --timeout, this command waits as long as a resync makes progress"))
 	}
 	for _, warning := range warnings {
 		s.say("Warning: %s", warning)

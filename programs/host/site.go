@@ -5,7 +5,6 @@ package host
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -236,7 +235,7 @@ func (s *session) addStandbys() error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
+	ctx, cancel := s.longWait()
 	defer cancel()
 	if _, err := admin.Run(ctx, op, admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true}); err != nil {
 		return fmt.Errorf("adding the standbys: %w", err)

@@ -246,6 +246,17 @@ tests:
       - {series: 'kvorum_proxy_shards_without_master{job="cache", instance="a", pool="shop"}', values: 1x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumProxyNoMaster"}', value: 1}]}
+  - name: a backup that ran has stopped, unlike one that never ran and one that runs on another host
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kvorum", instance="a", kvorum_program="backup"}', values: 1x5 0x35}
+      - {series: 'kvorum_backup_newest_point_timestamp_seconds{job="kvorum", instance="a"}', values: 0+60x5 stale}
+      - {series: 'up{job="kvorum-never", instance="a", kvorum_program="backup"}', values: 0x40}
+      - {series: 'up{job="kvorum-runs", instance="a", kvorum_program="backup"}', values: 0x40}
+      - {series: 'up{job="kvorum-runs", instance="b", kvorum_program="backup"}', values: 1x40}
+      - {series: 'kvorum_backup_newest_point_timestamp_seconds{job="kvorum-runs", instance="b"}', values: 0+60x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumBackupDown"}', value: 1}]}
   - name: a backup stores no points
     interval: 1m
     input_series:

@@ -1,0 +1,109 @@
+package host
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func initOutput(t *testing.T, dir, args string) string {
+	t.Helper()
+	var out strings.Builder
+	if Init(append(strings.Fields(args), dir), "", &out, &out) != 0 {
+		t.Fatal(&out)
+	}
+	return out.String()
+}
+
+func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
+	for _, kind := range []string{"cluster", "sentinel"} {
+		dir := filepath.Join(t.TempDir(), "shop")
+		must(t, os.CopyFS(dir, os.DirFS("../../test/upgrade/testdata/377293a5/init/"+kind)))
+		settings := func() (lines string) { // all but the permissions
+			for _, name := range []string{"shop-6379.conf", "shop-sentinel.conf", backupFile} {
+				content, _ := directory{path: dir}.read("127.0.9.1/" + name) // a cluster has no Sentinel
+				for line := range strings.Lines(content) {
+					if directiveOf(line) != "" && !strings.HasPrefix(line, "user ") {
+						lines += line
+					}
+				}
+			}
+			return lines
+		}
+		released := settings()
+		listed := initOutput(t, dir, kind)
+		if settings() != released {
+			t.Errorf("init has changed the settings:\n%s", settings())
+		}
+		for _, name := range laterDefaults {
+			applies := kind == "sentinel" || name != "min-replicas-to-write"
+			if strings.Contains(listed, string(name)+":") != applies {
+				t.Errorf("%s: the listing is wrong about %s:\n%s", kind, name, listed)
+			}
+		}
+
+		initOutput(t, dir, kind+" --adopt-defaults")
+		shares := map[string]string{"cluster": "servers-per-host 2", "sentinel": "io-threads 1"}[kind]
+		for _, want := range []string{shares, "repl-lag-target 10", "repl-backlog-disk-size 2gb", `save ""`, "--metrics 127.0.9.1:9120"} {
+			if !strings.Contains(settings(), want+"\n") || !strings.Contains(listed, want) {
+				t.Errorf("%s: %q is not listed, or not adopted", kind, want)
+			}
+		}
+		if again := initOutput(t, dir, kind); strings.Contains(again, "--adopt-defaults") || !strings.Contains(again, "No host's files have changed") {
+			t.Error(again)
+		}
+	}
+}
+
+func TestManualExplainsEachLaterDefault(t *testing.T) {
+	page, err := os.ReadFile("../../docs/ops/production.md")
+	must(t, err)
+	for _, name := range laterDefaults {
+		if !strings.Contains(string(page), "\n| `"+string(name)+"` |") {
+			t.Errorf("the table of newer defaults lacks %s", name)
+		}
+	}
+}
+
+func TestInitSaysWhatFollowsWithoutMaxMemory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	if out := initOutput(t, dir, "cluster --hosts a,b,c --sync --no-tls"); !strings.Contains(out, "(3 per host): choose at most 25%") {
+		t.Error(out)
+	}
+	if out := initOutput(t, dir, "cluster --maxmemory 1gb"); strings.Contains(out, "Without --maxmemory") {
+		t.Error(out)
+	}
+}
+
+func TestPrometheusTargets(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	initOutput(t, dir, "sentinel --hosts a,b,fd00::1 --no-tls")
+	files := contents(t, dir)
+	var groups []targetGroup
+	must(t, json.Unmarshal([]byte(files[targetsFile]), &groups))
+	for i, want := range [][]any{{9121, "server"}, {9122, "sentinel"}, {9123, "proxy"}, {9120, "backup"}} {
+		if fmt.Sprint(groups[i]) != fmt.Sprintf("{[a:%d b:%[1]d [fd00::1]:%[1]d] map[kvorum_program:%s]}", want...) {
+			t.Error(groups[i])
+		}
+	}
+	if !strings.HasSuffix(files["a/"+backupFile], " --metrics :9120\n") {
+		t.Error(files["a/"+backupFile])
+	}
+}
+
+func TestWaitLastsAsLongAsTheProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := untilStalled(defaultTimeout, func() bool { return time.Since(began) <= time.Hour })
+		defer cancel()
+		<-ctx.Done()
+		if took := time.Since(began); took != time.Hour+defaultTimeout {
+			t.Error(took)
+		}
+	})
+}
