@@ -68,6 +68,20 @@ func (state *loopState) run(fn func()) bool {
 	return true
 }
 
+// DisconnectClients closes the connections of all clients but replicas and those that wait for the outcome of SHUTDOWN. Not to be
+// called on a loop.
+func (f *Frontend) DisconnectClients() {
+	for _, state := range f.loops {
+		state.each(func(sess *command.Session) {
+			shutsDown := sess.Task != nil && sess.LastCmd != nil && sess.LastCmd.Name == "shutdown"
+			if !shutsDown && sess.Flags&command.Replica == 0 {
+				f.CloseClient(sess)
+			}
+		})
+		state.run(func() {}) // the loop closes sockets at the end of its round
+	}
+}
+
 // Closer is a peer that is not served by an event loop, such as the link to a master.
 type Closer interface {
 	// CloseLink ends the connection. Any goroutine.

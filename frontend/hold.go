@@ -427,3 +427,8 @@ func (f *Frontend) wakeHolders() {
 		}
 	}
 }
+
+// HoldsReplies reports whether any client waits for a held reply. Any goroutine.
+func (f *Frontend) HoldsReplies() bool {
+	return slices.ContainsFunc(f.loops, func(state *loopState) bool { return state.holders.waiting.Load() })
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // Reasons to refuse write commands: something that could not be brought to the disk. If several
@@ -19,6 +20,7 @@ const (
 type denials struct {
 	mu    sync.Mutex
 	texts [denyReasons]string
+	since atomic.Int64 // monotonic ns since which some reason holds; 0: none does
 }
 
 // Refusal returns the error with which write commands are refused because of the disk, "" if they are not. Any goroutine.
@@ -40,9 +42,11 @@ func (c *common) denyWrites(reason int, text string) {
 	d.texts[reason] = text
 	for _, text := range d.texts {
 		if text != "" {
+			d.since.CompareAndSwap(0, c.clock.MonoNs())
 			c.eng.RefuseWrites(text)
 			return
 		}
 	}
+	d.since.Store(0)
 	c.eng.RefuseWrites("")
 }

@@ -369,11 +369,6 @@ func (a *Log) setSyncError(err error) {
 	}
 }
 
-// release sends the replies that wait for effects up to the given number.
-func (a *Log) release(number uint64) {
-	a.replies.ReleaseReplies(number)
-}
-
 // noFsyncNow reports whether syncs are left out (no-appendfsync-on-rewrite) because a rewrite or a
 // save keeps the disk busy.
 func (a *Log) noFsyncNow() bool {

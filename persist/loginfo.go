@@ -72,3 +72,10 @@ func (a *Log) SlowAOF(us int64) { a.flushSleepUs.Store(us) }
 
 // saving reports whether a background save is running.
 func (a *Log) saving() bool { return a.saves.running() != nil }
+
+// RewriteFailed reports whether the last rewrite has failed. Any goroutine.
+func (a *Log) RewriteFailed() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.counters.rewriteFailed
+}

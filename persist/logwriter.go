@@ -134,8 +134,9 @@ type logWriter struct {
 	roundNumber uint64     // newest effect in the stream when the last round began
 	roundBegan  int64      // monotonic time at which the last round began, in nanoseconds
 
-	loops  loopWrites
-	always alwaysState
+	loops    loopWrites
+	always   alwaysState
+	progress writerProgress
 
 	wake          chan struct{} // look at the stream again
 	stop          chan struct{} // closed: write the rest and end
@@ -283,9 +284,11 @@ func (w *logWriter) round() (again time.Duration) {
 	number, end := w.feed.Merged()
 	w.roundNumber = number
 	w.roundBegan = w.log.clock.MonoNs()
+	w.progress.at.Store(w.roundBegan)
+	defer w.progress.at.Store(0)
 	wrote, err := w.writeUpTo(end)
 	if err == nil && !w.syncsAtOnce() {
-		w.log.release(number)
+		w.release(number)
 		w.loops.short = w.log.clock.MonoNs()-w.roundBegan < int64(loopWriteMax)
 	}
 	if err == nil {
@@ -378,6 +381,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 			return wrote || len(b) > 0, nil
 		}
 		b = b[:min(int64(len(b)), left)]
+		w.progress.owes.Store(true)
 		if us := w.log.flushSleepUs.Load(); us > 0 && !wrote {
 			process.SleepThread(time.Duration(us) * time.Microsecond)
 		}
@@ -460,6 +464,7 @@ func (w *logWriter) write(b []byte, first bool) error {
 		}
 	}
 	began := w.log.clock.MonoNs()
+	w.progress.at.Store(began)
 	if err := w.positions.before(w); err != nil {
 		return err
 	}
@@ -566,7 +571,7 @@ func (w *logWriter) syncNow(number uint64) error {
 		w.log.repl.AcksChanged()
 	}
 	w.tellSynced(w.cursor.Offset())
-	w.log.release(number)
+	w.release(number)
 	if synced {
 		w.planSync(number)
 	}
@@ -685,6 +690,7 @@ func (w *logWriter) failed(err error) {
 
 // writeRest writes and syncs the whole stream. It records errors and does not try again. last says that the writer ends.
 func (w *logWriter) writeRest(last bool) {
+	defer w.progress.at.Store(0)
 	w.feed.Merge()
 	number, end := w.feed.Merged()
 	_, err := w.writeUpTo(end)
@@ -714,7 +720,13 @@ func (w *logWriter) writeRest(last bool) {
 			return
 		}
 	}
-	w.log.release(number)
+	w.release(number)
+}
+
+// release sends the replies that wait for effects up to the given number.
+func (w *logWriter) release(number uint64) {
+	w.progress.owes.Store(false)
+	w.log.replies.ReleaseReplies(number)
 }
 
 func (w *logWriter) close() {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
@@ -120,25 +121,39 @@ func (s *Saves) releaseSaving() {
 }
 
 // Save implements command.SaveHost.
-func (s *Saves) Save() error {
+func (s *Saves) Save() error { return s.save(nil) }
+
+// ErrSlowSave is the error of SaveWithin when the time is up.
+var ErrSlowSave = errors.New("persist: the save takes too long")
+
+// SaveWithin is Save, but gives up if it has not written all keys within a time. The old file stays then.
+func (s *Saves) SaveWithin(limit time.Duration) error {
+	end := s.clock.MonoNs() + int64(limit)
+	return s.save(func() bool { return s.clock.MonoNs() > end })
+}
+
+func (s *Saves) save(expired func() bool) error {
 	if !s.takeSaving() {
 		return errSaving
 	}
 	defer s.releaseSaving()
 	var err error
-	s.eng.Exclusive(func() { err = s.saveExclusive() })
-	if err != nil {
+	s.eng.Exclusive(func() { err = s.saveExclusive(expired) })
+	if err != nil && !errors.Is(err, ErrSlowSave) {
 		return errSaveFailed
 	}
-	return nil
+	return err
 }
 
-// saveExclusive writes the file while no command runs. The caller has taken saving.
-func (s *Saves) saveExclusive() error {
+// saveExclusive writes the file while no command runs. The caller has taken saving. expired may be nil.
+func (s *Saves) saveExclusive(expired func() bool) error {
 	changes := s.eng.TotalsExclusive().Dirty
 	set := s.dumps.Settings.Load()
 	s.generation = s.recorder.snapshotGeneration(changes)
-	if err := s.writeRDB(savedTemp, s.dumps.Form(set), s.dumps.WalkExclusive, rdbfile.WriteOptions{Settings: set, Head: s.dumps.Head()}); err != nil {
+	walk := func(form *rdb.Form, to rdbfile.Sink) error {
+		return s.dumps.WalkExclusive(form, timedSink{to, expired})
+	}
+	if err := s.writeRDB(savedTemp, s.dumps.Form(set), walk, rdbfile.WriteOptions{Settings: set, Head: s.dumps.Head(), Stopped: expired}); err != nil {
 		return err
 	}
 	if s.ending() {
@@ -146,6 +161,21 @@ func (s *Saves) saveExclusive() error {
 	}
 	s.noteSaved(changes)
 	return nil
+}
+
+// timedSink ends a walk when its time has expired.
+type timedSink struct {
+	rdbfile.Sink
+	expired func() bool
+}
+
+// Frames implements rdbfile.Sink.
+func (t timedSink) Frames(staged []byte, keys int) error {
+	err := t.Sink.Frames(staged, keys)
+	if err == nil && t.expired != nil && t.expired() {
+		return ErrSlowSave
+	}
+	return err
 }
 
 // noteSaved records a successful save, which contains the given number of changes.
@@ -174,7 +204,7 @@ func (s *Saves) Reload(save, flush, merge bool) error {
 		if !s.takeSaving() {
 			return errSaving
 		}
-		err := s.saveExclusive()
+		err := s.saveExclusive(nil)
 		s.releaseSaving()
 		if err != nil {
 			return errSaveFailed
@@ -214,7 +244,7 @@ func (s *Saves) writeRDB(prefix string, form *rdb.Form, all rdbfile.Walk, o rdbf
 		err = closeErr
 	}
 	if err != nil {
-		if err != errCancelled {
+		if err != errCancelled && !errors.Is(err, ErrSlowSave) {
 			s.log.Warningf("Write error while saving DB to the disk(%s): %s", filepath.Base(temp), logx.Reason(err))
 		}
 		s.removeTemp(temp)

@@ -238,6 +238,12 @@ func (c *clustering) listen() (err error) {
 	return err
 }
 
+func (c *clustering) closeListeners() {
+	for _, ln := range c.listeners {
+		_ = ln.Close() // it may be closed already
+	}
+}
+
 // loadedSlots reports whether the start has loaded any data, and returns the slots that have keys. It must not be called during
 // a full resync, which replaces the databases, and only without the lock of the machine, which clients may wait for
 // while they hold keys.
@@ -314,9 +320,7 @@ func (c *clustering) end() error {
 	}
 	c.pausedTo = time.Time{}
 	c.mu.Unlock()
-	for _, ln := range c.listeners {
-		_ = ln.Close() // it is closed already, unless the start has failed
-	}
+	c.closeListeners()
 	c.worker.Close()
 	c.moves.Close()
 	return c.file.Close()
@@ -361,6 +365,7 @@ func (c *clustering) sight() (s cluster.Sight) {
 	status := c.s.group.Status()
 	epoch, taken := c.moves.Opening()
 	s.Ending = c.s.ending.Load()
+	s.Serving = c.s.Serving()
 	s.Migrating = c.moves.Running()
 	s.Recovering = s.Recovering || c.startSlots.Load() != nil
 	return clusternode.WithGroup(s, status, epoch, taken)

@@ -21,6 +21,7 @@ func (s *Server) newGroup() *groupnode.Group {
 	return groupnode.New(groupnode.Options{
 		Engine: s.eng, Frontend: s.front, Repl: s.repl, Files: s.files, Clock: &s.clock, Log: s.log, Config: s.cfg, Stop: s.stop,
 		Guard: func(run func()) { s.guard(nil, run) }, Demoting: s.groupDemotes, Changed: s.groupChanged, Trouble: s.slotsTrouble, Place: s.placeInCluster,
+		Serving: s.Serving,
 	})
 }
 

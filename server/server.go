@@ -95,6 +95,7 @@ type Server struct {
 	stop     chan struct{} // closed to end the server
 	ending   atomic.Bool   // a shutdown has begun
 	shutdown shutdown
+	serving  servingWatch
 	heard    handover.Heard // messages of the Sentinels that watch this server
 	reports  reports
 	frozen   uint32           // reasons for which the data are frozen (frozenFor...); guarded by the engine's gate
@@ -275,7 +276,10 @@ func (s *Server) Run() error {
 	s.warnOfFolder()
 	s.group.Prepare()
 	s.repl.RefreshRole()
-	if err := s.files.Load(s.beginServing); err != nil {
+	origin := s.files.Origin()
+	s.serving.restoring.Store(origin.Recorded && !origin.Own)
+	s.done.Go(func() { s.guard(nil, s.watchDisk) })
+	if err := s.load(); err != nil {
 		s.Stop()
 		return errors.Join(err, s.end())
 	}
@@ -293,6 +297,22 @@ func (s *Server) Run() error {
 	}
 	<-s.stop
 	return s.end()
+}
+
+// load loads the data. A cluster node does not talk on the bus meanwhile. With repl-fast-failover, the master of a group also refuses
+// connections there, so that the others replace it as after a crash, and do not wait for the node timeout.
+func (s *Server) load() error {
+	c := s.cluster
+	if c == nil || !s.cfg.Bool("repl-fast-failover") || !s.group.Status().Rejoining {
+		return s.files.Load(s.beginServing)
+	}
+	c.closeListeners()
+	if err := s.files.Load(s.beginServing); err != nil {
+		return err
+	}
+	s.cfgMu.RLock()
+	defer s.cfgMu.RUnlock()
+	return c.listen()
 }
 
 // beginReplication begins to talk to masters, replicas and the other nodes of a cluster.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/config"
 	"kvorum/engine"
+	"kvorum/persist"
 	"kvorum/rules/repl"
 )
 
@@ -69,7 +71,7 @@ type shutdown struct {
 func (sh *shutdown) Shutdown(flags int64) bool {
 	sh.s.front.NoteWaiting(1)
 	defer sh.s.front.NoteWaiting(-1)
-	return sh.shutDown(flags, flags&config.ShutdownForce != 0)
+	return sh.shutDown(flags, false)
 }
 
 // begin makes the caller the one who ends the server. If a shutdown is under way, begin waits for its result: a shutdown
@@ -98,9 +100,9 @@ func (sh *shutdown) begin() (mine, ended bool) {
 	return false, ended
 }
 
-// shutDown ends the server, and returns false if the server continues instead. alone lets the
-// server end even if no replica takes over.
-func (sh *shutdown) shutDown(flags int64, alone bool) bool {
+// shutDown ends the server, and returns false if the server continues instead.
+func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
+	alone := bySignal || flags&config.ShutdownForce != 0 // the server ends even if no replica takes over
 	if flags&config.ShutdownFailover == 0 && sh.unsafe(flags) {
 		return false
 	}
@@ -111,6 +113,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	sh.s.process.Stopping()
 	sh.s.cfgMu.RLock()
 	timeout := time.Duration(sh.s.cfg.Int("shutdown-timeout")) * time.Second
+	copySuffices := bySignal && sh.s.cfg.Bool("repl-fast-failover")
 	sh.s.cfgMu.RUnlock()
 	timer := newShutdownTimer(time.Now(), timeout)
 	if !sh.s.watches() && !sh.awaitCatchUp(flags, timer) {
@@ -130,7 +133,7 @@ func (sh *shutdown) shutDown(flags int64, alone bool) bool {
 	// lost.
 	sh.s.freeze(frozenForEnd)
 	sh.s.repl.BeginEnd(true, flags&config.ShutdownNow == 0)
-	if !sh.awaitReplicas(flags, timer) || !sh.finish(flags) {
+	if !sh.awaitReplicas(flags, timer) || !sh.finish(flags, copySuffices) {
 		sh.callOff()
 		return false
 	}
@@ -289,11 +292,14 @@ func (sh *shutdown) tellLagging() {
 }
 
 // finish saves the data if the client or the save points demand it. It returns false if the save
-// has failed and the server must continue.
-func (sh *shutdown) finish(flags int64) bool {
+// has failed and the server must continue. copySuffices lets it end if another server has all its data.
+func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
 	sh.tellLagging()
 	sh.logStarts.Store(sh.s.files.LogStarts())
 	if sh.logStarts.Load() {
+		if copySuffices && sh.s.files.RewriteFailed() && sh.isCopied() {
+			return true
+		}
 		if flags&config.ShutdownForce == 0 {
 			sh.s.log.Warningf("Writing initial AOF, can't exit.")
 			sh.s.process.TellStatus(statusFirstAOF)
@@ -305,7 +311,7 @@ func (sh *shutdown) finish(flags int64) bool {
 	if flags&config.ShutdownSave == 0 && (flags&config.ShutdownNoSave != 0 || !sh.s.files.HasSavePoints()) {
 		return true
 	}
-	if sh.finalSave() {
+	if sh.finalSave() || (copySuffices && sh.isCopied()) {
 		return true
 	}
 	if flags&config.ShutdownForce != 0 {
@@ -318,11 +324,31 @@ func (sh *shutdown) finish(flags int64) bool {
 	return false
 }
 
-// finalSave stops a background save and saves all data.
+// isCopied reports whether another server has all data of this one on a working disk, and logs that.
+func (sh *shutdown) isCopied() bool {
+	address := sh.s.repl.DurableCopy()
+	if address != "" {
+		sh.s.log.Warningf("This server cannot save its data, but %s has all of it on a working disk. Exiting, because of repl-fast-failover.", address)
+	}
+	return address != ""
+}
+
+// quickSave is how long clients wait for the final save. If it fails by then, the server continues, and they have noticed nothing.
+const quickSave = 250 * time.Millisecond
+
+// finalSave stops a background save and saves all data. The event loops stand still meanwhile, so a save that is not quick begins again
+// after they have disconnected the clients.
 func (sh *shutdown) finalSave() bool {
+	sh.s.serving.finalSave.Store(true)
+	defer sh.s.serving.finalSave.Store(false)
 	sh.s.files.StopBackground()
 	sh.s.log.Noticef("Saving the final RDB snapshot before exiting.")
 	sh.s.process.TellStatus(statusSaving)
+	if err := sh.s.files.SaveWithin(quickSave); !errors.Is(err, persist.ErrSlowSave) {
+		return err == nil
+	}
+	sh.s.log.Noticef("Disconnecting the clients, which would have to wait for the snapshot.")
+	sh.s.front.DisconnectClients()
 	return sh.s.files.Save() == nil
 }
 

@@ -154,6 +154,7 @@ var fields = map[string]func(s *Status, v string){
 	"disk_available_bytes":        func(s *Status, v string) { s.Persistence.DiskAvailable = new(number(v)) },
 	"aof_current_size":            func(s *Status, v string) { s.Persistence.AOFBytes = number(v) },
 	"aof_base_size":               func(s *Status, v string) { s.Persistence.AOFBaseBytes = number(v) },
+	"rdb_save_points_enabled":     func(s *Status, v string) { s.Persistence.SavePoints = v == "1" },
 	"aof_enabled":                 func(s *Status, v string) { s.Persistence.AOF = v == "1" },
 	"aof_rewrite_in_progress":     func(s *Status, v string) { s.Persistence.Rewriting = v == "1" },
 	"aof_rewrite_scheduled":       func(s *Status, v string) { s.Persistence.RewriteScheduled = v == "1" },

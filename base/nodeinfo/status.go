@@ -162,6 +162,7 @@ type Persistence struct {
 	Unsaved          int64
 	Saving           bool
 	SaveFailed       bool
+	SavePoints       bool // only kvorum tells it
 	AOF              bool
 	Rewriting        bool
 	RewriteScheduled bool

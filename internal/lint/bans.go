@@ -93,7 +93,7 @@ var bans = []ban{
 	},
 	{
 		name: "go statement", zones: pureZones, goStmt: true,
-		allowed: map[string]string{"feed": "the sequencer"},
+		allowed: map[string]string{"feed": "the sequencer", "base/logx": "a write to a stalled disk must not block its caller"},
 		why:     "goroutines are started by the shell; every one is listed in docs/design/concurrency.md",
 	},
 	{

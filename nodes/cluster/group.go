@@ -49,6 +49,8 @@ func WithGroup(s rules.Sight, status *quorum.Status, epoch uint64, taken *slot.S
 		Leader:            status.Leader,
 		OtherCandidate:    status.OtherCandidate,
 		FounderOnly:       status.FounderOnly,
+		Resigned:          status.Resigned,
+		NoFailover:        status.FailoverReadiness.NoFailover,
 		MayLackWrites:     status.MayLackWrites,
 		WrongNodeAtMaster: status.WrongNodeAtMaster,
 		Followers:         len(group.Members) - 1 + status.Joining,

@@ -13,6 +13,7 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 	s := rules.Sight{UnixMs: unixMs, Offset: end, SilentMs: -1, Recovering: m.Recovering()}
 	s.ActsAsMaster = !m.IsReplica() && !s.Recovering
 	s.Crashed = m.Crashed()
+	s.RecoveryTarget, _ = m.RecoveryResync()
 	if !m.IsReplica() || s.Recovering {
 		s.Position = position(m, end)
 		return s

@@ -24,6 +24,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/base/serving"
 	"kvorum/config"
 	"kvorum/engine"
 	"kvorum/frontend"
@@ -51,6 +52,8 @@ type Options struct {
 	Trouble func() string
 	// Place returns what the server is in its cluster. It must not wait.
 	Place func() rules.Place
+	// Serving returns whether the server can serve. It must not wait.
+	Serving func() serving.State
 }
 
 // Group is a server as a member of its group. It implements command.GroupHost and repl.Group.
@@ -126,6 +129,7 @@ func (g *Group) configure() error {
 		Config: rules.Config{
 			K: int(cfg.Int("min-sync-replicas")), LeaseMs: cfg.Int("min-sync-lease"), RemoveMs: cfg.Int("repl-timeout") * clock.MsPerSec,
 			At: at, Cluster: cfg.Bool("cluster-enabled"),
+			Resigns: cfg.Bool("cluster-enabled") && cfg.Bool("repl-fast-failover"),
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
 	}

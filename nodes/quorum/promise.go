@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"kvorum/base/clock"
+	"kvorum/base/serving"
 	rules "kvorum/rules/quorum"
 )
 
@@ -18,7 +19,7 @@ type Promise struct {
 
 // Promise returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
 func (g *Group) Promise() (Promise, *rules.Status) {
-	status := g.Status()
+	status, state := g.Status(), g.Serving()
 	p := Promise{Trouble: status.Trouble, SafeEnd: -1}
 	g.lock()
 	defer g.gateMu.Unlock()
@@ -35,6 +36,9 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	}
 	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
 		p.Trouble = "this master acknowledges nothing: " + reason + ". If this persists, promote a replica"
+	}
+	if state.Reason == serving.DiskStalled {
+		p.Trouble = "this master acknowledges nothing: its disk is stalled. If this persists, promote a replica"
 	}
 	if p.Trouble == "" && g.Engine.LacksGoodReplicas() {
 		p.Trouble = "this master has fewer replicas than min-replicas-to-write requires. Start them, or run CONFIG SET min-replicas-to-write 0 here"

@@ -24,6 +24,7 @@
 //	orphans.go    a replica moves to a master without one
 //	spread.go     planned failovers that spread the masters over hosts or zones
 //	loss.go       a master that has lost its data
+//	yield.go      a master that answers, but cannot serve
 //	group.go      shards with min-sync-replicas
 //	fast.go       repl-fast-failover: a crash is suspected before the node timeout
 //	site.go       the roles of nodes in two sites  fence.go     generations

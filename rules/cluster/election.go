@@ -415,7 +415,7 @@ func (m *Machine) objection(r *request) string {
 		return "it is a master node"
 	case master == nil:
 		return "I don't know its master"
-	case !master.is(bus.Down) && !r.forced && !(master == m.self && m.loss.suspected):
+	case !master.is(bus.Down) && !r.forced && !(master == m.self && m.standsAside()):
 		return "its master is up"
 	}
 	if s := m.slots.outdated(from, r.configEpoch, &r.claims); s < slot.Count {

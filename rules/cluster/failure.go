@@ -267,7 +267,7 @@ func (m *Machine) judgeHealth() {
 	if isMaster && !h.ok && m.booting(m.now) {
 		return
 	}
-	mayServe := !m.IsCopy() && !m.loss.suspected && !m.sight.Recovering && m.siteAllowsServing()
+	mayServe := !m.IsCopy() && !m.standsAside() && !m.sight.Recovering && m.siteAllowsServing()
 	ok := mayServe && (!m.settings.NeedsAllSlots || m.covered())
 	if reachable < m.majority() {
 		ok = false

@@ -34,6 +34,8 @@ type GroupSight struct {
 	OtherCandidate    bool                   // another member holds an election, or has won one
 	FounderOnly       bool                   // the node has founded its group, which has never had another member
 	MayLackWrites     bool                   // the node has the setting and no group, and its master may have one that has acknowledged writes
+	Resigned          bool                   // the master has restarted, and waits for another member to take its place
+	NoFailover        bool                   // no election could succeed without the master
 	NotJoined         bool                   // the node has the setting and no group
 	WrongNodeAtMaster bool                   // another node answers at the address of the node's master
 	Shard             string                 // ID of the shard that the group names; "": none
@@ -63,6 +65,7 @@ type grouping struct {
 func (m *Machine) GroupChanged() {
 	m.todo |= doElection
 	m.tellMembership()
+	m.yieldIfDue()
 }
 
 // tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover

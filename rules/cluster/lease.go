@@ -74,6 +74,9 @@ func (l *lease) shortest(timeout, now int64) int64 {
 // leaseEnd returns the time at which this node has to stop taking writes. While it pauses writes for its replica, others vote for
 // the replica without waiting: then the lease ends with the pause, in case that this process stands still until then.
 func (m *Machine) leaseEnd() int64 {
+	if m.yield.resignedAt != 0 && m.self.votes() {
+		return 0
+	}
 	end := m.answersEnd()
 	if m.manual.by != nil {
 		end = min(end, m.manual.pausedTo)

@@ -223,6 +223,7 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 		}
 		if l.node != nil && l.node.pardons && l.node.Shard == m.self.Shard {
 			e.Position = m.sight.Position
+			e.Serving = bus.Serving{Reason: m.sight.Serving.Reason, Successor: m.yield.successor}
 		}
 		b = bus.AppendExtensions(b, &e)
 	}

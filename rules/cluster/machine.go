@@ -130,6 +130,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.watchNodes()
 	m.renewLease()
 	m.awaitSuccessor()
+	m.yieldIfDue()
 	m.resign()
 	m.tellMembership()
 	m.watchStrangers()

@@ -383,6 +383,7 @@ func (m *Machine) readExtensions(n *Node) {
 	m.learnSite(n)
 	m.learnFreshness(n)
 	n.position = p.Position
+	m.learnServing(n)
 	shard := p.Shard
 	if shard == (bus.ID{}) {
 		shard = n.leader().Shard // older versions do not know shards

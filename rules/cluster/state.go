@@ -3,6 +3,7 @@ package cluster
 import (
 	"kvorum/base/lineage"
 	"kvorum/base/rng"
+	"kvorum/base/serving"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/crash"
@@ -31,6 +32,7 @@ type Machine struct {
 	election  election
 	manual    manual
 	loss      loss
+	yield     yielding
 	group     grouping
 	spread    spreading
 	site      siting
@@ -114,6 +116,9 @@ type Sight struct {
 	Dropped bool
 	// Recovering says that a restarted master may still fetch writes from its replicas, so its data are not final.
 	Recovering bool
+	// Serving says whether the server can serve. While it is Recovering, its source has the stream up to RecoveryTarget.
+	Serving        serving.State
+	RecoveryTarget int64
 	// ActsAsMaster says that replication runs as a master: a recovery, or the election of the node's group, is over.
 	ActsAsMaster bool
 	// Crashed says that the server has started from files that may have lost acknowledged writes in a crash.
@@ -199,8 +204,9 @@ type Node struct {
 	serving        bool             // by its last packet, the node is a master that takes writes
 	position       lineage.Position // of the data of a node in this shard
 
-	fast  bool // the node says that it has repl-fast-failover
-	crash crash.Detector
+	fast      bool // the node says that it has repl-fast-failover
+	crash     crash.Detector
+	condition serving.Reason // whether a node of this shard can serve, by its last packet
 
 	taken Address // former bus address of the node, at which another one has answered
 

@@ -30,6 +30,8 @@ type Config struct {
 	// "": it has none.
 	Alters  string
 	Cluster bool // the server is a node of a cluster
+	// Resigns says that a master that has restarted leaves the election to the others (resign.go).
+	Resigns bool
 	// Withdrawn says that K is 0 because the node is a standby, fenced, or being promoted.
 	Withdrawn bool
 }

@@ -17,6 +17,7 @@
 //	rank.go     how new loaded data are       leave.go    a server leaves its group
 //	probe.go    whether members reach each other
 //	shard.go    the group of a shard in a cluster
+//	resign.go   a restarted master leaves the election to the others
 //	outage.go   an election recovers from the standby site
 //	commit.go   what is committed             release.go  when a held reply may leave
 //

@@ -418,7 +418,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		if c.allTried() {
 			m.endCampaign(c.salvageRisk(m, own))
 		}
-	case m.awaitsStandbys():
+	case m.awaitsStandbys(), m.resigns():
 	case v != tooFew:
 		if c.salvage {
 			number += salvageJump

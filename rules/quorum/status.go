@@ -25,6 +25,7 @@ type Status struct {
 	MayLackWrites     bool      // the server has no group, and its master may have one that has acknowledged writes
 	WrongNodeAtMaster bool      // another node of the cluster has last answered at the address of the master
 	Rejoining         bool      // the member has started and loads its own files, which are no restored backup. The driver sets it
+	Resigned          bool      // the master has restarted, and waits for another member to take its place
 	Joining           int       // on a master: servers that poll it and are no members yet
 	QuorumLost        bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble           string    // why the server can confirm nothing, or does not count; "" if all is well
@@ -37,7 +38,7 @@ func (s *Status) AffectsCluster(before *Status) bool {
 	otherTerm := s.Group.Name != before.Group.Name || s.Epoch != before.Epoch
 	otherRole := s.Standing != before.Standing || s.Established != before.Established            // a winner asks for the slots
 	otherPeers := s.OtherCandidate != before.OtherCandidate || s.QuorumLost != before.QuorumLost // a replica stands for election, or a master resigns
-	return otherTerm || otherRole || otherPeers
+	return otherTerm || otherRole || otherPeers || s.Resigned != before.Resigned
 }
 
 // FailoverReadiness says whether the group could replace its master.
@@ -51,6 +52,7 @@ func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, FailoverReadiness: m.readiness()}
 	st.FounderOnly, st.MayLackWrites, st.WrongNodeAtMaster = s.isFounderOnly(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.wrongNode
+	st.Resigned = m.resigns()
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():

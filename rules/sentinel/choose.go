@@ -115,6 +115,8 @@ func (n *Node) exclusion() string {
 		return "it has not answered INFO recently"
 	case n.loading, n.recovering:
 		return "it is still loading its data"
+	case n.serving.Reason.IsDisk() && !w.master.isSilent():
+		return "its disk has failed"
 	case n.priority == 0:
 		return "its priority is 0"
 	case n.diverged && w.master.health.downSince == 0: // a planned failover would lose writes that the master still has

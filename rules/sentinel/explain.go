@@ -79,9 +79,13 @@ func (e *explanation) master() {
 	case n.recoveringAt != 0 && n.commands.open:
 		e.say("The master %s at %s has restarted, and has been recovering writes from its replicas for %s. After %s it is considered down.",
 			w.Name, e.at(n.Addr), e.ago(n.recoveringAt), span(recoveryMs))
+	case n.commands.open && n.isReplaceableWhileLoading() && w.FastFailover:
+		e.say("The master %s at %s is considered down: it has restarted, and is loading its data.", w.Name, e.at(n.Addr))
 	case n.commands.open && n.isReplaceableWhileLoading():
 		e.say("The master %s at %s has restarted, and has been loading its data for %s. After %s it is considered down.",
 			w.Name, e.at(n.Addr), e.ago(n.foundAt), span(w.DownAfter))
+	case n.awaitsYield():
+		e.yield()
 	case n.commands.open && n.loading && h.downSince == 0:
 		e.say("The master %s at %s is loading its data. It is not replaced, because its files may have writes that the replicas lack; "+
 			"SENTINEL FAILOVER promotes a replica all the same.", w.Name, e.at(n.Addr))

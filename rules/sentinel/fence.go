@@ -5,6 +5,7 @@ import (
 
 	"kvorum/base/lineage"
 	"kvorum/base/logx"
+	"kvorum/base/serving"
 	"kvorum/resp"
 )
 
@@ -134,6 +135,9 @@ func (w *Watch) fenceExpires(p *plan) bool {
 // hasCaughtUp reports whether the chosen replica has all that it should get from the fenced master.
 func (w *Watch) hasCaughtUp() bool {
 	f, old := &w.failover, w.master
+	if old.serving.Reason == serving.Loading && old.health.downSince != 0 {
+		return true // it has nothing to give yet
+	}
 	switch lineage.Compare(f.promoted.position, old.position) {
 	case lineage.Behind:
 		return false

@@ -86,9 +86,10 @@ func (l *instanceLink) pong(v *resp.Value) {
 	}
 	h.lastReply = m.now
 	text := string(v.Str)
+	excused := n != nil && n.noteDiskError(text)
 	switch {
 	case v.Type != '+' && v.Type != '-':
-	case strings.HasPrefix(text, "PONG"), strings.HasPrefix(text, "LOADING"), strings.HasPrefix(text, "MASTERDOWN"):
+	case excused, strings.HasPrefix(text, "PONG"), strings.HasPrefix(text, "LOADING"), strings.HasPrefix(text, "MASTERDOWN"):
 		wasSilent := h.silentSince != 0 && m.now-h.silentSince > tickMs
 		h.silentSince, h.pingSent = 0, 0
 		if n == nil || n.unrelated == "" {
@@ -137,8 +138,8 @@ func (n *Node) check(p *plan) {
 func (n *Node) failsAsMaster(p *plan) bool {
 	w := n.watch
 	switch {
-	case n.lostData, n.isLeftByGroup():
-	case n.isReplaceableWhileLoading() && (n.health.downSince != 0 || p.due(n.foundAt+w.DownAfter)):
+	case n.lostData, n.isLeftByGroup(), n.yields(p):
+	case n.isReplaceableWhileLoading() && (w.FastFailover || n.health.downSince != 0 || p.due(n.foundAt+w.DownAfter)):
 	case n.recoveringAt != 0 && p.due(n.recoveringAt+recoveryMs):
 	case n.followsItself() && p.due(n.saysSince+w.DownAfter):
 	case n.saysReplica && p.due(n.saysSince+w.DownAfter+2*w.machine.timing.InfoPeriod):

@@ -30,6 +30,8 @@ func (n *Node) infoPeriod() int64 {
 		since = f.since
 	case n.undecided, n.recovering:
 		return tickMs
+	case w.failover.state == failoverNone && n.awaitsYield():
+		return min(period, yieldInfoMs)
 	case n == w.master && n.lostHistory != "": // the replicas come back as soon as the master has loaded its data
 		return tickMs
 	case n == w.master && (len(w.replicas) == 0 || m.now-w.joinedAt < joiningMs): // more may be connecting
@@ -40,7 +42,7 @@ func (n *Node) infoPeriod() int64 {
 		since = f.since
 	case n.reconf == reconfSent || n.reconf == reconfInProgress:
 		since = n.reconfAt
-	case !n.saysReplica, n.masterDownFor != 0, w.master.health.downSince != 0, f.state != failoverNone:
+	case n.serving.Reason.Impaired(), !n.saysReplica, n.masterDownFor != 0, w.master.health.downSince != 0, f.state != failoverNone:
 		return min(period, urgentInfoMs)
 	default:
 		return period
@@ -61,7 +63,7 @@ func reportOf(s *nodeinfo.Status) report {
 		diverged: l.Diverged != "", priority: l.Priority, unannounced: l.Unannounced,
 
 		hasIdentity: s.Identity.Dataset != "", loading: s.Persistence.Loading, hasKeys: s.Keys() > 0,
-		offset: s.Position.Offset, position: s.Position,
+		offset: s.Position.Offset, position: s.Position, serving: s.Serving,
 	}
 	if r.saysReplica {
 		r.offset = l.Offset
@@ -101,6 +103,7 @@ func (n *Node) readInfo(info string) {
 	}
 	n.noteReplicated()
 	n.noteRecovery()
+	n.noteServing(before.serving.Reason)
 	n.maybeUnpause()
 	if n == w.master {
 		w.sawMaster = w.sawMaster || (!r.saysReplica && !r.loading)
@@ -174,6 +177,7 @@ func (n *Node) readRole(v *resp.Value) {
 	if isReplica || n != n.watch.master || len(v.Elems) < 3 {
 		return
 	}
+	n.noteOffset(v.Elems[1].Int)
 	for _, replica := range v.Elems[2].Elems { // address, port, offset
 		if len(replica.Elems) < 2 {
 			return

@@ -483,10 +483,10 @@ func (n *Node) run(p *plan) {
 			p.due(nextPing(m.now, period))
 			early = period / 2
 		}
-		if n == w.master && !n.noRole && p.dueAbout(n.roleSent+m.timing.PingPeriod, early, late) {
+		if n == w.master && !n.noRole && p.dueAbout(n.roleSent+n.rolePeriod(), early, late) {
 			n.commands.send(request{kind: askRole}, w.words("ROLE"))
 			n.roleSent = m.now
-			p.due(m.now + m.timing.PingPeriod)
+			p.due(m.now + n.rolePeriod())
 		}
 		every, wait := n.infoPeriod(), late
 		if every < period { // somebody waits for a change that only INFO shows

@@ -116,6 +116,9 @@ func (w *Watch) switchMaster(to Address) {
 		m.noticeOf(w, logx.LevelNotice, "+slave", m.describe(n), "")
 	}
 	old.stray = old != w.master
+	if old.stray && old.serving.Reason.IsDisk() {
+		w.diskFailoverAt = m.now
+	}
 	m.version++
 	w.tellAll()
 }
@@ -141,6 +144,7 @@ func (n *Node) expect(now int64, replica bool) {
 	n.promoted, n.reconf = false, reconfNone
 	n.rebooting, n.stray, n.scriptKilled = false, false, false
 	n.lostData, n.lostHistory = false, ""
+	n.writes = masterWrites{}
 }
 
 // looksSane reports whether a master does what the configuration says, so that replicas can be sent to it.

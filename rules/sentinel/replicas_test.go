@@ -24,17 +24,19 @@ type servers struct {
 
 // puppetServer is what a data server says of itself.
 type puppetServer struct {
-	runID    string
-	replicas []string // addresses; nil for a replica
-	hidden   []string // replicas that ROLE does not name yet, because they load their data
-	locked   bool     // wants a password that the Sentinel does not send
-	says     string   // further lines of INFO
-	mute     bool     // keeps its connections open and answers nothing
-	votes    string   // run ID for which a Sentinel votes
-	refuses  string   // subcommand of SENTINEL that a Sentinel refuses
-	noLogin  bool     // refuses every login, and serves the default user
-	denies   []string // commands that a data server refuses
-	got      []string // requests so far; nil: they are not recorded
+	runID     string
+	replicas  []string // addresses; nil for a replica
+	hidden    []string // replicas that ROLE does not name yet, because they load their data
+	locked    bool     // wants a password that the Sentinel does not send
+	says      string   // further lines of INFO
+	mute      bool     // keeps its connections open and answers nothing
+	votes     string   // run ID for which a Sentinel votes
+	refuses   string   // subcommand of SENTINEL that a Sentinel refuses
+	noLogin   bool     // refuses every login, and serves the default user
+	pingError string   // reply to PING; "": PONG
+	offset    int64    // in the reply to ROLE
+	denies    []string // commands that a data server refuses
+	got       []string // requests so far; nil: they are not recorded
 }
 
 func watchServers(t *testing.T, up map[string]*puppetServer, lines ...string) *servers {
@@ -132,6 +134,8 @@ func (p *puppetServer) answer(words []string) resp.Value {
 		return resp.Value{Type: '*', Elems: []resp.Value{{Type: ':', Int: 1}, text(p.votes), {Type: ':', Int: 1}}}
 	case p.locked:
 		return resp.Value{Type: '-', Str: []byte("NOAUTH Authentication required.")}
+	case command == "PING" && p.pingError != "":
+		return resp.Value{Type: '-', Str: []byte(p.pingError)}
 	case command == "SUBSCRIBE":
 		return resp.Value{Type: '*', Elems: []resp.Value{text("subscribe"), text(helloChannel), {Type: ':', Int: 1}}}
 	case command == "INFO" && p.replicas == nil:
@@ -147,7 +151,7 @@ func (p *puppetServer) answer(words []string) resp.Value {
 		for _, host := range p.replicas {
 			list = append(list, resp.Value{Type: '*', Elems: []resp.Value{text(host), text("6379"), text("1")}})
 		}
-		return resp.Value{Type: '*', Elems: []resp.Value{text("master"), {Type: ':', Int: 1}, {Type: '*', Elems: list}}}
+		return resp.Value{Type: '*', Elems: []resp.Value{text("master"), {Type: ':', Int: p.offset}, {Type: '*', Elems: list}}}
 	}
 	return resp.Value{Type: '+', Str: []byte("PONG")}
 }

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"kvorum/base/lineage"
 	"kvorum/base/rng"
+	"kvorum/base/serving"
 )
 
 // Machine is one Sentinel.
@@ -95,6 +96,8 @@ type Watch struct {
 	election election
 	timer    timer
 
+	diskFailoverAt int64 // time at which a master with a failed disk was last replaced; 0: never
+
 	own       deployment
 	begunAt   int64 // time at which the watch began
 	sawMaster bool  // the server at the master's address has reported that role since then
@@ -129,6 +132,7 @@ type Node struct {
 	timer    timer
 	admission
 	presence
+	writes masterWrites
 
 	votedDownSince int64 // objectively down since; 0 if not; masters only
 	infoAt         int64 // time of the last INFO reply; 0 if none came
@@ -169,6 +173,8 @@ type report struct {
 	rejoining       bool   // sync_rejoining:1
 	failsOverFast   bool   // sync_fast_failover:1
 	noElection      bool   // sync_failover_possible:0: no election could succeed without the master
+
+	serving serving.State
 
 	saysReplica   bool   // role:slave, except during a recovery
 	recovering    bool   // a restarted master fetches writes from its replicas

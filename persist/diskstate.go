@@ -1,0 +1,33 @@
+package persist
+
+import (
+	"sync/atomic"
+
+	"kvorum/base/clock"
+	"kvorum/base/serving"
+)
+
+// writerProgress lets other goroutines see that the AOF writer does not return from the disk. The background fsync of everysec is not
+// part of it: no client waits for that.
+type writerProgress struct {
+	at   atomic.Int64 // monotonic ns at which the present round began, or its last write; 0 between rounds
+	owes atomic.Bool  // the round has taken writes whose replies it has not released
+}
+
+// DiskState returns whether the disk keeps the server from serving. awaited says that somebody waits for the AOF writer, whatever it is
+// doing. Any goroutine may call DiskState, and it never waits for the disk.
+func (s *Store) DiskState(awaited bool) serving.State {
+	now := s.clock.MonoNs()
+	if w := s.Log.writer.Load(); w != nil {
+		at := w.progress.at.Load()
+		ms := (now - at) / clock.NsPerMs
+		holdsUp := awaited || w.progress.owes.Load()
+		if at != 0 && ms >= serving.StallMs && holdsUp {
+			return serving.State{Reason: serving.DiskStalled, ForMs: ms}
+		}
+	}
+	if since := s.denials.since.Load(); since != 0 {
+		return serving.State{Reason: serving.DiskFailing, ForMs: max(now-since, 0) / clock.NsPerMs}
+	}
+	return serving.State{Reason: serving.OK}
+}

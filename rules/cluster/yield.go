@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"kvorum/base/logx"
+	"kvorum/base/serving"
+	"kvorum/rules/cluster/bus"
+	"kvorum/rules/machine"
+)
+
+// A master that answers on the bus but cannot serve yields to a replica that can, and that has its writes. It does so in one of two ways:
+//
+//	its disk has failed           It names a successor, which starts a manual failover. The disk may come back at any moment, and the pause
+//	                              of that failover keeps later writes from being lost.
+//	it takes no writes anyway     It resigns: it gives up its lease and calls itself down. This is for a recovery, the final save, and the
+//	                              restart of a group's master.
+//
+// Neither way waits for nodes.conf, or for the commands of the master.
+//
+// COMPAT: serving-state: a master of Redis with a full disk keeps its slots.
+
+// yielding is what a node remembers about that.
+type yielding struct {
+	reason     serving.Reason // of this master, at the last look
+	offset     int64          // end of its stream when that reason began
+	successor  bus.ID         // the replica that it asks to take over
+	resignedAt int64          // when it last called itself down; 0: it has not resigned
+	askedAt    int64          // when this node, as a replica, last started a failover for its master's disk
+}
+
+// standsAside reports whether this master serves nobody, and waits to be replaced.
+func (m *Machine) standsAside() bool {
+	return m.loss.suspected || (m.yield.resignedAt != 0 && m.self.votes())
+}
+
+// yieldIfDue has this master replaced if it has been unable to serve for long enough.
+func (m *Machine) yieldIfDue() {
+	y, reason := &m.yield, m.sight.Serving.Reason
+	if !m.self.votes() {
+		*y = yielding{askedAt: y.askedAt}
+		return
+	}
+	if reason != y.reason {
+		y.reason, y.offset = reason, m.sight.Offset
+	}
+
+	named := y.successor
+	y.successor = bus.ID{}
+	switch heir := m.yieldsTo(); {
+	case heir != nil && reason.IsDisk():
+		y.successor = heir.ID
+		if named != heir.ID {
+			m.log(logx.LevelWarning, "This master cannot serve (%s for %d ms). It asks replica %s to take over.", reason, m.sight.Serving.ForMs, heir.describe())
+		}
+	case heir != nil:
+		m.resignBecause("cannot serve (" + reason.String() + ")")
+	case m.sight.Group.Resigned && !m.health.mixed && m.self.hasHeir():
+		m.resignBecause("has restarted, and its group can elect another")
+	default:
+		m.withdrawResignation()
+	}
+
+	if reason.Impaired() || m.sight.Group.Resigned {
+		m.wakeAt = min(m.wakeAt, m.now+tickMs)
+		for _, r := range m.self.replicas {
+			m.askCandidate(r) // the Ping names the successor, and the answer has the replica's offset and state
+		}
+	}
+}
+
+// yieldsTo returns the replica to which this master should yield now, nil if it stays.
+func (m *Machine) yieldsTo() (heir *Node) {
+	state, g := m.sight.Serving, &m.sight.Group
+	after, yields := serving.Policy{TimeoutMs: m.settings.Timeout, Fast: m.settings.FastFailover}.YieldsAfter(state.Reason)
+	due := yields && state.ForMs >= after
+	if !due || m.health.mixed || (g.InGroup && g.NoFailover) {
+		return nil
+	}
+
+	needed := m.yield.offset
+	switch {
+	case state.Reason == serving.Loading: // the data are being replaced, so no offset says what a replica must have
+		return nil
+	case state.Reason == serving.Recovering:
+		needed = m.sight.RecoveryTarget
+	case state.Reason.IsDisk() && !m.mayYieldForDisk():
+		return nil
+	}
+
+	able := 0
+	for _, r := range m.self.replicas {
+		if r.condition != serving.OK || r.unreachable() || !r.isActive() {
+			continue
+		}
+		able++
+		hasWrites := r.Offset != 0 && r.Offset >= needed
+		if hasWrites && !r.is(bus.NoFailover) && heir == nil { // the first one, so that two never compete
+			heir = r
+		}
+	}
+	if able <= g.Shape.Needed { // the successor would commit nothing
+		return nil
+	}
+	return heir
+}
+
+// mayYieldForDisk reports whether a failover can help. This master cannot save a vote, so the others must be a majority.
+func (m *Machine) mayYieldForDisk() bool {
+	if at := m.yield.askedAt; at != 0 && m.now-at < serving.DiskFailoverGapMs {
+		return false
+	}
+	others := 0
+	for _, n := range m.list {
+		if n != m.self && n.votes() && !n.unreachable() {
+			others++
+		}
+	}
+	return others >= m.majority()
+}
+
+// resignBecause gives up the lease, and tells the others. Voters do not wait for the lease of a master that has called itself down.
+func (m *Machine) resignBecause(why string) {
+	y := &m.yield
+	first := y.resignedAt == 0
+	if first {
+		m.log(logx.LevelWarning, "This master %s. It reports itself as failed to trigger a failover.", why)
+	}
+
+	// Only answers from after the voters have heard the last of this can give it a lease again.
+	for _, n := range m.list {
+		n.confirmed = 0
+	}
+	m.lease.until, m.lease.since = 0, m.now+newsDelay
+	if first || m.now-y.resignedAt >= lossRepeat {
+		y.resignedAt = m.now
+		m.judgeHealth()
+		m.callDown(m.self)
+	}
+}
+
+// withdrawResignation lets a master that nobody has replaced ask for a lease again, as after a final save that has failed. If it has
+// voted for its replica itself, it first waits for the end of that election.
+func (m *Machine) withdrawResignation() {
+	heir := m.self.successor
+	electing := heir != nil && m.now-m.self.votedAt < m.electionOf(heir)
+	if m.yield.resignedAt != 0 && !electing {
+		m.yield.resignedAt = 0
+		m.todo |= doState
+	}
+}
+
+// learnServing notes whether the sender of a packet can serve, and takes over if it is this replica's master and asks for that.
+func (m *Machine) learnServing(n *Node) {
+	told, s := &m.packet.Serving, &m.sight
+	n.condition = told.Reason
+	if n != m.self.master || told.Successor != m.self.ID || m.manual.until != 0 {
+		return
+	}
+	healthy := s.Serving.Reason == serving.OK && !s.Ending
+	following := s.Linked && !s.Diverged && !m.data.foreign
+	promotable := !m.self.is(bus.NoFailover) && !m.inTransit() && !m.mayLackWrites()
+	if !healthy || !following || !promotable {
+		return
+	}
+
+	m.log(logx.LevelWarning, "Master %s cannot serve (%s), and asks this replica to take over.", n.describe(), told.Reason)
+	m.yield.askedAt, m.election = m.now, election{}
+	m.manual = manual{until: m.now + m.settings.ManualTimeout, offset: -1}
+	m.send(n.out, m.header(bus.PauseRequest, 0), machine.Unsaved)
+}
