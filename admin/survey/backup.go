@@ -6,11 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/metrics"
 	"kvorum/process"
@@ -19,6 +21,7 @@ import (
 const (
 	backupEvery   = 2 * time.Second
 	backupStale   = 10 * time.Minute // twice the longest --upload-every
+	backupReturns = 5 * time.Second  // a backup that runs has reconnected by then
 	backupPageMax = 1 << 20
 	backupMetric  = "kvorum_backup_newest_point_timestamp_seconds "
 )
@@ -71,9 +74,25 @@ func askBackup(ctx context.Context, web *http.Client, address string) (newestMs 
 func (d *diagnosis) backup() {
 	switch b := d.Backup; {
 	case b == nil:
+		d.stoppedBackup()
 	case b.problem != "":
 		d.add(Warning, nil, text.Say("problem.backup.down", b.address), b.problem)
 	case d.AtMs-b.NewestMs > backupStale.Milliseconds():
 		d.add(Warning, nil, text.Say("problem.backup.stale", b.address), "")
+	}
+}
+
+// stoppedBackup finds a backup that some server remembers, and that follows none now.
+func (d *diagnosis) stoppedBackup() {
+	mayHaveIt := func(n *Node) bool {
+		if n.answers() && n.Status.Backup == nodeinfo.BackupConnected {
+			return true
+		}
+		cannotTell := !n.Works() || n.Status.Backup == "" || n.Impaired != "" || n.Status.Group.Broken()
+		return n.Role == Master && cannotTell && (!d.Cluster || n.SlotCount > 0)
+	}
+	left := d.Where(func(n *Node) bool { return n.answers() && n.Status.Backup == nodeinfo.BackupGone })
+	if len(left) > 0 && !slices.ContainsFunc(d.Nodes, mayHaveIt) && d.lasted("backup", backupReturns) {
+		d.add(Warning, nil, text.Say("problem.backup.stopped", list(addressesOf(left))), "")
 	}
 }

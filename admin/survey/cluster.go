@@ -31,6 +31,8 @@ type ownView struct {
 	covered slot.Set // the slots that have a master, as far as the node knows
 	open    []nodetable.OpenSlot
 	moves   []move
+	replica bool
+	missed  []string // see missedIn
 
 	standbyView nodetable.Table // of a standby: its whole view, by which it would be promoted
 }
@@ -58,11 +60,12 @@ func (p *probe) askCluster(r *report) error {
 		return fmt.Errorf("%s: %w", p.address, &client.ReplyError{Text: err.Error()})
 	}
 	view.lines = view.lines.Known()
-	view.own.covered = view.lines.Covered()
+	view.own.covered, view.own.missed = view.lines.Covered(), missedIn(view.lines)
 	if n := view.lines.Myself(); n != nil {
 		if n.Host == "" { // a node that has met nobody does not know its address
 			n.Host, _ = reach.Split(p.address)
 		}
+		view.own.replica = n.IsReplica()
 		view.own.id, view.own.open = n.ID, slices.Concat(n.Migrating, n.Importing)
 		for _, open := range n.Migrating[:min(len(n.Migrating), movesMax)] {
 			view.own.moves = append(view.own.moves, move{open.Peer, strconv.Itoa(open.Slot)})
@@ -110,6 +113,9 @@ func addressOf(n *nodetable.Node) string {
 
 // maybeBelieve makes a view the one that is shown, unless there is reason to prefer the one before.
 func (s *Survey) maybeBelieve(view *clusterView) {
+	if view.author.info.CopyOf != "" {
+		return // a clone takes itself for the original
+	}
 	old := s.view
 	if old != nil && old.own.covered != (slot.Set{}) && view.own.covered == (slot.Set{}) && len(view.lines) == 1 && len(old.lines) > 1 {
 		return // the node has been taken out of the cluster
@@ -145,6 +151,7 @@ func (s *Survey) groupsOfCluster(p *Picture) {
 		}
 		byID[line.ID] = n
 		n.ID, n.Failed, n.Role, n.Master, n.Slots, n.SlotCount = line.ID, line.Is("fail"), Master, "", nil, 0
+		n.Announced = reach.At(line.Hostname, line.Port)
 		served := line.Slots
 		if n.State == Answers && n.member.own.id == line.ID { // the others are not told when a master gives a slot up
 			for at := range served {

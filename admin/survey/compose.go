@@ -14,6 +14,10 @@ import (
 // compose returns the nodes and groups as the members describe them.
 func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 	p := &Picture{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}, byAlias: map[string]*Node{}}
+	p.suspicions = map[string]time.Time{}
+	if before != nil {
+		p.formerSuspicions = before.suspicions
+	}
 	for _, m := range s.sorted {
 		n := m.node()
 		n.Master = s.canonical(n.Master)
@@ -40,6 +44,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		p.assessSites(s.view, before)
 		p.place(s.view.lines, before)
 	}
+	p.nameHosts()
 	p.groupTheRest()
 	slices.SortStableFunc(p.Groups, p.compareGroups)
 	for _, n := range p.Nodes {
@@ -144,6 +149,8 @@ func (m *member) node() *Node {
 		}
 	case info.Mode == nodeinfo.Sentinel:
 		n.Role = Sentinel
+	case info.CopyOf != "":
+		n.Role = Clone
 	case info.IsMaster():
 		n.Role = Master
 	case info.IsReplica():
@@ -165,6 +172,9 @@ func (m *member) node() *Node {
 		n.Link = "down"
 	}
 	n.Figures = m.figures()
+	if reason := m.impairment(); reason.Impaired() && n.HasData() {
+		n.Impaired = reason.String()
+	}
 	if n.Role != Proxy {
 		n.Databases = info.Databases
 	}

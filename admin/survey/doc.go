@@ -2,7 +2,7 @@
 //
 //	server ◄── probe ─┐                   ┌─ find      which servers there are
 //	server ◄── probe ─┼─ reports ─► owner ┼─ compose   who is the master of what, and the figures  ─► Picture
-//	server ◄── probe ─┘                   ├─ problems  what is wrong, the worst first
+//	server ◄── probe ─┘                   ├─ problems  what is wrong, each cause before its consequences
 //	                                      └─ events, history
 //
 // Each server has a goroutine, its probe, which asks a little more often than once a second. One goroutine, the owner, has
@@ -12,5 +12,5 @@
 // S3: memory is bounded: servers, events and samples each have a maximum. S4: long replies, such as that of CLUSTER NODES,
 // are asked for when a short one has changed, and otherwise the more seldom the more nodes there are.
 //
-// The package only reads, and only with the dashboard's own account. It must not read keys.
+// The package only reads, and only with the dashboard's own account. It must not read keys, or keep passwords.
 package survey

@@ -93,6 +93,11 @@ func (s *Survey) find() []*ring {
 			}
 		}
 	}
+	if s.needsFallback(rings) {
+		for _, address := range s.options.Fallback {
+			name(address, false, false)
+		}
+	}
 	if !anybody { // at the start, and when all servers may have got new addresses
 		for _, seed := range s.options.Seeds {
 			delete(s.aliases, seed)
@@ -112,6 +117,15 @@ func (s *Survey) find() []*ring {
 	}
 	s.sort()
 	return rings
+}
+
+// needsFallback reports whether the first seed is silent, and neither a cluster nor Sentinels have been found in another way.
+func (s *Survey) needsFallback(rings []*ring) bool {
+	if len(s.options.Fallback) == 0 || s.view != nil || len(rings) > 0 {
+		return false
+	}
+	first := s.members[s.canonical(s.options.Seeds[0])]
+	return first != nil && first.state == Silent
 }
 
 // dropRetired ends the watching of masters that were taken out of a proxy's pool, with their replicas. Clients no longer see their keys.
@@ -181,7 +195,12 @@ func (m *member) neighbours() (addresses []string) {
 		for _, address := range m.info.Site.FencedPeers { // CLUSTER NODES names all others
 			addresses = append(addresses, reach.Join(reach.Split(address)))
 		}
-		return addresses
+		return append(addresses, reach.Join(reach.Split(m.info.CopyOf)))
+	}
+	if m.info.Keys() == 0 { // replicas that keep their data do not stay connected to an empty master
+		for _, address := range m.info.Unsynced {
+			addresses = append(addresses, reach.Join(reach.Split(address)))
+		}
 	}
 	addresses = append(addresses, reach.At(m.info.Link.Host, m.info.Link.Port))
 	for _, replica := range m.info.Replicas {

@@ -22,6 +22,11 @@ func (r *report) localize(host string) {
 			r.info.Replicas[i].Host = host
 		}
 	}
+	for i, address := range r.info.Unsynced {
+		if ip, port := reach.Split(address); reach.IsLoopback(ip) {
+			r.info.Unsynced[i] = reach.Join(host, port)
+		}
+	}
 	for address, backend := range maps.Clone(r.backends) {
 		if ip, port := reach.Split(address); reach.IsLoopback(ip) {
 			delete(r.backends, address)

@@ -17,6 +17,8 @@ type journal struct {
 	events []Event // the newest first; a slice that was published is never changed
 	moved  map[[2]string]*movedSlots
 	owners []*Node // the last master that each slot was seen with
+
+	outageSinceMs int64 // 0 while clients are served
 }
 
 // movedSlots is the event about the slots that one master has given to another one.
@@ -26,7 +28,7 @@ type movedSlots struct {
 }
 
 func (j *journal) add(p *Picture, level string, says text.Phrase) Event {
-	e := Event{p.AtMs, level, says}
+	e := Event{p.AtMs, level, p.namedPhrase(says)}
 	j.events = append([]Event{e}, j.events[:min(len(j.events), eventsMax-1)]...)
 	return e
 }
@@ -47,10 +49,32 @@ func (j *journal) compare(before, now *Picture) []Event {
 			j.add(now, p.Level, p.Says)
 		}
 	}
+	j.timeOutage(now)
 	if len(before.Problems) > 0 && len(now.Problems) == 0 {
 		j.add(now, Good, text.Say("event.well"))
 	}
 	return j.events
+}
+
+// outages are the problems during which requests fail, if they are Bad. A dead host is none once its masters are replaced.
+var outages = []string{
+	"problem.nobody", "problem.cert.expired", "problem.election", "problem.slots.lost", "problem.slots.unserved", "problem.cluster",
+	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing",
+	"problem.master.follows", "problem.circle", "problem.stalled", "problem.stopping", "problem.disk", "problem.loading", "problem.busy",
+	"problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
+	"problem.site.lost", "problem.site.promoting", "problem.site.replaced", "problem.site.waits", "problem.site.shard",
+}
+
+// timeOutage notes when an outage has ended, which may be long before all nodes are healthy.
+func (j *journal) timeOutage(now *Picture) {
+	out := slices.ContainsFunc(now.Problems, func(p Problem) bool { return p.Level == Bad && slices.Contains(outages, p.Says.Key) })
+	switch {
+	case out && j.outageSinceMs == 0:
+		j.outageSinceMs = now.AtMs
+	case !out && j.outageSinceMs != 0:
+		j.add(now, Good, text.Say("event.served", max((now.AtMs-j.outageSinceMs+500)/1000, 1)))
+		j.outageSinceMs = 0
+	}
 }
 
 func (j *journal) compareNodes(before, now *Picture) {

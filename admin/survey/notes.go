@@ -9,11 +9,20 @@ import (
 	"kvorum/base/quote"
 )
 
-// notesOf returns what an operator should know although nothing is wrong now. A note has the form of a Problem, with the level Note and
-// a key that begins with "note.".
+// notesOf returns what an operator should know although nothing is wrong now. A note has the form of a Problem, with the level Note.
+// Its key begins with "note.", unless the same finding can also be a problem.
 func notesOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
+	d.headroom()
+	d.certificates(near, Note)
 	d.divergedFiles()
+	for _, g := range p.Groups {
+		if !p.failsOverItself(g) { // its replicas may never be meant to be promoted
+			d.failoverPasswords(g, Note)
+		}
+	}
+	d.handover()
+	d.deniedChecks()
 	return d.found
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"kvorum/admin/text"
 )
 
 const (
@@ -24,10 +26,35 @@ func Once(o Options) *Picture {
 		p, next := s.Picture()
 		complete := p.Ready && !p.undecided && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
 		if watched := time.Since(began); watched > onceMost || (complete && watched > onceLeast) {
-			return p
+			return p.withUnexamined()
 		}
 		<-next
 	}
+}
+
+// withUnexamined returns a copy of the picture in which the nodes that have not been heard yet are problems.
+func (p *Picture) withUnexamined() *Picture {
+	d := &diagnosis{Picture: new(*p), found: slices.Clone(p.Problems)}
+	for _, n := range p.Where(func(n *Node) bool { return n.State == Asked }) {
+		d.add(Warning, n, text.Say("problem.unexamined", n.Address), "")
+	}
+	d.Problems = d.found
+	return d.Picture
+}
+
+// suspect notes a suspicion, and returns since when every picture has had it.
+func (d *diagnosis) suspect(what string) time.Time {
+	since, known := d.formerSuspicions[what]
+	if !known {
+		since = time.UnixMilli(d.AtMs)
+	}
+	d.suspicions[what] = since
+	return since
+}
+
+// lasted notes a suspicion, and reports whether it is confirmed.
+func (d *diagnosis) lasted(what string, needed time.Duration) bool {
+	return d.confirmed(time.UnixMilli(d.AtMs).Sub(d.suspect(what)), needed)
 }
 
 // confirmed reports whether a suspicious state has lasted for long enough to be a problem.

@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"kvorum/admin/plan"
 	"kvorum/admin/text"
@@ -18,6 +19,7 @@ const (
 	Proxy    = "proxy"
 	Fenced   = "fenced"   // the promotion of a site has left the node out
 	Outdated = "outdated" // the same, but the node has not heard of it
+	Clone    = "clone"    // the node has started from a copy of another's directory, and isolates itself
 )
 
 // The states of a node.
@@ -36,7 +38,7 @@ type Picture struct {
 	Cluster  bool      `json:"cluster"`
 	Nodes    []*Node   `json:"nodes"` // sorted by address
 	Groups   []*Group  `json:"groups"`
-	Problems []Problem `json:"problems"`        // the worst first
+	Problems []Problem `json:"problems"`        // the worst first, but a cause before its consequences
 	Notes    []Problem `json:"notes,omitempty"` // see notesOf
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
@@ -56,6 +58,8 @@ type Picture struct {
 	undecided bool      // a later picture may have more nodes or problems, although nothing changes
 
 	noSiteServes bool // see siteOutage
+
+	suspicions, formerSuspicions map[string]time.Time // of this picture and the one before: see suspect
 }
 
 // Figures are the numbers of a server, or of all servers together. Rates are per second.
@@ -110,6 +114,11 @@ type Node struct {
 	Status      nodeinfo.Status `json:"-"`                   // the newest answer, however old that is; zero for a proxy
 	Kvorum      bool            `json:"-"`                   // the server is kvorum
 	HasShared   bool            `json:"-"`                   // the server has shared entries
+
+	Announced string `json:"announced,omitempty"` // HOSTNAME:PORT of a cluster node that announces a host name
+	Host      string `json:"host"`
+	Zone      string `json:"zone,omitempty"`
+	Impaired  string `json:"impaired,omitempty"` // why the server cannot serve: a serving.Reason
 
 	Site     string            `json:"site,omitempty"`
 	SiteRole nodeinfo.SiteRole `json:"siteRole,omitempty"`

@@ -13,15 +13,12 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
-	"kvorum/client/topology"
 	"kvorum/process"
 )
 
 const (
-	askEvery    = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
-	answerMost  = 2 * time.Second        // a server that needs longer counts as silent
-	listenEvery = 15 * time.Second       // pause between two searches for the Sentinels of a master
-	listenMost  = 3 * time.Second        // Sentinels announce themselves every two seconds
+	askEvery   = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
+	answerMost = 2 * time.Second        // a server that needs longer counts as silent
 )
 
 // report is what one round of questions has found out about a server.
@@ -37,7 +34,14 @@ type report struct {
 	cluster  *nodeinfo.ClusterStatus // CLUSTER INFO; nil for a server that is no node of a cluster
 	view     *clusterView            // CLUSTER NODES; nil if the node was not asked for its view
 	watches  []watch                 // the masters of a Sentinel
-	sentinel string                  // address of a Sentinel that has announced itself; the report says nothing else then
+	listedAt time.Time               // when the last view, or the lists in watches, were asked for
+	audit    *audit                  // nil if the server takes part in no failover
+
+	hearsCluster bool // the node has received a message on the cluster bus since its start
+
+	// A report of a search for Sentinels says nothing else.
+	search   search
+	sentinel string // address of one that has announced itself
 }
 
 // read takes the reply to INFO.
@@ -66,6 +70,11 @@ type probe struct {
 	listedAt   time.Time // when the long replies were last asked for
 	watches    []watch
 	listenedAt time.Time
+	dialedAt   time.Time
+
+	audit     *audit
+	audited   string // what INFO said about changes when the audit was made
+	auditedAt time.Time
 
 	sitesRefused bool // the account may not send CLUSTER SITE
 }
@@ -90,11 +99,11 @@ func (p *probe) run(ctx context.Context) {
 // ask fills a report. After an error there is no connection.
 func (p *probe) ask(ctx context.Context, r *report) (err error) {
 	if p.conn == nil {
-		if p.conn, err = p.dial(ctx); err != nil {
+		if p.conn, err = p.dial(ctx, p.sentinel); err != nil {
 			return err
 		}
 		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now
-		p.remote = reach.IsRemote(ctx, p.address)
+		p.remote, p.dialedAt = reach.IsRemote(ctx, p.address), time.Now()
 	}
 	if err = p.askFigures(r); err == nil {
 		switch {
@@ -106,7 +115,12 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 			p.maybeListen(ctx, r.info)
 		}
 	}
-	if err != nil {
+	r.listedAt = p.listedAt
+	if err == nil {
+		err = p.maybeAudit(r)
+	}
+	reconnect := p.readCertificate(r)
+	if err != nil || reconnect {
 		p.conn.Close()
 		p.conn = nil
 	}
@@ -115,10 +129,10 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 
 // dial connects with the first login that the server accepts. An address that was given may be a Sentinel's, and one server may
 // need no password although others do.
-func (p *probe) dial(ctx context.Context) (*reach.Conn, error) {
+func (p *probe) dial(ctx context.Context, sentinel bool) (*reach.Conn, error) {
 	o := &p.s.options
 	logins := []client.Dialer{o.Login, o.SentinelLogin}
-	if p.sentinel {
+	if sentinel {
 		logins = logins[1:]
 	}
 	var refusal error
@@ -186,6 +200,7 @@ func (p *probe) askFigures(r *report) error {
 	p.sections = r.info.RedisVersion.AtLeast(7, 0)
 	if len(replies) > infos && !r.info.Persistence.Loading {
 		r.cluster = new(nodeinfo.ParseCluster(string(replies[infos].Str)))
+		r.hearsCluster = client.ParseInfo(string(replies[infos].Str))["cluster_stats_messages_received"] != "0"
 		return p.conn.Failed(replies[infos])
 	}
 	return nil
@@ -201,34 +216,4 @@ func (p *probe) listsDue(summary string) bool {
 	}
 	p.summary, p.listedAt = summary, time.Now()
 	return true
-}
-
-// maybeListen finds a Sentinel of a master. A master does not know its Sentinels, but they announce themselves on one of its channels.
-func (p *probe) maybeListen(ctx context.Context, info nodeinfo.Status) {
-	orphan := p.s.options.once && !info.Link.Up // its master may have been down since the start
-	mayHear := info.Channels > 0 && (info.IsMaster() || orphan)
-	if !mayHear || p.s.hasSentinels.Load() || time.Since(p.listenedAt) < listenEvery {
-		return
-	}
-	p.listenedAt = time.Now()
-	if count, _ := topology.CountSentinels(p.conn.Do); count == 0 {
-		return
-	}
-	p.s.listening.Add(1)
-	p.s.running.Go(func() {
-		defer p.s.listening.Add(-1)
-		c, err := reach.DialWithin(ctx, p.address, p.s.options.Login, listenMost)
-		if err != nil {
-			return // the probe reports what is wrong with the server
-		}
-		defer c.Close()
-		if _, err := c.Do("SUBSCRIBE", topology.HelloChannel); err != nil {
-			return
-		}
-		if v, err := c.Read(reach.Budget{Total: 4 << 10, Head: 1 << 10}); err == nil && len(v.Elems) == 3 {
-			if words := strings.Split(string(v.Elems[2].Str), ","); len(words) > 2 && reach.Join(words[0], words[1]) != "" {
-				p.s.deliver(ctx, &report{from: p.member, sentinel: reach.NamedBy(ctx, p.address, reach.Join(words[0], words[1]))})
-			}
-		}
-	})
 }

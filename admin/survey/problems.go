@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/admin/text"
 	"kvorum/base/num"
+	"kvorum/base/quote"
 	"kvorum/base/slot"
 )
 
@@ -39,6 +40,12 @@ type Problem struct {
 	Node   string      `json:"node,omitempty"`
 	Reason string      `json:"reason,omitempty"` // reason in the words of a server
 	Fixes  []Fix       `json:"fixes,omitempty"`
+	// Commands are the shell commands that the advice ends with, in their order.
+	Commands []string `json:"commands,omitempty"`
+	// Consequence says that the last problem before this one that is no consequence explains it.
+	Consequence bool `json:"consequence,omitempty"`
+
+	about []string // addresses of the nodes that it concerns
 }
 
 // Fix is an action that may end a problem: the fields of its form on the page.
@@ -46,18 +53,23 @@ type Fix map[string]string
 
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
-	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.cert.expired", "problem.cert.untrusted", "problem.moved", "problem.isolated", "problem.protected",
+	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
+	"problem.election", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
+	"problem.stalled", "problem.stopping",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
-	"problem.syncs", "problem.cluster",
+	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
+	"problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
+	"problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
-	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale",
+	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
 }
 
@@ -69,8 +81,11 @@ type diagnosis struct {
 
 func problemsOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
-	if silent := p.Where(func(n *Node) bool { return n.State == Silent }); len(silent) == len(p.Nodes) && len(silent) > 0 {
-		d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
+	d.rejectedCertificates()
+	if silent := p.Where((*Node).silent); len(silent) == len(p.Nodes) && len(silent) > 0 {
+		if d.found == nil {
+			d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
+		}
 		return d.found
 	}
 	p.noSiteServes = d.siteOutage()
@@ -84,6 +99,9 @@ func problemsOf(p *Picture) []Problem {
 		d.add(Bad, nil, text.Say("problem.unformed"), "")
 		return d.found
 	}
+	d.addresses()
+	d.cuts()
+	d.elections()
 	d.machines()
 	d.slots()
 	if proxy, backend := p.Unseen(); proxy != nil && p.Resolve(backend) == nil {
@@ -100,11 +118,21 @@ func problemsOf(p *Picture) []Problem {
 		d.sentinels(g)
 		d.syncWarning(g)
 	}
+	for _, g := range p.DistinctGroups() {
+		d.replicaPasswords(g)
+		if p.failsOverItself(g) {
+			d.failoverPasswords(g, Warning)
+		}
+	}
 	for _, n := range p.Nodes {
 		if n.State != Answers {
 			d.absent(n)
 			continue
 		}
+		if n.Role == Clone {
+			d.clone(n)
+		}
+		d.unheardSentinels(n)
 		d.storage(n)
 		d.memory(n)
 		d.replica(n)
@@ -116,11 +144,12 @@ func problemsOf(p *Picture) []Problem {
 	d.placement()
 	d.shared()
 	d.backup()
+	d.certificates(urgent, Warning)
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
 		// "bad" comes before "warn" in the alphabet, too.
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))
 	})
-	return d.found
+	return d.arrange()
 }
 
 // unformed reports whether the servers that answer are empty and wait for the rest of a new deployment: cluster nodes that know
@@ -139,13 +168,15 @@ func (p *Picture) unformed() (waits bool) {
 	return waits
 }
 
-// add notes a problem. n may be nil, and so may each fix.
-func (d *diagnosis) add(level string, n *Node, says text.Phrase, reason string, fixes ...Fix) {
-	p := Problem{Level: level, Says: says, Reason: text.Line(text.Head(reason, 500)), Fixes: slices.DeleteFunc(fixes, func(f Fix) bool { return f == nil })}
+// add notes a problem, which the caller may complete until the next call. n may be nil, and so may each fix.
+func (d *diagnosis) add(level string, n *Node, says text.Phrase, reason string, fixes ...Fix) *Problem {
+	p := Problem{Level: level, Says: d.namedPhrase(says), Reason: d.Named(text.Line(text.Head(reason, 500)))}
+	p.Fixes = slices.DeleteFunc(fixes, func(f Fix) bool { return f == nil })
 	if n != nil {
-		p.Node = n.Address
+		p.Node, p.about = n.Address, []string{n.Address}
 	}
 	d.found = append(d.found, p)
+	return &d.found[len(d.found)-1]
 }
 
 // failover returns the fix that replaces a master, or nil if n is no master or has no replica that works.
@@ -156,26 +187,33 @@ func (d *diagnosis) failover(n *Node) Fix {
 	return nil
 }
 
+// manage returns a command of kvorum cluster, or none if no node works.
+func (d *diagnosis) manage(operation string) []string {
+	entries := d.Where(func(n *Node) bool { return n.ID != "" && n.Works() })
+	if len(entries) == 0 {
+		return nil
+	}
+	return []string{"kvorum cluster " + operation + " " + quote.Shell(entries[0].Name())}
+}
+
 func setting(name string, value any) Fix {
 	return Fix{"action": "setting", "name": name, "value": text.Say("verbatim", value).Args[0]}
 }
 
 // machines finds hosts on which several servers are watched, and none answers.
 func (d *diagnosis) machines() {
-	all, silent := map[string]int{}, map[string]int{}
+	nodesAt := map[string][]*Node{}
 	var hosts []string
 	for _, n := range d.Where(func(n *Node) bool { return !n.IsStandby() && !n.isOutsider() }) {
 		host, _ := reach.Split(n.Address)
-		if all[host]++; all[host] == 1 {
+		if nodesAt[host] == nil {
 			hosts = append(hosts, host)
 		}
-		if n.State == Silent {
-			silent[host]++
-		}
+		nodesAt[host] = append(nodesAt[host], n)
 	}
 	for _, host := range hosts {
-		if all[host] > 1 && silent[host] == all[host] {
-			d.add(Bad, nil, text.Say("problem.machine", host, all[host]), "")
+		if nodes := nodesAt[host]; len(nodes) > 1 && len(only(nodes, (*Node).silent)) == len(nodes) {
+			d.add(Bad, nil, text.Say("problem.machine", hostsOf(nodes), len(nodes)), nodes[0].Reason).concerns(nodes)
 		}
 	}
 }
@@ -193,18 +231,18 @@ func (d *diagnosis) slots() {
 	for _, n := range d.Nodes {
 		unserved -= n.SlotCount
 		masterDown = masterDown || (n.SlotCount > 0 && (n.down() || n.awaitsStandby()))
-		if n.State != Answers || n.IsStandby() || n.isOutsider() {
+		if n.State != Answers || n.IsStandby() || n.isOutsider() || n.Role == Clone {
 			continue
 		}
 		if state := n.member.cluster; state.KnownNodes > 0 && !state.OK {
 			sayDown = append(sayDown, n)
 		}
 		if open := n.member.own.open; len(open) > 0 && d.confirmed(n.member.at.Sub(n.member.openedAt), stuckAfter) {
-			d.add(Warning, n, text.Say("problem.slots.open", n.Address, open[0].Slot), "", Fix{"action": "repair"})
+			d.add(Warning, n, text.Say("problem.slots.open", n.Address, open[0].Slot), "", Fix{"action": "repair"}).Commands = d.manage("fix")
 		}
 	}
 	if unserved > 0 {
-		d.add(Bad, nil, text.Say("problem.slots.unserved", unserved), "", Fix{"action": "repair"})
+		d.add(Bad, nil, text.Say("problem.slots.unserved", unserved), "", Fix{"action": "repair"}).Commands = d.manage("fix")
 	} else if len(sayDown) > 0 && !masterDown {
 		d.add(Bad, sayDown[0], text.Say("problem.cluster", sayDown[0].Address, len(sayDown)), "")
 	}
@@ -218,6 +256,7 @@ func (d *diagnosis) master(g *Group) {
 	switch successor := d.Successor(g); {
 	case !n.down():
 		d.replication(g, n)
+	case len(d.stranded(g)) > 0: // see elections
 	case d.Cluster && n.SlotCount == 0:
 		d.add(Warning, n, text.Say("problem.down", n.Address), n.Reason, Fix{"action": "remove", "node": n.Address})
 	case successor == nil && d.Cluster:
@@ -246,9 +285,11 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	if m.info.IsReplica() && !d.Cluster && !g.FailingOver {
 		d.add(Bad, n, text.Say("problem.master.follows", n.Address), "")
 	}
-	if good := m.info.GoodReplicas; good != nil && (*good == 0 || m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0) {
-		d.add(Bad, n, text.Say("problem.few", n.Address), "")
+	refusedWrites := m.grown(recently, func(k *mark) int64 { return k.noReplicas }) > 0
+	if good := m.info.GoodReplicas; good != nil && (*good < max(m.audit.minReplicas, 1) || refusedWrites) {
+		d.add(Bad, n, text.Say("problem.few", n.Address), "").send(n, "CONFIG SET min-replicas-to-write "+strconv.Itoa(*good))
 	}
+	d.syncSetting(g, n)
 	d.emptied(g, n)
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
@@ -306,10 +347,16 @@ func (d *diagnosis) absent(n *Node) {
 	switch {
 	case strings.HasPrefix(n.Reason, "BUSY"):
 		d.add(levelOf(n), n, text.Say("problem.busy", n.Address), n.Reason)
+	case strings.HasPrefix(n.Reason, "DENIED"):
+		_, port := reach.Split(n.Address)
+		p := d.add(levelOf(n), n, text.Say("problem.protected", n.Address, n.Host), "")
+		p.Commands = []string{"kvorum cli -h 127.0.0.1 -p " + port + " CONFIG SET protected-mode no"}
 	case strings.HasPrefix(n.Reason, "ERR max number of clients"):
 		d.add(Bad, n, text.Say("problem.clients.shut", n.Address), n.Reason)
 	case n.State == Refuses && n.Role == Proxy && !isAuthError(n.Reason): // it checks passwords at a master
 		d.add(Warning, n, text.Say("problem.proxy", n.Address), n.Reason)
+	case n.State == Refuses && !isAuthError(n.Reason):
+		d.add(Warning, n, text.Say("problem.unexamined", n.Address), n.Reason)
 	case n.State == Refuses:
 		d.add(Warning, n, text.Say("problem.refuses", n.Address), n.Reason)
 	case n.State == Asked || n.Role == Master:
@@ -327,7 +374,7 @@ func (d *diagnosis) absent(n *Node) {
 
 func isAuthError(reply string) bool {
 	code, _, _ := strings.Cut(reply, " ")
-	return slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM", "DENIED"}, code) || strings.Contains(reply, "invalid password")
+	return slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, code) || strings.Contains(reply, "password")
 }
 
 // levelOf returns the level of a problem that makes a server refuse writes.
@@ -338,26 +385,6 @@ func levelOf(n *Node) string {
 	return Warning
 }
 
-// storage finds what keeps a server from saving writes safely, or from having its data.
-func (d *diagnosis) storage(n *Node) {
-	if !n.HasData() {
-		return
-	}
-	info := n.member.info
-	if failed := failedSaves(n.member.fields); len(failed) > 0 {
-		d.add(levelOf(n), n, text.Say("problem.disk", n.Address), strings.Join(failed, ", "), d.failover(n), Fix{"action": "save", "node": n.Address})
-	}
-	if info.Group.Broken() {
-		d.add(levelOf(n), n, text.Say("problem.promise", n.Address), info.Group.Reason)
-	}
-	if info.Recovering {
-		d.add(Warning, n, text.Say("problem.recovering", n.Address), "")
-	}
-	if info.Persistence.Loading {
-		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(n.member.fields["loading_loaded_perc"], "0")), "")
-	}
-}
-
 func (d *diagnosis) memory(n *Node) {
 	if n.Role != Master || n.MemoryMost == 0 {
 		return
@@ -366,11 +393,19 @@ func (d *diagnosis) memory(n *Node) {
 	used, evicts := n.Memory-m.info.Memory.NotCounted, m.info.Memory.Policy != "noeviction"
 	nearly := used*100 >= n.MemoryMost*nearlyPercent
 	more := setting("maxmemory", strconv.FormatInt(max(used, n.MemoryMost)*3/2>>20+1, 10)+"mb")
+	var p *Problem
 	switch {
 	case !evicts && used >= n.MemoryMost, nearly && m.grown(recently, func(k *mark) int64 { return k.outOfMemory }) > 0:
-		d.add(Bad, n, text.Say("problem.memory.full", n.Address, num.HumanBytes(n.MemoryMost)), "", more)
+		p = d.add(Bad, n, text.Say("problem.memory.full", n.Address, num.HumanBytes(n.MemoryMost)), "", more)
 	case !evicts && nearly:
-		d.add(Warning, n, text.Say("problem.memory.nearly", n.Address, used*100/n.MemoryMost), "", more)
+		p = d.add(Warning, n, text.Say("problem.memory.nearly", n.Address, used*100/n.MemoryMost), "", more)
+	default:
+		return
+	}
+	for _, server := range d.serversOf(d.GroupOf(n.Address)) { // or the problem returns with a failover
+		if server.MemoryMost == n.MemoryMost {
+			p.configure(server, "CONFIG SET maxmemory "+more["value"])
+		}
 	}
 }
 

@@ -25,6 +25,7 @@ const (
 type Options struct {
 	Name          string   // name of the deployment; "" derives one
 	Seeds         []string // HOST:PORT of any servers, Sentinels or proxies of the deployment
+	Fallback      []string // further addresses, which are tried if the first seed is silent
 	Proxies       []string // the seeds that are known to be proxies, even if they never answer
 	Login         client.Dialer
 	SentinelLogin client.Dialer
@@ -50,6 +51,8 @@ type Survey struct {
 	mu      sync.Mutex
 	picture *Picture
 	next    chan struct{} // closed when picture is replaced
+
+	handsOverAs []string // see handoverUsers; guarded by mu
 
 	// The rest belongs to the owner.
 	members map[string]*member
@@ -84,6 +87,12 @@ type member struct {
 	watches  []watch
 	marks    []mark // counters of earlier answers, the oldest first
 	loads    []load // the oldest first
+
+	silence      reach.Silence // why the server is Silent; else zero
+	search       search        // the last one for its Sentinels
+	audit        audit
+	listedAt     time.Time
+	hearsCluster bool
 
 	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
 
@@ -183,17 +192,21 @@ func (s *Survey) take(r *report) (news bool) {
 	if s.members[m.address] != m {
 		return false
 	}
-	if r.sentinel != "" {
+	if r.search != notSearched {
+		m.search = r.search
 		if sentinel := s.want(r.sentinel, true); sentinel != nil {
 			sentinel.heard = true
 		}
 		return true
 	}
 	state, reason := Answers, ""
+	m.silence = reach.Silence{}
 	if refusal, ok := errors.AsType[*client.ReplyError](r.err); ok {
 		state, reason = Refuses, refusal.Text
 	} else if silence, ok := errors.AsType[*reach.Silence](r.err); ok {
-		state, reason = Silent, silence.Reason
+		state, reason, m.silence = Silent, silence.Reason, *silence
+	} else if r.err != nil {
+		state, reason = Refuses, r.err.Error()
 	}
 	if news = state != m.state; news {
 		if m.state != Asked {
@@ -221,6 +234,7 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, cluster, r.watches
 	m.fields, m.backends = r.fields, r.backends
+	m.audit, m.listedAt, m.hearsCluster = *cmp.Or(r.audit, new(audit)), r.listedAt, r.hearsCluster || r.cluster == nil
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
 	m.loads = append(m.loads[max(len(m.loads)-smoothOver, 0):], loadOf(r))
 	if r.view != nil {

@@ -37,6 +37,9 @@ func (p *Picture) Survivals() (list []Survival) {
 	}
 	for _, level := range levels {
 		reasons := p.whyFatal(level)
+		for i, reason := range reasons {
+			reasons[i] = p.Named(reason)
+		}
 		list = append(list, Survival{Loss: level, Survives: len(reasons) == 0, Reasons: reasons})
 	}
 	return list
@@ -45,6 +48,8 @@ func (p *Picture) Survivals() (list []Survival) {
 func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 	for _, g := range p.Holders() {
 		switch {
+		case p.Node(g.Master).Impaired != "":
+			reasons = append(reasons, fmt.Sprintf("Master %s cannot serve already.", g.Master))
 		case !p.Node(g.Master).Works():
 			reasons = append(reasons, fmt.Sprintf("Master %s is down already.", g.Master))
 		case !p.hasReplica(g):
@@ -144,8 +149,13 @@ func (p *Picture) place(table nodetable.Table, before *Picture) {
 
 	for level, key := range map[placement.Level]string{placement.Host: "problem.placement.host", placement.Zone: "problem.placement.zone"} {
 		if risks := p.placed.Verdict(level).Risks; len(risks) > 0 {
-			_, remedy := p.placed.Remedy(level, p.placed[0].Name)
-			p.misplaced = append(p.misplaced, Problem{Level: Warning, Says: text.Say(key, risks[0].Domain), Reason: text.Line(risks[0].String() + " " + remedy)})
+			found := Problem{Says: text.Say(key, risks[0].Domain), Reason: risks[0].String()}
+			if kind, remedy := p.placed.Remedy(level, p.placed[0].Name); kind == placement.Failovers {
+				found.Fixes = []Fix{{"action": "spread"}}
+			} else {
+				found.Reason += " " + remedy
+			}
+			p.misplaced = append(p.misplaced, found)
 		}
 	}
 }
@@ -159,6 +169,11 @@ func (d *diagnosis) placement() {
 	}
 	nodes := d.Where(func(n *Node) bool { return !n.IsStandby() })
 	if !slices.ContainsFunc(nodes, missing) && slices.ContainsFunc(nodes, func(n *Node) bool { return n.Role == Replica }) {
-		d.found = append(d.found, d.misplaced...)
+		for _, found := range d.misplaced {
+			p := d.add(Warning, nil, found.Says, found.Reason, slices.Clone(found.Fixes)...)
+			if found.Fixes != nil {
+				p.Commands = d.manage("spread")
+			}
+		}
 	}
 }

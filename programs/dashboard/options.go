@@ -106,6 +106,11 @@ func Aim(o *survey.Options, given *link.Options) (err error) {
 			return fmt.Errorf("%q is not HOST:PORT", seed)
 		}
 	}
+	// An address on another host may be that of another deployment than the file's.
+	first, _ := reach.Split(o.Seeds[0])
+	if slices.ContainsFunc(given.FileAddresses, func(address string) bool { host, _ := reach.Split(address); return host == first }) {
+		o.Fallback = given.FileAddresses
+	}
 	o.Login, o.SentinelLogin, err = given.Dialers()
 	o.Login.Auth, o.SentinelLogin.Auth = client.AuthIfSet, client.AuthIfSet
 	if given.SentinelPassword != "" {

@@ -36,6 +36,8 @@ type site struct {
 
 type node struct {
 	Address string `json:"address"`
+	Host    string `json:"host"`
+	Zone    string `json:"zone,omitempty"`
 	Role    string `json:"role"`
 	State   string `json:"state"`
 	Version string `json:"version,omitempty"`
@@ -47,7 +49,8 @@ type node struct {
 	Site     string            `json:"site,omitempty"`
 	SiteRole nodeinfo.SiteRole `json:"siteRole,omitempty"`
 
-	hasFigures bool
+	hasFigures       bool
+	name, masterName string // as the operator knows them
 }
 
 type problem struct {
@@ -57,17 +60,21 @@ type problem struct {
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
 	Detail string `json:"detail,omitempty"`
+
+	Commands    []string `json:"commands,omitempty"`
+	Consequence bool     `json:"consequence,omitempty"` // of the last problem before it that is none
 }
 
-func newReport(p *survey.Picture) *report {
+// newReport describes a picture. environment is put before each command of a remedy.
+func newReport(p *survey.Picture, environment string) *report {
 	r := &report{Name: p.Name, Problems: []problem{}, Notes: []problem{}, Survival: append([]survey.Survival{}, p.Survivals()...)}
 	for _, g := range p.Groups {
 		for _, address := range append([]string{g.Master}, g.Replicas...) {
-			r.addNode(p.Node(address))
+			r.addNode(p, p.Node(address))
 		}
 	}
 	for _, n := range p.Nodes {
-		r.addNode(n)
+		r.addNode(p, n)
 	}
 	for _, s := range p.Sites {
 		shown := site{Name: s.Name, Role: s.Role, Nodes: s.Nodes, Reachable: s.Reachable, LagMs: s.LagMs, Promotable: s.Promotable}
@@ -78,26 +85,26 @@ func newReport(p *survey.Picture) *report {
 	}
 
 	for _, found := range p.Problems {
-		r.Problems = append(r.Problems, describe(p, found))
+		r.Problems = append(r.Problems, describe(found, environment))
 	}
 	for _, note := range p.Notes {
-		r.Notes = append(r.Notes, describe(p, note))
+		r.Notes = append(r.Notes, describe(note, environment))
 	}
 	if len(r.Problems) == 0 && (!p.Ready || len(p.Groups) == 0) {
-		r.Problems = append(r.Problems, describe(p, survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")}))
+		r.Problems = append(r.Problems, describe(survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")}, ""))
 	}
 	r.Healthy = len(r.Problems) == 0
 	return r
 }
 
-func (r *report) addNode(n *survey.Node) {
+func (r *report) addNode(p *survey.Picture, n *survey.Node) {
 	if slices.ContainsFunc(r.Nodes, func(listed node) bool { return listed.Address == n.Address }) {
 		return
 	}
 	r.Nodes = append(r.Nodes, node{
 		Address: n.Address, Role: cmp.Or(n.Role, "unknown"), State: stateOf(n), Version: n.Version, Master: n.Master,
 		Slots: n.SlotCount, Keys: n.Keys, Memory: n.Memory, hasFigures: (n.HasData() || n.SiteRole != "") && n.State == survey.Answers,
-		Site: n.Site, SiteRole: n.SiteRole,
+		Site: n.Site, SiteRole: n.SiteRole, Host: n.Host, Zone: n.Zone, name: n.Name(), masterName: p.Named(n.Master),
 	})
 }
 
@@ -115,16 +122,18 @@ func stateOf(n *survey.Node) string {
 		return "link-down"
 	case n.Status.Persistence.Loading:
 		return "loading"
+	case n.Impaired != "":
+		return n.Impaired
 	}
 	return "up"
 }
 
 // describe returns a problem or a note as the report has it.
-func describe(p *survey.Picture, found survey.Problem) problem {
+func describe(found survey.Problem, environment string) problem {
 	_, code, _ := strings.Cut(found.Says.Key, ".")
 	shown := problem{
 		Level: "warning", Code: code, Node: found.Node, Text: found.Says.Error(),
-		Remedy: text.Phrase{Key: found.Says.Key + ".do", Args: found.Says.Args}.Error(), Detail: found.Reason,
+		Remedy: text.Phrase{Key: found.Says.Key + ".do", Args: found.Says.Args}.Error(), Detail: found.Reason, Consequence: found.Consequence,
 	}
 	switch found.Level {
 	case survey.Bad:
@@ -132,15 +141,13 @@ func describe(p *survey.Picture, found survey.Problem) problem {
 	case survey.Note:
 		shown.Level = "note"
 	}
-	// The dashboard has a button for the repair.
-	repairs := slices.ContainsFunc(found.Fixes, func(f survey.Fix) bool { return f["action"] == "repair" && f["abandon"] == "" })
-	if entries := p.Where(func(n *survey.Node) bool { return n.ID != "" && n.Works() }); repairs && len(entries) > 0 {
-		shown.Remedy += " Run: kvorum cluster fix " + entries[0].Address
+	for _, command := range found.Commands {
+		shown.Commands = append(shown.Commands, strings.TrimSpace(environment+" "+command))
 	}
 	return shown
 }
 
-// reasonsShown is how many reasons of a verdict the text has; the JSON has all.
+// reasonsShown is how many reasons of a verdict, or consequences of a problem, the text has; the JSON has all.
 const reasonsShown = 3
 
 func (r *report) text() string {
@@ -170,16 +177,38 @@ func (r *report) text() string {
 		}
 	}
 
-	for _, p := range slices.Concat(r.Problems, r.Notes) {
-		fmt.Fprintf(&b, "\n[%s] %s\n    %s\n", strings.ToUpper(p.Level), p.Text, p.Remedy)
-		if p.Detail != "" {
-			fmt.Fprintf(&b, "    %s\n", p.Detail)
+	for rest := slices.Concat(r.Problems, r.Notes); len(rest) > 0; {
+		end := 1
+		for end < len(rest) && rest[end].Consequence {
+			end++
 		}
+		writeProblem(&b, rest[0], rest[1:end])
+		rest = rest[end:]
 	}
 	if r.Healthy {
 		b.WriteString("\n[OK] The deployment is healthy.\n")
 	}
 	return b.String()
+}
+
+// writeProblem writes a problem with its remedy. Its consequences get none: that could be wrong while the cause lasts.
+func writeProblem(b *strings.Builder, p problem, consequences []problem) {
+	fmt.Fprintf(b, "\n[%s] %s\n    %s\n", strings.ToUpper(p.Level), p.Text, p.Remedy)
+	for _, command := range p.Commands {
+		fmt.Fprintf(b, "        %s\n", command)
+	}
+	if p.Detail != "" {
+		fmt.Fprintf(b, "    %s\n", p.Detail)
+	}
+	if len(consequences) > 0 {
+		b.WriteString("    As a result:\n")
+	}
+	for _, c := range consequences[:min(len(consequences), reasonsShown)] {
+		fmt.Fprintf(b, "      - %s\n", c.Text)
+	}
+	if more := len(consequences) - reasonsShown; more > 0 {
+		fmt.Fprintf(b, "      ... and %d more\n", more)
+	}
 }
 
 func (r *report) writeNodes(b *strings.Builder) {
@@ -197,7 +226,7 @@ func (r *report) writeNodes(b *strings.Builder) {
 			role = string(n.SiteRole)
 		}
 		if n.Master != "" {
-			role += " of " + n.Master
+			role += " of " + n.masterName
 		} else if n.Slots > 0 {
 			role += fmt.Sprintf(", %d slots", n.Slots)
 		}
@@ -205,7 +234,7 @@ func (r *report) writeNodes(b *strings.Builder) {
 			figures = fmt.Sprintf("%d\t%s", n.Keys, num.HumanBytes(n.Memory))
 		}
 		writeSite(n.Site)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.Address, role, n.State, cmp.Or(n.Version, "-"), figures)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.name, role, n.State, cmp.Or(n.Version, "-"), figures)
 	}
 	_ = table.Flush() // a Builder does not fail
 }

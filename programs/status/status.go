@@ -46,7 +46,8 @@ func Page() *usage.Page {
 		Name: "kvorum status", Summary: "check the health of a whole deployment", Usage: []string{"[ADDRESS]... [OPTION]..."},
 		About: []string{
 			"Prints the nodes of a kvorum, Redis or Valkey deployment, its problems with their remedies, and which failures it would survive. " +
-				"ADDRESS is HOST:PORT or a URI of any server, Sentinel or proxy; by default those of the connection file, or else 127.0.0.1:6379.",
+				"ADDRESS is HOST:PORT or a URI of any server, Sentinel or proxy; by default those of the connection file, or else 127.0.0.1:6379. " +
+				"If ADDRESS is on a host of that file and is unreachable, the file's addresses are tried.",
 			"The exit status is 0 if there is no problem, 1 if there is one, even a warning, and 2 for a wrong command line. Notes do not change it.",
 		},
 		Examples: []usage.Example{{Line: "kvorum status 10.0.0.1:6379", Does: "Check the deployment of this node"}},
@@ -94,7 +95,7 @@ func Main(args []string, version string, out, errOut io.Writer) int {
 		return exitUsage
 	}
 
-	r := newReport(survey.Once(o))
+	r := newReport(survey.Once(o), c.link.Environment())
 	if c.asJSON {
 		encoder := json.NewEncoder(out)
 		encoder.SetIndent("", "  ")

@@ -69,6 +69,7 @@ func deadMachine(s *site, b *browser) {
 	}
 	b.names("Host " + old.host + " appears to be down")
 	b.sees(s.writer().address() + " was promoted to master, replacing " + old.address())
+	b.sees("The outage has ended")
 	b.until("no master is down", "!/Master \\S+ (is unreachable|has failed)/.test(document.querySelector('.status').textContent)")
 	for _, n := range dead {
 		if !slices.Contains(s.sentinels, n) { // removing the server resets the Sentinels, which forget the dead one, too

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
+	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
 
@@ -58,6 +60,50 @@ func TestStatusNotesDivergedFiles(t *testing.T) {
 		}
 	}
 	awaitStatus(t, s.address()+" --json", 0, `"notes": []`)
+}
+
+func TestStatusNotesMissingPermissions(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"cluster", "sentinel"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			const user = "user copier on >copies +psync +replconf +ping +info"
+			spec := deploy.Spec{Ours: true, File: []string{user, "masteruser copier", "masterauth copies", "user watcher on >watches " + strings.Join(watcherRights(t), " ")}}
+			start := func(args ...string) deploy.Node { return spec.Server(t, append(args, "--requirepass", "sesame")...) }
+			var master deploy.Node
+			var asked []deploy.Node
+			missing := "+cluster|failover"
+			if kind == "cluster" {
+				master = start(deploy.InCluster(t, 60000)...)
+				asked = []deploy.Node{master, start(deploy.InCluster(t, 60000)...)}
+				deploy.Form([][]deploy.Node{asked})
+				awaitStatus(t, "redis://watcher:watches@"+asServer(master).address(), 0, "[NOTE] The credentials for a failover were not checked")
+			} else {
+				master, missing = start(), "+sentinel|failover +sentinel|get-master-addr-by-name"
+				deploy.AwaitSettled(t, master, start("--replicaof", here, asServer(master).port))
+				lines := append(deploy.Monitor(masterName, here, master.Port, 1, "auth-pass sesame"), "requirepass sesame", "user copier on >copies +info")
+				asked = []deploy.Node{spec.Sentinel(t, lines...)}
+			}
+			master.Must("CONFIG", "SET", "shutdown-on-sigterm", "failover")
+			args := asServer(asked[0]).address() + " -a sesame"
+			awaitStatus(t, args, 0, "[NOTE] A master cannot fail over before a shutdown", "rules: "+missing+"\n")
+			for _, n := range asked {
+				n.Must(strings.Fields("ACL SETUSER copier " + missing)...)
+			}
+			awaitStatus(t, args+" --json", 0, `"notes": []`)
+			asServer(master).kill()
+		})
+	}
+}
+
+// Redis says nothing about its certificate in INFO.
+func TestStatusNotesTheCertificateOfAHandshake(t *testing.T) {
+	t.Parallel()
+	authority := certstest.New(t)
+	s, pair := asServer(deploy.Spec{Authority: authority}.Server(t)), authority.Client("status")
+	args := s.address() + " --tls --cert " + pair.Cert + " --key " + pair.Key + " --cacert "
+	awaitStatus(t, args+authority.File, 0, "[NOTE] TLS certificates of "+here+" expire", "--renew")
+	awaitStatus(t, args+certstest.New(t).File, 1, "from an unknown CA")
 }
 
 func TestBrowserShowsNotes(t *testing.T) {

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/survey"
 	"kvorum/internal/wait"
 	"kvorum/programs/cmdline/link"
+	"kvorum/programs/dashboard/act"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
@@ -39,7 +41,9 @@ func TestStatusAndDashboardShowUnsafePlacement(t *testing.T) {
 	heir.want("OK", "CLUSTER", "FAILOVER")
 	problem := "would not survive the loss of host " + heir.host
 	awaitStatus(t, seed, 1, "any node: yes", "any host: no", problem, "2 of 3 masters", "kvorum cluster spread")
-	startPage(t, "--connect", seed).awaitProblem(problem)
+	p := startPage(t, "--connect", seed)
+	p.act(act.Request{Action: p.awaitProblem(problem).Fixes[0]["action"]})
+	p.await("the masters are spread", func(now *survey.Picture) bool { return len(now.Problems) == 0 })
 }
 
 func TestStatusConfirmsAnOpenSlot(t *testing.T) {

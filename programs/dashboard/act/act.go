@@ -108,7 +108,7 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture)}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
-		"setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
+		"spread": p.spread, "setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
 	}[r.Action]
 	if prepare == nil {
 		return nil, text.Say("error.unknown", r.Action)

@@ -178,6 +178,18 @@ func (p *planner) balance() error {
 	return p.manage(says, admin.Rebalance{Node: entry, UseEmpty: true, Threshold: admin.DefaultThreshold, By: p.By})
 }
 
+func (p *planner) spread() error {
+	entry, err := p.entry(nil)
+	if err != nil {
+		return err
+	}
+	// The dry run would wait for the master.
+	if down := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }); len(down) > 0 {
+		return text.Say("error.spread", down[0].Name())
+	}
+	return p.manage(text.Say("step.spread"), admin.Spread{Node: entry})
+}
+
 func (p *planner) repair() error {
 	entry, err := p.entry(nil)
 	if err != nil {

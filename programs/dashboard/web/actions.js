@@ -118,7 +118,7 @@ function begin(given, ended) {
     return h('div', { key: s.plan, tabindex: -1, mount: (e) => e.focus() }, h('p', t('plan.will')),
       h('ol.steps', s.plan.steps.map((step) => h('li', phrase(step)))),
       s.plan.changes && h('ul.steps.changes', s.plan.changes.map((change) => h('li', phrase(change)))),
-      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun), failure(s.error),
+      s.plan.risks?.map((risk) => h('p.risk', phrase(risk))), output(s.plan.dryRun, request.action === 'spread'), failure(s.error),
       h('div.buttons', cancel, s.error ? button(t('plan.show'), plan, { class: 'main' }) : button(t('plan.run'), run, { class: s.plan.risks ? 'grave' : 'main', disabled: s.read !== s.plan })));
   });
 }

@@ -1,4 +1,4 @@
-// The first view: what is wrong, the figures, who is the master of what, and what has happened.
+// The first view: what is wrong, who is the master of what, the figures, and what has happened.
 import { h } from './dom.js';
 import { live } from './api.js';
 import { actionButton, showJob } from './actions.js';
@@ -21,10 +21,23 @@ export function verdict() {
 
 const advice = (problem) => [
   h('p', phrase(problem.says, '.do')),
+  problem.commands && h('pre.commands', { dir: 'ltr' }, problem.commands.join('\n')),
   problem.reason && h('p.reason', h('bdi', problem.reason)),
   h('div.buttons', (problem.fixes ?? []).map((fix, i) => actionButton(fix, { class: i === 0 && !fix.abandon && fix.action !== 'remove' && 'main' })),
     problem.node && h('a', { href: `#node/${encodeURIComponent(problem.node)}` }, t('details'))),
+  problem.consequences?.length > 0 && h('details.consequences', h('summary', t('problems.consequences', problem.consequences.length)),
+    problem.consequences.map((c) => h('p', phrase(c.says)))),
 ];
+
+// causes returns the problems that no other explains, each with its consequences.
+function causes(problems) {
+  const found = [];
+  for (const problem of problems) {
+    if (problem.consequence) found.at(-1).consequences.push(problem);
+    else found.push({ ...problem, consequences: [] });
+  }
+  return found;
+}
 
 export const roleOf = (n) => (n.siteRole === 'standby' ? 'standby' : n.role);
 
@@ -48,14 +61,14 @@ const noteList = (notes) => h('ul',
 export function status(full) {
   const [level, says] = verdict();
   const p = live.picture;
-  const [first, ...others] = live.lost ? [] : p?.problems ?? [];
+  const [first, ...others] = live.lost ? [] : causes(p?.problems ?? []);
   return h('section.status', { class: `${level} ${full ? 'full' : ''}`, 'aria-label': t('status') },
     h('div.first', sign(level), h('div',
       h('h1', { 'aria-live': 'polite', 'aria-atomic': 'true' }, phrase(says)),
       full && (first ? advice(first) : p?.ready && !live.lost && h('p.quiet', summary(p)))),
     !full && first && h('a', { href: '#' }, t('advice'))),
     full && others.length > 0 && h('ul', others.slice(0, allProblems ? Infinity : problemsShown).map((problem) =>
-      h('li', { key: problem.says.key + problem.node }, sign(problem.level), h('div', h('h2', phrase(problem.says)), advice(problem)))),
+      h('li', { key: problem.says.key + (problem.node ?? problem.says.args?.[0]) }, sign(problem.level), h('div', h('h2', phrase(problem.says)), advice(problem)))),
     !allProblems && others.length > problemsShown && h('li', button(t('problems.more', others.length - problemsShown), () => { allProblems = true; }))),
     full && !live.lost && p?.notes && noteList(p.notes),
     p?.job && h('p.job', t('job.runs', t(`action.${p.job.action}`), p.job.user), button(t('job.show'), showJob)),
@@ -89,6 +102,7 @@ const sites = (p) => h('section', { 'aria-labelledby': 'sites' },
 
 export function stateOf(n) {
   if (n.state === 'ok' && ['fenced', 'promoting'].includes(n.siteRole)) return h('span.state.warn', t('state.suspended'));
+  if (n.impaired && n.link !== 'sync') return h('span.state', { class: n.role === 'master' ? 'bad' : 'warn' }, t(`state.${n.impaired}`));
   const [level, words] = n.state === 'silent' ? ['bad', t('state.silent')]
     : n.failed ? ['bad', t('state.failed')]
       : n.state === 'refuses' ? ['warn', t('state.refuses')]
@@ -114,7 +128,9 @@ const columns = [
 
 function row(n) {
   const has = (name) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica' || n.site || (n.role === 'proxy' ? name !== 'keys' : name === 'clients'));
-  return h('tr', { key: n.address, class: n.role }, h('th', { scope: 'row' }, nodeLink(n.address)), h('td.role', n.role && t(`role.${roleOf(n)}`), n.site && h('bdi.quiet', ` · ${n.site}`)), h('td.condition', stateOf(n)),
+  return h('tr', { key: n.address, class: n.role }, h('th', { scope: 'row' }, nodeLink(n.address)),
+    h('td.role', n.role && t(`role.${roleOf(n)}`), n.site && h('bdi.quiet', ` · ${n.site}`)),
+    h('td.host', h('bdi', n.host), n.zone && h('bdi.quiet', ` · ${n.zone}`)), h('td.condition', stateOf(n)),
     columns.map(([name, show]) => h('td.number', { 'data-label': t(`figure.${name}`) }, has(name) && show(n))));
 }
 
@@ -123,7 +139,7 @@ function groupRows(p, g, i) {
   const ranges = (master.slots ?? []).map(([a, b]) => (a === b ? a : `${a}–${b}`));
   const answering = g.sentinels.filter((address) => live.byAddress.get(address).state === 'ok').length;
   return h('tbody', { key: g.name },
-    h('tr.group', h('th', { colspan: 3 + columns.length, scope: 'rowgroup' }, h('div',
+    h('tr.group', h('th', { colspan: 4 + columns.length, scope: 'rowgroup' }, h('div',
       p.cluster && h('span.swatch', { class: down(master) ? 'lost' : `shade${i % 6}` }),
       h('bdi', p.cluster ? t('count.slots', whole(master.slotCount ?? 0)) : g.sentinels.length ? g.name : t('replication')),
       h('span.quiet', p.cluster ? ranges.slice(0, 4).join(', ') + (ranges.length > 4 ? ', …' : '') : g.sentinels.length > 0 && t('watched', answering, g.sentinels.length, g.quorum)),
@@ -136,13 +152,14 @@ function servers(p) {
   const grouped = new Set(p.groups.flatMap((g) => [g.master, ...g.replicas]));
   const others = (title, fits) => {
     const nodes = p.nodes.filter((n) => !grouped.has(n.address) && fits(n.role));
-    return nodes.length > 0 && h('tbody', { key: title }, h('tr.group', h('th', { colspan: 3 + columns.length, scope: 'rowgroup' }, h('div', title))), nodes.map(row));
+    return nodes.length > 0 && h('tbody', { key: title }, h('tr.group', h('th', { colspan: 4 + columns.length, scope: 'rowgroup' }, h('div', title))), nodes.map(row));
   };
   return h('section', { 'aria-labelledby': 'servers' },
     h('div.heading', h('h2', { id: 'servers' }, t('servers')),
-      p.backup?.newest > 0 && h('span.quiet', t('backup.newest', clock(p.backup.newest))), h('div.buttons', ['add', 'setting', 'backup'].map((action) => actionButton({ action })))),
+      p.backup?.newest > 0 && h('span.quiet', t('backup.newest', clock(p.backup.newest))), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
     h('div.card', h('table.servers', { 'aria-labelledby': 'servers' },
-      h('thead', h('tr', [t('column.address'), t('column.role'), t('column.state')].map((title) => h('th', { scope: 'col' }, title)),
+      h('thead', h('tr', [t('column.address'), t('column.role'), p.nodes.some((n) => n.zone) ? t('column.place') : t('column.host'), t('column.state')]
+        .map((title) => h('th', { scope: 'col' }, title)),
         columns.map(([name]) => h('th.number', { scope: 'col' }, t(`figure.${name}`))))),
       others(t('proxies'), (role) => role === 'proxy'), p.groups.map((g, i) => groupRows(p, g, i)),
       others(t('sentinels'), (role) => role === 'sentinel'), others(t('others'), (role) => role !== 'sentinel' && role !== 'proxy'))));
@@ -158,5 +175,5 @@ const events = (p) => h('section', { 'aria-labelledby': 'events' }, h('div.headi
 export function overview() {
   const p = live.picture;
   const known = p.nodes.some((n) => n.state === 'ok' && (n.role === 'master' || n.role === 'replica'));
-  return [charts(ofServers, '', known ? p.total : null), p.sites && sites(p), p.cluster && slots(p), servers(p), events(p)];
+  return [p.sites && sites(p), servers(p), p.cluster && slots(p), charts(ofServers, '', known ? p.total : null), events(p)];
 }

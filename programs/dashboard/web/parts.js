@@ -11,7 +11,7 @@ export const reveal = (e) => e.closest('dialog') && e.scrollIntoView({ block: 'n
 // failure shows a phrase, or an exception of the page's own scripts.
 export const failure = (error) => error && h('p.failure', { role: 'alert', mount: reveal }, error.key ? phrase(error) : String(error));
 
-export const nodeLink = (address) => h('a.address', { href: `#node/${encodeURIComponent(address)}` }, address);
+export const nodeLink = (address) => h('a.address', { href: `#node/${encodeURIComponent(address)}` }, live.byAddress?.get(address)?.announced ?? address);
 
 // bound returns the attributes that tie a control to state[name].
 export const bound = (state, name) => ({ name, value: String(state[name] ?? ''), oninput: (e) => { state[name] = e.target.value; } });

@@ -1,0 +1,99 @@
+package survey
+
+import (
+	"crypto/x509"
+	"time"
+
+	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
+)
+
+const (
+	certificateNoteSec    = 30 * 24 * 60 * 60
+	certificateProblemSec = 7 * 24 * 60 * 60
+	// certificateEvery is how often a probe reconnects to see whether a certificate that INFO does not describe has been renewed.
+	certificateEvery = 15 * time.Second
+)
+
+// expiry says how near a certificate is to its end.
+type expiry uint8
+
+const (
+	distant expiry = iota
+	near           // a note
+	urgent         // a problem
+	expired
+)
+
+// expiryOf judges a certificate. A short-lived one is always in its last week, and overdue only in the last tenth of its life.
+func expiryOf(c nodeinfo.Certificate) expiry {
+	switch {
+	case c == nodeinfo.Certificate{}, c.LeftSec > certificateNoteSec:
+		return distant
+	case c.LeftSec == 0:
+		return expired
+	case c.LeftSec <= min(certificateProblemSec, c.LifetimeSec/10):
+		return urgent
+	}
+	return near
+}
+
+func periodOf(c *x509.Certificate) nodeinfo.Certificate {
+	return nodeinfo.Certificate{
+		LeftSec: int64(max(time.Until(c.NotAfter), 0).Seconds()), LifetimeSec: int64(c.NotAfter.Sub(c.NotBefore).Seconds()),
+	}
+}
+
+// readCertificate takes the server's certificate from the handshake if INFO lacks it, as that of Sentinels, proxies and Redis does. It
+// reports whether a new handshake is due.
+func (p *probe) readCertificate(r *report) (reconnect bool) {
+	if p.proxy { // it repeats the INFO of a master
+		r.info.Certificates = nodeinfo.Certificates{}
+	}
+	own := &r.info.Certificates.Server
+	if p.conn.Certificate == nil || own.LifetimeSec > 0 {
+		return false
+	}
+	*own = periodOf(p.conn.Certificate)
+	return expiryOf(*own) != distant && time.Since(p.dialedAt) > certificateEvery
+}
+
+// expiring returns the nodes with a certificate of their own, or of a CA, at some stage, and the day on which the first one ends.
+func (d *diagnosis) expiring(stage expiry, ofCA bool) (nodes []*Node, ends string) {
+	leftSec := int64(certificateNoteSec)
+	for _, n := range d.Where((*Node).answers) {
+		all := n.member.info.Certificates
+		judged := []nodeinfo.Certificate{all.Server, all.Client}
+		if ofCA {
+			judged = []nodeinfo.Certificate{all.CA}
+		}
+		for _, c := range judged {
+			if expiryOf(c) == stage {
+				nodes, leftSec = append(nodes, n), min(leftSec, c.LeftSec)
+			}
+		}
+	}
+	return nodes, time.UnixMilli(d.AtMs + 1000*leftSec).UTC().Format(time.DateOnly)
+}
+
+// rejectedCertificates finds servers that run, but to which nobody can connect. A bundle may keep an expired CA that nothing depends on,
+// so only a handshake tells whether that matters.
+func (d *diagnosis) rejectedCertificates() {
+	connected, _ := d.expiring(expired, false)
+	if nodes := append(d.Where(func(n *Node) bool { return n.member.silence.Expired }), connected...); len(nodes) > 0 {
+		d.add(Bad, nodes[0], text.Say("problem.cert.expired", hostsOf(nodes)), nodes[0].Reason).concerns(nodes)
+	}
+	if nodes := d.Where(func(n *Node) bool { return n.member.silence.Untrusted }); len(nodes) > 0 {
+		d.add(Bad, nodes[0], text.Say("problem.cert.untrusted", hostsOf(nodes)), nodes[0].Reason).concerns(nodes)
+	}
+}
+
+// certificates reports the certificates at a stage: once for those of all hosts, and once for their CAs.
+func (d *diagnosis) certificates(stage expiry, level string) {
+	if nodes, ends := d.expiring(stage, false); nodes != nil {
+		d.add(level, nil, text.Say("problem.cert.expiring", hostsOf(nodes), ends), "")
+	}
+	if nodes, ends := d.expiring(stage, true); nodes != nil {
+		d.add(level, nil, text.Say("problem.cert.ca", hostsOf(nodes), ends), "")
+	}
+}

@@ -1,0 +1,56 @@
+package survey
+
+import (
+	"cmp"
+	"strings"
+
+	"kvorum/admin/text"
+	"kvorum/base/serving"
+)
+
+// impairment returns why a server cannot serve. Redis, Valkey and earlier versions show some of the reasons in other fields.
+func (m *member) impairment() serving.Reason {
+	switch {
+	case m.info.Serving.Reason.Impaired():
+		return m.info.Serving.Reason
+	case m.info.Recovering: // also by a partial resync
+		return serving.Recovering
+	case m.info.Persistence.Loading:
+		return serving.Loading
+	}
+	return serving.OK
+}
+
+// storage finds what keeps a server from saving writes safely, or from having its data.
+func (d *diagnosis) storage(n *Node) {
+	if !n.HasData() {
+		return
+	}
+	info, reason := n.member.info, n.member.impairment()
+	seconds := info.Serving.ForMs / 1000
+	switch reason {
+	case serving.DiskStalled:
+		d.add(levelOf(n), n, text.Say("problem.stalled", n.Address, n.Host, seconds), "")
+	case serving.FinalSave:
+		d.add(levelOf(n), n, text.Say("problem.stopping", n.Address, n.Host, seconds), "")
+	case serving.Recovering:
+		d.add(Warning, n, text.Say("problem.recovering", n.Address), "")
+	case serving.Loading, serving.Restoring:
+		d.add(levelOf(n), n, text.Say("problem.loading", n.Address, cmp.Or(n.member.fields["loading_loaded_perc"], "0")), "")
+	}
+
+	if failed := failedSaves(n.member.fields); len(failed) > 0 || reason == serving.DiskFailing {
+		save := Fix{"action": "save", "node": n.Address}
+		p := d.add(levelOf(n), n, text.Say("problem.disk", n.Address, n.Host), strings.Join(failed, ", "), d.failover(n), save)
+		// A failed write to the AOF is repeated without a command.
+		if info.Persistence.SaveFailed {
+			p.send(n, "BGSAVE SCHEDULE")
+		}
+		if info.Persistence.RewriteFailed {
+			p.send(n, "BGREWRITEAOF")
+		}
+	}
+	if info.Group.Broken() {
+		d.add(levelOf(n), n, text.Say("problem.promise", n.Address), info.Group.Reason)
+	}
+}

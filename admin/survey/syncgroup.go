@@ -1,0 +1,68 @@
+package survey
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"kvorum/admin/text"
+	"kvorum/base/nodeinfo"
+)
+
+// leads reports whether a server is the elected master of its min-sync-replicas group. Only that knows the states of the members.
+func (n *Node) leads() bool {
+	return slices.ContainsFunc(n.Status.Group.Members, func(member nodeinfo.Peer) bool { return member.State != "" })
+}
+
+// stranded returns the running members of a group that has no master, and cannot elect one before others return. Otherwise it is empty.
+func (d *diagnosis) stranded(g *Group) []*Node {
+	servers := only(d.serversOf(g), func(n *Node) bool { return !n.IsStandby() })
+	members := only(servers, func(n *Node) bool { return n.answers() && n.Status.Group.Name != "" })
+	hasHope := func(n *Node) bool { return n.leads() || n.Status.Group.Holds || !n.Status.Group.NoFailover }
+	if !slices.ContainsFunc(servers, (*Node).silent) || slices.ContainsFunc(members, hasHope) {
+		return nil
+	}
+	return members
+}
+
+// elections reports all such groups as one problem. A salvage fetches the newest data of the members that answer, wherever it runs.
+func (d *diagnosis) elections() {
+	var servers, heirs []*Node
+	for _, g := range d.DistinctGroups() {
+		members := d.stranded(g)
+		if len(members) == 0 {
+			continue
+		}
+		heir := members[0] // the former master, if it runs: it has the slots, and the Sentinels name it
+		if heir.Address != g.Master {
+			heir = slices.MaxFunc(members, func(a, b *Node) int { return cmp.Compare(a.Status.Position.Offset, b.Status.Position.Offset) })
+		}
+		servers, heirs = append(servers, d.serversOf(g)...), append(heirs, heir)
+	}
+	if heirs == nil {
+		return
+	}
+	missing := only(servers, func(n *Node) bool { return n.silent() && !n.IsStandby() })
+	p := d.add(Bad, nil, text.Say("problem.election", list(addressesOf(missing))), "")
+	p.concerns(servers)
+	for _, heir := range heirs {
+		p.send(heir, "SYNCGROUP SALVAGE ACCEPT-LOSS")
+	}
+}
+
+// syncSetting finds replicas that the group needs, and that lack min-sync-replicas. Their master takes them for unreachable.
+func (d *diagnosis) syncSetting(g *Group, master *Node) {
+	group := master.Status.Group
+	if !group.On || (group.Holds && !group.NoFailover) {
+		return
+	}
+	needed := max(group.Needed, 1)
+	for _, n := range d.serversOf(g)[1:] {
+		couldJoin := n.Kvorum && n.Link == "up" && n.Master == g.Master && !n.IsStandby()
+		listed := slices.ContainsFunc(group.Members, func(member nodeinfo.Peer) bool { return d.Resolve(member.Address()) == n })
+		if couldJoin && !n.Promises && (listed || group.Size <= 2*needed) {
+			p := d.add(Warning, n, text.Say("problem.sync.setting", n.Address, master.Address), "")
+			p.configure(n, "CONFIG SET min-sync-replicas "+strconv.Itoa(needed))
+		}
+	}
+}
