@@ -16,6 +16,7 @@ type binding struct {
 	on      bool   // the server belongs to a group
 	history string // the only history that the server may take; "": none
 	least   int64  // the server takes no snapshot from before this offset
+	retried bool   // see repeatHandshake
 }
 
 // waits reports whether the server must not connect to its master.
@@ -49,7 +50,7 @@ func (m *Machine) FollowBound(host string, port int) {
 
 // bind handles Bind.
 func (m *Machine) bind(e Bind) {
-	m.bound = binding{!e.Any, e.History, e.Least}
+	m.bound = binding{on: !e.Any, history: e.History, least: e.Least}
 	m.endFailover()
 	l := &m.link
 	fits := e.Any || l.state <= LinkConnect ||
@@ -68,6 +69,18 @@ func (m *Machine) bind(e Bind) {
 		m.becomeReplica(e.Host, e.Port)
 		connect()
 	})
+}
+
+// repeatHandshake reconnects at once, once per Bind, if the master has closed the connection during the handshake. A Sentinel
+// disconnects all clients of the server that it promotes, just when the members connect, and nothing is committed until one is back.
+func (m *Machine) repeatHandshake(lostIn LinkState) {
+	b := &m.bound
+	interrupted := lostIn >= LinkPing && lostIn <= LinkPsync
+	mayConnect := b.on && !b.waits() && !m.atRest
+	if interrupted && mayConnect && !b.retried {
+		b.retried = true
+		m.connect()
+	}
 }
 
 // promote handles Promote.

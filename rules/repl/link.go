@@ -589,6 +589,7 @@ func (m *Machine) linkDown(e LinkDown) {
 	l.tried = m.now
 	if was != LinkConnected {
 		m.warn("%s", lostText(was, e.Reason))
+		m.repeatHandshake(was)
 		return
 	}
 	l.lost(m.now)

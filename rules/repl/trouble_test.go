@@ -177,3 +177,17 @@ func TestReplicaThatIsSetWronglyKeepsItsPlace(t *testing.T) {
 	b.pass(19_900)
 	b.pass(100, "Dial{Host:m Port:1}")
 }
+
+// CLIENT KILL of a Sentinel may hit a member that is connecting to the new master.
+func TestMemberRepeatsOneHandshakeAtOnce(t *testing.T) {
+	const dial = "Dial{Host:m Port:1}"
+	b := newBench(t, config())
+	b.m.FollowBound("m", 1)
+	b.actions()
+	b.step(repl.Bind{Host: "m", Port: 1, History: masterID}, dial)
+	for _, want := range [][]string{{dial}, nil} {
+		b.logged(repl.LinkUp{})
+		b.step(repl.LinkDown{Reason: "closed"}, want...)
+	}
+	b.pass(1000, dial)
+}
