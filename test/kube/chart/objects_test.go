@@ -267,3 +267,18 @@ func TestPreStopHookAmongSentinelsFitsTheGracePeriod(t *testing.T) {
 		}
 	}
 }
+
+func TestFastFailoverIsOptIn(t *testing.T) {
+	for architecture, directives := range map[string]int{sentinels: 2, cluster: 1} {
+		for values, want := range map[string]int{"": 0, "fastFailover: true": directives} {
+			have := 0
+			for _, files := range every[core.ConfigMap](render(t, architecture, values).objects) {
+				have += strings.Count(files.Data["redis.conf"], "repl-fast-failover yes\n")
+				have += strings.Count(files.Data["sentinel.conf"], "sentinel fast-failover mymaster yes\n")
+			}
+			if have != want {
+				t.Errorf("%s, %s: %d directives, want %d", architecture, values, have, want)
+			}
+		}
+	}
+}
