@@ -18,7 +18,7 @@ import (
 
 const (
 	faultRounds  = 5
-	trialsPerCPU = 5 // they mostly wait
+	trialsPerCPU = 4 // they mostly wait
 
 	crashRow     = "Sentinel, `kill -9`"
 	syncCrashRow = "Sentinel with `--sync`, `kill -9`"
@@ -32,7 +32,7 @@ type cell struct {
 
 func failovers(r *run) {
 	r.require(os.Geteuid() == 0, "the namespaces and loop devices need root")
-	for _, program := range []string{"ip", "nft", "mkfs.ext4", "fsfreeze", r.etcd} {
+	for _, program := range []string{"ip", "nft", "mkfs.ext4", r.etcd} {
 		_, err := exec.LookPath(program)
 		r.check(err)
 	}
@@ -84,7 +84,12 @@ func (r *run) fillCell(c *cell) {
 		rounds = r.repeats(longRuns)
 	}
 	for endless := 0; len(c.outcomes) < rounds && endless <= rounds/2; { // more would not change the median
-		o := r.isolate(c.trial)
+		o, err := r.isolate(c.trial)
+		if err != nil { // one deployment of hundreds that does not form should not cost the table
+			warn(err)
+			o, err = r.isolate(c.trial)
+		}
+		r.check(err)
 		c.outcomes = append(c.outcomes, o)
 		if o.Pauses[0] >= pauseLimit.Seconds() {
 			endless++

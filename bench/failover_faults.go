@@ -3,13 +3,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
-	"os/exec"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -80,10 +83,14 @@ func (d *testbed) mountDisks() {
 	}
 }
 
+// hangDisk freezes the file system. It is thawed by its descriptor: a run that is given up removes the path first.
 func (d *testbed) hangDisk() {
-	disk := d.disk(d.master.host)
-	d.cleanup(func() { warn(exec.Command("fsfreeze", "--unfreeze", disk).Run()) })
-	d.shell("fsfreeze --freeze %q", disk)
+	const freeze, thaw = 0xc0045877, 0xc0045878 // FIFREEZE and FITHAW
+	disk, err := os.Open(d.disk(d.master.host))
+	d.check(err)
+	err = unix.IoctlSetInt(int(disk.Fd()), freeze, 0)
+	d.cleanup(func() { warn(errors.Join(unix.IoctlSetInt(int(disk.Fd()), thaw, 0), disk.Close())) })
+	d.check(err)
 }
 
 func (d *testbed) fillDisk() {

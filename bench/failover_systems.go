@@ -51,7 +51,7 @@ func (d *testbed) deployFromInit() {
 
 	servers := d.install("server", "[0-9]*.conf")
 	for _, address := range servers {
-		d.poll(func() bool { return d.says(address, "loading:0", "INFO", "persistence") })
+		d.poll(func() bool { return d.says(address, "\nloading:0", "INFO", "persistence") })
 	}
 	if d.Kind == clusterKind {
 		d.shell("%q cluster create %s --replicas %d --yes --connection %q", d.ours, strings.Join(servers, " "), len(servers)/3-1, project+"/admin.connection")

@@ -60,7 +60,7 @@ type outcome struct {
 }
 
 // isolate carries out a trial in a process with its own network, mounts and process IDs, so that nothing outlives it.
-func (r *run) isolate(t trial) (o outcome) {
+func (r *run) isolate(t trial) (o outcome, err error) {
 	t.Dir = r.tempDir("")
 	spec, err := json.Marshal(t)
 	r.check(err)
@@ -70,9 +70,11 @@ func (r *run) isolate(t trial) (o outcome) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it must thaw its disk
 	out, err := cmd.Output()
-	r.require(err == nil, "%v: %v: %s", t, err, &complaint)
-	r.check(json.Unmarshal(out, &o))
-	return o
+	if err != nil {
+		return o, fmt.Errorf("%v: %w: %s", t, err, &complaint)
+	}
+	err = json.Unmarshal(out, &o)
+	return o, err
 }
 
 // executeTrial is the process that isolate starts.

@@ -36,7 +36,7 @@ var sections = []section{
 	{"growth", 110, true, growth},
 	{"stalls", 90, true, stalls},
 	{"bgsave", 105, true, backgroundSaves},
-	{"failover", 420, true, failovers},
+	{"failover", 540, true, failovers},
 	{"sentinel", 40, true, busySentinel},
 	{"cluster", 40, true, clusterSpeed},
 	{"migration", 65, true, slotMigration},
