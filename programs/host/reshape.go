@@ -52,7 +52,8 @@ func (s *session) reshape() error {
 	}
 }
 
-// nextAction returns nil if nothing is left to do. An error says what to wait for.
+// nextAction returns the next step, or what remains of one that it has begun; nil if nothing is left to do.
+// An error says what to wait for.
 func (s *session) nextAction() (action, error) {
 	c := s.cluster()
 	var addresses []string
@@ -89,7 +90,14 @@ func (s *session) nextAction() (action, error) {
 	if step.Drain != nil && (len(s.Removed) == 0 || slices.ContainsFunc(now.Absent(), s.stays)) {
 		return nil, errors.New("the cluster has more shards than these files, or nodes that are down. See kvorum status")
 	}
-	return func() error { return s.take(step, now) }, nil
+	if step.Move != nil {
+		// A refused move is planned anew: a master whose last replica has left holds an election, and a drained one deletes keys.
+		if err := c.Follow(now.ByID(step.Move.Replica), now.ByID(step.Move.To)); err != bootstrap.ErrChanged {
+			return nil, err
+		}
+		return func() error { return s.await(s.timeout, s.settled) }, nil
+	}
+	return func() error { return s.take(step) }, nil
 }
 
 func hostOf(n nodetable.Node) string { return cmp.Or(n.Hostname, n.Host) }
@@ -115,8 +123,8 @@ func (s *session) forgetDeadNode(now *bootstrap.Survey) (forget action, err erro
 	return forget, err
 }
 
-// take carries out a step that was planned on a survey.
-func (s *session) take(step plan.ReshapeStep, then *bootstrap.Survey) error {
+// take carries out a step that is an operation of kvorum cluster.
+func (s *session) take(step plan.ReshapeStep) error {
 	nodes := s.home().all(dataServer)
 	entry := nodes[slices.IndexFunc(nodes, func(n service) bool { return n.host != s.Host })].address() // see spread
 	switch {
@@ -124,18 +132,8 @@ func (s *session) take(step plan.ReshapeStep, then *bootstrap.Survey) error {
 		return s.drain(admin.Drain{Node: entry, IDs: step.Drain})
 	case step.Vacate != "":
 		return s.spread(admin.Spread{Avoid: step.Vacate})
-	case step.Delete != "":
-		return s.manage(admin.DelNode{Node: entry, ID: step.Delete})
 	}
-	replica, master := then.ByID(step.Move.Replica), then.ByID(step.Move.To)
-	s.say("%s becomes a replica of %s.", replica.Name, master.Name)
-	follow := admin.Step{Changes: []*plan.Server{plan.Seen(replica.Name, replica.Info)}, Do: func() error {
-		return s.tell(replica.Name, "CLUSTER", "REPLICATE", master.ID)
-	}}
-	return s.await(patience, func() error { // a drained master may still be deleting keys
-		_, err := admin.Execute(follow, s.at)
-		return err
-	})
+	return s.manage(admin.DelNode{Node: entry, ID: step.Delete})
 }
 
 // drain moves the slots of some shards to the others, unless these lack the memory.

@@ -58,9 +58,15 @@ func (t *trial) rotateCA() {
 	t.refuses("kvorum cli --cacert old-ca.crt -h a -p 6379 PING", "certificate")
 }
 
-// changeHosts takes the hosts a to d to a synchronous deployment on b, c and d.
+// changeHosts takes the hosts a to d to a synchronous deployment on b, c and d. The first attempt to remove d is killed.
 func (t *trial) changeHosts() {
 	t.lead("d")
+	initLine, _, _ := strings.Cut(t.blocks["Remove a host"][0], "\n")
+	t.run(initLine + `; scp -r shop/d d:; ssh d sudo sh -e <<'END'
+		kvorum host install d >out &
+		until grep -qsE 'Moving|Failing over' out; do kill -0 $!; sleep 0.01; done
+		kill -9 $!
+END`)
 	t.follow("Remove a host")
 	t.run(`ssh d '! pgrep -a kvorum && ! ls /etc/systemd/system/multi-user.target.wants | grep shop'`)
 	t.follow("Turn on synchronous replication")
