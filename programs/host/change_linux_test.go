@@ -116,6 +116,9 @@ func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
 				must(t, os.RemoveAll(a.path("proc")))
 			}
 			must(t, errors.Join(a.install(), b.install()))
+			if k == monitored {
+				must(t, b.run("restart"))
+			}
 			installed, err := directory{path: a.etc("")}.read(a.own()[0].file())
 			must(t, err)
 			if _, begun := a.admin().syncProgress(); begun || linesOf(installed, syncDirective) != "" {

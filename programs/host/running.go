@@ -23,6 +23,9 @@ func (s *session) holdBack(next []file) error {
 	for i, f := range next {
 		if len(lacking) > 0 && !begun {
 			next[i].Text = withLines(next[i].Text, syncDirective, "")
+			if s.Kind == monitored && f.Name == s.own()[1].file() { // the mark of markReadyForSync must outlast a restart
+				next[i].Text = withLines(next[i].Text, "user "+syncReadyUser, "user "+syncReadyUser+" off\n")
+			}
 		}
 		at := slices.IndexFunc(former, func(old file) bool { return old.Name == f.Name })
 		if at >= 0 && len(s.Removed) > 0 {
@@ -60,7 +63,7 @@ func (s *session) isInEffect(own service, name, content string) bool {
 	case name == "sentinel monitor": // its state file overrides the address
 		master, _, _ := topology.AskMonitored(send, s.Name)
 		return master != nil && master.Quorum == quorumOf(content)
-	case name == syncDirective && s.SyncAdded: // see enableSync
+	case name == syncDirective && s.SyncAdded, name == "user "+syncReadyUser: // see enableSync
 		return true
 	case strings.HasPrefix(name, "user "):
 		list, _ := send("ACL", "LIST") // empty after an error

@@ -51,7 +51,7 @@ func (s *session) enableSync() error {
 	for _, watcher := range s.all(sentinel) {
 		user, _ := s.at(watcher.address())("ACL", "GETUSER", syncReadyUser) // empty if it is down
 		if !begun && len(user.Elems) == 0 {
-			s.say("Synchronous replication begins when kvorum host install has also run on %s, since its last restart.", watcher.host)
+			s.say("Synchronous replication begins when kvorum host install has also run on %s.", watcher.host)
 			return nil
 		}
 	}
@@ -73,7 +73,7 @@ func (s *session) enableSync() error {
 		}
 	}
 	for _, watcher := range s.all(sentinel) {
-		_ = s.tell(watcher.address(), "ACL", "DELUSER", syncReadyUser) // it can do nothing, and ends with the process
+		_ = s.tell(watcher.address(), "ACL", "DELUSER", syncReadyUser) // it has no permissions, so it may also stay
 	}
 	err := s.await(s.timeout, s.settled)
 	if err == nil {
