@@ -114,7 +114,8 @@ func (s *session) checkQuorums() error {
 		servers := s.survey(s.home().all(dataServer))
 		for _, a := range servers {
 			mayServe := func(b answer) bool { return b.Group.Name == a.Group.Name && b.Group.Holds || b.Persistence.Loading }
-			if a.Group.Size < 2 || slices.ContainsFunc(servers, mayServe) {
+			present := slices.DeleteFunc(slices.Clone(servers), func(b answer) bool { return b.Group.Name != a.Group.Name })
+			if len(present) >= a.Group.Size || slices.ContainsFunc(servers, mayServe) {
 				delete(stranded, a.Group.Name)
 				continue
 			}
