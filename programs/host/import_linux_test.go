@@ -37,7 +37,7 @@ func TestRunningRedisMovesIntoASentinelDeployment(t *testing.T) {
 	f.unedited = true
 	source := f.startRedis(f.port, "requirepass secret\nsave \"\"\nrepl-diskless-sync-delay 0")
 	watcher := f.startRedis(f.port+1, "sentinel monitor old "+strings.Replace(source, ":", " ", 1)+" 1\nsentinel auth-pass old secret", "--sentinel")
-	must(t, installAtOnce(f.init("sentinel --sync")))
+	must(t, installAtOnce(f.init("sentinel")))
 	a, ctx, uri := f.hosts[0], t.Context(), "redis://:secret@"+source
 	old := goRedis(t, uri+"?read_timeout=1m")
 	must(t, old.MSet(ctx, "plain", "old", "taken", "old").Err())

@@ -94,7 +94,7 @@ func (s *session) retire() error {
 	if s.systemctl("is-enabled", "kvorum-backup.service") == nil {
 		s.say("Warning: kvorum-backup keeps running here. Move it to another host.")
 	}
-	if err := cmp.Or(s.systemctl(unitsOf("disable", s.own())...), s.systemctl(unitsOf("stop", s.own())...)); err != nil {
+	if err := cmp.Or(s.systemctl(unitsOf("disable", s.own())...), s.stopServices(true)); err != nil {
 		return err
 	}
 	s.disconnect()
