@@ -293,6 +293,8 @@ func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
 	if state, _ := os.ReadFile(a.data("shop-sentinel/" + stateFile)); strings.Contains(linesOf(string(state), "sentinel monitor"), c.Host) {
 		b, c = c, b // b has the master
 	}
+	_, err := b.admin().at(b.address())("CONFIG", "SET", "min-replicas-to-write", "0") // the last write is to be on b alone
+	must(t, err)
 	for i, h := range []*fakeHost{a, c, b} {
 		b.expect(0, fmt.Sprint("SET k ", i), "OK")
 		for _, s := range h.own() {
