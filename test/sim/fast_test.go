@@ -47,6 +47,7 @@ type fastTrial struct {
 	master  *node
 	onHost  [3][]int // the master is on the first host
 	crash   func()
+	restart func()
 	stall   func(on bool)
 	reject  func(id int, from ...int)
 	enable  func()
@@ -58,7 +59,7 @@ func newFastCluster(t *testing.T, seed uint64) *fastTrial {
 	master := r.members[0]
 	return &fastTrial{
 		world: r.world, master: master.data, onHost: [3][]int{{0}, {1, 3}, {2, 4}},
-		crash: master.crash, stall: master.freeze, reject: r.rejectAtNode, enable: r.enableFastNodes,
+		crash: master.crash, restart: master.restart, stall: master.freeze, reject: r.rejectAtNode, enable: r.enableFastNodes,
 		visible: func() bool { return r.members[1].view.Owner(0).ID != master.m.Self().ID },
 	}
 }
@@ -69,7 +70,7 @@ func newFastSentinels(t *testing.T, seed uint64) *fastTrial {
 	return &fastTrial{
 		world: w, master: master, onHost: [3][]int{{1, guardPort}, {2, guardPort + 1}, {3, guardPort + 2}},
 		crash: func() { w.kill(master) }, stall: func(on bool) { master.frozen = on }, reject: w.rejectAtServer,
-		enable: func() { w.enableFastSentinels(2000) },
+		restart: func() { w.revive(master.id, false) }, enable: func() { w.enableFastSentinels(2000) },
 		visible: func() bool {
 			_, port, _ := w.guards[1].m.MasterAddress("m0")
 			return port != "1"
@@ -140,6 +141,21 @@ func TestFastFailoverAfterACrash(t *testing.T) {
 	forEachFastTrial(t, func(f *fastTrial) {
 		f.crash()
 		f.expectFailover(syncLeaseMs, 1000)
+	})
+}
+
+// The master is back before, while or after it is suspected. It may win the election itself.
+func TestFastFailoverAfterARestart(t *testing.T) {
+	forEachFastTrial(t, func(f *fastTrial) {
+		shard := f.sync.shards[0]
+		old := shard.by
+		f.crash()
+		f.after(int64(100+f.rnd.Intn(500)), f.restart)
+		f.writeFor(1000)
+		found := f.visible() || !f.nodes[f.master.id].m.IsReplica()
+		if shard.by == old || !found {
+			f.fail("writes have not resumed within a second")
+		}
 	})
 }
 

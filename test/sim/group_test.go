@@ -90,6 +90,7 @@ func (n *node) startGroup(master quorum.Address) {
 func (g *group) config(withdrawn bool) quorum.Config {
 	cfg := quorum.Config{
 		LeaseMs: syncLeaseMs, RemoveMs: removeMs, At: quorum.Address{Port: g.n.w.ports + g.n.id}, Cluster: g.host.member != nil, Withdrawn: withdrawn,
+		Resigns: g.n.w.fast && g.host.member != nil,
 	}
 	if !withdrawn && !g.host.async {
 		cfg.K = g.n.w.sync.k
