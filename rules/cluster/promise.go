@@ -44,6 +44,9 @@ func (m *Machine) timeoutOf(n *Node) int64 {
 // learnTimeout takes over the node timeout that the sender of the present packet tells. If it is the longest one so far, it is on
 // the disk before the answer leaves.
 func (m *Machine) learnTimeout(n *Node) {
+	if n.timeout != m.packet.Timeout {
+		m.todo |= doState // health.mixed depends on it, and the packet that ends a handshake does not get here
+	}
 	n.timeout = m.packet.Timeout
 	if n.timeout == 0 && (!n.is(bus.Down) || !m.packet.Failing) {
 		n.promised = max(n.promised, m.now+m.settings.Timeout) // a master of Redis needs no answer to go on

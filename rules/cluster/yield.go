@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"fmt"
+
 	"kvorum/base/logx"
 	"kvorum/base/serving"
 	"kvorum/rules/cluster/bus"
@@ -23,6 +25,7 @@ type yielding struct {
 	reason     serving.Reason // of this master, at the last look
 	offset     int64          // end of its stream when that reason began
 	successor  bus.ID         // the replica that it asks to take over
+	obstacle   string         // why it stays, as last logged
 	resignedAt int64          // when it last called itself down; 0: it has not resigned
 	askedAt    int64          // when this node, as a replica, last started a failover for its master's disk
 }
@@ -43,9 +46,9 @@ func (m *Machine) yieldIfDue() {
 		y.reason, y.offset = reason, m.sight.Offset
 	}
 
-	named := y.successor
+	named, heir := y.successor, m.yieldsTo()
 	y.successor = bus.ID{}
-	switch heir := m.yieldsTo(); {
+	switch {
 	case heir != nil && reason.IsDisk():
 		y.successor = heir.ID
 		if named != heir.ID {
@@ -67,54 +70,68 @@ func (m *Machine) yieldIfDue() {
 	}
 }
 
-// yieldsTo returns the replica to which this master should yield now, nil if it stays.
-func (m *Machine) yieldsTo() (heir *Node) {
-	state, g := m.sight.Serving, &m.sight.Group
+// yieldsTo returns the replica to which this master should yield now. If it stays although its time is up, the log says why.
+func (m *Machine) yieldsTo() *Node {
+	state := m.sight.Serving
 	after, yields := serving.Policy{TimeoutMs: m.settings.Timeout, Fast: m.settings.FastFailover}.YieldsAfter(state.Reason)
-	due := yields && state.ForMs >= after
-	if !due || m.health.mixed || (g.InGroup && g.NoFailover) {
+	replacesData := state.Reason == serving.Loading // no offset says what a replica must have
+	if !yields || state.ForMs < after || replacesData {
+		m.yield.obstacle = ""
 		return nil
 	}
 
-	needed := m.yield.offset
-	switch {
-	case state.Reason == serving.Loading: // the data are being replaced, so no offset says what a replica must have
-		return nil
-	case state.Reason == serving.Recovering:
+	heir, obstacle := m.findHeir(state.Reason)
+	if obstacle != "" && obstacle != m.yield.obstacle {
+		m.log(logx.LevelWarning, "This master cannot serve (%s), but keeps its slots: %s.", state.Reason, obstacle)
+	}
+	m.yield.obstacle = obstacle
+	return heir
+}
+
+// findHeir returns a replica that can serve and has this master's writes, or why no failover would help.
+func (m *Machine) findHeir(reason serving.Reason) (heir *Node, obstacle string) {
+	y, g := &m.yield, &m.sight.Group
+	needed, able := y.offset, 0
+	if reason == serving.Recovering {
 		needed = m.sight.RecoveryTarget
-	case state.Reason.IsDisk() && !m.mayYieldForDisk():
-		return nil
 	}
-
-	able := 0
 	for _, r := range m.self.replicas {
 		if r.condition != serving.OK || r.unreachable() || !r.isActive() {
 			continue
 		}
 		able++
 		hasWrites := r.Offset != 0 && r.Offset >= needed
-		if hasWrites && !r.is(bus.NoFailover) && heir == nil { // the first one, so that two never compete
+		if hasWrites && !r.is(bus.NoFailover) && (heir == nil || r.ID == y.successor) { // a successor stays one, so that two never compete
 			heir = r
 		}
 	}
-	if able <= g.Shape.Needed { // the successor would commit nothing
-		return nil
+
+	justPromoted := y.askedAt != 0 && m.now-y.askedAt < serving.DiskFailoverGapMs
+	switch {
+	case m.health.mixed:
+		return nil, "some masters are Redis or Valkey"
+	case able == 0:
+		return nil, "no replica is known to be able to serve"
+	case able <= g.Shape.Needed, g.InGroup && g.NoFailover:
+		return nil, "its min-sync-replicas group cannot continue without it"
+	case heir == nil:
+		return nil, fmt.Sprintf("no promotable replica has reached offset %d", needed)
+	case reason.IsDisk() && justPromoted:
+		return nil, "the disk of the previous master failed less than a minute ago"
+	case reason.IsDisk() && m.otherVoters() < m.majority():
+		return nil, "it cannot save a vote, and the other masters that it reaches are no majority"
 	}
-	return heir
+	return heir, ""
 }
 
-// mayYieldForDisk reports whether a failover can help. This master cannot save a vote, so the others must be a majority.
-func (m *Machine) mayYieldForDisk() bool {
-	if at := m.yield.askedAt; at != 0 && m.now-at < serving.DiskFailoverGapMs {
-		return false
-	}
-	others := 0
+// otherVoters counts the other masters with slots that this node reaches.
+func (m *Machine) otherVoters() (count int) {
 	for _, n := range m.list {
 		if n != m.self && n.votes() && !n.unreachable() {
-			others++
+			count++
 		}
 	}
-	return others >= m.majority()
+	return count
 }
 
 // resignBecause gives up the lease, and tells the others. Voters do not wait for the lease of a master that has called itself down.

@@ -81,3 +81,16 @@ func TestMasterWhoseFinalSaveFailsNeedsANewLease(t *testing.T) {
 		t.Error("a new answer gives no lease")
 	}
 }
+
+func TestMasterCountsAsRedisOnlyUntilItTellsItsTimeout(t *testing.T) {
+	m, _ := impairedMaster(t, serving.OK)
+	met := m.slots.owner[10000]
+	met.heardAt = m.now // as after a handshake
+	m.judgeHealth()
+	m.packet.Timeout = 5000
+	m.learnTimeout(met)
+	m.finish()
+	if m.health.mixed {
+		t.Error("the cluster still counts as mixed")
+	}
+}
