@@ -17,6 +17,16 @@ import (
 	"kvorum/internal/wait"
 )
 
+// spread follows the advice after a failover that has left two of three masters on one host.
+func (b *browser) spread() {
+	b.t.Helper()
+	b.firstLine("would not survive the loss of host")
+	b.click("Spread…", "would not survive")
+	b.sees("Fail over from")
+	b.review("plan-of-a-spread")
+	b.carryOut()
+}
+
 // Each action of a cluster is done on the page, and its effect is checked on the servers.
 func TestBrowserChangesACluster(t *testing.T) {
 	needBrowser(t)
@@ -38,7 +48,9 @@ func TestBrowserChangesACluster(t *testing.T) {
 	b.carryOut()
 	b.sees(replica.address() + " was promoted to master")
 	wait.For(t, "the old master follows", func() bool { return old.follows(replica) })
+	b.spread()
 	b.firstLine("All nodes are healthy")
+	replica = s.writer()
 
 	added := s.newServer(4)
 	b.click("Add node…")

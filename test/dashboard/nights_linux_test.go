@@ -28,7 +28,14 @@ func TestBrowserEndsBadNights(t *testing.T) {
 				s := startSite(t, kind == "cluster", night.ours)
 				_, b := s.open()
 				night.run(s, b)
-				b.firstLine("All nodes are healthy")
+				verdict := "All nodes are healthy"
+				switch night.name + "-" + kind {
+				case "machine-cluster", "disk-cluster":
+					b.spread()
+				case "nobody-cluster": // two masters are left
+					verdict = "would not survive the loss of host"
+				}
+				b.firstLine(verdict)
 				s.writer()
 			})
 		}
