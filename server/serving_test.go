@@ -55,5 +55,5 @@ func TestSlowFinalSaveDisconnectsClientsFirst(t *testing.T) {
 	disk.Fail(func(errfs.Op) error { return nil })
 	operator.Send("SHUTDOWN", "SAVE")
 	s.AwaitEnd()
-	servertest.Start(t, "dir "+s.Files().Dir()).Dial().Want(":1", "EXISTS", "k")
+	servertest.Start(t, "dir "+s.Server.Files().Dir()).Dial().Want(":1", "EXISTS", "k")
 }
