@@ -274,6 +274,13 @@ func (s *session) join(started, purged bool) error {
 	if err := s.enableSync(); err != nil {
 		return err
 	}
+	if started && s.Kind == clustered { // hosts that spread the masters at once undo each other's failovers
+		release, err := s.awaitClaim()
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	return s.finish(started)
 }
 
