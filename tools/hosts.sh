@@ -140,7 +140,8 @@ power_off() {
 }
 
 boot() {
-	if inside "$1" true 2>/dev/null; then fail "$1 is running"; fi
+	# Not by entering the host: its shutdown stops all processes, and nsenter would stop with its child.
+	if grep -qs 'populated 1' "$(cgroup "$1")/cgroup.events"; then fail "$1 is running"; fi
 	power_off "$1"
 	(umask 022 && mkdir -p "$state/$1"/{disk,work,root})
 	spawn "$1" unshare --mount --uts --ipc --net --pid --cgroup --fork "$self" init "$1" "$(first net)"
