@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,6 +110,31 @@ const claimPrefix = "kvorum-host:"
 // claim returns an error if the command runs on another host too, as under Ansible without "serial: 1". Each host first opens a named
 // connection to every host, and then looks for those of others. The claim ends with the process.
 func (s *session) claim() (release func(), err error) {
+	release = s.announce()
+	if rivals := s.rivals(); len(rivals) > 0 {
+		err = fmt.Errorf("kvorum host is running on %s, too. Take one host at a time", rivals[0])
+	}
+	return release, err
+}
+
+// rivals returns the other hosts that have announced a claim.
+func (s *session) rivals() []string {
+	return slices.Concat(topology.AskAll(s.addresses(s.Port), func(address string) (hosts []string) {
+		list, err := s.at(address)("CLIENT", "LIST", "TYPE", "normal")
+		if err != nil && !client.IsTimeout(err) { // see survey
+			list, _ = s.at(address)("CLIENT", "LIST", "TYPE", "normal") // a host that is down has no claims
+		}
+		for line := range strings.Lines(string(list.Str)) {
+			if other, claims := strings.CutPrefix(client.ClientFields(line)["name"], claimPrefix); claims && other != s.Host {
+				hosts = append(hosts, other)
+			}
+		}
+		return hosts
+	})...)
+}
+
+// announce opens the connections of a claim.
+func (s *session) announce() (release func()) {
 	dialer := s.dialer
 	dialer.Name = claimPrefix + s.Host
 	conns := topology.AskAll(s.addresses(s.Port), func(address string) *client.Conn {
@@ -118,17 +142,9 @@ func (s *session) claim() (release func(), err error) {
 		return conn
 	})
 	conns = slices.DeleteFunc(conns, func(conn *client.Conn) bool { return conn == nil })
-	for _, conn := range conns {
-		list, _ := conn.Call("CLIENT", "LIST", "TYPE", "normal") // as above
-		for line := range strings.Lines(string(list.Str)) {
-			if other, claims := strings.CutPrefix(client.ClientFields(line)["name"], claimPrefix); claims && other != s.Host {
-				err = cmp.Or(err, fmt.Errorf("kvorum host is running on %s, too. Take one host at a time", other))
-			}
-		}
-	}
 	return func() {
 		for _, conn := range conns {
 			conn.Close()
 		}
-	}, err
+	}
 }

@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
-	"time"
 
 	"kvorum/admin"
 	"kvorum/admin/plan"
@@ -243,17 +241,30 @@ func (s *session) addStandbys() error {
 	return nil
 }
 
-// awaitClaim is claim that waits for its turn.
+// awaitClaim is claim that waits for its turn. Of hosts that see each other, that with the lowest name keeps its claim, and the others
+// only watch until it has finished. So one proceeds, however slow the connections are.
 func (s *session) awaitClaim() (release func(), err error) {
-	err = s.await(s.timeout, func() (err error) {
-		release, err = s.claim()
-		if err != nil {
-			release()
-			time.Sleep(rand.N(time.Second)) // hosts that have seen each other must not retry together
-			return errors.New("kvorum host is running on another host")
+	busy := errors.New("kvorum host is running on another host")
+	err = s.await(s.timeout, func() error {
+		if release == nil {
+			if len(s.rivals()) > 0 {
+				return busy
+			}
+			release = s.announce()
 		}
-		return nil
+		rivals := s.rivals()
+		if len(rivals) == 0 {
+			return nil
+		}
+		if slices.Min(rivals) < s.Host {
+			release()
+			release = nil
+		}
+		return busy
 	})
+	if err != nil && release != nil {
+		release()
+	}
 	return release, err
 }
 
