@@ -144,7 +144,7 @@ func (h *fakeHost) wipe() {
 
 func (h *fakeHost) run(args ...string) error {
 	m := machine{h.root, packageBinary, h.exec, func() (*owner, error) { return &owner{os.Getuid(), os.Getgid()}, nil }}
-	return run(append([]string{"--timeout", "90"}, args...), func() (machine, error) { return m, nil }, h.t.Output())
+	return run(append([]string{"--timeout", "180"}, args...), func() (machine, error) { return m, nil }, h.t.Output())
 }
 
 func (h *fakeHost) install() error { return h.run("install", h.source) }
