@@ -46,10 +46,13 @@ type fence struct {
 	measured bool   // the master has reported its position since
 }
 
+// takesFence reports whether a server may be paused. A master that yields while it loads may, because its load can end at any moment.
+func (n *Node) takesFence() bool { return n.isTrusted() || (n == n.watch.master && n.awaitsYield()) }
+
 // needsFence reports whether the master could acknowledge writes during the promotion.
 func (w *Watch) needsFence() bool {
 	n := w.master
-	if !n.isTrusted() || n.isSilent() || n.syncEnabled {
+	if !n.takesFence() || n.isSilent() || n.syncEnabled {
 		return false
 	}
 	return w.failover.swapFailed || (n.hasIdentity && !n.saysReplica)
@@ -80,7 +83,7 @@ func (w *Watch) cancelSwap() {
 
 // order sends a command that a failover can do without.
 func (n *Node) order(command string, args ...string) {
-	if n.isTrusted() {
+	if n.takesFence() {
 		n.commands.send(request{kind: askOptional}, n.watch.words(command, args...))
 	}
 }
@@ -135,7 +138,7 @@ func (w *Watch) fenceExpires(p *plan) bool {
 // hasCaughtUp reports whether the chosen replica has all that it should get from the fenced master.
 func (w *Watch) hasCaughtUp() bool {
 	f, old := &w.failover, w.master
-	if old.serving.Reason == serving.Loading && old.health.downSince != 0 {
+	if old.serving.Reason == serving.Loading {
 		return true // it has nothing to give yet
 	}
 	switch lineage.Compare(f.promoted.position, old.position) {

@@ -73,7 +73,8 @@ func (n *Node) noteDiskError(reply string) (excused bool) {
 func (n *Node) awaitsYield() bool {
 	master := n.watch.master
 	_, yields := n.watch.policy().YieldsAfter(master.serving.Reason)
-	return yields && master.isTrusted() && !master.saysReplica
+	answers := master.greeted && master.unrelated == "" // not isTrusted, which a server becomes only after its load
+	return yields && answers && !master.saysReplica
 }
 
 // yields reports whether a master counts as down because it cannot serve.

@@ -10,7 +10,7 @@ import (
 
 func TestWhichMasterYields(t *testing.T) {
 	const (
-		healthy = ourData + "serving_state:ok;"
+		healthy = ourData + "kvorum_version:0.2.0;serving_state:ok;"
 		behind  = "master_repl_offset:90;slave_repl_offset:90;"
 		stays   = 0
 	)
