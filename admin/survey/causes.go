@@ -47,6 +47,7 @@ var effectsOf = map[string]effects{
 	"problem.recovering":       {own: presumedDead},
 	"problem.password.replica": {own: []string{"problem.link"}, group: weakened},
 	"problem.sync.setting":     {group: weakened},
+	"problem.master.failed":    {anywhere: []string{"problem.proxy.down"}}, // a proxy holds the login until a master can check it
 	"problem.replica.down":     {group: []string{"problem.sync.failover"}},
 }
 

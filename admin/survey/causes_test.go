@@ -100,3 +100,16 @@ func TestOutageEndsBeforeTheHostReturns(t *testing.T) {
 		t.Error(j.events)
 	}
 }
+
+func TestReplicaWithAFailedDiskIsNoReserve(t *testing.T) {
+	for state, fatal := range map[string]bool{"ok": false, "disk-failing": true, "disk-stalled": true} {
+		p := pictureOf(map[string][]string{
+			"a:1": {"role:master"},
+			"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:up;serving_state:" + state},
+		})
+		reasons := p.whyFatalWithSentinels(p.GroupOf("a:1"), oneNode)
+		if onlySentinels := strings.Contains(reasons[0], "Sentinels are known"); onlySentinels == fatal {
+			t.Errorf("%s: %q", state, reasons)
+		}
+	}
+}

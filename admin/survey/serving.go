@@ -21,6 +21,9 @@ func (m *member) impairment() serving.Reason {
 	return serving.OK
 }
 
+// hasFailedDisk reports whether a server answers, but could neither vote nor serve as a master.
+func (n *Node) hasFailedDisk() bool { return n.Status.Serving.Reason.IsDisk() }
+
 // storage finds what keeps a server from saving writes safely, or from having its data.
 func (d *diagnosis) storage(n *Node) {
 	if !n.HasData() {

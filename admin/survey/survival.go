@@ -103,7 +103,7 @@ func (p *Picture) whyFatalWithSentinels(g *Group, level placement.Level) []strin
 		if n.Status.Link.Priority == 0 {
 			line.Flags = append(line.Flags, "nofailover")
 		}
-		if n.Works() {
+		if n.Works() && !n.hasFailedDisk() {
 			infos[line.ID], zones[host] = n.Status, n.Status.Zone
 		}
 		table = append(table, line)
@@ -134,7 +134,7 @@ func (g *Group) votesNeeded() int { return max(g.Quorum, len(g.Sentinels)/2+1) }
 // place describes the cluster for package placement, and finds what is unsafe. The search for a remedy is not repeated each second.
 func (p *Picture) place(table nodetable.Table, before *Picture) {
 	infos := map[string]nodeinfo.Status{}
-	for _, n := range p.Where(func(n *Node) bool { return n.ID != "" && n.State == Answers }) {
+	for _, n := range p.Where(func(n *Node) bool { return n.ID != "" && n.State == Answers && !n.hasFailedDisk() }) {
 		infos[n.ID] = n.Status
 	}
 	for _, n := range p.Where((*Node).IsStandby) { // also those that are down
@@ -165,7 +165,7 @@ func (p *Picture) place(table nodetable.Table, before *Picture) {
 func (d *diagnosis) placement() {
 	missing := func(n *Node) bool {
 		unlinked := n.Role == Replica && n.Link != "up"
-		return n.ID != "" && (!n.Works() || unlinked)
+		return n.ID != "" && (!n.Works() || unlinked || n.hasFailedDisk())
 	}
 	nodes := d.Where(func(n *Node) bool { return !n.IsStandby() })
 	if !slices.ContainsFunc(nodes, missing) && slices.ContainsFunc(nodes, func(n *Node) bool { return n.Role == Replica }) {

@@ -222,6 +222,7 @@ func (w world) Sight() rules.View {
 	v.Logged = w.Files.LogWanted()
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
+	v.DiskFailing = w.Serving().Reason == serving.DiskFailing
 	v.Executing = w.piece.Load() != 0
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })

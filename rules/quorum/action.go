@@ -15,6 +15,7 @@ type View struct {
 	Acknowledged int64
 	NoAckReason  string // why this replica acknowledges nothing; "" if no reason is known
 	Resyncs      bool   // this replica awaits, receives or loads a snapshot, which repl-timeout limits
+	DiskFailing  bool   // the data cannot be written, so the group file may fail, too
 	Executing    bool   // this replica is executing a piece of the stream
 	ApplyFailed  bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
 	Place

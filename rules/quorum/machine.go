@@ -215,7 +215,9 @@ func (m *Machine) advance() {
 	if m.next == nil && m.selfQuery == 0 && m.needsProbes() {
 		m.sendProbes()
 	}
-	if m.next == nil && m.failed != "" && m.bound() && m.now-m.savedAt >= probeMs { // finds out when the disk works again
+	// A Save finds out when the disk works again. It also finds out before an election that a replica could not vote.
+	doubtsDisk := m.failed != "" || (m.view.DiskFailing && m.leading == nil)
+	if m.next == nil && doubtsDisk && m.bound() && m.now-m.savedAt >= probeMs {
 		m.save(m.state, nothing, nothing)
 	}
 	if m.next == nil {

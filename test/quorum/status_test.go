@@ -75,6 +75,19 @@ func TestReplicaThatAcknowledgesNothing(t *testing.T) {
 	g.awaitWhole()
 }
 
+func TestFullDiskOfAReplicaIsKnownToPreventAFailover(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, "--appendonly", "yes")
+	limitFiles := func(bytes uint64) {
+		g[1].must(unix.Prlimit(g[1].Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil))
+	}
+	limitFiles(1)
+	g[0].want("SET x 1", "OK")
+	g[0].awaitInfo("sync_warning", "cannot write its group file")
+	limitFiles(unix.RLIM_INFINITY)
+	g[0].awaitInfo("sync_failover_possible", "1")
+}
+
 // The password of replication is changed, and masterauth is forgotten. Links and connections that exist go on.
 func TestWarningWhenMasterauthIsOutdated(t *testing.T) {
 	t.Parallel()
