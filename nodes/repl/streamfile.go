@@ -58,6 +58,8 @@ const (
 	heldLook = 10 * time.Millisecond
 	// diskRest is how long a disk that has failed is not used.
 	diskRest = time.Second
+	// warnEvery is the least time between two lines in the log about such a disk.
+	warnEvery = 30 * time.Second
 )
 
 var (
@@ -89,7 +91,8 @@ type streamFile struct {
 	writer   *streamWriter // nil: the stream is not written, and there are no segments
 	at       int64         // offset up to which the writer has written the stream
 	segments []*segment
-	ended    bool // the server is about to stop
+	warnedAt time.Time // when a failure was last logged
+	ended    bool      // the server is about to stop
 }
 
 // segment is a file that contains the stream from an offset on.
@@ -412,7 +415,10 @@ func (d *streamFile) failed(w *streamWriter, err error) {
 		d.resumeLocked()
 		return
 	}
-	d.r.log.Warningf("Can't keep the replication stream on disk, discarding what was stored there: %s", logx.Reason(err))
+	if time.Since(d.warnedAt) >= warnEvery {
+		d.warnedAt = time.Now()
+		d.r.log.Warningf("Can't keep the replication stream on disk, discarding what was stored there: %s", logx.Reason(err))
+	}
 	time.AfterFunc(diskRest, d.resume) // the disk may work again later
 }
 

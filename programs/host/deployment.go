@@ -85,6 +85,8 @@ func (d *deployment) check() error {
 		return fmt.Errorf("the name %q must consist of letters, digits, dots, hyphens and underscores", d.Name)
 	case d.Kind != clustered && d.Kind != monitored:
 		return fmt.Errorf("unknown kind of deployment %q: expected cluster or sentinel", d.Kind)
+	case len(d.Hosts) < hostsMin && len(d.Removed) > 0:
+		return fmt.Errorf("at least %d hosts must remain, because a failover needs a majority. To replace a host, name the new one in --hosts", hostsMin)
 	case len(d.Hosts) < hostsMin:
 		return fmt.Errorf("--hosts needs at least %d hosts, because a failover needs a majority. For one machine, use kvorum up", hostsMin)
 	case d.Port < portMin || d.Port > portMax:

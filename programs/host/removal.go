@@ -55,6 +55,9 @@ func (s *session) leavesChangeToOthers(leavers []service) bool {
 	for _, a := range s.survey(leavers) {
 		if a.err == nil {
 			s.say("%s is installed. %s still runs, and leaves %s when kvorum host install has also run there.", s.Host, a.host, s.Name)
+			if lacking, _ := s.syncProgress(); len(lacking) > 0 {
+				s.say("Synchronous replication does not begin before that.")
+			}
 			return true
 		}
 	}
