@@ -67,10 +67,14 @@ func (m *Member) reaches(other *Member) bool {
 }
 
 func (s *Survey) introduce(m, other *Member) error {
-	// Debian resolves a host's own name to a loopback address, which is wrong on other hosts. Such a node introduces itself.
+	// Debian resolves a host's own name to a loopback address, which is wrong on other hosts. Such a node introduces itself. It must
+	// do so even if it knows m, which may have forgotten it.
 	remote := func(n *Member) bool { return !net.ParseIP(n.Host).IsLoopback() }
 	if !remote(other) && slices.ContainsFunc(s.Members, remote) {
-		return nil
+		if !remote(m) || other.Table.ByID(m.ID) == nil {
+			return nil
+		}
+		m, other = other, m
 	}
 	_, err := m.Conn.Do(MeetCommand(&other.Node, other.Host)...)
 	return err
