@@ -22,6 +22,7 @@ func PlaceOf(id bus.ID, view *rules.View) quorum.Place {
 	p.Shard = view.Shard.String()
 	p.Replica = view.Replica
 	p.Standbys = view.Standbys
+	p.Knows = view.Knows
 	if view.Master != nil {
 		p.Master = view.Master.ID.String()
 	}

@@ -33,7 +33,8 @@ type View struct {
 
 	Standbys outage.Standbys // see outage.go
 
-	parts *parts // the node that serves each slot
+	parts *parts   // the node that serves each slot
+	known []*Place // all nodes
 }
 
 // parts has the ranges of slots that somebody serves, for partSlots slots at a time. Views share the parts that stay as
@@ -141,7 +142,9 @@ func (m *Machine) View() *View {
 	if m.self.master != nil {
 		v.Master = m.self.master.shown
 	}
-	for _, n := range m.list {
+	v.known = make([]*Place, len(m.list))
+	for i, n := range m.list {
+		v.known[i] = n.shown
 		if n.Client != (bus.ClientAddress{Zone: n.Client.Zone}) {
 			v.Aliased = append(v.Aliased, n.shown)
 		}
@@ -162,6 +165,11 @@ func (m *Machine) View() *View {
 		}
 	}
 	return v
+}
+
+// Knows reports whether the cluster has a node with an ID.
+func (v *View) Knows(id string) bool {
+	return slices.ContainsFunc(v.known, func(p *Place) bool { return string(p.ID[:]) == id })
 }
 
 // showNodes finds the Places of all nodes. If one has changed, all parts have to be made anew.

@@ -294,7 +294,7 @@ func (m *Machine) attending() []string {
 	for i := range l.followers {
 		a := &l.followers[i].last
 		caughtUp := a.Complete && a.Data.Epoch == g.Epoch && a.NoAckReason == ""
-		if l.isThere(a.ID, m.now) && (g.member(a.ID) != nil || caughtUp) {
+		if l.isThere(a.ID, m.now) && (g.member(a.ID) != nil || (caughtUp && !m.isUnknownNode(a))) {
 			ids = append(ids, a.ID)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 //     as after a failover to a member that has joined while it was down. A version of the group that lists its master shows that.
 //   - A node joins only the group of the node that the cluster has given it, whoever answers at that address.
 //   - A member gives its data up only for the master of another shard.
-//   - A server that is no node of a cluster does not join such a group.
+//   - A server that is no node of a cluster does not join such a group. Nor does a node that the cluster has forgotten.
 
 const reasonInTransit = "this node has been moved to another shard, and has not reached its master yet. " +
 	"If nobody has moved it, run CLUSTER REPLICATE here with the master of its former shard. To continue without its new master, run SYNCGROUP LEAVE here first"
@@ -26,7 +26,8 @@ type Place struct {
 	Replica bool
 	Master  string // ID of its master; "" if it is a master, or does not know its master
 
-	Standbys outage.Standbys // see outage.go
+	Standbys outage.Standbys        // see outage.go
+	Knows    func(node string) bool // reports whether the cluster has a node; nil: that cannot be told
 }
 
 // ListsNode reports whether a node of a cluster is a member.
@@ -45,6 +46,14 @@ func (g *Group) isOf(shard, master string) bool {
 // never give it the slots, and the members, which hear a master, would not stand for election.
 func (m *Machine) isAnotherNode(g *Group) bool {
 	return !slices.ContainsFunc(g.Members, func(mb Member) bool { return mb.Node == "" || mb.Node == m.view.Node })
+}
+
+// isUnknownNode reports whether the sender of a message is a node that this server's cluster does not have.
+//
+// Without this rule, the nodes of a removed host that boots again would become members. Nothing would show them, and elections would
+// need their answers after the host is turned off.
+func (m *Machine) isUnknownNode(a *Message) bool {
+	return a.Node != "" && m.view.Knows != nil && !m.view.Knows(a.Node)
 }
 
 // inTransit reports whether this node is a replica in another shard than that of its group.
