@@ -42,8 +42,12 @@ func (s ReshapeStep) Done() bool {
 // Next returns the next step. The caller lets the cluster settle before each. A node never joins a shard that has one on its host, and
 // a leaving node stays until its shard is complete without it.
 func (r Reshape) Next() (step ReshapeStep, err error) {
-	r.Nodes = slices.SortedFunc(slices.Values(r.Nodes), func(a, b placement.Node) int { return cmp.Compare(a.Name, b.Name) })
+	r.Nodes = distinct(r.Nodes)
+	slices.SortFunc(r.Nodes, func(a, b placement.Node) int { return cmp.Compare(a.Name, b.Name) })
 	kept, surplus := r.chooseShards()
+	if len(surplus) > 0 && len(kept) < r.Shards {
+		return step, fmt.Errorf("only %d nodes stay, too few for %d shards", len(r.staying()), r.Shards)
+	}
 	if len(surplus) > 0 {
 		return ReshapeStep{Drain: surplus}, nil
 	}
@@ -70,6 +74,16 @@ func (r Reshape) Next() (step ReshapeStep, err error) {
 		}
 	}
 	return step, nil
+}
+
+// distinct returns each node once. A survey has a node twice if one peer knows it by its name, and another only by its IP address.
+func distinct(nodes placement.Cluster) (once placement.Cluster) {
+	for _, n := range nodes {
+		if once.ByID(n.ID) == nil {
+			once = append(once, n)
+		}
+	}
+	return once
 }
 
 // shardOf returns the ID of a node's master, or its own.

@@ -51,6 +51,19 @@ func TestReshapeNeedsFewResyncsAndKeepsAllCopies(t *testing.T) {
 	}
 }
 
+func TestReshapeDrainsNoShardThatIsToStay(t *testing.T) {
+	a, b, c := placement.Node{ID: "a", Host: "a"}, placement.Node{ID: "b", Host: "b"}, placement.Node{ID: "c", Host: "c"}
+	replicas := placement.Cluster{{ID: "d", Host: "b", MasterID: "a"}, {ID: "e", Host: "c", MasterID: "b"}, {ID: "f", Host: "a", MasterID: "c"}}
+	for name, nodes := range map[string]placement.Cluster{
+		"a master is seen twice": append(placement.Cluster{a, b, c, c}, replicas...),
+		"a replica is missing":   append(placement.Cluster{a, b, c}, replicas[1:]...),
+	} {
+		if step, _ := (Reshape{Nodes: nodes, Slots: map[string]int{"a": 1, "b": 1, "c": 1}, Shards: 3, Copies: 2}).Next(); !step.Done() {
+			t.Errorf("%s: %+v", name, step)
+		}
+	}
+}
+
 func carryOut(t *testing.T, r *Reshape) (resyncs int) {
 	mustBeSpare := func(id string) {
 		if shard := shardOf(*r.Nodes.ByID(id)); r.Slots[shard] > 0 && (shard == id || len(r.members(shard)) <= r.Copies) {
