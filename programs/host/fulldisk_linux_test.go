@@ -41,7 +41,17 @@ func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
 	}
 	f.write()
 
-	// No write has failed yet, but the final snapshot does.
+	// After a rewrite the AOF still has room, also for what a failover notes in it. Only the final snapshot fails.
+	s := h.admin()
+	must(t, eventually(func() error {
+		for _, a := range s.survey(h.own()) {
+			if files := a.Persistence; files.Rewriting || files.AOFBaseBytes < diskBytes {
+				_ = s.tell(a.address(), "BGREWRITEAOF") // refused while one runs
+				return errors.New("the AOF is not rewritten")
+			}
+		}
+		return nil
+	}))
 	h.fillDisk(diskBytes)
 	must(t, h.run("restart"))
 
