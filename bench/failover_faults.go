@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	restartSec = 100 * time.Millisecond // of kvorum@.service
-	slowKeys   = 6000                   // load in a minute with key-load-delay
+	restartDelay = 100 * time.Millisecond // of kvorum@.service
+	slowKeys     = 6000                   // load in a minute with key-load-delay
 )
 
 // fault is something that happens to the master.
@@ -53,7 +53,7 @@ func (d *testbed) silenceHost() {
 
 func (d *testbed) restartMaster(flags ...string) {
 	d.check(d.master.Kill())
-	d.pause(restartSec)
+	d.pause(restartDelay)
 	d.master.Process = d.daemon(d.command(d.master.words[0], slices.Concat(d.master.words[1:], flags)...))
 }
 
