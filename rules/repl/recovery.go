@@ -68,20 +68,21 @@ const (
 
 // recovery is the search for the part of the stream that the files lack.
 type recovery struct {
-	state    recoveryState
-	last     lineage.Position // the stream of the last run; its offset is unknownEnd
-	late     bool             // the recovery has been idle, so clients may have written
-	changes  uint64           // View.Changes when clients were last known to have changed nothing
-	sources  []source         // replicas that may have more of this history
-	held     []heldRequest    // requests for the stream that are not answered yet
-	end      int64            // the server has that stream up to here; -1: nothing of it
-	begun    int64            // monotonic time of the first Tick, 0 before
-	from     string           // name of the replica that is followed, or awaited, because it has most; "" before
-	target   int64            // the replica that is followed has the history up to here, or unknownEnd
-	moved    int64            // monotonic time at which this replica last gave something, or was asked for it
-	asked    int64            // monotonic time at which it was asked
-	gained   bool             // a replica has given something
-	deadline int64            // monotonic time until which writes wait for the replica from to connect
+	state     recoveryState
+	last      lineage.Position // the stream of the last run; its offset is unknownEnd
+	late      bool             // the recovery has been idle, so clients may have written
+	successor bool             // last and sources are those of a master that has resigned (resign.go)
+	changes   uint64           // View.Changes when clients were last known to have changed nothing
+	sources   []source         // replicas that may have more of this history
+	held      []heldRequest    // requests for the stream that are not answered yet
+	end       int64            // the server has that stream up to here; -1: nothing of it
+	begun     int64            // monotonic time of the first Tick, 0 before
+	from      string           // name of the replica that is followed, or awaited, because it has most; "" before
+	target    int64            // the replica that is followed has the history up to here, or unknownEnd
+	moved     int64            // monotonic time at which this replica last gave something, or was asked for it
+	asked     int64            // monotonic time at which it was asked
+	gained    bool             // a replica has given something
+	deadline  int64            // monotonic time until which writes wait for the replica from to connect
 }
 
 // source is a replica that may have more of the history than the files.
@@ -284,8 +285,10 @@ func (m *Machine) told(e Told) {
 	s.writable = s.writable || e.Writable
 	switch {
 	case s.final, s.loading, s.taken:
-	case e.Self: // it was among the replicas of a master that has resigned
-		s.final = true
+	case e.Self:
+		// A successor finds itself among the replicas of the master that has resigned. Any other server has been restarted at
+		// its replica's former address. That replica is elsewhere now, and must get the time to connect.
+		s.final = r.successor
 	case e.OtherMaster != "":
 		// Nothing is lost there: this server has started from a copy or a backup of that master's directory.
 		m.notice("Replica %s is linked to a running master at %s. This server recovers nothing from it, unless it connects here.", s.name, e.OtherMaster)

@@ -89,6 +89,16 @@ func TestMissingPartComesFromReplicaWithStaleLink(t *testing.T) {
 	b.step(repl.LinkEnded{}, "RoleChanged{Replica:false}", "Drop{Peer:3}", "ResumeWrites{}")
 }
 
+func TestMasterAtItsReplicasFormerAddressWaitsForThatReplica(t *testing.T) {
+	b := failed(t)
+	b.step(told(third, 500, false))
+	b.step(repl.Told{Name: second, Self: true})
+	b.pass(200, "AskReplica{Name:"+second+" Host:1.2.3.4 Port:2}")
+	if !b.m.Recovering() {
+		t.Error("the master accepts writes before the replica can have connected")
+	}
+}
+
 // If the replica's backlog does not reach back to the end of the log, the master takes all data.
 func TestAllDataInPlaceOfMissingPart(t *testing.T) {
 	b := failed(t)

@@ -42,7 +42,7 @@ func (m *Machine) succeed(e Psync) {
 		own = m.Position()
 	}
 	r := &m.recovery
-	*r = recovery{state: recoverySeeking, last: e.Info.Offer.Resigned, changes: m.view.Changes}
+	*r = recovery{state: recoverySeeking, successor: true, last: e.Info.Offer.Resigned, changes: m.view.Changes}
 	r.last.Offset = unknownEnd
 	r.end = r.offsetOn(own.ID, own.Offset)
 	for _, name := range e.Info.Offer.Replicas {
