@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"kvorum/client"
 	"kvorum/client/topology"
@@ -62,7 +63,21 @@ func (s *session) checkPeers() error {
 	if s.force || exists(s.etc(hostFile)) { // then checkOccupant has compared the IDs
 		return nil
 	}
-	var rejection error
+	// A rejection must repeat. A host that is being installed also resets a connection: its checkFree listens for a moment.
+	rejection := s.rejectionByPeers()
+	if rejection != nil {
+		time.Sleep(askEvery)
+		rejection = s.rejectionByPeers()
+	}
+	if rejection == nil {
+		return nil
+	}
+	return fmt.Errorf("the running hosts reject these files, which seem to be from another kvorum init: %w\n"+
+		"Nothing was installed. Use the original directory, or see \"A lost directory\" in docs/ops/production.md. --force skips this check", rejection)
+}
+
+// rejectionByPeers returns the error of another host that has accepted a connection, unless some host accepts the login.
+func (s *session) rejectionByPeers() (rejection error) {
 	for _, a := range s.survey(s.all(dataServer)) {
 		if a.host == s.Host || client.IsTimeout(a.err) || isExpired(a.err) {
 			continue
@@ -74,11 +89,7 @@ func (s *session) checkPeers() error {
 			rejection = cmp.Or(rejection, a.err)
 		}
 	}
-	if rejection == nil {
-		return nil
-	}
-	return fmt.Errorf("the running hosts reject these files, which seem to be from another kvorum init: %w\n"+
-		"Nothing was installed. Use the original directory, or see \"A lost directory\" in docs/ops/production.md. --force skips this check", rejection)
+	return rejection
 }
 
 // absentHost is a host of which no port is open.
