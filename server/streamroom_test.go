@@ -77,7 +77,8 @@ func TestSlowReplicaBesideAnother(t *testing.T) {
 func TestStreamLeavesRoomOnDisk(t *testing.T) {
 	t.Parallel()
 	const disk = 32 << 20
-	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 16mb 0 0")
+	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 16mb 0 0",
+		"repl-timeout 3600") // the first replica is silent until the end
 	c := in.Dial()
 	in.Server.LimitStreamDisk(disk, 1<<20)
 	value := strings.Repeat("v", fullSyncValue)
