@@ -43,7 +43,8 @@ func (op Import) run(s *session) error {
 	if t := s.monitored; t != nil {
 		target, job.Target, job.Confirm = t.journalKey(), "deployment", t.confirm
 	}
-	if job.Journal, err = journalPath(what, target); err != nil {
+	job.Journal, err = journalPath(what, target)
+	if err != nil {
 		return err
 	}
 	for _, m := range s.masters() {

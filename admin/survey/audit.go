@@ -39,7 +39,8 @@ func (s *Survey) handoverUsers(added ...string) []string {
 // maybeAudit adds the audit to a report, and renews it first if that is due.
 func (p *probe) maybeAudit(r *report) error {
 	users := p.s.handoverUsers()
-	replicates := r.info.IsReplica() || r.info.ReplicaCount > 0 || (r.info.IsMaster() && !p.inCluster && p.s.memberCount.Load() > 1)
+	mayHaveLostReplicas := r.info.IsMaster() && !p.inCluster && p.s.memberCount.Load() > 1
+	replicates := r.info.IsReplica() || r.info.ReplicaCount > 0 || mayHaveLostReplicas
 	matters := !p.proxy && (replicates || (p.sentinel && len(users) > 0))
 	if !matters || !r.info.RedisVersion.AtLeast(6, 0) || r.info.Persistence.Loading {
 		return nil

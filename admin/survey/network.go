@@ -21,7 +21,8 @@ func missedIn(lines nodetable.Table) (addresses []string) {
 	for i := range lines {
 		line := &lines[i]
 		mayBeBack := line.Slots.Len() > 0 // a master keeps the flag fail for a while after its return
-		if !line.Is("myself") && (!line.Connected || line.Is("fail?") || (line.Is("fail") && !mayBeBack)) {
+		flagged := line.Is("fail?") || (line.Is("fail") && !mayBeBack)
+		if !line.Is("myself") && (!line.Connected || flagged) {
 			addresses = append(addresses, addressOf(line))
 		}
 	}
@@ -54,7 +55,9 @@ func (d *diagnosis) shouldBeHeard(n *Node) bool {
 	case d.Cluster: // the link between sites has its own checks
 		return n.ID != "" && n.ID == n.member.own.id && !n.IsStandby()
 	case n.Role == Master: // Sentinels count one as down that rejects their PING, has lost its data or is a replica
-		return n.SaveFailed == 0 && !info.Group.Broken() && info.IsMaster() && !n.member.refusedAt.Equal(n.member.at) && len(info.Unsynced) == 0
+		rejectsPing := n.SaveFailed != 0 || n.member.refusedAt.Equal(n.member.at)
+		lacksData := info.Group.Broken() || len(info.Unsynced) > 0
+		return info.IsMaster() && !rejectsPing && !lacksData
 	}
 	return n.SaveFailed == 0
 }

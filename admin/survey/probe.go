@@ -99,7 +99,8 @@ func (p *probe) run(ctx context.Context) {
 // ask fills a report. After an error there is no connection.
 func (p *probe) ask(ctx context.Context, r *report) (err error) {
 	if p.conn == nil {
-		if p.conn, err = p.dial(ctx, p.sentinel); err != nil {
+		p.conn, err = p.dial(ctx, p.sentinel)
+		if err != nil {
 			return err
 		}
 		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now
