@@ -156,7 +156,9 @@ func TestCommandInTheLogUndoesARecovery(t *testing.T) {
 				"repl-diskless-sync-delay 0", "logfile log", "unixsocket " + master.Sock(), "pidfile " + work + "/pid"}
 			noError(t, os.WriteFile(work+"/a.conf", []byte(strings.Join(lines, "\n")), 0o600))
 			t.Cleanup(func() {
-				shellIn(t, work, "kvorum cli -p "+port+" SHUTDOWN NOSAVE; while [ -e pid ]; do sleep 0.05; done")
+				// The server still writes to its log after it has removed the pid file.
+				shellIn(t, work, "pid=$(cat pid); kvorum cli -p "+port+" SHUTDOWN NOSAVE; "+
+					"while grep -qs '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done")
 			})
 			shellIn(t, work, undo+" --config a.conf --service no-such-service")
 			master.dial(t)
