@@ -30,6 +30,8 @@ type cache struct {
 	w    *engine.Worker
 	s    *command.Session
 	told []string // keyspace events
+
+	afterEvent func()
 }
 
 func newCache(t *testing.T) *cache { return newCacheOf(t, keyspace.New(16)) }
@@ -44,6 +46,9 @@ func newCacheOf(t *testing.T, ks *keyspace.Keyspace) *cache {
 	c.Engine = engine.New(ks, table, c.hand.Clock(), engine.Hooks{
 		OnEvent: func(_ uint32, event string, key []byte, db int) {
 			c.told = append(c.told, fmt.Sprintf("%s %d %s", event, db, key))
+			if c.afterEvent != nil {
+				c.afterEvent()
+			}
 		},
 	})
 	t.Cleanup(func() {
@@ -558,4 +563,19 @@ func TestLRUFindsColdKeysBesideAHotHashTag(t *testing.T) {
 	if left := c.exists("{h}", 0, hot); left < hot*98/100 || c.Totals().EvictedKeys < 1000 {
 		t.Errorf("%d of %d hot keys are left, after %d evictions", left, hot, c.Totals().EvictedKeys)
 	}
+}
+
+// Another event loop executes the CONFIG SET while this one evicts.
+func TestEvictionEndsWhenTheLimitIsLifted(t *testing.T) {
+	c := newCache(t)
+	for i := range 100 {
+		c.want("+OK", "SET k"+strconv.Itoa(i)+" v")
+	}
+	unlimited := *c.Settings()
+	limited := unlimited
+	limited.NotifyMask = command.NotifyKeyevent | command.NotifyEvicted
+	limited.Memory = upkeep.Limit{Max: 1, Policy: upkeep.AllKeysRandom, Usec: -1}
+	c.afterEvent = func() { c.Apply(unlimited) }
+	c.Apply(limited)
+	c.want(":99", "DBSIZE")
 }

@@ -116,6 +116,12 @@ func (h *keeperHost) BeginInternal() {
 	h.sess.Flags = command.Internal | command.NoTouch | command.Authenticated
 }
 
+// LimitChanged implements upkeep.Host.
+func (h *keeperHost) LimitChanged() bool {
+	latest := h.w.e.Settings()
+	return latest != h.w.settings && latest.Memory != h.w.settings.Memory
+}
+
 // Sample implements upkeep.Host.
 func (h *keeperHost) Sample(event string, ticks int64) { h.w.Sample(event, ticks) }
 

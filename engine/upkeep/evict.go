@@ -248,7 +248,7 @@ func (ev *evictor) evict(missing, end int64) {
 		done = ev.evictStep(missing - target)
 		// Looked at again each time: other workers do the same at the same time.
 		missing, _ = ev.s.over(&ev.limit)
-		done = done || ev.s.clock.Ticks() >= end
+		done = done || ev.s.clock.Ticks() >= end || ev.k.host.LimitChanged()
 	}
 	if ev.limit.Compression == CompressionOn {
 		ev.s.noteEvicted(before - missing)
@@ -490,6 +490,9 @@ func (ev *evictor) evictRandom() (freed int64) {
 // says when keys have expired, and returns the bytes freed, or unknownSize.
 func (ev *evictor) remove(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) (freed int64) {
 	if ev.s.ks.Pins.Has(k) || db.Protects(e.Rec) {
+		return 0
+	}
+	if ev.k.host.LimitChanged() { // the key may have been written after CONFIG SET had raised maxmemory
 		return 0
 	}
 	freed = unknownSize

@@ -83,6 +83,8 @@ type Host interface {
 	// LockShard and UnlockShard lock a shard whose changes are told as the worker's.
 	LockShard(shard int)
 	UnlockShard(shard int)
+	// LimitChanged reports whether another Limit is in force than the one that the worker has adopted.
+	LimitChanged() bool
 	// Sample tells the latency monitor how many clock ticks something has taken.
 	Sample(event string, ticks int64)
 	// CommandBegins tells that the next command begins at a time of the tick clock, as the keeper has
