@@ -63,6 +63,8 @@ type problem struct {
 
 	Commands    []string `json:"commands,omitempty"`
 	Consequence bool     `json:"consequence,omitempty"` // of the last problem before it that is none
+
+	advice string // Remedy without its commands
 }
 
 // newReport describes a picture. environment is put before each command of a remedy.
@@ -144,6 +146,10 @@ func describe(found survey.Problem, environment string) problem {
 	for _, command := range found.Commands {
 		shown.Commands = append(shown.Commands, strings.TrimSpace(environment+" "+command))
 	}
+	shown.advice = shown.Remedy
+	if len(shown.Commands) > 0 { // for scripts that show only the remedy
+		shown.Remedy += " Run: " + strings.Join(shown.Commands, "; ")
+	}
 	return shown
 }
 
@@ -193,7 +199,7 @@ func (r *report) text() string {
 
 // writeProblem writes a problem with its remedy. Its consequences get none: that could be wrong while the cause lasts.
 func writeProblem(b *strings.Builder, p problem, consequences []problem) {
-	fmt.Fprintf(b, "\n[%s] %s\n    %s\n", strings.ToUpper(p.Level), p.Text, p.Remedy)
+	fmt.Fprintf(b, "\n[%s] %s\n    %s\n", strings.ToUpper(p.Level), p.Text, p.advice)
 	for _, command := range p.Commands {
 		fmt.Fprintf(b, "        %s\n", command)
 	}
