@@ -27,10 +27,10 @@ documents() {
 		test/suite/skip.txt test/sim/testdata/*.txt "$1" # the manual links to them
 }
 
-# changes prints the newest commits as the changelog of this version.
+# changes prints the changelog that Debian requires. The changes themselves are in the manual.
 changes() {
 	printf 'kvorum (%s) unstable; urgency=medium\n\n' "$version"
-	git log -100 --format='%w(80,2,4)* %s' 2>/dev/null || echo '  * Built outside of a git repository.'
+	printf '  * What each version changes, and the steps to upgrade and roll back:\n    /usr/share/doc/kvorum/docs/ops/upgrades.md\n'
 	printf '\n -- %s  %s\n' "$maintainer" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")"
 }
 
@@ -87,6 +87,8 @@ dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/kvorum_${version}_$arc
 
 install -D -m 755 "$BINARY" "$work/$name/bin/kvorum"
 documents "$work/$name"
+install -m 644 tools/tarball-install.txt "$work/$name/INSTALL"
+tools/describe.sh "$work/$name/share"
 tools/licenses.sh >"$work/$name/LICENSES"
 tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$work" -c "$name" |
 	gzip -n >"$dist/$name.tar.gz"
