@@ -35,25 +35,26 @@ func TestMain(m *testing.M) {
 	peer.Main(m)
 }
 
-// deb is the package, which is built once.
-var deb struct {
-	once sync.Once
-	text []byte
-	err  error
+// built has the Debian package and the tarball, which are built once, by the ends of their names.
+var built struct {
+	once  sync.Once
+	files map[string][]byte
+	err   error
 }
 
-// packageFile returns the Debian package of the binary under test.
-func packageFile(t *testing.T) []byte {
+// packageFile returns the ".deb" or the ".tar.gz" of the binary under test.
+func packageFile(t *testing.T, suffix string) []byte {
 	t.Helper()
+	needBox(t)
 	binary := peer.Binary(t)
-	deb.once.Do(func() { deb.text, deb.err = buildPackage(binary, "0.1.0+git2.test") })
-	if deb.err != nil {
-		t.Fatal(deb.err)
+	built.once.Do(func() { built.files, built.err = buildPackages(binary, "0.1.0+git2.test") })
+	if built.err != nil {
+		t.Fatal(built.err)
 	}
-	return deb.text
+	return built.files[suffix]
 }
 
-func buildPackage(binary, version string) ([]byte, error) {
+func buildPackages(binary, version string) (map[string][]byte, error) {
 	dir, err := os.MkdirTemp("", "deb")
 	if err != nil {
 		return nil, err
@@ -64,18 +65,25 @@ func buildPackage(binary, version string) ([]byte, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
 	}
-	files, err := filepath.Glob(dir + "/*.deb")
-	if err != nil || len(files) != 1 {
-		return nil, fmt.Errorf("%v: %v", files, err)
+	files := map[string][]byte{}
+	for _, suffix := range []string{".deb", ".tar.gz"} {
+		paths, err := filepath.Glob(dir + "/*" + suffix)
+		if err != nil || len(paths) != 1 {
+			return nil, fmt.Errorf("%v: %v", paths, err)
+		}
+		files[suffix], err = os.ReadFile(paths[0])
+		if err != nil {
+			return nil, err
+		}
 	}
-	return os.ReadFile(files[0])
+	return files, nil
 }
 
 // needBox ends a test if this system lacks what the package and the scripts in a box need.
 func needBox(t *testing.T) {
 	t.Helper()
 	need.Root(t, "make a copy of the system")
-	for _, program := range []string{"dpkg-deb", "ip", "redis-server", "redis-cli", "openssl", "haproxy", "nutcracker"} {
+	for _, program := range []string{"dpkg-deb", "make", "ip", "redis-server", "redis-cli", "openssl", "haproxy", "nutcracker"} {
 		need.Program(t, program)
 	}
 }
@@ -99,7 +107,7 @@ func runBox(t *testing.T, script string, files map[string]string) (output string
 		t.Fatal(err)
 	}
 	write("script.sh", append(helpers, script...))
-	write("kvorum.deb", packageFile(t))
+	write("kvorum.deb", packageFile(t, ".deb"))
 	for name, text := range files {
 		write(name, []byte(text))
 	}

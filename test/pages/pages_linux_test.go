@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // block is a block of code of a page.
@@ -78,7 +80,7 @@ func TestBlocksOfPages(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
 	}
-	pages = append(pages, "../../README.zh-CN.md")
+	pages = append(pages, "../../README.md") // for its translation, see TestCopiesOfBlocks
 	common, err := os.ReadFile("testdata/page.sh")
 	if err != nil {
 		t.Fatal(err)
@@ -97,6 +99,9 @@ func TestBlocksOfPages(t *testing.T) {
 			r := readerOf(t, name)
 			files, script := map[string]string{}, string(common)+r.before[""]
 			delete(r.before, "")
+			if name == "install.md" {
+				files["kvorum.tar.gz"] = string(packageFile(t, ".tar.gz"))
+			}
 			ran := 0
 			for i, b := range blocksOf(string(text)) {
 				script += r.before[b.heading]
@@ -112,6 +117,9 @@ func TestBlocksOfPages(t *testing.T) {
 					verb = "accepted"
 				case b.language == "haproxy":
 					verb = "proxied"
+				case b.language == "python":
+					need.File(t, "/usr/lib/python3/dist-packages/redis")
+					verb = "interpreted"
 				}
 				files["blocks/"+strconv.Itoa(i)] = strings.NewReplacer(r.replace...).Replace(b.text)
 				script += fmt.Sprintf("%s %d %s:%d\n", verb, i, name, b.line)
