@@ -57,7 +57,7 @@ var memoryUsageSpec = &command.Spec{
 // SAMPLES.
 const usageSamples = 5
 
-// memoryUsage adds up the blocks of the record and of the value. In a large hash or set it measures
+// memoryUsage adds up the blocks of the record and of the value. In a large value it measures
 // only some elements.
 //
 // COMPAT: memory-usage: the key's share of the table is not counted.

@@ -194,6 +194,8 @@ func (packedValue) cost(mem.Handle) int { return 1 }
 
 func (packedValue) blocks(mem.Handle, func(mem.Handle)) {}
 
+func (packedValue) weigh(mem.Handle, int) int { return 0 }
+
 func (packedValue) copy(a *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	return copyBlock(a, root)
 }

@@ -80,6 +80,8 @@ func (jsonTree) cost(root mem.Handle) int { return jsondoc.Tree(root).Cost() }
 
 func (jsonTree) blocks(root mem.Handle, fn func(mem.Handle)) { jsondoc.Tree(root).Blocks(fn) }
 
+func (jsonTree) weigh(root mem.Handle, samples int) int { return jsondoc.Tree(root).Weigh(samples) }
+
 func (jsonTree) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	return jsondoc.Doc{Root: root, Tree: true}.Copy(a, pause).Root
 }

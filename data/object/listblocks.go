@@ -25,6 +25,10 @@ func (listValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	nodes.Blocks(fn, func(e btree.Entry) { fn(mem.Handle(e.A)) })
 }
 
+func (listValue) weigh(root mem.Handle, samples int) int {
+	return weighTree(root, 0, samples, func(e btree.Entry) int { return mem.BlockSize(mem.Handle(e.A)) })
+}
+
 func (listValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	old, nodes := btree.Load(root, 0, nil), btree.New(nil)
 	for c := old.First(); c.Valid(); c.Next() {

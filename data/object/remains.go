@@ -46,6 +46,11 @@ func (remainsValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	gone.Blocks(fn, func(e btree.Entry) { elementBlocks(mem.Handle(e.B), fn) })
 }
 
+func (remainsValue) weigh(root mem.Handle, _ int) int {
+	invariants.Fail("object: the remains %#x are weighed", uint64(root))
+	return 0
+}
+
 func (remainsValue) copy(_ *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	invariants.Fail("object: the remains %#x are copied", uint64(root))
 	return 0

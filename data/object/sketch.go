@@ -228,6 +228,22 @@ func (sketchValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	}
 }
 
+// weigh samples only the names. The arrays of a filter grow exponentially, and every lookup visits them all anyway.
+func (sketchValue) weigh(root mem.Handle, samples int) (bytes int) {
+	s := Sketch{root: root}
+	for i := range s.Arrays() {
+		bytes += mem.BlockSize(mem.Handle(mem.Load64(root, s.entryAt(i))))
+	}
+	table, n := s.names()
+	chosen := min(samples, n)
+	for k := range chosen {
+		if name := mem.Handle(mem.Load64(table, nameAt((2*k+1)*n/(2*chosen)))); name != 0 {
+			bytes += mem.BlockSize(name) * n / chosen
+		}
+	}
+	return bytes
+}
+
 func (sketchValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	from, to := Sketch{root: root}, Sketch{root: copyBlock(a, root)}
 	clear(mem.View(to.root, cutSlots))

@@ -146,9 +146,6 @@ const leafEntries = 48
 // streamValue is the structure of a stream.
 type streamValue struct{}
 
-// move leaves a stream where it is.
-func (streamValue) move(mem.Handle, int, int) (bytes, looked, next int) { return 0, 0, 0 }
-
 // free counts leaves of the trees in budget, and frees them with their items.
 func (streamValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
@@ -229,6 +226,22 @@ func (streamValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 		order.Blocks(fn, item)
 	})
 	producerBlocks(root, fn)
+}
+
+// groupSamplesMin is how many groups weigh measures at least: often one of them has nearly all pending entries.
+const groupSamplesMin = 64
+
+func (streamValue) weigh(root mem.Handle, samples int) int {
+	consumer := func(e btree.Entry) int {
+		return ownedItem(e) + weighTree(mem.Handle(e.B), ConsumerPendingAt, samples, sharedItem)
+	}
+	group := func(e btree.Entry) int {
+		g := mem.Handle(e.B)
+		return ownedItem(e) + weighTree(g, GroupConsumersAt, samples, consumer) +
+			weighTree(g, GroupPendingAt, samples, ownedItem) + weighTree(g, GroupOrderAt, samples, ownedItem)
+	}
+	return weighTree(root, StreamNodesAt, samples, ownedItem) + weighTree(root, StreamGroupsAt, max(samples, groupSamplesMin), group) +
+		weighProducers(root, samples)
 }
 
 // copy calls pause between nodes and between pending entries.

@@ -128,6 +128,17 @@ func producerBlocks(root mem.Handle, fn func(mem.Handle)) {
 	})
 }
 
+// weighProducers estimates the bytes of the blocks of this file.
+func weighProducers(root mem.Handle, samples int) int {
+	p := producersOf(root)
+	if p == 0 {
+		return 0
+	}
+	return mem.BlockSize(p) + weighTree(p, ProducersTreeAt, samples, func(e btree.Entry) int {
+		return ownedItem(e) + weighTree(mem.Handle(e.B), ProducerRequestsAt, samples, ownedItem)
+	})
+}
+
 // copyProducers copies the blocks of this file from one root to another one.
 func copyProducers(a *mem.Arena, root, to mem.Handle, pause func()) {
 	old := producersOf(root)

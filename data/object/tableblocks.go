@@ -53,6 +53,23 @@ func (v tableValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 	}
 }
 
+// weigh measures the first elements of the table, which are a random sample.
+func (v tableValue) weigh(root mem.Handle, samples int) (bytes int) {
+	t := table.Load(root)
+	var w table.Walker
+	for range min(samples, t.Len()) {
+		e, _ := t.Next(&w)
+		elementBlocks(e, func(b mem.Handle) { bytes += mem.BlockSize(b) })
+	}
+	if t.Len() > samples {
+		bytes = int(float64(bytes) / float64(samples) * float64(t.Len()))
+	}
+	if v.enc != EncHashtable {
+		bytes += weighTree(root, orderAt, samples, sharedItem)
+	}
+	return bytes + t.Bytes()
+}
+
 // copy copies the elements in the order of the tree, if there is one, so that neighbours in the tree
 // are near each other in memory.
 func (v tableValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {

@@ -121,8 +121,10 @@ type structure interface {
 	free(a *mem.Arena, root mem.Handle, budget int) (done bool)
 	// cost estimates the number of blocks. It decides whether a value is freed, copied and dumped in slices.
 	cost(root mem.Handle) int
-	// blocks calls fn for every block but the root. MEMORY USAGE and the check for leaks count these.
+	// blocks calls fn for every block but the root. MEMORY USAGE with SAMPLES 0 and the check for leaks count these.
 	blocks(root mem.Handle, fn func(mem.Handle))
+	// weigh estimates the bytes of these blocks from so many elements or nodes, at least one. It is exact if there are no more.
+	weigh(root mem.Handle, samples int) int
 	// copy returns the root of a copy in the arena a that shares no block with the value. It calls pause
 	// between any two elements or nodes.
 	copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle

@@ -1,38 +1,34 @@
 package object
 
 import (
-	"kvorum/data/ds/table"
+	"kvorum/data/ds/btree"
 	"kvorum/data/mem"
 )
 
-// Weigh returns how many bytes of memory the record at h and its value take. For a hash or a
-// set with a table it measures so many samples and estimates the other elements from them; if
-// samples is 0, it measures all elements. A compressed value counts as a plain one: its size would tell
+// Weigh returns how many bytes of memory the record at h and its value take. It measures so many
+// samples of the value's elements or nodes, and estimates the others from them; if samples is 0, it
+// measures all. A compressed value counts as a plain one: its size would tell
 // clients about the contents of other values.
 func Weigh(h mem.Handle, samples int) (bytes int) {
-	add := func(b mem.Handle) { bytes += mem.BlockSize(b) }
-	d := Load(h)
-	if d.Compressed() {
-		bytes, _ = PlainFootprint(h)
-		return bytes
+	if size, known := PlainFootprint(h); known {
+		return size
 	}
-	if d.Type() == String || d.Encoding() != EncHashtable || samples == 0 {
-		Blocks(h, add)
+	if samples == 0 {
+		Blocks(h, func(b mem.Handle) { bytes += mem.BlockSize(b) })
 		return bytes
 	}
 	root := Root(h)
-	t := table.Load(root)
-	if t.Len() <= samples {
-		Blocks(h, add)
-		return bytes
-	}
-	var w table.Walker
-	for range samples {
-		e, _ := t.Next(&w)
-		elementBlocks(e, add)
-	}
-	bytes = int(float64(bytes) / float64(samples) * float64(t.Len()))
-	add(h)
-	add(root)
-	return bytes + t.Bytes()
+	return mem.BlockSize(h) + mem.BlockSize(root) + Load(h).Encoding().structure().weigh(root, samples)
 }
+
+// weighTree is btree.Tree.Weigh for the tree at the offset at of h.
+func weighTree(h mem.Handle, at, samples int, item func(btree.Entry) int) int {
+	t := btree.Load(h, at, nil)
+	return t.Weigh(samples, item)
+}
+
+// ownedItem weighs an item of a keyed tree that is one block.
+func ownedItem(e btree.Entry) int { return mem.BlockSize(mem.Handle(e.B)) }
+
+// sharedItem weighs an item that another structure owns.
+func sharedItem(btree.Entry) int { return 0 }

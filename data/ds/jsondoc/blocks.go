@@ -83,6 +83,35 @@ func (n node) blocks(fn func(mem.Handle)) {
 	}
 }
 
+// Weigh estimates the bytes of all blocks but the root, from at most samples (at least 1) entries on each level.
+func (t Tree) Weigh(samples int) int { return node(t).weigh(min(samples, math.MaxInt/2)) }
+
+// weigh divides the samples among evenly spaced entries. The length of the text is known, so only the overhead is estimated.
+func (n node) weigh(samples int) (bytes int) {
+	chosen, text := min(samples, n.len()), 0
+	for k := range chosen {
+		e := n.entry((2*k + 1) * n.len() / (2 * chosen))
+		text += e.size() + 1
+		if e.piece != 0 {
+			bytes += mem.BlockSize(mem.Handle(e.piece))
+		}
+		if e.child != 0 {
+			bytes += mem.BlockSize(mem.Handle(e.child)) + e.child.weigh((samples+k)/chosen)
+		}
+	}
+	if chosen < n.len() {
+		// Scaling by length overrates a sample of short entries, and scaling by number a sample of long ones.
+		overhead, allText := bytes-text, int(n.word(nodeBytes))
+		bytes = allText + min(overhead*allText/text, overhead*n.len()/chosen)
+	}
+	for _, at := range nodeTables {
+		if h := mem.Handle(n.word(at)); h != 0 {
+			bytes += mem.BlockSize(h)
+		}
+	}
+	return bytes
+}
+
 // Memory returns how many bytes v takes: its text, or the blocks of its node.
 func (v Value) Memory() (bytes int) {
 	if v.node == 0 {

@@ -22,7 +22,7 @@ import (
 // with the fields of this entry; an entry with flagSame has the same fields and does not repeat
 // them. n is the number of listpack elements of the entry before n itself, so that entries can
 // be read backwards; the 0 marks the end for such a reader. A deleted entry only gets a flag;
-// its bytes are freed with the node.
+// its bytes are freed with the node, or by purge.go.
 
 // The flags of an entry.
 const (

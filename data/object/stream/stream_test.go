@@ -72,7 +72,12 @@ func play(t *testing.T, seed uint64, steps int) {
 	p := &checkedStream{t: t, r: r, arena: a, rec: New(a, []byte("key"), 0)}
 	p.model.groups = map[string]*modelGroup{}
 	p.lim = Limits{Bytes: r.IntN(3) * (1 + r.IntN(3000)), Entries: r.IntN(3) * r.IntN(150)}
+	moved := 0
 	for step := range steps {
+		if moved == 0 { // defragmentation goes on between the operations
+			a.MarkSparse(100, 1<<30)
+		}
+		_, _, moved = object.MoveValue(a, p.rec, moved, 4)
 		p.s.Open(p.rec, &p.buf)
 		p.step(step/500%2 == 0)
 		if step%100 == 0 {
