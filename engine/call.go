@@ -161,7 +161,7 @@ func (w *Worker) runAlone(s *command.Session, spec *command.Spec, args [][]byte,
 		}
 		return false, false
 	}
-	if w.route.gone(s, spec, args, keys) || w.admission.revokes(admittedIn, s, spec, args) {
+	if w.route.gone(s, spec, args, keys) || w.admission.revokes(admittedIn, s, spec, args) || w.lostMemory(s, spec) {
 		w.unlockAll()
 		return false, false
 	}

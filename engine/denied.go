@@ -16,6 +16,7 @@ func (e *Engine) SetLoading(on bool) {
 		e.unusual.Or(loading)
 		return
 	}
+	e.ResetBaseline()
 	e.unusual.And(^loading)
 }
 

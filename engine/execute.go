@@ -44,7 +44,6 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		counted = w.admission.countedFlags(s, spec, keys)
 	}
 	if (w.keeper.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
-		w.admission.refuse(s, spec, errOOM)
 		return
 	}
 	if deaf(s, spec) {

@@ -35,6 +35,9 @@ func (e *Engine) SetRole(r Role) {
 	for {
 		old := e.unusual.Load()
 		if e.unusual.CompareAndSwap(old, old&^roles|bits) {
+			if old&^bits&(replica|keepsAll) != 0 {
+				e.ResetBaseline() // the master's stream has not waited for eviction
+			}
 			if old&roles != bits {
 				e.wakeLoops() // a new master deletes what is due, and may have to evict keys
 			}

@@ -90,6 +90,9 @@ func (e *Engine) Apply(s Settings) {
 	if compressAll {
 		s.Memory.Compression = upkeep.CompressionStress
 	}
+	if old := e.settings.Load(); old == nil || old.Memory.Max != s.Memory.Max || old.Memory.Policy != s.Memory.Policy {
+		e.ResetBaseline()
+	}
 	e.settings.Store(&s)
 	e.switchUnusual(older, s.CompatibleWith != 0)
 	e.switchUnusual(importing, s.ImportMode)

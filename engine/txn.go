@@ -172,7 +172,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 		tx.unlock(alone)
 		return s.Flags&command.Postponed == 0
 	}
-	if alone && tx.w.admission.revokes(admittedIn, s, exec, nil) {
+	if alone && (tx.w.admission.revokes(admittedIn, s, exec, nil) || tx.w.lostMemory(s, exec)) {
 		tx.unlock(alone)
 		return false
 	}
@@ -341,33 +341,4 @@ func replyLate(s *command.Session, replies []byte, from int, late []lateReply) c
 		}
 		out.Raw(replies[done:])
 	}
-}
-
-// lacksMemory reports whether a request is to be refused because memory is short, after it has had
-// keys evicted. Scripts find room before they take locks, too: nothing is evicted while they run.
-func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
-	if s.Flags&command.Internal != 0 && flags&command.Write != 0 || flags&command.Loads != 0 {
-		w.keeper.MakeFit(args) // a log, a master, a migration or an import, also without maxmemory
-	}
-	if !w.keeper.Limited() {
-		return false
-	}
-	denied := deniedOOM(s, spec, flags, w.e.Settings().AsRedis8)
-	scripts := spec.RunsScripts || spec.Mode == command.Transaction && s.Txn != nil && s.Txn.Scripts
-	return (denied || scripts) && w.keeper.OutOfMemory(s, args) && denied
-}
-
-// deniedOOM reports whether a command must not run while memory is short: one that
-// needs more of it, one of a transaction, as a queue takes memory, too, and EXEC if it
-// would run one that does. flags are those of the request. Redis 8 and Valkey 9 queue the others.
-func deniedOOM(s *command.Session, spec *command.Spec, flags command.Flags, asRedis8 bool) bool {
-	switch {
-	case flags&command.DenyOOM != 0:
-		return true
-	case s.Txn == nil:
-		return false
-	case spec.Mode == command.Transaction:
-		return s.Txn.Flags&command.DenyOOM != 0
-	}
-	return !spec.AtOnce && !asRedis8
 }

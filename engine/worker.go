@@ -47,6 +47,8 @@ type Worker struct {
 	long *offLoop            // command that this worker runs in slices; nil on event loops
 	left *command.Unfinished // the running command, if it has just left the loop
 
+	awaitsEviction bool // the running request has just been postponed for eviction
+
 	// What some commands use. Parts that run commands themselves have the worker; others have only what they need of it.
 	admission   admission      // whether a command may run
 	route       routing        // requests that other nodes of a cluster serve
@@ -225,7 +227,7 @@ func (w *Worker) adopt(s *Settings) {
 // the total that the next request wants, counted from the first byte not
 // consumed, 0 when unknown. Serve returns early when the replies have grown
 // large, when the session is to be closed, when a Task must run first, when a
-// request waits for keys, when a script is suspended, or when CLIENT PAUSE postpones a
+// request waits for keys, when a script is suspended, or when CLIENT PAUSE or eviction postpones a
 // request, which is then not consumed.
 func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, replies []byte) {
 	if w.apart.away {
@@ -264,6 +266,10 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 			consumed += w.batch.size(ran)
 			s.Parser.Reset()
 			need = 0
+			if w.retriesAfterEviction(s) {
+				need = More
+				break
+			}
 			if s.Halted() || s.Flags&command.Postponed != 0 {
 				break
 			}
@@ -375,6 +381,9 @@ func (w *Worker) Do(s *command.Session, args ...[]byte) []byte {
 	for {
 		seq := w.e.KS.Pins.Seq()
 		reply := w.do(s, args)
+		if w.retriesAfterEviction(s) {
+			continue
+		}
 		if s.PinWait == nil {
 			w.Broadcast()
 			return reply

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"kvorum/data/ds/table"
+	"kvorum/data/ds/wheel"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 )
@@ -71,6 +72,15 @@ func (e Entry) Visit() {
 
 // Visited reports whether the record is marked as visited.
 func (e Entry) Visited() bool { return e.slot.Flag(table.Visited) }
+
+// TakeVisit is Visited for a record that is being drawn: it clears the mark.
+func (e Entry) TakeVisit() bool {
+	visited := e.Visited()
+	if visited {
+		e.slot.SetFlag(table.Visited, false)
+	}
+	return visited
+}
 
 // clockHand is where the next draw from a shard begins. The table may have shrunk since the last one.
 type clockHand struct {
@@ -143,6 +153,29 @@ func (d *Draw) prefetch() {
 func (d *Draw) fetch(t *table.Table, i int) {
 	d.n = len(t.Gather(i, d.handles[:0]))
 	d.prefetch()
+}
+
+// SampleTickets is wheel.Sample for the expiry tickets of group i. It takes none if the group has more than ticketsMax.
+func (db *DB) SampleTickets(i, ticketsMax int, r uint32, dst []wheel.Ticket) int {
+	g := &db.groups[i]
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.wheel == nil || g.wheel.Count() > ticketsMax {
+		return 0
+	}
+	return g.wheel.Sample(r, dst)
+}
+
+// FindVolatile returns the entry of a key with a TTL that matches a ticket, if there is one. The caller holds the lock of TicketShard.
+func (db *DB) FindVolatile(t wheel.Ticket) Entry {
+	for l, more := db.lookupTicket(t), true; more; more = l.next() {
+		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
+			if h := p.Handle(); object.Load(h)&object.FlagVolatile != 0 && object.TicketTick(h) == uint8(t.Tick()) {
+				return Entry{h, p.Slot()}
+			}
+		}
+	}
+	return Entry{}
 }
 
 // GroupLen returns how many keys of the database are in group i (0 .. GroupCount-1), or how many

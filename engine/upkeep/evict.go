@@ -83,6 +83,10 @@ type evictor struct {
 	full     bool   // nothing could be evicted at the last look and memory is short
 	dirty    uint64 // changes that the worker had made to the data at that look
 
+	growth  int64 // bytes in use above the baseline at the last look: backpressure.go
+	stalled bool  // the last attempt to make room has evicted and freed nothing
+	behind  bool  // writers have to wait
+
 	pool [poolSize]candidate // by rank, the best last
 	n    int
 	draw keyspace.Draw
@@ -112,7 +116,7 @@ func (k *Keeper) Adopt(limit *Limit) {
 	}
 	ev.limit = *limit
 	ev.room = 0
-	ev.full = false
+	ev.full, ev.behind = false, false
 }
 
 // CheckMemory looks at the memory in use at the start of a batch and evicts if it
@@ -153,18 +157,27 @@ func (ev *evictor) take(args [][]byte) {
 }
 
 // makeRoom evicts keys while memory is short, if it may, and sets the room that
-// there is.
+// there is and whether writers have to wait.
 func (ev *evictor) makeRoom() {
+	if !ev.behind { // a request that waits has paid at its first attempt
+		ev.repay(-ev.room)
+	}
+	ev.findRoom()
+	ev.behind = ev.isBehind()
+}
+
+// findRoom is makeRoom without backpressure.
+func (ev *evictor) findRoom() {
 	if ev.idle {
 		ev.full, ev.room = false, roomMax
 		return
 	}
-	missing, holes := ev.s.over(&ev.limit)
+	missing, holes := ev.measure()
 	if holes > 0 && !ev.tired {
 		ev.helpCompact()
 	}
 	if missing <= 0 {
-		ev.full = false
+		ev.full, ev.stalled = false, false
 		ev.room = min(-missing, roomMax)
 		ev.s.noteExceeded(false)
 		return
@@ -176,7 +189,7 @@ func (ev *evictor) makeRoom() {
 		helps := ev.spare(first, ev.deadline())
 		ev.k.host.CommandBegins(ev.s.clock.Ticks())
 		if helps {
-			ev.full = false
+			ev.full, ev.stalled = false, true // compression has its own backpressure
 			return
 		}
 	}
@@ -244,10 +257,11 @@ func (ev *evictor) evict(missing, end int64) {
 		missing, _ = ev.s.over(&ev.limit) // spare may have freed some
 	}
 	before := missing
+	ev.stalled = true
 	for done := false; !done && missing > target; {
 		done = ev.evictStep(missing - target)
 		// Looked at again each time: other workers do the same at the same time.
-		missing, _ = ev.s.over(&ev.limit)
+		missing, _ = ev.measure()
 		done = done || ev.s.clock.Ticks() >= end || ev.k.host.LimitChanged()
 	}
 	if ev.limit.Compression == CompressionOn {
@@ -264,7 +278,7 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 	flushed := ev.s.ks.PendingObjects() > 0
 	for n := 0; ev.s.ks.ReclaimNow(clearBudget); n++ {
 		if n == reclaimSteps || ev.s.ks.PendingObjects() > reclaimFew {
-			ev.full = false // flushed data go first
+			ev.full, ev.stalled = false, false // flushed data go first
 			return false
 		}
 	}
@@ -357,6 +371,9 @@ func (ev *evictor) group(db *keyspace.DB, n int64) (group int) {
 
 // drawFrom draws keys of a group of a database and returns how many of them the policy may choose.
 func (ev *evictor) drawFrom(db *keyspace.DB, group int) (found int) {
+	if tickets := ev.drawTickets(db, group, hintMax); len(tickets) > 0 {
+		return ev.offerTickets(db, tickets)
+	}
 	return ev.drawFromShard(db, group, ev.firstShard(db, group))
 }
 
@@ -464,6 +481,9 @@ func (ev *evictor) stillMeant(c *candidate, e keyspace.Entry) bool {
 func (ev *evictor) evictRandom() (freed int64) {
 	ks := ev.s.ks
 	db, group := ev.place()
+	if tickets := ev.drawTickets(db, group, 1); len(tickets) > 0 {
+		return ev.evictTicket(db, tickets[0])
+	}
 	volatile := ev.limit.Policy.volatile()
 	first := ev.firstShard(db, group)
 	for i := 0; i < keyspace.GroupShards && freed == 0; i++ {
@@ -495,6 +515,7 @@ func (ev *evictor) remove(db *keyspace.DB, k keyspace.Key, e keyspace.Entry) (fr
 	if ev.k.host.LimitChanged() { // the key may have been written after CONFIG SET had raised maxmemory
 		return 0
 	}
+	ev.stalled = false
 	freed = unknownSize
 	if size, known := object.Footprint(e.Rec); known {
 		freed = int64(size)

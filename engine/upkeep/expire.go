@@ -46,7 +46,6 @@ type expirer struct {
 	left    int   // wheels to look at after this one
 	busy    bool  // the last look left due tickets behind
 	tickets [dueMax]wheel.Ticket
-	hint    [hintMax]table.Hint
 }
 
 // volatile reports whether any key, or a field, has a due time.
@@ -136,7 +135,7 @@ func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int6
 		if n == 0 && lag == 0 {
 			break // 0 tickets with a lag: the wheel is still sorting, ask again
 		}
-		x.hintTickets(db, n)
+		prefetchTickets(db, x.tickets[:n])
 		for _, t := range x.tickets[:n] {
 			x.fire(db, t)
 		}
@@ -164,18 +163,19 @@ func (x *expirer) fire(db *keyspace.DB, t wheel.Ticket) {
 	x.k.host.UnlockShard(shard)
 }
 
-// hintTickets prefetches the buckets and records of due tickets.
-func (x *expirer) hintTickets(db *keyspace.DB, n int) {
+// prefetchTickets prefetches the buckets and records of tickets.
+func prefetchTickets(db *keyspace.DB, tickets []wheel.Ticket) {
+	var hints [hintMax]table.Hint
 	var addrs [hintMax]uintptr
-	for from := 0; from < n; from += hintMax {
-		part := x.tickets[from:min(n, from+hintMax)]
+	for from := 0; from < len(tickets); from += hintMax {
+		part := tickets[from:min(len(tickets), from+hintMax)]
 		for i, t := range part {
-			x.hint[i] = db.Hint(keyspace.TicketHash(t))
-			addrs[i] = x.hint[i].Bucket()
+			hints[i] = db.Hint(keyspace.TicketHash(t))
+			addrs[i] = hints[i].Bucket()
 		}
 		mem.Prefetch16(&addrs, len(part))
 		for i := range part {
-			addrs[i], _ = x.hint[i].Record()
+			addrs[i], _ = hints[i].Record()
 		}
 		mem.Prefetch16(&addrs, len(part))
 	}

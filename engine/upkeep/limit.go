@@ -96,6 +96,7 @@ type pressure struct {
 	resident atomic.Int64 // bytes resident besides the keyspace's spans; may be negative
 	apart    atomic.Int64 // bytes of outside for which no key is to go
 	drafts   atomic.Int64 // bytes of the keyspace that are working memory of commands
+	baseline atomic.Int64 // bytes in use that no writer waits for: backpressure.go
 
 	exceededAt atomic.Int64 // tick since which the limit is exceeded, 0: it is not
 	exceededNs atomic.Int64 // time in which it was, until then

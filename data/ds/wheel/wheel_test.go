@@ -379,3 +379,29 @@ func TestRestEndsBeforeTheNextTicket(t *testing.T) {
 		t.Errorf("%d calls for 200 tickets within %d ticks", calls, span)
 	}
 }
+
+// Over all starts, each ticket is sampled equally often: in long and short chains, late or parked.
+func TestSampleGivesEachTicketTheSameChance(t *testing.T) {
+	const now, tickets = 1 << 30, 300
+	a := mem.NewArena()
+	defer a.Close()
+	w := New(a, now)
+	for i := range uint64(tickets) {
+		w.Add([]uint64{now + 5, now + i*i*i, i}[i%3], i)
+		if i == tickets*3/4 {
+			w.rewind(now / 2)
+		}
+	}
+	for _, size := range []int{1, 7, tickets, tickets + 1} {
+		var times [tickets]int
+		dst := make([]Ticket, size)
+		for r := range uint32(tickets) {
+			for _, ticket := range dst[:w.Sample(r, dst)] {
+				times[ticket.Hash()]++
+			}
+		}
+		if want := min(size, tickets); slices.Min(times[:]) != want || slices.Max(times[:]) != want {
+			t.Errorf("samples of %d have the tickets %v times", size, times)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package upkeep
+
+import (
+	"kvorum/data/ds/wheel"
+	"kvorum/data/keyspace"
+	"kvorum/data/object"
+)
+
+// Samples for the volatile policies where few keys have a TTL. A search of the tables would pass many permanent keys for each candidate.
+// The expiry wheels have a ticket for every key with a TTL, so they serve as the index of these keys, at no cost in memory.
+//
+// A wheel has no random access, and neighbours in it have about the same age. So a worker takes a sample from all over the wheel in one
+// walk, and then draws from that in random order. A ticket is only a hash: if its key is gone, the draw finds nothing.
+
+const (
+	// sparseShare says when tickets are used: less than this part of a group's keys has a TTL. Looking a ticket up costs about as
+	// much as passing so many keys in a table.
+	sparseShare = 6
+	// ticketSampleSize is the number of tickets that share the cost of a walk.
+	ticketSampleSize = 256
+	// walkedTicketsMax is the size of the largest wheel that is walked: about 2,000 blocks, under the wheel's lock.
+	walkedTicketsMax = 128 << 10
+)
+
+// ticketSample is what a worker has left of its sample from one wheel.
+type ticketSample struct {
+	tickets [ticketSampleSize]wheel.Ticket
+	n       int
+}
+
+// drawTickets returns up to want random tickets of a group, borrowed until the next draw. It returns none if the policy's
+// candidates are better found in the tables.
+func (ev *evictor) drawTickets(db *keyspace.DB, group, want int) []wheel.Ticket {
+	if !ev.limit.Policy.volatile() {
+		return nil
+	}
+	keys := db.GroupLen(group, false)
+	if sparseShare*db.GroupLen(group, true) >= keys {
+		return nil
+	}
+	of := &ev.samplings[db.Index()]
+	if of.tickets == nil {
+		of.tickets = new([keyspace.GroupCount]ticketSample)
+	}
+	s, rng := &of.tickets[group], ev.k.ctx.Rng
+	if s.n == 0 {
+		db.SweepBeyond(group, ticketSampleSize, 0) // evicted keys leave their tickets behind
+		// Permanent keys can have tickets too, for their fields or from a former TTL. If most do, the wheel is no help.
+		s.n = db.SampleTickets(group, min(int(keys)/2, walkedTicketsMax), rng.Uint32(), s.tickets[:])
+	}
+	end := s.n
+	for range min(want, end) {
+		i := rng.Intn(s.n)
+		s.n--
+		s.tickets[i], s.tickets[s.n] = s.tickets[s.n], s.tickets[i]
+	}
+	return s.tickets[s.n:end]
+}
+
+// offerTickets offers the keys of tickets to the pool, and returns how many there are.
+func (ev *evictor) offerTickets(db *keyspace.DB, tickets []wheel.Ticket) (found int) {
+	prefetchTickets(db, tickets)
+	for _, t := range tickets {
+		shard := keyspace.TicketShard(t)
+		ev.s.ks.Lock(shard)
+		if e := db.FindVolatile(t); e.OK() {
+			found++
+			ev.offer(db, e.Rec, e.TakeVisit())
+		}
+		ev.s.ks.Unlock(shard)
+	}
+	return found
+}
+
+// evictTicket removes the key of a ticket and returns the bytes freed, 0 if there is none.
+func (ev *evictor) evictTicket(db *keyspace.DB, t wheel.Ticket) (freed int64) {
+	shard := keyspace.TicketShard(t)
+	ev.k.host.LockShard(shard)
+	if e := db.FindVolatile(t); e.OK() {
+		freed = ev.remove(db, ev.s.ks.Key(object.Key(e.Rec)), e)
+	}
+	ev.k.host.UnlockShard(shard)
+	return freed
+}
