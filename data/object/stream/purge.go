@@ -5,8 +5,8 @@ import (
 	"kvorum/data/ds/listpack"
 )
 
-// A deleted entry stays in its node as a tombstone. Once most entries of a node are tombstones, they are purged, so that a few
-// survivors do not keep the memory of all others. Approximate trimming depends on where nodes end, and that stays as it is:
+// A deleted entry stays in its node as a tombstone. Once two thirds of the entries of a node are tombstones, they are purged, so that
+// a few survivors do not keep the memory of all others. Approximate trimming depends on where nodes end, and that stays as it is:
 // the last entry of a node keeps its id, and the last node, whose size decides when the next one begins, is left alone.
 //
 // COMPAT: stream-tombstones: Redis keeps them until the whole node is deleted.
@@ -21,34 +21,37 @@ func (s *Stream) purge(at *btree.Cursor) {
 	}
 	c := Cursor{c: *at}
 	c.open()
-	n := &c.node
-	for c.p < listpack.End(n.lp) {
+	for c.p < listpack.End(c.node.lp) {
 		c.read()
 		end := c.end()
 		if c.flags&flagDeleted == 0 {
 			c.p = end
 			continue
 		}
-		elements, _ := intAt(n.lp, listpack.Prev(n.lp, end))
+		elements, _ := intAt(c.node.lp, listpack.Prev(c.node.lp, end))
 		elements++ // the number itself
-		if end == listpack.End(n.lp) {
-			n.emptyLast(c.p, c.id, elements)
+		if end == listpack.End(c.node.lp) {
+			c.node.lp = c.node.withEmptyLast(c.p, c.id, elements)
 			break
 		}
-		n.lp = listpack.Splice(n.lp, n.lp, c.p, end, nil, -elements)
-		n.dead--
+		c.node.lp = listpack.Splice(c.node.lp, c.node.lp, c.p, end, nil, -elements)
+		c.node.dead--
 	}
-	setCount(n.lp, n.live, n.dead)
+	setCount(c.node.lp, c.node.live, c.node.dead)
 	s.trimRoom(at, nodeAt(at.Entry()))
 	s.saveNodes()
 }
 
-// emptyLast replaces the last entry, a tombstone of so many elements at position p, by one with an empty field, if that is shorter.
-func (n *node) emptyLast(p int, id ID, elements int) {
+// withEmptyLast replaces the last entry, a tombstone of so many elements at position p, by one with an empty field, if that is
+// shorter. It returns the listpack.
+func (n *node) withEmptyLast(p int, id ID, elements int) []byte {
 	var room [4 * elementMax]byte
 	empty, count := appendNodeEntry(room[:0], ID{id.Ms - n.base.Ms, id.Seq - n.base.Seq}, false, [][]byte{{}, {}})
-	if end := listpack.End(n.lp); len(empty) < end-p {
-		n.lp = listpack.Splice(n.lp, n.lp, p, end, empty, count-elements)
-		markDeleted(n.lp, p)
+	end := listpack.End(n.lp)
+	if len(empty) >= end-p {
+		return n.lp
 	}
+	lp := listpack.Splice(n.lp, n.lp, p, end, empty, count-elements)
+	markDeleted(lp, p)
+	return lp
 }

@@ -230,8 +230,9 @@ func (s *Stream) Delete(id ID) bool {
 	}
 	s.keepNode(&c.c)
 	markDeleted(c.node.lp, c.p)
-	s.recount(&c.c, &c.node, c.node.live-1, c.node.dead+1)
-	if mostlyDead := c.node.dead >= c.node.live-1; mostlyDead && len(c.node.lp) >= purgeMin {
+	live, dead := c.node.live-1, c.node.dead+1
+	s.recount(&c.c, &c.node, live, dead)
+	if dead >= 2*live && len(c.node.lp) >= purgeMin {
 		s.purge(&c.c)
 	}
 	return true
