@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	stopMost  = 60 * time.Second // longest wait for a node that saves its data at the end
+	stopMost  = 60 * time.Second // longest wait for a node that neither exits nor makes progress with a save
 	stopAgain = time.Second      // pause between requests to end: a node that writes its first log refuses
 	logMost   = 16 << 20         // a log over this size is set aside at the next start, in bytes
 	tailBytes = 2000             // end of a log that is shown when a node does not start
@@ -142,22 +142,12 @@ func (n *node) stop(hurry <-chan struct{}) (killed bool) {
 		return false
 	}
 	n.health.close()
-	limit := time.NewTimer(stopMost)
-	defer limit.Stop()
-	again := time.NewTicker(stopAgain)
-	defer again.Stop()
-	for waiting := true; waiting; {
+	terminate := func() {
 		_ = n.cmd.Process.Signal(syscall.SIGTERM) // fails if the process has ended
 		_ = n.cmd.Process.Signal(syscall.SIGCONT) // a paused process does not see other signals
-		select {
-		case <-n.done:
-			return false
-		case <-again.C:
-		case <-hurry:
-			waiting = false
-		case <-limit.C:
-			waiting = false
-		}
+	}
+	if n.awaitExit(terminate, hurry) {
+		return false
 	}
 	_ = n.cmd.Process.Kill() // fails if the process has ended
 	<-n.done

@@ -74,7 +74,7 @@ func (r *run) watchStop(hurry chan<- struct{}, finished <-chan struct{}) {
 			ports = append(ports, n.name())
 		}
 		if ports != nil {
-			r.say("Still running: %s. A server that is saving its data, or cannot save them, is killed after %.0f s or at another Ctrl-C. See its %s.",
+			r.say("Still running: %s. A server is killed when its save has made no progress for %.0f s, or at another Ctrl-C. See its %s.",
 				strings.Join(ports, ", "), stopMost.Seconds(), logFile)
 		}
 	}
