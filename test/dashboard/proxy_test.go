@@ -263,3 +263,22 @@ func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {
 	})
 	p.awaitRisk(act.Request{Action: "remove", Node: old.address()}, "risk.proxy.remove", proxy, old.address())
 }
+
+func TestConsoleFlushesTheDatabaseThatItReads(t *testing.T) {
+	t.Parallel()
+	a, b := startServer(t, here, true), startServer(t, here, true)
+	listen, _ := startProxy(t, a, b, "redis_db: 3")
+	p := startPage(t, "--connect", listen)
+	p.awaitWell("proxy "+listen, group(a.address()), group(b.address()))
+	a.want("OK", "SET", "foreign", "v")
+	for _, step := range [][2]string{
+		{"SET k v", "OK"}, {"KEYS *", `1) "k"`}, {"DBSIZE", "(integer) 1"}, {"FLUSHDB", "OK"}, {"GET k", "(nil)"},
+	} {
+		var answers []keys.Answer
+		p.must("console", fields{"text": step[0], "confirmed": true}, &answers)
+		if len(answers) != 1 || answers[0].Text != step[1] {
+			t.Errorf("%s: %v", step[0], answers)
+		}
+	}
+	a.want("v", "GET", "foreign")
+}

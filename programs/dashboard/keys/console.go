@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/admin/reach"
+	"kvorum/admin/survey"
 	"kvorum/admin/text"
 	"kvorum/base/quote"
 	"kvorum/client"
@@ -61,6 +62,8 @@ var (
 		"syncgroup|forget", "syncgroup|leave", "syncgroup|salvage", "shared|merge", "shared|reset",
 		"sentinel|monitor", "sentinel|remove", "sentinel|failover", "sentinel|reset", "sentinel|set", "sentinel|simulate-failure",
 	}
+	// ofDatabase lists commands without keys that apply to the selected database.
+	ofDatabase = []string{"flushdb", "dbsize", "keys", "scan", "randomkey"}
 	// once lists commands without keys that go to one master, not to each.
 	once = []string{"publish", "spublish", "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
 )
@@ -136,7 +139,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	if slices.Contains(ofConnection, name) {
 		return nil, text.Say("error.connection", shown)
 	}
-	addresses, err := s.receivers(l.Node, name, words, keys)
+	addresses, err := s.receivers(ctx, l.Node, name, words, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +175,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	return answers, nil
 }
 
-func (s Store) receivers(node, name string, words, keys []string) (addresses []string, err error) {
+func (s Store) receivers(ctx context.Context, node, name string, words, keys []string) (addresses []string, err error) {
 	if node != "" {
 		if s.Picture.Node(node) == nil {
 			return nil, text.Say("error.node", node)
@@ -198,7 +201,34 @@ func (s Store) receivers(node, name string, words, keys []string) (addresses []s
 			return nil, text.Say("error.where.unknown", unknown[0])
 		}
 	}
+	if slices.Contains(ofDatabase, name) {
+		if proxy, err := s.remappingProxy(ctx); proxy != "" || err != nil {
+			return []string{proxy}, err
+		}
+	}
 	return addresses, nil
+}
+
+// remappingProxy returns the proxy through which the console reads keys, if its pool has a redis_db; otherwise "". Database 0 of such a
+// proxy is not database 0 of the masters.
+func (s Store) remappingProxy(ctx context.Context) (string, error) {
+	address, _ := s.place("", "") // after an error the console reads no keys
+	if n := s.Picture.Node(address); s.Database != 0 || n == nil || n.Role != survey.Proxy {
+		return "", nil
+	}
+	c, err := s.dial(ctx, address)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	switch _, err := c.Do("SELECT", "1"); {
+	case client.IsReply(err, oneDatabase):
+		return address, nil
+	case client.IsReply(err) && !client.IsReply(err, "NOAUTH"): // a backend's refusal, which a pool with redis_db does not ask for
+		return "", nil
+	default:
+		return "", err
+	}
 }
 
 // replyText returns a reply as the command-line client prints it. cut says that v is only the beginning of the reply.
