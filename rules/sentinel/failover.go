@@ -12,7 +12,7 @@ import (
 const (
 	freshInfoMs = 1000 // longest wait for the present offsets of the replicas before one is chosen: a busy one may have the most data
 	handoverMs  = 5000 // longest time in which a master hands over to a replica by itself
-	silenceMs   = 1000 // a master that answers nothing for so long does not hand over
+	silenceMs   = 2500 // a master that answers nothing for so long hangs; until then it may be in a slow command
 	forcedMs    = 500  // longest wait for votes of a failover that needs none: they keep others from using its epoch
 	epochJump   = 1000 // most epochs that a failover without votes leaves out
 	reviseMs    = 1000 // ms between two looks at what prevents a failover

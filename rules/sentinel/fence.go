@@ -124,6 +124,7 @@ func (w *Watch) awaitCatchUp(p *plan) {
 		w.sendPromotion()
 	case gone && (late || !f.fence.measured):
 		w.sendPromotion()
+	case !f.fence.measured && old.health.silentSince != 0: // it answers soon, or counts as gone
 	case late:
 		w.abortBecause(abortBehind, "the chosen replica has not received all writes. To promote it anyway, stop the master first")
 	}

@@ -314,7 +314,7 @@ func TestMasterThatFailedUnwatchedIsReplaced(t *testing.T) {
 	}
 }
 
-// Somebody calls SENTINEL FAILOVER because the master hangs. A replica replaces it within about a second, as in Redis.
+// Somebody calls SENTINEL FAILOVER because the master hangs. A replica replaces it after 2.5 seconds of silence.
 func TestHangingMasterIsReplacedByHandAtOnce(t *testing.T) {
 	for _, hangs := range []int64{0, 2000} { // ms before the command
 		s := watchServers(t, map[string]*puppetServer{"10.0.0.1": {runID: "a", replicas: []string{"10.0.0.2"}}, "10.0.0.2": {runID: "b"}})
@@ -325,9 +325,24 @@ func TestHangingMasterIsReplacedByHandAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := s.asks["SLAVEOF"]
-		if s.run(silenceMs + 3*tickMs - hangs/2); s.asks["SLAVEOF"] == before {
+		if s.run(2500 + 3*tickMs - hangs/2); s.asks["SLAVEOF"] == before {
 			t.Errorf("the master has hung for %d ms, and no replica is promoted\n%s", s.now-10_000, strings.Join(s.seen, "\n"))
 		}
+	}
+}
+
+// After its slow command, the master would acknowledge writes that a promoted replica never gets.
+func TestMasterInASlowCommandIsAwaited(t *testing.T) {
+	master, replica := puppetMaster("a", ourData), puppetReplica("b", ourData)
+	s := watchPair(t, master, replica)
+	s.run(5000)
+	master.mute = true
+	if err := s.m.Failover(s.now, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	s.run(2300)
+	if s.asks["FAILOVER"] != 1 || replica.was("SLAVEOF NO ONE") {
+		t.Error(s.log())
 	}
 }
 
