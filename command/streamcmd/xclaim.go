@@ -42,7 +42,7 @@ type claiming struct {
 	ids     idSeq
 	time    int64 // time of delivery that the entries get
 	retries int64 // number of deliveries that the entries get; -1: they keep theirs
-	force   bool
+	forces  int   // number of FORCE options
 	justID  bool
 	last    stream.ID
 	tell    bool // the group's last id has changed, and no effect has said so yet
@@ -107,7 +107,7 @@ func (r *claiming) parse(c *command.Ctx) (ok bool) {
 		more := i+1 < len(c.Args)
 		switch {
 		case c.Is(i, "force"):
-			r.force = true
+			r.forces++
 		case c.Is(i, "justid"):
 			r.justID = true
 		case more && c.Is(i, "idle"):
@@ -154,7 +154,9 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	key := c.Keys[0].Bytes
 	p, pending := g.Pending(id)
 	e := s.Seek(id)
-	if !e.Valid() || e.ID() != id {
+	gone := !e.Valid() || e.ID() != id
+	restores := r.justID && restoresPending(c, r.forces, r.ids.n)
+	if gone && !restores {
 		if pending {
 			claimEffect(c, key, g, p, word)
 			r.tell = r.tell && p.Released()
@@ -164,7 +166,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 		return false
 	}
 	switch {
-	case !pending && !r.force:
+	case !pending && r.forces == 0:
 		return false
 	case !pending:
 		p = g.Give(id, to, c.Now, 1)
@@ -186,7 +188,11 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 		replyEntry(c, &e)
 	}
 	to.SetActive(c.Now)
-	claimEffect(c, key, g, p, word)
+	if gone {
+		c.Effect(c.Args...) // the usual effect would remove the entry
+	} else {
+		claimEffect(c, key, g, p, word)
+	}
 	r.tell = false
 	c.Dirty++
 	return true

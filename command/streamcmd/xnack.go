@@ -39,10 +39,11 @@ const (
 
 // releasing is one request of XNACK.
 type releasing struct {
-	undo    bool  // the last delivery of the entries does not count
-	retries int64 // number of deliveries that the entries get; -1: they keep theirs
-	force   bool
-	ids     idSeq
+	undo     bool  // the last delivery of the entries does not count
+	retries  int64 // number of deliveries that the entries get; -1: they keep theirs
+	forces   int   // number of FORCE options
+	restores bool  // see restoresPending
+	ids      idSeq
 }
 
 func xnack(c *command.Ctx) {
@@ -60,6 +61,7 @@ func xnack(c *command.Ctx) {
 	if !r.parse(c) {
 		return
 	}
+	r.restores = restoresPending(c, r.forces, r.ids.n)
 	n := 0
 	for i := range r.ids.n {
 		if r.release(&s, g, r.ids.at(i)) {
@@ -112,7 +114,7 @@ func (r *releasing) parse(c *command.Ctx) (ok bool) {
 				return false
 			}
 		case c.Is(i, "force"):
-			r.force = true
+			r.forces++
 		default:
 			c.Err("-ERR Unrecognized XNACK option '" + command.Text(c.Args[i]) + "'")
 			return false
@@ -129,7 +131,7 @@ func (r *releasing) parse(c *command.Ctx) (ok bool) {
 func (r *releasing) release(s *stream.Stream, g stream.Group, id stream.ID) bool {
 	p, pending := g.Pending(id)
 	if !pending {
-		if !r.force || !s.Has(id) {
+		if r.forces == 0 || (!r.restores && !s.Has(id)) {
 			return false
 		}
 		p, _ = g.AddUnassigned(id, 0, 0)

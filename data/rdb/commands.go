@@ -337,6 +337,9 @@ func (c *Commander) beginGroup() {
 	}
 }
 
+// force is given twice, with which kvorum also restores a pending entry whose message is gone (command/streamcmd/restoring.go).
+var force = []byte("FORCE")
+
 // pending appends commands that make entries pending. They also create the consumers of these
 // entries.
 func (c *Commander) pending() {
@@ -349,7 +352,7 @@ func (c *Commander) pending() {
 			continue // see endGroup
 		}
 		c.command([]string{"XCLAIM"}, g.name, p.with.name, []byte("0"), idAt(p.id).Append(id[:0]),
-			[]byte("TIME"), strconv.AppendInt(time[:0], p.time, 10), []byte("RETRYCOUNT"), c.int(p.count), []byte("JUSTID"), []byte("FORCE"))
+			[]byte("TIME"), strconv.AppendInt(time[:0], p.time, 10), []byte("RETRYCOUNT"), c.int(p.count), []byte("JUSTID"), force, force)
 	}
 	if g.left == 0 {
 		c.endGroup()
@@ -366,7 +369,7 @@ func (c *Commander) endGroup() {
 	}
 	for _, r := range g.releases() {
 		c.command([]string{"XNACK"}, g.name, []byte("FAIL"), []byte("IDS"), []byte("1"), r.id.Append(nil),
-			[]byte("RETRYCOUNT"), c.int(max(r.count, 0)), []byte("FORCE"))
+			[]byte("RETRYCOUNT"), c.int(max(r.count, 0)), force, force)
 	}
 	c.group = stagedGroup{}
 	c.left--
