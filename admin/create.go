@@ -226,6 +226,9 @@ const (
 	joinDot  = time.Second            // between two dots
 	joinMost = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
 	joinNode = 150 * time.Millisecond
+
+	joinLine    = 75 * time.Microsecond // pause after a look, for each line of CLUSTER NODES
+	joinLookMax = 5 * time.Second
 )
 
 // awaitJoin waits as await does, and shows that it waits.
@@ -245,7 +248,10 @@ func (s *session) awaitJoin(joined func() bool) error {
 
 // await waits until nodes have joined.
 func (s *session) await(joined func() bool) error {
-	for end := time.Now().Add(joinMost + time.Duration(len(s.nodes))*joinNode); !joined(); time.Sleep(joinLook) {
+	// A look reads N lines from each of N nodes, and must leave them time to join.
+	count := time.Duration(len(s.nodes))
+	pause := min(max(count*count*joinLine, joinLook), joinLookMax)
+	for end := time.Now().Add(joinMost + count*joinNode); !joined(); time.Sleep(pause) {
 		if time.Now().After(end) {
 			return s.whyNotJoined()
 		}

@@ -4,7 +4,7 @@
 //	other nodes ◄──► links ──► driver.Core, Machine ──► writer, syncer: nodes.conf
 //	                                               └──► worker: data, commands, subscribers, log
 //
-// Every connection has a goroutine that reads and one that writes. One mutex guards the machine; nobody
+// Every connection has a goroutine that reads, and one that writes if needed. One mutex guards the machine; nobody
 // holds it while waiting for a disk, a socket or the data. So a long command never keeps this node
 // from answering others, and packets never delay commands.
 package cluster
@@ -70,16 +70,17 @@ type Driver struct {
 	o       Options
 	machine *rules.Machine
 
-	mu       sync.Mutex // guards the fields below, and the machine
-	core     *driver.Core[rules.Sight, rules.Event, rules.Action]
-	links    map[rules.LinkID]*busConn
-	accepted rules.LinkID  // number of connections that others have made
-	ended    bool          // there are no connections any more
-	hasten   chan struct{} // the timer has to look when the machine is due
-	sealed   bool          // nobody writes nodes.conf any more
-	alone    bool          // no command runs during the present change
-	settles  bool          // the goroutine that makes the present change does the jobs soon
-	textLen  int           // length of the last text of nodes.conf
+	mu        sync.Mutex // guards the fields below, and the machine
+	core      *driver.Core[rules.Sight, rules.Event, rules.Action]
+	links     map[rules.LinkID]*busConn
+	accepted  rules.LinkID  // number of connections that others have made
+	ended     bool          // there are no connections any more
+	hasten    chan struct{} // the timer has to look when the machine is due
+	sealed    bool          // nobody writes nodes.conf any more
+	alone     bool          // no command runs during the present change
+	settles   bool          // the goroutine that makes the present change does the jobs soon
+	publishes bool          // the present change is a client's Pub/Sub message
+	textLen   int           // length of the last text of nodes.conf
 
 	jobs   jobs           // calls of functions of Options that may wait
 	writes jobs           // calls of Write
@@ -185,6 +186,7 @@ func (d *Driver) Change(fn func(m *rules.Machine) error, alone bool) (err error)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.alone, d.settles = alone, true
+	d.core.DeferWrites(0)
 	d.core.Change(d.o.NowMs(), func() { d.changeMachine(s, func() { err = fn(d.machine) }) }, nil)
 	d.alone, d.settles = false, false
 	if err != nil {
@@ -282,7 +284,9 @@ func (d *Driver) Publish(msg rules.Message) {
 	s := d.o.Sight()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.publishes = true
 	d.core.Change(d.o.NowMs(), func() { d.changeMachine(s, func() { d.machine.Publish(msg) }) }, nil)
+	d.publishes = false
 }
 
 // Paused says that the writes are paused that PauseWrites was about.

@@ -25,12 +25,12 @@ const (
 // fields.
 type busConn struct {
 	id     rules.LinkID
-	conn   net.Conn // nil until the connection is open
-	cancel func()   // gives up making the connection
-	queue  [][]byte // packets that nobody has begun to write
-	queued int64    // bytes in queue, and those that are being written
-	more   chan struct{}
-	gone   bool // the machine must hear nothing more of this link
+	conn   net.Conn      // nil until the connection is open
+	cancel func()        // gives up making the connection
+	queue  [][]byte      // packets that nobody has begun to write
+	queued int64         // bytes in queue, and those that are being written
+	more   chan struct{} // wakes the writer; nil until one is needed
+	gone   bool          // the machine must hear nothing more of this link
 }
 
 // close ends a connection.
@@ -39,7 +39,9 @@ func (l *busConn) close() {
 		return
 	}
 	l.gone = true
-	close(l.more)
+	if l.more != nil {
+		close(l.more)
+	}
 	if l.cancel != nil {
 		l.cancel()
 	}
@@ -51,7 +53,7 @@ func (l *busConn) close() {
 // dial makes a connection beside everything else.
 func (w world) dial(to rules.Dial) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-	l := &busConn{id: to.Link, cancel: cancel, more: make(chan struct{}, 1)}
+	l := &busConn{id: to.Link, cancel: cancel}
 	w.links[to.Link] = l
 	w.start(func() {
 		defer cancel()
@@ -60,6 +62,7 @@ func (w world) dial(to rules.Dial) {
 			source = w.o.Source()
 		}
 		conn, err := client.Dial(ctx, net.Dialer{KeepAlive: -1}, source, client.Address(to.IP, to.Port), func(error) {})
+		conn = asSocket(conn)
 		if err == nil && w.o.Encrypt != nil {
 			conn, err = w.o.Encrypt(ctx, conn, to.IP)
 		}
@@ -91,7 +94,7 @@ func (d *Driver) accept(from net.Listener) {
 			continue
 		}
 		d.accepted++
-		l := &busConn{id: d.accepted | rules.Inbound, more: make(chan struct{}, 1)}
+		l := &busConn{id: d.accepted | rules.Inbound}
 		d.links[l.id] = l
 		d.mu.Unlock()
 		if tcp, ok := conn.(*net.TCPConn); ok && d.o.KeepAlive != nil {
@@ -101,6 +104,7 @@ func (d *Driver) accept(from net.Listener) {
 		}
 		d.o.Log.Verbosef("Accepting cluster node connection from %s", conn.RemoteAddr())
 		d.start(func() {
+			conn := asSocket(conn)
 			if d.o.EncryptAccepted != nil {
 				ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 				defer cancel()
@@ -128,7 +132,6 @@ func (d *Driver) serve(l *busConn, conn net.Conn, opened func(local, remote stri
 	l.conn = conn
 	d.core.Step(d.o.NowMs(), opened(hostOf(conn.LocalAddr()), hostOf(conn.RemoteAddr())))
 	d.mu.Unlock()
-	d.start(func() { d.write(l) })
 	d.down(l, d.read(l))
 }
 
@@ -230,11 +233,26 @@ func (w world) hangUp(id rules.LinkID) {
 	}
 }
 
-// send has a packet written.
+// send writes a packet at once if it can, which saves waking a thread. The connection's writer gets the rest: encrypted packets, those
+// that the socket has no room for, and those of commands, whose event loop has other clients to serve.
 func (w world) send(id rules.LinkID, packet []byte) {
 	l := w.links[id]
 	if l == nil || l.conn == nil || l.gone {
 		return
+	}
+	inCommand := w.settles || w.publishes
+	if s, plain := l.conn.(*socket); plain && l.queued == 0 && !inCommand {
+		n := s.tryWrite(packet)
+		if n == len(packet) {
+			w.machine.Recycle(packet)
+			return
+		}
+		packet = packet[n:]
+	}
+
+	if l.more == nil {
+		l.more = make(chan struct{}, 1)
+		w.start(func() { w.write(l) })
 	}
 	l.queue = append(l.queue, packet)
 	l.queued += int64(len(packet))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kvorum/base/logx"
+	rules "kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -51,5 +52,46 @@ func TestSizeOfBusPackets(t *testing.T) {
 		if taken := after.TotalAlloc - before.TotalAlloc; taken > uint64(10*c.sent+1<<20) {
 			t.Errorf("%+v takes %d bytes", c, taken)
 		}
+	}
+}
+
+// Packets are written at once until the socket is full, and then by the writer, which may begin in the middle of one.
+func TestPacketsKeepTheirOrderOnAFullSocket(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ours, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	theirs, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer theirs.Close()
+
+	d := New(Options{Machine: rules.New(rules.Settings{Timeout: 1000}, 1)})
+	l := &busConn{id: 1, conn: asSocket(ours)}
+	d.links[l.id] = l
+	var want []byte
+	d.mu.Lock()
+	for i := 0; len(l.queue) < 10; i++ {
+		packet := bytes.Repeat([]byte{byte(i), byte(i >> 8), 'x'}, 3001)
+		want = append(want, packet...)
+		world{d}.send(l.id, packet)
+	}
+	d.mu.Unlock()
+
+	in, have := asSocket(theirs), make([]byte, len(want))
+	if _, err := io.ReadFull(in, have); err != nil || !bytes.Equal(have, want) {
+		t.Errorf("other bytes have arrived; error %v", err)
+	}
+	d.mu.Lock()
+	l.close()
+	d.mu.Unlock()
+	if n, err := in.Read(have); err != io.EOF {
+		t.Errorf("at the end: %d bytes, error %v", n, err)
 	}
 }

@@ -62,6 +62,13 @@ func (w world) Write() {
 	w.writes.add(func() { w.written(w.o.Write(w.text())) }, !w.settles)
 }
 
+// In a cluster of N nodes, gossip brings N changes in a burst, and each would rewrite N lines. So after a long nodes.conf has been
+// written, changes that neither a client nor a packet waits for are collected for a moment.
+const (
+	longTextBytes   = 8 << 10 // about 40 nodes
+	longTextPauseMs = 500
+)
+
 // text returns what nodes.conf is to have, with all changes up to now.
 func (d *Driver) text() []byte {
 	d.mu.Lock()
@@ -69,6 +76,9 @@ func (d *Driver) text() []byte {
 	d.core.StateTaken()
 	text := d.machine.Lines()
 	d.textLen = len(text)
+	if len(text) > longTextBytes {
+		d.core.DeferWrites(d.o.NowMs() + longTextPauseMs)
+	}
 	return text
 }
 

@@ -85,6 +85,9 @@ func (c *Core[S, E, A]) IsWritten() bool { return c.box.isWritten() }
 // changes up to the last moment.
 func (c *Core[S, E, A]) StateTaken() { c.box.takeNewest() }
 
+// DeferWrites postpones the writes that no output and no caller waits for, to the first event or tick from untilMs on.
+func (c *Core[S, E, A]) DeferWrites(untilMs int64) { c.box.writeAt = untilMs }
+
 // Written tells the result of the last World.Write.
 func (c *Core[S, E, A]) Written(nowMs int64, err error) {
 	c.box.endWrite(nowMs, err)

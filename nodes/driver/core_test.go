@@ -195,3 +195,21 @@ func TestEarlierTickIsAnnounced(t *testing.T) {
 	}
 	w.expect(t)
 }
+
+func TestWritesAreDeferredOnlyWhileNobodyWaits(t *testing.T) {
+	c, m, w := start(true)
+	c.DeferWrites(100)
+	for _, urge := range []func(){
+		func() { c.AwaitWritten(1, func(error) {}) },
+		func() { c.Change(1, func() { m.outs = []out{{Do: "vote", Link: 1, After: machine.Synced}} }, nil) },
+		func() { c.Tick(100) },
+	} {
+		m.state++
+		c.Tick(1)
+		w.expect(t)
+		urge()
+		w.expect(t, fmt.Sprint("write ", m.state))
+		c.Written(1, nil)
+		w.entries = nil
+	}
+}

@@ -37,6 +37,7 @@ type outbox[A any] struct {
 	sealed  uint64 // number of a state that must be on disk before any output for a link is begun
 	writes  bool   // a state is being written
 	syncs   bool   // a state is being synced
+	writeAt int64  // time before which a state is written only if somebody waits
 	syncAt  int64  // time at which a written state must go to the disk; 0: there is none
 	retryAt int64  // time at which a failed write or sync is tried again; 0 if the last one succeeded
 
@@ -75,6 +76,9 @@ func (o *outbox[A]) isWritten() bool { return o.written == o.newest }
 // to be called after all calls of other methods, and from time to time.
 func (o *outbox[A]) beginWrite(nowMs int64) bool {
 	if o.writes || o.written == o.newest || o.writing == o.newest && o.rests(nowMs) {
+		return false
+	}
+	if nowMs < o.writeAt && len(o.held) == 0 && len(o.waits) == 0 {
 		return false
 	}
 	o.writing, o.writes = o.newest, true

@@ -26,6 +26,7 @@ type ban struct{ from, until int64 }
 type pardon struct {
 	at     int64 // time at which the node was taken back
 	wanted bool  // an operator wants the node back, so all others are told
+	needed bool  // some node is known to have had the ban
 }
 
 func newBans() bans { return bans{banned: make(map[bus.ID]ban), pardoned: make(map[bus.ID]pardon)} }
@@ -53,7 +54,16 @@ func (b *bans) pardon(id bus.ID, p pardon, now, banMs int64) {
 		return
 	}
 	delete(b.banned, id)
+	p.needed = ok || b.pardoned[id].needed
 	b.pardoned[id] = p
+}
+
+// needPardon notes that another node still bans a node.
+func (b *bans) needPardon(id bus.ID) {
+	if p, ok := b.pardoned[id]; ok {
+		p.needed = true
+		b.pardoned[id] = p
+	}
 }
 
 // isPardoned reports whether a node was taken back after a ban had begun.
@@ -62,17 +72,23 @@ func (b *bans) isPardoned(id bus.ID, span ban) bool {
 	return ok && span.from <= p.at
 }
 
-// tell adds to a packet which nodes are banned, and for nodes that understand it, which ones are so no longer.
-func (b *bans) tell(e *bus.Extension, now, banMs int64, pardons bool) {
+// tellBans adds to a packet which nodes are banned, and for nodes that understand it, which ones are so no longer.
+//
+// Each CLUSTER MEET makes a pardon, so every packet of a new cluster would have one for every node. A crowded cluster spreads only those
+// that end a ban. A node that has a ban tells it in each packet, and so gets the pardon.
+func (m *Machine) tellBans(e *bus.Extension, to *Node) {
+	b, now, banMs := &m.bans, m.now, m.settings.BanMs
+	tellsAll := !m.crowded()
 	for id, span := range b.banned {
 		if span.until > now {
 			e.Forgotten = append(e.Forgotten, bus.Forgotten{ID: id, Sec: uint64((span.until - now + 999) / 1000)})
 		}
 	}
 	for id, p := range b.pardoned {
+		spreads := p.wanted && (p.needed || tellsAll)
 		if now-p.at >= banMs {
 			delete(b.pardoned, id)
-		} else if pardons && p.wanted {
+		} else if to.pardons && spreads {
 			e.Pardoned = append(e.Pardoned, bus.Pardoned{ID: id, Ms: uint64(now - p.at)})
 		}
 	}
@@ -88,10 +104,11 @@ func (m *Machine) readBans(sender *Node) {
 	p, banMs := &m.packet, m.settings.BanMs
 	for _, x := range p.Pardoned {
 		if x.Ms < uint64(banMs) {
-			m.bans.pardon(x.ID, pardon{m.now - int64(x.Ms), true}, m.now, banMs)
+			m.bans.pardon(x.ID, pardon{at: m.now - int64(x.Ms), wanted: true}, m.now, banMs)
 		}
 	}
 	for _, f := range p.Forgotten {
+		m.bans.needPardon(f.ID)
 		// The seconds are rounded up. A ban must not become longer each time that somebody passes it on.
 		left := min(int64(min(f.Sec, 1<<32))*1000-1000, banMs)
 		gone, span := m.nodes[f.ID], ban{m.now + left - banMs, m.now + left}

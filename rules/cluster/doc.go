@@ -13,6 +13,7 @@
 //	links.go      connections, pings           gossip.go    what nodes say about others
 //	address.go    where nodes are              ban.go       nodes that were removed
 //	roster.go     the same in large clusters, in fewer bytes
+//	crowd.go      fewer packets and redials when many nodes notice a failure
 //	ownership.go  slots and epochs             failure.go   who is down; whether the cluster works
 //	election.go   a replica replaces its master; votes
 //	manual.go     a replica is told to do so: manual failover

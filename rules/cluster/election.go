@@ -25,6 +25,7 @@ const (
 // election is an attempt of this replica to replace its master.
 type election struct {
 	at       int64  // time at which votes are asked for; 0: there was no attempt yet
+	earliest int64  // at, without the delays for other replicas and shards
 	rank     int    // replicas that should rather replace the master
 	shards   int64  // other shards without a master whose elections come first
 	asked    bool   // votes were asked for
@@ -94,7 +95,7 @@ func (m *Machine) elect() {
 		}
 	}
 	if !e.asked && !isManual {
-		m.raiseRank()
+		m.updateRank()
 	}
 	switch {
 	case m.now < e.at, !isManual && m.now < m.oldMasterStops():
@@ -113,13 +114,15 @@ func (m *Machine) elect() {
 	case isManual && m.isOvertaken():
 		clear(e.votes)
 		m.askForVotes(master)
+	case e.rank == 0 && m.isOvertaken():
+		m.schedule(false) // not at once, because several shards may have lost
 	default:
 		m.explain("Waiting for votes, but majority still not reached.")
 	}
 }
 
 // isOvertaken reports whether another shard has won the epoch of this replica's election, or a later one. A master votes once per
-// epoch, so a manual failover would wait in vain, with writes paused. Voters grant the same replica a new epoch at once. Those of
+// epoch, so the replica would wait in vain, while its shard takes no writes. Voters grant the same replica a new epoch at once. Those of
 // Redis do not, so with them the replica keeps the votes that it has.
 func (m *Machine) isOvertaken() bool {
 	if m.health.mixed {
@@ -157,7 +160,8 @@ func (m *Machine) schedule(atOnce bool) {
 			start = min(start, fastStartMax)
 		}
 		e.rank, e.shards = m.rank(), m.shardRank()
-		e.at += start + int64(m.random.Intn(int(start)+1)) + int64(e.rank)*rankDelay + e.shards*shardDelay
+		e.earliest = m.now + start + int64(m.random.Intn(int(start)+1))
+		e.at = e.earliest + int64(e.rank)*rankDelay + e.shards*shardDelay
 	}
 	m.log(logx.LevelNotice, "Start of election delayed for %d milliseconds (rank #%d, offset %d).", e.at-m.now, e.rank, m.sight.Offset)
 	m.pong(true, machine.Unsaved) // the other replicas learn the offset
@@ -191,19 +195,25 @@ func (m *Machine) hasSoundSibling() bool {
 // shardRank returns how many other masters have failed whose shard comes before this one, so that
 // elections do not disturb each other: a master votes once per epoch.
 func (m *Machine) shardRank() int64 {
+	failed := bus.Down
+	if m.crowded() {
+		failed |= bus.MaybeDown // the FAIL messages come from different judges, at different times
+	}
 	rank := int64(0)
 	for _, n := range m.list {
-		if n != m.self.master && n.votes() && n.is(bus.Down) && bytes.Compare(n.Shard[:], m.self.Shard[:]) < 0 {
+		if n != m.self.master && n.votes() && n.is(failed) && bytes.Compare(n.Shard[:], m.self.Shard[:]) < 0 {
 			rank++
 		}
 	}
 	return rank
 }
 
-// raiseRank delays the election if more replicas turn out to have more data, or other masters have failed at the same time.
-func (m *Machine) raiseRank() {
+// updateRank delays the election if more replicas turn out to have more data, or other masters have failed at the same time.
+// The best replica stops waiting when all shards before its own have a new master.
+func (m *Machine) updateRank() {
 	e := &m.election
-	if shards := m.shardRank(); shards > e.shards {
+	shards := m.shardRank()
+	if shards > e.shards {
 		e.at += (shards - e.shards) * shardDelay
 		e.shards = shards
 	}
@@ -212,6 +222,10 @@ func (m *Machine) raiseRank() {
 		e.at += added
 		e.rank = rank
 		m.log(logx.LevelNotice, "Replica rank updated to #%d, added %d milliseconds of delay.", rank, added)
+	}
+	if shards == 0 && e.shards > 0 && e.rank == 0 {
+		e.at = min(e.at, max(e.earliest, m.now))
+		e.shards = 0
 	}
 }
 

@@ -21,6 +21,7 @@ type detection struct {
 	lookAt   int64   // time before which no node has been silent for too long, unless the state changes
 	suspects int     // nodes that are flagged MaybeDown
 	untold   []*Node // nodes flagged MaybeDown since the last message to all masters
+	delayed  []delayedFail
 }
 
 // accuse notes that a master cannot reach the node, and reports whether this is news.
@@ -122,17 +123,13 @@ func (m *Machine) doubt(n *Node) {
 	m.convict(n)
 }
 
-// spreadDoubts tells all masters at once who may be down. Redis nodes learn it with the next Ping. In a large cluster
+// spreadDoubts tells all masters at once who may be down. Redis nodes learn it with the next Ping. In a crowded cluster
 // only some masters are told, who then tell all others.
 func (m *Machine) spreadDoubts() {
 	doubted := m.detection.untold
 	m.detection.untold = nil
-	if m.large() {
-		for _, n := range doubted {
-			for _, judge := range m.judgesOf(n) {
-				m.accuseTo(judge, n)
-			}
-		}
+	if m.crowded() {
+		m.tellJudges(doubted)
 		return
 	}
 	for _, n := range m.list {
@@ -140,30 +137,6 @@ func (m *Machine) spreadDoubts() {
 			m.ping(n.out, bus.Pong)
 		}
 	}
-}
-
-// judges is the number of masters that are told at once who may be down in a large cluster. One of them has to live.
-const judges = 8
-
-// judgesOf returns the masters that are to find out whether a node is down: those whose IDs follow its own, so that
-// all nodes tell the same ones.
-func (m *Machine) judgesOf(about *Node) (list []*Node) {
-	nodes, _ := m.order()
-	at := slices.Index(nodes, about)
-	for i := 1; i < len(nodes) && len(list) < judges; i++ {
-		if n := nodes[(at+i)%len(nodes)]; n.votes() { // behind the largest ID comes the smallest
-			list = append(list, n)
-		}
-	}
-	return list
-}
-
-// accuseTo tells a master that a node may be down, and nothing else.
-func (m *Machine) accuseTo(judge, n *Node) {
-	if judge.out == nil || judge.is(bus.Myself|bus.Handshake|bus.MaybeDown|bus.Down) {
-		return
-	}
-	m.tell(judge.out, m.tellOf(m.header(bus.Pong, 1), n), false)
 }
 
 // convict flags a node as down if this node and a majority of the masters cannot reach it, and tells
@@ -181,7 +154,7 @@ func (m *Machine) convict(n *Node) {
 	}
 	m.log(logx.LevelNotice, "Marking node %s as failing (quorum reached).", n.describe())
 	m.markDown(n)
-	m.callDown(n)
+	m.announceFail(n)
 }
 
 func (m *Machine) markDown(n *Node) {
@@ -198,6 +171,7 @@ func (m *Machine) receiveFail(sender *Node) {
 		return
 	}
 	n := m.nodes[p.About]
+	m.detection.cancelFail(n)
 	if n != nil && n == sender {
 		n.resigned, n.failedAt = true, m.now
 	}

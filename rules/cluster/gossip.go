@@ -18,9 +18,10 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 		wanted, draws = gossipLarge, gossipOf
 	}
 	ages := len(m.list)/bus.GossipLen + 1 // room for them, counted in entries
-	b := m.header(t, max(wanted, 0)+m.detection.suspects+len(m.newcomers)+ages+1)
-	for _, n := range m.newcomers {
-		if n != to && m.nodes[n.ID] == n && !n.is(bus.NoAddress|bus.MaybeDown) {
+	introduced := m.introductionsFor(to)
+	b := m.header(t, max(wanted, 0)+m.detection.suspects+len(introduced)+ages+1)
+	for _, n := range introduced {
+		if n != to && m.nodes[n.ID] == n && !n.is(bus.Myself|bus.Handshake|bus.NoAddress|bus.MaybeDown) {
 			n.gossiped = m.pings
 			b = m.tellOf(b, n)
 		}

@@ -63,7 +63,7 @@ func (m *Machine) Lines() []byte {
 // NodeLines returns the reply of CLUSTER NODES.
 func (m *Machine) NodeLines(now int64, s Sight, to Viewer) []byte {
 	m.look(now, s)
-	var b []byte
+	b := make([]byte, 0, m.textLen)
 	for _, n := range m.list {
 		b = m.appendNode(b, n, &to)
 	}
@@ -78,7 +78,9 @@ func (m *Machine) appendNode(b []byte, n *Node, to *Viewer) []byte {
 		ip, port = p.IP, p.PortFor(to.TLS)
 	}
 	b = append(append(b, n.ID[:]...), ' ')
-	b = fmt.Appendf(b, "%s:%d@%d", ip, port, n.BusPort)
+	b = append(b, ip...)
+	b = strconv.AppendInt(append(b, ':'), int64(port), 10)
+	b = strconv.AppendInt(append(b, '@'), int64(n.BusPort), 10)
 	if n.Hostname != "" || saved {
 		b = append(append(b, ','), n.Hostname...)
 	}
@@ -92,13 +94,18 @@ func (m *Machine) appendNode(b []byte, n *Node, to *Viewer) []byte {
 	}
 	master := "-"
 	if n.master != nil {
-		master = n.master.ID.String()
+		master = n.master.idText()
 	}
 	link := "disconnected"
 	if n == m.self || n.out != nil && n.out.open {
 		link = "connected"
 	}
-	b = fmt.Appendf(b, " %s %s %d %d %d %s", flagText(n.Flags), master, m.unixMs(n.pingSent), m.lastHeard(n), n.leader().ConfigEpoch, link)
+	b = append(append(b, ' '), flagText(n.Flags)...)
+	b = append(append(b, ' '), master...)
+	b = strconv.AppendInt(append(b, ' '), m.unixMs(n.pingSent), 10)
+	b = strconv.AppendInt(append(b, ' '), m.lastHeard(n), 10)
+	b = strconv.AppendUint(append(b, ' '), n.leader().ConfigEpoch, 10)
+	b = append(append(b, ' '), link...)
 	for first := n.slots.Next(0); first < slot.Count; {
 		end := n.slots.End(first)
 		b = appendSlot(append(b, ' '), uint32(first))

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/machine"
@@ -9,6 +11,7 @@ import (
 const (
 	handshakeMin = 1000 // ms that a handshake may take at least
 	randomPings  = 5    // nodes among which the one that has been silent for longest is pinged every second
+	sparesMax    = 64   // packet buffers that are kept for reuse
 	gossipMin    = 3    // nodes that a packet tells something about, if there are so many
 	gossipShare  = 10   // a packet tells something about at least a tenth of the nodes
 )
@@ -42,12 +45,17 @@ func (m *Machine) connectAll() {
 
 // connect makes a connection to a node.
 func (m *Machine) connect(n *Node) {
+	if m.delaysRedial(n) {
+		m.gaps = true
+		return
+	}
 	host, named := m.hostOf(n)
 	if host == "" {
 		m.gaps = true // another Tick tries again
 		return
 	}
 	m.lastLink++
+	n.dialedAt = m.now
 	n.out = &busLink{id: m.lastLink, node: n, since: m.now, madeAt: m.sight.UnixMs, named: named}
 	if !n.is(bus.NoAddress) {
 		n.lastPort = n.BusPort
@@ -142,7 +150,7 @@ func (m *Machine) send(l *busLink, packet []byte, after machine.Level) {
 	if l == nil || !l.open {
 		return
 	}
-	m.counts.Sent[uint16(packet[12])<<8|uint16(packet[13])]++
+	m.counts.Sent[typeOf(packet)]++
 	m.out.links = append(m.out.links, Output{Link: l.id, Do: Send{l.id, packet}, After: after})
 }
 
@@ -186,8 +194,31 @@ func (m *Machine) header(t bus.Type, nodes int) []byte {
 	if self.is(bus.Master) && m.manual.paused {
 		h.Marks |= bus.Paused
 	}
-	return bus.AppendHeader(make([]byte, 0, bus.HeaderLen+nodes*bus.GossipLen+512), &h)
+	return bus.AppendHeader(m.buffer(bus.HeaderLen+nodes*bus.GossipLen+512), &h)
 }
+
+// buffer returns an empty buffer with room for size bytes.
+func (m *Machine) buffer(size int) []byte {
+	var b []byte
+	if last := len(m.spare) - 1; last >= 0 {
+		b = m.spare[last]
+		m.spare = slices.Delete(m.spare, last, last+1)
+	}
+	if cap(b) < size {
+		return make([]byte, 0, size)
+	}
+	return b[:0]
+}
+
+// Recycle takes back the packet of a Send that has been written. Only packets with gossip are reused: the others may be shared by
+// several links.
+func (m *Machine) Recycle(packet []byte) {
+	if t := typeOf(packet); (t == bus.Ping || t == bus.Pong) && len(m.spare) < sparesMax {
+		m.spare = append(m.spare, packet)
+	}
+}
+
+func typeOf(packet []byte) bus.Type { return bus.Type(packet[12])<<8 | bus.Type(packet[13]) }
 
 // ping sends a packet with gossip: a Ping, Pong or Meet.
 func (m *Machine) ping(l *busLink, t bus.Type) {
@@ -213,7 +244,7 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 	if extensible || l.node != nil && l.node.is(bus.Extensible) {
 		e := bus.Extension{Hostname: m.self.Hostname, Name: m.self.Name, Shard: m.self.Shard}
 		if l.node != nil {
-			m.bans.tell(&e, m.now, m.settings.BanMs, l.node.pardons)
+			m.tellBans(&e, l.node)
 		}
 		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
 			e.Client = m.self.Client
@@ -254,10 +285,10 @@ func (m *Machine) pingSome() {
 		return
 	}
 	m.pingedAt = m.now
-	if len(m.newcomers) > 0 {
+	if len(m.newcomers) > 0 && !m.hasJoinedCrowd() {
 		m.pong(false, machine.Unsaved) // so that operators can use a new node on all others at once
-		m.newcomers = nil
 	}
+	m.newcomers = nil
 	for range max(len(m.list)/pingShare, 1) {
 		m.pingQuiet()
 	}

@@ -128,6 +128,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.askMasterPosition()
 	m.watchBlank()
 	m.watchNodes()
+	m.sendDelayedFails()
 	m.renewLease()
 	m.awaitSuccessor()
 	m.yieldIfDue()

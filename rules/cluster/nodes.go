@@ -24,6 +24,14 @@ func (m *Machine) rename(n *Node, id bus.ID) {
 	m.roster.nodes = nil
 }
 
+// idText returns the ID as a string, which is allocated only once.
+func (n *Node) idText() string {
+	if n.cachedID != string(n.ID[:]) {
+		n.cachedID = n.ID.String()
+	}
+	return n.cachedID
+}
+
 // describe returns the words by which lines of the log name a node.
 func (n *Node) describe() string { return n.ID.String() + " (" + n.Name + ")" }
 
@@ -161,5 +169,6 @@ func (m *Machine) remove(n *Node) {
 		m.endManual()
 	}
 	m.voting.forget(n)
+	m.detection.cancelFail(n)
 	m.changed(doState)
 }

@@ -23,7 +23,7 @@ type Dial struct {
 // HangUp closes a connection, or gives up a Dial. No LinkDown follows.
 type HangUp struct{ Link LinkID }
 
-// Send sends a packet, which nobody changes any more.
+// Send sends a packet, which nobody changes unless it is passed to Recycle.
 type Send struct {
 	Link   LinkID
 	Packet []byte

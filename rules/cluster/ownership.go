@@ -16,7 +16,7 @@ var noSlots slot.Set
 type ownership struct {
 	owner     [slot.Count]*Node // master that serves each slot; nil: the slot has none
 	released  slot.Set          // slots that their owner has stopped claiming, and that nobody else has claimed yet
-	moved     slot.Set          // slots that have got another owner since the last View
+	moved     slot.Set          // slots whose owner, or what clients see of its shard, has changed since the last View
 	migrating map[int]*Node     // own slots, or slots of the master, whose keys are moving to another node
 	importing map[int]*Node     // slots whose keys are coming from another node
 }
@@ -40,6 +40,13 @@ func (o *ownership) assign(s int, n *Node) {
 	}
 	n.slots.Add(s)
 	n.slotCount++
+}
+
+// reshow has the next View describe the slots of a node anew.
+func (o *ownership) reshow(n *Node) {
+	if n.slotCount > 0 {
+		o.moved.AddAll(n.slots)
+	}
 }
 
 // isFree reports whether anybody may claim a slot, whatever the epoch.

@@ -209,7 +209,7 @@ func (m *Machine) identify(l *busLink, sender *Node) bool {
 		m.log(logx.LevelDebug, "Handshake with node %s completed.", p.Sender)
 		m.newcomers = append(m.newcomers, n)
 		m.rename(n, p.Sender)
-		m.bans.pardon(n.ID, pardon{m.now, n.wanted}, m.now, m.settings.BanMs)
+		m.bans.pardon(n.ID, pardon{at: m.now, wanted: n.wanted}, m.now, m.settings.BanMs)
 		n.Flags = n.Flags&^bus.Handshake | p.Flags&(bus.Master|bus.Replica)
 		n.heardAt = m.now
 		if p.Marks&bus.Extensions != 0 {
@@ -256,7 +256,7 @@ func (m *Machine) moveTo(n *Node, ip string, first, other, busPort int) {
 	}
 	n.IP, n.BusPort = ip, busPort
 	n.Flags &^= bus.NoAddress
-	m.gaps = true
+	m.gaps, n.dialedAt = true, 0
 	m.hangUp(n.out)
 	m.log(logx.LevelNotice, "Address updated for node %s, now %s:%d", n.describe(), n.IP, m.clientPort(n))
 	if m.self.master == n {
@@ -274,6 +274,7 @@ func (m *Machine) answered(n *Node) {
 		n.Flags &^= bus.MaybeDown
 		m.changed(doState)
 	case n.is(bus.Down):
+		m.detection.cancelFail(n)
 		m.reachable(n)
 	}
 }

@@ -93,20 +93,23 @@ func (n *Node) unreachable() bool { return n.is(bus.Down | bus.MaybeDown | bus.N
 
 // Layout returns this node's view for package placement. Only a master knows the members of a group, and only those of its own.
 func (m *Machine) Layout() placement.Cluster {
+	return m.appendLayout(make(placement.Cluster, 0, len(m.list)))
+}
+
+func (m *Machine) appendLayout(layout placement.Cluster) placement.Cluster {
 	labelled := slices.ContainsFunc(m.list, func(n *Node) bool { return n.placement.Host != "" })
-	layout := make(placement.Cluster, 0, len(m.list))
 	for _, n := range m.list {
 		if n.is(bus.Handshake) || (n.isStandby() && n.slotCount == 0) {
 			continue
 		}
 		told := &n.placement
 		p := placement.Node{
-			ID: n.ID.String(), Host: cmp.Or(told.Host, n.IP), Zone: cmp.Or(told.Zone, n.Client.Zone), HasSlots: n.votes(),
+			ID: n.idText(), Host: cmp.Or(told.Host, n.IP), Zone: cmp.Or(told.Zone, n.Client.Zone), HasSlots: n.votes(),
 			Down: n.unreachable(), Ineligible: n.is(bus.NoFailover) || told.Is(bus.Unsynced),
 			Avoided: told.Is(bus.Avoided) || n.leader().placement.Is(bus.Migrating),
 		}
 		if n.master != nil {
-			p.MasterID = n.master.ID.String()
+			p.MasterID = n.master.idText()
 			p.Ineligible = p.Ineligible || !told.Is(bus.Placed) && n.Offset == 0
 		}
 		if labelled && n != m.self && n.heardAt == 0 {
@@ -123,9 +126,25 @@ func (m *Machine) Layout() placement.Cluster {
 	return layout
 }
 
+// verdicts caches the rows of CLUSTER INFO about a layout. Comparing two layouts is much cheaper than judging one.
+type verdicts struct {
+	layout  placement.Cluster
+	rows    []byte
+	scratch placement.Cluster
+}
+
 // appendVerdicts adds the rows of CLUSTER INFO for the levels that have several domains.
 func (m *Machine) appendVerdicts(b []byte) []byte {
-	layout := m.Layout()
+	v := &m.verdicts
+	v.scratch = m.appendLayout(v.scratch[:0])
+	if !slices.Equal(v.scratch, v.layout) {
+		v.layout, v.scratch = v.scratch, v.layout
+		v.rows = verdictRows(v.layout)
+	}
+	return append(b, v.rows...)
+}
+
+func verdictRows(layout placement.Cluster) (b []byte) {
 	for _, level := range []placement.Level{placement.Host, placement.Zone} {
 		switch verdict := layout.Verdict(level); {
 		case verdict.Survives():

@@ -35,6 +35,7 @@ type Machine struct {
 	yield     yielding
 	group     grouping
 	spread    spreading
+	verdicts  verdicts
 	site      siting
 	isolation isolation
 	loadedAt  Address // see LoadedAddress
@@ -49,11 +50,12 @@ type Machine struct {
 	packetVia *busLink   // connection of packet
 	filter    filter     // packets that are not read
 	roster    roster
-	newcomers []*Node // nodes of which the others have not been told yet
-	pings     uint64  // number of packets with gossip that were sent
-	pingedAt  int64   // time of the last Ping to a node chosen at random
-	announced string  // Settings.AnnounceIP as this node has last looked at it
-	located   bool    // a known node has connected since the start, so self.IP is right
+	spare     [][]byte // buffers from Recycle
+	newcomers []*Node  // nodes of which the others have not been told yet
+	pings     uint64   // number of packets with gossip that were sent
+	pingedAt  int64    // time of the last Ping to a node chosen at random
+	announced string   // Settings.AnnounceIP as this node has last looked at it
+	located   bool     // a known node has connected since the start, so self.IP is right
 	counts    Counts
 
 	todo    todo
@@ -165,6 +167,7 @@ type Node struct {
 	heardUnixMs int64  // Unix time at which some node has heard this one, from others or from before the start; 0: unknown
 	rosterSum   uint64 // hash of the IDs of all nodes that the node knows; 0: it does not say, as in small clusters
 
+	cachedID string    // see idText
 	shown    *Place    // the node in the newest View
 	backups  []*Place  // the node's replicas in the newest View that work and have data
 	slots    *slot.Set // never nil; see assign
@@ -189,6 +192,7 @@ type Node struct {
 	notRedis bool  // the node is kvorum or Valkey, and may get a bus.ClientAddress
 	wanted   bool  // an operator wants the node, whose handshake is under way, in this cluster
 	dials    int   // connections to the node that were tried since it last answered
+	dialedAt int64 // time of the last of them
 	namedAt  int64 // time of the last connection to its host name
 	lastPort int   // port of the bus to which this node last tried to connect
 

@@ -172,23 +172,26 @@ func (v *View) Knows(id string) bool {
 	return slices.ContainsFunc(v.known, func(p *Place) bool { return string(p.ID[:]) == id })
 }
 
-// showNodes finds the Places of all nodes. If one has changed, all parts have to be made anew.
+// showNodes finds the Places of all nodes. If one has changed, the parts with its slots have to be made anew.
 func (m *Machine) showNodes() {
 	for _, n := range m.list {
 		if p := n.place(); n.shown == nil || *n.shown != p {
 			shown := p
-			n.shown, m.parts = &shown, nil
+			n.shown = &shown
+			m.slots.reshow(n)
 		}
 	}
+	var backups []*Place
 	for _, n := range m.list {
-		var backups []*Place
+		backups = backups[:0]
 		for _, r := range n.replicas {
 			if !r.is(bus.Down) && m.offsetOf(r) != 0 && !m.hides(r) {
 				backups = append(backups, r.shown)
 			}
 		}
 		if !slices.Equal(backups, n.backups) {
-			n.backups, m.parts = backups, nil
+			n.backups = append([]*Place(nil), backups...)
+			m.slots.reshow(n)
 		}
 	}
 }
@@ -370,21 +373,19 @@ func (m *Machine) Connections(now int64, s Sight) []Connection {
 // later, and a client that has read cluster_state:ok must not get CLUSTERDOWN in between.
 func (m *Machine) Info(inUse *View) []byte {
 	served, maybeDown, down := 0, 0, 0
-	for _, n := range m.slots.owner {
-		if n != nil {
-			served++
-			if n.is(bus.Down) {
-				down++
-			} else if n.is(bus.MaybeDown) {
-				maybeDown++
-			}
+	for _, n := range m.list {
+		served += n.slotCount
+		if n.is(bus.Down) {
+			down += n.slotCount
+		} else if n.is(bus.MaybeDown) {
+			maybeDown += n.slotCount
 		}
 	}
 	state := "fail"
 	if m.health.ok && inUse.OK {
 		state = "ok"
 	}
-	b := fmt.Appendf(nil, "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:%d\r\ncluster_slots_fail:%d\r\n",
+	b := fmt.Appendf(make([]byte, 0, 1024), "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:%d\r\ncluster_slots_fail:%d\r\n",
 		state, served, served-down-maybeDown, maybeDown, down)
 	b = fmt.Appendf(b, "cluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n",
 		len(m.list), m.health.size, m.epoch, m.self.leader().ConfigEpoch)

@@ -22,6 +22,7 @@ const (
 	idleTimeout = 15_000 // node timeout, ms
 	idleWarmMs  = 20_000 // time after which traffic is measured, and for how long
 	packetLen   = 2256   // packet without gossip
+	typeAt      = 13     // low byte of a packet's type
 	unusedFrom  = 2216   // bytes of a packet that Redis and Valkey leave zero
 	unusedTo    = 2246
 )
@@ -33,6 +34,8 @@ type crowd struct {
 	nodes []*idler
 	queue []func()
 	bytes int64
+
+	dials, fails int64 // connection attempts and FAIL packets
 }
 
 // idler is a node of a crowd.
@@ -40,6 +43,7 @@ type idler struct {
 	id      int
 	m       *cluster.Machine
 	gone    bool
+	refuses bool   // it is gone, and its host is not
 	foreign bool   // stands for a node of Redis or Valkey
 	out, in []wire // by number of the connection
 }
@@ -126,6 +130,10 @@ func (c *crowd) connect(n *idler, d cluster.Dial) {
 	for uint64(len(n.out)) <= uint64(d.Link) {
 		n.out = append(n.out, wire{})
 	}
+	c.dials++
+	if to.refuses {
+		c.queue = append(c.queue, func() { c.step(n, cluster.LinkDown{Link: d.Link, Refused: true}) })
+	}
 	if to.gone {
 		return // the host does not answer
 	}
@@ -138,9 +146,22 @@ func (c *crowd) connect(n *idler, d cluster.Dial) {
 	})
 }
 
+// crash ends the process of a node, which closes its connections.
+func (c *crowd) crash(n *idler) {
+	n.gone, n.refuses = true, true
+	for _, w := range slices.Concat(n.in, n.out) {
+		if w.to != nil {
+			c.step(w.to, cluster.LinkDown{Link: w.link})
+		}
+	}
+}
+
 func (c *crowd) pass(n *idler, s cluster.Send) {
 	w := n.wire(s.Link)
 	c.bytes += int64(len(s.Packet))
+	if bus.Type(s.Packet[typeAt]) == bus.Fail {
+		c.fails++
+	}
 	if w.to.foreign {
 		c.checkForeign(s.Packet)
 	}

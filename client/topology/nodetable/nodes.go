@@ -48,7 +48,7 @@ const nodeFields = 8
 
 // Parse reads the reply of CLUSTER NODES of any version since Redis 4.0.
 func Parse(text string) (Table, error) {
-	var nodes Table
+	nodes := slices.Grow(Table(nil), strings.Count(text, "@")) // one for each address: a Node takes 2 KB
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 {

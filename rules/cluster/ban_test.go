@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"testing"
+
+	"kvorum/rules/cluster/bus"
+)
+
+func TestCrowdedClusterSpreadsOnlyPardonsOfBannedNodes(t *testing.T) {
+	const banMs = 60_000
+	m := New(Settings{Timeout: 1000, BanMs: banMs}, 1)
+	m.now = 10_000
+	for range crowdedFrom {
+		m.newNode(m.newID(), bus.Master)
+	}
+	bannedHere, bannedThere := m.list[1].ID, m.list[2].ID
+	m.bans.add(bannedHere, ban{1, 1 + banMs})
+	for _, n := range m.list[1:] {
+		m.bans.pardon(n.ID, pardon{at: m.now, wanted: true}, m.now, banMs)
+	}
+	m.packet.Forgotten = []bus.Forgotten{{ID: bannedThere, Sec: 55}}
+	m.readBans(m.list[3])
+
+	var e bus.Extension
+	m.tellBans(&e, &Node{pardons: true})
+	told := map[bus.ID]bool{}
+	for _, p := range e.Pardoned {
+		told[p.ID] = true
+	}
+	if len(told) != 2 || !told[bannedHere] || !told[bannedThere] {
+		t.Errorf("told: %v", told)
+	}
+}
