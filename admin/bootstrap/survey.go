@@ -128,7 +128,7 @@ func (m *Member) read() (err error) {
 	if own := lines.Myself(); own != nil {
 		m.Node = *own
 	}
-	m.Table = lines.Known()
+	m.Table = slices.DeleteFunc(lines, func(n nodetable.Node) bool { return n.Is("handshake") }) // in place: a survey has N² lines
 	if err != nil || m.Info.Site.Role == "" {
 		return err
 	}
@@ -221,12 +221,19 @@ func (s *Survey) covered() (slots slot.Set) {
 // oneCluster returns an error if two members belong to different clusters: they know no common node, and each knows an owner of the same slot.
 // A MEET would merge these clusters, and the losers of the slots would discard their keys.
 func (s *Survey) oneCluster() error {
+	covered := make([]slot.Set, len(s.Members))
 	for i, a := range s.Members {
-		for _, b := range s.Members[:i] {
+		covered[i] = a.Table.Covered()
+		if covered[i].Len() == 0 {
+			continue
+		}
+		for j, b := range s.Members[:i] {
 			if slices.ContainsFunc(a.Table, func(n nodetable.Node) bool { return b.Table.ByID(n.ID) != nil }) {
 				continue
 			}
-			if both := slices.Concat(a.Table, b.Table).Covered(); both.Len() < a.Covered()+b.Covered() {
+			both := covered[i]
+			both.AddAll(&covered[j])
+			if both.Len() < covered[i].Len()+covered[j].Len() {
 				return fmt.Errorf("%s and %s belong to different clusters, so one of them must be removed from the list of hosts", b.Name, a.Name)
 			}
 		}
