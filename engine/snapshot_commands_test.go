@@ -126,8 +126,7 @@ func sorted(words []string, width int) string {
 	return brief(strings.Join(all, " "))
 }
 
-// groupFacts is what clients see of the groups of a stream. What is pending of entries
-// that are deleted is not made again, as in Redis.
+// groupFacts is what clients see of the groups of a stream.
 func groupFacts(ask func(...string) string, k string) (out string) {
 	for i := range 3 {
 		g := fmt.Sprintf("g%d", i)
@@ -135,13 +134,7 @@ func groupFacts(ask func(...string) string, k string) (out string) {
 		if reply[0] == '-' {
 			continue
 		}
-		out += g + ":"
-		for _, entry := range strings.Split(reply, "*4\r\n") {
-			id := bulks(entry) // and the consumer, unless it is the head of the reply
-			if len(id) > 0 && len(bulks(ask("XRANGE", k, id[0], id[0]))) > 0 {
-				out += entry
-			}
-		}
+		out += g + ":" + reply
 	}
 	return out
 }
