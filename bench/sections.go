@@ -41,6 +41,7 @@ var sections = []section{
 	{"cluster", 40, true, clusterSpeed},
 	{"migration", 65, true, slotMigration},
 	{"manager", 110, true, clusterManager},
+	{"many-nodes", 270, true, manyNodes},
 	{"proxy", 40, true, proxySpeed},
 	{"plain-port", 25, true, plainPort},
 	{"sync", 60, true, synchronous},
