@@ -61,7 +61,9 @@ func (s *Server) encryptOutgoing(conn net.Conn, config *tls.Config, limit time.T
 	if err != nil {
 		return in, fmt.Errorf("netloop: adopt a connection: %w", err)
 	}
-	waiting := in.waiting(s.turns)
+	turn := s.turns.newTurn()
+	turn.begun = true // a link to another server does not queue behind new clients
+	waiting := in.waiting(turn)
 	if !s.addHandshake(waiting) {
 		_ = waiting.Close() // the server has ended
 		return in, ErrShutdown
@@ -69,7 +71,10 @@ func (s *Server) encryptOutgoing(conn net.Conn, config *tls.Config, limit time.T
 	defer s.running.Done()
 	_ = waiting.SetDeadline(limit) // fails if Shutdown has closed the socket, and then the handshake fails too
 	client := tls.Client(waiting, config)
-	if err = s.turns.shake(client); err == nil {
+	turn.take()
+	err = client.Handshake()
+	turn.yield()
+	if err == nil {
 		err = in.encrypted(client, waiting)
 	}
 	s.removeHandshake(waiting)

@@ -154,7 +154,7 @@ type Server struct {
 	rings    atomic.Int32 // loops that use io_uring
 	silent   atomic.Bool  // see Silence
 
-	turns            turnstile     // limits how many TLS handshakes compute at a time
+	turns            *turnstile    // limits how many TLS handshakes compute at a time
 	handshakes       atomic.Int32  // TLS handshakes in progress
 	failedHandshakes atomic.Int64  // TLS handshakes that failed or took too long
 	nextEncrypted    atomic.Uint32 // index of the loop that gets the next encrypted connection, if no other has fewer

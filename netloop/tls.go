@@ -36,38 +36,6 @@ type TLS struct {
 	Failed func(err error, remote, local string)
 }
 
-// turnstile lets few handshakes compute at a time. A handshake takes a millisecond of a processor: without a
-// limit many new clients would take all processors from the event loops (docs/design/0012). A handshake that
-// may have to wait for the other side gives its turn to another one meanwhile.
-type turnstile chan struct{}
-
-// newTurnstile returns the turnstile for a program with some processors: half of them stay free.
-func newTurnstile(processors int) turnstile { return make(turnstile, max(processors/2, 1)) }
-
-// without calls Read or Write of the socket during a handshake, without its turn.
-func (t turnstile) without(call func([]byte) (int, error), b []byte) (int, error) {
-	<-t
-	n, err := call(b)
-	t <- struct{}{}
-	return n, err
-}
-
-// shake does a handshake.
-func (t turnstile) shake(conn *tls.Conn) error {
-	t <- struct{}{}
-	err := conn.Handshake()
-	<-t
-	return err
-}
-
-// readPreface calls TLS.Preface. The socket of a handshake can be read only by the holder of a turn.
-func (t turnstile) readPreface(o *TLS, waiting net.Conn) (data any, err error) {
-	t <- struct{}{}
-	data, err = o.Preface(waiting)
-	<-t
-	return data, err
-}
-
 // PeerCertificate returns the certificate of the other side, nil if it has shown none that was verified.
 func (c *Conn) PeerCertificate() *x509.Certificate {
 	conn := c.secured()
@@ -96,7 +64,8 @@ func (s *Server) encrypt(in incoming, o *TLS) {
 		in.discard()
 		return
 	}
-	waiting := in.waiting(s.turns)
+	turn := s.turns.newTurn()
+	waiting := in.waiting(turn)
 	_ = waiting.SetDeadline(time.Now().Add(o.Timeout)) // fails only for a broken socket, whose handshake fails too
 	if !s.addHandshake(waiting) {
 		s.handshakes.Add(-1)
@@ -105,20 +74,21 @@ func (s *Server) encrypt(in incoming, o *TLS) {
 	}
 	go s.guard(nil, func() {
 		defer s.running.Done()
-		s.handshake(in, waiting, o)
+		s.handshake(in, waiting, turn, o)
 	})
 }
 
 // handshake does the handshake of an accepted connection, whose socket is waiting.
-func (s *Server) handshake(in incoming, waiting net.Conn, o *TLS) {
+func (s *Server) handshake(in incoming, waiting net.Conn, turn *turn, o *TLS) {
 	var err error
 	if o.Preface != nil {
-		in.data, err = s.turns.readPreface(o, waiting)
+		in.data, err = o.Preface(waiting)
 	}
 	conn := tls.Server(waiting, o.Config())
 	if err == nil {
-		err = s.turns.shake(conn)
+		err = conn.Handshake()
 	}
+	turn.yield()
 	remote, local := "", ""
 	if err == nil {
 		err = in.encrypted(conn, waiting)

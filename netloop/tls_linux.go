@@ -46,9 +46,9 @@ type tlsBuffers struct {
 // During the handshake reads and writes wait; later they never do.
 type transport struct {
 	conn  *tls.Conn
-	file  *os.File  // the socket during the handshake
-	turns turnstile // lets the handshake compute in its turn
-	loop  *Loop     // nil during the handshake
+	file  *os.File // the socket during the handshake
+	turn  *turn    // nil after the handshake
+	loop  *Loop    // nil during the handshake
 	fd    int32
 	room  int    // size of the next read of the socket; 0 if the socket was already read in this turn
 	got   int    // result of the last read of the socket, as of recv
@@ -73,8 +73,8 @@ var (
 )
 
 // waiting returns the transport of an accepted connection for its handshake. It owns the socket.
-func (in *incoming) waiting(t turnstile) net.Conn {
-	return &transport{file: os.NewFile(uintptr(in.fd), "tls"), turns: t}
+func (in *incoming) waiting(t *turn) net.Conn {
+	return &transport{file: os.NewFile(uintptr(in.fd), "tls"), turn: t}
 }
 
 // encrypted is called after the handshake: it takes the socket from the transport, so that the
@@ -119,12 +119,12 @@ func (t *transport) control(fn func(fd uintptr) (int, error)) (n int, err error)
 }
 
 // adopted is called when the loop takes the connection over, after the handshake.
-func (t *transport) adopted(c *Conn) { t.loop, t.fd, t.file = c.loop, c.fd, nil }
+func (t *transport) adopted(c *Conn) { t.loop, t.fd, t.file, t.turn = c.loop, c.fd, nil, nil }
 
 // Read gives encrypted input to crypto/tls.
 func (t *transport) Read(b []byte) (int, error) {
 	if t.loop == nil {
-		return t.turns.without(t.file.Read, b)
+		return t.turn.read(t.file, b)
 	}
 	if len(t.in) == 0 {
 		if t.room == 0 {
@@ -157,7 +157,7 @@ func (t *transport) Read(b []byte) (int, error) {
 func (t *transport) Write(b []byte) (int, error) {
 	switch {
 	case t.loop == nil:
-		return t.turns.without(t.file.Write, b)
+		return t.turn.write(t.file, b)
 	case len(t.out) > unsentMax:
 		return 0, errUnsent
 	case len(t.out) > 0:

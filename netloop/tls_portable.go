@@ -19,37 +19,37 @@ const endMax = 10 * time.Millisecond
 // wait for five seconds at the end of a connection.
 type lastWords struct {
 	net.Conn
-	turns atomic.Pointer[turnstile] // lets the handshake compute in its turn; nil after the handshake
+	turn atomic.Pointer[turn] // nil after the handshake
 }
 
 func (*lastWords) SetWriteDeadline(time.Time) error { return nil }
 
 // Read implements net.Conn.
 func (w *lastWords) Read(b []byte) (int, error) {
-	if t := w.turns.Load(); t != nil {
-		return t.without(w.Conn.Read, b)
+	if t := w.turn.Load(); t != nil {
+		return t.read(w.Conn, b)
 	}
 	return w.Conn.Read(b)
 }
 
 // Write implements net.Conn.
 func (w *lastWords) Write(b []byte) (int, error) {
-	if t := w.turns.Load(); t != nil {
-		return t.without(w.Conn.Write, b)
+	if t := w.turn.Load(); t != nil {
+		return t.write(w.Conn, b)
 	}
 	return w.Conn.Write(b)
 }
 
 // waiting returns the socket of an accepted connection for its handshake.
-func (in *incoming) waiting(t turnstile) net.Conn {
+func (in *incoming) waiting(t *turn) net.Conn {
 	w := &lastWords{Conn: in.socket}
-	w.turns.Store(&t)
+	w.turn.Store(t)
 	return w
 }
 
 // encrypted is called after the handshake.
 func (in *incoming) encrypted(conn *tls.Conn, waiting net.Conn) error {
-	waiting.(*lastWords).turns.Store(nil)
+	waiting.(*lastWords).turn.Store(nil)
 	in.nc = conn
 	return in.socket.SetDeadline(time.Time{})
 }

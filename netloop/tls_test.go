@@ -10,6 +10,7 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -344,7 +345,7 @@ func TestShutdownEndsHandshakes(t *testing.T) {
 func TestStuckHandshakesDelayNobody(t *testing.T) {
 	s := start(t, Config{}, &script{})
 	ln := listenTLS(t, s, testTLS())
-	for i := range 2*cap(s.turns) + 1 {
+	for i := range runtime.GOMAXPROCS(0) + 2 {
 		c := dialPlain(t, ln)
 		if i%2 == 0 {
 			write(t, c, []byte{0x16, 3, 1, 0, 200}) // the head of a message that never comes
