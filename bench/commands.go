@@ -153,7 +153,10 @@ func encrypted(r *run) {
 		const options = "-t get -P 16 -r %d --tls --insecure --tls-ciphersuites TLS_AES_128_GCM_SHA256"
 		return r.redisBenchmark(r.otherPort(s.srv, "tls-port"), 400_000, options, r.size(usualKeys))[:1]
 	})
-	r.compare("200 new TLS connections per second, RSA 2048", longRuns, r.startTLS(r.withAllPeers(), load.RSA), func(s *side) figures {
+	r.storm("ECDSA", sides)
+	sides = r.startTLS(r.withAllPeers(), load.RSA)
+	r.storm("RSA 2048", sides)
+	r.compare("200 new TLS connections per second, RSA 2048", longRuns, sides, func(s *side) figures {
 		addr := r.otherPort(s.srv, "tls-port").Addr
 		defer r.every(time.Second/200, func() {
 			closeAll, err := load.Rest(load.DialTLS, addr, 1)
@@ -161,5 +164,19 @@ func encrypted(r *run) {
 			r.check(err)
 		})()
 		return r.probeP99(s.srv)
+	})
+}
+
+// storm lets many TLS clients connect at once, as after a failover.
+func (r *run) storm(key string, sides []*side) {
+	r.compare("600 TLS clients connect at once, "+key, longRuns, sides, func(s *side) figures {
+		addr, served := r.otherPort(s.srv, "tls-port").Addr, 0
+		probe := r.probe(s.srv, getRequest)
+		probe.Rate = 1000
+		seen := r.during(func() { served = load.Storm(addr, r.size(600), 500*time.Millisecond) }, probe)
+		closeAll, err := load.Rest(load.DialTLS, addr, 1) // waits for the handshakes that are left
+		closeAll()
+		r.check(err)
+		return figures{gain("served within 0.5 s", float64(served), "clients"), percentile("GET p99 of other clients", seen, 99)}
 	})
 }

@@ -140,6 +140,9 @@ func (o *options) execute() error {
 
 // update measures a section and writes its table.
 func (o *options) update(ctx context.Context, s section, machine string) error {
+	if s.needsEthernet() {
+		return updateOverEthernet(ctx, s)
+	}
 	fmt.Printf("\n## %s\n", s.name)
 	foreign, err := proc.BeginForeign()
 	if err != nil {

@@ -19,7 +19,7 @@ type section struct {
 var sections = []section{
 	{"throughput", 75, true, throughput},
 	{"pipelines", 125, true, pipelines},
-	{"large-values", 110, true, largeValues},
+	{largeValuesName, 110, true, largeValues},
 	{"eviction", 60, true, eviction},
 	{"restart", 115, true, restart},
 	{"catch-up", 90, true, catchUp},
@@ -32,7 +32,7 @@ var sections = []section{
 	{"json", 45, true, jsonDocuments},
 	{"bloom", 10, true, bloomFilters},
 	{"aof", 35, true, appendOnly},
-	{"tls", 75, true, encrypted},
+	{"tls", 115, true, encrypted},
 	{"growth", 110, true, growth},
 	{"stalls", 90, true, stalls},
 	{"bgsave", 105, true, backgroundSaves},

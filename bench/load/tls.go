@@ -15,6 +15,8 @@ import (
 	"math/big"
 	"net"
 	"os"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -57,4 +59,30 @@ func WriteCertificate(certFile, keyFile string, kind KeyKind) error {
 // DialTLS opens an encrypted connection.
 func DialTLS(addr string) (net.Conn, error) {
 	return tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
+}
+
+// Storm opens encrypted connections all at once, and returns how many of them get the reply to a PING within the timeout.
+func Storm(addr string, count int, timeout time.Duration) int {
+	config := &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}} // the same work for all servers
+	deadline := time.Now().Add(timeout)
+	dial := func(addr string) (net.Conn, error) {
+		c, err := tls.DialWithDialer(&net.Dialer{Deadline: deadline}, "tcp", addr, config)
+		if err != nil {
+			return nil, err
+		}
+		return c, c.SetDeadline(deadline)
+	}
+	var served atomic.Int64
+	var running sync.WaitGroup
+	for range count {
+		running.Go(func() {
+			if c, err := greet(dial, addr); err == nil {
+				served.Add(1)
+				time.Sleep(time.Until(deadline))
+				_ = c.Close() // it has been counted
+			}
+		})
+	}
+	running.Wait()
+	return int(served.Load())
 }
