@@ -164,7 +164,7 @@ func (c *Ctx) Step() bool {
 }
 
 // aheadBytes is how much of a large value is sent, and in memory twice, at a time.
-const aheadBytes = 4 << 20
+const aheadBytes = 1 << 20
 
 // Large replies s, a string whose key is pinned, as a bulk string of a reply of whole bytes. The
 // client is sent the reply in parts while the command runs. Only a command that is Apart calls it.

@@ -6,7 +6,7 @@ import (
 )
 
 // Direct replies. A large string goes from the keyspace to the client's socket in one non-blocking write, while its shard
-// is locked. Only what the socket does not take is copied to the output:
+// is locked. Only what the socket does not take is copied, by the DirectWriter or else to the output:
 //
 //	| header | value                          | CRLF |
 //	|<-- taken by the socket -->|<-- worker's output -->|
@@ -26,7 +26,7 @@ const (
 type DirectWriter interface {
 	// MayWriteDirect reports whether a reply of size bytes may reach the client before Serve returns.
 	MayWriteDirect(s *command.Session, size int) bool
-	// WriteDirect writes the parts of that reply, and returns how many bytes the socket took. It keeps none of them.
+	// WriteDirect writes the parts of that reply, and returns how many bytes it has written or copied. It keeps no reference.
 	WriteDirect(head, value, tail []byte) int
 }
 

@@ -11,10 +11,19 @@ import (
 // that only one part waits in memory. Messages and invalidations that arrive meanwhile wait for
 // the end of the reply, as with every long command.
 
-// aheadPatience is how long a client may take for one part of 4 MB. After this time the rest of
+// aheadPatience is how long a client may take for one part of up to 4 MB. After this time the rest of
 // the reply is copied, so that a client which never reads does not keep an engine worker for ever.
 // A command that wants to change the key does not wait for it: the rest is copied at once then.
 const aheadPatience = 10 * time.Minute
+
+// crowdBytes is the memory of all unsent replies from which on parts are deduplicated, which costs the loop a pass over them.
+const crowdBytes = 16 << 20
+
+// awaitsTask reports whether the client waits for a long command, and not that command for the client to read.
+func (cl *Client) awaitsTask() bool {
+	unread := cl.Unfinished != nil && cl.Unfinished.Ahead > 0 && cl.Conn.PendingOut() > 0
+	return cl.Task != nil && !unread
+}
 
 // sendsAhead reports whether the beginning of a client's reply may be sent while the rest is
 // being written. On the client's loop, when the long command is about to begin.
@@ -53,11 +62,17 @@ func (cl *Client) sendPart(pieces [][]byte, end func()) {
 		end()
 		return
 	}
-	size := 0
+	f, size := cl.state.f, 0
+	crowded := f.Memory.ReplyBytes() > crowdBytes
 	for _, piece := range pieces {
 		size += len(piece)
-		cl.Conn.Give(piece)
+		if crowded {
+			cl.Conn.SendDeduplicated(piece)
+		} else {
+			cl.Conn.Give(piece)
+		}
 	}
+	cl.LastSeen = f.Clock.NowMs() // it has taken the part before
 	cl.Unfinished.Ahead += size
 	cl.NetOut += uint64(size)
 	cl.state.counts.add(0, 0, uint64(size))

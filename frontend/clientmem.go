@@ -8,11 +8,10 @@ import (
 	"sync/atomic"
 
 	"kvorum/command"
-	"kvorum/command/conncmd"
 	"kvorum/netloop"
 )
 
-// maxmemory-clients limits the memory that all clients take together.
+// maxmemory-clients limits the memory that all clients take together; footprint.go says what counts.
 //
 // Each loop keeps the sum of its clients' memory. Without a limit the sum is updated by the sweep
 // over all clients, which takes a second; with a limit it is also updated whenever a buffer
@@ -44,6 +43,7 @@ type ClientMemory struct {
 	limit      atomic.Int64  // maxmemory-clients in bytes; 0 for no limit
 	Share      atomic.Int64  // bytes that all clients may take if maxmemory-clients is not set; 0 for no limit
 	unfinished atomic.Int64  // bytes of the replies that long commands are making now
+	replyPeak  atomic.Int64  // see TakeReplyPeak
 	recount    atomic.Bool   // limit has changed, and the loops' sums of memory may be old
 	evictNow   chan struct{} // has an element when Evict should be called
 
@@ -55,15 +55,6 @@ type ClientMemory struct {
 // mistake.
 const clientLimitMin = 128 << 10
 
-// Memory returns the bytes of memory that a client takes. On its loop.
-func (cl *Client) Memory() int64 {
-	queued := 0
-	if cl.guest != nil {
-		queued, _ = cl.guest.Queued()
-	}
-	return int64(conncmd.ClientBytes + cl.Conn.BufferBytes() + cl.Session.Bytes() + cl.held.bytes() + queued)
-}
-
 // queuesTooMuch closes a client of the plain port whose transaction outgrows the memory for clients, and reports whether it has. The
 // transaction grows faster than cron looks. On its loop.
 func (cl *Client) queuesTooMuch() bool {
@@ -73,7 +64,7 @@ func (cl *Client) queuesTooMuch() bool {
 		return false
 	}
 	m := &cl.state.f.Memory
-	cl.state.noteMemory(cl, cl.Memory())
+	cl.state.noteMemory(cl, cl.footprint())
 	if share := m.Share.Load(); share != 0 && int64(bytes+commands*replyBytes) > share && evictable(cl.Session) {
 		cl.evict()
 	} else if limit := m.ceiling(); limit != 0 {
@@ -90,37 +81,14 @@ func (m *ClientMemory) DefaultLimit() int64 {
 	return m.Share.Load()
 }
 
-// noteMemory updates the memory of a client in the sum of its loop. On its loop. Replicas are not
-// part of the sum: their buffers are counted together with the replication stream, at one moment,
-// so that no key is evicted because bytes moved from one to the other.
-func (state *loopState) noteMemory(cl *Client, mem int64) {
-	if cl.Flags&command.Replica != 0 {
-		mem = 0
-	}
-	if mem != cl.counted {
-		state.clientBytes.Store(state.clientBytes.Load() + mem - cl.counted)
-		cl.counted = mem
-	}
-}
-
-// Bytes returns the memory of all clients, as last noted, and of the replies that long commands
-// are making for them.
-func (m *ClientMemory) Bytes() (sum int64) {
-	sum = m.unfinished.Load()
-	for _, state := range m.f.loops {
-		sum += state.clientBytes.Load()
-	}
-	return sum
-}
-
 // excess returns by how many bytes the clients exceed maxmemory-clients, as long as the cron
-// goroutine can still close some of them; 0 if closing clients does not help.
+// goroutine can still close some of them; 0 if closing clients does not help. It is at most what maxmemory counts of them.
 func (m *ClientMemory) excess() int64 {
 	limit := m.limit.Load()
 	if limit == 0 || m.overAfterEvicting.Load() {
 		return 0
 	}
-	return max(m.Bytes()-limit, 0)
+	return min(max(m.charged()-limit, 0), m.BaseBytes())
 }
 
 // apply is the hook of maxmemory-clients: it sets the limit in bytes.
@@ -159,13 +127,13 @@ func evictable(sess *command.Session) bool {
 // closed, and overMemory returns true. On the client's loop.
 func (cl *Client) overMemory() bool {
 	f := cl.state.f
-	limit, mem := f.Memory.limit.Load(), cl.Memory()
+	limit, mem := f.Memory.limit.Load(), cl.footprint()
 	cl.state.noteMemory(cl, mem)
-	if mem > limit && limit != 0 && evictable(cl.Session) {
+	if mem.total() > limit && limit != 0 && evictable(cl.Session) {
 		cl.evict()
 		return true
 	}
-	if f.Memory.Bytes() > limit {
+	if f.Memory.charged() > limit {
 		f.Memory.evictSoon()
 	}
 	return false
@@ -182,15 +150,15 @@ const (
 // output waits for one of its clients, or a large request arrives.
 func (state *loopState) relieve(limit int64) {
 	m := &state.f.Memory
-	if m.Bytes() > limit {
+	if m.charged() > limit {
 		m.evictSoon()
 	}
-	for m.Bytes() > limit+limit/urgentShare {
+	for m.charged() > limit+limit/urgentShare {
 		var largest *Client
 		bytes := int64(urgentMin)
 		for _, cl := range state.roster.list {
-			if cl.counted >= bytes && evictable(cl.Session) && !cl.Conn.Closing() {
-				largest, bytes = cl, cl.counted
+			if cl.counted.total() >= bytes && evictable(cl.Session) && !cl.Conn.Closing() {
+				largest, bytes = cl, cl.counted.total()
 			}
 		}
 		if largest == nil {
@@ -209,7 +177,7 @@ func (cl *Client) evict() {
 	f.Log.Noticef("Evicting client: %s", cl.Describe())
 	f.stats.evicted.Add(1)
 	cl.End()
-	cl.state.noteMemory(cl, 0)
+	cl.state.noteMemory(cl, footprint{})
 }
 
 // inputLimit returns how many bytes of input one client may have: client-query-buffer-limit, or less if there is no memory
@@ -234,12 +202,12 @@ func (f *Frontend) kept(l *netloop.Loop, c *netloop.Conn) {
 	case f.Memory.limit.Load() != 0:
 		cl.overMemory()
 	case c.InputBuffered() >= urgentMin: // large requests arrive faster than cron looks
-		cl.state.noteMemory(cl, cl.Memory())
+		cl.state.noteMemory(cl, cl.footprint())
 		if share := f.Memory.Share.Load(); share != 0 {
 			cl.state.relieve(share)
 		}
 	case f.eng.Settings().Memory.Max > 0: // maxmemory counts the memory of clients too
-		cl.state.noteMemory(cl, cl.Memory())
+		cl.state.noteMemory(cl, cl.footprint())
 	}
 }
 
@@ -259,7 +227,7 @@ func (m *ClientMemory) Evict() {
 	}
 	m.Evicting.Lock()
 	defer m.Evicting.Unlock()
-	if !m.recount.Swap(false) && m.Bytes() <= limit {
+	if !m.recount.Swap(false) && m.charged() <= limit {
 		return
 	}
 	var sum int64
@@ -267,9 +235,8 @@ func (m *ClientMemory) Evict() {
 	for _, state := range m.f.loops {
 		state.each(func(sess *command.Session) {
 			cl := state.sessions[sess.ID]
-			mem := cl.Memory()
-			state.noteMemory(cl, mem)
-			mem += cl.unfinished.Load()
+			state.noteMemory(cl, cl.footprint())
+			mem := cl.charged()
 			if sess.Flags&command.Replica != 0 {
 				return // the output limits apply to replicas instead
 			}
@@ -288,7 +255,7 @@ func (m *ClientMemory) Evict() {
 			for _, c := range list[:n] {
 				cl := state.sessions[c.id]
 				// It may have given the memory back meanwhile, as at the end of a transaction.
-				if cl != nil && c.state == state && evictable(cl.Session) && cl.Memory()+cl.unfinished.Load() >= c.bytes/2 {
+				if cl != nil && c.state == state && evictable(cl.Session) && cl.charged() >= c.bytes/2 {
 					cl.evict()
 				}
 			}

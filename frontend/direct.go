@@ -8,7 +8,7 @@ import (
 // directReplies is a loop's state for the direct replies (engine/direct.go) of the running call of Serve.
 type directReplies struct {
 	logged engine.LogMark // the worker's mark before the first request
-	sent   int            // bytes that the socket has taken; they are not in the loop's output
+	sent   int            // bytes that the connection has taken; they are not in the loop's output
 }
 
 // MayWriteDirect implements engine.DirectWriter. It refuses each reply that a later step of Serve might hold or drop.

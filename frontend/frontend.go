@@ -131,27 +131,27 @@ type Frontend struct {
 	lastHandshakeMs atomic.Int64 // when the last failed TLS handshake was logged
 }
 
-// loopState is what a Frontend keeps for one event loop. Only counts and clientBytes may be read
+// loopState is what a Frontend keeps for one event loop. Only counts and memory may be read
 // outside of the loop.
 type loopState struct {
-	f           *Frontend
-	loop        *netloop.Loop
-	worker      *engine.Worker
-	sessions    map[uint64]*Client
-	roster      roster
-	postponed   []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
-	pacing      loopPacing    // clients that repl-lag-target keeps waiting
-	probations  []*probation  // connections above maxclients that may be those of members, the oldest first
-	inbox       *pubsub.Inbox // messages for the clients of the loop
-	deadlines   deadlines     // clients that wait for keys until a certain time
-	suspended   *Client       // client whose script runs for long
-	serving     *Client       // client whose requests are being executed; the crash report shows it
-	direct      directReplies
-	counts      loopCounts
-	clientBytes atomic.Int64      // sum of Client.counted; written on the loop, read anywhere
-	holders     holders           // clients with held replies
-	delivering  bool              // true while deliverPushes runs
-	batchWait   quorum.CommitWait // condition that all messages of the running deliverPushes wait for
+	f          *Frontend
+	loop       *netloop.Loop
+	worker     *engine.Worker
+	sessions   map[uint64]*Client
+	roster     roster
+	postponed  []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
+	pacing     loopPacing    // clients that repl-lag-target keeps waiting
+	probations []*probation  // connections above maxclients that may be those of members, the oldest first
+	inbox      *pubsub.Inbox // messages for the clients of the loop
+	deadlines  deadlines     // clients that wait for keys until a certain time
+	suspended  *Client       // client whose script runs for long
+	serving    *Client       // client whose requests are being executed; the crash report shows it
+	direct     directReplies
+	counts     loopCounts
+	memory     footprints
+	holders    holders           // clients with held replies
+	delivering bool              // true while deliverPushes runs
+	batchWait  quorum.CommitWait // condition that all messages of the running deliverPushes wait for
 }
 
 // Client is a connection with its session. Only its loop may touch it, except for the atomic
@@ -167,16 +167,16 @@ type Client struct {
 	reserved       bool        // the connection is a member's, and counts in Reserve
 	gone           atomic.Bool // the connection has ended; read by the goroutine of a long command
 
-	rosterIndex     int32 // index in roster.list
-	deadlineIndex   int32 // index in loopState.deadlines during a wait with a deadline; -1 when the deadline has passed
-	seenIn, seenOut int   // bytes that were buffered at the last visit of the sweep
-	softSince       int64 // Unix seconds since when the client's output has been over the soft limit; 0 if it is not
-	counted         int64 // memory of the client that is included in loopState.clientBytes
-	peakSince       int64 // Unix ms since when Session.ReplyPeak has been measured
+	rosterIndex     int32     // index in roster.list
+	deadlineIndex   int32     // index in loopState.deadlines during a wait with a deadline; -1 when the deadline has passed
+	seenIn, seenOut uint32    // bytes that were buffered at the last visit of the sweep, modulo 2^32
+	softSince       uint32    // Unix seconds since when the client's output has been over the soft limit; 0 if it is not
+	unaskedSince    uint32    // the same for unasked
+	counted         footprint // memory of the client that is included in loopState.memory
+	peakSince       int64     // Unix ms since when Session.ReplyPeak has been measured
 
-	unfinished   atomic.Int64 // bytes of the reply that the client's long command is making
-	unasked      int          // upper bound for the pending output that is not replies but messages (see noteUnasked)
-	unaskedSince int64        // Unix seconds since when unasked has been over the soft limit; 0 if it is not
+	unfinished atomic.Int64 // bytes of the reply that the client's long command is making
+	unasked    int          // upper bound for the pending output that is not replies but messages (see noteUnasked)
 
 	held          held   // replies that wait for the log, or for replicas
 	generation    uint32 // value of Safety.generation when the client's newest requests began, or its oldest muted write
@@ -198,7 +198,7 @@ func New(o Options) *Frontend {
 
 // Hook sets the hooks of an engine that the Frontend implements.
 func (f *Frontend) Hook(h *engine.Hooks) {
-	h.ClientBytes, h.ClientExcess = f.Memory.Bytes, f.Memory.excess
+	h.ClientBytes, h.ClientExcess = f.Memory.BaseBytes, f.Memory.excess
 	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.tell
 	h.OnLargeRequest = func(slow engine.Slow) { f.record(&f.LargeRequests, slow) }
 	h.OnLargeReply = func(slow engine.Slow) { f.record(&f.LargeReplies, slow) }

@@ -66,7 +66,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	}
 	state.sessions[cl.ID] = cl
 	state.roster.add(cl)
-	state.noteMemory(cl, cl.Memory())
+	state.noteMemory(cl, cl.footprint())
 	return cl
 }
 
@@ -91,7 +91,7 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	state := l.User.(*loopState)
 	delete(state.sessions, cl.ID)
 	state.roster.remove(cl)
-	state.noteMemory(cl, 0)
+	state.noteMemory(cl, footprint{})
 	if cl.Flags&command.Postponed != 0 && cl.PinWait == nil {
 		state.dropPostponed(cl)
 	}

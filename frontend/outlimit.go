@@ -41,13 +41,14 @@ func (cl *Client) class() config.OutputClass {
 func (cl *Client) replyGrown(class config.OutputClass, size int) (wanted bool) {
 	f := cl.state.f
 	f.Memory.unfinished.Add(int64(size) - cl.unfinished.Swap(int64(size)))
+	f.Memory.noteReplyPeak()
 	if cl.gone.Load() {
 		return false
 	}
 	if limit := f.outLimits.Load()[class].HardBytes; limit != 0 && uint64(size) >= limit && class != config.ClassReplica {
 		return false
 	}
-	if limit := f.Memory.ceiling(); limit != 0 && f.Memory.Bytes() > limit {
+	if limit := f.Memory.ceiling(); limit != 0 && f.Memory.charged() > limit {
 		f.Memory.evictSoon()
 	}
 	return true
@@ -67,7 +68,10 @@ func (f *Frontend) pendingOut(l *netloop.Loop, c *netloop.Conn, size int) {
 		return
 	}
 	if limit := f.Memory.ceiling(); limit != 0 && size > replyFree {
-		cl.state.noteMemory(cl, cl.Memory())
+		cl.state.noteMemory(cl, cl.footprint())
+		if cl.counted.total() > limit && evictable(cl.Session) {
+			cl.evict() // deduplication must not let one client queue replies without end
+		}
 		cl.state.relieve(limit)
 	}
 	cl.checkOutput(size)
@@ -91,7 +95,7 @@ func (cl *Client) checkOutput(size int) {
 // COMPAT: unasked-output: lines of MONITOR and invalidations have the limits of class pubsub.
 func (cl *Client) OverLimit(bytes int) bool {
 	f := cl.state.f
-	limits, class, nowSec := f.outLimits.Load(), cl.class(), f.Clock.NowMs()/clock.MsPerSec
+	limits, class, nowSec := f.outLimits.Load(), cl.class(), uint32(f.Clock.NowMs()/clock.MsPerSec)
 	if class == config.ClassNormal && cl.unasked > 0 &&
 		exceeds(&limits[config.ClassPubSub], &cl.unaskedSince, min(cl.unasked, bytes), nowSec) {
 		return true
@@ -102,7 +106,7 @@ func (cl *Client) OverLimit(bytes int) bool {
 
 // exceeds reports whether bytes of output exceed a limit at nowSec, in Unix seconds. *since is
 // the second from which on the soft limit has been exceeded, 0 if it is not; exceeds updates it.
-func exceeds(limit *config.OutputLimit, since *int64, bytes int, nowSec int64) bool {
+func exceeds(limit *config.OutputLimit, since *uint32, bytes int, nowSec uint32) bool {
 	size := uint64(bytes)
 	if bytes <= replyFree {
 		size = 0
@@ -111,7 +115,7 @@ func exceeds(limit *config.OutputLimit, since *int64, bytes int, nowSec int64) b
 		*since = 0
 	} else if *since == 0 {
 		*since = nowSec
-	} else if nowSec-*since > limit.SoftSeconds {
+	} else if int64(int32(nowSec-*since)) > limit.SoftSeconds {
 		return true
 	}
 	return limit.HardBytes != 0 && size >= limit.HardBytes

@@ -101,7 +101,7 @@ func (cl *Client) closeOverMemory() bool {
 		return true
 	}
 	if cl.Conn.PendingOut() > replyFree && f.eng.Settings().Memory.Max > 0 { // maxmemory counts the memory of clients too
-		cl.state.noteMemory(cl, cl.Memory())
+		cl.state.noteMemory(cl, cl.footprint())
 	}
 	return false
 }

@@ -72,7 +72,7 @@ func (state *loopState) sweep(nowMono int64) {
 		r.list[r.next].maintain(now)
 		r.next++
 	}
-	if limit := f.Memory.ceiling(); limit != 0 && f.Memory.Bytes() > limit {
+	if limit := f.Memory.ceiling(); limit != 0 && f.Memory.charged() > limit {
 		f.Memory.evictSoon()
 	}
 }
@@ -85,14 +85,14 @@ func (cl *Client) maintain(now int64) {
 		return
 	}
 	in, out := cl.Conn.InputBuffered(), cl.Conn.PendingOut()
-	if in != cl.seenIn || out != cl.seenOut || cl.guest != nil && cl.guest.Busy() {
+	if uint32(in) != cl.seenIn || uint32(out) != cl.seenOut || cl.guest != nil && cl.guest.Busy() {
 		// Part of a request has arrived, part of a reply was sent, or a node is to answer. No command
 		// has ended, but the client is not idle.
-		cl.seenIn, cl.seenOut = in, out
+		cl.seenIn, cl.seenOut = uint32(in), uint32(out)
 		cl.LastSeen = max(cl.LastSeen, now)
 	}
 	if idle := f.idleSec.Load(); idle > 0 && now/clock.MsPerSec-cl.LastSeen/clock.MsPerSec > idle &&
-		cl.Task == nil && !cl.subscribed() && cl.Flags&(command.Monitor|command.Postponed|command.Blocked|command.Replica) == 0 {
+		!cl.awaitsTask() && !cl.subscribed() && cl.Flags&(command.Monitor|command.Postponed|command.Blocked|command.Replica) == 0 {
 		f.Log.Verbosef("Closing idle client")
 		cl.End()
 		return
@@ -102,7 +102,7 @@ func (cl *Client) maintain(now int64) {
 		cl.Conn.TrimInput(now-cl.LastSeen > bufferIdleMs)
 		f.replyRooms.fit(cl, now)
 	}
-	cl.state.noteMemory(cl, cl.Memory())
+	cl.state.noteMemory(cl, cl.footprint())
 	if cl.OverLimit(out) {
 		line := cl.Describe()
 		cl.closeSlow()

@@ -136,6 +136,9 @@ func (c *Conn) Close() {
 	}
 	c.flags |= flagClosing
 	c.loop.dying = append(c.loop.dying, c)
+	if c.out != nil {
+		c.out.retireBlocks(c.loop) // now, so that a handler that closes connections to save memory sees when to stop
+	}
 }
 
 // CloseAfterWrite ends c when all its output is written, including what the running Serve still
@@ -304,11 +307,8 @@ func (c *Conn) BufferBytes() int {
 	if n > bufferLarge {
 		n = len(c.in) // a region has more room than the client has sent, and most of that room takes no memory
 	}
-	n += len(c.loop.lent[c])
-	if c.out != nil {
-		n += c.out.capacity + c.sysSealed()
-	}
-	return n
+	own, blocks := c.OutputBytes()
+	return n + len(c.loop.lent[c]) + own + blocks
 }
 
 // waitingOut returns the bytes of output, before encryption, that wait for the socket. c must have

@@ -93,20 +93,43 @@ func (c *Conn) inBurst(n int) bool {
 	return n >= directMin && len(c.in) < c.need && c.need <= burstMax
 }
 
-// CanWriteDirect reports whether WriteDirect may be called: c is being served, has no TLS, and no output waits for it.
+// CanWriteDirect reports whether WriteDirect may be called: c is being served, and all its earlier output is written or queued.
+// A connection with TLS needs queued output, so that nothing is encrypted under the caller's lock.
 func (c *Conn) CanWriteDirect() bool {
-	outputWaits := c.out != nil || c.flags&flagDelayed != 0 || len(c.loop.Out) > 0
-	return c.loop.serving == c && !outputWaits && !c.encrypted()
+	if c.loop.serving != c || c.flags&flagDelayed != 0 || len(c.loop.Out) > 0 {
+		return false
+	}
+	return c.out != nil || !c.encrypted()
 }
 
-// WriteDirect writes three parts of a reply, none of them empty, with one system call, and returns how many bytes the socket
-// took. The handler appends the rest to Loop.Out; an error is found when that is written. WriteDirect does not block, calls no
-// hook and keeps no reference, so the caller may hold a lock that guards the bytes.
+// WriteDirect sends three parts of a reply, none of them empty, and returns how many bytes it has written or queued. It queues
+// a long rest. The handler appends a short one to Loop.Out. An error is found when the rest is written. WriteDirect does not block,
+// calls no hook and keeps no reference, so the caller may hold a lock that guards the bytes.
 func (c *Conn) WriteDirect(head, body, tail []byte) int {
 	l := c.loop
 	if c.Closing() || l.server.silent.Load() {
 		return 0
 	}
+	size, written := len(head)+len(body)+len(tail), 0
+	if c.out == nil {
+		written = c.writeParts(head, body, tail)
+	}
+	if size-written < blocksMin {
+		return written
+	}
+	for _, part := range [...][]byte{head, body, tail} {
+		n := min(written, len(part))
+		c.queue().addReply(l, part[n:])
+		written -= n
+	}
+	c.sysAwaitWritable()
+	l.queuedDirect = true
+	return size
+}
+
+// writeParts writes with one system call, and returns how many bytes the socket took.
+func (c *Conn) writeParts(head, body, tail []byte) int {
+	l := c.loop
 	iov := l.iov[:3]
 	for i, part := range [...][]byte{head, body, tail} {
 		iov[i].Base = &part[0]

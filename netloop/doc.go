@@ -10,6 +10,7 @@
 //
 // When a round serves several connections, their short replies are written together at its end
 // (round.go). On Linux it then also reads from several connections at once (together_linux.go).
+// Connections that wait for the same large reply share its memory (blocks.go).
 //
 // There are two implementations, which share everything but the waiting and the system calls. On
 // Linux each loop is one goroutine with one epoll set, which is edge-triggered for connections
@@ -23,7 +24,7 @@
 // Who may call what. Handler methods, functions given to Post, and the functions in Config that
 // take a loop run "on the loop": never two at a time for one loop. Methods of Conn, and
 // Loop.Each, may only be called there, for connections of the same loop. Any goroutine may call
-// Conn.Loop, Loop.Post, Loop.Len, Loop.Relieve and the methods of Server and Listener.
+// Conn.Loop, Loop.Post, Loop.Len, Loop.BlockBytes, Loop.Relieve and the methods of Server and Listener.
 //
 // Invariants.
 //
@@ -33,7 +34,7 @@
 //	    and no callback runs for this connection afterwards.
 //	N3  Replies reach the socket in the order in which they were appended to
 //	    Loop.Out or given to Send, whatever part of them had to be queued. WriteDirect
-//	    is only possible while none of them waits.
+//	    is only possible while all of them are written or queued.
 //	N4  A connection without unconsumed input and without queued output holds no
 //	    buffer, with one exception: its loop may grant it an input buffer, up to
 //	    grantsMax bytes for all connections, until TrimInput finds the client idle or

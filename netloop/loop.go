@@ -62,6 +62,8 @@ type Loop struct {
 	lends        bool             // the running call of Serve has lent its input
 	chunks       [][]byte         // free output chunks of chunkSize
 	spares       spares
+	blocks       blockStore
+	queuedDirect bool        // the running call of Serve has queued output with WriteDirect
 	queues       []*outQueue // empty output queues for reuse
 	smallReplies int         // replies in a row that did not need an Out larger than outKeep
 	stopping     bool
@@ -232,6 +234,10 @@ func (l *Loop) serve(c *Conn, in []byte) []byte {
 	if len(l.Out) > 0 {
 		l.sendReply(c)
 	}
+	if l.queuedDirect {
+		l.queuedDirect = false
+		c.tellPending()
+	}
 	c.need = 0
 	if c.flags&(flagClosing|flagCloseAfter) != 0 {
 		c.maybeFinish()
@@ -335,7 +341,7 @@ func (l *Loop) sendReply(c *Conn) {
 }
 
 // write writes b to c, behind output that is queued already, and queues what the socket does not
-// take. A long rest is queued without a copy: taken means that b belongs to the queue now.
+// take. A huge rest is queued without a copy: taken means that b belongs to the queue now.
 func (l *Loop) write(c *Conn, b []byte) (taken bool) {
 	n := 0
 	if c.out == nil {
@@ -348,10 +354,11 @@ func (l *Loop) write(c *Conn, b []byte) (taken bool) {
 		}
 	}
 	rest := b[n:]
-	if taken = len(rest) >= giveMin && cap(rest) <= 2*len(rest); taken {
+	taken = len(rest) > blocksMax && cap(rest) <= 2*len(rest)
+	if taken {
 		c.queue().giveOut(b, n)
 	} else {
-		c.queue().add(l, rest)
+		c.queue().addReply(l, rest)
 	}
 	c.sysAwaitWritable()
 	c.tellPending()
@@ -363,7 +370,7 @@ func (l *Loop) write(c *Conn, b []byte) (taken bool) {
 func (c *Conn) sendAfterFlush() {
 	l := c.loop
 	waited := c.out != nil && c.flags&flagDirty == 0
-	c.queue().add(l, l.Out)
+	c.queue().addReply(l, l.Out)
 	c.queued(waited)
 }
 

@@ -14,7 +14,7 @@ const (
 	giveMin        = 64 << 10 // output of at least this size is queued without a copy, if the queue may keep it
 	batchMax       = 64       // most chunks in one system call
 	shareMin       = 512      // shared output of at least this size is queued without a copy
-	chunkEntrySize = 32       // bytes of one entry in outQueue.chunks
+	chunkEntrySize = 40       // bytes of one entry in outQueue.chunks
 )
 
 // outQueue is output of one connection that the socket has not taken, oldest first.
@@ -24,15 +24,17 @@ type outQueue struct {
 	offset   int    // bytes of chunks[head] that are written already
 	size     int    // unwritten bytes
 	capacity int    // memory of the chunks in bytes; shared ones count in part (see share)
+	blocks   int    // chunks that are deduplicated blocks, which capacity leaves out
 	drained  func() // called once when the queue is empty or its connection closed; may be nil
 }
 
 // chunk is a piece of output.
 type chunk struct {
 	b      []byte
-	mem    int32 // bytes that the chunk adds to outQueue.capacity
-	shared bool  // other queues hold the same bytes: nothing may be appended to them
-	spare  bool  // a large buffer of the loop, which becomes a spare when it is written
+	block  *block // the owner of b, if it is deduplicated (blocks.go)
+	mem    int32  // bytes that the chunk adds to outQueue.capacity
+	shared bool   // other queues hold the same bytes: nothing may be appended to them
+	spare  bool   // a large buffer of the loop, which becomes a spare when it is written
 }
 
 // takeQueue returns an empty queue.
@@ -52,11 +54,12 @@ func (l *Loop) putQueue(q *outQueue) {
 	}
 	clear(q.chunks)
 	q.chunks, q.head, q.offset, q.size, q.capacity = q.chunks[:0], 0, 0, 0, 0
+	q.blocks = 0
 	if q.drained != nil {
 		l.Post(q.drained)
 		q.drained = nil
 	}
-	if len(l.queues) < queuesKeep && cap(q.chunks) <= batchMax {
+	if len(l.queues) < queuesKeep && cap(q.chunks) <= 4*batchMax {
 		l.queues = append(l.queues, q)
 	}
 }
@@ -75,6 +78,9 @@ func (l *Loop) takeChunk() []byte {
 func (l *Loop) putChunk(c chunk) {
 	if cap(c.b) == chunkSize && !c.shared && len(l.chunks) < chunksKeep {
 		l.chunks = append(l.chunks, c.b[:0])
+	}
+	if c.block != nil {
+		l.blocks.release(c.block)
 	}
 	if c.spare {
 		l.spares.put(c.b)
@@ -176,6 +182,9 @@ func (q *outQueue) advance(l *Loop, n int) {
 		c := &q.chunks[q.head]
 		n -= len(c.b)
 		q.capacity -= int(c.mem)
+		if c.block != nil {
+			q.blocks--
+		}
 		l.putChunk(*c)
 		*c = chunk{}
 		q.head++

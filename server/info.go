@@ -190,7 +190,7 @@ func (r *report) memory() *mem.Stats {
 	if !r.memRead {
 		r.memRead = true
 		r.mem, r.sampled = mem.ReadStats(), r.s.stats.sampled.Load()
-		r.usedBytes = r.s.eng.UsedMemory()
+		r.usedBytes = r.s.usedMemory()
 		r.s.stats.notePeak(r.usedBytes)
 	}
 	return &r.mem

@@ -41,9 +41,31 @@ func wantValue(t *testing.T, c *servertest.Conn, want string) {
 	}
 }
 
+// remoteClients opens the server's TCP port, and connects to it with the segment size of Ethernet.
+func remoteClients(t *testing.T, admin *servertest.Conn, n int) (clients []*servertest.Conn) {
+	t.Helper()
+	port := strconv.Itoa(freePort(t))
+	admin.Want("+OK", "CONFIG", "SET", "port", port)
+	for range n {
+		clients = append(clients, servertest.NewConn(t, servertest.DialEthernet(t, "127.0.0.1:"+port)))
+	}
+	return clients
+}
+
+// remoteTLSClients is remoteClients for the TLS port.
+func remoteTLSClients(t *testing.T, admin *servertest.Conn, a *certstest.Authority, n int) (clients []*servertest.Conn) {
+	t.Helper()
+	addr := fmt.Sprint("127.0.0.1:", tlsPort(t, admin))
+	for range n {
+		conn := tls.Client(servertest.DialEthernet(t, addr), &tls.Config{RootCAs: a.Pool, ServerName: "127.0.0.1"})
+		clients = append(clients, servertest.NewConn(t, conn))
+	}
+	return clients
+}
+
 func TestLargeValueStaysWholeWhileItIsSent(t *testing.T) {
 	t.Parallel()
-	const size = 1 << 20 // more than a Unix socket takes
+	const size = 1 << 20 // more than a socket takes
 	value, other := numbered("old", size), numbered("new", size)
 	end := strconv.Itoa(size - 10)
 	changes := map[string][][]string{
@@ -63,7 +85,7 @@ func TestLargeValueStaysWholeWhileItIsSent(t *testing.T) {
 			s := startTLS(t, a, "io-threads 2", "maxmemory-policy allkeys-lru")
 			c := s.Dial()
 			c.Want("+OK", "SET", "k", value)
-			readers := append(dialAll(s, 4), mustDialTLS(t, tlsPort(t, c), &tls.Config{RootCAs: a.Pool}))
+			readers := append(remoteClients(t, c, 4), remoteTLSClients(t, c, a, 1)...)
 			readers[0].Send("GET", "k")
 			readers[1].Send("GETRANGE", "k", "0", "-1")
 			readers[2].Send("EVAL", "return redis.call('GET', KEYS[1])", "1", "k")
@@ -96,7 +118,7 @@ func TestLargeValuesOfManyClientsDoNotMix(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	clients := dialAll(servertest.Start(t, "io-threads 2"), 6)
+	clients := remoteClients(t, servertest.Start(t, "io-threads 2", "bind 127.0.0.1").Dial(), 6)
 	var shared []string
 	for i := range clients {
 		shared = append(shared, numbered(fmt.Sprint("shared", i), 300_000))
@@ -246,4 +268,80 @@ func TestLargeValuesOfClientsInTurnShareABuffer(t *testing.T) {
 	if free > 2*size {
 		t.Errorf("the clients keep %d bytes of empty buffers", free)
 	}
+}
+
+// The cache has less room than one reply takes.
+func TestLargeValueForACrowdIsKeptOnceAndEvictsNothing(t *testing.T) {
+	t.Parallel()
+	const size, crowd = 1 << 20, 12
+	a, value := certstest.New(t), numbered("v", size)
+	for _, test := range []struct {
+		name, request string
+		depth         int
+		tls           bool
+	}{
+		{"GET", "GET k", 1, false},
+		{"pipeline", "GET k", 2, false},
+		{"TLS", "GET k", 2, true},
+		{"HGET", "HGET h f", 1, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := startTLS(t, a, "io-threads 1", "maxmemory-policy allkeys-lru")
+			writer := s.Dial()
+			writer.Want("+OK", "SET", "k", value)
+			writer.Want(":1", "HSET", "h", "f", value)
+			c := replaceWriter(t, s, writer)
+			c.Want("+OK", "CONFIG", "SET", "maxmemory", fmt.Sprint(usedMemory(t, c)+size/2))
+			var readers []*servertest.Conn
+			if test.tls {
+				readers = remoteTLSClients(t, c, a, crowd)
+			} else {
+				readers = remoteClients(t, c, crowd)
+			}
+			for _, reader := range readers {
+				reader.Write([]byte(strings.Repeat(test.request+"\r\n", test.depth)))
+			}
+			wait.For(t, "all requests are executed", func() bool {
+				return atoi(t, c.Info("keyspace_hits"))+atoi(t, c.Info("keyspace_misses")) == int64(crowd*test.depth)
+			})
+			c.Want("+OK", "SET", "small", "v")
+			c.Want(":3", "DBSIZE")
+			if n := atoi(t, c.Info("mem_clients_normal")); n > crowd*size/2 {
+				t.Errorf("the readers take %d bytes", n)
+			}
+			for _, reader := range readers[2:] {
+				reader.Close()
+			}
+			for range test.depth {
+				wantValue(t, readers[0], value)
+				wantValue(t, readers[1], value)
+			}
+			awaitInfo(t, c, "mem_not_counted_for_evict", "0")
+		})
+	}
+}
+
+func TestLargeValueCountsForEachReaderInMaxMemoryClients(t *testing.T) {
+	t.Parallel()
+	s := servertest.Start(t, "io-threads 1", "maxmemory-clients 4mb")
+	c := s.Dial()
+	c.Do("SETRANGE", "k", "1500000", "x")
+	for _, reader := range dialAll(s, 5) {
+		reader.Send("GET", "k")
+	}
+	wait.For(t, "a reader is closed", func() bool { return c.Info("evicted_clients") != "0" })
+}
+
+// A value of this size is sent in parts by a long command.
+func TestLargeValueDoesNotSuspendTheIdleTimeout(t *testing.T) {
+	t.Parallel()
+	s := servertest.Start(t, "loglevel verbose")
+	c, reader := s.Dial(), s.Dial()
+	c.Do("SETRANGE", "k", strconv.Itoa(9<<20), "x")
+	c.Do("HELLO", "3")
+	c.Do("SUBSCRIBE", "exempt-from-the-timeout")
+	reader.Send("GET", "k")
+	awaitInfo(t, c, "keyspace_hits", "1")
+	c.Want("+OK", "CONFIG", "SET", "timeout", "1")
+	wait.For(t, "the reader is closed", func() bool { return strings.Contains(s.Log.String(), "Closing idle client") })
 }

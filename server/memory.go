@@ -157,6 +157,19 @@ func (h *workingHeap) note(declared int64, f goFigures, live, resident int64) (o
 	return h.live.note(live, most), min(h.resident.note(resident, most), f.heldBytes)
 }
 
+// repliesAsWorking returns the declared amount for the workingHeap that finds the garbage and the spare capacity of unsent replies.
+// Their peak is measured, not estimated, so it needs less allowance.
+func repliesAsWorking(peak int64) int64 {
+	const negligible = 256 << 10
+	if peak < negligible {
+		return 0
+	}
+	return peak / 2
+}
+
+// usedMemory returns used_memory. The engine does not know of unsent replies, so it cannot evict keys for them.
+func (s *Server) usedMemory() int64 { return s.eng.UsedMemory() + s.front.Memory.ReplyBytes() }
+
 // attributed divides an amount of bytes into a part that has a known cause, and the rest.
 type attributed struct{ part, rest int64 }
 
@@ -192,19 +205,21 @@ func (s *Server) noteMemory(f goFigures) {
 		// The size of the heap and of the process say nothing about this server.
 		s.eng.NoteMemory(stream+conns, 0, stream-backlog+conns)
 		s.shareMemory(st.Resident + st.Metadata)
-		s.stats.notePeak(s.eng.UsedMemory())
+		s.stats.notePeak(s.usedMemory())
 		return
 	}
-	told := s.goMem.note(f, s.front.Memory.Bytes()+stream+conns) + stream + conns
+	replies := s.front.Memory.TakeReplyPeak()
+	told := s.goMem.note(f, s.front.Memory.BaseBytes()+replies+stream+conns) + stream + conns
 	if s.ownResident == 0 {
 		s.ownResident = max(rss-st.Resident, 0)
 	}
 	resident := rss - st.Resident - s.ownResident
-	workingLive, workingResident := s.working.note(declared, f, s.goMem.grown(), resident)
-	s.eng.NoteMemory(told-workingLive, resident-workingResident, stream-backlog+conns)
+	replyLive, replyResident := s.replyHeap.note(repliesAsWorking(replies), f, s.goMem.grown(), resident)
+	workingLive, workingResident := s.working.note(declared, f, s.goMem.grown()-replyLive, resident-replyResident)
+	s.eng.NoteMemory(told-replyLive-workingLive, resident-replyResident-workingResident, stream-backlog+conns)
 	s.shareMemory(st.Resident + st.Metadata)
 	used := s.eng.UsedMemory()
-	s.stats.notePeak(used)
+	s.stats.notePeak(s.usedMemory())
 	over, since := used-s.eng.Apart()-limit, s.clock.NowMs()-s.goMem.collectedMs
 	if limit > 0 && (over > collectOver && since > collectEveryMs || over > -s.goMem.grown() && s.goMem.grown() > 0 && since > collectGrownMs) {
 		s.goMem.collectedMs += since
@@ -231,7 +246,7 @@ func (s *Server) settleHeap() {
 func (r *reports) Memory() command.Memory {
 	st := mem.ReadStats()
 	m := command.Memory{
-		Used: r.s.eng.UsedMemory(), Startup: r.s.stats.startBytes, ClientCount: r.s.front.Figures().Clients,
+		Used: r.s.usedMemory(), Startup: r.s.stats.startBytes, ClientCount: r.s.front.Figures().Clients,
 		Allocated: st.Total, Active: st.Spans, Resident: st.Resident, Process: process.ResidentBytes(),
 	}
 	r.s.stats.notePeak(m.Used)

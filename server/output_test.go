@@ -66,7 +66,7 @@ func TestSlowReadersHaveAShareOfTheMemory(t *testing.T) {
 	readers := make([]*servertest.Conn, 6)
 	for i := range readers {
 		readers[i] = s.Dial()
-		readers[i].Send("LRANGE", "l", "0", "-1") // the reply is not read
+		readers[i].Send("LRANGE", "l", strconv.Itoa(i), "-1") // the replies differ, and are not read
 	}
 	wait.For(t, "some readers are closed", func() bool { return atoi(t, c.Info("evicted_clients")) > 0 })
 	c.Want(":8000", "LLEN", "l")

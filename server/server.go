@@ -76,9 +76,10 @@ type Server struct {
 	ks             *keyspace.Keyspace
 	front          *frontend.Frontend
 	stats          stats
-	ownsProcess    bool         // the process, with Go's heap and its garbage collector, is the server's alone: Main runs it
-	goMem          goMemory     // used by cron only
-	working        workingHeap  // used by cron only
+	ownsProcess    bool        // the process, with Go's heap and its garbage collector, is the server's alone: Main runs it
+	goMem          goMemory    // used by cron only
+	working        workingHeap // used by cron only
+	replyHeap      workingHeap
 	ownResident    int64        // resident bytes of the process without data, when it was empty; used by cron only
 	available      atomic.Int64 // bytes of memory that this process can have; 0 if it is not known
 	heapSpace      atomic.Int64 // bytes of address space for Go's heap; 0 without ulimit -v

@@ -36,5 +36,5 @@ func (r *reports) logState() {
 	var replicas int64
 	r.s.repl.Ask(func(m *repl.Machine) { replicas = int64(len(m.Peers())) })
 	r.s.log.Debugf("%d clients connected (%d replicas), %d bytes in use",
-		max(r.s.front.Figures().Clients-replicas, 0), replicas, r.s.eng.UsedMemory())
+		max(r.s.front.Figures().Clients-replicas, 0), replicas, r.s.usedMemory())
 }

@@ -22,6 +22,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,6 +216,24 @@ func Dial(t testing.TB, addr string) *Conn {
 		t.Fatal(err)
 	}
 	return NewConn(t, conn)
+}
+
+// DialEthernet opens a TCP connection with the segment size of Ethernet. With that of loopback, the server's socket takes megabytes
+// at once, so large replies never wait.
+func DialEthernet(t testing.TB, addr string) net.Conn {
+	t.Helper()
+	const segmentSize = 1448
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, segmentSize) // macOS refuses it before connecting
+		})
+	}}
+	conn, err := dialer.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
 }
 
 // Conn is a client's connection. Any error ends the test.
