@@ -14,6 +14,10 @@ func streamCopy(dst, src []byte) {
 	to := from + lines*line
 	copy(dst[:from], src)
 	copy(dst[to:], src[to:])
+	if slowStreaming {
+		prefetchLines(&dst[from], &src[from], lines)
+		return
+	}
 	streamLines(&dst[from], &src[from], lines)
 }
 
