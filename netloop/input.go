@@ -314,7 +314,8 @@ const (
 type bufferCache struct {
 	free    [][]byte
 	bytes   int
-	used    bool // take was called since the last trim
+	used    bool   // take was called since the last trim
+	surplus spares // large buffers for which free had no room: over a real network, many requests are incomplete at a time
 	regions region.Set
 }
 
@@ -333,6 +334,11 @@ func (b *bufferCache) take(size int) []byte {
 				return r
 			}
 		}
+		if size >= bufferMin {
+			if buf := b.surplus.find(size, 2*size); buf != nil {
+				return buf
+			}
+		}
 		return slices.Grow([]byte(nil), size)
 	}
 	buf := b.free[best]
@@ -344,7 +350,13 @@ func (b *bufferCache) take(size int) []byte {
 // put takes a buffer back; one that is too large or too many is left to the garbage collector.
 func (b *bufferCache) put(buf []byte) {
 	n := cap(buf)
-	if b.regions.Put(buf) || n == 0 || n > bufferLarge || b.bytes+n > cacheBytesMax || len(b.free) == cacheCountMax {
+	if b.regions.Put(buf) || n == 0 || n > bufferLarge {
+		return
+	}
+	if b.bytes+n > cacheBytesMax || len(b.free) == cacheCountMax {
+		if n >= bufferMin {
+			b.surplus.put(buf)
+		}
 		return
 	}
 	b.free = append(b.free, buf[:0])

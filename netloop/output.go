@@ -87,7 +87,7 @@ func (l *Loop) putChunk(c chunk) {
 	}
 }
 
-// spares are large output buffers that have been written, oldest first. A new buffer costs more than the reply in it: it is
+// spares are large buffers that are free again, oldest first. A new buffer costs more than filling it: it is
 // zeroed, faulted in and collected. The references are weak, so a spare takes memory only as long as garbage would.
 type spares []weak.Pointer[[]byte]
 
@@ -101,13 +101,21 @@ func (s *spares) put(b []byte) {
 
 // take returns an empty buffer with a capacity of least to most bytes: the newest such spare, or else a new one.
 func (s *spares) take(least, most int) []byte {
+	if b := s.find(least, most); b != nil {
+		return b
+	}
+	return make([]byte, 0, least)
+}
+
+// find is take without a new buffer: it returns nil instead.
+func (s *spares) find(least, most int) []byte {
 	for i, ref := range slices.Backward(*s) {
 		if b := ref.Value(); b != nil && cap(*b) >= least && cap(*b) <= most {
 			*s = slices.Delete(*s, i, i+1)
 			return *b
 		}
 	}
-	return make([]byte, 0, least)
+	return nil
 }
 
 // add appends a copy of b to the queue.

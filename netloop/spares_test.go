@@ -29,3 +29,16 @@ func TestWrittenOutputIsReusedUntilItIsCollected(t *testing.T) {
 		t.Error("a spare survives a collection")
 	}
 }
+
+func TestInputBuffersBeyondTheCacheAreReused(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	var cache bufferCache
+	for range cacheCountMax + 1 {
+		cache.put(append(make([]byte, 0, bufferMin), 1))
+	}
+	for i := range cacheCountMax + 2 {
+		if reused := cache.take(bufferMin)[:1][0] == 1; reused != (i <= cacheCountMax) {
+			t.Fatalf("buffer %d: reused is %v", i, reused)
+		}
+	}
+}
