@@ -71,6 +71,7 @@ func (m *Machine) announce() {
 
 // look takes over the time and what is to be known of the data.
 func (m *Machine) look(now int64, s Sight) {
+	m.verdicts.checked = false
 	if master := m.self.master; s.Dropped {
 		m.data.foreign = true
 	} else if m.data.foreign && (master == nil || s.Source == m.AddressOf(master)) {

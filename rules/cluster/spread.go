@@ -131,11 +131,16 @@ type verdicts struct {
 	layout  placement.Cluster
 	rows    []byte
 	scratch placement.Cluster
+	checked bool // there has been no event, tick or change since the last comparison
 }
 
 // appendVerdicts adds the rows of CLUSTER INFO for the levels that have several domains.
 func (m *Machine) appendVerdicts(b []byte) []byte {
 	v := &m.verdicts
+	if v.checked {
+		return append(b, v.rows...)
+	}
+	v.checked = true
 	v.scratch = m.appendLayout(v.scratch[:0])
 	if !slices.Equal(v.scratch, v.layout) {
 		v.layout, v.scratch = v.scratch, v.layout

@@ -57,6 +57,7 @@ type Machine struct {
 	announced string   // Settings.AnnounceIP as this node has last looked at it
 	located   bool     // a known node has connected since the start, so self.IP is right
 	counts    Counts
+	infoText  []byte // buffer of Info
 
 	todo    todo
 	wakeAt  int64 // time at which Tick wants to be called next

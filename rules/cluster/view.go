@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
@@ -370,7 +371,7 @@ func (m *Machine) Connections(now int64, s Sight) []Connection {
 }
 
 // Info returns the reply of CLUSTER INFO. inUse is the View that commands are routed by. It follows the machine a moment
-// later, and a client that has read cluster_state:ok must not get CLUSTERDOWN in between.
+// later, and a client that has read cluster_state:ok must not get CLUSTERDOWN in between. The bytes are valid until the next call.
 func (m *Machine) Info(inUse *View) []byte {
 	served, maybeDown, down := 0, 0, 0
 	for _, n := range m.list {
@@ -385,14 +386,20 @@ func (m *Machine) Info(inUse *View) []byte {
 	if m.health.ok && inUse.OK {
 		state = "ok"
 	}
-	b := fmt.Appendf(make([]byte, 0, 1024), "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:%d\r\ncluster_slots_fail:%d\r\n",
-		state, served, served-down-maybeDown, maybeDown, down)
-	b = fmt.Appendf(b, "cluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n",
-		len(m.list), m.health.size, m.epoch, m.self.leader().ConfigEpoch)
+	b := append(m.infoText[:0], "cluster_state:"+state+"\r\n"...)
+	b = appendField(b, served, "cluster_slots_assigned")
+	b = appendField(b, served-down-maybeDown, "cluster_slots_ok")
+	b = appendField(b, maybeDown, "cluster_slots_pfail")
+	b = appendField(b, down, "cluster_slots_fail")
+	b = appendField(b, len(m.list), "cluster_known_nodes")
+	b = appendField(b, m.health.size, "cluster_size")
+	b = appendField(b, m.epoch, "cluster_current_epoch")
+	b = appendField(b, m.self.leader().ConfigEpoch, "cluster_my_epoch")
 	b = m.appendVerdicts(b)
 	b = appendCounts(b, &m.counts.Sent, "sent")
 	b = appendCounts(b, &m.counts.Received, "received")
-	return fmt.Appendf(b, "total_cluster_links_buffer_limit_exceeded:%d\r\n", m.counts.Overflows)
+	m.infoText = appendField(b, m.counts.Overflows, "total_cluster_links_buffer_limit_exceeded")
+	return m.infoText
 }
 
 func appendCounts(b []byte, counts *[bus.TypeCount]int64, direction string) []byte {
@@ -400,8 +407,17 @@ func appendCounts(b []byte, counts *[bus.TypeCount]int64, direction string) []by
 	for t, n := range counts {
 		if n != 0 {
 			total += n
-			b = fmt.Appendf(b, "cluster_stats_messages_%s_%s:%d\r\n", bus.Type(t), direction, n)
+			b = appendField(b, n, "cluster_stats_messages_", bus.Type(t).String(), "_", direction)
 		}
 	}
-	return fmt.Appendf(b, "cluster_stats_messages_%s:%d\r\n", direction, total)
+	return appendField(b, total, "cluster_stats_messages_", direction)
+}
+
+// appendField adds a row of CLUSTER INFO, whose name is given in parts. The value is not negative.
+func appendField[N int | int64 | uint64](b []byte, value N, name ...string) []byte {
+	for _, part := range name {
+		b = append(b, part...)
+	}
+	b = strconv.AppendUint(append(b, ':'), uint64(value), 10)
+	return append(b, "\r\n"...)
 }
