@@ -1,7 +1,8 @@
 # Everything a developer runs, and what CI runs: CI calls `make test`, then the rest of `make test-all`.
 #
 #   make build            bin/kvorum, one static binary
-#   make run              build, then a cluster of six nodes from 127.0.0.1:6379 on; RUNDIR=... has its data
+#   make run              build, then a cluster of six nodes from 127.0.0.1:6379 on; RUNDIR=... has its data,
+#                         and RUNFLAGS='--port 7000' chooses other ports
 #   make test             the whole product in under ten minutes; needs only Go, and installs nothing
 #   make test-all         all checks of CI; needs root, and installs the Debian and npm packages they need
 #   make quick            format, lint, short unit tests and simulations, without the binary
@@ -120,8 +121,7 @@ build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
 
-# An earlier `make run` started a single server, with its data in RUNDIR or in this folder. They stay in
-# RUNDIR, beside those of the cluster.
+# The files of a single server, in RUNDIR or in this directory, are kept in RUNDIR beside those of the cluster.
 run: build
 	@mkdir -p '$(RUNDIR)'
 	@for f in dump.rdb appendonlydir; do \
@@ -132,6 +132,9 @@ run: build
 		echo "  bin/kvorum server --port 7000 --dir '$(RUNDIR)'"; \
 		echo 'and this copies them into the cluster then:'; \
 		echo '  bin/kvorum cluster import 127.0.0.1:6379 --from 127.0.0.1:7000 --copy'; \
+	fi
+	@if [ -z '$(findstring -port,$(RUNFLAGS))' ] && (: </dev/tcp/127.0.0.1/6379) 2>/dev/null; then \
+		echo "Port 6379 is taken. To use another one: make run RUNFLAGS='--port 7000'"; \
 	fi
 	exec bin/kvorum up cluster --masters 3 --replicas 1 --port 6379 --dir '$(RUNDIR)/cluster' $(RUNFLAGS)
 

@@ -92,6 +92,9 @@ func (n *node) checkIsCluster() error {
 		return wire.Failf("Node %s %s", n.address(), reply.Text)
 	}
 	if err == nil && !info.Clustered {
+		if proxy, _ := client.AskStatus(n.do, "proxy"); proxy.Proxy { // servers have no such section
+			return wire.Failf("Node %s is not configured as a cluster node. It is a proxy port: name the regular port of a node.", n.address())
+		}
 		return wire.Failf("Node %s is not configured as a cluster node.", n.address())
 	}
 	return err

@@ -84,3 +84,22 @@ func appendLines(dst, text []byte) []byte {
 	}
 	return append(dst, text...)
 }
+
+// SplitAssignments turns each --name=value into two words, unless it is itself the value of the word before it.
+//
+// COMPAT: config-equals: Redis takes such a word for an unknown directive.
+func SplitAssignments(args []string) (words []string) {
+	isValue := false
+	for _, arg := range args {
+		name, value, assigned := strings.Cut(arg, "=")
+		isName := !isValue && strings.HasPrefix(name, "--") && !strings.ContainsAny(name, " \t\n")
+		if isName && assigned {
+			words = append(words, name, value)
+		} else {
+			words = append(words, arg)
+		}
+		mayStandAlone := ascii.EqualFold(name, "--save") || ascii.EqualFold(name, "--sentinel")
+		isValue = isName && !assigned && !mayStandAlone
+	}
+	return words
+}

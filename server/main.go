@@ -48,7 +48,8 @@ func MainSentinel(args []string) int { return Start(args, true, nil) }
 // configuration has been read and before any port is open, and may add lines to the configuration with load.
 func Start(args []string, watches bool, complete func(cfg *config.Config, load func(lines string) error) error) int {
 	args = process.OwnArgs(args)
-	if status, done := answerOption(args); done {
+	words := config.SplitAssignments(args)
+	if status, done := answerOption(words); done {
 		return status
 	}
 	role := logx.RoleChild
@@ -57,8 +58,8 @@ func Start(args []string, watches bool, complete func(cfg *config.Config, load f
 	}
 	b := &boot{args: args, watches: watches, complete: complete, log: logx.New(logx.Options{Role: role})}
 	b.supervisor.Log = b.log
-	if len(args) > 0 && args[0] == "--check-config" {
-		b.args, b.complete = args[1:], nil // completing may write files and wait for other servers
+	if len(words) > 0 && words[0] == "--check-config" {
+		b.args, b.complete = words[1:], nil // completing may write files and wait for other servers
 		return b.checkConfig()
 	}
 	status, err := b.start()
@@ -132,7 +133,7 @@ func (b *boot) start() (status int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	s.source = configSource{b.dir, config.ParseArgs(b.args), b.stdin}
+	s.source = configSource{b.dir, config.ParseArgs(config.SplitAssignments(b.args)), b.stdin}
 	if !filepath.IsAbs(s.executable) {
 		s.executable = filepath.Join(b.dir, s.executable)
 	}
@@ -238,7 +239,7 @@ func (b *boot) read(args []string) error {
 	}
 	b.dir = dir
 	b.cfg = config.New(config.Options{Dir: dir, Chdir: chdir, Warn: b.warn})
-	cl := config.ParseArgs(args)
+	cl := config.ParseArgs(config.SplitAssignments(args))
 	var text []byte
 	if cl.File != "" {
 		if b.file, err = filepath.Abs(cl.File); err != nil {

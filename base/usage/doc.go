@@ -4,6 +4,7 @@
 //
 //	Page ─► Help     a screen of the most used options, with examples
 //	     ─► Full     everything
+//	     ─► Of       the Page of one of its commands
 //	     ─► Manual   the same as a manual page
 //	     ─► Completion of a shell
 //	Group ─► Take     applies the options of a command line to the settings of a program

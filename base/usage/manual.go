@@ -34,7 +34,7 @@ func (p *Page) Manual(version string) string {
 	for _, s := range p.Sections {
 		b.WriteString(".SH " + strings.ToUpper(roff(s.Title)) + "\n")
 		for _, o := range s.Options {
-			b.WriteString(".TP\n.B " + roff(o.Spelling()) + "\n" + roff(o.Help) + ".\n")
+			b.WriteString(".TP\n.B " + roff(o.Spelling()) + "\n" + roff(o.description()) + ".\n")
 		}
 	}
 	if len(p.Examples) > 0 {

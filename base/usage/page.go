@@ -21,7 +21,10 @@ type Section struct {
 // Command is a word that says what a program with several commands is to do.
 type Command struct {
 	Name, Args string
-	Help       string // a sentence without a full stop
+	Help       string    // a sentence without a full stop
+	Example    string    // what follows the name in a command line that works
+	Sections   []string  // titles of the options that its own help shows
+	Commands   []Command // the words that may follow the name, if it is a group of commands
 }
 
 // Example is a command line that works, and what it does.
@@ -34,7 +37,7 @@ type Page struct {
 	Summary  string    // a few words, lower case
 	Usage    []string  // forms of the command line, without the name
 	About    []string  // paragraphs for the manual page
-	Text     string    // lines that the manual page shows as they are, behind the paragraphs
+	Text     string    // lines that the full help and the manual page show as they are
 	Commands []Command // nil for a program that does one thing
 	Sections []Section
 	Examples []Example
@@ -70,6 +73,9 @@ func (p *Page) Help(more string) string {
 func (p *Page) Full() string {
 	var b strings.Builder
 	p.writeUsage(&b)
+	if p.Text != "" {
+		b.WriteString("\n" + p.Text)
+	}
 	p.writeCommands(&b)
 	for _, s := range p.Sections {
 		b.WriteString("\n" + s.Title + ":\n")
@@ -82,7 +88,7 @@ func (p *Page) Full() string {
 }
 
 func (p *Page) writeUsage(b *strings.Builder) {
-	b.WriteString(p.Name + ": " + p.Summary + "\n")
+	b.WriteString(wrap(p.Name+": "+p.Summary, screenColumns-1, "\n") + "\n")
 	for _, u := range p.Usage {
 		b.WriteString("usage: " + strings.TrimSpace(p.Name+" "+u) + "\n")
 	}
@@ -105,7 +111,17 @@ func (p *Page) writeExamples(b *strings.Builder) {
 	}
 }
 
-func (o *Option) write(b *strings.Builder) { row(b, o.Spelling(), o.Help) }
+func (o *Option) write(b *strings.Builder) { row(b, o.Spelling(), o.description()) }
+
+// description returns the help of the option, with its possible values unless the help names them all.
+func (o *Option) description() string {
+	for _, value := range o.Choice {
+		if !strings.Contains(o.Help, value) {
+			return o.Help + "; one of " + strings.Join(o.Choice, ", ")
+		}
+	}
+	return o.Help
+}
 
 // row adds a name with its help, wrapped to the width of a screen.
 func row(b *strings.Builder, name, help string) {

@@ -71,6 +71,14 @@ type BadValue struct{ Option, Problem string }
 // Error names the option and the problem.
 func (b *BadValue) Error() string { return b.Option + ": " + b.Problem }
 
+// CutAssignment divides a word of the form --name=value. Any other word is returned as the name.
+func CutAssignment(word string) (name, value string, found bool) {
+	if !strings.HasPrefix(word, "--") {
+		return word, "", false
+	}
+	return strings.Cut(word, "=")
+}
+
 // Take applies the options that args begin with and returns the rest, which begins with the first
 // word that is no option. Errors: BadOption, *BadValue, and those of Set.
 func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, err error) {
@@ -83,14 +91,17 @@ func Take[T any](settings *T, groups []Group[T], args []string) (rest []string, 
 		}
 	}
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
-		name, value := args[0], ""
+		name, value, assigned := CutAssignment(args[0])
 		s := byName[name]
-		if s == nil || s.Value != "" && len(args) < 2 {
-			return args, BadOption(name)
-		}
-		args = args[1:]
-		if s.Value != "" {
-			value, args = args[0], args[1:]
+		switch {
+		case s == nil:
+			return args, BadOption(args[0])
+		case assigned == (s.Value != ""): // a flag, or --name=value
+			args = args[1:]
+		case assigned || len(args) < 2:
+			return args, BadOption(args[0])
+		default:
+			value, args = args[1], args[2:]
 		}
 		err := s.Set(settings, value)
 		if bad, ok := err.(*BadValue); ok {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"kvorum/programs/proxy"
 	"kvorum/programs/shared"
 	"kvorum/programs/status"
+	"kvorum/programs/up"
 )
 
 // pages returns the descriptions of the programs that have one.
@@ -25,6 +27,7 @@ func pages() map[string]*usage.Page {
 	return map[string]*usage.Page{
 		"backup": backup.Page(), "cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page(),
 		"dashboard": dashboard.Page(), "status": status.Page(), "shared": shared.Page(), "init": host.InitPage(), "host": host.Page(),
+		"up": up.Page(), "pod": pod.Page(),
 	}
 }
 
@@ -40,19 +43,43 @@ line for each master:
   sentinel monitor NAME ADDRESS PORT QUORUM
 
 kvorum sentinel --check-config FILE checks the file without starting.
+
+examples:
+  kvorum sentinel /etc/kvorum/sentinel.conf
 `,
 	"container": `usage: kvorum container [COMMAND] [ARGUMENT]...
 
 The entry point of the container image. Without a command it starts a server, as
 the official images of Redis and Valkey and those of Bitnami do, with their
 arguments, variables and directories. See docs/ops/containers.md.
+
+examples:
+  kvorum container redis-server --appendonly yes
 `,
 	"completion": "usage: kvorum completion " + strings.Join(usage.Shells, "|") +
-		"\n\nPrints a shell completion script. For bash, put this line into ~/.bashrc:\n  source <(kvorum completion bash)\n",
-	"manual":  "usage: kvorum manual kvorum|server|sentinel|up|init|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health >kvorum-cli.1\n\nPrints a manual page in the format of man.\n",
-	"pod":     pod.Help,
-	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n",
-	"help":    "usage: kvorum help [PROGRAM]\n\nPrints the list of programs, or all options of one of them.\n",
+		"\n\nPrints a shell completion script. For bash, put the example into ~/.bashrc.\n\nexamples:\n  source <(kvorum completion bash)\n",
+	"manual": "usage: kvorum manual kvorum|server|sentinel|up|init|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health\n\n" +
+		"Prints a manual page in the format of man.\n\nexamples:\n  kvorum manual cli | man -l -\n",
+	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n\nexamples:\n  kvorum version\n",
+	"help":    "usage: kvorum help [PROGRAM [COMMAND]]\n\nPrints the list of programs, or all options of one of them.\n\nexamples:\n  kvorum help cluster create\n",
+}
+
+// requestedHelp returns the text for a command line that has nothing but the name of a command before --help or -h. It is "" for any other
+// command line, and where the program answers by itself.
+func requestedHelp(program string, args []string) string {
+	last := len(args) - 1
+	if last < 0 || !usage.IsHelp(args[last]) {
+		return ""
+	}
+	switch page := pages()[program]; {
+	case last == 0 && program == "pod":
+		return page.Full()
+	case last == 0:
+		return shortHelp[program]
+	case page != nil:
+		return page.CommandHelp(args[:last]...)
+	}
+	return ""
 }
 
 // help prints what the programs are, or all options of one of them.
@@ -63,7 +90,7 @@ func help(args []string) int {
 	}
 	name := args[0]
 	if p := pages()[name]; p != nil {
-		fmt.Print(p.Full())
+		fmt.Print(cmp.Or(p.CommandHelp(args[1:]...), p.Full()))
 		return 0
 	}
 	if text := shortHelp[name]; text != "" {

@@ -48,8 +48,8 @@ programs:
   benchmark measure throughput and latency (arguments of redis-benchmark)
   check-aof check and repair an AOF (arguments of redis-check-aof)
   check-rdb check or analyze an RDB file (arguments of redis-check-rdb; --report)
-  backup    back up a deployment, once or continuously, and restore it
-  restore   restore a server from an RDB file
+  backup    back up a deployment, once or continuously; restore keys into a running one
+  restore   stop one server, replace its files with an RDB file, and start it again
   health    liveness and readiness check; the exit status is the result
   container the entry point of the container image
   pod       the entry point of the containers of the Helm chart
@@ -57,6 +57,7 @@ programs:
   manual    print a manual page: manual kvorum, manual server, manual cli
   version   print the version
 
+kvorum help PROGRAM lists all options of a program; kvorum PROGRAM COMMAND --help explains one command.
 A link whose name ends in -server, -sentinel, -cli, -benchmark, -check-aof, -check-rdb or -trib is that program; nutcracker and codis-proxy are the proxy.
 `
 
@@ -77,8 +78,12 @@ func main() {
 		os.Exit(1)
 	}
 	program, args := os.Args[1], os.Args[2:]
-	if shortHelp[program] != "" && len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
-		os.Exit(help([]string{program}))
+	if text := requestedHelp(program, args); text != "" {
+		fmt.Print(text)
+		return
+	}
+	if len(args) == 1 && args[0] == "-h" { // with a value, -h names a host
+		args = []string{"--help"}
 	}
 	os.Exit(run("kvorum "+program, program, args))
 }

@@ -2,12 +2,9 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"os"
-	"strings"
 
 	"kvorum/base/usage"
-	"kvorum/programs/up"
 	"kvorum/server"
 )
 
@@ -29,7 +26,6 @@ func manuals() map[string]*usage.Page {
 	all["kvorum"] = binaryPage()
 	all["server"] = serverPage()
 	all["sentinel"] = sentinelPage()
-	all["up"] = upPage()
 	return all
 }
 
@@ -105,15 +101,5 @@ func sentinelPage() *usage.Page {
 			{Line: "kvorum cli -p 26379 SENTINEL EXPLAIN mymaster", Does: "Explain the state of a master in plain text"},
 		},
 		SeeAlso: []string{"kvorum", "kvorum-server", "kvorum-cli"},
-	}
-}
-
-// upPage shows the help text of `kvorum up` as it is.
-func upPage() *usage.Page {
-	var help strings.Builder
-	up.Main([]string{"--help"}, &help, io.Discard)
-	return &usage.Page{
-		Name: "kvorum up", Summary: "start a local deployment", Usage: []string{"[KIND] [OPTION]..."},
-		Text: help.String(), SeeAlso: []string{"kvorum", "kvorum-cluster", "kvorum-server"},
 	}
 }

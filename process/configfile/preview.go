@@ -29,7 +29,7 @@ type Preview struct {
 
 // Read returns the configuration of a server that starts in dir with some arguments. It changes nothing, not even the working directory.
 func Read(dir string, args []string) *Preview {
-	line := config.ParseArgs(args)
+	line := config.ParseArgs(config.SplitAssignments(args))
 	p := &Preview{File: line.File}
 	p.Config = config.New(config.Options{Dir: dir, Chdir: func(path string) (string, error) {
 		p.Dirs = append(p.Dirs, p.Path(path))

@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -58,6 +60,10 @@ func (o *options) execute(out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if (o.command == "list" || o.command == "verify") && hasOnlyRDBFiles(o.repository) {
+		return fmt.Errorf("%s has RDB files, as backup save writes them, and is no repository of backup run. "+
+			"kvorum check-rdb FILE verifies each file, and with --report it lists the contents", o.repository)
+	}
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
 		signals = append(signals, syscall.SIGHUP)
@@ -82,6 +88,13 @@ func (o *options) execute(out, errOut io.Writer) error {
 	default:
 		return o.restoreFrom(ctx, repo, out)
 	}
+}
+
+// hasOnlyRDBFiles reports whether a location is a directory with RDB files and without a repository.
+func hasOnlyRDBFiles(location string) bool {
+	entries, _ := os.ReadDir(location) // none if it is no directory
+	isRDB := func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".rdb" }
+	return slices.ContainsFunc(entries, isRDB) && !backup.IsRepository(location)
 }
 
 func (o *options) save(ctx context.Context, s store.Store, out io.Writer) error {

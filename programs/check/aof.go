@@ -24,6 +24,9 @@ asking for confirmation. --truncate-to-timestamp removes all commands after a
 Unix time. No server may use the AOF meanwhile.
 
 --print <file.aof> prints the commands of one file instead, one per line.
+
+examples:
+  %[1]s appendonlydir/appendonly.aof.manifest
 `
 )
 
@@ -39,6 +42,7 @@ func AOF(name string, args []string, stdin io.Reader, stdout io.Writer) int {
 		fmt.Fprintf(c.out, aofHelp, name)
 		return 0
 	}
+	args = splitAssignments(args)
 	if len(args) == 2 && args[0] == "--print" {
 		if c.print(args[1]) != nil {
 			return 1

@@ -18,6 +18,7 @@ import (
 
 	"kvorum/admin/hidden"
 	"kvorum/base/quote"
+	"kvorum/base/usage"
 	"kvorum/base/vfs"
 	"kvorum/data/mem"
 	"kvorum/data/object"
@@ -31,18 +32,33 @@ const (
 Reads an RDB file as a server does, and says whether it is valid. The exit status
 is 1 if it is damaged. --report tells how many keys of each type the file has, and
 which ones are the largest.
+
+examples:
+  %[1]s --report dump.rdb
 `
 )
 
 // asksForHelp reports whether the words behind the name of a program are only the wish for an explanation.
 func asksForHelp(args []string) bool {
-	return len(args) == 1 && (args[0] == "--help" || args[0] == "-h")
+	return len(args) == 1 && usage.IsHelp(args[0])
+}
+
+// splitAssignments turns each --name=value into two words.
+func splitAssignments(args []string) (words []string) {
+	for _, arg := range args {
+		name, value, assigned := usage.CutAssignment(arg)
+		words = append(words, name)
+		if assigned {
+			words = append(words, value)
+		}
+	}
+	return words
 }
 
 // RDB is the program check-rdb: name is how it was called, args are the words after the name. It
 // returns the exit status.
 func RDB(name string, args []string, version string, out, problems io.Writer) int {
-	o, file, ok := rdbOptions(args)
+	o, file, ok := rdbOptions(splitAssignments(args))
 	switch {
 	case asksForHelp(args):
 		fmt.Fprintf(out, rdbHelp, name, name)

@@ -64,7 +64,7 @@ func addSeeds(c *commandLine, list string) error { return c.link.Add(list) }
 // Page returns the description of the program.
 func Page() *usage.Page {
 	return usage.Describe(usage.Page{
-		Name: "kvorum dashboard", Summary: "a web UI to monitor and administer a deployment", Usage: []string{"[--connect HOST:PORT] [OPTION]..."},
+		Name: "kvorum dashboard", Summary: "a web UI to monitor and administer a deployment", Usage: []string{"[HOST:PORT]... [OPTION]..."},
 		About: []string{
 			"Discovers a whole kvorum, Redis or Valkey deployment from one address: a server with its replicas, Sentinels with their masters, a cluster, or the servers behind a proxy.",
 			"The dashboard diagnoses problems, shows metrics, keys and settings, and runs actions such as a failover. Requests go to the servers with the credentials of the logged-in user.",
@@ -80,12 +80,13 @@ func Page() *usage.Page {
 // parse reads a command line.
 func parse(args []string) (*commandLine, error) {
 	c := &commandLine{Options: Options{Listen: defaultListen}}
-	rest, err := usage.Take(c, optionGroups(), args)
+	addresses, err := usage.TakeAll(c, optionGroups(), args)
+	for _, address := range addresses {
+		err = cmp.Or(err, c.link.Add(address))
+	}
 	switch {
 	case err != nil:
 		return nil, err
-	case len(rest) > 0:
-		return nil, fmt.Errorf("what is %q? An address stands behind --connect", rest[0])
 	case c.Survey.Backup != "" && reach.Join(reach.Split(c.Survey.Backup)) == "":
 		return nil, errors.New("--backup-metrics needs HOST:PORT")
 	}

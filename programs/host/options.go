@@ -164,8 +164,10 @@ func InitPage() *usage.Page {
 			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add, replace and remove hosts, add a standby site, turn on --sync, renew certificates, and change --maxmemory and --zones.",
 		},
 		Commands: []usage.Command{
-			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts"},
-			{Name: "sentinel", Args: "NAME", Help: "one master; each host has a data server, a Sentinel and a proxy"},
+			{Name: "cluster", Args: "NAME", Help: "shards with replicas on other hosts",
+				Example: "shop --hosts a,b,c --sync", Sections: []string{"The deployment", "A standby site, for a cluster", "TLS"}},
+			{Name: "sentinel", Args: "NAME", Help: "one master; each host has a data server, a Sentinel and a proxy",
+				Example: "shop --hosts a,b,c --maxmemory 4gb", Sections: []string{"The deployment", "TLS"}},
 		},
 		Examples: []usage.Example{
 			{Line: "kvorum init cluster shop --hosts a,b,c --sync", Does: "Describe a cluster that loses no acknowledged write"},
@@ -184,9 +186,12 @@ func Page() *usage.Page {
 		Usage: []string{"COMMAND [OPTION]..."},
 		About: []string{"The commands need root and systemd, ask no questions, and can be repeated. Restart or stop one host at a time."},
 		Commands: []usage.Command{
-			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form, join or leave the deployment"},
-			{Name: "restart", Help: "fail the masters over, restart or start the services, and wait until all is in sync"},
-			{Name: "stop", Help: "fail the masters over, and stop the services until a restart or reboot"},
+			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form, join or leave the deployment",
+				Example: "shop/a", Sections: []string{"Options"}},
+			{Name: "restart", Help: "fail the masters over, restart or start the services, and wait until all is in sync",
+				Example: "--timeout 900", Sections: []string{"Options"}},
+			{Name: "stop", Help: "fail the masters over, and stop the services until a restart or reboot",
+				Sections: []string{"Options"}},
 		},
 		Examples: []usage.Example{
 			{Line: "sudo kvorum host install shop/a", Does: "Set up the host a"},
@@ -198,18 +203,14 @@ func Page() *usage.Page {
 
 // parse applies the options, wherever they stand, and returns the other words.
 func parse[T any](options *T, groups []usage.Group[T], args []string) (words []string, err error) {
-	if slices.Contains(args, "") {
+	isEmpty := func(arg string) bool {
+		_, value, assigned := usage.CutAssignment(arg)
+		return arg == "" || (assigned && value == "")
+	}
+	if slices.ContainsFunc(args, isEmpty) {
 		return nil, errors.New("an argument is empty")
 	}
-	var split []string
-	for _, arg := range args {
-		if name, value, _ := strings.Cut(arg, "="); value != "" && strings.HasPrefix(name, "--") {
-			split = append(split, name, value)
-		} else {
-			split = append(split, arg)
-		}
-	}
-	return usage.TakeAll(options, groups, split)
+	return usage.TakeAll(options, groups, args)
 }
 
 // joinLists undoes what the shell does to a list with spaces after its commas.

@@ -81,22 +81,38 @@ func Page() *usage.Page {
 				"site promote NODE does so after a disaster, and site rejoin NODE OLD... then brings fenced nodes back.",
 		},
 		Commands: []usage.Command{
-			{Name: "create", Args: "NODE...", Help: "create a cluster from empty nodes"},
-			{Name: "check", Args: "NODE", Help: "check the cluster for problems"},
-			{Name: "info", Args: "NODE", Help: "show keys, slots and replicas of each master"},
-			{Name: "fix", Args: "NODE", Help: "repair what check finds"},
-			{Name: "reshard", Args: "NODE", Help: "migrate slots to one master"},
-			{Name: "rebalance", Args: "NODE", Help: "distribute the slots evenly over the masters"},
-			{Name: "drain", Args: "NODE ID...", Help: "migrate all slots away from some masters"},
-			{Name: "spread", Args: "NODE", Help: "spread the masters over hosts or zones"},
-			{Name: "add-node", Args: "NEW NODE", Help: "add an empty node"},
-			{Name: "del-node", Args: "NODE ID", Help: "remove a node without slots"},
-			{Name: "meet", Args: "NODE...", Help: "reunite nodes whose addresses have changed"},
-			{Name: "call", Args: "NODE WORD...", Help: "send a command to all nodes"},
-			{Name: "set-timeout", Args: "NODE MS", Help: "change cluster-node-timeout of all nodes"},
-			{Name: "import", Args: "NODE", Help: "copy a server, a cluster, a pool or a file into the cluster, or into the master of a Sentinel"},
-			{Name: "backup", Args: "NODE DIR", Help: "save an RDB file of each master"},
-			{Name: "site", Args: "VERB NODE...", Help: "standby site: add, status, switchover, promote, rejoin"},
+			{Name: "create", Args: "NODE...", Help: "create a cluster from empty nodes",
+				Example: "h1:7000 h2:7000 h3:7000", Sections: []string{forCreate}},
+			{Name: "check", Args: "NODE", Help: "check the cluster for problems",
+				Example: "h1:7000", Sections: []string{forCheckAndFix, forCheck}},
+			{Name: "info", Args: "NODE", Help: "show keys, slots and replicas of each master",
+				Example: "h1:7000"},
+			{Name: "fix", Args: "NODE", Help: "repair what check finds",
+				Example: "h1:7000 --dry-run", Sections: []string{forCheckAndFix}},
+			{Name: "reshard", Args: "NODE", Help: "migrate slots to one master",
+				Example: "h1:7000 --from all --to ID --slots 1000", Sections: []string{forMoves}},
+			{Name: "rebalance", Args: "NODE", Help: "distribute the slots evenly over the masters",
+				Example: "h1:7000 --use-empty-masters", Sections: []string{forMoves}},
+			{Name: "drain", Args: "NODE ID...", Help: "migrate all slots away from some masters",
+				Example: "h1:7000 ID", Sections: []string{forMoves}},
+			{Name: "spread", Args: "NODE", Help: "spread the masters over hosts or zones",
+				Example: "h1:7000 --avoid h2", Sections: []string{forSpread}},
+			{Name: "add-node", Args: "NEW NODE", Help: "add an empty node",
+				Example: "h4:7000 h1:7000 --replica", Sections: []string{forAddNode}},
+			{Name: "del-node", Args: "NODE ID", Help: "remove a node without slots",
+				Example: "h1:7000 ID"},
+			{Name: "meet", Args: "NODE...", Help: "reunite nodes whose addresses have changed",
+				Example: "h1:7000 h2:7000 h3:7000"},
+			{Name: "call", Args: "NODE WORD...", Help: "send a command to all nodes",
+				Example: "h1:7000 DBSIZE", Sections: []string{forCall}},
+			{Name: "set-timeout", Args: "NODE MS", Help: "change cluster-node-timeout of all nodes",
+				Example: "h1:7000 5000"},
+			{Name: "import", Args: "NODE", Help: "copy a server, a cluster, a pool or a file into the cluster, or into the master of a Sentinel",
+				Example: "h1:7000 --from old:6379 --copy", Sections: []string{forImport, forSentinels, forPools}},
+			{Name: "backup", Args: "NODE DIR", Help: "save an RDB file of each master",
+				Example: "h1:7000 /backup/today"},
+			{Name: "site", Args: "VERB NODE...", Help: "standby site: add, status, switchover, promote, rejoin",
+				Example: "status h1:7000", Commands: siteCommands},
 			{Name: "help", Help: "show the options of each command"},
 		},
 		Examples: []usage.Example{
@@ -123,6 +139,28 @@ func Page() *usage.Page {
 		p.Sections = append(p.Sections, section)
 	}
 	return p
+}
+
+var siteCommands = []usage.Command{
+	{Name: "add", Args: "NODE NEW...", Help: "make empty nodes the standbys of the cluster", Example: "h1:7000 s1:7000 s2:7000 s3:7000"},
+	{Name: "status", Args: "NODE", Help: "show the standbys and their lag", Example: "h1:7000"},
+	{Name: "switchover", Args: "NODE", Help: "make the site of NODE active, without loss", Example: "s1:7000"},
+	{Name: "promote", Args: "NODE", Help: "make the site of NODE active after a disaster", Example: "s1:7000 --accept-loss", Sections: []string{forPromote}},
+	{Name: "rejoin", Args: "NODE OLD...", Help: "bring fenced nodes back as standbys", Example: "s1:7000 h1:7000 h2:7000 h3:7000"},
+}
+
+// usageHint returns a line for a command line that names no command, or has the wrong number of arguments. It follows the error text of
+// redis-cli.
+func usageHint(command string) string {
+	page := Page()
+	if own := page.Of(strings.Split(command, " ")...); own != nil {
+		return strings.TrimSpace("usage: " + own.Name + " " + own.Usage[0])
+	}
+	var names []string
+	for _, c := range page.Commands {
+		names = append(names, c.Name)
+	}
+	return "The commands are " + strings.Join(names, ", ") + "."
 }
 
 // commonOptions are in the short help.

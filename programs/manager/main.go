@@ -2,6 +2,7 @@ package manager
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"kvorum/admin"
+	"kvorum/base/usage"
 	"kvorum/client"
 	"kvorum/process"
 	"kvorum/programs/cmdline/edit"
@@ -21,12 +23,15 @@ import (
 // Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
 // and --cluster- before its options, or that of redis-trib. It returns the exit status.
 func Main(args []string, in io.Reader, out, errOut io.Writer) int {
-	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
-		fmt.Fprint(out, Page().Help("All options: kvorum help cluster"))
-		return 0
+	if len(args) == 1 && args[0] == "-h" {
+		args = []string{"--help"}
 	}
 	op, o, err := prepare(args, newConsole(in, out, errOut))
-	switch {
+	switch command, wantsHelp := errors.AsType[usage.Shown](err); {
+	case wantsHelp:
+		page := Page()
+		fmt.Fprint(out, cmp.Or(page.CommandHelp(strings.Fields(string(command))...), page.Help("All options: kvorum help cluster")))
+		return 0
 	case err != nil:
 		fmt.Fprintln(errOut, link.Redact(err))
 		return 1
@@ -73,12 +78,16 @@ func prepare(args []string, console admin.Console) (admin.Operation, *options, e
 	}
 	all := commands()
 	at := slices.IndexFunc(all, func(c subcommand) bool { return c.name == name })
+	hint := ""
+	if !slices.Contains(args, "--cluster") { // scripts read the texts of redis-cli
+		hint = "\n" + usageHint(name)
+	}
 	if at < 0 {
-		return nil, nil, errors.New("Unknown --cluster subcommand")
+		return nil, nil, errors.New("Unknown --cluster subcommand" + hint)
 	}
 	c := all[at]
 	if c.arity >= 0 && len(words) != c.arity || len(words) < -c.arity {
-		return nil, nil, errors.New("[ERR] Wrong number of arguments for specified --cluster sub command")
+		return nil, nil, errors.New("[ERR] Wrong number of arguments for specified --cluster sub command" + hint)
 	}
 	if c.operation == nil {
 		return nil, o, nil

@@ -70,28 +70,43 @@ type optionSection struct {
 	rows  []option
 }
 
+// Titles of the sections that the help of a command shows.
+const (
+	forCreate      = "For create"
+	forCheckAndFix = "For check and fix"
+	forCheck       = "For check"
+	forSpread      = "For spread"
+	forCall        = "For call"
+	forAddNode     = "For add-node"
+	forMoves       = "For reshard, rebalance and drain"
+	forPromote     = "For site promote"
+	forImport      = "For import"
+	forSentinels   = "For import into a Sentinel deployment"
+	forPools       = "For import of a pool behind proxies"
+)
+
 // optionSections have the names of redis-cli, of valkey-cli and of redis-trib.
 func optionSections() []optionSection {
 	return []optionSection{
 		{"For every command", append(linkOptions(linkRows.Login()), commonRows...)},
 		{"Encryption", linkOptions(linkRows.TLS())},
-		{"For create", []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.create.Replicas })}},
-		{"For check and fix", checkRows},
-		{"For check", []option{domainOption("without", "fail unless this host or zone may stop now", func(o *options) *string { return &o.check.Without })}},
-		{"For spread", spreadRows},
-		{"For call", []option{
+		{forCreate, []option{numberOption("replicas", "COUNT", "replicas of each master", func(o *options) *int { return &o.create.Replicas })}},
+		{forCheckAndFix, checkRows},
+		{forCheck, []option{domainOption("without", "fail unless this host or zone may stop now", func(o *options) *string { return &o.check.Without })}},
+		{forSpread, spreadRows},
+		{forCall, []option{
 			flagOption("only-masters only-primaries", "ask only masters", func(o *options) *bool { return &o.call.OnlyMasters }),
 			flagOption("only-replicas", "ask only replicas", func(o *options) *bool { return &o.call.OnlyReplicas }),
 		}},
-		{"For add-node", []option{
+		{forAddNode, []option{
 			flagOption("slave replica", "the new node becomes a replica", func(o *options) *bool { return &o.addNode.Replica }),
 			textOption("master-id primary-id primaries-id", "ID", "its master, instead of the one with the fewest replicas", func(o *options) *string { return &o.addNode.MasterID }),
 		}},
-		{"For reshard, rebalance and drain", moveRows},
-		{"For site promote", promoteRows},
-		{"For import", importRows},
-		{"For import into a Sentinel deployment", linkOptions(slices.Concat(linkRows.Master(), linkRows.Sentinels()))},
-		{"For import of a pool behind proxies", poolRows},
+		{forMoves, moveRows},
+		{forPromote, promoteRows},
+		{forImport, importRows},
+		{forSentinels, linkOptions(slices.Concat(linkRows.Master(), linkRows.Sentinels()))},
+		{forPools, poolRows},
 	}
 }
 
@@ -281,7 +296,7 @@ func findOption(word string, sections []optionSection) *option {
 
 // parse divides a command line into the command, its arguments and the options. Options may be anywhere.
 // The word --cluster before the command may be left out. Behind the command that call sends to the nodes, only
-// --dry-run and names that begin with --cluster- are options.
+// --dry-run and names that begin with --cluster- are options. After --help the error is usage.Shown, with the command.
 func parse(args []string) (command string, words []string, o *options, err error) {
 	o = &options{rebalance: admin.Rebalance{Threshold: admin.DefaultThreshold}, source: admin.Import{Databases: []int{0}}}
 	o.Yes = cmp.Or(os.Getenv("REDISCLI_CLUSTER_YES"), os.Getenv("VALKEYCLI_CLUSTER_YES")) == "1"
@@ -303,17 +318,23 @@ func parse(args []string) (command string, words []string, o *options, err error
 			}
 			continue
 		}
-		opt := findOption(word, sections)
-		if opt == nil || opt.value != "" && i+1 == len(args) {
-			return "", nil, nil, errors.New("Unrecognized option or bad number of args for: '" + word + "'")
+		if word == "--help" {
+			return "", nil, nil, usage.Shown(command)
 		}
-		value := ""
-		if opt.value != "" {
+		name, value, assigned := usage.CutAssignment(word)
+		opt := findOption(name, sections)
+		switch {
+		case opt == nil:
+			return "", nil, nil, usage.BadOption(word)
+		case assigned == (opt.value != ""): // a flag, or --name=value
+		case assigned || i+1 == len(args):
+			return "", nil, nil, usage.BadOption(word)
+		default:
 			i++
 			value = args[i]
 		}
 		if err := opt.set(o, value); err != nil {
-			return "", nil, nil, errors.New(word + ": " + err.Error())
+			return "", nil, nil, errors.New(name + ": " + err.Error())
 		}
 		// --cluster-weight takes several words, as in redis-cli.
 		for opt.names == "weight" && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && strings.Contains(args[i+1], "=") {

@@ -66,7 +66,7 @@ var codisSection = usage.Group[options]{Title: codisTitle, Rows: []usage.Setting
 		return nil
 	}),
 	codisRow("--pidfile", "FILE", "write the process ID to a file", func(o *options, v string) error { o.pidFile = v; return nil }),
-	countRow("--ncpu", "--max-ncpu does not limit the proxy to fewer CPUs than N", func(c *codisOptions) *int64 { return &c.cpus }),
+	countRow("--ncpu", "raise a --max-ncpu below N to N; no effect by itself", func(c *codisOptions) *int64 { return &c.cpus }),
 	countRow("--max-ncpu", "use at most N CPUs (all)", func(c *codisOptions) *int64 { return &c.cpusMax }),
 	countRow("--ulimit", "do not start unless the process may have N files open", func(c *codisOptions) *int64 { return &c.openFiles }),
 	{Option: usage.Option{Names: []string{"--default-config"}, Help: "print a proxy.toml with the defaults"},

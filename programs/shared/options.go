@@ -60,10 +60,14 @@ func Page() *usage.Page {
 			"The exit status is 1 after an error, if a node has not saved or applied a change, and if status finds a problem. Nodes that are down do not make a change fail.",
 		},
 		Commands: []usage.Command{
-			{Name: "set", Args: "ADDRESS ENTRY", Help: "create or change: user NAME [RULE]..., config NAME VALUE [NAME VALUE]..., or library FILE"},
-			{Name: "delete", Args: "ADDRESS KIND NAME", Help: "delete a user or a library everywhere, or stop sharing a config setting"},
-			{Name: "list", Args: "ADDRESS", Help: "print the shared entries"},
-			{Name: "status", Args: "ADDRESS", Help: "check that every node has all entries in force, and report drift"},
+			{Name: "set", Args: "ADDRESS ENTRY", Help: "create or change: user NAME [RULE]..., config NAME VALUE [NAME VALUE]..., or library FILE",
+				Example: "10.0.0.1:6379 config maxmemory-policy allkeys-lru", Sections: []string{"The deployment", "Changes"}},
+			{Name: "delete", Args: "ADDRESS KIND NAME", Help: "delete a user or a library everywhere, or stop sharing a config setting",
+				Example: "10.0.0.1:6379 user shop", Sections: []string{"The deployment", "Changes"}},
+			{Name: "list", Args: "ADDRESS", Help: "print the shared entries",
+				Example: "10.0.0.1:6379", Sections: []string{"The deployment"}},
+			{Name: "status", Args: "ADDRESS", Help: "check that every node has all entries in force, and report drift",
+				Example: "10.0.0.1:6379", Sections: []string{"The deployment"}},
 		},
 		Examples: []usage.Example{
 			{Line: "kvorum shared set 10.0.0.1:6379 user shop on '>secret' '~shop:*' +@all", Does: "Create a user on all nodes"},

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"kvorum/process/child"
 )
@@ -128,7 +131,7 @@ func (n *node) ended() bool {
 // how says how the process has ended.
 func (n *node) how() string {
 	if status, ok := n.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return fmt.Sprintf("was killed by signal %q", status.Signal())
+		return "was killed by " + cmp.Or(unix.SignalName(status.Signal()), status.Signal().String())
 	}
 	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
 		return fmt.Sprintf("exited with status %d", code)

@@ -149,6 +149,9 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 	if len(used) == 0 {
 		return nil
 	}
+	if errors.Is(tryListen(used[0]), os.ErrPermission) {
+		return fmt.Errorf("cannot listen on port %d: permission denied. Ports below %d need root; choose another one with --port", used[0], portLeast)
+	}
 	err := errors.New(occupant(d, dir, used))
 	had, errState := readState(dir)
 	if errState != nil {

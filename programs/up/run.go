@@ -59,12 +59,14 @@ func portsInUse(d *deployment) []int {
 	return used
 }
 
-func inUse(port int) bool {
+func inUse(port int) bool { return tryListen(port) != nil }
+
+func tryListen(port int) error {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err == nil {
 		_ = l.Close() // nobody has connected
 	}
-	return err != nil
+	return err
 }
 
 // plainDirective opens the port of a node on which the cluster looks like one server.

@@ -12,44 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"kvorum/config"
 )
-
-const usage = `usage: kvorum up [cluster|proxy|sentinel|replication|single] [options] [-- directives]
-       kvorum up status [kind] [--dir DIR]
-       kvorum up down   [kind] [--dir DIR]
-
-Starts a complete deployment on this machine, waits until it is healthy, and
-reports events until Ctrl-C stops it. Data persists across restarts.
-
-Each cluster node has a proxy port (its port + 250) for clients that are not
-cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
-With sentinel and replication, the master endpoint (first port + 250) follows
-the master through failovers. The directive --requirepass also configures
-replicas, Sentinels and the proxy, and makes the dashboard require a login.
-Directives override the nodes' configuration files. CONFIG REWRITE saves them
-there for all later starts, and so can a failover or a dashboard action. A
-crashed node is restarted with the settings that were saved since the start,
-except those in a file given with --include.
-
-  --masters N    number of masters in a cluster (3)
-  --replicas N   replicas per master (2; 1 in a cluster without --sync)
-  --sync         synchronous replication: min-sync-replicas 1 in groups of three,
-                 so that a failover loses no acknowledged write
-  --port N       port of the proxy or the first node; the others follow (6379)
-  --tls          use TLS for all connections, with generated certificates
-  --dir DIR      data directory (~/.local/share/kvorum/KIND; KIND-PORT for
-                 another deployment of the same kind on another port)
-  --detach       run in the background
-  --dashboard N  port of the dashboard (first port + 240), or off
-
-examples:
-  kvorum up                                 3 masters, each with a replica
-  kvorum up proxy                           the same behind a proxy on port 6379
-  kvorum up sentinel --port 7000            a master with automatic failover
-  kvorum up cluster --sync                  3 shards with synchronous replication
-  kvorum up single -- --maxmemory 1gb       pass directives to every server
-  kvorum up down                            stop the running deployments
-`
 
 // defaults are the options that the user leaves out.
 var defaults = map[string]deployment{
@@ -78,7 +43,7 @@ var errHelp = errors.New("help")
 func parse(args []string) (*request, error) {
 	r := &request{action: "up", given: map[string]bool{}}
 	if at := slices.Index(args, "--"); at >= 0 {
-		args, r.args = args[:at], args[at+1:]
+		args, r.args = args[:at], config.SplitAssignments(args[at+1:])
 	}
 	set := flag.NewFlagSet("up", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
@@ -91,6 +56,9 @@ func parse(args []string) (*request, error) {
 		if err := set.Parse(rest); err != nil {
 			if errors.Is(err, flag.ErrHelp) {
 				return nil, errHelp
+			}
+			if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
+				return nil, fmt.Errorf("--%s is no option of up. Directives for the servers follow a separate --, as in: kvorum up single -- --maxmemory 1gb", name)
 			}
 			return nil, err
 		}
@@ -144,7 +112,7 @@ func parse(args []string) (*request, error) {
 func Main(args []string, out, errOut io.Writer) int {
 	r, err := parse(args)
 	if errors.Is(err, errHelp) {
-		fmt.Fprint(out, usage)
+		fmt.Fprint(out, Page().Full())
 		return 0
 	}
 	status := 0

@@ -2,6 +2,8 @@ package tools
 
 import (
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,6 +115,62 @@ func TestManualPagesHaveAllOptions(t *testing.T) {
 		}
 		if !strings.HasPrefix(page, ".TH ") || options < 30 {
 			t.Errorf("%s: %d options, %.300s", program, options, page)
+		}
+	}
+}
+
+// listed returns the first word of each row of a list in a help text.
+func listed(help, title string) (names []string) {
+	_, list, _ := strings.Cut(help, "\n"+title+":\n")
+	list, _, _ = strings.Cut(list, "\n\n")
+	for _, row := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(list, -1) {
+		names = append(names, row[1])
+	}
+	return names
+}
+
+func TestEveryCommandHasItsUsageAndAnExample(t *testing.T) {
+	queue := listed(kvorum(t, "help"), "programs")
+	for i := 0; i < len(queue); i++ {
+		name, help := queue[i], ""
+		for _, option := range []string{"-h", "--help"} {
+			out, err := exec.Command(peer.Binary(t), append(strings.Fields(name), option)...).CombinedOutput()
+			help = strings.ToLower(string(out))
+			_, examples, _ := strings.Cut(help, "examples:")
+			failed := err != nil && name != "server" // the server exits with 1, as Redis does
+			if failed || !strings.Contains(help, "usage: kvorum "+name) || !strings.Contains(examples, "kvorum "+name) {
+				t.Errorf("kvorum %s %s: %v\n%s", name, option, err, out)
+			}
+		}
+		for _, command := range listed(help, "commands") {
+			queue = append(queue, name+" "+command)
+		}
+	}
+	if !slices.Contains(queue, "cluster site promote") {
+		t.Errorf("the walk has found only %q", queue)
+	}
+}
+
+// Each program must complain about the value, which it has therefore understood.
+func TestEveryProgramTakesAValueAfterAnEqualsSign(t *testing.T) {
+	for _, line := range []string{
+		"up single --masters=x", "init cluster shop --shards=x", "host stop --timeout=x", "cluster create --replicas=x",
+		"shared list --timeout=x", "status --connection=x", "dashboard --connection=x", "server --port=x", "sentinel --check-config=x",
+		"proxy --conf-file=x --test-conf", "cli --connection=x", "benchmark --connection=x", "check-aof --truncate-to-timestamp=x file",
+		"check-rdb --report --top=3 x", "backup run dir --keep=x", "restore file --timeout=x", "health --connection=x",
+	} {
+		dir := t.TempDir()
+		run := func(line string) string {
+			cmd := exec.Command(peer.Binary(t), strings.Fields(line)...)
+			cmd.Dir = dir
+			out, err := cmd.CombinedOutput()
+			if err == nil {
+				t.Errorf("kvorum %s succeeds: %s", line, out)
+			}
+			return regexp.MustCompile(`(?m)^\d+:\w .*? [#*] `).ReplaceAllString(string(out), "") // the process ID and time of a log line
+		}
+		if have, want := run(line), run(strings.Replace(line, "=", " ", 1)); have != want {
+			t.Errorf("kvorum %s:\n%swith two words:\n%s", line, have, want)
 		}
 	}
 }

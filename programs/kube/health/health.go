@@ -38,8 +38,10 @@ var page = usage.Page{
 		"Set the variable " + OrderedVariable + " where the next server starts only when this one is ready. A server with min-sync-replicas then counts as ready while it waits for members that do not run.",
 	},
 	Commands: []usage.Command{
-		{Name: "live", Help: "the server answers, even if it is loading its data or refuses authentication"},
-		{Name: "ready", Help: "the server has its data, is in sync with its master, and its cluster and its min-sync-replicas group are healthy (the default)"},
+		{Name: "live", Help: "the server answers, even if it is loading its data or refuses authentication",
+			Example: "-p 7000", Sections: []string{"Options"}},
+		{Name: "ready", Help: "the server has its data, is in sync with its master, and its cluster and its min-sync-replicas group are healthy (the default)",
+			Example: "-p 7000", Sections: []string{"Options"}},
 	},
 	Examples: []usage.Example{{Line: "kvorum health ready -p 7000", Does: "Check whether the server on port 7000 is ready for clients"}},
 	SeeAlso:  []string{"kvorum", "kvorum-cli"},

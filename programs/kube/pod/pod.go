@@ -21,32 +21,10 @@ import (
 	"kvorum/programs/kube/container"
 )
 
-// Help is the description of the program.
-const Help = `usage: kvorum pod ROLE [ARGUMENT]...
-
-What the containers and jobs of the chart for Kubernetes run. The chart sets the
-variables that they need. See docs/ops/kubernetes.md.
-
-  master, replica   a data server of a master with replicas
-  ending SECONDS    returns when the data server of this pod has handed its
-                    clients over, after SECONDS at the latest
-  node, sentinel    a data server that Sentinels watch, and its Sentinel
-  proxy             leads to the master of the Sentinels
-  outlive SECONDS   returns when the data server of this pod has exited, after
-                    SECONDS at the earliest
-  cluster           a node of a cluster
-  shrink, resize    change a cluster before and after an upgrade or rollback
-  rollback HOST OTHER...
-                    fails if the pod HOST does not exist and one of another
-                    architecture does
-  secret password NAME KEY, secret tls NAME HOST...
-                    make a secret unless it exists
-`
-
 // Main runs the program and returns the exit status.
 func Main(args []string, start container.Starter, version string) int {
 	if len(args) == 0 {
-		fmt.Fprint(os.Stderr, Help)
+		fmt.Fprint(os.Stderr, Page().Full())
 		return 1
 	}
 	role, args := args[0], args[1:]
@@ -69,7 +47,7 @@ func Main(args []string, start container.Starter, version string) int {
 		err = withSet(func(p *set) (err error) { status, err = p.proxy(args, version); return err })
 	default:
 		if servers[role] == nil {
-			fmt.Fprintf(os.Stderr, "kvorum pod: there is no role %q\n\n%s", role, Help)
+			fmt.Fprintf(os.Stderr, "kvorum pod: there is no role %q\n\n%s", role, Page().Full())
 			return 1
 		}
 		err = withSet(func(p *set) error {

@@ -3,6 +3,7 @@ package drive
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -242,7 +243,11 @@ func (w *worker) receive(c *conn, id int) (done int, err error) {
 			server = " " + w.Servers[c.node].Address()
 		}
 		// An error reply ends the run, whose figures would say nothing about the command. The message is that of redis-benchmark.
-		return done, fmt.Errorf("Error from server%s: %w", server, &client.ReplyError{Text: text})
+		err := fmt.Errorf("Error from server%s: %w", server, &client.ReplyError{Text: text})
+		if strings.HasPrefix(text, "MOVED ") {
+			err = fmt.Errorf("%w\nThe server is a node of a cluster: add --cluster", err)
+		}
+		return done, err
 	}
 	c.replies.Errors = 0
 	if err := w.refresh(); err != nil {

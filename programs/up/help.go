@@ -1,0 +1,53 @@
+package up
+
+import "kvorum/base/usage"
+
+const about = `Starts a complete deployment on this machine, waits until it is healthy, and
+reports events until Ctrl-C stops it. Data persists across restarts.
+
+Each cluster node has a proxy port (its port + 250) for clients that are not
+cluster-aware. The kind proxy is a cluster with kvorum proxy in front of it.
+With sentinel and replication, the master endpoint (first port + 250) follows
+the master through failovers. The directive --requirepass also configures
+replicas, Sentinels and the proxy, and makes the dashboard require a login.
+Directives override the nodes' configuration files. CONFIG REWRITE saves them
+there for all later starts, and so can a failover or a dashboard action. A
+crashed node is restarted with the settings that were saved since the start,
+except those in a file given with --include.
+`
+
+// Page returns the description of the program.
+func Page() *usage.Page {
+	const title, args = "options", "[OPTION]... [-- DIRECTIVE...]"
+	options := []string{title}
+	return &usage.Page{
+		Name: "kvorum up", Summary: "start a local deployment", Usage: []string{"[KIND] " + args, "status|down [KIND] [--dir DIR]"}, Text: about,
+		Commands: []usage.Command{
+			{Name: clustered, Args: args, Help: "three masters, each with a replica (the default)", Example: "--sync", Sections: options},
+			{Name: proxied, Args: args, Help: "a cluster behind a proxy", Example: "--masters 4", Sections: options},
+			{Name: sentinel, Args: args, Help: "a master with replicas and automatic failover", Example: "--port 7000", Sections: options},
+			{Name: replication, Args: args, Help: "a master with replicas", Example: "--replicas 1", Sections: options},
+			{Name: single, Args: args, Help: "one server", Example: "-- --maxmemory 1gb", Sections: options},
+			{Name: "status", Args: "[KIND] [--dir DIR]", Help: "show the nodes of the running deployments", Example: clustered},
+			{Name: "down", Args: "[KIND] [--dir DIR]", Help: "stop the running deployments; their data stay", Example: clustered},
+		},
+		Sections: []usage.Section{{Title: title, Options: []usage.Option{
+			{Names: []string{"--masters"}, Value: "N", Help: "number of masters in a cluster (3)"},
+			{Names: []string{"--replicas"}, Value: "N", Help: "replicas per master (2; 1 in a cluster without --sync)"},
+			{Names: []string{"--sync"}, Help: "synchronous replication: min-sync-replicas 1 in groups of three, so that a failover loses no acknowledged write"},
+			{Names: []string{"--port"}, Value: "N", Help: "port of the proxy or the first node; the others follow (6379)"},
+			{Names: []string{"--tls"}, Help: "use TLS for all connections, with generated certificates"},
+			{Names: []string{"--dir"}, Value: "DIR", File: true,
+				Help: "data directory (~/.local/share/kvorum/KIND; KIND-PORT for another deployment of the same kind on another port)"},
+			{Names: []string{"--detach"}, Help: "run in the background"},
+			{Names: []string{"--dashboard"}, Value: "N", Help: "port of the dashboard (first port + 240), or off"},
+		}}},
+		Examples: []usage.Example{
+			{Line: "kvorum up", Does: "Start three masters, each with a replica"},
+			{Line: "kvorum up sentinel --port 7000", Does: "Start a master with automatic failover"},
+			{Line: "kvorum up single -- --maxmemory 1gb", Does: "Pass a directive to the server"},
+			{Line: "kvorum up down", Does: "Stop the running deployments"},
+		},
+		SeeAlso: []string{"kvorum", "kvorum-cluster", "kvorum-server"},
+	}
+}
