@@ -65,6 +65,9 @@ var newerRows = []Directive{
 	{Name: "cluster-slot-migration-handoff-max-lag-bytes", Kind: KindMemory, Flags: Hidden, Max: longMax, Default: "1mb", Unit: "bytes", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-sync-buffer-drain-timeout", Kind: KindInt, Flags: Hidden, Max: longMax, Default: "60000", Unit: "ms", NoEffect: ownSlotMoves},
 	{Name: "cluster-slot-migration-max-archived-tasks", Kind: KindInt, Flags: Hidden, Min: 1, Max: intMax, Default: "32", Unit: "moves", NoEffect: "cluster-slot-migration-log-max-len sets how many finished migrations are kept"},
+
+	// Redis 8.10
+	{Name: "cluster-bus-port-protected-mode", Kind: KindBool, Flags: Hidden, Default: "no"},
 }
 
 // Reasons that several of newerRows share.

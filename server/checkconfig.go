@@ -46,6 +46,9 @@ func (b *boot) check() error {
 	if err := b.cfg.Load([]byte(quiet), config.Loader{}); err != nil {
 		return err
 	}
+	if err := checkBusProtection(b.cfg); err != nil {
+		return err
+	}
 	machine, err := b.machine()
 	if err != nil {
 		return err

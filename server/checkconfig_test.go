@@ -34,6 +34,8 @@ func TestCheckConfig(t *testing.T) {
 		says   string
 	}{
 		{[]string{conf}, 0, `The configuration is valid\.\n$`},
+		{[]string{conf, "--cluster-bus-port-protected-mode=no"}, 0, `The configuration is valid\.\n$`},
+		{[]string{conf, "--cluster-bus-port-protected-mode", "yes"}, 1, `needs tls-cluster yes`},
 		{[]string{conf, "--logfile", "new.log"}, 0, `The configuration is valid\.\n$`},
 		{[]string{conf, "--cluster-plain-port", "1"}, 0, `The configuration is valid\.\n$`},
 		{[]string{conf, "--logfile", "/nosuch/new.log"}, 1, `Can't open the log file: No such file or directory`},

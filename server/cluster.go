@@ -89,6 +89,10 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	if _, _, ok := s.cfg.ReplicaOf(); ok {
 		return errors.New("replicaof directive not allowed in cluster mode")
 	}
+	if err := checkBusProtection(s.cfg); err != nil {
+		return err
+	}
+	s.cfg.OnChange(func() error { return checkBusProtection(s.cfg) }, "cluster-bus-port-protected-mode", "tls-cluster")
 	path := clusterFile(s.cfg)
 	file, text, err := clusternode.OpenFiles(path)
 	if err != nil {
@@ -171,6 +175,15 @@ func (c *clustering) reconfigure() error {
 	err := c.Change(func(m *cluster.Machine) error { m.Configure(settings); return nil }, false)
 	c.SettleSoon()
 	return err
+}
+
+// checkBusProtection returns an error if a node must authenticate the other nodes, and cannot. Only their certificates prove who they are.
+func checkBusProtection(cfg *config.Config) error {
+	if cfg.Bool("cluster-enabled") && cfg.Bool("cluster-bus-port-protected-mode") && !cfg.Bool("tls-cluster") {
+		return errors.New("cluster-bus-port-protected-mode needs tls-cluster yes, which authenticates the cluster bus. " +
+			"If a firewall protects the bus port, set cluster-bus-port-protected-mode no instead")
+	}
+	return nil
 }
 
 // busPort returns the port on which the server listens for other nodes.
