@@ -43,10 +43,10 @@ func (b *boot) check() error {
 	if err := checkLogFile(b.cfg.String("logfile")); err != nil {
 		return &config.LoadError{Problem: "Can't open the log file: " + logx.Reason(err)}
 	}
-	if err := b.cfg.Load([]byte(quiet), config.Loader{}); err != nil {
+	if err := checkBusProtection(b.cfg); err != nil {
 		return err
 	}
-	if err := checkBusProtection(b.cfg); err != nil {
+	if err := b.cfg.Load([]byte(quiet), config.Loader{}); err != nil {
 		return err
 	}
 	machine, err := b.machine()
