@@ -222,6 +222,9 @@ func (r *request) status(out io.Writer) (int, error) {
 			return 1, err
 		}
 		if d == nil {
+			if r.dir != "" {
+				fmt.Fprintf(out, "There is no deployment in %s.\n", dir)
+			}
 			continue
 		}
 		pid, err := runningAs(dir)

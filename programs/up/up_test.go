@@ -600,7 +600,7 @@ func TestWrongArguments(t *testing.T) {
 		"status --masters 2":          "up status accepts only --dir",
 		"down --detach":               "up down accepts only --dir",
 		"cluster single":              `unexpected argument "single"`,
-		"cluster --unknown":           "not defined: -unknown",
+		"cluster --unknown":           "--unknown is no option of up",
 		"cluster --masters 3 extra":   `unexpected argument "extra"`,
 	} {
 		var out, errOut bytes.Buffer
