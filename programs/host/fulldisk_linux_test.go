@@ -55,7 +55,9 @@ func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
 	h.fillDisk(diskBytes)
 	must(t, h.run("restart"))
 
+	// The restart has turned compression on again, with which an AOF rewrite would fit, and end the failure.
 	h = f.masterHost()
+	must(t, h.tool("cluster call %s CONFIG SET rdbcompression no", h.address()))
 	h.fillDisk(diskBytes)
 	s, master := h.admin(), h.masters()[0]
 	s.dialer.Timeout = askTimeout
