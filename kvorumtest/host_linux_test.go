@@ -88,7 +88,8 @@ func TestNoGoroutineOrFileStays(t *testing.T) {
 		func() { _ = pprof.Lookup("goroutine").WriteTo(t.Output(), 1) })
 }
 
-// mappedKB returns the size of the mappings without swap reservation: those that the server makes, unlike Go's runtime.
+// mappedKB returns the size of the mappings without swap reservation: those that the server makes. Go's runtime has only droppable
+// ones (dp), with the state of getrandom for its threads.
 func mappedKB(t *testing.T) (sum int) {
 	text, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
@@ -98,7 +99,7 @@ func mappedKB(t *testing.T) (sum int) {
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, "Size:") {
 			_, _ = fmt.Sscanf(line, "Size: %d", &size)
-		} else if strings.HasPrefix(line, "VmFlags:") && strings.Contains(line, " nr") {
+		} else if strings.HasPrefix(line, "VmFlags:") && strings.Contains(line, " nr") && !strings.Contains(line, " dp") {
 			sum += size
 		}
 	}
