@@ -55,7 +55,7 @@ func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
 	h.fillDisk(diskBytes)
 	must(t, h.run("restart"))
 
-	// The restart has turned compression on again, with which an AOF rewrite would fit, and end the failure.
+	// The restart has turned compression on again, with which the data would fit.
 	h = f.masterHost()
 	must(t, h.tool("cluster call %s CONFIG SET rdbcompression no", h.address()))
 	h.fillDisk(diskBytes)

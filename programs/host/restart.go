@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,10 @@ func (s *session) restart() error {
 	if err := s.checkConfig(directory{path: s.etc("")}, s.own()); err != nil {
 		return err
 	}
-	return s.whileStopped(s.checkDisks, func() error {
+	// The disks are checked before the masters move, too: the full resync of a demoted master clears the error of its AOF.
+	before := s.checkDisks()
+	mayStop := func() error { return cmp.Or(before, s.checkDisks()) }
+	return s.whileStopped(mayStop, func() error {
 		s.say("Starting the services of %s.", s.Host)
 		if err := s.start(s.own()); err != nil {
 			return err
