@@ -101,7 +101,11 @@ func TestManagerPrintsWhatRedisCLIPrints(t *testing.T) {
 				if command == "" {
 					continue
 				}
-				text, status := manage(t, ours, strings.Fields(expand.Replace(command))...)
+				args := strings.Fields(expand.Replace(command))
+				if ours { // the command line of redis-cli; without this word, a wrong one also gets its usage
+					args = append([]string{"--cluster"}, args...)
+				}
+				text, status := manage(t, ours, args...)
 				if strings.Contains(command, "NEW_") {
 					text = shorten.Replace(text)
 				}
