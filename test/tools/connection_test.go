@@ -50,9 +50,11 @@ func TestToolsTakeURIsAndConnectionFiles(t *testing.T) {
 		"benchmark -p PORT URI":       "needs the option -u",
 		"health -p PORT URI":          "needs the option -u",
 		"shared URI list":             "unknown command",
-		"dashboard URI":               "--connect",
-		"backup run dir --from=URI":   "Unrecognized option",
-		"cluster import --from=URI":   "Unrecognized option",
+		"dashboard URI/1":             "selects a database",
+		"dashboard --from=URI":        "Unrecognized option",
+		"backup run dir --from=URI/1": "selects a database",
+		"backup run dir --form=URI":   "Unrecognized option",
+		"cluster import --form=URI":   "Unrecognized option",
 		"backup run dir --from URI/1": "selects a database",
 	} {
 		c := call{name: "kvorum", ours: true, args: strings.Fields(fill.Replace(line))}
