@@ -120,11 +120,14 @@ func fullDisk(s *site, b *browser) {
 	if s.writer() == old {
 		s.t.Fatal("the old master takes the writes")
 	}
+	old.want("OK", "CONFIG", "SET", "save", "3600 1") // so that no automatic save competes with that of the page
+	wait.For(s.t, "no save runs", func() bool { return strings.Contains(old.ask("INFO", "persistence"), "rdb_bgsave_in_progress:0") })
 	limitFiles(old, unix.RLIM_INFINITY) // in the morning somebody makes room
 	b.click(old.address())
 	b.until("the page of the node", "document.querySelector('.title h2').textContent === args[0]", old.address())
 	b.click("Save snapshot…")
 	b.carryOut()
+	b.click("Overview")
 }
 
 // Redis drops a replica whose buffer is over the limit. kvorum does not, so these servers are Redis.
