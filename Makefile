@@ -255,8 +255,13 @@ newer-all: newer
 
 # Builds with the race detector also have all checks of memdebug: internal/lint holds them to the same files.
 # They share no package with other builds, so they leave out the profile and DWARF, which only cost time here.
+# The parallel tests of server get a run of their own: beside them, the serial ones of engine starve until their timeout.
+RACETEST = CGO_ENABLED=1 $(GOTEST) $(OVERLAP) -pgo=off -gcflags=all=-dwarf=false -short -race $(TESTFLAGS)
 race:
-	CGO_ENABLED=1 $(GOTEST) $(OVERLAP) -pgo=off -gcflags=all=-dwarf=false -short -race $(TESTFLAGS) $(RACE_PKGS)
+	status=0; \
+	$(RACETEST) $(filter-out ./server/...,$(RACE_PKGS)) || status=1; \
+	$(RACETEST) ./server/... || status=1; \
+	exit $$status
 
 # For machines without a C compiler, which the race detector needs.
 memdebug:
