@@ -97,6 +97,8 @@ func TestDebugDisturbsTheBus(t *testing.T) {
 		links := n.Must("CLUSTER", "LINKS")
 		return strings.Count(links.Text(), other.ID) == 2
 	})
+	// Redis repeats an unanswered ping only on a new connection, and keeps the old one as long as the node sends anything.
+	n.Must("DEBUG", "CLOSE-CLUSTER-LINK-ON-PACKET-DROP", "1")
 	n.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
 	c.Until("that a node that reads nothing misses others", func() bool { return strings.Contains(n.Ask("CLUSTER", "NODES"), "fail?") })
 	n.Must("DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-1")
