@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"kvorum/process"
 )
 
 // When says which recovery point is restored. The zero value stands for the newest one.
@@ -120,6 +122,42 @@ func (w When) flushAt(flushes []Flush) (*Flush, error) {
 	return &flushes[end-1], nil
 }
 
+// flushPatience is how long after a flush a running backup should have stored the next recovery point.
+const flushPatience = 3 * DefaultUploadEvery
+
+// awaitPointAfterFlush returns a newer index if the chosen flush has only just happened in a cluster. A flush is stored at once, but the
+// points only with the next upload, and the writes just before the flush need a later point: see slotsStayed.
+func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, error) {
+	began := time.Now()
+	for told := false; ; told = true {
+		f, err := x.chooseFlush(o.When)
+		if err != nil || x.hasPointAfter(f) {
+			return x, nil // choose reports the error
+		}
+		waited := max(time.Since(time.UnixMilli(f.last)), time.Since(began)) // the backup's clock may be ahead
+		if waited > flushPatience {
+			return x, nil
+		}
+		if p, _ := x.lastPointBefore(ctx, f); p == nil || p.isStandalone() {
+			return x, nil
+		}
+		if !told {
+			o.Say("Waiting for the backup to store its first recovery point after the %s", f.Command)
+		}
+		if !process.Pause(ctx, DefaultPointEvery) {
+			return nil, ctx.Err()
+		}
+		x, err = x.open(ctx, noProgress)
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (x *index) hasPointAfter(f *Flush) bool { return x.newestBatch().last > f.last }
+
+func (p *point) isStandalone() bool { return len(p.Shards) == 1 && p.Shards[0].Node == "" }
+
 // beforeFlush returns the last point before a flush, with the shards that were flushed advanced to the command.
 func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, about string, err error) {
 	f, err := x.chooseFlush(w)
@@ -137,13 +175,17 @@ func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, 
 	p = *before
 	instead := "--at " + formatMs(p.Time) + " restores the last recovery point before it"
 	inGap := f.Time.UnixMilli()-p.Time > gapMs
+	doubt := "slots may have moved meanwhile"
+	if !x.hasPointAfter(f) {
+		doubt = "only a later recovery point can show that no slots have moved, and kvorum backup run has stored none yet"
+	}
 	switch steady, err := x.slotsStayed(ctx, &p, f); {
 	case err != nil:
 		return p, "", err
 	case !steady && inGap:
-		return p, "", errors.New(what + " came in a gap of the backup, in which slots may have moved; " + instead)
+		return p, "", errors.New(what + " came in a gap of the backup: " + doubt + "; " + instead)
 	case !steady:
-		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + " (slots may have moved in between)", nil
+		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + ". The writes in between are left out, because " + doubt, nil
 	}
 	var advanced []shard
 	for i := range p.Shards {
@@ -219,7 +261,7 @@ func (x *index) lastPointBefore(ctx context.Context, f *Flush) (*point, error) {
 
 // slotsStayed reports whether each shard of a point still had its slots at a flush, as far as the points up to the next one after it show.
 func (x *index) slotsStayed(ctx context.Context, p *point, f *Flush) (bool, error) {
-	if len(p.Shards) == 1 && p.Shards[0].Node == "" {
+	if p.isStandalone() {
 		return true, nil
 	}
 	next := slices.IndexFunc(x.batches, func(b batchID) bool { return b.last > f.last })

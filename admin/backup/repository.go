@@ -21,6 +21,14 @@ var (
 	errNoPoints     = errors.New("the repository has no recovery point yet")
 )
 
+// errMissing returns errNoRepository. For a directory, it points at the likely mistake: the backup runs on another host.
+func (r Repository) errMissing() error {
+	if dir, local := r.Store.(store.Directory); local {
+		return fmt.Errorf("%w (%s on this machine)", errNoRepository, dir)
+	}
+	return errNoRepository
+}
+
 // objectError is an error about one object.
 type objectError struct {
 	name string

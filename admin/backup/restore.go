@@ -60,6 +60,9 @@ func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 		o.Say("Warning: restoring from the repository, although its directory also has %s. To restore such a file, name it", other)
 	}
 	x, err := r.open(ctx, o.Progress)
+	if err == nil && o.BeforeFlush {
+		x, err = x.awaitPointAfterFlush(ctx, &o)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (r Repository) settings(ctx context.Context) (s settings, err error) {
 		var next settings
 		switch err := r.getJSON(ctx, name, &next); {
 		case errors.Is(err, store.ErrMissing) && name == settingsName:
-			return s, errNoRepository
+			return s, r.errMissing()
 		case errors.Is(err, store.ErrMissing):
 			return s, nil
 		case err != nil:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -13,7 +14,9 @@ import (
 	"time"
 
 	"kvorum/admin/backup"
+	"kvorum/admin/backup/store"
 	"kvorum/certs"
+	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
@@ -122,6 +125,43 @@ func TestBeforeFlush(t *testing.T) {
 	r.must("restore", "--to", address(a.Node), "--before-flush", "--at", strings.Fields(flushes)[0])
 	if have := keysOf(a.Node) + " " + keysOf(b.Node); have != "{06S}cart {06S}other {foo}cart" {
 		t.Errorf("after the whole restore: %s", have)
+	}
+}
+
+// The operator restores as soon as the flush is listed, which is before the next upload of recovery points.
+func TestRestoreRightAfterAFlushHasTheLastWrites(t *testing.T) {
+	t.Parallel()
+	c, r := cluster.Start(t, "kk", "", noDelay...), newRepository(t)
+	a := c.Masters[0]
+	f := r.follow([]string{address(a.Node)})
+	f.awaitPoint()
+	early := r.names("points/")
+	in(t, a.Server, "SET {06S}last 1", "FLUSHALL")
+	f.awaitPoint()
+	f.stop()
+	late := slices.DeleteFunc(r.names("points/"), func(name string) bool { return slices.Contains(early, name) })
+	slices.Sort(late)
+	move := func(from, to store.Store) {
+		for _, name := range late {
+			data, err := from.Get(t.Context(), name)
+			if err := errors.Join(err, to.Put(t.Context(), name, data), from.Delete(t.Context(), name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	unsent := newRepository(t).store
+	move(r.store, unsent)
+
+	var out child.Log
+	restore := r.command("restore", "--to", address(a.Node), "--before-flush", "--match", "*")
+	restore.Stdout, restore.Stderr = &out, &out
+	if err := restore.Start(); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "that the restore waits, or has chosen a point", func() bool { return strings.Contains(out.Text(), "FLUSHALL") })
+	move(unsent, r.store)
+	if err := restore.Wait(); err != nil || keysOf(a.Node) != "{06S}last" {
+		t.Errorf("%v, keys %q\n%s", err, keysOf(a.Node), out.Text())
 	}
 }
 
