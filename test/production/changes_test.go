@@ -89,12 +89,13 @@ func (t *trial) installReleased(host string) {
 	}
 }
 
-func TestUpgradeFromTheRelease(test *testing.T) {
-	for _, kind := range []string{"cluster", "sentinel"} {
-		test.Run(kind, func(test *testing.T) {
+func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
+	for _, name := range []string{"cluster-sync", "sentinel-async", "cluster-async", "sentinel-sync"} {
+		test.Run(name, func(test *testing.T) {
 			t := newTrial(test)
-			t.cluster = kind == "cluster"
-			t.readPage()
+			kind, replication, _ := strings.Cut(name, "-")
+			t.cluster, t.sync = kind == "cluster", replication == "sync"
+			t.readPage("production.md")
 			for _, host := range append([]string{"desk"}, threeHosts...) {
 				t.installReleased(host)
 			}
@@ -107,6 +108,20 @@ func TestUpgradeFromTheRelease(test *testing.T) {
 				t.Errorf("permissions need no restart:\n%s", out)
 			}
 			t.reboot("a")
+			t.run("kvorum init " + kind + " shop --adopt-defaults")
+			t.follow("Change settings")
+			t.rollBack()
 		})
 	}
+}
+
+// rollBack takes the manual's steps before a rollback, and then installs the released package as an upgrade would.
+func (t *trial) rollBack() {
+	t.readPage("upgrades.md")
+	t.follow("0.3.0")
+	t.run("mv released.deb kvorum_*.deb; sudo dpkg -i kvorum_*.deb")
+	t.readPage("production.md")
+	t.follow("Upgrade")
+	t.run(`version=$(kvorum --version | cut -d ' ' -f 2)
+		for host in a b c; do kvorum cli -h $host -p 6379 INFO server | grep -F "kvorum_version:$version"; done`)
 }

@@ -118,8 +118,8 @@ func (t *trial) refuses(script, reason string) {
 }
 
 // readPage reads the blocks as a reader would change them for this kind of deployment.
-func (t *trial) readPage() {
-	page, err := os.ReadFile("../../docs/ops/production.md")
+func (t *trial) readPage(name string) {
+	page, err := os.ReadFile("../../docs/ops/" + name)
 	must(t.T, err)
 	// The nodes are to spread their masters by themselves, but the test does not wait five minutes for it.
 	afterInit := "\nsed -i 's/^cluster-spread-delay 300/cluster-spread-delay 10/' shop/*/*.conf\n"
@@ -208,7 +208,7 @@ func TestPage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tr := newTrial(t)
 			tr.cluster, tr.sync = strings.HasPrefix(name, "cluster"), strings.HasSuffix(name, "-sync")
-			tr.readPage()
+			tr.readPage("production.md")
 			tr.followPage()
 		})
 	}
@@ -301,7 +301,7 @@ func TestMistakes(test *testing.T) {
 
 func TestAccidents(test *testing.T) {
 	t := newTrial(test)
-	t.readPage()
+	t.readPage("production.md")
 	t.follow("Install")
 	t.run("kvorum shared set user app -flushall -flushdb")
 	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")
