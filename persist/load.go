@@ -16,7 +16,7 @@ import (
 // loading.
 const loadQuiet = 50 * time.Millisecond
 
-// openQuiet is the same for the fsyncs that follow a short load.
+// openQuiet is the same for the fsyncs that follow a short load, and for a start without data files.
 const openQuiet = time.Second
 
 // Load loads the data that exist when the server starts. It calls serve, which lets clients in,
@@ -24,8 +24,11 @@ const openQuiet = time.Second
 // is loading.
 func (s *Store) Load(serve func()) error {
 	loaded := make(chan error, 1)
-	s.recorder.state()
-	quiet := time.NewTimer(loadQuiet)
+	patience := loadQuiet
+	if found := s.recorder.state(); !found.HasRDB && found.AOF == datadir.Absent {
+		patience = openQuiet // scripts write to a new server as soon as its port is open, and Redis never answers them with LOADING
+	}
+	quiet := time.NewTimer(patience)
 	defer quiet.Stop()
 	go s.guard(func() { loaded <- s.loadAtStart(func() { quiet.Reset(openQuiet) }) })
 	var err error
