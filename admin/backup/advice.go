@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"kvorum/admin/ingest"
 )
@@ -16,9 +17,12 @@ import (
 func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 	for _, s := range p.Shards {
 		if way := x.plan(s.position); way != nil && way.base.ID != s.ID {
-			o.Say("Note: master %s had no base yet since its failover or restart. This point lacks what it may have got outside of "+
-				"replication, as a writable replica or from an edited AOF", s.Master)
+			o.Say("Note: the shard of %s had no base yet since its failover or restart. That matters only if the new master has got data "+
+				"outside of replication, as a writable replica or from an edited AOF: this point lacks those", s.Master)
 		}
+	}
+	if o.BeforeFlush {
+		x.warnOfLaterFlush(o)
 	}
 	if !o.At.IsZero() || o.BeforeFlush {
 		return
@@ -29,6 +33,20 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 			o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
 			return
 		}
+	}
+}
+
+// warnOfLaterFlush says if the chosen flush may not be the last one. The keys that are restored now would then keep out newer values.
+func (x *index) warnOfLaterFlush(o *Restore) {
+	chosen, _ := x.chooseFlush(o.When) // choose has succeeded
+	flushes, newest := x.flushes(), time.UnixMilli(x.newestBatch().last)
+	switch last := flushes[len(flushes)-1]; {
+	case last.Time.After(chosen.Time):
+		o.Say("Warning: there was another %s at %s. If that was a mistake too, undo it first; after this restore, its newer values need --replace",
+			last.Command, Format(last.Time))
+	case o.At.IsZero() && time.Since(newest) > flushPatience:
+		o.Say("Warning: the backup has no recovery point after %s, so it may have missed a later flush. %s; newer values then need --replace",
+			Format(newest), catchUpAdvice)
 	}
 }
 

@@ -81,6 +81,9 @@ func (x *index) errNoPointAt(at int64) error {
 	return errors.New(text + before + after)
 }
 
+// catchUpAdvice comes before the advice of an older point: the masters' backlogs may still have what a stopped backup has missed.
+const catchUpAdvice = "If kvorum backup run has stopped, start it at once, let it catch up, and repeat this command"
+
 // chooseFlush returns the flush that When describes.
 func (x *index) chooseFlush(w When) (*Flush, error) {
 	flushes := x.flushes()
@@ -92,9 +95,10 @@ func (x *index) chooseFlush(w When) (*Flush, error) {
 	}
 	switch n := len(flushes); {
 	case n == 0:
-		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB. One of the last seconds may not be stored yet, and one in a gap is unknown: use --at")
+		return nil, errors.New("the backup has no FLUSHALL or FLUSHDB. One of the last seconds may not be stored yet. " + catchUpAdvice + ". Otherwise use --at")
 	case n > 1: // the newest one may only have emptied the target for this restore
-		return nil, fmt.Errorf("the backup has %d flushes, the last two at %s and %s: add --at with the time of one, as kvorum backup list shows it",
+		return nil, fmt.Errorf("the backup has %d flushes, the last two at %s and %s: add --at with the time of one, as kvorum backup list shows it. "+
+			"To undo several, begin with the newest, because a restore keeps the keys that exist",
 			n, Format(flushes[n-2].Time), Format(flushes[n-1].Time))
 	}
 	return &flushes[len(flushes)-1], nil
@@ -145,7 +149,7 @@ func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, e
 			o.Say("Waiting for the backup to store its first recovery point after the %s", f.Command)
 		}
 		if !process.Pause(ctx, DefaultPointEvery) {
-			return nil, ctx.Err()
+			return nil, errors.New("interrupted; nothing was restored")
 		}
 		x, err = x.open(ctx, noProgress)
 		if err != nil {
@@ -177,13 +181,13 @@ func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, 
 	inGap := f.Time.UnixMilli()-p.Time > gapMs
 	doubt := "slots may have moved meanwhile"
 	if !x.hasPointAfter(f) {
-		doubt = "only a later recovery point can show that no slots have moved, and kvorum backup run has stored none yet"
+		doubt = "only a later recovery point can show that no slots have moved, and none is stored yet. " + catchUpAdvice
 	}
 	switch steady, err := x.slotsStayed(ctx, &p, f); {
 	case err != nil:
 		return p, "", err
 	case !steady && inGap:
-		return p, "", errors.New(what + " came in a gap of the backup: " + doubt + "; " + instead)
+		return p, "", errors.New(what + " came in a gap of the backup: " + doubt + ". As a last resort, " + instead)
 	case !steady:
 		return p, "the recovery point of " + formatMs(p.Time) + ", the last one before " + what + ". The writes in between are left out, because " + doubt, nil
 	}

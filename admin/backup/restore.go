@@ -123,6 +123,9 @@ func (o *Restore) run(ctx context.Context, about string, all []shard, replay fun
 		c.Kept, err = out.finish()
 		c.Keys -= c.Kept
 	}
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted") // instead of an error for each connection
+	}
 	if err != nil && o.To != nil {
 		err = fmt.Errorf("the restore is incomplete: %w", err)
 	}

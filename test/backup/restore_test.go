@@ -122,7 +122,7 @@ func TestBeforeFlush(t *testing.T) {
 	b.Must("FLUSHALL")
 	f.awaitPoint()
 	r.fails("add --at", "restore", "--to", address(a.Node), "--before-flush")
-	r.must("restore", "--to", address(a.Node), "--before-flush", "--at", strings.Fields(flushes)[0])
+	find(t, "(there was another FLUSHALL)", r.must("restore", "--to", address(a.Node), "--before-flush", "--at", strings.Fields(flushes)[0]))
 	if have := keysOf(a.Node) + " " + keysOf(b.Node); have != "{06S}cart {06S}other {foo}cart" {
 		t.Errorf("after the whole restore: %s", have)
 	}

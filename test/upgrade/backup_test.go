@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os/exec"
 	"strconv"
+	"strings"
 	"testing"
 
 	"kvorum/test/peer"
@@ -21,7 +22,9 @@ func TestReleasedBackupIsRestored(t *testing.T) {
 		t.Errorf("the last point has %s", keys.Text())
 	}
 	c.Must("FLUSHALL")
-	runBackup(t, "restore", repository, "--to", s.Sock(), "--before-flush")
+	if out := runBackup(t, "restore", repository, "--to", s.Sock(), "--before-flush"); !strings.Contains(out, "may have missed a later flush") {
+		t.Errorf("no warning that this backup has stopped:\n%s", out)
+	}
 	base := c.Must("GET", "base")
 	c.Must("SELECT", "3")
 	if list := c.Must("LRANGE", "list", "0", "-1"); string(base.Str) != "2" || len(list.Elems) != 2 {
