@@ -105,6 +105,9 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.writeRemoved(o.dir); err != nil {
 		return err
 	}
+	if isNew {
+		fmt.Fprintf(out, "Created a new deployment, with new secrets, in %s.\n", absolute(o.dir))
+	}
 	p.describe(out, o.dir, expiries)
 	showOffers(out, offers, o.adoptDefaults)
 	p.describeChanges(out, &before)
@@ -138,14 +141,21 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
 	}
-	if o.renew || o.rotateCA != "" {
-		return nil, false, fmt.Errorf("--renew and --rotate-ca need the directory of an earlier kvorum init, and %s is none", dir.path)
+	if o.renew || o.rotateCA != "" || len(o.remove) > 0 {
+		return nil, false, fmt.Errorf("--remove, --renew and --rotate-ca need the directory of an earlier kvorum init, and there is none at %s", absolute(dir.path))
 	}
-	absolute, err := filepath.Abs(dir.path)
-	p.deployment = deployment{Name: filepath.Base(absolute), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
+	p.deployment = deployment{Name: filepath.Base(absolute(dir.path)), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
 	p.Defaults = slices.Clone(laterDefaults)
 	p.Passwords = passwords{rand.Text(), rand.Text(), rand.Text(), rand.Text(), rand.Text()}
-	return p, true, err
+	return p, true, nil
+}
+
+// absolute returns a path that does not depend on the working directory, unless that has been deleted.
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
 }
 
 // apply changes the project as the options say. Options that are not given keep their values.
@@ -285,7 +295,11 @@ func (p *project) nextSteps(out io.Writer, dir string, updated, removed []string
 		}
 		fmt.Fprintf(out, "     scp -r %s %s: && ssh -t %s sudo kvorum host install %[3]s\n", source, target, host)
 	}
-	fmt.Fprintf(out, "3. Check the result:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", filepath.Join(dir, connectionFile), p.addresses(p.Port)[0])
+	connection := filepath.Join(dir, connectionFile)
+	if !filepath.IsAbs(connection) {
+		connection = "$PWD/" + connection // the variable outlives a cd
+	}
+	fmt.Fprintf(out, "3. Check the result:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", connection, p.addresses(p.Port)[0])
 	fmt.Fprintf(out, "4. Give the applications the addresses %s, and the credentials in %s.\n", strings.Join(p.seeds(), ","), filepath.Join(dir, appConnectionFile))
 	fmt.Fprintf(out, "   Clients without cluster or Sentinel support use port %d of any host.\n", p.Port+proxyOffset)
 }

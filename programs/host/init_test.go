@@ -65,6 +65,9 @@ func TestBadOptionsWriteNothing(t *testing.T) {
 		"cluster --hosts a,b,c --maxmemory 4":      "4gb",
 		"cluster --hosts a,b,c --port 60000":       "between",
 		"cluster --hosts a,b,c --renew":            "earlier",
+		"cluster --hosts d,b,c --remove a":         "there is none at " + dir,
+		"cluster --hosts a b c":                    "commas",
+		"cluster --host a,b,c":                     "--help",
 		"cluster --hosts a,b,c --certs nowhere":    "nowhere",
 		"sentinel --hosts a,b,c --shards 3":        "for a cluster",
 	} {

@@ -94,6 +94,9 @@ func (s *session) consultPeers(source directory, editable []file) error {
 
 // readSource reads a host's directory from kvorum init.
 func (s *session) readSource(source directory) (fixed, editable []file, err error) {
+	if _, err := os.Stat(source.path); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, fmt.Errorf("%s does not exist on this machine. Copy this host's directory from kvorum init here, and give the path of the copy", absolute(source.path))
+	}
 	s.manifest, err = readManifest(source)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s has no %s. Expected the directory of one host from kvorum init, such as shop/a", source.path, hostFile)
@@ -294,6 +297,6 @@ func (s *session) leaveToOthers(absent []absentHost) (unreachable error) {
 		}
 	}
 	s.say("%s is installed. %s forms when kvorum host install has also run on %s.", s.Host, s.Name, strings.Join(names, ", "))
-	s.say("If it has, start the services there or open port %d, and repeat this command.", s.Port)
+	s.say("If you have already run it there, those hosts do not answer: start their services or open port %d, and repeat this command.", s.Port)
 	return unreachable
 }

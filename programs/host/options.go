@@ -235,7 +235,10 @@ func parseInit(args []string) (*initOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(words) != 2 {
+	if len(words) > 2 {
+		return nil, fmt.Errorf("unexpected argument %q. Separate hosts by commas, as in: kvorum init cluster shop --hosts a,b,c", words[2])
+	}
+	if len(words) < 2 {
 		return nil, errors.New("expected cluster or sentinel, and a name, as in: kvorum init cluster shop --hosts a,b,c")
 	}
 	o.kind, o.dir = kind(words[0]), words[1]
@@ -306,6 +309,9 @@ func exit(page *usage.Page, err error, version string, stdout, stderr io.Writer)
 		fmt.Fprint(stdout, page.Full())
 	case err != nil:
 		fmt.Fprintf(stderr, "%s: %v\n", page.Name, err)
+		if errors.As(err, new(usage.BadOption)) {
+			fmt.Fprintf(stderr, "%s --help lists the options.\n", page.Name)
+		}
 		return 1
 	}
 	return 0

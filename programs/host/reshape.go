@@ -116,7 +116,10 @@ func (s *session) forgetDeadNode(now *bootstrap.Survey) (forget action, err erro
 			case !n.Is("fail") && !n.Is("noaddr"):
 				err = fmt.Errorf("%s has not noticed whether %s is up", m.Name, hostOf(n))
 			case forget == nil && len(now.ReplicasOf(n.ID)) == 0: // the plan finds other shards for the replicas of an empty master
-				forget = func() error { return s.manage(admin.DelNode{Node: m.Name, ID: n.ID}) }
+				forget = func() error {
+					s.say("Removing the node %s of %s, which is down.", n.ID, hostOf(n))
+					return s.manage(admin.DelNode{Node: m.Name, ID: n.ID}, io.Discard) // its advice is about that host, which stays off
+				}
 			}
 		}
 	}
@@ -133,7 +136,7 @@ func (s *session) take(step plan.ReshapeStep) error {
 	case step.Vacate != "":
 		return s.spread(admin.Spread{Avoid: step.Vacate})
 	}
-	return s.manage(admin.DelNode{Node: entry, ID: step.Delete})
+	return s.manage(admin.DelNode{Node: entry, ID: step.Delete}, s.out)
 }
 
 // drain moves the slots of some shards to the others, unless these lack the memory.
@@ -149,11 +152,11 @@ func (s *session) drain(op admin.Drain) error {
 	if risks != nil && !s.force {
 		return fmt.Errorf("%w\nGive the nodes more memory, or accept that with --force", risks)
 	}
-	return s.manage(op)
+	return s.manage(op, s.out)
 }
 
-func (s *session) manage(op admin.Operation) error {
-	o := admin.Options{Console: admin.Console{Out: s.out, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true, Resume: true}
+func (s *session) manage(op admin.Operation, progress io.Writer) error {
+	o := admin.Options{Console: admin.Console{Out: progress, Err: io.Discard}, Dialer: s.toolDialer(), Yes: true, Resume: true}
 	o.Found = func(f plan.Finding) {
 		if !f.Kind.Inherent() {
 			s.say("Warning: %s", f)

@@ -92,6 +92,9 @@ func Main(args []string, version string, out, errOut io.Writer) int {
 		return 0
 	case err != nil:
 		fmt.Fprintf(errOut, "kvorum status: %v\n", link.Redact(err))
+		if errors.As(err, new(usage.BadOption)) {
+			fmt.Fprintln(errOut, "Give the address as HOST:PORT. kvorum help status lists the options.")
+		}
 		return exitUsage
 	}
 

@@ -58,7 +58,7 @@ func parse(args []string) (*request, error) {
 				return nil, errHelp
 			}
 			if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
-				return nil, fmt.Errorf("--%s is no option of up. Directives for the servers follow a separate --, as in: kvorum up single -- --maxmemory 1gb", name)
+				return nil, fmt.Errorf("--%s is no option of up; see kvorum up --help. Directives for the servers follow a separate --, as in: kvorum up single -- --maxmemory 1gb", name)
 			}
 			return nil, err
 		}
