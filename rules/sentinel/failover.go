@@ -376,7 +376,7 @@ func (w *Watch) awaitPromotion() {
 		m.noticeOf(w, logx.LevelNotice, "+failover-state-wait-promotion", m.describe(f.promoted), "")
 	}
 	w.enter(failoverWaitPromotion)
-	f.promoted.infoSent = 0
+	f.promoted.infoSent = longAgo
 	m.wake(&f.promoted.timer)
 }
 

@@ -162,7 +162,7 @@ func (w *Watch) liftFence() {
 		w.master.order("CLIENT", "UNPAUSE")
 	case !w.master.wouldRollBack():
 		w.master.order("SLAVEOF", "NO", "ONE")
-		w.master.infoSent = 0
+		w.master.infoSent = longAgo
 	}
 	w.machine.wake(&w.master.timer)
 }

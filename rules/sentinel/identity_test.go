@@ -112,6 +112,37 @@ func TestOfSwappedServersTheOneWithMoreDataIsMaster(t *testing.T) {
 	}
 }
 
+func TestReplicaThatKeptRunningOutranksSwappedServers(t *testing.T) {
+	for _, watchedMs := range []int64{3000, 13_000} {
+		running := puppetReplica("e", ourData)
+		s := watchPair(t, puppetMaster("a", ourData), puppetReplica("b", ourData), "sentinel known-replica m1 10.0.0.3 6379")
+		s.up["10.0.0.3"] = running
+		s.run(watchedMs)
+		running.says += infoLines(linkDown + "master_repl_offset:200;slave_repl_offset:200;")
+		restarted := puppetReplica("d", ourData+linkDown)
+		s.replace("10.0.0.2", puppetMaster("c", ourData+"master_replid:new;master_repl_offset:50;master_replid2:h;second_repl_offset:51;"))
+		s.end("10.0.0.1")
+		s.run(1000)
+		s.up["10.0.0.1"] = restarted
+		s.run(8000)
+		if restarted.was("SLAVEOF NO ONE") || !running.was("SLAVEOF NO ONE") {
+			t.Errorf("after %d ms:\n%s", watchedMs, s.log())
+		}
+	}
+}
+
+func TestNewSentinelAsksTheReplicasAtOnceAfterARestartOfTheMaster(t *testing.T) {
+	replica := puppetReplica("b", ourData)
+	s := watchPair(t, puppetMaster("a", ourData), replica)
+	s.run(3000)
+	replica.got = []string{}
+	s.replace("10.0.0.1", puppetMaster("c", ourData))
+	s.run(1500)
+	if !replica.was("INFO") {
+		t.Error(s.log())
+	}
+}
+
 func TestFreshSentinelFindsTheMasterOfItsReplica(t *testing.T) {
 	for fields, want := range map[string]string{ourData: "10.0.0.2", "master_replid:h;": "10.0.0.1"} {
 		for quorum := 1; quorum <= 3; quorum++ {

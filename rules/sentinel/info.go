@@ -153,7 +153,7 @@ func (n *Node) identify(runID string, before *report) {
 // askReplicas has the INFO of all replicas read at once.
 func (w *Watch) askReplicas() {
 	for _, n := range w.replicas {
-		n.infoSent = 0
+		n.infoSent = longAgo
 		w.machine.wake(&n.timer)
 	}
 }

@@ -138,7 +138,7 @@ func (n *Node) expect(now int64, replica bool) {
 	if h := &n.health; h.downSince != 0 { // the failure of the server is noticed, and told, anew
 		h.downSince, h.silentSince = 0, now
 	}
-	n.votedDownSince, n.infoSent = 0, 0
+	n.votedDownSince, n.infoSent = 0, longAgo
 	n.saysReplica, n.saysSince = replica, now
 	n.masterHost, n.masterPort, n.masterChanged = "", 0, now
 	n.promoted, n.reconf = false, reconfNone
@@ -220,7 +220,7 @@ func (w *Watch) deadEnd(p *plan) string {
 			return "was fenced for a failover that has not ended"
 		}
 	case moved != nil:
-		best := moved.restartedBehind(n) && !n.wouldRollBack()
+		best := moved.restartedBehind(n) && w.knowsReplicasSince(n.foundAt) && !n.wouldRollBack()
 		if best && !n.syncEnabled && p.due(n.correctedAt+m.timing.PublishPeriod) {
 			return "has swapped addresses with a master that has older data"
 		}
@@ -233,6 +233,15 @@ func (w *Watch) deadEnd(p *plan) string {
 		}
 	}
 	return ""
+}
+
+// knowsReplicasSince reports whether all replicas that are up have reported their offsets since a time. By an older INFO, a replica
+// that has kept running seems to have less data than a server that has restarted from a recent snapshot.
+func (w *Watch) knowsReplicasSince(since int64) bool {
+	return !slices.ContainsFunc(w.replicas, func(n *Node) bool {
+		answers := n.isTrusted() && n.health.downSince == 0
+		return answers && n.saysReplica && n.infoAt < since
+	})
 }
 
 // isCurrent reports whether nobody can know a newer configuration of w than this Sentinel: since the given time a

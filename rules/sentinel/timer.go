@@ -5,6 +5,9 @@ import "math"
 // never is the due time of a timer that nothing waits for.
 const never = math.MaxInt64
 
+// longAgo makes a periodic request due at once. Time 0 would not: the clock starts with the process.
+const longAgo = math.MinInt64 / 2
+
 // timer calls a Node, a Watch or a link to a Sentinel when something of it is due. So a call of Tick costs
 // nothing for instances that have nothing to do.
 type timer struct {
