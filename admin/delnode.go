@@ -70,6 +70,9 @@ func (op DelNode) run(s *session) error {
 		}
 	}
 	planned := s.reviewRemoval(gone)
+	if planned.Slots > 0 { // Execute compares with this later look. A silent master delays it, for about as long as its failover takes
+		return wire.Failf("Node %s has become a master with slots meanwhile, and was not removed.", gone.address())
+	}
 	if s.DryRun {
 		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
 		return nil
