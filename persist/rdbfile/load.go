@@ -387,6 +387,14 @@ func (l *loader) pass() command.Pass {
 	return l.d.eng.LoaderPass()
 }
 
+// delayKeys waits for the key-load-delay of some keys. The caller must not hold its pass: INFO would then wait for a whole batch, which
+// it does not in a load that is slow because it is large.
+func (l *loader) delayKeys(count int) {
+	if l.delay > 0 {
+		time.Sleep(time.Duration(l.delay*int64(count)) * time.Microsecond)
+	}
+}
+
 // database returns the database that a key is loaded into.
 func (l *loader) database(it *rdb.Item) *keyspace.DB {
 	if l.o.dbs != nil {
@@ -397,6 +405,7 @@ func (l *loader) database(it *rdb.Item) *keyspace.DB {
 
 // large makes a large key from the file itself.
 func (l *loader) large(it *rdb.Item) error {
+	l.delayKeys(1)
 	builder := rdb.Builder{Limits: l.limits, NowMs: l.access.NowMs}
 	pass := l.pass()
 	defer pass.Close()
@@ -446,9 +455,6 @@ func (l *loader) make(b *rdb.Builder, c *loadCompressor, k keyspace.Key, it *rdb
 	}
 	if b.Mended != "" && l.mended.Add(1) <= mendedLogMax {
 		l.d.log.Noticef("Loaded key %s of database %d and corrected its counters: %s", quote.Printable(string(it.Key)), it.DB, b.Mended)
-	}
-	if l.delay > 0 {
-		time.Sleep(time.Duration(l.delay) * time.Microsecond)
 	}
 	err = l.insert(db, k, c.record(ks, k, rec), it)
 	return err == nil, err

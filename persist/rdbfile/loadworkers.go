@@ -113,6 +113,7 @@ func (l *loader) work(w *loadWorker) {
 			l.fail(err)
 		}
 		pass.Leave()
+		l.delayKeys(len(b.items))
 		if cap(b.raw) == loadBatchBytes {
 			select {
 			case w.free <- b:
