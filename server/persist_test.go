@@ -173,7 +173,7 @@ func TestLoading(t *testing.T) {
 	c.Want("+OK", "SAVE")
 	p.signal(t, syscall.SIGTERM)
 	p.exit(t)
-	p = launch(t, dir, "--save", "1 1", "--key-load-delay", "2000")
+	p = launch(t, dir, "--save", "1 1", "--key-load-delay", "100000")
 	c = dial(t, dir)
 	awaitField(t, c, "loading", "1")
 	c.Want("-LOADING Redis is loading the dataset in memory", "PING")

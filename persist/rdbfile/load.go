@@ -390,8 +390,8 @@ func (l *loader) pass() command.Pass {
 // delayKeys waits for the key-load-delay of some keys. The caller must not hold its pass: INFO would then wait for a whole batch, which
 // it does not in a load that is slow because it is large.
 func (l *loader) delayKeys(count int) {
-	if l.delay > 0 {
-		time.Sleep(time.Duration(l.delay*int64(count)) * time.Microsecond)
+	for ; l.delay > 0 && count > 0 && !l.stopped(); count-- {
+		time.Sleep(time.Duration(l.delay) * time.Microsecond)
 	}
 }
 

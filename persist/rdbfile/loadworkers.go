@@ -104,6 +104,9 @@ func (l *loader) work(w *loadWorker) {
 	pass := l.pass()
 	defer pass.Close()
 	for b := range w.batches {
+		if l.stopped() { // the scanner may have queued the whole file already
+			l.fail(ErrStopped)
+		}
 		if l.failed.Load() != nil {
 			continue
 		}
