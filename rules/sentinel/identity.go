@@ -142,6 +142,21 @@ func (n *Node) foreignness(s *nodeinfo.Status) string {
 	return ""
 }
 
+// reconsiderIdentity forgets an identity that only the former master has shown, if the elected one contradicts it. A Sentinel that starts
+// after a failover finds no replica of the master in its file, and so believes whichever server has got that address. It would take the
+// whole deployment for unrelated for good.
+func (w *Watch) reconsiderIdentity(former *Node) {
+	vouches := func(n *Node) bool { return n != former && n.admitted }
+	if w.master.unrelated == "" || slices.ContainsFunc(w.nodes(), vouches) {
+		return
+	}
+	w.own = deployment{}
+	for _, n := range w.nodes() {
+		n.admitted, n.undecided = false, true
+		n.setUnrelated("")
+	}
+}
+
 // hasGroup reports whether a replica confirms the name of the deployment's group.
 func (w *Watch) hasGroup() bool {
 	return w.own.group != "" && slices.ContainsFunc(w.replicas, func(n *Node) bool { return n.group == w.own.group })

@@ -85,6 +85,21 @@ func TestOnlyUnrelatedServersAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestSentinelThatMissedTheFailoverFromAnUnrelatedServerFollowsIt(t *testing.T) {
+	stranger := puppetMaster("n", foreignData)
+	s := watchPair(t, stranger, puppetMaster("b", ourData))
+	s.run(1000)
+	for range 20 {
+		s.m.Hello(s.now, "10.0.0.8,26379,"+firstPeer+",1,m1,10.0.0.2,6379,1")
+		s.run(1000)
+	}
+	host, _, named := s.m.MasterAddress("m1")
+	leftAlone := strings.Contains(s.log(), "+unrelated slave 10.0.0.1") && !stranger.was("SLAVEOF 10.")
+	if !named || host != "10.0.0.2" || !leftAlone {
+		t.Errorf("the master is %q\n%s", host, s.log())
+	}
+}
+
 func TestNewServerMakesNobodyUnrelated(t *testing.T) {
 	s := watchPair(t, puppetMaster("a", ourData), puppetReplica("b", linkDown+"dataset_id:new;master_replid:n;"))
 	s.run(5000)

@@ -105,6 +105,7 @@ func (w *Watch) switchMaster(to Address) {
 		}
 		w.replicas = slices.DeleteFunc(w.replicas, func(n *Node) bool { return n == w.master })
 		w.replicas = append(w.replicas, old)
+		w.reconsiderIdentity(old)
 	}
 	w.failover, w.election, w.VotedFor = failover{}, election{}, ""
 	for _, p := range w.peers {
