@@ -1,0 +1,182 @@
+package resolve
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+)
+
+// name is what a Resolver knows about a host name.
+type name struct {
+	host    string
+	addrs   []netip.Addr // the last addresses; the slice is replaced, never changed
+	usedAt  time.Time
+	round   *round      // nil if no lookup is running
+	recheck *time.Timer // begins the next round of a troubled name; may be nil
+
+	// The outcome of the last round.
+	answeredAt time.Time // zero before the first one has ended
+	took       time.Duration
+	failing    bool
+}
+
+// round is the search for one answer, which all callers of that time share. Its first lookup runs to the end, so that it reaches the second
+// name server. Once that is slow, callers add a retry, which the next retry replaces: a lost packet must not hide a prompt answer.
+type round struct {
+	began     time.Time
+	afterSlow bool            // the round before this one was slow
+	ctx       context.Context // of all its lookups
+	cancel    context.CancelFunc
+
+	askedAt     time.Time          // when the newest lookup began
+	cancelRetry context.CancelFunc // nil without a retry
+
+	done  chan struct{} // closed when either addrs or err is set
+	addrs []netip.Addr
+	err   error
+}
+
+// lookupTime returns how long the last lookup took, or the age of the running round if that is more.
+func (n *name) lookupTime() time.Duration {
+	if n.round == nil {
+		return n.took
+	}
+	return max(n.took, time.Since(n.round.began))
+}
+
+func (n *name) isSlow() bool { return n.lookupTime() >= slowAfter }
+
+func (n *name) isTroubled() bool {
+	return (n.failing || n.isSlow()) && time.Since(n.usedAt) < inUseFor
+}
+
+// promptTimeLeft returns for how much longer an answer of the running round is worth waiting for. The time counts from the beginning of
+// the lookup, so a series of dials waits only once.
+func (n *name) promptTimeLeft() time.Duration {
+	wait := min(promptWait+2*n.took, slowAfter)
+	if n.isSlow() {
+		wait = slowWait
+	}
+	return wait - time.Since(n.round.askedAt)
+}
+
+// useLocked returns the entry of a host name, and notes its use.
+func (r *Resolver) useLocked(host string) *name {
+	n := r.names[host]
+	if n == nil {
+		if len(r.names) >= namesMax {
+			r.evictLocked()
+		}
+		n = &name{host: host}
+		r.names[host] = n
+	}
+	n.usedAt = time.Now()
+	return n
+}
+
+// evictLocked forgets the least recently used name, and ends its lookups.
+func (r *Resolver) evictLocked() {
+	var oldest *name
+	for _, n := range r.names {
+		if oldest == nil || n.usedAt.Before(oldest.usedAt) {
+			oldest = n
+		}
+	}
+	delete(r.names, oldest.host)
+	oldest.usedAt = time.Time{} // no more rechecks
+	if oldest.round != nil {
+		oldest.round.cancel()
+	}
+}
+
+// askLocked makes sure that a recent lookup of a name is running, and returns its round.
+func (r *Resolver) askLocked(n *name) *round {
+	now := time.Now()
+	switch {
+	case n.round == nil:
+		ctx, cancel := context.WithTimeout(context.Background(), lookupMax)
+		n.round = &round{began: now, afterSlow: n.isSlow(), askedAt: now, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+		go r.run(ctx, n, n.round, false)
+
+	case now.Sub(n.round.askedAt) >= slowAfter:
+		if n.round.cancelRetry != nil {
+			n.round.cancelRetry()
+		}
+		ctx, cancel := context.WithCancel(n.round.ctx)
+		n.round.askedAt, n.round.cancelRetry = now, cancel
+		go r.run(ctx, n, n.round, true)
+	}
+	return n.round
+}
+
+// run is the goroutine of one lookup. The first answer ends the round, and so does the failure of its first lookup.
+func (r *Resolver) run(ctx context.Context, n *name, current *round, isRetry bool) {
+	began := time.Now()
+	addrs, err := r.queryInSlot(ctx, n.host)
+	failed := err != nil && !IsNotFound(err)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n.round != current || (failed && isRetry) {
+		return
+	}
+
+	n.round = nil
+	n.answeredAt, n.took, n.failing = time.Now(), time.Since(began), failed
+	if !failed {
+		n.addrs = addrs
+	}
+
+	current.addrs = n.addrs
+	if len(n.addrs) == 0 {
+		current.err = err
+	}
+	current.cancel()
+	close(current.done)
+
+	r.scheduleRecheckLocked(n)
+}
+
+// queryInSlot calls the LookupFunc as soon as fewer than lookupsMax calls are running. It returns either addresses or an error.
+func (r *Resolver) queryInSlot(ctx context.Context, host string) ([]netip.Addr, error) {
+	select {
+	case r.slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, unanswered(host, ctx.Err())
+	}
+	addrs, err := r.query(ctx, host)
+	<-r.slots
+
+	switch {
+	case err != nil:
+		return nil, err
+	case len(addrs) == 0:
+		return nil, &net.DNSError{Name: host, Err: "no such host", IsNotFound: true}
+	}
+	return addrs, nil
+}
+
+// scheduleRecheckLocked has a troubled name looked up again soon, so that Troubles describes the present even if nobody dials.
+func (r *Resolver) scheduleRecheckLocked(n *name) {
+	if n.recheck != nil {
+		n.recheck.Stop()
+	}
+	if !n.isTroubled() {
+		return
+	}
+	n.recheck = time.AfterFunc(recheckEvery, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if n.isTroubled() {
+			r.askLocked(n)
+		}
+	})
+}
+
+// IsNotFound reports whether err is a name server's answer that a name has no address.
+func IsNotFound(err error) bool {
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && failure.IsNotFound
+}
