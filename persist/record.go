@@ -79,5 +79,15 @@ func (s *Store) RewriteConfig(rewrite func() error, next func() *config.Config) 
 	return nil
 }
 
-// EndRecord waits until the record is on disk. It is called when nothing calls Remember any more.
+// LockExit takes the exit lock of each directory in which the server may start next.
+func (s *Store) LockExit() datadir.ExitLock {
+	r := &s.recorder
+	started := r.state().Layout
+	r.mu.Lock()
+	dirs := []string{started.Record.Dir, r.rewritten.Record.Dir, r.layout.Record.Dir}
+	r.mu.Unlock()
+	return datadir.LockExit(slices.Compact(dirs)...)
+}
+
+// EndRecord waits until the record is on disk. It is called when nothing calls Remember any more. A second call does nothing.
 func (s *Store) EndRecord() { s.recorder.close() }

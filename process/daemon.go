@@ -172,12 +172,26 @@ func (p *Process) writePidFile() {
 	}
 }
 
+// removePidFile removes the pid file, unless it names another running process: a successor may have started since the port was closed.
 func (p *Process) removePidFile() {
 	if p.pidFile == "" {
 		return
 	}
+	if pid, ok := readPidFile(p.pidFile); ok && pid != os.Getpid() && syscall.Kill(pid, 0) != syscall.ESRCH {
+		return
+	}
 	p.Log.Noticef("Removing the pid file.")
 	_ = os.Remove(p.pidFile) // fails if the file could not be written, and then there is nothing to remove
+}
+
+// readPidFile returns the process ID in a file.
+func readPidFile(path string) (pid int, ok bool) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a read of a device or a pipe could block
+		return 0, false
+	}
+	text, _ := os.ReadFile(path) // an empty text has no ID
+	_, err := fmt.Sscan(string(text), &pid)
+	return pid, err == nil
 }
 
 // absolute returns path as an absolute path. Unlike filepath.Abs it does not remove "..": behind

@@ -168,7 +168,7 @@ func (p *Process) TellStatus(status string) {
 	}
 }
 
-// End removes the pid file. It must be called before connections are closed.
+// End removes the pid file. Scripts take that for the exit, so all other files must be complete.
 func (p *Process) End() {
 	if p != nil {
 		p.removePidFile()

@@ -17,6 +17,7 @@ import (
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
+	"kvorum/persist/datadir"
 	"kvorum/process"
 	"kvorum/process/configfile"
 )
@@ -125,6 +126,9 @@ func (b *boot) start() (status int, err error) {
 			return process.Spawn(b.dir, b.stdin)
 		}
 	}
+	if !b.watches {
+		b.awaitPredecessor()
+	}
 	machine, err := b.machine()
 	if err != nil {
 		return 1, err
@@ -154,9 +158,19 @@ func (b *boot) start() (status int, err error) {
 	s.process.Guard(nil, func() { err = s.Run() })
 	if err != nil {
 		s.process.End()
+		s.exitLock.Release() // the process may stay for DelayRestart
 		return 1, err
 	}
 	return 0, nil
+}
+
+// awaitPredecessor waits for a server that has closed its port, but still writes to the data directory.
+func (b *boot) awaitPredecessor() {
+	dir := b.cfg.String("dir")
+	announce := func() { b.log.Noticef("Waiting for a server that is exiting to complete its files in %s", dir) }
+	if !datadir.AwaitExits(dir, datadir.ExitWait, announce) {
+		b.log.Warningf("That server has not exited within %.0f seconds. Starting anyway.", datadir.ExitWait.Seconds())
+	}
 }
 
 // warn logs a warning about the configuration. A process in the background is silent: its parent

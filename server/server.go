@@ -42,6 +42,7 @@ import (
 	sentinelnode "kvorum/nodes/sentinel"
 	sharednode "kvorum/nodes/shared"
 	"kvorum/persist"
+	"kvorum/persist/datadir"
 	"kvorum/process"
 	"kvorum/remote"
 
@@ -119,7 +120,8 @@ type Server struct {
 	cronPaused atomic.Bool  // DEBUG PAUSE-CRON
 	untracked  int          // rounds of cron since a client last tracked keys
 
-	files *persist.Store
+	files    *persist.Store
+	exitLock datadir.ExitLock // held from end until the process exits, like the lock of nodes.conf
 
 	sentinel      *sentinelnode.Driver // nil unless the server is a Sentinel
 	sentinelState string               // path of the Sentinel's state file; "": the configuration file has the state
@@ -225,7 +227,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 
 // Run listens and serves clients until Stop. It returns when everything has ended.
 func (s *Server) Run() error {
-	defer s.files.EndRecord()
+	defer s.files.EndRecord() // for a start that fails
 	if err := s.front.MakeRoom(); err != nil {
 		return err
 	}
@@ -363,11 +365,15 @@ func (s *Server) Addrs() []string { return s.front.Sockets.Addrs() }
 // Stop lets Run return. Any goroutine may call it, any number of times.
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stop) }) }
 
+// end closes the sockets and then completes the files. The exit lock makes a successor wait meanwhile. The other signs of an exit come
+// after the last write: the pid file is removed, and the connection of SHUTDOWN closes.
 func (s *Server) end() error {
+	if s.ownsProcess && !s.watches() {
+		s.exitLock = s.files.LockExit()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownWait)
 	defer cancel()
 	s.served = true
-	s.process.End()
 	s.eng.EndScripts(engine.EndAll)
 	s.eng.Exclusive(func() {}) // returns when no script runs
 	s.metrics.end()
@@ -376,9 +382,16 @@ func (s *Server) end() error {
 	s.targets.End()
 	s.front.Sockets.CloseUnix()
 	s.files.EndLog(false)
+	if s.ownsProcess {
+		s.front.HoldShutdownClients()
+	}
 	err := s.front.Shutdown(ctx)
+
 	s.files.EndLog(true)
 	s.done.Wait()
+	s.files.EndRecord()
+	s.process.End()
+
 	name := "Redis"
 	if s.watches() {
 		name = "Sentinel"

@@ -19,3 +19,6 @@ func CheckLoaded(cfg *config.Config) error {
 	}
 	return (&service{cfg: cfg}).checkLoaded(d)
 }
+
+// ServerIn is serverIn, for tests.
+var ServerIn = serverIn

@@ -171,6 +171,9 @@ func (r *request) run(server Server, out io.Writer) error {
 		return err
 	}
 	s.cfg, s.owner = cfg, d.owner
+	if err := s.awaitExit(); err != nil {
+		return err
+	}
 	if err := cmp.Or(d.refuseSharedAOF(), s.checkNames()); err != nil {
 		return err
 	}

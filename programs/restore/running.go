@@ -76,6 +76,8 @@ func serverName(line string) string {
 		return name
 	case len(words) > 1 && words[1] == "server" && (strings.HasPrefix(name, "kvorum") || words[0] == os.Args[0]):
 		return name + " server"
+	case len(words) > 1 && words[1] == "server" && words[0] == "/proc/self/exe": // started by an earlier restore
+		return "kvorum server"
 	}
 	return ""
 }

@@ -6,8 +6,19 @@ import (
 	"os/exec"
 	"testing"
 
+	"kvorum/programs/restore"
 	"kvorum/server/servertest"
 )
+
+func TestServerOfAnEarlierRestoreIsFound(t *testing.T) {
+	b := newBox(t, "")
+	b.write("empty.rdb", emptyRDB)
+	b.want("empty.rdb", 0, "The server runs")
+	defer b.end()
+	if pid, _ := restore.ServerIn(b.dir); pid == 0 {
+		t.Error("no server is found")
+	}
+}
 
 func TestServerWithAnotherAddressThanItsFileIsFound(t *testing.T) {
 	b := newBox(t, "")

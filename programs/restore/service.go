@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvorum/config"
+	"kvorum/persist/datadir"
 	"kvorum/process/child"
 	"kvorum/programs/cmdline/link"
 )
@@ -156,6 +157,9 @@ func (s *service) stop() error {
 	if at := s.answers(); at != "" {
 		return fmt.Errorf("a server still runs at %s, and nothing was changed. Stop it first: send it SHUTDOWN SAVE, or stop the service or the kvorum up that runs it", at)
 	}
+	if err := s.awaitExit(); err != nil {
+		return err
+	}
 	if s.sharedDir {
 		return nil
 	}
@@ -170,6 +174,16 @@ func (s *service) stop() error {
 	if pid, name := serverStayingIn(folder); pid != 0 {
 		return fmt.Errorf("a server still runs in %s (%s, process %d), and no file was changed. Stop it first. "+
 			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", folder, name, pid)
+	}
+	return nil
+}
+
+// awaitExit waits for a server that no longer answers, but still writes its files.
+func (s *service) awaitExit() error {
+	dir := s.cfg.String("dir")
+	announce := func() { fmt.Fprintf(s.out, "Waiting for a server that is exiting to complete its files in %s.\n", dir) }
+	if !datadir.AwaitExits(dir, datadir.ExitWait, announce) {
+		return fmt.Errorf("a server is still writing its files in %s. Repeat the restore when it has exited", dir)
 	}
 	return nil
 }
