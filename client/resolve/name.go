@@ -16,7 +16,10 @@ type name struct {
 	round   *round      // nil if no lookup is running
 	recheck *time.Timer // begins the next round of a troubled name; may be nil
 
+	needed bool // somebody has waited for the name, which was not only prefetched
+
 	// The outcome of the last round.
+	awaited    *round    // that round, if it was awaited for a dial that has not come yet
 	answeredAt time.Time // zero before the first one has ended
 	took       time.Duration
 	failing    bool
@@ -30,6 +33,7 @@ type round struct {
 	ctx       context.Context // of all its lookups
 	cancel    context.CancelFunc
 
+	isAwaited   bool               // by Await or AwaitFirst
 	askedAt     time.Time          // when the newest lookup began
 	cancelRetry context.CancelFunc // nil without a retry
 
@@ -49,6 +53,9 @@ func (n *name) lookupTime() time.Duration {
 func (n *name) isSlow() bool { return n.lookupTime() >= slowAfter }
 
 func (n *name) isTroubled() bool {
+	if !n.needed && len(n.addrs) == 0 { // a peer may announce a name that is meant only for clients
+		return false
+	}
 	return (n.failing || n.isSlow()) && time.Since(n.usedAt) < inUseFor
 }
 
@@ -123,7 +130,10 @@ func (r *Resolver) run(ctx context.Context, n *name, current *round, isRetry boo
 		return
 	}
 
-	n.round = nil
+	n.round, n.awaited = nil, nil
+	if current.isAwaited {
+		n.awaited = current
+	}
 	n.answeredAt, n.took, n.failing = time.Now(), time.Since(began), failed
 	if !failed {
 		n.addrs = addrs

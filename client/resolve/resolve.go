@@ -29,6 +29,7 @@ const (
 	promptWait   = 200 * time.Millisecond // wait for new addresses of a known name, in addition to twice the time of its last lookup
 	slowWait     = 50 * time.Millisecond  // the same wait once the name's lookups are known to be slow
 	firstWaitMax = 16 * time.Second       // limit of AwaitFirst: three timeouts of the system's resolver
+	awaitedFor   = 50 * time.Millisecond  // an awaited answer serves the one dial that follows within this time
 	lookupMax    = time.Minute            // a silent name server costs its timeout for each search domain
 	refreshEvery = 30 * time.Second       // Prefetch repeats a lookup after this time
 	recheckEvery = 2 * time.Second        // pause between the lookups that find out whether a Trouble has ended
@@ -103,6 +104,12 @@ func (r *Resolver) LookupHost(ctx context.Context, host string) ([]string, error
 func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr, pending *round, err error) {
 	r.mu.Lock()
 	n := r.useLocked(host)
+	n.needed = true
+	if answer := n.awaited; answer != nil && time.Since(n.answeredAt) < awaitedFor {
+		n.awaited = nil
+		r.mu.Unlock()
+		return answer.addrs, nil, answer.err
+	}
 	current := r.askLocked(n)
 	last, wait := n.addrs, n.promptTimeLeft()
 	r.mu.Unlock()
@@ -150,6 +157,18 @@ func (r *Resolver) Prefetch(hosts ...string) {
 	}
 }
 
+// KeepCurrent prefetches what hosts returns, at once and then regularly. It returns when stop is closed.
+func (r *Resolver) KeepCurrent(stop <-chan struct{}, hosts func() []string) {
+	for {
+		r.Prefetch(hosts()...)
+		select {
+		case <-stop:
+			return
+		case <-time.After(refreshEvery / 2):
+		}
+	}
+}
+
 // AwaitFirst waits until each host has been looked up once in this process, with any result, but at most until that lookup is 16 seconds
 // old or ctx ends. A caller that has only one attempt calls it before it starts its own, shorter timeout.
 func (r *Resolver) AwaitFirst(ctx context.Context, hosts ...string) {
@@ -161,7 +180,7 @@ func (r *Resolver) AwaitFirst(ctx context.Context, hosts ...string) {
 		r.mu.Lock()
 		n := r.useLocked(host)
 		if n.answeredAt.IsZero() {
-			first = append(first, r.askLocked(n))
+			first = append(first, r.awaitLocked(n))
 		}
 		r.mu.Unlock()
 	}
@@ -173,6 +192,28 @@ func (r *Resolver) AwaitFirst(ctx context.Context, hosts ...string) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// Await waits for a new answer about a host, or until ctx ends. A caller that cannot check whom it has reached calls it before it dials.
+func (r *Resolver) Await(ctx context.Context, host string) {
+	if !isName(host) {
+		return
+	}
+	r.mu.Lock()
+	current := r.awaitLocked(r.useLocked(host))
+	r.mu.Unlock()
+
+	select {
+	case <-current.done:
+	case <-ctx.Done():
+	}
+}
+
+// awaitLocked is askLocked for a caller that dials afterwards, and must not need a second lookup for that.
+func (r *Resolver) awaitLocked(n *name) *round {
+	current := r.askLocked(n)
+	n.needed, current.isAwaited = true, true
+	return current
 }
 
 // isName reports whether a host needs a lookup.
@@ -188,6 +229,15 @@ func HostOf(address string) string {
 		return ""
 	}
 	return host
+}
+
+// HostsOf returns HostOf each address.
+func HostsOf(addresses ...string) []string {
+	hosts := make([]string, len(addresses))
+	for i, address := range addresses {
+		hosts[i] = HostOf(address)
+	}
+	return hosts
 }
 
 // Trouble is a name whose lookups are slow or fail. A prompt "no such host" is neither.
