@@ -2,9 +2,9 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +14,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 )
@@ -214,7 +215,7 @@ func (o *Options) meet(n, other *node) error {
 
 // resolve returns an IP address of a node, of the preferred family if it has one.
 func (o *Options) resolve(n *node) (string, error) {
-	found, err := net.LookupHost(strings.Trim(n.Host, "[]"))
+	found, err := resolve.Default.LookupHost(context.Background(), strings.Trim(n.Host, "[]"))
 	if err != nil || len(found) == 0 {
 		return "", fmt.Errorf("Invalid IP address or hostname specified: %s", n.Host)
 	}

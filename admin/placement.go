@@ -1,8 +1,8 @@
 package admin
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 	"kvorum/client/topology/nodetable"
 	"kvorum/rules/placement"
@@ -86,7 +87,7 @@ func (now siting) findDomain(name string) (failureDomain, error) {
 	}
 	found := now.hostsOf(name)
 	if len(found) == 0 {
-		addresses, _ := net.LookupHost(name) // an unknown name has none
+		addresses, _ := resolve.Default.LookupHost(context.Background(), name) // an unknown name has none
 		found = now.hostsOf(addresses...)
 	}
 	switch len(found) {

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"kvorum/base/vfs"
 	"kvorum/certs"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 	"kvorum/proxy/move"
 	"kvorum/proxy/place"
@@ -112,9 +112,11 @@ func (known hostAddresses) same(a, b place.Server) bool {
 
 func (known hostAddresses) of(host string) []string {
 	if _, asked := known[host]; !asked {
+		name := strings.Trim(host, "[]")
+		resolve.Default.AwaitFirst(context.Background(), name)
 		ctx, cancel := context.WithTimeout(context.Background(), wire.DialMost)
 		defer cancel()
-		known[host], _ = net.DefaultResolver.LookupHost(ctx, strings.Trim(host, "[]")) // a name without addresses equals only itself
+		known[host], _ = resolve.Default.LookupHost(ctx, name) // a name without addresses equals only itself
 	}
 	return known[host]
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -8,10 +9,15 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"kvorum/client/resolve"
 )
 
+// sourceLookupMax is how long a dial without a Timeout waits for the address of its source.
+const sourceLookupMax = 200 * time.Millisecond
+
 // Address returns the HOST:PORT text to connect to. An IPv4 address gets the spelling that package
-// net knows; a host name stays as it is, for package net to look up.
+// net knows; a host name stays as it is, for package resolve to look up.
 func Address(host string, port int) string {
 	if ip, ok := ParseIPv4(host); ok {
 		host = ip.String()
@@ -22,21 +28,21 @@ func Address(host string, port int) string {
 // Dial connects to addr. The connection starts from the local address or host name source; "" means
 // any local address. If source cannot be used, Dial calls warned with the reason and connects from
 // any local address, as Redis does.
-func Dial(ctx context.Context, d net.Dialer, source, addr string, warned func(error)) (net.Conn, error) {
+func Dial(ctx context.Context, d resolve.Options, source, addr string, warned func(error)) (net.Conn, error) {
 	if source == "" {
-		return d.DialContext(ctx, "tcp", addr)
+		return resolve.Default.Dial(ctx, d, "tcp", addr)
 	}
-	ip, err := resolveSource(ctx, source, d.Timeout)
+	ip, err := resolveSource(ctx, source, cmp.Or(d.Timeout, sourceLookupMax))
 	if err == nil {
 		from := d
 		from.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
 		var conn net.Conn
-		if conn, err = from.DialContext(ctx, "tcp", addr); err == nil || ctx.Err() != nil || !sourceMayMatter(err) {
+		if conn, err = resolve.Default.Dial(ctx, from, "tcp", addr); err == nil || ctx.Err() != nil || !sourceMayMatter(err) {
 			return conn, err
 		}
 	}
 	warned(err)
-	return d.DialContext(ctx, "tcp", addr)
+	return resolve.Default.Dial(ctx, d, "tcp", addr)
 }
 
 // sourceMayMatter reports whether a connection that failed from one local address may succeed from
@@ -57,9 +63,9 @@ func resolveSource(ctx context.Context, source string, timeout time.Duration) (n
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", source)
-	if err != nil || len(found) == 0 {
+	found, err := resolve.Default.Lookup(ctx, source)
+	if err != nil {
 		return netip.Addr{}, ErrNoName
 	}
-	return found[0].Unmap(), nil
+	return found[0], nil
 }

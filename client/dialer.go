@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/client/resolve"
 	"kvorum/resp"
 )
 
@@ -50,9 +51,13 @@ func (d Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 }
 
 // Connect is the first half of Dial: it opens the connection and completes the TLS handshake. A Timeout of 0 sets no limit.
+// The Timeout begins after the process's first lookup of a host name: a tool has no second attempt, and no last address.
 // Errors are those of packages net and crypto/tls.
 func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if d.Timeout > 0 {
+		if d.Network != "unix" {
+			resolve.Default.AwaitFirst(ctx, resolve.HostOf(address))
+		}
 		limited, cancel := context.WithTimeout(ctx, d.Timeout)
 		defer cancel()
 		ctx = limited
@@ -64,7 +69,7 @@ func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 			network = "unix"
 		}
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := resolve.Default.DialContext(ctx, network, address)
 	if err != nil || d.TLS == nil {
 		return conn, err
 	}

@@ -49,9 +49,9 @@ func IsTimeout(err error) bool {
 	return ok && e.Timeout()
 }
 
-// Reason returns why connecting or an exchange has failed, in the words of the C library.
+// Reason returns why connecting or an exchange has failed, in the words of the C library. A failed lookup is named as such.
 func Reason(err error) string {
-	if IsTimeout(err) {
+	if IsTimeout(err) && !errors.As(err, new(*net.DNSError)) {
 		return "Connection timed out"
 	}
 	return logx.Reason(err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 )
 
 // Errors with the texts of the C library's resolver; the log shows them.
@@ -37,10 +38,10 @@ func resolveBind(word string) (netip.Addr, error) {
 	if strings.Trim(word, "0123456789.") == "" { // a mistyped IPv4 address: no need to ask for it as a name
 		return netip.Addr{}, client.ErrNoName
 	}
-	found, err := net.DefaultResolver.LookupNetIP(context.Background(), "ip", word)
+	found, err := resolve.Default.Lookup(context.Background(), word)
 	for _, ip := range found {
-		if ip.Unmap().Is4() {
-			return ip.Unmap(), nil
+		if ip.Is4() {
+			return ip, nil
 		}
 	}
 	var problem *net.DNSError

@@ -11,6 +11,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 	"kvorum/command"
 	"kvorum/netloop"
@@ -187,6 +188,7 @@ func (pool *Pool) follow() {
 	o := pool.setup.options
 	asked := topology.Options{
 		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name, Memory: pool.memory,
+		Prefetch: resolve.Default.Prefetch,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.Access.Connect(ctx, address, o.patience())
 		},
@@ -206,6 +208,10 @@ func (pool *Pool) follow() {
 	for _, s := range o.Place.Servers {
 		asked.Seeds, asked.Names = append(asked.Seeds, addressOf(s)), append(asked.Names, s.Name)
 	}
+
+	hosts := resolve.HostsOf(slices.Concat(asked.Seeds, o.Sentinels)...)
+	go resolve.Default.KeepCurrent(ctx.Done(), func() []string { return hosts })
+
 	switch {
 	case o.Kind == Cluster:
 		asked.SeedsMayMove = o.Move == nil && !slices.ContainsFunc(o.Place.Servers, hasIPAddress)

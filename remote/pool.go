@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/command"
 	"kvorum/netloop"
 )
@@ -80,7 +81,7 @@ func (p *Pool) Reach(s *command.Session, host string, port int, timeoutMs int64)
 		allowed := p.allowed()
 		ctx, cancel := context.WithTimeout(allowed, timeout)
 		defer cancel()
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		conn, err := dial(ctx, addr, timeout)
 		if err == nil {
 			conn, err = p.o.Encrypt(ctx, conn, host)
 		}
@@ -93,6 +94,15 @@ func (p *Pool) Reach(s *command.Session, host string, port int, timeoutMs int64)
 	c.loop = loopOf(s)
 	c.SetTimeout(timeout)
 	return c, nil
+}
+
+// dial connects to a target. MIGRATE cannot check whom it gives its keys, so it waits for the name server for most of its timeout before
+// it uses the last address.
+func dial(ctx context.Context, addr string, timeout time.Duration) (net.Conn, error) {
+	lookup, cancel := context.WithTimeout(ctx, timeout-timeout/4)
+	defer cancel()
+	resolve.Default.Await(lookup, resolve.HostOf(addr))
+	return resolve.Default.DialContext(ctx, "tcp", addr)
 }
 
 func duration(ms int64) time.Duration { return time.Duration(min(ms, timeoutMs)) * time.Millisecond }

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"kvorum/client/resolve"
 )
 
 // A loopback address leads to another server on each host, so it must not pass between hosts as it is.
@@ -24,15 +26,15 @@ func IsRemote(ctx context.Context, address string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	ips, err := resolve.Default.Lookup(ctx, host)
 	if err != nil {
 		return false
 	}
 	own, err := net.InterfaceAddrs()
-	return err == nil && !slices.ContainsFunc(ips, func(ip net.IP) bool {
+	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool {
 		return ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(own, func(a net.Addr) bool {
 			network, ok := a.(*net.IPNet)
-			return ok && network.IP.Equal(ip)
+			return ok && network.IP.Equal(ip.AsSlice())
 		})
 	})
 }

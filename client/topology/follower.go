@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 )
 
 const (
@@ -119,6 +120,7 @@ func (f *Follower) own() {
 		case job := <-f.jobs:
 			job()
 		case <-idle.C:
+			f.prefetch()
 			f.finder.round(false)
 			if f.meter != nil {
 				f.meter.round()
@@ -130,6 +132,17 @@ func (f *Follower) own() {
 		case <-rested:
 			wake, rested = f.wake, nil
 		}
+	}
+}
+
+// prefetch keeps the addresses of the masters current, and those of the replicas that may succeed them.
+func (f *Follower) prefetch() {
+	if f.told == nil || f.options.Prefetch == nil {
+		return
+	}
+	for _, s := range f.told.Shards {
+		f.options.Prefetch(resolve.HostOf(s.Master.Address))
+		f.options.Prefetch(resolve.HostsOf(s.Candidates...)...)
 	}
 }
 
@@ -171,6 +184,7 @@ func (f *Follower) tell() {
 	measured := f.meter != nil && f.meter.complete(v, found.groups)
 	if measured || f.told == nil || !v.equal(f.told) {
 		f.told = v
+		f.prefetch()
 		f.options.Changed(v)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/resp"
 )
 
@@ -233,10 +234,11 @@ func (q question) sameServer(a, b string) bool {
 	if errA != nil || errB != nil || portA != portB {
 		return false
 	}
+	resolve.Default.Prefetch(hostB) // while hostA is looked up
 	ctx, cancel := context.WithTimeout(q.ctx, lookUpMax)
 	defer cancel()
-	ofA, _ := net.DefaultResolver.LookupHost(ctx, hostA) // a host without addresses has none in common
-	ofB, _ := net.DefaultResolver.LookupHost(ctx, hostB) // likewise
+	ofA, _ := resolve.Default.LookupHost(ctx, hostA) // a host without addresses has none in common
+	ofB, _ := resolve.Default.LookupHost(ctx, hostB) // likewise
 	return slices.ContainsFunc(ofA, func(ip string) bool { return slices.Contains(ofB, ip) })
 }
 

@@ -87,6 +87,9 @@ type Options struct {
 	Changed func(*View)
 	Log     *logx.Logger // nil: no log
 	Title   string       // begins each line of the log, such as "Pool shop"
+
+	// Prefetch, if not nil, is regularly told the hosts of the masters and candidates, to resolve them in advance. It must not wait.
+	Prefetch func(hosts ...string)
 }
 
 // equal reports whether two views say the same.

@@ -67,7 +67,7 @@ var layout = []room{
 	// Of the data server only package server knows the proxy: frontend has the interface ProxyPort.
 	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client", "client/topology"}},
 	{folder: "proxy/backend/multiplex", zone: shell, sees: []string{"resp"}},
-	{folder: "proxy/codis", zone: shell, sees: []string{"base"}},
+	{folder: "proxy/codis", zone: shell, sees: []string{"base", "client"}},
 	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},
 	// Backend connections and the cache know no sessions.
 	{folder: "proxy/backend", zone: shell, sees: []string{

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"kvorum/client/resolve"
 )
 
 // aliveFor is how long a Sentinel counts as running after its last message. Sentinels send one every
@@ -30,6 +32,8 @@ type Heard struct {
 	mu     sync.Mutex
 	hellos []Hello // at most hellosMax, one for each Sentinel and name
 	news   chan struct{}
+
+	prefetchedAt time.Time
 }
 
 // hellosMax bounds the memory for messages, which any client may publish.
@@ -51,9 +55,22 @@ func (h *Heard) Note(payload []byte, now time.Time) {
 	if len(h.hellos) < hellosMax {
 		h.hellos = append(h.hellos, hello)
 	}
+	h.maybePrefetchLocked(now)
 	if h.news != nil {
 		close(h.news)
 		h.news = nil
+	}
+}
+
+// maybePrefetchLocked resolves the Sentinels in advance, so that a shutdown does not wait for DNS. It does so at most once a second,
+// because any client may publish names.
+func (h *Heard) maybePrefetchLocked(now time.Time) {
+	if now.Sub(h.prefetchedAt) < time.Second {
+		return
+	}
+	h.prefetchedAt = now
+	for _, hello := range h.hellos {
+		resolve.Default.Prefetch(hello.IP)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"kvorum/base/clock"
 	"kvorum/base/logx"
 	"kvorum/base/serving"
+	"kvorum/client/resolve"
 	"kvorum/config"
 	"kvorum/engine"
 	"kvorum/frontend"
@@ -304,6 +306,7 @@ func (g *Group) Run() {
 	g.updateFiles()
 	g.peers.spawn(g.keep)
 	g.peers.spawn(g.askMaster)
+	g.peers.spawn(g.peers.keepAddresses)
 	g.peers.spawn(g.reportExecution)
 	timer := time.NewTimer(math.MaxInt64)
 	defer timer.Stop()
@@ -354,6 +357,9 @@ func (g *Group) showStatus() {
 	before := g.status.Swap(&now)
 	if now.Group.Name != before.Group.Name {
 		g.Frontend.Reserve.SetGroup(now.Group.Name)
+	}
+	if !slices.Equal(now.Group.Members, before.Group.Members) {
+		resolve.Default.Prefetch(hostsOf(now.Group.Members)...)
 	}
 	wonWithBackup := now.Group.Restored > before.Group.Restored && now.Group.Restorer == before.ID && before.ID != ""
 	if wonWithBackup && !g.Files.LogWanted() {

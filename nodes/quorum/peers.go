@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/resp"
 	rules "kvorum/rules/quorum"
 )
@@ -47,6 +48,20 @@ func (p *peers) close() {
 	for _, c := range p.idle {
 		c.conn.Close()
 	}
+}
+
+// keepAddresses is the goroutine that resolves the members in advance. Replicas first call each other in an election, which must not
+// wait for DNS.
+func (p *peers) keepAddresses() {
+	resolve.Default.KeepCurrent(p.ctx.Done(), func() []string { return hostsOf(p.g.Status().Group.Members) })
+}
+
+func hostsOf(members []rules.Member) []string {
+	hosts := make([]string, len(members))
+	for i, m := range members {
+		hosts[i] = m.At.Host
+	}
+	return hosts
 }
 
 // take returns a connection that an earlier request has left, nil if there is none.

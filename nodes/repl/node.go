@@ -33,6 +33,7 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/command"
 	"kvorum/config"
 	"kvorum/data/keyspace"
@@ -160,6 +161,7 @@ func (r *Node) Run(stop <-chan struct{}) {
 	asking.Go(func() { r.guard(func() { r.askAgain(ctx) }) })
 	go r.guard(func() { r.lost.files.watchRecent(stop) })
 	go r.guard(func() { r.keepBackupMark(stop) })
+	go r.guard(func() { resolve.Default.KeepCurrent(stop, r.peerHosts) })
 	r.driver.Run(stop)
 	cancel()
 	asking.Wait()
@@ -262,7 +264,7 @@ const keepAliveProbes = 3
 
 // Dial connects to a master. It gives up after timeout or when ctx ends.
 func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Duration) (net.Conn, error) {
-	d := net.Dialer{Timeout: timeout}
+	d := resolve.Options{Timeout: timeout}
 	r.cfgMu.RLock()
 	d.KeepAlive = -1
 	if sec := r.cfg.Int("tcp-keepalive"); sec > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/lineage"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/config"
 	"kvorum/persist/datadir"
 	rules "kvorum/rules/repl"
@@ -85,6 +86,14 @@ func (r *Node) beginRecord(last datadir.Replication) {
 // published returns the present record without taking its lock, which is held while the machine is asked.
 func (c *record) published() *datadir.Replication {
 	return cmp.Or(c.shown.Load(), &datadir.Replication{})
+}
+
+// peerHosts returns the hosts of the master and of the replicas, one of which a failover makes the master.
+func (r *Node) peerHosts() []string {
+	c := &r.record
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return append(resolve.HostsOf(c.now.Replicas...), resolve.HostOf(c.master))
 }
 
 // self implements rules.Config.Self.
@@ -272,6 +281,7 @@ func (r *Node) changeRecord(change func(c *record)) {
 	c.shown.Store(new(c.now))
 	written := r.files.Remember(c.now)
 	c.mu.Unlock()
+	resolve.Default.Prefetch(r.peerHosts()...)
 
 	select {
 	case <-written:

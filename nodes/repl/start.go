@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/frontend"
 	"kvorum/persist/datadir"
 	rules "kvorum/rules/repl"
@@ -23,6 +24,8 @@ const (
 	// Its peers may start later, and one whose link has broken silently notices that only after repl-timeout.
 	askAgainEvery = time.Second
 	askAgainFor   = 3 * time.Minute
+	// startLookupMax is how long a start waits for DNS: enough to get past one silent name server.
+	startLookupMax = 6 * time.Second
 )
 
 // Membership is what nodes.conf and the group file say about the server itself.
@@ -44,6 +47,7 @@ type startup struct {
 func (r *Node) Prepare() {
 	last, s := r.files.Recalled(), &r.startup
 	s.facts = r.startFacts(&last)
+	awaitPeerAddresses(&s.facts)
 	s.answers = r.askPeers(context.Background(), s.facts.Questions())
 	s.decision = s.facts.Decide(s.answers)
 	r.logDecision(s.decision)
@@ -59,6 +63,24 @@ func (r *Node) Prepare() {
 		r.driver.Change(func(m *rules.Machine) { m.Follow(host, port) })
 	}
 	r.restoreIdentity(true) // clients see the server before the end of the load only if that takes a while
+}
+
+// awaitPeerAddresses looks up the peers of the last run, and waits for those whose answers decide the role or bring back lost writes.
+// A new process has no last addresses, and would take a slow name server for silent peers.
+func awaitPeerAddresses(facts *rules.Start) {
+	resolve.Default.Prefetch(resolve.HostOf(facts.Configured))
+	resolve.Default.Prefetch(resolve.HostsOf(facts.Replicas...)...)
+	if facts.Role != nil {
+		resolve.Default.Prefetch(resolve.HostOf(facts.Role.Master))
+	}
+
+	needed := facts.Questions()
+	if !facts.Stopped {
+		needed = append(needed, facts.Replicas...)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), startLookupMax)
+	defer cancel()
+	resolve.Default.AwaitFirst(ctx, resolve.HostsOf(needed...)...)
 }
 
 // CopyOf returns the address of the running process that has this server's ID in its cluster or group, "" if none is known. It is valid

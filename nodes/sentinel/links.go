@@ -10,6 +10,7 @@ import (
 	"kvorum/base/clock"
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/netloop"
 	"kvorum/resp"
 	rules "kvorum/rules/sentinel"
@@ -95,7 +96,7 @@ func (d *Driver) dialTCP(host string, port int, limit time.Time) (conn net.Conn,
 	if err != nil {
 		return nil, "", err
 	}
-	dialer := net.Dialer{Timeout: time.Until(limit), KeepAlive: -1} // PINGs tell whether the other side lives
+	dialer := resolve.Options{Timeout: time.Until(limit), KeepAlive: -1} // PINGs tell whether the other side lives
 	source := ""
 	if d.o.Source != nil {
 		source = d.o.Source()

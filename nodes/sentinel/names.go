@@ -3,18 +3,18 @@ package sentinel
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	rules "kvorum/rules/sentinel"
+
+	"kvorum/client/resolve"
 )
 
 const (
-	lookupsMax  = 16              // names that are being resolved at a time; further ones wait
-	lookupTime  = 5 * time.Second // longest time that a name server may take
+	lookupTime  = 6 * time.Second // longest wait for a lookup: enough to get past one silent name server
 	addressWait = 2               // a connection waits at most 1/addressWait of its time for the new address of a known name
 	namesMax    = 10000           // names whose addresses are remembered
 )
@@ -22,16 +22,11 @@ const (
 // errNoAddress says that a host name has no address, or that nobody can tell it now.
 var errNoAddress = errors.New("Failed to resolve the host name")
 
-// resolver returns the addresses of a host name, the best first.
-type resolver func(ctx context.Context, host string) ([]netip.Addr, error)
-
-// names finds the addresses of hosts. Each time somebody asks for a name it is resolved anew, but
-// never more than once at a time. The last address is remembered: it serves while the name server is
-// slow or gone.
+// names adds Sentinel's rules to those of package resolve. A host has one address, by which servers are compared. It keeps that address
+// even after "no such host": the name of a pod may go before its server does.
 type names struct {
-	resolve resolver
-	start   func(run func()) // starts a goroutine
-	slots   chan struct{}    // has an element for each lookup under way
+	query resolve.LookupFunc
+	start func(run func()) // starts a goroutine
 
 	mu    sync.Mutex // guards the fields below
 	hosts map[string]*host
@@ -43,17 +38,16 @@ type host struct {
 	done chan struct{} // closed at the end of the lookup under way; nil if there is none
 }
 
-func (n *names) init(resolve resolver, start func(run func())) {
-	n.resolve, n.start = resolve, start
-	n.slots = make(chan struct{}, lookupsMax)
+func (n *names) init(query resolve.LookupFunc, start func(run func())) {
+	n.query, n.start = query, start
 	n.hosts = make(map[string]*host)
 }
 
 // askSystem returns the addresses of a host, IPv4 first: servers without an address of IPv6 are more
 // frequent than the reverse, and "localhost" usually has both.
 func askSystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	slices.SortStableFunc(found, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
+	found, err := resolve.Default.Lookup(ctx, host)
+	slices.SortStableFunc(found, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
 	return found, err
 }
 
@@ -83,11 +77,9 @@ func (n *names) ask(name string) <-chan struct{} {
 
 // lookup resolves the name of h. The address stays the same while the name still has it.
 func (n *names) lookup(name string, h *host) {
-	n.slots <- struct{}{}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTime)
-	found, err := n.resolve(ctx, name)
+	found, err := n.query(ctx, name)
 	cancel()
-	<-n.slots
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h.done = nil

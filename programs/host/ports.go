@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -12,12 +13,13 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 )
 
 // checkLocal returns an error unless a name or an address is this machine's.
 func checkLocal(host string) error {
-	ips, err := net.LookupIP(host)
+	ips, err := resolve.Default.Lookup(context.Background(), host)
 	if err != nil {
 		return fmt.Errorf("these are the files of the host %s, whose name does not resolve here. Add it to DNS or /etc/hosts: %w", host, err)
 	}
@@ -131,7 +133,7 @@ func probe(services []service) (failures []error, tried int) {
 		}
 	}
 	failures = topology.AskAll(ports, func(port int) error {
-		conn, err := net.DialTimeout("tcp", client.Address(services[0].host, port), askTimeout)
+		conn, err := client.Dialer{Timeout: askTimeout}.Connect(context.Background(), client.Address(services[0].host, port))
 		if err != nil {
 			return fmt.Errorf("port %d of %s is closed or unreachable (%w). Check that host, its services and the firewall", port, services[0].host, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 )
 
 // Server is a server of a pool. All event loops share it, and only Failing, checking and open change.
@@ -45,7 +46,7 @@ func dial(ctx context.Context, source, address string) (net.Conn, error) {
 	if IsSocket(address) {
 		return client.Dialer{}.Connect(ctx, address)
 	}
-	return client.Dial(ctx, net.Dialer{}, source, address, func(error) {})
+	return client.Dial(ctx, resolve.Options{}, source, address, func(error) {})
 }
 
 // hostOf returns the host of HOST:PORT.

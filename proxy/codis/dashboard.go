@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"kvorum/client/resolve"
 )
 
 // StatusFailed is the status of HTTP with which the programs of Codis report an error; the body is a Failure.
@@ -101,7 +103,7 @@ func (d Dashboard) call(ctx context.Context, method, path string, result any) er
 // Client returns a client of HTTP that talks to the address that it is given and to no other, and keeps no connection.
 func Client() *http.Client {
 	return &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true},
+		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: resolve.Default.DialContext},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"kvorum/certs"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/client/topology"
 )
 
@@ -76,6 +77,9 @@ func (c Connection) CheckTLS() error {
 // Dialers returns how to connect to servers and to Sentinels, without a Timeout. One that needs no password is accepted. Each
 // handshake reads the certificate files again, because a program may run for longer than a certificate is valid.
 func (c Connection) Dialers() (servers, sentinels client.Dialer, err error) {
+	// One lookup after another would add up the delays of a slow name server.
+	resolve.Default.Prefetch(resolve.HostsOf(c.Addresses...)...)
+
 	servers = client.Dialer{User: c.User, Password: c.Password, Auth: client.AuthOptional}
 	switch {
 	case c.User != "" && c.Password == "":

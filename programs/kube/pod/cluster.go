@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"strings"
 	"time"
@@ -111,7 +110,7 @@ func (p *set) resize(beforeUpgrade bool) error {
 	var leaving []string
 	if beforeUpgrade {
 		var err error
-		if leaving, err = p.leaving(net.LookupHost); err != nil {
+		if leaving, err = p.leaving(lookUpHost); err != nil {
 			return err
 		}
 		if len(leaving) == 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/client"
 	"kvorum/programs/kube/health"
 )
 
@@ -23,7 +24,7 @@ func ending(args []string) error {
 	if err != nil || seconds < 0 {
 		return errors.New("usage: kvorum pod ending SECONDS")
 	}
-	conn, err := net.Dial("unix", endingSocket())
+	conn, err := client.Dialer{Network: "unix"}.Connect(context.Background(), endingSocket())
 	if err != nil {
 		return nil // the server has not started, or has no work to do before its end
 	}

@@ -13,7 +13,6 @@ package pod
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -40,7 +39,7 @@ func Main(args []string, start container.Starter, version string) int {
 	case "outlive":
 		err = outlive(args)
 	case "rollback":
-		err = checkRollback(args, net.LookupHost)
+		err = checkRollback(args, lookUpHost)
 	case "shrink", "resize":
 		err = withSet(func(p *set) error { return p.resize(role == "shrink") })
 	case "proxy":

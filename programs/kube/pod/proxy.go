@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/certs"
+	"kvorum/client"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
 	"kvorum/programs/proxy"
@@ -132,7 +134,7 @@ func outlive(args []string) error {
 		return errors.Join(p.err, errors.New("usage: kvorum pod outlive SECONDS"))
 	}
 	for end := time.Now().Add(time.Duration(seconds) * time.Second); ; time.Sleep(lookEvery) {
-		conn, err := net.DialTimeout("tcp", address, time.Second)
+		conn, err := client.Dialer{Timeout: time.Second}.Connect(context.Background(), address)
 		switch {
 		case err == nil:
 			_ = conn.Close() // nothing was sent

@@ -137,7 +137,7 @@ func (r *relay) pass(from *net.TCPConn) {
 		ctx, cancel = context.WithTimeout(ctx, detourMax)
 		defer cancel()
 	}
-	conn, err := (&net.Dialer{Timeout: dialMax}).DialContext(ctx, "tcp", address)
+	conn, err := client.Dialer{Timeout: dialMax}.Connect(ctx, address)
 	if err != nil {
 		return
 	}

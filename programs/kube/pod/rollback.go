@@ -1,16 +1,21 @@
 package pod
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"net"
+
+	"kvorum/client/resolve"
 )
+
+func lookUpHost(host string) ([]string, error) {
+	return resolve.Default.LookupHost(context.Background(), host)
+}
 
 // podExists reports whether the host name of a pod resolves. A DNS failure is an error, not a missing pod.
 func podExists(host string, lookUp func(host string) ([]string, error)) (bool, error) {
 	_, err := lookUp(host)
-	var failure *net.DNSError
-	if errors.As(err, &failure) && failure.IsNotFound {
+	if resolve.IsNotFound(err) {
 		return false, nil
 	}
 	return err == nil, err

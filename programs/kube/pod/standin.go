@@ -98,7 +98,7 @@ func (h *standIn) awaited(since time.Time) bool {
 	if time.Since(since) < h.emptyWait {
 		return true
 	}
-	conn, err := net.DialTimeout("tcp", client.Address(h.host(0), h.access.Port), dialMax)
+	conn, err := client.Dialer{Timeout: dialMax}.Connect(context.Background(), client.Address(h.host(0), h.access.Port))
 	if err != nil {
 		h.log.Warningf("%s has stood in for this master, and does not answer. Writes that it has taken are missing here.", h.host(0))
 		return false

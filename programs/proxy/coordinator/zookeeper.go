@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"kvorum/client"
 )
 
 // Each message of ZooKeeper's protocol begins with its length. Numbers are big-endian, and a text is its length and its bytes.
@@ -112,7 +115,8 @@ func (z *zooKeeper) connect(address string) (err error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, "2181")
 	}
-	if z.conn, err = net.DialTimeout("tcp", address, exchangeMost); err != nil {
+	z.conn, err = client.Dialer{Timeout: exchangeMost}.Connect(context.Background(), address)
+	if err != nil {
 		return err
 	}
 	if z.session == 0 {

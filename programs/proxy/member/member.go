@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"runtime"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/netloop"
 	"kvorum/process"
 	"kvorum/programs/proxy/coordinator"
@@ -106,12 +108,13 @@ func announced(listens, given string) (string, error) {
 	if given != "" || err != nil || !net.ParseIP(host).IsUnspecified() { // the path of a Unix socket has no port
 		return cmp.Or(given, listens), nil
 	}
-	name, _ := os.Hostname()            // without a name the interfaces tell an address
-	ips, _ := net.LookupIP(name)        // if the name has no address, the interfaces tell one
-	networks, _ := net.InterfaceAddrs() // without any address the error below says what to do
+	name, _ := os.Hostname()                                     // without a name the interfaces tell an address
+	ips, _ := resolve.Default.Lookup(context.Background(), name) // if the name has no address, the interfaces tell one
+	networks, _ := net.InterfaceAddrs()                          // without any address the error below says what to do
 	for _, n := range networks {
 		if network, ok := n.(*net.IPNet); ok {
-			ips = append(ips, network.IP)
+			ip, _ := netip.AddrFromSlice(network.IP) // an invalid address is not global
+			ips = append(ips, ip.Unmap())
 		}
 	}
 	for _, ip := range ips {

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/process"
 	"kvorum/proxy/codis"
 )
@@ -90,7 +90,7 @@ func (m *Member) sendToInflux(f *File) error {
 }
 
 func (m *Member) sendToStatsd(f *File) error {
-	conn, err := net.Dial("udp", f.StatsdAddress)
+	conn, err := resolve.Default.DialContext(m.ctx, "udp", f.StatsdAddress)
 	if err != nil {
 		return err
 	}
