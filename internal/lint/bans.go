@@ -51,6 +51,19 @@ var bans = []ban{
 		why:      "sockets belong to the shell",
 	},
 	{
+		name: "direct lookup", zones: []zone{shell},
+		calls: map[string][]string{
+			"net":        {"Dial", "DialTimeout", "Dialer", "DefaultResolver", "Resolver", "LookupHost", "LookupIP"},
+			"crypto/tls": {"Dial", "DialWithDialer", "Dialer"},
+		},
+		allowed: map[string]string{
+			"client/resolve":   "is the resolver",
+			"process":          "the Unix sockets of systemd and syslog",
+			"programs/restore": "probes the listeners of the local server",
+		},
+		why: "use client.Dialer or client/resolve, which get past a silent name server",
+	},
+	{
 		name: "operating system", zones: pureZones, allowed: edges,
 		imports: []string{"os", "os/*", "io/ioutil"},
 		why:     "files go through vfs, everything else of the process belongs to the shell",
