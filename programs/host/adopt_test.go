@@ -20,26 +20,47 @@ func initOutput(t *testing.T, dir, args string) string {
 	return out.String()
 }
 
+// settingsOfHosts returns the directives of all servers, Sentinels and backups in a directory of init, except for the permissions.
+func settingsOfHosts(t *testing.T, dir string) (lines string) {
+	for _, pattern := range []string{"*.conf", backupFile} {
+		paths, err := filepath.Glob(filepath.Join(dir, "*", pattern))
+		must(t, err)
+		for _, path := range paths {
+			content, err := os.ReadFile(path)
+			must(t, err)
+			for line := range strings.Lines(string(content)) {
+				if directiveOf(line) != "" && !strings.HasPrefix(line, "user ") {
+					lines += line
+				}
+			}
+		}
+	}
+	return lines
+}
+
+// Besides a new deployment of each kind, the samples have cluster-sites, with --standby-hosts, and cluster-changed, after the
+// replacement of a host with --remove and a later --sync.
+func TestInitKeepsTheSettingsOfEveryRelease(t *testing.T) {
+	samples, err := filepath.Glob("../../test/upgrade/testdata/*/init/*")
+	if len(samples) == 0 {
+		t.Fatalf("there are no samples: %v", err)
+	}
+	for _, sample := range samples {
+		dir := filepath.Join(t.TempDir(), "shop")
+		must(t, os.CopyFS(dir, os.DirFS(sample)))
+		kind, _, _ := strings.Cut(filepath.Base(sample), "-")
+		initOutput(t, dir, kind)
+		if settings := settingsOfHosts(t, dir); settings != settingsOfHosts(t, sample) {
+			t.Errorf("init has changed the settings of %s:\n%s", sample, settings)
+		}
+	}
+}
+
 func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 	for _, kind := range []string{"cluster", "sentinel"} {
 		dir := filepath.Join(t.TempDir(), "shop")
 		must(t, os.CopyFS(dir, os.DirFS("../../test/upgrade/testdata/377293a5/init/"+kind)))
-		settings := func() (lines string) { // all but the permissions
-			for _, name := range []string{"shop-6379.conf", "shop-sentinel.conf", backupFile} {
-				content, _ := directory{path: dir}.read("127.0.9.1/" + name) // a cluster has no Sentinel
-				for line := range strings.Lines(content) {
-					if directiveOf(line) != "" && !strings.HasPrefix(line, "user ") {
-						lines += line
-					}
-				}
-			}
-			return lines
-		}
-		released := settings()
 		listed := initOutput(t, dir, kind)
-		if settings() != released {
-			t.Errorf("init has changed the settings:\n%s", settings())
-		}
 		for _, name := range laterDefaults {
 			applies := kind == "sentinel" || name != "min-replicas-to-write"
 			if strings.Contains(listed, string(name)+":") != applies {
@@ -50,7 +71,7 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 		initOutput(t, dir, kind+" --adopt-defaults")
 		shares := map[string]string{"cluster": "servers-per-host 2", "sentinel": "io-threads 1"}[kind]
 		for _, want := range []string{shares, "repl-lag-target 10", "repl-backlog-disk-size 2gb", `save ""`, "--metrics 127.0.9.1:9120"} {
-			if !strings.Contains(settings(), want+"\n") || !strings.Contains(listed, want) {
+			if !strings.Contains(settingsOfHosts(t, dir), want+"\n") || !strings.Contains(listed, want) {
 				t.Errorf("%s: %q is not listed, or not adopted", kind, want)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // releasedInit has a directory for each kind, from: kvorum init KIND shop --hosts 127.0.9.1,127.0.9.2,127.0.9.3 --no-tls
-// Certificates would expire. Its .gitignore is left out.
+// Certificates would expire. Its .gitignore is left out. This release lacks the permissions and the defaults of later ones.
 const (
 	releasedInit   = "../../test/upgrade/testdata/377293a5/init"
 	releasedSubnet = "127.0.9"

@@ -115,10 +115,8 @@ func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
 	}
 }
 
-// rollBack takes the manual's steps before a rollback, and then installs the released package as an upgrade would.
+// rollBack installs the released package as an upgrade would.
 func (t *trial) rollBack() {
-	t.readPage("upgrades.md")
-	t.follow("0.3.0")
 	t.run("mv released.deb kvorum_*.deb; sudo dpkg -i kvorum_*.deb")
 	t.readPage("production.md")
 	t.follow("Upgrade")

@@ -26,5 +26,5 @@
 //	saved/                       backup_test.go: a directory of kvorum backup save
 //	records/                     records_test.go: data directories whose records decide the start
 //	sites/                       sites_test.go: an active, a standby and a fenced node
-//	init/                        programs/host/released_linux_test.go: the directories of kvorum init
+//	init/                        programs/host/adopt_test.go, released_linux_test.go: the directories of kvorum init
 package upgrade
