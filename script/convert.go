@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"kvorum/base/libm"
 	"kvorum/base/num"
 	"kvorum/resp"
 	"kvorum/script/lua"
@@ -140,7 +141,7 @@ func (r *Runner) reply(w *resp.Writer, v lua.Value, depth int) {
 	case lua.KindString:
 		w.BulkString(v.Raw())
 	case lua.KindNumber:
-		w.Int(int64(number.ToInt(v.Float())))
+		w.Int(int64(libm.ToInt(v.Float())))
 	case lua.KindBool:
 		r.replyBool(w, v.Truth())
 	case lua.KindTable:

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/libm"
 	"kvorum/base/num"
 	"kvorum/resp"
 	"kvorum/script/lua"
@@ -489,7 +490,7 @@ func (r *Runner) setRepl(t *lua.Thread, args []lua.Value) error {
 		return t.Raise(errorTable("ERR redis.set_repl() requires one argument."))
 	}
 	n, _ := lua.ToNumber(args[0])
-	to := number.ToInt(n)
+	to := libm.ToInt(n)
 	if to&^replicateAll != 0 {
 		return t.Raise(errorTable("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."))
 	}

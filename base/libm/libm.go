@@ -7,6 +7,9 @@
 // All functions are pure, and any goroutine may call them. Special values (infinities, NaN, zeros,
 // arguments beyond the range of the method) are left to package math. A call takes 100 to 400 ns.
 //
+// A conversion to float64 around a product keeps the compiler from fusing it with an addition, as it does on arm64, also across
+// inlined calls. The rounding error of a fused product would be counted twice.
+//
 // The package must not know scripts.
 package libm
 
@@ -24,7 +27,7 @@ func sum(a, b float64) double {
 
 // product returns a * b exactly.
 func product(a, b float64) double {
-	p := a * b
+	p := float64(a * b)
 	return double{p, math.FMA(a, b, -p)}
 }
 
@@ -36,7 +39,7 @@ func (a double) add(b double) double {
 
 func (a double) mul(b double) double {
 	p := product(a.hi, b.hi)
-	return sum(p.hi, p.lo+a.hi*b.lo+a.lo*b.hi)
+	return sum(p.hi, p.lo+float64(a.hi*b.lo)+float64(a.lo*b.hi))
 }
 
 func (a double) neg() double            { return double{-a.hi, -a.lo} }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"kvorum/base/libm"
 	"kvorum/base/num"
 	"kvorum/command"
 	"kvorum/command/zsetcmd"
@@ -467,7 +468,7 @@ func (f *finder) finish(c *command.Ctx, found []match) {
 			distance(c, m.meters/f.shape.Unit)
 		}
 		if f.withHash {
-			c.W.Int(int64(m.score))
+			c.W.Int(int64(libm.ToInt(m.score)))
 		}
 		if f.withCoord {
 			point(c, geohash.Decode(m.score))

@@ -3,7 +3,7 @@ package lua
 import (
 	"strconv"
 
-	"kvorum/script/lua/number"
+	"kvorum/base/libm"
 )
 
 // argumentError is a wrong argument of a builtin, before the name of the builtin is known.
@@ -70,7 +70,7 @@ func NumberArg(args []Value, n int) (float64, error) {
 // IntArg returns an argument as an int of C: 32 bits, without a fraction.
 func IntArg(args []Value, n int) (int, error) {
 	f, err := NumberArg(args, n)
-	return int(int32(number.ToInt(f))), err
+	return int(int32(libm.ToInt(f))), err
 }
 
 // IntArgOr is IntArg for an argument that may be absent or nil.

@@ -602,7 +602,7 @@ func calculate(op opcode, x, y float64) float64 {
 	case opDiv, opDivK:
 		return x / y
 	case opMod, opModK:
-		return x - math.Floor(x/y)*y
+		return x - float64(math.Floor(x/y)*y) // the conversion prevents a fused multiply-add, with which 1 % 0.1 is negative
 	}
 	return libm.NaN(libm.Pow(x, y), x, y)
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"kvorum/base/ascii"
+	"kvorum/base/libm"
 	"kvorum/base/num"
 	"kvorum/script/lua"
 	"kvorum/script/lua/number"
@@ -301,7 +302,7 @@ func (e *jsonEncoder) arrayLen(tab *lua.Table) (int, error) {
 		}
 		return 0, nil
 	}
-	return int(highest), nil
+	return libm.ToInt(highest), nil
 }
 
 func (e *jsonEncoder) array(tab *lua.Table, n, depth int) error {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"kvorum/base/ascii"
+	"kvorum/base/libm"
 	"kvorum/script/lua"
-	"kvorum/script/lua/number"
 )
 
 var stringLibrary = lua.Library{
@@ -30,7 +30,7 @@ func placeArg(args []lua.Value, n, otherwise int) (int, error) {
 		return otherwise, nil
 	}
 	f, err := lua.NumberArg(args, n)
-	return number.ToInt(f), err
+	return libm.ToInt(f), err
 }
 
 // span reads two positions behind a string and returns the part that they mean.
@@ -393,10 +393,10 @@ func convert(t *lua.Thread, out []byte, f format, args []lua.Value, n int) ([]by
 		return append(out, ascii.CString(f.pad(nil, "", string([]byte{byte(c)}), false))...), err
 	case 'd', 'i':
 		x, err := lua.NumberArg(args, n)
-		return f.integer(out, int64(number.ToInt(x))), err
+		return f.integer(out, int64(libm.ToInt(x))), err
 	case 'o', 'u', 'x', 'X':
 		x, err := lua.NumberArg(args, n)
-		return f.integer(out, int64(number.ToUint(x))), err
+		return f.integer(out, int64(libm.ToUint(x))), err
 	case 'e', 'E', 'f', 'g', 'G':
 		x, err := lua.NumberArg(args, n)
 		return f.float(out, x), err

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/base/libm"
 	"kvorum/script/lua"
-	"kvorum/script/lua/number"
 )
 
 // Library struct: numbers and strings in binary records.
@@ -155,7 +155,7 @@ func structPack(t *lua.Thread, args []lua.Value) error {
 			case 'd':
 				out = l.put(out, math.Float64bits(f), 8)
 			default:
-				out = l.put(out, number.ToUint(f), size)
+				out = l.put(out, libm.ToUint(f), size)
 			}
 		}
 		n++
@@ -211,7 +211,7 @@ func structUnpack(t *lua.Thread, args []lua.Value) error {
 			if last < 0 || !t.Ret[last].IsNumber() {
 				return t.Errorf("format 'c0' needs a previous size")
 			}
-			size = number.ToInt(t.Ret[last].Float())
+			size = libm.ToInt(t.Ret[last].Float())
 			t.Ret = t.Ret[:last]
 		}
 		if at > len(data) || size < 0 || size > len(data)-at {

@@ -11,12 +11,12 @@ import (
 //
 // COMPAT: geo-digits: the C library rounds some sines the other way.
 func ExactDistance(a, b Point) float64 {
-	v := libm.Sin((b.Lon*degree - a.Lon*degree) / 2)
+	v := libm.Sin((radians(b.Lon) - radians(a.Lon)) / 2)
 	if v == 0 {
 		return latDistance(a.Lat, b.Lat)
 	}
-	lat1, lat2 := a.Lat*degree, b.Lat*degree
+	lat1, lat2 := radians(a.Lat), radians(b.Lat)
 	u := libm.Sin((lat2 - lat1) / 2)
-	h := float64(u*u) + float64(float64(libm.Cos(lat1)*libm.Cos(lat2))*v)*v
+	h := float64(u*u) + float64(libm.Cos(lat1)*libm.Cos(lat2)*v*v)
 	return 2 * earth * libm.Asin(math.Sqrt(h))
 }

@@ -12,13 +12,18 @@
 // higher the step, the smaller the cell.
 //
 // I1: coordinates given to [Encode] are within the limits. I2: the cells of a search
-// cover the whole part of its area that lies on the map.
+// cover the whole part of its area that lies on the map. I3: a product is converted to float64
+// before it is added. Otherwise arm64 fuses the two, and a place has a distance from itself.
 //
 // Pure functions: no locks, and nothing is allocated.
 // Source: Redis geohash.c, geohash_helper.c; results compared with 7.2.
 package geohash
 
-import "math"
+import (
+	"math"
+
+	"kvorum/base/libm"
+)
 
 // Limits of coordinates, in degrees.
 const (
@@ -94,31 +99,21 @@ func (c cell) area() area {
 	scale := float64(uint64(1) << c.step)
 	const height, width = LatMax - LatMin, LonMax - LonMin
 	return area{
-		lonMin: LonMin + float64(float64(lon)/scale)*width,
-		lonMax: LonMin + float64(float64(lon+1)/scale)*width,
-		latMin: LatMin + float64(float64(lat)/scale)*height,
-		latMax: LatMin + float64(float64(lat+1)/scale)*height,
+		lonMin: LonMin + float64(float64(lon)/scale*width),
+		lonMax: LonMin + float64(float64(lon+1)/scale*width),
+		latMin: LatMin + float64(float64(lat)/scale*height),
+		latMax: LatMin + float64(float64(lat+1)/scale*height),
 	}
 }
 
 // Decode returns the middle of the cell that a score names. A score that Encode never
 // returns gives some place on the map.
 func Decode(score float64) Point {
-	a := cell{bitsOf(score), stepMax}.area()
+	a := cell{libm.ToUint(score), stepMax}.area()
 	return Point{
 		Lon: min(max((a.lonMin+a.lonMax)/2, LonMin), LonMax),
 		Lat: min(max((a.latMin+a.latMax)/2, LatMin), LatMax),
 	}
-}
-
-// bitsOf converts a score to an integer as C does on common machines, even if the score
-// is out of the range of integers.
-func bitsOf(score float64) uint64 {
-	const half = 1 << 63
-	if score < half {
-		return uint64(int64(score))
-	}
-	return uint64(int64(score-half)) ^ half
 }
 
 // alphabet holds the 32 digits of geohash strings.
@@ -137,19 +132,22 @@ func AppendString(dst []byte, score float64) []byte {
 	return append(dst, alphabet[0])
 }
 
+// radians converts an angle in degrees (I3).
+func radians(degrees float64) float64 { return float64(degrees * degree) }
+
 // Distance returns the distance between two places in meters, on a sphere.
 func Distance(a, b Point) float64 {
-	v := math.Sin((b.Lon*degree - a.Lon*degree) / 2)
+	v := math.Sin((radians(b.Lon) - radians(a.Lon)) / 2)
 	if v == 0 {
 		return latDistance(a.Lat, b.Lat)
 	}
-	lat1, lat2 := a.Lat*degree, b.Lat*degree
+	lat1, lat2 := radians(a.Lat), radians(b.Lat)
 	u := math.Sin((lat2 - lat1) / 2)
-	h := float64(u*u) + float64(float64(math.Cos(lat1)*math.Cos(lat2))*v)*v
+	h := float64(u*u) + float64(math.Cos(lat1)*math.Cos(lat2)*v*v)
 	return 2 * earth * math.Asin(math.Sqrt(h))
 }
 
 // latDistance returns the distance in meters between two latitudes, along a meridian.
 func latDistance(lat1, lat2 float64) float64 {
-	return earth * math.Abs(lat2*degree-lat1*degree)
+	return earth * math.Abs(radians(lat2)-radians(lat1))
 }

@@ -107,3 +107,11 @@ func bigSin(x float64) *big.Float {
 	}
 	return total
 }
+
+func TestPlaceHasNoDistanceFromItself(t *testing.T) {
+	for _, p := range []Point{{13.361389, 38.115556}, {-122.27652, 37.805186}, {151.2093, -33.8688}} {
+		if fast, exact := Distance(p, p), ExactDistance(p, p); fast != 0 || exact != 0 {
+			t.Errorf("%v is %g and %g meters from itself", p, fast, exact)
+		}
+	}
+}

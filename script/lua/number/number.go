@@ -1,4 +1,4 @@
-// Package number converts the numbers of Lua to text, to integers and back, as the real Lua does with the C
+// Package number converts the numbers of Lua to text and back, as the real Lua does with the C
 // Library. It keeps no state: any goroutine may call it.
 package number
 
@@ -41,21 +41,4 @@ func AppendDigits(dst []byte, n float64, digits int) []byte {
 		return append(dst, "-inf"...)
 	}
 	return strconv.AppendFloat(dst, n, 'g', digits, 64)
-}
-
-// ToInt converts a number as the instruction of x86-64 does.
-func ToInt(f float64) int {
-	if f >= math.MinInt64 && f < math.MaxInt64 {
-		return int(f)
-	}
-	return math.MinInt64
-}
-
-// ToUint converts a number to one without a sign as C compilers do it on x86-64.
-func ToUint(f float64) uint64 {
-	const half = 1 << 63
-	if f >= half {
-		return uint64(ToInt(f-half)) ^ half
-	}
-	return uint64(ToInt(f))
 }
