@@ -3,8 +3,10 @@ package server
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -76,6 +78,24 @@ func exists(path string) bool {
 	return err == nil
 }
 
+// isLocalIP reports whether an IP address is one of this host.
+func isLocalIP(text string) bool {
+	ip := net.ParseIP(text)
+	if own, err := net.InterfaceAddrs(); err == nil {
+		return slices.ContainsFunc(own, func(a net.Addr) bool {
+			network, ok := a.(*net.IPNet)
+			return ok && network.IP.Equal(ip)
+		})
+	}
+
+	// A hardened service may not list the interfaces. A bind tells too, unless ip_nonlocal_bind allows all addresses.
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: ip})
+	if err == nil {
+		_ = socket.Close() // nothing was sent
+	}
+	return !errors.Is(err, syscall.EADDRNOTAVAIL)
+}
+
 // newMachine returns the machine of a Sentinel. lines are those of its configuration that begin with
 // "sentinel".
 func newMachine(cfg *config.Config, lines []config.Line) (*sentinel.Machine, error) {
@@ -86,6 +106,7 @@ func newMachine(cfg *config.Config, lines []config.Line) (*sentinel.Machine, err
 	settings := sentinel.Settings{Port: int(port), DenyScripts: true, OwnPass: cfg.String("requirepass")}
 	m := sentinel.New("", settings, uint64(time.Now().UnixNano()))
 	m.CheckScripts(func(path string) bool { return syscall.Access(path, mayExecute) == nil })
+	m.CheckHosts(isLocalIP)
 	if path := sentinel.StateFile(lines); path != "" {
 		state, err := vfs.ReadLimited(path, config.FileBytesMax)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -196,6 +196,8 @@ func (s *Status) addNumbered(name, value string) {
 		}
 	case "sync_member":
 		s.Group.Members = append(s.Group.Members, parsePeer(strings.Clone(value)))
+	case "sentinel_finding":
+		s.Findings = append(s.Findings, parseFinding(strings.Clone(value)))
 	case "db":
 		if s.Databases == nil {
 			s.Databases = map[int]int64{}

@@ -107,6 +107,8 @@ func (n *Node) exclusion() string {
 		return "an unrelated server has its address"
 	case n.health.downSince != 0:
 		return "it is down"
+	case n.duplicatesMaster():
+		return "the master itself answers at this address; check replica-announce-ip and replica-announce-port"
 	case !n.commands.open:
 		return "there is no connection to it"
 	case m.now-n.health.lastValid > 5*m.timing.PingPeriod:
@@ -165,6 +167,9 @@ func (n *Node) inferiority() string {
 	m := n.watch.machine
 	for _, other := range n.watch.replicas {
 		if other == n || other.priority == 0 || other.infoAt == 0 || m.now-other.health.lastValid > n.watch.FailoverTimeout {
+			continue
+		}
+		if other.duplicatesMaster() {
 			continue
 		}
 		switch mine, better := n.dataGrade(), other.dataGrade(); {

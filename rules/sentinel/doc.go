@@ -28,6 +28,7 @@
 //	S6  A replica that has not replicated since its start is promoted only after the master has had time to come back.
 //	S7  A server that is known to be unrelated gets no order, is not believed, and counts as down.
 //	S8  SENTINEL FAILOVER of a responding master promotes only a replica that has all its writes: see fence.go.
+//	S9  No server is told to replicate itself, and none on another host to replicate a loopback address: see alias.go.
 //
 // The package must not open sockets or files, read a clock, start goroutines, or resolve names.
 // All times are monotonic, in milliseconds.

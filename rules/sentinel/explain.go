@@ -1,7 +1,6 @@
 package sentinel
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -104,6 +103,9 @@ func (e *explanation) master() {
 	default:
 		e.say("The master %s at %s is healthy.", w.Name, e.at(n.Addr))
 	}
+	if n.isHiddenByLoopback() {
+		e.say("The master has replicas on other hosts, where its loopback address does not work. Monitor it at an address that all hosts reach.")
+	}
 	if e.m.tiltedAt != 0 {
 		e.say("This Sentinel is in TILT mode: it was stalled and does not trust its state. It only monitors for another %s.",
 			span(e.m.timing.TiltPeriod-(e.now-e.m.tiltedAt)))
@@ -193,6 +195,9 @@ func (e *explanation) sentinels() {
 			e.say("%s says that the master is up.", who)
 		}
 	}
+	for _, address := range w.copyAddresses() {
+		e.say("%s.", describeCopy(address))
+	}
 	if w.VotedEpoch > w.ConfigEpoch {
 		e.votes()
 	}
@@ -275,15 +280,25 @@ func (e *explanation) replicas() {
 // refusals tells which rights the Sentinel lacks on the data servers.
 func (e *explanation) refusals() {
 	for _, n := range e.w.nodes() {
-		login := cmp.Or(n.refused["AUTH"], n.refused["PING"])
+		login := n.loginRefusal()
 		if login != "" {
 			e.say("Authentication of this Sentinel failed at the server %s: %s. Check sentinel auth-user and auth-pass.",
 				e.at(n.Addr), strings.TrimSuffix(login, "."))
 			continue
 		}
 		for _, word := range slices.Sorted(maps.Keys(n.refused)) {
-			e.say("The server %s refuses %s, which a failover needs: %s. Grant the permission to the user of sentinel auth-user.",
-				e.at(n.Addr), word, strings.TrimSuffix(n.refused[word], "."))
+			effect := "which a failover needs"
+			switch word {
+			case configRewrite:
+				effect = "so a failover does not save its new role in its configuration file"
+			case clientKill:
+				effect = "so a failover does not disconnect its clients"
+			}
+			remedy := "Grant the permission to the user of sentinel auth-user"
+			if strings.HasPrefix(n.refused[word], unknownCommand) {
+				remedy = "Enable the command, or give its new name with sentinel rename-command"
+			}
+			e.say("The server %s refuses %s, %s: %s. %s.", e.at(n.Addr), word, effect, strings.TrimRight(n.refused[word], ". "), remedy)
 		}
 	}
 }

@@ -325,6 +325,7 @@ func (w *Watch) selectReplica() {
 		w.abort("-failover-abort-no-good-slave")
 		return
 	}
+	n = n.routable(w.failover.forced)
 	m.noticeOf(w, logx.LevelWarning, "+selected-slave", m.describe(n), "")
 	n.promoted, w.failover.promoted = true, n
 	w.enter(failoverSendPromotion)
@@ -346,9 +347,8 @@ func (w *Watch) promote() {
 	switch planned := f.forced || f.coordinated; {
 	case planned && !f.swapFailed && w.canHandOver():
 		f.handover = true
-		a := f.promoted.Addr
 		old.commands.sendSaved(request{kind: askHandover},
-			w.words("FAILOVER", "TO", m.shown(a), strconv.Itoa(a.Port), "TIMEOUT", strconv.Itoa(handoverMs)))
+			w.words("FAILOVER", "TO", old.hostOf(f.promoted), strconv.Itoa(f.promoted.Addr.Port), "TIMEOUT", strconv.Itoa(handoverMs)))
 		old.commands.ping(&old.health, w) // the silence of a master that hangs counts from now on
 		m.wake(&old.timer)
 		w.awaitPromotion()
@@ -433,7 +433,7 @@ func (n *Node) promotionSeen() {
 		n.commands.send(request{}, w.words("CONFIG", "REWRITE"))
 	}
 	if f.handover || f.fence.since != 0 {
-		w.retire(&n.Addr)
+		w.retire(n)
 	}
 	w.enter(failoverReconfReplicas)
 	m.noticeOf(w, logx.LevelWarning, "+promoted-slave", m.describe(n), "")

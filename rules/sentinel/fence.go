@@ -168,7 +168,7 @@ func (w *Watch) liftFence() {
 }
 
 // retire makes the old master a replica of the promoted one.
-func (w *Watch) retire(to *Address) {
+func (w *Watch) retire(to *Node) {
 	f, old := &w.failover.fence, w.master
 	old.sendReplicaOf(to)
 	if f.since != 0 && f.refusal == "" {

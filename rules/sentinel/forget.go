@@ -47,7 +47,7 @@ func (w *Watch) forgetOne(listed []Address) {
 // sameServer returns the node that has the run ID of n at an address that works, or nil.
 func (w *Watch) sameServer(n *Node) *Node {
 	for _, other := range w.nodes() {
-		if other != n && other.RunID == n.RunID && n.RunID != "" && other.health.downSince == 0 && other.commands.open {
+		if other.isAliasOf(n) && other.health.downSince == 0 && other.commands.open {
 			return other
 		}
 	}

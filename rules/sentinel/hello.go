@@ -11,16 +11,18 @@ import (
 // Hello handles a hello message that another Sentinel sent to this one.
 func (m *Machine) Hello(nowMs int64, payload string) {
 	m.now = max(nowMs, m.now)
-	m.hello(payload)
+	m.hello(payload, false)
 	m.settle()
 }
 
 // hello handles a hello message. Eight fields describe the sender and the master that it knows:
 //
 //	IP,PORT,RUN-ID,CURRENT-EPOCH,MASTER-NAME,MASTER-IP,MASTER-PORT,CONFIG-EPOCH
-func (m *Machine) hello(payload string) {
+//
+// A message that comes from a replica may be as old as its replication lag.
+func (m *Machine) hello(payload string, fromReplica bool) {
 	f := strings.Split(payload, ",")
-	if len(f) != 8 || f[2] == m.id {
+	if len(f) != 8 {
 		return
 	}
 	w := m.watch(f[4])
@@ -29,6 +31,12 @@ func (m *Machine) hello(payload string) {
 	masterPort, err3 := strconv.Atoi(f[6])
 	configEpoch, err4 := strconv.ParseUint(f[7], 10, 64)
 	if w == nil || err1 != nil || err2 != nil || err3 != nil || err4 != nil {
+		return
+	}
+	if f[2] == m.id {
+		if !fromReplica {
+			w.heardOwnID(Address{Host: f[0], Port: port})
+		}
 		return
 	}
 	p := w.meet(f[2], f[0], port)
@@ -205,6 +213,9 @@ func (l *instanceLink) sendHello(w *Watch) {
 	}
 	if port == 0 {
 		port = m.settings.Port
+	}
+	if own := (Address{Host: ip, Port: port}); !slices.Contains(m.announced, own) {
+		m.announced = append(m.announced, own)
 	}
 	master := w.current()
 	b := make([]byte, 0, 160)

@@ -200,7 +200,7 @@ func (n *Node) howToAccept() string {
 	if n == w.master {
 		return "To accept it as the master, run SENTINEL REMOVE and SENTINEL MONITOR on every Sentinel"
 	}
-	return "To replace its data, send it REPLICAOF " + w.machine.shown(w.master.Addr) + " " + itoa(w.master.Addr.Port) +
+	return "To replace its data, send it REPLICAOF " + n.hostOf(w.master) + " " + itoa(w.master.Addr.Port) +
 		"; to forget the address, run SENTINEL RESET " + w.Name
 }
 

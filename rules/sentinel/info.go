@@ -102,6 +102,7 @@ func (n *Node) readInfo(info string) {
 		n.identify(s.RunID, &before)
 	}
 	n.noteReplicated()
+	n.noteLoopbackLink()
 	n.noteRecovery()
 	n.noteServing(before.serving.Reason)
 	n.maybeUnpause()
@@ -126,6 +127,7 @@ func (n *Node) readInfo(info string) {
 	n.act()
 	if n == w.master && !n.saysReplica {
 		w.forgetOne(replicas)
+		w.wakeRivals()
 	}
 	w.judgeRestart()
 	m.wake(&w.timer)
@@ -147,7 +149,20 @@ func (n *Node) identify(runID string, before *report) {
 		}
 		n.stray = n != w.master && !n.saysReplica
 	}
+	if n != w.master && !n.saysReplica { // see mayBeMaster
+		w.master.infoSent = longAgo
+		m.wake(&w.master.timer)
+	}
 	n.RunID, n.foundAt, n.replicated, n.recoveringAt = runID, m.now, false, 0
+}
+
+// wakeRivals has the replicas looked at that say they are masters. Their correction may have waited for the master's run ID.
+func (w *Watch) wakeRivals() {
+	for _, n := range w.replicas {
+		if !n.saysReplica {
+			w.machine.wake(&n.timer)
+		}
+	}
 }
 
 // askReplicas has the INFO of all replicas read at once.

@@ -228,6 +228,7 @@ func (l *instanceLink) up(e LinkUp) {
 		l.checkRights(n.watch)
 		l.send(request{kind: askSubscribe}, n.watch.words("SUBSCRIBE", helloChannel))
 	} else {
+		n.location = locationUnknown
 		l.logIn(n.watch, "cmd")
 		l.ping(&n.health, n.watch)
 		n.askForInfo()
@@ -314,7 +315,7 @@ func (l *instanceLink) send(r request, words []string) {
 		return // the caller looks at the effects, and sends the request again if they are missing
 	}
 	if r.word == "" {
-		r.word = commandOf(words)
+		r.word = l.originalName(words)
 	}
 	l.waiting = append(l.waiting, r)
 	m.out = append(m.out, Output{Link: l.id, Do: Send{l.id, words}})
@@ -370,13 +371,15 @@ func (l *instanceLink) received(v *resp.Value) {
 	}
 	r := l.waiting[0]
 	l.waiting = l.waiting[:copy(l.waiting, l.waiting[1:])]
-	if v.IsError() {
+	refused := v.IsError() && l.isRefusal(r.kind, string(v.Str))
+	switch {
+	case refused:
 		if r.kind != askFence && r.kind != askOptional {
 			l.refusal(r.word, string(v.Str))
 		}
-	} else if n != nil && len(n.refused) > 0 {
+	case n != nil: // permissions are checked first, so other errors show them too, such as those of checkRights
 		delete(n.refused, r.word)
-	} else {
+	case !v.IsError():
 		delete(l.refused, r.word)
 	}
 	switch r.kind {
@@ -404,6 +407,10 @@ func (l *instanceLink) received(v *resp.Value) {
 		n.handoverAnswered(v)
 	case askFence:
 		n.fenceAnswered(r.epoch, v)
+	case askQueued:
+		n.orderRefused = n.orderRefused || refused
+	case askExec:
+		n.transactionEnded(v.IsError())
 	case askSubscribe:
 		if v.IsError() {
 			l.notSubscribed(string(v.Str))
@@ -419,9 +426,10 @@ func (l *instanceLink) message(v *resp.Value) {
 	switch n := l.node; string(v.Elems[0].Str) {
 	case "message":
 		if n.isTrusted() {
-			l.machine.hello(string(v.Elems[2].Str))
+			l.machine.hello(string(v.Elems[2].Str), n.saysReplica)
 		}
 	case "subscribe":
+		delete(n.refused, "SUBSCRIBE")
 		if n.refused["PING"] != "" { // the server accepts the login now: the link for commands needs it too
 			l.machine.hangUp(n.commands)
 			n.commands.triedAt = 0
@@ -449,7 +457,7 @@ func (l *instanceLink) refusal(word, text string) {
 	} else if word != "AUTH" && word != "PING" && word != rightToAsk {
 		return
 	}
-	if !l.isRefusal(text) || (*refused)[word] == text {
+	if (*refused)[word] == text {
 		return
 	}
 	if *refused == nil {
@@ -524,12 +532,13 @@ func (n *Node) recycle(p *plan) {
 	if l.open && p.due(max(l.openedAt+m.timing.MinReconnect, l.heardAt+3*m.timing.PublishPeriod)+1) {
 		m.hangUp(l)
 	}
-	if len(n.refused) > 0 { // somebody may have corrected the password or the rights
-		for _, l := range [...]*instanceLink{n.commands, n.messages} {
-			if l.open && p.due(l.openedAt+recheckMs) {
-				m.hangUp(l)
-			}
-		}
+
+	// Somebody may have corrected the permissions, which the link for messages checks, or the password, which both links need.
+	if len(n.refused) > 0 && l.open && p.due(l.openedAt+recheckMs) {
+		m.hangUp(l)
+	}
+	if n.loginRefusal() != "" && n.commands.open && p.due(n.commands.openedAt+recheckMs) {
+		m.hangUp(n.commands)
 	}
 }
 

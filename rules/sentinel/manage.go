@@ -75,37 +75,63 @@ func (m *Machine) Remove(nowMs int64, name string) error {
 // Reset forgets the replicas and the other Sentinels of all masters whose names match a pattern, and
 // any failover under way. What is there is soon found again. It returns the number of masters.
 //
-// COMPAT: sentinel-reset: replicas that work stay known while their master is down, because only the master could name
-// them again.
+// COMPAT: sentinel-reset: a promotion is not forgotten, nor are working replicas that the master cannot name again.
 func (m *Machine) Reset(nowMs int64, pattern string) (count int) {
 	m.now = max(nowMs, m.now)
 	for _, w := range m.watches {
-		if !glob.Match([]byte(pattern), []byte(w.Name)) {
-			continue
+		if glob.Match([]byte(pattern), []byte(w.Name)) {
+			w.reset()
+			count++
 		}
-		count++
-		for _, p := range slices.Clone(w.peers) {
-			m.dropPeer(p)
-		}
-		for _, n := range slices.Clone(w.replicas) {
-			if w.master.health.downSince == 0 || n.health.downSince != 0 {
-				m.dropNode(n)
-			}
-		}
-		w.failover, w.election, w.VotedFor = failover{}, election{}, ""
-		w.master.RunID = ""
-		w.master.expect(m.now, false)
-		w.master.begin(m.now)
-		m.dropLinks(w)
-		for _, l := range []*instanceLink{w.master.commands, w.master.messages} {
-			// Connect after one tick: an operator who looks at once sees that nothing is known any more.
-			l.triedAt, l.lostAt = m.now, m.now-4*tickMs
-		}
-		m.version++
-		m.noticeOf(w, logx.LevelWarning, "+reset-master", m.describe(w.master), "")
 	}
 	m.settle()
 	return count
+}
+
+func (w *Watch) reset() {
+	m := w.machine
+	kept := slices.DeleteFunc(w.nodes(), func(n *Node) bool { return !n.outlastsReset() })
+	if promoted := w.current(); promoted != w.master { // clients know it already, and the configuration has its epoch
+		w.reconfigureRest()
+		w.endFailover()
+		w.switchMaster(promoted.Addr)
+	}
+
+	for _, p := range slices.Clone(w.peers) {
+		m.dropPeer(p)
+	}
+	for _, n := range slices.Clone(w.replicas) {
+		n.promoted = false
+		if !slices.Contains(kept, n) {
+			m.dropNode(n)
+		}
+	}
+	w.failover, w.election, w.VotedFor = failover{}, election{}, ""
+	w.master.RunID = ""
+	w.master.expect(m.now, false)
+	w.master.begin(m.now)
+	for _, l := range []*instanceLink{w.master.commands, w.master.messages} {
+		// Connect after one tick: an operator who looks at once sees that nothing is known any more.
+		m.hangUp(l)
+		l.triedAt, l.lostAt = m.now, m.now-4*tickMs
+	}
+	m.wake(&w.master.timer)
+	m.version++
+	m.noticeOf(w, logx.LevelWarning, "+reset-master", m.describe(w.master), "")
+}
+
+// outlastsReset reports whether a server works, and might not be found again: the master is down, or the roles are changing.
+func (n *Node) outlastsReset() bool {
+	w := n.watch
+	switch {
+	case n.health.downSince != 0:
+		return false
+	case w.current().health.downSince != 0:
+		return true
+	case w.failover.state >= failoverWaitPromotion:
+		return n.commands.open
+	}
+	return false
 }
 
 // Set changes options of a master: words are names and values in turn. Options before a wrong one
@@ -371,6 +397,9 @@ func (m *Machine) CheckQuorum(name string) (text string, err error) {
 		} else if p.problem() != "" {
 			causes = append(causes, "The Sentinel "+hostPort(m.shown(p.Addr), p.Addr.Port)+" ("+p.RunID+") "+p.problem())
 		}
+	}
+	for _, address := range w.copyAddresses() {
+		causes = append(causes, describeCopy(address))
 	}
 	if usable < w.Quorum {
 		problems = append(problems, "Not enough available Sentinels to reach the specified quorum for this master")

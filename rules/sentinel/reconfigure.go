@@ -7,25 +7,60 @@ import (
 	"kvorum/base/logx"
 )
 
-// sendReplicaOf makes a server follow the master at an address, or makes it a master if to is nil. Its file is
-// rewritten, and its clients are disconnected, so that they look for the master again. INFO shows the success.
-func (n *Node) sendReplicaOf(to *Address) {
-	if !n.isTrusted() {
+// afterRoleChange are the commands that follow SLAVEOF. The server's file is rewritten, and its clients are disconnected, so that they
+// look for the master again.
+var afterRoleChange = [...][]string{
+	{"CONFIG", "REWRITE"},
+	{"CLIENT", "KILL", "TYPE", "normal"},
+	{"CLIENT", "KILL", "TYPE", "pubsub"},
+}
+
+// sendReplicaOf makes a server follow another one, or makes it a master if to is nil. INFO shows the success.
+//
+// One refused command discards a whole transaction. So those that the server has refused before come after it, in case they have been
+// permitted since.
+//
+// COMPAT: sentinel-refused: Redis cannot fail over if a server refuses CONFIG REWRITE or CLIENT KILL.
+func (n *Node) sendReplicaOf(to *Node) {
+	if !n.isTrusted() || (to != nil && n.isAliasOf(to)) {
 		return
 	}
-	m := n.watch.machine
 	host, port := "NO", "ONE"
 	if to != nil {
-		host, port = m.shown(*to), strconv.Itoa(to.Port)
+		host, port = n.hostOf(to), strconv.Itoa(to.Addr.Port)
 	}
+
 	w, l := n.watch, n.commands
 	l.sendSaved(request{}, w.words("MULTI"))
 	l.send(request{}, w.words("SLAVEOF", host, port))
-	l.send(request{}, w.words("CONFIG", "REWRITE"))
-	l.send(request{}, w.words("CLIENT", "KILL", "TYPE", "normal"))
-	l.send(request{}, w.words("CLIENT", "KILL", "TYPE", "pubsub"))
-	l.send(request{}, w.words("EXEC"))
+	var refused [][]string
+	for _, command := range afterRoleChange {
+		words := w.words(command[0], command[1:]...)
+		if n.refuses(commandOf(command)) {
+			refused = append(refused, words)
+		} else {
+			l.send(request{kind: askQueued}, words)
+		}
+	}
+	l.send(request{kind: askExec}, w.words("EXEC"))
+	for _, words := range refused {
+		l.send(request{}, words)
+	}
 	n.askForInfo()
+}
+
+// transactionEnded repeats the order of a failover that a new refusal has discarded. Other orders are repeated anyway.
+func (n *Node) transactionEnded(discarded bool) {
+	f := &n.watch.failover
+	repeat := discarded && n.orderRefused
+	n.orderRefused = false
+	switch {
+	case !repeat:
+	case n.promoted && f.state == failoverWaitPromotion && !f.handover:
+		n.sendReplicaOf(nil)
+	case !n.promoted && f.state == failoverReconfReplicas:
+		n.sendReplicaOf(f.promoted)
+	}
 }
 
 // reconfigure makes the other replicas follow the new master, parallel-syncs of them at a time.
@@ -48,7 +83,7 @@ func (w *Watch) reconfigure(p *plan) {
 	}
 	left := 0
 	for _, n := range w.replicas {
-		if n.promoted || n.reconf == reconfDone {
+		if n.promoted || n.reconf == reconfDone || n.isAliasOf(f.promoted) {
 			continue
 		}
 		if n.reconf == reconfNone && busy < w.ParallelSyncs && n.isTrusted() {
@@ -65,17 +100,23 @@ func (w *Watch) reconfigure(p *plan) {
 	} else if p.due(f.since + w.FailoverTimeout) {
 		m.noticeOf(w, logx.LevelWarning, "+failover-end-for-timeout", m.describe(w.master), "")
 		w.endFailover()
-		for _, n := range w.replicas {
-			if !n.promoted && n.reconf == reconfNone && n.isTrusted() {
-				n.reconfigureOne("+slave-reconf-sent-be")
-			}
+		w.reconfigureRest()
+	}
+}
+
+// reconfigureRest tells all replicas that have not had their turn to follow the new master.
+func (w *Watch) reconfigureRest() {
+	for _, n := range w.replicas {
+		isNewMaster := n.promoted || n.isAliasOf(w.failover.promoted)
+		if !isNewMaster && n.reconf == reconfNone && n.isTrusted() {
+			n.reconfigureOne("+slave-reconf-sent-be")
 		}
 	}
 }
 
 func (n *Node) reconfigureOne(event string) {
 	m := n.watch.machine
-	n.sendReplicaOf(&n.watch.failover.promoted.Addr)
+	n.sendReplicaOf(n.watch.failover.promoted)
 	n.reconf, n.reconfAt = reconfSent, m.now
 	m.noticeOf(n.watch, logx.LevelNotice, event, m.describe(n), "")
 	m.wake(&n.timer)
@@ -174,7 +215,7 @@ func (n *Node) correct(p *plan) {
 		return
 	case n.members > 1 && n.isOfOtherGroup(): // it would leave that group without a master
 		return
-	case n.saysReplica && (n.masterHost == "" || m.isAt(w.master.Addr, n.masterHost, n.masterPort)):
+	case n.mayBeMaster(), n.saysReplica && !n.followsWrongMaster():
 		return
 	case n.saysReplica:
 		event, since, wait = "+fix-slave-config", n.masterChanged, w.FailoverTimeout
@@ -190,7 +231,7 @@ func (n *Node) correct(p *plan) {
 		return
 	}
 	n.correctedAt = m.now
-	n.sendReplicaOf(&w.master.Addr)
+	n.sendReplicaOf(w.master)
 	m.noticeOf(w, logx.LevelNotice, event, m.describe(n), "")
 }
 
@@ -278,7 +319,7 @@ func (n *Node) followReconfiguration() {
 	if to == nil || !n.saysReplica {
 		return
 	}
-	if n.reconf == reconfSent && m.isAt(to.Addr, n.masterHost, n.masterPort) {
+	if n.reconf == reconfSent && n.follows(to) {
 		n.reconf, n.reconfAt = reconfInProgress, m.now
 		m.noticeOf(w, logx.LevelNotice, "+slave-reconf-inprog", m.describe(n), "")
 	}

@@ -20,6 +20,7 @@ type servers struct {
 	seen []string          // events
 	asks map[string]int    // requests so far, by command
 	ips  map[string]string // IP addresses by host name
+	from string            // IP address of the Sentinel on its connections
 }
 
 // puppetServer is what a data server says of itself.
@@ -91,7 +92,7 @@ func (s *servers) carryOut() (more bool) {
 			continue
 		}
 		s.open[d.Link] = d.Host
-		s.m.Step(s.now, machine.Nothing{}, LinkUp{Link: d.Link, Remote: cmp.Or(s.ips[d.Host], d.Host)})
+		s.m.Step(s.now, machine.Nothing{}, LinkUp{Link: d.Link, Local: s.from, Remote: cmp.Or(s.ips[d.Host], d.Host)})
 	}
 	for _, l := range out.Lookups {
 		s.m.Step(s.now, machine.Nothing{}, Resolved{Name: l.Name, IP: s.ips[l.Name]})
@@ -134,6 +135,8 @@ func (p *puppetServer) answer(words []string) resp.Value {
 		return resp.Value{Type: '*', Elems: []resp.Value{{Type: ':', Int: 1}, text(p.votes), {Type: ':', Int: 1}}}
 	case p.locked:
 		return resp.Value{Type: '-', Str: []byte("NOAUTH Authentication required.")}
+	case slices.Contains(words, "nobody"):
+		return resp.Value{Type: '-', Str: []byte("ERR syntax error")}
 	case command == "PING" && p.pingError != "":
 		return resp.Value{Type: '-', Str: []byte(p.pingError)}
 	case command == "SUBSCRIBE":

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A failover fails if a data server refuses one of its commands, and nobody notices before the night
+// A failover may fail if a data server refuses one of its commands, and nobody notices before the night
 // in which it matters. So each time when a Sentinel connects to a server it sends all of these
 // commands, in forms that change nothing. EXPLAIN and the log name those that are refused. Other
 // Sentinels are asked about a master that may well work.
@@ -23,6 +23,15 @@ var rightsNeeded = [...][]string{
 	{"CONFIG", "REWRITE"},
 	{"EXEC"},
 }
+
+// Commands that a failover can do without, as commandOf names them.
+const (
+	configRewrite = "CONFIG REWRITE"
+	clientKill    = "CLIENT KILL"
+)
+
+// unknownCommand begins the error for a command that rename-command has disabled.
+const unknownCommand = "ERR unknown command"
 
 // rightToAsk is the command by which Sentinels agree that a master is down, and vote.
 const rightToAsk = "SENTINEL is-master-down-by-addr"
@@ -77,14 +86,52 @@ func (l *instanceLink) checkRights(w *Watch) {
 func commandOf(words []string) string {
 	switch words[0] {
 	case "CLIENT", "CONFIG", "SCRIPT", "SENTINEL":
-		return words[0] + " " + words[1]
+		return strings.Join(words[:min(2, len(words))], " ")
 	}
 	return words[0]
 }
 
-// isRefusal reports whether an error says that the Sentinel may not use a command.
-func (l *instanceLink) isRefusal(text string) bool {
-	kind, _, _ := strings.Cut(text, " ")
-	return kind == "NOAUTH" || kind == "WRONGPASS" || kind == "NOPERM" ||
-		l.node != nil && l == l.node.messages && strings.HasPrefix(text, "ERR unknown command")
+// originalName is commandOf for a request whose command may have been renamed.
+func (l *instanceLink) originalName(words []string) string {
+	if l.node == nil || len(l.node.watch.Renamed) == 0 {
+		return commandOf(words)
+	}
+	for _, name := range [...]string{"AUTH", "PING", "INFO", "SUBSCRIBE", "SLAVEOF", "EXEC", "CONFIG", "CLIENT"} {
+		if l.node.watch.Renamed[name] == words[0] {
+			return commandOf(append([]string{name}, words[1:]...))
+		}
+	}
+	return commandOf(words)
+}
+
+// isRefusal reports whether an error says that the Sentinel may not use a command, or that a data server has disabled it.
+func (l *instanceLink) isRefusal(kind requestKind, text string) bool {
+	text = strings.TrimPrefix(text, "EXECABORT Transaction discarded because of: ") // the refusal of EXEC itself
+	if strings.HasPrefix(text, unknownCommand) {
+		// Old servers lack ROLE and FAILOVER, and a refusal of PING stands for a failed login.
+		return l.node != nil && kind != askRole && kind != askHandover && kind != askPing
+	}
+	code, _, _ := strings.Cut(text, " ")
+	return code == "NOAUTH" || code == "WRONGPASS" || code == "NOPERM"
+}
+
+// refuses reports whether a server refused a command when it was last sent.
+func (n *Node) refuses(command string) bool { return n.refused[command] != "" }
+
+// loginRefusal returns the error that shows a failed authentication, or "".
+func (n *Node) loginRefusal() string { return cmp.Or(n.refused["AUTH"], n.refused["PING"]) }
+
+// essentialRefusal returns a refused command without which a server cannot take part in a failover, or "".
+func (n *Node) essentialRefusal() string {
+	for _, command := range [...]string{"PING", "INFO", "SLAVEOF", "EXEC"} {
+		switch {
+		case !n.refuses(command):
+		case strings.Contains(n.refused[command], "NOAUTH"):
+			return "AUTH"
+		case command == "EXEC" && n.refuses("MULTI"): // the commands run one by one
+		default:
+			return command
+		}
+	}
+	return ""
 }

@@ -40,7 +40,7 @@ func TestMissingRightsAreFoundEarly(t *testing.T) {
 	}
 	m.Begin(now)
 	connect("SLAVEOF", "CLIENT KILL")
-	if !says("refuses SLAVEOF, which a failover needs") || !says("refuses CLIENT KILL, which a failover needs") || says("refuses CONFIG") {
+	if !says("refuses SLAVEOF, which a failover needs") || !says("refuses CLIENT KILL, so a failover does not") || says("refuses CONFIG") {
 		t.Error(m.Explain(now, "m1"))
 	}
 	now += recheckMs + 1000
@@ -157,5 +157,19 @@ func TestSentinelsWithOneAddress(t *testing.T) {
 	hear(5, secondPeer)
 	if have := s.m.watches[0].peers; len(have) != 1 || have[0].RunID != secondPeer || !have[0].isUsable() {
 		t.Errorf("after one has ended, %d other Sentinels are known\n%s", len(have), strings.Join(s.seen, "\n"))
+	}
+}
+
+// The check of SLAVEOF gets an error also with the permission.
+func TestFindingsTellEssentialCommandsFromOthers(t *testing.T) {
+	replica := puppetReplica("b", ourData)
+	replica.denies = []string{"SECRET", "CONFIG REWRITE", "CLIENT KILL"}
+	s := watchPair(t, puppetMaster("a", ourData), replica, "sentinel rename-command m1 SLAVEOF SECRET")
+	for _, want := range []string{"kind=refused,at=10.0.0.2:6379,command=SLAVEOF", "kind=unsaved,at=10.0.0.2:6379", ""} {
+		s.run(recheckMs + 1000)
+		if have := s.findings(); have != want {
+			t.Errorf("%q are refused, and the findings are %q", replica.denies, have)
+		}
+		replica.denies = replica.denies[1:]
 	}
 }

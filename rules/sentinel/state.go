@@ -20,6 +20,8 @@ type Machine struct {
 	timing   Timing
 	crash    crashPoint // where SENTINEL SIMULATE-FAILURE wants the process to end
 
+	announced []Address // the addresses that this Sentinel has had in its hello messages
+
 	watches  []*Watch                 // in the order in which they were added
 	links    map[LinkID]*instanceLink // connections that are open or being made
 	peers    map[string]*instanceLink // command links to other Sentinels by run ID
@@ -30,6 +32,7 @@ type Machine struct {
 	version  uint64   // grows whenever the saved state changes
 
 	executable func(path string) bool // reports whether a script can be run; nil: every path is accepted
+	isLocal    func(ip string) bool   // see CheckHosts; nil: only the two ends of a connection tell
 }
 
 // Settings are the directives that concern all masters.
@@ -90,6 +93,7 @@ type Watch struct {
 	master   *Node
 	replicas []*Node
 	peers    []*Peer
+	copies   []copyOfSelf
 	joinedAt int64 // time at which the last replica was found; at first the time at which the watch began
 	toldAt   int64 // time at which the peers got the last hello message
 	failover failover
@@ -134,6 +138,9 @@ type Node struct {
 	presence
 	writes masterWrites
 
+	location     location
+	usesLoopback bool // has replicated from the master by a loopback address
+
 	votedDownSince int64 // objectively down since; 0 if not; masters only
 	infoAt         int64 // time of the last INFO reply; 0 if none came
 	infoSent       int64 // time of the last INFO request
@@ -160,6 +167,7 @@ type Node struct {
 	reconf        reconfState
 	reconfAt      int64             // time at which reconf was reached
 	correctedAt   int64             // time at which the server was last told to follow the master again
+	orderRefused  bool              // a command of the present transaction was refused that the change of role can do without
 	refused       map[string]string // errors of either link that say that a password or a right is missing, by command
 }
 
@@ -265,6 +273,8 @@ const (
 	askHandover  // FAILOVER
 	askFence     // CLIENT PAUSE or REPLICAOF
 	askOptional  // not even a refusal matters
+	askQueued    // one of afterRoleChange, inside the transaction
+	askExec      // the end of that transaction
 	askIdentity  // SENTINEL MYID
 	askSubscribe // only an error is a reply: a success comes as a message
 )

@@ -301,5 +301,13 @@ func (m *Machine) InfoLines(nowMs int64, running, queued int) []Field {
 			",address="+m.shown(w.master.Addr)+":"+strconv.Itoa(w.master.Addr.Port)+
 			",slaves="+strconv.Itoa(len(w.replicas))+",sentinels="+strconv.Itoa(len(w.peers)+1))
 	}
+
+	count := 0
+	for _, w := range m.watches {
+		for _, finding := range w.findings() {
+			f.text("sentinel_finding"+strconv.Itoa(count), finding.String())
+			count++
+		}
+	}
 	return f
 }
