@@ -46,6 +46,8 @@ var effectsOf = map[string]effects{
 	"problem.loading":          {own: presumedDead},
 	"problem.recovering":       {own: presumedDead},
 	"problem.password.replica": {own: []string{"problem.link"}, group: weakened},
+	"problem.sentinel.refused": {own: append([]string{"problem.cut", "problem.replica.other"}, wrongRole...)},
+	"problem.sentinel.copied":  {anywhere: []string{"problem.majority"}},
 	"problem.sync.setting":     {group: weakened},
 	"problem.master.failed":    {anywhere: []string{"problem.proxy.down"}}, // a proxy holds the login until a master can check it
 	"problem.replica.down":     {group: []string{"problem.sync.failover"}},

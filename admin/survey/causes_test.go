@@ -61,6 +61,12 @@ func TestWhatIsAProblemAndWhatANote(t *testing.T) {
 		"used_memory_rss:80;total_system_memory:100":                       "/",
 		"used_memory_rss:90;total_system_memory:1000;mem_process_limit:99": "/memory.process",
 
+		"sentinel_finding0:kind=refused,at=b:1,command=SLAVEOF": "sentinel.refused/",
+		"sentinel_finding0:kind=copied-id,at=b:1":               "sentinel.copied/",
+		"sentinel_finding0:kind=unsaved,at=b:1":                 "/sentinel.unsaved",
+		"sentinel_finding0:kind=alias,at=b:1":                   "/sentinel.alias",
+		"sentinel_finding0:kind=loopback,at=127.0.0.1:1":        "/sentinel.loopback",
+
 		"serving_state:ok": "/",
 		"serving_state:disk-stalled;sync_promise:broken": "stalled (promise)/",
 		"serving_state:disk-failing":                     "disk/",

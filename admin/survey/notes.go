@@ -22,6 +22,7 @@ func notesOf(p *Picture) []Problem {
 		}
 	}
 	d.handover()
+	d.sentinelNotes()
 	d.deniedChecks()
 	return d.found
 }

@@ -61,7 +61,7 @@ var problemOrder = []string{
 	"problem.stalled", "problem.stopping",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
-	"problem.unexamined", "problem.unheard",
+	"problem.sentinel.refused", "problem.sentinel.copied", "problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
@@ -140,6 +140,7 @@ func problemsOf(p *Picture) []Problem {
 		d.pinnedReplica(n)
 		d.others(n)
 	}
+	d.sentinelFaults()
 	d.siteFaults()
 	d.placement()
 	d.shared()

@@ -57,6 +57,8 @@ func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 		case p.Cluster:
 		case len(g.Sentinels) == 0:
 			reasons = append(reasons, fmt.Sprintf("No Sentinel of %s was found, so a failover is manual.", g.Master))
+		case p.refusesPromotion(g):
+			reasons = append(reasons, fmt.Sprintf("The replicas of %s refuse a command that a failover needs.", g.Master))
 		default:
 			reasons = append(reasons, p.whyFatalWithSentinels(g, level)...)
 		}
