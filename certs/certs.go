@@ -61,11 +61,14 @@ type Settings struct {
 	Ciphersuites  string        // tls-ciphersuites
 	Sessions      bool          // tls-session-caching
 	SessionAge    time.Duration // tls-session-cache-timeout
+
+	Former *Outgoing // of the Rules that are being replaced; nil at the start
 }
 
 // Rules are what the settings come to. Nobody may change them.
 type Rules struct {
 	Server, Peer, Client *tls.Config
+	Outgoing             *Outgoing // what Client presents
 	Ends                 []End
 	Doubts               []string // warnings for the log, each a sentence
 }
@@ -118,8 +121,8 @@ func Load(s *Settings) (*Rules, error) {
 		limitSessions(config, s.SessionAge)
 	}
 	rules.Server.ClientAuth = [...]tls.ClientAuthType{tls.NoClientCert, tls.RequireAndVerifyClientCert, tls.VerifyClientCertIfGiven}[s.Auth]
-	// The server shows its certificate even if the other side names authorities that have not signed it.
-	rules.Client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shown, nil }
+	rules.Outgoing = newOutgoing(&shown, s.Former)
+	rules.Client.GetClientCertificate = rules.Outgoing.present
 	rules.Client.InsecureSkipVerify = true // only the check of the name is left out: see verify
 	rules.Client.VerifyConnection = func(state tls.ConnectionState) error { return verify(trusted, &state) }
 	rules.Ends = ends(&own, &shown, list)

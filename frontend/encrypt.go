@@ -45,6 +45,14 @@ type encryption struct {
 	warned               time.Time // when the log was last told of certificates that end soon
 }
 
+// lacksClientAuth reports whether links need a client certificate, and the configured one is not valid as such. Until another server has
+// asked for one, the others are taken to be configured like this one.
+func (e *encryption) lacksClientAuth() bool {
+	asked := e.Outgoing.Requested() || e.Server.ClientAuth != tls.NoClientCert
+	needed := e.cluster || (e.replication && asked)
+	return needed && e.Outgoing.LacksClientAuth()
+}
+
 // usesTLS reports whether the configuration has any encrypted connections.
 func (s *Sockets) usesTLS() bool {
 	return s.cfg.Int("tls-port") != 0 || s.cfg.Bool("tls-replication") || s.cfg.Bool("tls-cluster")
@@ -55,6 +63,10 @@ func (s *Sockets) usesTLS() bool {
 func (s *Sockets) readCertificates() bool {
 	text := s.cfg.String
 	made := &encryption{used: true, replication: s.cfg.Bool("tls-replication"), cluster: s.cfg.Bool("tls-cluster"), files: s.filesState()}
+	var former *certs.Outgoing
+	if e := s.encryption.Load(); e != nil {
+		former = e.Outgoing
+	}
 	var err error
 	made.Rules, err = certs.Load(&certs.Settings{
 		CertFile: text("tls-cert-file"), KeyFile: text("tls-key-file"), KeyPass: text("tls-key-file-pass"),
@@ -62,6 +74,7 @@ func (s *Sockets) readCertificates() bool {
 		CAFile: text("tls-ca-cert-file"), CADir: text("tls-ca-cert-dir"), Auth: certs.Auth(s.cfg.EnumBits("tls-auth-clients")),
 		Links: made.replication || made.cluster, Protocols: text("tls-protocols"), Ciphers: text("tls-ciphers"), Ciphersuites: text("tls-ciphersuites"),
 		Sessions: s.cfg.Bool("tls-session-caching"), SessionAge: time.Duration(s.cfg.Int("tls-session-cache-timeout")) * time.Second,
+		Former: former,
 	})
 	if err != nil {
 		s.log.Warningf("%s", err)
@@ -100,9 +113,12 @@ func (s *Sockets) encryptNothing() {
 	}
 }
 
-// warnOfEnds logs which certificates end soon or have ended.
+// warnOfEnds logs which certificates end soon or have ended, and one that is unfit for outgoing connections.
 func (s *Sockets) warnOfEnds(e *encryption, now time.Time) {
 	e.warned = now
+	if e.lacksClientAuth() {
+		s.log.Warningf("%s", e.Outgoing.Warning())
+	}
 	for _, end := range e.Ends {
 		name := map[string]string{"server": "of the server", "client": "for connections to other servers", "ca": "of a CA"}[end.Kind]
 		switch left := end.At.Sub(now); {
@@ -183,6 +199,14 @@ func (s *Sockets) encrypts() bool {
 func (s *Sockets) Certificates() []certs.End {
 	if s.encrypts() {
 		return s.encryption.Load().Ends
+	}
+	return nil
+}
+
+// UnfitClientCertificate returns the certificate for links if it lacks a clientAuth that they need, and otherwise nil. Any goroutine.
+func (s *Sockets) UnfitClientCertificate() *certs.Outgoing {
+	if e := s.encryption.Load(); e != nil && e.lacksClientAuth() {
+		return e.Outgoing
 	}
 	return nil
 }

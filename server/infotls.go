@@ -1,6 +1,9 @@
 package server
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // certificateField is a row about one of the certificates in use: its serial number, or how many seconds
 // are left. kind and what are parts of the row's name.
@@ -20,4 +23,13 @@ func certificateField(kind, what string) field {
 		}
 		return nil
 	}}
+}
+
+// unfitCertificate describes a certificate for links that lacks clientAuth; nil if there is none.
+func (r *report) unfitCertificate() any {
+	unfit := r.s.front.Sockets.UnfitClientCertificate()
+	if unfit == nil {
+		return nil
+	}
+	return fmt.Sprintf("requested=%d,former_expires_in_seconds=%d", oneIf(unfit.Requested()), int64(unfit.FormerLeft()/time.Second))
 }

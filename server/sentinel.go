@@ -210,6 +210,9 @@ func sentinelSections() []section {
 	return append(list, section{title: "Sentinel", byDefault: true, list: (*report).sentinel})
 }
 
+// sentinelWarnings are the rows of the section Kvorum that a Sentinel has in its own section. They are absent while all is well.
+var sentinelWarnings = []string{"tls_client_auth_missing"}
+
 // sentinel writes the rows about the masters that the Sentinel watches.
 func (r *report) sentinel() {
 	running, scripts := 0, r.s.sentinel.PendingScripts()
@@ -223,4 +226,13 @@ func (r *report) sentinel() {
 			r.line(f.Name, f.Value)
 		}
 	})
+
+	for _, f := range kvorumFields {
+		if !slices.Contains(sentinelWarnings, f.name) {
+			continue
+		}
+		if v := f.value(r); v != nil {
+			r.line(f.name, v)
+		}
+	}
 }

@@ -34,6 +34,7 @@ var (
 var effectsOf = map[string]effects{
 	"problem.cert.expired":     {append([]string{"problem.cut"}, presumedDead...), unlinked, undecidable},
 	"problem.cert.untrusted":   {presumedDead, unlinked, undecidable},
+	"problem.cert.usage":       {own: []string{"problem.cut", "problem.link"}, group: weakened},
 	"problem.moved":            {anywhere: slices.Concat(presumedDead, unlinked, undecidable, []string{"problem.cut"})},
 	"problem.isolated":         {anywhere: slices.Concat(presumedDead, unlinked, undecidable)},
 	"problem.protected":        {presumedDead, unlinked, []string{"problem.majority"}},

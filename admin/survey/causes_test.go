@@ -54,6 +54,10 @@ func TestWhatIsAProblemAndWhatANote(t *testing.T) {
 		ofTheCA + "600000":     "cert.ca/",
 		ofTheCA + "0":          "/", // connections work, so nothing depends on it
 
+		"tls_client_auth_missing:requested=1,former_expires_in_seconds=9": "cert.kept/",
+		"tls_client_auth_missing:requested=1,former_expires_in_seconds=0": "cert.usage/",
+		"tls_client_auth_missing:requested=0,former_expires_in_seconds=0": "/cert.usage",
+
 		aof + "1800000000": "/",
 		aof + "1600000000": "/disk",
 

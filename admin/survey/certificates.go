@@ -2,6 +2,7 @@ package survey
 
 import (
 	"crypto/x509"
+	"slices"
 	"time"
 
 	"kvorum/admin/text"
@@ -73,7 +74,7 @@ func (d *diagnosis) expiring(stage expiry, ofCA bool) (nodes []*Node, ends strin
 			}
 		}
 	}
-	return nodes, time.UnixMilli(d.AtMs + 1000*leftSec).UTC().Format(time.DateOnly)
+	return nodes, d.dayIn(leftSec)
 }
 
 // rejectedCertificates finds servers that run, but to which nobody can connect. A bundle may keep an expired CA that nothing depends on,
@@ -96,4 +97,41 @@ func (d *diagnosis) certificates(stage expiry, level string) {
 	if nodes, ends := d.expiring(stage, true); nodes != nil {
 		d.add(level, nil, text.Say("problem.cert.ca", hostsOf(nodes), ends), "")
 	}
+}
+
+// clientUsage reports certificates for links that lack clientAuth, if they have a level. They are a problem once a server has been asked
+// for its certificate, and until then a note.
+func (d *diagnosis) clientUsage(level string) {
+	var kept, rejected []*Node
+	var leftSec []int64
+	deserved := Note
+	for _, n := range d.Where((*Node).answers) {
+		unfit := n.member.info.Certificates.NoClientAuth
+		if unfit == nil {
+			continue
+		}
+		if unfit.Requested {
+			deserved = Warning
+		}
+		if unfit.FormerLeftSec > 0 {
+			kept, leftSec = append(kept, n), append(leftSec, unfit.FormerLeftSec)
+		} else {
+			rejected = append(rejected, n)
+		}
+	}
+	if level != deserved {
+		return
+	}
+
+	if rejected != nil {
+		d.add(level, rejected[0], text.Say("problem.cert.usage", list(addressesOf(rejected))), "").concerns(rejected)
+	}
+	if kept != nil {
+		d.add(level, kept[0], text.Say("problem.cert.kept", list(addressesOf(kept)), d.dayIn(slices.Min(leftSec))), "")
+	}
+}
+
+// dayIn returns the date some seconds after the picture.
+func (p *Picture) dayIn(seconds int64) string {
+	return time.UnixMilli(p.AtMs + 1000*seconds).UTC().Format(time.DateOnly)
 }

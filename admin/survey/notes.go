@@ -15,6 +15,7 @@ func notesOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
 	d.headroom()
 	d.certificates(near, Note)
+	d.clientUsage(Note)
 	d.divergedFiles()
 	for _, g := range p.Groups {
 		if !p.failsOverItself(g) { // its replicas may never be meant to be promoted

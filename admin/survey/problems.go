@@ -53,7 +53,7 @@ type Fix map[string]string
 
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
-	"problem.cert.expired", "problem.cert.untrusted", "problem.moved", "problem.isolated", "problem.protected",
+	"problem.cert.expired", "problem.cert.untrusted", "problem.cert.usage", "problem.moved", "problem.isolated", "problem.protected",
 	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
 	"problem.election", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
@@ -67,7 +67,7 @@ var problemOrder = []string{
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
-	"problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
+	"problem.cert.kept", "problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
@@ -146,6 +146,7 @@ func problemsOf(p *Picture) []Problem {
 	d.shared()
 	d.backup()
 	d.certificates(urgent, Warning)
+	d.clientUsage(Warning)
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
 		// "bad" comes before "warn" in the alphabet, too.
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))

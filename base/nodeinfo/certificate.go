@@ -4,6 +4,18 @@ package nodeinfo
 type Certificates struct {
 	Server, Client Certificate
 	CA             Certificate // the trusted one that expires first
+
+	NoClientAuth *NoClientAuth // nil unless Client lacks that usage, and links need it
+}
+
+// NoClientAuth describes a certificate for links that lacks the extended key usage clientAuth.
+type NoClientAuth struct {
+	Requested     bool  // another server has asked for a certificate
+	FormerLeftSec int64 // for how long links still use a former certificate
+}
+
+func parseNoClientAuth(value string) *NoClientAuth {
+	return &NoClientAuth{Requested: valueOf(value, "requested") == "1", FormerLeftSec: number(valueOf(value, "former_expires_in_seconds"))}
 }
 
 // Certificate is the period in which a certificate is valid.

@@ -1,7 +1,5 @@
 package nodeinfo
 
-import "strings"
-
 // Finding is a fault of the configuration that a kvorum Sentinel has noticed: a field sentinel_findingN of its INFO.
 type Finding struct {
 	Kind    FindingKind
@@ -30,16 +28,6 @@ func (f Finding) String() string {
 	return value
 }
 
-func parseFinding(value string) (f Finding) {
-	for part := range strings.SplitSeq(value, ",") {
-		switch name, v, _ := strings.Cut(part, "="); name {
-		case "kind":
-			f.Kind = FindingKind(v)
-		case "at":
-			f.At = v
-		case "command":
-			f.Command = v
-		}
-	}
-	return f
+func parseFinding(value string) Finding {
+	return Finding{Kind: FindingKind(valueOf(value, "kind")), At: valueOf(value, "at"), Command: valueOf(value, "command")}
 }

@@ -176,6 +176,7 @@ var fields = map[string]func(s *Status, v string){
 	"tls_server_cert_lifetime_seconds":   func(s *Status, v string) { s.Certificates.Server.LifetimeSec = number(v) },
 	"tls_client_cert_expires_in_seconds": func(s *Status, v string) { s.Certificates.Client.LeftSec = number(v) },
 	"tls_client_cert_lifetime_seconds":   func(s *Status, v string) { s.Certificates.Client.LifetimeSec = number(v) },
+	"tls_client_auth_missing":            func(s *Status, v string) { s.Certificates.NoClientAuth = parseNoClientAuth(v) },
 	"tls_ca_cert_expires_in_seconds":     func(s *Status, v string) { s.Certificates.CA.LeftSec = number(v) },
 	"tls_ca_cert_lifetime_seconds":       func(s *Status, v string) { s.Certificates.CA.LifetimeSec = number(v) },
 
@@ -239,6 +240,16 @@ func firstValue(pairs string) string {
 	first, _, _ := strings.Cut(pairs, ",")
 	_, value, _ := strings.Cut(first, "=")
 	return value
+}
+
+// valueOf returns B of "a=A,b=B" for the name b, and "" for an absent name.
+func valueOf(pairs, name string) string {
+	for pair := range strings.SplitSeq(pairs, ",") {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }
 
 // number returns 0 for a text that is no number.
