@@ -377,6 +377,7 @@ var kvorumFields = []field{
 	certificateField("client", "serial"), certificateField("client", "expires_in_seconds"), certificateField("client", "lifetime_seconds"),
 	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"), certificateField("ca", "lifetime_seconds"),
 	{"tls_client_auth_missing", (*report).unfitCertificate},
+	{"dns_slow", (*report).slowDNS},
 	{"shared_entries", func(r *report) any { return r.ifShared(r.s.shared.Figures().Entries) }},
 	{"shared_digest", func(r *report) any { return r.ifShared(r.s.shared.Figures().Digest) }},
 	{"shared_drift", func(r *report) any { return r.ifShared(r.s.shared.Figures().Drift) }},

@@ -211,7 +211,7 @@ func sentinelSections() []section {
 }
 
 // sentinelWarnings are the rows of the section Kvorum that a Sentinel has in its own section. They are absent while all is well.
-var sentinelWarnings = []string{"tls_client_auth_missing"}
+var sentinelWarnings = []string{"tls_client_auth_missing", "dns_slow"}
 
 // sentinel writes the rows about the masters that the Sentinel watches.
 func (r *report) sentinel() {

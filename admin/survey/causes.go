@@ -35,6 +35,8 @@ var effectsOf = map[string]effects{
 	"problem.cert.expired":     {append([]string{"problem.cut"}, presumedDead...), unlinked, undecidable},
 	"problem.cert.untrusted":   {presumedDead, unlinked, undecidable},
 	"problem.cert.usage":       {own: []string{"problem.cut", "problem.link"}, group: weakened},
+	"problem.dns.own":          {own: presumedDead, anywhere: []string{"problem.majority"}},
+	"problem.dns":              {own: append([]string{"problem.cut", "problem.link"}, weakened...)},
 	"problem.moved":            {anywhere: slices.Concat(presumedDead, unlinked, undecidable, []string{"problem.cut"})},
 	"problem.isolated":         {anywhere: slices.Concat(presumedDead, unlinked, undecidable)},
 	"problem.protected":        {presumedDead, unlinked, []string{"problem.majority"}},

@@ -13,6 +13,8 @@ import (
 // Its key begins with "note.", unless the same finding can also be a problem.
 func notesOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
+	d.ownDNS(Note)
+	d.nodesDNS(Note)
 	d.headroom()
 	d.certificates(near, Note)
 	d.clientUsage(Note)

@@ -12,20 +12,26 @@ const (
 	onceLeast    = 2 * time.Second  // rates and lag need several answers
 	onceMost     = 15 * time.Second // longer than any problem needs to be confirmed
 	onceOpenMost = 5 * time.Second  // openMost for Once
+
+	onceLookups     = 3 // lookups in a row: of a seed, of its master, and of that master's replicas and Sentinels
+	onceLookupsMost = 30 * time.Second
 )
 
 // Once watches a deployment until all its nodes are found, and each suspicion is confirmed as a problem or has passed. That takes two
-// seconds if all is well, and at most onceMost.
+// seconds if all is well, and at most onceMost in addition to the time for slow DNS.
 func Once(o Options) *Picture {
 	ctx, stop := context.WithCancel(context.Background())
 	o.once = true
 	s := Start(ctx, o)
 	defer s.Wait()
 	defer stop()
+	var forLookups time.Duration
 	for began := time.Now(); ; {
 		p, next := s.Picture()
 		complete := p.Ready && !p.undecided && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
-		if watched := time.Since(began); watched > onceMost || (complete && watched > onceLeast) {
+		forLookups = max(forLookups, onceLookups*time.Duration(p.slowDNS.LookupMs)*time.Millisecond)
+		limit := onceMost + min(forLookups, onceLookupsMost)
+		if watched := time.Since(began); watched > limit || (complete && watched > onceLeast) {
 			return p.withUnexamined()
 		}
 		<-next

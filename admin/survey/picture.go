@@ -53,9 +53,10 @@ type Picture struct {
 	sites     *plan.Sites // nil if no node has cluster-site
 	gap       slotGap
 	placed    placement.Cluster
-	misplaced []Problem // of placed
-	once      bool      // see Once
-	undecided bool      // a later picture may have more nodes or problems, although nothing changes
+	misplaced []Problem        // of placed
+	once      bool             // see Once
+	slowDNS   nodeinfo.SlowDNS // of this process
+	undecided bool             // a later picture may have more nodes or problems, although nothing changes
 
 	noSiteServes bool // see siteOutage
 

@@ -37,6 +37,7 @@ type report struct {
 	listedAt time.Time               // when the last view, or the lists in watches, were asked for
 	audit    *audit                  // nil if the server takes part in no failover
 
+	unresolved   bool // err comes from DNS
 	hearsCluster bool // the node has received a message on the cluster bus since its start
 
 	// A report of a search for Sentinels says nothing else.
@@ -101,6 +102,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 	if p.conn == nil {
 		p.conn, err = p.dial(ctx, p.sentinel)
 		if err != nil {
+			r.unresolved = isUnresolved(ctx, p.address)
 			return err
 		}
 		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now

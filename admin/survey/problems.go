@@ -54,14 +54,14 @@ type Fix map[string]string
 // problemOrder puts causes before their effects, and the loss of service before the loss of a reserve.
 var problemOrder = []string{
 	"problem.cert.expired", "problem.cert.untrusted", "problem.cert.usage", "problem.moved", "problem.isolated", "problem.protected",
-	"problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
+	"problem.dns.own", "problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
 	"problem.election", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.stalled", "problem.stopping",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
-	"problem.sentinel.refused", "problem.sentinel.copied", "problem.unexamined", "problem.unheard",
+	"problem.sentinel.refused", "problem.sentinel.copied", "problem.dns", "problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
@@ -82,6 +82,7 @@ type diagnosis struct {
 func problemsOf(p *Picture) []Problem {
 	d := &diagnosis{Picture: p}
 	d.rejectedCertificates()
+	d.ownDNS(Bad)
 	if silent := p.Where((*Node).silent); len(silent) == len(p.Nodes) && len(silent) > 0 {
 		if d.found == nil {
 			d.add(Bad, silent[0], text.Say("problem.nobody", silent[0].Address), silent[0].Reason)
@@ -101,6 +102,7 @@ func problemsOf(p *Picture) []Problem {
 	}
 	d.addresses()
 	d.cuts()
+	d.nodesDNS(Warning)
 	d.elections()
 	d.machines()
 	d.slots()

@@ -89,6 +89,7 @@ type member struct {
 	loads    []load // the oldest first
 
 	silence      reach.Silence // why the server is Silent; else zero
+	unresolved   bool          // it is Silent because DNS has not answered
 	search       search        // the last one for its Sentinels
 	audit        audit
 	listedAt     time.Time
@@ -200,7 +201,7 @@ func (s *Survey) take(r *report) (news bool) {
 		return true
 	}
 	state, reason := Answers, ""
-	m.silence = reach.Silence{}
+	m.silence, m.unresolved = reach.Silence{}, r.unresolved
 	if refusal, ok := errors.AsType[*client.ReplyError](r.err); ok {
 		state, reason = Refuses, refusal.Text
 	} else if silence, ok := errors.AsType[*reach.Silence](r.err); ok {
@@ -262,6 +263,7 @@ func (s *Survey) publish() {
 	before, _ := s.Picture()
 	p := s.compose(rings, before)
 	p.Backup, p.once, p.undecided = s.backup.Load(), s.options.once, s.listening.Load() > 0
+	p.slowDNS = ownSlowDNS()
 	if p.Ready {
 		p.Problems, p.Notes = problemsOf(p), notesOf(p)
 		p.Events = s.journal.compare(before, p)

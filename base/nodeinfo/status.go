@@ -33,6 +33,7 @@ type Status struct {
 	Tilt           bool   // of a Sentinel
 	CopyOf         string // address of the cluster node of which this one is an isolated clone
 	Certificates   Certificates
+	SlowDNS        SlowDNS
 	Findings       []Finding // of a Sentinel
 
 	Serving       serving.State
