@@ -14,10 +14,10 @@ const debugBuild = false
 const (
 	rangeBytesMax = 1 << (HandleBits + unitShift)
 	rangeBytesMin = 64 << 20
-	hugeSize      = 2 << 20 // bytes of a huge page
+	hugeSize      = 2 << 20 // bytes of a huge page, if system pages have 4 KiB
 
 	pagesMax  = rangeBytesMax >> pageShift
-	firstPage = 1 // page 0 is unused: handle 0 lies there and means no block
+	firstPage = systemPageMax >> pageShift // the first system page is unused: handle 0 lies there and means no block
 
 	// The first bytes of the range never ask for huge pages: an idle server
 	// touches a little of each of many spans and should use little memory.
@@ -154,8 +154,8 @@ func growPages(top, n uint32) uint32 {
 func backPages(start, n uint32) {
 	from := max(uintptr(start)<<pageShift, smallPagesBytes)
 	to := uintptr(start+n) << pageShift
-	if from < to {
-		sysHuge(unsafe.Add(base, from), to-from, heap.huge)
+	if from < to && heap.huge {
+		sysHuge(unsafe.Add(base, from), to-from, true)
 	}
 }
 

@@ -21,7 +21,6 @@ const (
 	streamMin  = 64 << 10 // smallest value that is stored past the CPU's caches
 	copyInPart = 2 << 20  // bytes that are there twice while a value is copied
 	clearMin   = 1 << 20  // smallest memory that the system clears
-	systemPage = 64 << 10 // a multiple of the page size of every system
 )
 
 // singleUse is the input that may be given back as it is copied. Engines have several loops.
@@ -68,12 +67,11 @@ func CopyIn(dst, src []byte) {
 		return
 	}
 	const kept = 4 << 10 // the slow log shows the beginning of each argument
-	from, _ := wholePages(src[kept:])
-	for given, at := from+kept, 0; at < len(src); {
+	for given, at := kept, 0; at < len(src); {
 		at += copy(dst[at:], src[at:min(at+copyInPart, len(src))])
-		if end := given + (at-given)&^(systemPage-1); end > given {
-			dropPages(src[given:end])
-			given = end
+		if from, to := wholePages(src[given:at]); from < to {
+			dropPages(src[given+from : given+to])
+			given += to
 		}
 	}
 }
@@ -92,10 +90,9 @@ func Clear(b []byte) {
 	clear(b[to:])
 }
 
-// wholePages returns the part of b, which is longer than two pages, that consists of whole
-// pages of the system.
+// wholePages is wholeSystemPages for the indexes of b.
 func wholePages(b []byte) (from, to int) {
-	at := uintptr(unsafe.Pointer(&b[0]))
-	from = int(-at & (systemPage - 1))
-	return from, from + (len(b)-from)&^(systemPage-1)
+	at := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+	start, end := wholeSystemPages(at, at+uintptr(len(b)))
+	return int(start - at), int(end - at)
 }

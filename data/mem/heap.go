@@ -17,6 +17,9 @@ import (
 //
 // A page is dirty if it lies in a free run and is believed to be resident in
 // memory, because it was used or faulted in since the system last took it back.
+// The pages of a system page are dirty together. A free page that shares its system
+// page with a span is pinned instead (see systempage.go): it counts as resident,
+// and becomes dirty when the last span in its system page is freed.
 //
 // Taking a small run and giving it back are O(1): two neighbours to join, one
 // bit map to find a bin. A run is as old as its stamp says, and old runs go back
@@ -43,6 +46,12 @@ type freeRun struct {
 	qprev, qnext uint32 // ids of its neighbours in the queue of runs with dirty pages
 }
 
+// pinned returns the number of pages at the ends of the run that share a system page with a span.
+func (r *freeRun) pinned() uint32 {
+	start, end := unpinned(r.start, r.start+r.pages)
+	return r.pages - (end - start)
+}
+
 // pageHeap is the state of the page heap; all fields are guarded by mu.
 type pageHeap struct {
 	mu     sync.Mutex
@@ -59,6 +68,7 @@ type pageHeap struct {
 	spanPages int64  // pages in spans
 	freePages int64  // pages in free runs
 	dirtyFree int64  // dirty pages: those in free runs that are believed resident
+	pinned    int64  // pages in free runs that cannot be returned
 	busyPages int64  // pages that Housekeep returns or faults in right now; they are in no run
 	returned  int64  // pages ever returned to the system
 	populated int64  // pages ever faulted in ahead of use
@@ -90,7 +100,7 @@ func (p *pageHeap) allocSpan(n, arena uint32, all bool) (id, clean uint32) {
 		runID = p.find(n)
 	}
 	start := runAt(runID).start
-	clean = n - p.take(runID, n)
+	clean = n - min(n, p.take(runID, n))
 	p.spanPages += int64(n)
 	id = p.newSpanID()
 	sp := spanAt(id)
@@ -115,8 +125,37 @@ func (p *pageHeap) freeSpan(id, touched uint32) {
 	sp.next = p.freeSpanID
 	p.freeSpanID = id
 	p.spanPages -= int64(n)
-	setDirty(start, touched)
-	p.insert(start, n, touched)
+	p.insert(start, n, p.dirtyFreed(start, n, touched))
+}
+
+// dirtyFreed sets the dirty bits for a span of n pages that is about to join the free runs, and returns their number. They cover
+// the system pages that it has touched, and those that it has shared with a neighbour, unless another span still pins them.
+func (p *pageHeap) dirtyFreed(start, n, touched uint32) uint32 {
+	end := start + n
+	from, to := start, end
+	left, right := p.neighbours(start, n)
+	if left != 0 {
+		from = runAt(left).start
+	}
+	if right != 0 {
+		to += runAt(right).pages
+	}
+	from, to = unpinned(from, to)
+	dirty := setDirty(max(from, systemFloor(start)), min(to, systemCeil(start+touched)))
+	return dirty + setDirty(max(from, systemFloor(end)), min(to, systemCeil(end)))
+}
+
+// neighbours returns the ids of the free runs that the pages [start, start+n) can join, or 0.
+func (p *pageHeap) neighbours(start, n uint32) (left, right uint32) {
+	if e := pageEntry(start - 1); e&runTag != 0 && joinable(start) {
+		left = e &^ runTag
+	}
+	if after := start + n; after < p.top {
+		if e := pageEntry(after); e&runTag != 0 && joinable(after) {
+			right = e &^ runTag
+		}
+	}
+	return left, right
 }
 
 // owner returns the id of the arena that owns a span, or 0.
@@ -208,7 +247,7 @@ func (p *pageHeap) grow(n uint32) bool {
 	}
 	more := growPages(p.top, n)
 	if uint64(p.top)+uint64(more) > uint64(limitPage) {
-		more = n
+		more = systemCeil(n)
 	}
 	if uint64(p.top)+uint64(more) > uint64(limitPage) {
 		return false
@@ -221,7 +260,7 @@ func (p *pageHeap) grow(n uint32) bool {
 }
 
 // insert makes the pages [start, start+n) a free run and joins it with free
-// neighbours. dirty is the number of dirty pages among them; their bits in
+// neighbours. dirty is the number of dirty pages that this adds; their bits in
 // dirtyTab must be set already.
 func (p *pageHeap) insert(start, n, dirty uint32) {
 	p.freePages += int64(n)
@@ -231,15 +270,14 @@ func (p *pageHeap) insert(start, n, dirty uint32) {
 	if dirty > 0 {
 		p.enqueue(id)
 	}
-	if e := pageEntry(start - 1); e&runTag != 0 && joinable(start) {
-		p.unbin(e &^ runTag)
-		id = p.join(e&^runTag, id)
+	left, right := p.neighbours(start, n)
+	if left != 0 {
+		p.unbin(left)
+		id = p.join(left, id)
 	}
-	if after := start + n; after < p.top {
-		if e := pageEntry(after); e&runTag != 0 && joinable(after) {
-			p.unbin(e &^ runTag)
-			id = p.join(id, e&^runTag)
-		}
+	if right != 0 {
+		p.unbin(right)
+		id = p.join(id, right)
 	}
 	p.bin(id)
 }
@@ -262,12 +300,12 @@ func (p *pageHeap) join(left, right uint32) uint32 {
 	return keep
 }
 
-// take removes the first n pages of a run from the free pages and returns how many of
-// them were dirty.
+// take removes the first n pages of a run from the free pages, which pins the rest of their last
+// system page. It returns how many of all these pages were dirty.
 func (p *pageHeap) take(id, n uint32) (dirty uint32) {
 	r := runAt(id)
 	p.unbin(id)
-	dirty = clearDirty(r.start, n)
+	dirty = clearDirty(r.start, systemCeil(r.start+n))
 	p.freePages -= int64(n)
 	p.dirtyFree -= int64(dirty)
 	if dirty > 0 && r.dirty == dirty {
@@ -293,6 +331,7 @@ func (p *pageHeap) bin(id uint32) {
 		runAt(r.next).prev = id
 	}
 	p.bins[b] = id
+	p.pinned += int64(r.pinned())
 	p.binMap[b/64] |= 1 << (b % 64)
 	setPageEntry(r.start, id|runTag)
 	setPageEntry(r.start+r.pages-1, id|runTag)
@@ -300,6 +339,7 @@ func (p *pageHeap) bin(id uint32) {
 
 func (p *pageHeap) unbin(id uint32) {
 	r := runAt(id)
+	p.pinned -= int64(r.pinned())
 	b := binOf(r.pages)
 	if r.prev != 0 {
 		runAt(r.prev).next = r.next
@@ -353,18 +393,20 @@ func dirtyMask(w, from, to uint32) uint64 {
 	return m
 }
 
-// setDirty marks n pages from start on as dirty.
-func setDirty(start, n uint32) {
-	end := start + n
+// setDirty marks the pages [start, end) as dirty and returns how many of them were not.
+// end may be less than start.
+func setDirty(start, end uint32) (count uint32) {
 	for w := start / 64; w*64 < end; w++ {
-		*dirtyWord(w) |= dirtyMask(w, start, end)
+		p, m := dirtyWord(w), dirtyMask(w, start, end)
+		count += uint32(bits.OnesCount64(m &^ *p))
+		*p |= m
 	}
+	return count
 }
 
-// clearDirty marks n pages from start on as not dirty and returns how many of
+// clearDirty marks the pages [start, end) as not dirty and returns how many of
 // them were dirty.
-func clearDirty(start, n uint32) (count uint32) {
-	end := start + n
+func clearDirty(start, end uint32) (count uint32) {
 	for w := start / 64; w*64 < end; w++ {
 		p, m := dirtyWord(w), dirtyMask(w, start, end)
 		count += uint32(bits.OnesCount64(*p & m))

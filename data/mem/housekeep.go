@@ -121,7 +121,7 @@ func (a *Arena) trim() {
 	}
 }
 
-// returnOld returns up to left pages to the system, in pieces, from free runs that
+// returnOld returns about left pages to the system, in pieces, from free runs that
 // are at least ageMs old. It takes each piece out of its free run and unlocks the
 // heap during the system call, so that no other goroutine waits for the system.
 func (p *pageHeap) returnOld(left, ageMs uint32) {
@@ -132,8 +132,10 @@ func (p *pageHeap) returnOld(left, ageMs uint32) {
 		if id == 0 || p.nowMs-runAt(id).stamp < ageMs {
 			return
 		}
-		start, n, dirty := p.oldPiece(id, min(left, returnPagesMax))
-		left -= n
+		r := runAt(id)
+		start := firstDirty(r.start, r.pages)
+		n, dirty := p.takePiece(id, start, min(left, returnPagesMax))
+		left -= min(n, left)
 		p.busyPages += int64(n)
 		p.mu.Unlock()
 		sysReturn(pageAddr(start), uintptr(n)<<pageShift)
@@ -144,23 +146,21 @@ func (p *pageHeap) returnOld(left, ageMs uint32) {
 	}
 }
 
-// oldPiece takes up to n pages out of a run, from its first dirty page on. It
-// returns these pages and how many of them were dirty. The pages before them
-// become a run of their own.
-func (p *pageHeap) oldPiece(id, n uint32) (start, count, dirty uint32) {
+// takePiece takes about n pages out of a run, in whole system pages, the first of which begins
+// at start. It returns their number and how many of them were dirty. The pages before them,
+// none of which may be dirty, become a run of their own.
+func (p *pageHeap) takePiece(id, start, n uint32) (count, dirty uint32) {
 	r := runAt(id)
-	runStart, runPages := r.start, r.pages
-	start = firstDirty(runStart, runPages)
+	runStart := r.start
+	_, end := unpinned(start, runStart+r.pages)
+	count = min(systemCeil(n), end-start)
 	skip := start - runStart
-	count = min(n, runPages-skip)
-	before := p.dirtyFree
-	p.take(id, skip+count)
-	dirty = uint32(before - p.dirtyFree)
+	dirty = p.take(id, skip+count)
 	p.markBusy(start, count)
 	if skip > 0 {
 		p.insert(runStart, skip, 0)
 	}
-	return start, count, dirty
+	return count, dirty
 }
 
 // markBusy clears the pageTab entries at both ends of a piece that was taken out of
@@ -209,11 +209,10 @@ func (p *pageHeap) populateAhead(growth int64) {
 	p.mu.Lock()
 	p.busyPages -= int64(n)
 	p.populated += int64(n)
-	setDirty(start, n)
-	p.insert(start, n, n)
+	p.insert(start, n, setDirty(start, start+n))
 }
 
-// cleanPiece takes up to n free pages that are not resident: from a large
+// cleanPiece takes about n free pages that are not resident: from a large
 // free run without dirty pages, or from the unused top of the range.
 func (p *pageHeap) cleanPiece(n uint32) (start, count uint32) {
 	tries := cleanTriesMax
@@ -221,9 +220,8 @@ func (p *pageHeap) cleanPiece(n uint32) (start, count uint32) {
 		for id := p.bins[b]; id != 0 && tries > 0; id = runAt(id).next {
 			tries--
 			if r := runAt(id); r.dirty == 0 {
-				start, count = r.start, min(n, r.pages)
-				p.take(id, count)
-				p.markBusy(start, count)
+				start = systemCeil(r.start)
+				count, _ = p.takePiece(id, start, n)
 				return start, count
 			}
 		}

@@ -3,26 +3,31 @@
 package mem
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"unsafe"
 )
 
-// residentPages counts how many 4 KiB pages of the system are in memory, among n
-// pages of 8 KiB from page on.
-func residentPages(t *testing.T, page, n uint32) int {
+// residentPages counts how many units of 4 KiB are in memory, among n pages of 8 KiB from page on. In a system page
+// that is imitated, one resident unit stands for all.
+func residentPages(t *testing.T, page, n uint32) (count int) {
 	t.Helper()
-	const size = 4096
-	vec := make([]byte, int(n)<<pageShift/size)
-	_, _, e := syscall.Syscall(syscall.SYS_MINCORE, uintptr(pageAddr(page)), uintptr(n)<<pageShift,
-		uintptr(unsafe.Pointer(&vec[0])))
+	const unit = 4096
+	actual := uintptr(syscall.Getpagesize())
+	first := systemFloor(page)
+	size := uintptr(systemCeil(page+n)-first) << pageShift
+	vec := make([]byte, size/actual)
+	_, _, e := syscall.Syscall(syscall.SYS_MINCORE, uintptr(pageAddr(first)), size, uintptr(unsafe.Pointer(unsafe.SliceData(vec))))
 	if e != 0 {
 		t.Fatalf("mincore: %v", e)
 	}
-	count := 0
-	for _, v := range vec {
-		count += int(v & 1)
+	for at := uintptr(page-first) << pageShift; at < uintptr(page+n-first)<<pageShift; at += unit {
+		start := at - at%systemPage
+		if slices.ContainsFunc(vec[start/actual:(start+systemPage)/actual], func(v byte) bool { return v&1 != 0 }) {
+			count++
+		}
 	}
 	return count
 }
@@ -88,18 +93,19 @@ func TestSpansOfAGrowingClassAreWarm(t *testing.T) {
 		}
 		seen[sp.start] = true
 		Store8(h, 0, 1)
-		resident, all := residentPages(t, sp.start, sp.pages), int(sp.pages)<<pageShift/4096
-		if warm := len(seen) > warmSpans; warm != (resident == all) {
+		from, to := unpinned(sp.start+1, sp.start+sp.pages) // the system pages that neither the store nor a neighbour has touched
+		resident, all := residentPages(t, from, to-from), int(to-from)<<pageShift/4096
+		if warm := len(seen) > warmSpans; all > 0 && warm != (resident == all) {
 			t.Fatalf("span %d: %d of %d pages resident", len(seen), resident, all)
 		}
 		if len(seen) < warmSpans+4 {
 			continue
 		}
-		pages, before := int64(sp.pages), heap.dirtyFree
+		pages, before := int64(sp.pages), heap.dirtyFree+heap.pinned
 		a.Free(h, KindBlob)
 		a.trim()
 		a.trim()
-		if got := heap.dirtyFree - before; got != pages {
+		if got := heap.dirtyFree + heap.pinned - before; got != pages {
 			t.Errorf("%d of %d resident pages known", got, pages)
 		}
 		return

@@ -3,7 +3,7 @@
 // never looks at.
 //
 //	base                                                     base + range
-//	| page 0 | span | span | free run | large block | ... not yet used  |
+//	| 64 KiB | span | span | free run | large block | ... not yet used  |
 //	 unused    8 KiB pages, owned by a span or lying in a free run
 //
 //	Arena (one mutex each) ── size classes ── spans ── blocks
@@ -23,7 +23,7 @@
 // Invariants:
 //
 //	I1  Every page is in exactly one of: a span, a free run, a run being
-//	    worked on by Housekeep, the unused top of the range, or page 0.
+//	    worked on by Housekeep, the unused top of the range, or its unused start.
 //	I2  Two neighbouring free runs do not exist: they are one run.
 //	I3  Whenever the arena's mutex is free, the used bytes of a kind are the
 //	    sum of BlockSize over the live blocks of this kind.
@@ -32,6 +32,8 @@
 //	    never a fault. The prefetches of callers rely on this.
 //	I5  A block starts at a multiple of 8 bytes; a block whose size is a
 //	    multiple of 64 starts at a multiple of 64.
+//	I6  Only system pages that no span overlaps are returned by Housekeep and
+//	    Purge, whatever their size. A new block is never assumed to be zero.
 //
 // The build tags race and memdebug select checked builds. In them the range is
 // made of Go memory (the

@@ -46,7 +46,7 @@ func ReadStats() Stats {
 	heap.mu.Lock()
 	defer heap.mu.Unlock()
 	s.Free = (heap.freePages + heap.busyPages) << pageShift
-	s.Resident = (heap.spanPages + heap.dirtyFree + heap.busyPages) << pageShift
+	s.Resident = (heap.spanPages + heap.dirtyFree + heap.pinned + heap.busyPages) << pageShift
 	s.Metadata = int64(heap.lastSpanID)*spanMetaSize + int64(heap.lastRunID)*runMetaSize +
 		int64(heap.top)*pageMetaSize
 	s.Returned = heap.returned << pageShift

@@ -17,11 +17,6 @@ const (
 	madvPopulateWrite = 23 // since Linux 5.14
 )
 
-func madvise(p unsafe.Pointer, size uintptr, advice uintptr) syscall.Errno {
-	_, _, e := syscall.Syscall(syscall.SYS_MADVISE, uintptr(p), size, advice)
-	return e
-}
-
 // sysKeepOutOfCore keeps reserved memory out of core dumps: a dump would visit
 // every page of several terabytes.
 func sysKeepOutOfCore(m []byte) {
@@ -47,7 +42,7 @@ func zeroPages(b []byte) bool {
 	return madvise(unsafe.Pointer(&b[0]), uintptr(len(b)), madvDontNeed) == 0
 }
 
-// sysPopulate makes all pages of this memory resident. The bytes must belong to nobody.
+// sysPopulate makes the whole system pages in this memory resident. The bytes must belong to nobody.
 func sysPopulate(p unsafe.Pointer, size uintptr) {
 	if madvise(p, size, madvPopulateWrite) == syscall.EINVAL {
 		touchPages(p, size)

@@ -2,10 +2,7 @@
 
 package mem
 
-import (
-	"syscall"
-	"unsafe"
-)
+import "unsafe"
 
 // madvFree lets the system take pages back when it needs memory. The number of
 // this advice is the same on Darwin and the BSDs.
@@ -19,7 +16,7 @@ func sysHuge(unsafe.Pointer, uintptr, bool) {}
 // sysReturn offers memory back to the system.
 func sysReturn(p unsafe.Pointer, size uintptr) {
 	// The error is ignored: if the system refuses, the pages merely stay resident.
-	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, uintptr(p), size, madvFree)
+	madvise(p, size, madvFree)
 }
 
 // zeroPages reports that it did nothing: pages given back may keep their bytes here.

@@ -12,7 +12,7 @@ func validateHeap(t testing.TB) {
 	if p.top == 0 {
 		return
 	}
-	var spanPages, freePages, dirtyPages int64
+	var spanPages, freePages, dirtyPages, pinned int64
 	runs := map[uint32]bool{}
 	wasRun := false
 	for page := uint32(firstPage); page < p.top; {
@@ -41,6 +41,7 @@ func validateHeap(t testing.TB) {
 		if d := countDirty(page, r.pages); d != r.dirty {
 			t.Fatalf("run %d has %d dirty bits, counts %d", id, d, r.dirty)
 		}
+		pinned += validateSystemPages(t, r)
 		runs[id] = true
 		freePages += int64(r.pages)
 		dirtyPages += int64(r.dirty)
@@ -50,6 +51,9 @@ func validateHeap(t testing.TB) {
 	if spanPages != p.spanPages || freePages != p.freePages || dirtyPages != p.dirtyFree || p.busyPages != 0 {
 		t.Fatalf("pages: spans %d/%d free %d/%d dirty %d/%d busy %d", spanPages, p.spanPages,
 			freePages, p.freePages, dirtyPages, p.dirtyFree, p.busyPages)
+	}
+	if pinned != p.pinned {
+		t.Fatalf("%d pages are pinned, the heap counts %d", pinned, p.pinned)
 	}
 	binned := 0
 	for b := range p.bins {
@@ -82,6 +86,23 @@ func validateHeap(t testing.TB) {
 	if queued != 0 {
 		t.Fatalf("queue holds %d runs too many", queued)
 	}
+}
+
+// validateSystemPages checks that only whole system pages of a run are dirty, and counts its pinned pages one by one.
+func validateSystemPages(t testing.TB, r *freeRun) (pinned int64) {
+	each := max(uint32(systemPage/pageSize), 1)
+	for page, end := r.start, r.start+r.pages; page < end && each > 1; page++ {
+		first := page - page%each
+		want := countDirty(first, 1)
+		if first < r.start || first+each > end {
+			pinned++
+			want = 0
+		}
+		if countDirty(page, 1) != want {
+			t.Fatalf("page %d of run %+v: the dirty bit is not %d", page, *r, want)
+		}
+	}
+	return pinned
 }
 
 // countDirty counts the dirty bits of n pages from start on, one by one.
@@ -175,8 +196,8 @@ func wantAllFree(t testing.TB) {
 	settle(t)
 	heap.mu.Lock()
 	defer heap.mu.Unlock()
-	if heap.spanPages != 0 || heap.dirtyFree != 0 {
-		t.Fatalf("%d pages in spans, %d free ones resident", heap.spanPages, heap.dirtyFree)
+	if heap.spanPages != 0 || heap.dirtyFree+heap.pinned != 0 {
+		t.Fatalf("%d pages in spans, %d free ones resident", heap.spanPages, heap.dirtyFree+heap.pinned)
 	}
 	if heap.top != 0 && heap.freePages != int64(heap.top-firstPage) {
 		t.Fatalf("%d free pages of %d", heap.freePages, heap.top-firstPage)

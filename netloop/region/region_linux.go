@@ -133,9 +133,10 @@ func unmap(region []byte) {
 	syscall.Syscall(syscall.SYS_MUNMAP, uintptr(unsafe.Pointer(&region[0])), uintptr(len(region)), 0)
 }
 
-const (
-	mayMove  = 1 // MREMAP_MAYMOVE
-	pageSize = 4 << 10
-)
+const mayMove = 1 // MREMAP_MAYMOVE
 
-func wholePages(size int) int { return (size + pageSize - 1) &^ (pageSize - 1) }
+// wholePages returns the size of the mapping that the system makes for size bytes. Regions are only moved and unmapped as a whole.
+func wholePages(size int) int {
+	page := syscall.Getpagesize()
+	return (size + page - 1) / page * page
+}
