@@ -21,6 +21,8 @@ const (
 
 	counterHzMin = 1_000_000
 	counterHzMax = 20_000_000_000
+
+	declaredErrorMax = 0.005 // share by which the measured rate may differ from a declared one that is right
 )
 
 // rate says that the counter makes ticks ticks in nanos nanoseconds.
@@ -30,10 +32,20 @@ type rate struct {
 
 // sensible reports whether the rate is possible for a processor's counter.
 func (r rate) sensible() bool {
-	hz := r.ticks / r.nanos * NsPerSec
-	return hz >= counterHzMin && hz <= counterHzMax
+	return r.hz() >= counterHzMin && r.hz() <= counterHzMax
 }
 
+// refined returns the rate that the processor declares, which is exact, if the measured rate r confirms it, and r otherwise.
+// On arm64 the firmware sets the declared rate, and that of some boards sets a wrong one. Leases and timeouts would follow it.
+func (r rate) refined(declaredHz uint64) rate {
+	declared := float64(declaredHz)
+	if math.Abs(r.hz()-declared) > declared*declaredErrorMax {
+		return r
+	}
+	return rate{ticks: declared, nanos: NsPerSec}
+}
+
+func (r rate) hz() float64          { return r.ticks / r.nanos * NsPerSec }
 func (r rate) nanosPerTick() uint64 { return uint64(math.Round(r.nanos / r.ticks * fractionUnit)) }
 func (r rate) ticksPerNano() uint64 { return uint64(math.Round(r.ticks / r.nanos * fractionUnit)) }
 
@@ -43,10 +55,6 @@ var calibrated = sync.OnceValues(calibrate)
 // calibrate returns the rate of the counter. ok is false if the counter does not behave like a
 // clock.
 func calibrate() (r rate, ok bool) {
-	if hz := counterHz(); hz != 0 {
-		r = rate{ticks: float64(hz), nanos: NsPerSec}
-		return r, r.sensible()
-	}
 	start := time.Now()
 	ticks0, nanos0 := readBoth(start)
 	for time.Since(start) < calibrateFor {
@@ -56,7 +64,7 @@ func calibrate() (r rate, ok bool) {
 	if ticks1 <= ticks0 || nanos1 <= nanos0 {
 		return rate{}, false
 	}
-	r = rate{ticks: float64(ticks1 - ticks0), nanos: float64(nanos1 - nanos0)}
+	r = rate{ticks: float64(ticks1 - ticks0), nanos: float64(nanos1 - nanos0)}.refined(counterHz())
 	return r, r.sensible()
 }
 

@@ -135,3 +135,12 @@ func BenchmarkMonoNs(b *testing.B) {
 		c.MonoNs()
 	}
 }
+
+func TestDeclaredRateCountsOnlyIfItIsMeasured(t *testing.T) {
+	measured := rate{ticks: 24_000_500, nanos: NsPerSec}
+	for declared, want := range map[uint64]float64{0: 24_000_500, 19_200_000: 24_000_500, 25_000_000: 24_000_500, 24_000_000: 24_000_000} {
+		if have := measured.refined(declared).ticks; have != want {
+			t.Errorf("with %d Hz declared, the rate is %.0f Hz, want %.0f", declared, have, want)
+		}
+	}
+}
