@@ -36,13 +36,16 @@ func tenacityUsec(tenacity int64) int64 {
 	return -1
 }
 
-// warnOfAddressSpace logs how much data the server can hold, if the system limits the address
-// space.
+// warnOfAddressSpace logs how much data the server can hold, if the address space may run out before the memory does.
+// That is not so on a small machine whose kernel has 39 bits of it, which leave room for about 190 GB.
 func (s *Server) warnOfAddressSpace() {
-	if size, limited := mem.RangeBytes(); limited {
-		s.log.Warningf("WARNING: The address space of this process is limited (ulimit -v, or vm.overcommit_memory 2), so there is room for "+
-			"%d MB of data. The server exits if the dataset needs more: set maxmemory below that, or raise the limit.", size>>20)
+	const ample = 4 // times the memory: for swap and fragmentation
+	size, limited := mem.RangeBytes()
+	if memory := process.AvailableMemory(); !limited || memory > 0 && size/ample >= memory {
+		return
 	}
+	s.log.Warningf("WARNING: The address space of this process is limited (ulimit -v, vm.overcommit_memory 2, or the kernel), so there is room for "+
+		"%d MB of data. The server exits if the dataset needs more: set maxmemory below that, or raise the limit.", size>>20)
 }
 
 // memoryLimit reads the limit from the configuration. cfgMu is held.
