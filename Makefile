@@ -46,6 +46,8 @@
 #                         of its own; needs root and micromamba, and unpacks its programs into KUBETOOLS
 #   make hosts-test       docs/ops/production.md on hosts with the package and a real systemd, in namespaces of their own;
 #                         needs root, and caches a Debian root. tools/hosts.sh starts such hosts for manual trials
+#   make arm64-test       the allocator, the replies and a cluster on Debian's arm64 kernels in QEMU, with pages of 4 and 16 KB;
+#                         PAGES=16384 for one. Run it for each release
 #   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
@@ -115,7 +117,7 @@ help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
 .PHONY: help build built run test test-all test-rest quick deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test install clean
+	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test arm64-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -144,7 +146,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
 	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
 	TestShippedCluster TestShippedSynchronousCluster TestReleasedDeploymentGetsThePermissionsForAHandover \
-	TestLostShardIsNotEmptiedWhileAStandbyHasIt TestSyncIsTurnedOnAndADeadHostReplaced
+	TestLostShardIsNotEmptiedWhileAStandbyHasIt TestSyncIsTurnedOnAndADeadHostReplaced TestDatasetSurvivesExpiryFailoverAndRestart
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
 test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
@@ -345,7 +347,7 @@ sites: deps build
 	$(GO) test -count=1 -timeout 0 -v -run Figures ./test/site -figures
 
 # The release from which the operator of the histories upgrades.
-RELEASED := 377293a5
+RELEASED := 8f7cb1e0
 bin/kvorum-$(RELEASED):
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
 		GOFLAGS=-trimpath $(GO) -C "$$src" build -o '$(CURDIR)/$@' ./cmd/kvorum
@@ -435,6 +437,12 @@ hosts-test: package bin/kvorum-$(RELEASED).deb
 bin/kvorum-$(RELEASED).deb: bin/kvorum-$(RELEASED)
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
 		BINARY='$(CURDIR)/$<' "$$src/tools/package.sh" 0~$(RELEASED) && mv "$$src"/dist/*.deb $@
+
+KERNELS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kvorum/arm64
+arm64-test: build
+	@KVORUM_NO_NODE=1 tools/deps.sh arm64
+	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o bin/linux-arm64/kvorum ./cmd/kvorum
+	GO='$(GO)' tools/arm64/run.sh '$(KERNELS)' $(PAGES)
 
 ARCHS ?= amd64 arm64
 image: LDFLAGS += -s -w

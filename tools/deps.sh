@@ -40,6 +40,7 @@ for group in "$@"; do
 		want chromium chromium
 		[ -e /usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc ] || need+=(fonts-noto-cjk)
 		;;
+	arm64) want qemu-system-aarch64 qemu-system-arm; want cpio cpio ;;
 	prometheus) want promtool prometheus ;;
 	containers) want umoci umoci; want nsenter util-linux ;;
 	hosts) PATH=$PATH:/usr/sbin want debootstrap debootstrap; want nsenter util-linux ;;

@@ -3,8 +3,10 @@ package up_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -36,6 +38,8 @@ const (
 	plainOffset = 250 // the plain port of a node minus its port
 	pageOffset  = 240 // the port of the dashboard minus the first port
 )
+
+var otherProgram = flag.String("program", "", "a kvorum binary to test, instead of the test binary")
 
 // The test binary is also the program: a deployment starts its own binary as kvorum server.
 func TestMain(m *testing.M) {
@@ -125,7 +129,7 @@ func start(t *testing.T, args ...string) *program {
 		t.Fatal(err)
 	}
 	p := &program{t: t, done: make(chan struct{})}
-	p.cmd = &exec.Cmd{Path: self, Args: append([]string{"kvorum", "up"}, args...), Stdout: p, Stderr: p, WaitDelay: time.Second}
+	p.cmd = &exec.Cmd{Path: cmp.Or(*otherProgram, self), Args: append([]string{"kvorum", "up"}, args...), Stdout: p, Stderr: p, WaitDelay: time.Second}
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

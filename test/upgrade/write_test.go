@@ -16,16 +16,16 @@ import (
 
 var (
 	writeTo      = flag.String("write", "", "directory for what the binary KVORUM_SERVER stores and offers")
-	releasedTree = flag.String("tree", "", "with -write: the source tree of that binary")
+	releasedTree = flag.String("tree", "", "with -write: the source tree of that binary; without it, only data files are written")
 )
 
-// TestWrite writes the folder of a released version; see the package doc.
+// TestWrite writes the folder of a released version; see the package doc. `make arm64-test` uses it for each architecture.
 func TestWrite(t *testing.T) {
 	if *writeTo == "" {
 		t.Skip("writes a folder of testdata when -write names it")
 	}
-	if os.Getenv("KVORUM_SERVER") == "" || *releasedTree == "" {
-		t.Fatal("KVORUM_SERVER must name the binary of the released version, and -tree its source")
+	if os.Getenv("KVORUM_SERVER") == "" {
+		t.Fatal("KVORUM_SERVER must name the binary that writes the files")
 	}
 	var told bytes.Buffer
 	tell := func(heading string, lines []string) {
@@ -43,11 +43,11 @@ func TestWrite(t *testing.T) {
 	tell("history", history)
 	lines, _ = writeLog(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
 	tell("commands/appendonlydir", lines)
-	api := []byte(strings.Join(goAPI(t, *releasedTree), "\n") + "\n")
-	for name, text := range map[string][]byte{"data.txt": told.Bytes(), "surface.txt": surface(t), "api.txt": api} {
-		if err := os.WriteFile(filepath.Join(*writeTo, name), text, 0o644); err != nil {
-			t.Fatal(err)
-		}
+	must(t, os.WriteFile(filepath.Join(*writeTo, "data.txt"), told.Bytes(), 0o644))
+	if *releasedTree != "" {
+		api := strings.Join(goAPI(t, *releasedTree), "\n") + "\n"
+		must(t, os.WriteFile(filepath.Join(*writeTo, "api.txt"), []byte(api), 0o644))
+		must(t, os.WriteFile(filepath.Join(*writeTo, "surface.txt"), surface(t), 0o644))
 	}
 }
 
