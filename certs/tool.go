@@ -21,7 +21,8 @@ type Tool struct {
 }
 
 // Config returns the settings for connections to servers. The files are read now. As in redis-cli, the
-// certificate of a server is checked for its chain, not for the name of the host.
+// certificate of a server is checked for its chain, not for the name of the host. If CertFile has lost the usage
+// clientAuth since an earlier call, its former certificate serves: see Outgoing.
 func (t *Tool) Config() (*tls.Config, error) {
 	config := &tls.Config{ServerName: t.Name, InsecureSkipVerify: true} // VerifyConnection does the rest
 	var err error
@@ -39,7 +40,7 @@ func (t *Tool) Config() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		config.GetClientCertificate = renew(t.CertFile, &pair).present
 	}
 	if t.Insecure {
 		return config, nil

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Outgoing is the certificate that a server presents on the connections that it makes.
+// Outgoing is the certificate that a server or a tool presents on the connections that it makes.
 //
 // Some CAs renew a certificate without the extended key usage clientAuth. Clients accept it, but other servers reject it, and that shows
 // only when a link is next made: usually in a failover. So the last one with that usage serves until it expires.
@@ -55,13 +55,18 @@ func (o *Outgoing) Warning() string {
 	if !o.LacksClientAuth() {
 		return ""
 	}
+	return o.describeUnfit() + " Reissue it, or set tls-client-cert-file and tls-client-key-file."
+}
+
+// describeUnfit says that the configured certificate lacks clientAuth, and what follows from that.
+func (o *Outgoing) describeUnfit() string {
 	effect := "Servers that ask for a client certificate reject it."
 	if o.FormerLeft() > 0 {
 		effect = "These connections keep the former certificate until a restart, or until it expires on " +
 			o.usable.Leaf.NotAfter.UTC().Format(time.DateTime) + "."
 	}
-	return fmt.Sprintf("The certificate for connections to other servers (serial %s) lacks the extended key usage clientAuth. %s "+
-		"Reissue it, or set tls-client-cert-file and tls-client-key-file.", o.configured.Leaf.SerialNumber.Text(16), effect)
+	return fmt.Sprintf("The certificate for connections to other servers (serial %s) lacks the extended key usage clientAuth. %s",
+		o.configured.Leaf.SerialNumber.Text(16), effect)
 }
 
 // present is the GetClientCertificate of a tls.Config. It returns a certificate even if the other side names only CAs that have not

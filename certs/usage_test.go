@@ -1,6 +1,9 @@
 package certs
 
 import (
+	"errors"
+	"os"
+	"strings"
 	"testing"
 
 	"kvorum/certs/certstest"
@@ -31,4 +34,30 @@ func TestLinksKeepTheLastValidCertificateWithClientAuth(t *testing.T) {
 		}
 		former = o
 	}
+}
+
+func TestToolsKeepTheLastValidCertificateWithClientAuth(t *testing.T) {
+	a := certstest.New(t)
+	files, renewed := a.Both("first"), a.Server("renewed")
+	server, err := Load(&Settings{CertFile: files.Cert, KeyFile: files.Key, CAFile: a.File})
+	if err != nil {
+		t.Fatal(err)
+	}
+	connect := func(wantWarning bool) {
+		t.Helper()
+		client, err := (&Tool{CAFile: a.File, CertFile: files.Cert, KeyFile: files.Key}).Config()
+		if err == nil {
+			_, err = shake(t, server.Peer, client)
+		}
+		warnings := strings.Join(RenewalWarnings(), "\n")
+		if err != nil || strings.Contains(warnings, files.Cert) != wantWarning {
+			t.Fatalf("handshake: %v; warnings: %q", err, warnings)
+		}
+	}
+
+	connect(false)
+	if err := errors.Join(os.Rename(renewed.Cert, files.Cert), os.Rename(renewed.Key, files.Key)); err != nil {
+		t.Fatal(err)
+	}
+	connect(true)
 }

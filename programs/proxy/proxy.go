@@ -21,6 +21,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/usage"
+	"kvorum/certs"
 	"kvorum/netloop"
 
 	"kvorum/metrics"
@@ -290,6 +291,9 @@ func (r *running) reload() {
 		return
 	}
 	tellUnused(list, r.log)
+	for _, line := range certs.RenewalWarnings() {
+		r.log.Warningf("%s", line)
+	}
 	r.log.Noticef("Reload: the file %s has been read again", r.file)
 }
 
