@@ -14,6 +14,7 @@ import (
 	"kvorum/admin/text"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/metrics"
 	"kvorum/process"
 )
@@ -36,7 +37,7 @@ type Backup struct {
 
 // watchBackup reads the metrics of the backup until the survey ends.
 func (s *Survey) watchBackup() {
-	web := &http.Client{Timeout: backupEvery, Transport: &http.Transport{DisableKeepAlives: true},
+	web := &http.Client{Timeout: backupEvery, Transport: &http.Transport{DisableKeepAlives: true, DialContext: resolve.Default.DialContext},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for last := (Backup{address: s.options.Backup}); ; {
 		if newest, err := askBackup(s.ctx, web, last.address); err != nil {
