@@ -25,6 +25,10 @@ resp
 base/checksum
 base/slot
 base/clock
+base/libm
+data/ds/geohash
+netloop/uring
+persist/datadir
 command/all -test.run ^TestScript
 programs/up -test.run ^TestDatasetSurvivesExpiryFailoverAndRestart$ -program /kvorum
 test/upgrade -test.run $loads
