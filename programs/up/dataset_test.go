@@ -3,6 +3,7 @@ package up_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,7 +22,7 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 	const nodes, seed = 6, 1
 	t.Logf("seed %d", seed)
 	port := reserve(t, nodes)
-	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", t.TempDir()}
+	args := []string{"cluster", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--dashboard", "off"}
 	p := start(t, args...)
 	p.await("Ctrl-C stops")
 	data := dataset{t: t, proxyPort: port + plainOffset, rng: rand.New(rand.NewPCG(seed, 0))}
@@ -77,57 +78,75 @@ type dataset struct {
 	cached    []string // names of the large keys between them
 }
 
-// connect returns a function for commands that must succeed.
-func (d *dataset) connect() func(words ...string) resp.Value {
+// send sends commands that must succeed, and returns their replies. It pipelines them, because a round trip is slow in an emulator.
+func (d *dataset) send(commands ...[]string) (replies []resp.Value) {
+	d.t.Helper()
 	c, err := client.Dialer{Timeout: patience}.Dial(d.t.Context(), client.Address("127.0.0.1", d.proxyPort))
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	d.t.Cleanup(func() { c.Close() })
-	return func(words ...string) resp.Value {
-		v, err := c.Call(words...)
-		if err != nil {
-			d.t.Fatalf("%.20q: %v", words, err)
+	defer c.Close()
+	for batch := range slices.Chunk(commands, 200) {
+		var requests []byte
+		for _, words := range batch {
+			requests = resp.AppendCommandStrings(requests, words...)
 		}
-		return v
+		if err := c.Send(requests); err != nil {
+			d.t.Fatal(err)
+		}
+		for _, words := range batch {
+			v, err := c.Read()
+			if err != nil || v.IsError() {
+				d.t.Fatalf("%.20q: %s, %v", words, v.Str, err)
+			}
+			replies = append(replies, v)
+		}
 	}
+	return replies
 }
+
+func (d *dataset) keyCount() int { return int(d.send([]string{"DBSIZE"})[0].Int) }
 
 // write adds count permanent keys, and a large cached value after every tenth.
 func (d *dataset) write(count int) {
-	call := d.connect()
+	var commands [][]string
 	for range count {
 		n := len(d.values)
 		d.values = append(d.values, strings.Repeat(fmt.Sprintf("%09d,", n), 10+d.rng.IntN(80)))
-		call("SET", fmt.Sprint("user:", n), d.values[n])
+		commands = append(commands, []string{"SET", fmt.Sprint("user:", n), d.values[n]})
 		if n%10 == 0 {
 			key := fmt.Sprint("page:", n)
 			d.cached = append(d.cached, key)
-			call("SET", key, strings.Repeat("p", 20_000+d.rng.IntN(100_000)))
+			commands = append(commands, []string{"SET", key, strings.Repeat("p", 20_000+d.rng.IntN(100_000))})
 		}
 	}
+	d.send(commands...)
 }
 
 // expireCached gives the cached values a TTL, and waits until they are gone.
 func (d *dataset) expireCached() {
-	call := d.connect()
+	var commands [][]string
 	for _, key := range d.cached {
-		call("PEXPIRE", key, "100")
+		commands = append(commands, []string{"PEXPIRE", key, "100"})
 	}
+	d.send(commands...)
 	d.cached = nil
-	wait.For(d.t, "the expiry", func() bool { return int(call("DBSIZE").Int) <= len(d.values) })
+	wait.For(d.t, "the expiry", func() bool { return d.keyCount() <= len(d.values) })
 }
 
 func (d *dataset) verify(when string) {
 	d.t.Helper()
-	call := d.connect()
+	var commands [][]string
+	for n := range d.values {
+		commands = append(commands, []string{"GET", fmt.Sprint("user:", n)})
+	}
 	wrong := 0
-	for n, want := range d.values {
-		if string(call("GET", fmt.Sprint("user:", n)).Str) != want {
+	for n, reply := range d.send(commands...) {
+		if string(reply.Str) != d.values[n] {
 			wrong++
 		}
 	}
-	if keys := int(call("DBSIZE").Int); wrong > 0 || keys != len(d.values) {
+	if keys := d.keyCount(); wrong > 0 || keys != len(d.values) {
 		d.t.Fatalf("%s, %d of %d permanent keys are lost or changed, and there are %d keys", when, wrong, len(d.values), keys)
 	}
 }

@@ -48,13 +48,13 @@ install "$cache/busybox" "$root/bin/busybox"
 install tools/arm64/init.sh "$root/init"
 (cd "$root" && find . | cpio -o -H newc -R 0:0 --quiet) >"$work/initrd"
 
-# try PAGE_SIZE runs the plan on one kernel, and loads the files from there.
+# try PAGE_SIZE runs the plan on one kernel, and loads the files from there. With KPTI, QEMU would flush its TLB at each system call.
 try() {
 	local results=$work/$1
 	mkdir "$results" &&
 		timeout --foreground 3600 qemu-system-aarch64 -machine virt -cpu neoverse-n1 -smp 2 -m 4G -nodefaults -nic none -display none -no-reboot \
 			-serial stdio -chardev "file,id=results,path=$results.base64" -device pci-serial,chardev=results \
-			-kernel "$cache/vmlinuz-$1" -initrd "$work/initrd" -append "console=ttyAMA0 quiet panic=-1 page=$1" </dev/null &&
+			-kernel "$cache/vmlinuz-$1" -initrd "$work/initrd" -append "console=ttyAMA0 quiet kpti=off panic=-1 page=$1" </dev/null &&
 		base64 -di "$results.base64" | tar -xzm -C "$results" &&
 		echo "Loading the files of arm64 on $(uname -m)." &&
 		(cd "$results" && "$work/upgrade.test" -test.run "$loads") &&
