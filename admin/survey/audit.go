@@ -20,6 +20,7 @@ const auditEvery = time.Minute // unless a command that may change the answers h
 // audit is what a server has told about its users and its replication settings. It does not change once it is reported.
 type audit struct {
 	denied      string // the command that the monitoring user may not send, as an ACL rule; nothing after it was asked
+	disabled    bool   // that command is unknown to the server, whoever sends it
 	accounts    map[string]shared.Account
 	login       *shared.Login // nil if it is not known, or a client certificate may take its place
 	minReplicas int           // min-replicas-to-write
@@ -84,6 +85,7 @@ func (a *auditor) ask(words ...string) (v resp.Value, ok bool) {
 	v, err := a.probe.conn.Do(words...)
 	if client.IsReply(err, "NOPERM", "ERR unknown command") {
 		a.denied = strings.ToLower("+" + words[0] + "|" + words[1])
+		a.disabled = !client.IsReply(err, "NOPERM")
 	} else if !client.IsReply(err) {
 		a.broken = err
 	}

@@ -122,11 +122,17 @@ func (d *diagnosis) handover() {
 
 // deniedChecks notes what the monitoring user may not find out.
 func (d *diagnosis) deniedChecks() {
-	denied := d.Where(func(n *Node) bool {
-		g := d.GroupOf(n.Address)
-		return n.answers() && n.member.audit.denied != "" && g != nil && len(g.Replicas) > 0
-	})
-	if len(denied) > 0 {
+	unchecked := func(disabled bool) []*Node {
+		return d.Where(func(n *Node) bool {
+			g := d.GroupOf(n.Address)
+			replicates := n.answers() && g != nil && len(g.Replicas) > 0
+			return replicates && n.member.audit.denied != "" && n.member.audit.disabled == disabled
+		})
+	}
+	if hardened := unchecked(true); len(hardened) > 0 {
+		d.add(Note, nil, text.Say("note.disabled.passwords", list(addressesOf(hardened))), "")
+	}
+	if denied := unchecked(false); len(denied) > 0 {
 		d.add(Note, nil, text.Say("note.denied.passwords", list(addressesOf(denied)), denied[0].member.audit.denied), "")
 	}
 	if deaf := d.Where(func(n *Node) bool { return n.member.search == searchDenied && d.lacksSentinels(n) }); len(deaf) > 0 {
