@@ -56,7 +56,7 @@ func (us *Users) Declare(name string, words []string) error {
 		u = &User{name: name}
 		us.byName[name] = u
 	}
-	u.publish(r)
+	us.publish(u, r)
 	return nil
 }
 
@@ -174,7 +174,7 @@ func (us *Users) replace(loaded map[string]*Rules) (lost bool) {
 		} else {
 			lost = lost || !r.hearsLike(u.Rules())
 		}
-		u.publish(r)
+		us.publish(u, r)
 	}
 	return lost
 }

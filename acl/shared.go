@@ -74,7 +74,7 @@ func (us *Users) Share(name, text string) (lost bool, err error) {
 	} else {
 		lost = !r.hearsLike(u.Rules())
 	}
-	u.publish(r.clone())
+	us.publish(u, r.clone())
 	return lost, nil
 }
 

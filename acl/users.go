@@ -62,14 +62,21 @@ func (u *User) CountSession(change int64) { u.sessions.Add(change) }
 // HasSessions reports whether any session has authenticated as the user, and still is this user.
 func (u *User) HasSessions() bool { return u.sessions.Load() > 0 }
 
-// publish puts rules in force.
-func (u *User) publish(r *Rules) {
-	u.rules.Store(r.ready())
+// publish puts the rules of a user in force.
+func (us *Users) publish(u *User, r *Rules) {
+	former := u.rules.Swap(r.ready())
+	limits := r
 	if r.everything() {
-		r = nil
+		limits = nil
 	}
-	u.limits.Store(r)
+	formerLimits := u.limits.Swap(limits)
+	if former != nil && !r.gone && limits != formerLimits {
+		us.changes.Add(1)
+	}
 }
+
+// PermissionChanges returns a number that grows whenever the permissions of an existing user may have changed.
+func (us *Users) PermissionChanges() int64 { return us.changes.Load() }
 
 // Users are all users of a server.
 type Users struct {
@@ -81,6 +88,7 @@ type Users struct {
 	shared      map[string]*Rules // the rules of shared users, nil for a deleted one: see shared.go
 	first       *User             // the user default
 	allChannels atomic.Bool       // new users may use all channels: acl-pubsub-default
+	changes     atomic.Int64      // see PermissionChanges
 }
 
 // New returns the users of a server without any configuration: the user default, who may do
@@ -88,7 +96,7 @@ type Users struct {
 func New(cs *Commands) *Users {
 	us := &Users{Commands: cs, first: &User{name: DefaultName}, shared: map[string]*Rules{}}
 	us.Log.SetMax(LogMax)
-	us.first.publish(defaultRules(cs))
+	us.publish(us.first, defaultRules(cs))
 	us.byName = map[string]*User{DefaultName: us.first}
 	return us
 }
@@ -179,7 +187,7 @@ func (us *Users) set(name string, words []string, mayRestrict bool) (u *User, na
 	} else {
 		narrowed = !r.hearsLike(u.Rules())
 	}
-	u.publish(r)
+	us.publish(u, r)
 	return u, narrowed, nil
 }
 
@@ -213,7 +221,7 @@ func (us *Users) Delete(names []string) (gone []*User) {
 func (us *Users) bury(u *User) {
 	r := newRules(us.Commands, false)
 	r.gone = true
-	u.publish(r)
+	us.publish(u, r)
 }
 
 // hearsLike reports whether the rules surely allow all subscriptions that others allow.

@@ -419,6 +419,7 @@ var kvorumFields = []field{
 	{"paused_actions", func(r *report) any { return r.pausedActions() }},
 	{"paused_timeout_milliseconds", func(r *report) any { return r.s.eng.PauseLeftMs(r.nowMs) }},
 	{"acl_access_denied_tls_cert", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedCertificate) }},
+	{"acl_permission_changes", func(r *report) any { return r.s.eng.Users.PermissionChanges() }},
 	{"acl_access_denied_db", func(r *report) any { return r.s.eng.Users.Log.Count(acl.DeniedDatabase) }},
 	{"rdb_saves_consecutive_failures", func(r *report) any { return r.files().SaveFailures }},
 	{"used_active_time_main_thread", func(r *report) any {

@@ -163,6 +163,7 @@ var fields = map[string]func(s *Status, v string){
 
 	"proxy_connected_clients":   func(s *Status, v string) { s.Proxy = true },
 	"pool_kind":                 func(s *Status, v string) { s.PoolKind = v },
+	"acl_permission_changes":    func(s *Status, v string) { s.ACLChanges = number(v) },
 	"dns_slow":                  func(s *Status, v string) { s.SlowDNS = parseSlowDNS(v) },
 	"sentinel_tilt":             func(s *Status, v string) { s.Tilt = v == "1" },
 	"number_of_libraries":       func(s *Status, v string) { s.Libraries = number(v) },

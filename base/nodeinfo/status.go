@@ -34,6 +34,7 @@ type Status struct {
 	CopyOf         string // address of the cluster node of which this one is an isolated clone
 	Certificates   Certificates
 	SlowDNS        SlowDNS
+	ACLChanges     int64     // acl_permission_changes; only kvorum tells it
 	Findings       []Finding // of a Sentinel
 
 	Serving       serving.State

@@ -63,7 +63,7 @@ func reportOf(s *nodeinfo.Status) report {
 		diverged: l.Diverged != "", priority: l.Priority, unannounced: l.Unannounced,
 
 		hasIdentity: s.Identity.Dataset != "", loading: s.Persistence.Loading, hasKeys: s.Keys() > 0,
-		offset: s.Position.Offset, position: s.Position, serving: s.Serving,
+		offset: s.Position.Offset, position: s.Position, serving: s.Serving, aclChanges: s.ACLChanges,
 	}
 	if r.saysReplica {
 		r.offset = l.Offset
@@ -98,6 +98,9 @@ func (n *Node) readInfo(info string) {
 		n.masterChanged = m.now
 	}
 	n.report, n.info, n.infoAt = r, info, m.now
+	if s.RunID == n.RunID && before.aclChanges != r.aclChanges {
+		n.recheckRights()
+	}
 	if s.RunID != "" && s.RunID != n.RunID {
 		n.identify(s.RunID, &before)
 	}

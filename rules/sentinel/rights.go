@@ -82,6 +82,14 @@ func (l *instanceLink) checkRights(w *Watch) {
 	}
 }
 
+// recheckRights repeats checkRights after a server has reported a change of permissions. A periodic check would instead show up in
+// the error statistics of healthy servers. It uses the link for commands, because a new link might fail during a change of passwords.
+func (n *Node) recheckRights() {
+	if !strings.Contains(n.refused["EXEC"], unknownCommand) { // without EXEC, the link would stay in its transaction
+		n.commands.checkRights(n.watch)
+	}
+}
+
 // commandOf returns the name of a request's command, with that of its subcommand.
 func commandOf(words []string) string {
 	switch words[0] {

@@ -182,7 +182,8 @@ type report struct {
 	failsOverFast   bool   // sync_fast_failover:1
 	noElection      bool   // sync_failover_possible:0: no election could succeed without the master
 
-	serving serving.State
+	serving    serving.State
+	aclChanges int64 // acl_permission_changes
 
 	saysReplica   bool   // role:slave, except during a recovery
 	recovering    bool   // a restarted master fetches writes from its replicas

@@ -23,7 +23,15 @@ func (r *Ring) awaitProblem(text string, options ...string) {
 
 func TestStatusReportsADisabledSlaveof(t *testing.T) {
 	t.Parallel()
-	r := Start(t, Plan{Sentinels: "k", Masters: []string{"kk"}, NodeLines: []string{`rename-command SLAVEOF ""`}})
+	r := Start(t, Plan{Sentinels: "k", Masters: []string{"kk"}, NodeLines: []string{`rename-command SLAVEOF ""`, `rename-command CONFIG ""`}})
+	r.awaitProblem("CONFIG or ACL is disabled")
+	r.awaitProblem("A failover needs SLAVEOF")
+}
+
+func TestStatusReportsARevokedSlaveof(t *testing.T) {
+	t.Parallel()
+	r := Start(t, Plan{Sentinels: "k", Masters: []string{"kk"}})
+	r.Nodes[0][1].Must("ACL", "SETUSER", "default", "-slaveof")
 	r.awaitProblem("A failover needs SLAVEOF")
 }
 
