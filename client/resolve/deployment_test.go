@@ -26,6 +26,9 @@ var delays sync.Map
 // answered has the first labels of the names whose address the name server has given out.
 var answered sync.Map
 
+// repointed has the first labels of the names whose address is 127.0.0.2, where no server listens.
+var repointed sync.Map
+
 func TestMain(m *testing.M) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
@@ -35,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// answerQuery answers one query in the framing of DNS over TCP. Each name has the address 127.0.0.1.
+// answerQuery answers one query in the framing of DNS over TCP. Each name has the address 127.0.0.1 until it is repointed.
 func answerQuery(ctx context.Context, conn net.Conn) {
 	const headerSize, answerCountAt, typeA = 12, 7, 1
 	defer conn.Close()
@@ -64,6 +67,9 @@ func answerQuery(ctx context.Context, conn net.Conn) {
 		answered.Store(label, true)
 		reply[answerCountAt] = 1
 		reply = append(reply, 0xc0, headerSize, 0, typeA, 0, 1, 0, 0, 0, 30, 0, 4, 127, 0, 0, 1)
+		if _, ok := repointed.Load(label); ok {
+			reply[len(reply)-1] = 2
+		}
 	}
 	conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
 }
@@ -96,6 +102,23 @@ func TestReplicaReconnectsWhileDNSIsSilent(t *testing.T) {
 	master.Do("CLIENT", "KILL", "TYPE", "replica")
 	master.Do("SET", "k", "v")
 	wait.For(t, "the write on the replica", func() bool { return replica.Str("GET", "k") == "v" })
+}
+
+func TestReplicaLeavesAnAddressThatALateAnswerContradicts(t *testing.T) {
+	t.Parallel()
+	address := kvorumtest.Server(t).Addr()
+	_, port, _ := net.SplitHostPort(address)
+	master, replica := servertest.Dial(t, address), servertest.Start(t, "replicaof moved"+port+".test "+port).Dial()
+	wait.For(t, "the link", func() bool { return replica.Info("master_link_status") == "up" })
+
+	delayLookups(t, "moved"+port, time.Hour)
+	master.Do("CLIENT", "KILL", "TYPE", "replica")
+	master.Do("SET", "k", "v")
+	wait.For(t, "a link to the last address", func() bool { return replica.Str("GET", "k") == "v" })
+
+	repointed.Store("moved"+port, true)
+	delays.Delete("moved" + port)
+	wait.For(t, "the end of that link", func() bool { return replica.Info("master_link_status") == "down" })
 }
 
 func TestSynchronousFailoverEndsWhileDNSIsSilent(t *testing.T) {

@@ -71,6 +71,7 @@ func (d *dial) toLast(ctx context.Context, last []netip.Addr, pending *round) (n
 	}()
 	conn, err := d.toAny(attempt, last)
 	if err == nil {
+		d.resolver.noteGuess(ctx, d.host, conn)
 		return conn, nil
 	}
 

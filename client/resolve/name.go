@@ -18,6 +18,9 @@ type name struct {
 
 	needed bool // somebody has waited for the name, which was not only prefetched
 
+	guesses     []guess
+	correctedAt time.Time // of the last answer that has contradicted a guess
+
 	// The outcome of the last round.
 	awaited    *round    // that round, if it was awaited for a dial that has not come yet
 	answeredAt time.Time // zero before the first one has ended
@@ -37,9 +40,10 @@ type round struct {
 	askedAt     time.Time          // when the newest lookup began
 	cancelRetry context.CancelFunc // nil without a retry
 
-	done  chan struct{} // closed when either addrs or err is set
-	addrs []netip.Addr
-	err   error
+	done   chan struct{} // closed when either addrs or err is set
+	addrs  []netip.Addr
+	err    error
+	failed bool // there was no answer, so addrs are the last ones
 }
 
 // lookupTime returns how long the last lookup took, or the age of the running round if that is more.
@@ -62,7 +66,7 @@ func (n *name) isTroubled() bool {
 // promptTimeLeft returns for how much longer an answer of the running round is worth waiting for. The time counts from the beginning of
 // the lookup, so a series of dials waits only once.
 func (n *name) promptTimeLeft() time.Duration {
-	wait := min(promptWait+2*n.took, slowAfter)
+	wait := slowAfter
 	if n.isSlow() {
 		wait = slowWait
 	}
@@ -137,9 +141,10 @@ func (r *Resolver) run(ctx context.Context, n *name, current *round, isRetry boo
 	n.answeredAt, n.took, n.failing = time.Now(), time.Since(began), failed
 	if !failed {
 		n.addrs = addrs
+		n.checkGuesses()
 	}
 
-	current.addrs = n.addrs
+	current.addrs, current.failed = n.addrs, failed
 	if len(n.addrs) == 0 {
 		current.err = err
 	}

@@ -6,7 +6,7 @@
 //	R1: A lookup outlives the caller that began it. Later callers get its result.
 //	R2: Each use of a name asks the name server, and a prompt answer always wins. There is no TTL.
 //	R3: While a lookup is slow or fails, the last addresses serve. They may belong to another server by now: callers check whom they
-//	    have reached, as they do with any address.
+//	    have reached, as they do with any address, and end lasting connections that a later answer contradicts (guess.go).
 //	R4: "No such host" is an answer. It is passed on, and the last addresses are forgotten.
 //	R5: A name has at most two lookups at a time. Goroutines and timers end by themselves once it is no longer used.
 //
@@ -25,15 +25,14 @@ import (
 )
 
 const (
-	slowAfter    = time.Second            // a lookup that takes this long is slow
-	promptWait   = 200 * time.Millisecond // wait for new addresses of a known name, in addition to twice the time of its last lookup
-	slowWait     = 50 * time.Millisecond  // the same wait once the name's lookups are known to be slow
-	firstWaitMax = 16 * time.Second       // limit of AwaitFirst: three timeouts of the system's resolver
-	awaitedFor   = 50 * time.Millisecond  // an awaited answer serves the one dial that follows within this time
-	lookupMax    = time.Minute            // a silent name server costs its timeout for each search domain
-	refreshEvery = 30 * time.Second       // Prefetch repeats a lookup after this time
-	recheckEvery = 2 * time.Second        // pause between the lookups that find out whether a Trouble has ended
-	inUseFor     = time.Minute            // a name is rechecked and reported for this long after its last use
+	slowAfter    = time.Second           // a lookup that takes this long is slow; a quicker one is prompt
+	slowWait     = 50 * time.Millisecond // wait for new addresses once the name's lookups are known to be slow
+	firstWaitMax = 16 * time.Second      // limit of AwaitFirst: three timeouts of the system's resolver
+	awaitedFor   = 50 * time.Millisecond // an awaited answer serves the one dial that follows within this time
+	lookupMax    = time.Minute           // a silent name server costs its timeout for each search domain
+	refreshEvery = 30 * time.Second      // Prefetch repeats a lookup after this time
+	recheckEvery = 2 * time.Second       // pause between the lookups that find out whether a Trouble has ended
+	inUseFor     = time.Minute           // a name is rechecked and reported for this long after its last use
 
 	namesMax   = 10000 // names that are remembered
 	lookupsMax = 256   // lookups that have sockets at a time; further ones wait
@@ -100,7 +99,7 @@ func (r *Resolver) LookupHost(ctx context.Context, host string) ([]string, error
 	return texts, err
 }
 
-// lookup returns the addresses of a name, borrowed. If it has not waited for the answer, pending is the round that will bring it.
+// lookup returns the addresses of a name, borrowed. If they are only the last ones, pending is the round that is running or has failed.
 func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr, pending *round, err error) {
 	r.mu.Lock()
 	n := r.useLocked(host)
@@ -108,7 +107,7 @@ func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr,
 	if answer := n.awaited; answer != nil && time.Since(n.answeredAt) < awaitedFor {
 		n.awaited = nil
 		r.mu.Unlock()
-		return answer.addrs, nil, answer.err
+		return answer.result()
 	}
 	current := r.askLocked(n)
 	last, wait := n.addrs, n.promptTimeLeft()
@@ -124,12 +123,20 @@ func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr,
 
 	select {
 	case <-current.done:
-		return current.addrs, nil, current.err
+		return current.result()
 	case <-late:
 		return last, current, nil
 	case <-ctx.Done():
 		return nil, nil, unanswered(host, ctx.Err())
 	}
+}
+
+// result returns what lookup does for a round that has ended.
+func (r *round) result() (addrs []netip.Addr, pending *round, err error) {
+	if r.failed {
+		pending = r
+	}
+	return r.addrs, pending, r.err
 }
 
 // unanswered returns the error for a caller whose context has ended before the lookup.

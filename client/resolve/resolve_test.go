@@ -25,6 +25,7 @@ const (
 const (
 	oldIP        = "192.0.2.1"
 	newIP        = "192.0.2.2"
+	promptWait   = time.Second / 2 // half the timeout of dial
 	secondServer = 5 * time.Second // time of a lookup whose first name server is silent
 )
 
@@ -44,7 +45,8 @@ type fakeConn struct {
 	ip string
 }
 
-func (fakeConn) Close() error { return nil }
+func (fakeConn) Close() error           { return nil }
+func (c fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.ip)} }
 
 // simulate runs a test, and checks that the resolver comes to rest afterwards (R5).
 func simulate(t *testing.T, test func(w *world)) {
@@ -153,7 +155,7 @@ func TestLookupOutlivesItsDial(t *testing.T) {
 }
 
 func TestWhichAddressServes(t *testing.T) {
-	const prompt, late = 100 * time.Millisecond, 600 * time.Millisecond
+	const prompt, late = 300 * time.Millisecond, 600 * time.Millisecond
 	for _, test := range []struct {
 		name, last, answer, want string
 		delay, after             time.Duration
@@ -173,6 +175,57 @@ func TestWhichAddressServes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// guess connects to db, lets the name server answer within some time, and reports whether the connection was found outdated.
+func (w *world) guess(laterAnswer string) bool {
+	outdated := make(chan net.Conn, 1)
+	ctx := WithCorrection(w.t.Context(), func(conn net.Conn) { outdated <- conn })
+	if _, err := w.DialContext(ctx, "tcp", "db:redis"); err != nil {
+		w.t.Fatal(err)
+	}
+	w.set(secondServer, laterAnswer)
+	time.Sleep(4 * secondServer)
+	return len(outdated) > 0
+}
+
+func TestLaterAnswerEndsAConnectionToAnOutdatedAddress(t *testing.T) {
+	for _, test := range []struct {
+		name, first, later string
+		delay              time.Duration
+		outdated           bool
+	}{
+		{"repointed, slow", newIP, newIP, secondServer, true},
+		{"repointed, failing", "SERVFAIL", newIP, 0, true},
+		{"repointed after a prompt answer", oldIP, newIP, 0, false},
+		{"repointed after a slow answer", oldIP, newIP, secondServer, false},
+		{"one more address", newIP + " " + oldIP, oldIP, secondServer, false},
+		{"removed", "", "", secondServer, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			simulate(t, func(w *world) {
+				w.know(oldIP)
+				w.set(test.delay, test.first)
+				if outdated := w.guess(test.later); outdated != test.outdated {
+					w.t.Errorf("outdated: %v", outdated)
+				}
+			})
+		})
+	}
+}
+
+func TestRotatingAnswersEndOneConnectionOnly(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.know(oldIP)
+		w.set(0, "SERVFAIL")
+		first := w.guess(newIP)
+		w.set(0, newIP)
+		time.Sleep(2 * secondServer)
+		w.set(secondServer, oldIP)
+		if second := w.guess(oldIP); !first || second {
+			w.t.Errorf("outdated: %v, then %v", first, second)
+		}
+	})
 }
 
 func TestDistantNameServerIsPrompt(t *testing.T) {
@@ -201,7 +254,8 @@ func TestSeriesOfDialsWaitsOnce(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.know(oldIP)
 		w.set(secondServer, oldIP)
-		w.dial(oldIP, promptWait)
+		w.dialWith(Options{Timeout: time.Minute}, "tcp", oldIP, slowAfter)
+		w.dial(oldIP, slowWait) // for the retry
 		w.dial(oldIP, 0)
 	})
 }

@@ -273,6 +273,11 @@ func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Dur
 	}
 	source := r.cfg.String("bind-source-addr")
 	r.cfgMu.RUnlock()
+	ctx = resolve.WithCorrection(ctx, func(conn net.Conn) {
+		if conn.Close() == nil {
+			r.log.Warningf("Closed the connection to %s: a late DNS answer has another address for %s", conn.RemoteAddr(), host)
+		}
+	})
 	conn, err := client.Dial(ctx, d, source, client.Address(host, port), func(err error) {
 		r.log.Warningf("Can't connect to %s:%d from bind-source-addr %s, trying any address: %s", host, port, source, logx.Reason(err))
 	})

@@ -3,9 +3,11 @@ package backend
 import (
 	"bytes"
 	"context"
+	"net"
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/netloop"
 	"kvorum/proxy/backend/multiplex"
 	"kvorum/proxy/order"
@@ -86,6 +88,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 	go func() {
 		ctx, cancel := context.WithDeadline(lp.Context, limit)
 		defer cancel()
+		ctx = resolve.WithCorrection(ctx, func(net.Conn) { lp.Net.Post(k.leaveOutdatedAddress) })
 		conn, err := dial(ctx, source, s.Address)
 		switch {
 		case err != nil:
@@ -104,6 +107,13 @@ func newConn(p *Backend, kind Kind) *Conn {
 		}
 	}()
 	return k
+}
+
+// leaveOutdatedAddress ends a connection that was made while DNS was slow, to an address that the server's name no longer has.
+func (k *Conn) leaveOutdatedAddress() {
+	if !k.Broken() {
+		k.Abort("a late DNS answer has another address for it")
+	}
 }
 
 // Handshaking reports whether the connection is made, and is not ready yet.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/proxy/backend/multiplex"
 )
 
@@ -55,6 +56,7 @@ func (k *Conn) share(limit time.Time) {
 	m.member = k.Backend.Group.multiplexer.set.Join(key, s.DB+int(k.Kind.DB), m, func() (net.Conn, error) {
 		ctx, cancel := context.WithDeadline(lp.Context, limit)
 		defer cancel()
+		ctx = resolve.WithCorrection(ctx, func(conn net.Conn) { _ = conn.Close() }) // its reader tells all members
 		return s.Access.Dial(ctx, s.Address)
 	})
 }

@@ -1,0 +1,70 @@
+package resolve
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// A connection to a last address is a guess. If the name was repointed and the old server still runs, a lasting connection would stay
+// there for good. So the next answer checks each guess, and the owner of a wrong one is told.
+
+const (
+	guessesMax = 1024 // of one name; the oldest are forgotten
+
+	// A name server that rotates its answers contradicts every guess, and must not cause a reconnect with each lookup.
+	correctionGap = time.Minute
+)
+
+type correctionKey struct{}
+
+// WithCorrection returns a context for dialing a lasting connection. If the dial uses a last address, and the next answer has only other
+// ones, then outdated is called once, on a goroutine of its own. It should end the connection, which may be closed already.
+func WithCorrection(ctx context.Context, outdated func(net.Conn)) context.Context {
+	return context.WithValue(ctx, correctionKey{}, outdated)
+}
+
+// guess is a connection whose address no answer has confirmed yet.
+type guess struct {
+	conn     net.Conn
+	ip       netip.Addr
+	outdated func(net.Conn)
+}
+
+// noteGuess has a connection to a last address checked, if ctx asks for that.
+func (r *Resolver) noteGuess(ctx context.Context, host string, conn net.Conn) {
+	outdated, wanted := ctx.Value(correctionKey{}).(func(net.Conn))
+	remote, isTCP := conn.RemoteAddr().(*net.TCPAddr)
+	if !wanted || !isTCP {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.useLocked(host)
+	if len(n.guesses) == guessesMax {
+		n.guesses = slices.Delete(n.guesses, 0, 1)
+	}
+	n.guesses = append(n.guesses, guess{conn, remote.AddrPort().Addr().Unmap(), outdated})
+	if n.round == nil && !n.failing { // the answer has come during the dial
+		n.checkGuesses()
+	}
+}
+
+// checkGuesses compares the guesses with a new answer. "No such host" ends no connection.
+func (n *name) checkGuesses() {
+	guesses := n.guesses
+	n.guesses = nil
+	sinceCorrection := n.answeredAt.Sub(n.correctedAt) // 0 for further guesses that the same answer contradicts
+	if len(n.addrs) == 0 || (sinceCorrection > 0 && sinceCorrection < correctionGap) {
+		return
+	}
+	for _, g := range guesses {
+		if !slices.Contains(n.addrs, g.ip) {
+			n.correctedAt = n.answeredAt
+			go g.outdated(g.conn)
+		}
+	}
+}
