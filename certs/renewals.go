@@ -23,13 +23,13 @@ func renew(file string, pair *tls.Certificate) *Outgoing {
 	return all.byFile[file]
 }
 
-// RenewalWarnings returns a line for the log about each file of a Tool whose certificate has lost the usage clientAuth.
-func RenewalWarnings() (lines []string) {
+// UsageWarnings returns a line for the log about each file of a Tool whose certificate lacks the usage clientAuth.
+func UsageWarnings() (lines []string) {
 	all := &toolCertificates
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, file := range slices.Sorted(maps.Keys(all.byFile)) {
-		if o := all.byFile[file]; o.LacksClientAuth() && o.usable != nil {
+		if o := all.byFile[file]; o.LacksClientAuth() {
 			lines = append(lines, o.describeUnfit()+" Reissue "+file+".")
 		}
 	}

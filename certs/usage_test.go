@@ -49,7 +49,7 @@ func TestToolsKeepTheLastValidCertificateWithClientAuth(t *testing.T) {
 		if err == nil {
 			_, err = shake(t, server.Peer, client)
 		}
-		warnings := strings.Join(RenewalWarnings(), "\n")
+		warnings := strings.Join(UsageWarnings(), "\n")
 		if err != nil || strings.Contains(warnings, files.Cert) != wantWarning {
 			t.Fatalf("handshake: %v; warnings: %q", err, warnings)
 		}

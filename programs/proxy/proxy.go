@@ -86,7 +86,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return err
 	}
 	if o.test {
-		for _, line := range databaseWarnings(list) {
+		for _, line := range append(databaseWarnings(list), certs.UsageWarnings()...) {
 			fmt.Fprintln(problems, line)
 		}
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is ok\n", name, o.file)
@@ -108,7 +108,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return fmt.Errorf("%s: %w", log.Path(), err)
 	}
 	tellUnused(list, log)
-	for _, line := range databaseWarnings(list) {
+	for _, line := range append(databaseWarnings(list), certs.UsageWarnings()...) {
 		log.Warningf("%s", line)
 	}
 	signals := make(chan os.Signal, 4)
@@ -291,7 +291,7 @@ func (r *running) reload() {
 		return
 	}
 	tellUnused(list, r.log)
-	for _, line := range certs.RenewalWarnings() {
+	for _, line := range certs.UsageWarnings() {
 		r.log.Warningf("%s", line)
 	}
 	r.log.Noticef("Reload: the file %s has been read again", r.file)
