@@ -1,6 +1,9 @@
 package survey
 
 import (
+	"cmp"
+	"slices"
+
 	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/text"
@@ -18,12 +21,17 @@ func (p *Picture) measureLag(n, master *Node) {
 		return
 	}
 	info := &master.member.info
-	for _, peer := range info.Replicas {
-		if peer.BehindMs > ackDelayMs && p.Resolve(reach.At(peer.Host, peer.Port)) == n {
-			n.BehindMs, n.LagKnown, n.lagReported = peer.BehindMs, true, true
-			if peer.Offset > 0 { // 0 until the first acknowledgement
-				n.BehindBytes = max(info.Position.Offset-peer.Offset, 0)
-			}
+	links := slices.DeleteFunc(slices.Clone(info.Replicas), func(peer nodeinfo.Peer) bool { return p.Resolve(reach.At(peer.Host, peer.Port)) != n })
+	if len(links) == 0 {
+		return
+	}
+
+	// After a reconnect, the master also lists the replica's dead link until that times out.
+	live := slices.MinFunc(links, func(a, b nodeinfo.Peer) int { return cmp.Compare(a.BehindMs, b.BehindMs) })
+	if live.BehindMs > ackDelayMs {
+		n.BehindMs, n.LagKnown, n.lagReported = live.BehindMs, true, true
+		if live.Offset > 0 { // 0 until the first acknowledgement
+			n.BehindBytes = max(info.Position.Offset-live.Offset, 0)
 		}
 	}
 }

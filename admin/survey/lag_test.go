@@ -35,3 +35,14 @@ func TestLagThatTheMasterReports(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadLinkOfAReconnectedReplicaIsNoLag(t *testing.T) {
+	p := pictureOf(map[string][]string{
+		"a:1": {"role:master;slave0:ip=b,port=1,state=online,offset=100;slave1:ip=b,port=1,state=online,offset=900;master_repl_offset:900;" +
+			"replica_lag0:ip=b,port=1,seconds=38.000;replica_lag1:ip=b,port=1,seconds=0.100"},
+		"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:up;slave_repl_offset:900"},
+	})
+	if lag := p.Node("b:1").BehindMs; lag != 0 || len(p.Problems) > 0 {
+		t.Errorf("lag of %d ms, problems %v", lag, p.Problems)
+	}
+}
