@@ -55,6 +55,12 @@ func validateHeap(t testing.TB) {
 	if pinned != p.pinned {
 		t.Fatalf("%d pages are pinned, the heap counts %d", pinned, p.pinned)
 	}
+	validateRunLists(t, p, runs)
+}
+
+// validateRunLists checks that the bins have all free runs, and the queue those with dirty pages.
+func validateRunLists(t testing.TB, p *pageHeap, runs map[uint32]bool) {
+	t.Helper()
 	binned := 0
 	for b := range p.bins {
 		if (p.bins[b] != 0) != (p.binMap[b/64]>>(b%64)&1 != 0) {
