@@ -26,28 +26,39 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 	p := start(t, args...)
 	p.await("Ctrl-C stops")
 	data := dataset{t: t, proxyPort: port + plainOffset, rng: rand.New(rand.NewPCG(seed, 0))}
+	onAll := func(words ...string) {
+		for i := range nodes {
+			wait.For(t, fmt.Sprint(words), func() bool { return ask(t, port+i, words...) == "OK" })
+		}
+	}
+	// In an emulator on a busy machine, a burst of requests can outlast the usual timeout. Only the failover needs that one.
+	tolerateStalls := func() {
+		onAll("CONFIG", "SET", "cluster-node-timeout", "120000")
+		awaitSettled(t, p, port, nodes)
+	}
 
+	tolerateStalls()
 	data.write(3000)
 	data.expireCached()
 	awaitSettled(t, p, port, nodes)
-	for i := range nodes {
-		if reply := ask(t, port+i, "MEMORY", "PURGE"); reply != "OK" {
-			t.Fatalf("MEMORY PURGE: %s", reply)
-		}
-	}
+	onAll("MEMORY", "PURGE")
 	data.verify("after the expiry")
 
+	onAll("CONFIG", "SET", "cluster-node-timeout", "5000")
+	awaitSettled(t, p, port, nodes)
 	if err := syscall.Kill(pid(t, port+1), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	p.await(fmt.Sprintf("%d was promoted to master, replacing %d", port+4, port+1))
-	awaitSettled(t, p, port, nodes)
+	tolerateStalls()
 	data.write(500)
 	data.expireCached()
 	data.verify("after the failover")
 
 	p.stop()
-	start(t, args...).await("Ctrl-C stops")
+	p = start(t, args...)
+	p.await("Ctrl-C stops")
+	tolerateStalls()
 	data.verify("after the restart")
 }
 
