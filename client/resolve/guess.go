@@ -5,18 +5,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"time"
 )
 
 // A connection to a last address is a guess. If the name was repointed and the old server still runs, a lasting connection would stay
 // there for good. So the next answer checks each guess, and the owner of a wrong one is told.
 
-const (
-	guessesMax = 1024 // of one name; the oldest are forgotten
-
-	// A name server that rotates its answers contradicts every guess, and must not cause a reconnect with each lookup.
-	correctionGap = time.Minute
-)
+const guessesMax = 1024 // of one name; the oldest are forgotten
 
 type correctionKey struct{}
 
@@ -57,13 +51,11 @@ func (r *Resolver) noteGuess(ctx context.Context, host string, conn net.Conn) {
 func (n *name) checkGuesses() {
 	guesses := n.guesses
 	n.guesses = nil
-	sinceCorrection := n.answeredAt.Sub(n.correctedAt) // 0 for further guesses that the same answer contradicts
-	if len(n.addrs) == 0 || (sinceCorrection > 0 && sinceCorrection < correctionGap) {
+	if len(n.addrs) == 0 {
 		return
 	}
 	for _, g := range guesses {
 		if !slices.Contains(n.addrs, g.ip) {
-			n.correctedAt = n.answeredAt
 			go g.outdated(g.conn)
 		}
 	}

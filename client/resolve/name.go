@@ -18,8 +18,8 @@ type name struct {
 
 	needed bool // somebody has waited for the name, which was not only prefetched
 
-	guesses     []guess
-	correctedAt time.Time // of the last answer that has contradicted a guess
+	guesses      []guess
+	waitingSince time.Time // beginning of the first round since the last prompt answer
 
 	// The outcome of the last round.
 	awaited    *round    // that round, if it was awaited for a dial that has not come yet
@@ -40,10 +40,9 @@ type round struct {
 	askedAt     time.Time          // when the newest lookup began
 	cancelRetry context.CancelFunc // nil without a retry
 
-	done   chan struct{} // closed when either addrs or err is set
-	addrs  []netip.Addr
-	err    error
-	failed bool // there was no answer, so addrs are the last ones
+	done  chan struct{} // closed when the fields below are set
+	addrs []netip.Addr  // after a failure, the last ones
+	err   error
 }
 
 // lookupTime returns how long the last lookup took, or the age of the running round if that is more.
@@ -107,6 +106,10 @@ func (r *Resolver) askLocked(n *name) *round {
 	now := time.Now()
 	switch {
 	case n.round == nil:
+		stillTroubled := (n.failing || n.isSlow()) && now.Sub(n.answeredAt) < inUseFor
+		if !stillTroubled {
+			n.waitingSince = now
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), lookupMax)
 		n.round = &round{began: now, afterSlow: n.isSlow(), askedAt: now, ctx: ctx, cancel: cancel, done: make(chan struct{})}
 		go r.run(ctx, n, n.round, false)
@@ -144,10 +147,8 @@ func (r *Resolver) run(ctx context.Context, n *name, current *round, isRetry boo
 		n.checkGuesses()
 	}
 
-	current.addrs, current.failed = n.addrs, failed
-	if len(n.addrs) == 0 {
-		current.err = err
-	}
+	current.addrs = n.addrs
+	current.err = err
 	current.cancel()
 	close(current.done)
 

@@ -7,6 +7,7 @@
 //	R2: Each use of a name asks the name server, and a prompt answer always wins. There is no TTL.
 //	R3: While a lookup is slow or fails, the last addresses serve. They may belong to another server by now: callers check whom they
 //	    have reached, as they do with any address, and end lasting connections that a later answer contradicts (guess.go).
+//	    Callers without such a check first wait for some seconds (caution.go).
 //	R4: "No such host" is an answer. It is passed on, and the last addresses are forgotten.
 //	R5: A name has at most two lookups at a time. Goroutines and timers end by themselves once it is no longer used.
 //
@@ -107,23 +108,24 @@ func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr,
 	if answer := n.awaited; answer != nil && time.Since(n.answeredAt) < awaitedFor {
 		n.awaited = nil
 		r.mu.Unlock()
-		return answer.result()
+		return answer.result(!isCautious(ctx))
 	}
 	current := r.askLocked(n)
 	last, wait := n.addrs, n.promptTimeLeft()
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	mayGuess := len(last) > 0 && n.mayGuess(ctx, wait)
 	r.mu.Unlock()
 
 	var late <-chan time.Time
-	if len(last) > 0 {
-		if deadline, ok := ctx.Deadline(); ok {
-			wait = min(wait, time.Until(deadline)/2)
-		}
+	if mayGuess {
 		late = time.After(wait)
 	}
 
 	select {
 	case <-current.done:
-		return current.result()
+		return current.result(mayGuess)
 	case <-late:
 		return last, current, nil
 	case <-ctx.Done():
@@ -132,11 +134,14 @@ func (r *Resolver) lookup(ctx context.Context, host string) (addrs []netip.Addr,
 }
 
 // result returns what lookup does for a round that has ended.
-func (r *round) result() (addrs []netip.Addr, pending *round, err error) {
-	if r.failed {
-		pending = r
+func (r *round) result(mayGuess bool) (addrs []netip.Addr, pending *round, err error) {
+	switch {
+	case r.err == nil:
+		return r.addrs, nil, nil
+	case mayGuess && len(r.addrs) > 0:
+		return r.addrs, r, nil
 	}
-	return r.addrs, pending, r.err
+	return nil, nil, r.err
 }
 
 // unanswered returns the error for a caller whose context has ended before the lookup.

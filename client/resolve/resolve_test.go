@@ -214,7 +214,7 @@ func TestLaterAnswerEndsAConnectionToAnOutdatedAddress(t *testing.T) {
 	}
 }
 
-func TestRotatingAnswersEndOneConnectionOnly(t *testing.T) {
+func TestRepointAndItsRollbackAreBothCorrected(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.know(oldIP)
 		w.set(0, "SERVFAIL")
@@ -222,10 +222,40 @@ func TestRotatingAnswersEndOneConnectionOnly(t *testing.T) {
 		w.set(0, newIP)
 		time.Sleep(2 * secondServer)
 		w.set(secondServer, oldIP)
-		if second := w.guess(oldIP); !first || second {
+		if second := w.guess(oldIP); !first || !second {
 			w.t.Errorf("outdated: %v, then %v", first, second)
 		}
 	})
+}
+
+// A caller dials again and again with a short timeout, from the moment at which a name is repointed and DNS gets into trouble.
+func TestCautiousCallerGuessesOnlyInLastingTrouble(t *testing.T) {
+	const timeout, pause = 400 * time.Millisecond, 100 * time.Millisecond
+	for _, test := range []struct {
+		answer, want string
+		delay, after time.Duration
+	}{
+		{newIP, newIP, 300 * time.Millisecond, 300 * time.Millisecond},
+		{newIP, newIP, 950 * time.Millisecond, 950 * time.Millisecond},
+		{newIP, newIP, secondServer, secondServer},
+		{newIP, oldIP, time.Hour, cautionFor},
+		{"SERVFAIL", oldIP, 0, cautionFor},
+	} {
+		simulate(t, func(w *world) {
+			w.know(oldIP)
+			w.set(test.delay, test.answer)
+			began := time.Now()
+			var conn net.Conn
+			for conn == nil && time.Since(began) < time.Minute {
+				conn, _ = w.Dial(WithCaution(w.t.Context()), Options{Timeout: timeout}, "tcp", "db:redis")
+				time.Sleep(pause)
+			}
+			reached, _ := conn.(fakeConn)
+			if took := time.Since(began); reached.ip != test.want || took < test.after || took > test.after+time.Second {
+				w.t.Errorf("%+v: reached %q after %v", test, reached.ip, took)
+			}
+		})
+	}
 }
 
 func TestDistantNameServerIsPrompt(t *testing.T) {

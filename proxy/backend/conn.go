@@ -85,10 +85,10 @@ func newConn(p *Backend, kind Kind) *Conn {
 		return k
 	}
 	source := p.Group.owner.SourceFor(s.Address)
+	dialing := p.dialContext(func(net.Conn) { lp.Net.Post(k.leaveOutdatedAddress) })
 	go func() {
-		ctx, cancel := context.WithDeadline(lp.Context, limit)
+		ctx, cancel := context.WithDeadline(dialing, limit)
 		defer cancel()
-		ctx = resolve.WithCorrection(ctx, func(net.Conn) { lp.Net.Post(k.leaveOutdatedAddress) })
 		conn, err := dial(ctx, source, s.Address)
 		switch {
 		case err != nil:
@@ -107,6 +107,20 @@ func newConn(p *Backend, kind Kind) *Conn {
 		}
 	}()
 	return k
+}
+
+// dialContext returns the context of a new connection, which says what to do while DNS is slow. Any goroutine may call leave, to end
+// a connection to an outdated address.
+func (p *Backend) dialContext(leave func(net.Conn)) context.Context {
+	lp, settings, title := p.Group.Loop, p.Group.Settings, p.Server.Title
+	ctx := lp.Context
+	if !settings.Cluster && !settings.CheckRole { // the handshake would not notice a wrong server
+		ctx = resolve.WithCaution(ctx)
+	}
+	return resolve.WithCorrection(ctx, func(conn net.Conn) {
+		lp.Log.Warningf("Pool %s: while DNS was slow or failing, requests for server %s went to its outdated address %s", settings.Pool, title, conn.RemoteAddr())
+		leave(conn)
+	})
 }
 
 // leaveOutdatedAddress ends a connection that was made while DNS was slow, to an address that the server's name no longer has.

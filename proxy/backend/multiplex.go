@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kvorum/client"
-	"kvorum/client/resolve"
 	"kvorum/proxy/backend/multiplex"
 )
 
@@ -53,10 +52,10 @@ func (k *Conn) share(limit time.Time) {
 	key.kind.Login, key.kind.DB = nil, 0
 	m := &membership{conn: k}
 	k.shared = m
+	dialing := k.Backend.dialContext(func(conn net.Conn) { _ = conn.Close() }) // its reader tells all members
 	m.member = k.Backend.Group.multiplexer.set.Join(key, s.DB+int(k.Kind.DB), m, func() (net.Conn, error) {
-		ctx, cancel := context.WithDeadline(lp.Context, limit)
+		ctx, cancel := context.WithDeadline(dialing, limit)
 		defer cancel()
-		ctx = resolve.WithCorrection(ctx, func(conn net.Conn) { _ = conn.Close() }) // its reader tells all members
 		return s.Access.Dial(ctx, s.Address)
 	})
 }
