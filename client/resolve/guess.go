@@ -20,6 +20,18 @@ func WithCorrection(ctx context.Context, outdated func(net.Conn)) context.Contex
 	return context.WithValue(ctx, correctionKey{}, outdated)
 }
 
+// Confirm is WithCorrection for a caller that has just connected to an address of a host by itself. It does nothing if the host's last
+// lookup has been answered promptly.
+func (r *Resolver) Confirm(host string, conn net.Conn, outdated func(net.Conn)) {
+	r.mu.Lock()
+	n := r.names[host]
+	doubtful := n != nil && (n.round != nil || n.failing || n.isSlow())
+	r.mu.Unlock()
+	if doubtful {
+		r.noteGuess(WithCorrection(context.Background(), outdated), host, conn)
+	}
+}
+
 // guess is a connection whose address no answer has confirmed yet.
 type guess struct {
 	conn     net.Conn

@@ -258,6 +258,21 @@ func TestCautiousCallerGuessesOnlyInLastingTrouble(t *testing.T) {
 	}
 }
 
+func TestConnectionOfTheCallerIsCheckedByALateAnswer(t *testing.T) {
+	simulate(t, func(w *world) {
+		outdated := make(chan string, 2)
+		w.know(oldIP)
+		w.Confirm("db", fakeConn{ip: oldIP}, func(net.Conn) { outdated <- "after a prompt answer" })
+		w.set(secondServer, newIP)
+		w.dial(oldIP, promptWait)
+		w.Confirm("db", fakeConn{ip: oldIP}, func(net.Conn) { outdated <- "guessed" })
+		time.Sleep(secondServer)
+		if len(outdated) != 1 || <-outdated != "guessed" {
+			w.t.Error("the guess, and only that, must be found outdated")
+		}
+	})
+}
+
 func TestDistantNameServerIsPrompt(t *testing.T) {
 	simulate(t, func(w *world) {
 		const usual = 400 * time.Millisecond

@@ -128,6 +128,7 @@ func (d *Driver) connect(next dial) error {
 		return err
 	}
 	next.link.local, next.link.remote = hostOf(conn.LocalAddr()), hostOf(conn.RemoteAddr())
+	resolve.Default.Confirm(next.to.Host, conn, func(net.Conn) { d.leaveOutdatedAddress(next.link) })
 	if d.o.TLS != nil {
 		if config := d.o.TLS(); config != nil {
 			err := d.net.AdoptTLS(conn, next.link, config, limit)
@@ -138,6 +139,21 @@ func (d *Driver) connect(next dial) error {
 		}
 	}
 	return d.net.Adopt(conn, next.link)
+}
+
+// leaveOutdatedAddress ends a link to an address that its name no longer has. Another server of the deployment may be there, and
+// would get the orders for this one.
+func (d *Driver) leaveOutdatedAddress(l *serverConn) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l.gone || d.closed {
+		return
+	}
+	if l.conn != nil {
+		d.links.hungUp = append(d.links.hungUp, l)
+	}
+	d.ended(l, "A late DNS answer has another address", false)
+	d.wake()
 }
 
 // tellTLS logs why a connection could not be encrypted, at most once in tellTLSEvery for all of them.
