@@ -11,6 +11,7 @@ import (
 
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 )
@@ -46,10 +47,15 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 
 	onAll("CONFIG", "SET", "cluster-node-timeout", "5000")
 	awaitSettled(t, p, port, nodes)
-	if err := syscall.Kill(pid(t, port+1), syscall.SIGKILL); err != nil {
+	// The master is killed only after the promotion, because its restart could come before a slow election.
+	master := pid(t, port+1)
+	if err := child.Pause(master); err != nil {
 		t.Fatal(err)
 	}
-	p.await(fmt.Sprintf("%d was promoted to master, replacing %d", port+4, port+1))
+	wait.For(t, "the promotion", func() bool { return strings.Contains(ask(t, port+4, "INFO", "replication"), "role:master") })
+	if err := syscall.Kill(master, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
 	tolerateStalls()
 	data.write(500)
 	data.expireCached()
