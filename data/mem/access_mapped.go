@@ -14,7 +14,8 @@ const debugBuild = false
 const (
 	rangeBytesMax = 1 << (HandleBits + unitShift)
 	rangeBytesMin = 64 << 20
-	hugeSize      = 2 << 20 // bytes of a huge page, if system pages have 4 KiB
+	hugeSize      = 2 << 20  // bytes of a huge page, if system pages have 4 KiB
+	systemPageMax = 64 << 10 // bytes of the largest system page on the supported processors
 
 	pagesMax  = rangeBytesMax >> pageShift
 	firstPage = systemPageMax >> pageShift // the first system page is unused: handle 0 lies there and means no block

@@ -12,9 +12,6 @@ import "syscall"
 // madvise refuses a range that starts inside a system page, but extends one that ends inside it, and so would destroy the
 // start of the right span. Every range therefore passes wholeSystemPages before the system gets it.
 
-// systemPageMax is the size of the largest system page on the supported processors, in bytes.
-const systemPageMax = 64 << 10
-
 // systemPage is the size of a system page in bytes, a power of two. Tests change it before the first allocation.
 var systemPage = uintptr(syscall.Getpagesize())
 
