@@ -32,10 +32,10 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 			wait.For(t, fmt.Sprint(words), func() bool { return ask(t, port+i, words...) == "OK" })
 		}
 	}
-	// In an emulator on a busy machine, a burst of requests can outlast the usual timeout. Only the failover needs that one.
+	// In an emulator on a busy machine, a burst of requests can outlast the usual timeout.
 	tolerateStalls := func() {
-		onAll("CONFIG", "SET", "cluster-node-timeout", "120000")
-		awaitSettled(t, p, port, nodes)
+		awaitSettled(t, p, port, nodes) // first, because the long timeout also slows the gossip
+		onAll("CONFIG", "SET", "cluster-node-timeout", "30000")
 	}
 
 	tolerateStalls()
@@ -45,8 +45,6 @@ func TestDatasetSurvivesExpiryFailoverAndRestart(t *testing.T) {
 	onAll("MEMORY", "PURGE")
 	data.verify("after the expiry")
 
-	onAll("CONFIG", "SET", "cluster-node-timeout", "5000")
-	awaitSettled(t, p, port, nodes)
 	// The master is killed only after the promotion, because its restart could come before a slow election.
 	master := pid(t, port+1)
 	if err := child.Pause(master); err != nil {
