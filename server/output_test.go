@@ -58,18 +58,25 @@ func replaceWriter(t *testing.T, s *servertest.Instance, writer *servertest.Conn
 // Without maxmemory-clients, clients that do not read are closed when all clients together take
 // more than their share of the machine's memory.
 func TestSlowReadersHaveAShareOfTheMemory(t *testing.T) {
+	const readers, each = 6, 8000 // elements of 1000 bytes
 	s := servertest.Start(t)
 	writer := s.Dial()
-	fillList(writer, 8)
+	// No element is in two replies, or twice in one: equal parts of replies would share their memory.
+	for length := 0; length < readers*each; {
+		words := []string{"RPUSH", "l"}
+		for range 1000 {
+			words = append(words, fmt.Sprintf("%01000d", length))
+			length++
+		}
+		writer.Want(fmt.Sprint(":", length), words...)
+	}
 	c := replaceWriter(t, s, writer)
-	s.Server.SetAvailable(50 << 20)
-	readers := make([]*servertest.Conn, 6)
+	s.Server.SetAvailable(90 << 20) // the share is more than one reply, and less than all
 	for i := range readers {
-		readers[i] = s.Dial()
-		readers[i].Send("LRANGE", "l", strconv.Itoa(i), "-1") // the replies differ, and are not read
+		s.Dial().Send("LRANGE", "l", strconv.Itoa(i*each), strconv.Itoa((i+1)*each-1)) // the reply is not read
 	}
 	wait.For(t, "some readers are closed", func() bool { return atoi(t, c.Info("evicted_clients")) > 0 })
-	c.Want(":8000", "LLEN", "l")
+	c.Want(fmt.Sprint(":", readers*each), "LLEN", "l")
 }
 
 // In a small container a request or a script that would take all memory fails, and the server goes on.
