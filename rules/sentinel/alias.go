@@ -65,7 +65,8 @@ func (n *Node) noteLoopbackLink() {
 func (n *Node) isRemote() bool {
 	m, from, to := n.watch.machine, n.commands.localIP, n.Addr.IP
 	known := from != "" && to != ""
-	if !known || n.usesLoopback || from == to || isLoopback(from) || isLoopback(to) {
+	staysOnHost := from == to || isLoopback(from) || isLoopback(to)
+	if !known || n.usesLoopback || staysOnHost {
 		return false
 	}
 	if n.location == locationUnknown {
