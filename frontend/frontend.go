@@ -165,6 +165,7 @@ type Client struct {
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool
 	reserved       bool        // the connection is a member's, and counts in Reserve
+	mayEndStream   bool        // while the client is Paced: the end of its stream does not drop its write
 	gone           atomic.Bool // the connection has ended; read by the goroutine of a long command
 
 	rosterIndex     int32     // index in roster.list
@@ -220,6 +221,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 		MaxInput:    f.inputLimit,
 		Overflow:    f.overflow,
 		Kept:        f.kept,
+		ParkAtEnd:   keepsPacedWrite,
 		Pending:     f.pendingOut,
 		Flush:       func(l *netloop.Loop) { l.User.(*loopState).worker.Broadcast() },
 		KeepAlive:   func() int { return int(f.keepAlive.Load()) },

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/command"
+	"kvorum/netloop"
 	"kvorum/rules/repl"
 )
 
@@ -17,10 +18,16 @@ import (
 //
 // A turn covers all input that has been read of the client, so a pipeline waits once, and not once for each request. All loops share
 // the queue, which keeps the order of arrival among them. Each loop resumes its own clients, and leaves room for those of the others.
+//
+// TCP does not tell a client that has given up from one that has only shut down its sending side, as "printf ... | nc" does. The time
+// does: a stream that ends within halfCloseMs belongs to a client that has sent all it had, and its write runs in its turn. A later
+// end is a timeout. That write is dropped, because the client may have repeated it.
 
 const (
 	// paceLook is the time between two looks of a loop at the queue.
 	paceLook = 5 * time.Millisecond
+	// halfCloseMs is for how long after a waiting write the end of the client's stream is not a timeout.
+	halfCloseMs = 100
 	// pacedInputMax is how much input of a waiting client stops further reads. Up to there a disconnect is noticed, and drops the
 	// write. From there on TCP slows down a client that does not wait for replies.
 	pacedInputMax = 32 << 10
@@ -85,6 +92,7 @@ func (cl *Client) throttle() {
 func (state *loopState) enqueuePaced(cl *Client) {
 	f, p := state.f, &state.f.Pacer
 	cl.Conn.Pause()
+	cl.mayEndStream = true
 	state.pacing.waiting++
 	f.blocked.Add(1)
 	p.delays.Add(1)
@@ -93,6 +101,20 @@ func (state *loopState) enqueuePaced(cl *Client) {
 	p.mu.Lock()
 	p.queue = append(p.queue, waiter)
 	p.mu.Unlock()
+}
+
+// keepsPacedWrite implements netloop.Config.ParkAtEnd.
+func keepsPacedWrite(c *netloop.Conn) bool {
+	cl, ok := c.Data.(*Client)
+	return ok && cl.Flags&command.Paced != 0 && cl.mayEndStream
+}
+
+// expireHalfClose makes a later end of the client's stream count as a timeout, once halfCloseMs have passed. It asks the kernel,
+// because a busy loop may not have read an end that has come in time. On the client's loop.
+func (w *pacedClient) expireHalfClose(nowMs int64) {
+	if w.cl.mayEndStream && nowMs-w.sinceMs > halfCloseMs {
+		w.cl.mayEndStream = w.cl.Conn.PeerClosed()
+	}
 }
 
 // measure updates the size of a waiting client's input. On its loop.
@@ -141,6 +163,7 @@ func (state *loopState) resumePaced() {
 			w.cl.Conn.Resume()
 			state.dequeuePaced(w)
 		default:
+			w.expireHalfClose(now)
 			p.measure(w)
 		}
 	}

@@ -172,8 +172,11 @@ func (c *Conn) ServeAll() { c.flags |= flagFinish }
 
 // outlives reports whether an error of a read or a write says that the peer has closed, and c goes on because of ServeAll.
 // Such an error is final, so the peer never gets output behind a gap.
-func (c *Conn) outlives(err error) bool {
-	return c.flags&flagFinish != 0 && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET))
+func (c *Conn) outlives(err error) bool { return c.flags&flagFinish != 0 && isReset(err) }
+
+// isReset reports whether an error of a read or a write says that the peer has closed without reading its replies.
+func isReset(err error) bool {
+	return errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // Closing reports whether Close or CloseAfterWrite was called or the peer is gone.
@@ -182,8 +185,8 @@ func (c *Conn) Closing() bool { return c.flags&(flagClosing|flagCloseAfter) != 0
 // Pause stops serving c, for a client that waits, as in BLPOP. Output is still written. Input is
 // still read, and kept within Config.MaxInput, because the end of the stream may follow it: a
 // client that has hung up must not be given an element. When the stream ends c is closed, and
-// requests that it sent after the waiting one are not served. One Resume ends any number of
-// calls.
+// requests that it sent after the waiting one are not served, unless Config.ParkAtEnd says
+// otherwise. One Resume ends any number of calls.
 func (c *Conn) Pause() {
 	c.flags = c.flags&^flagParked | flagPaused
 	c.need = 0
@@ -198,6 +201,17 @@ func (c *Conn) Pause() {
 func (c *Conn) Park() {
 	c.flags |= flagPaused | flagParked
 	c.need = 0
+}
+
+// parkAtEnd is called when the stream of c has ended or is broken. It reports whether Config.ParkAtEnd has kept c open.
+func (c *Conn) parkAtEnd() bool {
+	hook := c.loop.server.cfg.ParkAtEnd
+	if c.flags&flagPaused == 0 || hook == nil || !hook(c) {
+		return false
+	}
+	c.Park()
+	c.flags |= flagEnded
+	return true
 }
 
 // Resume ends Pause and Park. Kept input is served, and the socket is read, in the loop's next

@@ -531,6 +531,10 @@ func (l *Loop) readable(c *Conn) {
 
 // readFailed handles a read that gave no bytes: n is 0 at the end of the stream, else -errno.
 func (c *Conn) readFailed(n int) {
+	if (n == 0 || isReset(syscall.Errno(-n))) && c.parkAtEnd() {
+		c.flags |= flagUnread // the end is read again after Resume
+		return
+	}
 	if c.outlives(syscall.Errno(-n)) {
 		n = 0
 	}

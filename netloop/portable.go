@@ -197,6 +197,9 @@ func (c *Conn) receive(data []byte, err error) bool {
 	if err == nil {
 		return true
 	}
+	if c.parkAtEnd() {
+		return false
+	}
 	broken := !errors.Is(err, io.EOF) && !c.outlives(err)
 	if !broken && c.flags&flagLater != 0 {
 		c.flags |= flagEnded
@@ -233,7 +236,7 @@ func (c *Conn) sysChanged() {
 // sysServed is called at the turn of c, after its kept input was served.
 func (c *Conn) sysServed(bool) {
 	c.moved.Signal()
-	if c.flags&flagEnded != 0 && c.flags&(flagParked|flagReady|flagKeepOpen) == 0 {
+	if c.flags&flagEnded != 0 && c.flags&(flagParked|flagReady|flagKeepOpen) == 0 && !c.parkAtEnd() {
 		c.CloseAfterWrite()
 	}
 }

@@ -67,6 +67,10 @@ type Config struct {
 	// in a large buffer has been served. It may only read c and call c.Close.
 	Kept func(l *Loop, c *Conn)
 
+	// ParkAtEnd is asked on the loop when the stream of a paused connection ends or breaks. If it returns true the connection
+	// is parked instead of closed, so that its kept input is served after Resume.
+	ParkAtEnd func(c *Conn) bool
+
 	// Pending is told how many bytes of output wait for c: each time an attempt to write left
 	// some of them waiting, and each time output is added to output that already waits. Pending
 	// may be called in the middle of another callback and may only read c and call c.Close.

@@ -271,8 +271,10 @@ func (c *Conn) receiveTLS(b []byte) (n int) {
 		}
 	case err == nil || n > 0:
 		c.readAgain() // crypto/tls repeats its error
-	case err == io.EOF, c.outlives(err):
+	case err == io.EOF:
 		c.readFailed(0)
+	case isReset(err):
+		c.readFailed(-int(syscall.ECONNRESET))
 	default:
 		c.Close()
 	}

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/server/servertest"
@@ -82,7 +84,7 @@ func TestPacingDelaysOnlyWritesAndAPipelineOnce(t *testing.T) {
 	wait.For(t, "pacing ends", func() bool { return l.delays(t, "INCR n") == "0" })
 }
 
-func TestPacedWriteOfAClosedClientIsDropped(t *testing.T) {
+func TestPacedWriteOfAClientThatTimesOutIsDropped(t *testing.T) {
 	t.Parallel()
 	l := startLaggard(t)
 	wait.For(t, "a write is dropped", func() bool {
@@ -90,11 +92,39 @@ func TestPacedWriteOfAClosedClientIsDropped(t *testing.T) {
 		gone := l.Dial()
 		gone.Want("+PONG", "PING")
 		gone.Send("DEL", "k")
+		_ = gone.Conn.SetReadDeadline(time.Now().Add(400 * time.Millisecond)) // the connection is open
+		_, _ = gone.Conn.Read(make([]byte, 1))                                // a reply makes this attempt fail below
 		gone.Close()
 		awaitInfo(t, l.c, "connected_clients", "1")
 		awaitInfo(t, l.c, "blocked_clients", "0")
 		return l.c.Do("EXISTS", "k") == ":1"
 	})
+}
+
+func TestPacedWriteOfAHalfClosedClientRuns(t *testing.T) {
+	t.Parallel()
+	ca := certstest.New(t)
+	l := startLaggard(t, tlsLines(ca)...)
+	port := tlsPort(t, l.c)
+	dials := map[string]func() *servertest.Conn{
+		"TCP": l.Dial,
+		"TLS": func() *servertest.Conn { return mustDialTLS(t, port, &tls.Config{RootCAs: ca.Pool}) }, // ends with an alert, and no FIN
+	}
+	for name, dial := range dials {
+		wait.For(t, "a paced write is answered over "+name, func() bool {
+			l.c.Want("+OK", "SET", "k", strings.Repeat("v", 1000))
+			l.c.Want("+OK", "CONFIG", "RESETSTAT")
+			c := dial()
+			defer c.Close()
+			c.Want("+PONG", "PING")
+			c.Write([]byte("DEL k\r\nEXISTS k\r\n"))
+			if err := c.Conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
+				t.Fatal(err)
+			}
+			replies, err := io.ReadAll(c.Conn)
+			return err == nil && string(replies) == ":1\r\n:0\r\n" && l.c.Info("repl_paced_writes") == "1"
+		})
+	}
 }
 
 func TestShutdownWaitsWhileAReplicaCatchesUp(t *testing.T) {

@@ -52,10 +52,12 @@ func mustDialTLS(t testing.TB, port int, config *tls.Config) *servertest.Conn {
 
 // startTLS runs a server with certificates; clients need none.
 func startTLS(t testing.TB, a *certstest.Authority, lines ...string) *servertest.Instance {
+	return servertest.Start(t, append(tlsLines(a), lines...)...)
+}
+
+func tlsLines(a *certstest.Authority) []string {
 	server := a.Server("server")
-	return servertest.Start(t, append([]string{
-		"bind 127.0.0.1", "tls-cert-file " + server.Cert, "tls-key-file " + server.Key, "tls-ca-cert-file " + a.File, "tls-auth-clients no",
-	}, lines...)...)
+	return []string{"bind 127.0.0.1", "tls-cert-file " + server.Cert, "tls-key-file " + server.Key, "tls-ca-cert-file " + a.File, "tls-auth-clients no"}
 }
 
 // A client with TLS is a client like others: it is listed with its addresses, and INFO tells of the
