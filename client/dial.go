@@ -29,20 +29,25 @@ func Address(host string, port int) string {
 // any local address. If source cannot be used, Dial calls warned with the reason and connects from
 // any local address, as Redis does.
 func Dial(ctx context.Context, d resolve.Options, source, addr string, warned func(error)) (net.Conn, error) {
+	return DialOn(ctx, nil, d, source, addr, warned)
+}
+
+// DialOn is Dial on the network of a resolver.
+func DialOn(ctx context.Context, r *resolve.Resolver, d resolve.Options, source, addr string, warned func(error)) (net.Conn, error) {
 	if source == "" {
-		return resolve.Default.Dial(ctx, d, "tcp", addr)
+		return r.Dial(ctx, d, "tcp", addr)
 	}
-	ip, err := resolveSource(ctx, source, cmp.Or(d.Timeout, sourceLookupMax))
+	ip, err := resolveSource(ctx, r, source, cmp.Or(d.Timeout, sourceLookupMax))
 	if err == nil {
 		from := d
 		from.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
 		var conn net.Conn
-		if conn, err = resolve.Default.Dial(ctx, from, "tcp", addr); err == nil || ctx.Err() != nil || !sourceMayMatter(err) {
+		if conn, err = r.Dial(ctx, from, "tcp", addr); err == nil || ctx.Err() != nil || !sourceMayMatter(err) {
 			return conn, err
 		}
 	}
 	warned(err)
-	return resolve.Default.Dial(ctx, d, "tcp", addr)
+	return r.Dial(ctx, d, "tcp", addr)
 }
 
 // sourceMayMatter reports whether a connection that failed from one local address may succeed from
@@ -54,7 +59,7 @@ func sourceMayMatter(err error) bool {
 
 // resolveSource returns the address that a value of the option bind-source-addr stands for. Looking
 // up a host name may take as long as making a connection.
-func resolveSource(ctx context.Context, source string, timeout time.Duration) (netip.Addr, error) {
+func resolveSource(ctx context.Context, r *resolve.Resolver, source string, timeout time.Duration) (netip.Addr, error) {
 	if ip, ok := ParseIPv4(source); ok {
 		return ip, nil
 	}
@@ -63,7 +68,7 @@ func resolveSource(ctx context.Context, source string, timeout time.Duration) (n
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	found, err := resolve.Default.Lookup(ctx, source)
+	found, err := r.Lookup(ctx, source)
 	if err != nil {
 		return netip.Addr{}, ErrNoName
 	}

@@ -30,6 +30,8 @@ type Dialer struct {
 	Name           string        // name of the connection in CLIENT LIST; "" for none
 	Network        string        // tcp, tcp4, tcp6 or unix; "" is unix for an address that begins with a slash, else tcp
 	Timeout        time.Duration // limit for connecting with the TLS handshake, and in Dial for each later wait
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // Authenticates reports whether d sends AUTH.
@@ -56,7 +58,7 @@ func (d Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if d.Timeout > 0 {
 		if d.Network != "unix" {
-			resolve.Default.AwaitFirst(ctx, resolve.HostOf(address))
+			d.Resolver.AwaitFirst(ctx, resolve.HostOf(address))
 		}
 		limited, cancel := context.WithTimeout(ctx, d.Timeout)
 		defer cancel()
@@ -69,7 +71,7 @@ func (d Dialer) Connect(ctx context.Context, address string) (net.Conn, error) {
 			network = "unix"
 		}
 	}
-	conn, err := resolve.Default.DialContext(ctx, network, address)
+	conn, err := d.Resolver.DialContext(ctx, network, address)
 	if err != nil || d.TLS == nil {
 		return conn, err
 	}

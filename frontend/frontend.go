@@ -29,6 +29,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/command"
 	"kvorum/config"
 	"kvorum/engine"
@@ -83,6 +84,8 @@ type Options struct {
 	Guard func(l *netloop.Loop, run func())
 	// Stopped is closed when the program ends.
 	Stopped <-chan struct{}
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // Frontend holds all connections of clients.
@@ -218,6 +221,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 	}
 	f.net, err = netloop.New(netloop.Config{
 		Loops:       loopCount(int(f.Config.Int("io-threads")), f.Config.IsSet("io-threads"), processors, int(f.Config.Int("servers-per-host"))),
+		Host:        f.Resolver.Host(),
 		MaxInput:    f.inputLimit,
 		Overflow:    f.overflow,
 		Kept:        f.kept,
@@ -236,7 +240,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 	if err != nil {
 		return err
 	}
-	f.Sockets.cfg, f.Sockets.log, f.Sockets.net = f.Config, f.Log, f.net
+	f.Sockets.cfg, f.Sockets.log, f.Sockets.net, f.Sockets.resolver = f.Config, f.Log, f.net, f.Resolver
 	f.Sockets.tls.tls = f.listenerTLS()
 	for _, l := range f.net.Loops() {
 		state := &loopState{f: f, loop: l, worker: eng.NewWorker(), sessions: make(map[uint64]*Client)}

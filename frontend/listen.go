@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/config"
-
 	"kvorum/netloop"
 )
 
@@ -41,9 +41,10 @@ const unixPathMax = 108
 // Sockets are the sockets that the server listens on. After the start any goroutine may call the
 // methods.
 type Sockets struct {
-	cfg *config.Config // configuration; hooks run with its lock held
-	log *logx.Logger
-	net *netloop.Server
+	cfg      *config.Config // configuration; hooks run with its lock held
+	log      *logx.Logger
+	net      *netloop.Server
+	resolver *resolve.Resolver
 
 	encryption atomic.Pointer[encryption] // certificates and rules for new encrypted connections; nil before the first ones
 	lookedAt   time.Time                  // when RefreshCertificates last looked at files
@@ -218,7 +219,7 @@ func (s *Sockets) closeSockets(list []tcpSocket) {
 
 // listenAddr opens a socket for one address of bind.
 func (s *Sockets) listenAddr(bind string, port int, at *portSockets) (*netloop.Listener, error) {
-	ip, err := resolveBind(strings.TrimPrefix(bind, "-"))
+	ip, err := s.resolveBind(strings.TrimPrefix(bind, "-"))
 	if err != nil {
 		return nil, err
 	}
@@ -241,14 +242,14 @@ func (s *Sockets) ListenBus(port int) ([]net.Listener, error) {
 // ListenAt opens sockets that no event loop serves. addresses are written as in bind; kind names the port in the error, which has been logged.
 func (s *Sockets) ListenAt(addresses []string, port int, kind string) (list []net.Listener, err error) {
 	for _, bind := range addresses {
-		ip, err := resolveBind(strings.TrimPrefix(bind, "-"))
+		ip, err := s.resolveBind(strings.TrimPrefix(bind, "-"))
 		if err == nil {
 			network := "tcp4"
 			if ip.Is6() {
 				network = "tcp6"
 			}
 			var ln net.Listener
-			if ln, err = net.Listen(network, netip.AddrPortFrom(ip, uint16(port)).String()); err == nil {
+			if ln, err = s.resolver.Host().Listen(net.ListenConfig{}, network, netip.AddrPortFrom(ip, uint16(port)).String()); err == nil {
 				list = append(list, netloop.KeepReserve(netloop.Unshared(ln), filesKeptFree/2))
 				continue
 			}

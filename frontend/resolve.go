@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"kvorum/client"
-	"kvorum/client/resolve"
 )
 
 // Errors with the texts of the C library's resolver; the log shows them.
@@ -19,7 +18,7 @@ var (
 
 // resolveBind returns the address for a word of bind, without its "-". A word with a colon is an
 // IPv6 address; others are an IPv4 address or the name of a machine that has one.
-func resolveBind(word string) (netip.Addr, error) {
+func (s *Sockets) resolveBind(word string) (netip.Addr, error) {
 	switch {
 	case word == "*":
 		return netip.IPv4Unspecified(), nil
@@ -38,7 +37,7 @@ func resolveBind(word string) (netip.Addr, error) {
 	if strings.Trim(word, "0123456789.") == "" { // a mistyped IPv4 address: no need to ask for it as a name
 		return netip.Addr{}, client.ErrNoName
 	}
-	found, err := resolve.Default.Lookup(context.Background(), word)
+	found, err := s.resolver.Lookup(context.Background(), word)
 	for _, ip := range found {
 		if ip.Is4() {
 			return ip, nil

@@ -3,7 +3,6 @@
 package netloop
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"kvorum/base/vnet"
 )
 
 // The portable implementation. A Loop is a mutex: a goroutine that holds it is "on the loop".
@@ -404,7 +405,7 @@ func (ln *Listener) bind(o *ListenOptions) error {
 	default:
 		return errors.New("unknown network")
 	}
-	nl, err := lc.Listen(context.Background(), network, addr)
+	nl, err := vnet.OrOS(ln.server.cfg.Host).Listen(lc, network, addr)
 	if err != nil {
 		return err
 	}

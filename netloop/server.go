@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/base/clock"
+	"kvorum/base/vnet"
 )
 
 // Again, returned by Serve as need, says that the unconsumed input contains complete requests
@@ -54,6 +55,9 @@ type Handler interface {
 type Config struct {
 	// Loops is the number of event loops, at least 1.
 	Loops int
+
+	// Host has the listening sockets and the clock; nil for the operating system. Only the portable implementation listens on another.
+	Host vnet.Host
 
 	// MaxInput returns the most bytes of unconsumed input that a connection
 	// may keep (client-query-buffer-limit); <= 0 or nil: no limit.
@@ -177,7 +181,7 @@ func New(cfg Config, handler Handler) (*Server, error) {
 	if cfg.Loops < 1 {
 		return nil, fmt.Errorf("netloop: %d loops", cfg.Loops)
 	}
-	s := &Server{cfg: cfg, handler: handler, clock: clock.New(), turns: newTurnstile(runtime.GOMAXPROCS(0))}
+	s := &Server{cfg: cfg, handler: handler, clock: vnet.OrOS(cfg.Host).Clock(), turns: newTurnstile(runtime.GOMAXPROCS(0))}
 	s.base = s.clock.Ticks()
 	s.files.read()
 	s.spareCPU = cfg.Loops < min(runtime.NumCPU(), runtime.GOMAXPROCS(0))

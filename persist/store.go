@@ -25,6 +25,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/command"
 	"kvorum/config"
 	"kvorum/data/keyspace"
@@ -97,6 +98,8 @@ type Options struct {
 	Ending      func() bool                      // reports whether a shutdown has begun, which may still be cancelled
 	Guard       func(run func())                 // runs a goroutine of the server; a panic in it writes a crash report
 	Latency     func(event string, tookMs int64) // records an event of the latency monitor
+
+	Disk vfs.FS // nil for the real file system
 }
 
 // common is what saves and the log need of the server, and share.
@@ -138,7 +141,7 @@ func New(o Options) *Store {
 		eng: o.Engine, ks: o.Engine.KS, table: o.Table, clock: o.Clock, log: o.Log, cfg: o.Config, cfgMu: o.ConfigMu,
 		file: o.ConfigFile, repl: o.Replication, replies: o.Replies, stop: o.Stop, ending: o.Ending, guard: o.Guard, latency: o.Latency,
 	}
-	c.dumps = rdbfile.New(rdbfile.Options{Engine: o.Engine, Clock: o.Clock, Log: o.Log, Stop: o.Stop, Guard: o.Guard, Aux: o.Replication.Aux})
+	c.dumps = rdbfile.New(rdbfile.Options{Disk: o.Disk, Engine: o.Engine, Clock: o.Clock, Log: o.Log, Stop: o.Stop, Guard: o.Guard, Aux: o.Replication.Aux})
 	c.recorder.c = c
 	s := &Store{common: c, Saves: &Saves{common: c}, Log: newLog(c)}
 	s.Saves.aof, s.Log.saves = s.Log, s.Saves

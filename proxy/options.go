@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/base/vnet"
 	"kvorum/netloop"
 	"kvorum/proxy/backend"
 	"kvorum/proxy/cache"
@@ -25,6 +26,8 @@ type Options struct {
 	IOUring   netloop.IOUring
 	// Usage returns the CPU time and the resident bytes of the process, for INFO proxy. It is nil if the process does other work, too.
 	Usage func() (user, system time.Duration, resident int64)
+
+	Host vnet.Host // where the pools listen; nil for the operating system
 }
 
 // Kind says how a pool learns which server has a key.

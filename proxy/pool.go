@@ -188,7 +188,7 @@ func (pool *Pool) follow() {
 	o := pool.setup.options
 	asked := topology.Options{
 		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name, Memory: pool.memory,
-		Prefetch: resolve.Default.Prefetch,
+		Resolver: o.Access.Resolver, Prefetch: o.Access.Resolver.Prefetch,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
 			return o.Access.Connect(ctx, address, o.patience())
 		},
@@ -210,7 +210,7 @@ func (pool *Pool) follow() {
 	}
 
 	hosts := resolve.HostsOf(slices.Concat(asked.Seeds, o.Sentinels)...)
-	go resolve.Default.KeepCurrent(ctx.Done(), func() []string { return hosts })
+	go o.Access.Resolver.KeepCurrent(ctx.Done(), func() []string { return hosts })
 
 	switch {
 	case o.Kind == Cluster:

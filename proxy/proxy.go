@@ -63,6 +63,7 @@ func New(o Options) (*Proxy, error) {
 	}
 	net, err := netloop.New(netloop.Config{
 		Loops:       o.Loops,
+		Host:        o.Host,
 		MaxInput:    func(*netloop.Conn) int64 { return p.inputMax },
 		Overflow:    p.logOverflow,
 		FileReserve: p.files.size,

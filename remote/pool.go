@@ -25,6 +25,8 @@ type Options struct {
 	Encrypt func(ctx context.Context, conn net.Conn, host string) (net.Conn, error)
 	// Guard runs a coroutine of an event loop.
 	Guard func(l *netloop.Loop, run func())
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // Pool has the connections to other servers. It implements command.TargetHost. Any goroutine may use it.
@@ -81,7 +83,7 @@ func (p *Pool) Reach(s *command.Session, host string, port int, timeoutMs int64)
 		allowed := p.allowed()
 		ctx, cancel := context.WithTimeout(allowed, timeout)
 		defer cancel()
-		conn, err := dial(ctx, addr, timeout)
+		conn, err := p.dial(ctx, addr, timeout)
 		if err == nil {
 			conn, err = p.o.Encrypt(ctx, conn, host)
 		}
@@ -98,11 +100,11 @@ func (p *Pool) Reach(s *command.Session, host string, port int, timeoutMs int64)
 
 // dial connects to a target. MIGRATE cannot check whom it gives its keys, so it waits for the name server for most of its timeout before
 // it uses the last address.
-func dial(ctx context.Context, addr string, timeout time.Duration) (net.Conn, error) {
+func (p *Pool) dial(ctx context.Context, addr string, timeout time.Duration) (net.Conn, error) {
 	lookup, cancel := context.WithTimeout(ctx, timeout-timeout/4)
 	defer cancel()
-	resolve.Default.Await(lookup, resolve.HostOf(addr))
-	return resolve.Default.DialContext(ctx, "tcp", addr)
+	p.o.Resolver.Await(lookup, resolve.HostOf(addr))
+	return p.o.Resolver.DialContext(ctx, "tcp", addr)
 }
 
 func duration(ms int64) time.Duration { return time.Duration(min(ms, timeoutMs)) * time.Millisecond }

@@ -49,11 +49,11 @@ func (b *boot) check() error {
 	if err := b.cfg.Load([]byte(quiet), config.Loader{}); err != nil {
 		return err
 	}
-	machine, err := b.machine()
+	machine, err := b.machine(environment{})
 	if err != nil {
 		return err
 	}
-	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, true)
+	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, environment{ownsProcess: true})
 	if err != nil {
 		return err
 	}

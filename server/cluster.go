@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"sync"
@@ -94,11 +95,11 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	}
 	s.cfg.OnChange(func() error { return checkBusProtection(s.cfg) }, "cluster-bus-port-protected-mode", "tls-cluster")
 	path := clusterFile(s.cfg)
-	file, text, err := clusternode.OpenFiles(path)
+	file, text, err := clusternode.OpenFiles(s.fileSystem(), path)
 	if err != nil {
 		return err
 	}
-	c := &clustering{s: s, file: file, path: path, isNew: len(text) == 0, machine: cluster.New(clusterSettings(s.cfg), uint64(time.Now().UnixNano()))}
+	c := &clustering{s: s, file: file, path: path, isNew: len(text) == 0, machine: cluster.New(clusterSettings(s.cfg), rand.Uint64())}
 	if len(text) == 0 {
 		s.log.Noticef("No cluster configuration found, I'm %s", c.machine.Self().ID)
 	} else if err := c.machine.Load(text); err != nil {
@@ -106,7 +107,8 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	}
 	c.startFile = text
 	c.Driver = clusternode.New(clusternode.Options{
-		Machine: c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showAlone, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
+		Resolver: s.front.Resolver,
+		Machine:  c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showAlone, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
 		Publish: c.publish, Guard: func(run func()) { s.guard(nil, run) },
 		Encrypt: s.front.EncryptBus, EncryptAccepted: s.front.EncryptAccepted,
 		Source:        func() string { return c.settings.Load().source },

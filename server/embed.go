@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/base/vfs"
+	"kvorum/base/vnet"
 	"kvorum/config"
 	"kvorum/process"
 	"kvorum/process/configfile"
@@ -21,6 +22,11 @@ type EmbedOptions struct {
 	Sentinel   bool          // the server is a Sentinel
 	NewCluster bool          // nodes.conf was written for a cluster that has never run, so the node serves without the delay of a restart
 	Ahead      time.Duration // see SetAhead
+
+	// A virtual machine, for kvorum's own tests. The zero values are the real one.
+	Network vnet.Host // needs the build tag portable
+	Disk    vfs.FS    // must lead to the real files, as some are read without it
+	CPUs    int
 }
 
 // Embed builds a server from a configuration file, for a process that belongs to another program. It reads the file as Main does,
@@ -42,11 +48,12 @@ func Embed(file string, o EmbedOptions) (*Server, error) {
 	if err := b.parse(config.Decode(text)); err != nil {
 		return nil, err
 	}
-	machine, err := b.machine()
+	env := environment{network: o.Network, disk: o.Disk, cpus: o.CPUs}
+	machine, err := b.machine(env)
 	if err != nil {
 		return nil, err
 	}
-	s, err := newServer(b.cfg, file, b.log, b.extra.table, machine, false)
+	s, err := newServer(b.cfg, file, b.log, b.extra.table, machine, env)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +92,17 @@ func (s *Server) Kill() {
 	s.front.Silence()
 	s.Stop()
 }
+
+// Terminate does what SIGTERM does, and reports whether the server ends. Any goroutine may call it, before Close.
+func (s *Server) Terminate() bool {
+	s.cfgMu.RLock()
+	flags := s.cfg.EnumBits("shutdown-on-sigterm")
+	s.cfgMu.RUnlock()
+	return s.shutdown.shutDownBySignal(flags)
+}
+
+// IsReplica reports whether the server is a replica. It never waits. Any goroutine may call it.
+func (s *Server) IsReplica() bool { return s.eng.IsReplica() }
 
 // SetAhead sets the wall clock of a running server ahead of the machine's, by ten years at most. Commands that arrive afterwards see
 // the new time. The monotonic clock, by which servers detect failures, does not change. Any goroutine may call it, before Close.

@@ -21,7 +21,8 @@ func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 	}
 	sh.s.cfgMu.RLock()
 	o := handover.Options{
-		Master: handingOver{sh.s}, Heard: &sh.s.heard, RunID: sh.s.runID,
+		Resolver: sh.s.front.Resolver,
+		Master:   handingOver{sh.s}, Heard: &sh.s.heard, RunID: sh.s.runID,
 		User: sh.s.cfg.String("masteruser"), Password: sh.s.cfg.String("masterauth"),
 		TLS: sh.s.front.Sockets.LinkTLS,
 	}

@@ -129,11 +129,11 @@ func (b *boot) start() (status int, err error) {
 	if !b.watches {
 		b.awaitPredecessor()
 	}
-	machine, err := b.machine()
+	machine, err := b.machine(environment{})
 	if err != nil {
 		return 1, err
 	}
-	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, true)
+	s, err := newServer(b.cfg, b.file, b.log, b.extra.table, machine, environment{ownsProcess: true})
 	if err != nil {
 		return 1, err
 	}

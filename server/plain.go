@@ -102,7 +102,7 @@ func (p *plainPort) begin() error {
 func (p *plainPort) configure() error {
 	cfg := p.s.cfg
 	address, encryption := p.s.front.Sockets.NodeAccess()
-	access := proxy.Access{TLS: encryption}
+	access := proxy.Access{TLS: encryption, Resolver: p.s.front.Resolver}
 	if address == "" {
 		return errors.New("cluster-plain-port needs the port for clients that the other nodes use: port, or tls-port with tls-cluster")
 	}

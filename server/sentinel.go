@@ -3,21 +3,19 @@ package server
 import (
 	"errors"
 	"fmt"
-	"net"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
-
-	"kvorum/base/vfs"
-	sentinelnode "kvorum/nodes/sentinel"
-	"kvorum/process"
 
 	"kvorum/base/logx"
+	"kvorum/base/vfs"
 	"kvorum/command"
 	"kvorum/command/all"
 	"kvorum/config"
+	sentinelnode "kvorum/nodes/sentinel"
+	"kvorum/process"
 	"kvorum/rules/sentinel"
 )
 
@@ -50,11 +48,11 @@ func (s *Server) mode() string {
 
 // machine returns the machine of a Sentinel with what the configuration file says about it, or nil
 // if the program is a data server. An error stops the start.
-func (b *boot) machine() (*sentinel.Machine, error) {
+func (b *boot) machine(env environment) (*sentinel.Machine, error) {
 	if !b.watches {
 		return nil, nil
 	}
-	m, err := newMachine(b.cfg, b.extra.sentinel)
+	m, err := newMachine(b.cfg, b.extra.sentinel, env)
 	if err != nil {
 		return nil, err
 	}
@@ -78,35 +76,17 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// isLocalIP reports whether an IP address is one of this host.
-func isLocalIP(text string) bool {
-	ip := net.ParseIP(text)
-	if own, err := net.InterfaceAddrs(); err == nil {
-		return slices.ContainsFunc(own, func(a net.Addr) bool {
-			network, ok := a.(*net.IPNet)
-			return ok && network.IP.Equal(ip)
-		})
-	}
-
-	// A hardened service may not list the interfaces. A bind tells too, unless ip_nonlocal_bind allows all addresses.
-	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: ip})
-	if err == nil {
-		_ = socket.Close() // nothing was sent
-	}
-	return !errors.Is(err, syscall.EADDRNOTAVAIL)
-}
-
 // newMachine returns the machine of a Sentinel. lines are those of its configuration that begin with
 // "sentinel".
-func newMachine(cfg *config.Config, lines []config.Line) (*sentinel.Machine, error) {
+func newMachine(cfg *config.Config, lines []config.Line, env environment) (*sentinel.Machine, error) {
 	port := cfg.Int("port")
 	if cfg.Bool("tls-replication") && cfg.Int("tls-port") != 0 {
 		port = cfg.Int("tls-port")
 	}
 	settings := sentinel.Settings{Port: int(port), DenyScripts: true, OwnPass: cfg.String("requirepass")}
-	m := sentinel.New("", settings, uint64(time.Now().UnixNano()))
+	m := sentinel.New("", settings, rand.Uint64())
 	m.CheckScripts(func(path string) bool { return syscall.Access(path, mayExecute) == nil })
-	m.CheckHosts(isLocalIP)
+	m.CheckHosts(env.isLocalIP)
 	if path := sentinel.StateFile(lines); path != "" {
 		state, err := vfs.ReadLimited(path, config.FileBytesMax)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -126,18 +106,18 @@ func NewSentinel(cfg *config.Config, file string, log *logx.Logger, lines []conf
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	m, err := newMachine(cfg, lines)
+	m, err := newMachine(cfg, lines, environment{})
 	if err != nil {
 		return nil, err
 	}
-	return newServer(cfg, file, log, table, m, false)
+	return newServer(cfg, file, log, table, m, environment{})
 }
 
 // watch makes the server a Sentinel.
 func (s *Server) watch(m *sentinel.Machine, parts *command.Host) (err error) {
 	s.sentinelState = m.StateFile()
 	s.sentinel, err = sentinelnode.New(sentinelnode.Options{
-		Machine: m, Log: s.log, Clock: s.clock, Guard: s.guard, Exit: s.exit, Save: s.saveSentinel,
+		Machine: m, Log: s.log, Clock: s.clock, Guard: s.guard, Exit: s.exit, Save: s.saveSentinel, Resolver: s.front.Resolver,
 		TLS:     s.front.Sockets.LinkTLS,
 		Publish: func(channel, text string) { s.eng.Bus.Publish([]byte(channel), []byte(text)) },
 		Source: func() string {

@@ -27,6 +27,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kvorum/base/clock"
+	"kvorum/base/logx"
+	"kvorum/base/vnet"
+	"kvorum/client/resolve"
+	"kvorum/command"
+	"kvorum/command/all"
+	"kvorum/config"
+	"kvorum/data/keyspace"
+	"kvorum/data/mem"
+	"kvorum/engine"
 	"kvorum/frontend"
 	"kvorum/nodes/handover"
 	groupnode "kvorum/nodes/quorum"
@@ -45,15 +56,6 @@ import (
 	"kvorum/persist/datadir"
 	"kvorum/process"
 	"kvorum/remote"
-
-	"kvorum/base/clock"
-	"kvorum/base/logx"
-	"kvorum/command"
-	"kvorum/command/all"
-	"kvorum/config"
-	"kvorum/data/keyspace"
-	"kvorum/data/mem"
-	"kvorum/engine"
 	"kvorum/rules/sentinel"
 )
 
@@ -62,6 +64,8 @@ const shutdownWait = 500 * time.Millisecond
 
 // Server is a running data server.
 type Server struct {
+	environment
+
 	cfgMu             sync.RWMutex // guards cfg
 	cfg               *config.Config
 	file              string // absolute path of the configuration file; "" without one
@@ -77,7 +81,6 @@ type Server struct {
 	ks             *keyspace.Keyspace
 	front          *frontend.Frontend
 	stats          stats
-	ownsProcess    bool        // the process, with Go's heap and its garbage collector, is the server's alone: Main runs it
 	goMem          goMemory    // used by cron only
 	working        workingHeap // used by cron only
 	replyHeap      workingHeap
@@ -140,14 +143,15 @@ func New(cfg *config.Config, file string, log *logx.Logger) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	return newServer(cfg, file, log, table, nil, false)
+	return newServer(cfg, file, log, table, nil, environment{})
 }
 
 // newServer does what New does, with a table in which commands may be renamed. If machine is not
 // nil the server is a Sentinel.
-func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine, ownsProcess bool) (*Server, error) {
+func newServer(cfg *config.Config, file string, log *logx.Logger, table *command.Table, machine *sentinel.Machine, env environment) (*Server, error) {
 	s := &Server{
-		cfg: cfg, file: file, log: log, clock: clock.New(), table: table, runID: process.NewID(), executable: os.Args[0], ownsProcess: ownsProcess,
+		cfg: cfg, file: file, log: log, clock: vnet.OrOS(env.network).Clock(), table: table, runID: process.NewID(), executable: os.Args[0],
+		environment:       env,
 		loggedIneffective: make(map[string]bool),
 		ready:             make(chan struct{}), stop: make(chan struct{}),
 		debugFor:   cfg.EnumBits("enable-debug-command"),
@@ -156,18 +160,16 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	}
 	s.startMs = s.clock.NowMs()
 	s.latency.now = s.clock.NowMs
-	if ownsProcess {
+	if s.ownsProcess {
 		mem.SetHugePages(!cfg.Bool("disable-thp"))
 	}
-	if cfg.Bool("cluster-enabled") && machine == nil {
-		s.ks = keyspace.NewBySlot(int(cfg.Int("cluster-databases")))
-	} else {
-		s.ks = keyspace.New(int(cfg.Int("databases")))
-	}
+	s.ks = newKeyspace(cfg, machine != nil)
 	s.front = frontend.New(frontend.Options{
-		Config: cfg, ConfigMu: &s.cfgMu, Log: log, Clock: s.clock, Guard: s.guard, Stopped: s.stop, FixedFileLimit: !ownsProcess,
+		Config: cfg, ConfigMu: &s.cfgMu, Log: log, Clock: s.clock, Guard: s.guard, Stopped: s.stop, FixedFileLimit: !s.ownsProcess,
+		Resolver: resolve.On(env.network),
 	})
-	s.targets = remote.New(remote.Options{Encrypt: s.front.EncryptBus, Guard: s.guard})
+	s.heard.Resolver = s.front.Resolver
+	s.targets = remote.New(remote.Options{Resolver: s.front.Resolver, Encrypt: s.front.EncryptBus, Guard: s.guard})
 	s.reports.s, s.shutdown.s = s, s
 	parts := &command.Host{Server: host{&s.shutdown, s}, Clients: s.front, Config: s, Report: &s.reports, Slowlog: &s.front.Slowlog, Targets: s.targets, Hellos: s, Debugger: s, Users: s}
 	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
@@ -191,11 +193,11 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 		MasterNode: func(host string, port int) string { return s.cluster.masterAt(host, port) }, Sentinels: s.hasSentinels, NextConfig: s.nextConfig,
 	})
 	parts.Repl = s.repl
-	if err := s.front.Attach(s.eng, s.repl, process.Processors(cfg.String("server_cpulist"))); err != nil {
+	if err := s.front.Attach(s.eng, s.repl, cmp.Or(env.cpus, process.Processors(cfg.String("server_cpulist")))); err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
 	s.files = persist.New(persist.Options{
-		Engine: s.eng, Table: table, Clock: &s.clock, Log: log, Config: cfg, ConfigMu: &s.cfgMu, ConfigFile: file,
+		Engine: s.eng, Table: table, Clock: &s.clock, Log: log, Config: cfg, ConfigMu: &s.cfgMu, ConfigFile: file, Disk: env.disk,
 		Replication: s.repl, Replies: s.front, Stop: s.stop, Ending: s.ending.Load,
 		Guard: guard, Latency: func(event string, ms int64) { s.latency.record(event, ms, nil) },
 	})
@@ -223,6 +225,13 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	}
 	s.settleHeap()
 	return s, nil
+}
+
+func newKeyspace(cfg *config.Config, isSentinel bool) *keyspace.Keyspace {
+	if cfg.Bool("cluster-enabled") && !isSentinel {
+		return keyspace.NewBySlot(int(cfg.Int("cluster-databases")))
+	}
+	return keyspace.New(int(cfg.Int("databases")))
 }
 
 // Run listens and serves clients until Stop. It returns when everything has ended.

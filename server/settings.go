@@ -164,7 +164,7 @@ func overwriteFile(path string, text []byte) error {
 //
 // COMPAT: rewrite-mode: Redis makes a file that every user may read.
 func (s *Server) replaceFile(path string, text []byte) error {
-	fsys, temp := vfs.OS{}, path+".temp-"+persist.TempID()
+	fsys, temp := s.fileSystem(), path+".temp-"+persist.TempID()
 	f, done, err := s.files.CreateTemp(fsys, temp)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func startUsers(t *testing.T, text string) string {
 		return err.Error()
 	}
 	log := &strings.Builder{}
-	s, err := newServer(cfg, "", logx.New(logx.Options{Stdout: log}), table, nil, false)
+	s, err := newServer(cfg, "", logx.New(logx.Options{Stdout: log}), table, nil, environment{})
 	if err != nil {
 		t.Fatal(err)
 	}

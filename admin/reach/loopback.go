@@ -2,7 +2,6 @@ package reach
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,12 +29,9 @@ func IsRemote(ctx context.Context, address string) bool {
 	if err != nil {
 		return false
 	}
-	own, err := net.InterfaceAddrs()
+	own, err := resolve.Default.Host().Addrs()
 	return err == nil && !slices.ContainsFunc(ips, func(ip netip.Addr) bool {
-		return ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(own, func(a net.Addr) bool {
-			network, ok := a.(*net.IPNet)
-			return ok && network.IP.Equal(ip.AsSlice())
-		})
+		return ip.IsLoopback() || ip.IsUnspecified() || slices.Contains(own, ip)
 	})
 }
 

@@ -31,7 +31,8 @@ type Clock struct {
 	// if a tick is a nanosecond.
 	nanosPerTick uint64
 	ticksPerNano uint64
-	counter      bool // Ticks reads the processor's counter, not the monotonic clock
+	counter      bool    // Ticks reads the processor's counter, not the monotonic clock
+	awaitRunning *func() // of a virtual clock, else nil; a pointer keeps Clock comparable
 	missed       *missed
 	shiftMs      *atomic.Int64 // by how much ShiftWall has set wall time ahead of the system's; nil with a Manual
 }
@@ -48,6 +49,16 @@ func New() Clock {
 	}
 	first := c.readAll()
 	c.missed.asleep = first.asleep
+	c.missed.last.Store(&first)
+	return c
+}
+
+// Virtual makes a clock that follows package time alone, as it must under testing/synctest. MonoNs and Ticks first call awaitRunning,
+// which blocks while the test has paused the clock's process.
+func Virtual(awaitRunning func()) Clock {
+	c := nanosecondClock()
+	c.start, c.missed, c.shiftMs, c.awaitRunning = time.Now(), new(missed), new(atomic.Int64), &awaitRunning
+	first := c.read()
 	c.missed.last.Store(&first)
 	return c
 }
@@ -118,6 +129,8 @@ func (c *Clock) Ticks() int64 {
 		return int64(readCounter())
 	case c.manual != nil:
 		return c.manual.ticksMs.Load() * NsPerMs
+	case c.awaitRunning != nil:
+		(*c.awaitRunning)()
 	}
 	return int64(time.Since(c.start))
 }

@@ -81,6 +81,8 @@ func (c *Clock) read() reading {
 	r := reading{counter: c.counter}
 	if c.counter {
 		r.before = c.TicksToNs(c.Ticks())
+	} else if c.awaitRunning != nil {
+		(*c.awaitRunning)()
 	}
 	now := time.Now()
 	r.mono = int64(now.Sub(c.start))
@@ -98,7 +100,9 @@ func (c *Clock) compare() {
 // readAll returns what all clocks say now.
 func (c *Clock) readAll() reading {
 	r := c.read()
-	r.asleep = asleepNs()
+	if c.awaitRunning == nil {
+		r.asleep = asleepNs()
+	}
 	if c.counter {
 		r.after = c.TicksToNs(c.Ticks())
 	}

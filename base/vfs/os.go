@@ -24,6 +24,14 @@ var _ FS = OS{}
 // Of returns f as a File.
 func Of(f *os.File) File { return osFile{f} }
 
+// Adopt is Of for a file whose operations get the faults of fsys, if that wraps the real file system.
+func Adopt(fsys FS, f *os.File) File {
+	if wrapper, ok := fsys.(interface{ Adopt(*os.File) File }); ok {
+		return wrapper.Adopt(f)
+	}
+	return Of(f)
+}
+
 func openOS(name string, flag int) (File, error) {
 	f, err := os.OpenFile(name, flag, fileMode)
 	if err != nil {

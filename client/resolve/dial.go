@@ -26,9 +26,10 @@ func (r *Resolver) DialContext(ctx context.Context, network, address string) (ne
 
 // Dial is net.Dialer.DialContext with the addresses of Lookup, and has the same errors. o.Timeout includes the lookup.
 func (r *Resolver) Dial(ctx context.Context, o Options, network, address string) (net.Conn, error) {
+	r = r.orDefault()
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || strings.HasPrefix(network, "unix") || !isName(host) {
-		return r.connect(&o, ctx, network, address)
+		return r.connect(ctx, &o, network, address)
 	}
 	if o.Timeout != 0 {
 		limited, cancel := context.WithTimeout(ctx, o.Timeout)
@@ -182,7 +183,7 @@ func (d *dial) inOrder(ctx context.Context, addrs []netip.Addr) (net.Conn, error
 			options.Timeout = max(time.Until(deadline)/time.Duration(len(addrs)-i), addressTimeMin)
 		}
 
-		conn, err := d.resolver.connect(&options, ctx, d.network, net.JoinHostPort(ip.String(), d.port))
+		conn, err := d.resolver.connect(ctx, &options, d.network, net.JoinHostPort(ip.String(), d.port))
 		if err == nil || ctx.Err() != nil {
 			return conn, err
 		}

@@ -23,6 +23,7 @@ func WithCorrection(ctx context.Context, outdated func(net.Conn)) context.Contex
 // Confirm is WithCorrection for a caller that has just connected to an address of a host by itself. It does nothing if the host's last
 // lookup has been answered promptly.
 func (r *Resolver) Confirm(host string, conn net.Conn, outdated func(net.Conn)) {
+	r = r.orDefault()
 	r.mu.Lock()
 	n := r.names[host]
 	doubtful := n != nil && (n.round != nil || n.failing || n.isSlow())

@@ -15,6 +15,7 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -23,6 +24,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"kvorum/base/vnet"
 )
 
 const (
@@ -42,10 +45,11 @@ const (
 // LookupFunc returns the addresses of a host name, the best first, and returns soon after ctx ends. Its errors are *net.DNSError.
 type LookupFunc func(ctx context.Context, host string) ([]netip.Addr, error)
 
-// Resolver remembers the addresses of host names.
+// Resolver remembers the addresses of host names. A nil *Resolver stands for Default.
 type Resolver struct {
+	host    vnet.Host
 	query   LookupFunc
-	connect func(d *net.Dialer, ctx context.Context, network, address string) (net.Conn, error)
+	connect func(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error)
 	slots   chan struct{} // has an element for each running query
 
 	mu    sync.Mutex // guards names and their fields
@@ -53,32 +57,33 @@ type Resolver struct {
 }
 
 // Default is the resolver of the process. All its parts share it, so that each profits from the lookups of the others.
-var Default = New(querySystem)
+var Default = New(vnet.OS{}.Lookup)
 
 // New returns a resolver that gets its answers from query.
 func New(query LookupFunc) *Resolver {
 	return &Resolver{
 		query:   query,
-		connect: (*net.Dialer).DialContext,
+		connect: vnet.OS{}.Dial,
+		host:    vnet.OS{},
 		slots:   make(chan struct{}, lookupsMax),
 		names:   make(map[string]*name),
 	}
 }
 
-// querySystem is the LookupFunc of the operating system: the hosts file and DNS.
-func querySystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	// A shared net.Resolver would merge a retry with the lookup that hangs.
-	system := net.Resolver{PreferGo: net.DefaultResolver.PreferGo, Dial: net.DefaultResolver.Dial}
-	found, err := system.LookupIPAddr(ctx, host)
-
-	var addrs []netip.Addr
-	for _, a := range found {
-		if ip, ok := netip.AddrFromSlice(a.IP); ok {
-			addrs = append(addrs, ip.Unmap().WithZone(a.Zone))
-		}
+// On returns a resolver for a process on a virtual host, or Default if host is nil.
+func On(host vnet.Host) *Resolver {
+	if host == nil {
+		return Default
 	}
-	return addrs, err
+	r := New(host.Lookup)
+	r.host, r.connect = host, host.Dial
+	return r
 }
+
+// Host returns the network on which r connects.
+func (r *Resolver) Host() vnet.Host { return r.orDefault().host }
+
+func (r *Resolver) orDefault() *Resolver { return cmp.Or(r, Default) }
 
 // Lookup returns at least one address of a host, which may be an IP address itself. If it knows addresses from before, it waits only for
 // a prompt answer, and for at most half of the time that ctx has left. The slice is the caller's. Errors are *net.DNSError.
@@ -86,7 +91,7 @@ func (r *Resolver) Lookup(ctx context.Context, host string) ([]netip.Addr, error
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip.Unmap()}, nil
 	}
-	addrs, _, err := r.lookup(ctx, host)
+	addrs, _, err := r.orDefault().lookup(ctx, host)
 	return slices.Clone(addrs), err
 }
 
@@ -156,6 +161,7 @@ func unanswered(host string, cause error) error {
 // Prefetch begins to look up peers that may be needed in a hurry, and does not wait. It skips IP addresses, "" and names that were looked
 // up recently, so callers repeat it as often as they like to keep the addresses current.
 func (r *Resolver) Prefetch(hosts ...string) {
+	r = r.orDefault()
 	for _, host := range hosts {
 		if !isName(host) {
 			continue
@@ -184,6 +190,7 @@ func (r *Resolver) KeepCurrent(stop <-chan struct{}, hosts func() []string) {
 // AwaitFirst waits until each host has been looked up once in this process, with any result, but at most until that lookup is 16 seconds
 // old or ctx ends. A caller that has only one attempt calls it before it starts its own, shorter timeout.
 func (r *Resolver) AwaitFirst(ctx context.Context, hosts ...string) {
+	r = r.orDefault()
 	var first []*round
 	for _, host := range hosts {
 		if !isName(host) {
@@ -208,6 +215,7 @@ func (r *Resolver) AwaitFirst(ctx context.Context, hosts ...string) {
 
 // Await waits for a new answer about a host, or until ctx ends. A caller that cannot check whom it has reached calls it before it dials.
 func (r *Resolver) Await(ctx context.Context, host string) {
+	r = r.orDefault()
 	if !isName(host) {
 		return
 	}
@@ -262,6 +270,7 @@ type Trouble struct {
 // Troubles returns the slow and failing ones among the names that were used in the last minute, sorted by name. It does not wait. A name
 // leaves the list a few seconds after DNS has recovered.
 func (r *Resolver) Troubles() []Trouble {
+	r = r.orDefault()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

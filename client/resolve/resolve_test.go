@@ -65,7 +65,7 @@ func simulate(t *testing.T, test func(w *world)) {
 	})
 }
 
-func connectFake(d *net.Dialer, ctx context.Context, _, address string) (net.Conn, error) {
+func connectFake(ctx context.Context, d *net.Dialer, _, address string) (net.Conn, error) {
 	switch HostOf(address) {
 	case refusing:
 		return nil, syscall.ECONNREFUSED

@@ -33,6 +33,7 @@ type wanted struct {
 // question is what one Sentinel is asked.
 type question struct {
 	ctx      context.Context
+	resolver *resolve.Resolver
 	wanted   []wanted
 	before   []report // the Sentinel's previous answer; may be nil if thorough is true
 	thorough bool     // also ask for other Sentinels and replicas, and look for masters of unknown names
@@ -234,11 +235,11 @@ func (q question) sameServer(a, b string) bool {
 	if errA != nil || errB != nil || portA != portB {
 		return false
 	}
-	resolve.Default.Prefetch(hostB) // while hostA is looked up
+	q.resolver.Prefetch(hostB) // while hostA is looked up
 	ctx, cancel := context.WithTimeout(q.ctx, lookUpMax)
 	defer cancel()
-	ofA, _ := resolve.Default.LookupHost(ctx, hostA) // a host without addresses has none in common
-	ofB, _ := resolve.Default.LookupHost(ctx, hostB) // likewise
+	ofA, _ := q.resolver.LookupHost(ctx, hostA) // a host without addresses has none in common
+	ofB, _ := q.resolver.LookupHost(ctx, hostB) // likewise
 	return slices.ContainsFunc(ofA, func(ip string) bool { return slices.Contains(ofB, ip) })
 }
 

@@ -131,7 +131,7 @@ func (all *sentinels) forget() {
 // ask asks a Sentinel about all masters. A thorough question is also about replicas and other Sentinels.
 func (all *sentinels) ask(s *sentinel) {
 	thorough := s.due || s.reports == nil
-	q := question{ctx: s.ctx, thorough: thorough, replicas: all.f.options.Replicas || all.f.options.Candidates}
+	q := question{ctx: s.ctx, resolver: all.f.options.Resolver, thorough: thorough, replicas: all.f.options.Replicas || all.f.options.Candidates}
 	for _, w := range all.watches {
 		q.wanted = append(q.wanted, w.wanted)
 	}

@@ -28,6 +28,7 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
+	"kvorum/client/resolve"
 )
 
 // Node is a server.
@@ -90,6 +91,8 @@ type Options struct {
 
 	// Prefetch, if not nil, is regularly told the hosts of the masters and candidates, to resolve them in advance. It must not wait.
 	Prefetch func(hosts ...string)
+
+	Resolver *resolve.Resolver // compares host names; nil for the operating system's
 }
 
 // equal reports whether two views say the same.

@@ -32,6 +32,7 @@ var (
 		"base/clock": "is the clock",
 		"base/rng":   "seeds from the system",
 		"base/vfs":   "is the file system",
+		"base/vnet":  "is the network",
 		"base/logx":  "writes the log and stamps its lines",
 	}
 )
@@ -62,6 +63,18 @@ var bans = []ban{
 			"programs/restore": "probes the listeners of the local server",
 		},
 		why: "use client.Dialer or client/resolve, which get past a silent name server",
+	},
+	{
+		name: "direct listener", zones: []zone{shell},
+		calls: map[string][]string{"net": {"Listen", "ListenTCP", "ListenUDP", "ListenPacket", "InterfaceAddrs"}, "crypto/tls": {"Listen"}},
+		allowed: map[string]string{
+			"programs/backup":    "its metrics port",
+			"programs/dashboard": "does not run on virtual hosts",
+			"programs/kube":      "does not run on virtual hosts",
+			"programs/proxy":     "its ports for statistics, metrics and Codis",
+			"programs/up":        "starts real processes",
+		},
+		why: "use the vnet.Host, so that test/lab can run the code",
 	},
 	{
 		name: "operating system", zones: pureZones, allowed: edges,

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/nodes/driver"
 	rules "kvorum/rules/cluster"
 )
@@ -63,6 +64,8 @@ type Options struct {
 	KeepAlive func() time.Duration
 	// SendBufferMax returns how many bytes may wait for one connection; 0: any number.
 	SendBufferMax func() int64
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // Driver runs one node.

@@ -24,6 +24,7 @@ const pageBytes = 4096
 // itself. A longer one goes to the file of newest, until Sync replaces nodes.conf.
 type File struct {
 	path string
+	disk vfs.FS
 
 	renamed bool // the folder has to be synced, because the name leads to another file than before; only Sync uses it
 
@@ -56,7 +57,10 @@ func OpenFile(path string) (*File, []byte, error) {
 		return nil, nil, fmt.Errorf("Impossible to lock %s: %s", path, logx.Reason(err))
 	}
 	text, err := vfs.ReadLimited(path, config.FileBytesMax)
-	f := &File{path: path, file: file, size: len(text), sum: checksum(text), renamed: len(text) == 0, newest: newest{path: path + newestSuffix}}
+	f := &File{
+		path: path, disk: vfs.OS{}, file: file, size: len(text), sum: checksum(text), renamed: len(text) == 0,
+		newest: newest{path: path + newestSuffix},
+	}
 	if err == nil {
 		f.text, err = f.newest.open(text)
 	}
@@ -140,12 +144,12 @@ func (f *File) Sync() error {
 	f.mu.Unlock()
 	err := error(nil)
 	if text == nil {
-		err = vfs.Of(file).Sync()
+		err = vfs.Adopt(f.disk, file).Sync()
 	} else {
 		err = f.replace(text)
 	}
 	if err == nil && f.renamed {
-		err = vfs.OS{}.SyncDir(filepath.Dir(f.path))
+		err = f.disk.SyncDir(filepath.Dir(f.path))
 		f.renamed = err != nil
 	}
 	f.mu.Lock()

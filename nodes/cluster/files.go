@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"sync"
+
+	"kvorum/base/vfs"
 )
 
 // Files are nodes.conf at each place where the next start may look for it. CONFIG SET dir adds one, and nobody knows whether CONFIG
@@ -19,12 +21,13 @@ type Files struct {
 	text   []byte     // the last text
 }
 
-// OpenFiles does what OpenFile does.
-func OpenFiles(path string) (*Files, []byte, error) {
+// OpenFiles does what OpenFile does. The fsyncs at that path go through disk.
+func OpenFiles(disk vfs.FS, path string) (*Files, []byte, error) {
 	file, text, err := OpenFile(path)
 	if err != nil {
 		return nil, nil, err
 	}
+	file.disk = disk
 	return &Files{places: []*File{file}, text: text}, text, nil
 }
 

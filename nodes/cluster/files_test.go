@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"kvorum/base/vfs"
 )
 
 func TestNodesConfIsCurrentInBothDirectories(t *testing.T) {
@@ -21,7 +23,7 @@ func TestNodesConfIsCurrentInBothDirectories(t *testing.T) {
 			t.Errorf("%s has %q, not %q: %v", path, text, want, err)
 		}
 	}
-	f, _, err := OpenFiles(first)
+	f, _, err := OpenFiles(vfs.OS{}, first)
 	must(err)
 	must(f.Write([]byte("a myself 1\n")))
 	must(f.Move(second, "a"))

@@ -62,7 +62,7 @@ func (w world) dial(to rules.Dial) {
 		if w.o.Source != nil {
 			source = w.o.Source()
 		}
-		conn, err := client.Dial(ctx, resolve.Options{KeepAlive: -1}, source, client.Address(to.IP, to.Port), func(error) {})
+		conn, err := client.DialOn(ctx, w.o.Resolver, resolve.Options{KeepAlive: -1}, source, client.Address(to.IP, to.Port), func(error) {})
 		conn = asSocket(conn)
 		if err == nil && w.o.Encrypt != nil {
 			conn, err = w.o.Encrypt(ctx, conn, to.IP)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/client/resolve"
 	"kvorum/nodes/driver"
 	rules "kvorum/rules/handover"
 )
@@ -58,6 +59,8 @@ type Options struct {
 	// otherwise Shard is nil.
 	Shard func() rules.Shard
 	TLS   func() *tls.Config // returns the settings for connections to other servers, or nil for plain ones; may be nil
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // world is what the Core of a handover acts on.
@@ -214,7 +217,7 @@ func (w *world) ask(a rules.Ask) rules.Event {
 
 // login connects to a server, with the password if the server wants one, and returns its INFO.
 func (o *Options) login(ctx context.Context, address string) (*client.Conn, string, error) {
-	d := client.Dialer{Timeout: askTimeout}
+	d := client.Dialer{Timeout: askTimeout, Resolver: o.Resolver}
 	if o.TLS != nil {
 		d.TLS = o.TLS()
 	}

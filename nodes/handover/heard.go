@@ -29,6 +29,8 @@ type Hello struct {
 // Heard collects the messages of the Sentinels that watch this server. The zero value is ready for
 // use by any goroutine.
 type Heard struct {
+	Resolver *resolve.Resolver // set before the first use, or never
+
 	mu     sync.Mutex
 	hellos []Hello // at most hellosMax, one for each Sentinel and name
 	news   chan struct{}
@@ -70,7 +72,7 @@ func (h *Heard) maybePrefetchLocked(now time.Time) {
 	}
 	h.prefetchedAt = now
 	for _, hello := range h.hellos {
-		resolve.Default.Prefetch(hello.IP)
+		h.Resolver.Prefetch(hello.IP)
 	}
 }
 

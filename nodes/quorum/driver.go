@@ -26,7 +26,6 @@ import (
 	"kvorum/base/clock"
 	"kvorum/base/logx"
 	"kvorum/base/serving"
-	"kvorum/client/resolve"
 	"kvorum/config"
 	"kvorum/engine"
 	"kvorum/frontend"
@@ -359,7 +358,7 @@ func (g *Group) showStatus() {
 		g.Frontend.Reserve.SetGroup(now.Group.Name)
 	}
 	if !slices.Equal(now.Group.Members, before.Group.Members) {
-		resolve.Default.Prefetch(hostsOf(now.Group.Members)...)
+		g.Frontend.Resolver.Prefetch(hostsOf(now.Group.Members)...)
 	}
 	wonWithBackup := now.Group.Restored > before.Group.Restored && now.Group.Restorer == before.ID && before.ID != ""
 	if wonWithBackup && !g.Files.LogWanted() {

@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"kvorum/base/vfs"
-	"kvorum/client/resolve"
 	"kvorum/config"
 	rules "kvorum/rules/quorum"
 )
@@ -34,7 +33,7 @@ func (g *Group) ReadFile() (err error) {
 	if err == nil && g.Config.String("min-sync-file") == "" && g.Config.Int(setting) > 0 { // without the setting it may be a copy to look at
 		g.findFilesOfOtherPorts(file)
 	}
-	resolve.Default.Prefetch(hostsOf(g.loaded.Group.Members)...)
+	g.Frontend.Resolver.Prefetch(hostsOf(g.loaded.Group.Members)...)
 	g.outdated = g.loaded.AOF != aofName(g.Config)
 	g.files.begin(file, g.loaded, aofName(g.Config))
 	given, k := g.Config.IsSet(setting), g.loaded.Setting

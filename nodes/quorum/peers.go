@@ -10,7 +10,6 @@ import (
 
 	"kvorum/base/logx"
 	"kvorum/client"
-	"kvorum/client/resolve"
 	"kvorum/resp"
 	rules "kvorum/rules/quorum"
 )
@@ -53,7 +52,7 @@ func (p *peers) close() {
 // keepAddresses is the goroutine that resolves the members in advance. Replicas first call each other in an election, which must not
 // wait for DNS.
 func (p *peers) keepAddresses() {
-	resolve.Default.KeepCurrent(p.ctx.Done(), func() []string { return hostsOf(p.g.Status().Group.Members) })
+	p.g.Frontend.Resolver.KeepCurrent(p.ctx.Done(), func() []string { return hostsOf(p.g.Status().Group.Members) })
 }
 
 func hostsOf(members []rules.Member) []string {

@@ -161,7 +161,7 @@ func (r *Node) Run(stop <-chan struct{}) {
 	asking.Go(func() { r.guard(func() { r.askAgain(ctx) }) })
 	go r.guard(func() { r.lost.files.watchRecent(stop) })
 	go r.guard(func() { r.keepBackupMark(stop) })
-	go r.guard(func() { resolve.Default.KeepCurrent(stop, r.peerHosts) })
+	go r.guard(func() { r.front.Resolver.KeepCurrent(stop, r.peerHosts) })
 	r.driver.Run(stop)
 	cancel()
 	asking.Wait()
@@ -278,7 +278,7 @@ func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Dur
 			r.log.Warningf("Closed the connection to %s: a late DNS answer has another address for %s", conn.RemoteAddr(), host)
 		}
 	})
-	conn, err := client.Dial(ctx, d, source, client.Address(host, port), func(err error) {
+	conn, err := client.DialOn(ctx, r.front.Resolver, d, source, client.Address(host, port), func(err error) {
 		r.log.Warningf("Can't connect to %s:%d from bind-source-addr %s, trying any address: %s", host, port, source, logx.Reason(err))
 	})
 	if err != nil {

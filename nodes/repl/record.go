@@ -281,7 +281,7 @@ func (r *Node) changeRecord(change func(c *record)) {
 	c.shown.Store(new(c.now))
 	written := r.files.Remember(c.now)
 	c.mu.Unlock()
-	resolve.Default.Prefetch(r.peerHosts()...)
+	r.front.Resolver.Prefetch(r.peerHosts()...)
 
 	select {
 	case <-written:

@@ -10,7 +10,6 @@ import (
 
 	"kvorum/client"
 	"kvorum/client/resolve"
-	"kvorum/frontend"
 	"kvorum/persist/datadir"
 	rules "kvorum/rules/repl"
 )
@@ -47,7 +46,7 @@ type startup struct {
 func (r *Node) Prepare() {
 	last, s := r.files.Recalled(), &r.startup
 	s.facts = r.startFacts(&last)
-	awaitPeerAddresses(&s.facts)
+	r.awaitPeerAddresses(&s.facts)
 	s.answers = r.askPeers(context.Background(), s.facts.Questions())
 	s.decision = s.facts.Decide(s.answers)
 	r.logDecision(s.decision)
@@ -67,11 +66,11 @@ func (r *Node) Prepare() {
 
 // awaitPeerAddresses looks up the peers of the last run, and waits for those whose answers decide the role or bring back lost writes.
 // A new process has no last addresses, and would take a slow name server for silent peers.
-func awaitPeerAddresses(facts *rules.Start) {
-	resolve.Default.Prefetch(resolve.HostOf(facts.Configured))
-	resolve.Default.Prefetch(resolve.HostsOf(facts.Replicas...)...)
+func (r *Node) awaitPeerAddresses(facts *rules.Start) {
+	r.front.Resolver.Prefetch(resolve.HostOf(facts.Configured))
+	r.front.Resolver.Prefetch(resolve.HostsOf(facts.Replicas...)...)
 	if facts.Role != nil {
-		resolve.Default.Prefetch(resolve.HostOf(facts.Role.Master))
+		r.front.Resolver.Prefetch(resolve.HostOf(facts.Role.Master))
 	}
 
 	needed := facts.Questions()
@@ -80,7 +79,7 @@ func awaitPeerAddresses(facts *rules.Start) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), startLookupMax)
 	defer cancel()
-	resolve.Default.AwaitFirst(ctx, resolve.HostsOf(needed...)...)
+	r.front.Resolver.AwaitFirst(ctx, resolve.HostsOf(needed...)...)
 }
 
 // CopyOf returns the address of the running process that has this server's ID in its cluster or group, "" if none is known. It is valid
@@ -139,7 +138,7 @@ func (r *Node) listensAt(address string) bool {
 	r.cfgMu.RLock()
 	bind, ports := r.cfg.Bind(), []int64{r.cfg.Int("port"), r.cfg.Int("tls-port")}
 	r.cfgMu.RUnlock()
-	return slices.Contains(ports, int64(at.Port())) && frontend.Binds(bind, at.Addr().Unmap())
+	return slices.Contains(ports, int64(at.Port())) && r.front.Sockets.Binds(bind, at.Addr().Unmap())
 }
 
 // isElsewhere reports whether an address is known not to lead to this server. Any host name may, except one that it no longer announces.

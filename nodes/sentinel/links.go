@@ -101,7 +101,7 @@ func (d *Driver) dialTCP(host string, port int, limit time.Time) (conn net.Conn,
 	if d.o.Source != nil {
 		source = d.o.Source()
 	}
-	conn, err = client.Dial(context.Background(), dialer, source, client.Address(ip, port), func(error) {})
+	conn, err = client.DialOn(context.Background(), d.o.Resolver, dialer, source, client.Address(ip, port), func(error) {})
 	return conn, ip, err
 }
 
@@ -128,7 +128,7 @@ func (d *Driver) connect(next dial) error {
 		return err
 	}
 	next.link.local, next.link.remote = hostOf(conn.LocalAddr()), hostOf(conn.RemoteAddr())
-	resolve.Default.Confirm(next.to.Host, conn, func(net.Conn) { d.leaveOutdatedAddress(next.link) })
+	d.o.Resolver.Confirm(next.to.Host, conn, func(net.Conn) { d.leaveOutdatedAddress(next.link) })
 	if d.o.TLS != nil {
 		if config := d.o.TLS(); config != nil {
 			err := d.net.AdoptTLS(conn, next.link, config, limit)

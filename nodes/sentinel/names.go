@@ -45,8 +45,8 @@ func (n *names) init(query resolve.LookupFunc, start func(run func())) {
 
 // askSystem returns the addresses of a host, IPv4 first: servers without an address of IPv6 are more
 // frequent than the reverse, and "localhost" usually has both.
-func askSystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	found, err := resolve.Default.Lookup(resolve.WithCaution(ctx), host) // find decides how long a connection waits
+func (d *Driver) askSystem(ctx context.Context, host string) ([]netip.Addr, error) {
+	found, err := d.o.Resolver.Lookup(resolve.WithCaution(ctx), host) // find decides how long a connection waits
 	slices.SortStableFunc(found, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
 	return found, err
 }

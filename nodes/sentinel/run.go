@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/base/logx"
+	"kvorum/client/resolve"
 	"kvorum/config"
 	"kvorum/netloop"
 	"kvorum/resp"
@@ -39,6 +40,8 @@ type Options struct {
 	// Guard runs a goroutine of the program; l is the event loop if it is a loop's goroutine, else
 	// nil. nil runs the function without a guard.
 	Guard func(l *netloop.Loop, run func())
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }
 
 // Driver runs one Sentinel.
@@ -78,6 +81,7 @@ func newDriver(o Options, m Machine) (*Driver, error) {
 	d := &Driver{o: o, machine: m, replies: resp.NewReplyParser(inputMax)}
 	d.core = NewCore(m, world{d})
 	server, err := netloop.New(netloop.Config{
+		Host:  o.Resolver.Host(),
 		Loops: 1, Guard: o.Guard, MaxInput: func(*netloop.Conn) int64 { return inputMax }, Rest: d.rest,
 	}, handler{d})
 	if err != nil {
@@ -85,7 +89,7 @@ func newDriver(o Options, m Machine) (*Driver, error) {
 	}
 	d.net, d.loop = server, server.Loops()[0]
 	d.log.init(o.Log)
-	d.names.init(askSystem, d.start)
+	d.names.init(d.askSystem, d.start)
 	d.links.open = make(map[rules.LinkID]*serverConn)
 	return d, nil
 }

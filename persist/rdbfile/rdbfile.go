@@ -15,6 +15,7 @@
 package rdbfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -60,6 +61,8 @@ type Options struct {
 	// Aux returns the aux fields that name the replication history of the data as of an offset of
 	// the stream, none if it is unknown. It is called while no command runs.
 	Aux func(offset int64) [][2]string
+
+	Disk vfs.FS // nil for the real file system
 }
 
 // Dumps writes and loads the RDB files of a server.
@@ -89,7 +92,8 @@ type Dumps struct {
 // first file is written or loaded.
 func New(o Options) *Dumps {
 	return &Dumps{
-		eng: o.Engine, ks: o.Engine.KS, clock: o.Clock, log: o.Log, stop: o.Stop, guard: o.Guard, aux: o.Aux, FS: vfs.OS{},
+		eng: o.Engine, ks: o.Engine.KS, clock: o.Clock, log: o.Log, stop: o.Stop, guard: o.Guard, aux: o.Aux,
+		FS: cmp.Or[vfs.FS](o.Disk, vfs.OS{}),
 	}
 }
 

@@ -83,7 +83,7 @@ func (f *fleet) startAppProxy(p *project) (address string) {
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	must(t, cmd.Start())
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() }) // however it ends
-	must(t, eventually(func() error { closed, _ := probe([]service{s}); return errors.Join(closed...) }))
+	must(t, eventually(func() error { closed, _ := new(machine).probe([]service{s}); return errors.Join(closed...) }))
 	return s.address()
 }
 

@@ -94,7 +94,7 @@ func (h *fakeHost) exec(words ...string) (string, error) {
 				return "", err
 			}
 			h.running[s.unit()] = cmd
-			if err := eventually(func() error { closed, _ := probe([]service{s}); return errors.Join(closed...) }); err != nil {
+			if err := eventually(func() error { closed, _ := new(machine).probe([]service{s}); return errors.Join(closed...) }); err != nil {
 				return "", err
 			}
 		}
@@ -143,8 +143,7 @@ func (h *fakeHost) wipe() {
 }
 
 func (h *fakeHost) run(args ...string) error {
-	m := machine{h.root, packageBinary, h.exec, func() (*owner, error) { return &owner{os.Getuid(), os.Getgid()}, nil }}
-	return run(append([]string{"--timeout", "180"}, args...), func() (machine, error) { return m, nil }, h.t.Output())
+	return Virtual{Root: string(h.root), Exec: h.exec}.Run(append([]string{"--timeout", "180"}, args...), h.t.Output())
 }
 
 func (h *fakeHost) install() error { return h.run("install", h.source) }

@@ -25,7 +25,10 @@ func (f *fleet) startRedis(port int, lines string, args ...string) (address stri
 	p, err := child.Start(exec.Command(need.Program(t, "redis-server"), append([]string{conf}, args...)...), &log)
 	must(t, err)
 	t.Cleanup(func() { _ = p.Kill() }) // fails if the process has exited
-	wait.For(t, "that Redis listens", func() bool { closed, _ := probe([]service{{host: host, port: port}}); return len(closed) == 0 })
+	wait.For(t, "that Redis listens", func() bool {
+		closed, _ := new(machine).probe([]service{{host: host, port: port}})
+		return len(closed) == 0
+	})
 	return client.Address(host, port)
 }
 

@@ -21,7 +21,7 @@ func (s *session) install(source directory) error {
 	if s.isRemoved(s.Host) {
 		return s.retire()
 	}
-	if err := cmp.Or(checkLocal(s.Host), s.checkOccupant()); err != nil {
+	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant()); err != nil {
 		return err
 	}
 	stockOn, err := s.checkStock()

@@ -8,28 +8,25 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"kvorum/client"
-	"kvorum/client/resolve"
 	"kvorum/client/topology"
 )
 
 // checkLocal returns an error unless a name or an address is this machine's.
-func checkLocal(host string) error {
-	ips, err := resolve.Default.Lookup(context.Background(), host)
+func (m machine) checkLocal(host string) error {
+	ips, err := m.resolver.Lookup(context.Background(), host)
 	if err != nil {
 		return fmt.Errorf("these are the files of the host %s, whose name does not resolve here. Add it to DNS or /etc/hosts: %w", host, err)
 	}
-	own, err := net.InterfaceAddrs()
+	own, err := m.resolver.Host().Addrs()
 	if err != nil {
 		return err
 	}
 	for _, ip := range ips {
-		isIt := func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") }
-		if ip.IsLoopback() || slices.ContainsFunc(own, isIt) {
+		if ip.IsLoopback() || slices.Contains(own, ip) {
 			return nil
 		}
 	}
@@ -50,7 +47,7 @@ func (s *session) checkFree(services []service, stockOn bool) error {
 			if stockOn && port == defaultPort {
 				continue
 			}
-			l, err := net.Listen("tcp", net.JoinHostPort(bind, strconv.Itoa(port)))
+			l, err := s.resolver.Host().Listen(net.ListenConfig{}, "tcp", net.JoinHostPort(bind, strconv.Itoa(port)))
 			if err != nil {
 				return fmt.Errorf("%s needs port %d: %s. Stop the process that ss -ltnp shows there, or use kvorum init --port", own.unit(), port, client.Reason(err))
 			}
@@ -107,7 +104,7 @@ func (s *session) probeOthers(d *deployment) (absent []absentHost, closed error)
 		absent = nil
 		for _, m := range d.Hosts {
 			services := slices.DeleteFunc(s.services(m), func(other service) bool { return other.program == proxy })
-			failures, tried := probe(services)
+			failures, tried := s.probe(services)
 			switch {
 			case len(failures) == tried:
 				absent = append(absent, absentHost{m.Name, errors.Is(failures[0], syscall.ECONNREFUSED), failures[0]})
@@ -124,7 +121,7 @@ func (s *session) probeOthers(d *deployment) (absent []absentHost, closed error)
 	return absent, closed
 }
 
-func probe(services []service) (failures []error, tried int) {
+func (m machine) probe(services []service) (failures []error, tried int) {
 	var ports []int
 	for _, s := range services {
 		ports = append(ports, s.port)
@@ -133,7 +130,7 @@ func probe(services []service) (failures []error, tried int) {
 		}
 	}
 	failures = topology.AskAll(ports, func(port int) error {
-		conn, err := client.Dialer{Timeout: askTimeout}.Connect(context.Background(), client.Address(services[0].host, port))
+		conn, err := client.Dialer{Timeout: askTimeout, Resolver: m.resolver}.Connect(context.Background(), client.Address(services[0].host, port))
 		if err != nil {
 			return fmt.Errorf("port %d of %s is closed or unreachable (%w). Check that host, its services and the firewall", port, services[0].host, err)
 		}

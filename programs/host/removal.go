@@ -79,7 +79,7 @@ func (s *session) checkNotLeftBehind(founded func() bool) error {
 
 // retire is kvorum host install on a removed host.
 func (s *session) retire() error {
-	if err := cmp.Or(checkLocal(s.Host), s.checkOccupant()); err != nil {
+	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant()); err != nil {
 		return err
 	}
 	if !exists(s.etc(connectionFile)) {

@@ -64,7 +64,7 @@ func (s *session) authenticate(dir directory) error {
 		return err
 	}
 	s.dialer, _, err = c.Dialers()
-	s.dialer.Timeout = askTimeout
+	s.dialer.Timeout, s.dialer.Resolver = askTimeout, s.resolver
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/client/resolve"
 )
 
 // Each unit is its own file followed by units/common. tools/package.sh builds the same.
@@ -36,6 +37,8 @@ type machine struct {
 	binary string
 	exec   func(words ...string) (output string, err error)
 	user   func() (*owner, error) // returns the services' user, whom it creates if necessary
+
+	resolver *resolve.Resolver // nil for the operating system's
 }
 
 func thisMachine() (machine, error) {
@@ -159,7 +162,7 @@ func (m machine) checkStock() (on bool, err error) {
 	case !running:
 		return true, nil
 	}
-	conn, err := client.Dialer{Timeout: askTimeout}.Dial(context.Background(), client.Address("127.0.0.1", defaultPort))
+	conn, err := client.Dialer{Timeout: askTimeout, Resolver: m.resolver}.Dial(context.Background(), client.Address("127.0.0.1", defaultPort))
 	if err != nil {
 		return refuse("does not answer")
 	}

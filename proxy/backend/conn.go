@@ -89,7 +89,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 	go func() {
 		ctx, cancel := context.WithDeadline(dialing, limit)
 		defer cancel()
-		conn, err := dial(ctx, source, s.Address)
+		conn, err := s.Access.dial(ctx, source, s.Address)
 		switch {
 		case err != nil:
 		case s.Access.TLS == nil || IsSocket(s.Address):

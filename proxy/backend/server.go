@@ -42,11 +42,11 @@ type Health interface {
 func IsSocket(address string) bool { return strings.HasPrefix(address, "/") }
 
 // dial makes a connection that is not encrypted. source is its local address, if that can be used; "" for any.
-func dial(ctx context.Context, source, address string) (net.Conn, error) {
+func (a *Access) dial(ctx context.Context, source, address string) (net.Conn, error) {
 	if IsSocket(address) {
-		return client.Dialer{}.Connect(ctx, address)
+		return client.Dialer{Resolver: a.Resolver}.Connect(ctx, address)
 	}
-	return client.Dial(ctx, resolve.Options{}, source, address, func(error) {})
+	return client.DialOn(ctx, a.Resolver, resolve.Options{}, source, address, func(error) {})
 }
 
 // hostOf returns the host of HOST:PORT.
@@ -57,7 +57,7 @@ func hostOf(address string) string {
 
 // dialer returns the settings for a server. Connections to Unix sockets are never encrypted.
 func (a *Access) dialer(address string, timeout time.Duration) client.Dialer {
-	d := client.Dialer{User: a.User, Password: a.Password, Timeout: timeout}
+	d := client.Dialer{User: a.User, Password: a.Password, Timeout: timeout, Resolver: a.Resolver}
 	if !IsSocket(address) {
 		d.TLS = a.TLS
 	}
@@ -82,4 +82,6 @@ func (a *Access) Connect(ctx context.Context, address string, patience time.Dura
 type Access struct {
 	User, Password string      // "" for none
 	TLS            *tls.Config // nil: connections are not encrypted
+
+	Resolver *resolve.Resolver // the network and its host names; nil for the operating system's
 }

@@ -18,6 +18,7 @@ package errfs
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"sync"
 
 	"kvorum/base/vfs"
@@ -155,6 +156,9 @@ func (f *FS) open(op, name string, open func(string) (vfs.File, error)) (vfs.Fil
 	}
 	return &file{inner, f}, nil
 }
+
+// Adopt is for vfs.Adopt.
+func (f *FS) Adopt(opened *os.File) vfs.File { return &file{vfs.Adopt(f.inner, opened), f} }
 
 // Rename implements vfs.FS.
 func (f *FS) Rename(from, to string) error {
