@@ -1,0 +1,183 @@
+//go:build portable
+
+package lab
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/client"
+)
+
+func (t *trial) judge() {
+	t.checkFailovers()
+	t.checkHealth()
+	t.Await(t.Settled)
+	master := t.ownShard().master
+	for _, w := range t.writers {
+		stored := map[int]int{} // how often the list has each value
+		for _, element := range master.Must("LRANGE", w.key(), "0", "-1").Elems {
+			value, _ := strconv.Atoi(string(element.Str))
+			stored[value]++
+		}
+		t.checkLoss(w, stored)
+		t.checkPauses(w)
+		t.checkExactlyOnce(w, stored)
+	}
+}
+
+// wasReplaced reports whether the fault has cost the clients' master its role.
+func (t *trial) wasReplaced() bool {
+	return slices.ContainsFunc(t.failovers, func(f failover) bool { return f.from == t.master })
+}
+
+// Check 1: no acknowledged write is lost. Without --sync, those of a master that is replaced after it has died or fallen silent may be.
+func (t *trial) checkLoss(w *writer, stored map[int]int) {
+	mayLose := !t.deployment.isSynchronous() && t.wasReplaced() && t.fault.is(kills|cutsOff|freezes)
+	for _, a := range w.attempts {
+		if a.outcome == acknowledged && stored[a.value] == 0 && !(mayLose && t.meetsTheFault(a)) {
+			t.Errorf("check 1: %s has lost write %d, acknowledged at %s", w.name, a.value, t.timeline.stamp(a.at))
+			return
+		}
+	}
+}
+
+// meetsTheFault reports whether an attempt may have gone to a server that the fault had hit.
+func (t *trial) meetsTheFault(a attempt) bool {
+	atVictim := slices.Contains(t.hit, a.to) || a.to == nil || a.to.Kind == Proxy
+	return atVictim && a.at.After(t.began.Add(-writeEvery)) && a.from.Before(t.heardAgain())
+}
+
+// heardAgain returns when the nodes have heard each other again at the latest: they reconnect, or TCP retransmits.
+func (t *trial) heardAgain() time.Time {
+	if t.fault.is(cutsOff) {
+		return t.ended.Add(time.Second + min(t.duration, t.deployment.timeout/2))
+	}
+	return t.ended.Add(time.Second)
+}
+
+// pauseMax returns the row's limit for check 2.
+func (t *trial) pauseMax() time.Duration {
+	limit := t.deployment.pauses[t.fault.pause]
+	switch {
+	case t.fault.is(allHosts):
+		return t.duration + limit
+	case len(t.hitMasters) == 0:
+		return t.deployment.pauses[harmless]
+	}
+	return limit
+}
+
+// Check 2: each client writes again in time. Its time begins anew while its own connection is silent, or maxclients turns it away.
+func (t *trial) checkPauses(w *writer) {
+	var longest time.Duration
+	since := w.attempts[0].from
+	worst := since
+	for _, a := range w.attempts {
+		isMuted := t.fault.is(mutes) && !w.follows && slices.Contains(t.hit, a.to) && a.outcome != unsent && a.from.Before(t.ended) && !a.at.Before(t.ended)
+		if isMuted || client.IsReply(a.err, "ERR max number of clients") {
+			since = a.at
+		}
+		if a.at.Sub(since) > longest {
+			longest, worst = a.at.Sub(since), since
+		}
+		if a.outcome == acknowledged {
+			since = a.at
+		}
+	}
+	t.timeline.note(w.name, "longest pause: %v", longest.Round(ms))
+	if longest > t.pauseMax() {
+		t.Errorf("check 2: %s could not write for %v from %s on; the limit is %v", w.name, longest.Round(ms), t.timeline.stamp(worst), t.pauseMax())
+	}
+}
+
+// electionTime is how long a failover may take from its beginning to the promotion.
+const electionTime = 1500 * ms
+
+// Check 3: no failover is needless.
+func (t *trial) checkFailovers() {
+	patience := t.deployment.timeout
+	switch t.fault.pause {
+	case planned, crashed:
+		patience = 0
+	case diskFailed:
+		patience = min(patience, 3*time.Second)
+	case busy:
+		if !t.deployment.isCluster() {
+			patience = 5 * time.Second
+		}
+	}
+	for _, f := range t.failovers {
+		why := ""
+		switch {
+		case f.spreads:
+		case !slices.Contains(t.hit, f.from):
+			why = "nothing was wrong with it"
+		case t.fault.is(needsNoFailover):
+			why = "that does not help"
+		case patience > 0 && t.duration <= patience/2:
+			why = "the fault was short"
+		case f.at.After(t.heardAgain().Add(electionTime)):
+			why = "the fault was over"
+		}
+		if why != "" {
+			t.Errorf("check 3: %s was replaced at %s, although %s", f.from, t.timeline.stamp(f.at), why)
+		}
+	}
+}
+
+// Check 4: without a good reason, no write is executed twice, and none is left without both a reply and an effect.
+func (t *trial) checkExactlyOnce(w *writer, stored map[int]int) {
+	serverFailed := t.fault.is(kills|cutsOff|fills) || t.fault.is(freezes) && t.wasReplaced()
+	for i, a := range w.attempts {
+		if serverFailed && t.meetsTheFault(a) {
+			continue
+		}
+		harm := ""
+		isLast := i+1 == len(w.attempts) || w.attempts[i+1].value != a.value
+		switch {
+		case stored[a.value] > 1 && (a.outcome == unanswered || i == 0 || w.attempts[i-1].value != a.value && isLast):
+			harm = "was executed twice"
+		case a.outcome == unanswered && !w.resends && stored[a.value] == 1:
+			harm = "was executed but not answered, so a retry would double it"
+		case a.outcome == unanswered && !w.resends && !t.isDemoted(a.to, a.at):
+			harm = "was dropped"
+		}
+		if harm != "" {
+			t.Errorf("check 4: write %d of %s, sent at %s, %s", a.value, w.name, t.timeline.stamp(a.from), harm)
+			return
+		}
+	}
+}
+
+// isDemoted reports whether a server has lost its role by about a time. It then sends its clients away by closing their connections.
+func (t *trial) isDemoted(s *Service, at time.Time) (demoted bool) {
+	for _, f := range t.failovers {
+		demoted = demoted && (f.to != s || f.at.After(at)) || f.from == s && f.at.Before(at.Add(electionTime))
+	}
+	return demoted
+}
+
+// Check 5: the deployment is healthy again, and survives the loss of any host.
+func (t *trial) checkHealth() {
+	const spreadDelay = 300 * time.Second // for which a host that keeps crashing gets no masters
+	err := t.health()
+	if err != nil && t.fault.is(repeats) {
+		time.Sleep(spreadDelay)
+		err = t.health()
+	}
+	if err != nil {
+		t.Errorf("check 5: %v", err)
+	}
+}
+
+func (l *Lab) health() error {
+	report, err := l.Tool("status")
+	if err == nil && !strings.Contains(report, "any host: yes") {
+		return fmt.Errorf("it would not survive the loss of a host:\n%s", report)
+	}
+	return err
+}

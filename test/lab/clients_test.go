@@ -1,0 +1,230 @@
+//go:build portable
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvorum/base/slot"
+	"kvorum/client"
+	"kvorum/client/topology"
+	"kvorum/resp"
+)
+
+// clientKind is how an application behaves. All follow MOVED, and look for the master when they have no connection.
+type clientKind struct {
+	name       string
+	follows    bool                // it also looks after each error, and while it waits; it gives a write up if the master has changed
+	resends    bool                // after a lost connection, it sends the unanswered write again
+	halfCloses bool                // it connects for each write, and shuts its sending side down behind it
+	proxy      func(*trial) string // its only address
+}
+
+var clientKinds = []clientKind{
+	{name: "follower", follows: true},
+	{name: "lettuce"},
+	{name: "ioredis", resends: true},
+	{name: "netcat", follows: true, halfCloses: true},
+	{name: "proxy-port", resends: true, proxy: func(t *trial) string { return client.Address(t.bystander.Name, ProxyPort) }},
+	{name: "app-proxy", resends: true, proxy: func(*trial) string { return appProxyAddress }},
+}
+
+var appProxyAddress = client.Address("127.0.0.1", AppProxyPort)
+
+const (
+	tag        = "{b}" // of all keys
+	writeEvery = 50 * ms
+	lookEvery  = 100 * ms // also the timeout for connecting and for asking
+)
+
+// writer appends 0, 1, 2... to a list of its own, one write at a time.
+type writer struct {
+	clientKind
+	t        *trial
+	dialer   client.Dialer
+	attempts []attempt
+
+	informants []*connection // Sentinels or nodes, which it asks in turn
+	address    string        // "" if it has to ask
+	socket     net.Conn
+	conn       *client.Conn
+}
+
+// attempt is one try to get a value stored.
+type attempt struct {
+	value    int
+	to       *Service // nil for a proxy
+	from, at time.Time
+	outcome  outcome
+	err      error
+}
+
+type outcome string
+
+const (
+	acknowledged outcome = "acknowledged"
+	refused      outcome = "refused" // by an error reply
+	unsent       outcome = "not sent"
+	unanswered   outcome = "disconnected"
+	abandoned    outcome = "given up"
+)
+
+func (t *trial) newWriter(kind clientKind) *writer {
+	w := &writer{clientKind: kind, t: t, dialer: t.AppDialer()}
+	w.dialer.Timeout = lookEvery
+	port := SentinelPort
+	if t.deployment.isCluster() {
+		port = ServerPort
+	}
+	for _, at := range t.Rand.Perm(len(t.Hosts)) {
+		address := client.Address(t.Hosts[at].Name, port)
+		w.informants = append(w.informants, &connection{address: address, dialer: func() client.Dialer { return w.dialer }})
+	}
+	return w
+}
+
+func (w *writer) key() string { return tag + w.name }
+
+func (w *writer) run(ctx context.Context) {
+	defer w.disconnect()
+	told := ""
+	for value := 0; ctx.Err() == nil; time.Sleep(writeEvery) {
+		a := attempt{value: value, from: time.Now()}
+		a.outcome, a.err = w.write(ctx, value)
+		a.to, a.at = w.t.ServiceAt(w.address), time.Now()
+		w.attempts = append(w.attempts, a)
+		if news := fmt.Sprint(a.outcome, " at ", w.address, " ", cmp.Or[any](a.err, "")); news != told || a.at.Sub(a.from) > time.Second {
+			w.t.timeline.note(w.name, "write %d: %s", value, news)
+			told = news
+		}
+
+		if a.outcome != unsent && (a.outcome != unanswered || !w.resends) {
+			value++
+		}
+		switch {
+		case client.IsReply(a.err, "MOVED"):
+			w.disconnect()
+			w.address = strings.Fields(a.err.Error())[2]
+		case a.outcome == acknowledged && w.halfCloses:
+			w.disconnect()
+			time.Sleep(3 * writeEvery) // its handshakes are most of the lab's CPU time
+		case a.outcome == acknowledged, a.outcome == refused && !w.follows:
+		case a.outcome == refused && !w.halfCloses && !w.hasMoved():
+		default:
+			w.disconnect()
+		}
+	}
+}
+
+func (w *writer) write(ctx context.Context, value int) (outcome, error) {
+	if w.conn == nil {
+		if err := w.connect(); err != nil {
+			return unsent, err
+		}
+	}
+	conn := w.conn
+	if err := conn.Send(resp.AppendCommandStrings(nil, "RPUSH", w.key(), strconv.Itoa(value))); err != nil {
+		return unsent, err
+	}
+	if w.halfCloses {
+		_ = w.socket.(interface{ CloseWrite() error }).CloseWrite() // the read fails, too
+	}
+
+	result := make(chan error, 1)
+	go func() {
+		reply, err := conn.Read()
+		if err == nil && reply.Type == '-' {
+			err = &client.ReplyError{Text: string(reply.Str)}
+		}
+		result <- err
+	}()
+	for {
+		select {
+		case err := <-result:
+			return outcomeOf(err), err
+		case <-time.After(lookEvery):
+			if ctx.Err() != nil || w.follows && w.hasMoved() {
+				return abandoned, nil
+			}
+		}
+	}
+}
+
+func outcomeOf(err error) outcome {
+	switch {
+	case err == nil:
+		return acknowledged
+	case client.IsReply(err):
+		return refused
+	}
+	return unanswered
+}
+
+func (w *writer) connect() (err error) {
+	dialer := w.dialer
+	switch {
+	case w.proxy != nil:
+		w.address, dialer.Timeout = w.proxy(w.t), time.Minute // the proxy may ask a server about the password
+	case w.address == "":
+		w.address, err = w.findMaster()
+	}
+	if err != nil {
+		return err
+	}
+	if w.address == appProxyAddress {
+		dialer.TLS = nil
+	}
+	w.socket, err = dialer.Connect(context.Background(), w.address)
+	if err != nil {
+		return err
+	}
+	w.conn = client.New(w.socket, dialer.Timeout)
+	defer w.conn.SetTimeout(testMax)
+	return dialer.Greet(w.conn.Call)
+}
+
+func (w *writer) disconnect() {
+	if w.conn != nil {
+		w.conn.Close()
+	}
+	w.conn, w.address = nil, ""
+}
+
+func (w *writer) hasMoved() bool {
+	master, err := w.findMaster()
+	return err == nil && w.t.ServiceAt(master) != w.t.ServiceAt(w.address)
+}
+
+// findMaster believes the first informant that answers, and begins with another one each time.
+func (w *writer) findMaster() (address string, err error) {
+	for range w.informants {
+		w.informants = append(w.informants[1:], w.informants[0])
+		address, err = w.ask(w.informants[0].call)
+		if err == nil {
+			break
+		}
+	}
+	return address, err
+}
+
+func (w *writer) ask(informant client.Sender) (string, error) {
+	if !w.t.deployment.isCluster() {
+		host, port, err := topology.AskMaster(informant, Name)
+		return net.JoinHostPort(host, port), err
+	}
+	ranges, err := informant("CLUSTER", "SLOTS")
+	own := int64(slot.Of([]byte(tag)))
+	for _, r := range ranges.Elems {
+		if first, last, master := r.Elems[0].Int, r.Elems[1].Int, r.Elems[2].Elems; first <= own && own <= last {
+			return client.Address(string(master[0].Str), int(master[1].Int)), nil
+		}
+	}
+	return "", cmp.Or(err, errors.New("the slot has no master"))
+}

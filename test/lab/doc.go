@@ -1,0 +1,18 @@
+// Package lab runs whole deployments in virtual time: the real servers, Sentinels, proxies and tools, with the files of kvorum init, their
+// users, TLS and unshortened timeouts. Time passes only while every goroutine waits (testing/synctest), so a test can assert how long a
+// failover takes on any machine. A seed repeats the faults, but not the order of goroutines.
+//
+//	make lab                                        everything
+//	make lab RUN='Sweep/cluster-sync/stalled_disk'  some rows; TESTFLAGS=-timeline also prints the timelines of those that pass
+//
+// Where things are:
+//
+//	sweep_test.go      the table of deployments, faults and durations
+//	faults_test.go     how each fault is caused
+//	clients_test.go    the kinds of applications
+//	checks_test.go     how a row is judged
+//	lab.go, host.go, service.go, disk.go, network/   the fixture
+//
+// Every test fails on an ACL denial, on a server that ends with an error, and on leaked memory blocks or goroutines. A failure prints one
+// merged timeline of all hosts. docs/design/tests.md says what the lab cannot show.
+package lab

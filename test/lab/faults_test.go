@@ -1,0 +1,160 @@
+//go:build portable
+
+package lab
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+
+	"kvorum/client"
+	"kvorum/client/resolve"
+)
+
+// restartDelay is RestartSec of the data server's unit.
+const restartDelay = 100 * ms
+
+// during turns a fault on and off.
+func (t *trial) during(set func(on bool)) {
+	set(true)
+	time.Sleep(t.duration)
+	set(false)
+}
+
+func (t *trial) timeLeft() time.Duration { return t.duration - time.Since(t.began) }
+
+func crash(t *trial) {
+	Kill(t.victim)
+	time.Sleep(t.duration)
+	t.victim.Start()
+}
+
+func crashAndRestart(t *trial) {
+	Kill(t.victim)
+	time.Sleep(restartDelay)
+	t.victim.Start()
+}
+
+func (t *trial) crashEvery(lifetime time.Duration) {
+	for t.timeLeft() > 0 {
+		crashAndRestart(t)
+		time.Sleep(min(lifetime, t.timeLeft()))
+	}
+}
+
+func crashLoop(t *trial) { t.crashEvery(800 * ms) }
+
+func (t *trial) setLoadTime(d time.Duration) {
+	t.victim.Configure("key-load-delay %d", d.Microseconds()/storedKeys)
+}
+
+func slowLoad(t *trial) {
+	t.setLoadTime(t.duration)
+	crashAndRestart(t)
+	t.Must(t.victim.awaitReady())
+	t.victim.Must("CONFIG", "SET", "key-load-delay", "0")
+}
+
+// crashInEachLoad is a host that has too little memory for the data.
+func crashInEachLoad(t *trial) {
+	t.setLoadTime(10 * time.Second)
+	t.crashEvery(3 * time.Second)
+	t.setLoadTime(0)
+	crashAndRestart(t)
+}
+
+func reboot(t *trial) {
+	t.victim.Host.Shutdown()
+	time.Sleep(t.duration)
+	t.victim.Host.Boot()
+}
+
+func pause(t *trial) { t.during(t.victim.SetPaused) }
+
+// pauseInACrowd has an application that opens a connection for each request.
+func pauseInACrowd(t *trial) {
+	crowd := t.App.Start()
+	defer crowd.Kill()
+	address := client.Address(t.victim.Host.IP().String(), t.victim.Port)
+	for range 600 {
+		go crowd.Dial(t.T.Context(), new(net.Dialer), "tcp", address)
+	}
+	pause(t)
+}
+
+func slowCommand(t *trial) {
+	dialer := t.victim.Host.localAdmin()
+	dialer.Timeout += t.duration
+	c, err := dialer.Dial(t.T.Context(), t.victim.String())
+	t.Must(err)
+	defer c.Close()
+	if _, err := c.Call("DEBUG", "SLEEP", fmt.Sprint(t.duration.Seconds())); client.IsReply(err) {
+		t.T.Fatal(err)
+	}
+	time.Sleep(t.timeLeft()) // a failover may have closed the connection
+}
+
+func silence(t *trial) { t.during(t.victim.Host.SetSilent) }
+
+// cutOneLink spares the hosts of the master and the bystander, between which the proxy port needs its link.
+func cutOneLink(t *trial) {
+	other := t.bystander
+	if t.place == atMaster {
+		other = filter(t.Hosts, func(h *Host) bool { return h != t.victim.Host && h != t.bystander })[0]
+	}
+	t.during(func(on bool) { t.victim.Host.SetCut(other.Machine, on) })
+}
+
+// cutAllLinks spares those of the application.
+func cutAllLinks(t *trial) {
+	t.during(func(on bool) {
+		for i, h := range t.Hosts {
+			for _, other := range t.Hosts[:i] {
+				h.SetCut(other.Machine, on)
+			}
+		}
+	})
+}
+
+func stallDisks(t *trial) {
+	t.during(func(on bool) {
+		for _, s := range t.hit {
+			s.Host.SetDiskStalled(on)
+		}
+	})
+}
+
+func fillDisk(t *trial) { t.during(t.victim.Host.SetDiskFull) }
+
+// crowdOut connects clients to the victim, and lowers maxclients to their number. So no place becomes free until they leave.
+func (t *trial) crowdOut() (leave func()) {
+	const crowd = 60
+	p := t.App.Start()
+	app := t.AppDialer()
+	app.Resolver = resolve.On(p)
+	for range crowd {
+		_, err := app.Dial(t.T.Context(), t.victim.String())
+		t.Must(err)
+	}
+	t.victim.Must("CONFIG", "SET", "maxclients", strconv.Itoa(crowd))
+	return p.Kill
+}
+
+func useUpMaxClients(t *trial) {
+	defer t.crowdOut()()
+	time.Sleep(t.duration)
+}
+
+func lockOutReplicas(t *trial) {
+	defer t.crowdOut()()
+	t.victim.Must("CLIENT", "KILL", "TYPE", "replica")
+	time.Sleep(t.duration)
+}
+
+// delayDNS is a first name server that does not answer.
+func delayDNS(t *trial) {
+	t.victim.Host.SetDNSDelay(5 * time.Second)
+	time.Sleep(t.duration)
+	t.victim.Host.SetDNSDelay(0)
+}

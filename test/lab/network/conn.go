@@ -1,0 +1,192 @@
+package network
+
+import (
+	"cmp"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+var errReset = failure("read", syscall.ECONNRESET)
+
+// conn is one end of a connection:
+//
+//	Write ─► unsent, ending ─► transmit ─► the peer's received, ended ─► Read
+type conn struct {
+	owner   *Process
+	peer    *conn
+	local   net.Addr
+	changed sync.Cond
+
+	unsent       []byte
+	ending       error // what follows unsent: io.EOF for a FIN, or errReset
+	transmitting bool  // a call of transmit is due
+	received     []byte
+	ended        error // what follows received
+
+	shut, closed                bool // for writing; altogether
+	readDeadline, writeDeadline time.Time
+}
+
+func connectLocked(from, to *Process, source, target net.Addr) (near, far *conn) {
+	near = &conn{owner: from, local: source, changed: sync.Cond{L: &from.net.mu}}
+	far = &conn{owner: to, local: target, changed: sync.Cond{L: &from.net.mu}, peer: near}
+	near.peer = far
+	from.conns[near], to.conns[far] = true, true
+	return near, far
+}
+
+// awaitLocked waits until ready returns true. deadline may change meanwhile.
+func (c *conn) awaitLocked(op string, deadline *time.Time, ready func() bool) error {
+	for {
+		switch {
+		case c.closed:
+			return failure(op, net.ErrClosed)
+		case !deadline.IsZero() && time.Until(*deadline) <= 0:
+			return failure(op, os.ErrDeadlineExceeded)
+		case ready():
+			return nil
+		case deadline.IsZero():
+			c.changed.Wait()
+		default:
+			alarm := time.AfterFunc(time.Until(*deadline), func() { c.owner.net.locked(c.changed.Broadcast) })
+			c.changed.Wait()
+			alarm.Stop()
+		}
+	}
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	defer c.owner.AwaitRunning()
+	c.changed.L.Lock()
+	defer c.changed.L.Unlock()
+	if err := c.awaitLocked("read", &c.readDeadline, func() bool { return len(c.received) > 0 || c.ended != nil }); err != nil {
+		return 0, err
+	}
+	if len(c.received) == 0 {
+		return 0, c.ended
+	}
+	if !c.peer.hasRoomLocked() {
+		c.peer.changed.Broadcast()
+	}
+	n := copy(b, c.received)
+	c.received = c.received[n:]
+	return n, nil
+}
+
+func (c *conn) hasRoomLocked() bool { return len(c.unsent)+len(c.peer.received) < windowBytes }
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	if hook := c.owner.BeforeWrite; hook != nil {
+		hook(b)
+	}
+	c.owner.AwaitRunning()
+	c.changed.L.Lock()
+	defer c.changed.L.Unlock()
+	if err := c.awaitLocked("write", &c.writeDeadline, func() bool { return c.shut || c.hasRoomLocked() }); err != nil {
+		return 0, err
+	}
+	if c.shut {
+		return 0, failure("write", syscall.EPIPE)
+	}
+	c.unsent = append(c.unsent, b...)
+	c.sendLocked()
+	return len(b), nil
+}
+
+func (c *conn) sendLocked() {
+	if !c.transmitting {
+		c.transmitting = true
+		time.AfterFunc(latency, func() { c.transmit(retransmitMin) })
+	}
+}
+
+// transmit delivers what is unsent, or tries again after backoff.
+func (c *conn) transmit(backoff time.Duration) {
+	c.changed.L.Lock()
+	defer c.changed.L.Unlock()
+	peer := c.peer
+	switch {
+	case c.closed && peer.closed:
+	case !c.owner.machine.reachesLocked(peer.owner.machine):
+		time.AfterFunc(backoff, func() { c.transmit(min(2*backoff, retransmitMax)) })
+		return
+	case peer.closed:
+		peer.ending = errReset
+		peer.sendLocked()
+	default:
+		peer.received = append(peer.received, c.unsent...)
+		peer.ended = cmp.Or(peer.ended, c.ending)
+		peer.shut = peer.shut || c.ending == errReset
+		peer.changed.Broadcast()
+	}
+	c.unsent, c.transmitting = c.unsent[:0], false
+}
+
+// Unacknowledged returns the bytes that the peer's kernel has not acknowledged, as SIOCOUTQ does.
+func (c *conn) Unacknowledged() (bytes int) {
+	c.owner.net.locked(func() { bytes = len(c.unsent) })
+	return bytes
+}
+
+// CloseWrite is that of a net.TCPConn.
+func (c *conn) CloseWrite() error {
+	c.owner.net.locked(func() { c.endLocked(io.EOF) })
+	return nil
+}
+
+func (c *conn) endLocked(how error) {
+	c.shut, c.ending = true, how
+	c.sendLocked()
+	c.changed.Broadcast()
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	c.owner.AwaitRunning()
+	c.owner.net.locked(c.closeLocked)
+	return nil
+}
+
+func (c *conn) closeLocked() {
+	if c.closed {
+		return
+	}
+	c.closed = true
+	delete(c.owner.conns, c)
+	if len(c.received) > 0 {
+		c.endLocked(errReset)
+	} else {
+		c.endLocked(io.EOF)
+	}
+}
+
+// LocalAddr implements net.Conn.
+func (c *conn) LocalAddr() net.Addr { return c.local }
+
+// RemoteAddr implements net.Conn.
+func (c *conn) RemoteAddr() net.Addr { return c.peer.local }
+
+// SetDeadline implements net.Conn.
+func (c *conn) SetDeadline(t time.Time) error { return c.set(t, &c.readDeadline, &c.writeDeadline) }
+
+// SetReadDeadline implements net.Conn.
+func (c *conn) SetReadDeadline(t time.Time) error { return c.set(t, &c.readDeadline) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.set(t, &c.writeDeadline) }
+
+func (c *conn) set(t time.Time, deadlines ...*time.Time) error {
+	c.owner.net.locked(func() {
+		for _, deadline := range deadlines {
+			*deadline = t
+		}
+		c.changed.Broadcast()
+	})
+	return nil
+}

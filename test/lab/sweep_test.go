@@ -1,0 +1,178 @@
+//go:build portable
+
+package lab
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The sweep: each deployment, under each fault, at each place, for each duration. All kinds of clients write meanwhile
+// (clients_test.go), and five checks judge the result (checks_test.go). To extend it, add a line to one of the tables.
+
+// deployment has the arguments of kvorum init, and the times that the manual states for the result.
+type deployment struct {
+	name, args string
+	timeout    time.Duration // the failure timeout
+	pauses     pauses
+}
+
+// pauses are the longest pauses of writes, by what happens to a master. They include the clients' own delays.
+type pauses [causes]time.Duration
+
+type cause int
+
+const (
+	harmless cause = iota // also whatever hits no master
+	planned
+	crashed
+	silent
+	busy
+	diskFailed
+	causes
+)
+
+const ms = time.Millisecond
+
+var deployments = []deployment{
+	{"sentinel", "sentinel", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
+	{"sentinel-sync", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
+	{"cluster", "cluster", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
+	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 3500 * ms, 4500 * ms}},
+}
+
+// fault is a line of the sweep.
+type fault struct {
+	name   string
+	cause  func(*trial) // makes the fault last for trial.duration, and ends it
+	places place
+	pause  cause
+	traits trait
+}
+
+var faults = []fault{
+	{"crash and restart", crashAndRestart, anywhere, crashed, kills | instant},
+	{"crash", crash, anywhere, crashed, kills},
+	{"crash loop", crashLoop, anywhere, crashed, kills | repeats},
+	{"slow load", slowLoad, servers, crashed, kills},
+	{"crash in each load", crashInEachLoad, servers, crashed, kills | repeats},
+	{"reboot", reboot, servers, planned, wholeHost | mutes},
+	{"paused process", pause, anywhere, busy, freezes | mutes},
+	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
+	{"slow command", slowCommand, servers, busy, freezes | mutes},
+	{"silent host", silence, servers, silent, wholeHost | cutsOff | mutes},
+	{"one cut link", cutOneLink, servers, harmless, cutsOff | needsNoFailover},
+	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
+	{"stalled disk", stallDisks, servers, diskFailed, wholeHost},
+	{"all disks stalled", stallDisks, atMaster, diskFailed, allHosts | needsNoFailover},
+	{"full disk", fillDisk, servers, diskFailed, wholeHost | fills},
+	{"maxclients", useUpMaxClients, anywhere, harmless, needsNoFailover},
+	{"maxclients and a reconnect", lockOutReplicas, atMaster, crashed, needsNoFailover},
+	{"slow DNS", delayDNS, servers, harmless, needsNoFailover},
+}
+
+// duration is how long a fault lasts.
+type duration struct {
+	name string
+	of   func(timeout time.Duration) time.Duration
+}
+
+var durations = []duration{
+	{"half", func(timeout time.Duration) time.Duration { return timeout / 2 }},
+	{"just under", func(timeout time.Duration) time.Duration { return timeout * 9 / 10 }},
+	{"just over", func(timeout time.Duration) time.Duration { return timeout * 5 / 4 }},
+	{"triple", func(timeout time.Duration) time.Duration { return timeout * 3 }},
+	{"for good", func(time.Duration) time.Duration { return 70 * time.Second }}, // beyond every limit, and beyond repl-timeout
+}
+
+// sample has the rows that always run.
+var sample = []string{
+	"sentinel/stalled disk/master/just under",
+	"sentinel/crash in each load/master/triple",
+	"sentinel/maxclients and a reconnect/master/triple",
+	"sentinel-sync/slow load/master/triple",
+	"sentinel-sync/paused with a full accept queue/master/just over",
+	"sentinel-sync/silent host/master/triple",
+	"cluster/reboot/master/half",
+	"cluster/stalled disk/master/just under",
+	"cluster-sync/crash and restart/master/once",
+	"cluster-sync/all links cut/master/just over",
+}
+
+// place is where a fault strikes. Every host has a Sentinel, so a fault of a whole host needs no row for that.
+type place uint8
+
+const (
+	atMaster place = 1 << iota
+	atReplica
+	atSentinel
+
+	servers  = atMaster | atReplica
+	anywhere = servers | atSentinel
+)
+
+var placeNames = map[place]string{atMaster: "master", atReplica: "replica", atSentinel: "sentinel"}
+
+// trait is what the checks must know about a fault.
+type trait uint16
+
+const (
+	wholeHost       trait = 1 << iota // it hits all services of the victim's host
+	allHosts                          // it hits everything, so writes may pause until it ends
+	kills                             // processes die
+	cutsOff                           // packets are lost
+	freezes                           // a process is unresponsive
+	fills                             // a disk is full
+	mutes                             // the connections of clients to the victim are silent
+	repeats                           // the host keeps crashing
+	needsNoFailover                   // however long it lasts
+	instant                           // it has no duration
+)
+
+func (f fault) is(traits trait) bool { return f.traits&traits != 0 }
+
+type row struct {
+	name       string
+	deployment deployment
+	fault      fault
+	place      place
+	duration   time.Duration
+}
+
+func (d deployment) isCluster() bool     { return strings.HasPrefix(d.args, "cluster") }
+func (d deployment) isSynchronous() bool { return strings.Contains(d.args, "--sync") }
+
+func (d deployment) rows(f fault) (rows []row) {
+	for _, at := range []place{atMaster, atReplica, atSentinel} {
+		name := d.name + "/" + f.name + "/" + placeNames[at] + "/"
+		switch {
+		case f.places&at == 0, at == atSentinel && d.isCluster():
+		case f.is(instant):
+			rows = append(rows, row{name + "once", d, f, at, 0})
+		default:
+			for _, lasts := range durations {
+				rows = append(rows, row{name + lasts.name, d, f, at, lasts.of(d.timeout)})
+			}
+		}
+	}
+	return rows
+}
+
+func TestSweep(t *testing.T) {
+	var rows []row
+	for _, d := range deployments {
+		for _, f := range faults {
+			rows = append(rows, d.rows(f)...)
+		}
+	}
+	if found := filter(rows, func(r row) bool { return slices.Contains(sample, r.name) }); len(found) != len(sample) {
+		t.Error("the sample names a row that does not exist")
+	}
+	for _, r := range rows {
+		if slices.Contains(sample, r.name) || isChosen(r.name) {
+			t.Run(r.name, func(t *testing.T) { Run(t, r.try) })
+		}
+	}
+}
