@@ -6,6 +6,7 @@ import (
 
 	"kvorum/acl"
 	"kvorum/command"
+	"kvorum/netloop"
 )
 
 // authenticateByCertificate gives a new client the user that its certificate names, as tls-auth-clients-user says. If the certificate
@@ -13,29 +14,40 @@ import (
 //
 // COMPAT: tls-user: a client of cluster-plain-port is left out, because other nodes need its password.
 func (cl *Client) authenticateByCertificate() {
+	if cl.guest != nil {
+		return
+	}
 	f := cl.state.f
+	user, names := f.certificateUser(cl.Conn)
+	switch {
+	case user != nil:
+		cl.SetUser(user)
+		cl.Flags |= command.Authenticated
+	case len(names) > 0:
+		f.eng.Users.Log.Add(acl.Entry{Reason: acl.DeniedCertificate, Context: "toplevel", User: names[len(names)-1], Client: cl.Describe()}, f.Clock.NowMs())
+	}
+}
+
+// certificateUser returns the user names in a connection's certificate, and the first of these users that is enabled, or nil.
+func (f *Frontend) certificateUser(c *netloop.Conn) (user *acl.User, names []string) {
 	field := f.eng.Settings().Config.Enum("tls-auth-clients-user")
-	if field == "off" || cl.guest != nil {
-		return
+	if field == "off" {
+		return nil, nil
 	}
-	cert := cl.Conn.PeerCertificate()
+	cert := c.PeerCertificate()
 	if cert == nil {
-		return
+		return nil, nil
 	}
-	names := firstCommonName(cert)
+	names = firstCommonName(cert)
 	if field == "URI" {
 		names = alternativeURIs(cert)
 	}
 	for _, name := range names {
 		if u := f.eng.Users.Enabled(name); u != nil {
-			cl.SetUser(u)
-			cl.Flags |= command.Authenticated
-			return
+			return u, names
 		}
 	}
-	if len(names) > 0 {
-		f.eng.Users.Log.Add(acl.Entry{Reason: acl.DeniedCertificate, Context: "toplevel", User: names[len(names)-1], Client: cl.Describe()}, f.Clock.NowMs())
-	}
+	return nil, names
 }
 
 var (

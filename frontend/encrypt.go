@@ -215,7 +215,7 @@ func (s *Sockets) UnfitClientCertificate() *certs.Outgoing {
 func (f *Frontend) listenerTLS() *netloop.TLS {
 	return &netloop.TLS{
 		Config: func() *tls.Config { return f.Sockets.encryption.Load().Server }, Timeout: handshakeMax,
-		Admit: f.admitHandshake, Patience: f.Reserve.handshakePatience, Failed: f.handshakeFailed,
+		Admit: f.admitHandshake, Patience: func() time.Duration { return stalledAfter }, Failed: f.handshakeFailed,
 	}
 }
 
@@ -292,10 +292,7 @@ func (f *Frontend) hearOther(cl *Client, in []byte) int {
 // admitHandshake reports whether maxclients leaves room for a client that is about to begin its
 // handshake. handshakes is the number of those in progress with this one.
 func (f *Frontend) admitHandshake(handshakes int) bool {
-	room := f.maxClients.Load() - f.clients.Load()
-	if f.Reserve.Greeting() != nil { // only after its handshake can a member say that it is one
-		room = max(room, 0) + reserveHandshakes
-	}
+	room := max(f.maxClients.Load()-f.clients.Load(), 0) + reserveHandshakes // a server can introduce itself only after its handshake
 	if int64(handshakes) <= room {
 		return true
 	}

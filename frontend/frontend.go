@@ -144,7 +144,7 @@ type loopState struct {
 	roster     roster
 	postponed  []*Client     // clients that CLIENT PAUSE keeps waiting, the first one first
 	pacing     loopPacing    // clients that repl-lag-target keeps waiting
-	probations []*probation  // connections above maxclients that may be those of members, the oldest first
+	probations []*probation  // connections above maxclients that may be those of other servers, the oldest first
 	inbox      *pubsub.Inbox // messages for the clients of the loop
 	deadlines  deadlines     // clients that wait for keys until a certain time
 	suspended  *Client       // client whose script runs for long
@@ -167,7 +167,7 @@ type Client struct {
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool
-	reserved       bool        // the connection is a member's, and counts in Reserve
+	reservedFor    caller      // whose place in Reserve the connection has; callerUnknown: none
 	mayEndStream   bool        // while the client is Paced: the end of its stream does not drop its write
 	gone           atomic.Bool // the connection has ended; read by the goroutine of a long command
 

@@ -36,13 +36,13 @@ func (h handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 	}
 	state := l.User.(*loopState)
 	refusal := f.admit(c)
-	l.Out = append(l.Out, refusal...)
 	switch {
 	case refusal == "":
 		state.openSession(c)
-	case refusal == errMaxClients && f.mayBeMember(c):
+	case refusal == errMaxClients && f.mayBeServer(c):
 		state.beginProbation(c)
 	default:
+		l.Out = append(l.Out, refusal...)
 		f.stats.rejected.Add(1)
 		return false
 	}
@@ -106,8 +106,8 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	}
 	cl.dropHeld()
 	h.f.clients.Add(-1)
-	if cl.reserved {
-		h.f.Reserve.sessions.Add(-1)
+	if cl.reservedFor != callerUnknown {
+		h.f.Reserve.release(cl.reservedFor)
 	}
 	if cl != state.suspended { // the end of its script ends the session
 		state.worker.EndSession(cl.Session)

@@ -127,7 +127,7 @@ func (f *Frontend) MakeRoom() error {
 	n := f.Config.Int("maxclients")
 	reserved := f.reservedFiles()
 	if f.Config.Int("min-sync-replicas") > 0 {
-		reserved += reserveFiles // at the start only: CONFIG SET must not fail for it
+		reserved += groupFiles // at the start only: CONFIG SET must not fail for it
 	}
 	room, err := f.roomForClients(n, reserved)
 	if err != nil || room == n {

@@ -1,8 +1,6 @@
 package frontend
 
 import (
-	"bytes"
-	"crypto/subtle"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,40 +9,39 @@ import (
 	"kvorum/resp"
 )
 
-// The members of a group (min-sync-replicas) must reach each other when clients have used up maxclients, or no election ends.
-// So a member begins each connection with REPLCONF MEMBER and the random name of its group, which ordinary clients do not know.
-// A full server sends its usual error at once, but keeps the connection on probation for a moment:
+// Servers must reach each other when clients have used up maxclients. Otherwise min-replicas-to-write refuses all writes, Sentinels
+// take a master for dead, and no election of a group (min-sync-replicas) ends. So a full server keeps a new connection on probation
+// until its first input tells who is there (introduction.go):
 //
-//	accept ─► -ERR max number of clients reached ─► the greeting of a member ─► +OK, and a session like any other
-//	                                             └► other input, none in time, or too many newer connections ─► closed
+//	accept ─┬► a member, a replica or a Sentinel ─► a session like any other
+//	        └► other input, none in time, or too many newer connections ─► -ERR max number of clients reached, closed
 //
-// The greeting only takes a connection past maxclients. AUTH, ACLs and protected mode apply as always.
+// The introduction only takes a connection past maxclients. AUTH, ACLs and protected mode apply as always.
 //
-// R1: clients cannot keep members out: a connection on probation gives way to newer ones, and so does a stalled TLS handshake.
-// R2: at most reserveFiles descriptors are in use above maxclients.
+// R1: clients cannot keep servers out: a connection on probation gives way to newer ones, and so does a stalled TLS handshake.
+// R2: replicas and Sentinels cannot take the places of members.
+// R3: at most groupFiles + reserveSessions descriptors are in use above maxclients.
 //
 // COMPAT: maxclients-reserve: Redis closes every connection above maxclients at once.
 
 const (
-	reserveSessions   = 32 // connections of members above maxclients; a member needs about four
+	reserveSessions   = 32 // places for members, who need about four each, and as many for replicas and Sentinels
 	reserveProbations = 32 // connections on probation, divided among the loops
 	reserveHandshakes = 16 // TLS handshakes above maxclients
-	reserveFiles      = reserveSessions + reserveProbations + reserveHandshakes
+	// groupFiles is how many descriptors a member keeps from its clients if the limit of open files is low.
+	groupFiles = reserveSessions + reserveProbations + reserveHandshakes
 
-	probationMax = 500 * time.Millisecond // a member sends its greeting without waiting for anything
+	probationMax = 500 * time.Millisecond // a server sends its introduction without waiting for anything
 	stalledAfter = 200 * time.Millisecond // age from which a TLS handshake gives way to a new one at a full server
 )
 
 // ErrMaxClients is the error that a client gets above maxclients, as a line without its end.
 const ErrMaxClients = "-ERR max number of clients reached"
 
-// greetingHead is the part of a greeting that is the same for all groups.
-var greetingHead = []byte("*3\r\n$8\r\nREPLCONF\r\n$6\r\nMEMBER\r\n")
-
-// Reserve is the room for members above maxclients. Any goroutine may use it.
+// Reserve is the room for other servers above maxclients. Any goroutine may use it.
 type Reserve struct {
-	greeting atomic.Pointer[[]byte] // nil: the server belongs to no group, and has no reserve
-	sessions atomic.Int64           // open connections that the reserve has admitted
+	greeting       atomic.Pointer[[]byte] // nil: the server belongs to no group
+	members, peers atomic.Int64           // open connections that the reserve has admitted
 }
 
 // SetGroup sets the name of the server's group; "": it has none.
@@ -66,24 +63,27 @@ func (r *Reserve) Greeting() []byte {
 	return nil
 }
 
+// sessions returns the count of admitted members, or that of replicas and Sentinels.
+func (r *Reserve) sessions(who caller) *atomic.Int64 {
+	if who == callerMember {
+		return &r.members
+	}
+	return &r.peers
+}
+
 // take counts one more session, and reports false if there is no room for it.
-func (r *Reserve) take() bool {
-	if r.sessions.Add(1) > reserveSessions {
-		r.sessions.Add(-1)
+func (r *Reserve) take(who caller) bool {
+	if r.sessions(who).Add(1) > reserveSessions {
+		r.release(who)
 		return false
 	}
 	return true
 }
 
-// handshakePatience implements netloop.TLS.Patience.
-func (r *Reserve) handshakePatience() time.Duration {
-	if r.Greeting() == nil {
-		return 0
-	}
-	return stalledAfter
-}
+// release undoes take.
+func (r *Reserve) release(who caller) { r.sessions(who).Add(-1) }
 
-// probation is a connection that was refused because of maxclients, and may still turn out to be a member's. It has no session.
+// probation is a connection above maxclients that may turn out to be another server's. It has no session.
 // It implements Outgoing, which is how the handler serves connections without one. Only its loop touches it.
 type probation struct {
 	state *loopState
@@ -91,13 +91,13 @@ type probation struct {
 	until int64 // netloop.Server.Mono at which the connection is closed
 }
 
-// mayBeMember reports whether a connection that maxclients keeps out gets a probation.
-func (f *Frontend) mayBeMember(c *netloop.Conn) bool {
+// mayBeServer reports whether a connection that maxclients keeps out gets a probation.
+func (f *Frontend) mayBeServer(c *netloop.Conn) bool {
 	_, plain := c.Data.(plainPort)
-	return f.Reserve.Greeting() != nil && !plain && !c.Unix() && !f.isProtectedFrom(c)
+	return !plain && !c.Unix() && !f.isProtectedFrom(c)
 }
 
-// beginProbation keeps a refused connection open. On the loop.
+// beginProbation keeps a connection above maxclients open. On the loop.
 func (state *loopState) beginProbation(c *netloop.Conn) {
 	if len(state.probations) >= max(reserveProbations/len(state.f.loops), 1) {
 		state.probations[0].refuse()
@@ -135,32 +135,36 @@ func (p *probation) end() bool {
 	return true
 }
 
-// refuse closes the connection, which has got its error already.
+// refuse sends the error, and closes the connection.
 func (p *probation) refuse() {
 	p.Ended()
+	p.conn.Send([]byte(errMaxClients))
 	p.conn.CloseAfterWrite()
 }
 
 // Opened implements Outgoing. Nobody calls it, because the connection is open before its probation begins.
 func (p *probation) Opened(*netloop.Conn) {}
 
-// Heard implements Outgoing: it admits a member, and closes the connection of anybody else.
+// Heard implements Outgoing: it admits another server, and refuses anybody else. The introduction of a replica or a Sentinel is left
+// for its session to execute.
 func (p *probation) Heard(in []byte) int {
 	f := p.state.f
-	greeting := f.Reserve.Greeting()
-	// Only the head is compared piece by piece, so that nobody can guess the name from when the connection is closed.
-	if len(in) < len(greeting) && bytes.HasPrefix(greetingHead, in[:min(len(in), len(greetingHead))]) {
+	who := f.identify(p.conn, in)
+	if who == callerUnknown {
 		return 0
 	}
-	if subtle.ConstantTimeCompare(in, greeting) != 1 || !f.Reserve.take() {
+	if who == callerClient || !f.Reserve.take(who) {
 		p.refuse()
 		return len(in)
 	}
 	p.end()
 	f.clients.Add(1)
-	p.state.openSession(p.conn).reserved = true
-	p.state.loop.Out = append(p.state.loop.Out, "+OK\r\n"...)
-	return len(in)
+	p.state.openSession(p.conn).reservedFor = who
+	if who == callerMember { // it authenticates only after the reply
+		p.conn.Send([]byte("+OK\r\n"))
+		return len(in)
+	}
+	return 0
 }
 
 // Ended implements Outgoing.

@@ -15,7 +15,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 		if h.f.ownedByProxy(c) {
 			return h.f.proxy.Serve(l, c, in)
 		}
-		return c.Data.(Outgoing).Heard(in), 0
+		return serveOutgoing(c, in)
 	}
 	state := cl.state
 
@@ -85,6 +85,15 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 		return consumed, 0
 	}
 	if need == engine.More {
+		need = netloop.Again
+	}
+	return consumed, need
+}
+
+// serveOutgoing serves a connection without a session. If it gets one, as after a probation, that serves the rest of the input.
+func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
+	consumed = c.Data.(Outgoing).Heard(in)
+	if _, hasSession := c.Data.(*Client); hasSession {
 		need = netloop.Again
 	}
 	return consumed, need

@@ -178,16 +178,14 @@ func TestCertificatesOfClients(t *testing.T) {
 	await(t, func() bool { return admin.Info("tls_handshakes_failed") == "5" })
 }
 
-// A client beyond maxclients is closed before its handshake.
-func TestMaxclientsCountsHandshakes(t *testing.T) {
+// A client beyond maxclients is closed after its first request.
+func TestMaxclientsWithTLS(t *testing.T) {
 	a := certstest.New(t)
 	s := startTLS(t, a, "maxclients 2")
 	admin := s.Dial()
 	port := tlsPort(t, admin)
 	c := mustDialTLS(t, port, &tls.Config{RootCAs: a.Pool})
-	if _, err := dialTLS(t, port, &tls.Config{RootCAs: a.Pool}); err == nil {
-		t.Error("a third client is let in")
-	}
+	mustDialTLS(t, port, &tls.Config{RootCAs: a.Pool}).WantClosed()
 	c.Want("+PONG", "PING")
 	if have := admin.Info("rejected_connections"); have != "1" {
 		t.Errorf("%s clients rejected", have)

@@ -9,9 +9,10 @@ import (
 
 	"kvorum/client"
 	"kvorum/frontend"
+	"kvorum/resp"
 )
 
-// How the members of a group get connections to each other.
+// How servers get connections to each other.
 
 // Connect connects to another server and authenticates there as a replica does. A refused AUTH shows in the reply to the next
 // request: a server that wants no password refuses AUTH, too. With strict a wrong password is an error, as it is for the replication link.
@@ -28,27 +29,51 @@ func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.
 	return other, nil
 }
 
-// greet begins a connection of a member with the request that takes it past the other server's maxclients (frontend/reserve.go).
-// A server that has room executes the request like any other, and its reply does not matter.
-func (r *Node) greet(ctx context.Context, conn net.Conn, timeout time.Duration) error {
-	greeting := r.front.Reserve.Greeting()
-	if greeting == nil {
+// TurnedAway implements driver.Node.
+func (r *Node) TurnedAway(address string) { r.fullMaster.Store(&address) }
+
+// introduction returns the requests that take a connection past the maxclients of the server at an address (frontend/introduction.go).
+// A replica outside of a group has them only for a master that has turned it away, so that its usual handshake is that of Redis.
+func (r *Node) introduction(address string) [][]byte {
+	if greeting := r.front.Reserve.Greeting(); greeting != nil {
+		return [][]byte{greeting}
+	}
+	if full := r.fullMaster.Load(); full == nil || *full != address {
+		return nil
+	}
+	r.cfgMu.RLock()
+	cfg := r.replConfig()
+	r.cfgMu.RUnlock()
+	var requests [][]byte
+	if auth := cfg.AuthAfter("-NOAUTH"); auth != nil {
+		requests = append(requests, resp.AppendCommandStrings(nil, auth...))
+	}
+	return append(requests, resp.AppendCommandStrings(nil, "REPLCONF", "capa", "psync2"))
+}
+
+// greet begins a connection with the introduction, if there is one. A server that has room executes these requests like any others, and
+// its replies do not matter.
+func (r *Node) greet(ctx context.Context, conn net.Conn, address string, timeout time.Duration) error {
+	requests := r.introduction(address)
+	if requests == nil {
 		return nil
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	other := client.New(conn, timeout)
-	if err := other.Send(greeting); err != nil {
+	if err := other.Send(bytes.Join(requests, nil)); err != nil {
 		return err
 	}
-	reply, err := other.Line()
-	switch {
-	case err != nil:
-		return err
-	case bytes.HasPrefix(reply, []byte("-DENIED")): // protected mode: the connection ends, and the next request would not tell why
-		return errors.New(string(reply))
-	case bytes.HasPrefix(reply, []byte(frontend.ErrMaxClients)):
-		if _, err := other.Line(); err != nil { // only a member of the same group goes on, with OK
-			return errors.New(frontend.ErrMaxClients)
+	for range requests {
+		reply, err := other.Line()
+		switch {
+		case err != nil:
+			return err
+		case bytes.HasPrefix(reply, []byte("-DENIED")): // protected mode: the connection ends, and the next request would not tell why
+			return errors.New(string(reply))
+		case bytes.HasPrefix(reply, []byte(frontend.ErrMaxClients)):
+			if _, err := other.Line(); err != nil { // up to version 0.3.0, a member of the same group goes on with OK
+				return errors.New(frontend.ErrMaxClients)
+			}
 		}
 	}
 	return conn.SetDeadline(time.Time{})

@@ -110,7 +110,8 @@ type Node struct {
 	group  Group
 
 	startup     startup
-	roleOrdered atomic.Bool // the role has been set since the start
+	roleOrdered atomic.Bool            // the role has been set since the start
+	fullMaster  atomic.Pointer[string] // address of the last master that has turned this server away because of maxclients
 	record      record
 	confirmer   confirmer
 	departed    departed
@@ -290,7 +291,7 @@ func (r *Node) Dial(ctx context.Context, host string, port int, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	if err := r.greet(ctx, conn, timeout); err != nil {
+	if err := r.greet(ctx, conn, client.Address(host, port), timeout); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -173,7 +173,7 @@ func TestElectionsWorkAtMaxclients(t *testing.T) {
 	}
 }
 
-func TestOnlyMembersPassMaxclients(t *testing.T) {
+func TestMembersPassMaxclients(t *testing.T) {
 	t.Parallel()
 	m := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--requirepass", "secret"})...)
 	m.awaitInfo("sync_members", "1")
@@ -199,9 +199,6 @@ func TestOnlyMembersPassMaxclients(t *testing.T) {
 	enter := func() *client.Conn {
 		c := client.New(m.connect(), time.Minute)
 		_ = c.Send(greeting(state.Group.Name)) // as above
-		if line, _ := c.Line(); string(line) != errMaxClients {
-			t.Fatalf("the first reply is %q", line)
-		}
 		if line, _ := c.Line(); string(line) != "+OK" {
 			return nil
 		}
@@ -218,6 +215,12 @@ func TestOnlyMembersPassMaxclients(t *testing.T) {
 	if enter() != nil {
 		t.Error("the reserve has no bound")
 	}
+	wait.For(t, "a Sentinel has a place apart from the members'", func() bool {
+		c := client.New(m.connect(), time.Minute)
+		_ = c.Send([]byte("AUTH secret\r\nCLIENT SETNAME sentinel-1-cmd\r\n")) // as above
+		line, _ := c.Line()
+		return string(line) == "+OK"
+	}, m.explain)
 	last.Close()
 	wait.For(t, "a closed connection makes room", entered, m.explain)
 }

@@ -71,6 +71,8 @@ type Node interface {
 	Reverse(peer repl.PeerID) net.Conn
 	// AdmitMaster returns a connection to this server on which its master, at a host, can ask for the stream. The link's goroutine calls it.
 	AdmitMaster(host string) (net.Conn, error)
+	// TurnedAway tells that the master at an address has refused the link because of its maxclients. The link's goroutine calls it.
+	TurnedAway(address string)
 	KeepStream()
 	ResizeStream()
 	ForgetStream()

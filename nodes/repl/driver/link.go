@@ -40,6 +40,7 @@ type Dialer func(ctx context.Context, host string, port int, timeout time.Durati
 // writes.
 type masterConn struct {
 	d       *Driver
+	address string          // of the master; "" if the other side has connected
 	ctx     context.Context // ends when the link is closed; the link's goroutine then stops waiting
 	cancel  context.CancelFunc
 	mu      sync.Mutex // guards conn and master
@@ -58,11 +59,11 @@ func (d *Driver) doLink(a repl.Action) (result repl.Event) {
 	switch a := a.(type) {
 	case repl.Dial:
 		d.hangup()
-		d.link = newLink(d, func(ctx context.Context) (net.Conn, error) { return d.dial(ctx, a.Host, a.Port, dialTimeout) })
+		d.link = newLink(d, client.Address(a.Host, a.Port), func(ctx context.Context) (net.Conn, error) { return d.dial(ctx, a.Host, a.Port, dialTimeout) })
 	case repl.Reverse:
 		d.hangup()
 		conn := d.node.Reverse(a.Peer)
-		d.link = newLink(d, func(context.Context) (net.Conn, error) { return conn, nil })
+		d.link = newLink(d, "", func(context.Context) (net.Conn, error) { return conn, nil })
 	case repl.Hangup:
 		d.hangup()
 	case repl.EndLink:
@@ -118,8 +119,8 @@ func (d *Driver) endLink() (e repl.LinkEnded) {
 // connector makes the connection of a link.
 type connector func(context.Context) (net.Conn, error)
 
-func newLink(d *Driver, connect connector) *masterConn {
-	l := &masterConn{d: d, orders: make(chan repl.Action, 2), ended: make(chan struct{}), blankAt: -blankEvery.Milliseconds()}
+func newLink(d *Driver, address string, connect connector) *masterConn {
+	l := &masterConn{d: d, address: address, orders: make(chan repl.Action, 2), ended: make(chan struct{}), blankAt: -blankEvery.Milliseconds()}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	go func() {
 		defer close(l.ended)
@@ -221,6 +222,9 @@ func (l *masterConn) run(connect connector) error {
 			return err
 		}
 		line := string(b)
+		if strings.HasPrefix(line, "-ERR max number of clients") {
+			l.d.node.TurnedAway(l.address)
+		}
 		l.post(repl.LinkLine{Line: line})
 		// After these lines a payload or the stream follows. Nothing of it may be read before the
 		// machine has decided what it is.
