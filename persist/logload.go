@@ -220,6 +220,9 @@ func (s *Store) loadPreamble(p *replay, f vfs.File, name string, oldStyle bool) 
 		s.log.Noticef("Reading RDB base file on AOF loading...")
 	}
 	end, damaged, err := s.dumps.LoadBase(f, s.Log.dir.Path(name), p.exclusive, oldStyle, p.progress)
+	if errors.Is(err, rdbfile.ErrStopped) {
+		return 0, err
+	}
 	if err != nil {
 		if oldStyle {
 			s.log.Warningf("Error reading the RDB preamble of the AOF file %s, AOF loading aborted: %s", name, err)

@@ -202,6 +202,49 @@ func TestSignalDuringFirstBase(t *testing.T) {
 	dial(t, dir).Want(":2", "EXISTS", "a", "b")
 }
 
+func TestSignalDuringTheLoadOfABase(t *testing.T) {
+	t.Parallel()
+	dir := shortDir(t)
+	p := launch(t, dir, "--save", "")
+	c := dial(t, dir)
+	c.Want("+OK", "DEBUG", "POPULATE", "20000")
+	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes")
+	p.signal(t, syscall.SIGTERM)
+	p.exit(t)
+
+	p = launch(t, dir, "--appendonly", "yes", "--key-load-delay", "100000")
+	awaitLog(t, p.stdout.Text, "Reading RDB base file")
+	p.signal(t, syscall.SIGTERM)
+	if code := p.exit(t); code != 0 || strings.Contains(p.stdout.Text(), "Error reading") {
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
+	}
+	launch(t, dir, "--appendonly", "yes")
+	dial(t, dir).Want(":20000", "DBSIZE")
+}
+
+func TestReplicaExitsDuringFirstBaseIfItsMasterPersists(t *testing.T) {
+	t.Parallel()
+	master := servertest.Start(t, noSyncDelay, `save ""`).Dial()
+	master.Want("+OK", "SET", "k", "v")
+	dir := shortDir(t)
+	args := []string{"--appendonly", "yes", "--repl-fast-failover", "yes", "--replicaof", "127.0.0.1", fmt.Sprint(listenSomewhere(t, master, "127.0.0.1"))}
+	p := launch(t, dir, append(args, "--rdb-key-save-delay", "1000000000")...)
+	c := dial(t, dir)
+	awaitInfo(t, c, "master_link_status", "up")
+	p.signal(t, syscall.SIGTERM)
+	awaitLog(t, p.stdout.Text, "Writing initial AOF, can't exit")
+
+	master.Want("+OK", "CONFIG", "SET", "save", "900 1")
+	p.signal(t, syscall.SIGTERM)
+	if code := p.exit(t); code != 0 {
+		t.Errorf("status %d\n%s", code, p.stdout.Text())
+	}
+	launch(t, dir, args...)
+	c = dial(t, dir)
+	awaitInfo(t, c, "master_link_status", "up")
+	c.Want(":1", "EXISTS", "k")
+}
+
 // SHUTDOWN closes connections without a reply, removes the server's files such as the socket and
 // the pid file, and logs its steps.
 func TestShutdownCommand(t *testing.T) {

@@ -297,7 +297,9 @@ func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
 	sh.tellLagging()
 	sh.logStarts.Store(sh.s.files.LogStarts())
 	if sh.logStarts.Load() {
-		if copySuffices && sh.s.files.RewriteFailed() && sh.isCopied() {
+		// A master waits for a file that is making progress. A replica writes one after each full resync, which it can repeat.
+		cannotSave := sh.s.files.RewriteFailed() || sh.s.eng.IsReplica()
+		if copySuffices && cannotSave && sh.isCopied() {
 			return true
 		}
 		if flags&config.ShutdownForce == 0 {
