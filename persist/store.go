@@ -130,6 +130,7 @@ type common struct {
 type Store struct {
 	*common
 	skippedWrites atomic.Int64 // commands that failed when the AOF was last loaded
+	spools        sync.Map     // the set of each *Spool that has a name
 
 	*Saves
 	*Log

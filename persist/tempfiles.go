@@ -1,9 +1,7 @@
 package persist
 
 import (
-	"cmp"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -69,6 +67,7 @@ func (s *Store) RemoveTemps() {
 		_ = s.dumps.FS.Remove(path) // nobody is left who could be told of an error
 	}
 	s.Log.claim.removeTemps()
+	s.UnlinkSpools()
 }
 
 // TempID returns the process ID as it is used in the names of temporary files.
@@ -77,9 +76,6 @@ func TempID() string { return strconv.Itoa(os.Getpid()) }
 var (
 	dirTemps  = regexp.MustCompile(`^temp-(?:diverged-)?(\d+)\.(?:rdb|aof)$`)
 	confTemps = regexp.MustCompile(`\.temp-(\d+)$`)
-	// spoolTemps match files that are removed right after they were made, so any server may remove
-	// them.
-	spoolTemps = regexp.MustCompile(`^temp-sync-\d+\.rdb$`)
 )
 
 // sweepTemps removes the temporary files that killed servers have left in the folders of this
@@ -90,9 +86,6 @@ func (s *Store) sweepTemps() {
 		m := dirTemps.FindStringSubmatch(name)
 		return m != nil && abandoned(s.dumps.FS, filepath.Join(dir, name), m[1])
 	})
-	for _, dir := range s.spoolDirs() {
-		s.sweepFolder(vfs.OS{}, dir, spoolTemps.MatchString)
-	}
 	s.SweepConfigTemps()
 }
 
@@ -107,29 +100,6 @@ func (s *Store) SweepConfigTemps() {
 		m := confTemps.FindStringSubmatch(name)
 		return m != nil && name == conf+m[0] && abandoned(vfs.OS{}, filepath.Join(dir, name), m[1])
 	})
-}
-
-// SpoolFile makes a file without a name, in the server's folder or in another one that has room, so
-// that replicas can be served although a disk is full or read-only.
-func (s *Store) SpoolFile() (*os.File, error) {
-	var first error
-	for _, dir := range s.spoolDirs() {
-		f, err := os.CreateTemp(dir, "temp-sync-*.rdb")
-		if err != nil {
-			first = cmp.Or(first, err)
-			continue
-		}
-		if err := os.Remove(f.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Warningf("Can't remove %s: %s", filepath.Base(f.Name()), logx.Reason(err))
-		}
-		return f, nil
-	}
-	return nil, first
-}
-
-// spoolDirs returns the folders in which SpoolFile tries to make a file, in this order.
-func (s *Store) spoolDirs() []string {
-	return []string{s.dumps.Settings.Load().Dir, os.TempDir(), "/dev/shm"}
 }
 
 // sweepFolder removes the files of a folder whose names garbage accepts.

@@ -247,6 +247,8 @@ func (s *Server) Run() error {
 		return err
 	}
 	if !s.watches() {
+		sweep := s.files.SweepSpools()
+		s.done.Go(func() { s.guard(nil, sweep) })
 		s.repl.Prepare()
 		s.diskSpace.measure(s.files.Dir())
 	}
@@ -398,6 +400,7 @@ func (s *Server) end() error {
 
 	s.files.EndLog(true)
 	s.done.Wait()
+	s.files.UnlinkSpools()
 	s.files.EndRecord()
 	s.process.End()
 

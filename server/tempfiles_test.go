@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"kvorum/internal/wait"
+	"kvorum/server/servertest"
 )
 
 // temps returns the temporary files in a folder and in the folder of the log.
@@ -82,6 +85,7 @@ func TestTemporaryFilesOfKilledServersGo(t *testing.T) {
 	touch(t, dir+"/appendonlydir", "temp-rewriteaof-appendonly.aof", "temp-appendonly.aof.incr", "temp-appendonly.aof.manifest")
 	p := startProcess(t, dir, "redis.conf", "--port", "0", "--unixsocket", dir+"/t")
 	awaitLog(t, p.stdout.Text, readyLine)
+	awaitLog(t, p.stdout.Text, `Removed .*temp-sync-123`)
 	want := []string{dir + "/other.conf.temp-99999999", dir + "/temp-88888888.rdb", own, dir + "/temp-mine.rdb"}
 	have := temps(t, dir)
 	if len(have) != len(want) || strings.Count(p.stdout.Text(), "a temporary file of a server that was killed") != 7 {
@@ -89,6 +93,58 @@ func TestTemporaryFilesOfKilledServersGo(t *testing.T) {
 	}
 	if _, err := os.Stat(own); err != nil {
 		t.Error(err)
+	}
+}
+
+// The files of the backlog keep their names, or the kernel would free them before it closes a killed server's port.
+func TestBacklogFilesLastUntilTheNextStart(t *testing.T) {
+	t.Parallel()
+	shared := shortDir(t)
+	start := func() (*process, *servertest.Conn) {
+		dir := shortDir(t)
+		p := launch(t, dir, "--dir", shared, "--dbfilename", filepath.Base(dir), "--save", "", "--repl-backlog-disk-size", "16mb", "--repl-diskless-sync-delay", "0")
+		return p, dial(t, dir)
+	}
+	spools := func() []string {
+		return slices.DeleteFunc(temps(t, shared), func(path string) bool { return !strings.Contains(path, "temp-sync-") })
+	}
+	// fill gives a server a replica, and waits until its backlog has begun.
+	fill := func(c *servertest.Conn) (segment string) {
+		replica := servertest.Start(t).Dial()
+		port := strconv.Itoa(listenSomewhere(t, c, "127.0.0.1"))
+		replica.Want("+OK", "REPLICAOF", "127.0.0.1", port)
+		awaitInfo(t, replica, "master_link_status", "up")
+		replica.Want("+OK", "REPLICAOF", "NO", "ONE")
+		c.Want("+OK", "SET", "k", "written at "+port)
+		await(t, func() bool {
+			return slices.ContainsFunc(spools(), func(path string) bool {
+				content, _ := os.ReadFile(path) // the snapshot's file vanishes
+				segment = path
+				return strings.Contains(string(content), "written at "+port)
+			})
+		})
+		return segment
+	}
+
+	neighbour, c := start()
+	kept := fill(c)
+	killed, c := start()
+	left := fill(c)
+	killed.signal(t, syscall.SIGKILL)
+	<-killed.done
+	if !slices.Contains(spools(), left) {
+		t.Fatalf("the killed server has not left %s", left)
+	}
+	next, _ := start()
+	next.signal(t, syscall.SIGTERM)
+	next.exit(t)
+	if have := spools(); slices.Contains(have, left) || !slices.Contains(have, kept) {
+		t.Errorf("there are %v; the killed server had %s, and the running one %s", have, left, kept)
+	}
+	neighbour.signal(t, syscall.SIGTERM)
+	neighbour.exit(t)
+	if have := spools(); len(have) > 0 {
+		t.Errorf("a shutdown has left %v", have)
 	}
 }
 

@@ -2,7 +2,7 @@ package repl
 
 import (
 	"errors"
-	"os"
+	"io"
 	"strconv"
 	"time"
 
@@ -80,9 +80,9 @@ func (p *syncSnapshot) keepStream(stream *streamWriter) error {
 	return nil
 }
 
-// closeAside closes a large file without a name on another goroutine, because freeing its blocks
+// closeAside closes a large file on another goroutine, because freeing its blocks
 // takes tens of milliseconds.
-func (s *snapshots) closeAside(f *os.File) {
+func (s *snapshots) closeAside(f io.Closer) {
 	go s.node.guard(func() {
 		process.StepBack()
 		f.Close()

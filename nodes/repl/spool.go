@@ -16,7 +16,7 @@ import (
 	rules "kvorum/rules/repl"
 )
 
-// A snapshot for replicas is written once, to a file without a name. Each replica gets it from
+// A snapshot for replicas is written once, to a temporary file. Each replica gets it from
 // there at its own pace, even while it is still being written. So a slow replica delays no other
 // one, and a replica that comes late can still get the snapshot.
 
@@ -46,7 +46,7 @@ var (
 // syncSnapshot is a snapshot for replicas.
 type syncSnapshot struct {
 	number    uint64
-	closeFile func(*os.File)             // closes a file on another goroutine
+	closeFile func(io.Closer)            // closes a file on another goroutine
 	room      func(spool) (int64, error) // free bytes on the disk of a file
 
 	mu           sync.Mutex
@@ -62,11 +62,12 @@ type syncSnapshot struct {
 	waiting      []func() // called when more bytes are written, or at the end
 }
 
-// snapshotPart is a file without a name that contains the snapshot from an offset on, up to the
+// snapshotPart is a temporary file that contains the snapshot from an offset on, up to the
 // next part. The first part is on disk. If the disk becomes full a second one is in memory.
 type snapshotPart struct {
 	from     int64
 	file     *os.File
+	owner    spool // closes file
 	inMemory bool
 }
 
@@ -87,7 +88,7 @@ func (p *syncSnapshot) partAt(at int64) (part snapshotPart, end int64) {
 func (p *syncSnapshot) store(b []byte, at int64) (int, error) {
 	part, _ := p.partAt(at)
 	if !part.inMemory {
-		left, err := p.room(part.file)
+		left, err := p.room(part.owner)
 		if err != nil || left-int64(len(b)) >= at/snapshotSpares {
 			n, err := part.file.WriteAt(b, at)
 			if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
@@ -98,7 +99,7 @@ func (p *syncSnapshot) store(b []byte, at int64) (int, error) {
 		if err != nil {
 			return 0, errSnapshotRoom
 		}
-		part = snapshotPart{from: at, file: file, inMemory: true}
+		part = snapshotPart{from: at, file: file, owner: file, inMemory: true}
 		p.mu.Lock()
 		p.parts = append(p.parts, part)
 		p.mu.Unlock()
@@ -147,7 +148,7 @@ func (p *syncSnapshot) end(err error) {
 func (p *syncSnapshot) release() {
 	if p.done && p.noNewReaders && p.readers == 0 {
 		for _, part := range p.parts {
-			p.closeFile(part.file)
+			p.closeFile(part.owner)
 		}
 		p.parts = nil
 	}
@@ -217,7 +218,7 @@ func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64)
 		ended(false)
 		return
 	}
-	p.parts = []snapshotPart{{file: file}}
+	p.parts = []snapshotPart{{file: file.File, owner: file}}
 	s.mu.Lock()
 	p.stopped = s.ending
 	s.list[number] = p

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 
 	"kvorum/base/vfs"
 	"kvorum/data/rdb"
+	"kvorum/persist"
 	"kvorum/persist/rdbfile"
 	rules "kvorum/rules/repl"
 )
@@ -16,7 +16,7 @@ import (
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
 // module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So may those
 // of a recovering master if its replica does. On these servers the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
-// the payload is first staged in a file without a name, and checked on its way there.
+// the payload is first staged in a temporary file, and checked on its way there.
 
 // aliveEvery is how many items of a payload are staged between two signs of life.
 const aliveEvery = 1024
@@ -24,8 +24,8 @@ const aliveEvery = 1024
 // staging keeps the bytes of a payload that have been checked: its head in memory, and from the first key on all in a file.
 type staging struct {
 	head bytes.Buffer
-	file *os.File // nil while it is not known that the old data must go
-	err  error    // of a write to file
+	file *persist.Spool // nil while it is not known that the old data must go
+	err  error          // of a write to file
 
 	ifRoom   bool // without room on the disk, the payload is loaded unchecked
 	dropsOld bool // the old data must make room
@@ -61,7 +61,7 @@ func (f *follower) hasRoomToStage(usedMem int64) bool {
 		return false
 	}
 	defer f.node.closeAside(file)
-	room, err := vfs.Room(file)
+	room, err := vfs.Room(file.File)
 	return err == nil && room > usedMem
 }
 

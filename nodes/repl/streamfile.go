@@ -15,7 +15,7 @@ import (
 // The stream on disk. It extends the backlog in memory, for replicas that were away while much of
 // the stream passed (repl-backlog-disk-size), and for replicas that are being sent a snapshot and
 // will need everything that happens meanwhile. A goroutine, the writer, follows the stream and
-// writes it to segments, which are files without names. A replica that needs bytes which memory no
+// writes it to segments, which are temporary files. A replica that needs bytes which memory no
 // longer has gets them from the segments, until it can continue in memory.
 //
 //	| segment | segment | segment.. |           files
@@ -69,7 +69,7 @@ var (
 
 // COMPAT: repl-backlog-disk: Redis has its backlog only in memory.
 
-// spool is a file without a name.
+// spool is a temporary file, which Close removes: a persist.Spool.
 type spool interface {
 	io.ReaderAt
 	io.WriterAt

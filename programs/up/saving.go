@@ -29,13 +29,14 @@ func (p *saveProgress) advanced() bool {
 	return p.bytes != before && p.restarts <= saveRestartsMax
 }
 
-// tempBytes returns the size of the temporary files in and below a directory. Files that vanish meanwhile do not count.
+// tempBytes returns the size of the temporary files in and below a directory. Those of replication do not count, nor do files that
+// vanish meanwhile.
 func tempBytes(dir string) (sum int64) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		if e.IsDir() {
 			sum += tempBytes(filepath.Join(dir, e.Name()))
-		} else if info, err := e.Info(); err == nil && strings.HasPrefix(e.Name(), "temp-") {
+		} else if info, err := e.Info(); err == nil && strings.HasPrefix(e.Name(), "temp-") && !strings.HasPrefix(e.Name(), "temp-sync-") {
 			sum += info.Size()
 		}
 	}
