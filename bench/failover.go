@@ -84,10 +84,11 @@ func (r *run) fillCell(c *cell) {
 		rounds = r.repeats(longRuns)
 	}
 	for endless := 0; len(c.outcomes) < rounds && endless <= rounds/2; { // more would not change the median
-		o, err := r.isolate(c.trial)
+		var o outcome
+		err := r.isolate(c.trial, &o)
 		if err != nil { // one deployment of hundreds that does not form should not cost the table
 			warn(err)
-			o, err = r.isolate(c.trial)
+			err = r.isolate(c.trial, &o)
 		}
 		r.check(err)
 		c.outcomes = append(c.outcomes, o)

@@ -53,6 +53,10 @@ func (d *testbed) silenceHost() {
 
 func (d *testbed) restartMaster(flags ...string) {
 	d.check(d.master.Kill())
+	d.startMasterAgain(flags...)
+}
+
+func (d *testbed) startMasterAgain(flags ...string) {
 	d.pause(restartDelay)
 	d.master.Process = d.daemon(d.command(d.master.words[0], slices.Concat(d.master.words[1:], flags)...))
 }

@@ -4,6 +4,8 @@ package main
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"net"
@@ -32,14 +34,17 @@ var (
 	// forPeers matches the lines of kvorum init that Redis and Valkey get.
 	forPeers = regexp.MustCompile(`(?m)^(bind|dir |logfile |port |user admin |appendonly |repl-backlog-size |replicaof |replica-announce-ip ` +
 		`|min-replicas|cluster-(enabled|node-timeout|announce-ip|allow-replica)|sentinel (monitor|announce-ip|down-after|failover-timeout|parallel)).*\n`)
-	unready = regexp.MustCompile(`master_link_status:down|sync_promise:broken|sync_failover_possible:0|sync_members_changing:1` +
+	unready = regexp.MustCompile(`\nloading:1|master_link_status:down|sync_promise:broken|sync_failover_possible:0|sync_members_changing:1` +
 		`|aof_rewrite_(in_progress|scheduled):1|role:master\s+connected_slaves:0`)
 )
 
 // deployFromInit starts kvorum, Redis or Valkey with the files of kvorum init.
 func (d *testbed) deployFromInit() {
 	project := filepath.Join(d.Dir, masterName)
-	words := []string{"init", strings.ToLower(d.Kind), project, "--no-tls", "--hosts", strings.Join(trialHosts, ",")}
+	words := []string{"init", strings.ToLower(d.Kind), project, "--hosts", strings.Join(trialHosts, ",")}
+	if !d.isAged() {
+		words = append(words, "--no-tls")
+	}
 	if d.Sync {
 		words = append(words, "--sync")
 	}
@@ -48,6 +53,12 @@ func (d *testbed) deployFromInit() {
 	content, err := os.ReadFile(filepath.Join(project, "deployment.json"))
 	d.check(cmp.Or(err, json.Unmarshal(content, &description)))
 	d.password, d.survivor = description.Passwords.Admin, trialHosts[2]
+	if d.isAged() {
+		authority, err := os.ReadFile(filepath.Join(project, "ca.crt"))
+		d.check(err)
+		d.roots = x509.NewCertPool()
+		d.roots.AppendCertsFromPEM(authority)
+	}
 
 	servers := d.install("server", "[0-9]*.conf")
 	for _, address := range servers {
@@ -69,10 +80,24 @@ func (d *testbed) deployFromInit() {
 	if d.IsRedis() {
 		return
 	}
-	if d.Kind == sentinelKind {
-		d.startService(d.survivor, "6629", d.Binary, "proxy", filepath.Join(project, d.survivor, masterName+"-proxy.yml"))
+	for _, host := range trialHosts {
+		if d.Kind == sentinelKind && (host == d.survivor || d.isAged()) {
+			file := filepath.Join(project, host, masterName+"-proxy.yml")
+			d.check(os.WriteFile(file, []byte(d.localized(file)), 0o600))
+			d.startService(host, "6629", d.Binary, "proxy", file)
+		}
 	}
-	d.routes = append(d.routes, d.listRoute("proxied", func() string { return d.survivor + ":6629" }))
+	d.routes = append(d.routes, d.listRoute("proxied", d.proxyAddress))
+}
+
+func (d *testbed) proxyAddress() string { return d.survivor + ":6629" }
+
+// localized returns the text of a host's file with the directories of the trial.
+func (d *testbed) localized(file string) string {
+	content, err := os.ReadFile(file)
+	d.check(err)
+	dir := filepath.Dir(file)
+	return strings.NewReplacer("/var/lib/kvorum", d.disk(filepath.Base(dir)), "/var/log/kvorum", dir, "/etc/kvorum", dir).Replace(string(content))
 }
 
 // install starts a program for each file that matches a pattern, and returns their addresses.
@@ -80,10 +105,8 @@ func (d *testbed) install(program, pattern string) (addresses []string) {
 	files, err := filepath.Glob(filepath.Join(d.Dir, masterName, "127.*", masterName+"-"+pattern))
 	d.check(err)
 	for _, file := range files {
-		content, err := os.ReadFile(file)
-		d.check(err)
 		host, words := filepath.Base(filepath.Dir(file)), []string{d.Binary, program, file}
-		text := strings.NewReplacer("/var/lib/kvorum", d.disk(host), "/var/log/kvorum", filepath.Dir(file)).Replace(string(content))
+		text := d.localized(file)
 		if d.IsRedis() {
 			text, words = strings.Join(forPeers.FindAllString(text, -1), "")+"protected-mode no\n", []string{d.Binary, file}
 		}
@@ -95,11 +118,18 @@ func (d *testbed) install(program, pattern string) (addresses []string) {
 		} else if d.IsRedis() {
 			words = append(words, "--sentinel")
 		}
+		if program == "server" && d.isAged() {
+			text += d.agedDirectives()
+		}
 		value := func(directive string) string {
 			return regexp.MustCompile(`(?m)^` + directive + ` (.*)`).FindStringSubmatch(text)[1]
 		}
 		d.check(errors.Join(os.MkdirAll(value("dir"), 0o700), os.WriteFile(file, []byte(text), 0o600)))
-		addresses = append(addresses, d.startService(host, value("port"), words...).address)
+		port := value("port")
+		if d.roots != nil {
+			port = value("tls-port")
+		}
+		addresses = append(addresses, d.startService(host, port, words...).address)
 	}
 	return addresses
 }
@@ -118,7 +148,12 @@ func (d *testbed) isReady() bool {
 }
 
 func (d *testbed) connect(address string, timeout time.Duration) (*client.Conn, error) {
-	return client.Dialer{User: "admin", Password: d.password, Timeout: timeout}.Dial(d.ctx, address)
+	dialer := client.Dialer{User: "admin", Password: d.password, Timeout: timeout}
+	if d.roots != nil {
+		host, _, _ := strings.Cut(address, ":")
+		dialer.TLS = &tls.Config{RootCAs: d.roots, ServerName: host}
+	}
+	return dialer.Dial(d.ctx, address)
 }
 
 // call returns an error reply as an error.
@@ -177,15 +212,29 @@ func (d *testbed) listRoute(name string, target func() string) route {
 	return route{w.write, w.lost}
 }
 
+// connect connects to the target unless there is a connection.
+func (w *listWriter) connect() error {
+	if w.conn != nil {
+		return nil
+	}
+	w.address = w.target()
+	conn, err := w.d.connect(w.address, 3*clientWait)
+	if err != nil {
+		return err
+	}
+	conn.SetTimeout(pauseLimit)
+	w.conn = conn
+	return nil
+}
+
+func (w *listWriter) disconnect() {
+	w.conn.Close()
+	w.conn = nil
+}
+
 func (w *listWriter) write(n int) (err error) {
-	if w.conn == nil {
-		w.address = w.target()
-		conn, err := w.d.connect(w.address, 3*clientWait)
-		if err != nil {
-			return err
-		}
-		conn.SetTimeout(pauseLimit)
-		w.conn = conn
+	if err := w.connect(); err != nil {
+		return err
 	}
 	done := w.d.spawn(func() { _, err = call(w.conn, "RPUSH", w.key, strconv.Itoa(n)) })
 	for !load.IsClosed(done) {
@@ -198,8 +247,7 @@ func (w *listWriter) write(n int) (err error) {
 		}
 	}
 	if err != nil {
-		w.conn.Close()
-		w.conn = nil
+		w.disconnect()
 	}
 	return err
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"kvorum/bench/launch"
+	"kvorum/bench/load"
 	"kvorum/internal/child"
 )
 
@@ -42,16 +44,23 @@ const (
 // trialHosts are loopback addresses in the network namespace of a trial.
 var trialHosts = []string{"127.0.0.11", "127.0.0.12", "127.0.0.13"}
 
-// trial is one fault in a new deployment.
+// trial is one fault in a new deployment, or the faults of an aged one (failover_aged.go).
 type trial struct {
 	launch.Program
 	Kind  string
 	Sync  bool
 	Fault int    // index in faults
 	Dir   string // an empty directory
+
+	AgedBytes int // size of the data of an aged deployment; 0 for a new one
 }
 
-func (t trial) String() string { return t.Name + ", " + t.Kind + ", " + faults[t.Fault].title }
+func (t trial) String() string {
+	if t.isAged() {
+		return t.Name + ", " + t.Kind + ", aged"
+	}
+	return t.Name + ", " + t.Kind + ", " + faults[t.Fault].title
+}
 
 // outcome is what the clients of a trial have seen.
 type outcome struct {
@@ -59,22 +68,25 @@ type outcome struct {
 	Lost   int
 }
 
-// isolate carries out a trial in a process with its own network, mounts and process IDs, so that nothing outlives it.
-func (r *run) isolate(t trial) (o outcome, err error) {
+// isolate carries out a trial in a process with its own network, mounts and process IDs, so that nothing outlives it. result points to
+// an outcome or an agedOutcome.
+func (r *run) isolate(t trial, result any) error {
 	t.Dir = r.tempDir("")
 	spec, err := json.Marshal(t)
 	r.check(err)
 	var complaint strings.Builder
 	cmd := exec.CommandContext(r.ctx, "/proc/self/exe", "-ours", r.ours)
 	cmd.Env, cmd.Stderr = append(os.Environ(), trialVariable+"="+string(spec)), &complaint
+	if t.isAged() { // it runs alone and for long, so it shows its progress
+		cmd.Stderr = os.Stderr
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it must thaw its disk
 	out, err := cmd.Output()
 	if err != nil {
-		return o, fmt.Errorf("%v: %w: %s", t, err, &complaint)
+		return fmt.Errorf("%v: %w: %s", t, err, &complaint)
 	}
-	err = json.Unmarshal(out, &o)
-	return o, err
+	return json.Unmarshal(out, result)
 }
 
 // executeTrial is the process that isolate starts.
@@ -84,10 +96,22 @@ func (o *options) executeTrial(spec string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	d := &testbed{}
+	if err := json.Unmarshal([]byte(spec), &d.trial); err != nil {
+		return err
+	}
+	if d.isAged() {
+		o.timeout = time.Hour // the time limit of its section ends it
+	}
 	_, err := measureSection(ctx, o, section{quiet: true, measure: func(r *run) {
-		d := &testbed{run: r}
-		r.check(json.Unmarshal([]byte(spec), &d.trial))
-		r.check(json.NewEncoder(os.Stdout).Encode(d.suffer(faults[d.Fault])))
+		d.run = r
+		d.shell("ip link set lo up; mount -t proc proc /proc")
+		out := json.NewEncoder(os.Stdout)
+		if d.isAged() {
+			r.check(out.Encode(d.sufferAged()))
+		} else {
+			r.check(out.Encode(d.suffer(faults[d.Fault])))
+		}
 	}})
 	return err
 }
@@ -100,6 +124,7 @@ type testbed struct {
 	master   *service
 	survivor string // a host without the master
 	password string
+	roots    *x509.CertPool // nil without TLS
 	routes   []route
 }
 
@@ -135,8 +160,8 @@ func (d *testbed) poll(holds func() bool) {
 	}
 }
 
-func (d *testbed) suffer(f fault) (o outcome) {
-	d.shell("ip link set lo up; mount -t proc proc /proc; mount -t tmpfs none %q", d.Dir)
+func (d *testbed) suffer(f fault) outcome {
+	d.shell("mount -t tmpfs none %q", d.Dir)
 	if f.ofDisk {
 		d.mountDisks()
 	}
@@ -148,10 +173,15 @@ func (d *testbed) suffer(f fault) (o outcome) {
 	if f.slowLoad {
 		d.storeSlowKeys()
 	}
+	return d.observe(func() { f.cause(d) })
+}
 
-	histories := make([]writeLog, len(d.routes))
-	for i := range histories {
-		d.spawn(func() { histories[i].record(d.run, d.routes[i]) })
+// observe writes on all routes before and after a fault.
+func (d *testbed) observe(cause func()) (o outcome) {
+	histories, over := make([]writeLog, len(d.routes)), make(chan struct{})
+	defer close(over)
+	for i, via := range d.routes {
+		d.spawn(func() { histories[i].record(d.run, via, over) })
 	}
 	steady := func() bool {
 		all := true
@@ -164,7 +194,7 @@ func (d *testbed) suffer(f fault) (o outcome) {
 	d.pause(rand.N(time.Second)) // any phase of the heartbeats
 
 	began := time.Now()
-	f.cause(d)
+	cause()
 	end := time.Now().Add(pauseLimit + watchTime)
 	d.pause(watchTime)
 	d.poll(func() bool { return steady() || time.Now().After(end) })
@@ -186,9 +216,9 @@ type writeLog struct {
 	times   []time.Time
 }
 
-// record writes until the trial ends.
-func (h *writeLog) record(r *run, via route) {
-	for n := 0; ; n++ {
+// record writes until over is closed.
+func (h *writeLog) record(r *run, via route, over <-chan struct{}) {
+	for n := 0; !load.IsClosed(over); n++ {
 		if via.write(n) == nil {
 			h.mu.Lock()
 			h.numbers, h.times = append(h.numbers, n), append(h.times, time.Now())

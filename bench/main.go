@@ -45,6 +45,7 @@ type options struct {
 	rounds        int
 	timeout       time.Duration
 	quick, list   bool
+	tablesOnly    bool
 	sections      []section
 }
 
@@ -78,6 +79,7 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.rounds, "rounds", 0, "rounds of each repeated measurement (0: its own number)")
 	flags.DurationVar(&o.timeout, "timeout", 0, "time limit of each section (0: a multiple of its usual duration)")
 	flags.BoolVar(&o.quick, "quick", false, "try the tool with tiny sizes and one round; never writes "+published)
+	flags.BoolVar(&o.tablesOnly, "tables-only", false, "leave the page's description of the machine and the versions as it is")
 	flags.BoolVar(&o.list, "list", false, "list the sections and exit")
 	only := flags.String("run", "", "`regexp` of the sections to measure")
 	skip := flags.String("skip", "^$", "`regexp` of the sections to leave out")
@@ -154,6 +156,9 @@ func (o *options) update(ctx context.Context, s section, machine string) error {
 	fmt.Printf("%s took %.0f s; other programs used %.0f %% of a core\n", s.name, time.Since(began).Seconds(), max(share, 0))
 	if err != nil || o.page == "" {
 		return err
+	}
+	if o.tablesOnly {
+		machine = ""
 	}
 	return publish(o.page, s.name, rows, machine)
 }

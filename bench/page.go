@@ -79,7 +79,7 @@ func cutBlock(page, name string) (before, block, after string, err error) {
 	return before + begin, block, end + after, nil
 }
 
-// publish writes the table of a section and the description of the machine into the page, and draws the chart again.
+// publish writes the table of a section and the description of the machine, if there is one, into the page, and draws the chart again.
 func publish(file, name string, rows []row, machine string) error {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -90,6 +90,9 @@ func publish(file, name string, rows []row, machine string) error {
 		table += "\n" + l.markdown()
 	}
 	for _, block := range []struct{ name, text string }{{name, table}, {"machine", machine}} {
+		if block.text == "" {
+			continue
+		}
 		before, _, after, err := cutBlock(page, block.name)
 		if err != nil {
 			return err

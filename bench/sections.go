@@ -37,6 +37,8 @@ var sections = []section{
 	{"stalls", 90, true, stalls},
 	{"bgsave", 105, true, backgroundSaves},
 	{"failover", 540, true, failovers},
+	{"aged-sentinel", agedSeconds, true, agedFailovers(sentinelKind)},
+	{"aged-cluster", agedSeconds, true, agedFailovers(clusterKind)},
 	{"sentinel", 40, true, busySentinel},
 	{"cluster", 40, true, clusterSpeed},
 	{"migration", 65, true, slotMigration},
