@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"kvorum/client"
 )
 
 func (t *trial) judge() {
@@ -77,8 +75,7 @@ func (t *trial) checkPauses(w *writer) {
 	since := w.attempts[0].from
 	worst := since
 	for _, a := range w.attempts {
-		isMuted := t.fault.is(mutes) && !w.follows && slices.Contains(t.hit, a.to) && a.outcome != unsent && a.from.Before(t.ended) && !a.at.Before(t.ended)
-		if isMuted || client.IsReply(a.err, "ERR max number of clients") {
+		if t.keepsOut(w, a) {
 			since = a.at
 		}
 		if a.at.Sub(since) > longest {
@@ -92,6 +89,17 @@ func (t *trial) checkPauses(w *writer) {
 	if longest > t.pauseMax() {
 		t.Errorf("check 2: %s could not write for %v from %s on; the limit is %v", w.name, longest.Round(ms), t.timeline.stamp(worst), t.pauseMax())
 	}
+}
+
+// keepsOut reports whether the fault itself, and not a server's decision, has held up an attempt.
+func (t *trial) keepsOut(w *writer, a attempt) bool {
+	switch {
+	case !slices.Contains(t.hit, a.to) || a.from.After(t.ended):
+		return false
+	case a.outcome == unsent:
+		return t.fault.is(crowds)
+	}
+	return t.fault.is(mutes) && !w.follows && !a.at.Before(t.ended)
 }
 
 // electionTime is how long a failover may take from its beginning to the promotion.

@@ -124,6 +124,9 @@ func (w *writer) run(ctx context.Context) {
 }
 
 func (w *writer) write(ctx context.Context, value int) (outcome, error) {
+	if w.conn != nil && w.wasClosed() {
+		w.disconnect()
+	}
 	if w.conn == nil {
 		if err := w.connect(); err != nil {
 			return unsent, err
@@ -155,6 +158,13 @@ func (w *writer) write(ctx context.Context, value int) (outcome, error) {
 			}
 		}
 	}
+}
+
+// wasClosed reports whether the server has closed the idle connection, which libraries notice by themselves.
+func (w *writer) wasClosed() bool {
+	_ = w.socket.SetReadDeadline(time.Now().Add(time.Microsecond)) // a virtual socket has no error
+	_, err := w.socket.Read(make([]byte, 1))
+	return !client.IsTimeout(err)
 }
 
 func outcomeOf(err error) outcome {

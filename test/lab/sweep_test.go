@@ -68,8 +68,8 @@ var faults = []fault{
 	{"stalled disk", stallDisks, servers, diskFailed, wholeHost},
 	{"all disks stalled", stallDisks, atMaster, diskFailed, allHosts | needsNoFailover},
 	{"full disk", fillDisk, servers, diskFailed, wholeHost | fills},
-	{"maxclients", useUpMaxClients, anywhere, harmless, needsNoFailover},
-	{"maxclients and a reconnect", lockOutReplicas, atMaster, crashed, needsNoFailover},
+	{"maxclients", useUpMaxClients, anywhere, harmless, crowds | needsNoFailover},
+	{"maxclients and a reconnect", lockOutReplicas, atMaster, crashed, crowds | needsNoFailover},
 	{"slow DNS", delayDNS, servers, harmless, needsNoFailover},
 }
 
@@ -126,6 +126,7 @@ const (
 	freezes                           // a process is unresponsive
 	fills                             // a disk is full
 	mutes                             // the connections of clients to the victim are silent
+	crowds                            // the victim has no place for new clients
 	repeats                           // the host keeps crashing
 	needsNoFailover                   // however long it lasts
 	instant                           // it has no duration

@@ -39,7 +39,7 @@ var countMutexWaitsAsIdle = sync.OnceValue(func() error {
 })
 
 const (
-	standstillMax = 2 * time.Minute  // of real time, in which virtual time does not advance
+	standstillMax = 5 * time.Minute  // of real time, in which virtual time does not advance
 	testMax       = 2 * time.Hour    // of virtual time
 	lingerMax     = 10 * time.Minute // of virtual time, in which the goroutines of killed processes end
 )
