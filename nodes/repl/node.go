@@ -241,7 +241,7 @@ func (r *Node) replConfig() rules.Config {
 		KeepOverEmpty: r.cfg.Bool("replica-keep-data-over-empty-master"),
 		DisklessLoad:  r.cfg.Enum("repl-diskless-load") != "disabled",
 		Self:          r.self, Offer: r.offer,
-		LagTarget: ms("repl-lag-target"),
+		LagTarget: ms("repl-lag-target"), FastFailover: r.cfg.Bool("repl-fast-failover"),
 	}
 	if r.cfg.Bool("cluster-enabled") {
 		cfg.NodeID, cfg.MasterNode = r.opts.NodeID, r.opts.MasterNode

@@ -30,7 +30,7 @@ func (l *masterLink) due(cfg *Config) int64 {
 	case LinkNone:
 		return never
 	case LinkConnect:
-		return l.tried + max(l.delayMs, retryMs)
+		return l.nextAttempt(cfg)
 	case LinkConnected:
 		if silent := l.heard + cfg.Timeout + 1; l.withoutPsync || silent < l.nextAck() {
 			return silent
@@ -38,6 +38,15 @@ func (l *masterLink) due(cfg *Config) int64 {
 		return l.nextAck()
 	}
 	return 0
+}
+
+// nextAttempt returns the time at which to connect again. With repl-fast-failover, attempts are frequent in the first second after the
+// link was lost: a crashed master may be back by then, and under min-replicas-to-write it refuses writes until its replicas are.
+func (l *masterLink) nextAttempt(cfg *Config) int64 {
+	if cfg.FastFailover && l.downSince > 0 && l.tried-l.downSince < retryMs {
+		return l.tried + max(l.delayMs, quickRetryMs)
+	}
+	return l.tried + max(l.delayMs, retryMs)
 }
 
 // nextAck returns the time of the next acknowledgement, a multiple of ackMs.

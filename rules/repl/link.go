@@ -47,6 +47,8 @@ const (
 	//
 	// COMPAT: repl-retry: the time is the same whatever made the last attempt fail.
 	retryMs = 1000
+	// quickRetryMs replaces it for a moment: see nextAttempt.
+	quickRetryMs = 100
 	// emptyRetryMs is the time between two requests to a master that has lost its data.
 	emptyRetryMs = 10_000
 	// ackMs is the time between two acknowledgements. Others that answer REPLCONF GETACK may come between them.
@@ -640,7 +642,7 @@ func (m *Machine) tickLink() {
 	switch {
 	case l.state == LinkNone, l.state == LinkConnect && (m.atRest || m.bound.waits()):
 	case l.state == LinkConnect:
-		if m.now-l.tried >= max(l.delayMs, retryMs) {
+		if m.now >= l.nextAttempt(&m.cfg) {
 			m.connect()
 		}
 	case l.state < LinkPayload && silent:

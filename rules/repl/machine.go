@@ -35,6 +35,7 @@ type Config struct {
 	BacklogTTL    int64  // keep the stream so long after the last replica has left, 0: for ever
 	LagTarget     int64  // repl-lag-target, 0: writes are never paced
 	KeepOverEmpty bool   // a master that comes back without data does not empty this replica
+	FastFailover  bool   // repl-fast-failover
 	DisklessLoad  bool   // only changes log lines
 
 	NodeID func() string // returns the ID of this cluster node; nil outside of a cluster

@@ -136,6 +136,21 @@ func TestDataAreOwnUntilSynchronized(t *testing.T) {
 	}
 }
 
+func TestFastFailoverRetriesOftenForOneSecond(t *testing.T) {
+	cfg := config()
+	cfg.FastFailover = true
+	b := newBench(t, cfg)
+	b.connected(5)
+	b.logged(repl.LinkDown{Reason: "reset"})
+	for range 10 {
+		b.step(repl.LinkDown{Reason: "refused"})
+		b.pass(100, "Dial{Host:m Port:1}")
+	}
+	b.step(repl.LinkDown{Reason: "refused"})
+	b.pass(900)
+	b.pass(100, "Dial{Host:m Port:1}")
+}
+
 // After a command that the replica cannot execute it asks for all data again: soon at first, and
 // less and less often as long as such commands come soon after each synchronization.
 func TestReplicaThatIsUnableWaits(t *testing.T) {
