@@ -25,6 +25,8 @@
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes,
 #                         1000 lost sites, and 10000 groups with min-sync-replicas
+#   make lab              whole deployments in virtual time under every single fault; RUN=Sweep/cluster/reboot chooses rows,
+#                         PERCENT=10 a share of them
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
 #                         more with an operator; asynchronous deployments through 500; needs root
 #   make sites            a standby site through all disasters, and its latency, lag and recovery times; needs root
@@ -104,7 +106,7 @@ SHARE   := ./test/pgo
 UNIT_PKGS     := $(call dirs,server programs/up engine programs/restore kvorumtest netloop rules proxy data command programs internal \
 	acl admin base certs client cmd config feed frontend metrics nodes persist process pubsub remote resp script tracking) $(SHARE)
 # The part of SYSTEM_PKGS that `make test` runs, too.
-SMOKE_PKGS    := $(call dirs,test/smoke test/upgrade test/reference test/suite bench) $(SHARE)
+SMOKE_PKGS    := $(call dirs,test/smoke test/lab/network test/upgrade test/reference test/suite bench) $(SHARE)
 RACE_PKGS     := $(call dirs,server engine kvorumtest internal/lockorder frontend persist netloop resp config command feed pubsub tracking client \
 	base/clock base/hist base/logx data/ds data/keyspace data/mem data/object)
 MEMDEBUG_PKGS := $(call dirs,internal/lockorder engine command data/ds data/keyspace data/mem data/object)
@@ -158,13 +160,14 @@ test: fmt build
 		$(GOTEST) $(OVERLAP) -json -skip $(call only,$(LONG_UNIT_TESTS)) $(TESTFLAGS) $(UNIT_PKGS) || status=1; \
 		$(GOTEST) $(OVERLAP) -json -count=1 $(TESTFLAGS) $(SMOKE_PKGS) || status=1; \
 		$(GOTEST) -json $(TESTFLAGS) $(SHORT_SIM) || status=1; \
+		$(LABTEST) -json $(TESTFLAGS) || status=1; \
 		exit $$status; \
 	} | $(GO) run ./internal/testreport || status=1; \
 	echo 'Left to make test-all: Redis and client libraries as counterparts, long tests, fuzzing, -race, vet, staticcheck, other platforms.'; \
 	exit $$status
 
-# The steps of test-all after `make test`. cross only compiles, so it can use the CPU time that the tests leave.
-REST := --background=cross vet staticcheck unit-long system newer race portable fuzz-short package-try
+# The steps of test-all after `make test`.
+REST := --background=untimed vet staticcheck unit-long system newer race portable fuzz-short package-try
 
 # A test that lacks a program or a permission fails here, instead of being skipped: see internal/need.
 test-all test-rest: export KVORUM_STRICT ?= 1
@@ -271,7 +274,19 @@ memdebug:
 	$(GOTEST) -short -tags memdebug $(TESTFLAGS) ./server ./kvorumtest -run LargeValue
 
 portable:
-	$(GOTEST) $(OVERLAP) -short -tags portable $(TESTFLAGS) $(PORTABLE_PKGS)
+	$(GOTEST) $(OVERLAP) -short -tags portable $(TESTFLAGS) $(PORTABLE_PKGS) $(SHARE)
+
+# The lab needs the portable event loop, and access to a table of the runtime: see test/lab/virtualtime.go.
+LABTEST = $(GOTEST) -tags portable -ldflags=-checklinkname=0 -count=1 ./test/lab $(SHARE)
+PERCENT ?= 100
+.PHONY: lab untimed
+lab: HANGS = -timeout 0
+lab:
+	$(LABTEST) -v -run '$(RUN)' -percent $(PERCENT) $(TESTFLAGS) | sed '/^ *--- PASS/d'
+
+# These have no real timers, so they can use the CPU time that the other steps leave.
+untimed: PERCENT = 5
+untimed: lab cross
 
 # The system tests are for Linux, and their libraries take as long to compile as all else. Nobody runs these builds:
 # without optimization they take a quarter less time.
