@@ -26,8 +26,8 @@ func Of(f *os.File) File { return osFile{f} }
 
 // Adopt is Of for a file whose operations get the faults of fsys, if that wraps the real file system.
 func Adopt(fsys FS, f *os.File) File {
-	if wrapper, ok := fsys.(interface{ Adopt(*os.File) File }); ok {
-		return wrapper.Adopt(f)
+	if wrapper, ok := fsys.(interface{ Wrap(File) File }); ok {
+		return wrapper.Wrap(Of(f))
 	}
 	return Of(f)
 }

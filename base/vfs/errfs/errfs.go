@@ -18,7 +18,6 @@ package errfs
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"sync"
 
 	"kvorum/base/vfs"
@@ -157,8 +156,8 @@ func (f *FS) open(op, name string, open func(string) (vfs.File, error)) (vfs.Fil
 	return &file{inner, f}, nil
 }
 
-// Adopt is for vfs.Adopt.
-func (f *FS) Adopt(opened *os.File) vfs.File { return &file{vfs.Adopt(f.inner, opened), f} }
+// Wrap gives the faults of f to a file that was opened elsewhere. vfs.Adopt calls it.
+func (f *FS) Wrap(opened vfs.File) vfs.File { return &file{opened, f} }
 
 // Rename implements vfs.FS.
 func (f *FS) Rename(from, to string) error {
