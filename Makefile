@@ -6,6 +6,7 @@
 #   make test             the whole product in under ten minutes; needs only Go, and installs nothing
 #   make test-all         all checks of CI; needs root, and installs the Debian and npm packages they need
 #   make quick            format, lint, short unit tests and simulations, without the binary
+#   make stress           unit and system tests from a fresh seed, or from KVORUM_SEED; PKG=./data/... limits the packages
 #   make lint race        single steps of test-all; also vet, staticcheck, unit, system, portable, cross
 #   make peers            installs Redis 8.8 and Valkey 9.1 into PEERS, if there is micromamba
 #   make newer            quick tests with them; without them they are skipped
@@ -118,7 +119,7 @@ CROSS         := linux/arm64 darwin/arm64
 help:
 	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
 
-.PHONY: help build built run test test-all test-rest quick deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
+.PHONY: help build built run test test-all test-rest quick stress deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
 	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test arm64-test install clean
 
 build:
@@ -151,7 +152,7 @@ LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitInt
 	TestLostShardIsNotEmptiedWhileAStandbyHasIt TestSyncIsTurnedOnAndADeadHostReplaced TestDatasetSurvivesExpiryFailoverAndRestart
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
-test system newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
+test system stress newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
 
 # Go's test cache does not know of the binary, so the tests that run it have -count=1.
 test: fmt build
@@ -185,6 +186,14 @@ check:
 quick: fmt
 	$(GOTEST) $(OVERLAP) -short $(TESTFLAGS) $$($(GO) list $(UNIT_PKGS) | grep -vx kvorum/programs/up)
 	$(GOTEST) $(SHORT_SIM)
+
+# The targets that search for bugs get a fresh seed. All others keep that of internal/seed.
+FRESH_SEED := $(shell echo $$((RANDOM * 32768 + RANDOM + 1)))
+stress random lua crash chaos histories backup chart-test: export KVORUM_SEED ?= $(FRESH_SEED)
+
+stress: build
+	@echo "KVORUM_SEED=$$KVORUM_SEED"
+	$(GOTEST) -count=1 -parallel 4 $(TESTFLAGS) $(or $(PKG),$(UNIT_PKGS) $(SYSTEM_PKGS)) $(SHARE)
 
 deps:
 	@tools/deps.sh

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/internal/need"
+	"kvorum/internal/seed"
 )
 
 // A cipher list chooses the same ciphers as in OpenSSL, of those that package crypto/tls has.
@@ -16,7 +17,7 @@ func TestCipherListsOfOpenSSL(t *testing.T) {
 	openssl := need.Program(t, "openssl")
 	words := strings.Fields("ALL DEFAULT HIGH MEDIUM ECDHE EECDH kECDHE kEECDH aRSA aECDSA ECDSA RSA kRSA AES AES128 AES256 AESGCM CHACHA20 " +
 		"FIPS SHA SHA1 SHA256 SHA384 TLSv1.2 TLSv1 TLSv1.0 SSLv3 aNULL PSK nosuch ECDHE+AESGCM kRSA+AES256 ECDHE-RSA-AES128-SHA AES128-SHA256 DHE-RSA-AES128-SHA")
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 60 {
 		list := []string{words[random.IntN(len(words))]}

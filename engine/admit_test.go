@@ -3,6 +3,8 @@ package engine
 import (
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 var allPhases = [...]phase{arrived, resumed, rereading, unblocked, retried, scriptBegins, scriptCalls}
@@ -73,9 +75,7 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 }
 
 func TestAdmissionInvariantsHoldInCombinedStates(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range 20_000 {
 		state := random.Uint32() & random.Uint32() & random.Uint32()
 		request := facts(random.Uint32()&random.Uint32()) << 32 &^ heldByPause

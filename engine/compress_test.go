@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"kvorum/data/object"
 	"kvorum/engine/upkeep"
 	"kvorum/internal/samples"
+	"kvorum/internal/seed"
 )
 
 // What could break: idle values stay plain or hot ones are compressed, a value changes, keys are evicted although they would fit,
@@ -26,8 +26,7 @@ type squeezed struct {
 }
 
 func newSqueezed(t *testing.T) *squeezed {
-	c := &squeezed{cache: newCache(t), seed: rand.Uint64()}
-	t.Logf("seed %d", c.seed)
+	c := &squeezed{cache: newCache(t), seed: seed.Of(t)}
 	c.set(func(l *upkeep.Limit) { l.Compression, l.Samples, l.Usec = upkeep.CompressionOn, 5, 500 })
 	if c.Settings().Memory.Compression != upkeep.CompressionOn {
 		t.Skip("the build tag compressall leaves no value plain")

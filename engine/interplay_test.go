@@ -14,6 +14,7 @@ import (
 	"kvorum/data/keyspace"
 	"kvorum/engine"
 	"kvorum/feed"
+	"kvorum/internal/seed"
 )
 
 // What could break: parts that are right each for itself, and not together. Clients change
@@ -239,8 +240,7 @@ func (p *site) follow(master *site, c *feed.Cursor) {
 }
 
 func TestAllAtOnceIsTheSameOnAReplica(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	hand := clock.NewManual(1_700_000_000_000)
 	master, replica := newSite(t, hand), newSite(t, hand)
 	master.e.Exclusive(master.e.Feed.Enable)

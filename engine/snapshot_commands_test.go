@@ -15,6 +15,7 @@ import (
 	"kvorum/data/aof"
 	"kvorum/data/rdb"
 	"kvorum/engine"
+	"kvorum/internal/seed"
 )
 
 // What could break: commands, made of a snapshot, that do not make the data of its cut.
@@ -140,8 +141,7 @@ func groupFacts(ask func(...string) string, k string) (out string) {
 }
 
 func TestSnapshotAsCommands(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for round := range uint64(4) {
 		m := clock.NewManual(1_700_000_000_000)
 		now := m.Clock()

@@ -21,6 +21,7 @@ import (
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
 	"kvorum/engine"
+	"kvorum/internal/seed"
 )
 
 // What could break: a snapshot that is not the data of its cut. Workers execute random
@@ -389,8 +390,7 @@ func press(e *engine.Engine, depth int) {
 }
 
 func TestSnapshotIsTheDataOfItsCut(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	parts := make(map[byte]int)
 	for round := range uint64(3) {
 		m := clock.NewManual(1_700_000_000_000)
@@ -455,8 +455,7 @@ func TestSnapshotIsTheDataOfItsCut(t *testing.T) {
 }
 
 func TestSnapshotUnderSeveralWorkers(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	real := clock.New()
 	now := real.NowMs
 	e := newEngine(t, real)

@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 func queuedBytes(q *outQueue) []byte { return bytes.Join(q.gather(nil), nil) }
@@ -34,9 +36,7 @@ func TestBlocksWithOneChecksumStayApart(t *testing.T) {
 }
 
 func TestBlocksNeverChangeQueuedOutput(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	var l Loop
 	var queues [4]outQueue
 	var want [len(queues)][]byte

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 )
 
@@ -406,8 +407,7 @@ func TestInputLimitHoldsWhilePaused(t *testing.T) {
 // closed. If one request waits (Pause), the requests behind it are not served.
 func TestEverySocketIsReadToItsEnd(t *testing.T) {
 	const count, together = 100, 10
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for _, network := range networks {
 		for _, waits := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s waits=%v", network, waits), func(t *testing.T) {

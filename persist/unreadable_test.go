@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/checksum"
 	"kvorum/base/vfs"
+	"kvorum/internal/seed"
 	"kvorum/persist/rdbfile"
 )
 
@@ -157,9 +158,7 @@ func TestMastersDataWhole(t *testing.T) {
 // TestChangedBytes loads files with one changed byte. With rdb-skip-unreadable-keys all of them
 // load; without it none does, except when nothing can reveal the change.
 func TestChangedBytes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	v := newSaver(t)
 	v.put("value")
 	fsys := vfs.NewMem()

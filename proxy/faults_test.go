@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/proxy"
 	"kvorum/proxy/cache"
@@ -23,7 +24,7 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "first seed of TestSessionsUnderFaults; 0: a random one")
+	firstSeed = flag.Uint64("seed", 0, "first seed of TestSessionsUnderFaults; 0: KVORUM_SEED")
 	seedCount = flag.Int("seeds", 2, "number of seeds of TestSessionsUnderFaults")
 )
 
@@ -219,10 +220,7 @@ func (a *actor) act(t *testing.T, address string) (errors int) {
 // write is executed twice, and all works again when the faults have ended. One seed makes the same requests and faults, though not at
 // the same moments.
 func TestSessionsUnderFaults(t *testing.T) {
-	first := *firstSeed
-	if first == 0 {
-		first = uint64(rand.Uint32())
-	}
+	first := seed.Or(t, *firstSeed)
 	for seed := first; seed < first+uint64(*seedCount); seed++ {
 		for shared := range 2 {
 			t.Run(fmt.Sprint("seed=", seed, ",shared_connections=", shared), func(t *testing.T) { underFaults(t, seed, shared) })

@@ -4,11 +4,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // A messageLog behaves like a list from which match removes the first equal message.
 func TestMessageLogIsAList(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var log messageLog
 	var list []loggedMessage

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/base/glob"
+	"kvorum/internal/seed"
 )
 
 // client is a subscriber, the messages that it got and those that it should have got.
@@ -83,9 +84,7 @@ func (m *model) name(k Kind) string {
 // published while it is subscribed, once for each subscription, in order, and in the protocol that
 // it speaks then. The counts agree with the model.
 func TestBusEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	m := &model{Rand: rand.New(rand.NewPCG(seed, 0)), ins: loops(3)}
+	m := &model{Rand: rand.New(rand.NewPCG(seed.Of(t), 0)), ins: loops(3)}
 	for i := range 12 {
 		c := &client{}
 		c.sub = NewSubscriber(c, m.ins[i%3], uint8(2+i%2))

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // replies are replies of every type, one after the other.
@@ -18,9 +20,7 @@ var replies = []string{
 
 // The cuts do not depend on how the replies arrive.
 func TestCutterFindsTheEndOfEveryReply(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range 2000 {
 		var stream []byte
 		var ends, found []int

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/script/library"
 )
 
@@ -16,9 +17,7 @@ func (loadingHost) Seconds() float64 { return 0 }
 // Use looks only at the libraries that have changed. The result is that of compiling the whole list anew, also when
 // libraries have functions of the same name.
 func TestChangedLibrariesGiveTheSameFunctions(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	f := NewFunctions("7.2.4", 0)
 	var list library.List
 	for step := range 500 {

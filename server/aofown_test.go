@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/server/servertest"
 )
@@ -20,8 +21,7 @@ func TestOwnWritesOfReplicaAreInItsLog(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec"} {
 		t.Run(policy, func(t *testing.T) {
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := newScripted(t)
 			s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port(), "replica-read-only no", "appendonly yes", "appendfsync "+policy, "io-threads 3", "auto-aof-rewrite-percentage 0")
 			m.giveAll(0)

@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"math/rand/v2"
 	"regexp"
 	"strconv"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/internal/samples"
+	"kvorum/internal/seed"
 	"kvorum/server/servertest"
 )
 
@@ -32,8 +32,7 @@ func skipIfShort(t *testing.T) {
 // storeSessions stores the sessions from .. to-1.
 func storeSessions(t *testing.T, c *servertest.Conn, from, to int) {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	const pipeline = 200
 	for ; from < to; from += pipeline {
 		for n := from; n < from+pipeline; n++ {
@@ -81,8 +80,7 @@ func startWithSites(t *testing.T, dir string, sites, pages int) (*servertest.Con
 	if c.Info("value_compression_enabled") != "0" {
 		t.Skip("the build tag compressall replaces dictionaries all the time")
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	const pipeline = 200
 	for from := 0; from < pages; from += pipeline {
 		for n := from; n < from+pipeline; n++ {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kvorum/certs/certstest"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/server/servertest"
 )
@@ -116,8 +117,7 @@ func TestLargeValueStaysWholeWhileItIsSent(t *testing.T) {
 // Clients of two loops write and read values of many sizes in pipelines, and all overwrite one key in place.
 func TestLargeValuesOfManyClientsDoNotMix(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	clients := remoteClients(t, servertest.Start(t, "io-threads 2", "bind 127.0.0.1").Dial(), 6)
 	var shared []string
 	for i := range clients {

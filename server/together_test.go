@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/server/servertest"
@@ -211,8 +212,7 @@ func TestPartsTogether(t *testing.T) {
 	if testing.Short() {
 		length = 600 * time.Millisecond
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	master, replica := startPair(t, "io-threads 3", "notify-keyspace-events KEA")
 	first := master.Dial()
 	for _, in := range []*servertest.Instance{master, replica} {
@@ -222,8 +222,10 @@ func TestPartsTogether(t *testing.T) {
 	events := map[string]func(string) int{"master": listen(master), "replica": listen(replica)}
 	stop := make(chan struct{})
 	var all sync.WaitGroup
+	var clients uint64
 	run := func(step func(r *rand.Rand)) {
-		r := rand.New(rand.NewPCG(seed, rand.Uint64()))
+		clients++
+		r := rand.New(rand.NewPCG(seed, clients))
 		all.Go(func() {
 			for {
 				select {

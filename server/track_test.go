@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/server/servertest"
 )
@@ -231,8 +232,7 @@ func (c *cacher) run(p *pairs, r *rand.Rand, causal bool, stop <-chan struct{}) 
 func TestCachesAreNeverStale(t *testing.T) {
 	t.Parallel()
 	const writers, length = 4, 1500 * time.Millisecond
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	in := servertest.Start(t, "io-threads 4", "tracking-table-max-keys 30")
 	p := new(pairs)
 	stop := make(chan struct{})

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/base/rng"
 	"kvorum/data/keyspace"
+	"kvorum/internal/seed"
 )
 
 // fixture is a registry whose messages are kept by the id of the client that gets them.
@@ -53,9 +54,7 @@ func invalidate(keys ...string) string { return pushHead + string(appendKeys(nil
 // TestTableEqualsModel: whatever is remembered and changed, exactly the clients that may hold a
 // changed key get a message, once, and the counts are right.
 func TestTableEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	f := newFixture(t)
 	const clients = 40
 	var list []*Client
@@ -210,9 +209,7 @@ func TestAClientLeavesDuringAFlush(t *testing.T) {
 func TestPrefixesComeAndGo(t *testing.T) {
 	const count = 20
 	f := newFixture(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	name := func(id uint64) string { return strings.Repeat("p", int(id/2)) + ":" } // two clients have each prefix
 	clients, on := map[uint64]*Client{}, map[uint64]bool{}
 	for id := range uint64(count) {
@@ -250,9 +247,7 @@ func TestPrefixesComeAndGo(t *testing.T) {
 // Prefixes that a client adds in steps, some of them again, lie in few lists, each once, and all leave with the client.
 func TestPrefixesAddedInSteps(t *testing.T) {
 	f := newFixture(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random, c := rand.New(rand.NewPCG(seed, 0)), f.join(1)
+	random, c := rand.New(rand.NewPCG(seed.Of(t), 0)), f.join(1)
 	var want []string
 	for range 500 {
 		var names []string

@@ -5,6 +5,8 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The steps follow each other without gap or overlap, so that every value is counted once.
@@ -37,7 +39,7 @@ func TestPercentilesAreWithinTheirError(t *testing.T) {
 }
 
 func testPercentiles[C [size]uint64 | [sizeFine]uint64](t *testing.T, h *Of[C], most float64) {
-	seed := rand.Int63()
+	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	var values []int64
 	for range 100_000 {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The expected replies are those of Redis 7.2.5. The first group are doubles whose Grisu2 digits
@@ -61,7 +63,7 @@ func TestCachedPowersAreNearest(t *testing.T) {
 }
 
 func TestAppendFloatReadsBackExactly(t *testing.T) {
-	seed := rand.Int63()
+	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	for range 300_000 {
 		f := math.Float64frombits(r.Uint64())

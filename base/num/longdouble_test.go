@@ -7,6 +7,8 @@ import (
 	"math/rand"
 	"strings"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The expected replies are those of INCRBYFLOAT in Redis 7.2.5 (x86-64).
@@ -67,7 +69,7 @@ func randomLong(r *rand.Rand) LongDouble {
 
 // Add rounds like math/big, which rounds sums correctly.
 func TestAddRoundsToNearestEven(t *testing.T) {
-	seed := rand.Int63()
+	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	for range 200_000 {
 		a, b := randomLong(r), randomLong(r)
@@ -91,7 +93,7 @@ func TestAddRoundsToNearestEven(t *testing.T) {
 }
 
 func TestAppendHumanEqualsExactFormatting(t *testing.T) {
-	seed := rand.Int63()
+	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	for range 50_000 {
 		d := randomLong(r)
@@ -114,7 +116,7 @@ func TestAppendHumanEqualsExactFormatting(t *testing.T) {
 
 // The fast conversion and the exact one give the same last bit.
 func TestParseLongDoubleRoundsToNearestEven(t *testing.T) {
-	seed := rand.Int63()
+	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	for range 3_000 {
 		text := fmt.Sprintf("%d.%de%d", r.Intn(1_000_000), r.Uint64()>>r.Intn(64), r.Intn(60)-30)

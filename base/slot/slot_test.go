@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The slots are those that CLUSTER KEYSLOT of redis-server 7.0.15 replies.
@@ -20,7 +22,7 @@ func TestSlotOfKeys(t *testing.T) {
 }
 
 func TestStepsOfCRCAgree(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 1000 {
 		p := make([]byte, r.IntN(50))
@@ -36,7 +38,7 @@ func TestStepsOfCRCAgree(t *testing.T) {
 }
 
 func TestSetEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var s Set
 	model := map[int]bool{}

@@ -8,15 +8,14 @@ import (
 
 	"kvorum/command/all"
 	"kvorum/engine/enginetest"
+	"kvorum/internal/seed"
 )
 
 // A search with COUNT drops members while it runs. The members that are left must be the first ones
 // of the search without COUNT, also among members at the same distance.
 func TestCountLeavesTheFirst(t *testing.T) {
 	s := enginetest.New(t, all.Families()...)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	words := []string{"GEOADD", "g", "0", "0", ""}
 	for i := range 6000 {
 		words = append(words, fmt.Sprint(r.IntN(40)), fmt.Sprint(r.IntN(40)), fmt.Sprint("place", i))

@@ -20,13 +20,12 @@ import (
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
 	"kvorum/engine/enginetest"
+	"kvorum/internal/seed"
 	"kvorum/server/servertest"
 )
 
 func sketchRand(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(seed.Of(t), 0))
 }
 
 // doLines runs commands that must succeed.

@@ -5,6 +5,8 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The model computes with big integers.
@@ -74,9 +76,7 @@ func allFields() []field {
 // TestOverflowAgreesWithModel would show a bound that is off by one, or a sum
 // that wraps around unseen.
 func TestOverflowAgreesWithModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for _, f := range allFields() {
 		least, greatest := f.bounds()
 		edges := []int64{

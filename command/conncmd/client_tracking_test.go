@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/tracking"
 )
 
 // The search for overlapping prefixes names the pair that a comparison of all pairs in Redis's order finds first.
 func TestOverlappingPrefixes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	some := func() (list []string) {
 		for range random.IntN(4) {
 			p := make([]byte, 1+random.IntN(3))

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 )
 
@@ -53,7 +54,7 @@ func table(a, b []byte) (common string, ranges []string) {
 // The way back by the bits must be the same as by the whole table, with any number of words per
 // row.
 func TestLCSEqualsTheWholeTable(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	random := func() []byte {
 		s := make([]byte, r.IntN(200))

@@ -8,16 +8,11 @@ import (
 	"testing"
 
 	"kvorum/internal/samples"
+	"kvorum/internal/seed"
 )
 
 // What could break: a value does not come back, a secret enters a dictionary, a dictionary goes while data need it or never
 // goes, and the store trains too rarely or all the time.
-
-func newSeed(t *testing.T) uint64 {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	return seed
-}
 
 // feed compresses count values as the keyspace does, trains when the store asks for it, and returns the compression ratio.
 func feed(s *Store, first, count int, value func(n int) string) float64 {
@@ -50,7 +45,7 @@ func sampleOf(count int, value func(n int) string) *Sample {
 }
 
 func TestValuesOfAllSizesComeBack(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, d := range []*Dictionary{withoutDictionary(), sampleOf(500, sessions(seed)).Train()} {
 		var b, other Buffer
@@ -78,7 +73,7 @@ func TestValuesOfAllSizesComeBack(t *testing.T) {
 
 // A value that zstd fails on is stored as it is, so a broken frame would only show as a lack of compression.
 func TestEverySizeShrinks(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	d := sampleOf(500, sessions(seed)).Train()
 	var text []byte
 	for n := 1000; len(text) < ValueBytesMax; n++ {
@@ -93,7 +88,7 @@ func TestEverySizeShrinks(t *testing.T) {
 }
 
 func TestSecretsStayOutOfDictionaries(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	var s Sample
 	const count = 1000
 	for n := range count {
@@ -126,7 +121,7 @@ func TestSecretsStayOutOfDictionaries(t *testing.T) {
 }
 
 func TestSampleAndDictionaryAreBounded(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	s := sampleOf(5000, func(n int) string { return samples.Random(seed, n/8, 3000) + samples.Random(seed, -n, 2000) })
 	if len(s.text) > sampleBytesMax || !s.Full() {
 		t.Errorf("the sample has %d bytes", len(s.text))
@@ -137,7 +132,7 @@ func TestSampleAndDictionaryAreBounded(t *testing.T) {
 }
 
 func TestDictionariesFollowTheData(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	orders := func(n int) string { return samples.Order(seed, n) }
 	var s Store
 	feed(&s, 0, 4000, sessions(seed))
@@ -154,7 +149,7 @@ func TestDictionariesFollowTheData(t *testing.T) {
 }
 
 func TestRandomValuesCauseNoTraining(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	var s Store
 	feed(&s, 0, 10000, func(n int) string { return samples.Random(seed, n, 400) })
 	if dictionaries, trainings := s.Stats(); dictionaries != 0 || trainings != 0 {
@@ -171,7 +166,7 @@ func adopt(s *Store, seed uint64) *Dictionary {
 }
 
 func TestDictionariesLiveAsLongAsTheyAreNeeded(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	var s Store
 	want := func(count int, when string) {
 		t.Helper()
@@ -197,7 +192,7 @@ func TestDictionariesLiveAsLongAsTheyAreNeeded(t *testing.T) {
 }
 
 func TestFullStoreRetiresDictionariesAndKeepsTheirIDs(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	var s Store
 	var all []*Dictionary
 	for range DictionariesMax + 3 {
@@ -218,7 +213,7 @@ func TestFullStoreRetiresDictionariesAndKeepsTheirIDs(t *testing.T) {
 }
 
 func TestDataComeBackWhileOthersTrainAndReset(t *testing.T) {
-	seed := newSeed(t)
+	seed := seed.Of(t)
 	var s Store
 	var wg sync.WaitGroup
 	for worker := range 3 {

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/data/object/list"
 	"kvorum/data/object/zset"
+	"kvorum/internal/seed"
 )
 
 // ordered is a keyspace of lists and sorted sets that have shrunk.
@@ -97,9 +98,7 @@ func (o *ordered) check(t *testing.T) {
 // TestCompactionMovesOrdered: lists and sorted sets stay what they are while their
 // nodes, elements and trees move, also if commands come in between.
 func TestCompactionMovesOrdered(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	o := &ordered{ks: New(1)}
 	defer o.ks.Close()
 	o.fill()

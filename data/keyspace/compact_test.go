@@ -12,6 +12,7 @@ import (
 	"kvorum/data/object"
 	"kvorum/data/object/hash"
 	"kvorum/data/object/set"
+	"kvorum/internal/seed"
 )
 
 // collections is a keyspace of hashes and sets, some large, that shrink.
@@ -111,9 +112,7 @@ func (c *collections) compact(between func(), told func(step time.Duration)) {
 // TestCompactionMovesCollections: the blocks of a value move with its record, in parts if the value
 // is large, and the value stays what it is, also if commands come in between.
 func TestCompactionMovesCollections(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	c := &collections{ks: New(1), limits: hash.Limits{Entries: 20, Value: 64}}
 	defer c.ks.Close()
 	for range 60 {

@@ -10,6 +10,7 @@ import (
 	"kvorum/data/ds/wheel"
 	"kvorum/data/object"
 	"kvorum/data/object/hash"
+	"kvorum/internal/seed"
 )
 
 // timedHashes are hashes, some of whose fields have a TTL, by key and field.
@@ -61,9 +62,7 @@ func (c *timedHashes) verify() {
 // TestCompactionMovesTimedHashes: tree and table of a hash with TTLs on fields refer
 // to the same elements when those have moved, also if commands come in between.
 func TestCompactionMovesTimedHashes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	c := &timedHashes{t: t}
 	c.ks, c.limits = New(1), hash.Limits{Entries: 20, Value: 64}
 	defer c.ks.Close()

@@ -10,6 +10,7 @@ import (
 	"kvorum/data/ds/wheel"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // What could break: a value, TTL or counter that differs from the model after
@@ -251,9 +252,7 @@ func randomValue(r *rand.Rand) string {
 func TestRandomOperationsEqualModel(t *testing.T) { inBothForms(t, testRandomOperationsEqualModel) }
 
 func testRandomOperationsEqualModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	w := newWorld(t, 3)
 	for round := range 30 {
 		for range 1000 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // Between two parts of a walk over a shard the table grows and shrinks. Each key that is
@@ -13,7 +14,7 @@ import (
 func TestScanPartVisitsKeysOnce(t *testing.T) { inBothForms(t, testScanPartVisitsKeysOnce) }
 
 func testScanPartVisitsKeysOnce(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	w := newWorld(t, 1)
 	db := w.ks.DB(0)

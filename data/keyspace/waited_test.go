@@ -3,15 +3,15 @@ package keyspace
 import (
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // What could break: a queue whose bit is not set is never found, and its clients are never served;
 // a filter that is not rebuilt fills up with the bits of queues that are gone, and rules out
 // nothing.
 func TestFilterOfWaitedKeys(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	w, f := &waited{byHash: make(map[uint64]*queue)}, new(waitFilter)
 	var hashes []uint64
 	const most = 100

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // What could break: a walk that misses a key of the cut, gives one twice, gives one
@@ -208,8 +209,7 @@ func (s *scribe) write(db *DB, k Key, e Entry) {
 }
 
 func TestWalkGivesEveryKeyOfTheCutOnce(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for round := range uint64(5) {
 		if err := walkRound(rand.New(rand.NewPCG(seed, round)), false); err != nil {
 			t.Fatalf("round %d: %v", round, err)

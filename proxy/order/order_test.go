@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 )
 
@@ -250,7 +251,7 @@ func (p *player) check(t *testing.T, whole bool) {
 // Connections to servers break at any byte, servers refuse requests, and clients leave at any moment, and yet every client gets the replies
 // to its own requests, one for each, in their order.
 func TestNoReplyReachesAnotherRequest(t *testing.T) {
-	first := rand.Uint64()
+	first := seed.Of(t)
 	for seed := first; seed < first+400; seed++ {
 		w := newWorld(seed)
 		if !t.Run(fmt.Sprint("seed=", seed), w.run) {

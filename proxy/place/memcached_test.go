@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kvorum/internal/nutcracker"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/proxy/place"
 	"kvorum/proxy/pools"
@@ -20,9 +21,7 @@ import (
 // of a get with their number.
 func TestMemcachedKeysAreWhereNutcrackerHasThem(t *testing.T) {
 	nutcracker.Path(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	dir, err := os.MkdirTemp("", "kv")
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"kvorum/internal/nutcracker"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/proxy/place"
 	"kvorum/proxy/pools"
@@ -44,8 +45,7 @@ func keysPerPool(t *testing.T) int {
 
 func TestKeysAreWhereNutcrackerHasThem(t *testing.T) {
 	nutcracker.Path(t) // skips the test as a whole
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for _, test := range []struct {
 		name    string
 		servers int

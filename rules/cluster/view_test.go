@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/seed"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -65,7 +66,7 @@ func TestConnectionsKeepTheirTimes(t *testing.T) {
 
 // Views share what stays as it was. Each one has the owners and the addresses of its time, also after later changes.
 func TestViewsKeepTheirSlots(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	m := New(Settings{Timeout: 1000}, 1)
 	nodes := []*Node{m.self, nil}

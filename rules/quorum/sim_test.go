@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"kvorum/base/rng"
+	"kvorum/internal/seed"
 )
 
 var (
 	seeds     = flag.Uint64("seeds", 150, "number of simulated worlds of each kind")
-	seed      = flag.Uint64("seed", 0, "the only simulated world, whose servers write their logs")
-	firstSeed = flag.Uint64("from", 1, "seed of the first simulated world")
+	onlySeed  = flag.Uint64("seed", 0, "the only simulated world, whose servers write their logs")
+	firstSeed = flag.Uint64("from", 0, "seed of the first simulated world; 0: KVORUM_SEED")
 )
 
 // simulate runs a group under faults, heals everything, and returns the first violated invariant; "": there is none.
@@ -32,7 +33,7 @@ func simulate(t *testing.T, number uint64, omitted rules, wrong mistake) string 
 
 func newTimeline(t *testing.T, number uint64, omitted rules, wrong mistake) *timeline {
 	w := &timeline{random: rng.New(number), omitted: omitted, mistake: wrong}
-	if *seed != 0 {
+	if *onlySeed != 0 {
 		w.trace = func(format string, args ...any) { t.Logf("%6d %s", w.now, fmt.Sprintf(format, args...)) }
 	}
 	return w
@@ -311,9 +312,10 @@ func TestOvertakenMasterNamesAStepThatWorks(t *testing.T) {
 // runSeeds runs a simulation with the seeds that the flags name.
 func runSeeds(t *testing.T, simulate simulation) {
 	t.Parallel()
-	first, last := *firstSeed, *firstSeed+*seeds-1
-	if *seed != 0 {
-		first, last = *seed, *seed
+	first := seed.Or(t, *firstSeed)
+	last := first + *seeds - 1
+	if *onlySeed != 0 {
+		first, last = *onlySeed, *onlySeed
 	}
 	for number := first; number <= last; number++ {
 		if fault := simulate(t, number, 0, 0); fault != "" {

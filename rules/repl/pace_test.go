@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/rules/repl"
 )
@@ -41,8 +42,7 @@ type flowResult struct{ lagMs, delayMs, percent int64 }
 
 // newFlow returns a master without replicas, whose 50 writers offer four times linkRate.
 func newFlow(t *testing.T, targetMs int64) *flow {
-	cfg, seed := config(), rand.Uint64()
-	t.Log("seed", seed)
+	cfg, seed := config(), seed.Of(t)
 	cfg.LagTarget, cfg.Timeout = targetMs, 1<<50
 	f := &flow{bench: newBench(t, cfg), random: rand.New(rand.NewPCG(seed, 0)), writers: 50, size: 1000, offered: 4 * linkRate}
 	f.m.Step(f.now, f.view, repl.Psync{ID: "?", Offset: -1}) // the first replica makes the master keep its stream

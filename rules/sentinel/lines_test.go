@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/quote"
 	"kvorum/config"
+	"kvorum/internal/seed"
 )
 
 // load reads lines as a configuration file has them.
@@ -68,9 +69,7 @@ var everyLine = []string{
 
 // What a Sentinel writes it reads again, in whatever order somebody has put the lines.
 func TestLinesComeBack(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range 20 {
 		lines := slices.Clone(everyLine)
 		random.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })

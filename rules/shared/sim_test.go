@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 var (
 	worlds    = flag.Int("worlds", 100, "number of simulated deployments")
-	firstSeed = flag.Uint64("seed", 1, "seed of the first simulated deployment")
+	firstSeed = flag.Uint64("seed", 0, "seed of the first simulated deployment; 0: KVORUM_SEED")
 )
 
 // The simulation runs the real Machine and the real texts. Each step of an exchange is an event of its own, so changes, crashes,
@@ -372,7 +374,8 @@ func TestNodesConvergeAndDeletedUsersStayDeleted(t *testing.T) {
 	if testing.Short() {
 		count = min(count, 20)
 	}
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+	first := seed.Or(t, *firstSeed)
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/rng"
 	"kvorum/base/slot"
+	"kvorum/internal/seed"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -143,7 +144,8 @@ func (r *receiver) work() bool {
 // slots after it has refused them (M3), it deletes no keys of slots that it has claimed (M2), and at the end nothing is held
 // or hidden.
 func TestTargetsKeepTheirWord(t *testing.T) {
-	first, last := uint64(1), uint64(2000)
+	first := seed.Of(t)
+	last := first + 1999
 	if *flagSeed != 0 {
 		first, last = *flagSeed, *flagSeed
 	}

@@ -5,11 +5,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The short way to read a number gives what the general one does.
 func TestPlainNumbersAreExact(t *testing.T) {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for range 100_000 {
 		var s string

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"kvorum/internal/need"
+	"kvorum/internal/seed"
 	"kvorum/script/lua"
 )
 
@@ -194,18 +195,15 @@ func damage(seed uint64, source string) string {
 }
 
 // Random programs print the same with our machine and with the real Lua, errors with their lines
-// included, and wrong programs get the same messages. KVORUM_LUA=N runs N programs from a new seed;
+// included, and wrong programs get the same messages. KVORUM_LUA=N runs N programs;
 // KVORUM_LUA_SEED=S begins with the program of a seed that a failure has named.
 func TestRandomPrograms(t *testing.T) {
 	need.Program(t, "lua5.1")
-	n, first := 1000, uint64(1)
+	chosen, _ := strconv.ParseUint(os.Getenv("KVORUM_LUA_SEED"), 10, 64) // 0 if it is not set
+	n, first := 1000, seed.Or(t, chosen)
 	if many, err := strconv.Atoi(os.Getenv("KVORUM_LUA")); err == nil {
-		n, first = many, rand.Uint64N(1<<40)
+		n = many
 	}
-	if seed, err := strconv.ParseUint(os.Getenv("KVORUM_LUA_SEED"), 10, 64); err == nil {
-		first = seed
-	}
-	t.Logf("%d programs from seed %d on", n, first)
 	const batch = 500
 	for from := uint64(0); from < uint64(n); from += batch {
 		var programs, wrong []string

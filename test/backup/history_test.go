@@ -14,6 +14,7 @@ import (
 
 	"kvorum/admin/backup"
 	"kvorum/base/slot"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/cluster"
@@ -23,7 +24,7 @@ import (
 )
 
 var (
-	seed     = flag.Uint64("seed", rand.Uint64(), "chooses the points that are restored")
+	flagSeed = flag.Uint64("seed", 0, "chooses the points that are restored; 0: KVORUM_SEED")
 	restores = flag.Int("restores", 8, "random points that each history restores")
 )
 
@@ -152,8 +153,8 @@ func (h *history) check(times ...string) {
 		})
 	}
 	points, target := h.points(), server(h.t, true)
-	h.t.Logf("-seed %d; %d points", *seed, len(points))
-	random := rand.New(rand.NewPCG(*seed, 0))
+	h.t.Logf("%d points", len(points))
+	random := rand.New(rand.NewPCG(seed.Or(h.t, *flagSeed), 0))
 	for range *restores {
 		times = append(times, formatMs(points[random.IntN(len(points))].Time))
 	}

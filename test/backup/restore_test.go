@@ -17,6 +17,7 @@ import (
 	"kvorum/admin/backup/store"
 	"kvorum/certs"
 	"kvorum/internal/child"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/deploy"
@@ -230,7 +231,7 @@ func TestDamageIsFound(t *testing.T) {
 			t.Fatal(err)
 		}
 		damaged := []byte(string(intact))
-		damaged[(*seed+uint64(i))%uint64(len(damaged))] ^= 4
+		damaged[(seed.Or(t, *flagSeed)+uint64(i))%uint64(len(damaged))] ^= 4
 		write := func(data []byte) {
 			if err := os.WriteFile(path, data, 0o600); err != nil {
 				t.Fatal(err)

@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/internal/seed"
 	"kvorum/test/deploy"
 )
 
 var (
 	flagLayouts    = flag.Int("layouts", 1, "how many random layouts have their verdict compared with reality")
-	flagLayoutSeed = flag.Uint64("layout-seed", 0, "seed of the first of them; 0: from the clock")
+	flagLayoutSeed = flag.Uint64("layout-seed", 0, "seed of the first of them; 0: KVORUM_SEED")
 	flagHostLosses = flag.Int("host-losses", 1, "how many hosts are killed after the reboots of all")
 	flagDelay      = flag.Int("spread-delay", 1, "cluster-spread-delay in that test, which fails with 0")
 )
@@ -248,10 +249,7 @@ func TestWritesResumeAfterRebootsAndAHostLoss(t *testing.T) {
 
 func TestVerdictPredictsWhetherWritesResume(t *testing.T) {
 	t.Parallel()
-	first := *flagLayoutSeed
-	if first == 0 {
-		first = uint64(time.Now().Unix())
-	}
+	first := seed.Or(t, *flagLayoutSeed)
 	for seed := first; seed < first+uint64(*flagLayouts); seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		needed := random.IntN(2)

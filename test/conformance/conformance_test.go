@@ -3,7 +3,6 @@ package conformance
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,11 +11,12 @@ import (
 	"time"
 
 	"kvorum/internal/datadriven"
+	"kvorum/internal/seed"
 	"kvorum/test/peer"
 )
 
 var (
-	flagSeed     = flag.Uint64("seed", 0, "the first stream's seed; 0: always the same in a run of usual length, else from the clock")
+	flagSeed     = flag.Uint64("seed", 0, "the first stream's seed; 0: KVORUM_SEED")
 	flagSeconds  = flag.Float64("seconds", 0, "how long to send streams in all; 0: CONFORMANCE_SECONDS, or a short run")
 	flagTime     = flag.Duration("time", 0, "as -seconds, with a unit: 10m, 3h")
 	flagFailures = flag.Int("failures", 1, "mismatches of different commands after which to stop")
@@ -28,10 +28,6 @@ var (
 const (
 	runTime      = 18 * time.Second // time for all tests of this package together, unless a flag says otherwise
 	shortRunTime = 5 * time.Second
-
-	// usualSeed is the first seed of a default run, so that the same source code always passes or
-	// always fails. A run with a given duration uses new seeds.
-	usualSeed = 20261120
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -65,15 +61,7 @@ func share(t *testing.T, part float64) time.Duration {
 }
 
 // firstSeed returns the seed to begin with. The following seeds count up from it.
-func firstSeed(t *testing.T) uint64 {
-	switch {
-	case *flagSeed != 0:
-		return *flagSeed
-	case givenTime(t) == 0:
-		return usualSeed
-	}
-	return uint64(rand.Uint32())
-}
+func firstSeed(t *testing.T) uint64 { return seed.Or(t, *flagSeed) }
 
 // With one loop commands are executed one after the other, as in Redis. A difference is an error
 // of a command.

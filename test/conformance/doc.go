@@ -22,7 +22,7 @@
 //	make random RANDOMTIME=3h                     all of it for hours, with new seeds
 //	go test ./test/conformance                    a short run, always with the same streams
 //	go test ./test/conformance -seed 7            begin with stream 7
-//	go test ./test/conformance -seconds 600       a longer run, with new seeds
+//	go test ./test/conformance -seconds 600       a longer run
 //	go test ./test/conformance -streams 20        the same streams on a machine of any speed
 //	go test ./test/conformance -failures 20       do not stop at the first mismatch
 //	go test ./test/conformance -only set,get      only these commands, for a server that replies to others differently

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvorum/base/vfs"
+	"kvorum/internal/seed"
 )
 
 // damage is what a bad disk or a careless operator does to the files of an AOF.
@@ -69,6 +70,7 @@ func (g *group) damageAOF(m *machine, d damage) {
 // whether it was the master or a replica. A server may refuse to load the AOF: the operator then removes it.
 func TestDamagedAOFDoesNotReplaceSoundOnes(t *testing.T) {
 	t.Parallel()
+	first := seed.Or(t, *firstSeed)
 	r := runner{t: t}
 	defer r.wait()
 	removal := damages[slices.IndexFunc(damages, func(d damage) bool { return d.name == "all-removed" })]
@@ -78,7 +80,7 @@ func TestDamagedAOFDoesNotReplaceSoundOnes(t *testing.T) {
 				if !d.isTested(how, k == victim) {
 					continue
 				}
-				seed := *firstSeed<<32 | uint64(i<<16|victim<<8|k)
+				seed := first<<32 | uint64(i<<16|victim<<8|k)
 				r.run(fmt.Sprintf("%s,%s,%s", d.name, role, how), func(t *testing.T) {
 					g := newGroup(t, seed, always)
 					g.form()

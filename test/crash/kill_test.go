@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/server/servertest"
 )
@@ -123,9 +124,7 @@ func TestKilledServerKeepsWhatItAcknowledged(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	bin := binary(t, dir)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 1))
+	rng := rand.New(rand.NewPCG(seed.Of(t), 1))
 	total := 0
 	for round := range rounds {
 		policy := []string{"everysec", "always", "no"}[round%3]

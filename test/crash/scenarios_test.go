@@ -8,11 +8,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 var (
 	seeds     = flag.Int("seeds", 12, "number of seeds of TestGroupSurvivesRandomCrashes")
-	firstSeed = flag.Uint64("seed", 1, "first seed")
+	firstSeed = flag.Uint64("seed", 0, "first seed; 0: KVORUM_SEED")
 )
 
 // scenario is something that a group does with its files. The crash comes during act.
@@ -201,11 +203,12 @@ func (g *group) tryPromote(m *machine) bool {
 // Each scenario does what its name says, so that crashes in it test that.
 func TestGroupScenariosResyncAsNamed(t *testing.T) {
 	t.Parallel()
+	first := seed.Or(t, *firstSeed)
 	r := runner{t: t}
 	defer r.wait()
 	for _, s := range scenarios {
 		r.run(s.name, func(t *testing.T) {
-			g := newGroup(t, *firstSeed, always)
+			g := newGroup(t, first, always)
 			served := func(names string) (n int64) {
 				for _, m := range g.all {
 					if strings.Contains(names, m.name) {
@@ -235,13 +238,14 @@ func TestGroupScenariosResyncAsNamed(t *testing.T) {
 // repeat it, as far as the order of goroutines allows.
 func TestGroupSurvivesCrashAtEveryFileOperation(t *testing.T) {
 	t.Parallel()
+	first := seed.Or(t, *firstSeed)
 	r := runner{t: t}
 	defer r.wait()
 	for i, s := range scenarios {
 		for victims := 1; victims <= 3; victims++ {
 			var furthest atomic.Int64 // about the last point that a run has reached
 			crashAt := func(at int) {
-				seed := *firstSeed<<32 | uint64(i<<24|victims<<16|at)
+				seed := first<<32 | uint64(i<<24|victims<<16|at)
 				r.run(fmt.Sprintf("%s,victims=%d,at=%d", s.name, victims, at), func(t *testing.T) {
 					if (crashPlan{&s, seed, always, at, victims}).run(t) {
 						furthest.Store(max(furthest.Load(), int64(at)))
@@ -269,7 +273,8 @@ func TestGroupSurvivesRandomCrashes(t *testing.T) {
 	t.Parallel()
 	r := runner{t: t}
 	defer r.wait()
-	for seed := *firstSeed; seed < *firstSeed+uint64(*seeds); seed++ {
+	first := seed.Or(t, *firstSeed)
+	for seed := first; seed < first+uint64(*seeds); seed++ {
 		random := rand.New(rand.NewPCG(seed, 1))
 		s := pick(random, scenarios...)
 		p := crashPlan{&s, seed, always, 1 + random.IntN(s.operations), 1 + random.IntN(3)}

@@ -1,6 +1,10 @@
 package crash
 
-import "testing"
+import (
+	"testing"
+
+	"kvorum/internal/seed"
+)
 
 // outage is a row of the table "What survives what" in docs/ops/sync.md, or one of the cases in a row. Its story begins with a
 // group whose master is a, and in which c lacks the last writes because it is partitioned from a.
@@ -80,12 +84,13 @@ func (g *group) persistAll(p persistence) {
 // Where a cell allows their loss, the writes that all machines had on disk before must survive.
 func TestWhatSurvivesWhat(t *testing.T) {
 	t.Parallel()
+	first := seed.Or(t, *firstSeed)
 	r := runner{t: t}
 	defer r.wait()
 	for i, o := range outages {
 		for j, p := range []persistence{noAOF, everysec, always} {
 			r.run(o.name+"/"+string(p), func(t *testing.T) {
-				g := newGroup(t, *firstSeed<<32|uint64(i<<8|j), p)
+				g := newGroup(t, first<<32|uint64(i<<8|j), p)
 				g.workload = newWorkload(4)
 				g.form()
 				g.write(8)

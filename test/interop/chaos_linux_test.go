@@ -1,13 +1,13 @@
 package interop
 
 import (
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
@@ -57,8 +57,7 @@ func TestChaos(t *testing.T) {
 	for _, trouble := range troubles {
 		t.Run(trouble.name, func(t *testing.T) {
 			t.Parallel() // mostly waiting
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			a := &apart{Network: netns.New(t, seed, 2)}
 			for _, ours := range [][2]bool{{true, true}, {false, true}, {true, false}} {
 				p := &pair{m: a.start(t, 0, ours[0], trouble.timeout), r: a.start(t, 1, ours[1], trouble.timeout)}

@@ -2,7 +2,6 @@ package interop
 
 import (
 	"encoding/binary"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
@@ -133,8 +133,7 @@ func TestMasterGoesOnFromItsLog(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := startNode(t, peer.StartKvorum, logs("--aof-use-rdb-preamble", c.preamble)...)
 			if c.late {
 				m.do(t, "CONFIG", "SET", "appendonly", "no")
@@ -185,8 +184,7 @@ func TestMasterIsKilledAmidWrites(t *testing.T) {
 	for _, policy := range []string{"no", "everysec", "always"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := startNode(t, peer.StartKvorum, logs("--appendfsync", policy)...)
 			nodes := []*server{startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)}
 			for _, r := range nodes {
@@ -384,8 +382,7 @@ func watch(t *testing.T, m *server) *redis.SentinelClient {
 func TestReplicaGoesOnFromItsLog(t *testing.T) {
 	t.Parallel()
 	for _, start := range []starter{peer.StartKvorum, peer.StartOracle} {
-		seed := rand.Uint64()
-		t.Logf("seed %d", seed)
+		seed := seed.Of(t)
 		m := startNode(t, start, "--repl-backlog-size", "64mb", "--save", "")
 		r := startNode(t, peer.StartKvorum, logs("--replicaof", "127.0.0.1 "+strconv.Itoa(m.port))...)
 		r.await(t, "master_link_status", "up")

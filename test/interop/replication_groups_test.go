@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
@@ -45,9 +46,7 @@ type groupClient struct {
 }
 
 func newGroupClient(t *testing.T, to ...*server) *groupClient {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	c := &groupClient{t: t, r: rand.New(rand.NewPCG(seed, 0)), to: to, last: map[string]int{}}
+	c := &groupClient{t: t, r: rand.New(rand.NewPCG(seed.Of(t), 0)), to: to, last: map[string]int{}}
 	for _, key := range groupKeys {
 		c.send("XADD", key, farMs+"-0", "f", "0")
 		c.send("XCFGSET", key, "IDMP-MAXSIZE", "4")

@@ -1,12 +1,12 @@
 package interop
 
 import (
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -34,8 +34,7 @@ func TestRestartedReplicaGoesOn(t *testing.T) {
 	for _, p := range pairs {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := startNode(t, p.master, "--repl-backlog-size", "64mb")
 			r := startNode(t, p.replica, append(saves, "--replicaof", "127.0.0.1 "+strconv.Itoa(m.port))...)
 			r.await(t, "master_link_status", "up")
@@ -61,8 +60,7 @@ func TestRestartedMasterGoesOn(t *testing.T) {
 	for _, p := range pairs {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := startNode(t, p.master, saves...)
 			r := startNode(t, p.replica)
 			r.follow(t, m.port)

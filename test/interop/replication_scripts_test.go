@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
@@ -98,9 +99,7 @@ func TestScriptsInOldLogs(t *testing.T) {
 // once: it goes on at its offset, or begins anew.
 func TestReplicaIsKilledAmidScripts(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := rand.New(rand.NewPCG(seed.Of(t), 0))
 	const scripts = 5000
 	stream := resp.AppendCommandStrings(nil, "SELECT", "1")
 	half := 0

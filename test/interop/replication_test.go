@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -371,8 +372,7 @@ func TestReplicaFollows(t *testing.T) {
 	for _, p := range pairs {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := seed.Of(t)
 			m := startNode(t, p.master, "--repl-backlog-size", "64mb")
 			before := load(t, m, seed, 2)
 			before.more(t, 500)
@@ -403,8 +403,7 @@ func TestReplicaFollows(t *testing.T) {
 // continue when the server in the middle is promoted.
 func TestChain(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	a := startNode(t, peer.StartKvorum)
 	b := startNode(t, peer.StartOracle)
 	c := startNode(t, peer.StartKvorum)

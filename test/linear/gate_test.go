@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
@@ -34,7 +35,7 @@ type storm struct {
 
 func newStorm(t *testing.T, limit time.Duration, args ...string) *storm {
 	srv := peer.StartKvorum(t, append([]string{"--io-threads", loopArgs}, args...)...)
-	return &storm{t: t, srv: srv, seed: firstSeed(), end: time.Now().Add(limit)}
+	return &storm{t: t, srv: srv, seed: seed.Or(t, *flagSeed), end: time.Now().Add(limit)}
 }
 
 // client starts a goroutine that calls round again and again.

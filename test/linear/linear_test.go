@@ -14,12 +14,13 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/test/peer"
 )
 
 var (
-	flagSeed    = flag.Uint64("seed", 0, "seed of the commands; 0: from the clock")
+	flagSeed    = flag.Uint64("seed", 0, "seed of the commands; 0: KVORUM_SEED")
 	flagSeconds = flag.Float64("seconds", 0, "how long all tests run; 0: LINEAR_SECONDS, or a short run")
 )
 
@@ -49,13 +50,6 @@ func share(t *testing.T, part float64) time.Duration {
 		total = time.Duration(*flagSeconds * float64(time.Second))
 	}
 	return time.Duration(float64(total) * part)
-}
-
-func firstSeed() uint64 {
-	if *flagSeed != 0 {
-		return *flagSeed
-	}
-	return uint64(rand.Uint32())
 }
 
 // mix makes the random calls of one client.
@@ -188,7 +182,7 @@ func TestHistoriesOfSeveralKeysAreLinearizable(t *testing.T) {
 func checkHistories(t *testing.T, limit time.Duration, p plan, m porcupine.Model) {
 	srv := peer.StartKvorum(t, "--io-threads", loopArgs)
 	conns := dial(t, srv, p.clients)
-	p.seed = firstSeed()
+	p.seed = seed.Or(t, *flagSeed)
 	rounds, unknown, ops := 0, 0, 0
 	for end := time.Now().Add(limit); rounds == 0 || time.Now().Before(end); rounds++ {
 		history, err := record(conns, p, rounds)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -12,12 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/test/peer"
 )
 
 var (
-	flagSeed    = flag.Uint64("seed", 0, "the first stream's seed; 0: 1, or from the clock in a longer run")
+	flagSeed    = flag.Uint64("seed", 0, "the first stream's seed; 0: KVORUM_SEED")
 	flagSeconds = flag.Float64("seconds", 0, "how long to run; 0: METAMORPHIC_SECONDS, or a short run")
 	flagSize    = flag.Int("size", 500, "requests in a stream")
 )
@@ -80,8 +80,8 @@ func TestSameInAllWays(t *testing.T) {
 }
 
 // runLimits returns the duration of the test and the first seed.
-func runLimits(t *testing.T) (limit time.Duration, seed uint64) {
-	limit, seed = runTime, 1
+func runLimits(t *testing.T) (limit time.Duration, first uint64) {
+	limit = runTime
 	if testing.Short() {
 		limit = shortRunTime
 	}
@@ -93,12 +93,9 @@ func runLimits(t *testing.T) (limit time.Duration, seed uint64) {
 		}
 	}
 	if seconds > 0 {
-		limit, seed = time.Duration(seconds*float64(time.Second)), uint64(rand.Uint32())
+		limit = time.Duration(seconds * float64(time.Second))
 	}
-	if *flagSeed != 0 {
-		seed = *flagSeed
-	}
-	return limit, seed
+	return limit, seed.Or(t, *flagSeed)
 }
 
 func checkMemory(t *testing.T, srv *peer.Server) {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/cluster"
@@ -231,8 +232,7 @@ func TestCacheKnowsWritesOfItsClients(t *testing.T) {
 func TestCacheKeepsTheOrderOfRequests(t *testing.T) {
 	t.Parallel()
 	sock, _ := startIn(t, threeLoops, pool{servers(t, 2), append([]string{patient, "hash: murmur"}, caching...)})
-	seed, watcher := rand.Uint64(), clientOn(t, connect(t, sock))
-	t.Logf("seed %d", seed)
+	seed, watcher := seed.Of(t), clientOn(t, connect(t, sock))
 	var confirmed [8]atomic.Int64
 	var enough atomic.Bool
 	var all sync.WaitGroup

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -106,8 +107,7 @@ func TestRepliesStayWithTheirRequests(t *testing.T) {
 			if kind == "kvorum" {
 				all = []*peer.Server{peer.StartKvorum(t), peer.StartKvorum(t)}
 			}
-			seed := rand.Uint64()
-			t.Log("seed", seed)
+			seed := seed.Of(t)
 			sock, _ := start(t, pool{servers: all})
 			var cuts, right atomic.Int64
 			var clients sync.WaitGroup

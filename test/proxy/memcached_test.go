@@ -22,6 +22,7 @@ import (
 	"kvorum/internal/child"
 	"kvorum/internal/need"
 	"kvorum/internal/nutcracker"
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -349,8 +350,7 @@ func cutting(t *testing.T, server *daemon, r *rand.Rand, cuts *atomic.Int64) *da
 
 // Connections to the servers are cut at any byte. Every reply is that of its own request, or an error.
 func TestMemcachedRepliesStayWithRequests(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := seed.Of(t)
 	all := memcacheds(t, 2)
 	var cuts, right atomic.Int64
 	var fronts []*daemon

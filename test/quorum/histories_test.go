@@ -12,15 +12,16 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
 )
 
 var (
-	faults = flag.Int("faults", 3, "faults in each history")
-	only   = flag.Int("fault", -1, "the only kind of fault; -1: all")
-	seed   = flag.Uint64("seed", rand.Uint64(), "chooses the faults")
+	faults   = flag.Int("faults", 3, "faults in each history")
+	only     = flag.Int("fault", -1, "the only kind of fault; -1: all")
+	flagSeed = flag.Uint64("seed", 0, "chooses the faults; 0: KVORUM_SEED")
 )
 
 const (
@@ -46,9 +47,9 @@ type deployment struct {
 }
 
 func newDeployment(t *testing.T, promises bool) *deployment {
-	t.Logf("-seed %d", *seed)
+	seed := seed.Or(t, *flagSeed)
 	return &deployment{
-		workload: newWorkload(t), net: netns.New(t, *seed, hosts), random: rand.New(rand.NewPCG(*seed, 1)), promises: promises,
+		workload: newWorkload(t), net: netns.New(t, seed, hosts), random: rand.New(rand.NewPCG(seed, 1)), promises: promises,
 	}
 }
 

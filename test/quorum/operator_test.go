@@ -14,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"kvorum/base/slot"
+	"kvorum/internal/seed"
 	"kvorum/test/netns"
 	"kvorum/test/peer"
 )
@@ -81,8 +82,9 @@ func TestHistoriesWithAnOperator(t *testing.T) {
 
 // operate runs -deployments sites side by side.
 func operate(t *testing.T, newOperator func(*testing.T, uint64, topology) *operator) {
+	first := seed.Or(t, *flagSeed)
 	for i := range uint64(*deployments) {
-		seed := *seed + i
+		seed := first + i
 		kind := []topology{manual, sentinels, clustered}[seed%3]
 		t.Run(fmt.Sprint(kind, "-", seed), func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvorum/internal/need"
+	"kvorum/internal/seed"
 	"kvorum/programs/check"
 	"kvorum/test/peer"
 )
@@ -32,9 +33,7 @@ func TestCheck(t *testing.T) {
 	for _, at := range []int{3, 8, 9, 12, 100, 5000, len(whole) / 2, len(whole) - 20, len(whole) - 9, len(whole) - 1} {
 		files["cut "+itoa(int64(at))] = whole[:at]
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for range 100 {
 		at := r.IntN(len(whole))
 		files["cut "+itoa(int64(at))] = whole[:at]
@@ -81,9 +80,7 @@ func TestCheckChangedBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	name := filepath.Join(t.TempDir(), "file")
 	for range 200 {
 		bad := bytes.Clone(whole)

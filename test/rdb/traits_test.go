@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/base/checksum"
+	"kvorum/internal/seed"
 	"kvorum/test/peer"
 )
 
@@ -17,9 +18,7 @@ func TestOperationsInAnyOrder(t *testing.T) {
 	flags := []string{"--maxmemory-policy", "allkeys-lfu", "--lfu-decay-time", "0"}
 	ours, theirs := peer.StartKvorum(t, flags...), peer.StartOracle(t, flags...)
 	const keys = 300
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	file := shuffledFile(rand.New(rand.NewPCG(seed, 1)), keys)
+	file := shuffledFile(rand.New(rand.NewPCG(seed.Of(t), 1)), keys)
 	var have [2][]string
 	for i, s := range []*peer.Server{ours, theirs} {
 		if err := os.WriteFile(dumpFile(s), file, 0o644); err != nil {

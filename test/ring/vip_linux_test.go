@@ -2,7 +2,6 @@ package ring
 
 import (
 	"context"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/seed"
 	"kvorum/test/netns"
 )
 
@@ -37,7 +37,7 @@ func TestVirtualAddressFollowsTheMaster(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "vip.conf"), []byte("other 10.11.12.201 net\nm0 "+address+" net"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	n := netns.New(t, rand.Uint64(), 4)
+	n := netns.New(t, seed.Of(t), 4)
 	r := Start(t, Plan{
 		Sentinels: "krk", Masters: []string{"kkk"}, Place: place(n), Port: port,
 		NodeLines: []string{"bind 0.0.0.0"}, MasterLines: []string{"client-reconfig-script " + script},

@@ -212,10 +212,7 @@ func (r *ring) heal() int64 {
 
 func TestClustersUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagClusters)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagClusters)
 	longest, wins := int64(0), 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		r := newCluster(t, seed, 3+int(seed%3), 1+int(seed%2))

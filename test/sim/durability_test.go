@@ -205,10 +205,7 @@ func (s *syncWorld) awaitHealthy(limitMs int64, deployment func() string) {
 // forEachSeed runs a history for each seed, as a subtest, so that one run shows all seeds that fail.
 func forEachSeed(t *testing.T, history func(t *testing.T, seed uint64)) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagGroups)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagGroups)
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { history(t, seed) })
 	}

@@ -3,10 +3,21 @@ package sim
 import (
 	"runtime/debug"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // Simulations make much garbage in a small heap, and would spend their time collecting it.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	m.Run()
+}
+
+// seedRange returns the seeds of count worlds, or of the one that -seed names.
+func seedRange(t *testing.T, count int) (first, last uint64) {
+	if *flagSeed != 0 {
+		return *flagSeed, *flagSeed
+	}
+	first = seed.Of(t)
+	return first, first + uint64(count) - 1
 }

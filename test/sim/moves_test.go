@@ -238,10 +238,7 @@ func (n *member) unsettled() string {
 
 func TestMovesUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagMoves)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagMoves)
 	ends := map[slotmove.State]int{}
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		x := &exchange{ring: newCluster(t, seed, 3, int(seed%3)), last: map[int]int{}}
@@ -282,7 +279,7 @@ func TestMovesUnderFaults(t *testing.T) {
 		}
 	}
 	t.Logf("moves on both sides by their ends: %v", ends)
-	if *flagSeed == 0 && (ends[slotmove.Success] < int(last)/4 || ends[slotmove.Failed] < int(last)/4) {
+	if *flagSeed == 0 && (ends[slotmove.Success] < *flagMoves/4 || ends[slotmove.Failed] < *flagMoves/4) {
 		t.Error("the test does not see all ends of moves often enough")
 	}
 }

@@ -75,10 +75,7 @@ func (r *ring) someFailsOver() bool {
 
 func TestMastersSpreadAfterFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagClusters/5)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagClusters/5)
 	cured := 0
 	for seed := first; seed <= last; seed++ {
 		r := newCluster(t, seed, 3+int(seed%3), 1+int(seed%2))

@@ -79,10 +79,7 @@ func (w *world) above(a, b int) bool {
 // R1 holds whatever happens; after the repair all servers have the same data.
 func TestReplicationUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagWorlds)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagWorlds)
 	fulls := 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 2+int(seed%4))

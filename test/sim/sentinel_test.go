@@ -325,10 +325,7 @@ func (g *guard) master(name string) int {
 
 func TestSentinelsUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagRings)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagRings)
 	longest, switches := int64(0), 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		size := 3 + int(seed%5)

@@ -282,10 +282,7 @@ func loseSite(t *testing.T, seed uint64, fencing bool) []string {
 
 func TestSiteLoss(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), uint64(*flagClusters)
-	if *flagSeed != 0 {
-		first, last = *flagSeed, *flagSeed
-	}
+	first, last := seedRange(t, *flagClusters)
 	for seed := first; seed <= last; seed++ {
 		loseSite(t, seed, true)
 	}

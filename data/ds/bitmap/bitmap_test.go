@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The model of a row of bits is a slice with one element, 0 or 1, for each bit.
@@ -173,9 +175,7 @@ func randomBytes(r *rand.Rand, size int) []byte {
 // TestAgreesWithModel finds wrong masks at the ends, words read in the wrong byte order
 // and loops that stop early. It tries all lengths up to 200 bytes.
 func TestAgreesWithModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for size := range 200 {
 		for range 20 {
 			b, other := randomBytes(r, size), randomBytes(r, r.IntN(size+1))

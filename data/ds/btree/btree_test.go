@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/data/mem"
+	"kvorum/internal/seed"
 )
 
 // number is the Namer of the tests: the name of an item is its number, big-endian.
@@ -47,9 +48,7 @@ func check(t *testing.T, tree *Tree, model []Entry) {
 // Insertions and deletions must change a keyed tree like a sorted slice (the model), whether
 // entries arrive in ascending, descending or random order.
 func TestKeyedEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for round := range 30 {
@@ -112,9 +111,7 @@ func TestKeyedEqualsModel(t *testing.T) {
 
 // A cursor must stay valid while it deletes a range, one entry after the other.
 func TestDeletingRangesKeepsTheCursor(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for range 40 {
@@ -147,9 +144,7 @@ func TestDeletingRangesKeepsTheCursor(t *testing.T) {
 // Insertions, deletions and changes of weights must change a sequence like a slice, with
 // positions that count weights.
 func TestSequenceEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	tree := New(nil)
@@ -194,9 +189,7 @@ func TestSequenceEqualsModel(t *testing.T) {
 // Cut must leave the entries before the cursor in one tree and those from the cursor on in
 // another one. Both trees must work as before and can be cut again.
 func TestCutTrees(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for round := range 200 {
@@ -264,9 +257,7 @@ func TestCutTrees(t *testing.T) {
 // CutRange must move exactly the entries of the range to a new tree, whatever the sizes of
 // the parts are, and both trees must work as before.
 func TestCutOutRanges(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	rounds := 300

@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"kvorum/data/mem"
+	"kvorum/internal/seed"
 )
 
 // Rekey must move an entry like in a sorted slice, whether its old leaf stays, is merged or
 // dropped, or is the new leaf too.
 func TestRekeyEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for round := range 12 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kvorum/base/libm"
+	"kvorum/internal/seed"
 )
 
 func randomPoint(r *rand.Rand) Point {
@@ -39,9 +40,7 @@ func TestPlacesComeBack(t *testing.T) {
 // misses the place. Redis itself misses places across the date line and near the poles, so
 // the shapes of this test stay away from there.
 func TestRangesCoverTheShape(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 2))
+	r := rand.New(rand.NewPCG(seed.Of(t), 2))
 	for range 20_000 {
 		s := Shape{Center: Point{-90 + 180*r.Float64(), -60 + 120*r.Float64()}, Unit: 1}
 		size := math.Pow(10, 6*r.Float64())

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // The expected bytes are what redis-server 7.0.15 dumps after SADD of the same integers.
@@ -29,9 +31,7 @@ func TestBytesEqualRedis(t *testing.T) {
 }
 
 func TestIntsetEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for range 200 {
 		s := New(make([]byte, HeaderSize))
 		var model []int64

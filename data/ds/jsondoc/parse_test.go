@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"kvorum/internal/seed"
 )
 
 func seeded(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	return rand.New(rand.NewPCG(seed.Of(t), 1))
 }
 
 func canonical(in string) string {

@@ -6,15 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/resp"
 )
 
 // AppendBulks must append the same bulk strings as resp.Writer, for entries of all kinds
 // and for any room left in the replies. It must not read beyond the block of the listpack.
 func TestAppendBulks(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for range 500 {
 		block := make([]byte, 1<<14)
 		lp := New(block)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // build returns a listpack of the values, appended one by one.
@@ -108,9 +110,7 @@ func randomValue(r *rand.Rand) string {
 // Splice must change a listpack like a slice of strings (the model), at random positions,
 // in the same memory and into another buffer.
 func TestSpliceEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 1))
-	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	lp, model := build(), []string(nil)
 	for step := range 3000 {
 		from := r.IntN(len(model) + 1)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/data/mem"
+	"kvorum/internal/seed"
 )
 
 // What could break: a split, a merge or a change of an overflow chain loses or doubles a
@@ -114,9 +115,7 @@ func FuzzModel(f *testing.F) {
 }
 
 func TestRandomOperationsEqualModel(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 1))
-	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	ct := newCheckedTable(t)
 	known := make([]uint64, 0, 8192)
 	for round := range 6 {
@@ -145,9 +144,7 @@ func TestRandomOperationsEqualModel(t *testing.T) {
 // While the table grows and shrinks between the steps of a scan, the scan must report every
 // record that is in the table all the time.
 func TestScanReportsEveryStayingRecord(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 2))
-	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(seed.Of(t), 2))
 	for _, start := range []int{0, 1, 5, 9, 100, 2000} {
 		for _, drift := range []int{-40, -3, 0, 3, 40} {
 			t.Run(fmt.Sprintf("start=%d,drift=%d", start, drift), func(t *testing.T) {
@@ -316,9 +313,7 @@ func BenchmarkFindHit(b *testing.B) {
 // A copy must have the same hashes as the table, with all flags clear. After that, a change of
 // one table must not affect the other.
 func TestCopyIsIndependent(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	for _, n := range []int{0, 1, 9, 30, 200, 440, 460, 3000, 50_000} {
 		ct := newCheckedTable(t)
 		for range n {

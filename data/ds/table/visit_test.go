@@ -3,6 +3,8 @@ package table
 import (
 	"math/rand/v2"
 	"testing"
+
+	"kvorum/internal/seed"
 )
 
 // What could break: the walk misses a record that was there all the time, or returns it
@@ -10,8 +12,7 @@ import (
 // it began; a flag stays set after the walk.
 
 func TestVisitMeetsEveryRecordOnce(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for round := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, round))
 		ct := newCheckedTable(t)

@@ -8,6 +8,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
+	"kvorum/internal/seed"
 )
 
 // held is what the model knows of one ticket.
@@ -285,7 +286,7 @@ func TestWheelEqualsModel(t *testing.T) {
 	if invariants.Enabled || testing.Short() {
 		seeds = 40
 	}
-	first := rand.Uint64()
+	first := seed.Of(t)
 	for i := range seeds {
 		seed := first + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

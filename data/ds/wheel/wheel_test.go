@@ -8,6 +8,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/internal/invariants"
+	"kvorum/internal/seed"
 )
 
 func keepAll(uint64) bool { return true }
@@ -67,7 +68,7 @@ func TestDueTicketsNeverWaitForCascades(t *testing.T) {
 	if invariants.Enabled || testing.Short() {
 		ticks, perTick = 4000, 5
 	}
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	m := newCheckedWheel(t, 1<<32-ticks/2) // crosses rounds of all levels
 	dueAt := map[uint64]int{}

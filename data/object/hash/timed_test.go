@@ -8,6 +8,7 @@ import (
 	"kvorum/base/rng"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // timedModel is a timed hash and its model: a map of fields with values and due times.
@@ -189,8 +190,7 @@ func (m *timedModel) draws(r *rng.Rand) {
 // Random operations on fields with and without a TTL, while time passes, must change the hash
 // like the model, in all its encodings. In the end all memory must be freed.
 func TestTimedHashEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	draw := rng.New(seed)
 	a := mem.NewArena()

@@ -8,6 +8,7 @@ import (
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // smallNodes are limits for nodes of few entries, so that a list has many nodes.
@@ -16,9 +17,7 @@ func smallNodes(depth int) Limits { return Limits{Bytes: 512, Depth: depth} }
 // If the depth never changes, exactly the inner nodes must be compressed after any changes of
 // the list.
 func TestInnerNodesAreCompressed(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for depth := 1; depth < 6; depth++ {

@@ -7,14 +7,13 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // DeleteRange must leave exactly the other entries. If it returns a record with removed nodes,
 // this record must hold only removed entries.
 func TestLongRangesAreCutOff(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	var buf []byte

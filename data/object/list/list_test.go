@@ -10,6 +10,7 @@ import (
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 func word(r *rand.Rand) string {
@@ -29,9 +30,7 @@ func word(r *rand.Rand) string {
 // Random operations under random limits must change the list like a slice (the model). In the
 // end all memory must be freed.
 func TestListEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for range 60 {

@@ -11,6 +11,7 @@ import (
 	"kvorum/base/rng"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // cases are sets of all encodings and several sizes.
@@ -112,8 +113,7 @@ func TestRandomMembersAreEven(t *testing.T) {
 
 // Pop and RemoveRandom must remove exactly the members that they return, and leave the others.
 func TestRemoveRandomLeavesTheRest(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	choose := rand.New(rand.NewPCG(seed, 2))
 	a := mem.NewArena()
 	defer a.Close()
@@ -155,8 +155,7 @@ func TestRemoveRandomLeavesTheRest(t *testing.T) {
 // PrepareRemoval must not change the set, and FinishRemoval must give the same result as
 // RemoveRandom, for all shares of members that go.
 func TestRemovalInTwoSteps(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	choose := rand.New(rand.NewPCG(seed, 2))
 	a := mem.NewArena()
 	defer a.Close()

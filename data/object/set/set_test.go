@@ -9,6 +9,7 @@ import (
 	"kvorum/base/rng"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 func word(r *rand.Rand, integers bool) string {
@@ -24,9 +25,7 @@ func word(r *rand.Rand, integers bool) string {
 // Random operations under random limits must change the set like a map (the model). In the end
 // all memory must be freed.
 func TestSetEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for round := range 60 {

@@ -10,6 +10,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 // model is a simple stream: slices and maps.
@@ -52,8 +53,7 @@ type checkedStream struct {
 // Random operations under random limits must change the stream like its model. In the end all
 // memory must be freed.
 func TestStreamEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	for i := range uint64(12) {
 		play(t, seed+i, 1500)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/seed"
 )
 
 type pair struct {
@@ -39,9 +40,7 @@ func randomScore(r *rand.Rand) float64 {
 // Random operations under random limits must change the set like a sorted slice (the model). In
 // the end all memory must be freed.
 func TestSetEqualsModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	a := mem.NewArena()
 	defer a.Close()
 	for range 40 {

@@ -18,6 +18,7 @@ import (
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"kvorum/internal/seed"
 	"kvorum/test/kube/node"
 )
 
@@ -55,14 +56,14 @@ func startNode(t *testing.T) *node.API {
 }
 
 func newWorld(t *testing.T) *world {
-	seed := rand.Uint64()
+	seed := seed.Of(t)
 	w := &world{
 		T: t, api: startNode(t), number: int(worlds.Add(1)), helmVersion: 4, random: rand.New(rand.NewPCG(seed, 0)),
 		pods: map[string]*core.Pod{}, secrets: map[string]*core.Secret{}, excused: map[string]bool{},
 	}
 	w.namespace = fmt.Sprint("shop", w.number)
 	w.domain = w.namespace + ".svc.cluster.local"
-	t.Logf("namespace %s, seed %d", w.namespace, seed)
+	t.Logf("namespace %s", w.namespace)
 	w.must(w.api.Do(http.MethodPost, "/api/v1/namespaces", core.Namespace{ObjectMeta: meta.ObjectMeta{Name: w.namespace}}, nil))
 	w.addVolumes()
 	mirror(w, "secrets", w.secrets, func(*core.Secret) {})
