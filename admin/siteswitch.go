@@ -156,9 +156,13 @@ func (w *shardSwitch) failOver(heir, master *plan.SiteNode) error {
 		if err := w.mustNotMigrate(); err != nil {
 			return err
 		}
+		if w.ctx.Err() != nil {
+			return errSiteInterrupted
+		}
 		w.askedAt = time.Now()
 		n := w.byID(heir.ID)
-		if err := w.tell(n, "FAILOVER"); err != nil && !n.replication().IsMaster() { // an interrupted run may have asked, too
+		w.step(">>> %s: CLUSTER FAILOVER\n", n.address())
+		if err := (Failover{Way: plan.Coordinate, Heir: topology.Process{Do: n.do}}).Order(); err != nil {
 			return err
 		}
 	}

@@ -46,12 +46,12 @@ func (sp *spreader) failOver(f placement.Failover) error {
 			master.address())
 	}
 	sp.step(">>> %s\n", sp.failoverText(f))
-	_, err := replica.do(topology.ClusterFailover(topology.Coordinated)...)
-	if err != nil && !replica.replication().IsMaster() { // automatic balancing may have been faster
+	failover := Failover{Way: plan.Coordinate, Heir: topology.Process{Do: sp.at(replica.address())}}
+	if err := failover.Order(); err != nil {
 		return err
 	}
 	return sp.settle(func() error {
-		if !sp.now.infos[f.Replica].IsMaster() {
+		if done, _ := failover.Done(); !done {
 			return fmt.Errorf("%s has not been promoted (its log file says why)", replica.address())
 		}
 		return nil

@@ -181,6 +181,13 @@ func (c *Cluster) Repeat(ctx context.Context, nodes []string, step func(*Survey)
 	}
 }
 
+// Warn logs risks, about which nobody could be asked.
+func (c *Cluster) Warn(findings plan.Findings) {
+	for _, f := range findings {
+		c.Logf("[WARNING] %s", f)
+	}
+}
+
 // Tell sends a node a command. If that succeeds, it logs why, and returns ErrChanged.
 func (c *Cluster) Tell(m *Member, why string, words ...string) error {
 	// The check of admin.Execute: a replica that was promoted since the survey must not be reset or moved.

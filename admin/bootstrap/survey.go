@@ -201,6 +201,14 @@ func (s *Survey) ReplicasOf(id string) []*Member {
 	return all(s.Members, func(m *Member) bool { return m.MasterID == id })
 }
 
+// Shard returns the connections to a member and to its replicas.
+func (s *Survey) Shard(m *Member) (master topology.Process, replicas []topology.Process) {
+	for _, r := range s.ReplicasOf(m.ID) {
+		replicas = append(replicas, topology.Process{Name: r.Name, Do: r.Conn.Do})
+	}
+	return topology.Process{Name: m.Name, Do: m.Conn.Do}, replicas
+}
+
 // Tables returns the table of each member.
 func (s *Survey) Tables() (tables []nodetable.Table) {
 	for _, m := range s.Members {

@@ -12,6 +12,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"kvorum/rules/placement"
@@ -24,11 +25,18 @@ type Reshape struct {
 	Leaving []string       // hosts
 	Shards  int            // more stay if they have slots, and there are nodes for them
 	Copies  int            // nodes in a shard
+
+	// Exact is for pods, which come and go one by one and may all be on one machine. Each node counts as a host whose name is its ID,
+	// and its real failure domain as its zone. Exactly Shards masters get slots, and all other nodes become their replicas.
+	Exact  bool
+	Uneven bool // with Exact: a step Share is unfinished
 }
 
 // ReshapeStep has one of its fields set; none at the end.
 type ReshapeStep struct {
 	Drain  []string // IDs of the masters that give up their slots
+	Reset  string   // ID of a replica that becomes an empty master
+	Share  []string // IDs of the masters that divide all slots evenly
 	Move   *placement.Move
 	Vacate string // a leaving host, whose masters fail over
 	Delete string // ID of a leaving node, on which nothing depends
@@ -36,7 +44,7 @@ type ReshapeStep struct {
 
 // Done reports whether nothing is left to do.
 func (s ReshapeStep) Done() bool {
-	return s.Drain == nil && s.Move == nil && s.Vacate == "" && s.Delete == ""
+	return s.Drain == nil && s.Reset == "" && s.Share == nil && s.Move == nil && s.Vacate == "" && s.Delete == ""
 }
 
 // Next returns the next step. The caller lets the cluster settle before each. A node never joins a shard that has one on its host, and
@@ -44,6 +52,15 @@ func (s ReshapeStep) Done() bool {
 func (r Reshape) Next() (step ReshapeStep, err error) {
 	r.Nodes = distinct(r.Nodes)
 	slices.SortFunc(r.Nodes, func(a, b placement.Node) int { return cmp.Compare(a.Name, b.Name) })
+	if r.Exact && (len(r.Slots) < r.Shards || len(r.Slots) == r.Shards && r.Uneven) {
+		return r.grow(), nil
+	}
+	sites := slices.Clone(r.Nodes)
+	if level := sites.Level(); r.Exact {
+		for i, n := range sites {
+			r.Nodes[i].Host, r.Nodes[i].Zone = n.ID, n.Domain(level)
+		}
+	}
 	kept, surplus := r.chooseShards()
 	if len(surplus) > 0 && len(kept) < r.Shards {
 		return step, fmt.Errorf("only %d nodes stay, too few for %d shards", len(r.staying()), r.Shards)
@@ -53,16 +70,22 @@ func (r Reshape) Next() (step ReshapeStep, err error) {
 	}
 	for _, n := range r.Nodes {
 		isInUse := slices.Contains(kept, shardOf(n)) || len(r.members(n.ID)) > 1
-		if r.leaves(n) && !isInUse {
+		if r.leaves(n) && !isInUse && !r.Exact { // a pod must still have its place if the job fails early
 			return ReshapeStep{Delete: n.ID}, nil
 		}
 	}
-	if at := slices.IndexFunc(kept, r.isIncomplete); at >= 0 {
+	incomplete := slices.IndexFunc(kept, r.isIncomplete)
+	if incomplete >= 0 {
 		step.Move = r.safest(r.moves(kept))
-		if step.Move == nil {
-			err = fmt.Errorf("there are no nodes to put the shard of %s on %d hosts", r.Nodes.ByID(kept[at]).Name, r.Copies)
-		}
-		return step, err
+	}
+	if step.Move == nil && r.Exact {
+		step.Move = r.adopt(sites, kept)
+	}
+	if step.Move != nil {
+		return step, nil
+	}
+	if incomplete >= 0 {
+		return step, fmt.Errorf("there are no nodes to put the shard of %s on %d hosts", r.Nodes.ByID(kept[incomplete]).Name, r.Copies)
 	}
 	for _, n := range r.Nodes {
 		switch {
@@ -74,6 +97,43 @@ func (r Reshape) Next() (step ReshapeStep, err error) {
 		}
 	}
 	return step, nil
+}
+
+// grow gives slots to empty nodes. If those are too few, a replica of the largest shard becomes empty.
+func (r Reshape) grow() ReshapeStep {
+	var empty []string
+	var replicas placement.Cluster
+	for _, n := range r.Nodes {
+		switch {
+		case slices.Contains(r.Leaving, n.ID):
+		case n.MasterID != "":
+			replicas = append(replicas, n)
+		case r.Slots[n.ID] == 0:
+			empty = append(empty, n.ID)
+		}
+	}
+	if len(r.Slots)+len(empty) < r.Shards {
+		bySize := func(a, b placement.Node) int { return len(r.members(a.MasterID)) - len(r.members(b.MasterID)) }
+		return ReshapeStep{Reset: slices.MaxFunc(replicas, bySize).ID}
+	}
+	masters := slices.Sorted(maps.Keys(r.Slots))
+	for len(masters) < r.Shards {
+		next := NextMaster(r.Nodes, empty)
+		r.Nodes.ByID(next).HasSlots = true
+		masters, empty = append(masters, next), slices.DeleteFunc(empty, func(id string) bool { return id == next })
+	}
+	return ReshapeStep{Share: masters}
+}
+
+// adopt finds a shard for a node that is left over; nil if there is none. The replicas of an empty master go before it.
+func (r Reshape) adopt(sites placement.Cluster, kept []string) *placement.Move {
+	for _, n := range r.staying() {
+		hasReplicas := slices.ContainsFunc(r.staying(), func(other placement.Node) bool { return other.MasterID == n.ID })
+		if !slices.Contains(kept, shardOf(n)) && !hasReplicas {
+			return &placement.Move{Replica: n.ID, From: shardOf(n), To: Assign(sites, []string{n.ID}, kept, len(sites))[n.ID]}
+		}
+	}
+	return nil
 }
 
 // distinct returns each node once. A survey has a node twice if one peer knows it by its name, and another only by its IP address.
@@ -116,6 +176,16 @@ func (r Reshape) chooseShards() (kept, surplus []string) {
 		}
 	}
 	slices.SortStableFunc(kept, func(a, b string) int { return cmp.Or(r.Slots[b]-r.Slots[a], len(r.members(b))-len(r.members(a))) })
+	if r.Exact { // the shards that would need a resync go first, then those that would need a failover
+		cost := func(id string) int {
+			if !r.leaves(*r.Nodes.ByID(id)) {
+				return 0
+			}
+			return 2 - min(1, len(slices.DeleteFunc(r.members(id), r.leaves)))
+		}
+		slices.SortStableFunc(kept[:serving], func(a, b string) int { return cost(a) - cost(b) })
+		return kept[:r.Shards], kept[r.Shards:serving]
+	}
 	count := min(max(r.Shards, serving), len(r.staying())/r.Copies, len(kept))
 	return kept[:count], kept[count:max(count, serving)]
 }
@@ -127,6 +197,9 @@ type seat struct{ host, shard string }
 func (r Reshape) seats(movable placement.Cluster, kept []string) []seat {
 	var flow network
 	level, domains := r.staying().Level(), map[string]string{}
+	if r.Exact {
+		level = placement.Zone
+	}
 	for _, n := range movable {
 		flow.connect("source", "host "+n.Host, 1, 0)
 		domains[n.Host] = n.Domain(level)
@@ -186,6 +259,9 @@ func (r Reshape) moves(kept []string) (moves []placement.Move) {
 // safest returns a move of a node without keys, or else out of the largest shard; nil if no node can be spared.
 func (r Reshape) safest(moves []placement.Move) (best *placement.Move) {
 	largest := r.Copies - 1
+	if r.Exact { // any node fits any shard, so none has to lend one
+		largest++
+	}
 	for _, move := range moves {
 		size := len(r.members(move.From))
 		switch {

@@ -1,11 +1,14 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"kvorum/internal/seed"
 	"kvorum/rules/placement"
 )
 
@@ -62,6 +65,80 @@ func TestReshapeDrainsNoShardThatIsToStay(t *testing.T) {
 			t.Errorf("%s: %+v", name, step)
 		}
 	}
+}
+
+// Pods have random roles on one to four machines, and those with the highest numbers leave.
+func TestExactReshapeReachesAnySize(t *testing.T) {
+	random := rand.New(rand.NewPCG(seed.Of(t), 0))
+	for range 1000 {
+		r := Reshape{Exact: true, Slots: map[string]int{}, Shards: 3 + random.IntN(3), Copies: 1 + random.IntN(3)}
+		size, machines := r.Shards*r.Copies+random.IntN(r.Copies), 1+random.IntN(4)
+		var masters []string
+		for i, number := range random.Perm(size + random.IntN(6)) {
+			n := placement.Node{ID: fmt.Sprint(number), Name: fmt.Sprint(number), Host: fmt.Sprint("machine", random.IntN(machines))}
+			switch role := random.IntN(5); {
+			case i < 3 || role == 0:
+				r.Slots[n.ID] = 100 + random.IntN(2)
+				fallthrough
+			case role == 1:
+				masters = append(masters, n.ID)
+			default:
+				n.MasterID = masters[random.IntN(len(masters))]
+			}
+			if number >= size {
+				r.Leaving = append(r.Leaving, n.ID)
+			}
+			r.Nodes = append(r.Nodes, n)
+		}
+		before := fmt.Sprint(r)
+		if err := carryOutExact(&r); err != nil || len(r.Nodes) != size || len(r.Slots) != r.Shards {
+			t.Fatalf("%s\nleads to %v: %v", before, r, err)
+		}
+		for _, n := range r.Nodes {
+			if slices.Contains(r.Leaving, n.ID) || r.Slots[shardOf(n)] == 0 || len(r.members(shardOf(n))) < r.Copies {
+				t.Fatalf("%s\nleaves %s in %v", before, n.ID, r.members(shardOf(n)))
+			}
+		}
+	}
+}
+
+func carryOutExact(r *Reshape) error {
+	isNeeded := func(id string) bool {
+		shard := shardOf(*r.Nodes.ByID(id))
+		return r.Slots[shard] > 0 && (shard == id || len(r.members(shard)) <= r.Copies)
+	}
+	repoint := func(from, to string) {
+		for _, n := range r.members(from) {
+			r.Nodes.ByID(n.ID).MasterID = to
+		}
+	}
+	for range 100 {
+		switch step, err := r.Next(); {
+		case err != nil || step.Done():
+			return err
+		case step.Move != nil && isNeeded(step.Move.Replica), step.Delete != "" && isNeeded(step.Delete):
+			return fmt.Errorf("%+v %+v takes a copy that is needed", step, step.Move)
+		case step.Drain != nil:
+			delete(r.Slots, step.Drain[0])
+		case step.Reset != "":
+			r.Nodes.ByID(step.Reset).MasterID = ""
+		case step.Share != nil:
+			for _, id := range step.Share {
+				r.Slots[id] = 100
+			}
+		case step.Move != nil:
+			r.Nodes.ByID(step.Move.Replica).MasterID = step.Move.To
+			repoint(step.Move.Replica, step.Move.To)
+		case step.Delete != "":
+			r.Nodes = slices.DeleteFunc(r.Nodes, func(n placement.Node) bool { return n.ID == step.Delete })
+		default:
+			heir := slices.DeleteFunc(r.members(step.Vacate), func(n placement.Node) bool { return slices.Contains(r.Leaving, n.ID) })[0].ID
+			repoint(step.Vacate, heir)
+			r.Nodes.ByID(heir).MasterID, r.Slots[heir] = "", 100
+			delete(r.Slots, step.Vacate)
+		}
+	}
+	return errors.New("the steps do not end")
 }
 
 func carryOut(t *testing.T, r *Reshape) (resyncs int) {

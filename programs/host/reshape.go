@@ -1,6 +1,6 @@
 package host
 
-// Carries out plan.Reshape, by the operations of kvorum cluster:
+// Repeats admin.Reshape, and runs its operations:
 //
 //	forget dead nodes ─► meet ─► drain surplus shards ─► fill the others ─► fail over ─► delete the leaving nodes
 
@@ -76,28 +76,28 @@ func (s *session) nextAction() (action, error) {
 		return nil, err
 	}
 
-	shape := plan.Reshape{Nodes: bootstrap.Placement(now.Members), Slots: map[string]int{}, Shards: s.Shards, Copies: s.copies()}
-	for _, m := range now.Serving() {
-		shape.Slots[m.ID] = m.Slots.Len()
-	}
+	nodes := s.home().all(dataServer)
+	entry := nodes[slices.IndexFunc(nodes, func(n service) bool { return n.host != s.Host })].address() // see spread
+	r := admin.Reshape{Cluster: c, Goal: plan.Reshape{Shards: s.Shards, Copies: s.copies()}, Entry: entry}
 	for _, m := range s.Removed {
-		shape.Leaving = append(shape.Leaving, m.Name)
+		r.Goal.Leaving = append(r.Goal.Leaving, m.Name)
 	}
-	step, err := shape.Next()
-	if err != nil || step.Done() {
-		return nil, err
-	}
-	if step.Drain != nil && (len(s.Removed) == 0 || slices.ContainsFunc(now.Absent(), s.stays)) {
-		return nil, errors.New("the cluster has more shards than these files, or nodes that are down. See kvorum status")
-	}
-	if step.Move != nil {
-		// A refused move is planned anew: a master whose last replica has left holds an election, and a drained one deletes keys.
-		if err := c.Follow(now.ByID(step.Move.Replica), now.ByID(step.Move.To)); err != bootstrap.ErrChanged {
-			return nil, err
+	op, err := r.Next(now)
+	switch op := op.(type) {
+	case admin.Drain:
+		if len(s.Removed) == 0 || slices.ContainsFunc(now.Absent(), s.stays) {
+			return nil, errors.New("the cluster has more shards than these files, or nodes that are down. See kvorum status")
 		}
+		return func() error { return s.drain(op) }, nil
+	case admin.Spread:
+		return func() error { return s.spread(op) }, nil
+	case admin.DelNode:
+		return func() error { return s.manage(op, s.out) }, nil
+	}
+	if err == bootstrap.ErrChanged {
 		return func() error { return s.await(s.timeout, s.settled) }, nil
 	}
-	return func() error { return s.take(step) }, nil
+	return nil, err
 }
 
 func hostOf(n nodetable.Node) string { return cmp.Or(n.Hostname, n.Host) }
@@ -124,19 +124,6 @@ func (s *session) forgetDeadNode(now *bootstrap.Survey) (forget action, err erro
 		}
 	}
 	return forget, err
-}
-
-// take carries out a step that is an operation of kvorum cluster.
-func (s *session) take(step plan.ReshapeStep) error {
-	nodes := s.home().all(dataServer)
-	entry := nodes[slices.IndexFunc(nodes, func(n service) bool { return n.host != s.Host })].address() // see spread
-	switch {
-	case step.Drain != nil:
-		return s.drain(admin.Drain{Node: entry, IDs: step.Drain})
-	case step.Vacate != "":
-		return s.spread(admin.Spread{Avoid: step.Vacate})
-	}
-	return s.manage(admin.DelNode{Node: entry, ID: step.Delete}, s.out)
 }
 
 // drain moves the slots of some shards to the others, unless these lack the memory.

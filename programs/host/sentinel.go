@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kvorum/admin"
 	"kvorum/admin/plan"
-	"kvorum/admin/watch"
 	"kvorum/base/quote"
 	"kvorum/base/vfs"
 	"kvorum/client/topology"
@@ -152,12 +152,12 @@ func (s *session) vacateReplication() error {
 		return fmt.Errorf("only %d of %d Sentinels would remain, and a failover needs %d", len(voters), len(s.Hosts), majority)
 	}
 	// A failover ends only when the replicas follow the new master, so a second copy also shows that it is over.
-	var replicas []answer
+	var replicas []topology.Process
 	copies, needed := 0, max(2, master.Group.Needed+1, master.Group.Size-master.Group.Needed)
 	for _, a := range s.survey(s.all(dataServer)) {
 		follows := a.Link.Up && a.Position.SameStream(master.Position)
 		if follows {
-			replicas = append(replicas, a)
+			replicas = append(replicas, topology.Process{Name: a.address(), Do: s.at(a.address())})
 		}
 		sound := !a.Group.Broken() && !a.Persistence.WriteFailed
 		if a.host != s.Host && sound && (follows || a.RunID == master.RunID) {
@@ -170,35 +170,21 @@ func (s *session) vacateReplication() error {
 	if master.host != s.Host {
 		return nil
 	}
-	if err := s.reviewFailover(master, replicas); err != nil {
-		return err
+	f := admin.Failover{Way: plan.AskSentinel, Sentinel: s.at(voters[0].address()), MasterName: s.Name, Coordinated: true}
+	f.Master = topology.Process{Name: master.address(), Do: s.at(master.address())}
+	if !s.reviewed {
+		risks, err := f.Check(replicas)
+		if err != nil {
+			return err
+		}
+		for _, risk := range risks {
+			s.say("Warning: %s", risk)
+		}
+		s.reviewed = true
 	}
-	_, err = s.at(voters[0].address())(append(topology.SentinelFailover(s.Name), "COORDINATED")...)
+	err = f.Order()
 	if err == nil {
 		s.say("Failing over the master %s.", master.address())
 	}
 	return cmp.Or(err, errors.New("the master is still on this host"))
-}
-
-// reviewFailover shows the risks of a failover once, or returns why it cannot succeed.
-func (s *session) reviewFailover(master answer, replicas []answer) error {
-	if s.reviewed {
-		return nil
-	}
-	examine := func(a answer) *plan.Server {
-		server := &plan.Server{Address: a.address(), Status: a.Status}
-		watch.Examine(server, s.at(a.address()))
-		return server
-	}
-	old := examine(master)
-	old.Followers = topology.AskAll(replicas, examine)
-	p, err := plan.Failover{Master: old, Replicas: old.Followers, Heir: old.Followers[0], Sentinels: true, Coordinated: true}.Plan()
-	if err != nil {
-		return err
-	}
-	for _, f := range p.Findings {
-		s.say("Warning: %s", f)
-	}
-	s.reviewed = true
-	return nil
 }

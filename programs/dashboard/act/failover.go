@@ -2,9 +2,11 @@ package act
 
 import (
 	"context"
+	"net"
 	"slices"
 	"time"
 
+	"kvorum/admin"
 	"kvorum/admin/plan"
 	"kvorum/admin/reach"
 	"kvorum/admin/survey"
@@ -98,52 +100,35 @@ func (p *planner) failoverRequest(g *survey.Group, heir *survey.Node) plan.Failo
 
 // promote adds the steps after which heir is a master.
 func (p *planner) promote(way plan.Way, old, heir string) (err error) {
-	promoted := func(ctx context.Context) (bool, error) {
-		info, err := p.info(ctx, heir)
-		return info.IsMaster(), err
-	}
-	promotes, handsOver, noOne := text.Say("step.promote", heir), text.Say("step.handover", old, heir), []string{"REPLICAOF", "NO", "ONE"}
+	f, says := admin.Failover{Way: way, Seen: p.server(heir), CatchUp: catchUpMost}, text.Say("step.promote", heir)
 	switch way {
 	case plan.Coordinate:
-		p.changeRole(handsOver, heir, topology.ClusterFailover(topology.Coordinated))
-	case plan.Force:
-		p.changeRole(promotes, heir, topology.ClusterFailover(topology.Force))
-	case plan.Takeover:
-		p.changeRole(promotes, heir, topology.ClusterFailover(topology.Takeover))
+		says = text.Say("step.handover", old, heir)
 	case plan.Elect:
-		p.changeRole(text.Say("step.elect", heir), heir, noOne)
-	case plan.Promote:
-		p.changeRole(promotes, heir, noOne)
-	case plan.Revive:
-		p.changeRole(promotes, heir, noOne)
-		err = p.follow(old, heir)
+		says = text.Say("step.elect", heir)
 	case plan.Handover:
-		if _, err := promoted(p.ctx); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
+		if _, err := p.info(p.ctx, heir); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
 			return err
 		}
-		err = p.mustReach(old, heir)
-		promoted = p.unlessAborted(old, promoted)
-		host, port := reach.Split(p.listedAs(old, heir))
-		p.changeRole(handsOver, old, topology.ReplicationFailover(host, port, catchUpMost))
+		says, err = text.Say("step.handover", old, heir), p.mustReach(old, heir)
+		f.Seen, f.Heir.Name = p.server(old), p.listedAs(old, heir)
 	}
-	p.await(text.Say("step.await.master", heir), promoted)
+	within := func(ctx context.Context) admin.Failover {
+		f.Master.Do, f.Heir.Do = p.at(ctx, old), p.at(ctx, heir)
+		return f
+	}
+	p.step(says, func(ctx context.Context, _ Progress) error { return within(ctx).Order() })
+	if way == plan.Revive {
+		err = p.follow(old, heir)
+	}
+	p.await(text.Say("step.await.master", heir), func(ctx context.Context) (bool, error) {
+		done, err := within(ctx).Done()
+		if err == admin.ErrAborted {
+			err = text.Say("error.aborted", old)
+		}
+		return done, err
+	})
 	return err
-}
-
-// unlessAborted returns a condition for await that also ends, with an error, when master has aborted its FAILOVER. A FAILOVER that
-// succeeds leaves it a replica.
-func (p *planner) unlessAborted(master string, promoted func(context.Context) (bool, error)) func(context.Context) (bool, error) {
-	return func(ctx context.Context) (bool, error) {
-		done, err := promoted(ctx)
-		if done {
-			return true, err
-		}
-		info, _ := p.info(ctx, master) // a master that does not answer is asked again
-		if info.IsMaster() && !info.MayBeFailingOver() {
-			return true, text.Say("error.aborted", master)
-		}
-		return false, err
-	}
 }
 
 func (p *planner) follow(replica, master string) error {
@@ -215,7 +200,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 		return text.Say("error.sentinels")
 	}
 	asked := sentinels[0]
-	old, err := p.masterNamedBy(p.ctx, asked, g)
+	host, port, err := topology.AskMaster(p.at(p.ctx, asked), watchedName(g))
 	if err != nil {
 		return err
 	}
@@ -224,18 +209,13 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 			p.withoutFile = append(p.withoutFile, address)
 		}
 	}
-	p.send(text.Say("step.sentinel.failover", asked, g.Master), asked, topology.SentinelFailover(watchedName(g)))
-	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) {
-		now, err := p.masterNamedBy(ctx, asked, g)
-		return now != "" && now != old, err
-	})
+	old := topology.Process{Name: net.JoinHostPort(host, port)}
+	within := func(ctx context.Context) admin.Failover {
+		return admin.Failover{Way: plan.AskSentinel, Master: old, Sentinel: p.at(ctx, asked), MasterName: watchedName(g)}
+	}
+	p.step(text.Say("step.sentinel.failover", asked, g.Master), func(ctx context.Context, _ Progress) error { return within(ctx).Order() })
+	p.await(text.Say("step.await.switch"), func(ctx context.Context) (bool, error) { return within(ctx).Done() })
 	return nil
-}
-
-// masterNamedBy returns the address to which a Sentinel sends the clients of a group, or "".
-func (p *planner) masterNamedBy(ctx context.Context, sentinel string, g *survey.Group) (string, error) {
-	host, port, err := topology.AskMaster(p.at(ctx, sentinel), watchedName(g))
-	return reach.NamedBy(ctx, sentinel, reach.Join(host, port)), err
 }
 
 // currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture
@@ -249,8 +229,8 @@ func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.No
 		if err != nil || epoch <= highest {
 			continue
 		}
-		address, _ := p.masterNamedBy(ctx, sentinel, g) // "" is no node
-		if n := p.picture.Resolve(address); n != nil {
+		host, port, _ := topology.AskMaster(p.at(ctx, sentinel), watchedName(g)) // "" is no node
+		if n := p.picture.Resolve(reach.NamedBy(ctx, sentinel, reach.Join(host, port))); n != nil {
 			master, highest = n, epoch
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology/nodetable"
 	"kvorum/process"
+	"kvorum/rules/placement"
 )
 
 // resizing is one call of Resize.
@@ -69,12 +70,41 @@ func (r *resizing) turn(s *bootstrap.Survey) error {
 		}
 		return removed
 	})
-	for _, step := range []func(*bootstrap.Survey, []*bootstrap.Member) error{r.agree, r.fewerMasters, r.moreMasters, r.keepMasters, r.spreadReplicas, r.removeLeaving} {
-		if err := step(s, staying); err != nil {
-			return err
+	if absent := s.Absent(); len(absent) > 0 {
+		n := absent[0]
+		if n.Slots.Len() > 0 || len(s.ReplicasOf(n.ID)) > 0 {
+			return fmt.Errorf("the master %s %s does not answer. If its pod was scaled away, scale back before you lower cluster.nodes", n.ID, n.Hostname)
 		}
+		r.Forget(s, n.ID)
+		return bootstrap.ErrChanged
 	}
-	return nil
+	// Less than topology.Settled on purpose: one full resync after the other may take longer than Helm waits for the job.
+	if err := cmp.Or(r.Meet(s, s.Members), nodetable.Agree(s.Tables())); err != nil {
+		return err
+	}
+	if staying[0].Covered() < slot.Count {
+		return errors.New("some slots have no master yet")
+	}
+
+	leaving := bootstrap.IDs(s.Members[len(staying):])
+	op, err := admin.Reshape{
+		Cluster: r.Cluster, Entry: staying[0].Address(),
+		Goal:    plan.Reshape{Exact: true, Shards: r.Masters(), Copies: r.Replicas + 1, Leaving: leaving, Uneven: r.uneven},
+		Promote: func(heir, master *bootstrap.Member) error { return promote(r.Cluster, s, heir, master, false) },
+	}.Next(s)
+	switch op.(type) {
+	case admin.Drain:
+		return r.manage("drain", op)
+	case admin.DelNode:
+		return r.manage("del-node", op)
+	case admin.Rebalance:
+		if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
+			r.Logf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
+		}
+		err = r.manage("rebalance", op)
+		r.uneven, r.divided = err != bootstrap.ErrChanged, err == bootstrap.ErrChanged
+	}
+	return err
 }
 
 // recall learns from unevenKey whether an earlier job has left the slots uneven, and deletes the key when the work is done.
@@ -139,166 +169,17 @@ func (r *resizing) fits(m *bootstrap.Member) bool {
 	return len(nodes) == len(r.Nodes) && masters == r.Masters()
 }
 
-// agree waits until all nodes know each other and all slots, and has them forget the nodes that exist no more.
-func (r *resizing) agree(s *bootstrap.Survey, _ []*bootstrap.Member) error {
-	if absent := s.Absent(); len(absent) > 0 {
-		n := absent[0]
-		if n.Slots.Len() > 0 || len(s.ReplicasOf(n.ID)) > 0 {
-			return fmt.Errorf("the master %s %s does not answer. If its pod was scaled away, scale back before you lower cluster.nodes", n.ID, n.Hostname)
-		}
-		r.Forget(s, n.ID)
-		return bootstrap.ErrChanged
+// reviewPlacement names a host or zone whose loss the cluster would not survive, unless pods are restarting.
+func (r *resizing) reviewPlacement() {
+	s := r.Survey(r.Nodes)
+	defer s.Close()
+	if s.Silent != nil {
+		return
 	}
-	if err := r.Meet(s, s.Members); err != nil {
-		return err
-	}
-	for _, m := range s.Members {
-		if m.Covered() < slot.Count {
-			return errors.New("some slots have no master yet")
-		}
-	}
-	// Less than topology.Settled on purpose: a replica's full resync may take longer than Helm waits for the job.
-	if nodetable.Agree(s.Tables()) != nil {
-		return bootstrap.ErrChanged
-	}
-	return nil
-}
-
-// stayingReplicas returns the replicas of a master that stay.
-func stayingReplicas(staying []*bootstrap.Member, master *bootstrap.Member) []*bootstrap.Member {
-	return slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return m.MasterID != master.ID })
-}
-
-// fewerMasters drains the masters that are too many: first the masters whose pod and whose replicas all leave.
-func (r *resizing) fewerMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
-	masters := s.Serving()
-	if len(masters) <= r.Masters() {
-		return nil
-	}
-	goes := func(m *bootstrap.Member) int {
-		switch {
-		case slices.Contains(staying, m):
-			return 0
-		case len(stayingReplicas(staying, m)) > 0:
-			return 1
-		}
-		return 2
-	}
-	slices.SortStableFunc(masters, func(a, b *bootstrap.Member) int { return cmp.Compare(goes(a), goes(b)) })
-	op := admin.Drain{Node: masters[0].Address()}
-	for _, m := range masters[r.Masters():] {
-		op.IDs = append(op.IDs, m.ID)
-	}
-	return r.manage("drain", op)
-}
-
-// moreMasters gives slots to empty nodes while the masters are too few. If no node is empty, a replica becomes empty.
-func (r *resizing) moreMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
-	masters := s.Serving()
-	missing := r.Masters() - len(masters)
-	if missing <= 0 && !r.uneven {
-		return nil
-	}
-	op := admin.Rebalance{Node: masters[0].Address(), UseEmpty: true, Threshold: 0.01}
 	sites := bootstrap.Placement(s.Members)
-	empty := bootstrap.IDs(slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return !m.Unassigned() }))
-	if missing > len(empty) {
-		spare := stayingReplicas(staying, mostFollowed(s.Members, staying)) // a master without slots may have the only replicas
-		return r.Tell(spare[len(spare)-1], "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
+	if remedy, advice := sites.Remedy(sites.Level(), s.Members[0].Address()); remedy != placement.NoRemedy && remedy != placement.Recovery {
+		r.Logf("[WARNING] %s %s", sites.Verdict(sites.Level()).Risks[0], advice)
 	}
-	for range missing {
-		next := plan.NextMaster(sites, empty)
-		sites.ByID(next).HasSlots = true
-		empty = slices.DeleteFunc(empty, func(id string) bool { return id == next })
-	}
-	for _, n := range sites {
-		if n.MasterID == "" && !n.HasSlots {
-			op.Weights = append(op.Weights, n.ID+"=0")
-		}
-	}
-	if _, err := askForUnevenKey(s, "SET", unevenKey, "slots are being migrated to new masters"); err != nil { // a full cluster must be able to grow
-		r.Logf("If this job is stopped early, run kvorum cluster rebalance: %v", err)
-	}
-	err := r.manage("rebalance", op)
-	r.uneven, r.divided = err != bootstrap.ErrChanged, err == bootstrap.ErrChanged
-	return err
-}
-
-// mostFollowed returns the master with the most replicas that stay.
-func mostFollowed(masters, staying []*bootstrap.Member) *bootstrap.Member {
-	return slices.MaxFunc(masters, func(a, b *bootstrap.Member) int {
-		return len(stayingReplicas(staying, a)) - len(stayingReplicas(staying, b))
-	})
-}
-
-// keepMasters lets a replica that stays take the place of each master that leaves.
-func (r *resizing) keepMasters(s *bootstrap.Survey, staying []*bootstrap.Member) error {
-	for _, master := range s.Serving() {
-		replicas := stayingReplicas(staying, master)
-		switch heir := bootstrap.Choose(plan.Planned, replicas); {
-		case slices.Contains(staying, master):
-		case len(replicas) == 0:
-			return r.follow(s, r.spare(s, staying), master)
-		case heir == nil:
-			return fmt.Errorf("%s gets the data of %s", replicas[0].Name, master.Name)
-		default:
-			return r.promote(s, heir, master)
-		}
-	}
-	return nil
-}
-
-// spare returns the node that stays and is needed least: an empty one, else a replica of the master of which most nodes stay.
-// At least one node that stays serves no slots.
-func (r *resizing) spare(s *bootstrap.Survey, staying []*bootstrap.Member) *bootstrap.Member {
-	copies := func(m *bootstrap.Member) int {
-		master := s.ByID(m.MasterID)
-		if master == nil {
-			return len(staying) + 1
-		}
-		if slices.Contains(staying, master) {
-			return len(stayingReplicas(staying, master)) + 1
-		}
-		return len(stayingReplicas(staying, master))
-	}
-	free := slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool { return m.Slots.Len() > 0 })
-	return slices.MaxFunc(free, func(a, b *bootstrap.Member) int { return copies(a) - copies(b) })
-}
-
-// spreadReplicas makes each node without slots a replica, so that all masters have about the same number.
-func (r *resizing) spreadReplicas(s *bootstrap.Survey, staying []*bootstrap.Member) error {
-	masters := s.Serving()
-	if len(masters) == len(staying) {
-		return nil
-	}
-	count := func(m *bootstrap.Member) int { return len(stayingReplicas(staying, m)) }
-	least, most := slices.MinFunc(masters, func(a, b *bootstrap.Member) int { return count(a) - count(b) }), mostFollowed(masters, staying)
-	free := slices.DeleteFunc(slices.Clone(staying), func(m *bootstrap.Member) bool {
-		return m.Slots.Len() > 0 || slices.Contains(masters, s.ByID(m.MasterID))
-	})
-	if len(free) == 0 && count(most) > count(least)+1 {
-		free = stayingReplicas(staying, most)[count(most)-1:]
-	}
-	if len(free) > 0 {
-		chosen := plan.Assign(bootstrap.Placement(staying), bootstrap.IDs(free), bootstrap.IDs(masters), len(staying))
-		return r.follow(s, free[0], s.ByID(chosen[free[0].ID]))
-	}
-	for _, m := range staying {
-		if m.IsReplica() && !m.Info.Link.Up {
-			return fmt.Errorf("%s gets the data of its master", m.Name)
-		}
-	}
-	return nil
-}
-
-// removeLeaving takes the nodes that leave out of the cluster.
-func (r *resizing) removeLeaving(s *bootstrap.Survey, staying []*bootstrap.Member) error {
-	for _, m := range s.Members {
-		if !slices.Contains(staying, m) {
-			return r.manage("del-node", admin.DelNode{Node: staying[0].Address(), ID: m.ID})
-		}
-	}
-	return nil
 }
 
 // manage runs an operation, which has this name in kvorum cluster. It returns bootstrap.ErrChanged if the operation succeeds.

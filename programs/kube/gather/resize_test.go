@@ -1,43 +1,111 @@
 package gather
 
 import (
-	"net"
+	"context"
+	"slices"
 	"testing"
 	"time"
 
+	"kvorum/admin"
 	"kvorum/admin/bootstrap"
-	"kvorum/admin/wire"
 	"kvorum/client"
-	"kvorum/client/topology/nodetable"
-	"kvorum/resp"
+	"kvorum/internal/wait"
+	"kvorum/kvorumtest"
 )
 
-// Five masters are wanted. Three serve slots, the fourth is empty, and the only replica follows the empty one.
-func TestReplicaOfAnEmptyMasterBecomesAMaster(t *testing.T) {
-	nodes, err := nodetable.Parse(`a 127.0.0.1:1@2 master - 0 0 1 connected 0-5000
-b 127.0.0.1:1@2 master - 0 0 2 connected 5001-10000
-c 127.0.0.1:1@2 master - 0 0 3 connected 10001-16383
-d 127.0.0.1:1@2 master - 0 0 4 connected
-e 127.0.0.1:1@2 slave d 0 0 4 connected
-`)
+// patience only ends tests that hang.
+const patience = 3 * time.Minute
+
+// pods is a cluster on a single machine. Its masters are listed first.
+type pods struct {
+	*bootstrap.Cluster
+	t *testing.T
+}
+
+// keptKey is in the slot of unevenKey.
+const keptKey = "{" + unevenKey + "}kept"
+
+func startPods(t *testing.T, masters, replicas int) pods {
+	t.Parallel()
+	d := kvorumtest.Cluster(t, masters, replicas, "cluster-node-timeout 15000")
+	dialer := func() (client.Dialer, error) { return client.Dialer{Timeout: patience}, nil }
+	p := pods{&bootstrap.Cluster{Nodes: d.Addrs(), Create: true, Dialer: dialer, Logf: t.Logf}, t}
+	p.ask("SET", keptKey, "value")
+	return p
+}
+
+func (p pods) survey() *bootstrap.Survey {
+	s := p.Survey(p.Nodes)
+	p.t.Cleanup(s.Close)
+	if s.Silent != nil {
+		p.t.Fatal(s.Silent)
+	}
+	return s
+}
+
+func (p pods) ask(words ...string) int64 {
+	n, err := askForUnevenKey(p.survey(), words...)
 	if err != nil {
+		p.t.Fatal(err)
+	}
+	return n
+}
+
+// resize runs the job, and checks its result.
+func (p pods) resize(nodes, replicas int) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	defer cancel()
+	leaving := p.Nodes[nodes:]
+	p.Nodes, p.Replicas = p.Nodes[:nodes], replicas
+	if err := Resize(ctx, p.Cluster, leaving); err != nil {
+		p.t.Fatal(err)
+	}
+	err := p.Repeat(ctx, p.Nodes, p.Step) // until all nodes serve
+	if s := p.survey(); err != nil || len(s.Serving()) != nodes/(replicas+1) || len(s.Members[0].Table) != nodes || !equalParts(s.Members[0]) {
+		p.t.Fatalf("%d masters among %d nodes, or unequal parts: %v", len(s.Serving()), len(s.Members[0].Table), err)
+	}
+	if p.ask("EXISTS", keptKey) != 1 || p.ask("EXISTS", unevenKey) != 0 {
+		p.t.Error("the user's key is gone, or that of the job is left")
+	}
+}
+
+func TestReplicasReplaceLeavingMasters(t *testing.T) {
+	p := startPods(t, 3, 1)
+	slices.Reverse(p.Nodes)
+	p.resize(3, 0)
+}
+
+func TestReplicaBecomesAnotherMaster(t *testing.T) { startPods(t, 3, 1).resize(4, 0) }
+
+func TestSurplusMastersBecomeReplicas(t *testing.T) {
+	p := startPods(t, 6, 0)
+	p.resize(6, 1)
+	s := p.survey()
+	for _, m := range s.Serving() {
+		if n := len(s.ReplicasOf(m.ID)); n != 1 {
+			t.Errorf("%s has %d replicas", m.Name, n)
+		}
+	}
+}
+
+func TestUnequalPartsAreEvenedOnlyAfterAnUnfinishedJob(t *testing.T) {
+	p := startPods(t, 3, 0)
+	weigh := admin.Rebalance{Node: p.Nodes[0], Weights: []string{p.survey().Members[0].ID + "=1.1"}, Threshold: 0.01}
+	if err := (&resizing{Cluster: p.Cluster}).manage("rebalance", weigh); err != bootstrap.ErrChanged {
 		t.Fatal(err)
 	}
-	s := &bootstrap.Survey{}
-	for _, n := range nodes {
-		s.Members = append(s.Members, &bootstrap.Member{Node: n, Name: n.ID})
+	if err := Resize(t.Context(), p.Cluster, nil); err != nil || equalParts(p.survey().Members[0]) {
+		t.Fatalf("the operator's parts are not kept: %v", err)
 	}
-	near, far := net.Pipe()
-	defer near.Close()
-	s.ByID("e").Conn = &wire.Conn{Conn: client.New(near, time.Minute)}
-	go func() {
-		defer far.Close()
-		if request, err := resp.NewReplyReader(far).Read(); err == nil && string(request.Elems[1].Str) == "RESET" {
-			_, _ = far.Write([]byte("+OK\r\n")) // without this reply the test fails
-		}
-	}()
-	r := &resizing{Cluster: &bootstrap.Cluster{Nodes: make([]string, len(nodes)), Logf: t.Logf}}
-	if err := r.moreMasters(s, s.Members); err != bootstrap.ErrChanged {
-		t.Errorf("the replica is not reset: %v", err)
-	}
+	p.ask("SET", unevenKey, "left by a killed job")
+	p.resize(3, 0)
+}
+
+func TestTerminatingMasterStepsDown(t *testing.T) {
+	p := startPods(t, 3, 1)
+	StepDown(p.Cluster, 0)
+	wait.For(t, "the master to become a replica", func() bool {
+		return p.survey().Members[0].IsReplica()
+	})
 }

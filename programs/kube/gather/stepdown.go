@@ -1,18 +1,19 @@
 package gather
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"kvorum/admin"
 	"kvorum/admin/bootstrap"
 	"kvorum/admin/plan"
-	"kvorum/client"
 	"kvorum/client/topology"
 )
 
 const (
-	takeoverMax   = 5 * time.Second // a replica gives up a manual failover after this time
-	takeoverEvery = 20 * time.Millisecond
+	takeoverMax = 5 * time.Second // a replica gives up a manual failover after this time
 	// redirectFor is how long a former master stays, so that its clients learn of the new one by MOVED. A pod that is gone answers
 	// nothing, and its clients would wait for their timeouts.
 	redirectFor = 2 * time.Second
@@ -35,17 +36,32 @@ func StepDown(c *bootstrap.Cluster, index int) {
 	if best == nil {
 		return
 	}
-	if err := reviewFailover(c, s, best, own); err != nil { // the pod ends in any case
-		c.Logf("[WARNING] %s", err)
-	}
-	if err := c.Tell(best, "takes the place of "+own.Name+", whose pod is terminating", topology.ClusterFailover(topology.Coordinated)...); err != bootstrap.ErrChanged {
+	if err := promote(c, s, best, own, true); err != nil {
 		c.Logf("%s cannot be promoted: %v", best.Name, err)
 		return
 	}
-	for began := time.Now(); time.Since(began) < takeoverMax; time.Sleep(takeoverEvery) {
-		if info, _ := client.AskStatus(own.Conn.Do); info.IsReplica() { // without an answer the time runs out
-			time.Sleep(redirectFor)
-			return
-		}
+	time.Sleep(redirectFor)
+}
+
+// promote has heir take the place of its master. A terminating master ends in any case, so no check prevents its failover.
+func promote(c *bootstrap.Cluster, s *bootstrap.Survey, heir, master *bootstrap.Member, terminating bool) error {
+	old, replicas := s.Shard(master)
+	f := admin.Failover{Way: plan.Coordinate, Master: old, Heir: topology.Process{Name: heir.Name, Do: heir.Conn.Do}, Seen: plan.Seen(heir.Name, heir.Info)}
+	risks, err := f.Check(replicas)
+	c.Warn(risks)
+	if err != nil && !terminating {
+		return err
+	} else if err != nil {
+		c.Logf("[WARNING] %s", err)
 	}
+	if err := f.Order(); err != nil {
+		return err
+	}
+	if terminating {
+		old.Name += ", whose pod is terminating"
+	}
+	c.Logf("%s takes the place of %s.", heir.Name, old.Name)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), takeoverMax, fmt.Errorf("%s has not taken over in time", heir.Name))
+	defer cancel()
+	return f.Await(ctx)
 }

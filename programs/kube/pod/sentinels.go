@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/client/topology"
 	"kvorum/programs/kube/container"
 	"kvorum/programs/kube/health"
@@ -198,7 +200,8 @@ func (p *set) chooseRole(s *container.Setup) error {
 			if c.replaceBy != nil {
 				to := a
 				to.Port = p.number("KVORUM_SENTINEL_PORT")
-				_ = send(to, c.replaceBy.host, topology.SentinelFailover(p.text("KVORUM_MASTER_NAME"))...) // the next look asks again
+				f := admin.Failover{Way: plan.AskSentinel, Sentinel: to.At(c.replaceBy.host), MasterName: p.text("KVORUM_MASTER_NAME")}
+				_ = f.Order() // the next look asks again
 			}
 			w.wait(c.wait, c.needsPods)
 		}

@@ -26,6 +26,8 @@ import (
 	"sync"
 	"time"
 
+	"kvorum/admin"
+	"kvorum/admin/plan"
 	"kvorum/base/logx"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
@@ -199,7 +201,7 @@ func (h *standIn) takeBack(ending context.Context) bool {
 			h.log.Noticef("The master has its role back.")
 			return true
 		case moveSwap:
-			err = h.tell(topology.ReplicationFailover(h.address, strconv.Itoa(h.note.Port), catchUpMax)...)
+			err = swap(h.access.At(h.host(0)), client.Address(h.address, h.note.Port)).Order()
 		case moveAbort:
 			err = h.tell("FAILOVER", "ABORT")
 		case movePromote:
@@ -353,17 +355,19 @@ func (h *standIn) checkNextPod() error {
 	return nil
 }
 
+// swap returns the failover from a master to the replica that it knows by an address.
+func swap(master client.Sender, heir string) admin.Failover {
+	return admin.Failover{Way: plan.Handover, Master: topology.Process{Do: master}, Heir: topology.Process{Name: heir}, CatchUp: catchUpMax}
+}
+
 // failOver swaps the roles of the two servers. The file handedOverFile stays unless this server is sure to be the master still.
 func (h *standIn) failOver() error {
 	const attempts = 3
 	var err error
+	f := swap(h.note.Access.At(h.note.Host), client.Address(h.host(0), h.access.Port))
 	for range attempts {
-		err = send(h.note.Access, h.note.Host, topology.ReplicationFailover(h.host(0), strconv.Itoa(h.access.Port), catchUpMax)...)
-		own := h.askOwn()
-		for ; own.MayBeFailingOver(); own = h.askOwn() { // the end of the process ends this wait
-			time.Sleep(roleEvery)
-		}
-		if !own.IsMaster() {
+		err = f.Order()
+		if f.Await(context.Background()) == nil { // the end of the process ends this wait
 			return nil
 		}
 		time.Sleep(lookEvery)
