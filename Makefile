@@ -182,9 +182,9 @@ test-rest: deps
 check:
 	@tools/steps.sh test $(REST)
 
-# For the time between two commits. It leaves out programs/up, whose tests wait for whole deployments.
+# For the time between two commits. -short leaves out programs/up, whose tests wait for whole deployments.
 quick: fmt
-	$(GOTEST) $(OVERLAP) -short $(TESTFLAGS) $$($(GO) list $(UNIT_PKGS) | grep -vx kvorum/programs/up)
+	$(GOTEST) $(OVERLAP) -short $(TESTFLAGS) $(UNIT_PKGS)
 	$(GOTEST) $(SHORT_SIM)
 
 # The targets that search for bugs get a fresh seed. All others keep that of internal/seed.

@@ -10,6 +10,7 @@
 package need
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,6 +28,16 @@ func Missing(t testing.TB, format string, args ...any) {
 		t.Fatalf("needs %s; with %s=1 that is a failure", what, strictEnv)
 	}
 	t.Skipf("needs %s", what)
+}
+
+// LongRun is m.Run for a package of system tests. With -short it runs none of them.
+func LongRun(m *testing.M) int {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("system tests are skipped with -short")
+		return 0
+	}
+	return m.Run()
 }
 
 // Program returns the path of a program. It also looks in /usr/sbin, which is not in the PATH of Debian's ordinary users.

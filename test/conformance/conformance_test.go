@@ -26,8 +26,7 @@ var (
 )
 
 const (
-	runTime      = 18 * time.Second // time for all tests of this package together, unless a flag says otherwise
-	shortRunTime = 5 * time.Second
+	runTime = 18 * time.Second // time for all tests of this package together, unless a flag says otherwise
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -51,9 +50,6 @@ func givenTime(t *testing.T) time.Duration {
 // share returns the part of the time that one test may take.
 func share(t *testing.T, part float64) time.Duration {
 	total := runTime
-	if testing.Short() {
-		total = shortRunTime
-	}
 	if given := givenTime(t); given > 0 {
 		total = given
 	}

@@ -15,10 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 	"kvorum/resp"
 	"kvorum/server/servertest"
 )
+
+func TestMain(m *testing.M) { need.LongRun(m) }
 
 // binary returns the path of the server: a new build, or the program that KVORUM_SERVER names.
 func binary(t *testing.T, dir string) string {

@@ -25,10 +25,9 @@ var (
 )
 
 const (
-	runTime      = 14 * time.Second
-	shortRunTime = 4 * time.Second
-	checkTime    = 5 * time.Second // for one history; if it takes longer the result is unknown
-	loopArgs     = "4"
+	runTime   = 14 * time.Second
+	checkTime = 5 * time.Second // for one history; if it takes longer the result is unknown
+	loopArgs  = "4"
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -36,9 +35,6 @@ func TestMain(m *testing.M) { peer.Main(m) }
 // share returns the part of the time that a test may take.
 func share(t *testing.T, part float64) time.Duration {
 	total := runTime
-	if testing.Short() {
-		total = shortRunTime
-	}
 	if text := os.Getenv("LINEAR_SECONDS"); text != "" {
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {

@@ -23,9 +23,8 @@ var (
 )
 
 const (
-	runTime      = 6 * time.Second // default duration of the test
-	shortRunTime = 2 * time.Second
-	shrinkTime   = 15 * time.Second
+	runTime    = 6 * time.Second // default duration of the test
+	shrinkTime = 15 * time.Second
 )
 
 func TestMain(m *testing.M) { peer.Main(m) }
@@ -82,9 +81,6 @@ func TestSameInAllWays(t *testing.T) {
 // runLimits returns the duration of the test and the first seed.
 func runLimits(t *testing.T) (limit time.Duration, first uint64) {
 	limit = runTime
-	if testing.Short() {
-		limit = shortRunTime
-	}
 	seconds := *flagSeconds
 	if text := os.Getenv("METAMORPHIC_SECONDS"); text != "" && seconds == 0 {
 		var err error

@@ -68,9 +68,9 @@ var build struct {
 	err  error
 }
 
-// Main is for TestMain: it runs the tests and removes the binary that was built for them.
+// Main is for TestMain: it runs the tests, unless -short is set, and removes the binary that was built for them.
 func Main(m *testing.M) {
-	code := m.Run()
+	code := need.LongRun(m)
 	if build.dir != "" {
 		if err := os.RemoveAll(build.dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)

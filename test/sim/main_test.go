@@ -4,13 +4,14 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
 // Simulations make much garbage in a small heap, and would spend their time collecting it.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
-	m.Run()
+	need.LongRun(m)
 }
 
 // seedRange returns the seeds of count worlds, or of the one that -seed names.
