@@ -30,20 +30,12 @@ func freePort(t testing.TB) int {
 	return port
 }
 
-// listenSomewhere lets a server listen on a free port, and returns the port. If another program
-// takes the port before the server does, it tries another one.
+// listenSomewhere lets a server listen on a free port, and returns the port.
 func listenSomewhere(t testing.TB, admin *servertest.Conn, bind string) int {
 	t.Helper()
-	const tries = 5
-	reply := ""
-	for range tries {
-		port := freePort(t)
-		if reply = admin.Do("CONFIG", "SET", "bind", bind, "port", strconv.Itoa(port)); reply == "+OK" {
-			return port
-		}
-	}
-	t.Fatalf("CONFIG SET bind %s: %s", bind, reply)
-	return 0
+	port := freePort(t)
+	admin.Want("+OK", "CONFIG", "SET", "bind", bind, "port", strconv.Itoa(port))
+	return port
 }
 
 // connect returns a client that the server has answered, or nil if nobody listens there.

@@ -15,16 +15,9 @@ import (
 // tlsPort lets a server listen with TLS on a free port, and returns the port.
 func tlsPort(t testing.TB, admin *servertest.Conn) int {
 	t.Helper()
-	const tries = 5
-	reply := ""
-	for range tries {
-		port := freePort(t)
-		if reply = admin.Do("CONFIG", "SET", "tls-port", strconv.Itoa(port)); reply == "+OK" {
-			return port
-		}
-	}
-	t.Fatalf("CONFIG SET tls-port: %s", reply)
-	return 0
+	port := freePort(t)
+	admin.Want("+OK", "CONFIG", "SET", "tls-port", strconv.Itoa(port))
+	return port
 }
 
 // dialTLS connects to a port of this machine. The error is that of the handshake or of the first

@@ -140,6 +140,9 @@ var httpLine = regexp.MustCompile(`(?i)\b(host:|post)`)
 // sameAnswer compares two answers from which the parts in own were removed.
 func sameAnswer(a, b answer) bool { return a.closed == b.closed && bytes.Equal(a.data, b.data) }
 
+// mayBecome reports whether an answer may only have been read too early to equal another.
+func (a answer) mayBecome(b answer) bool { return !a.closed && bytes.HasPrefix(b.data, a.data) }
+
 type wirePair struct {
 	ours, theirs *wire
 	login        bool // the connections need no password
@@ -157,6 +160,9 @@ func (p *wirePair) differ(in []byte) (ours, theirs answer, differ bool, err erro
 		}
 		if sameAnswer(ours, theirs) {
 			return ours, theirs, false, nil
+		}
+		if !ours.mayBecome(theirs) && !theirs.mayBecome(ours) {
+			break
 		}
 	}
 	for _, d := range protocolDifferences {

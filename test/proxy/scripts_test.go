@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kvorum/internal/datadriven"
 	"kvorum/server/servertest"
@@ -83,7 +84,14 @@ func TestScriptsOfAllCommands(t *testing.T) {
 			}
 			for try := 1; ; try++ {
 				s := startShards(t, count)
-				if err = datadriven.RunHelped(t, file, s.proxy, s.help); err == nil || try == 3 || !readsTheClock.Match(text) {
+				last, stalled := time.Now(), false
+				err = datadriven.RunHelped(t, file, s.proxy, func(conn string, proto int, args [][]byte, reply []byte) []byte {
+					reply = s.help(conn, proto, args, reply)
+					stalled = stalled || time.Since(last) > stallMin
+					last = time.Now()
+					return reply
+				})
+				if err == nil || !stalled || try == 3 || !readsTheClock.Match(text) {
 					break
 				}
 				t.Log(err)
@@ -96,8 +104,10 @@ func TestScriptsOfAllCommands(t *testing.T) {
 }
 
 // readsTheClock matches scripts whose replies may be right only if little time passes between two commands, as when a pattern stands for
-// a TTL. Such a script has three tries; a fault of the proxy fails all of them.
+// a TTL. Such a script is run again only if a command has taken longer than stallMin.
 var readsTheClock = regexp.MustCompile(`(?i)idle|ttl|expire| px `)
+
+const stallMin = 20 * time.Millisecond
 
 // shards are servers behind a proxy, and a spare one for commands that need keys of several.
 type shards struct {
