@@ -3,16 +3,37 @@
 #
 # Runs make targets one after the other, also after a failure, and ends with a table of their times and the list of those
 # that failed. One target may have --background: it runs beside the later ones at the lowest priority, and its output comes last.
+#
+# After a failed or interrupted run, the next one skips the targets that have passed with the same files and settings.
+# RESUME=0 skips nothing, and neither does a run outside of a git checkout.
 set -u -o pipefail
 cd "$(dirname "$0")/.."
 
 times=() failed=
+record=bin/passed-steps # lines of FINGERPRINT TARGET
+
+# fingerprint prints a hash of the files that git does not ignore, of Go's version, and of the variables that steps look at.
+fingerprint() {
+	[ -e .git ] && {
+		git rev-parse HEAD && git diff --no-ext-diff --binary HEAD &&
+			git ls-files --others --exclude-standard && git ls-files --others --exclude-standard | git hash-object --stdin-paths &&
+			${GO:-go} version && id -u && env | grep -E '^(PATH|NUTCRACKER|(KVORUM_|C?GO)[A-Z0-9_]*|[A-Z0-9]*(FLAGS|_SERVER|_SECONDS))=' | sort
+	} | git hash-object --stdin
+}
+tree=$(fingerprint) || tree=
+[ "${RESUME-}" != 0 ] || rm -f "$record"
+
+unchanged() { [ -n "$tree" ] && [ "$(fingerprint)" = "$tree" ]; }
+has_passed() { [ "${RESUME-}" != 0 ] && grep -qsxF "$tree $1" "$record" && unchanged; }
 
 # step TARGET COMMAND... runs the command, and records its time and its result for the target.
 step() {
 	local start=$SECONDS result=ok
 	echo "== $1"
 	"${@:2}" || result=FAILED failed+=" $1"
+	if [ "$result" = ok ] && unchanged; then
+		mkdir -p bin && echo "$tree $1" >>"$record"
+	fi
 	times+=("$(printf '%-12s %4d s  %s' "$1" $((SECONDS - start)) "$result")")
 }
 
@@ -35,6 +56,10 @@ await_background() {
 }
 
 for target in "$@"; do
+	if has_passed "${target#*=}"; then
+		times+=("$(printf '%-12s %4d s  %s' "${target#*=}" 0 'passed before (RESUME=0 runs it again)')")
+		continue
+	fi
 	case $target in
 	--background=*) start_background "${target#*=}" ;;
 	*) step "$target" make --no-print-directory "$target" ;;
@@ -48,4 +73,5 @@ if [ -n "$failed" ]; then
 	echo "FAILED:$failed"
 	exit 1
 fi
+rm -f "$record"
 echo "all passed"
