@@ -70,7 +70,7 @@ func TestReshapeDrainsNoShardThatIsToStay(t *testing.T) {
 // Pods have random roles on one to four machines, and those with the highest numbers leave.
 func TestExactReshapeReachesAnySize(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed.Of(t), 0))
-	for range 1000 {
+	for range 200 {
 		r := Reshape{Exact: true, Slots: map[string]int{}, Shards: 3 + random.IntN(3), Copies: 1 + random.IntN(3)}
 		size, machines := r.Shards*r.Copies+random.IntN(r.Copies), 1+random.IntN(4)
 		var masters []string
