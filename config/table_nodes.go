@@ -72,6 +72,7 @@ var replicationRows = []Directive{
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Kind: KindInt, Max: intMax, Default: "10", Unit: "s"},
 	{Name: "min-sync-replicas", Kind: KindInt, Max: syncReplicasMax, Default: "0"},
 	{Name: "min-sync-timeout", Kind: KindInt, Min: 100, Max: intMax, Default: "2000", Unit: "ms"},
+	{Name: "min-sync-restart-wait", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "min-sync-lease", Kind: KindInt, Flags: Immutable, Max: syncLeaseMax, Default: "500", Unit: "ms"},
 	{Name: "min-sync-file", Kind: KindString, Flags: Immutable, Default: ""},
 	{Name: "propagation-error-behavior", Kind: KindEnum, Enum: propagationErrors, Default: "ignore"},

@@ -83,6 +83,8 @@ type Log struct {
 	positioned      atomic.Bool                     // the incr file gets annotations with its position (logposition.go)
 	leastPosition   atomic.Int64                    // see RequirePosition
 	outdated        atomic.Bool                     // the files have other data than the server, until a rewrite has replaced them
+	failing         atomic.Bool                     // the last write or fsync has failed
+	vouched         atomic.Bool                     // see SetVouched
 
 	wanted atomic.Bool // appendonly: the log is or shall be turned on
 	work   rewriteWork
@@ -321,6 +323,7 @@ func (a *Log) deny() {
 	if text == "" {
 		text = a.syncErrText
 	}
+	a.failing.Store(text != "")
 	if text == "" && a.lagging {
 		text = "the disk is too slow"
 	}
@@ -519,6 +522,7 @@ func (a *Log) enable() {
 
 // disable turns the log off and unlocks it for other servers. Only the keeper calls it.
 func (a *Log) disable() {
+	a.repl.AcksChanged() // an intact master must stop committing before its AOF ends
 	a.turnOff()
 	a.outdated.Store(false)
 	a.releaseUnlessUsed()

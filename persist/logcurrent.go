@@ -9,7 +9,7 @@ func (a *Log) markCurrent() {
 	a.mu.Lock()
 	failing := a.writeErrText != ""
 	a.mu.Unlock()
-	if failing || !a.wanted.Load() || logState(a.state.Load()) != logOn || a.incomplete.Load() || a.outdated.Load() {
+	if failing || !a.hasAllWrites() {
 		return
 	}
 

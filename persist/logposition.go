@@ -141,6 +141,8 @@ func (a *Log) RequirePosition(offset int64) {
 // if the settings promise nothing of that kind. Any goroutine.
 func (a *Log) Durable(id string) int64 {
 	switch {
+	case a.belied():
+		return -1
 	case !a.wanted.Load() || a.policy.Load() != fsyncAlways:
 		return math.MaxInt64
 	case a.outdated.Load():
@@ -161,6 +163,9 @@ func (a *Log) Durable(id string) int64 {
 
 // Undurable says why Durable does not follow the stream; "" if it does, or will in a moment. Any goroutine.
 func (a *Log) Undurable() (reason string) {
+	if a.belied() {
+		return "its AOF is off, failing or outdated, and its group file does not say so yet"
+	}
 	if !a.wanted.Load() || a.policy.Load() != fsyncAlways {
 		return ""
 	}

@@ -1,6 +1,8 @@
 package persist
 
 import (
+	"crypto/rand"
+
 	"kvorum/persist/datadir"
 )
 
@@ -27,6 +29,9 @@ func (r *recorder) begin(changes uint64) (generation int64) {
 		rec.Replication.Replicas = nil // a crash right after a restore must not undo it
 	}
 	rec.Restored, rec.Boot = false, boot
+	if rec.Custody == "" {
+		rec.Custody = rand.Text()
+	}
 	for i := range rec.Files {
 		f := &rec.Files[i]
 		loadedAOF := f.IsAOF() && f.Place == found.Source
@@ -51,6 +56,7 @@ func (r *recorder) disown() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.origin.Own, r.origin.Complete, r.record.Restored = false, false, true
+	r.record.Custody = ""
 }
 
 // nextGeneration begins a generation, and returns it.

@@ -136,6 +136,10 @@ func (r *report) groupLines() {
 	if r.setting(func(cfg *config.Config) any { return cfg.Bool("repl-fast-failover") }).(bool) {
 		r.line("sync_fast_failover", 1)
 	}
+	r.line("sync_intact", oneIf(status.Intact))
+	if status.WaitSuffices {
+		r.line("sync_restart_wait_ms", status.RestartWait.LeftMs)
+	}
 	r.line("sync_id", status.ID)
 	name := status.Group.Name
 	r.line("sync_group", cmp.Or(name[:len(name)/2], "none")) // the whole name admits a connection above maxclients

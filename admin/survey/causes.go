@@ -42,6 +42,7 @@ var effectsOf = map[string]effects{
 	"problem.protected":        {presumedDead, unlinked, []string{"problem.majority"}},
 	"problem.cut":              {presumedDead, unlinked, undecidable},
 	"problem.election":         {own: slices.Concat(unreachable, unlinked, wrongRole), anywhere: []string{"problem.cluster"}},
+	"problem.election.waits":   {own: slices.Concat(unreachable, unlinked, wrongRole), anywhere: []string{"problem.cluster"}},
 	"problem.machine":          {unreachable, weakened, undecidable},
 	"problem.stalled":          {own: presumedDead, group: unlinked},
 	"problem.stopping":         {own: presumedDead, group: unlinked},

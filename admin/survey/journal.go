@@ -58,7 +58,7 @@ func (j *journal) compare(before, now *Picture) []Event {
 
 // outages are the problems during which requests fail, if they are Bad. A dead host is none once its masters are replaced.
 var outages = []string{
-	"problem.nobody", "problem.cert.expired", "problem.election", "problem.slots.lost", "problem.slots.unserved", "problem.cluster",
+	"problem.nobody", "problem.cert.expired", "problem.election", "problem.election.waits", "problem.slots.lost", "problem.slots.unserved", "problem.cluster",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing",
 	"problem.master.follows", "problem.circle", "problem.stalled", "problem.stopping", "problem.disk", "problem.loading", "problem.busy",
 	"problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",

@@ -14,23 +14,52 @@ func (n *Node) leads() bool {
 	return slices.ContainsFunc(n.Status.Group.Members, func(member nodeinfo.Peer) bool { return member.State != "" })
 }
 
-// stranded returns the running members of a group that has no master, and cannot elect one before others return. Otherwise it is empty.
+// stranded returns the running members of a group that has no master, and cannot elect one before others return or
+// min-sync-restart-wait ends. Otherwise it is empty.
 func (d *diagnosis) stranded(g *Group) []*Node {
 	servers := only(d.serversOf(g), func(n *Node) bool { return !n.IsStandby() })
 	members := only(servers, func(n *Node) bool { return n.answers() && n.Status.Group.Name != "" })
-	hasHope := func(n *Node) bool { return n.leads() || n.Status.Group.Holds || !n.Status.Group.NoFailover }
+	hasHope := func(n *Node) bool {
+		group := &n.Status.Group
+		canElect := (!group.NoFailover || group.WaitSuffices) && group.WaitLeftMs == 0
+		return n.leads() || group.Holds || canElect
+	}
 	if !slices.ContainsFunc(servers, (*Node).silent) || slices.ContainsFunc(members, hasHope) {
 		return nil
 	}
 	return members
 }
 
-// elections reports all such groups as one problem. A salvage fetches the newest data of the members that answer, wherever it runs.
+// waitLeftMs returns what is left of min-sync-restart-wait in a group.
+func waitLeftMs(members []*Node) (left int64) {
+	for _, n := range members {
+		left = max(left, n.Status.Group.WaitLeftMs)
+	}
+	return left
+}
+
+// restartWaits reports the stranded groups that only have to wait, as one problem.
+func (d *diagnosis) restartWaits() {
+	var servers []*Node
+	var longestMs int64
+	for _, g := range d.DistinctGroups() {
+		if left := waitLeftMs(d.stranded(g)); left > 0 {
+			servers, longestMs = append(servers, d.serversOf(g)...), max(longestMs, left)
+		}
+	}
+	if servers == nil {
+		return
+	}
+	missing := only(servers, func(n *Node) bool { return n.silent() && !n.IsStandby() })
+	d.add(Bad, nil, text.Say("problem.election.waits", list(addressesOf(missing)), (longestMs+999)/1000), "").concerns(servers)
+}
+
+// elections reports the other stranded groups as one problem. A salvage fetches the newest data of the members that answer, wherever it runs.
 func (d *diagnosis) elections() {
 	var servers, heirs []*Node
 	for _, g := range d.DistinctGroups() {
 		members := d.stranded(g)
-		if len(members) == 0 {
+		if len(members) == 0 || waitLeftMs(members) > 0 {
 			continue
 		}
 		heir := members[0] // the former master, if it runs: it has the slots, and the Sentinels name it

@@ -105,6 +105,7 @@ var fields = map[string]func(s *Status, v string){
 	"sync_warning":           func(s *Status, v string) { s.Group.Warning = v },
 	"sync_fast_failover":     func(s *Status, v string) { s.Group.FastFailover = v == "1" },
 	"sync_rejoining":         func(s *Status, v string) { s.Group.Rejoining = v == "1" },
+	"sync_restart_wait_ms":   func(s *Status, v string) { s.Group.WaitSuffices, s.Group.WaitLeftMs = true, number(v) },
 	"sync_id":                func(s *Status, v string) { s.Group.MemberID = v },
 	"sync_epoch":             func(s *Status, v string) { s.Group.Epoch = number(v) },
 	"sync_replicas_needed":   func(s *Status, v string) { s.Group.Needed = int(number(v)) },

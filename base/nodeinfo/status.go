@@ -127,6 +127,9 @@ type Group struct {
 
 	FastFailover bool // the server has repl-fast-failover
 
+	WaitSuffices bool  // the member hears no master, and those that are there can elect one after WaitLeftMs
+	WaitLeftMs   int64 // what is left of min-sync-restart-wait
+
 	NoFailover bool   // no election could succeed without the master
 	Name       string // "" until the server has joined one
 	MemberID   string

@@ -130,7 +130,8 @@ func (g *Group) configure() error {
 		Config: rules.Config{
 			K: int(cfg.Int("min-sync-replicas")), LeaseMs: cfg.Int("min-sync-lease"), RemoveMs: cfg.Int("repl-timeout") * clock.MsPerSec,
 			At: at, Cluster: cfg.Bool("cluster-enabled"),
-			Resigns: cfg.Bool("cluster-enabled") && cfg.Bool("repl-fast-failover"),
+			Resigns:       cfg.Bool("cluster-enabled") && cfg.Bool("repl-fast-failover"),
+			RestartWaitMs: cfg.Int("min-sync-restart-wait") * clock.MsPerSec,
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
 	}
@@ -193,6 +194,7 @@ func (g *Group) Prepare() {
 	if set.K > 0 && (state.Group.Name != "" || master == rules.Address{}) {
 		g.closeIfPlain()
 	}
+	g.Files.SetVouched(state.Intact != "")
 	g.machine = rules.New(set.Config, state, rand.Uint64())
 	g.core = driver.New[rules.View, rules.Event, rules.Action](g.machine, world{g}, false)
 	g.post(rules.Started{Master: master})
@@ -221,6 +223,7 @@ func (w world) Sight() rules.View {
 	v.History = w.Repl.History()
 	v.End = w.Engine.Feed.Settle()
 	v.Logged = w.Files.LogWanted()
+	v.AOF = rules.AOF{Custody: w.Files.Custody(), Current: w.Files.LogCurrent(), Synced: w.Files.SyncedAsPromised()}
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing
@@ -387,7 +390,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 		g.end(a.Call, a)
 		return nil
 	case rules.Save:
-		if err := g.files.write(a.State); err != nil {
+		if err := g.save(a.State); err != nil {
 			return &rules.Done{Reason: logx.Reason(err)}
 		}
 	case rules.Replicate:

@@ -102,6 +102,18 @@ func (g *Group) updateFiles() {
 	}
 }
 
+// save carries out Save. A write that has failed may still have reached the disk, so only a success ends the duty of an intact member (Q11).
+func (g *Group) save(s rules.State) error {
+	if s.Intact != "" {
+		g.Files.SetVouched(true)
+	}
+	if err := g.files.write(s); err != nil {
+		return err
+	}
+	g.Files.SetVouched(s.Intact != "")
+	return nil
+}
+
 // MarkRestored notes in the group file of a stopped server that its data are a backup, and reports whether the server is a member of
 // a group. After its next start it holds an election, wins with these data, and gives them to all members.
 func MarkRestored(dir, name string) (member bool, err error) {

@@ -131,6 +131,9 @@ func (p *peers) exchange(a rules.Ask) rules.Answered {
 		e.Reason = logx.Reason(err)
 	case reply.IsError():
 		e.Reason, e.Refused = explainError(string(reply.Str))
+		if id, loading := strings.CutPrefix(e.Reason, loadingReply); loading {
+			e.Reason, e.Loading = "it is loading its data", id
+		}
 	default:
 		if e.Message, err = rules.ParseMessage(reply.Str); err != nil {
 			e.Reason, e.Refused = "its answer cannot be read: "+err.Error(), true
@@ -138,6 +141,9 @@ func (p *peers) exchange(a rules.Ask) rules.Answered {
 	}
 	return e
 }
+
+// loadingReply is the error reply of a member that has not loaded its files yet. Its ID follows.
+const loadingReply = "LOADING The server is loading its data as member "
 
 // Beginnings of error replies.
 var (
@@ -163,9 +169,14 @@ func (g *Group) Exchange(request []byte, from string) (answer, refusal string) {
 	if msg.At.Host == "" {
 		msg.At.Host = from
 	}
-	a, ok := g.call(askTimeout, func(call rules.Call) rules.Event { return rules.Asked{Call: call, Message: msg} }).(rules.Answer)
+
+	patience, refusal := askTimeout, "-TRYAGAIN The server is loading its data, or its disk is slow"
+	if !g.Files.Loaded() && g.loaded.Group.Name != "" { // the sender must hear that before it gives up
+		patience, refusal = askTimeout/2, "-"+loadingReply+g.loaded.ID
+	}
+	a, ok := g.call(patience, func(call rules.Call) rules.Event { return rules.Asked{Call: call, Message: msg} }).(rules.Answer)
 	if !ok {
-		return "", "-TRYAGAIN The server is loading its data, or its disk is slow"
+		return "", refusal
 	}
 	return a.Message.Text(), ""
 }

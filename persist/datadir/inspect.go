@@ -357,6 +357,10 @@ func (in *inspection) lostNewest(source *finding) bool {
 func (in *inspection) carryOver() {
 	r := *in.record
 	r.Files, r.Restored, r.WorkDir = nil, !in.Own, in.Layout.Record.Dir
+	truncated := in.aof.short && !in.hostFailed() // a power loss takes only what was not fsynced
+	if !in.Own || !in.Source.IsAOF() || truncated {
+		r.Custody = ""
+	}
 	in.rdb.Adopted = in.rdb.Adopted || in.rdb.verdict != unchanged
 	if in.aof.edited {
 		in.aof.End = Stamp{} // so that the edit is found again

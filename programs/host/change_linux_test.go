@@ -195,6 +195,10 @@ func TestChangesKeepTheLastCopy(t *testing.T) {
 func TestChangesAfterAPowerLossNameTheSalvage(t *testing.T) {
 	f := newChangingFleet(t, "cluster --sync", false)
 	a := f.hosts[0]
+	for _, server := range a.admin().all(dataServer) { // members that are intact need no salvage
+		must(t, a.admin().tell(server.address(), "CONFIG", "SET", "min-sync-restart-wait", "0"))
+		must(t, a.admin().tell(server.address(), "CONFIG", "REWRITE"))
+	}
 	for _, h := range f.hosts {
 		for unit, cmd := range h.running {
 			must(t, cmd.Process.Kill())

@@ -14,6 +14,6 @@ const (
 )
 
 // laterDefaults are those that a new deployment gets. Their names are in files, and never change.
-var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics}
+var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics, restartWait}
 
 func (d *deployment) hasDefault(name laterDefault) bool { return slices.Contains(d.Defaults, name) }

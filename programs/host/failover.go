@@ -2,6 +2,8 @@ package host
 
 // What the files of a deployment say about failure detection.
 
+import "strings"
+
 const (
 	usualTimeoutMs = 5000
 	syncTimeoutMs  = 2000 // a needless failover loses nothing with --sync
@@ -23,10 +25,21 @@ func (d *deployment) needsReplicaToWrite() bool {
 
 const minReplicasPrice = "A master refuses writes while no replica is in sync, also as the last server left. CONFIG SET min-replicas-to-write 0 lifts that."
 
+const (
+	restartWait      laterDefault = "restart-wait"
+	restartWaitPrice              = "If servers restart while another host is down, they continue without it after 30 seconds. " +
+		"That can lose about the last second of writes before a crash, unless you set appendfsync always."
+)
+
+func (d *deployment) limitsRestartWait() bool { return d.Sync && d.hasDefault(restartWait) }
+
 // serverFailover writes the directives of a data server.
 func (r renderer) serverFailover(t *text) {
 	if r.hasDefault(fastFailover) {
 		t.line("\n# A master that cannot serve yields to a replica, and a crashed synchronous one is replaced at once.\nrepl-fast-failover yes")
+	}
+	if r.limitsRestartWait() {
+		t.line("\n# %s\nmin-sync-restart-wait 30", strings.ReplaceAll(restartWaitPrice, ". ", ".\n# "))
 	}
 	if r.needsReplicaToWrite() {
 		t.line("\n# A partitioned master stops acknowledging writes after 10 seconds.\n# %s\nmin-replicas-to-write 1", minReplicasPrice)

@@ -235,6 +235,9 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 		replication = "synchronous replication"
 	}
 	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
+	if p.limitsRestartWait() {
+		fmt.Fprintln(out, restartWaitPrice)
+	}
 	if p.needsReplicaToWrite() {
 		fmt.Fprintln(out, minReplicasPrice)
 	}

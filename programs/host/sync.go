@@ -113,7 +113,9 @@ func (s *session) checkQuorums() error {
 	_ = s.await(patience/2, func() (waiting error) {
 		servers := s.survey(s.home().all(dataServer))
 		for _, a := range servers {
-			mayServe := func(b answer) bool { return b.Group.Name == a.Group.Name && b.Group.Holds || b.Persistence.Loading }
+			mayServe := func(b answer) bool {
+				return b.Group.Name == a.Group.Name && (b.Group.Holds || b.Group.WaitSuffices) || b.Persistence.Loading
+			}
 			present := slices.DeleteFunc(slices.Clone(servers), func(b answer) bool { return b.Group.Name != a.Group.Name })
 			if len(present) >= a.Group.Size || slices.ContainsFunc(servers, mayServe) {
 				delete(stranded, a.Group.Name)

@@ -18,6 +18,7 @@ type View struct {
 	DiskFailing  bool   // the data cannot be written, so the group file may fail, too
 	Executing    bool   // this replica is executing a piece of the stream
 	ApplyFailed  bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
+	AOF          AOF
 	Place
 }
 
@@ -27,6 +28,8 @@ type Config struct {
 	LeaseMs  int64   // min-sync-lease
 	RemoveMs int64   // a master removes a member that has been away for so long, if enough others are there
 	At       Address // where this server listens; Host is "" unless the server announces one
+	// RestartWaitMs is min-sync-restart-wait (wait.go); 0: the wait has no end.
+	RestartWaitMs int64
 	// Alters names a setting by which the server changes its data as a replica, so that it may lack writes that it has acknowledged;
 	// "": it has none.
 	Alters  string
@@ -65,6 +68,7 @@ type (
 		Message Message
 		Reason  string // why there is no answer; "": there is one
 		Refused bool   // the other server works, and has replied with an error
+		Loading string // with Reason: ID of the member that has replied that it still loads its files
 	}
 )
 

@@ -19,6 +19,7 @@
 //	shard.go    the group of a shard in a cluster
 //	resign.go   a restarted master leaves the election to the others
 //	outage.go   an election recovers from the standby site
+//	intact.go   whose AOF can be trusted      wait.go     when intact members elect without the others
 //	commit.go   what is committed             release.go  when a held reply may leave
 //
 // # Invariants
@@ -35,6 +36,9 @@
 //	Q9  A note that is settled is known to all later masters, or a salvage drops it. Slots that move rely on it:
 //	    the Ledger of package rules/slotmove.
 //	Q10 Whatever a crash leaves on a member's disk, the member knows which epoch and offset these data have reached.
+//	Q11 If a member starts intact, its AOF has all that it has acknowledged, except for the end that was not fsynced.
+//	Q12 Intact members count for Q4 only after min-sync-restart-wait, and not while another member loads. No write is lost that k+1
+//	    members have acknowledged and fsynced.
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is

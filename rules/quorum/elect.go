@@ -43,8 +43,9 @@ type campaign struct {
 	voters   []voter
 	source   *voter // member whose data are being fetched
 	progress fetchProgress
-	wayUntil int64 // see givesWay
-	told     bool  // the log says that too few members answer
+	wayUntil int64  // see givesWay
+	told     bool   // the log says that too few members answer
+	toldWait string // the members for which the log says that the group waits
 
 	fromStandby bool // source is a standby (outage.go)
 }
@@ -125,6 +126,9 @@ func (m *Machine) orderSalvage(e Salvage) {
 	if newer := m.newerOutsider(); newer != nil {
 		m.outcome(e.Call, fmt.Sprintf("the group has continued without this server, and %s has newer data. Promote that server", newer.At))
 		return
+	}
+	if m.campaign != nil && m.waitSuffices() { // a salvage that only reports must not cancel the failover that follows the wait
+		m.following.volunteers = true
 	}
 	m.endCampaign("an operator has started another election")
 	m.beginCampaign(campaign{salvage: true, accepted: e.Accepted, orders: []Call{e.Call}})
@@ -293,7 +297,7 @@ type verdict uint8
 
 const (
 	tooFew   verdict = iota
-	doubtful         // confirmed writes may be missing: all members have answered and too few are complete, or it is a salvage
+	doubtful         // confirmed writes may be missing: too few members are complete, but all have answered, the wait is over, or it is a salvage
 	certain          // a complete member among the answers has each confirmed write
 )
 
@@ -309,7 +313,7 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 		case jumped && l.count(func(id string) bool { return c.answerOf(id, own) != nil }) <= l.others():
 			v = tooFew
 		case l.count(func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }) >= l.voters():
-		case !slices.ContainsFunc(c.group.Members, func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }):
+		case !slices.ContainsFunc(c.group.Members, func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }), c.hasWaited(m, l, own):
 			v = min(v, doubtful)
 		default:
 			v = tooFew
@@ -337,6 +341,8 @@ func (c *campaign) lacking(m *Machine) string {
 	for i := range c.group.Members {
 		mb := &c.group.Members[i]
 		switch a, v := c.answerOf(mb.ID, &own), c.voter(mb.ID); {
+		case a != nil && !a.Complete && !a.Intact && m.cfg.RestartWaitMs > 0:
+			faults = append(faults, fmt.Sprintf("%s has not caught up since its start, and has no intact AOF", m.addressOf(mb)))
 		case a == &own && !a.Complete:
 			faults = append(faults, "this server has not caught up since its start")
 		case a != nil && !a.Complete:
@@ -425,6 +431,8 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		}
 		m.beginFence(Epoch{number + 1, m.state.ID})
 	case m.now-c.beganAt < orderMs || c.salvage || m.leading != nil:
+	case m.waitSuffices() && !m.inTransit():
+		c.outlastWait(m)
 	case !m.mayCampaign() || !c.defersToLeader && (!m.restored || len(c.orders) > 0):
 		m.endCampaign(c.lacking(m) + salvageStep)
 	case !c.told:
@@ -488,7 +496,10 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 		}
 	}
 	newest := c.newest(m, own)
-	const goOn = "SYNCGROUP SALVAGE ACCEPT-LOSS makes this server the master of the members that answer"
+	goOn := c.splitWarning(own) + "SYNCGROUP SALVAGE ACCEPT-LOSS makes this server the master of the members that answer"
+	if w := m.restartWait(); w.LeftMs > 0 {
+		goOn = "No salvage is needed: " + w.reason() + ". " + goOn
+	}
 	switch {
 	case len(absent) == 0:
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
@@ -621,7 +632,7 @@ func (m *Machine) choose(v verdict, own *Message) {
 	}
 	if v == doubtful && len(c.group.Members) > 1 {
 		m.warn("Too few members are certain to have kept their data. Using the newest data: offset %d of epoch %d. Acknowledged writes may "+
-			"be missing, unless all members answered and have appendfsync always.", best.Data.Start, best.Data.Epoch.Number)
+			"be missing, unless these members have stopped cleanly or have appendfsync always, and this is no salvage.", best.Data.Start, best.Data.Epoch.Number)
 	}
 	if best == own {
 		m.copyStandbyOrWin()
@@ -701,6 +712,9 @@ func (m *Machine) win() {
 			l.K = max(l.K, len(l.IDs)-1)
 		}
 		g.Lists = []List{l}
+		if warning := c.splitWarning(&own); c.salvage && warning != "" {
+			m.warn("%s", strings.TrimSpace(warning))
+		}
 		if c.salvage && !c.knowsSettledNotes(&own) { // an outdated note would claim slots that other shards have got since
 			g.Note = ""
 		}

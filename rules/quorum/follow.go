@@ -284,7 +284,7 @@ func (m *Machine) join(a *Message) {
 		m.cannotJoin(searchMs, "%s is alone in another group, so it has probably lost its files%s%s", f.master, m.silentStep(), leaveStep)
 		return
 	case foreign && a.Left.Group != s.Group.Name && !m.seesQuorum():
-		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace acknowledged writes%s%s", f.master, salvageStep, leaveStep)
+		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace acknowledged writes%s%s", f.master, m.salvageStepIfNeeded(), leaveStep)
 		return
 	case foreign:
 		m.cannotJoin(searchMs, "%s belongs to another group, and its data would replace acknowledged writes%s", f.master, m.outsiderSteps())

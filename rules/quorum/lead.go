@@ -73,7 +73,7 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, bootstrapping bool, began, fai
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
 		m.data.accepted = Term{}
 		m.save(s, func() {
-			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1}
+			m.data = data{reached: s.Term, accepted: s.Term, complete: true, catchUp: -1, intact: m.data.intact}
 			m.restored = false
 			m.leading = &leading{beganAt: m.now, changedEnd: s.Term.Start}
 			if bootstrapping {

@@ -47,6 +47,7 @@ type Machine struct {
 	listed      string  // last master of this node in its cluster that another member has listed
 	plain       string  // see State.Plain
 	probes      []probe
+	contacts    map[string]contact // by member ID
 	vetting     vetting
 	dismissed   []dismissal
 	data        data
@@ -79,6 +80,13 @@ const (
 	awaitLeases                     // rule Q7
 	doubtRestart                    // rule Q8
 	settleNotes                     // rule Q9
+	requireIntact                   // rule Q11
+	recordGaps                      // rule Q11
+	checkCustody                    // rule Q11
+	awaitCatchUp                    // rule Q11
+	awaitFsync                      // rule Q11
+	awaitAbsent                     // rule Q12
+	awaitLoading                    // rule Q12
 )
 
 // keeps reports whether a rule is in force.
@@ -90,12 +98,13 @@ type data struct {
 	accepted Term  // term whose history the server may take now; zero: none
 	complete bool  // the data have all that this server has ever confirmed
 	catchUp  int64 // offset of the accepted history at which the data are complete; -1: not known yet
+	intact   intactness
 }
 
 // New returns the machine of a server. state is what the last Save has written, zero if there is no file. seed makes IDs and
 // delays, so it must be random.
 func New(cfg Config, state State, seed uint64) *Machine {
-	m := &Machine{cfg: cfg, state: state, random: rng.New(seed)}
+	m := &Machine{cfg: cfg, state: state, random: rng.New(seed), contacts: make(map[string]contact)}
 	m.run, m.data.catchUp = m.newID(), -1
 	return m
 }
@@ -220,6 +229,9 @@ func (m *Machine) advance() {
 	if m.next == nil && doubtsDisk && m.bound() && m.now-m.savedAt >= probeMs {
 		m.save(m.state, nothing, nothing)
 	}
+	if m.next == nil && m.failed == "" && m.bound() && m.state.Intact != m.intactRecord() {
+		m.save(m.state, nothing, nothing)
+	}
 	if m.next == nil {
 		m.answerPolls()
 	}
@@ -240,6 +252,7 @@ func (m *Machine) look(nowMs int64, view View) {
 			m.following.hurry()
 		}
 	}
+	m.watchAOF()
 }
 
 // catchUpAfterDrop returns the offset of the accepted history at which data that replace the dropped ones are complete; -1: that is not
@@ -268,6 +281,7 @@ func (m *Machine) then(a Action, next func()) {
 func (m *Machine) save(s State, saved, failed func()) {
 	s.Format, s.Reached, s.Plain = format, m.data.reached, m.plain
 	s.Restored, s.FounderOnly = false, s.FounderOnly && len(s.Group.Members) == 1
+	s.Intact = m.intactRecord()
 	if !s.FounderOnly {
 		s.Origin = ""
 	}
@@ -419,6 +433,7 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 // answered hands an answer to the part that has asked.
 func (m *Machine) answered(e *Answered) {
 	m.noteListed(&e.Message.Group)
+	m.noteContact(e)
 	switch f := &m.following; {
 	case e.Call == m.selfQuery:
 		m.selfAnswered(e)

@@ -43,6 +43,7 @@ type Message struct {
 	// Data describes the data of the sender: the newest epoch that they have reached, their history, and in Start their end.
 	Data        Term  `json:"data"`
 	Complete    bool  `json:"complete,omitempty"` // the sender has all that it has ever confirmed
+	Intact      bool  `json:"intact,omitempty"`   // the sender lacks at most what it had not fsynced: see intact.go
 	LeaseLeftMs int64 `json:"leaseLeft,omitempty"`
 	Empty       bool  `json:"empty,omitempty"` // the data have reached no epoch, and have no keys
 
@@ -103,6 +104,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs, msg.Restores = m.data.complete, m.leaseLeft(), m.restored
+	msg.Intact = m.data.intact.holds
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
 	msg.Unsaved, msg.Alters, msg.ApplyFailed, msg.K = m.failed, m.cfg.Alters, m.view.ApplyFailed, m.cfg.K
 	msg.NoAckReason, msg.Unreached, msg.FailoverReadiness = m.noAckReason(), m.unreached(), m.readiness()

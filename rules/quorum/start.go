@@ -55,6 +55,7 @@ func (m *Machine) start(master Address) {
 func (m *Machine) resume(master Address) {
 	s := &m.state
 	m.data.reached, m.data.complete = m.loaded(), !m.keeps(doubtRestart)
+	m.data.intact.holds = m.startsIntact()
 	m.firstMaster = master
 	wasMaster, alone := s.Term.Epoch.By == s.ID, len(s.Group.Members) == 1
 	if s.Restored || wasMaster && alone && !s.isFounderOnly() && !m.cfg.Cluster {

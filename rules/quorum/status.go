@@ -30,6 +30,9 @@ type Status struct {
 	QuorumLost        bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble           string    // why the server can confirm nothing, or does not count; "" if all is well
 	FailoverReadiness FailoverReadiness
+	Intact            bool // the group file says that the member is intact
+	RestartWait       RestartWait
+	WaitSuffices      bool // the server hears no master, and the members that are there can elect one, at the latest after RestartWait
 	NeedsEmpty        bool // the machine needs View.Empty
 }
 
@@ -53,6 +56,8 @@ func (m *Machine) Status() Status {
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, FailoverReadiness: m.readiness()}
 	st.FounderOnly, st.MayLackWrites, st.WrongNodeAtMaster = s.isFounderOnly(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.wrongNode
 	st.Resigned = m.resigns()
+	st.WaitSuffices = m.waitSuffices()
+	st.Intact = s.Intact != "" && m.data.intact.holds
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
@@ -72,15 +77,18 @@ func (m *Machine) Status() Status {
 	case c != nil && (c.stage != preVoting || m.now-c.beganAt < holdMs || !c.allTried()):
 		st.Trouble = "this server holds an election, and waits for " + c.awaited(m)
 		if c.stage == preVoting && m.bound() && !m.seesQuorum() { // a cluster repeats a hopeless election every few seconds
-			st.Trouble += salvageStep
+			st.Trouble += m.salvageStepIfNeeded()
 		}
 	case c != nil:
-		st.Trouble = "the group has no master: " + c.lacking(m) + salvageStep
+		st.Trouble = "the group has no master: " + c.lacking(m) + m.salvageStepIfNeeded()
 	default:
 		st.Master, st.OtherCandidate, st.Trouble = f.master, f.redirected && m.hearsMaster(), m.followerTrouble()
 		if leader := s.Group.member(s.Term.Epoch.By); leader != nil && f.joined && f.trouble == "" && m.hearsMaster() {
 			st.Leader = leader.Node
 		}
+	}
+	if w := m.restartWait(); w.LeftMs > 0 && st.Standing == Idle && !m.inTransit() {
+		st.RestartWait, st.Trouble = w, w.reason()
 	}
 	if m.restored {
 		st.Trouble = "this server has the data of a backup, which replaces that of its group unless it is restarted first, and " + st.Trouble
@@ -140,6 +148,14 @@ const (
 	leaveStep   = ". To replace the data of the group with its data, run SYNCGROUP LEAVE here"
 )
 
+// salvageStepIfNeeded names the salvage, unless it is enough to wait.
+func (m *Machine) salvageStepIfNeeded() string {
+	if m.waitSuffices() {
+		return ""
+	}
+	return salvageStep
+}
+
 // electStep names the step that helps a member without a master.
 func (m *Machine) electStep() string {
 	switch {
@@ -153,7 +169,7 @@ func (m *Machine) electStep() string {
 
 // silentStep names the step that helps a member whose master does not answer.
 func (m *Machine) silentStep() string {
-	if m.bound() && !m.seesQuorum() {
+	if m.bound() && !m.seesQuorum() && !m.waitSuffices() {
 		return salvageStep
 	}
 	return m.electStep()

@@ -1,0 +1,41 @@
+package persist
+
+import "math"
+
+// The AOF's part in the record that a member of a group is intact (rules/quorum/intact.go).
+
+// Custody returns datadir.Record.Custody. It is final when the data are loaded. Any goroutine.
+func (s *Store) Custody() string {
+	s.recorder.mu.Lock()
+	defer s.recorder.mu.Unlock()
+	return s.recorder.record.Custody
+}
+
+// LogCurrent reports whether every write that the server acknowledges goes to the AOF that a start would load. That holds for a master
+// with a failing disk: it refuses writes, and holds the replies to those that it could not append. Any goroutine.
+func (a *Log) LogCurrent() bool {
+	return a.hasAllWrites() && !(a.failing.Load() && a.eng.IsReplica())
+}
+
+// hasAllWrites reports whether the AOF is on, and needs no rewrite to have the present data.
+func (a *Log) hasAllWrites() bool {
+	return a.wanted.Load() && logState(a.state.Load()) == logOn && !a.incomplete.Load() && !a.outdated.Load()
+}
+
+// SyncedAsPromised returns the offset up to which the stream is fsynced, or the largest number with appendfsync no. Any goroutine.
+func (a *Log) SyncedAsPromised() int64 {
+	if a.policy.Load() == fsyncNo {
+		return math.MaxInt64
+	}
+	return a.synced()
+}
+
+// SetVouched says whether the group file may call this member intact. If so, Durable returns no offset unless LogCurrent holds.
+func (a *Log) SetVouched(vouched bool) {
+	if was := a.vouched.Swap(vouched); was && !vouched {
+		a.repl.AcksChanged()
+	}
+}
+
+// belied reports whether an acknowledgement would make the group file wrong.
+func (a *Log) belied() bool { return a.vouched.Load() && !a.LogCurrent() }
