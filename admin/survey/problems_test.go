@@ -86,6 +86,18 @@ func TestSyncWarningIsShownOnce(t *testing.T) {
 	}
 }
 
+func TestNoSalvageIsAdvisedWhereWaitingSuffices(t *testing.T) {
+	const member = "role:slave;master_host:a;master_port:1;master_link_status:down;sync_group:g;sync_promise:broken;sync_failover_possible:0"
+	for wait, want := range map[string]string{
+		"": "problem.election", ";sync_restart_wait_ms:9000": "problem.election.waits", ";sync_restart_wait_ms:0": "problem.master.manual",
+	} {
+		problems := pictureOf(map[string][]string{"a:1": nil, "b:1": {member + wait}, "c:1": {member + wait}}).Problems
+		if problems[0].Says.Key != want || strings.Contains(fmt.Sprint(problems), "SALVAGE") != (wait == "") {
+			t.Errorf("%q: %v", wait, problems)
+		}
+	}
+}
+
 // A replica is as far behind as the oldest answer of its master with a higher offset is old.
 func TestReplicaBehind(t *testing.T) {
 	for stuckAt, want := range map[int]string{2000: "0 0 0", 1500: "400 4000 0", 500: "1400 14000 1"} {

@@ -357,7 +357,7 @@ func (in *inspection) lostNewest(source *finding) bool {
 func (in *inspection) carryOver() {
 	r := *in.record
 	r.Files, r.Restored, r.WorkDir = nil, !in.Own, in.Layout.Record.Dir
-	truncated := in.aof.short && !in.hostFailed() // a power loss takes only what was not fsynced
+	truncated := in.aof.short && in.hostSurvived() // a power loss takes only what was not fsynced
 	if !in.Own || !in.Source.IsAOF() || truncated {
 		r.Custody = ""
 	}

@@ -224,13 +224,13 @@ func TestEachPartOfQ9IsNeeded(t *testing.T) {
 		{"the source notes the grant", 0, givesUnnoted, 1},
 		{"the target notes the claim", 0, takesUnnoted, 4},
 		{"notes wait for replicas", settleNotes, 0, 16},
-		{"the keys are safe before the claim", 0, takesUnsafe, 1642},
+		{"the keys are safe before the claim", 0, takesUnsafe, 2105},
 		{"the source keeps its keys", 0, deletesEarly, 3},
 		{"only a master tells the outcome", 0, answersUnchecked, 231},
 		{"a new master asks for the outcome", 0, inheritsBlindly, 12},
 		{"a new master claims nothing that is gone", 0, forgetsGone, 5},
 		{"a new master claims what is taken", 0, forgetsTaken, 10},
-		{"a new master claims under a newer epoch", 0, forgetsEpoch, 1251},
+		{"a new master claims under a newer epoch", 0, forgetsEpoch, 1447},
 		{"the source takes nothing back", 0, takesBack, 65},
 	})
 }

@@ -632,7 +632,7 @@ func (m *Machine) choose(v verdict, own *Message) {
 	}
 	if v == doubtful && len(c.group.Members) > 1 {
 		m.warn("Too few members are certain to have kept their data. Using the newest data: offset %d of epoch %d. Acknowledged writes may "+
-			"be missing, unless these members have stopped cleanly or have appendfsync always, and this is no salvage.", best.Data.Start, best.Data.Epoch.Number)
+			"be missing if none of the members that answer has fsynced them.", best.Data.Start, best.Data.Epoch.Number)
 	}
 	if best == own {
 		m.copyStandbyOrWin()

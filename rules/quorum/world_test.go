@@ -34,6 +34,7 @@ const (
 	forgetsTaken                        // Q9: a new master of the target does not claim slots that its group has taken
 	forgetsEpoch                        // Q9: a new master of the target may claim under an older epoch than the source had
 	takesBack                           // Q9: the source takes slots back from a target that does not answer
+	acksUnrecorded                      // Q11: a member acknowledges without its AOF while its group file calls it intact
 )
 
 type happening struct {
@@ -72,11 +73,13 @@ type timeline struct {
 // world is one group.
 type world struct {
 	*timeline
-	cluster *cluster // cluster of which the group is a shard; nil: none
-	servers []*server
-	cut     map[[2]int]bool // directions in which nothing arrives
-	always  bool            // all servers sync their logs always
-	k       int
+	cluster  *cluster // cluster of which the group is a shard; nil: none
+	servers  []*server
+	cut      map[[2]int]bool // directions in which nothing arrives
+	always   bool            // all servers sync their logs always
+	k        int
+	waitMs   int64       // min-sync-restart-wait
+	everysec *durability // not nil: all servers have appendfsync everysec (intact_test.go)
 
 	group     string   // name of the group; a master that has lost its disk founds another one at first
 	shown     []uint64 // longest stream that a client has seen
@@ -143,6 +146,8 @@ type reply struct {
 	wait   CommitWait
 	least  int    // length of the stream that was confirmed when the request came
 	sent   func() // called when the reply leaves; may be nil
+	epoch  Epoch  // of the master
+	newest Epoch  // durability.newest when the request came
 }
 
 // link is the connection of a replica to the server whose stream it takes.
@@ -164,14 +169,16 @@ type server struct {
 	paused int64 // time until which the process stands still
 	node   *node // the server as a node of a cluster; nil: it is none
 
-	disk   State
-	master Address // configured master
-	m      *Machine
-	queue  []Event
-	busy   bool
-	tickAt int64
-	asked  map[Call]func(Message)
-	notes  map[Call]string
+	disk     State
+	diskFull bool
+	aof      simAOF
+	master   Address // configured master
+	m        *Machine
+	queue    []Event
+	busy     bool
+	tickAt   int64
+	asked    map[Call]func(Message)
+	notes    map[Call]string
 
 	stream       []uint64
 	base         int64 // offset of the beginning of stream
@@ -218,7 +225,11 @@ func (s *server) later(ms int64, do func()) {
 }
 
 func (s *server) config() Config {
-	return Config{K: s.w.k, LeaseMs: leaseMs, RemoveMs: 6000, At: s.address()}
+	cfg := Config{K: s.w.k, LeaseMs: leaseMs, RemoveMs: 6000, RestartWaitMs: s.w.waitMs, At: s.address()}
+	if s.w.everysec != nil { // durability counts the same servers throughout
+		cfg.RemoveMs = math.MaxInt64
+	}
+	return cfg
 }
 
 func (s *server) start() {
@@ -231,6 +242,10 @@ func (s *server) start() {
 	if !s.isReplica && s.disk.Group.Name == "" && s.history != "" { // a master continues its data under a new ID
 		s.before = s.history
 		s.rename()
+	}
+	s.aof, s.diskFull = simAOF{custody: s.aof.custody, vouched: s.disk.Intact != ""}, false
+	if s.w.everysec != nil {
+		s.fsyncRegularly()
 	}
 	s.m = New(s.config(), s.disk, s.w.random.Uint64())
 	s.m.omitted = s.w.omitted
@@ -252,6 +267,8 @@ func (s *server) crash(losesDisk bool) {
 	switch {
 	case losesDisk:
 		s.disk, s.stream, s.base, s.history = State{}, nil, 0, ""
+	case w.everysec != nil:
+		s.stream, s.base, s.history = s.aof.fsynced.stream, s.aof.fsynced.base, s.aof.fsynced.history
 	case w.always && s.outdated != nil:
 		s.stream, s.base, s.history = s.outdated.stream, s.outdated.base, s.outdated.history
 	case w.always:
@@ -266,7 +283,7 @@ func (s *server) crash(losesDisk bool) {
 func (s *server) view() View {
 	return View{
 		History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
-		Acknowledged: s.acknowledged, Before: s.before,
+		Acknowledged: s.acknowledged, Before: s.before, AOF: s.aofView(),
 	}
 }
 
@@ -279,9 +296,10 @@ type stored struct {
 
 // rewrite is called before a full resync replaces the data. The AOF keeps the old ones until its rewrite has ended.
 func (s *server) rewrite() {
-	if !s.w.always {
+	if !s.w.always && s.w.everysec == nil {
 		return
 	}
+	s.fsync()
 	old := &stored{s.stream, s.base, s.history}
 	if s.outdated != nil {
 		*old = *s.outdated
@@ -290,16 +308,15 @@ func (s *server) rewrite() {
 	s.later(s.w.delay()+s.w.upTo(400), func() {
 		if s.outdated == old {
 			s.outdated = nil
-			s.confirm()
-			s.tracker.Synced(s.onDisk())
-			s.release()
+			s.fsync()
+			s.resumeAcks()
 		}
 	})
 }
 
 // onDisk returns up to which offset the disk counts as having the stream.
 func (s *server) onDisk() int64 {
-	if s.outdated != nil {
+	if s.withholds() {
 		return -1
 	}
 	return math.MaxInt64
@@ -363,11 +380,16 @@ func (s *server) carryOut(a Action) {
 		if w.trace != nil {
 			w.trace("%v (%d entries, end %d): %s", s, len(s.stream), s.end(), a.Text)
 		}
-		if strings.HasPrefix(a.Text, "Too few members") && !w.always && w.omitted == 0 {
+		switch {
+		case !strings.HasPrefix(a.Text, "Too few members"):
+		case w.everysec != nil:
+			w.everysec.noteDoubt(s.m)
+		case !w.always && w.omitted == 0:
 			w.fail("server %d doubts its data, although no more servers have failed than the setting allows", s.number)
 		}
 	case Save:
-		early, fails := w.oneIn(2), w.slow && w.oneIn(40)
+		early, fails := w.oneIn(2) && !s.diskFull, w.slow && w.oneIn(40) || s.diskFull
+		s.aof.vouched = s.aof.vouched || a.State.Intact != ""
 		if early { // a crash or an error may come after the disk has the state
 			s.disk = a.State
 		}
@@ -376,6 +398,10 @@ func (s *server) carryOut(a Action) {
 				return Done{"the disk fails"}
 			}
 			s.disk = a.State
+			if s.aof.vouched && a.State.Intact == "" {
+				s.aof.vouched = false
+				s.resumeAcks()
+			}
 			return Done{}
 		})
 	case Ask:
@@ -440,7 +466,11 @@ func (s *server) ask(a Ask) {
 	}
 	to := w.servers[a.To.Port]
 	if !to.up && !w.cut[[2]int{s.number, to.number}] {
-		s.later(w.delay(), func() { end(Answered{Reason: "connection refused"}) })
+		refusal := Answered{Reason: "connection refused"}
+		if to.aof.loading {
+			refusal = Answered{Reason: "loading", Loading: to.disk.ID}
+		}
+		s.later(w.delay(), func() { end(refusal) })
 		return
 	}
 	s.later(1500, func() { end(Answered{Reason: "timeout"}) })
@@ -562,10 +592,11 @@ func (s *server) pump() {
 // confirm tells the master how much of the stream this server has.
 func (s *server) confirm() {
 	l, c, end := s.link, s.copy, s.end()
-	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life || s.outdated != nil {
+	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life || s.withholds() {
 		return
 	}
 	s.grantedAt, s.acknowledged = s.clock(), end
+	s.owe(end)
 	if s.w.cut[[2]int{s.number, l.from.number}] {
 		s.hangUp()
 	}
@@ -624,7 +655,10 @@ func (s *server) request(write bool, sent func()) bool {
 		s.write()
 	}
 	m := s.tracker.Watermark()
-	r := reply{stream: s.visible(), least: w.confirmed, sent: sent}
+	r := reply{stream: s.visible(), least: w.confirmed, sent: sent, epoch: tally.rule.Term.Epoch}
+	if w.everysec != nil {
+		r.newest = w.everysec.newest
+	}
 	r.wait = CommitWait{Since: s.clockNs(), Position: s.position, Generation: m.Generation, Wrote: write}
 	if !write && w.mistake == showsAtOnce {
 		r.wait.Position = 0
@@ -644,7 +678,12 @@ func (s *server) release() {
 		if !ok || m.Mode == Plain {
 			return ok || aborted || r.wait.Overdue(s.clockNs()-int64(s.tracker.settings.Timeout))
 		}
-		if w.show(s, r.stream); len(r.stream) < r.least {
+		if d := w.everysec; d != nil && !d.strict {
+			d.checkReply(s, &r)
+			if tally := s.tracker.Tally(); tally != nil {
+				s.owe(tally.SafeEnd)
+			}
+		} else if w.show(s, r.stream); len(r.stream) < r.least {
 			w.fail("server %d answers a read without a write that was confirmed before", s.number)
 		}
 		if r.wait.Wrote {

@@ -11,6 +11,7 @@
 //	scenarios_test.go  elections, resyncs, rewrites and starts, with a crash of one, two or three members at each file operation
 //	damage_test.go     one damaged AOF among three
 //	survives_test.go   the table "What survives what" of docs/ops/sync.md
+//	restartwait_test.go  two members resume after min-sync-restart-wait, if they are intact
 //	group_test.go      the group; machine_test.go its disks and crashes; relay_test.go its network; workload_test.go its client
 //
 // A seed fixes the scenario, the settings, the victims and the crash points, but not the order of goroutines: repeat a

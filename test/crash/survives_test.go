@@ -80,7 +80,8 @@ func (g *group) persistAll(p persistence) {
 	}
 }
 
-// Each cell of the table "What survives what" in docs/ops/sync.md holds. The last writes before an outage are on a and b only.
+// Each cell of the table "What survives what" in docs/ops/sync.md holds, here with an unlimited restart wait.
+// The last writes before an outage are on a and b only.
 // Where a cell allows their loss, the writes that all machines had on disk before must survive.
 func TestWhatSurvivesWhat(t *testing.T) {
 	t.Parallel()
