@@ -30,28 +30,33 @@ func (d *diagnosis) stranded(g *Group) []*Node {
 	return members
 }
 
-// waitLeftMs returns what is left of min-sync-restart-wait in a group.
-func waitLeftMs(members []*Node) (left int64) {
-	for _, n := range members {
-		left = max(left, n.Status.Group.WaitLeftMs)
-	}
-	return left
-}
+func (n *Node) waitsAfterRestart() bool { return n.answers() && n.Status.Group.WaitLeftMs > 0 }
 
-// restartWaits reports the stranded groups that only have to wait, as one problem.
+// restartWaits reports the groups that only have to wait for min-sync-restart-wait, as one problem. It goes by their member lists: a
+// cluster shows a failed former master outside of its shard.
 func (d *diagnosis) restartWaits() {
-	var servers []*Node
+	var members []*Node
 	var longestMs int64
 	for _, g := range d.DistinctGroups() {
-		if left := waitLeftMs(d.stranded(g)); left > 0 {
-			servers, longestMs = append(servers, d.serversOf(g)...), max(longestMs, left)
+		servers := d.serversOf(g)
+		if slices.ContainsFunc(only(servers, (*Node).answers), (*Node).leads) {
+			continue
+		}
+		for _, n := range only(servers, (*Node).waitsAfterRestart) {
+			longestMs = max(longestMs, n.Status.Group.WaitLeftMs)
+			for _, peer := range n.Status.Group.Members {
+				servers = append(servers, d.Resolve(peer.Address()))
+			}
+			for _, member := range servers {
+				if member != nil && !member.IsStandby() && !slices.Contains(members, member) {
+					members = append(members, member)
+				}
+			}
 		}
 	}
-	if servers == nil {
-		return
+	if missing := only(members, (*Node).silent); len(missing) > 0 {
+		d.add(Bad, nil, text.Say("problem.election.waits", list(addressesOf(missing)), (longestMs+999)/1000), "").concerns(members)
 	}
-	missing := only(servers, func(n *Node) bool { return n.silent() && !n.IsStandby() })
-	d.add(Bad, nil, text.Say("problem.election.waits", list(addressesOf(missing)), (longestMs+999)/1000), "").concerns(servers)
 }
 
 // elections reports the other stranded groups as one problem. A salvage fetches the newest data of the members that answer, wherever it runs.
@@ -59,7 +64,7 @@ func (d *diagnosis) elections() {
 	var servers, heirs []*Node
 	for _, g := range d.DistinctGroups() {
 		members := d.stranded(g)
-		if len(members) == 0 || waitLeftMs(members) > 0 {
+		if len(members) == 0 || slices.ContainsFunc(members, (*Node).waitsAfterRestart) {
 			continue
 		}
 		heir := members[0] // the former master, if it runs: it has the slots, and the Sentinels name it

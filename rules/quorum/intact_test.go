@@ -255,8 +255,8 @@ func TestRestartWaitKeepsTheOtherGuarantees(t *testing.T) {
 func TestEachPartOfTheRestartWaitIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulatePowerLosses, []omission{
-		{"Q11 intact", requireIntact, 0, 1}, {"Q11 record", recordGaps, acksUnrecorded, 1}, {"Q11 record first", 0, acksUnrecorded, 1},
-		{"Q11 custody", checkCustody, 0, 1},
+		{"Q11 intact", requireIntact, 0, 5}, {"Q11 record", recordGaps, acksUnrecorded, 15}, {"Q11 record first", 0, acksUnrecorded, 22},
+		{"Q11 custody", checkCustody, 0, 14},
 	})
 	findViolations(t, simulateRelapse, []omission{{"Q11 catch up", awaitCatchUp, 0, 1}, {"Q11 fsync", awaitFsync, 0, 1}})
 	findViolations(t, simulateLateMaster, []omission{{"Q12 wait", awaitAbsent, 0, 1}, {"Q12 loading", awaitLoading, 0, 1}})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kvorum/base/logx"
@@ -31,6 +32,8 @@ type machine struct {
 	relay  net.Listener
 	port   string
 	master *machine // master that the configuration names; nil: none
+
+	groupFileFails atomic.Bool // the group file cannot be written
 
 	// The mutex of the group guards the following fields.
 	disk    *vfs.Mem
@@ -91,6 +94,9 @@ func (g *group) startOne(m *machine) {
 	g.mu.Unlock()
 	fsys.Fail(func(op errfs.Op) error {
 		g.beforeFileOperation(in, op)
+		if m.groupFileFails.Load() && strings.Contains(op.Path, "syncgroup") {
+			return syscall.ENOSPC
+		}
 		return nil
 	})
 	in.server.Files().SetDisk(fsys, 2*time.Millisecond)

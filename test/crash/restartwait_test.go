@@ -67,6 +67,28 @@ func TestTwoIntactMembersResume(t *testing.T) {
 	})
 }
 
+func TestNothingIsAcknowledgedBeforeTheGapIsRecorded(t *testing.T) {
+	t.Parallel()
+	r := runner{t: t}
+	defer r.wait()
+	for i, role := range []string{"master", "replica"} {
+		r.run(role, func(t *testing.T) {
+			g := intactGroup(t, everysec)
+			g.crash(powerLoss, g.c)
+			m := g.all[i]
+			m.groupFileFails.Store(true)
+			g.await("the AOF is off", func() bool { return !isError(g.ask(m, "CONFIG", "SET", "appendonly", "no")) })
+			g.awaitReason(m, "its group file does not say so yet")
+			g.await("the record has failed", func() bool { return strings.Contains(g.log.String(), "group cannot be saved") })
+			if !isError(g.ask(g.a, "SET", "unlogged", "v")) {
+				t.Error("a write is acknowledged")
+			}
+			m.groupFileFails.Store(false)
+			goesOn(g)
+		})
+	}
+}
+
 // In each story b ends with files that may lack what it has acknowledged long ago. A second start does not forget that.
 func TestMemberWithoutItsAOFIsNotIntact(t *testing.T) {
 	t.Parallel()
