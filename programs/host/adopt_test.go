@@ -63,6 +63,7 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 		listed := initOutput(t, dir, kind)
 		for _, name := range laterDefaults {
 			applies := kind == "sentinel" || name != "min-replicas-to-write"
+			applies = applies && name != restartWait // the samples lack --sync
 			if strings.Contains(listed, string(name)+":") != applies {
 				t.Errorf("%s: the listing is wrong about %s:\n%s", kind, name, listed)
 			}
@@ -78,6 +79,15 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 		if again := initOutput(t, dir, kind); strings.Contains(again, "--adopt-defaults") || !strings.Contains(again, "No host's files have changed") {
 			t.Error(again)
 		}
+	}
+}
+
+func TestSynchronousDeploymentAdoptsTheRestartWaitWithItsPrice(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	must(t, os.CopyFS(dir, os.DirFS("../../test/upgrade/testdata/8f7cb1e0/init/cluster-changed")))
+	out := initOutput(t, dir, "cluster --adopt-defaults")
+	if !strings.Contains(out, restartWaitPrice) || !strings.Contains(settingsOfHosts(t, dir), "min-sync-restart-wait 30\n") {
+		t.Error(out)
 	}
 }
 
