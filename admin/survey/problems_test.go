@@ -91,7 +91,9 @@ func TestNoSalvageIsAdvisedWhereWaitingSuffices(t *testing.T) {
 	for wait, want := range map[string]string{
 		"": "problem.election", ";sync_restart_wait_ms:9000": "problem.election.waits", ";sync_restart_wait_ms:0": "problem.master.manual",
 	} {
-		problems := pictureOf(map[string][]string{"a:1": nil, "b:1": {member + wait}, "c:1": {member + wait}}).Problems
+		p := pictureOf(map[string][]string{"a:1": nil, "b:1": {member + wait}, "c:1": {member + wait}})
+		p.Node("a:1").State = Silent
+		problems := problemsOf(p)
 		if problems[0].Says.Key != want || strings.Contains(fmt.Sprint(problems), "SALVAGE") != (wait == "") {
 			t.Errorf("%q: %v", wait, problems)
 		}

@@ -115,8 +115,11 @@ func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
 	}
 }
 
-// rollBack installs the released package as an upgrade would.
+// rollBack declines the defaults that the release lacks, and installs the released package as an upgrade would.
 func (t *trial) rollBack() {
+	t.run(`sed -i -z -E 's/,\s*"(restart-wait|spread-sooner)"//g' shop/deployment.json`)
+	t.readPage("production.md")
+	t.follow("Change settings")
 	t.run("mv released.deb kvorum_*.deb; sudo dpkg -i kvorum_*.deb")
 	t.readPage("production.md")
 	t.follow("Upgrade")
