@@ -632,6 +632,8 @@ func (c *Conn) sysWriting() bool { return false }
 // sysInWrite returns 0: a write ends before the loop does anything else.
 func (c *Conn) sysInWrite() int { return 0 }
 
+func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.SendQueue(c.fd) }
+
 // sysAwaitWritable has the output queue written when the socket takes more.
 func (c *Conn) sysAwaitWritable() { c.arm(c.armed | evOut) }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/base/vnet"
+	"kvorum/netloop/sock"
 )
 
 // The portable implementation. A Loop is a mutex: a goroutine that holds it is "on the loop".
@@ -496,6 +497,8 @@ func (ln *Listener) acceptLoop() {
 func (c *Conn) sysFD() int {
 	return descriptorOf(c.socket)
 }
+
+func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.Unacknowledged(c.socket) }
 
 func (c *Conn) sysNoDelay(on bool) {
 	if tcp, ok := c.socket.(*net.TCPConn); ok {

@@ -31,3 +31,9 @@ func Send(fd int32, b []byte) int {
 	}
 	return int(n)
 }
+
+// SendQueue is Unacknowledged for a descriptor.
+func SendQueue(fd int32) (bytes int, known bool) {
+	queued, err := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQ)
+	return int(queued), err == nil
+}

@@ -25,3 +25,6 @@ func result(n int, err error) int {
 	}
 	return n
 }
+
+// SendQueue is Unacknowledged for a descriptor. Only Linux is asked.
+func SendQueue(int32) (bytes int, known bool) { return 0, false }
