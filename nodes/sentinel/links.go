@@ -46,6 +46,7 @@ type links struct {
 	open    map[rules.LinkID]*serverConn // also those that are being made
 	full    []*serverConn                // links with requests
 	hungUp  []*serverConn                // open links that the loop must close
+	checks  []rules.CheckDelivery        // for the loop, before it writes further requests
 	dials   []dial                       // connections to be made, oldest first
 	dialers int                          // running goroutines that make connections
 	taken   []*serverConn                // the loop's: links whose requests are being written
@@ -204,6 +205,24 @@ func (w world) send(id rules.LinkID, words []string) {
 	l.requests = resp.AppendCommandStrings(l.requests, words...)
 }
 
+// checkDelivery has the loop carry out a CheckDelivery, unless requests from before it have not even been written.
+func (w world) checkDelivery(c rules.CheckDelivery) {
+	if l := w.links.open[c.Link]; l != nil && l.conn != nil && len(l.requests) == 0 {
+		w.links.checks = append(w.links.checks, c)
+	}
+}
+
+// checkDeliveries carries out the waiting checks. On the loop, with the mutex held.
+func (d *Driver) checkDeliveries() {
+	for len(d.links.checks) > 0 {
+		c := d.links.checks[0]
+		d.links.checks = d.links.checks[1:]
+		if l := d.links.open[c.Link]; l != nil && l.conn.Delivered() {
+			d.core.Step(d.now(), rules.Delivered(c))
+		}
+	}
+}
+
 // ended tells the machine that a connection has ended, or could not be made.
 func (d *Driver) ended(l *serverConn, reason string, refused bool) {
 	if l.gone {
@@ -287,6 +306,7 @@ func (h handler) Tick(*netloop.Loop, int64) time.Duration {
 		h.core.Tick(now)
 		h.startScripts(now)
 	}
+	h.checkDeliveries()
 	wait := (h.core.Due()-1)*clock.NsPerMs - h.o.Clock.MonoNs()
 	hungUp, full := h.links.hungUp, h.links.full
 	h.links.hungUp, h.links.full = nil, h.links.taken[:0]

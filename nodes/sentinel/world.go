@@ -38,6 +38,8 @@ func (w world) Do(a rules.Action) {
 		w.dial(a)
 	case rules.Probe:
 		w.start(func() { w.probe(a) })
+	case rules.CheckDelivery:
+		w.checkDelivery(a)
 	case rules.HangUp:
 		w.hangUp(a.Link)
 	case rules.Send:

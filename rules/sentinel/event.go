@@ -31,6 +31,9 @@ type Probed struct {
 	Port int
 }
 
+// Delivered says that the host has acknowledged all requests before a CheckDelivery, whose fields it repeats.
+type Delivered CheckDelivery
+
 // Received is a reply or a message that came through a connection. Replies come in the order of the
 // requests. The event is a pointer, because thousands may come per second; it and the bytes of Value
 // are borrowed until Step returns.
@@ -53,3 +56,4 @@ func (LinkDown) event()  {}
 func (*Received) event() {}
 func (Resolved) event()  {}
 func (Probed) event()    {}
+func (Delivered) event() {}

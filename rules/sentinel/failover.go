@@ -436,6 +436,8 @@ func (n *Node) promotionSeen() {
 		w.retire(n)
 	}
 	w.enter(failoverReconfReplicas)
+	w.master.dismissUntil = m.now + dismissMs
+	w.master.dismissIfLoading()
 	m.noticeOf(w, logx.LevelWarning, "+promoted-slave", m.describe(n), "")
 	if m.crash&crashAfterPromotion != 0 {
 		m.crashNow()

@@ -13,6 +13,9 @@ import (
 //	accepted     the process is busy, or hangs  down after busyMs, unless down-after-milliseconds is longer
 //
 // The kernel accepts connections while a script holds up all replies. So a short timeout need not replace a master that is only busy.
+// Once clients have filled its accept queue it answers no new connection, but still acknowledges the PINGs on an established one. That
+// counts as "accepted", too.
+//
 // A wrong guess costs time and no data: the promoted replica must still win its group's election, and wait for the master's lease.
 
 const (
@@ -24,9 +27,10 @@ const (
 
 // presence is what connections tell about a server that does not answer.
 type presence struct {
-	crash    crash.Detector
-	probedAt int64 // time of the last Probe
-	busyAt   int64 // last time at which the server was silent and its process existed
+	crash       crash.Detector
+	probedAt    int64 // time of the last Probe
+	busyAt      int64 // last time at which the server was silent and its process existed
+	deliveredAt int64 // time of the last unanswered PING that its host has acknowledged
 }
 
 // hasFastGroup reports whether the master is synchronous, and this Sentinel and all servers have opted for fast failover.
@@ -93,6 +97,31 @@ func (m *Machine) probed(e Probed) {
 			}
 		}
 	}
+}
+
+// checkDelivery finds out whether the last PING has reached a server that has not answered it. It is called before the next one, when
+// the acknowledgement has had most time.
+func (n *Node) checkDelivery() {
+	m, l := n.watch.machine, n.commands
+	unanswered := slices.ContainsFunc(l.waiting, func(r request) bool { return r.kind == askPing })
+	if unanswered && n.watch.sparesBusyServers() && n.health.downSince == 0 {
+		m.out = append(m.out, Output{Link: l.id, Do: CheckDelivery{l.id, n.health.lastPing}})
+	}
+}
+
+func (m *Machine) delivered(e Delivered) {
+	if l := m.links[e.Link]; l != nil {
+		l.node.deliveredAt = e.SentAt
+		l.node.busyAt = max(l.node.busyAt, e.SentAt)
+	}
+}
+
+// needsLinkAsProbe reports whether a connection without replies must stay, because a busy server may accept no other. It goes in time
+// for a new one to be tried: a proxy on the way may have acknowledged the PINGs, and be stuck itself.
+func (n *Node) needsLinkAsProbe(p *plan) bool {
+	h := &n.health
+	reached := n.deliveredAt >= h.pingSent && h.downSince == 0
+	return reached && !p.due(h.silentSince+busyMs-n.watch.DownAfter/pingsMin)
 }
 
 // pingsPerTimeout returns how many PINGs the master gets within down-after-milliseconds, at least.

@@ -25,3 +25,31 @@ func TestFastFailoverIsWrittenOnlyWhileOn(t *testing.T) {
 		}
 	}
 }
+
+func TestMasterWithFullAcceptQueueIsBusy(t *testing.T) {
+	for name, test := range map[string]struct {
+		pingError           string
+		acksMs, downAfterMs int64
+	}{
+		"busy":              {acksMs: 10_000, downAfterMs: busyMs},
+		"silent":            {downAfterMs: 2000},
+		"busy, then silent": {acksMs: 1500, downAfterMs: 2600},
+		"failing":           {pingError: "NOREPLICAS", acksMs: 10_000, downAfterMs: 2000},
+	} {
+		master := puppetMaster("a", ourData)
+		s := watchPair(t, master, puppetReplica("b", ourData), "sentinel down-after-milliseconds m1 2000", "sentinel fast-failover m1 yes")
+		s.run(30_000) // so that the connections are old enough to be replaced
+		master.mute, master.crowded, master.pingError = test.pingError == "", true, test.pingError
+		h := &s.m.watch("m1").master.health
+		for h.silentSince == 0 {
+			s.run(tickMs)
+		}
+		for h.downSince == 0 {
+			master.acks = s.now < h.silentSince+test.acksMs
+			s.run(tickMs)
+		}
+		if ms := h.downSince - h.silentSince; ms < test.downAfterMs || ms > test.downAfterMs+tickMs {
+			t.Errorf("%s: down after %d ms, want %d", name, ms, test.downAfterMs)
+		}
+	}
+}

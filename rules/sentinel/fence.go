@@ -47,7 +47,9 @@ type fence struct {
 }
 
 // takesFence reports whether a server may be paused. A master that yields while it loads may, because its load can end at any moment.
-func (n *Node) takesFence() bool { return n.isTrusted() || (n == n.watch.master && n.awaitsYield()) }
+func (n *Node) takesFence() bool {
+	return n.isTrusted() || (n == n.watch.master && n.answers() && n.awaitsYield())
+}
 
 // needsFence reports whether the master could acknowledge writes during the promotion.
 func (w *Watch) needsFence() bool {
@@ -173,7 +175,9 @@ func (w *Watch) retire(to *Node) {
 	old.sendReplicaOf(to)
 	if f.since != 0 && f.refusal == "" {
 		old.pausedUntil = f.since + fenceMs
-		old.order("CLIENT", "KILL", "TYPE", "normal") // it may have refused the transaction, as it does while it loads data
+		if !old.loading { // see dismissIfLoading
+			old.order("CLIENT", "KILL", "TYPE", "normal") // it may have refused the transaction
+		}
 	}
 }
 

@@ -40,6 +40,7 @@ func (m *Machine) hello(payload string, fromReplica bool) {
 		return
 	}
 	p := w.meet(f[2], f[0], port)
+	knownEpoch := m.epoch
 	w.adoptEpoch(epoch)
 	if p.helloAt != 0 && m.now-p.helloAt > 2*m.timing.PublishPeriod {
 		p.lateUntil = m.now + m.timing.PublishPeriod/2
@@ -56,6 +57,9 @@ func (m *Machine) hello(payload string, fromReplica bool) {
 	}
 	m.noticeOf(w, logx.LevelWarning, "+config-update-from", m.describePeer(p), "")
 	to := m.address(f[5], masterPort)
+	if wasCutOff := knownEpoch < configEpoch || m.now < p.lateUntil; wasCutOff {
+		w.dismissMisdirected(to)
+	}
 	w.switchMaster(to)
 	w.callReconfigScript("observer", from, to)
 }

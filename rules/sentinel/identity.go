@@ -42,6 +42,9 @@ type admission struct {
 // isTrusted reports whether the server at the other end of the connection may be given orders, and be believed.
 func (n *Node) isTrusted() bool { return n.greeted && !n.undecided && n.unrelated == "" }
 
+// answers is isTrusted, but also holds for a server that cannot be identified before the end of its load.
+func (n *Node) answers() bool { return n.greeted && n.unrelated == "" }
+
 // admit reports whether an INFO reply is to be taken as that of the Node.
 func (n *Node) admit(s *nodeinfo.Status) bool {
 	w := n.watch

@@ -108,7 +108,9 @@ func (n *Node) readInfo(info string) {
 	n.noteLoopbackLink()
 	n.noteRecovery()
 	n.noteServing(before.serving.Reason)
+	n.noteStartup()
 	n.maybeUnpause()
+	n.dismissIfLoading()
 	if n == w.master {
 		w.sawMaster = w.sawMaster || (!r.saysReplica && !r.loading)
 		if w.beganAtReplica() { // successor checks the server that it follows

@@ -64,6 +64,8 @@ func (m *Machine) Step(nowMs int64, _ machine.Nothing, e Event) {
 		}
 	case Probed:
 		m.probed(e)
+	case Delivered:
+		m.delivered(e)
 	case Resolved:
 		m.resolved(e)
 	}
@@ -487,6 +489,7 @@ func (n *Node) run(p *plan) {
 		period := n.pingPeriod()
 		early, late := int64(0), period/10 // what is due soon goes out together with the PING, and waits a little for it
 		if p.due(nextPing(h.lastPing, period)) {
+			n.checkDelivery()
 			n.commands.ping(h, w)
 			p.due(nextPing(m.now, period))
 			early = period / 2
@@ -525,7 +528,7 @@ func (n *Node) run(p *plan) {
 // recycle closes connections on which nothing comes any more, although they seem to be open.
 func (n *Node) recycle(p *plan) {
 	m := n.watch.machine
-	if n.commands.isStuck(&n.health, n.watch.DownAfter, p) {
+	if n.commands.isStuck(&n.health, n.watch.DownAfter, p) && !n.needsLinkAsProbe(p) {
 		m.hangUp(n.commands)
 	}
 	l := n.messages

@@ -26,6 +26,13 @@ type Probe struct {
 	TimeoutMs int64
 }
 
+// CheckDelivery asks TCP whether the other host has acknowledged all requests of a connection. Delivered follows if so, and otherwise
+// nothing.
+type CheckDelivery struct {
+	Link   LinkID
+	SentAt int64 // time of the last PING among them
+}
+
 // HangUp closes a connection, or gives up a Dial. No LinkDown follows.
 type HangUp struct{ Link LinkID }
 
@@ -58,11 +65,12 @@ type Notice struct {
 // SIMULATE-FAILURE wants it.
 type Exit struct{}
 
-func (Dial) action()   {}
-func (HangUp) action() {}
-func (Send) action()   {}
-func (Lookup) action() {}
-func (Script) action() {}
-func (Notice) action() {}
-func (Exit) action()   {}
-func (Probe) action()  {}
+func (Dial) action()          {}
+func (HangUp) action()        {}
+func (Send) action()          {}
+func (Lookup) action()        {}
+func (Script) action()        {}
+func (Notice) action()        {}
+func (Exit) action()          {}
+func (Probe) action()         {}
+func (CheckDelivery) action() {}

@@ -31,6 +31,8 @@ type puppetServer struct {
 	locked    bool     // wants a password that the Sentinel does not send
 	says      string   // further lines of INFO
 	mute      bool     // keeps its connections open and answers nothing
+	crowded   bool     // its host answers no new connection
+	acks      bool     // its host acknowledges the requests on established ones
 	votes     string   // run ID for which a Sentinel votes
 	refuses   string   // subcommand of SENTINEL that a Sentinel refuses
 	noLogin   bool     // refuses every login, and serves the default user
@@ -61,6 +63,7 @@ func (s *servers) run(ms int64) {
 type taken struct {
 	Dials   []Dial
 	Sends   []Send
+	Checks  []CheckDelivery
 	Lookups []Lookup
 	Notices []Notice
 }
@@ -72,6 +75,8 @@ func take(m *Machine) (t taken) {
 			t.Dials = append(t.Dials, a)
 		case Send:
 			t.Sends = append(t.Sends, a)
+		case CheckDelivery:
+			t.Checks = append(t.Checks, a)
 		case Lookup:
 			t.Lookups = append(t.Lookups, a)
 		case Notice:
@@ -91,8 +96,16 @@ func (s *servers) carryOut() (more bool) {
 			s.m.Step(s.now, machine.Nothing{}, LinkDown{Link: d.Link, Reason: "refused"})
 			continue
 		}
+		if s.up[d.Host].crowded {
+			continue
+		}
 		s.open[d.Link] = d.Host
 		s.m.Step(s.now, machine.Nothing{}, LinkUp{Link: d.Link, Local: s.from, Remote: cmp.Or(s.ips[d.Host], d.Host)})
+	}
+	for _, c := range out.Checks {
+		if server := s.up[s.open[c.Link]]; server != nil && server.acks {
+			s.m.Step(s.now, machine.Nothing{}, Delivered(c))
+		}
 	}
 	for _, l := range out.Lookups {
 		s.m.Step(s.now, machine.Nothing{}, Resolved{Name: l.Name, IP: s.ips[l.Name]})

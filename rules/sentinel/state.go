@@ -136,7 +136,8 @@ type Node struct {
 	timer    timer
 	admission
 	presence
-	writes masterWrites
+	writes  masterWrites
+	startup startup
 
 	location     location
 	usesLoopback bool // has replicated from the master by a loopback address
@@ -162,6 +163,7 @@ type Node struct {
 	lostHistory   string // replication ID of the data before the restart; "" if the last restart has been judged
 	recoveringAt  int64  // time at which INFO first showed the present recovery; 0 if there is none
 	pausedUntil   int64  // end of the pause that this Sentinel has ordered; former masters only
+	dismissUntil  int64  // see dismissIfLoading; former masters only
 	scriptKilled  bool   // SCRIPT KILL was sent for this failure
 	promoted      bool   // chosen by the failover under way
 	reconf        reconfState

@@ -25,6 +25,33 @@ type masterWrites struct {
 	last, before lineage.Position // its last two positions while it served
 }
 
+// startup is the time from a restart of a server until it serves. It may span several processes, if each one dies in its load.
+type startup struct {
+	since int64
+	runID string // of the first process; "": the server is not starting
+}
+
+// noteStartup is called after each INFO.
+func (n *Node) noteStartup() {
+	switch {
+	case n.serving.Reason != serving.Loading && !n.recovering:
+		n.startup = startup{}
+	case n.startup.runID == "":
+		n.startup = startup{since: n.infoAt - n.serving.ForMs, runID: n.RunID}
+	}
+}
+
+// keepsRestarting reports whether a server has restarted again before it could serve.
+func (n *Node) keepsRestarting() bool { return n.startup.runID != "" && n.startup.runID != n.RunID }
+
+// impairedSince returns since when a server has been unable to serve.
+func (n *Node) impairedSince() int64 {
+	if n.keepsRestarting() {
+		return n.startup.since
+	}
+	return n.infoAt - n.serving.ForMs
+}
+
 func (w *Watch) policy() serving.Policy {
 	return serving.Policy{TimeoutMs: w.DownAfter, Fast: w.FastFailover}
 }
@@ -73,15 +100,14 @@ func (n *Node) noteDiskError(reply string) (excused bool) {
 func (n *Node) awaitsYield() bool {
 	master := n.watch.master
 	_, yields := n.watch.policy().YieldsAfter(master.serving.Reason)
-	answers := master.greeted && master.unrelated == "" // not isTrusted, which a server becomes only after its load
-	return yields && answers && !master.saysReplica
+	return yields && (master.answers() || master.keepsRestarting()) && !master.saysReplica
 }
 
 // yields reports whether a master counts as down because it cannot serve.
 func (n *Node) yields(p *plan) bool {
 	w := n.watch
 	after, _ := w.policy().YieldsAfter(n.serving.Reason)
-	if !n.awaitsYield() || !p.due(n.infoAt+after-n.serving.ForMs) {
+	if !n.awaitsYield() || !p.due(n.impairedSince()+after) {
 		return false
 	}
 	beingReplaced := n.health.downSince != 0 && w.failover.state >= failoverSendPromotion
@@ -141,5 +167,5 @@ func (e *explanation) yield() {
 	if obstacle := w.yieldObstacle(); obstacle != "" && n.health.downSince == 0 {
 		outcome = "It is not replaced: " + obstacle
 	}
-	e.say("The master %s at %s has been unable to serve for %s (%s). %s.", w.Name, e.at(n.Addr), e.ago(n.infoAt-n.serving.ForMs), n.serving.Reason, outcome)
+	e.say("The master %s at %s has been unable to serve for %s (%s). %s.", w.Name, e.at(n.Addr), e.ago(n.impairedSince()), n.serving.Reason, outcome)
 }

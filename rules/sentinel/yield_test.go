@@ -71,3 +71,31 @@ func TestWhichMasterYields(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeOfLoadCountsAcrossRestarts(t *testing.T) {
+	const healthy = ourData + "kvorum_version:0.3.0;serving_state:ok;"
+	for _, loadMs := range []int64{300, 1000, 3000} {
+		for _, serves := range []bool{false, true} {
+			first, replica := puppetMaster("a", healthy), puppetReplica("b", healthy)
+			s := watchPair(t, first, replica, "sentinel fast-failover m1 yes")
+			s.run(30_000)
+			for end := s.now + 6000; s.now < end; {
+				s.end("10.0.0.1")
+				s.run(tickMs)
+				master := puppetMaster(fmt.Sprint("run", s.now), "")
+				s.up["10.0.0.1"] = master
+				for ms := int64(0); ms < loadMs; ms += tickMs {
+					master.says = infoLines(fmt.Sprintf("%sloading:1;serving_state:loading;serving_state_ms:%d;", healthy, ms))
+					s.run(tickMs)
+				}
+				if serves {
+					master.says = infoLines(healthy)
+					s.run(1000)
+				}
+			}
+			if replica.was("SLAVEOF NO ONE") == serves {
+				t.Errorf("loads of %d ms, serves between them: %t\n%s", loadMs, serves, s.log())
+			}
+		}
+	}
+}
