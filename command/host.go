@@ -202,6 +202,8 @@ type ClientHost interface {
 	CloseFlooded(s *Session, size int) bool
 	// CloseClient ends the connection of another client. In visit of EachClient.
 	CloseClient(s *Session)
+	// NoteSentinelKill says that a Sentinel disconnects clients, as it does when the master has changed. Anywhere.
+	NoteSentinelKill()
 	// BufferBytes returns the memory of a session's connection buffers. By the
 	// handler of the session, or in visit of EachClient.
 	BufferBytes(s *Session) int
@@ -336,6 +338,9 @@ type ReplicationHost interface {
 	Failover(r FailoverRequest) string
 	// Introduction returns the status reply that tells a replica who this server is. Anywhere.
 	Introduction() string
+	// Inherited returns up to which offset this master has the stream of a former replication ID, as durably as a write that it
+	// acknowledges; -1 if it cannot say so yet. In a Task only.
+	Inherited(id string) (offset int64)
 	// Role returns what ROLE replies. Anywhere.
 	Role() Role
 	// IsReplica reports whether the server is a replica. Anywhere.

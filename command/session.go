@@ -90,14 +90,23 @@ func (s *Session) Answered() {
 	}
 }
 
+// Misdirection says which requests of a client were refused that a working master would have served; 0: none.
+type Misdirection uint8
+
+// The values of Misdirection. The larger one counts.
+const (
+	RefusedRead  Misdirection = 1 + iota // a read has got LOADING or MASTERDOWN
+	RefusedWrite                         // a write has got one of these, or READONLY
+)
+
 // Session is what the server knows of one client. Only the goroutine that executes the client's
 // commands may use it, and one that runs exclusively.
 type Session struct {
 	ID          uint64
 	DB          *keyspace.DB
 	Parser      resp.Parser
-	Proto       uint8 // 2 or 3
-	Misdirected bool  // a write has got READONLY; the frontend clears it
+	Proto       uint8        // 2 or 3
+	Misdirected Misdirection // the frontend clears it
 	Flags       SessionFlags
 	Ran         Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
 	ReadKeys    []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran

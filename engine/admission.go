@@ -43,7 +43,6 @@ func (ad *admission) forbids(s *command.Session, spec *command.Spec, flags comma
 		ad.abort(s, ad.redirect)
 		ad.reply(spec, ad.redirect)
 	default:
-		s.Misdirected = s.Misdirected || v == rejectReadOnly
 		ad.refuse(s, spec, ad.errorOf(v, spec))
 	}
 	return true
@@ -70,12 +69,24 @@ func (ad *admission) revokes(admittedIn uint32, s *command.Session, spec *comman
 	return ad.unusual != admittedIn && ad.forbids(s, spec, flags, args)
 }
 
-// decide returns the verdict on a request with these flags. more are the facts that only the caller knows.
+// decide returns the verdict on a request with these flags, and notes in the session if the request needs another server. more are the
+// facts that only the caller knows.
 func (ad *admission) decide(at phase, s *command.Session, spec *command.Spec, flags command.Flags, more facts) verdict {
 	if more&rareFacts == 0 && ad.isOrdinary(s, spec, flags) {
 		return mayRun
 	}
-	return admit(ad.unusual, ad.factsOf(s, spec, flags)|more, at)
+	v := admit(ad.unusual, ad.factsOf(s, spec, flags)|more, at)
+	switch v {
+	case rejectReadOnly, rejectScriptReplica:
+		s.Misdirected = command.RefusedWrite
+	case rejectLoading, rejectMasterDown:
+		if uses := dataFlags(s, spec, flags); uses&command.Write != 0 {
+			s.Misdirected = command.RefusedWrite
+		} else if uses != 0 {
+			s.Misdirected = max(s.Misdirected, command.RefusedRead)
+		}
+	}
+	return v
 }
 
 // isOrdinary is the fast path: it reports that no rule can stop a request. See rareFacts.

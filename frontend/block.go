@@ -189,7 +189,7 @@ func (f *Frontend) UnblockAll() {
 		state.run(func() {
 			for _, cl := range state.sessions {
 				if cl.unblockWith(errDemoted) {
-					cl.Conn.CloseAfterWrite()
+					cl.closeWhenSettled()
 				}
 			}
 		})

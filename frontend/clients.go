@@ -92,7 +92,11 @@ type Closer interface {
 func (f *Frontend) CloseClient(sess *command.Session) {
 	switch c := sess.Peer.(type) {
 	case *netloop.Conn:
-		c.Data.(*Client).End()
+		if cl := c.Data.(*Client); f.stall.get() != NoStall && f.eng.IsReplica() {
+			cl.closeWhenSettled() // Sentinels send CLIENT KILL together with REPLICAOF
+		} else {
+			cl.End()
+		}
 	case Closer:
 		c.CloseLink()
 	}

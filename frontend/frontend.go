@@ -130,6 +130,9 @@ type Frontend struct {
 	tasks        sync.WaitGroup // goroutines of long commands
 	durable      holdState      // replies that wait for the log (hold.go)
 	safety       Safety         // replies that wait for replicas (safety.go)
+	stall        stallState     // replies that may wait for a successor (stall.go)
+
+	replaced atomic.Pointer[replacement] // nil unless the server is a former master (dismiss.go)
 
 	lastHandshakeMs atomic.Int64 // when the last failed TLS handshake was logged
 }

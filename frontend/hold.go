@@ -75,6 +75,9 @@ type heldRare struct {
 	// next is output behind this one that has a later sequence number; nil: none. If it were added to this one, a subscriber that gets
 	// messages all the time would wait for ever.
 	next *held
+
+	offset int64 // during a stall: end of the replication stream when the output was made (stall.go); 0: unknown
+	closes bool  // SettleStall closes the connection in any case
 }
 
 // nothingRare stands for the rare part of a held that has none. Nobody changes it.
@@ -188,6 +191,13 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	if w.Since != 0 {
 		h.makeMore().wait.Join(w)
 	}
+	switch {
+	case number == 0 && w.Since == 0: // the replies rely on no data
+	case f.stall.get() != NoStall:
+		f.noteOffset(h)
+	case h.rare != nil:
+		h.rare.offset = 0 // of an earlier stall
+	}
 	isNew := !cl.held.listed
 	if isNew {
 		cl.held.listed = true
@@ -284,7 +294,11 @@ func (cl *Client) release(before int64) bool {
 	for cl.held.size > 0 && !cl.closed {
 		w := &cl.held.more().wait
 		send, aborted := cl.state.f.releasable(cl.held.number, w)
-		if aborted || !send && w.Overdue(before) {
+		if cl.awaitsSuccessor(aborted) {
+			return false
+		}
+		overdue := !send && w.Overdue(before) && !cl.awaitsYield()
+		if aborted || overdue {
 			if !cl.retryHeld() {
 				cl.refuseHeld()
 			}
@@ -293,23 +307,28 @@ func (cl *Client) release(before int64) bool {
 		if !send {
 			return false
 		}
-		waited := cl.held
-		if cl.held = (held{}); waited.more().next != nil {
-			cl.held = *waited.rare.next
-			cl.held.listed = true
-		}
-		cl.sendHeld(&waited)
-		if cap(waited.replies) <= heldKept && cl.held.replies == nil {
-			cl.held.replies = waited.replies[:0]
-		}
-		if waited.rare != nil && cl.held.rare == nil && cl.state.f.safety.on() {
-			cl.held.rare, *waited.rare = waited.rare, heldRare{}
-		}
+		cl.sendOldestHeld()
 	}
 	if cl.held.listed = false; cl.closed {
 		cl.held = held{}
 	}
 	return true
+}
+
+// sendOldestHeld sends the held output of a client up to heldRare.next. On its loop.
+func (cl *Client) sendOldestHeld() {
+	waited := cl.held
+	if cl.held = (held{}); waited.more().next != nil {
+		cl.held = *waited.rare.next
+		cl.held.listed = true
+	}
+	cl.sendHeld(&waited)
+	if cap(waited.replies) <= heldKept && cl.held.replies == nil {
+		cl.held.replies = waited.replies[:0]
+	}
+	if waited.rare != nil && cl.held.rare == nil && cl.state.f.safety.on() {
+		cl.held.rare, *waited.rare = waited.rare, heldRare{}
+	}
 }
 
 // sendHeld sends the replies that a client has waited for. On its loop.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"sync/atomic"
-	"time"
 
 	"kvorum/command"
 	"kvorum/resp"
@@ -26,11 +25,12 @@ type Safety struct {
 	renewAt     atomic.Int64
 	formerBelow atomic.Uint64
 
-	formerSince  atomic.Int64  // monotonic nanoseconds at which formerBelow has last changed
 	added        atomic.Uint64 // positions that are no effects of the feed
 	lastSequence atomic.Uint64 // newest sequence number that output has got
 	wanted       chan struct{}
 	f            *Frontend
+
+	lastTerm atomic.Pointer[quorum.Watermark] // the last Watermark of this server's last term as the master; nil if none has ended
 
 	pingedAt   int64        // time of the last ping of PingLoops
 	unanswered atomic.Int32 // event loops that have not answered it
@@ -46,7 +46,12 @@ func (s *Safety) Publish(m *quorum.Watermark) {
 	// quorum.Watermark prescribes the order of the stores. The first three fields seldom change, and a store costs more than a load.
 	if s.generation.Load() != m.Generation || s.formerBelow.Load() != m.FormerBelow || s.mode.Load() != uint32(m.Mode) {
 		if s.formerBelow.Load() != m.FormerBelow {
-			s.formerSince.Store(s.f.Clock.MonoNs())
+			s.f.NoteRole(m.FormerBelow != 0) // a member that has restarted was the master only in the eyes of its clients
+		}
+		if s.generation.Load() != m.Generation && s.leaseUntil.Load() != math.MinInt64 { // only a master has a lease
+			last := new(quorum.Watermark)
+			s.load(last)
+			s.lastTerm.Store(last)
 		}
 		s.generation.Store(m.Generation)
 		s.formerBelow.Store(m.FormerBelow)
@@ -75,16 +80,6 @@ func (s *Safety) load(m *quorum.Watermark) {
 	m.Sequence = s.sequence.Load()
 	m.LeaseUntil = s.leaseUntil.Load()
 	m.Generation = s.generation.Load() // last: what is committed in a later generation does not count
-}
-
-// dismissAfter is for how long the writes of a former master's clients only get READONLY. Those that were on their way at the
-// failover thus learn that they have changed nothing, which the end of the connection would hide from the later ones.
-const dismissAfter = int64(time.Second)
-
-// dismisses reports whether a client that has written to this replica is to lose its connection, as it does for a read. Clients
-// of Sentinels look for the new master only then, and no Sentinel disconnects them from a master that has stepped down by itself.
-func (s *Safety) dismisses(cl *Client) bool {
-	return cl.ID < s.formerBelow.Load() && s.f.Clock.MonoNs()-s.formerSince.Load() > dismissAfter
 }
 
 // Generation returns the generation of the published Watermark.
@@ -141,12 +136,6 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 	}
 	if messages {
 		w = s.nextSequence(cl.generation)
-	}
-	if cl.Misdirected {
-		cl.Misdirected = false
-		if s.dismisses(cl) {
-			ran |= command.Shows
-		}
 	}
 	onlyReadKeys := ran&(command.Write|command.ReadOnly|command.Shows) == 0
 	if onlyReadKeys && len(cl.ReadKeys) == 0 {
@@ -263,8 +252,7 @@ func (s *Safety) EndWaits(text string) {
 					cl.unblockWith(text)
 				}
 				if cl.Flags&command.Tracking != 0 {
-					cl.closedByServer = true
-					cl.Conn.CloseAfterWrite()
+					cl.closeWhenSettled()
 				}
 			}
 		})

@@ -46,11 +46,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
 	from, commands, logged := len(l.Out), cl.Commands, state.worker.LogMark()
-	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
-	state.direct = directReplies{logged: logged}
-	if !cl.mutedWrite {
-		cl.generation = h.f.safety.generation.Load()
-	}
+	state.beginBatch(cl, logged)
 	cl.throttle()
 	consumed, need = state.execute(cl, in)
 	held := false
@@ -72,6 +68,9 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	}
 	if !h.f.eng.Bus.Idle() && cl.publishes() || h.f.eng.Tracking.Any() {
 		state.throttlePublish()
+	}
+	if cl.Misdirected != 0 {
+		cl.dismissIfMisdirected()
 	}
 	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()
 	if mayHold && !held {
@@ -97,6 +96,15 @@ func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
 		need = netloop.Again
 	}
 	return consumed, need
+}
+
+// beginBatch resets what tells afterwards for what the replies to a client's requests must wait.
+func (state *loopState) beginBatch(cl *Client, logged engine.LogMark) {
+	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
+	state.direct = directReplies{logged: logged}
+	if !cl.mutedWrite {
+		cl.generation = state.f.safety.generation.Load()
+	}
 }
 
 // closeOverMemory updates the memory of a client if there is a limit, and closes the client if it exceeds maxmemory-clients

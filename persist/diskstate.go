@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"math"
 	"sync/atomic"
 
 	"kvorum/base/clock"
@@ -12,6 +13,8 @@ import (
 type writerProgress struct {
 	at   atomic.Int64 // monotonic ns at which the present round began, or its last write; 0 between rounds
 	owes atomic.Bool  // the round has taken writes whose replies it has not released
+
+	releasedTo atomic.Int64 // offset of the stream up to which it has released replies
 }
 
 // DiskState returns whether the disk keeps the server from serving. awaited says that somebody waits for the AOF writer, whatever it is
@@ -30,4 +33,17 @@ func (s *Store) DiskState(awaited bool) serving.State {
 		return serving.State{Reason: serving.DiskFailing, ForMs: max(now-since, 0) / clock.NsPerMs}
 	}
 	return serving.State{Reason: serving.OK}
+}
+
+// Acknowledgeable returns the offset up to which the AOF has the stream as the reply to a write needs it: written, and with appendfsync
+// always fsynced. Without an AOF that is the largest number. Any goroutine.
+func (a *Log) Acknowledgeable() int64 {
+	if !a.wanted.Load() {
+		return math.MaxInt64
+	}
+	w := a.writer.Load()
+	if w == nil || logState(a.state.Load()) != logOn || a.outdated.Load() {
+		return -1
+	}
+	return max(w.progress.releasedTo.Load(), w.syncedTo.Load())
 }

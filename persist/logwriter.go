@@ -726,6 +726,7 @@ func (w *logWriter) writeRest(last bool) {
 // release sends the replies that wait for effects up to the given number.
 func (w *logWriter) release(number uint64) {
 	w.progress.owes.Store(false)
+	w.progress.releasedTo.Store(w.cursor.Offset())
 	w.log.replies.ReleaseReplies(number)
 }
 

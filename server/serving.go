@@ -3,9 +3,7 @@ package server
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"kvorum/base/clock"
 	"kvorum/base/serving"
 	"kvorum/rules/repl"
 )
@@ -51,40 +49,6 @@ func (s *Server) servingPhase() serving.Reason {
 		return serving.Loading
 	}
 	return serving.OK
-}
-
-// watchDisk acts on a stalled disk until the server ends. It has a goroutine of its own, because cron and the keeper of the AOF may
-// themselves wait for that disk.
-func (s *Server) watchDisk() {
-	for stalled := false; ; {
-		state := s.Serving()
-		if stalled != (state.Reason == serving.DiskStalled) {
-			stalled = !stalled
-			s.noteStall(stalled, state.ForMs)
-		}
-		period := int64(clock.NsPerSec)
-		if stalled {
-			period /= cronPerSec
-		}
-		if stalled && s.eng.IsReplica() {
-			s.front.DropReplies() // these clients must look for the new master
-		}
-
-		select {
-		case <-s.stop:
-			return
-		case <-time.After(time.Duration(s.clock.UntilBeat(period)) + time.Millisecond):
-		}
-	}
-}
-
-func (s *Server) noteStall(stalled bool, forMs int64) {
-	s.eng.SetDiskStalled(stalled)
-	if stalled {
-		s.log.Warningf("The disk is stalled: a write or fsync of the AOF has not returned for %d ms.", forMs)
-	} else {
-		s.log.Noticef("The disk is no longer stalled.")
-	}
 }
 
 // servingField is a row of INFO that only a data server has.

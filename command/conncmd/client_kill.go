@@ -53,6 +53,9 @@ func clientKill(c *command.Ctx) {
 		return
 	}
 	host, me := c.Host, c.Sess
+	if me.IsSentinel() {
+		host.Clients.NoteSentinelKill()
+	}
 	c.Sess.Task = func(w *resp.Writer) {
 		killed := 0
 		host.Clients.EachClient(func(s *command.Session) {

@@ -10,6 +10,7 @@ import (
 	"kvorum/base/num"
 	"kvorum/base/quote"
 	"kvorum/command"
+	"kvorum/resp"
 	"kvorum/rules/repl"
 )
 
@@ -31,7 +32,7 @@ func replconf(c *command.Ctx) {
 		c.Err(command.ErrSyntax)
 		return
 	}
-	if memberRequest(c) {
+	if memberRequest(c) || inheritedRequest(c) {
 		return
 	}
 	r := &c.Sess.Replica
@@ -139,5 +140,17 @@ func filter(c *command.Ctx, list string) bool {
 		}
 		r.Functions = true
 	}
+	return true
+}
+
+// inheritedRequest handles REPLCONF INHERITED id, the question of a master that has yielded, and reports whether the request is that.
+//
+// COMPAT: serving-state: this option is kvorum's own.
+func inheritedRequest(c *command.Ctx) bool {
+	if len(c.Args) != 3 || !c.Is(1, "inherited") || c.Sess.Peer == nil {
+		return false
+	}
+	host, id := c.Host, string(c.Args[2])
+	c.Sess.Task = waiting(func(w *resp.Writer) { w.Int(host.Repl.Inherited(id)) })
 	return true
 }

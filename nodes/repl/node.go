@@ -489,6 +489,12 @@ func (r *Node) RefreshRole() {
 		r.role = r.presentRole()
 		r.eng.SetRole(r.role)
 		r.files.DivertOwn()
+
+		starting := !r.files.Loaded()
+		r.driver.Ask(func(m *rules.Machine) { starting = starting || m.Recovering() })
+		if !starting {
+			r.front.NoteRole(r.role.Replica)
+		}
 	})
 }
 

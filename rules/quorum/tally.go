@@ -121,7 +121,7 @@ func (t *Tally) Oldest() (at int64, ok bool) {
 
 // count takes the marks away that enough members of each list have passed (Q1).
 func (t *Tally) count() {
-	end := min(t.last.end, t.own)
+	end := t.last.end
 	for i := range t.rule.Lists {
 		l := &t.rule.Lists[i]
 		if l.K >= len(l.IDs) {
@@ -138,13 +138,17 @@ func (t *Tally) count() {
 		slices.Sort(t.sorts)
 		end = min(end, t.sorts[len(t.sorts)-1-l.K])
 	}
-	if end < t.rule.Term.Start {
+	safeEnd := min(end, t.own)
+	if safeEnd < t.rule.Term.Start {
 		return // an inherited write that enough members have can still lose against another one (Q4)
 	}
-	t.SafeEnd = max(t.SafeEnd, end)
+	t.SafeEnd = max(t.SafeEnd, safeEnd)
 	n := 0
-	for ; n < len(t.marks) && t.marks[n].end <= end; n++ {
-		t.Safe, t.LeaseFrom = t.marks[n].position, t.marks[n].at
+	for i := 0; i < len(t.marks) && t.marks[i].end <= end; i++ {
+		t.LeaseFrom = t.marks[i].at // the members grant the lease, however slow the master's disk is
+		if t.marks[i].end <= safeEnd {
+			t.Safe, n = t.marks[i].position, i+1
+		}
 	}
 	t.marks = slices.Delete(t.marks, 0, n)
 }

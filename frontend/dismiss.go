@@ -1,0 +1,79 @@
+package frontend
+
+import (
+	"time"
+
+	"kvorum/command"
+	"kvorum/pubsub"
+)
+
+// Clients of Sentinels, such as Lettuce and Jedis, look for the new master only when their connection ends. A Sentinel's CLIENT KILL misses
+// those that come a moment later, and those of a master that has stepped down by itself. So a replaced master dismisses a client when it
+// has refused its request: it sends the error, and closes the connection. A reader of a replica is not refused, and stays.
+//
+// COMPAT: sentinel-dismissal: Redis keeps such clients.
+
+const (
+	// Until one of these times has passed, clients only get the errors. Pipelined requests that were on their way at the failover thus
+	// learn that they have changed nothing, which the end of the connection would hide.
+	demotionGrace = time.Second            // a member of a group steps down before it has a successor
+	killGrace     = 250 * time.Millisecond // a Sentinel has announced the successor
+
+	// lateWriters is for how long after the failover a new client may have been sent here by a Sentinel that has missed it.
+	lateWriters = 30 * time.Second
+	// lateReaders is the same for clients that get LOADING. They may want a replica, so they are dismissed once, after this time.
+	lateReaders = time.Second
+)
+
+// replacement says when this server has ceased to be the master.
+type replacement struct {
+	atMono int64
+	grace  time.Duration
+}
+
+// NoteRole is called when a master has become a replica, or a replica a master. Any goroutine.
+func (f *Frontend) NoteRole(replica bool) {
+	if replica {
+		f.replaced.Store(&replacement{f.Clock.MonoNs(), demotionGrace})
+	} else {
+		f.replaced.Store(nil)
+	}
+}
+
+// NoteSentinelKill implements command.ClientHost. A server that loads refuses REPLICAOF, so this is all that it hears of its successor.
+func (f *Frontend) NoteSentinelKill() {
+	if f.eng.Loading() {
+		f.replaced.Store(&replacement{f.Clock.MonoNs(), killGrace})
+	}
+}
+
+// dismissIfMisdirected is called when requests of a client have been refused, before their replies are held or sent. On its loop.
+func (cl *Client) dismissIfMisdirected() {
+	if cl.Halted() || cl.Flags&command.Postponed != 0 {
+		return // a reply is still to come, so the next requests decide
+	}
+	f, wrote := cl.state.f, cl.Misdirected == command.RefusedWrite
+	cl.Misdirected = 0
+	r := f.replaced.Load()
+	if r == nil {
+		return
+	}
+
+	grace, late := lateReaders, lateReaders
+	if wrote {
+		grace, late = r.grace, lateWriters
+	}
+	since := time.Duration(f.Clock.MonoNs() - r.atMono)
+	age := time.Duration(f.Clock.NowMs()-cl.Created) * time.Millisecond
+	switch {
+	case since <= grace:
+	case cl.ID < f.safety.formerBelow.Load():
+		cl.Ran |= command.Shows // as for a read, which a group refuses to such a client with or without Sentinels
+	case since-age < late && f.hasSentinels():
+		cl.Flags |= command.CloseAfterReply
+	}
+}
+
+func (f *Frontend) hasSentinels() bool {
+	return f.eng.Bus.Subscribers(pubsub.Channel, []byte(command.HelloChannel)) > 0
+}
