@@ -14,7 +14,8 @@ type writerProgress struct {
 	at   atomic.Int64 // monotonic ns at which the present round began, or its last write; 0 between rounds
 	owes atomic.Bool  // the round has taken writes whose replies it has not released
 
-	releasedTo atomic.Int64 // offset of the stream up to which it has released replies
+	releasedTo  atomic.Int64 // offset of the stream up to which it has released replies
+	unawaitedAt atomic.Int64 // monotonic ns at which a round was last seen to hold up nobody
 }
 
 // DiskState returns whether the disk keeps the server from serving. awaited says that somebody waits for the AOF writer, whatever it is
@@ -23,9 +24,12 @@ func (s *Store) DiskState(awaited bool) serving.State {
 	now := s.clock.MonoNs()
 	if w := s.Log.writer.Load(); w != nil {
 		at := w.progress.at.Load()
-		ms := (now - at) / clock.NsPerMs
-		holdsUp := awaited || w.progress.owes.Load()
-		if at != 0 && ms >= serving.StallMs && holdsUp {
+		if at != 0 && !awaited && !w.progress.owes.Load() {
+			// This time must not count later: the master would yield at its next write, before a replica has tried its own disk with it.
+			w.progress.unawaitedAt.Store(now)
+		}
+		ms := (now - max(at, w.progress.unawaitedAt.Load())) / clock.NsPerMs
+		if at != 0 && ms >= serving.StallMs {
 			return serving.State{Reason: serving.DiskStalled, ForMs: ms}
 		}
 	}

@@ -137,6 +137,7 @@ type logWriter struct {
 	loops    loopWrites
 	always   alwaysState
 	progress writerProgress
+	probe    diskProbe
 
 	wake          chan struct{} // look at the stream again
 	stop          chan struct{} // closed: write the rest and end
@@ -224,6 +225,7 @@ func (w *logWriter) run() {
 			byLoops := w.loops.wrote
 			w.loops.wrote = false
 			wait = w.plan(w.round(), byLoops)
+			wait = min(wait, w.probeDisk())
 		}
 		timer.Reset(wait)
 		w.giveTurn()
@@ -465,6 +467,7 @@ func (w *logWriter) write(b []byte, first bool) error {
 	}
 	began := w.log.clock.MonoNs()
 	w.progress.at.Store(began)
+	w.probe.noteWrite(began)
 	if err := w.positions.before(w); err != nil {
 		return err
 	}
