@@ -23,11 +23,13 @@ var (
 		"problem.proxy.down", "problem.down",
 	}
 	// presumedDead adds what would be wrong advice about a server that runs.
-	presumedDead = append([]string{"problem.machine", "problem.slots.lost", "problem.master.alone", "problem.master.manual", "problem.election"}, unreachable...)
-	weakened     = []string{"problem.promise", "problem.sync.failover", "problem.sync.warning", "problem.few"}
-	unlinked     = append([]string{"problem.link", "problem.behind"}, weakened...)
-	wrongRole    = []string{"problem.replica.master", "problem.master.follows"}
-	undecidable  = []string{"problem.cluster", "problem.majority", "problem.proxy"}
+	presumedDead = append([]string{
+		"problem.machine", "problem.slots.lost", "problem.master.alone", "problem.master.manual", "problem.election", "problem.minority",
+	}, unreachable...)
+	weakened    = []string{"problem.promise", "problem.sync.failover", "problem.sync.warning", "problem.few"}
+	unlinked    = append([]string{"problem.link", "problem.behind"}, weakened...)
+	wrongRole   = []string{"problem.replica.master", "problem.master.follows"}
+	undecidable = []string{"problem.cluster", "problem.majority", "problem.proxy"}
 )
 
 // effectsOf has no cycle.
@@ -43,6 +45,7 @@ var effectsOf = map[string]effects{
 	"problem.cut":              {presumedDead, unlinked, undecidable},
 	"problem.election":         {own: slices.Concat(unreachable, unlinked, wrongRole), anywhere: []string{"problem.cluster"}},
 	"problem.election.waits":   {own: slices.Concat(unreachable, unlinked, wrongRole), anywhere: []string{"problem.cluster"}},
+	"problem.minority":         {own: unreachable},
 	"problem.machine":          {unreachable, weakened, undecidable},
 	"problem.stalled":          {own: presumedDead, group: unlinked},
 	"problem.stopping":         {own: presumedDead, group: unlinked},

@@ -55,7 +55,7 @@ type Fix map[string]string
 var problemOrder = []string{
 	"problem.cert.expired", "problem.cert.untrusted", "problem.cert.usage", "problem.moved", "problem.isolated", "problem.protected",
 	"problem.dns.own", "problem.nobody", "problem.unformed", "problem.site.outdated", "problem.site.waits", "problem.site.shard",
-	"problem.election", "problem.election.waits", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
+	"problem.election", "problem.election.waits", "problem.minority", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
 	"problem.stalled", "problem.stopping",
@@ -105,6 +105,7 @@ func problemsOf(p *Picture) []Problem {
 	d.nodesDNS(Warning)
 	d.elections()
 	d.restartWaits()
+	d.lostMajority()
 	d.machines()
 	d.slots()
 	if proxy, backend := p.Unseen(); proxy != nil && p.Resolve(backend) == nil {

@@ -1,0 +1,36 @@
+package survey
+
+import (
+	"slices"
+
+	"kvorum/admin/text"
+)
+
+// lostMajority reports a cluster in which too few masters are left to vote for a failover. A takeover can lose writes, so it is advised
+// only if the nodes confirm the outage: the masters may be out of the survey's reach alone.
+func (d *diagnosis) lostMajority() {
+	shards := d.Holders()
+	orphaned := slices.DeleteFunc(slices.Clone(shards), func(g *Group) bool { return !d.Node(g.Master).silent() })
+	serves := func(n *Node) bool { return n.answers() && n.member.cluster.OK }
+	if !d.Cluster || 2*len(orphaned) < len(shards) || slices.ContainsFunc(d.Nodes, serves) {
+		return
+	}
+
+	var masters, heirs []*Node
+	var fix Fix
+	for _, g := range orphaned {
+		master, heir := d.Node(g.Master), d.Successor(g)
+		masters = append(masters, master)
+		if heir != nil && !heir.IsStandby() && len(d.stranded(g)) == 0 { // the other shards have problems of their own
+			heirs, fix = append(heirs, heir), d.failover(master)
+		}
+	}
+	if heirs == nil {
+		return
+	}
+	p := d.add(Bad, nil, text.Say("problem.minority", len(masters), len(shards), list(addressesOf(masters))), "", fix)
+	p.concerns(masters)
+	for _, heir := range heirs {
+		p.send(heir, "CLUSTER FAILOVER TAKEOVER")
+	}
+}
