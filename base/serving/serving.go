@@ -64,6 +64,13 @@ type Policy struct {
 	Fast      bool  // repl-fast-failover, or a Sentinel's fast-failover
 }
 
+// SharesDiskFault reports whether a master's failed disk may be about to recover too, because a replica's was still failing at failedAtMs
+// (0: never). Disks that fail together do not return at the same instant, so the master's time begins again with the replica's recovery.
+func (p Policy) SharesDiskFault(master Reason, failedAtMs, nowMs int64) bool {
+	after, _ := p.YieldsAfter(master)
+	return master.IsDisk() && failedAtMs != 0 && nowMs-failedAtMs < after
+}
+
 // YieldsAfter returns for how many ms a reason must hold until the master yields; yields is false if it stays.
 func (p Policy) YieldsAfter(r Reason) (ms int64, yields bool) {
 	timeout := max(p.TimeoutMs, yieldMinMs)

@@ -84,6 +84,9 @@ func (l *instanceLink) pong(v *resp.Value) {
 	if n != nil {
 		h, t = &n.health, &n.timer
 	}
+	for _, peer := range l.peers {
+		peer.watch.noteRejoin(peer)
+	}
 	h.lastReply = m.now
 	text := string(v.Str)
 	excused := n != nil && n.noteDiskError(text)

@@ -171,6 +171,8 @@ type Node struct {
 	correctedAt   int64             // time at which the server was last told to follow the master again
 	orderRefused  bool              // a command of the present transaction was refused that the change of role can do without
 	refused       map[string]string // errors of either link that say that a password or a right is missing, by command
+
+	diskFailedAt int64 // time of the last INFO that reported a failed disk; 0: none has
 }
 
 // report is the part of a nodeinfo.Status that a Sentinel keeps. The whole is several times as large.
@@ -330,6 +332,7 @@ type failover struct {
 // election is what a Watch remembers of attempts to replace its master.
 type election struct {
 	notBefore int64 // no attempt begins by itself before this time
+	excused   int64 // beginning of the last silence of the master that noteRejoin has excused
 	votedAt   int64 // time of the last vote; 0 if there was none in this run
 	rounds    int   // votes since the master failed, for this Sentinel or for others
 	failed    int   // attempts since the master failed that did not lead to a new one

@@ -74,6 +74,9 @@ func (n *Node) noteOffset(offset int64) {
 
 // noteServing is called after each INFO, with the reason of the one before.
 func (n *Node) noteServing(before serving.Reason) {
+	if n.serving.Reason.IsDisk() {
+		n.diskFailedAt = n.watch.machine.now
+	}
 	if n.serving.Reason == before {
 		return
 	}
@@ -122,6 +125,8 @@ func (w *Watch) yieldObstacle() string {
 	switch {
 	case heir == nil:
 		return "no replica can be promoted"
+	case w.policy().SharesDiskFault(reason, heir.diskFailedAt, w.machine.now):
+		return "the disk of the replica that would be promoted has only just recovered"
 	case reason.IsDisk() && justReplaced:
 		return "the disk of the previous master failed less than a minute ago"
 	case master.syncEnabled:
