@@ -167,7 +167,7 @@ func (now siting) automaticRemedy() string {
 		}
 		longest = max(longest, info.SpreadDelaySec)
 	}
-	return fmt.Sprintf("The nodes do this themselves after %d seconds without changes (cluster-spread-delay).", longest)
+	return fmt.Sprintf("The nodes do this themselves after %d seconds without changes (cluster-spread-delay), or sooner with cluster-spread-first-delay.", longest)
 }
 
 // checkWithout returns an error unless a host or zone may stop now. checked is the result of the other checks.

@@ -95,6 +95,7 @@ var clusterRows = []Directive{
 	{Name: "cluster-physical-host", Kind: KindString, Flags: EmptyIsUnset, check: checkPhysicalHost},
 	{Name: "cluster-site", Kind: KindString, Flags: EmptyIsUnset, check: checkSite},
 	{Name: "cluster-spread-delay", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
+	{Name: "cluster-spread-first-delay", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "cluster-plain-port", Kind: KindInt, Flags: Immutable, Max: portMax, Default: "0"},
 	{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: KindInt, Max: intMax, Default: "10"},
 	{Name: "cluster-replica-no-failover", Alias: "cluster-slave-no-failover", Kind: KindBool, Default: "no"},

@@ -226,6 +226,7 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		Host: cfg.String("cluster-physical-host"), Zone: cfg.String("availability-zone"), Site: cfg.String("cluster-site"),
 		FastFailover: cfg.Bool("repl-fast-failover"),
 		SpreadDelay:  cfg.Int("cluster-spread-delay") * clock.MsPerSec,
+		SpreadFirst:  cfg.Int("cluster-spread-first-delay") * clock.MsPerSec,
 		Client:       clientAddress(cfg).Checked(),
 	}
 }

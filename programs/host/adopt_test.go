@@ -64,6 +64,9 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 		for _, name := range laterDefaults {
 			applies := kind == "sentinel" || name != "min-replicas-to-write"
 			applies = applies && name != restartWait // the samples lack --sync
+			if name == spreadSooner {
+				applies = kind == "cluster"
+			}
 			if strings.Contains(listed, string(name)+":") != applies {
 				t.Errorf("%s: the listing is wrong about %s:\n%s", kind, name, listed)
 			}

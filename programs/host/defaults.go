@@ -11,9 +11,10 @@ const (
 	lagTarget    laterDefault = "repl-lag-target"
 	fastFailover laterDefault = "fast-failover"
 	minReplicas  laterDefault = "min-replicas-to-write"
+	spreadSooner laterDefault = "spread-sooner"
 )
 
 // laterDefaults are those that a new deployment gets. Their names are in files, and never change.
-var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics, restartWait}
+var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics, restartWait, spreadSooner}
 
 func (d *deployment) hasDefault(name laterDefault) bool { return slices.Contains(d.Defaults, name) }

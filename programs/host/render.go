@@ -137,6 +137,9 @@ func (r renderer) server(t *text, s service) {
 func (r renderer) clusterNode(t *text, s service) {
 	t.line("\n# The cluster fails over after %d seconds, and spreads its masters over the hosts again after 5 stable minutes.", r.failureTimeoutMs()/1000)
 	t.line("cluster-enabled yes\ncluster-node-timeout %d\ncluster-spread-delay 300\ncluster-allow-replica-migration no", r.failureTimeoutMs())
+	if r.hasDefault(spreadSooner) {
+		t.line("# Unless a host keeps failing, 5 stable seconds are enough.\ncluster-spread-first-delay 5")
+	}
 	t.line("cluster-physical-host %s", s.host)
 	if r.hasSites() {
 		t.line("cluster-site %s", r.siteName(r.host.Second))

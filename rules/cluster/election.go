@@ -304,6 +304,7 @@ func (m *Machine) endMutual(master *Node) {
 // takeOver makes this node the master for all slots of its master, and tells everybody.
 func (m *Machine) takeOver() {
 	old := m.self.master
+	m.noteRelapse(old)
 	m.setMaster(m.self)
 	m.act(DataAction{Kind: BecomeMaster})
 	for s := old.slots.Next(0); s < slot.Count; s = old.slots.Next(s + 1) {

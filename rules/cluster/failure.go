@@ -103,6 +103,7 @@ func (m *Machine) watchNodes() {
 		if n.votes() {
 			patience = max(timeout, n.timeout) // the node takes writes for so long after it was answered
 		}
+		silent = min(silent, m.now-n.excusedAt)
 		if n.pingSent != 0 && silent > patience {
 			m.doubt(n)
 		} else if n.pingSent != 0 {

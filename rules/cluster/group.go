@@ -353,7 +353,7 @@ func (m *Machine) HasStranger() bool { return m.group.warned }
 // nothing, and the other masters, which still reach it, see no failure.
 func (m *Machine) resign() {
 	g, voters := &m.group, m.sight.Group.VotersIfQuorumLost
-	if voters == 0 || !m.self.votes() {
+	if voters == 0 || !m.self.votes() || !m.electionPossible(voters) {
 		g.desertedAt = 0
 		return
 	}
@@ -361,10 +361,9 @@ func (m *Machine) resign() {
 		g.desertedAt = m.now
 	}
 
-	electionPossible := m.self.working() >= voters
 	waitedEnough := m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout
 	toldLately := m.now-g.toldAt < lossRepeat
-	if !electionPossible || !waitedEnough || toldLately {
+	if !waitedEnough || toldLately {
 		return
 	}
 
@@ -373,4 +372,10 @@ func (m *Machine) resign() {
 	}
 	g.toldAt = m.now
 	m.callDown(m.self)
+}
+
+// electionPossible reports whether this master knows that enough of its replicas work. In a minority it would not learn of their failure,
+// and its FAIL message would arrive only when the network is back.
+func (m *Machine) electionPossible(voters int) bool {
+	return m.self.working() >= voters && m.mastersHeard() >= m.majority()
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/serving"
 	"kvorum/base/slot"
 	"kvorum/rules/cluster/bus"
 )
@@ -73,5 +74,25 @@ func TestOnlyAnElectionInTheOwnShardLeadsToVotes(t *testing.T) {
 		if m.election.asked == moved {
 			t.Errorf("moved since its election: %t; asks for votes: %t", moved, m.election.asked)
 		}
+	}
+}
+
+// The cluster may demote a master before its group has heard of that.
+func TestDemotedMasterDoesNotAskForItsSlotsBack(t *testing.T) {
+	m, successor := impairedMaster(t, serving.OK)
+	sight := Sight{Offset: 70, Group: GroupSight{InGroup: true, Name: "g", Epoch: 2}}
+	slots := *m.self.slots
+	promoted := bus.Header{Type: bus.Ping, Sender: successor.ID, Epoch: 7, ConfigEpoch: 7, Flags: bus.Master, Slots: &slots}
+	m.Step(200, sight, Accepted{Link: Inbound})
+	m.Step(200, sight, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
+	m.Tick(300, sight)
+	if m.self.master != successor || m.election.asked {
+		t.Fatalf("it follows its successor: %t; it asks for votes: %t", m.self.master == successor, m.election.asked)
+	}
+
+	sight.Group.Epoch = 4
+	m.Tick(400, sight)
+	if !m.election.asked {
+		t.Error("it has won a later election, and does not ask for votes")
 	}
 }

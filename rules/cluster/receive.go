@@ -78,6 +78,9 @@ func (m *Machine) senderOf(l *busLink) *Node {
 // hear notes what every packet says about its sender.
 func (m *Machine) hear(n *Node) {
 	p := &m.packet
+	if m.restoresMajority(n) {
+		m.discardSuspicions()
+	}
 	n.heardAt, n.rosterSum, n.pardons, n.member = m.now, p.Roster, p.Pardons, p.Member
 	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
 	n.fast = p.Fast
@@ -100,6 +103,7 @@ func (m *Machine) hear(n *Node) {
 		m.dirty = true // CLUSTER SLOTS shows replicas that have data
 	}
 	n.Offset = p.Offset
+	n.lagging = n.master == m.self && m.sight.Offset-p.Offset > successorLagBytesMax
 	n.serving = p.Flags&bus.Master != 0 && !p.Failing && p.Marks&bus.Paused == 0
 	if m.self.master == n {
 		m.noteMasterEnd()

@@ -14,6 +14,13 @@ import (
 // Failovers can leave so many masters in one host or zone that its loss would cost the majority. When nothing has changed for
 // cluster-spread-delay, each replica asks package placement for the next step, and the one that it names starts a coordinated failover.
 // There is no coordinator: two replicas that act on different views each make a safe failover, and the next plan corrects the result.
+//
+// cluster-spread-first-delay shortens the wait, but a host that keeps crashing must not get masters back each time. Its own nodes forget
+// with each restart, so the others remember:
+//
+//	a replica is Attempting ─► its shard notes the time ─► it fails within cluster-spread-delay ─► its successor is Relapsed
+//
+// While any node is Relapsed, all shards use the long delay: otherwise the plan would give that host the master of another shard.
 
 const (
 	// AvoidSecMax is the longest time for which Avoid suspends balancing towards a node.
@@ -21,14 +28,19 @@ const (
 
 	backoffMax    = 10   // doublings of the delay after failovers that have failed
 	offsetFreshMs = 2000 // age up to which the master's last packet shows whether a replica has caught up
+
+	successorLagBytesMax = 1 << 20 // writes pause until a successor has caught up, so with more lag its placement does not count
 )
 
 // spreading is the state of automatic balancing.
 type spreading struct {
-	changedAt  int64 // time of the last change of roles, slots, reachability or a bus.Placement
-	attempting bool  // this node has started a failover
-	failures   int   // of such failovers in a row
-	avoidUntil int64
+	changedAt   int64 // time of the last change of roles, slots, reachability or a bus.Placement
+	plannedAt   int64 // time of the last plan that had no step for this node
+	attemptedAt int64 // last time at which a node of this shard was Attempting; 0: never
+	relapsed    bool  // until nothing has changed for cluster-spread-delay
+	attempting  bool  // this node has started a failover
+	failures    int   // of such failovers in a row
+	avoidUntil  int64
 }
 
 // restartDelay postpones the next plan by the whole delay.
@@ -52,6 +64,12 @@ func (m *Machine) ownPlacement() bus.Placement {
 	if m.AvoidedMs(m.now) > 0 {
 		p.State |= bus.Avoided
 	}
+	if m.spread.attempting {
+		p.State |= bus.Attempting
+	}
+	if m.spread.relapsed {
+		p.State |= bus.Relapsed
+	}
 	importing, migrating := m.Opened()
 	switch {
 	case !m.self.IsReplica():
@@ -64,10 +82,10 @@ func (m *Machine) ownPlacement() bus.Placement {
 	return p
 }
 
-// inSync reports whether this replica has its master's data, and follows its stream.
+// inSync reports whether this replica has its master's data, follows its stream, and can store it.
 func (m *Machine) inSync() bool {
 	s := &m.sight
-	follows := s.Linked && !s.Stopped && !s.Ending
+	follows := s.Linked && !s.Stopped && !s.Ending && !s.Serving.Reason.IsDisk()
 	complete := !m.data.foreign && !s.Diverged && m.data.lacks.slots == noSlots
 	outsideGroup := s.Group.MayLackWrites || m.inTransit()
 	return follows && complete && !outsideGroup
@@ -83,6 +101,9 @@ func (m *Machine) tellPlacement() {
 }
 
 func (m *Machine) learnPlacement(n *Node, p bus.Placement) {
+	if p.Is(bus.Attempting) && n.Shard == m.self.Shard {
+		m.spread.attemptedAt = m.now
+	}
 	if n.placement != p {
 		n.placement = p
 		m.restartDelay()
@@ -124,6 +145,18 @@ func (m *Machine) appendLayout(layout placement.Cluster) placement.Cluster {
 		layout = append(layout, p)
 	}
 	return layout
+}
+
+// bestPlacedReplica returns the replica whose promotion spreads the masters best, or nil if none on another host is in sync.
+func (m *Machine) bestPlacedReplica() *Node {
+	layout := m.Layout()
+	level := layout.Level()
+	for _, r := range m.self.replicas {
+		if p := layout.ByID(r.idText()); p != nil && r.lagging {
+			p.Ineligible = true
+		}
+	}
+	return m.Find([]byte(layout.Successor(level, m.self.idText())))
 }
 
 // verdicts caches the rows of CLUSTER INFO about a layout. Comparing two layouts is much cheaper than judging one.
@@ -170,8 +203,14 @@ func (m *Machine) spreadMasters() {
 	if s.attempting {
 		m.endSpreadAttempt()
 	}
-	due := m.settings.SpreadDelay > 0 && m.now-s.changedAt >= m.spreadDelay()
-	if !due || m.self.master == nil || !m.maySpread() {
+	if m.now-s.changedAt >= m.settings.SpreadDelay {
+		s.relapsed = false
+	}
+	if m.settings.SpreadDelay == 0 || m.self.master == nil {
+		return
+	}
+	due := m.now-max(s.changedAt, s.plannedAt) >= m.spreadDelay()
+	if !due || !m.maySpread() {
 		return
 	}
 	layout := m.Layout()
@@ -179,7 +218,7 @@ func (m *Machine) spreadMasters() {
 	step, ok := layout.NextCure(level)
 	if !ok || step.Replica != m.self.ID.String() {
 		s.failures = 0
-		m.restartDelay() // so that a stable cluster plans only once per delay
+		s.plannedAt = m.now // so that a stable cluster plans only once per delay
 		return
 	}
 	master := m.self.master
@@ -211,7 +250,28 @@ func (m *Machine) maySpread() bool {
 	})
 }
 
-func (m *Machine) spreadDelay() int64 { return m.settings.SpreadDelay << m.spread.failures }
+// spreadDelay returns for how many ms nothing must have changed before the next step.
+func (m *Machine) spreadDelay() int64 {
+	first, failures := m.settings.SpreadFirst, m.spread.failures
+	relapsed := func(n *Node) bool { return n.placement.Is(bus.Relapsed) && !n.unreachable() }
+	if first == 0 || failures > 0 || slices.ContainsFunc(m.list, relapsed) {
+		return m.settings.SpreadDelay << failures
+	}
+	return min(first, m.settings.SpreadDelay)
+}
+
+// noteRelapse is called when this replica is promoted. A planned failover, as in a rolling restart, is no failure.
+func (m *Machine) noteRelapse(old *Node) {
+	s := &m.spread
+	planned := m.manual.offset >= 0 && !old.condition.IsDisk()
+	spreadLately := s.attemptedAt != 0 && m.now-s.attemptedAt < m.settings.SpreadDelay
+	if planned || !spreadLately || m.settings.SpreadFirst == 0 {
+		return
+	}
+	s.relapsed = true
+	m.log(logx.LevelNotice, "This shard has failed soon after the masters were spread. They are spread again after %d stable seconds (cluster-spread-delay).",
+		m.settings.SpreadDelay/1000)
+}
 
 func (m *Machine) endSpreadAttempt() {
 	m.spread.attempting = false

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/serving"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -62,5 +63,58 @@ func TestNodeOfAnotherServerDisablesSpreading(t *testing.T) {
 	m.readExtensions(sibling) // of a packet without any
 	if !before || m.maySpread() {
 		t.Errorf("spreading before: %t, after: %t", before, m.maySpread())
+	}
+}
+
+// Otherwise a master that has yielded would get its slots back within seconds.
+func TestNoMasterIsSpreadToAFailedDisk(t *testing.T) {
+	for _, reason := range []serving.Reason{serving.OK, serving.DiskStalled, serving.DiskFailing} {
+		m, _ := replicaOfTwoShards(t)
+		m.Tick(100, Sight{Offset: 70, Linked: true, Serving: serving.State{Reason: reason}})
+		if ineligible := m.Layout().ByID(m.self.idText()).Ineligible; ineligible != reason.IsDisk() {
+			t.Errorf("%s: ineligible: %t", reason, ineligible)
+		}
+	}
+}
+
+func TestOnlyAFailureIsARelapse(t *testing.T) {
+	for name, test := range map[string]struct {
+		pausedAt int64
+		master   serving.Reason
+		delay    int64
+	}{
+		"crash":        {-1, serving.OK, 300_000},
+		"stalled disk": {70, serving.DiskStalled, 300_000},
+		"reboot":       {70, serving.OK, 5000},
+	} {
+		m, _ := replicaOfTwoShards(t)
+		m.settings.SpreadDelay, m.settings.SpreadFirst = 300_000, 5000
+		m.learnPlacement(m.self.master, bus.Placement{State: bus.Placed | bus.Attempting})
+		m.manual.offset, m.self.master.condition = test.pausedAt, test.master
+		m.takeOver()
+		m.tellPlacement()
+		if m.spreadDelay() != test.delay {
+			t.Errorf("%s: the delay is %d ms", name, m.spreadDelay())
+		}
+	}
+}
+
+// The replica on host A shares the master's host, and B has a master already.
+func TestStoppingMasterChoosesByPlacement(t *testing.T) {
+	const end = 10 * successorLagBytesMax
+	for lagOfC, want := range map[int64]string{100: "C", 2 * successorLagBytesMax: "B"} {
+		m, _ := impairedMaster(t, serving.OK)
+		m.remove(m.self.replicas[0])
+		m.sight.Offset, m.self.placement.Host, m.slots.owner[10000].placement.Host = end, "A", "B"
+		m.hear(m.slots.owner[10000])
+		for host, lag := range map[string]int64{"A": 0, "B": 10, "C": lagOfC} {
+			r := m.newNode(m.newID(), bus.Replica)
+			m.join(r, m.self)
+			r.placement, m.packet.Offset = bus.Placement{State: bus.Placed, Host: host}, end-lag
+			m.hear(r)
+		}
+		if all := m.Successors(); len(all) != 3 || all[0].placement.Host != want {
+			t.Errorf("C lags by %d bytes: the first of %d successors is on %s", lagOfC, len(all), all[0].placement.Host)
+		}
 	}
 }

@@ -80,6 +80,7 @@ type Settings struct {
 	ManualTimeout  int64 // cluster-manual-failover-timeout, ms
 	BanMs          int64 // cluster-blacklist-ttl: how long a node that CLUSTER FORGET removed cannot come back
 	SpreadDelay    int64 // cluster-spread-delay, ms
+	SpreadFirst    int64 // cluster-spread-first-delay, ms; 0: SpreadDelay
 	Barrier        int   // cluster-migration-barrier
 	NoFailover     bool  // cluster-replica-no-failover
 	FastFailover   bool  // repl-fast-failover
@@ -151,6 +152,7 @@ type Node struct {
 	pingSent  int64    // time of the oldest Ping without an answer; 0: none waits
 	pongAt    int64    // time of the last Pong, from the node or as others say
 	heardAt   int64    // time of the last packet
+	excusedAt int64    // its silence before this time does not count (rejoin.go)
 	gossiped  uint64   // number of the last packet that had gossip about the node
 	reports   []report
 
@@ -209,9 +211,11 @@ type Node struct {
 	serving        bool             // by its last packet, the node is a master that takes writes
 	position       lineage.Position // of the data of a node in this shard
 
-	fast      bool // the node says that it has repl-fast-failover
-	crash     crash.Detector
-	condition serving.Reason // whether a node of this shard can serve, by its last packet
+	fast         bool // the node says that it has repl-fast-failover
+	crash        crash.Detector
+	condition    serving.Reason // whether a node of this shard can serve, by its last packet
+	diskFailedAt int64          // time of its last packet that reported a failed disk; 0: none has
+	lagging      bool           // by its last packet, this replica of this node is too far behind for a quick planned failover
 
 	taken Address // former bus address of the node, at which another one has answered
 

@@ -70,10 +70,14 @@ func (m *Machine) yieldIfDue() {
 	}
 }
 
+func (m *Machine) yieldPolicy() serving.Policy {
+	return serving.Policy{TimeoutMs: m.settings.Timeout, Fast: m.settings.FastFailover}
+}
+
 // yieldsTo returns the replica to which this master should yield now. If it stays although its time is up, the log says why.
 func (m *Machine) yieldsTo() *Node {
 	state := m.sight.Serving
-	after, yields := serving.Policy{TimeoutMs: m.settings.Timeout, Fast: m.settings.FastFailover}.YieldsAfter(state.Reason)
+	after, yields := m.yieldPolicy().YieldsAfter(state.Reason)
 	replacesData := state.Reason == serving.Loading // no offset says what a replica must have
 	if !yields || state.ForMs < after || replacesData {
 		m.yield.obstacle = ""
@@ -96,7 +100,8 @@ func (m *Machine) findHeir(reason serving.Reason) (heir *Node, obstacle string) 
 		needed = m.sight.RecoveryTarget
 	}
 	for _, r := range m.self.replicas {
-		if r.condition != serving.OK || r.unreachable() || !r.isActive() {
+		healthy := r.condition == serving.OK && !m.yieldPolicy().SharesDiskFault(reason, r.diskFailedAt, m.now)
+		if !healthy || r.unreachable() || !r.isActive() {
 			continue
 		}
 		able++
@@ -169,6 +174,9 @@ func (m *Machine) withdrawResignation() {
 func (m *Machine) learnServing(n *Node) {
 	told, s := &m.packet.Serving, &m.sight
 	n.condition = told.Reason
+	if told.Reason.IsDisk() {
+		n.diskFailedAt = m.now
+	}
 	if n != m.self.master || told.Successor != m.self.ID || m.manual.until != 0 {
 		return
 	}

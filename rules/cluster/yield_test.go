@@ -35,12 +35,18 @@ func TestWhichMasterYields(t *testing.T) {
 		change         func(m *Machine, replica *Node)
 		names, resigns bool
 	}{
-		"stalled":               {reason: serving.DiskStalled, names: true},
-		"too briefly":           {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.sight.Serving.ForMs = 4999 }},
-		"full":                  {reason: serving.DiskFailing},
-		"full, fast":            {reason: serving.DiskFailing, names: true, change: func(m *Machine, _ *Node) { m.settings.FastFailover = true }},
-		"one after another":     {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.yield.askedAt = 1 }},
-		"both disks":            {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.condition = serving.DiskFailing }},
+		"stalled":           {reason: serving.DiskStalled, names: true},
+		"too briefly":       {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.sight.Serving.ForMs = 4999 }},
+		"full":              {reason: serving.DiskFailing},
+		"full, fast":        {reason: serving.DiskFailing, names: true, change: func(m *Machine, _ *Node) { m.settings.FastFailover = true }},
+		"one after another": {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.yield.askedAt = 1 }},
+		"both disks":        {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.condition = serving.DiskFailing }},
+		"replica recovers first": {reason: serving.DiskStalled, change: func(m *Machine, r *Node) {
+			tellServing(m, r, bus.Serving{Reason: serving.DiskStalled})
+			tellServing(m, r, bus.Serving{Reason: serving.OK})
+		}},
+		"only the replica recovers": {reason: serving.DiskStalled, names: true, change: func(m *Machine, r *Node) { r.diskFailedAt = m.now - 5000 }},
+
 		"older replica":         {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.condition = serving.Unknown }},
 		"replica behind":        {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.Offset = 69 }},
 		"nofailover":            {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.Flags |= bus.NoFailover }},
@@ -92,5 +98,31 @@ func TestMasterCountsAsRedisOnlyUntilItTellsItsTimeout(t *testing.T) {
 	m.finish()
 	if m.health.mixed {
 		t.Error("the cluster still counts as mixed")
+	}
+}
+
+func tellServing(m *Machine, sender *Node, told bus.Serving) {
+	m.packet.Serving = told
+	m.learnServing(sender)
+}
+
+// The master's disk may return at any moment, and then it acknowledges writes until it is paused.
+func TestSuccessorOfAStalledMasterWaitsForItsLastWrites(t *testing.T) {
+	m, _ := replicaOfTwoShards(t)
+	master := m.self.master
+	asksAt := func(offset int64, event func()) bool {
+		m.Change(100, Sight{Offset: offset, Linked: true, Serving: serving.State{Reason: serving.OK}}, event)
+		m.elect()
+		return m.election.asked
+	}
+	if asksAt(70, func() { tellServing(m, master, bus.Serving{Reason: serving.DiskStalled, Successor: m.self.ID}) }) {
+		t.Fatal("it asks for votes before the master has paused")
+	}
+	m.packet.Marks, m.packet.Offset, m.packet.Claims = bus.Paused, 90, master.slots[:]
+	if asksAt(70, func() { m.hear(master) }) {
+		t.Fatal("it asks for votes without the last writes")
+	}
+	if !asksAt(90, func() {}) {
+		t.Error("it has all writes, and does not ask for votes")
 	}
 }

@@ -5,7 +5,10 @@ package placement
 // the path's last edge first never raises the largest number of masters in a domain, and shortens the path, so the steps end. Without
 // such a path that number is minimal. Single moves would miss layouts in which a master must first make room for another.
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Failover is a planned failover, by node IDs.
 type Failover struct{ Replica, Master string }
@@ -97,4 +100,29 @@ func (c Cluster) NextEvacuation(level Level) (Failover, bool) {
 		}
 	}
 	return Failover{}, false
+}
+
+// Successor returns the ID of the replica that should replace a master which stops, or "". It is in the domain with the fewest other
+// masters, and not on the master's host, which may be about to reboot.
+func (c Cluster) Successor(level Level, masterID string) string {
+	shards := c.shards()
+	at := slices.IndexFunc(shards, func(s shard) bool { return s.master().ID == masterID })
+	if at < 0 {
+		return ""
+	}
+	host := shards[at].master().Host
+	candidates := slices.DeleteFunc(shards[at].successors(), func(n *Node) bool { return n.Host == host })
+	if len(candidates) == 0 {
+		return ""
+	}
+
+	others := countMasters(slices.Concat(shards[:at], shards[at+1:]), level)
+	load := func(n *Node) int { return others.in[n.Domain(level)] }
+	slices.SortStableFunc(candidates, func(a, b *Node) int { return cmp.Or(load(a)-load(b), cmp.Compare(a.Domain(level), b.Domain(level))) })
+	least := load(candidates[0])
+	candidates = slices.DeleteFunc(candidates, func(n *Node) bool { return load(n) > least })
+
+	// The masters of one host stop together, and see the same numbers. So they take turns among equal domains.
+	turn := countMasters(shards[:at], Host).in[host]
+	return candidates[turn%len(candidates)].ID
 }

@@ -150,3 +150,13 @@ func BenchmarkVerdictOf1000Nodes(b *testing.B) {
 		c.Verdict(Host)
 	}
 }
+
+func TestMastersThatStopTogetherChooseDifferentHosts(t *testing.T) {
+	var c Cluster
+	for _, id := range []string{"1", "2"} {
+		c = append(c, Node{ID: id, Host: "A", HasSlots: true}, Node{ID: id + "B", MasterID: id, Host: "B"}, Node{ID: id + "C", MasterID: id, Host: "C"})
+	}
+	if first, second := c.Successor(Host, "1"), c.Successor(Host, "2"); first != "1B" || second != "2C" {
+		t.Errorf("the successors are %s and %s", first, second)
+	}
+}

@@ -53,6 +53,7 @@ type member struct {
 	site         string
 	physicalHost string
 	spreadDelay  int64 // ms
+	spreadFirst  int64 // ms
 }
 
 // driftSteps and driftMost say that the clock of a node is wrong by 5 ms per second at most.
@@ -89,7 +90,8 @@ func (n *member) changeMachine(fn func(), done func(error)) {
 func (n *member) settings() cluster.Settings {
 	return cluster.Settings{
 		Timeout: n.timeout, ValidityFactor: 10, ReplicaPing: 10_000, ManualTimeout: 5000, BanMs: 60_000, Barrier: 1, MovesReplicas: true,
-		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, SpreadDelay: n.spreadDelay, Site: n.site,
+		NeedsAllSlots: true, Port: 1000 + n.id, BusPort: busPort + n.id, Hostname: n.name, Host: n.physicalHost, Site: n.site,
+		SpreadDelay: n.spreadDelay, SpreadFirst: n.spreadFirst,
 		FastFailover: n.r.fast && (n.r.sync == nil || !n.r.sync.hosts[n.id].older),
 	}
 }

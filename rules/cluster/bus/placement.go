@@ -17,11 +17,13 @@ type PlacementState uint8
 
 // The bits of a PlacementState.
 const (
-	Placed    PlacementState = 1 << iota // always set
-	Spreads                              // cluster-spread-delay is not 0
-	Avoided                              // maintenance is ahead
-	Unsynced                             // a replica that lacks its master's data, or its link
-	Migrating                            // a master that imports or exports slots
+	Placed     PlacementState = 1 << iota // always set
+	Spreads                               // cluster-spread-delay is not 0
+	Avoided                               // maintenance is ahead
+	Unsynced                              // a replica that lacks its master's data, its link, or a working disk
+	Migrating                             // a master that imports or exports slots
+	Attempting                            // the node has started a failover to spread the masters
+	Relapsed                              // the node has replaced a master that failed soon after such a failover
 )
 
 // Is reports whether one of some bits is set.

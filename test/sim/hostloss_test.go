@@ -1,0 +1,73 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+)
+
+// Three shards on three hosts, with cluster-spread-first-delay as kvorum init writes it.
+
+const longSpreadDelay = 60_000
+
+func forEachHostLayout(t *testing.T, trial func(r *ring)) {
+	t.Parallel()
+	for _, sync := range []bool{false, true} {
+		t.Run(fmt.Sprint("sync=", sync), func(t *testing.T) {
+			start, replicas := newCluster, 1
+			if sync {
+				start, replicas = newSyncCluster, 2
+			}
+			r := start(t, max(*flagSeed, 1), 3, replicas)
+			r.latencyMost = lanLatencyMs
+			for i, n := range r.members {
+				n.physicalHost, n.spreadDelay, n.spreadFirst = "ABCBCACAB"[i:i+1], longSpreadDelay, 5000
+			}
+			r.enableFastNodes()
+			trial(r)
+		})
+	}
+}
+
+func (r *ring) onHost(host string, do func(*member)) {
+	for _, n := range r.members {
+		if n.physicalHost == host {
+			do(n)
+		}
+	}
+}
+
+// loseHost crashes a host, awaits the failovers, and returns when the host has rejoined.
+func (r *ring) loseHost(host string) {
+	r.onHost(host, (*member).crash)
+	r.await("all shards take writes without host "+host, 3*clusterTimeout, func() bool {
+		return len(r.shardHosts()) == 3 && all(r.members, func(n *member) bool { return !n.up || n.view.Replica || n.takesWrites() })
+	})
+	r.onHost(host, (*member).restart)
+	r.await("the host has rejoined", settleMs, func() bool { return r.trouble() == "" })
+}
+
+func TestHostsFailOneAfterAnother(t *testing.T) {
+	forEachHostLayout(t, func(r *ring) {
+		for _, host := range []string{"A", "B", "C"} {
+			r.loseHost(host)
+			r.awaitSpread(11_000)
+		}
+	})
+}
+
+func TestCrashingHostGetsMastersBackQuicklyOnlyOnce(t *testing.T) {
+	forEachHostLayout(t, func(r *ring) {
+		r.loseHost("A")
+		r.awaitSpread(11_000)
+		r.run(3000)
+		for range 3 {
+			r.loseHost("A")
+			r.expectNoFailover(longSpreadDelay / 2)
+		}
+		r.awaitSpread(longSpreadDelay)
+
+		r.run(longSpreadDelay + 1000)
+		r.loseHost("A")
+		r.awaitSpread(11_000)
+	})
+}
