@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -166,7 +167,7 @@ func (f *stateFiles) writeLocked(s *rules.State) error {
 			_ = former.write(&rules.State{}) // the operator has probably left this directory because it fails
 		}
 	}
-	if err := f.places[last].write(s); err != nil {
+	if err := f.places[last].write(s); err != nil && !f.places[last].revokeIntact(s) {
 		return err
 	}
 	f.state = *s
@@ -267,4 +268,25 @@ func (f *stateFile) write(s *rules.State) (err error) {
 		return err
 	}
 	return f.fs.SyncDir(f.dir)
+}
+
+// revokeIntact stores a state without needing free space, if the file differs from it only by saying that the member is intact. Disks
+// often fill together, and replicas that cannot record this acknowledge nothing, so that even reads would fail.
+//
+// It overwrites the value of State.Intact in place. Any change makes the value invalid, so a torn write does no harm.
+func (f *stateFile) revokeIntact(s *rules.State) bool {
+	text, _ := vfs.ReadFile(f.fs, f.path()) // an empty text is no state
+	stored, err := rules.ParseState(text)
+	custody := []byte(stored.Intact)
+	stored.Intact = ""
+	if err != nil || bytes.Count(text, custody) != 1 || !bytes.Equal(stored.Text(), s.Text()) {
+		return false
+	}
+
+	file, err := f.fs.Edit(f.path())
+	if err != nil {
+		return false
+	}
+	_, err = file.WriteAt(bytes.Repeat([]byte("-"), len(custody)), int64(bytes.Index(text, custody)))
+	return errors.Join(err, file.Sync(), file.Close(), f.fs.SyncDir(f.dir)) == nil
 }

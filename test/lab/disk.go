@@ -47,7 +47,7 @@ func (d *disk) mount(p *instance) vfs.FS {
 		switch {
 		case p.alive.Err() != nil:
 			return errfs.ErrCrashed
-		case d.full.Load() && (op.Name == "write" || op.Name == "preallocate" || op.Name == "mkdir"):
+		case d.full.Load() && (op.Name == "write" && !op.InPlace || op.Name == "preallocate" || op.Name == "mkdir"):
 			return syscall.ENOSPC
 		}
 		return nil

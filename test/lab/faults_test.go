@@ -127,6 +127,18 @@ func stallDisks(t *trial) {
 
 func fillDisk(t *trial) { t.during(t.victim.Host.SetDiskFull) }
 
+// fillAllDisks also checks that reads go on. The master's disk is the last to fill.
+func fillAllDisks(t *trial) {
+	for _, h := range t.Hosts {
+		h.SetDiskFull(h != t.master.Host)
+		defer h.SetDiskFull(false)
+	}
+	time.Sleep(2 * writeEvery)
+	t.master.Host.SetDiskFull(true)
+	time.Sleep(t.timeLeft())
+	t.master.Must("GET", tag+"0")
+}
+
 // crowdOut connects clients to the victim, and lowers maxclients to their number. So no place becomes free until they leave.
 func (t *trial) crowdOut() (leave func()) {
 	const crowd = 60

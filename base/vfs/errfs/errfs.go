@@ -32,6 +32,8 @@ type Op struct {
 	Name   string // "write", "sync", "rename", ...
 	Path   string // path of the file; for a rename the new path
 	Size   int    // bytes of a write
+
+	InPlace bool // the write replaces existing bytes, so it needs no free space
 }
 
 // FS is a file system whose operations may fail.
@@ -109,15 +111,19 @@ func (f *FS) Crashed() bool {
 
 // before counts an operation and returns the error that it must fail with, or nil.
 func (f *FS) before(name, path string, size int) error {
+	return f.check(Op{Name: name, Path: path, Size: size})
+}
+
+func (f *FS) check(op Op) error {
 	f.mu.Lock()
 	f.count++
-	op := Op{f.count, name, path, size}
+	op.Number = f.count
 	if f.crashAt > 0 && f.count >= f.crashAt {
 		f.crashed = true
 	}
 	if f.crashed {
 		f.mu.Unlock()
-		return &fs.PathError{Op: name, Path: path, Err: ErrCrashed}
+		return &fs.PathError{Op: op.Name, Path: op.Path, Err: ErrCrashed}
 	}
 	if f.logging {
 		f.log = append(f.log, op)
@@ -128,7 +134,7 @@ func (f *FS) before(name, path string, size int) error {
 		return nil
 	}
 	if err := fail(op); err != nil {
-		return &fs.PathError{Op: name, Path: path, Err: err}
+		return &fs.PathError{Op: op.Name, Path: op.Path, Err: err}
 	}
 	return nil
 }
@@ -228,7 +234,8 @@ func (f *file) Write(b []byte) (int, error) {
 
 // WriteAt implements vfs.File.
 func (f *file) WriteAt(b []byte, offset int64) (int, error) {
-	if err := f.fs.before("write", f.Name(), len(b)); err != nil {
+	size, _ := f.Size() // the write reports what is wrong
+	if err := f.fs.check(Op{Name: "write", Path: f.Name(), Size: len(b), InPlace: offset+int64(len(b)) <= size}); err != nil {
 		n := 0
 		if !errors.Is(err, ErrCrashed) {
 			n, _ = f.File.WriteAt(b[:len(b)/2], offset) // the caller gets the error that the test asked for
