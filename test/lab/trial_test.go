@@ -30,7 +30,7 @@ type trial struct {
 type failover struct {
 	at       time.Time
 	from, to *Service
-	spreads  bool // it evens out the masters of the hosts
+	spreads  bool // it gives a master to a host that has fewer
 }
 
 // recoveryTime is how long after all servers have caught up the deployment must be healthy.
@@ -153,7 +153,7 @@ func (t *trial) watchFailovers(ctx context.Context, shards []*shard) {
 			for _, s := range shard.members {
 				p, isMaster := s.running(), s.IsMaster()
 				if isMaster && wasReplica[p] && s != shard.master {
-					spreads := shard.master.Running() && mastersOn(shard.master.Host) > mastersOn(s.Host)+1
+					spreads := shard.master.Running() && mastersOn(shard.master.Host) > mastersOn(s.Host)
 					t.failovers = append(t.failovers, failover{time.Now(), shard.master, s, spreads})
 					t.Note("failover from %s to %s", shard.master, s)
 					shard.master = s
