@@ -139,11 +139,15 @@ func (t *trial) checkFailovers() {
 	}
 }
 
+// proxyTimeout is the shortest time after which a proxy of kvorum init stops waiting for a reply.
+const proxyTimeout = 12 * time.Second
+
 // Check 4: without a good reason, no write is executed twice, and none is left without both a reply and an effect.
 func (t *trial) checkExactlyOnce(w *writer, stored map[int]int) {
 	serverFailed := t.fault.is(kills|cutsOff|fills) || t.fault.is(freezes) && t.wasReplaced()
 	for i, a := range w.attempts {
-		if serverFailed && t.meetsTheFault(a) {
+		proxyGaveUp := w.proxy != nil && a.at.Sub(a.from) >= proxyTimeout
+		if serverFailed && t.meetsTheFault(a) || proxyGaveUp {
 			continue
 		}
 		harm := ""

@@ -142,14 +142,23 @@ func fillAllDisks(t *trial) {
 // crowdOut connects clients to the victim, and lowers maxclients to their number. So no place becomes free until they leave.
 func (t *trial) crowdOut() (leave func()) {
 	const crowd = 60
+	if t.victim.Kind == Sentinel { // it has no CONFIG
+		t.victim.Stop()
+		t.victim.Configure("maxclients %d", crowd)
+		t.victim.Start()
+		t.Must(t.victim.awaitReady())
+	}
 	p := t.App.Start()
 	app := t.AppDialer()
 	app.Resolver = resolve.On(p)
 	for range crowd {
-		_, err := app.Dial(t.T.Context(), t.victim.String())
-		t.Must(err)
+		if _, err := app.Dial(t.T.Context(), t.victim.String()); t.victim.Kind == Server {
+			t.Must(err)
+		}
 	}
-	t.victim.Must("CONFIG", "SET", "maxclients", strconv.Itoa(crowd))
+	if t.victim.Kind == Server {
+		t.victim.Must("CONFIG", "SET", "maxclients", strconv.Itoa(crowd))
+	}
 	return p.Kill
 }
 

@@ -4,6 +4,7 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -63,11 +64,20 @@ func (r row) try(l *Lab) {
 	t.ended = time.Now()
 	l.Note("END: %s", r.fault.name)
 
-	l.Await(l.Settled)
+	l.Await(t.caughtUp)
 	l.Note("all have caught up")
 	time.Sleep(recoveryTime)
 	stop()
 	t.judge()
+}
+
+// caughtUp also waits for a Sentinel that was paused, and takes no action for 30 seconds, as that of Redis.
+func (t *trial) caughtUp() error {
+	err := t.Settled()
+	if err == nil && t.victim.Kind == Sentinel && t.fault.is(freezes) && t.victim.Info().Tilt {
+		return errors.New("the Sentinel is in TILT mode")
+	}
+	return err
 }
 
 // shard is a master with its replicas.
