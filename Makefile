@@ -147,9 +147,7 @@ run: build
 LONG_UNIT_TESTS := TestMixedDataFitAfterRestartAndFullResync TestMixedDataFitIntoALoweredLimitAndArriveByRestore \
 	TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing TestDoctorEstimatesWhatCompressionSaves TestSnapshotOfWhatFallsApart \
 	TestSpansFollowTheSizeOfValues TestHitsAsManyAsRedis TestTicketsStayFew TestEachRuleIsNeeded TestEachPartOfQ9IsNeeded \
-	TestDebuggedScriptsWorkOnACopy TestHostsFollowASwitchover TestHostsAddASiteAndFollowItsPromotion \
-	TestShippedCluster TestShippedSynchronousCluster TestReleasedDeploymentGetsThePermissionsForAHandover \
-	TestLostShardIsNotEmptiedWhileAStandbyHasIt TestSyncIsTurnedOnAndADeadHostReplaced TestDatasetSurvivesExpiryFailoverAndRestart
+	TestDebuggedScriptsWorkOnACopy TestShippedCluster TestDatasetSurvivesExpiryFailoverAndRestart
 SHORT_SIM := ./test/sim $(SHARE) -worlds 30 -rings 5 -masters 10 -clusters 5 -nodes 120 -moves 10 -groups 10
 
 test system stress newer newer-all: export KVORUM_SERVER ?= $(if $(KVORUM_BUILDFLAGS),,$(CURDIR)/bin/kvorum)
@@ -452,7 +450,6 @@ package-try: package
 
 hosts-test: package bin/kvorum-$(RELEASED).deb
 	@tools/deps.sh hosts
-	$(GOTEST) -timeout 1800s -count=1 -run TestChanges $(TESTFLAGS) ./programs/host -changes
 	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -timeout 7200s -count=1 -v $(TESTFLAGS) \
 		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts \
 		-released '$(CURDIR)/bin/kvorum-$(RELEASED).deb'

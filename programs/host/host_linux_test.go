@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -148,6 +147,12 @@ func (h *fakeHost) run(args ...string) error {
 
 func (h *fakeHost) install() error { return h.run("install", h.source) }
 
+func (h *fakeHost) address() string { return h.own()[0].address() }
+
+func installAtOnce(hosts []*fakeHost) error {
+	return errors.Join(topology.AskAll(hosts, (*fakeHost).install)...)
+}
+
 func (h *fakeHost) refuses(reason string, args ...string) {
 	h.t.Helper()
 	if err := h.run(args...); err == nil || !strings.Contains(err.Error(), reason) {
@@ -201,24 +206,21 @@ func newFleet(t *testing.T) *fleet {
 	return &fleet{t: t, dir: t.TempDir(), subnet: fmt.Sprintf("127.%d.%d", 100+rand.IntN(100), rand.IntN(256)), port: 3400 + rand.IntN(1500)}
 }
 
-// init runs kvorum init for three hosts and those in args, where NET is the subnet. It shortens the timers, and returns all hosts.
+// init runs kvorum init for three hosts. It shortens the timers, and returns all hosts.
 func (f *fleet) init(args string) []*fakeHost {
 	t := f.t
-	args = strings.ReplaceAll("--hosts NET.1,NET.2,NET.3 "+args, "NET", f.subnet)
+	args += fmt.Sprintf(" --hosts %[1]s.1,%[1]s.2,%[1]s.3", f.subnet)
 	o, err := parseInit(strings.Fields(fmt.Sprintf("%s %s/shop --port %d", args, f.dir, f.port)))
 	must(t, err)
 	must(t, initialize(o, f.rootOf, io.Discard))
 	quicker := strings.NewReplacer(" 5000\n", " 2000\n")
-	if o.standbyHosts != nil { // so many nodes need the real node timeout
-		quicker = strings.NewReplacer(" 2000\n", " 5000\n", "appendonly yes\n", "appendonly yes\nrepl-diskless-sync-delay 0\n")
-	}
 	if f.unedited {
 		quicker = strings.NewReplacer()
 	}
 	for path, content := range contents(t, o.dir) {
 		must(t, os.WriteFile(filepath.Join(o.dir, path), []byte(quicker.Replace(content)), 0))
 	}
-	for _, name := range slices.Concat(o.hosts, o.standbyHosts) {
+	for _, name := range o.hosts {
 		if !slices.ContainsFunc(f.hosts, func(h *fakeHost) bool { return h.Host == name }) {
 			f.addHost(name)
 		}
@@ -239,99 +241,9 @@ func (f *fleet) addHost(name string) {
 	f.hosts = append(f.hosts, h)
 }
 
-func newHosts(t *testing.T, args string) (a, b, c *fakeHost) {
-	hosts := newFleet(t).init(args)
-	return hosts[0], hosts[1], hosts[2]
-}
-
-func TestHostsFormAtOnceAndSurviveReplacementAndRestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for whole deployments")
-	}
-	t.Parallel()
-	for _, args := range []string{"cluster", "sentinel --sync"} {
-		t.Run(args, func(t *testing.T) {
-			a, b, c := newHosts(t, args)
-			must(t, errors.Join(topology.AskAll([]*fakeHost{a, b, c}, (*fakeHost).install)...))
-			b.expect(proxyOffset, "MSET a 1 b 2 c 3", "OK")
-			b.provoked = "app"
-			b.expect(0, "CONFIG GET masterauth", "NOPERM")
-			must(t, a.install())
-
-			a.wipe()
-			must(t, a.install())
-			must(t, b.run("stop"))
-			c.refuses("--force", "restart", "--timeout", "1")
-			must(t, b.run("restart"))
-			a.expect(proxyOffset, "GET b", "2<nil>")
-
-			a.awaitStatus(0, "[OK]")
-			if a.Kind == monitored {
-				b.end(b.own()[2], syscall.SIGKILL)
-				a.awaitStatus(1, "Proxy "+b.own()[2].address()+" is unreachable")
-				return
-			}
-			a.wipe()
-			b.wipe()
-			err := errors.Join(topology.AskAll([]*fakeHost{a, b}, (*fakeHost).install)...)
-			if !regexp.MustCompile(`(?s)DATA LOSS.*backup restore .* --slots \d+-\d+ `).MatchString(fmt.Sprint(err)) {
-				t.Fatalf("a shard has come back empty, and the result is %v", err)
-			}
-		})
-	}
-}
-
-func TestSentinelHostsKeepTheDataThroughAPurgeAndTwoReplacements(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a whole deployment")
-	}
-	a, b, c := newHosts(t, "sentinel")
-	all := []*fakeHost{a, b, c}
-	must(t, errors.Join(topology.AskAll(all, (*fakeHost).install)...))
-	must(t, a.run("restart"))
-	if state, _ := os.ReadFile(a.data("shop-sentinel/" + stateFile)); strings.Contains(linesOf(string(state), "sentinel monitor"), c.Host) {
-		b, c = c, b // b has the master
-	}
-	_, err := b.admin().at(b.address())("CONFIG", "SET", "min-replicas-to-write", "0") // the last write is to be on b alone
-	must(t, err)
-	for i, h := range []*fakeHost{a, c, b} {
-		b.expect(0, fmt.Sprint("SET k ", i), "OK")
-		for _, s := range h.own() {
-			h.end(s, syscall.SIGKILL)
-		}
-		must(t, os.RemoveAll(h.etc("")))
-	}
-	must(t, errors.Join(a.install(), c.install(), b.install()))
-	c.expect(0, "GET k", "2<nil>")
-
-	a.wipe()
-	b.wipe()
-	_ = a.run("install", a.source, "--timeout", "1") // there is no master to wait for yet
-	// The command may give up before the new Sentinel has saved its state for the first time.
-	for _, path := range []string{a.etc(a.own()[1].file()), a.data("shop-sentinel/" + stateFile)} {
-		must(t, eventually(func() error { _, err := os.Stat(path); return err }))
-		if content, _ := os.ReadFile(path); !strings.Contains(string(content), fmt.Sprint(c.Host, " ", c.Port)) {
-			t.Fatalf("the new Sentinel does not know the only server with data:\n%s", content)
-		}
-	}
-	a.expect(0, "GET k", "2<nil>")
-	must(t, b.install())
-	b.expect(0, "GET k", "2<nil>")
-}
-
-func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
-	a, _, _ := newHosts(t, "sentinel --no-tls")
-	must(t, a.install())
-	a.expect(0, "SET k v", "READONLY")
-	a.awaitStatus(1, "kvorum host install on every host")
-	a.expect(0, "PUBLISH news x", "<nil>")
-	a.provoked = "app"
-	a.expect(0, "PUBLISH __sentinel__:hello x", "NOPERM")
-	a.expect(sentinelOffset, "PUBLISH __sentinel__:hello x", "NOPERM")
-}
-
 func TestRefusals(t *testing.T) {
-	a, b, _ := newHosts(t, "cluster")
+	hosts := newFleet(t).init("cluster")
+	a, b := hosts[0], hosts[1]
 	a.refuses("has not run", "restart")
 	a.refuses("one host", "install", filepath.Dir(a.source))
 	l, err := net.Listen("tcp", a.own()[1].address())

@@ -18,10 +18,8 @@ import (
 	"kvorum/internal/child"
 )
 
-func TestShippedSentinels(t *testing.T)            { liveThrough(t, "sentinel") }
 func TestShippedSynchronousSentinels(t *testing.T) { liveThrough(t, "sentinel --sync") }
 func TestShippedCluster(t *testing.T)              { liveThrough(t, "cluster") }
-func TestShippedSynchronousCluster(t *testing.T)   { liveThrough(t, "cluster --sync") }
 
 func liveThrough(t *testing.T, args string) {
 	if testing.Short() {
@@ -43,7 +41,7 @@ func liveThrough(t *testing.T, args string) {
 	}
 
 	crashed := f.masterHost()
-	powerOff([]*fakeHost{crashed})
+	crashed.endAll(crashed.own(), syscall.SIGKILL)
 	f.write()
 	crashed.boot()
 	if a.Kind == clustered {

@@ -23,6 +23,15 @@ import (
 // Main is the program kvorum cluster. args may have the form of redis-cli, with --cluster before the command
 // and --cluster- before its options, or that of redis-trib. It returns the exit status.
 func Main(args []string, in io.Reader, out, errOut io.Writer) int {
+	return run(args, in, out, errOut, process.CatchInterrupt)
+}
+
+// MainWithoutSignals is Main for a test in virtual time, which cannot use os/signal.
+func MainWithoutSignals(args []string, in io.Reader, out, errOut io.Writer) int {
+	return run(args, in, out, errOut, context.WithCancel)
+}
+
+func run(args []string, in io.Reader, out, errOut io.Writer, catchInterrupt func(context.Context) (context.Context, context.CancelFunc)) int {
 	if len(args) == 1 && args[0] == "-h" {
 		args = []string{"--help"}
 	}
@@ -39,7 +48,7 @@ func Main(args []string, in io.Reader, out, errOut io.Writer) int {
 		fmt.Fprintln(out, helpText())
 		return 1 // as redis-cli
 	}
-	o.CatchInterrupt = process.CatchInterrupt
+	o.CatchInterrupt = catchInterrupt
 	if _, err := admin.Run(context.Background(), op, o.Options); err != nil {
 		return 1
 	}

@@ -56,6 +56,7 @@ type Lab struct {
 func Run(t *testing.T, test func(*Lab)) {
 	l := &Lab{dir: tempDir(t), Rand: rand.New(rand.NewPCG(seed.Of(t), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))}
 	t.Setenv("KVORUM_CONNECTION", l.Path("admin.connection"))
+	t.Setenv("TERM", "dumb") // no colors
 	t.Setenv("XDG_CACHE_HOME", filepath.Join(l.dir, "cache"))
 	defer func(system *resolve.Resolver) { resolve.Default = system }(resolve.Default)
 

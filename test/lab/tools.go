@@ -39,7 +39,8 @@ func (l *Lab) addWorkstation() {
 	resolve.Default = resolve.On(p)
 }
 
-// Tool runs kvorum status, cluster or shared with the administrator's connection file. An exit status other than 0 is an error.
+// Tool runs kvorum status, cluster or shared with the administrator's connection file, and answers its questions with yes. An exit
+// status other than 0 is an error.
 func (l *Lab) Tool(format string, args ...any) (output string, err error) {
 	line := fmt.Sprintf(format, args...)
 	l.Note("kvorum %s", line)
@@ -47,12 +48,12 @@ func (l *Lab) Tool(format string, args ...any) (output string, err error) {
 	defer time.AfterFunc(time.Second, func() { l.tools.running.Add(-1) }) // some connections are closed in the background
 
 	var text strings.Builder
-	out, in, exit := io.MultiWriter(&text, l.logOf("operator")), strings.NewReader(""), 0
+	out, in, exit := io.MultiWriter(&text, l.logOf("operator")), strings.NewReader(strings.Repeat("yes\n", 10)), 0
 	switch words := strings.Fields(line); words[0] {
 	case "status":
 		exit = status.Main(words[1:], server.Version, out, out)
 	case "cluster":
-		exit = manager.Main(words[1:], in, out, out)
+		exit = manager.MainWithoutSignals(words[1:], in, out, out)
 	case "shared":
 		exit = shared.Main(words[1:], server.Version, in, out, out)
 	default:
