@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -71,7 +72,7 @@ func (op DelNode) run(s *session) error {
 	}
 	planned := s.reviewRemoval(gone)
 	if planned.Slots > 0 { // Execute compares with this later look. A silent master delays it, for about as long as its failover takes
-		return wire.Failf("Node %s has become a master with slots meanwhile, and was not removed.", gone.address())
+		return promotedMeanwhile(gone)
 	}
 	if s.DryRun {
 		s.wouldDo("all nodes would forget %s, and its replicas would follow other masters.", gone.address())
@@ -219,8 +220,33 @@ func (s *session) nextMaster(replica, gone *node) *node {
 	return s.chooseMaster(s.withoutLostReplicas(sites), replica, gone)
 }
 
-// remove makes all nodes forget one of them. Replicas of this node get another master.
+func promotedMeanwhile(gone *node) error {
+	return wire.Failf("Node %s has become a master with slots meanwhile, and was not removed. "+
+		"Send CLUSTER FAILOVER to one of its replicas, and call del-node again.", gone.address())
+}
+
+// remove takes a node out of the cluster. A running replica is reset first: until then a failover may promote it, and nodes that have
+// forgotten a master lack its slots for a minute. A master is reset last, when its replicas follow others.
 func (s *session) remove(gone *node) error {
+	if !gone.IsReplica() || gone.conn == nil {
+		if err := s.forgetEverywhere(gone); err != nil {
+			return err
+		}
+		return s.resetDeleted(gone)
+	}
+	err := s.resetDeleted(gone)
+	if client.IsReply(err, "ERR CLUSTER RESET can't be called with master") {
+		return promotedMeanwhile(gone)
+	}
+	if err != nil {
+		return err
+	}
+	return s.forgetEverywhere(gone)
+}
+
+// forgetEverywhere makes all nodes forget one of them. Replicas of this node get another master.
+func (s *session) forgetEverywhere(gone *node) error {
+	untold, begun := slices.Clone(s.lost), false
 	s.step(">>> Sending CLUSTER FORGET messages to the cluster...\n")
 	for _, n := range s.nodes {
 		if n == gone {
@@ -238,15 +264,26 @@ func (s *session) remove(gone *node) error {
 			n.MasterID = master.ID
 		}
 		_, err := n.do("CLUSTER", "FORGET", gone.ID)
-		if err != nil && !client.IsReply(err, unknownNode) {
+		switch {
+		case err == nil || client.IsReply(err, unknownNode):
+			begun = true
+		case begun && errors.Is(err, wire.ErrNoAnswer): // another run could not finish the removal: it would not find the ID
+			n.close()
+			untold = append(untold, n)
+		default:
 			return err
 		}
 	}
-	for _, n := range s.lost {
+	for _, n := range untold {
 		if n.ID != gone.ID {
 			s.warn("*** Node %s does not answer, so it still knows the deleted node. If it comes back, and the deleted node with it, call the command again.\n", n.address())
 		}
 	}
+	return nil
+}
+
+// resetDeleted makes a node forget the cluster, if it answers.
+func (s *session) resetDeleted(gone *node) error {
 	if gone.conn == nil {
 		if err := gone.connect(&s.Options); err != nil {
 			s.warn("*** The deleted node does not answer. Should it start again, CLUSTER RESET makes it forget the cluster.\n")

@@ -3,9 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
 
 	"kvorum/admin/plan"
+	"kvorum/admin/wire"
 	"kvorum/client"
 )
 
@@ -54,6 +57,9 @@ func (o *Options) migrateTimeoutMs() int { return cmp.Or(o.MigrateTimeoutMs, 600
 func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 	s := &session{Options: o, ctx: ctx}
 	err := op.run(s)
+	if errors.Is(err, wire.ErrNoAnswer) && isRepeatable(op) {
+		err = fmt.Errorf("%w\nRun the command again when that node is back, or has been replaced.", err)
+	}
 	if s.DryRun {
 		s.reviewChanges()
 	}
@@ -63,6 +69,15 @@ func Run(ctx context.Context, op Operation, o Options) ([]Change, error) {
 		return s.foreseen, s.failure(err)
 	}
 	return s.foreseen, nil
+}
+
+// isRepeatable reports whether an operation continues from wherever an earlier run has ended, without further options.
+func isRepeatable(op Operation) bool {
+	switch op.(type) {
+	case DelNode, Spread, SiteAdd, SiteSwitchover, SitePromote, SiteRejoin:
+		return true
+	}
+	return false
 }
 
 // interruptible returns the context of a phase that must stop in order. The caller calls end after the phase.

@@ -77,10 +77,13 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 	return v, c.Failed(&v, err)
 }
 
+// ErrNoAnswer says that an open connection has broken or timed out, as when its node restarts.
+var ErrNoAnswer = errors.New("does not answer")
+
 // Failed returns what is wrong with a reply. v may be nil if err is not.
 func (c *Conn) Failed(v *resp.Value, err error) error {
 	if err != nil {
-		return fmt.Errorf("Node %s does not answer: %s", c.Address, logx.Reason(err))
+		return fmt.Errorf("Node %s %w: %s", c.Address, ErrNoAnswer, logx.Reason(err))
 	}
 	if v.IsError() {
 		return Replied(c.Address, string(v.Str))

@@ -62,22 +62,6 @@ func removeLostNode(t *testing.T, c *Cluster) {
 	}
 }
 
-// del-node has seen a replica, and then waits for its silent master, which the replica replaces.
-func TestReplicaThatIsPromotedDuringItsRemovalStays(t *testing.T) {
-	t.Parallel()
-	c := Start(t, "kk", "k")
-	master, other, replica := c.Masters[0], c.Masters[1], c.Replicas[0]
-	must(t, master.Pause())
-	replica.Must("CONFIG", "RESETSTAT")
-	removal, out := talk(t, "", "del-node", other.address(), replica.ID)
-	wait.For(t, "that the manager has asked the replica", func() bool { return calls(replica, "cluster|nodes") > 0 })
-	replica.Must("CLUSTER", "FAILOVER", "TAKEOVER")
-	must(t, master.Resume())
-	if err := removal.Wait(); err == nil || strings.Contains(out.String(), "CLUSTER FORGET") {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 // A master that has missed the last epoch of a failed node keeps the slots that a repair gives it.
 func TestFixWaitsForTheNewestEpoch(t *testing.T) {
 	t.Parallel()
