@@ -11,6 +11,8 @@
 //	faults_test.go     how each fault is caused
 //	clients_test.go    the kinds of applications
 //	checks_test.go     how a row is judged
+//	operations_test.go the sweep of tools
+//	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests
 //	lab.go, host.go, service.go, disk.go, network/   the fixture
 //
 // Every test fails on an ACL denial, on a server that ends with an error, and on leaked memory blocks or goroutines. A failure prints one
