@@ -20,7 +20,7 @@ import (
 var serverDefaults = []string{
 	"appendonly no", `save ""`, "shutdown-on-sigterm default", "repl-backlog-size 1mb", "repl-backlog-disk-size 0",
 	"min-sync-replicas 0", "repl-fast-failover no", "cluster-node-timeout 5000", "cluster-replica-validity-factor 10", "cluster-spread-delay 0",
-	"min-sync-restart-wait 0",
+	"min-sync-restart-wait 0", "cluster-spread-first-delay 0",
 	"repl-diskless-sync-delay 0", // not a default: it spares each resync five seconds
 }
 

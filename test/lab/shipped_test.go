@@ -29,9 +29,7 @@ func (l *Lab) liveThrough(args string) {
 	l.masterHost().rebootWithHandover()
 	data.grow()
 	if l.isClustered() {
-		l.mustTool("cluster call %s CONFIG SET cluster-spread-delay 1", seed)
 		l.until("each host has a master", l.isSpread)
-		l.mustTool("cluster call %s CONFIG SET cluster-spread-delay 300", seed)
 	}
 
 	lost := l.masterHost()
