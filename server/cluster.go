@@ -51,7 +51,7 @@ type clustering struct {
 	master atomic.Pointer[cluster.DataAction] // the last order to follow a master
 	told   toldMoves
 	relay  safeRelay
-	held   atomic.Pointer[holding] // slots whose requests wait
+	held   atomic.Pointer[holding] // never nil
 	holdMu sync.Mutex              // guards changes of held
 
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen

@@ -95,16 +95,18 @@ func (n settling) Change(fn func(m *cluster.Machine) error) error {
 // Moves implements command.ClusterHost.
 func (c *clustering) Moves() command.MoveHost { return c.moves }
 
-// holding has the slots that are being handed over to another node.
+// holding is what the server adds to the Views of the machine.
 type holding struct {
-	slots  *slot.Set // nil: none
-	number uint64    // larger than that of older holdings
+	slots     *slot.Set      // are being handed over to another node; nil: none
+	successor *cluster.Place // see clusterload.go; nil: none
+	number    uint64         // larger than that of older holdings
 }
 
 // hold lets requests for own slots wait, until it is called with nil.
 func (c *clustering) hold(slots *slot.Set) {
 	c.holdMu.Lock()
-	c.held.Store(&holding{slots, c.held.Load().number + 1})
+	h := c.held.Load()
+	c.held.Store(&holding{slots: slots, successor: h.successor, number: h.number + 1})
 	c.holdMu.Unlock()
 	c.useNewest()
 	c.s.front.ResumeAll() // requests for slots that are not held any more
@@ -118,10 +120,10 @@ func (c *clustering) keep(v *cluster.View) {
 	c.s.plain.viewChanged()
 }
 
-// newest returns the latest View, with the slots that are held.
+// newest returns the latest View, with the holding.
 func (c *clustering) newest() *cluster.View {
 	v, held := c.latest.Load(), c.held.Load()
-	return v.Hold(held.slots, held.number)
+	return v.Hold(held.slots, held.number).ReplacedBy(held.successor)
 }
 
 // useNewest has commands use the newest View. Another goroutine may make a newer one meanwhile, from an older

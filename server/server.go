@@ -317,6 +317,9 @@ func (s *Server) Run() error {
 // connections there, so that the others replace it as after a crash, and do not wait for the node timeout.
 func (s *Server) load() error {
 	c := s.cluster
+	if c != nil {
+		defer c.redirectDuringLoad()()
+	}
 	if c == nil || !s.cfg.Bool("repl-fast-failover") || !s.group.Status().Rejoining {
 		return s.files.Load(s.beginServing)
 	}

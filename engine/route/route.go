@@ -107,6 +107,8 @@ func (r *Router) Judge(s *command.Session, spec *command.Spec, writes, channels 
 		return errUnserved
 	case !same:
 		return errCrossSlot
+	case owner == v.Successor:
+		return redirect(r.host, s, "-MOVED ", at, owner)
 	case !v.OK && channels && !set.PubsubWhenDown, !v.OK && !channels && !set.ReadsWhenDown:
 		return errDown
 	case !v.OK && !channels && writes:

@@ -112,6 +112,12 @@ func (r *Node) otherMasterOf(replica string) string {
 	return follower.Master
 }
 
+// IsMasterNode asks whether the server at an address is a certain cluster node, and a master. One that loads does not know its role yet.
+func (r *Node) IsMasterNode(ctx context.Context, address, nodeID string) (bool, error) {
+	a, err := r.askPeer(ctx, address)
+	return a.Node == nodeID && a.Master == "" && !a.Loading, err
+}
+
 // askPeers asks all addresses at once, with one deadline, and returns the answers that have come.
 func (r *Node) askPeers(ctx context.Context, addresses []string) []rules.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)

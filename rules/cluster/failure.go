@@ -77,6 +77,7 @@ func (m *Machine) watchNodes() {
 		if n.is(bus.Myself|bus.Handshake) || n.is(bus.NoAddress) && n.pingSent == 0 {
 			continue
 		}
+		m.watchCrashLoop(n)
 		silent := m.now - max(n.pingSent, n.heardAt)
 		if n.pingSent == 0 {
 			m.detection.lookAt = min(m.detection.lookAt, n.pongAt+interval+1)

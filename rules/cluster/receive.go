@@ -85,6 +85,7 @@ func (m *Machine) hear(n *Node) {
 	n.notRedis = p.Pardons || p.Flags&bus.LightHeaders != 0
 	n.fast = p.Fast
 	n.crash.Answered()
+	m.noteStartup(n)
 	m.learnTimeout(n)
 	m.compareClocks(n)
 	n.resigned = n.resigned && p.Failing
@@ -274,7 +275,7 @@ func (m *Machine) answered(n *Node) {
 	n.pongAt, n.pingSent, n.dials = m.now, 0, 0
 	n.heardUnixMs = 0 // what others and nodes.conf have said is older, or comes from a wrong clock
 	switch {
-	case n.is(bus.MaybeDown):
+	case n.is(bus.MaybeDown) && m.now < m.crashLoopDeadline(n):
 		n.Flags &^= bus.MaybeDown
 		m.changed(doState)
 	case n.is(bus.Down):

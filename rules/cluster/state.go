@@ -213,6 +213,7 @@ type Node struct {
 
 	fast         bool // the node says that it has repl-fast-failover
 	crash        crash.Detector
+	startup      startup
 	condition    serving.Reason // whether a node of this shard can serve, by its last packet
 	diskFailedAt int64          // time of its last packet that reported a failed disk; 0: none has
 	lagging      bool           // by its last packet, this replica of this node is too far behind for a quick planned failover

@@ -14,7 +14,7 @@ import (
 // View is what commands need to know of the cluster. Nobody changes a View.
 type View struct {
 	Number  uint64 // larger than that of older views of the same node
-	Holds   uint64 // larger than that of older views with the same Number: changes with Held
+	Holds   uint64 // larger than that of older views with the same Number: changes with Held and Successor
 	OK      bool   // the cluster works, as this node sees it
 	Replica bool   // whether the node that made the View is a replica
 	Fenced  bool   // see fence.go
@@ -29,6 +29,7 @@ type View struct {
 	Migrating map[int]*Place // own slots whose keys are moving to another node
 	Importing map[int]*Place // slots whose keys are coming from another node
 	Held      *slot.Set      // own slots whose requests wait; nil: none
+	Successor *Place         // has replaced Self, which still loads (replaced.go); else nil
 	Aliased   []*Place       // nodes that have another address for clients
 	Fallen    []*Place       // other masters of Shard that are down: Self has replaced them, but perhaps not for all slots (lacks.go)
 

@@ -97,9 +97,11 @@ var sample = []string{
 	"sentinel-sync/paused with a full accept queue/master/just over",
 	"sentinel-sync/silent host/master/triple",
 	"sentinel-sync/all disks full/master/triple",
+	"cluster/crash loop/master/triple",
 	"cluster/reboot/master/half",
 	"cluster/stalled disk/master/just under",
 	"cluster-sync/crash and restart/master/once",
+	"cluster-sync/slow load/master/triple",
 	"cluster-sync/all links cut/master/just over",
 }
 
