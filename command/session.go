@@ -96,7 +96,7 @@ type Misdirection uint8
 // The values of Misdirection. The larger one counts.
 const (
 	RefusedRead  Misdirection = 1 + iota // a read has got LOADING or MASTERDOWN
-	RefusedWrite                         // a write has got one of these, or READONLY
+	RefusedWrite                         // a replica or a loading server has refused a write
 )
 
 // Session is what the server knows of one client. Only the goroutine that executes the client's

@@ -76,17 +76,26 @@ func (ad *admission) decide(at phase, s *command.Session, spec *command.Spec, fl
 		return mayRun
 	}
 	v := admit(ad.unusual, ad.factsOf(s, spec, flags)|more, at)
+	ad.noteMisdirection(v, s, spec, flags)
+	return v
+}
+
+// noteMisdirection notes in the session if a working master might have served a request that has got this verdict. A replica has
+// errors that come before READONLY, such as MISCONF.
+func (ad *admission) noteMisdirection(v verdict, s *command.Session, spec *command.Spec, flags command.Flags) {
 	switch v {
+	case mayRun, mustWait, mustAwaitTurn, rejectRedirect:
+	case rejectMonitor, rejectTooNew, rejectScriptCluster, rejectScriptWrites, rejectCallReadOnly: // the request itself is wrong
 	case rejectReadOnly, rejectScriptReplica:
 		s.Misdirected = command.RefusedWrite
-	case rejectLoading, rejectMasterDown:
-		if uses := dataFlags(s, spec, flags); uses&command.Write != 0 {
+	default:
+		uses, lacksData := dataFlags(s, spec, flags), v == rejectLoading || v == rejectMasterDown
+		if uses&command.Write != 0 && ad.unusual&(replica|stale|loading) != 0 {
 			s.Misdirected = command.RefusedWrite
-		} else if uses != 0 {
+		} else if uses != 0 && lacksData {
 			s.Misdirected = max(s.Misdirected, command.RefusedRead)
 		}
 	}
-	return v
 }
 
 // isOrdinary is the fast path: it reports that no rule can stop a request. See rareFacts.

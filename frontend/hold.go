@@ -412,8 +412,8 @@ func (f *Frontend) ReleaseReplies(number uint64) {
 }
 
 // DropReplies ends the connections of the clients with held replies, and sends none of these replies: the changes are
-// in memory, and nobody knows whether the log will ever have them. An error would say that nothing was changed. Any
-// goroutine.
+// in memory, and nobody knows whether the log will ever have them. An error would say that nothing was changed. Replies
+// that await a successor stay. Any goroutine.
 func (f *Frontend) DropReplies() {
 	for _, state := range f.loops {
 		if !state.holders.waiting.Load() {
@@ -426,6 +426,14 @@ func (f *Frontend) DropReplies() {
 			h.list = slices.DeleteFunc(h.list, func(cl *Client) bool {
 				if next := cl.held.more().next; cl.held.number <= logged && (next == nil || next.number <= logged) && f.safety.on() {
 					return false // the client waits for replicas only
+				}
+				w := &cl.held.more().wait
+				if _, aborted := f.safety.releasable(w); cl.awaitsSuccessor(aborted) {
+					return false
+				}
+				if w.Since != 0 && cl.awaitsYield() { // in vain, so it gets the error of min-sync-timeout after all
+					cl.refuseHeld()
+					return true
 				}
 				cl.held, cl.closedByServer = held{}, true
 				cl.Conn.CloseAfterWrite()

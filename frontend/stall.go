@@ -11,6 +11,8 @@ import (
 //
 //	the disk returns        the AOF releases the replies, as always
 //	the server is demoted   only SettleStall does, up to the offset that the successor has. The other clients are disconnected
+//
+// A disk that fails, such as a full one, counts as stalled while replies wait for it.
 
 // Stall says how the replies to writes are held.
 type Stall uint32

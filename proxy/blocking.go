@@ -251,6 +251,8 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 		return
 	}
 	j.beginWait(w)
+	k.SetBlocks(true)
+	defer k.SetBlocks(false)
 	late := int64(never)
 	if t.until != never {
 		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often

@@ -307,7 +307,7 @@ func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 // killScript serves SCRIPT KILL and FUNCTION KILL.
 func (j *job) killScript(_ *rule, args [][]byte) []byte {
 	usual := j.kind
-	j.kind = backend.Kind{Login: usual.Login, Proto: usual.Proto, Use: backend.ScriptKills} // messages that come meanwhile need the client's protocol
+	j.kind = backend.Kind{Login: usual.Login, Proto: usual.Proto, Use: backend.Urgent} // messages that come meanwhile need the client's protocol
 	defer func() { j.kind = usual }()
 	return anySuccess(j.askAll(true, args))
 }

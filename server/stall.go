@@ -15,7 +15,7 @@ const (
 	yieldWaitMs = 10_000
 	// successorWait is how long the clients of a demoted master wait for its successor to confirm their writes.
 	successorWait = 5 * time.Second
-	// stallLook is the time between two looks at the role of a master with a stalled disk.
+	// stallLook is the time between two looks at the role of a master whose replies wait for a failed disk.
 	stallLook = 20 * time.Millisecond
 )
 
@@ -27,7 +27,7 @@ type diskWatch struct {
 	seenMs  int64  // when it was last seen so
 }
 
-// watchDisk acts on a stalled disk until the server ends. It has a goroutine of its own, because cron and the keeper of the AOF may
+// watchDisk acts on a stalled or failing disk until the server ends. It has a goroutine of its own, because cron and the keeper of the AOF may
 // themselves wait for that disk.
 func (s *Server) watchDisk() {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -75,18 +75,20 @@ func (s *Server) noteStall(stalled bool, forMs int64) {
 func (w *diskWatch) decideReplies(ctx context.Context, state serving.State) {
 	s, now := w.s, w.s.repl.NowMs()
 	replica := s.eng.IsReplica()
+	// A failing disk refuses new writes. For those that came before its first error it is a stalled one.
+	holdsUp := w.stalled || state.Reason == serving.DiskFailing && s.front.HoldsReplies()
 	switch {
 	case replica && w.replID != "":
 		w.answerInherited(ctx)
 		w.replID = ""
-	case !replica && w.stalled:
+	case !replica && holdsUp:
 		w.seenMs = now
 		s.repl.Ask(func(m *repl.Machine) {
 			if !m.IsReplica() {
 				w.replID = m.Position().ID
 			}
 		})
-		if state.ForMs < yieldWaitMs && s.canYield() {
+		if state.ForMs < yieldWaitMs && s.canYield(state.Reason) {
 			s.front.SetStall(frontend.StalledToYield)
 		} else {
 			s.front.SetStall(frontend.Stalled)
@@ -101,9 +103,10 @@ func (w *diskWatch) decideReplies(ctx context.Context, state serving.State) {
 	}
 }
 
-// canYield reports whether somebody would replace this master.
-func (s *Server) canYield() bool {
-	return (s.cluster != nil || s.hasSentinels()) && !s.group.Status().FailoverReadiness.NoFailover
+// canYield reports whether somebody would replace this master for a reason.
+func (s *Server) canYield(reason serving.Reason) bool {
+	_, yields := serving.Policy{Fast: s.eng.Settings().Config.Bool("repl-fast-failover")}.YieldsAfter(reason)
+	return yields && (s.cluster != nil || s.hasSentinels()) && !s.group.Status().FailoverReadiness.NoFailover
 }
 
 // answerInherited lets a demoted master answer the writes that its successor has.

@@ -9,13 +9,13 @@ import (
 	rules "kvorum/rules/repl"
 )
 
-// A master that has yielded for its stalled disk asks its successor how much of its stream that has taken over, by REPLCONF INHERITED id.
+// A master that has yielded for its stalled or full disk asks its successor how much of its stream that has taken over, by REPLCONF INHERITED id.
 // It cannot learn that by replicating: a member of a group must write to its disk first.
 
 const (
 	// undecided is the answer of a server that is no master yet, or has not made the stream durable.
 	undecided = -1
-	// inheritedPause is the time between two questions. A proxy gives a former master a quarter of a second for its last replies.
+	// inheritedPause is the time between two questions.
 	inheritedPause = 20 * time.Millisecond
 )
 

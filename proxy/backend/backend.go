@@ -1,13 +1,11 @@
 package backend
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"kvorum/base/hist"
 	"kvorum/proxy/stats"
-	"kvorum/proxy/timer"
 	"kvorum/proxy/wire"
 )
 
@@ -24,6 +22,7 @@ type Backend struct {
 	away   away
 	lostAt int64 // when a connection has last ended by a fault
 
+	deposals      int // waits for its last replies that are under way (depose.go)
 	filesReserved int // the server's part of Loop.FilesReserved
 
 	Counts  stats.Server
@@ -209,29 +208,6 @@ func (p *Backend) PatientUntil(since int64) int64 {
 func (p *Backend) givenUp() bool {
 	now := p.Group.Loop.Now()
 	return p.Group.Settings.Follows && p.PatientUntil(now) <= now
-}
-
-// DeposedGrace is how long a former master has for its last replies.
-const DeposedGrace = 250 * time.Millisecond
-
-// Depose ends the connections of a former master or replica that does not answer. Those that are not ready end at once. The others
-// get DeposedGrace from now on, however long their requests have waited: a master that hands over holds writes back until it
-// hears of its successor, which the proxy may hear of first. stillDeposed is asked when that time is over.
-func (p *Backend) Depose(stillDeposed func() bool) {
-	lp := p.Group.Loop
-	end := func(isLate func(k *Conn) bool) {
-		for _, k := range slices.Collect(maps.Keys(p.Open)) {
-			if k.state != ready && (!k.Idle() || len(k.waiters) > 0) || !k.Idle() && isLate(k) {
-				k.Abort("the pool does not use it any more")
-			}
-		}
-	}
-	end(func(*Conn) bool { return false })
-	lp.Timers.Soon(&timer.Timer{Fn: func() {
-		if stillDeposed() {
-			end(func(k *Conn) bool { return lp.Now()-k.Since() >= int64(DeposedGrace) })
-		}
-	}}, DeposedGrace)
 }
 
 // RecordLatency counts requests of a command that have taken some nanoseconds.

@@ -40,6 +40,7 @@ type Conn struct {
 	demoted     bool        // the server has said in the handshake that it is a replica, and the connection is for a master
 	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
+	blocks      bool        // see SetBlocks
 	Lost        bool        // the connection has ended by a fault
 	WaitsForAll bool        // the server is known to be kvorum, whose WAIT covers the writes of all connections
 	steps       []step      // steps of the handshake whose replies are still to come

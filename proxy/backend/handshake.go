@@ -43,7 +43,7 @@ func (k *Conn) handshake() (steps []step) {
 	if k.Kind.Proto == 3 {
 		steps = append(steps, step{words: []string{"HELLO", "3"}, tolerates: noHello})
 	}
-	if db := s.DB + int(k.Kind.DB); db != 0 && k.Kind.Use != ScriptKills { // a busy server refuses SELECT
+	if db := s.DB + int(k.Kind.DB); db != 0 && k.Kind.Use != Urgent { // a busy server refuses SELECT
 		steps = append(steps, step{words: []string{"SELECT", strconv.Itoa(db)}})
 	}
 	if k.Kind.Name != (ConnName{}) {

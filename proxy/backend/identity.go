@@ -34,7 +34,7 @@ func (k *Conn) identityStep() (s step, ok bool) {
 	g, login := k.Backend.Group, k.Kind.Login
 	user := k.Credentials().Name()
 	switch {
-	case k.Kind.Use == ScriptKills: // a busy server does not tell
+	case k.Kind.Use == Urgent: // a busy server does not tell
 		return step{}, false
 	case g.Loop.Now() < g.identityDenied[user], login != nil && login.DeniedNodeID:
 		return step{}, false

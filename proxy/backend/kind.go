@@ -9,7 +9,7 @@ const (
 	Light          Use = iota // requests of all clients
 	Heavy                     // requests of all clients that may take long or have large replies
 	PasswordChecks            // nothing but AUTH, by which passwords are checked
-	ScriptKills               // nothing but SCRIPT KILL and FUNCTION KILL, which must not wait behind the script
+	Urgent                    // what must not wait behind other requests: SCRIPT KILL, FUNCTION KILL, and PING to a former master
 	ScriptLoads               // nothing but SCRIPT LOAD and SCRIPT FLUSH for which nobody waits; the server may be a replica
 	Private                   // requests of one client at a time
 	Subscription              // messages: see Subscribers

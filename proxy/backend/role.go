@@ -12,7 +12,7 @@ import (
 
 // needsMaster reports whether the handshake has to check the role of the server.
 func (k *Conn) needsMaster() bool {
-	if k.Kind.Replica || k.Kind.Use == PasswordChecks || k.Kind.Use == ScriptKills || k.Kind.Use == ScriptLoads {
+	if k.Kind.Replica || k.Kind.Use == PasswordChecks || k.Kind.Use == Urgent || k.Kind.Use == ScriptLoads {
 		return false
 	}
 	return k.Backend.Group.Settings.CheckRole && !k.Backend.Server.InCluster

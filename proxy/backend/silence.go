@@ -23,14 +23,16 @@ import (
 // refreshEvery is how often the topology is asked for while a server is silent.
 const refreshEvery = 100 * time.Millisecond
 
+// failsOver reports whether the masters of a pool get successors.
+func (s *Settings) failsOver() bool { return s.Cluster || s.CheckRole }
+
 // Stalled reports whether the connection keeps new requests until its server answers.
 func (k *Conn) Stalled() bool { return k.state == ready && !k.sending }
 
 // noteSilence is called again and again for a shared connection that has waited for its server for SilenceShort or longer.
 func (k *Conn) noteSilence(now int64) {
 	g := k.Backend.Group
-	failsOver := g.Settings.Cluster || g.Settings.CheckRole
-	if !failsOver || now-k.RepliedAt < int64(SilenceShort) {
+	if !g.Settings.failsOver() || now-k.RepliedAt < int64(SilenceShort) {
 		return
 	}
 	if now >= g.refreshAt {
@@ -83,6 +85,10 @@ func (k *Conn) stall() {
 // endStall is called when the server has sent something on a stalled connection.
 func (k *Conn) endStall() {
 	switch {
+	case k.Backend.deposals > 0 && !k.Idle(): // it may close the connection behind its last reply, so the kept requests go to its successor
+		if k.Replies >= k.sentUpTo {
+			k.Abort(leftPool)
+		}
 	case !k.Closing():
 		k.startSending()
 	case k.Replies >= k.sentUpTo: // no further reply can come

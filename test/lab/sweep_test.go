@@ -98,6 +98,8 @@ var sample = []string{
 	"sentinel-sync/silent host/master/triple",
 	"sentinel-sync/all disks full/master/triple",
 	"cluster/crash loop/master/triple",
+	"sentinel-sync/full disk/master/triple",
+	"cluster/full disk/master/just under",
 	"cluster/reboot/master/half",
 	"cluster/stalled disk/master/just under",
 	"cluster-sync/crash and restart/master/once",
