@@ -137,31 +137,37 @@ func (r *Node) askPeers(ctx context.Context, addresses []string) []rules.Answer 
 
 // askPeer asks the server at an address who it is. After an error the answer is the zero value.
 func (r *Node) askPeer(ctx context.Context, address string) (rules.Answer, error) {
+	a, _, err := r.examinePeer(ctx, address)
+	return a, err
+}
+
+// examinePeer is askPeer, and also returns the INFO.
+func (r *Node) examinePeer(ctx context.Context, address string) (a rules.Answer, s nodeinfo.Status, err error) {
 	host, port := splitAddress(address)
 	conn, err := r.Dial(ctx, host, port, askTimeout)
 	if err != nil {
-		return rules.Answer{}, err
+		return rules.Answer{}, s, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	other := client.New(conn, answerTimeout)
 	if err := r.authenticate(other, false); err != nil {
-		return rules.Answer{}, err
+		return rules.Answer{}, s, err
 	}
 
-	s, err := client.AskStatus(other.Do)
-	a := rules.Answer{Address: address, Member: s.Group.MemberID, Position: s.Position, Loading: s.Persistence.Loading}
+	s, err = client.AskStatus(other.Do)
+	a = rules.Answer{Address: address, Member: s.Group.MemberID, Position: s.Position, Loading: s.Persistence.Loading}
 	if s.IsReplica() {
 		a.Master, a.Linked = client.Address(s.Link.Host, s.Link.Port), s.Link.Up
 	}
 	reply, _ := other.Do("REPLCONF", "capa", rules.CapaIdentity) // without a reply INFO counts
 	if !a.Complete("+"+string(reply.Str)) && !s.HasRole() {
-		return rules.Answer{}, cmp.Or(err, errNoHistory)
+		return rules.Answer{}, s, cmp.Or(err, errNoHistory)
 	}
 
 	if a.Master != "" {
 		host, port := splitAddress(a.Master)
 		a.Master, a.MasterIsElsewhere = client.Address(host, port), r.isElsewhere(host, port)
 	}
-	return a, nil
+	return a, s, nil
 }

@@ -2,19 +2,28 @@ package repl
 
 import (
 	"context"
+	"net"
 
 	"kvorum/base/lineage"
 	rules "kvorum/rules/repl"
 )
 
-// When the host of a master loses power, no packet ends the link. The rebooted host resets it at the replica's next retransmission, but
-// by then TCP has backed off to tens of seconds. A restarted master does not wait that long for a replica that it cannot connect to, and
-// would roll it back. Closing every stalled link would turn short partitions into resyncs. So the replica asks on a new connection.
+// While packets are lost, TCP doubles the time between its retransmissions. So a link stays silent after an outage for up to as long again:
+//
+//   - A master that needs its replicas refuses writes meanwhile.
+//   - A master whose host has lost power and rebooted does not wait that long for a replica that it cannot connect to, and would roll it back.
+//
+// Closing every stalled link would turn short partitions into full resyncs. So the replica asks on a new connection.
 
-// stallCheckMs is the least time between two checks of a link.
-const stallCheckMs = 500
+const (
+	stallCheckMs = 500 // least time between two checks of a link
 
-// checkStalledLink closes the link if it is stalled, and the server at the master's address has another replication ID now.
+	// Retransmissions in a row.
+	stalledMin   = 2
+	backedOffMin = 3 // the next one is over a second away, and mere packet loss is unlikely
+)
+
+// checkStalledLink closes a stalled link if the master answers, and has another replication ID now or can continue from its backlog.
 // The driver's goroutine calls it, at least with each acknowledgement.
 func (r *Node) checkStalledLink() {
 	link, now := r.link.Load(), r.NowMs()
@@ -22,7 +31,8 @@ func (r *Node) checkStalledLink() {
 		return
 	}
 	link.checkedAt = now
-	if !isRetransmitting(link.conn) {
+	repeats, received := retransmissions(link.conn), link.netIn.Load()
+	if repeats < stalledMin {
 		return
 	}
 	var own lineage.Position
@@ -32,9 +42,30 @@ func (r *Node) checkStalledLink() {
 	go r.guard(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 		defer cancel()
-		if a, err := r.askPeer(ctx, master); err == nil && a.Position.Known() && !a.Position.SameStream(own) {
+		a, info, err := r.examinePeer(ctx, master)
+		stillSilent := link.netIn.Load() == received
+		resumable := info.Backlog.Active && info.Backlog.FirstByte <= own.Offset+1
+		switch {
+		case err != nil || !a.Position.Known() || r.link.Load() != link:
+		case !a.Position.SameStream(own):
 			r.log.Noticef("The link to the master is stalled, and the server at %s has a new replication ID. Reconnecting.", master)
+			link.CloseLink()
+		case repeats >= backedOffMin && stillSilent && resumable:
+			r.log.Noticef("The link to the master is stalled, but %s answers on a new connection. Reconnecting.", master)
 			link.CloseLink()
 		}
 	})
+}
+
+// retransmissions returns how often TCP has repeated a segment without an answer. A connection that is no socket may have a method for that.
+func retransmissions(conn net.Conn) int {
+	switch c := conn.(type) {
+	case *net.TCPConn:
+		return socketRetransmissions(c)
+	case interface{ NetConn() net.Conn }: // TLS
+		return retransmissions(c.NetConn())
+	case interface{ Retransmissions() int }:
+		return c.Retransmissions()
+	}
+	return 0
 }

@@ -4,5 +4,5 @@ package repl
 
 import "net"
 
-// isRetransmitting reports false: only Linux tells.
-func isRetransmitting(net.Conn) bool { return false }
+// socketRetransmissions returns 0: only Linux tells.
+func socketRetransmissions(*net.TCPConn) int { return 0 }

@@ -61,8 +61,6 @@ func (t *trial) heardAgain() time.Time {
 func (t *trial) pauseMax() time.Duration {
 	limit := t.deployment.pauses[t.fault.pause]
 	switch {
-	case t.fault.is(allHosts) && t.fault.is(cutsOff): // TCP's backoff keeps a replication link silent for up to as long again
-		return 2*t.duration + limit
 	case t.fault.is(allHosts):
 		return t.duration + limit
 	case len(t.hitMasters) == 0:

@@ -91,6 +91,7 @@ var durations = []duration{
 // sample has the rows that always run.
 var sample = []string{
 	"sentinel/stalled disk/master/just under",
+	"sentinel/all links cut/master/triple",
 	"sentinel/crash in each load/master/triple",
 	"sentinel/maxclients and a reconnect/master/triple",
 	"sentinel-sync/slow load/master/triple",

@@ -24,6 +24,7 @@ type conn struct {
 	unsent       []byte
 	ending       error // what follows unsent: io.EOF for a FIN, or errReset
 	transmitting bool  // a call of transmit is due
+	losses       int   // its failures in a row
 	received     []byte
 	ended        error // what follows received
 
@@ -114,6 +115,7 @@ func (c *conn) transmit(backoff time.Duration) {
 	switch {
 	case c.closed && peer.closed:
 	case !c.owner.machine.reachesLocked(peer.owner.machine):
+		c.losses++
 		time.AfterFunc(backoff, func() { c.transmit(min(2*backoff, retransmitMax)) })
 		return
 	case peer.closed:
@@ -125,13 +127,19 @@ func (c *conn) transmit(backoff time.Duration) {
 		peer.shut = peer.shut || c.ending == errReset
 		peer.changed.Broadcast()
 	}
-	c.unsent, c.transmitting = c.unsent[:0], false
+	c.unsent, c.transmitting, c.losses = c.unsent[:0], false, 0
 }
 
 // Unacknowledged returns the bytes that the peer's kernel has not acknowledged, as SIOCOUTQ does.
 func (c *conn) Unacknowledged() (bytes int) {
 	c.owner.net.locked(func() { bytes = len(c.unsent) })
 	return bytes
+}
+
+// Retransmissions returns how often the unacknowledged bytes have been sent again, as TCP_INFO does.
+func (c *conn) Retransmissions() (count int) {
+	c.owner.net.locked(func() { count = max(c.losses-1, 0) })
+	return count
 }
 
 // CloseWrite is that of a net.TCPConn.
