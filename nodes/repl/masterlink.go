@@ -20,7 +20,7 @@ type masterConn struct {
 	id      uint64
 	created int64
 
-	checkedAt int64 // monotonic milliseconds; only checkStalledLink uses it
+	stall stallWatch
 
 	db       atomic.Int32
 	seenMs   atomic.Int64

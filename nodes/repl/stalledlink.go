@@ -23,16 +23,32 @@ const (
 	backedOffMin = 3 // the next one is over a second away, and mere packet loss is unlikely
 )
 
+// stallWatch is what checkStalledLink remembers of a link.
+type stallWatch struct {
+	checkedAt int64 // monotonic milliseconds
+	backedOff bool
+	received  uint64 // bytes of the stream at the last check
+}
+
+// note reports whether TCP has backed off, and nothing has arrived since. Each direction has its own timer, so the master's may still be
+// waiting when the replica's retransmission has got through.
+func (w *stallWatch) note(repeats int, received uint64) bool {
+	w.backedOff = repeats >= backedOffMin || w.backedOff && received == w.received
+	w.received = received
+	return w.backedOff
+}
+
 // checkStalledLink closes a stalled link if the master answers, and has another replication ID now or can continue from its backlog.
 // The driver's goroutine calls it, at least with each acknowledgement.
 func (r *Node) checkStalledLink() {
 	link, now := r.link.Load(), r.NowMs()
-	if link == nil || now-link.checkedAt < stallCheckMs {
+	if link == nil || now-link.stall.checkedAt < stallCheckMs {
 		return
 	}
-	link.checkedAt = now
+	link.stall.checkedAt = now
 	repeats, received := retransmissions(link.conn), link.netIn.Load()
-	if repeats < stalledMin {
+	backedOff := link.stall.note(repeats, received)
+	if repeats < stalledMin && !backedOff {
 		return
 	}
 	var own lineage.Position
@@ -44,13 +60,14 @@ func (r *Node) checkStalledLink() {
 		defer cancel()
 		a, info, err := r.examinePeer(ctx, master)
 		stillSilent := link.netIn.Load() == received
+		holdsUp := repeats >= backedOffMin || a.Position.Offset > own.Offset // acknowledgements, or the stream
 		resumable := info.Backlog.Active && info.Backlog.FirstByte <= own.Offset+1
 		switch {
 		case err != nil || !a.Position.Known() || r.link.Load() != link:
 		case !a.Position.SameStream(own):
 			r.log.Noticef("The link to the master is stalled, and the server at %s has a new replication ID. Reconnecting.", master)
 			link.CloseLink()
-		case repeats >= backedOffMin && stillSilent && resumable:
+		case backedOff && stillSilent && holdsUp && resumable:
 			r.log.Noticef("The link to the master is stalled, but %s answers on a new connection. Reconnecting.", master)
 			link.CloseLink()
 		}
