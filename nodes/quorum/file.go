@@ -103,16 +103,17 @@ func (g *Group) updateFiles() {
 	}
 }
 
-// save carries out Save. A write that has failed may still have reached the disk, so only a success ends the duty of an intact member (Q11).
+// save carries out Save. A write that has failed may still have reached the disk, so only a success or a revocation ends the
+// duty of an intact member (Q11).
 func (g *Group) save(s rules.State) error {
 	if s.Intact != "" {
 		g.Files.SetVouched(true)
 	}
-	if err := g.files.write(s); err != nil {
-		return err
+	err := g.files.write(s)
+	if s.Intact == "" && (err == nil || g.files.revokeIntact()) {
+		g.Files.SetVouched(false)
 	}
-	g.Files.SetVouched(s.Intact != "")
-	return nil
+	return err
 }
 
 // MarkRestored notes in the group file of a stopped server that its data are a backup, and reports whether the server is a member of
@@ -149,6 +150,15 @@ func (f *stateFiles) write(s rules.State) error {
 	return f.writeLocked(&s)
 }
 
+// revokeIntact reports whether it has made sure, without free space, that no file calls the member intact. Disks often fill together, and
+// replicas that cannot record this acknowledge nothing, so that even reads would fail.
+func (f *stateFiles) revokeIntact() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state.Intact = ""
+	return !slices.ContainsFunc(f.places, func(place stateFile) bool { return place.revokeIntact() != nil })
+}
+
 // nameAOF lets the files name another AOF. After an error the next write does.
 func (f *stateFiles) nameAOF(aof string) {
 	f.mu.Lock()
@@ -167,7 +177,7 @@ func (f *stateFiles) writeLocked(s *rules.State) error {
 			_ = former.write(&rules.State{}) // the operator has probably left this directory because it fails
 		}
 	}
-	if err := f.places[last].write(s); err != nil && !f.places[last].revokeIntact(s) {
+	if err := f.places[last].write(s); err != nil {
 		return err
 	}
 	f.state = *s
@@ -270,23 +280,21 @@ func (f *stateFile) write(s *rules.State) (err error) {
 	return f.fs.SyncDir(f.dir)
 }
 
-// revokeIntact stores a state without needing free space, if the file differs from it only by saying that the member is intact. Disks
-// often fill together, and replicas that cannot record this acknowledge nothing, so that even reads would fail.
-//
-// It overwrites the value of State.Intact in place. Any change makes the value invalid, so a torn write does no harm.
-func (f *stateFile) revokeIntact(s *rules.State) bool {
-	text, _ := vfs.ReadFile(f.fs, f.path()) // an empty text is no state
-	stored, err := rules.ParseState(text)
-	custody := []byte(stored.Intact)
-	stored.Intact = ""
-	if err != nil || bytes.Count(text, custody) != 1 || !bytes.Equal(stored.Text(), s.Text()) {
-		return false
+// revokeIntact overwrites the value of State.Intact in place. Any change makes the value invalid, so a torn write does no harm.
+func (f *stateFile) revokeIntact() error {
+	text, err := vfs.ReadFile(f.fs, f.path())
+	if err != nil {
+		return vfs.Gone(err)
 	}
-
+	stored, err := rules.ParseState(text)
+	if err != nil {
+		return err
+	}
 	file, err := f.fs.Edit(f.path())
 	if err != nil {
-		return false
+		return err
 	}
-	_, err = file.WriteAt(bytes.Repeat([]byte("-"), len(custody)), int64(bytes.Index(text, custody)))
-	return errors.Join(err, file.Sync(), file.Close(), f.fs.SyncDir(f.dir)) == nil
+	custody := []byte(stored.Intact) // random, so it stands nowhere else
+	_, err = file.WriteAt(bytes.Repeat([]byte("#"), len(custody)), int64(bytes.LastIndex(text, custody)))
+	return errors.Join(err, file.Sync(), file.Close(), f.fs.SyncDir(f.dir))
 }
