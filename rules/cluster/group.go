@@ -184,14 +184,17 @@ func (m *Machine) followGroup() {
 	if master := m.self.master; master != nil && m.canReplace(master) && m.leadsGroup() && !m.manual.isReady() {
 		m.log(logx.LevelNotice, "This replica is the master of its group now, and asks for the slots.")
 		m.election = election{}
-		m.manual.until, m.manual.ready = m.now+unaskedMs, true
+		m.manual.until, m.manual.ready, m.manual.unasked = m.now+unaskedMs, true, true
 	}
 }
 
-// askGroup has this replica hold an election in its group, unless another one is ahead.
+// askGroup has this replica hold an election in its group, unless another one is ahead. Only an order overrules that: a leader that
+// gets no votes would otherwise win its group back from the member that an operator has told to take over.
 func (m *Machine) askGroup() {
 	m.explain("Waiting for the election in the group of min-sync-replicas.")
-	if !m.inTransit() && (m.manual.isReady() || !m.sight.Group.OtherCandidate) && (m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs) {
+	ordered := m.manual.isReady() && !m.manual.unasked
+	due := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
+	if due && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
 		m.group.askedAt = m.now
 		m.act(DataAction{Kind: LeadGroup})
 	}

@@ -30,6 +30,7 @@ type manual struct {
 	offset   int64 // on a replica: where the paused master's stream ends; -1: not known yet
 	paused   bool  // on a master: writes are paused, so the offset is the end of the stream
 	unvoted  bool  // the replica takes over without votes once it leads its group
+	unasked  bool  // it has begun by itself, because the replica had won its group's election
 	ready    bool  // on a replica: all data are here, or are not waited for
 }
 
