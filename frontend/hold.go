@@ -318,7 +318,8 @@ func (cl *Client) release(before int64) bool {
 // sendOldestHeld sends the held output of a client up to heldRare.next. On its loop.
 func (cl *Client) sendOldestHeld() {
 	waited := cl.held
-	if cl.held = (held{}); waited.more().next != nil {
+	cl.held = held{}
+	if waited.more().next != nil {
 		cl.held = *waited.rare.next
 		cl.held.listed = true
 	}

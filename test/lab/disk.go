@@ -4,6 +4,7 @@ package lab
 
 import (
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -44,10 +45,11 @@ func (d *disk) mount(p *instance) vfs.FS {
 			}
 		}
 		p.network.AwaitRunning()
+		needsSpace := slices.Contains([]string{"write", "preallocate", "mkdir"}, op.Name) && !op.InPlace
 		switch {
 		case p.alive.Err() != nil:
 			return errfs.ErrCrashed
-		case d.full.Load() && (op.Name == "write" && !op.InPlace || op.Name == "preallocate" || op.Name == "mkdir"):
+		case d.full.Load() && needsSpace:
 			return syscall.ENOSPC
 		}
 		return nil
