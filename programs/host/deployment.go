@@ -59,7 +59,9 @@ type member struct {
 	Zone  string `json:"zone,omitempty"`
 	Nodes int    `json:"nodes"` // data servers, on consecutive ports
 
-	Second bool `json:"secondSite,omitempty"` // it is one of --standby-hosts
+	Second     bool `json:"secondSite,omitempty"` // it is one of --standby-hosts
+	Witness    bool `json:"witness,omitempty"`    // it has no data server and no proxy
+	WasWitness bool `json:"wasWitness,omitempty"`
 }
 
 func (m member) isIP() bool {
@@ -78,6 +80,9 @@ func (d *deployment) index(host string) int {
 
 // check returns an error for a description that options or an editor have made unusable.
 func (d *deployment) check() error {
+	if err := d.checkWitness(); err != nil {
+		return err
+	}
 	switch {
 	case d.hasSites():
 		return d.checkSites()
@@ -88,7 +93,8 @@ func (d *deployment) check() error {
 	case len(d.Hosts) < hostsMin && len(d.Removed) > 0:
 		return fmt.Errorf("at least %d hosts must remain, because a failover needs a majority. To replace a host, name the new one in --hosts", hostsMin)
 	case len(d.Hosts) < hostsMin:
-		return fmt.Errorf("--hosts needs at least %d hosts, because a failover needs a majority. For one machine, use kvorum up", hostsMin)
+		return fmt.Errorf("--hosts needs at least %d hosts, because a failover needs a majority. For one machine, use kvorum up. "+
+			"With Sentinels, the third can be a small --witness", hostsMin)
 	case d.Port < portMin || d.Port > portMax:
 		return fmt.Errorf("--port must be between %d and %d", portMin, portMax)
 	}
@@ -96,7 +102,7 @@ func (d *deployment) check() error {
 		switch {
 		case !m.isIP() && !hostPattern.MatchString(m.Name):
 			return fmt.Errorf("%q is neither a host name nor an IP address. A port goes into --port", m.Name)
-		case m.Nodes < 1 || m.Nodes > nodesPerHostMax:
+		case !m.Witness && (m.Nodes < 1 || m.Nodes > nodesPerHostMax):
 			return fmt.Errorf("the host %s must have between 1 and %d nodes", m.Name, nodesPerHostMax)
 		case d.index(m.Name) != i || d.isRemoved(m.Name):
 			return fmt.Errorf("the host %s is listed twice", m.Name)
@@ -171,7 +177,17 @@ const (
 	dataServer program = "server"
 	sentinel   program = "sentinel"
 	proxy      program = "proxy"
+
+	witnessServer program = "witness"
 )
+
+// command returns the subcommand of kvorum that runs the program.
+func (p program) command() string {
+	if p == witnessServer {
+		return string(dataServer)
+	}
+	return string(p)
+}
 
 // service is one process of a deployment.
 type service struct {
@@ -185,6 +201,12 @@ type service struct {
 
 // services returns the processes of a host, in the order in which they start.
 func (d *deployment) services(m member) (list []service) {
+	switch {
+	case m.Witness && d.Sync:
+		return []service{d.sentinelOn(m.Name), d.witnessOn(m.Name)}
+	case m.Witness:
+		return []service{d.sentinelOn(m.Name)}
+	}
 	add := func(p program, suffix string, port int) *service {
 		list = append(list, service{program: p, host: m.Name, instance: d.Name + "-" + suffix, port: port, metrics: d.Port + metricsOffset + len(list)})
 		return &list[len(list)-1]
@@ -197,10 +219,14 @@ func (d *deployment) services(m member) (list []service) {
 		}
 	}
 	if d.Kind == monitored {
-		add(sentinel, "sentinel", d.Port+sentinelOffset)
+		list = append(list, d.sentinelOn(m.Name))
 		add(proxy, "proxy", d.Port+proxyOffset)
 	}
 	return list
+}
+
+func (d *deployment) sentinelOn(host string) service {
+	return service{program: sentinel, host: host, instance: d.Name + "-sentinel", port: d.Port + sentinelOffset, metrics: d.Port + metricsOffset + 1}
 }
 
 // all returns the services of all hosts that run a program.
@@ -209,6 +235,14 @@ func (d *deployment) all(p program) (list []service) {
 		list = append(list, d.services(m)...)
 	}
 	return slices.DeleteFunc(list, func(s service) bool { return s.program != p })
+}
+
+// firstServices returns one server or Sentinel of each host.
+func (d *deployment) firstServices() (list []service) {
+	for _, m := range d.Hosts {
+		list = append(list, d.services(m)[0])
+	}
+	return list
 }
 
 // add adds a host. In a cluster that has its shards, the host brings the nodes for one more.
@@ -221,9 +255,11 @@ func (d *deployment) add(host string) {
 	d.Hosts = append(d.Hosts, m)
 }
 
-// addresses returns a port of all hosts.
-func (d *deployment) addresses(port int) (list []string) {
-	for _, m := range d.Hosts {
+// addresses returns a port of all data hosts.
+func (d *deployment) addresses(port int) []string { return addressesOf(d.dataHosts(), port) }
+
+func addressesOf(hosts []member, port int) (list []string) {
+	for _, m := range hosts {
 		list = append(list, net.JoinHostPort(m.Name, strconv.Itoa(port)))
 	}
 	return list
@@ -232,7 +268,7 @@ func (d *deployment) addresses(port int) (list []string) {
 // seeds returns the addresses from which clients discover the deployment.
 func (d *deployment) seeds() []string {
 	if d.Kind == monitored {
-		return d.addresses(d.Port + sentinelOffset)
+		return addressesOf(d.Hosts, d.Port+sentinelOffset)
 	}
 	return d.addresses(d.Port)
 }
@@ -240,7 +276,7 @@ func (d *deployment) seeds() []string {
 func (s service) address() string { return net.JoinHostPort(s.host, strconv.Itoa(s.port)) }
 
 func (s service) unit() string {
-	if s.program == dataServer {
+	if s.program == dataServer || s.program == witnessServer {
 		return "kvorum@" + s.instance + ".service"
 	}
 	return "kvorum-" + string(s.program) + "@" + s.instance + ".service"
@@ -284,6 +320,8 @@ func (m *manifest) self() member {
 }
 
 func (m *manifest) own() []service { return m.services(m.self()) }
+
+func (m *manifest) ownSentinel() service { return m.sentinelOn(m.Host) }
 
 // root is the root directory of a host: "/", except in tests.
 type root string

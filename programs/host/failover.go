@@ -19,8 +19,9 @@ func (d *deployment) failureTimeoutMs() int {
 }
 
 // needsReplicaToWrite reports whether min-replicas-to-write stops a partitioned master. In a cluster or a group, its lease does.
+// With a witness, it would also stop the only data server that a failure leaves.
 func (d *deployment) needsReplicaToWrite() bool {
-	return d.Kind == monitored && !d.Sync && d.hasDefault(minReplicas)
+	return d.Kind == monitored && !d.Sync && !d.hasWitness() && d.hasDefault(minReplicas)
 }
 
 const minReplicasPrice = "A master refuses writes while no replica is in sync, also as the last server left. CONFIG SET min-replicas-to-write 0 lifts that."

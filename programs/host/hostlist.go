@@ -27,7 +27,7 @@ func (d *deployment) removed() *deployment {
 // wasReshaped reports whether the operator has ever asked for a change that moves existing nodes.
 func (d *deployment) wasReshaped() bool { return len(d.Removed) > 0 || d.SyncAdded }
 
-// applyHosts applies --remove, --hosts and --zones. A new host takes the nodes and the zone of a removed one, if there is one.
+// applyHosts applies --remove, --hosts, --witness and --zones. A new host takes the nodes and the zone of a removed one, if there is one.
 func (p *project) applyHosts(o *initOptions) error {
 	var vacant []member
 	for _, name := range o.remove {
@@ -43,7 +43,7 @@ func (p *project) applyHosts(o *initOptions) error {
 	}
 	p.Removed = slices.DeleteFunc(append(p.Removed, vacant...), func(m member) bool { return slices.Contains(o.listed(), m.Name) })
 
-	for i, name := range o.hosts {
+	for i, name := range o.firstSite() {
 		switch {
 		case p.index(name) >= 0:
 		case len(vacant) > 0:
@@ -57,6 +57,7 @@ func (p *project) applyHosts(o *initOptions) error {
 			p.Hosts[p.index(name)].Zone = o.zones[i]
 		}
 	}
+	p.applyWitness(o)
 	if err := p.check(); err != nil || len(vacant) == 0 || p.Kind != clustered {
 		return err
 	}
@@ -112,6 +113,8 @@ func (d *deployment) describeChanges(out io.Writer, before *deployment) {
 	for _, m := range d.Hosts {
 		if at := before.index(m.Name); at < 0 {
 			changes.line("  %s joins.", m.Name)
+		} else if before.Hosts[at].Witness && !m.Witness {
+			changes.line("  %s becomes a data host, and needs the memory, the disk and the ports of one.", m.Name)
 		} else if had := before.Hosts[at].Nodes; m.Nodes > had {
 			changes.line("  %s runs %d nodes instead of %d, and needs the memory and the ports for them.", m.Name, m.Nodes, had)
 		}

@@ -160,7 +160,7 @@ func absolute(path string) string {
 
 // apply changes the project as the options say. Options that are not given keep their values.
 func (p *project) apply(o *initOptions) error {
-	if err := p.allows(o); err != nil {
+	if err := cmp.Or(p.allowsWitness(o), p.allows(o)); err != nil {
 		return err
 	}
 	p.MaxMemory = cmp.Or(o.maxMemory, p.MaxMemory)
@@ -211,7 +211,7 @@ func (p *project) allows(o *initOptions) error {
 	case o.sites != nil && p.hasSites() && !slices.Equal(o.sites, p.Sites):
 		return fixed("rename its --sites")
 	}
-	for _, m := range p.Hosts {
+	for _, m := range p.dataHosts() {
 		own, other, option := o.hosts, o.standbyHosts, "--hosts"
 		if m.Second {
 			own, other, option = other, own, "--standby-hosts"
@@ -235,6 +235,7 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 		replication = "synchronous replication"
 	}
 	fmt.Fprintf(out, "%s is %s on %d hosts, with %s.\n", p.Name, shape, len(p.Hosts), replication)
+	p.describeWitness(out)
 	if p.limitsRestartWait() {
 		fmt.Fprintln(out, restartWaitPrice)
 	}

@@ -119,7 +119,7 @@ func TestEachZoneGetsAThirdOfTheNodes(t *testing.T) {
 	runInit(t, dir, "cluster --hosts a,b,c,d --zones x,x,y,z --sync --no-tls", "")
 	m, err := readManifest(directory{path: dir + "/a"})
 	must(t, err)
-	if want := []member{{"a", "x", 3, false}, {"b", "x", 2, false}, {"c", "y", 5, false}, {"d", "z", 5, false}}; m.Shards != 5 || !slices.Equal(m.Hosts, want) {
+	if want := []member{{Name: "a", Zone: "x", Nodes: 3}, {Name: "b", Zone: "x", Nodes: 2}, {Name: "c", Zone: "y", Nodes: 5}, {Name: "d", Zone: "z", Nodes: 5}}; m.Shards != 5 || !slices.Equal(m.Hosts, want) {
 		t.Fatal(m)
 	}
 }

@@ -251,7 +251,7 @@ func (s *session) join(started, purged bool) error {
 			return err
 		}
 	}
-	if len(leavers)+len(asynchronous) > 0 && founded() {
+	if (len(leavers)+len(asynchronous) > 0 || s.awaitsConversion()) && founded() {
 		if s.leavesChangeToOthers(leavers) {
 			return nil
 		}

@@ -28,12 +28,13 @@ type initOptions struct {
 
 	standbyHosts, standbyZones, sites []string
 
+	witness  string
 	remove   []string
 	rotateCA rotationStep
 }
 
 // listed returns the hosts of both sites.
-func (o *initOptions) listed() []string { return slices.Concat(o.hosts, o.standbyHosts) }
+func (o *initOptions) listed() []string { return slices.Concat(o.firstSite(), o.standbyHosts) }
 
 // hostOptions is the command line of kvorum host.
 type hostOptions struct {
@@ -55,10 +56,11 @@ func initGroups() []usage.Group[initOptions] {
 			option("--hosts", "HOST,...", "three or more names or IP addresses, as clients and the other hosts reach them", func(o *initOptions, v string) error {
 				return addHosts(&o.hosts, v)
 			}),
+			option("--witness", "HOST", "with Sentinels and two --hosts: a small third host, which votes and has no data", setWitness),
 			option("--remove", "HOST,...", "hosts that leave, dead or alive; new names in --hosts take their places", func(o *initOptions, v string) error {
 				return addHosts(&o.remove, v)
 			}),
-			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts", func(o *initOptions, v string) error {
+			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts, and then of --witness", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
 				return nil
 			}),
@@ -243,7 +245,11 @@ func parseInit(args []string) (*initOptions, error) {
 	}
 	o.kind, o.dir = kind(words[0]), words[1]
 	switch {
-	case o.zones != nil && len(o.zones) != len(o.hosts):
+	case slices.Contains(o.hosts, o.witness), slices.Contains(o.remove, o.witness):
+		return nil, errors.New("the --witness must be a host of its own, which is in neither --hosts nor --remove")
+	case o.zones != nil && o.witness != "" && len(o.zones) != len(o.firstSite()):
+		return nil, errors.New("--zones needs one zone for each of --hosts, and then one for --witness")
+	case o.zones != nil && len(o.zones) != len(o.firstSite()):
 		return nil, fmt.Errorf("--zones has %d entries and --hosts has %d: give one zone for each host", len(o.zones), len(o.hosts))
 	case o.standbyZones != nil && len(o.standbyZones) != len(o.standbyHosts):
 		return nil, errors.New("--standby-zones needs one zone for each of --standby-hosts")

@@ -21,7 +21,7 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// prometheusTargets lists all metrics ports. The backup may run on any host, and the alerts know by the label that one is enough.
+// prometheusTargets lists all metrics ports. The backup may run on any data host, and the alerts know by the label that one is enough.
 func (d *deployment) prometheusTargets() file {
 	var groups []targetGroup
 	add := func(label string, targets []string) {
@@ -29,7 +29,7 @@ func (d *deployment) prometheusTargets() file {
 			groups = append(groups, targetGroup{targets, map[string]string{"kvorum_program": label}})
 		}
 	}
-	for _, p := range []program{dataServer, sentinel, proxy} {
+	for _, p := range []program{dataServer, sentinel, proxy, witnessServer} {
 		var targets []string
 		for _, s := range d.all(p) {
 			targets = append(targets, client.Address(s.host, s.metrics))

@@ -37,7 +37,7 @@ func (s *session) leavers() (list []service) {
 
 // silentHost returns a host of the manifest that does not run all its servers and Sentinels, and what is missing; "" if there is none.
 func (s *session) silentHost() (string, error) {
-	for _, a := range s.survey(append(s.home().all(dataServer), s.all(sentinel)...)) {
+	for _, a := range s.survey(slices.Concat(s.home().all(dataServer), s.all(sentinel), s.all(witnessServer))) {
 		if a.err != nil {
 			return a.host, a.err
 		}

@@ -64,6 +64,8 @@ func (r renderer) files() []file {
 		case sentinel:
 			r.sentinel(t, s)
 			r.sentinelResources(t)
+		case witnessServer:
+			r.witness(t, s)
 		case proxy:
 			r.proxy(t, s)
 			list = append(list, file{s.instance + ".env", r.proxyOptions(s)})
@@ -122,6 +124,9 @@ func (r renderer) server(t *text, s service) {
 	}
 	if r.Sync {
 		t.line("\n# A write is acknowledged once a replica has it.\nmin-sync-replicas 1")
+		if r.hasWitness() {
+			t.line("# Once the witness has recorded that the replica is behind, the master continues alone.\n%s %s", witnessDirective, r.witnessAddress())
+		}
 	} else if r.hasDefault(lagTarget) {
 		t.line("\n# Writes are slowed down, so that the best replica stays within 10 seconds of its master.\nrepl-lag-target 10")
 	}

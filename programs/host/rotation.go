@@ -96,7 +96,7 @@ func (s *session) checkRotation(source directory) error {
 	if missing != nil || err != nil || s.force || installed.ca == next.ca {
 		return nil
 	}
-	others := slices.DeleteFunc(s.all(dataServer), func(other service) bool { return other.host == s.Host })
+	others := slices.DeleteFunc(s.firstServices(), func(other service) bool { return other.host == s.Host })
 	return s.await(reloadWait, func() error {
 		for _, a := range s.survey(others) {
 			if _, unknown := errors.AsType[x509.UnknownAuthorityError](a.err); unknown {
@@ -118,7 +118,7 @@ func (s *session) leavesRenewalToOthers() bool {
 	var hosts []string
 	_ = s.await(reloadWait, func() (err error) { // one may have been installed a moment ago
 		hosts = nil
-		for _, a := range s.survey(s.all(dataServer)) {
+		for _, a := range s.survey(s.firstServices()) {
 			if a.host != s.Host && isExpired(a.err) {
 				hosts, err = append(hosts, a.host), a.err
 			}
@@ -127,7 +127,7 @@ func (s *session) leavesRenewalToOthers() bool {
 	})
 	if hosts != nil {
 		s.say("%s is installed. The certificates of %s have expired: run kvorum host install there too, with the files of kvorum init --renew.",
-			s.Host, strings.Join(slices.Compact(hosts), ", "))
+			s.Host, strings.Join(hosts, ", "))
 	}
 	return hosts != nil
 }

@@ -23,7 +23,7 @@ func (s *session) holdBack(next []file) error {
 	for i, f := range next {
 		if len(lacking) > 0 && !begun {
 			next[i].Text = withLines(next[i].Text, syncDirective, "")
-			if s.Kind == monitored && f.Name == s.own()[1].file() { // the mark of markReadyForSync must outlast a restart
+			if s.Kind == monitored && f.Name == s.ownSentinel().file() { // the mark of markReadyForSync must outlast a restart
 				next[i].Text = withLines(next[i].Text, "user "+syncReadyUser, "user "+syncReadyUser+" off\n")
 			}
 		}

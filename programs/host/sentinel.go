@@ -81,7 +81,7 @@ func (s *session) agreedMaster() (master answer, voters []answer, err error) {
 // aimAtMaster gives a new configuration its place in an existing deployment.
 func (s *session) aimAtMaster(etc directory, purged bool) error {
 	switch {
-	case s.Kind != monitored:
+	case s.Kind != monitored, purged && s.self().Witness:
 		return nil
 	case purged:
 		return s.resumeRole(etc)
@@ -101,17 +101,25 @@ func (s *session) aimAtMaster(etc directory, purged bool) error {
 			master, _, err := s.agreedMaster()
 			if err == nil {
 				host = master.host
-				s.say("%s exists, so this host joins it as a replica of %s.", s.Name, master.address())
+				s.say("%s exists, so this host joins it. The master is %s.", s.Name, master.address())
 			}
 			return err
 		})
 	}
-	return cmp.Or(etc.set(s.own()[1].file(), "sentinel known-replica", known), s.replicate(etc, host))
+	if !s.active(s.ownSentinel()) { // that of a former witness host runs already
+		if err := etc.set(s.ownSentinel().file(), "sentinel known-replica", known); err != nil {
+			return err
+		}
+	}
+	if s.self().Witness {
+		return nil
+	}
+	return s.replicate(etc, host)
 }
 
 // resumeRole gives a server the role that it had before its configuration was purged. The host then returns as after a reboot.
 func (s *session) resumeRole(etc directory) error {
-	state, err := directory{path: s.data(s.own()[1].instance)}.read(stateFile)
+	state, err := directory{path: s.data(s.ownSentinel().instance)}.read(stateFile)
 	words, _ := quote.Words(strings.TrimSpace(linesOf(state, "sentinel monitor"))) // NAME HOST PORT QUORUM follow
 	switch {
 	case len(words) < 4:
@@ -154,6 +162,9 @@ func (s *session) vacateReplication() error {
 	// A failover ends only when the replicas follow the new master, so a second copy also shows that it is over.
 	var replicas []topology.Process
 	copies, needed := 0, max(2, master.Group.Needed+1, master.Group.Size-master.Group.Needed)
+	if s.hasWitness() && !s.self().Witness {
+		needed = 1
+	}
 	for _, a := range s.survey(s.all(dataServer)) {
 		follows := a.Link.Up && a.Position.SameStream(master.Position)
 		if follows {

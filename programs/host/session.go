@@ -161,7 +161,7 @@ func (s *session) await(limit time.Duration, check func() error) error {
 // settled returns nil if this host's services answer, and everything that runs agrees and is in sync. Standbys do not count.
 func (s *session) settled() error {
 	d := topology.Deployment{MasterName: s.Name}
-	var witness answer
+	var informant answer
 	for _, a := range s.survey(s.members()) {
 		p := topology.Process{Name: a.address(), Do: s.at(a.address())}
 		switch {
@@ -173,10 +173,10 @@ func (s *session) settled() error {
 		case a.program == sentinel:
 			d.Sentinels = append(d.Sentinels, p)
 		default:
-			d.Servers, witness = append(d.Servers, p), a
+			d.Servers, informant = append(d.Servers, p), a
 		}
 	}
-	listed, err := s.siteNodes(witness)
+	listed, err := s.siteNodes(informant)
 	if err != nil {
 		return err
 	}
@@ -195,8 +195,8 @@ func (s *session) members() []service {
 	if s.Kind == clustered {
 		discover = s.knownToNode
 	}
-	witness := s.seeds()[max(0, s.index(s.Host))] // a removed host asks another one
-	for _, found := range discover(witness) {
+	informant := s.seeds()[max(0, s.index(s.Host))] // a removed host asks another one
+	for _, found := range discover(informant) {
 		if !slices.ContainsFunc(list, func(listed service) bool { return listed.address() == found.address() }) {
 			list = append(list, found)
 		}

@@ -39,7 +39,7 @@ func (s *session) markReadyForSync() error {
 	if s.Kind != monitored {
 		return nil
 	}
-	return s.insist(s.own()[1].address(), "ACL", "SETUSER", syncReadyUser, "off")
+	return s.insist(s.ownSentinel().address(), "ACL", "SETUSER", syncReadyUser, "off")
 }
 
 // enableSync gives the setting to the replicas and then to the masters, if all hosts are installed.

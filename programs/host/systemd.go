@@ -115,7 +115,7 @@ func (m machine) checkConfig(dir directory, services []service) error {
 		if s.program == proxy {
 			flag = "--test-conf"
 		}
-		if _, err := m.exec("runuser", "-u", serviceUser, "--", m.binary, string(s.program), flag, filepath.Join(dir.path, s.file())); err != nil {
+		if _, err := m.exec("runuser", "-u", serviceUser, "--", m.binary, s.program.command(), flag, filepath.Join(dir.path, s.file())); err != nil {
 			return fmt.Errorf("%s would not start, so no service was started or stopped.\n%w", s.unit(), err)
 		}
 	}

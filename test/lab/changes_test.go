@@ -40,7 +40,7 @@ func (l *Lab) change(gone *Host, args string) {
 // wantChanged checks that the deployment is healthy, has its keys, and is what its description says.
 func (l *Lab) wantChanged(data *dataset) {
 	l.T.Helper()
-	l.listed()[0].awaitStatus(0, "[OK]")
+	l.dataHosts()[0].awaitStatus(0, "[OK]")
 	data.grow()
 	l.Await(func() error { _, err := l.Tool("shared status %s", l.seeds()[0]); return err })
 

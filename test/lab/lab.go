@@ -97,10 +97,18 @@ func (l *Lab) Init(args string) {
 }
 
 // Deploy runs kvorum init for three hosts, adds directives to the files of the data servers, and installs all hosts at once.
+// --witness, without a value, makes the third host the witness.
 func (l *Lab) Deploy(args string, directives ...string) {
 	l.T.Helper()
-	l.Init("--hosts a.test,b.test,c.test " + args)
+	if strings.Contains(args, "--witness") {
+		l.Init("--hosts a.test,b.test " + strings.Replace(args, "--witness", "--witness c.test", 1))
+	} else {
+		l.Init("--hosts a.test,b.test,c.test " + args)
+	}
 	for _, file := range l.glob("*/" + Name + "-[0-9]*.conf") {
+		if isWitnessFile(file) {
+			continue
+		}
 		for _, directive := range directives {
 			l.appendLine(file, directive)
 		}

@@ -31,19 +31,20 @@ type account struct {
 func (l *Lab) startLedger() *ledger {
 	ctx, cancel := context.WithCancel(l.T.Context())
 	g := &ledger{lab: l, stop: cancel}
+	hosts := l.Hosts
 	for _, tag := range shardTags {
 		a := &account{key: tag + "ledger"}
 		g.accounts = append(g.accounts, a)
-		g.writers.Go(func() { a.write(ctx, l.Services(Server), l.AppDialer()) })
+		g.writers.Go(func() { a.write(ctx, hosts, l.AppDialer()) })
 	}
 	g.awaitWrites()
 	return g
 }
 
 // write stays with a server until it gets an error, and then tries the next master.
-func (a *account) write(ctx context.Context, servers []*Service, dialer client.Dialer) {
+func (a *account) write(ctx context.Context, hosts []*Host, dialer client.Dialer) {
 	for value := 0; ctx.Err() == nil; time.Sleep(writeEvery) {
-		for _, s := range filter(servers, (*Service).IsMaster) {
+		for _, s := range filter(servicesOf(hosts), (*Service).IsMaster) {
 			c, err := dialer.Dial(ctx, s.String())
 			if err != nil {
 				continue
@@ -84,6 +85,7 @@ func (g *ledger) close() {
 		if wrong := filter(a.acknowledged, func(value string) bool { return stored[value] != 1 }); len(wrong) > 0 {
 			g.lab.Errorf("%s has lost or doubled the acknowledged writes %v", a.key, wrong)
 		}
+		served(g.lab.Services(), "DEL", a.key) // for the next ledger
 	}
 }
 

@@ -57,6 +57,11 @@ func (l *Lab) listed() []*Host {
 	return filter(l.Hosts, func(h *Host) bool { return slices.Contains(names, struct{ Name string }{h.Name}) })
 }
 
+// dataHosts returns the listed hosts that have a data server installed.
+func (l *Lab) dataHosts() []*Host {
+	return filter(l.listed(), func(h *Host) bool { return len(h.Services(Server)) > 0 })
+}
+
 // seeds returns the services that tell clients of the masters.
 func (l *Lab) seeds() []*Service {
 	if l.isClustered() {
@@ -223,4 +228,4 @@ func (d *dataset) check() {
 	d.entrance().expect(ProxyPort, "MGET "+all, all+"<nil>")
 }
 
-func (d *dataset) entrance() *Host { return filter(d.lab.listed(), (*Host).isRunning)[0] }
+func (d *dataset) entrance() *Host { return filter(d.lab.dataHosts(), (*Host).isRunning)[0] }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -27,6 +29,7 @@ const (
 	Server   Kind = "kvorum"
 	Sentinel Kind = "kvorum-sentinel"
 	Proxy    Kind = "kvorum-proxy"
+	Witness  Kind = "witness" // its unit is that of a Server
 )
 
 // The ports of kvorum init.
@@ -80,10 +83,18 @@ func (h *Host) newService(unit string) *Service {
 	default:
 		s.Port, _ = strconv.Atoi(suffix)
 	}
+	if isWitnessFile(s.File) || isWitnessFile(filepath.Join(h.Source(), name+".conf")) {
+		s.Kind = Witness
+	}
 	if s.Kind == Proxy {
 		s.File = strings.TrimSuffix(s.File, ".conf") + ".yml"
 	}
 	return s
+}
+
+func isWitnessFile(path string) bool {
+	content, _ := os.ReadFile(path) // it may not be installed yet
+	return strings.Contains(string(content), "\nwitness yes\n")
 }
 
 // String returns HOST:PORT.

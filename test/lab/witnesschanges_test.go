@@ -1,0 +1,88 @@
+//go:build portable
+
+package lab
+
+import (
+	"slices"
+	"testing"
+)
+
+// Two data hosts and a witness, under kvorum init and kvorum host.
+
+var witnessed = []string{"sentinel --witness"}
+
+// changeUnderWrites runs kvorum init, and installs the new hosts, then the others, and last a removed one that still runs.
+func (l *Lab) changeUnderWrites(data *dataset, args string) {
+	l.T.Helper()
+	l.Init("sentinel " + args)
+	writes := l.startLedger()
+	fresh := filter(l.listed(), func(h *Host) bool { return !h.isRunning() })
+	leaving := filter(l.Hosts, func(h *Host) bool { return h.isRunning() && !slices.Contains(l.listed(), h) })
+	for _, h := range slices.Concat(fresh, filter(l.listed(), (*Host).isRunning), leaving) {
+		l.Must(h.Install())
+	}
+	writes.close()
+	l.wantChanged(data)
+	l.Await(l.health)
+}
+
+func (l *Lab) restartUnderWrites() {
+	l.T.Helper()
+	writes := l.startLedger()
+	for _, h := range l.listed() {
+		l.Must(h.Run("restart"))
+	}
+	writes.close()
+}
+
+func TestWitnessDeploymentStopsOneHostAtATime(t *testing.T) {
+	runEach(t, witnessed, func(l *Lab, args string) {
+		data := l.deployForChanges(args)
+		l.useProxyPort()
+		writes := l.startLedger()
+		for i, h := range l.Hosts {
+			l.Must(h.Run("stop"))
+			writes.awaitWrites()
+			l.Hosts[(i+1)%3].refuses("Nothing was stopped", "restart", "--timeout", "1")
+			l.Must(h.Run("restart"))
+		}
+		writes.close()
+		l.wantChanged(data)
+	})
+}
+
+func TestWitnessDeploymentReplacesEachHost(t *testing.T) {
+	long(t)
+	for _, state := range []string{"alive", "dead", "same name"} {
+		t.Run(state, func(t *testing.T) {
+			runEach(t, witnessed, func(l *Lab, args string) {
+				data := l.deployForChanges(args)
+				for i, successor := range []string{"--hosts d.test,b.test", "--hosts d.test,e.test", "--witness f.test"} {
+					old := l.Hosts[i]
+					change := successor + " --remove " + old.Name
+					switch state {
+					case "dead":
+						PowerOff(old)
+					case "same name":
+						old.Wipe()
+						change = ""
+					}
+					l.changeUnderWrites(data, change)
+				}
+			})
+		})
+	}
+}
+
+func TestWitnessBecomesADataHost(t *testing.T) {
+	long(t)
+	runEach(t, witnessed, func(l *Lab, args string) {
+		data := l.deployForChanges(args)
+		l.changeUnderWrites(data, threeHosts)
+		if left := l.Services(Witness); len(left) > 0 || len(l.dataHosts()) != 3 {
+			l.T.Fatalf("the witnesses are %v, and the servers %v", left, l.Services(Server))
+		}
+		l.restartUnderWrites()
+		l.wantChanged(data)
+	})
+}
