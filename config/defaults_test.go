@@ -22,7 +22,7 @@ func oursAlone(name string) bool {
 	return name == "servers-per-host" || slices.ContainsFunc(slices.Concat(newerRows, sketchRows), func(d Directive) bool { return d.Name == name }) ||
 		name == "announce-version" || name == "log-format" || name == "log-timestamp-format" || name == "io-uring" || name == "cluster-databases" || name == "cluster-plain-port" || name == "cluster-physical-host" || name == "cluster-spread-delay" || name == "cluster-spread-first-delay" || name == "cluster-slot-migration-log-max-len" || name == "rdb-version" || name == "compatible-with" || name == "rdb-skip-unreadable-keys" || name == "replica-keep-data-over-empty-master" || name == "repl-backlog-disk-size" ||
 		strings.HasSuffix(name, "value-compression") || name == "cluster-site" || name == "repl-lag-target" || name == "repl-fast-failover" ||
-		name == "rdb-drop-search-indexes" || strings.HasPrefix(name, "commandlog-") || name == "cluster-slot-stats-enabled" || strings.HasPrefix(name, "metrics-") || strings.HasPrefix(name, "min-sync-") || strings.HasPrefix(name, "replica-diverged-")
+		name == "rdb-drop-search-indexes" || name == "witness" || strings.HasPrefix(name, "commandlog-") || name == "cluster-slot-stats-enabled" || strings.HasPrefix(name, "metrics-") || strings.HasPrefix(name, "min-sync-") || strings.HasPrefix(name, "replica-diverged-")
 }
 
 // Names, defaults and text forms are those of a real server: what CONFIG GET *

@@ -75,6 +75,8 @@ var replicationRows = []Directive{
 	{Name: "min-sync-restart-wait", Kind: KindInt, Max: intMax, Default: "0", Unit: "s"},
 	{Name: "min-sync-lease", Kind: KindInt, Flags: Immutable, Max: syncLeaseMax, Default: "500", Unit: "ms"},
 	{Name: "min-sync-file", Kind: KindString, Flags: Immutable, Default: ""},
+	{Name: "min-sync-witness", Kind: KindString, Flags: EmptyIsUnset},
+	{Name: "witness", Kind: KindBool, Flags: Immutable, Default: "no"},
 	{Name: "propagation-error-behavior", Kind: KindEnum, Enum: propagationErrors, Default: "ignore"},
 }
 

@@ -149,6 +149,8 @@ var plainFields = map[string]plain{
 	"cluster_survives_zone_loss":                {kind: Gauge, name: "kvorum_cluster_survives_zone_loss", help: "0 while the loss of one zone would stop the cluster or a shard; absent without several zones."},
 	"sync_failover_possible":                    {kind: Gauge, name: "kvorum_sync_failover_possible", help: "0 while no election among the members of min-sync-replicas could succeed without the master."},
 	"sync_members":                              {kind: Gauge, name: "kvorum_sync_members", help: "Members of the group of min-sync-replicas."},
+	"sync_alone":                                {kind: Gauge, name: "kvorum_sync_alone", help: "1 while a master with a witness acknowledges writes without its replica."},
+	"sync_witness_online":                       {kind: Gauge, name: "kvorum_sync_witness_online", help: "1 while the witness is a member of the group, and answers."},
 	"sync_waiting_ms":                           {kind: Gauge, name: "kvorum_sync_waiting_seconds", divisor: perMs, help: "How long the oldest uncommitted write has waited for replicas."},
 	"site_generation":                           {kind: Gauge, name: "kvorum_site_generation", help: "Grows with each promotion of a site."},
 	"site_standbys":                             {kind: Gauge, name: "kvorum_site_standbys", help: "Standbys of a master with slots."},

@@ -136,8 +136,26 @@ type Group struct {
 	Epoch      int64
 	Needed     int
 	Changing   bool
-	Size       int
+	Size       int // without a witness, as Members
 	Members    []Peer
+
+	Witness Peer   // zero if there is none; without an ID while it is configured and has not joined
+	Behind  string // ID of the data member that may lack acknowledged writes
+	Alone   bool   // the master acknowledges writes that only its own disk has
+}
+
+// HasWitness reports whether a witness has joined the group.
+func (g Group) HasWitness() bool { return g.Witness.ID != "" }
+
+// CopiesNeeded returns how many data members must stay up and in sync for the group to elect a master and to acknowledge writes.
+func (g Group) CopiesNeeded() int {
+	switch {
+	case g.Needed == 0:
+		return 0
+	case g.Witness.Online():
+		return 1
+	}
+	return max(g.Needed+1, g.Size-g.Needed)
 }
 
 // Broken reports whether the server has min-sync-replicas, and its guarantee does not hold.
@@ -218,6 +236,7 @@ type Role string
 const (
 	Master  Role = "master"
 	Replica Role = "slave"
+	Witness Role = "witness"
 )
 
 // Mode is the kind of server; "" if the reply has none.
