@@ -50,6 +50,7 @@ const (
 	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
 	Throttled     // repl-lag-target: writes have to wait; the frontend decides this before each batch
 	Paced         // the next request is Postponed because of Throttled
+	FsyncAsked    // with AckAsked: a client of the master waits for this replica's fsync
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

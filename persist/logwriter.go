@@ -136,6 +136,7 @@ type logWriter struct {
 
 	loops    loopWrites
 	always   alwaysState
+	demand   fsyncDemand
 	progress writerProgress
 	probe    diskProbe
 
@@ -509,6 +510,7 @@ func (w *logWriter) syncsAtOnce() bool {
 // sync does what appendfsync wants. number is the number of the last effect written.
 func (w *logWriter) sync(number uint64) error {
 	policy := w.log.policy.Load()
+	idle := !w.syncer.busy.Load() // before failed is read, so that an fsync which fails in between does not pass for done
 	if w.syncer.failed.Swap(false) {
 		w.syncsAgain = true
 	}
@@ -528,10 +530,10 @@ func (w *logWriter) sync(number uint64) error {
 		if w.anchor != nil {
 			w.dropAnchor()
 		}
-		if !w.unsynced && !w.syncer.busy.Load() {
+		if !w.unsynced && idle {
 			w.tellSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the log leaves out
 		}
-		if w.roundBegan-w.syncedAt >= int64(time.Second) {
+		if idle && w.fsyncIsDue() {
 			w.syncBeside()
 		}
 	default:
@@ -546,6 +548,7 @@ func (w *logWriter) sync(number uint64) error {
 func (w *logWriter) syncBeside() {
 	if w.unsynced && !w.syncer.busy.Load() {
 		w.syncer.start(w.file, w.history.file, w.cursor.Offset())
+		w.demand.begunTo = w.cursor.Offset()
 		w.syncsAgain = false
 		w.unsynced, w.syncedAt, w.syncSize = false, w.log.clock.MonoNs(), w.size
 	}

@@ -69,6 +69,9 @@ func replconf(c *command.Ctx) {
 		case c.Is(i, "getack"):
 			if c.Sess.Flags&command.MasterLink != 0 {
 				c.Sess.Flags |= command.AckAsked
+				if string(value) == repl.AckAfterFsync {
+					c.Sess.Flags |= command.FsyncAsked
+				}
 			}
 			return
 		case c.Is(i, "rdb-only"):

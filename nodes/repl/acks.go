@@ -3,6 +3,7 @@ package repl
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"kvorum/command"
 	"kvorum/frontend"
@@ -11,12 +12,16 @@ import (
 )
 
 // WAIT and WAITAOF: clients that wait until replicas, or this server's disk, have their changes.
+//
+// COMPAT: waitaof-fsync: WAITAOF requests the fsyncs that it waits for.
 
 // ackWaits are the clients of a node that wait for acknowledgements.
 type ackWaits struct {
 	node *Node
 	mu   sync.Mutex // guards list
 	list []*ackWaiter
+
+	fsyncOwedTo atomic.Int64 // on a replica: the master awaits reports of fsyncs up to this offset; 0: none
 }
 
 // ackWaiter is a client in WAIT or WAITAOF.
@@ -37,7 +42,10 @@ func (aw *ackWaits) AwaitAcks(cl *frontend.Client) {
 	aw.mu.Lock()
 	aw.list = append(aw.list, a)
 	aw.mu.Unlock()
-	aw.node.driver.Post(rules.AskAcks{})
+	if a.acks.Local > 0 {
+		aw.node.files.RequestFsync(a.acks.Offset)
+	}
+	aw.node.driver.Post(rules.AskAcks{Fsync: a.acks.OnDisk && a.acks.Replicas > 0})
 	aw.AcksChanged() // acknowledgements may have come before the client was in the list
 }
 
@@ -45,6 +53,7 @@ func (aw *ackWaits) AwaitAcks(cl *frontend.Client) {
 func (aw *ackWaits) AcksChanged() {
 	aw.node.confirm()
 	aw.node.group.Synced()
+	aw.reportFsync()
 	aw.mu.Lock()
 	list := slices.Clone(aw.list)
 	aw.mu.Unlock()
@@ -65,6 +74,25 @@ func (aw *ackWaits) AcksChanged() {
 			aw.node.front.Deliver(a.wait, out.B)
 		}
 	}
+}
+
+// fsyncForMaster requests an fsync of all that this replica has applied.
+func (aw *ackWaits) fsyncForMaster() {
+	end := aw.node.eng.Feed.Offset()
+	aw.fsyncOwedTo.Store(end)
+	aw.node.files.RequestFsync(end)
+}
+
+// reportFsync acknowledges to a master that awaits an fsync. One that falls short of the newest request may satisfy an earlier one.
+func (aw *ackWaits) reportFsync() {
+	owed := aw.fsyncOwedTo.Load()
+	if owed == 0 {
+		return
+	}
+	if aw.node.syncedTo() >= owed {
+		aw.fsyncOwedTo.CompareAndSwap(owed, 0)
+	}
+	aw.node.driver.Post(rules.AckAsked{})
 }
 
 // ForgetAcks implements frontend.Replicas: it removes a waiting client from the list, if it is

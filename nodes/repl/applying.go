@@ -245,7 +245,10 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 		link.logCorrupt(err, stream[used:])
 	}
 	asked = s.Flags&command.AckAsked != 0
-	s.Flags &^= command.AckAsked
+	if s.Flags&command.FsyncAsked != 0 {
+		f.node.fsyncForMaster()
+	}
+	s.Flags &^= command.AckAsked | command.FsyncAsked
 	return used, need, asked, err
 }
 
@@ -272,6 +275,7 @@ func (f *follower) EndApply() {
 		f.node.eng.Feed.Unrestrict(capability.RedisJSON)
 	}
 	f.held.Store(0)
+	f.node.fsyncOwedTo.Store(0)
 	a := f.apply
 	f.link.Store(nil)
 	a.session.Peer = nil

@@ -103,8 +103,8 @@ type (
 		Writable    bool   // it has replica-read-only no
 	}
 	// AskAcks: a client waits for acknowledgements. At most one such event per turn of an event
-	// loop.
-	AskAcks struct{}
+	// loop. Fsync: it waits for the replicas' disks.
+	AskAcks struct{ Fsync bool }
 )
 
 // Events about the link to this server's master.
@@ -115,7 +115,7 @@ type (
 	LinkLine struct{ Line string }
 	// LinkActive: the master sent bytes of the payload or of the stream.
 	LinkActive struct{}
-	// AckAsked: the stream has a REPLCONF GETACK, which has been executed.
+	// AckAsked: the stream has a REPLCONF GETACK, which has been executed, or the fsync that it asked for has ended.
 	AckAsked struct{}
 	// LinkDown: the connection has ended, or could not be made. Corrupt: the master sent something
 	// invalid, so the offset cannot be trusted. Unable: the stream has a command that this server

@@ -159,7 +159,7 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 	case StreamLost:
 		m.master.streamLost(e.Peer)
 	case AskAcks:
-		m.master.askAcks()
+		m.master.askAcks(e)
 	case StreamMoved: // the View has shown it
 	case Told:
 		m.told(e)
@@ -277,7 +277,7 @@ func (m *Machine) Version() uint64 { return 0 }
 // own replicas would have more than it saves; the link can be made again.
 func (m *Machine) ending(on, waits bool) {
 	if waits && m.master.lagging() {
-		m.master.askAcks()
+		m.master.askAcks(AskAcks{})
 	}
 	m.atRest = on
 	if on && m.IsReplica() {

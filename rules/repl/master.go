@@ -543,9 +543,17 @@ func (side *masterSide) mayAdd() bool {
 	return !m.IsReplica() && len(side.peers) > 0 && m.failover.state == FailoverNone && !m.atRest && !m.pausing
 }
 
+// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync, and for another acknowledgement after it. Redis, Valkey
+// and older versions ignore the argument.
+const AckAfterFsync = "F"
+
 // askAcks asks the replicas to acknowledge at once.
-func (side *masterSide) askAcks() {
-	if side.mayAdd() && len(side.replicas) > 0 {
+func (side *masterSide) askAcks(e AskAcks) {
+	switch {
+	case !side.mayAdd() || len(side.replicas) == 0:
+	case e.Fsync:
+		side.control("REPLCONF", "GETACK", AckAfterFsync)
+	default:
 		side.control("REPLCONF", "GETACK", "*")
 	}
 }

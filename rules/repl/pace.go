@@ -112,7 +112,7 @@ func (side *masterSide) tickLag() {
 	// for more, because the request queues behind the stream.
 	if side.hasTarget() && side.pacing.askedEnd != side.written.lastEnd {
 		side.pacing.askedEnd = side.written.lastEnd
-		side.askAcks()
+		side.askAcks(AskAcks{})
 	}
 	side.logLag()
 	side.updatePace()

@@ -20,6 +20,7 @@ const fsyncTime = time.Millisecond
 // disk has the faults of a host's files, which are real ones in a temporary directory.
 type disk struct {
 	full    atomic.Bool
+	slowNs  atomic.Int64                  // is added to each fsync
 	resumed atomic.Pointer[chan struct{}] // not nil while the disk is stalled
 }
 
@@ -36,7 +37,7 @@ func (d *disk) mount(p *instance) vfs.FS {
 	fsys := errfs.New(vfs.OS{})
 	fsys.Fail(func(op errfs.Op) error {
 		if op.Name == "sync" {
-			time.Sleep(fsyncTime)
+			time.Sleep(fsyncTime + time.Duration(d.slowNs.Load()))
 		}
 		if resumed := d.resumed.Load(); resumed != nil && op.Name != "open" {
 			select {
