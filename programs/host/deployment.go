@@ -309,6 +309,7 @@ const (
 type manifest struct {
 	Host string `json:"host"`
 	deployment
+	Revisions history `json:"revisions,omitempty"`
 }
 
 // self returns this host, which may be a removed one.

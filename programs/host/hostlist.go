@@ -148,7 +148,7 @@ func (p *project) writeRemoved(dir string) error {
 		if !exists(own.path) { // the operator has cleaned up
 			continue
 		}
-		if _, err := own.write(jsonFile(hostFile, manifest{m.Name, p.deployment})); err != nil {
+		if _, err := own.write(jsonFile(hostFile, manifest{m.Name, p.deployment, p.history})); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,8 @@ const (
 type project struct {
 	deployment
 	Passwords passwords `json:"passwords"`
+
+	history history // from historyFile
 }
 
 type passwords struct {
@@ -84,12 +86,15 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		{connectionFile, p.connection("admin", p.Passwords.Admin, authorityCert)},
 		{appConnectionFile, p.connection("app", p.Passwords.App, authorityCert)},
 	}, out)
+	if err == nil {
+		err = p.writeRevision(o)
+	}
 	if err != nil {
 		return err
 	}
 	var updated []string
 	for i, m := range p.Hosts {
-		own := append(fixed[i], jsonFile(hostFile, manifest{m.Name, p.deployment}))
+		own := append(fixed[i], jsonFile(hostFile, manifest{m.Name, p.deployment, p.history}))
 		changed, err := writeDirectory(filepath.Join(o.dir, m.Name), own, renderer{p, rootOf(m.Name), m}.files(), out)
 		if err != nil {
 			return err
@@ -136,7 +141,7 @@ func writeDirectory(path string, fixed, editable []file, out io.Writer) (changed
 func openProject(dir directory, o *initOptions) (p *project, isNew bool, err error) {
 	p = &project{}
 	if err := dir.readJSON(projectFile, p); !errors.Is(err, fs.ErrNotExist) {
-		return p, false, err
+		return p, false, cmp.Or(err, p.openHistory(dir))
 	}
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)

@@ -31,7 +31,7 @@ func runInit(t *testing.T, dir, args, refusal string) {
 	}
 }
 
-// contents returns all files of a directory, which must be private.
+// contents returns all files of a directory, which must be private, except the records of the last command line.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -42,7 +42,7 @@ func contents(t *testing.T, dir string) map[string]string {
 		if info.Mode()&0o077 != 0 {
 			t.Errorf("%s has the mode %v", path, info.Mode())
 		}
-		if !e.IsDir() {
+		if !e.IsDir() && e.Name() != invocationFile {
 			files[path], err = directory{path: dir}.read(path)
 		}
 		return err

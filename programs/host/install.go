@@ -15,6 +15,9 @@ import (
 // install is kvorum host install. It never restarts a running service.
 func (s *session) install(source directory) error {
 	fixed, editable, err := s.readSource(source)
+	if err == nil {
+		err = s.checkRevision(source)
+	}
 	if err != nil {
 		return err
 	}
@@ -44,16 +47,14 @@ func (s *session) install(source directory) error {
 	if err := s.rehearse(etc, fixed, editable); err != nil {
 		return fmt.Errorf("%w\n%s is unchanged. Correct the file in %s, or there if it has the mistake, and repeat this command", err, etc.path, source.path)
 	}
-	before := s.installedFiles()
-	replaced, err := etc.write(fixed...)
+	if _, err := etc.write(jsonFile(startedFile, s.startRecords())); err != nil {
+		return err
+	}
+	changed, err := etc.receive(fixed, editable, s.out)
 	if err != nil {
 		return err
 	}
-	merged, err := etc.stage(editable, s.out)
-	if err != nil {
-		return err
-	}
-	if changed := append(merged, replaced...); len(changed) > 0 {
+	if len(changed) > 0 {
 		s.say("Installed in %s: %s", etc.path, strings.Join(changed, " "))
 	}
 	if err := s.authenticate(etc); err != nil {
@@ -69,7 +70,7 @@ func (s *session) install(source directory) error {
 	if err := s.aimAtMaster(etc, purged); err != nil {
 		return err
 	}
-	if err := s.activate(stopped, before); err != nil {
+	if err := s.activate(etc, stopped); err != nil {
 		return err
 	}
 	if s.leavesRenewalToOthers() {
@@ -179,23 +180,44 @@ func (s *session) prepare() (etc directory, err error) {
 	return directory{s.etc(""), user}, err
 }
 
-// rehearse installs into a temporary copy of etc, and returns an error if a service would not start with the result.
-func (s *session) rehearse(etc directory, fixed, editable []file) error {
+// receive replaces the fixed files and stages the editable ones. It returns the names of those that have changed.
+func (d directory) receive(fixed, editable []file, warnings io.Writer) (changed []string, err error) {
+	replaced, err := d.write(fixed...)
+	if err != nil {
+		return nil, err
+	}
+	merged, err := d.stage(editable, warnings)
+	return append(merged, replaced...), err
+}
+
+// trial installs into a temporary copy of etc, and returns the names of the files that would change. Neither etc nor the services' user
+// has to exist. Unless there is an error, the caller removes the copy.
+func (s *session) trial(etc directory, fixed, editable []file, warnings io.Writer) (staged directory, changed []string, err error) {
 	path, err := os.MkdirTemp(s.path("run"), "kvorum-check-")
+	if err != nil {
+		return directory{}, nil, err
+	}
+	staged = directory{path, etc.owner}
+	var warned strings.Builder
+	err = etc.copyTo(staged, slices.Concat([]file{{Name: formerFile}, {Name: pendingFile}}, fixed, editable))
+	if err == nil {
+		changed, err = staged.receive(fixed, editable, &warned)
+	}
+	if err != nil {
+		return directory{}, nil, errors.Join(err, os.RemoveAll(path))
+	}
+	fmt.Fprint(warnings, strings.ReplaceAll(warned.String(), path, etc.path))
+	return staged, changed, nil
+}
+
+// rehearse returns an error if a service would not start after an installation into etc.
+func (s *session) rehearse(etc directory, fixed, editable []file) error {
+	trial, _, err := s.trial(etc, fixed, editable, io.Discard)
 	if err != nil {
 		return err
 	}
+	path := trial.path
 	defer os.RemoveAll(path)
-	trial := directory{path, etc.owner}
-	if err := etc.copyTo(trial, append([]file{{Name: formerFile}, {Name: pendingFile}}, editable...)); err != nil {
-		return err
-	}
-	if _, err := trial.stage(editable, io.Discard); err != nil {
-		return err
-	}
-	if _, err := trial.write(fixed...); err != nil {
-		return err
-	}
 	var moved []string // the new certificates are not in etc yet
 	for _, f := range fixed {
 		moved = append(moved, s.etc(f.Name), filepath.Join(path, f.Name))
@@ -207,8 +229,7 @@ func (s *session) rehearse(etc directory, fixed, editable []file) error {
 }
 
 // activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.
-func (s *session) activate(stopped []service, before map[service]string) error {
-	after := s.installedFiles()
+func (s *session) activate(etc directory, stopped []service) error {
 	for _, own := range s.own() {
 		switch {
 		case slices.Contains(stopped, own):
@@ -219,13 +240,13 @@ func (s *session) activate(stopped []service, before map[service]string) error {
 			}
 		default:
 			s.grantMissing(own) // also if the file is the same: an earlier installation may have failed to
-			if err := s.lowerQuorum(own, after[own]); err != nil {
+			if err := s.lowerQuorum(own); err != nil {
 				return err
 			}
-			if s.needsRestart(own, before[own], after[own]) {
-				s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
-			}
 		}
+	}
+	for _, own := range s.awaitingRestart(etc) {
+		s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
 	}
 	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))
 }

@@ -53,10 +53,18 @@ func (d directory) readJSON(name string, into any) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal([]byte(content), into); err != nil {
-		return fmt.Errorf("%s is damaged: %w", filepath.Join(d.path, name), err)
+	err = json.Unmarshal([]byte(content), into)
+	if err == nil {
+		return nil
 	}
-	return nil
+	end := int64(len(content)) // of what was read, including the wrong byte
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		end = min(end, syntax.Offset)
+	} else if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		end = min(end, mismatch.Offset)
+	}
+	line := 1 + strings.Count(content[:max(0, end-1)], "\n")
+	return fmt.Errorf("%s is damaged in line %d: %w", filepath.Join(d.path, name), line, err)
 }
 
 func jsonFile(name string, value any) file {

@@ -18,6 +18,8 @@ import (
 
 // initOptions is the command line of kvorum init. Zero values were not given.
 type initOptions struct {
+	given []string // the names of the options
+
 	kind               kind
 	dir                string
 	hosts, zones       []string
@@ -39,6 +41,7 @@ func (o *initOptions) listed() []string { return slices.Concat(o.firstSite(), o.
 // hostOptions is the command line of kvorum host.
 type hostOptions struct {
 	force   bool
+	revert  bool
 	timeout time.Duration
 
 	followsProgress bool // no --timeout is given, so the timeout counts from the last progress
@@ -106,6 +109,7 @@ func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
 			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--revert", "", "install files from an outdated copy of the directory, although they undo later changes", usage.Flag(func(o *hostOptions) { o.revert = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
 				o.followsProgress = false
 				o.timeout, err = usage.Seconds(v)
@@ -243,7 +247,7 @@ func parseInit(args []string) (*initOptions, error) {
 	if len(words) < 2 {
 		return nil, errors.New("expected cluster or sentinel, and a name, as in: kvorum init cluster shop --hosts a,b,c")
 	}
-	o.kind, o.dir = kind(words[0]), words[1]
+	o.kind, o.dir, o.given = kind(words[0]), words[1], optionNames(args)
 	switch {
 	case slices.Contains(o.hosts, o.witness), slices.Contains(o.remove, o.witness):
 		return nil, errors.New("the --witness must be a host of its own, which is in neither --hosts nor --remove")
@@ -290,6 +294,8 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 	switch {
 	case err != nil:
 		return err
+	case s.revert && len(words) == 1:
+		return errors.New("--revert is for install DIR")
 	case slices.Equal(words, []string{"restart"}):
 		command = s.restart
 	case slices.Equal(words, []string{"stop"}):
@@ -303,6 +309,11 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	unlock, err := s.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	defer s.disconnect()
 	return command()
 }

@@ -53,13 +53,8 @@ func (s *session) grant(own service, g grant) error {
 		running += linesOf(string(user.Str), "user "+g.user)
 	}
 
-	var missing []string
-	switch {
-	case g.rules == "" && running == "" && installed != "":
-		missing = splitRules(installed)[2:]
-	case g.rules != "" && userRules(running+g.rules) == userRules(installed):
-		missing = splitRules(g.rules)
-	default:
+	missing := g.missing(running, installed)
+	if missing == nil {
 		return nil
 	}
 
@@ -76,5 +71,16 @@ func (s *session) grant(own service, g grant) error {
 		return err
 	}
 	s.say("The user %s of %s has its new permissions.", g.user, own.unit())
+	return nil
+}
+
+// missing returns the rules of the grant if they are all that the running user lacks of the installed one, and otherwise nil.
+func (g grant) missing(running, installed string) []string {
+	switch {
+	case g.rules == "" && running == "" && installed != "":
+		return splitRules(installed)[2:]
+	case g.rules != "" && userRules(running+g.rules) == userRules(installed):
+		return splitRules(g.rules)
+	}
 	return nil
 }

@@ -1,0 +1,119 @@
+package host
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// evolve takes steps in a directory: options of init, or "OLD => NEW" for an edit of its project and an init without options.
+func evolve(t *testing.T, dir, steps string) {
+	t.Helper()
+	for step := range strings.SplitSeq(steps, ";") {
+		d := directory{path: dir}
+		if old, edited, isEdit := strings.Cut(step, " => "); isEdit {
+			must(t, d.copyTo(d, []file{{Name: projectFile}}, old, edited))
+			runInit(t, dir, "sentinel", "")
+		} else if step == "forget" {
+			must(t, os.Remove(filepath.Join(dir, historyFile)))
+		} else if step != "" {
+			runInit(t, dir, "sentinel "+step, "")
+		}
+	}
+}
+
+func TestOnlyUnintendedRevertsAreRefused(t *testing.T) {
+	t.Parallel()
+	const raise, lowered = "--maxmemory 200mb", "maxmemory would go from 200mb back to 20mb"
+	for name, c := range map[string]struct{ both, installed, next, refusal string }{
+		"renewal":              {"", raise, "--renew", lowered},
+		"untouched copy":       {"", raise, "", lowered},
+		"overruled command":    {"--maxmemory 30mb", raise, "", "back to 30mb"},
+		"another change":       {"", raise, "--sync", lowered},
+		"older release":        {"--sync;forget", raise, "--renew", lowered},
+		"edited project":       {"", "20mb => 200mb", "--renew", lowered},
+		"password":             {"", `"app": " => "app": "secret`, "--renew", "the password of app"},
+		"added host":           {"", "--hosts a,b,c,d", raise, "hosts: d would no longer be listed\nNothing"},
+		"replaced host":        {"", "--hosts a,b,d --remove c", "--renew", "hosts: c would be listed again"},
+		"zones":                {"", "--hosts a,b,c --zones x,y,z", "--hosts a,b,c", "hosts a zone would go from x"},
+		"sync":                 {"", "--sync", "--hosts a,b,c --maxmemory 20mb", "sync would go from true"},
+		"descendant":           {raise, "", "--maxmemory 20mb;--renew", ""},
+		"certificates":         {"", "--renew", "", ""},
+		"fresh copy, same":     {"", raise, raise, ""},
+		"fresh copy, back":     {"", raise, "--maxmemory=20mb", ""},
+		"fresh copy, hosts":    {"", "--hosts a,b,d --remove c", "--hosts a,b,c", ""},
+		"fresh copy, third":    {"", raise, "--maxmemory 50mb;--renew", ""},
+		"changed and restored": {"", raise + ";--maxmemory 20mb", "--renew", ""},
+		"unrelated":            {"--sync", raise, "forget;--renew", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			current, other := filepath.Join(t.TempDir(), "shop"), filepath.Join(t.TempDir(), "shop")
+			evolve(t, current, "--hosts a,b,c --maxmemory 20mb;"+c.both)
+			must(t, os.CopyFS(other, os.DirFS(current)))
+			evolve(t, current, c.installed)
+			evolve(t, other, c.next)
+
+			s, source := &session{machine: machine{root: root(t.TempDir())}}, directory{path: other + "/a"}
+			must(t, os.CopyFS(s.etc(""), os.DirFS(current+"/a")))
+			if strings.Contains(contents(t, current)["a/"+hostFile], "secret") {
+				t.Error("the manifest has a password")
+			}
+			_, _, err := s.readSource(source)
+			must(t, err)
+			err = s.checkRevision(source)
+			if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+				t.Errorf("have %v, want %q", err, c.refusal)
+			}
+			s.revert = true
+			must(t, s.checkRevision(source))
+		})
+	}
+}
+
+func TestEachFieldOfAProjectHasItsOptions(t *testing.T) {
+	var all invocation
+	for _, group := range initGroups() {
+		for _, row := range group.Rows {
+			all.Options = append(all.Options, row.Names...)
+		}
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[project]()) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		options, hasRow := namingOptions[name]
+		hasNoOption := hasRow && options == nil
+		if field.IsExported() && !hasNoOption && !all.names(name) {
+			t.Errorf("no option of init states %s: give %q a row in namingOptions", field.Name, name)
+		}
+	}
+}
+
+func TestErrorInTheProjectNamesItsLine(t *testing.T) {
+	dir := directory{path: t.TempDir()}
+	for content, line := range map[string]string{
+		"":                                   "line 1:",
+		"{\n\"name\": \"shop\n}":             "line 2:",
+		"{\r\n\"port\": 1,\r\n}\r\n":         "line 3:",
+		"{\n\n\n\"port\": \"6379\"\n\n\n}\n": "line 4:",
+	} {
+		_, err := dir.write(file{projectFile, content})
+		must(t, err)
+		runInit(t, dir.path, "cluster", line)
+	}
+}
+
+func TestCommandsOnOneMachineExcludeEachOther(t *testing.T) {
+	v := Virtual{Root: t.TempDir()}
+	wantRefusal := func(reason string) {
+		if err := v.Run([]string{"restart", "--force"}, t.Output()); err == nil || !strings.Contains(err.Error(), reason) {
+			t.Fatalf("have %v, want %q", err, reason)
+		}
+	}
+	unlock, err := machine{root: root(v.Root)}.lock()
+	must(t, err)
+	wantRefusal("another kvorum host command")
+	unlock()
+	wantRefusal("has not run")
+	wantRefusal("has not run")
+}
