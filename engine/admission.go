@@ -147,6 +147,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		usesKeyspace.when(flags&(mayPropagate|command.ReadOnly) != 0) |
 		usesData.when(dataFlags(s, spec, flags) != 0) |
 		subscribes.when(spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.Name == "ssubscribe") |
+		replicates.when(ad.unusual&witness != 0 && replicationCommands[spec.Name]) |
 		isPing.when(ping) |
 		sentinelPing.when(ping && s.IsSentinel()) |
 		tooNew.when(ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith) |
@@ -194,6 +195,7 @@ var fixedErrors = [verdictCount]string{
 	rejectMonitor:          "-ERR Replica can't interact with the keyspace",
 	rejectTargetPaused:     "ERR The target is paused by CLIENT PAUSE",
 	rejectFenced:           command.ErrFenced,
+	rejectWitness:          "-ERR This server is a witness: it has no data, and is neither a master nor a replica",
 	rejectStalled:          "-" + serving.StalledError,
 	rejectNoReplicas:       errNoReplicas,
 	rejectReadOnly:         errReadOnly,

@@ -38,6 +38,7 @@ const (
 	usesKeyspace // is itself a read, a write or a message
 	usesData     // may change or show data: dataFlags
 	subscribes
+	replicates // begins or redirects replication; only known on a witness
 	isPing
 	sentinelPing
 	takesSlots // is the last step of a slot migration
@@ -73,6 +74,7 @@ const (
 	rejectMonitor
 	rejectTargetPaused
 	rejectFenced
+	rejectWitness
 	rejectNoQuorum
 	rejectRedirect
 	rejectTooNew
@@ -127,6 +129,9 @@ var admissionRules = [...]admissionRule{
 	{starting, fenced, usesData, 0, rejectFenced},
 	{starting, fenced, publishes, 0, rejectFenced},
 	{starting, fenced, subscribes, 0, rejectFenced},
+
+	{starting, witness, usesData, 0, rejectWitness},
+	{starting, witness, replicates, 0, rejectWitness},
 
 	// A blocked client stays blocked.
 	{unblocked | retried, halted, 0, 0, mustWait},

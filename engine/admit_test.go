@@ -52,6 +52,7 @@ func TestEveryStateInEveryPhase(t *testing.T) {
 			read:  byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew},
 			write: byPhase{rejectTooNew, rejectTooNew, run, run, run, run, rejectTooNew}},
 		{state: fenced, read: byPhase{rejectFenced, rejectFenced}, write: byPhase{rejectFenced, rejectFenced}},
+		{state: witness, read: byPhase{rejectWitness, rejectWitness}, write: byPhase{rejectWitness, rejectWitness}},
 		{state: undecided, read: byPhase{wait, wait}, write: byPhase{wait, wait, run, run, wait}},
 		{state: unconfirmed, read: byPhase{rejectNoQuorum, rejectNoQuorum}, write: byPhase{rejectNoQuorum, rejectNoQuorum, run, run, wait}},
 		{state: noQuorum, more: quorumExempt, write: byPhase{run, run, run, run, wait}},

@@ -83,3 +83,6 @@ func (ad *admission) groupAllowsStale(s *command.Session, spec *command.Spec) bo
 	// A candidate copies the newest data from a member that has left its master. Replication refuses PSYNC at any other time.
 	return spec.Name == "psync" && s.Replica.Kvorum && ad.e.hooks.Host.InGroup()
 }
+
+// replicationCommands are those that a witness refuses although they access no data.
+var replicationCommands = map[string]bool{"replicaof": true, "slaveof": true, "psync": true, "sync": true, "failover": true, "role": true}

@@ -33,6 +33,7 @@ const (
 	soleMember                      // the master is the only member of its group: see promisesNothing
 	fenced                          // commands with data are refused: see SetFenced
 	diskStalled                     // the PING of a Sentinel is refused
+	witness                         // commands with data, and those of replication, are refused
 
 	noQuorum = undecided | unconfirmed | quorumLost
 	paused   = pausedWrites | pausedAll
@@ -103,6 +104,9 @@ func (e *Engine) SetFenced(on bool) {
 	}
 	e.unusual.And(^fenced)
 }
+
+// BecomeWitness has all commands refused that would give the server data, or take some from it. Any goroutine may call it.
+func (e *Engine) BecomeWitness() { e.unusual.Or(witness) }
 
 // Frozen reports whether all data stay as they are, or those of some slots.
 func (e *Engine) Frozen() bool {

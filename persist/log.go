@@ -72,6 +72,7 @@ type Log struct {
 
 	destination     atomic.Pointer[aof.Dir]         // where the configuration wants the files
 	policy          atomic.Int32                    // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
+	onlyCopy        atomic.Bool                     // see SetOnlyCopy
 	holdMax         atomic.Int64                    // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
 	incomplete      atomic.Bool                     // the log lacks changes, because the disk did not take them, and has to be written anew
 	timestamps      atomic.Bool                     // aof-timestamp-enabled
@@ -331,7 +332,7 @@ func (a *Log) deny() {
 		text = "-MISCONF Errors writing to the AOF file: " + text
 	}
 	a.denyWrites(denyAOF, text)
-	a.eng.CountScriptsAsReads(text != "" && a.policy.Load() != fsyncAlways) // as in Redis, which exits with always
+	a.eng.CountScriptsAsReads(text != "" && a.fsyncPolicy() != fsyncAlways) // as in Redis, which exits with always
 }
 
 // setError records an error of writing.
@@ -375,7 +376,7 @@ func (a *Log) setSyncError(err error) {
 // noFsyncNow reports whether syncs are left out (no-appendfsync-on-rewrite) because a rewrite or a
 // save keeps the disk busy.
 func (a *Log) noFsyncNow() bool {
-	return a.noSyncOnRewrite.Load() && (a.work.has(rewriteBusy) || a.saving())
+	return a.noSyncOnRewrite.Load() && !a.onlyCopy.Load() && (a.work.has(rewriteBusy) || a.saving())
 }
 
 // noteWrite records the duration of a write for the latency monitor. syncing says that the syncer

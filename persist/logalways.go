@@ -55,7 +55,7 @@ func (w *logWriter) planSync(number uint64) {
 func (w *logWriter) delaySync() time.Duration {
 	a := &w.always
 	left := time.Duration(a.due - w.log.clock.MonoNs())
-	if left <= 0 || w.log.policy.Load() != fsyncAlways {
+	if left <= 0 || w.log.fsyncPolicy() != fsyncAlways {
 		return 0
 	}
 	if w.loops.wrote {

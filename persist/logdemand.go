@@ -20,7 +20,7 @@ type fsyncDemand struct {
 // AcksChanged follows when SyncedTo has grown. Any goroutine.
 func (a *Log) RequestFsync(offset int64) {
 	w := a.writer.Load()
-	if w == nil || a.policy.Load() != fsyncEverySec {
+	if w == nil || a.fsyncPolicy() != fsyncEverySec {
 		return
 	}
 	for old := w.demand.wantedTo.Load(); old < offset; old = w.demand.wantedTo.Load() {

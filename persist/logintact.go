@@ -24,7 +24,7 @@ func (a *Log) hasAllWrites() bool {
 
 // SyncedAsPromised returns the offset up to which the stream is fsynced, or the largest number with appendfsync no. Any goroutine.
 func (a *Log) SyncedAsPromised() int64 {
-	if a.policy.Load() == fsyncNo {
+	if a.fsyncPolicy() == fsyncNo {
 		return math.MaxInt64
 	}
 	return a.synced()
@@ -38,4 +38,20 @@ func (a *Log) SetVouched(vouched bool) {
 }
 
 // belied reports whether an acknowledgement would make the group file wrong.
-func (a *Log) belied() bool { return a.vouched.Load() && !a.LogCurrent() }
+func (a *Log) belied() bool { return (a.vouched.Load() || a.onlyCopy.Load()) && !a.LogCurrent() }
+
+// SetOnlyCopy says whether this master may commit writes that no replica has. If so, the AOF works as with appendfsync always and
+// no-appendfsync-on-rewrite no, and Durable returns no offset unless LogCurrent holds. Any goroutine.
+func (a *Log) SetOnlyCopy(on bool) {
+	if a.onlyCopy.Swap(on) != on {
+		a.nudgeWriter()
+	}
+}
+
+// fsyncPolicy returns the appendfsync that is in force.
+func (a *Log) fsyncPolicy() int32 {
+	if a.onlyCopy.Load() {
+		return fsyncAlways
+	}
+	return a.policy.Load()
+}

@@ -143,7 +143,7 @@ func (a *Log) Durable(id string) int64 {
 	switch {
 	case a.belied():
 		return -1
-	case !a.wanted.Load() || a.policy.Load() != fsyncAlways:
+	case !a.wanted.Load() || a.fsyncPolicy() != fsyncAlways:
 		return math.MaxInt64
 	case a.outdated.Load():
 		return -1
@@ -163,10 +163,13 @@ func (a *Log) Durable(id string) int64 {
 
 // Undurable says why Durable does not follow the stream; "" if it does, or will in a moment. Any goroutine.
 func (a *Log) Undurable() (reason string) {
+	if a.onlyCopy.Load() && !a.LogCurrent() {
+		return "its replica is behind, and its own AOF is off or incomplete"
+	}
 	if a.belied() {
 		return "its AOF is off, failing or outdated, and its group file does not say so yet"
 	}
-	if !a.wanted.Load() || a.policy.Load() != fsyncAlways {
+	if !a.wanted.Load() || a.fsyncPolicy() != fsyncAlways {
 		return ""
 	}
 	a.mu.Lock()

@@ -53,7 +53,7 @@ const (
 func (w *logWriter) rest() time.Duration {
 	w.loops.wokenBy.Store(wokenByReplies)
 	w.loops.seenRounds = w.loops.rounds.Load()
-	if w.log.policy.Load() == fsyncAlways && w.feed.Taken() > w.roundNumber {
+	if w.log.fsyncPolicy() == fsyncAlways && w.feed.Taken() > w.roundNumber {
 		return 0 // the event loop with this effect may have looked at wokenBy before
 	}
 	return loopWatch
@@ -115,7 +115,7 @@ func (a *Log) replyHeld(mayWrite, allWait bool) {
 	if w == nil {
 		return
 	}
-	if a.policy.Load() != fsyncAlways {
+	if a.fsyncPolicy() != fsyncAlways {
 		if !mayWrite || !w.writeOnLoop() {
 			w.nudge()
 		}

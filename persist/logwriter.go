@@ -248,7 +248,7 @@ func (w *logWriter) run() {
 // plan returns for how long the writer's goroutine sleeps after a round that returned again. byLoops says that event
 // loops have written since the round before.
 func (w *logWriter) plan(again time.Duration, byLoops bool) time.Duration {
-	switch always := w.log.policy.Load() == fsyncAlways; {
+	switch always := w.log.fsyncPolicy() == fsyncAlways; {
 	case again < 0 && always:
 		return 0
 	case again < 0:
@@ -312,7 +312,7 @@ func (w *logWriter) round() (again time.Duration) {
 	if wrote {
 		return -1
 	}
-	if w.unsynced && w.log.policy.Load() == fsyncEverySec {
+	if w.unsynced && w.log.fsyncPolicy() == fsyncEverySec {
 		if again = max(time.Second-time.Duration(w.roundBegan-w.syncedAt), logLinger); rest == 0 || again < rest {
 			return again
 		}
@@ -504,12 +504,12 @@ func (w *logWriter) put(b []byte) error {
 
 // syncsAtOnce reports whether replies wait for a sync, and not only for the write.
 func (w *logWriter) syncsAtOnce() bool {
-	return w.log.policy.Load() == fsyncAlways && !w.log.noFsyncNow()
+	return w.log.fsyncPolicy() == fsyncAlways && !w.log.noFsyncNow()
 }
 
 // sync does what appendfsync wants. number is the number of the last effect written.
 func (w *logWriter) sync(number uint64) error {
-	policy := w.log.policy.Load()
+	policy := w.log.fsyncPolicy()
 	idle := !w.syncer.busy.Load() // before failed is read, so that an fsync which fails in between does not pass for done
 	if w.syncer.failed.Swap(false) {
 		w.syncsAgain = true
@@ -556,6 +556,7 @@ func (w *logWriter) syncBeside() {
 
 // syncNow syncs the file and sends the replies that waited for it.
 func (w *logWriter) syncNow(number uint64) error {
+	w.unsynced = w.unsynced || w.syncer.busy.Load() // just after a change of the policy, the last fsync of everysec may still run
 	synced := w.unsynced
 	if w.unsynced {
 		start := time.Now()
@@ -639,7 +640,7 @@ func (w *logWriter) rewind() {
 // syncBeforeRotation syncs most of the file while replies go on. The sync of a rotation, for which replies wait, is
 // short then. It gives up after rotationWait, and at once if the disk hangs.
 func (w *logWriter) syncBeforeRotation() {
-	if w.log.policy.Load() == fsyncAlways {
+	if w.log.fsyncPolicy() == fsyncAlways {
 		return
 	}
 	for begun, asked := time.Now(), false; time.Since(begun) < rotationWait; time.Sleep(time.Millisecond) {

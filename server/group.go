@@ -141,22 +141,26 @@ func (r *report) groupLines() {
 		r.line("sync_restart_wait_ms", status.RestartWait.LeftMs)
 	}
 	r.line("sync_id", status.ID)
-	name := status.Group.Name
-	r.line("sync_group", cmp.Or(name[:len(name)/2], "none")) // the whole name admits a connection above maxclients
+	r.line("sync_group", shownName(&status.Group))
 	r.line("sync_epoch", status.Epoch)
 	if lists := status.Group.Lists; len(lists) > 0 {
 		r.line("sync_replicas_needed", lists[len(lists)-1].K)
 		r.line("sync_members_changing", oneIf(len(lists) > 1))
 	}
-	r.line("sync_members", len(status.Group.Members))
+	members := status.Group.DataMembers()
+	r.line("sync_members", len(members))
+	r.witnessLines(&status.Witness)
 	if p.Confirmed != nil {
 		r.line("sync_safe_offset", p.SafeEnd)
 		r.line("sync_waiting_ms", p.WaitingMs)
 	}
-	for n, mb := range status.Group.Members {
+	for n, mb := range members {
 		r.line("sync_member"+strconv.Itoa(n), fmt.Sprintf("id=%s,ip=%s,port=%d%s", mb.ID, mb.At.Host, mb.At.Port, memberState(&p, status, mb.ID)))
 	}
 }
+
+// shownName returns the name of a group for INFO. The whole name admits a connection above maxclients.
+func shownName(g *quorum.Group) string { return cmp.Or(g.Name[:len(g.Name)/2], "none") }
 
 // memberState returns what a master tells about a member beside its address.
 func memberState(p *groupnode.Promise, status *quorum.Status, id string) string {

@@ -46,6 +46,10 @@ func troubleField(name string, value func(t repl.Trouble) any) field {
 
 // replication writes the section Replication of INFO.
 func (r *report) replication() {
+	if r.s.group.IsWitness() {
+		r.witnessReplication()
+		return
+	}
 	node := r.s.repl
 	r.s.eng.Feed.Settle() // the offset must count every write before INFO: clients wait until a replica has reached it
 	now, st := node.NowMs(), r.s.eng.Feed.Stats()

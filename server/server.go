@@ -316,6 +316,9 @@ func (s *Server) Run() error {
 // load loads the data. A cluster node does not talk on the bus meanwhile. With repl-fast-failover, the master of a group also refuses
 // connections there, so that the others replace it as after a crash, and do not wait for the node timeout.
 func (s *Server) load() error {
+	if s.group.IsWitness() {
+		return s.loadAsWitness()
+	}
 	c := s.cluster
 	if c != nil {
 		defer c.redirectDuringLoad()()

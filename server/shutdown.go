@@ -129,6 +129,7 @@ func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
 		sh.callOff()
 		return false
 	}
+	sh.s.group.Stopping(true)
 	// COMPAT: shutdown-frozen: clients cannot write from here on, because the write could be
 	// lost.
 	sh.s.freeze(frozenForEnd)
@@ -219,6 +220,7 @@ func (sh *shutdown) callOff() {
 	sh.s.thaw(frozenForEnd)
 	sh.s.repl.BeginEnd(false, false)
 	sh.s.repl.Drain(false)
+	sh.s.group.Stopping(false)
 	sh.mu.Lock()
 	sh.s.ending.Store(false)
 	close(sh.over)

@@ -126,12 +126,17 @@ func (g *Group) announced() rules.Address {
 func (g *Group) configure() error {
 	cfg := g.Config
 	at := g.announced()
+	witness, err := witnessAddress(cfg)
+	if err != nil {
+		return err
+	}
 	set := &settings{
 		Config: rules.Config{
 			K: int(cfg.Int("min-sync-replicas")), LeaseMs: cfg.Int("min-sync-lease"), RemoveMs: cfg.Int("repl-timeout") * clock.MsPerSec,
 			At: at, Cluster: cfg.Bool("cluster-enabled"),
 			Resigns:       cfg.Bool("cluster-enabled") && cfg.Bool("repl-fast-failover"),
 			RestartWaitMs: cfg.Int("min-sync-restart-wait") * clock.MsPerSec,
+			Witness:       witness, IsWitness: cfg.Bool("witness"),
 		},
 		timeout: time.Duration(cfg.Int("min-sync-timeout")) * time.Millisecond,
 	}
@@ -227,6 +232,7 @@ func (w world) Sight() rules.View {
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing
+	v.Acks = w.acks()
 	v.Executing = w.piece.Load() != 0
 	if !w.started || w.Status().NeedsEmpty {
 		w.Engine.Exclusive(func() { v.Empty = w.Engine.KS.Len() == 0 })

@@ -39,6 +39,8 @@ func (g *Group) ReadFile() (err error) {
 	g.files.begin(file, g.loaded, aofName(g.Config))
 	given, k := g.Config.IsSet(setting), g.loaded.Setting
 	switch {
+	case g.IsWitness():
+		return cmp.Or(err, g.checkWitnessFile(&file))
 	case err != nil && given && g.Config.Int(setting) == 0:
 		g.Log.Warningf("%v. Without min-sync-replicas the server does not need it.", err)
 		g.loaded = rules.State{}

@@ -88,6 +88,7 @@ func (t *gate) apply(r rules.Rule) {
 	if t.tracker.Mode() == rules.Plain || r.Mode == rules.Plain || t.tracker.Tally() != nil {
 		t.g.Engine.KeyPositions.Invalidate() // only a replica in a group records its changes
 	}
+	t.g.Files.SetOnlyCopy(r.Fsync) // before OnDisk, and after the drain of a master that steps down
 	state := rules.ServerState{Position: t.safety.Position(), NextClientID: t.g.Engine.NextSessionID()}
 	if r.Mode == rules.Master {
 		state.End = t.g.Engine.Feed.Settle() // after the position is read, so that the stream has all changes up to it
@@ -196,6 +197,9 @@ func (t *gate) Synced() {
 	}
 	t.lock()
 	defer t.gateMu.Unlock()
+	if t.tracker.Alone() { // without a replica nobody calls Sending
+		t.mark()
+	}
 	t.tracker.Synced(t.g.Repl.OnDisk())
 	t.publish()
 }

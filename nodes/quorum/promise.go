@@ -104,8 +104,11 @@ func (l *promiseLog) look(g *Group) {
 // describe says what a working group survives.
 func describe(s *rules.Status) string {
 	l := s.Group.Lists[len(s.Group.Lists)-1]
+	if l.Witness != "" {
+		return "the group has two data members and a witness, and each acknowledged write is on both, unless one is marked as behind"
+	}
 	text := fmt.Sprintf("the group has %d members, and each acknowledged write is on %d of them", len(l.IDs), l.K+1)
-	if len(l.IDs) == l.K+1 {
+	if len(l.IDs) == l.K+1 && s.Witness.At == (rules.Address{}) {
 		text += ". If one of them fails, no write is acknowledged until it is back: add a replica"
 	}
 	return text

@@ -10,7 +10,7 @@ import (
 
 // isSoleMember reports whether a rule is that of a master whose group has no other member.
 func isSoleMember(r *rules.Rule) bool {
-	return r.Mode == rules.Master && !slices.ContainsFunc(r.Lists, func(l rules.List) bool { return len(l.IDs) > 1 })
+	return r.Mode == rules.Master && len(r.Watched) == 0 && !slices.ContainsFunc(r.Lists, func(l rules.List) bool { return len(l.IDs) > 1 })
 }
 
 // IsSoleMember implements slotmove.Group.

@@ -19,6 +19,7 @@ type View struct {
 	Executing    bool   // this replica is executing a piece of the stream
 	ApplyFailed  bool   // this replica has failed to apply or to load what it was sent, and waits before it tries again
 	AOF          AOF
+	Acks         Acks
 	Place
 }
 
@@ -38,6 +39,9 @@ type Config struct {
 	Resigns bool
 	// Withdrawn says that K is 0 because the node is a standby, fenced, or being promoted.
 	Withdrawn bool
+
+	Witness   Address // min-sync-witness
+	IsWitness bool    // the server is a witness; K is 0
 }
 
 // Call numbers a request, so that its answer can name it.
@@ -108,6 +112,12 @@ type (
 		Alone   bool
 		Flushes bool
 	}
+	// Stopping says that this server is shutting down, or without On that it continues after all. Outcome follows when its master, if
+	// that has a witness, knows that writes need not wait for it.
+	Stopping struct {
+		Call Call
+		On   bool
+	}
 	// Note wants the master to give the group a note. Outcome follows when all later masters will know it.
 	Note struct {
 		Call  Call
@@ -128,17 +138,19 @@ func (HandOver) isEvent()   {}
 func (Forget) isEvent()     {}
 func (Dismiss) isEvent()    {}
 func (Leave) isEvent()      {}
+func (Stopping) isEvent()   {}
 func (Note) isEvent()       {}
 
 // order is an event that Outcome follows.
 type order interface{ call() Call }
 
-func (e Follow) call() Call  { return e.Call }
-func (e Lead) call() Call    { return e.Call }
-func (e Salvage) call() Call { return e.Call }
-func (e Forget) call() Call  { return e.Call }
-func (e Leave) call() Call   { return e.Call }
-func (e Note) call() Call    { return e.Call }
+func (e Follow) call() Call   { return e.Call }
+func (e Lead) call() Call     { return e.Call }
+func (e Salvage) call() Call  { return e.Call }
+func (e Forget) call() Call   { return e.Call }
+func (e Leave) call() Call    { return e.Call }
+func (e Stopping) call() Call { return e.Call }
+func (e Note) call() Call     { return e.Call }
 
 // Action is something that the machine can have done. All actions are below.
 type Action interface{ isAction() }
@@ -228,4 +240,9 @@ type Rule struct {
 	Self          string // ID of the Master
 	Term          Term   // term of the Master
 	Lists         []List // members whose data the Master counts
+
+	// The following fields concern a Master with a witness (behind.go).
+	Watched []string // the members of View.Acks
+	Fsync   bool     // nothing is committed before the Master's AOF has fsynced it, whatever appendfsync says
+	Alone   bool     // Lists need no other server, and reads no lease
 }

@@ -110,6 +110,9 @@ func (t *CommitTracker) Watermark() Watermark {
 	if t.tally != nil {
 		m.LeaseUntil = t.tally.LeaseFrom + int64(t.settings.Lease)
 	}
+	if t.rule.Alone {
+		m.LeaseUntil = math.MaxInt64
+	}
 	return m
 }
 
@@ -147,7 +150,8 @@ func (t *CommitTracker) NeedsPosition(r Rule) bool {
 // SetRule puts a rule in force. Tick must be called soon afterwards, with wanted.
 func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	if t.tally != nil && r.Mode == Master { // the term goes on with other members
-		t.rule.Lists = r.Lists
+		t.rule.Lists, t.rule.Watched, t.rule.Alone = r.Lists, r.Watched, r.Alone
+		t.tally.SetOwn(s.OnDisk)
 		t.tally.SetLists(r.Lists)
 		t.commit(t.tally.Safe)
 		return e

@@ -21,6 +21,7 @@
 //	outage.go   an election recovers from the standby site
 //	intact.go   whose AOF can be trusted      wait.go     when intact members elect without the others
 //	commit.go   what is committed             release.go  when a held reply may leave
+//	witness.go  two data members and a witness: invariants W1 to W7, which refine Q1, Q4 and Q7
 //
 // # Invariants
 //

@@ -309,11 +309,14 @@ func (c *campaign) judge(m *Machine, own *Message) verdict {
 	}
 	for i := range lists {
 		l := &lists[i]
+		if !m.keeps(heedMark) {
+			l = &List{K: l.K, IDs: l.IDs}
+		}
 		switch {
 		case jumped && l.count(func(id string) bool { return c.answerOf(id, own) != nil }) <= l.others():
 			v = tooFew
-		case l.count(func(id string) bool { a := c.answerOf(id, own); return a != nil && a.Complete }) >= l.voters():
-		case !slices.ContainsFunc(c.group.Members, func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }), c.hasWaited(m, l, own):
+		case l.hasVoters(func(id string) bool { return c.hasKeptWrites(c.answerOf(id, own)) }):
+		case !slices.ContainsFunc(c.group.DataMembers(), func(mb Member) bool { return c.answerOf(mb.ID, own) == nil }), c.hasWaited(m, l, own):
 			v = min(v, doubtful)
 		default:
 			v = tooFew
@@ -341,6 +344,7 @@ func (c *campaign) lacking(m *Machine) string {
 	for i := range c.group.Members {
 		mb := &c.group.Members[i]
 		switch a, v := c.answerOf(mb.ID, &own), c.voter(mb.ID); {
+		case c.hasKeptWrites(a):
 		case a != nil && !a.Complete && !a.Intact && m.cfg.RestartWaitMs > 0:
 			faults = append(faults, fmt.Sprintf("%s has not caught up since its start, and has no intact AOF", m.addressOf(mb)))
 		case a == &own && !a.Complete:
@@ -352,6 +356,9 @@ func (c *campaign) lacking(m *Machine) string {
 		case a == nil:
 			faults = append(faults, fmt.Sprintf("%s does not answer", m.addressOf(mb)))
 		}
+	}
+	if mb := c.missingInSync(&own); mb != nil {
+		return onlyCopy(mb) + ", and " + strings.Join(faults, ", ")
 	}
 	l := c.group.newest()
 	if c.hasMissedAJump(m, &own) {
@@ -416,6 +423,7 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 		if x := m.exclusion(); m.isStuck() && c.excludes(m, x, own) {
 			m.beginExclusion(x, number)
 		}
+	case c.defersToLeader && newer && c.group.HasWitness() && !c.allTried(): // a witness cannot tell whether its candidate has won
 	case c.defersToLeader && !m.following.standsForElection && v != tooFew && c.givesWay(m):
 	case c.salvage && v == doubtful && c.betterPlace(m, own) != nil:
 		m.endCampaign(fmt.Sprintf("%s is not a member, but has newer data than the members that answer, and would lose it. "+
@@ -444,7 +452,10 @@ func (m *Machine) surveyed(v verdict, own *Message) {
 // givesWay reports whether a volunteer waits for a member that follows nobody, which stands for election, too. Clients may know only
 // that member as the master. If it has not asked for promises soon, it probably cannot.
 func (c *campaign) givesWay(m *Machine) bool {
-	if !slices.ContainsFunc(c.voters, func(v voter) bool { return v.answer != nil && v.answer.Master == Address{} }) {
+	stands := func(v voter) bool {
+		return v.answer != nil && v.answer.Master == Address{} && v.answer.Standing != Witnesses
+	}
+	if !slices.ContainsFunc(c.voters, stands) {
 		return false
 	}
 	c.wayUntil = cmp.Or(c.wayUntil, m.now+silenceMs)
@@ -505,6 +516,9 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 		return "all members answer, so an ordinary election is enough: REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE"
 	case m.restored:
 		return fmt.Sprintf("%s will be removed from the group, which continues with the restored data of this server. %s", strings.Join(absent, " and "), goOn)
+	case c.missingInSync(own) != nil:
+		return fmt.Sprintf("%s. Those after offset %d of epoch %d are lost. Make sure that it is down: it would go on serving until it reaches "+
+			"another member. %s", onlyCopy(c.missingInSync(own)), newest.Data.Start, newest.Data.Epoch.Number, goOn)
 	case newest.Data.History == "":
 		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all acknowledged writes "+
 			"may be lost. If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
@@ -621,12 +635,12 @@ func (m *Machine) choose(v verdict, own *Message) {
 		return
 	}
 	var best *Message
-	if own.Complete || v == doubtful {
+	if c.hasKeptWrites(own) || v == doubtful {
 		best = own
 	}
 	for i := range c.voters {
 		a := c.voters[i].answer
-		if a != nil && (a.Complete || v == doubtful) && (best == nil || m.isNewer(a, best)) {
+		if a != nil && a.Standing != Witnesses && (c.hasKeptWrites(a) || v == doubtful) && (best == nil || m.isNewer(a, best)) {
 			best, c.source = a, &c.voters[i]
 		}
 	}
@@ -704,7 +718,7 @@ func (m *Machine) win() {
 		l := List{K: m.cfg.K, IDs: []string{own.ID}}
 		g.Members = []Member{{own.ID, m.ownAddress(), own.Node}}
 		for i := range c.voters {
-			if v := &c.voters[i]; v.answer != nil {
+			if v := &c.voters[i]; v.answer != nil && v.answer.Standing != Witnesses {
 				l.IDs, g.Members = append(l.IDs, v.id), append(g.Members, Member{v.id, v.at, v.answer.Node})
 			}
 		}
@@ -712,6 +726,7 @@ func (m *Machine) win() {
 			l.K = max(l.K, len(l.IDs)-1)
 		}
 		g.Lists = []List{l}
+		c.salvageWitness(&g, &own)
 		if warning := c.splitWarning(&own); c.salvage && warning != "" {
 			m.warn("%s", strings.TrimSpace(warning))
 		}
@@ -725,5 +740,10 @@ func (m *Machine) win() {
 	if g.member(m.state.ID) == nil { // after a power failure the data of the last master are needed, even if it was in no list yet
 		g.Members = append(slices.Clone(g.Members), Member{m.state.ID, m.ownAddress(), m.view.Node})
 	}
-	m.beginTerm(c.epoch, g, false, func() { m.endCampaign("") }, func() { m.lose("it cannot save its term") })
+	m.inheritMarks(&g)
+	began := func() {
+		m.leading.marking.absentees = c.absentees(m)
+		m.endCampaign("")
+	}
+	m.beginTerm(c.epoch, g, false, began, func() { m.lose("it cannot save its term") })
 }

@@ -111,6 +111,9 @@ func (m *Machine) exclusion() *exclusion {
 // allows reports whether the absent members of a group may be excluded, and whether that helps: they are all gone, or the others
 // suffice for min-sync-replicas k. answerOf returns what a member has said, nil if it is absent.
 func (x *exclusion) allows(g *Group, k int, answerOf func(id string) *Message) bool {
+	if g.HasWitness() { // two of its three members can make any change, and one cannot know what the others have done
+		return false
+	}
 	present := func(id string) bool { return answerOf(id) != nil }
 	gone := func(id string) bool { return !present(id) && slices.Contains(x.gone, id) }
 	complete := func(id string) bool {
@@ -189,6 +192,8 @@ func (m *Machine) orderForget(e Forget) {
 		m.outcome(e.Call, "this member still follows the master, and would be added again: stop it first")
 	case m.isStuck() && !m.mayExcludeWithout(members[i].ID):
 		m.outcome(e.Call, "too few members are reachable to agree on a change. SYNCGROUP SALVAGE explains how to continue")
+	case m.state.Group.HasWitness() && !m.state.Group.isWitness(members[i].ID) && m.spare() == "":
+		m.outcome(e.Call, "a group with a witness keeps two data members. Start another replica, which takes the place of this one")
 	default:
 		m.leading.forgets = append(m.leading.forgets, Forget{e.Call, members[i].ID})
 	}

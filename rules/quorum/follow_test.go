@@ -20,7 +20,7 @@ func joinFounder(master Address, saveError string) *Machine {
 	step(Started{Master: master}, "")
 
 	epoch, at := Epoch{1, "founder"}, Address{Port: master.Port}
-	group := Group{Name: "g", Epoch: epoch, Lists: []List{{1, []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
+	group := Group{Name: "g", Epoch: epoch, Lists: []List{{K: 1, IDs: []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
 	answer := Message{ID: epoch.By, At: at, Standing: Leads, Promise: epoch, Term: Term{Epoch: epoch, History: "h"}, Group: group}
 	step(Answered{Call: m.following.poll, Message: answer}, saveError)
 	return m

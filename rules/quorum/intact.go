@@ -12,7 +12,7 @@ package quorum
 // Writes do not pass the machine, so its driver has a part in this. From the beginning of a Save with State.Intact until one without it
 // has succeeded, the server acknowledges nothing unless AOF.Current holds.
 //
-// Without min-sync-restart-wait no member is intact, and no acknowledgement depends on the group file.
+// Without min-sync-restart-wait or a witness no member is intact, and no acknowledgement depends on the group file.
 
 // AOF is what the machine sees of the server's AOF.
 type AOF struct {
@@ -42,7 +42,9 @@ func (m *Machine) watchAOF() {
 	in, aof := &m.data.intact, &m.view.AOF
 	mayAcknowledge := m.leading != nil || m.following.joined
 	switch {
-	case m.cfg.RestartWaitMs == 0, m.view.History == "":
+	case m.cfg.RestartWaitMs == 0 && !m.state.Group.HasWitness(), m.view.History == "":
+		*in = intactness{}
+	case m.state.Group.marks(m.state.ID) && m.keeps(doubtMarked): // W7
 		*in = intactness{}
 	case !aof.Current && mayAcknowledge && m.keeps(recordGaps):
 		*in = intactness{}

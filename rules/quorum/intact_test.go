@@ -58,7 +58,7 @@ func (s *server) aofView() AOF {
 // withholds reports whether the state of its AOF keeps the server from acknowledging.
 func (s *server) withholds() bool {
 	belied := s.aof.vouched && !s.aofView().Current && s.w.mistake != acksUnrecorded
-	return belied || s.w.always && s.outdated != nil
+	return belied || (s.w.always || s.fsyncs) && s.outdated != nil
 }
 
 // resumeAcks is called when withholds may have changed.

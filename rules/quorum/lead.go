@@ -33,6 +33,8 @@ type leading struct {
 	forgets     []Forget    // orders to remove members; Name is an ID
 	notes       []Note      // orders to change the note, the oldest first
 	retryAt     int64       // time before which the group is not changed
+	witnesses   []witnessLink
+	marking     marking
 }
 
 // follower is a server that polls this master.
@@ -48,7 +50,7 @@ type follower struct {
 // says that the server has just started; served, that it has been a master without the setting or in another group until now.
 func (m *Machine) found(call Call, atStart, served bool) {
 	id := m.state.ID
-	g := Group{Name: m.newID(), Lists: []List{{m.cfg.K, []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}, Shard: m.view.Shard}
+	g := Group{Name: m.newID(), Lists: []List{{K: m.cfg.K, IDs: []string{id}}}, Members: []Member{{id, m.cfg.At, m.view.Node}}, Shard: m.view.Shard}
 	m.state.FounderOnly = true
 	if atStart {
 		m.state.Origin = m.view.Before
@@ -103,9 +105,12 @@ func (m *Machine) count(lists []List, bootstrapping bool, next func()) {
 		r.Term.Start = 0
 	}
 	if !m.keeps(countReplicas) {
-		r.Lists = []List{{0, []string{r.Self}}}
+		r.Lists = []List{{IDs: []string{r.Self}}}
 	}
-	m.serve(r, next)
+	m.serve(m.withMarks(r), func() {
+		m.leading.marking.fsyncEnd = m.view.End
+		next()
+	})
 }
 
 // endLead forgets what only a master knows. reason is for the orders that wait.
@@ -186,12 +191,29 @@ func (l *leading) isSettled(m *Machine) bool {
 	g := &m.state.Group
 	has := func(id string) bool {
 		p := l.follower(id)
-		return id == m.state.ID || p != nil && p.last.Group.compare(g) == 0 && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedEnd
+		return id == m.state.ID || m.hasVersion(id) && p.last.Data.Epoch == g.Epoch && p.last.Data.Start >= l.changedEnd
 	}
-	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(has) <= list.others() })
+	l.settled = l.settled || !slices.ContainsFunc(g.Lists, func(list List) bool { return !list.settles(m.hasVersion, has) })
 	l.established = l.established || l.settled
 	return l.settled
 }
+
+// settles reports whether enough members have a version of the group, and enough have both the version and the stream before it.
+func (l *List) settles(hasVersion, hasBoth func(id string) bool) bool {
+	if l.Witness == "" {
+		return l.count(hasBoth) > l.others()
+	}
+	return l.count(hasVersion) > l.others() && !slices.ContainsFunc(l.inSync(), func(id string) bool { return !hasBoth(id) })
+}
+
+// hasVersion reports whether this master knows that a server has the present version of the group on disk.
+func (m *Machine) hasVersion(id string) bool {
+	p := m.leading.follower(id)
+	return id == m.state.ID || p != nil && p.last.Group.compare(&m.state.Group) == 0
+}
+
+// isPresent reports whether a server is this master, or has polled it lately.
+func (m *Machine) isPresent(id string) bool { return id == m.state.ID || m.leading.isThere(id, m.now) }
 
 // isThere reports whether a server has polled this master lately.
 func (l *leading) isThere(id string, nowMs int64) bool {
@@ -208,7 +230,7 @@ func (m *Machine) isOvertaken() bool {
 func (m *Machine) isQuorumLost() bool {
 	l := m.leading
 	return m.now-l.beganAt > silenceMs && slices.ContainsFunc(m.state.Group.Lists, func(list List) bool {
-		return len(list.IDs) > list.K && list.count(func(id string) bool { return id == m.state.ID || l.isThere(id, m.now) }) <= list.K
+		return len(list.IDs) > list.K && list.count(m.isPresent) <= list.K
 	})
 }
 
@@ -227,17 +249,26 @@ func (m *Machine) lead() {
 	case !doubts && m.campaign != nil && m.campaign.defersToLeader:
 		m.campaign = nil
 	}
+	m.callWitnesses()
+	m.updateMarks()
+	if m.next != nil {
+		return
+	}
 	if settled := l.isSettled(m); settled || !m.keeps(settleNotes) {
 		m.tellSettled()
 	}
 	if !l.settled && m.keeps(keepBothLists) || m.now < l.retryAt || m.campaign != nil || m.isClaimed() {
 		return
 	}
-	wanted := m.wantedList()
+	wanted := m.nextList()
 	switch {
 	case len(g.Lists) > 1:
 		g.Lists = g.Lists[1:]
-		m.notice("The group has %d members now, and a write needs %d of them in addition to the master.", len(g.Lists[0].IDs), g.Lists[0].K)
+		if witness := g.witness(); witness != nil {
+			m.notice("The group has two data members now, and the witness %s.", witness.At)
+		} else {
+			m.notice("The group has %d members now, and a write needs %d of them in addition to the master.", len(g.Lists[0].IDs), g.Lists[0].K)
+		}
 	case (wanted.K != g.Lists[0].K || !slices.Equal(wanted.IDs, g.Lists[0].IDs)) && m.canSettle(&wanted):
 		g.Lists = []List{g.Lists[0], wanted}
 	case len(l.notes) > 0 && l.notes[0].Text != g.Note:
@@ -247,8 +278,8 @@ func (m *Machine) lead() {
 	case slices.Equal(m.members(g.Lists), g.Members):
 		return
 	}
-	g.Members, g.Version = m.members(g.Lists), g.Version+1
-	m.change(g)
+	g.Members = m.members(g.Lists)
+	m.change(g, nothing)
 }
 
 // tellSettled ends the orders that the present version of the group has carried out.
@@ -268,9 +299,13 @@ func (m *Machine) tellSettled() {
 }
 
 // change puts the next version of the group in force. Writes need both lists before anybody hears of the new one, and until the
-// disk has the version without the old one.
-func (m *Machine) change(g Group) {
+// disk has the version without the old one. saved is called as soon as the disk has the version.
+func (m *Machine) change(g Group, saved func()) {
 	l, s := m.leading, m.state
+	g.Version++
+	if g.Behind() == "" {
+		g.Fsyncs = ""
+	}
 	s.Group = g
 	inForce := func() { l.changedEnd, l.settled = m.view.End, false }
 	failed := func() { l.retryAt = m.now + searchMs }
@@ -279,7 +314,8 @@ func (m *Machine) change(g Group) {
 		lists = lists[len(lists)-1:]
 	}
 	m.save(s, func() {
-		if len(lists) == 1 && len(m.rule.Lists) == 1 && m.keeps(keepBothLists) { // only addresses or the note change
+		saved()
+		if len(lists) == 1 && len(m.rule.Lists) == 1 && m.keeps(keepBothLists) { // only addresses, a mark or the note change
 			inForce()
 		} else {
 			m.count(lists, false, inForce)
@@ -319,12 +355,12 @@ func (m *Machine) wantedList() List {
 		}
 	}
 	slices.Sort(ids)
-	return List{m.cfg.K, ids}
+	return List{K: m.cfg.K, IDs: ids}
 }
 
 // canSettle reports whether enough members of a list are there for a change to it to end.
 func (m *Machine) canSettle(list *List) bool {
-	return list.count(func(id string) bool { return id == m.state.ID || m.leading.isThere(id, m.now) }) > list.others()
+	return list.settles(m.isPresent, m.isPresent)
 }
 
 // placeOf returns the address of a server as this master knows it.

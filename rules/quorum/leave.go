@@ -103,6 +103,9 @@ func (m *Machine) vetted(e *Answered) {
 	m.vetting, order.Vet = vetting{}, false
 	switch {
 	case m.leading == nil:
+	case e.Message.Standing == Witnesses:
+		m.outcome(order.Call, order.Master.String()+" is a witness, and has no data")
+		return
 	case hasNoGroups(e) && m.view.Empty:
 		order.Foreign = true
 	case hasNoGroups(e):

@@ -58,6 +58,9 @@ type Machine struct {
 	failed      string     // why the last Save has failed; "": it has not
 	savedAt     int64      // when the last Save has ended
 
+	reported Group    // see reportedGroup
+	stopping Stopping // the last such order; Call is 0 after its Outcome
+
 	stalled   stalledFetch
 	following following
 	campaign  *campaign // nil: the server holds no election
@@ -69,24 +72,32 @@ type Machine struct {
 }
 
 // rules are rules that a test takes out, to show that the simulation notices it.
-type rules uint16
+type rules uint32
 
 const (
-	countReplicas rules = 1 << iota // rule Q1
-	keepPromise                     // rule Q3
-	compareEpochs                   // rule Q4
-	awaitStart                      // rule Q4
-	keepBothLists                   // rule Q6
-	awaitLeases                     // rule Q7
-	doubtRestart                    // rule Q8
-	settleNotes                     // rule Q9
-	requireIntact                   // rule Q11
-	recordGaps                      // rule Q11
-	checkCustody                    // rule Q11
-	awaitCatchUp                    // rule Q11
-	awaitFsync                      // rule Q11
-	awaitAbsent                     // rule Q12
-	awaitLoading                    // rule Q12
+	countReplicas  rules = 1 << iota // rule Q1
+	keepPromise                      // rule Q3
+	compareEpochs                    // rule Q4
+	awaitStart                       // rule Q4
+	keepBothLists                    // rule Q6
+	awaitLeases                      // rule Q7
+	doubtRestart                     // rule Q8
+	settleNotes                      // rule Q9
+	requireIntact                    // rule Q11
+	recordGaps                       // rule Q11
+	checkCustody                     // rule Q11
+	awaitCatchUp                     // rule Q11
+	awaitFsync                       // rule Q11
+	awaitAbsent                      // rule Q12
+	awaitLoading                     // rule Q12
+	awaitWitness                     // rule W1
+	witnessPromise                   // rule W2
+	heedMark                         // rule W3
+	inheritMark                      // rule W4
+	awaitRejoin                      // rule W5
+	fsyncFirst                       // rule W6
+	fsyncAlone                       // rule W6
+	doubtMarked                      // rule W7
 )
 
 // keeps reports whether a rule is in force.
@@ -175,6 +186,8 @@ func (m *Machine) ordered(e order) {
 		m.orderLeave(e)
 	case Note:
 		m.orderNote(e)
+	case Stopping:
+		m.orderStopping(e)
 	}
 }
 
@@ -192,6 +205,8 @@ func (m *Machine) Due() int64 {
 		return math.MaxInt64
 	case m.campaign != nil && m.campaign.hurries(m.now), m.leading != nil && len(m.held) > 0 && !m.leading.isSettled(m):
 		return m.ticked + hurryMs
+	case m.leading != nil && m.leading.marking.dueAt != 0:
+		return min(m.ticked+restMs, m.leading.marking.dueAt)
 	case m.on() && m.leading == nil && m.following.master != Address{} && m.following.poll == 0:
 		return min(m.ticked+restMs, max(m.following.pollAt, m.ticked+hurryMs))
 	case m.data.catchUp >= 0 && (!m.data.complete || m.view.Acknowledged < m.state.Term.Start):
@@ -234,6 +249,7 @@ func (m *Machine) advance() {
 	}
 	if m.next == nil {
 		m.answerPolls()
+		m.tellStoppable()
 	}
 }
 
@@ -279,9 +295,12 @@ func (m *Machine) then(a Action, next func()) {
 
 // save brings a changed state to the disk, and calls saved. If that fails the state stays as it was, and failed is called.
 func (m *Machine) save(s State, saved, failed func()) {
-	s.Format, s.Reached, s.Plain = format, m.data.reached, m.plain
+	s.Format, s.Reached, s.Plain = s.neededFormat(), m.data.reached, m.plain
 	s.Restored, s.FounderOnly = false, s.FounderOnly && len(s.Group.Members) == 1
 	s.Intact = m.intactRecord()
+	if s.Group.marks(s.ID) && m.keeps(doubtMarked) {
+		s.Intact = "" // W7
+	}
 	if !s.FounderOnly {
 		s.Origin = ""
 	}
@@ -392,6 +411,10 @@ func (m *Machine) turnOff() {
 
 // asked handles the request of another server.
 func (m *Machine) asked(e Asked) {
+	if m.cfg.IsWitness {
+		m.askedAsWitness(e)
+		return
+	}
 	msg := &e.Message
 	ours := m.bound() && msg.Group.Name == m.state.Group.Name
 	if ours && msg.ID != m.state.ID {
@@ -434,11 +457,13 @@ func (m *Machine) answer(call Call) { m.do(Answer{call, m.message("")}) }
 func (m *Machine) answered(e *Answered) {
 	m.noteListed(&e.Message.Group)
 	m.noteContact(e)
+	m.noteReported(&e.Message.Group)
 	switch f := &m.following; {
 	case e.Call == m.selfQuery:
 		m.selfAnswered(e)
 	case e.Call == m.vetting.call:
 		m.vetted(e)
+	case m.witnessAnswered(e):
 	case m.probeAnswered(e):
 		m.noteDeparture(&e.Message)
 	case e.Call == f.poll:

@@ -14,6 +14,7 @@ const (
 	Query    Kind = "survey"   // a server asks how another one stands, which changes nothing there
 	Prepare  Kind = "fence"    // a candidate asks for a promise
 	TakeOver Kind = "takeover" // a master asks a replica to hold an election
+	Store    Kind = "store"    // a master gives a witness the present version of its group
 )
 
 // Standing says what a server does.
@@ -26,6 +27,8 @@ const (
 	Follows Standing = "follows" // the server hears the master of its Term
 	Elects  Standing = "elects"  // the server is a candidate, and has asked for promises
 	Leads   Standing = "leads"   // the server is the master of its Term
+
+	Witnesses Standing = "witness" // in an answer: the server is a witness
 )
 
 // Message is a request or an answer. Each one tells all about its sender.
@@ -59,6 +62,9 @@ type Message struct {
 	FailoverReadiness FailoverReadiness `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
 
 	Histories []string `json:"histories,omitempty"` // in a probe that finds another server at a member's address: earlier replication IDs of the group
+
+	NamesWitness bool `json:"namesWitness,omitempty"` // the sender has min-sync-witness
+	Stopping     bool `json:"stopping,omitempty"`     // the sender is shutting down, and its group has a witness
 
 	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for news
 	Again bool `json:"again,omitempty"` // in a Poll: the sender has found the master of its Term at this address
@@ -104,6 +110,7 @@ func (m *Machine) message(kind Kind) Message {
 	msg.Promise, msg.Term, msg.Group = s.Promise, s.Term, s.Group
 	msg.Data.Epoch, msg.Data.Whole = m.data.reached.Epoch, m.data.reached.Whole
 	msg.Complete, msg.LeaseLeftMs, msg.Restores = m.data.complete, m.leaseLeft(), m.restored
+	msg.NamesWitness, msg.Stopping = m.cfg.Witness != Address{}, m.stopping.On && s.Group.HasWitness()
 	msg.Intact = m.data.intact.holds
 	msg.Empty = m.view.Empty && msg.Data.Epoch == Epoch{}
 	msg.Unsaved, msg.Alters, msg.ApplyFailed, msg.K = m.failed, m.cfg.Alters, m.view.ApplyFailed, m.cfg.K

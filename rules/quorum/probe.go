@@ -79,7 +79,7 @@ func (m *Machine) probeAnswered(e *Answered) bool {
 }
 
 // seesQuorum reports whether this replica knows of no reason why it could not win an election without its master.
-func (m *Machine) seesQuorum() bool { return m.state.Group.hasVoters(m.seemsFit) }
+func (m *Machine) seesQuorum() bool { return m.reportedGroup().hasVoters(m.seemsFit) }
 
 // seesElectionWith reports whether an election could succeed in which the sender of an answer takes part: all members answer, or
 // enough of them have caught up.
@@ -102,7 +102,7 @@ func (m *Machine) seemsFit(id string) bool {
 
 // hasVoters reports whether each list has enough members for an election, if those count for which counts returns true.
 func (g *Group) hasVoters(counts func(id string) bool) bool {
-	return !slices.ContainsFunc(g.Lists, func(list List) bool { return list.count(counts) < list.voters() })
+	return !slices.ContainsFunc(g.Lists, func(list List) bool { return !list.hasVoters(counts) })
 }
 
 // unreached returns why members do not answer this server, by their IDs; nil if all do.

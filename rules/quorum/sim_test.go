@@ -116,6 +116,9 @@ func (w *world) isWhole() bool {
 	}
 	g := &l.m.state.Group
 	return len(g.Lists) == 1 && g.Lists[0].K == w.k && len(g.Members) == len(w.servers) && !slices.ContainsFunc(w.servers, func(s *server) bool {
+		if s.isWitness {
+			return !s.up || !g.isWitness(s.disk.record(g.Name).ID) || g.Behind() != ""
+		}
 		return !s.up || !s.m.data.complete || g.member(s.m.state.ID) == nil || s.m.state.Group.compare(g) != 0
 	})
 }

@@ -44,8 +44,11 @@ type Member struct {
 
 // List names the members that count, and how many of them a master needs beside itself.
 type List struct {
-	K   int      `json:"k"`
-	IDs []string `json:"ids"`
+	K   int
+	IDs []string
+
+	Witness string // the one of IDs that has no data (witness.go); "": none
+	Behind  string // with Witness: the data member that may lack committed writes; "": none
 }
 
 // others returns how many members beside the master must know of a change of the group. This is K, unless the list is still too
@@ -77,6 +80,8 @@ type Group struct {
 
 	Restored uint64 `json:"restored,omitempty"` // number of the last epoch whose master has brought the data of a backup
 	Restorer string `json:"restorer,omitempty"` // ID of that master
+
+	Fsyncs string `json:"fsyncs,omitempty"` // while a member is marked: ID of the master that has fsynced all committed writes (W6)
 }
 
 // compare orders two versions of a group as cmp.Compare does.
@@ -107,6 +112,9 @@ func (g *Group) check() error {
 		distinct := slices.Compact(slices.Sorted(slices.Values(l.IDs)))
 		if l.K < 1 || len(l.IDs) == 0 || len(distinct) != len(l.IDs) || l.count(func(id string) bool { return g.member(id) == nil }) > 0 {
 			return errors.New("a list of members is damaged")
+		}
+		if !l.hasValidWitness() {
+			return errors.New("a list with a witness is damaged")
 		}
 	}
 	return nil
@@ -143,11 +151,24 @@ type State struct {
 	AOF         string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
 	Intact      string    `json:"intact,omitempty"`   // AOF.Custody if the member is intact: see intact.go
 
+	Records []Record `json:"records,omitempty"` // of a witness, the last changed one at the end
+
 	Moved bool `json:"-"` // the state was found in the file of another port
 }
 
-// format is the number of the present form of a State.
-const format = 1
+// The forms of a State.
+const (
+	format        = 1
+	witnessFormat = 2 // of a witness, and of the members of its groups
+)
+
+// neededFormat returns the oldest format that can hold the state.
+func (s *State) neededFormat() int {
+	if len(s.Records) > 0 || s.Group.HasWitness() {
+		return witnessFormat
+	}
+	return format
+}
 
 // Text returns the state as its file has it.
 func (s *State) Text() []byte {
@@ -161,10 +182,15 @@ func ParseState(text []byte) (s State, err error) {
 		return s, err
 	}
 	switch {
-	case s.Format != format:
-		return s, fmt.Errorf("it has format %d, and this version of kvorum reads format %d", s.Format, format)
+	case s.Format != format && s.Format != witnessFormat:
+		return s, fmt.Errorf("it has format %d, and this version of kvorum reads formats %d and %d", s.Format, format, witnessFormat)
 	case s.ID == "":
 		return s, errors.New("it names no ID")
+	}
+	for i := range s.Records {
+		if err := s.Records[i].Group.check(); err != nil {
+			return s, err
+		}
 	}
 	return s, s.Group.check()
 }

@@ -29,7 +29,7 @@ func TestFirstFormatIsReadWhole(t *testing.T) {
 
 func TestDamagedStatesAreRefused(t *testing.T) {
 	text, _ := savedState(t)
-	for _, change := range [][2]string{{`"format": 1`, `"format": 2`}, {`"k": 1`, `"k": 0`}, {`"id": "09`, `"id": "19`}, {`"lists"`, `"other"`}, {"\n}", ""}} {
+	for _, change := range [][2]string{{`"format": 1`, `"format": 3`}, {`"k": 1`, `"k": 0`}, {`"id": "09`, `"id": "19`}, {`"lists"`, `"other"`}, {"\n}", ""}} {
 		if _, err := ParseState(bytes.Replace(text, []byte(change[0]), []byte(change[1]), 1)); err == nil {
 			t.Errorf("a state with %s for %s is accepted", change[1], change[0])
 		}

@@ -34,6 +34,8 @@ type Status struct {
 	RestartWait       RestartWait
 	WaitSuffices      bool // the server hears no master, and the members that are there can elect one, at the latest after RestartWait
 	NeedsEmpty        bool // the machine needs View.Empty
+	Witness           WitnessStatus
+	Records           []Record // of a server that is a witness
 }
 
 // AffectsCluster reports whether a node's cluster must look at this Status at once, and not at its next Tick.
@@ -55,6 +57,7 @@ func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, FailoverReadiness: m.readiness()}
 	st.FounderOnly, st.MayLackWrites, st.WrongNodeAtMaster = s.isFounderOnly(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.wrongNode
+	st.Witness, st.Records = m.witnessStatus(), s.Records
 	st.Resigned = m.resigns()
 	st.WaitSuffices = m.waitSuffices()
 	st.Intact = s.Intact != "" && m.data.intact.holds
@@ -118,6 +121,10 @@ func (m *Machine) followerTrouble() string {
 		return "this server has not caught up with the master yet"
 	case m.noAckReason() != "":
 		return "this server acknowledges nothing: " + m.noAckReason()
+	case m.state.Group.marks(m.state.ID):
+		return "this server is behind: the master has continued without it"
+	case m.state.Group.HasWitness() && m.state.Group.member(m.state.ID) == nil:
+		return "this server is not a member of the group: with a witness there are two data members, and it replaces one that fails"
 	case !slices.Contains(m.state.Group.Lists[0].IDs, m.state.ID): // the older list, if the group changes
 		return "this server is not a member of the group yet"
 	}
@@ -203,6 +210,8 @@ func (m *Machine) forgetStep(away []Member) string {
 		return salvageStep
 	case m.isStuck() && !m.mayExcludeWithout(away[0].ID):
 		return salvageStep
+	case m.state.Group.HasWitness():
+		return fmt.Sprintf(". If %s is gone for good, start a replacement", away[0].At)
 	}
 	return fmt.Sprintf(". If %s is gone for good, run SYNCGROUP FORGET %[1]s on the master", away[0].At)
 }
@@ -228,6 +237,9 @@ func (m *Machine) describeMembers(st *Status) {
 	}
 	for i := range l.followers {
 		a := &l.followers[i].last
+		if a.Standing == Witnesses {
+			continue
+		}
 		if g.member(a.ID) == nil {
 			st.Joining++
 		}
@@ -239,15 +251,18 @@ func (m *Machine) describeMembers(st *Status) {
 		}
 	}
 	counts := func(id string) bool {
-		return id == m.state.ID || l.isThere(id, m.now) && l.follower(id).last.NoAckReason == ""
+		return id == m.state.ID || l.isThere(id, m.now) && l.follower(id).last.NoAckReason == "" && !g.isWitness(id)
 	}
-	for i := range g.Lists {
-		list, why := &g.Lists[i], faults
+	if g.HasWitness() && !m.view.AOF.Current {
+		faults = append(faults, "the master cannot continue alone without a complete AOF")
+	}
+	for i := range m.rule.Lists {
+		list, why := &m.rule.Lists[i], faults
 		if len(list.IDs) <= list.K {
 			why = append([]string{fmt.Sprintf("the master has %d kvorum replicas that have the setting and have caught up", len(list.IDs)-1)}, faults...)
 		}
 		if list.count(counts) <= list.K {
-			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and %s%s", list.K, strings.Join(why, ", and "), m.forgetStep(m.away()))
+			st.Trouble = fmt.Sprintf("min-sync-replicas is %d, and %s%s", max(list.K, 1), strings.Join(why, ", and "), m.forgetStep(m.away()))
 		}
 	}
 }
@@ -257,9 +272,12 @@ func (m *Machine) readiness() FailoverReadiness {
 	switch {
 	case m.leading != nil:
 		o := m.masterReadiness()
-		if list := m.state.Group.newest(); list.K < m.cfg.K && !m.canSettle(&List{m.cfg.K, list.IDs}) {
+		if list := m.state.Group.newest(); list.K < m.cfg.K && !m.canSettle(&List{K: m.cfg.K, IDs: list.IDs}) {
 			notInForce := fmt.Sprintf("min-sync-replicas %d is not in force, because too few members are present: writes are acknowledged with %d", m.cfg.K, list.K)
 			o.Warning = strings.TrimSuffix(notInForce+". Also, "+o.Warning, ". Also, ")
+		}
+		if warning := m.witnessWarning(); warning != "" {
+			o.Warning = strings.TrimSuffix(warning+". Also, "+o.Warning, ". Also, ")
 		}
 		return o
 	case !m.on():
@@ -268,6 +286,8 @@ func (m *Machine) readiness() FailoverReadiness {
 		return FailoverReadiness{true, "this server belongs to no group yet"}
 	case m.hearsMaster():
 		return m.following.readiness
+	case m.reportedGroup().marks(m.state.ID):
+		return FailoverReadiness{true, "no election could succeed without the last master: it has continued without this server"}
 	case !m.seesQuorum():
 		return FailoverReadiness{true, "no election could succeed without the last master: too few members answer this server, have caught up since their start, and can write their group files"}
 	}
@@ -288,10 +308,12 @@ func (m *Machine) masterReadiness() FailoverReadiness {
 			continue
 		}
 		a := &l.follower(mb.ID).last
-		possible = possible || !a.ApplyFailed && m.couldWin(a)
+		possible = possible || !a.ApplyFailed && !g.isWitness(mb.ID) && m.couldWin(a)
 		switch {
 		case a.ApplyFailed:
 			faults = append(faults, fmt.Sprintf("%s cannot take the data (%s)", mb.At, a.NoAckReason))
+		case g.marks(mb.ID):
+			faults = append(faults, mb.At.String()+" is behind")
 		case !a.Complete:
 			faults = append(faults, mb.At.String()+" has not caught up since its start")
 		}
@@ -342,7 +364,7 @@ func (m *Machine) describeUnreached(who string, reasons map[string]string) (faul
 // removalStep names the step that makes an election possible again, if members are away.
 func (m *Machine) removalStep() string {
 	away := m.away()
-	if len(away) > 0 && len(m.state.Group.Members)-len(away) <= m.cfg.K {
+	if len(away) > 0 && !m.state.Group.HasWitness() && len(m.state.Group.Members)-len(away) <= m.cfg.K {
 		return ". Start the missing members, or add replicas"
 	}
 	return m.forgetStep(away)

@@ -80,7 +80,7 @@ func (m *Machine) waitEnd(g *Group, answers func(id string) bool) int64 {
 // canResume reports whether the members that answer may elect a master after the wait. They must also be enough to commit a write:
 // otherwise, as in a group of two, the election would give up the writes of the absent members, and still have to wait for these.
 func (l *List) canResume(answers, hasData func(id string) bool) bool {
-	return l.count(hasData) >= l.voters() && l.count(answers) > l.others()
+	return l.hasVoters(hasData) && l.count(answers) > l.others()
 }
 
 // hasWaited reports whether the wait is over, and has made the answers enough for a list.
@@ -106,7 +106,7 @@ func (m *Machine) knownGroup() *Group {
 	if m.campaign != nil {
 		return &m.campaign.group
 	}
-	return &m.state.Group
+	return m.reportedGroup()
 }
 
 // waitSuffices reports whether the group needs no operator to get a master, as far as this server knows. A member that loads is expected
@@ -156,6 +156,7 @@ func (m *Machine) restartWait() RestartWait {
 	for i := range g.Members {
 		mb := &g.Members[i]
 		switch c, recent := m.contactWith(mb.ID); {
+		case g.isWitness(mb.ID):
 		case !recent:
 			absent = append(absent, m.addressOf(mb).String())
 		case c.loading:

@@ -80,6 +80,7 @@ type world struct {
 	k        int
 	waitMs   int64       // min-sync-restart-wait
 	everysec *durability // not nil: all servers have appendfsync everysec (intact_test.go)
+	witness  *server     // the server that min-sync-witness names (witness_test.go); nil: none
 
 	group     string   // name of the group; a master that has lost its disk founds another one at first
 	shown     []uint64 // longest stream that a client has seen
@@ -169,6 +170,9 @@ type server struct {
 	paused int64 // time until which the process stands still
 	node   *node // the server as a node of a cluster; nil: it is none
 
+	isWitness bool
+	fsyncs    bool // Rule.Fsync
+
 	disk     State
 	diskFull bool
 	aof      simAOF
@@ -229,6 +233,12 @@ func (s *server) config() Config {
 	if s.w.everysec != nil { // durability counts the same servers throughout
 		cfg.RemoveMs = math.MaxInt64
 	}
+	if s.isWitness {
+		return Config{IsWitness: true}
+	}
+	if s.w.witness != nil {
+		cfg.Witness = s.w.witness.address()
+	}
 	return cfg
 }
 
@@ -238,7 +248,7 @@ func (s *server) start() {
 	s.asked, s.notes = make(map[Call]func(Message)), make(map[Call]string)
 	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Replicate{}, CommitTracker{}, nil, 0
 	s.tracker.Configure(CommitSettings{Lease: leaseMs * time.Millisecond, Timeout: time.Second})
-	s.before = ""
+	s.before, s.fsyncs = "", false
 	if !s.isReplica && s.disk.Group.Name == "" && s.history != "" { // a master continues its data under a new ID
 		s.before = s.history
 		s.rename()
@@ -283,7 +293,7 @@ func (s *server) crash(losesDisk bool) {
 func (s *server) view() View {
 	return View{
 		History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
-		Acknowledged: s.acknowledged, Before: s.before, AOF: s.aofView(),
+		Acknowledged: s.acknowledged, Before: s.before, AOF: s.aofView(), Acks: s.tracker.Acks(s.clockNs()),
 	}
 }
 
@@ -318,6 +328,9 @@ func (s *server) rewrite() {
 func (s *server) onDisk() int64 {
 	if s.withholds() {
 		return -1
+	}
+	if s.fsyncs {
+		return s.aofView().Synced
 	}
 	return math.MaxInt64
 }
@@ -443,6 +456,8 @@ func (s *server) change(a Action) {
 		}
 		s.isReplica = false
 	case Serve:
+		s.fsyncs = a.Rule.Fsync
+		s.fsyncSoon()
 		if s.tracker.NeedsPosition(a.Rule) {
 			s.position++
 		}
@@ -569,6 +584,7 @@ func (s *server) mark() { s.tracker.Mark(s.clockNs(), s.position, s.end()) }
 
 // pump sends replicas what they lack.
 func (s *server) pump() {
+	s.fsyncSoon()
 	s.mark()
 	s.outlinks = slices.DeleteFunc(s.outlinks, func(l *link) bool { return l.closed })
 	for _, l := range slices.Clone(s.outlinks) {

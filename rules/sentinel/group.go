@@ -14,6 +14,9 @@ func (w *Watch) groupWarning() (warning string, noElection bool) {
 	answering := 0
 	for _, n := range w.replicas {
 		if n.syncEnabled && n.health.downSince == 0 {
+			if n.hasWitness && n.noElection { // only the replica knows whether the witness answers, and has it marked
+				return n.syncWarning, true
+			}
 			answering++
 		}
 	}

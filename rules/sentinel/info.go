@@ -55,7 +55,8 @@ func reportOf(s *nodeinfo.Status) report {
 	g, l := &s.Group, &s.Link
 	r := report{
 		group: g.Name, syncEnabled: g.On, promiseTrouble: g.Reason, syncWarning: g.Warning,
-		members: g.Size, needed: g.Needed, noElection: g.NoFailover, rejoining: g.Rejoining, failsOverFast: g.FastFailover,
+		hasWitness: g.HasWitness(),
+		members:    g.Size, needed: g.Needed, noElection: g.NoFailover, rejoining: g.Rejoining, failsOverFast: g.FastFailover,
 
 		saysReplica: s.Role == nodeinfo.Replica && !s.Recovering, recovering: s.Recovering,
 		swapping:   s.FailoverState != "" && s.FailoverState != "no-failover",

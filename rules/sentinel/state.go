@@ -182,6 +182,7 @@ type report struct {
 	promiseTrouble  string // why the server confirms nothing, or does not count; "" if all is well
 	syncWarning     string // sync_warning
 	members, needed int    // sync_members, sync_replicas_needed
+	hasWitness      bool   // a witness has joined its group
 	rejoining       bool   // sync_rejoining:1
 	failsOverFast   bool   // sync_fast_failover:1
 	noElection      bool   // sync_failover_possible:0: no election could succeed without the master

@@ -130,7 +130,7 @@ func (w *Watch) yieldObstacle() string {
 	case reason.IsDisk() && justReplaced:
 		return "the disk of the previous master failed less than a minute ago"
 	case master.syncEnabled:
-		if heir.noElection || w.ableReplicas() <= master.needed {
+		if heir.noElection || w.ableReplicas() < master.copiesNeeded() {
 			return "its min-sync-replicas group cannot continue without it"
 		}
 	case reason == serving.Loading:
@@ -146,6 +146,14 @@ func (w *Watch) yieldObstacle() string {
 		return "the replica that would be promoted lacks some of its writes"
 	}
 	return ""
+}
+
+// copiesNeeded returns how many data servers the group of a master needs to acknowledge writes.
+func (n *Node) copiesNeeded() int {
+	if n.hasWitness {
+		return 1
+	}
+	return n.needed + 1
 }
 
 // ableReplicas counts the replicas that could acknowledge the writes of a group.

@@ -41,7 +41,8 @@ func tableFields(t *testing.T, table string) []string {
 func syncFields(t *testing.T) []string {
 	t.Helper()
 	const file = "server/group.go"
-	return append(fieldsIn(t, file, "func (s *Server) promiseLines("), fieldsIn(t, file, "func (r *report) groupLines(")...)
+	return slices.Concat(fieldsIn(t, file, "func (s *Server) promiseLines("), fieldsIn(t, file, "func (r *report) groupLines("),
+		fieldsIn(t, "server/witness.go", "func (r *report) witnessLines("), []string{"witness_groups"})
 }
 
 func siteFields(t *testing.T) []string {

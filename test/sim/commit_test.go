@@ -141,6 +141,9 @@ func (g *group) hasLease() bool {
 // streamGrew is called before new bytes of the stream are sent to replicas.
 func (g *group) streamGrew() {
 	g.tracker.Mark(g.nowNs(), g.position, g.n.end())
+	if g.tracker.Alone() {
+		g.tracker.Synced(math.MaxInt64)
+	}
 	g.acknowledge()
 }
 

@@ -33,11 +33,14 @@ type syncWorld struct {
 	hosts  map[int]*syncHost
 	shards []*syncShard // in a cluster, in the order of their slots
 	writes int
+
+	witness quorum.Address // min-sync-witness
 }
 
 // syncHost is what outlives the process of a server.
 type syncHost struct {
 	groupFile []byte
+	damages   int            // how often files were lost
 	async     bool           // the server has no min-sync-replicas
 	older     bool           // the server does not know repl-fast-failover
 	member    *member        // nil outside of a cluster
@@ -111,7 +114,7 @@ func (s *syncWorld) shardWith(slots *slot.Set) *syncShard {
 func (g *group) servedShard() *syncShard {
 	n, mb, shards := g.n, g.host.member, g.n.w.sync.shards
 	switch {
-	case n.dead || n.frozen || n.m.IsReplica() || !g.admits():
+	case n.dead || n.frozen || g.cfg.IsWitness || n.m.IsReplica() || !g.admits():
 		return nil
 	case mb == nil:
 		return shards[(n.id-1)/n.w.group]
@@ -171,6 +174,8 @@ func (s *syncWorld) trouble(since int64) string {
 			faults = append(faults, fmt.Sprintf("node %d: %s", n.id, st.Trouble))
 		case st.Standing == quorum.Off || len(st.Group.Lists) != 1:
 			faults = append(faults, fmt.Sprintf("the group of node %d is changing", n.id))
+		case st.Witness.Behind != "" || s.witness.Port != 0 && !st.Witness.Online:
+			faults = append(faults, fmt.Sprintf("node %d has the witness %+v: %s", n.id, st.Witness, st.FailoverReadiness.Warning))
 		case st.Standing == quorum.Leads && (!st.Settled || len(st.OnlineMembers) < len(st.Group.Members)):
 			faults = append(faults, fmt.Sprintf("node %d misses members: %s", n.id, st.FailoverReadiness.Warning))
 		case slices.ContainsFunc(st.Group.Members, s.isGone): // a late poll of an ended process makes it seem online for a moment
@@ -181,7 +186,10 @@ func (s *syncWorld) trouble(since int64) string {
 }
 
 func (s *syncWorld) isGone(mb quorum.Member) bool {
-	return !slices.ContainsFunc(s.w.nodes, func(n *node) bool { return !n.dead && n.group.status.ID == mb.ID })
+	isIt := func(r quorum.Record) bool { return r.ID == mb.ID }
+	return !slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		return !n.dead && (n.group.status.ID == mb.ID || slices.ContainsFunc(n.group.status.Records, isIt))
+	})
 }
 
 // awaitHealthy checks G3. deployment returns what is wrong with the cluster or the Sentinels, and is called ten times a second.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
@@ -92,8 +93,10 @@ func (g *group) config(withdrawn bool) quorum.Config {
 		LeaseMs: syncLeaseMs, RemoveMs: removeMs, At: quorum.Address{Port: g.n.w.ports + g.n.id}, Cluster: g.host.member != nil, Withdrawn: withdrawn,
 		Resigns: g.n.w.fast && g.host.member != nil,
 	}
-	if !withdrawn && !g.host.async {
-		cfg.K = g.n.w.sync.k
+	witness := g.n.w.sync.witness
+	cfg.IsWitness = witness == quorum.Address{Host: hostIP, Port: cfg.At.Port}
+	if !withdrawn && !g.host.async && !cfg.IsWitness {
+		cfg.K, cfg.Witness = g.n.w.sync.k, witness
 	}
 	return cfg
 }
@@ -120,6 +123,8 @@ func (g *group) Sight() (v quorum.View) {
 		v = groupnode.ViewOf(replnode.ProgressOf(n.m, g.acknowledged))
 		v.History, v.End, v.Empty = n.m.Saved(), n.end(), !hasKeys(n.log)
 		v.Logged, v.GrantedAt = true, g.grantedAt
+		v.AOF = quorum.AOF{Custody: fmt.Sprint(g.host.damages), Current: true, Synced: math.MaxInt64}
+		v.Acks = g.tracker.Acks(g.nowNs())
 	}
 	if mb := g.host.member; mb != nil {
 		v.Place = clusternode.PlaceOf(mb.m.Self().ID, mb.view)

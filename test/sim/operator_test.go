@@ -21,6 +21,7 @@ func (w *world) pause() int64 { return int64(w.rnd.Intn([]int{400, 5000}[w.rnd.I
 // damageFiles lets a stopped server lose some of its files, and returns what is left of its data.
 func (s *syncWorld) damageFiles(id int, file *saved, shard *syncShard) *saved {
 	w := s.w
+	s.hosts[id].damages++
 	losesData := w.rnd.Intn(3)
 	if losesData == 0 || w.rnd.Intn(3) == 0 {
 		w.note("node %d loses its group file", id)

@@ -17,9 +17,14 @@ const writeEveryMs = 150
 // newSyncRing returns three Sentinels and a healthy group of 2k+1 servers. Clients write to every server that lets them.
 func newSyncRing(t *testing.T, seed uint64, k int) *world {
 	w := newRing(t, seed, 3, 1, 2*k, 2, ringDownAfter)
-	w.fails = 0
 	w.enableSync(k, 1)
-	for _, n := range w.groupOf(0) {
+	w.startSyncRing()
+	return w
+}
+
+func (w *world) startSyncRing() {
+	w.fails = 0
+	for _, n := range w.nodes[1:] {
 		link := n.m.Link()
 		w.sync.hosts[n.id] = &syncHost{replicaOf: quorum.Address{Host: link.Host, Port: link.Port}}
 		w.restart(n, nil, false)
@@ -27,7 +32,6 @@ func newSyncRing(t *testing.T, seed uint64, k int) *world {
 	w.keepWriting()
 	w.sync.awaitHealthy(healthyMs, w.trouble)
 	w.run(3000) // the Sentinels find the replicas and each other
-	return w
 }
 
 func (w *world) keepWriting() {
@@ -80,7 +84,7 @@ func (g *group) info(line func(name string, v any)) {
 	line("sync_fast_failover", digit[g.n.w.fast && !g.host.older])
 	line("sync_group", cmp.Or(s.Group.Name, "none"))
 	line("sync_replicas_needed", g.cfg.K)
-	line("sync_members", len(s.Group.Members))
+	line("sync_members", len(s.Group.DataMembers()))
 }
 
 // damageServer restarts a server with some of its files lost.
@@ -88,34 +92,38 @@ func (w *world) damageServer(n *node) {
 	if !n.dead {
 		w.kill(n)
 	}
+	if n.group.status.Group.HasWitness() && !w.hasOtherCopy(n) { // the data of a lone master are lost only together with its group file
+		w.sync.hosts[n.id].groupFile, w.sync.shards[0].lostVoter = nil, true
+	}
 	w.restart(n, w.sync.damageFiles(n.id, n.save(), w.sync.shards[0]), true)
 }
 
 func TestSynchronousSentinels(t *testing.T) {
-	forEachSeed(t, func(t *testing.T, seed uint64) {
-		w := newSyncRing(t, seed, 1+int(seed%4/3))
-		if seed%3 != 0 {
-			w.enableFastSentinels(ringDownAfter)
-		}
-		for range 3 {
-			damageAt := w.rnd.Intn(faultsPerRound)
-			for i := range faultsPerRound {
-				if i == damageAt {
-					w.damageServer(w.groupOf(0)[w.rnd.Intn(w.group)])
-				} else if w.fast && w.rnd.Intn(falseRefusalShare) == 0 {
-					w.rejectFalsely(w.guards[0].master("m0"), w.rejectAtServer)
-				} else {
-					w.disturbRing()
-				}
-				w.run(w.pause())
-			}
+	forEachSeed(t, func(t *testing.T, seed uint64) { newSyncRing(t, seed, 1+int(seed%4/3)).disturbSyncRing(seed) })
+}
 
-			w.endRingFaults()
-			op := w.sync.newOperator()
-			w.sync.awaitHealthy(healthyMs, func() string {
-				op.look()
-				return w.trouble()
-			})
+func (w *world) disturbSyncRing(seed uint64) {
+	if seed%3 != 0 {
+		w.enableFastSentinels(ringDownAfter)
+	}
+	for range 3 {
+		damageAt := w.rnd.Intn(faultsPerRound)
+		for i := range faultsPerRound {
+			if i == damageAt {
+				w.damageServer(w.nodes[1+w.rnd.Intn(len(w.nodes)-1)])
+			} else if w.fast && w.rnd.Intn(falseRefusalShare) == 0 {
+				w.rejectFalsely(w.guards[0].master("m0"), w.rejectAtServer)
+			} else {
+				w.disturbRing()
+			}
+			w.run(w.pause())
 		}
-	})
+
+		w.endRingFaults()
+		op := w.sync.newOperator()
+		w.sync.awaitHealthy(healthyMs, func() string {
+			op.look()
+			return w.trouble()
+		})
+	}
 }

@@ -1,0 +1,253 @@
+package quorum
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// How a master with a witness goes on without its replica, and takes it back (W1, W5, W6):
+//
+//	         fails; the master fsyncs          the witness has the mark
+//	in sync ─────────────────────────► marked ─────────────────────────► waived     writes need the replica unless it is waived
+//	   ▲                                ▲  │ keeps up                      │
+//	   │                          fails │  ▼                               │ keeps up
+//	   └─────────────────────────── rejoining ◄────────────────────────────┘
+//	     has all that was committed
+//
+// Each arrow to "marked" or "in sync" is a new version of the group. These need not wait until the last one is settled, because they
+// change no quorum. A rejoining member that fails is marked anew: a Save of its clearance may have reached the disk despite an error.
+
+const (
+	behindMs = 1000 // a member that has owed an acknowledgement for so long is marked
+	keepUpMs = 500  // a marked member that lags by less rejoins
+)
+
+// Acks is what a master with a witness sees of its CommitTracker.
+type Acks struct {
+	OnDisk  int64          // the last argument of Synced
+	Members map[string]Ack // by ID
+}
+
+// Ack is how far a member has acknowledged the stream.
+type Ack struct {
+	Offset int64 // -1: not at all
+	OwedMs int64 // for how long a commit has waited for it, without the time of slow commands
+}
+
+// Acks returns View.Acks.
+func (t *CommitTracker) Acks(now int64) Acks {
+	if t.tally == nil || len(t.rule.Watched) == 0 {
+		return Acks{}
+	}
+	acks := Acks{OnDisk: t.tally.own, Members: make(map[string]Ack)}
+	for _, id := range t.rule.Watched {
+		offset := t.tally.Had(id)
+		since := max(t.tally.behindSince(now, offset), t.tally.executingAt[id], t.busy.at)
+		acks.Members[id] = Ack{offset, time.Duration(now - since).Milliseconds()}
+	}
+	return acks
+}
+
+// Alone reports whether the server is a master that commits without any replica.
+func (t *CommitTracker) Alone() bool { return t.rule.Alone }
+
+// syncPhase is the place of a member in the diagram above.
+type syncPhase uint8
+
+const (
+	required syncPhase = iota // in sync, or marked
+	waived
+	rejoining
+)
+
+// syncState is what a master knows about a data member beside its mark.
+type syncState struct {
+	phase  syncPhase
+	target int64 // offset that the member must reach to keep up, or if it is rejoining to be in sync
+	setAt  int64 // when target was the end of the stream
+}
+
+// marking is the part of a master that sets and clears marks.
+type marking struct {
+	states    map[string]syncState // of marked members, by ID
+	absentees []string             // members that have missed the election
+	pending   bool                 // a mark waits for the fsync
+	fsyncEnd  int64                // end of the stream when the present Rule came into force, which the disk must have before a mark
+	dueAt     int64                // when the acknowledgements must be looked at again; 0: at the usual time
+}
+
+// withMarks returns a master's rule with the waivers and the fsync that the marks call for.
+func (m *Machine) withMarks(r Rule) Rule {
+	k := &m.leading.marking
+	mayBeOnDisk := m.rule.Fsync && m.failed != ""
+	r.Fsync = (k.pending || m.state.Group.Fsyncs == r.Self || mayBeOnDisk) && m.keeps(fsyncAlone)
+	r.Alone, r.Watched, r.Lists = true, nil, slices.Clone(r.Lists)
+	for i, l := range r.Lists {
+		for _, id := range l.dataMembers() {
+			if l.Witness != "" && id != r.Self && !slices.Contains(r.Watched, id) {
+				r.Watched = append(r.Watched, id)
+			}
+		}
+
+		// Without a lease, the news of a later epoch is all that stops a lone master after a salvage.
+		waives := k.states[l.Behind].phase == waived && !m.isOvertaken()
+		if waives {
+			r.Lists[i] = List{IDs: l.inSync()}
+		}
+		r.Alone = r.Alone && waives && l.inSync()[0] == r.Self
+	}
+	return r
+}
+
+// updateMarks takes the next step in the diagram above, if one is due.
+func (m *Machine) updateMarks() {
+	l, k := m.leading, &m.leading.marking
+	k.dueAt = 0
+	if !m.state.Group.HasWitness() && !m.rule.Fsync {
+		return
+	}
+
+	var toMark, toClear string
+	states := make(map[string]syncState)
+	for _, id := range m.rule.Watched {
+		s := m.nextSyncState(id)
+		states[id] = s
+		switch {
+		case m.needsMark(id, s):
+			toMark = id
+		case s.phase == rejoining && (m.view.Acks.Members[id].Offset >= s.target || !m.keeps(awaitRejoin)):
+			toClear = id
+		}
+	}
+	k.states = states
+	k.pending = toMark != "" && m.view.AOF.Current && !m.isOvertaken()
+	k.dueAt = m.marksDue()
+
+	wanted := m.withMarks(Rule{Self: m.state.ID, Lists: m.state.Group.Lists})
+	sameQuorum := func(a, b List) bool { return slices.Equal(a.IDs, b.IDs) }
+	switch {
+	case wanted.Fsync != m.rule.Fsync || !slices.EqualFunc(wanted.Lists, m.rule.Lists, sameQuorum):
+		m.count(m.state.Group.Lists, false, nothing)
+	case m.now < l.retryAt:
+	case k.pending && (m.view.Acks.OnDisk >= k.fsyncEnd || !m.keeps(fsyncFirst)):
+		m.mark(toMark)
+	case toClear != "":
+		m.clearMark(toClear)
+	}
+}
+
+// marksDue returns marking.dueAt.
+func (m *Machine) marksDue() int64 {
+	k, wait := &m.leading.marking, int64(restMs)
+	for id, s := range k.states {
+		if left := behindMs - m.view.Acks.Members[id].OwedMs; left > 0 {
+			wait = min(wait, left)
+		}
+		if k.pending || s.phase == rejoining {
+			wait = hurryMs
+		}
+	}
+	return m.now + wait
+}
+
+// nextSyncState takes the steps that need no new version of the group.
+func (m *Machine) nextSyncState(id string) syncState {
+	g, s := &m.state.Group, m.leading.marking.states[id]
+	switch {
+	case !g.marks(id):
+		return syncState{}
+	case s.phase == rejoining:
+		s.target = min(s.target, m.view.End) // the first View after the end of the waiver
+		return s
+	case s.setAt == 0 || m.now-s.setAt > keepUpMs:
+		s.target, s.setAt = m.view.End, m.now
+	}
+
+	switch {
+	case m.mayRejoin(id) && m.view.Acks.Members[id].Offset >= s.target:
+		return syncState{phase: rejoining, target: math.MaxInt64}
+	case g.Fsyncs == m.state.ID && (m.isMarkStored(id) || !m.keeps(awaitWitness)):
+		s.phase = waived
+	}
+	return s
+}
+
+// isMarkStored reports whether every election will meet the mark of a member (W1).
+func (m *Machine) isMarkStored(id string) bool {
+	return !slices.ContainsFunc(m.state.Group.Lists, func(l List) bool { return l.Behind == id && l.count(m.hasVersion) <= l.others() })
+}
+
+// mayRejoin reports whether a marked member works again. It must have stored its mark, for W7.
+func (m *Machine) mayRejoin(id string) bool {
+	if !m.leading.isThere(id, m.now) || !m.hasVersion(id) {
+		return false
+	}
+	a := &m.leading.follower(id).last
+	return a.Complete && a.NoAckReason == "" && !a.Stopping
+}
+
+// isFailing reports whether writes should not wait for a member.
+func (m *Machine) isFailing(id string) bool {
+	l := m.leading
+	switch p := l.follower(id); {
+	case m.view.Acks.Members[id].OwedMs >= behindMs:
+		return true
+	case p != nil:
+		return p.last.Stopping
+	}
+	return slices.Contains(l.marking.absentees, id)
+}
+
+// canMark reports whether the list can go on without a member.
+func (l *List) canMark(id string) bool {
+	return l.Witness != "" && l.Behind == "" && slices.Contains(l.IDs, id)
+}
+
+// needsMark reports whether the next version of the group is to mark a member.
+func (m *Machine) needsMark(id string, s syncState) bool {
+	g := &m.state.Group
+	switch {
+	case s.phase == rejoining:
+		return m.isFailing(id)
+	case g.marks(id) && g.Fsyncs != m.state.ID: // the mark is another master's, or a salvage has set it
+		return true
+	}
+	return m.isFailing(id) && slices.ContainsFunc(g.Lists, func(l List) bool { return l.canMark(id) })
+}
+
+func (m *Machine) mark(id string) {
+	g := m.state.Group
+	g.Lists, g.Fsyncs = slices.Clone(g.Lists), m.state.ID
+	for i := range g.Lists {
+		if g.Lists[i].canMark(id) {
+			g.Lists[i].Behind = id
+		}
+	}
+	m.change(g, func() {
+		delete(m.leading.marking.states, id)
+		m.warn("%s is behind. Once the witness has recorded that, this master continues without it, and fsyncs each write.", g.member(id).At)
+	})
+}
+
+func (m *Machine) clearMark(id string) {
+	g := m.state.Group
+	g.unmark(id)
+	m.change(g, func() { m.notice("%s is in sync again.", g.member(id).At) })
+}
+
+// orderStopping handles Stopping.
+func (m *Machine) orderStopping(e Stopping) {
+	m.outcome(m.stopping.Call, "")
+	m.stopping = e
+	m.following.hurry()
+}
+
+// tellStoppable ends the order Stopping when the master has marked this server, or will not.
+func (m *Machine) tellStoppable() {
+	markable := slices.ContainsFunc(m.state.Group.Lists, func(l List) bool { return l.canMark(m.state.ID) })
+	if !markable || m.leading != nil || m.now-m.following.heardAt > silenceMs {
+		m.outcome(m.stopping.Call, "")
+		m.stopping.Call = 0
+	}
+}

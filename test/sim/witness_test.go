@@ -1,0 +1,49 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"kvorum/rules/quorum"
+)
+
+// Sentinels that watch two data servers, nodes 1 and 2, with a witness.
+
+const witnessNode = 3
+
+func newWitnessRing(t *testing.T, seed uint64) *world {
+	w := newRing(t, seed, 3, 1, 1, 2, ringDownAfter)
+	w.nodes = append(w.nodes, w.newNode(witnessNode))
+	w.enableSync(1, 1)
+	w.sync.witness = quorum.Address{Host: hostIP, Port: witnessNode}
+	w.startSyncRing()
+	return w
+}
+
+func TestSentinelsWithAWitness(t *testing.T) {
+	forEachSeed(t, func(t *testing.T, seed uint64) { newWitnessRing(t, seed).disturbSyncRing(seed) })
+}
+
+// The replica and the witness replace the master. The new master is alone until the old one has caught up.
+func TestScenarioWitness(t *testing.T) {
+	t.Parallel()
+	w := newWitnessRing(t, max(*flagSeed, 1))
+	w.enableFastSentinels(ringDownAfter)
+	w.run(3000)
+	story, shard := beginTranscript(&ring{world: w}), w.sync.shards[0]
+	story.setting = "Three Sentinels with fast failover watch the master n1 and its replica n2. n3 is their witness."
+
+	w.note("node 1 crashes")
+	w.kill(w.nodes[1])
+	w.await("the replica acknowledges writes alone", 10_000, func() bool { return shard.by.epoch > 1 && w.nodes[2].group.tracker.Alone() })
+	w.run(1000)
+	w.note("node 1 starts")
+	w.revive(1, false)
+	w.sync.awaitHealthy(healthyMs, w.trouble)
+	story.record("witness")
+}
+
+// hasOtherCopy reports whether another data server has all acknowledged writes.
+func (w *world) hasOtherCopy(n *node) bool {
+	return slices.ContainsFunc(w.groupOf(0), func(o *node) bool { return o != n && w.sync.shards[0].isIn(o.log) })
+}
