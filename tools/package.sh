@@ -53,7 +53,7 @@ install -D -m 644 contrib/grafana/kvorum.json "$root/usr/share/kvorum/grafana/kv
 install -D -m 644 contrib/prometheus/alerts.yml "$root/usr/share/kvorum/prometheus/alerts.yml"
 install -D -m 755 contrib/vip/vip.sh "$root/usr/share/kvorum/vip/vip.sh"
 install -m 644 contrib/vip/README.md contrib/vip/service.conf "$root/usr/share/kvorum/vip"
-install -D -m 644 tools/deb/logrotate "$root/etc/logrotate.d/kvorum"
+install -D -m 644 programs/host/units/logrotate "$root/etc/logrotate.d/kvorum"
 install -D -m 644 tools/deb/lintian-overrides "$root/usr/share/lintian/overrides/kvorum"
 install -d "$root/lib/systemd/system" "$root/DEBIAN"
 # systemd would give its folders the owner and mode of the unit at each start; here they are postinst's, and the

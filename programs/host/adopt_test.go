@@ -14,7 +14,7 @@ import (
 func initOutput(t *testing.T, dir, args string) string {
 	t.Helper()
 	var out strings.Builder
-	if Init(append(strings.Fields(args), dir), "", &out, &out) != 0 {
+	if initWith(nil, append(strings.Fields(args), dir), "", &out, &out) != 0 {
 		t.Fatal(&out)
 	}
 	return out.String()
@@ -140,4 +140,27 @@ func TestWaitLastsAsLongAsTheProgress(t *testing.T) {
 			t.Error(took)
 		}
 	})
+}
+
+func TestDeclinedDefaultStaysOutUntilItIsNamed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	for _, step := range []struct {
+		args string
+		want bool
+	}{
+		{"--hosts a,b,c --no-tls --decline monitor-user,aof-only", false},
+		{"", false},
+		{"--adopt-defaults", false},
+		{"--adopt monitor-user", true},
+		{"--adopt-defaults --decline monitor-user", false},
+	} {
+		out, files := initOutput(t, dir, "sentinel "+step.args), contents(t, dir)
+		hasUser, hasFile := strings.Contains(files["a/shop-sentinel.conf"], "user monitor on"), files[monitorConnectionFile] != ""
+		if hasUser != step.want || hasFile != step.want {
+			t.Errorf("%s: user %v, connection file %v", step.args, hasUser, hasFile)
+		}
+		if strings.Contains(out, "would also get") || strings.Contains(settingsOfHosts(t, dir), `save ""`) {
+			t.Errorf("%s: aof-only is offered or adopted:\n%s", step.args, out)
+		}
+	}
 }

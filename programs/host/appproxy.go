@@ -4,8 +4,11 @@ package host
 // application host can run its own proxy, which fails only together with its applications.
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 )
@@ -13,6 +16,9 @@ import (
 const (
 	appProxyDir    = "app_proxy"     // no host's name has an underscore
 	appProxyOffset = proxyOffset + 1 // a host of the deployment can run applications, too
+
+	appUsersSuffix = ".acl"
+	appTrustSuffix = "-ca.crt"
 )
 
 // appProxy returns the service on each application host.
@@ -23,7 +29,7 @@ func (d *deployment) appProxy() service {
 // writeAppProxy writes the files that an application host needs in /etc/kvorum. Their only secret is the applications' password.
 func (p *project) writeAppProxy(dir directory, r root, out io.Writer) (changed bool, err error) {
 	s := p.appProxy()
-	usersFile, trustFile := s.instance+".acl", s.instance+"-ca.crt"
+	usersFile, trustFile := s.instance+appUsersSuffix, s.instance+appTrustSuffix
 
 	// client_auth: servers would need ACL DRYRUN, which app may not run.
 	var users text
@@ -59,6 +65,59 @@ func (p *project) writeAppProxy(dir directory, r root, out io.Writer) (changed b
 func (p *project) appProxySteps(out io.Writer, dir string) {
 	s := p.appProxy()
 	fmt.Fprintf(out, "\nOptional: a proxy on each application host hides failovers from clients at %s. To install or update it there:\n", s.address())
-	fmt.Fprintf(out, "     sudo install -o %s -m 600 %s/* /etc/kvorum\n", serviceUser, filepath.Join(dir, appProxyDir))
-	fmt.Fprintf(out, "     sudo systemctl enable %s && sudo systemctl reload-or-restart %[1]s\n", s.unit())
+	fmt.Fprintf(out, "     sudo kvorum host install %s\n", filepath.Join(dir, appProxyDir))
+}
+
+// appProxyIn returns the service, without its address, if a directory is a copy of appProxyDir.
+func appProxyIn(source directory) (own service, found bool) {
+	pools, _ := fs.Glob(os.DirFS(source.path), "*-app.yml") // the pattern is valid
+	if len(pools) != 1 || exists(filepath.Join(source.path, hostFile)) {
+		return own, false
+	}
+	return service{program: proxy, instance: strings.TrimSuffix(pools[0], ".yml")}, true
+}
+
+// installAppProxy is kvorum host install on an application host. It replaces the proxy's files, so edits belong into the source.
+func (s *session) installAppProxy(source directory, own service) error {
+	if err := s.installUnits(nil); err != nil {
+		return err
+	}
+	user, err := s.user()
+	if err != nil {
+		return err
+	}
+	files := []file{{Name: own.file()}, {Name: own.instance + appUsersSuffix}, {Name: own.instance + appTrustSuffix}, {Name: own.instance + ".env"}}
+	if err := s.rehearseAppProxy(source, own, files, user); err != nil {
+		return err
+	}
+	if err := cmp.Or(makeOwned(user, s.etc(""), s.log("")), source.copyTo(directory{s.etc(""), user}, files)); err != nil {
+		return err
+	}
+	verb := "start"
+	if s.active(own) {
+		verb = "reload"
+	}
+	if err := cmp.Or(s.systemctl("enable", own.unit()), s.systemctl(verb, own.unit())); err != nil {
+		return err
+	}
+	s.say("%s runs with %s.", own.unit(), s.etc(own.file()))
+	return nil
+}
+
+// rehearseAppProxy returns an error if the proxy would not start with a temporary copy of its files.
+func (s *session) rehearseAppProxy(source directory, own service, files []file, user *owner) error {
+	path, err := os.MkdirTemp(s.path("run"), "kvorum-check-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(path)
+	var moved []string
+	for _, f := range files {
+		moved = append(moved, s.etc(f.Name), filepath.Join(path, f.Name))
+	}
+	trial := directory{path, user}
+	if err := cmp.Or(source.copyTo(trial, files, moved...), os.Lchown(path, user.uid, user.gid)); err != nil {
+		return err
+	}
+	return s.checkConfig(trial, []service{own})
 }

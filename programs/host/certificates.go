@@ -99,27 +99,27 @@ func (s issuer) files() []file {
 }
 
 // identity returns the identity that a host's directory is to have.
-func (s issuer) identity(dir directory, host string, renew bool) (identity, time.Time, error) {
+func (s issuer) identity(dir directory, r certRequest) (identity, time.Time, error) {
 	former, missing := readIdentity(dir)
 	next := identity{s.ca, former.cert, former.key}
-	if missing != nil || renew || s.supplied != "" {
-		cert, key, err := s.issue(host)
+	if r.renew || s.supplied != "" {
+		cert, key, err := s.issue(r.host, r.furtherNames())
 		if err != nil {
 			return next, time.Time{}, err
 		}
 		next.cert, next.key = string(cert), string(key)
 	}
-	expires, err := next.verify(host, next.ca)
+	expires, err := next.verify(r.host, next.ca)
 	switch {
 	case err != nil && next == former:
 		err = fmt.Errorf("%w. Replace it with --renew or --certs", err)
 	case err == nil && missing == nil:
-		err = next.canFollow(former, host)
+		err = next.canFollow(former, r.host)
 	}
 	return next, expires, err
 }
 
-func (s issuer) issue(host string) (cert, key []byte, err error) {
+func (s issuer) issue(host string, furtherNames []string) (cert, key []byte, err error) {
 	if s.supplied != "" {
 		cert, certErr := os.ReadFile(filepath.Join(s.supplied, host+".crt"))
 		key, keyErr := os.ReadFile(filepath.Join(s.supplied, host+".key"))
@@ -128,5 +128,5 @@ func (s issuer) issue(host string) (cert, key []byte, err error) {
 	if s.key == "" {
 		return nil, nil, fmt.Errorf("%s needs a certificate, and there is no %s to sign one. Put it back, or use --certs", host, authorityKey)
 	}
-	return certs.Issue([]byte(s.ca), []byte(s.key), time.Now().AddDate(0, 0, certificateDays), host)
+	return certs.Issue([]byte(s.ca), []byte(s.key), time.Now().AddDate(0, 0, certificateDays), append([]string{host}, furtherNames...)...)
 }

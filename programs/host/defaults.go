@@ -15,6 +15,6 @@ const (
 )
 
 // laterDefaults are those that a new deployment gets. Their names are in files, and never change.
-var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics, restartWait, spreadSooner}
+var laterDefaults = []laterDefault{lagTarget, fastFailover, minReplicas, sharedHost, diskBacklog, aofOnly, backupMetrics, restartWait, spreadSooner, monitorUser}
 
 func (d *deployment) hasDefault(name laterDefault) bool { return slices.Contains(d.Defaults, name) }

@@ -51,6 +51,7 @@ type deployment struct {
 	SyncAdded bool     `json:"syncAdded,omitempty"` // it has begun without --sync
 
 	Defaults []laterDefault `json:"defaults,omitempty"`
+	DataDir  string         `json:"dataDir,omitempty"` // "" for defaultDataDir
 }
 
 // member is a host of a deployment.
@@ -329,5 +330,4 @@ type root string
 
 func (r root) path(name string) string { return filepath.Join(string(r), name) }
 func (r root) etc(name string) string  { return r.path("etc/kvorum/" + name) }
-func (r root) data(name string) string { return r.path("var/lib/kvorum/" + name) }
 func (r root) log(name string) string  { return r.path("var/log/kvorum/" + name) }

@@ -250,7 +250,7 @@ func TestRefusals(t *testing.T) {
 	must(t, err)
 	a.refuses(fmt.Sprint("port ", a.Port+1), "install", a.source)
 	l.Close()
-	must(t, os.MkdirAll(a.data(a.own()[0].instance+"/appendonlydir"), 0o700))
+	must(t, os.MkdirAll(a.dataOn(a.root, a.own()[0].instance+"/appendonlydir"), 0o700))
 	a.refuses("data of another", "install", a.source)
 	a.wipe()
 	for range 2 { // a first installation, and an update

@@ -26,7 +26,7 @@ func TestInitChangesTheHosts(t *testing.T) {
 		{"--remove a", "e runs 4 nodes", "5: b5 d3 c3 e4"},
 	} {
 		var out strings.Builder
-		Init(append([]string{"cluster", dir}, strings.Fields(step.args)...), "", &out, &out)
+		initWith(nil, append([]string{"cluster", dir}, strings.Fields(step.args)...), "", &out, &out)
 		m, err := readManifest(directory{path: dir + "/b"})
 		must(t, err)
 		shape := fmt.Sprint(m.Shards, ":")

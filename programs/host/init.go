@@ -28,6 +28,9 @@ type project struct {
 	deployment
 	Passwords passwords `json:"passwords"`
 
+	Declined  []laterDefault `json:"declined,omitempty"`
+	CertNames []certName     `json:"certNames,omitempty"`
+
 	history history // from historyFile
 }
 
@@ -37,6 +40,7 @@ type passwords struct {
 	Replication string `json:"replication"`
 	Sentinel    string `json:"sentinel"`
 	Proxy       string `json:"proxy"`
+	Monitor     string `json:"monitor,omitempty"` // since the adoption of monitorUser
 }
 
 // passwordPattern allows what needs no quotes in any of the files.
@@ -57,9 +61,10 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.applySites(o); err != nil {
 		return err
 	}
-	offers := p.offers()
-	if o.adoptDefaults {
-		p.adoptDefaults()
+	adopted := p.applyDefaults(o)
+	requests, err := p.requestCertificates(o)
+	if err != nil {
+		return err
 	}
 	top := []file{{".gitignore", "*\n"}, jsonFile(projectFile, p), p.prometheusTargets()}
 	fixed := make([][]file, len(p.Hosts))
@@ -73,7 +78,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 			return err
 		}
 		for i, m := range p.Hosts {
-			id, expires, err := ca.identity(directory{path: filepath.Join(o.dir, m.Name)}, m.Name, o.renew || o.rotateCA == issueFromNewCA)
+			id, expires, err := ca.identity(directory{path: filepath.Join(o.dir, m.Name)}, requests[i])
 			if err != nil {
 				return err
 			}
@@ -82,14 +87,10 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		top = append(ca.files(), top...)
 	}
 
-	_, err = writeDirectory(o.dir, top, []file{
-		{connectionFile, p.connection("admin", p.Passwords.Admin, authorityCert)},
-		{appConnectionFile, p.connection("app", p.Passwords.App, authorityCert)},
-	}, out)
-	if err == nil {
-		err = p.writeRevision(o)
+	if err := p.writeTop(dir, top, out); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := p.writeRevision(o); err != nil {
 		return err
 	}
 	var updated []string
@@ -114,7 +115,8 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		fmt.Fprintf(out, "Created a new deployment, with new secrets, in %s.\n", absolute(o.dir))
 	}
 	p.describe(out, o.dir, expiries)
-	showOffers(out, offers, o.adoptDefaults)
+	describeCertificates(out, requests)
+	p.describeDefaults(out, o, adopted)
 	p.describeChanges(out, &before)
 	p.nextSteps(out, o.dir, updated, o.remove)
 	if appProxyChanged {
@@ -123,6 +125,21 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	advice, err := o.rotateCA.conclude(o.dir)
 	fmt.Fprint(out, advice)
 	return err
+}
+
+// writeTop writes the fixed files of the deployment's own directory, and the connection files.
+func (p *project) writeTop(dir directory, fixed []file, out io.Writer) error {
+	connections := []file{
+		{connectionFile, p.connection("admin", p.Passwords.Admin, authorityCert)},
+		{appConnectionFile, p.connection("app", p.Passwords.App, authorityCert)},
+	}
+	if p.hasDefault(monitorUser) {
+		connections = append(connections, p.monitorConnection())
+	}
+	if _, err := writeDirectory(dir.path, fixed, connections, out); err != nil {
+		return err
+	}
+	return p.dropMonitorConnection(dir)
 }
 
 // writeDirectory replaces the fixed files, and merges the editable ones.
@@ -151,7 +168,8 @@ func openProject(dir directory, o *initOptions) (p *project, isNew bool, err err
 	}
 	p.deployment = deployment{Name: filepath.Base(absolute(dir.path)), ID: rand.Text(), Kind: o.kind, Port: cmp.Or(o.port, defaultPort), Sync: o.sync, TLS: !o.noTLS}
 	p.Defaults = slices.Clone(laterDefaults)
-	p.Passwords = passwords{rand.Text(), rand.Text(), rand.Text(), rand.Text(), rand.Text()}
+	p.DataDir = o.dataDir
+	p.Passwords = passwords{Admin: rand.Text(), App: rand.Text(), Replication: rand.Text(), Sentinel: rand.Text(), Proxy: rand.Text()}
 	return p, true, nil
 }
 
@@ -176,7 +194,7 @@ func (p *project) apply(o *initOptions) error {
 		return err
 	}
 	all := p.Passwords
-	for _, password := range []string{all.Admin, all.App, all.Replication, all.Sentinel, all.Proxy} {
+	for _, password := range []string{all.Admin, all.App, all.Replication, all.Sentinel, all.Proxy, cmp.Or(all.Monitor, "unset")} {
 		if !passwordPattern.MatchString(password) {
 			return fmt.Errorf("the passwords in %s must consist of letters, digits and _.+/=-", projectFile)
 		}
@@ -205,6 +223,8 @@ func (p *project) allows(o *initOptions) error {
 		return fixed("change its kind from " + string(p.Kind))
 	case o.port != 0 && o.port != p.Port:
 		return fixed("change its --port")
+	case o.dataDir != "" && o.dataDir != p.dataDir():
+		return fixed("change its --data-dir")
 	case hasSites && (o.sync && !p.Sync || slices.ContainsFunc(o.remove, func(host string) bool { return p.index(host) >= 0 })):
 		return errors.New("with a standby site, kvorum init can neither turn on --sync nor remove a host. A host can be replaced under its own name")
 	case o.noTLS && p.TLS:

@@ -25,7 +25,7 @@ func must(t *testing.T, err error) {
 func runInit(t *testing.T, dir, args, refusal string) {
 	t.Helper()
 	var out strings.Builder
-	status := Init(append(strings.Fields(args), dir), "", &out, &out)
+	status := initWith(nil, append(strings.Fields(args), dir), "", &out, &out)
 	if (status == 0) != (refusal == "") || !strings.Contains(out.String(), refusal) {
 		t.Fatalf("init %s: status %d, want %q in:\n%s", args, status, refusal, &out)
 	}
@@ -69,6 +69,12 @@ func TestBadOptionsWriteNothing(t *testing.T) {
 		"cluster --hosts a b c":                    "commas",
 		"cluster --host a,b,c":                     "--help",
 		"cluster --hosts a,b,c --certs nowhere":    "nowhere",
+		"cluster --data-dir data":                  "absolute",
+		"cluster --data-dir /srv/%i":               "absolute",
+		"cluster --data-dir /srv/../home/x":        "outside of /home",
+		"cluster --decline aof":                    "aof-only",
+		"cluster --cert-names lb:6379":             "HOST=NAME",
+		"cluster --hosts a,b,c --cert-names d=x":   "not one of the hosts",
 		"sentinel --hosts a,b,c --shards 3":        "for a cluster",
 	} {
 		runInit(t, dir, args, refusal)
@@ -86,7 +92,7 @@ func TestInitAgainKeepsSecretsAndEdits(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, conf), []byte(contents(t, dir)[conf]+"hz 20\n"), 0))
 	before := contents(t, dir)
 	runInit(t, dir, "sentinel --hosts c,b,a", "")
-	for _, args := range []string{"cluster", "sentinel --no-tls", "sentinel --port 7000", "sentinel --hosts a,b,d"} {
+	for _, args := range []string{"cluster", "sentinel --no-tls", "sentinel --port 7000", "sentinel --data-dir /srv", "sentinel --hosts a,b,d"} {
 		runInit(t, dir, args, "cannot")
 	}
 	if !maps.Equal(before, contents(t, dir)) {

@@ -14,6 +14,9 @@ import (
 
 // install is kvorum host install. It never restarts a running service.
 func (s *session) install(source directory) error {
+	if own, found := appProxyIn(source); found {
+		return s.installAppProxy(source, own)
+	}
 	fixed, editable, err := s.readSource(source)
 	if err == nil {
 		err = s.checkRevision(source)
@@ -141,6 +144,9 @@ func (s *session) checkOccupant() error {
 	case installed.ID != s.ID || installed.Host != s.Host:
 		return fmt.Errorf("this machine is already the host %s of a deployment %s, and these files are from another kvorum init or for another host. "+
 			"See A lost directory, or Uninstall, in docs/ops/production.md", installed.Host, installed.Name)
+	case s.leavesDataOf(installed):
+		return fmt.Errorf("this host has its data in %s, and these files have the --data-dir %s. Correct dataDir in %s, and repeat kvorum init",
+			installed.dataDir(), s.dataDir(), projectFile)
 	}
 	id, _ := directory{path: s.data("")}.read(s.idFile().Name) // without it, data are somebody else's
 	for _, own := range s.own() {
@@ -158,7 +164,7 @@ func (s *session) hasRun(own service) bool {
 
 // prepare creates the units, the user and the directories that are missing, and returns the directory of the configuration.
 func (s *session) prepare() (etc directory, err error) {
-	if err := s.installUnits(); err != nil {
+	if err := s.installUnits(s.dataDropIns()); err != nil {
 		return etc, err
 	}
 	user, err := s.user()
@@ -171,10 +177,8 @@ func (s *session) prepare() (etc directory, err error) {
 			paths = append(paths, s.data(own.instance))
 		}
 	}
-	for _, path := range slices.DeleteFunc(paths, exists) {
-		if err := cmp.Or(os.MkdirAll(path, 0o750), os.Lchown(path, user.uid, user.gid)); err != nil {
-			return etc, err
-		}
+	if err := makeOwned(user, paths...); err != nil {
+		return etc, err
 	}
 	_, err = directory{s.data(""), user}.write(s.idFile())
 	return directory{s.etc(""), user}, err

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"os/signal"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"kvorum/base/usage"
+	"kvorum/client/resolve"
 	"kvorum/config"
 )
 
@@ -27,6 +27,11 @@ type initOptions struct {
 	maxMemory, certs   string
 	sync, noTLS, renew bool
 	adoptDefaults      bool
+
+	adopt, decline []laterDefault
+	dataDir        string
+	certNames      []certName
+	lookup         resolve.LookupFunc // finds the addresses for certificates; nil finds none
 
 	standbyHosts, standbyZones, sites []string
 
@@ -71,7 +76,10 @@ func initGroups() []usage.Group[initOptions] {
 			option("--shards", "N", "masters of a cluster (one per host)", func(o *initOptions, v string) error { return setCount(&o.shards, v) }),
 			option("--maxmemory", "SIZE", "memory limit of each data server, such as 4gb (none)", setMaxMemory),
 			option("--port", "PORT", "the first client port; all other ports move with it (6379)", func(o *initOptions, v string) error { return setCount(&o.port, v) }),
+			option("--data-dir", "DIR", "where the hosts of a new deployment keep their data ("+defaultDataDir+")", setDataDir),
 			option("--adopt-defaults", "", "give an existing deployment the newer defaults that init lists", usage.Flag(func(o *initOptions) { o.adoptDefaults = true })),
+			option("--decline", "NAME,...", "do without these newer defaults, from now on", func(o *initOptions, v string) error { return addDefaults(&o.decline, v) }),
+			option("--adopt", "NAME,...", "adopt these newer defaults, even if they were declined", func(o *initOptions, v string) error { return addDefaults(&o.adopt, v) }),
 		}},
 		{Title: "A standby site, for a cluster", Rows: []usage.Setting[initOptions]{
 			option("--standby-hosts", "HOST,...", "three or more hosts of a second site, which begins as the standby", func(o *initOptions, v string) error {
@@ -95,6 +103,7 @@ func initGroups() []usage.Group[initOptions] {
 				}
 				return nil
 			}),
+			option("--cert-names", "NAME,...", "further names or addresses in all certificates, or HOST=NAME in one; none clears the list", addCertNames),
 			option("--certs", "DIR", "use your own ca.crt, HOST.crt and HOST.key from this directory", func(o *initOptions, v string) error {
 				o.certs = v
 				return nil
@@ -130,9 +139,7 @@ func addHosts(hosts *[]string, list string) error {
 		return &usage.BadValue{Problem: "lists no host"}
 	}
 	for _, name := range splitList(strings.ToLower(list)) {
-		if ip, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
-			name = ip.String()
-		}
+		name = canonicalHost(name)
 		if slices.Contains(*hosts, name) {
 			return &usage.BadValue{Problem: "lists " + name + " twice"}
 		}
@@ -166,7 +173,7 @@ func InitPage() *usage.Page {
 		Name: "kvorum init", Summary: "write the configuration of a production deployment",
 		Usage: []string{"cluster|sentinel NAME --hosts HOST,... [OPTION]..."},
 		About: []string{
-			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It contacts no host.",
+			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It looks up the addresses for new certificates, but contacts no host.",
 			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add, replace and remove hosts, add a standby site, turn on --sync, renew certificates, and change --maxmemory and --zones.",
 		},
 		Commands: []usage.Command{
@@ -201,6 +208,7 @@ func Page() *usage.Page {
 		},
 		Examples: []usage.Example{
 			{Line: "sudo kvorum host install shop/a", Does: "Set up the host a"},
+			{Line: "sudo kvorum host install shop/app_proxy", Does: "Set up the proxy on an application host"},
 			{Line: "sudo kvorum host restart", Does: "Run a newly installed version"},
 		},
 		SeeAlso: []string{"kvorum-init"},
@@ -261,6 +269,8 @@ func parseInit(args []string) (*initOptions, error) {
 		return nil, errors.New("a host cannot be in both --hosts and --standby-hosts")
 	case slices.ContainsFunc(o.remove, func(host string) bool { return slices.Contains(o.listed(), host) }):
 		return nil, errors.New("a host cannot be in both --hosts and --remove")
+	case slices.ContainsFunc(o.adopt, func(name laterDefault) bool { return slices.Contains(o.decline, name) }):
+		return nil, errors.New("a default cannot be in both --adopt and --decline")
 	case o.rotateCA != "" && o.certs != "":
 		return nil, errors.New("--rotate-ca creates a CA, and --certs brings your own: give one of them")
 	case o.shards != 0 && o.kind == monitored:
@@ -273,8 +283,13 @@ func parseInit(args []string) (*initOptions, error) {
 
 // Init runs kvorum init, and returns its exit status.
 func Init(args []string, version string, stdout, stderr io.Writer) int {
+	return initWith(resolve.Default.Lookup, args, version, stdout, stderr)
+}
+
+func initWith(lookup resolve.LookupFunc, args []string, version string, stdout, stderr io.Writer) int {
 	o, err := parseInit(args)
 	if err == nil {
+		o.lookup = lookup
 		err = initialize(o, func(string) root { return "/" }, stdout)
 	}
 	return exit(InitPage(), err, version, stdout, stderr)

@@ -23,6 +23,10 @@ var grants = []grant{
 	{monitored, sentinel, "replication", ""},
 	{monitored, sentinel, "app", addedDiscoveryRules},
 	{monitored, sentinel, "proxy", addedDiscoveryRules},
+	{clustered, dataServer, "monitor", ""},
+	{monitored, dataServer, "monitor", ""},
+	{monitored, sentinel, "monitor", ""},
+	{monitored, witnessServer, "monitor", ""},
 }
 
 // grantMissing applies the grants to a running service, where they are all that its users lack of the installed ones. Other changes,

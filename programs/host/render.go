@@ -88,7 +88,7 @@ func (r renderer) listener(t *text, s service) {
 	} else {
 		t.line("bind * -::*")
 	}
-	t.line("dir %s\nlogfile %s", r.root.data(s.instance), r.root.log(s.instance+".log"))
+	t.line("dir %s\nlogfile %s", r.data(s.instance), r.root.log(s.instance+".log"))
 	t.line("\n# Prometheus metrics, without TLS or a password.\nmetrics-port %d", s.metrics)
 	if r.TLS {
 		t.line("\n# TLS on all links. Clients need a password, but no certificate.\nport 0\ntls-port %d", s.port)
@@ -99,6 +99,7 @@ func (r renderer) listener(t *text, s service) {
 	}
 	t.line("\n# Users, with the SHA-256 hashes of their passwords.\nuser default off")
 	t.user("admin", r.Passwords.Admin, adminRules)
+	r.monitor(t, s)
 }
 
 func (r renderer) server(t *text, s service) {
@@ -175,7 +176,7 @@ func (r renderer) sentinel(t *text, s service) {
 	t.line("sentinel announce-ip %s\nsentinel resolve-hostnames yes\nsentinel announce-hostnames yes", s.host)
 
 	t.line("\n# The address is only that of the first master. The current one is in the state file.")
-	t.line("sentinel state-file %s", r.root.data(s.instance+"/"+stateFile))
+	t.line("sentinel state-file %s", r.data(s.instance+"/"+stateFile))
 	t.line("sentinel monitor %s %s %d %d", r.Name, r.Hosts[0].Name, r.Port, len(r.Hosts)/2+1)
 	t.line("sentinel auth-user %s sentinel\nsentinel auth-pass %[1]s %s", r.Name, r.Passwords.Sentinel)
 	t.line("sentinel down-after-milliseconds %s %d\nsentinel failover-timeout %[1]s 60000", r.Name, r.failureTimeoutMs())

@@ -38,8 +38,11 @@ const (
 
 // values returns all that the project says, with fingerprints in the place of passwords.
 func (p *project) values() settingValues {
-	var tree any
+	var tree map[string]any
 	_ = json.Unmarshal([]byte(jsonFile("", p).Text), &tree) // it has just been encoded
+
+	// Certificates never cause a refusal.
+	delete(tree, "certNames")
 	values := settingValues{}
 	values.add("", tree)
 	for name, value := range values {
@@ -132,7 +135,8 @@ var namingOptions = map[string][]string{
 	"shards":     {"--hosts", "--shards"},
 	"syncAdded":  {"--sync"},
 	"tls":        {"--no-tls"},
-	"defaults":   {"--adopt-defaults"},
+	"defaults":   {"--adopt-defaults", "--adopt", "--decline"},
+	"declined":   {"--adopt", "--decline"},
 
 	"name": nil, "id": nil, "kind": nil, "passwords": nil,
 }

@@ -19,6 +19,7 @@ func (s *session) holdBack(next []file) error {
 	if err := (directory{path: s.etc("")}).readJSON(formerFile, &former); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	s.spareOwnMonitor(former, next)
 	lacking, begun := s.syncProgress()
 	for i, f := range next {
 		if len(lacking) > 0 && !begun {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
-	"embed"
 	"errors"
 	"fmt"
 	"os"
@@ -19,11 +18,6 @@ import (
 	"kvorum/client"
 	"kvorum/client/resolve"
 )
-
-// Each unit is its own file followed by units/common. tools/package.sh builds the same.
-//
-//go:embed units
-var units embed.FS
 
 const (
 	serviceUser   = "kvorum"
@@ -70,7 +64,7 @@ func execute(words ...string) (string, error) {
 
 func ensureUser() (*owner, error) {
 	if _, err := user.Lookup(serviceUser); err != nil {
-		_, err = execute("useradd", "--system", "--user-group", "--no-create-home", "--home-dir", "/var/lib/kvorum", "--shell", "/usr/sbin/nologin", serviceUser)
+		_, err = execute("useradd", "--system", "--user-group", "--no-create-home", "--home-dir", defaultDataDir, "--shell", "/usr/sbin/nologin", serviceUser)
 		if err != nil {
 			return nil, err
 		}
@@ -122,26 +116,6 @@ func (m machine) checkConfig(dir directory, services []service) error {
 	return nil
 }
 
-// installUnits writes the units that the host lacks, as it does without the Debian package.
-func (m machine) installUnits() error {
-	entries, _ := units.ReadDir("units") // embedded files can be read
-	common, _ := units.ReadFile("units/common")
-	for _, entry := range entries {
-		path := m.path("etc/systemd/system/" + entry.Name())
-		if entry.Name() == "common" || exists(path) || exists(m.path("lib/systemd/system/"+entry.Name())) {
-			continue
-		}
-		if !strings.HasPrefix(m.binary, "/usr/") && !strings.HasPrefix(m.binary, "/opt/") {
-			return fmt.Errorf("services cannot run %s. Install the package, or copy the program to /usr/local/bin and run that one", m.binary)
-		}
-		own, _ := units.ReadFile("units/" + entry.Name())
-		if err := vfs.ReplaceText(path, strings.ReplaceAll(string(own)+string(common), packageBinary, m.binary), 0o644); err != nil {
-			return err
-		}
-	}
-	return m.systemctl("daemon-reload")
-}
-
 // checkStock reports whether the package's single server is on. It returns an error if somebody may be using it.
 func (m machine) checkStock() (on bool, err error) {
 	running := m.systemctl("is-active", stockUnit) == nil
@@ -149,7 +123,7 @@ func (m machine) checkStock() (on bool, err error) {
 		return false, nil
 	}
 	refuse := func(reason string) (bool, error) {
-		return true, fmt.Errorf("%s %s, so nothing was changed. If it is not needed: systemctl disable --now kvorum. Its data stay in %s", stockUnit, reason, m.data(""))
+		return true, fmt.Errorf("%s %s, so nothing was changed. If it is not needed: systemctl disable --now kvorum. Its data stay in %s", stockUnit, reason, m.stockData(""))
 	}
 	conf, _ := os.ReadFile(m.etc("kvorum.conf"))                                     // a missing file counts as modified,
 	sums, _ := m.exec("dpkg-query", "--show", "--showformat=${Conffiles}", "kvorum") // and so does one that no package has brought
@@ -157,7 +131,7 @@ func (m machine) checkStock() (on bool, err error) {
 	switch {
 	case !strings.Contains(sums, fmt.Sprintf("%x", md5.Sum(conf))) || exists(override) || exists(override+".d"):
 		return refuse("has a modified configuration or unit")
-	case !running && slices.ContainsFunc([]string{m.data("dump.rdb"), m.data("appendonlydir")}, exists):
+	case !running && slices.ContainsFunc([]string{m.stockData("dump.rdb"), m.stockData("appendonlydir")}, exists):
 		return refuse("is enabled and has data files")
 	case !running:
 		return true, nil

@@ -37,7 +37,7 @@ func TestInitChangesADeploymentWithAWitness(t *testing.T) {
 		{"--hosts b,d --witness e", "cannot give it a witness", "b:y3 d:x3 e:z3"},
 	} {
 		var out strings.Builder
-		Init(append([]string{"sentinel", dir}, strings.Fields(step.args)...), "", &out, &out)
+		initWith(nil, append([]string{"sentinel", dir}, strings.Fields(step.args)...), "", &out, &out)
 		m, err := readManifest(directory{path: dir + "/b"})
 		must(t, err)
 		var shape []string

@@ -121,8 +121,7 @@ func Install(hosts ...*Host) error { return errors.Join(topology.AskAll(hosts, (
 
 // StartAppProxy installs the proxy of the application host.
 func (l *Lab) StartAppProxy() {
-	l.Must(os.CopyFS(l.App.Path("etc/kvorum"), os.DirFS(l.Path("app_proxy"))))
-	l.App.service(string(Proxy) + "@" + Name + "-app.service").Start()
+	l.Must(l.App.Run("install", l.Path("app_proxy")))
 }
 
 // AppDialer connects from the application host as the user app.
