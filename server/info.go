@@ -48,7 +48,7 @@ type field struct {
 // sections returns the sections of INFO in their order.
 func sections() []section {
 	return []section{
-		{title: "Server", byDefault: true, fields: serverFields, list: (*report).listeners},
+		{title: "Server", byDefault: true, fields: serverFields, list: (*report).serverLines},
 		{title: "Clients", byDefault: true, fields: clientFields, since8: clientsSince8},
 		{title: "Memory", byDefault: true, fields: memoryFields},
 		{title: "Persistence", byDefault: true, fields: persistenceFields},
@@ -319,7 +319,8 @@ func (r *report) latencyStats() {
 	}
 }
 
-func (r *report) listeners() {
+func (r *report) serverLines() {
+	r.installationLines()
 	for _, line := range r.s.front.Sockets.Lines() {
 		r.text = append(append(r.text, line...), "\r\n"...)
 	}

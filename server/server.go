@@ -111,7 +111,8 @@ type Server struct {
 
 	sequencer sync.WaitGroup // goroutine of the feed, which ends after all of done
 
-	compression compression
+	compression  compression
+	installation installation
 
 	latency    latencyMonitor
 	diskSpace  diskSpace
@@ -246,6 +247,7 @@ func (s *Server) Run() error {
 	if err != nil {
 		return err
 	}
+	s.readInstallation()
 	if !s.watches() {
 		sweep := s.files.SweepSpools()
 		s.done.Go(func() { s.guard(nil, sweep) })

@@ -70,6 +70,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		}
 		p.Total.addData(&n.Figures)
 	}
+	p.Replication = p.replication()
 	p.Name, p.Unsure = s.nameOf(p), len(p.Unknown()) > 0
 	return p
 }

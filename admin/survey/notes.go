@@ -19,6 +19,7 @@ func notesOf(p *Picture) []Problem {
 	d.certificates(near, Note)
 	d.clientUsage(Note)
 	d.divergedFiles()
+	d.pendingRestarts()
 	for _, g := range p.Groups {
 		if !p.failsOverItself(g) { // its replicas may never be meant to be promoted
 			d.failoverPasswords(g, Note)

@@ -45,6 +45,8 @@ type Picture struct {
 	Total    Figures   `json:"total"`
 	Backup   *Backup   `json:"backup,omitempty"` // nil without Options.Backup
 	Sites    []*Site   `json:"sites,omitempty"`
+
+	Replication Replication `json:"replication"`
 	// Unsure says that there may be further masters: see Unknown.
 	Unsure bool `json:"unsure,omitempty"`
 

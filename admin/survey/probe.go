@@ -13,6 +13,7 @@ import (
 	"kvorum/admin/reach"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
+	"kvorum/client/topology/nodetable"
 	"kvorum/process"
 )
 
@@ -36,6 +37,8 @@ type report struct {
 	watches  []watch                 // the masters of a Sentinel
 	listedAt time.Time               // when the last view, or the lists in watches, were asked for
 	audit    *audit                  // nil if the server takes part in no failover
+
+	removedReplicas []string // see findRemovedReplicas
 
 	unresolved   bool // err comes from DNS
 	hearsCluster bool // the node has received a message on the cluster bus since its start
@@ -77,6 +80,8 @@ type probe struct {
 	audited   string // what INFO said about changes when the audit was made
 	auditedAt time.Time
 
+	listed nodetable.Table // the last view of a node whose deployment has removed hosts
+
 	sitesRefused bool // the account may not send CLUSTER SITE
 }
 
@@ -114,6 +119,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 			err = p.askSentinel(r)
 		case p.inCluster:
 			err = p.askCluster(r)
+			p.findRemovedReplicas(ctx, r)
 		case !p.proxy:
 			p.maybeListen(ctx, r.info)
 		}

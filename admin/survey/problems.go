@@ -58,13 +58,14 @@ var problemOrder = []string{
 	"problem.election", "problem.election.waits", "problem.minority", "problem.machine", "problem.slots.lost", "problem.slots.unserved", "problem.majority",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.master.follows",
 	"problem.circle", "problem.empty", "problem.empty.watched", "problem.empty.refused",
-	"problem.stalled", "problem.stopping",
+	"problem.stalled", "problem.stopping", "problem.host.removed",
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
 	"problem.sentinel.refused", "problem.sentinel.copied", "problem.dns", "problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
+	"problem.change.revisions", "problem.change.sync", "problem.change.missing",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
 	"problem.cert.kept", "problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
@@ -151,6 +152,7 @@ func problemsOf(p *Picture) []Problem {
 	d.backup()
 	d.certificates(urgent, Warning)
 	d.clientUsage(Warning)
+	d.installations()
 	slices.SortStableFunc(d.found, func(a, b Problem) int {
 		// "bad" comes before "warn" in the alphabet, too.
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))

@@ -105,6 +105,8 @@ type member struct {
 
 	historySince time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
+
+	removedReplicas []string // see findRemovedReplicas
 }
 
 // Start begins to watch a deployment, until ctx ends.
@@ -235,6 +237,7 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, cluster, r.watches
 	m.fields, m.backends = r.fields, r.backends
+	m.removedReplicas = r.removedReplicas
 	m.audit, m.listedAt, m.hearsCluster = *cmp.Or(r.audit, new(audit)), r.listedAt, r.hearsCluster || r.cluster == nil
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
 	m.loads = append(m.loads[max(len(m.loads)-smoothOver, 0):], loadOf(r))

@@ -40,6 +40,15 @@ func Parse(text string) Status {
 }
 
 var fields = map[string]func(s *Status, v string){
+	"deployment_id":              func(s *Status, v string) { s.Installation.Deployment = v },
+	"deployment_host":            func(s *Status, v string) { s.Installation.Host = v },
+	"deployment_hosts":           func(s *Status, v string) { s.Installation.Hosts = strings.Fields(v) },
+	"deployment_removed_hosts":   func(s *Status, v string) { s.Installation.Removed = strings.Fields(v) },
+	"deployment_revision":        func(s *Status, v string) { s.Installation.Revision = int(number(v)) },
+	"deployment_digest":          func(s *Status, v string) { s.Installation.Digest = v },
+	"deployment_sync_added":      func(s *Status, v string) { s.Installation.SyncAdded = v == "1" },
+	"deployment_restart_pending": func(s *Status, v string) { s.Installation.RestartPending = v == "1" },
+
 	"run_id":                 func(s *Status, v string) { s.RunID = v },
 	"cluster_node_id":        func(s *Status, v string) { s.NodeID = v },
 	"cluster_copy_of":        func(s *Status, v string) { s.CopyOf = v },

@@ -32,6 +32,7 @@ type Status struct {
 	PoolKind       string // of that proxy's pool
 	Tilt           bool   // of a Sentinel
 	CopyOf         string // address of the cluster node of which this one is an isolated clone
+	Installation   Installation
 	Certificates   Certificates
 	SlowDNS        SlowDNS
 	ACLChanges     int64     // acl_permission_changes; only kvorum tells it

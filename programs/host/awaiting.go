@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/client/topology"
 	"kvorum/rules/shared"
 )
@@ -56,6 +57,17 @@ func (s *session) awaitingRestart(etc directory) []service {
 			return valueOf(started.Text, name) != valueOf(wanted, name) && !s.needsNoRestart(own, name, wanted) && !s.isShared(own, name)
 		})
 	})
+}
+
+// announceRestarts tells the operator which services await a restart, and through their INFO also kvorum status.
+func (s *session) announceRestarts(etc directory) error {
+	var runIDs []string
+	for _, a := range s.survey(s.awaitingRestart(etc)) {
+		s.say("%s gets its new configuration at the next: kvorum host restart", a.unit())
+		runIDs = append(runIDs, a.RunID)
+	}
+	_, err := etc.write(jsonFile(nodeinfo.AwaitingFile, runIDs))
+	return err
 }
 
 // needsNoRestart reports whether a service is known to run with the value that a directive has in a file, or gets it from an installation.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/base/nodeinfo"
 	"kvorum/rules/placement"
 )
 
@@ -297,7 +298,7 @@ func (s service) ports() []int {
 
 // The files of a host besides those of its services. They have the same names in its directory and in /etc/kvorum.
 const (
-	hostFile       = "host.json"
+	hostFile       = nodeinfo.ManifestFile
 	caFile         = "host-ca.crt"
 	certFile       = "host.crt"
 	keyFile        = "host.key"
@@ -306,7 +307,7 @@ const (
 	backupFile     = "backup.env"
 )
 
-// manifest is the content of hostFile.
+// manifest is the content of hostFile. Servers read it too (server/installation.go).
 type manifest struct {
 	Host string `json:"host"`
 	deployment

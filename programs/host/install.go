@@ -249,8 +249,8 @@ func (s *session) activate(etc directory, stopped []service) error {
 			}
 		}
 	}
-	for _, own := range s.awaitingRestart(etc) {
-		s.say("%s gets its new configuration at the next: kvorum host restart", own.unit())
+	if err := s.announceRestarts(etc); err != nil {
+		return err
 	}
 	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))
 }

@@ -22,6 +22,8 @@ type report struct {
 	Notes    []problem         `json:"notes"` // they do not count for Healthy
 	Survival []survey.Survival `json:"survival"`
 	Sites    []site            `json:"sites,omitempty"`
+
+	Replication survey.Replication `json:"replication"`
 }
 
 type site struct {
@@ -95,6 +97,7 @@ func newReport(p *survey.Picture, environment string) *report {
 	if len(r.Problems) == 0 && (!p.Ready || len(p.Groups) == 0) {
 		r.Problems = append(r.Problems, describe(survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")}, ""))
 	}
+	r.Replication = p.Replication
 	r.Healthy = len(r.Problems) == 0
 	return r
 }
@@ -161,9 +164,7 @@ func (r *report) text() string {
 	r.writeNodes(&b)
 	r.writeSites(&b)
 
-	if len(r.Survival) > 0 {
-		b.WriteString("\n")
-	}
+	fmt.Fprintf(&b, "\n%v\n", text.Say("replication."+string(r.Replication)))
 	var said []string
 	for _, s := range r.Survival {
 		answer := "no"

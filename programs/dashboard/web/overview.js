@@ -155,7 +155,7 @@ function servers(p) {
     return nodes.length > 0 && h('tbody', { key: title }, h('tr.group', h('th', { colspan: 4 + columns.length, scope: 'rowgroup' }, h('div', title))), nodes.map(row));
   };
   return h('section', { 'aria-labelledby': 'servers' },
-    h('div.heading', h('h2', { id: 'servers' }, t('servers')),
+    h('div.heading', h('h2', { id: 'servers' }, t('servers')), h('span.quiet', t(`replication.${p.replication}`)),
       p.backup?.newest > 0 && h('span.quiet', t('backup.newest', clock(p.backup.newest))), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
     h('div.card', h('table.servers', { 'aria-labelledby': 'servers' },
       h('thead', h('tr', [t('column.address'), t('column.role'), p.nodes.some((n) => n.zone) ? t('column.place') : t('column.host'), t('column.state')]
