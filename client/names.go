@@ -14,6 +14,9 @@ const (
 // BackupName is the name of the connections on which kvorum backup run reads replication streams. A server remembers having had one.
 const BackupName = "kvorum-backup"
 
+// RestoreUser is a disabled ACL user, which the servers that replace a lost site have until kvorum host restore has filled them.
+const RestoreUser = "awaiting-restore"
+
 // SetName returns the command that names a connection and leaves it in RESP2. Unlike CLIENT SETNAME, HELLO needs no ACL permission.
 func SetName(name string) []string { return []string{"HELLO", "2", "SETNAME", name} }
 

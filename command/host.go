@@ -330,6 +330,10 @@ type ReplicationHost interface {
 	// stream is on the replica's disk (synced; -1 if the replica did not say). By the handler of
 	// the session.
 	ReplicaAck(s *Session, offset, synced int64)
+	// BackupAck notes the age of a continuous backup's newest recovery point (-1 if it has none), and whether the next one is overdue.
+	BackupAck(s *Session, ageMs int64, overdue bool)
+	// ExpectBackup makes the server miss a continuous backup, as if one had followed it.
+	ExpectBackup()
 	// ReplicaOf makes the server a replica, or a master when host is empty, and returns the reply:
 	// an error begins with "-", a status has no first byte. In a Task only.
 	ReplicaOf(host string, port int, by *Session) string

@@ -24,9 +24,13 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 	if o.BeforeFlush {
 		x.warnOfLaterFlush(o)
 	}
-	if !o.At.IsZero() || o.BeforeFlush {
-		return
+	if o.At.IsZero() && !o.BeforeFlush {
+		x.warnOfRestart(ctx, o)
 	}
+}
+
+// warnOfRestart says if the newest point comes after a restart that has lost data.
+func (x *index) warnOfRestart(ctx context.Context, o *Restore) {
 	t, _ := x.timeline(ctx) // if the store fails, so does the restore
 	for _, r := range slices.Backward(t.restarts(x)) {
 		if r.lostMostKeys() {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strconv"
 	"time"
 
 	"kvorum/base/capability"
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
 	"kvorum/client/replica"
+	"kvorum/resp"
 )
 
 // linkTimeout is how long a replication link may be silent. A master sends PING every ten seconds.
@@ -179,9 +181,30 @@ func (l *link) sync(r replica.Request) (now position, rdbFile io.Reader, err err
 }
 
 // acknowledge keeps the link alive. A server that takes it for a replica is told no progress, so that WAIT does not count it.
-func (l *link) acknowledge(offset int64) error {
+// kvorum also gets the words of a report, which its older releases ignore.
+func (l *link) acknowledge(offset int64, report []string) error {
+	if l.hidden() {
+		return l.Send(resp.AppendCommandStrings(nil, append([]string{"REPLCONF", "ACK", strconv.FormatInt(offset, 10)}, report...)...))
+	}
 	if l.counts() {
 		offset = 0
 	}
 	return replica.Ack(l.Conn, offset)
+}
+
+// overdueAfter is how long a failover or a slow store may delay the recovery points, beyond two uploads.
+const overdueAfter = 15 * time.Second
+
+// report returns what kvorum status learns from the servers: POINT, or OVERDUE if the next one is, and the age of the newest stored recovery
+// point in milliseconds, or -1. An idle deployment gets points like any other.
+func (r *runner) report() []string {
+	word, ageMs, waited := "POINT", int64(-1), time.Since(r.began)
+	if newest := r.stats.NewestPointMs.Load(); newest != 0 {
+		ageMs = max(time.Now().UnixMilli()-newest, 0)
+		waited = min(waited, milliseconds(ageMs))
+	}
+	if waited > 2*r.UploadEvery+overdueAfter {
+		word = "OVERDUE"
+	}
+	return []string{word, strconv.FormatInt(ageMs, 10)}
 }

@@ -26,6 +26,7 @@ type Restore struct {
 	To       *Deployment // nil for File
 	File     string      // path of a new RDB file
 	Replace  bool        // keys that the deployment has are overwritten
+	Resume   bool        // a full restore accepts a deployment with keys, which stay
 	Progress Progress
 	Say      func(format string, args ...any) // gets what the user should know, one line at a time
 

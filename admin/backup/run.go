@@ -71,6 +71,7 @@ type runner struct {
 	Options
 	*archive
 	finder *finder
+	began  time.Time     // when the first master was found; set before any stream starts
 	bases  chan struct{} // has a value for each transfer of a base
 
 	shared atomic.Pointer[sharedPoll] // see sharedNow
@@ -220,10 +221,7 @@ func (r *runner) claim(ctx context.Context) error {
 		stored.Generation = newest.generation
 	}
 	if r.NewSource {
-		if stored.OneShard && stored.Generation != "" {
-			stored.OneShardBefore = append(stored.OneShardBefore, stored.Generation)
-		}
-		stored.Sources, stored.Generation = nil, ""
+		stored = stored.withoutSource()
 	}
 	if len(stored.Sources) > 0 && r.previous != "" && stored.OneShard == (r.finder.mode == nodeinfo.Cluster) {
 		return usageError{errors.New("only one of this deployment and the repository's is a cluster. If this one replaces that one, add --new-source")}
@@ -239,12 +237,7 @@ func (r *runner) claim(ctx context.Context) error {
 		}
 	}
 
-	s := stored
-	s.Format, s.Generation, s.OneShard = formatVersion, cmp.Or(stored.Generation, newName()), r.finder.mode != nodeinfo.Cluster
-	if slices.ContainsFunc(own, func(source string) bool { return !slices.Contains(stored.Sources, source) }) {
-		others := slices.DeleteFunc(slices.Clone(stored.Sources), func(s string) bool { return slices.Contains(own, s) }) // another process may use them
-		s.Sources = slices.Concat(own, others[:min(len(others), sourcesMax)])
-	}
+	s := stored.withSource(r.finder.mode, own)
 	now := time.Now().UnixMilli()
 	s.retention = stored.change(r.Keep.Milliseconds(), now, r.ShortenNow || r.previous == "")
 	if err := r.saveSettings(ctx, unchanged, s); err != nil {
@@ -259,14 +252,14 @@ func (r *runner) claim(ctx context.Context) error {
 }
 
 // sources returns the seeds in a form that differs between deployments.
-func (r *runner) sources() (list []string) {
-	for _, seed := range r.Seeds {
+func (d *Deployment) sources() (list []string) {
+	for _, seed := range d.Seeds {
 		if host, _, err := net.SplitHostPort(seed); err != nil || reach.IsLoopback(host) {
 			machine, _ := os.Hostname() // without one, the addresses decide
 			seed += " on " + machine
 		}
-		if r.MasterName != "" {
-			seed = r.MasterName + " at " + seed
+		if d.MasterName != "" {
+			seed = d.MasterName + " at " + seed
 		}
 		list = append(list, seed)
 	}
@@ -308,7 +301,7 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 	points, uploads := time.NewTicker(r.PointEvery), time.NewTicker(r.UploadEvery)
 	defer points.Stop()
 	defer uploads.Stop()
-	began := time.Now()
+	r.began = time.Now()
 	var told string
 	var good time.Time // of the last round with a point
 	for {
@@ -321,7 +314,7 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 			told = problem.Error()
 			r.log.Warningf("No recovery points are taken: %s", told)
 		}
-		if r.awaitsFirstCut() && time.Since(began) < waitsTold {
+		if r.awaitsFirstCut() && time.Since(r.began) < waitsTold {
 			r.cutAll()
 		}
 		for due := false; !due; {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 
 	"kvorum/admin/backup/store"
+	"kvorum/base/nodeinfo"
 )
 
 const formatVersion = 1
@@ -29,6 +31,25 @@ type settings struct {
 // names reports whether the settings have one of some sources.
 func (s settings) names(sources []string) bool {
 	return slices.ContainsFunc(sources, func(source string) bool { return slices.Contains(s.Sources, source) })
+}
+
+// withoutSource returns the settings after the end of their generation.
+func (s settings) withoutSource() settings {
+	if s.OneShard && s.Generation != "" {
+		s.OneShardBefore = append(s.OneShardBefore, s.Generation)
+	}
+	s.Sources, s.Generation = nil, ""
+	return s
+}
+
+// withSource returns the settings for a deployment that continues their generation, or begins one.
+func (s settings) withSource(mode nodeinfo.Mode, own []string) settings {
+	s.Format, s.Generation, s.OneShard = formatVersion, cmp.Or(s.Generation, newName()), mode != nodeinfo.Cluster
+	if slices.ContainsFunc(own, func(source string) bool { return !slices.Contains(s.Sources, source) }) {
+		others := slices.DeleteFunc(slices.Clone(s.Sources), func(source string) bool { return slices.Contains(own, source) }) // another process may use them
+		s.Sources = slices.Concat(own, others[:min(len(others), sourcesMax)])
+	}
+	return s
 }
 
 func revisionName(revision int) string { return fmt.Sprintf("%s.%d", settingsName, revision) }

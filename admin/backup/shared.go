@@ -132,27 +132,42 @@ func (x *index) noteMissingShared(ctx context.Context, v *Verdict, named map[str
 // Shared returns the shared entries of the newest recovery point that is not after a time, or of the newest one for the zero time, as a
 // payload of SHARED MERGE. The set has a new ID, so that the deployment which gets it never changes another one.
 func (r Repository) Shared(ctx context.Context, at time.Time) (payload string, err error) {
-	x, err := r.open(ctx, noProgress)
+	set, err := r.SharedSet(ctx, at)
 	if err != nil {
 		return "", err
+	}
+	set.ID = newName() + newName()
+	return set.Text(), nil
+}
+
+// Errors of Shared and SharedSet.
+var (
+	ErrNoShared      = errors.New("no shared entries")
+	ErrSharedUnknown = errors.New("the shared entries could not be read")
+)
+
+// SharedSet returns the entries of Shared as the source had them.
+func (r Repository) SharedSet(ctx context.Context, at time.Time) (set rules.Set, err error) {
+	x, err := r.open(ctx, noProgress)
+	if err != nil {
+		return set, err
 	}
 	p, about, err := x.choose(ctx, When{At: at}, false)
 	switch {
 	case err != nil:
-		return "", err
+		return set, err
 	case p.Shared == "":
-		return "", errors.New(about + " has no shared entries")
+		return set, fmt.Errorf("%s has %w", about, ErrNoShared)
 	case !strings.HasPrefix(p.Shared, sharedDir):
-		return "", errors.New("the shared entries could not be read at " + about + ": the log of kvorum backup run says why. Choose another with --at")
+		return set, fmt.Errorf("%w at %s: the log of kvorum backup run says why. Choose another with --at", ErrSharedUnknown, about)
 	}
 	text, err := r.get(ctx, p.Shared)
 	if err != nil {
-		return "", err
+		return set, err
 	}
-	set, err := rules.Parse(string(text))
+	set, err = rules.Parse(string(text))
 	if err != nil {
-		return "", &objectError{p.Shared, err}
+		return set, &objectError{p.Shared, err}
 	}
-	set.ID = newName() + newName()
-	return set.Text(), nil
+	return set, nil
 }

@@ -248,7 +248,7 @@ func (s *stream) attend(ctx context.Context, l *link, ended <-chan struct{}) err
 			}
 			tried = time.Now()
 		}
-		if err := l.acknowledge(at.Offset); err != nil {
+		if err := l.acknowledge(at.Offset, s.r.report()); err != nil {
 			return err
 		}
 		select {

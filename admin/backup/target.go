@@ -77,7 +77,7 @@ func (t *target) survey() (*topology.View, error) {
 	return v, t.each(func(i int, c *client.Conn) error {
 		master, err := watch.Begin(t.masters[i], c.Do)
 		info := master.Before
-		if err == nil && info.Keys() > 0 && !t.Partial() {
+		if err == nil && info.Keys() > 0 && !t.mayHaveKeys() {
 			err = fmt.Errorf("it has %d keys. A whole restore needs an empty deployment; --match '*' adds the missing keys to a live one", info.Keys())
 		}
 		t.watched = append(t.watched, master)
@@ -86,6 +86,8 @@ func (t *target) survey() (*topology.View, error) {
 		return err
 	})
 }
+
+func (t *target) mayHaveKeys() bool { return t.Partial() || t.Resume }
 
 // each calls f with a connection to each master.
 func (t *target) each(f func(i int, c *client.Conn) error) error {
@@ -228,7 +230,7 @@ func (t *target) finish() (int64, error) {
 	if err != nil {
 		return kept, err
 	}
-	if kept > 0 && !t.Partial() {
+	if kept > 0 && !t.mayHaveKeys() {
 		return kept, fmt.Errorf("clients have written %d of the keys meanwhile, which were not replaced; all others are restored", kept)
 	}
 	errSettle := t.settle()

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -27,12 +28,47 @@ const (
 	backupMetric  = "kvorum_backup_newest_point_timestamp_seconds "
 )
 
-// Backup is what the metrics of kvorum backup run say.
+// BackupState says what is known of recovery points.
+type BackupState string
+
+// The states of a Backup.
+const (
+	BackupAbsent  BackupState = "none"    // no continuous backup has followed the servers
+	BackupStored  BackupState = "stored"  // see NewestMs
+	BackupUnknown BackupState = "unknown" // it has reported no point, or the servers cannot tell, as Redis cannot
+)
+
+// Backup is what kvorum backup run says: to the servers, and in its metrics if Options.Backup names them.
 type Backup struct {
-	NewestMs int64 `json:"newest,omitempty"` // Unix time of the newest recovery point that it has told of; 0 if none
+	State    BackupState `json:"state"`
+	NewestMs int64       `json:"newest,omitempty"` // Unix time of the newest recovery point that it has told of; 0 if none
 
 	address string
 	problem string // why its metrics cannot be read now
+}
+
+// backupOf adds what the servers know to the last result of watchBackup, which may be nil.
+func backupOf(p *Picture, watched *Backup) *Backup {
+	b := *cmp.Or(watched, &Backup{})
+	told, mayExist := false, watched != nil
+	for _, n := range p.Where((*Node).answers) {
+		if point := n.Status.BackupPoint; point.Exists {
+			b.NewestMs = max(b.NewestMs, p.AtMs-point.AgeMs)
+		}
+		if n.HasData() {
+			told = true
+			mayExist = mayExist || n.Status.Backup != nodeinfo.BackupNone
+		}
+	}
+	switch {
+	case b.NewestMs != 0:
+		b.State = BackupStored
+	case told && !mayExist:
+		b.State = BackupAbsent
+	default:
+		b.State = BackupUnknown
+	}
+	return &b
 }
 
 // watchBackup reads the metrics of the backup until the survey ends.
@@ -71,10 +107,16 @@ func askBackup(ctx context.Context, web *http.Client, address string) (newestMs 
 	return 0, errors.New("these are not the metrics of kvorum backup")
 }
 
-// backup reports a backup that does not answer, or stores no recovery points.
+// backup reports a backup that is yet to be restored, does not answer, or stores no recovery points.
 func (d *diagnosis) backup() {
+	awaitsRestore := func(n *Node) bool { return n.audited() && n.member.audit.accounts[client.RestoreUser].Exists }
+	isOverdue := func(n *Node) bool { return n.answers() && n.Status.BackupPoint.Overdue }
 	switch b := d.Backup; {
-	case b == nil:
+	case slices.ContainsFunc(d.Nodes, awaitsRestore):
+		d.add(Bad, nil, text.Say("problem.backup.unrestored"), "")
+	case slices.ContainsFunc(d.Nodes, isOverdue):
+		d.add(Warning, nil, text.Say("problem.backup.overdue"), "")
+	case b == nil || b.address == "":
 		d.stoppedBackup()
 	case b.problem != "":
 		d.add(Warning, nil, text.Say("problem.backup.down", b.address), b.problem)

@@ -43,7 +43,7 @@ type Picture struct {
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
 	Total    Figures   `json:"total"`
-	Backup   *Backup   `json:"backup,omitempty"` // nil without Options.Backup
+	Backup   *Backup   `json:"backup,omitempty"`
 	Sites    []*Site   `json:"sites,omitempty"`
 
 	Replication Replication `json:"replication"`

@@ -71,6 +71,7 @@ var problemOrder = []string{
 	"problem.cert.kept", "problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
 	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
+	"problem.backup.unrestored", "problem.backup.overdue",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
 }
 

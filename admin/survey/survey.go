@@ -265,7 +265,7 @@ func (s *Survey) publish() {
 	rings := s.find()
 	before, _ := s.Picture()
 	p := s.compose(rings, before)
-	p.Backup, p.once, p.undecided = s.backup.Load(), s.options.once, s.listening.Load() > 0
+	p.Backup, p.once, p.undecided = backupOf(p, s.backup.Load()), s.options.once, s.listening.Load() > 0
 	p.slowDNS = ownSlowDNS()
 	if p.Ready {
 		p.Problems, p.Notes = problemsOf(p), notesOf(p)

@@ -108,6 +108,8 @@ var fields = map[string]func(s *Status, v string){
 	"sync_full_last_err":             func(s *Status, v string) { s.Backlog.LastFullError = v },
 	"slaves_unsynced":                func(s *Status, v string) { s.Unsynced = splitList(v) },
 	"backup_link":                    func(s *Status, v string) { s.Backup = BackupLink(v) },
+	"backup_point_age_ms":            func(s *Status, v string) { s.BackupPoint.Exists, s.BackupPoint.AgeMs = number(v) >= 0, number(v) },
+	"backup_overdue":                 func(s *Status, v string) { s.BackupPoint.Reported, s.BackupPoint.Overdue = true, v == "1" },
 	"slaves_too_old":                 func(s *Status, v string) { s.Backlog.TooOld = v },
 
 	"sync_promise_reason":    func(s *Status, v string) { s.Group.Reason = v },

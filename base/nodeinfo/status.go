@@ -50,6 +50,7 @@ type Status struct {
 	Observable    bool  // the server can send its stream to a tool without counting it as a replica
 	Observers     int
 	Backup        BackupLink
+	BackupPoint   BackupPoint
 	Unsynced      []string // addresses of replicas that have lately hung up without taking the data
 	GoodReplicas  *int     // nil without min-replicas-to-write
 	LagTargetSec  int64    // repl-lag-target, if it is in effect
@@ -88,6 +89,14 @@ type Link struct {
 	Diverged    string // the write that the replica could not apply
 	LastError   string
 	FullReason  string
+}
+
+// BackupPoint is the newest recovery point of which kvorum backup run has told a server.
+type BackupPoint struct {
+	Reported bool // the server is new enough to tell
+	Exists   bool
+	AgeMs    int64
+	Overdue  bool // a connected backup stores no new ones
 }
 
 // BackupLink says whether kvorum backup run follows a server; "" if the server does not tell.

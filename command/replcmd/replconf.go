@@ -74,6 +74,8 @@ func replconf(c *command.Ctx) {
 				}
 			}
 			return
+		case c.Is(i, "expect-backup") && c.Is(i+1, "yes"):
+			c.Host.Repl.ExpectBackup()
 		case c.Is(i, "rdb-only"):
 			on, ok := c.Int(i + 1)
 			if !ok {
@@ -122,6 +124,11 @@ func acknowledge(c *command.Ctx, i int) {
 	if i+3 < len(c.Args) && c.Is(i+2, "fack") {
 		if n, ok := num.ParseInt64(c.Args[i+3]); ok {
 			synced = n
+		}
+	}
+	if i+3 < len(c.Args) && (c.Is(i+2, "point") || c.Is(i+2, "overdue")) {
+		if ageMs, ok := num.ParseInt64(c.Args[i+3]); ok {
+			c.Host.Repl.BackupAck(c.Sess, ageMs, c.Is(i+2, "overdue"))
 		}
 	}
 	c.Host.Repl.ReplicaAck(c.Sess, offset, synced)

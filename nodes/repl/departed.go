@@ -11,6 +11,8 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	"kvorum/client"
+	"kvorum/command"
+	rules "kvorum/rules/repl"
 )
 
 // A master lists only the followers that are connected. kvorum status also needs two kinds that are not: a continuous backup that has
@@ -25,6 +27,7 @@ const (
 type departed struct {
 	unsynced map[string]int64 // by address, when a replica has left before its first acknowledgement; guarded by the Node's mutex
 
+	pointMs       atomic.Pointer[int64] // by NowMs, the newest recovery point that a backup has reported; nil if none
 	hadBackup     atomic.Bool
 	backupChanged chan struct{} // wakes keepBackupMark
 }
@@ -66,6 +69,44 @@ func (r *Node) Backup() nodeinfo.BackupLink {
 		return nodeinfo.BackupGone
 	}
 	return nodeinfo.BackupNone
+}
+
+// ExpectBackup implements command.ReplicationHost.
+func (r *Node) ExpectBackup() { r.departed.setHadBackup(true) }
+
+// BackupAck implements command.ReplicationHost.
+func (r *Node) BackupAck(sess *command.Session, ageMs int64, overdue bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rc := r.peers[rules.PeerID(sess.ID)]
+	if rc == nil || !rc.backup {
+		return
+	}
+	rc.backupOverdue = overdue
+	at, known := r.NowMs()-ageMs, r.departed.pointMs.Load()
+	if ageMs >= 0 && (known == nil || at > *known) {
+		r.departed.pointMs.Store(&at)
+	}
+}
+
+// BackupPointAgeMs returns the age of the newest recovery point that a backup has reported, or -1. Any goroutine.
+func (r *Node) BackupPointAgeMs() int64 {
+	if at := r.departed.pointMs.Load(); at != nil {
+		return r.NowMs() - *at
+	}
+	return -1
+}
+
+// BackupOverdue reports whether a backup that follows this server stores no recovery points. Any goroutine.
+func (r *Node) BackupOverdue() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, rc := range r.peers {
+		if rc.backupOverdue {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *Node) hasBackup() bool {

@@ -40,6 +40,7 @@ func (r *Node) Traffic() Traffic { return Traffic{r.follower.received.all.Load()
 func (r *Node) ResetStats() {
 	r.sentBytes.Store(0)
 	r.departed.setHadBackup(r.hasBackup())
+	r.departed.pointMs.Store(nil)
 	r.front.Pacer.ResetDelays()
 	r.follower.received.all.Store(0)
 	r.driver.Change((*rules.Machine).ResetSyncs)

@@ -56,7 +56,7 @@ func (o *options) tellTime(out, errOut io.Writer) {
 }
 
 func (o *options) execute(out, errOut io.Writer) error {
-	s, err := store.Open(o.repository, os.Getenv)
+	s, err := store.Open(o.repository, o.service.Getenv)
 	if err != nil {
 		return err
 	}
@@ -193,8 +193,8 @@ func verify(ctx context.Context, repo backup.Repository, out io.Writer) error {
 }
 
 func (o *options) restoreFrom(ctx context.Context, repo backup.Repository, out io.Writer) error {
-	r, d := o.restore, &display{out: out}
-	r.Progress, r.Say = d.begin, d.say
+	r := o.restore
+	Show(&r, out)
 	if r.File == "" {
 		to, err := o.deployment()
 		if err != nil {

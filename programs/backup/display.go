@@ -26,6 +26,12 @@ type display struct {
 	bar *bar.Bar // of the present step, or nil
 }
 
+// Show makes a restore print its progress and its remarks.
+func Show(r *backup.Restore, out io.Writer) {
+	d := &display{out: out}
+	r.Progress, r.Say = d.begin, d.say
+}
+
 // step implements backup.Step.
 type step struct {
 	done, total atomic.Int64

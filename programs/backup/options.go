@@ -21,6 +21,7 @@ var page = usage.Page{
 		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or KVORUM_S3_CREDENTIALS with profile, web-identity, container or instance. It reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN, and retries a request for five minutes.",
 		"BACKUP is a repository, a directory of save or of kvorum cluster backup, an RDB file, or an AOF or its directory. It is only read.",
 		"ADDRESS is HOST:PORT, a redis:// or rediss:// URI, or a Unix socket. A connection file can supply it.",
+		"If /etc/kvorum/backup.env is readable, as with sudo, it supplies missing S3 credentials, and for its own repository the connection.",
 	},
 	Commands: []usage.Command{
 		{Name: "save", Args: "DIRECTORY --from ADDRESS", Help: "take one backup of a deployment, into a new directory",
@@ -55,7 +56,8 @@ type options struct {
 	assumed string // what --at has left open
 	metrics string
 
-	link link.Options
+	link    link.Options
+	service Environment
 }
 
 var linkRows = link.Rows[options](func(o *options) *link.Options { return &o.link })
@@ -165,7 +167,7 @@ var groupsOf = map[string][]string{
 // parse reads a command line. Options may stand anywhere.
 func parse(args []string) (o *options, err error) {
 	defer func() { err = link.Redact(err) }()
-	o = &options{}
+	o = &options{service: serviceEnvironment()}
 	words, err := usage.TakeAll(o, sections(), args)
 	if err != nil {
 		return nil, err
@@ -190,6 +192,9 @@ func parse(args []string) (o *options, err error) {
 		}
 	}
 	if slices.Contains(groups, forServers) && o.restore.File == "" {
+		if o.service.Names(o.repository) {
+			o.link.DefaultFile(o.service["KVORUM_CONNECTION"])
+		}
 		if err := o.link.Resolve(); err != nil {
 			return nil, err
 		}

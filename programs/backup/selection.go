@@ -20,6 +20,13 @@ func setTime(o *options, v string) error {
 	return nil
 }
 
+// ParseTime reads the value of an option --at.
+func ParseTime(value string) (time.Time, error) {
+	var o options
+	err := setTime(&o, value)
+	return o.restore.At, err
+}
+
 func addPattern(o *options, v string) error {
 	if v == "" { // as from an unset shell variable
 		return &usage.BadValue{Problem: "the value is empty"}

@@ -51,6 +51,9 @@ type deployment struct {
 	Removed   []member `json:"removed,omitempty"`   // by --remove. Only their nodes are ever deleted
 	SyncAdded bool     `json:"syncAdded,omitempty"` // it has begun without --sync
 
+	Backup backupPlan `json:"backup,omitzero"`
+	Lost   lostSite   `json:"lostSite,omitzero"`
+
 	Defaults []laterDefault `json:"defaults,omitempty"`
 	DataDir  string         `json:"dataDir,omitempty"` // "" for defaultDataDir
 }

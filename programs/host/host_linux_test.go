@@ -82,6 +82,9 @@ func (h *fakeHost) exec(words ...string) (string, error) {
 	if strings.HasPrefix(words[1], "is-") && h.running[words[2]] == nil {
 		return "", errors.New("inactive")
 	}
+	if slices.Contains(words, backupUnit) {
+		return "", h.controlBackup(words[1])
+	}
 	for _, s := range h.own() {
 		switch {
 		case !slices.Contains(words, s.unit()):
@@ -132,6 +135,7 @@ func (h *fakeHost) endAll(services []service, signal syscall.Signal) {
 }
 
 func (h *fakeHost) wipe() {
+	must(h.t, h.controlBackup("stop"))
 	for _, s := range h.own() {
 		h.end(s, syscall.SIGKILL)
 		if log, err := os.ReadFile(h.log(s.instance + ".log")); err == nil && h.t.Failed() {

@@ -38,8 +38,8 @@ func (p *project) applyHosts(o *initOptions) error {
 			return fmt.Errorf("--remove: %s has no host %s", p.Name, name)
 		}
 	}
-	if len(vacant) > 0 && len(p.Hosts) == 0 {
-		return fmt.Errorf("--remove names all hosts of %s. Keep one until the new hosts are installed", p.Name)
+	if len(vacant) > 0 && len(p.Hosts) == 0 && !o.lostSite {
+		return fmt.Errorf("--remove names all hosts of %s. Keep one until the new hosts are installed, or add --lost-site if all are gone for good", p.Name)
 	}
 	p.Removed = slices.DeleteFunc(append(p.Removed, vacant...), func(m member) bool { return slices.Contains(o.listed(), m.Name) })
 

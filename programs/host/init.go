@@ -31,7 +31,8 @@ type project struct {
 	Declined  []laterDefault `json:"declined,omitempty"`
 	CertNames []certName     `json:"certNames,omitempty"`
 
-	history history // from historyFile
+	history         history           // from historyFile
+	backupVariables map[string]string // of the operator's backupFile
 }
 
 type passwords struct {
@@ -58,7 +59,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err := p.apply(o); err != nil {
 		return err
 	}
-	if err := p.applySites(o); err != nil {
+	if err := cmp.Or(p.applySites(o), p.applyBackup(dir, o)); err != nil {
 		return err
 	}
 	adopted := p.applyDefaults(o)
@@ -87,7 +88,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		top = append(ca.files(), top...)
 	}
 
-	if err := p.writeTop(dir, top, out); err != nil {
+	if err := p.writeTop(dir, append(top, p.newBackupFile()...), out); err != nil {
 		return err
 	}
 	if err := p.writeRevision(o); err != nil {
@@ -117,7 +118,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	p.describe(out, o.dir, expiries)
 	describeCertificates(out, requests)
 	p.describeDefaults(out, o, adopted)
-	p.describeChanges(out, &before)
+	p.describeOutcome(out, o, &before)
 	p.nextSteps(out, o.dir, updated, o.remove)
 	if appProxyChanged {
 		p.appProxySteps(out, o.dir)
@@ -187,6 +188,9 @@ func (p *project) apply(o *initOptions) error {
 		return err
 	}
 	p.MaxMemory = cmp.Or(o.maxMemory, p.MaxMemory)
+	if err := p.applyLostSite(o); err != nil {
+		return err
+	}
 	if err := p.applyHosts(o); err != nil {
 		return err
 	}
@@ -271,6 +275,7 @@ func (p *project) describe(out io.Writer, dir string, expiries []time.Time) {
 	if p.TLS {
 		fmt.Fprintf(out, "Renew the certificates before %s.\n", slices.MinFunc(expiries, time.Time.Compare).Format(time.DateOnly))
 	}
+	p.describeBackup(out, dir)
 	noteTargets(out, dir)
 	p.noteMemory(out)
 	p.warnOfLoopback(out)

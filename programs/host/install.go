@@ -27,7 +27,7 @@ func (s *session) install(source directory) error {
 	if s.isRemoved(s.Host) {
 		return s.retire()
 	}
-	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant()); err != nil {
+	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant(), s.checkNotLost(), s.checkBackup(source)); err != nil {
 		return err
 	}
 	stockOn, err := s.checkStock()
@@ -83,7 +83,7 @@ func (s *session) install(source directory) error {
 	if s.hasSites() {
 		join = s.joinSites
 	}
-	err = join(len(stopped) > 0, purged)
+	err = s.withBackup(func() error { return join(len(stopped) > 0, purged) })
 	return errors.Join(err, s.dataLoss)
 }
 

@@ -36,6 +36,9 @@ type initOptions struct {
 	standbyHosts, standbyZones, sites []string
 
 	witness  string
+	backup   string
+	lostSite bool
+
 	remove   []string
 	rotateCA rotationStep
 }
@@ -48,6 +51,8 @@ type hostOptions struct {
 	force   bool
 	revert  bool
 	timeout time.Duration
+
+	restoreAt time.Time
 
 	followsProgress bool // no --timeout is given, so the timeout counts from the last progress
 }
@@ -68,6 +73,8 @@ func initGroups() []usage.Group[initOptions] {
 			option("--remove", "HOST,...", "hosts that leave, dead or alive; new names in --hosts take their places", func(o *initOptions, v string) error {
 				return addHosts(&o.remove, v)
 			}),
+			option("--lost-site", "", "all hosts are gone for good: new ones, under any names, get the same secrets and restore the backup", usage.Flag(func(o *initOptions) { o.lostSite = true })),
+			option("--backup", "REPOSITORY", "run the continuous backup on one host, to s3://BUCKET/PREFIX or a directory", setBackup),
 			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts, and then of --witness", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
 				return nil
@@ -117,7 +124,7 @@ func initGroups() []usage.Group[initOptions] {
 func hostGroups() []usage.Group[hostOptions] {
 	return []usage.Group[hostOptions]{
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
-			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site", usage.Flag(func(o *hostOptions) { o.force = true })),
+			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site; restore beside existing keys, or without unreadable shared entries", usage.Flag(func(o *hostOptions) { o.force = true })),
 			option("--revert", "", "install files from an outdated copy of the directory, although they undo later changes", usage.Flag(func(o *hostOptions) { o.revert = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
 				o.followsProgress = false
@@ -127,6 +134,9 @@ func hostGroups() []usage.Group[hostOptions] {
 				}
 				return err
 			}),
+		}},
+		{Title: "Options of restore", Rows: []usage.Setting[hostOptions]{
+			option("--at", "TIME", "the last recovery point up to this time, such as '2027-01-05 09:30 UTC' (the newest)", setRestoreTime),
 		}},
 		{Title: "About the program", Rows: usage.About[hostOptions]()},
 	}
@@ -205,6 +215,8 @@ func Page() *usage.Page {
 				Example: "--timeout 900", Sections: []string{"Options"}},
 			{Name: "stop", Help: "fail the masters over, and stop the services until a restart or reboot",
 				Sections: []string{"Options"}},
+			{Name: "restore", Help: "after kvorum init --lost-site: restore the backup once, and then continue it",
+				Example: "--at '2027-01-05 09:30 UTC'", Sections: []string{"Options", "Options of restore"}},
 		},
 		Examples: []usage.Example{
 			{Line: "sudo kvorum host install shop/a", Does: "Set up the host a"},
@@ -311,12 +323,16 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 		return err
 	case s.revert && len(words) == 1:
 		return errors.New("--revert is for install DIR")
+	case slices.Equal(words, []string{"restore"}):
+		command = s.restore
+	case !s.restoreAt.IsZero():
+		return errors.New("--at is an option of restore")
 	case slices.Equal(words, []string{"restart"}):
 		command = s.restart
 	case slices.Equal(words, []string{"stop"}):
 		command = s.stop
 	case len(words) != 2 || words[0] != "install":
-		return errors.New("expected install DIR, restart or stop. See kvorum host --help")
+		return errors.New("expected install DIR, restart, stop or restore. See kvorum host --help")
 	default:
 		command = func() error { return s.install(directory{path: words[1]}) }
 	}

@@ -94,10 +94,7 @@ func (s *session) retire() error {
 	}
 
 	s.say("Stopping and disabling the services of %s.", s.Host)
-	if s.systemctl("is-enabled", "kvorum-backup.service") == nil {
-		s.say("Warning: kvorum-backup keeps running here. Move it to another host.")
-	}
-	if err := cmp.Or(s.systemctl(unitsOf("disable", s.own())...), s.stopServices(true)); err != nil {
+	if err := cmp.Or(s.yieldBackup(), s.systemctl(unitsOf("disable", s.own())...), s.stopServices(true)); err != nil {
 		return err
 	}
 	s.disconnect()

@@ -77,8 +77,7 @@ func (r renderer) files() []file {
 	return append(list,
 		file{connectionFile, r.connection("admin", r.Passwords.Admin, caFile)},
 		file{dashboardFile, "# For kvorum-dashboard.service.\n" + connect + "OPTIONS=--name " + r.Name + " --connect " + seeds + "\n"},
-		file{backupFile, "# For kvorum-backup.service, which also needs a line REPOSITORY=s3://BUCKET/PATH and the credentials for it.\n" +
-			connect + "OPTIONS=--from " + seeds + r.backupMetricsOption() + "\n"})
+		file{backupFile, r.backupEnvironment(connect)})
 }
 
 // listener writes what servers and Sentinels have in common.

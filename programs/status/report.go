@@ -24,6 +24,7 @@ type report struct {
 	Sites    []site            `json:"sites,omitempty"`
 
 	Replication survey.Replication `json:"replication"`
+	Backup      backup             `json:"backup"`
 }
 
 type site struct {
@@ -97,7 +98,7 @@ func newReport(p *survey.Picture, environment string) *report {
 	if len(r.Problems) == 0 && (!p.Ready || len(p.Groups) == 0) {
 		r.Problems = append(r.Problems, describe(survey.Problem{Level: survey.Bad, Says: text.Say("problem.incomplete")}, ""))
 	}
-	r.Replication = p.Replication
+	r.Replication, r.Backup = p.Replication, backupOf(p)
 	r.Healthy = len(r.Problems) == 0
 	return r
 }
@@ -165,6 +166,7 @@ func (r *report) text() string {
 	r.writeSites(&b)
 
 	fmt.Fprintf(&b, "\n%v\n", text.Say("replication."+string(r.Replication)))
+	b.WriteString(r.Backup.line())
 	var said []string
 	for _, s := range r.Survival {
 		answer := "no"

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"kvorum/base/vfs"
@@ -27,10 +28,11 @@ func (d Directory) path(name string) string {
 // Put implements Store.
 func (d Directory) Put(_ context.Context, name string, data []byte) error {
 	path := d.path(name)
-	if err := makeDirectory(filepath.Dir(path)); err != nil {
+	if err := d.makeDirectory(filepath.Dir(path)); err != nil {
 		return err
 	}
 	temp, err := vfs.WriteTemp(filepath.Dir(path), tempPrefix+"*", 0o600, func(f *os.File) error {
+		d.inheritOwner(filepath.Dir(path), f.Chown)
 		_, err := f.Write(data)
 		return err
 	})
@@ -41,20 +43,32 @@ func (d Directory) Put(_ context.Context, name string, data []byte) error {
 }
 
 // makeDirectory is os.MkdirAll for directories that must survive a crash.
-func makeDirectory(dir string) error {
+func (d Directory) makeDirectory(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	parent := filepath.Dir(dir)
 	if parent != dir {
-		if err := makeDirectory(parent); err != nil {
+		if err := d.makeDirectory(parent); err != nil {
 			return err
 		}
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+	d.inheritOwner(parent, func(uid, gid int) error { return os.Lchown(dir, uid, gid) })
 	return vfs.OS{}.SyncDir(parent)
+}
+
+// inheritOwner gives what root creates in a directory of the store to the owner of that, who could not read it otherwise.
+func (d Directory) inheritOwner(parent string, chown func(uid, gid int) error) {
+	if within, _ := filepath.Rel(string(d), parent); os.Geteuid() != 0 || !filepath.IsLocal(within) {
+		return
+	}
+	if info, err := os.Stat(parent); err == nil {
+		owner := info.Sys().(*syscall.Stat_t)
+		_ = chown(int(owner.Uid), int(owner.Gid)) // some file systems have no owners
+	}
 }
 
 // Get implements Store.

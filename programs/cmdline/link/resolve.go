@@ -41,6 +41,13 @@ func (o *Options) Resolve() error {
 	return nil
 }
 
+// DefaultFile names the connection file for Resolve if neither an address nor another file is given.
+func (o *Options) DefaultFile(path string) {
+	if o.server == nil && o.Addresses == nil {
+		o.file = cmp.Or(o.file, os.Getenv(fileVariable), path)
+	}
+}
+
 // ResolveURIs is Resolve for a second deployment on the command line, to which the connection file and the variables do not apply.
 func (o *Options) ResolveURIs() { o.fill(o.uris) }
 

@@ -148,6 +148,12 @@ function groupRows(p, g, i) {
     [g.master, ...g.replicas].map((address) => row(live.byAddress.get(address))));
 }
 
+function recoveryPoint({ at, backup }) {
+  if (backup.state === 'none') return t('backup.none');
+  if (backup.state === 'unknown') return t('backup.unknown');
+  return t('backup.stored', duration(Math.max(Math.round((at - backup.newest) / 1000), 1) * 1e6));
+}
+
 function servers(p) {
   const grouped = new Set(p.groups.flatMap((g) => [g.master, ...g.replicas]));
   const others = (title, fits) => {
@@ -156,7 +162,7 @@ function servers(p) {
   };
   return h('section', { 'aria-labelledby': 'servers' },
     h('div.heading', h('h2', { id: 'servers' }, t('servers')), h('span.quiet', t(`replication.${p.replication}`)),
-      p.backup?.newest > 0 && h('span.quiet', t('backup.newest', clock(p.backup.newest))), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
+      p.backup && h('span.quiet', recoveryPoint(p)), h('div.buttons', ['add', ...(p.cluster ? ['spread'] : []), 'setting', 'backup'].map((action) => actionButton({ action })))),
     h('div.card', h('table.servers', { 'aria-labelledby': 'servers' },
       h('thead', h('tr', [t('column.address'), t('column.role'), p.nodes.some((n) => n.zone) ? t('column.place') : t('column.host'), t('column.state')]
         .map((title) => h('th', { scope: 'col' }, title)),

@@ -1,0 +1,54 @@
+package backup
+
+// What a deployment needs of the repository of a lost one that it replaces.
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"kvorum/base/lineage"
+)
+
+// Choice is the recovery point that a restore would take.
+type Choice struct {
+	Time   time.Time // as When.At, it selects exactly this point
+	Newest time.Time // of all points of the repository
+
+	shards []shard
+}
+
+// IsOf reports whether the point was taken from the replication stream that a server has.
+func (c Choice) IsOf(server lineage.Position) bool {
+	return slices.ContainsFunc(c.shards, func(s shard) bool { return server.SameStream(lineage.Position{ID: s.ID}) })
+}
+
+// Choose returns the point for o.At, and gives the warnings that Restore would give about that choice.
+func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {
+	x, err := r.open(ctx, o.Progress)
+	if err != nil {
+		return Choice{}, err
+	}
+	p, _, err := x.choose(ctx, When{At: o.At}, false)
+	if err != nil {
+		return Choice{}, x.withReadablePoint(ctx, err, &o)
+	}
+	if o.At.IsZero() {
+		x.warnOfRestart(ctx, &o)
+	}
+	return Choice{time.UnixMilli(p.Time), time.UnixMilli(x.newestBatch().last), p.Shards}, nil
+}
+
+// ChangeSource gives the repository to a deployment, whose Run then needs no Options.NewSource. Processes that write to it now stop.
+func (r Repository) ChangeSource(ctx context.Context, to Deployment) error {
+	mode, err := to.identify(ctx)
+	if err != nil {
+		return err
+	}
+	stored, err := r.settings(ctx)
+	if err != nil {
+		return err
+	}
+	a := &archive{Repository: r, stats: &Stats{}}
+	return a.saveSettings(ctx, stored, stored.withoutSource().withSource(mode, to.sources()))
+}

@@ -1,0 +1,168 @@
+package host
+
+// What kvorum host install does for a deployment with --backup.
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"kvorum/admin/backup"
+	"kvorum/base/nodeinfo"
+	"kvorum/base/vfs"
+	backupprogram "kvorum/programs/backup"
+)
+
+const (
+	backupUnit   = "kvorum-backup.service"
+	backupDropIn = "etc/systemd/system/" + backupUnit + ".d/repository.conf"
+)
+
+// backupVariables returns the variables in a directory's backupFile.
+func backupVariables(dir directory) backupprogram.Environment {
+	content, _ := dir.read(backupFile) // a missing file has none
+	return backupprogram.ParseEnvironment(content)
+}
+
+// checkBackup returns an error if the files lack the credentials. Each host checks that, since it may stop a backup that works.
+func (s *session) checkBackup(source directory) error {
+	if !s.Backup.isOn() || s.self().Witness {
+		return nil
+	}
+	if err := s.Backup.checkAccess(backupVariables(source)); err != nil {
+		return fmt.Errorf("%w. Nothing was installed. Edit %s/%s, and repeat kvorum init", err, s.Name, backupFile)
+	}
+	return nil
+}
+
+func (s *session) isFounded() bool {
+	if s.Kind == clustered {
+		return s.hasSlots()
+	}
+	return s.hasMaster()
+}
+
+// withBackup calls join, and then gives the backup its place. On a host that is installed early, the service waits for the deployment.
+func (s *session) withBackup(join func() error) error {
+	if !s.Backup.isOn() {
+		return join()
+	}
+	for _, own := range s.own() {
+		if own.program == dataServer { // from now on kvorum status misses the backup
+			_ = s.tell(own.address(), "REPLCONF", "EXPECT-BACKUP", "yes") // a server of an older release does not know the option
+		}
+	}
+	existed := s.isFounded()
+	if err := join(); err != nil {
+		return err
+	}
+	if s.lacksRestore() {
+		return s.announceRestore()
+	}
+
+	place := s.yieldBackup
+	if s.Host == s.Backup.Host {
+		place = s.startBackup
+	}
+	if err := place(); err != nil {
+		return err
+	}
+	if (s.Host == s.Backup.Host || !existed) && s.isFounded() {
+		s.awaitBackup()
+	}
+	return nil
+}
+
+// yieldBackup stops the service on a host that is not the backup's, unless the operator runs it for another repository.
+func (s *session) yieldBackup() error {
+	if s.systemctl("is-enabled", backupUnit) != nil && s.systemctl("is-active", backupUnit) != nil {
+		return nil
+	}
+	isOurs := exists(s.path(backupDropIn)) || backupVariables(directory{path: s.etc("")}).Names(s.Backup.location(s.root))
+	switch {
+	case !s.Backup.isOn():
+		s.say("Warning: kvorum-backup keeps running here. Move it to another host.")
+		return nil
+	case !isOurs:
+		s.say("Warning: kvorum-backup keeps running here, with another repository than %s.", s.Backup.Repository)
+		return nil
+	}
+	s.say("Stopping and disabling %s: %s runs the backup.", backupUnit, s.Backup.Host)
+	return cmp.Or(s.systemctl("stop", backupUnit), s.systemctl("disable", backupUnit), vfs.Gone(os.Remove(s.path(backupDropIn))))
+}
+
+// startBackup starts the service, or restarts it if its variables have changed.
+func (s *session) startBackup() error {
+	variables, location := backupVariables(directory{path: s.etc("")}), s.Backup.location(s.root)
+	if !variables.Names(location) {
+		return fmt.Errorf("%s has another REPOSITORY than --backup, so the backup stays as it is. Write REPOSITORY=%s there, and repeat this command",
+			s.etc(backupFile), location)
+	}
+	dropIn := &text{}
+	dropIn.line("# Written by kvorum host install, for the version %.4x of %s.", sha256.Sum256(fmt.Append(nil, variables)), backupFile)
+	if s.Backup.isLocal() {
+		dropIn.line("[Unit]\nRequiresMountsFor=%s\n\n[Service]\nReadWritePaths=%[1]s", location)
+	}
+	path := s.path(backupDropIn)
+	installed, _ := os.ReadFile(path) // missing at first
+	if string(installed) == dropIn.String() && s.systemctl("is-active", backupUnit) == nil {
+		return s.systemctl("enable", backupUnit)
+	}
+
+	if err := s.prepareRepository(); err != nil {
+		return err
+	}
+	s.say("Starting %s.", backupUnit)
+	// The service stops first, so that the drop-in never describes a process with older variables.
+	return cmp.Or(s.systemctl("stop", backupUnit), os.MkdirAll(filepath.Dir(path), 0o755), vfs.ReplaceText(path, dropIn.String(), 0o644),
+		s.systemctl("daemon-reload"), s.systemctl("enable", backupUnit), s.systemctl("start", backupUnit))
+}
+
+// prepareRepository creates a local repository, and gives it to the services' user, who may have had another ID on the former host.
+func (s *session) prepareRepository() error {
+	if !s.Backup.isLocal() {
+		return nil
+	}
+	path := s.Backup.location(s.root)
+	user, err := s.user()
+	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o755), os.MkdirAll(path, 0o700)); err != nil {
+		return err
+	}
+	entries, _ := os.ReadDir(path) // OpenRoot fails alike
+	if !backup.IsRepository(path) && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+		return fmt.Errorf("%s has other files than a backup. Give kvorum init --backup a directory of its own", path)
+	}
+	tree, err := os.OpenRoot(path)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	err = fs.WalkDir(tree.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		return vfs.Gone(cmp.Or(err, tree.Lchown(name, user.uid, user.gid))) // a running backup deletes files
+	})
+	if err != nil { // a network file system may refuse that, and let the user write all the same
+		s.say("Warning: %s cannot be given to the user %s: %v", path, serviceUser, err)
+	}
+	return nil
+}
+
+// awaitBackup waits a while for the first recovery point. A backup that fails must not hold up other changes: kvorum status reports it.
+func (s *session) awaitBackup() {
+	stores := func(a answer) bool {
+		return a.Backup == nodeinfo.BackupConnected && (a.BackupPoint.Exists || !a.BackupPoint.Reported)
+	}
+	err := s.await(patience, func() error {
+		if !slices.ContainsFunc(s.survey(s.all(dataServer)), stores) {
+			return errors.New("the backup has stored no recovery point yet")
+		}
+		return nil
+	})
+	if err != nil {
+		s.say("Warning: %v. See journalctl -u kvorum-backup on %s.", err, s.Backup.Host)
+	}
+}
