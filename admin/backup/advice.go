@@ -22,7 +22,7 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 		}
 	}
 	if o.BeforeFlush {
-		x.warnOfLaterFlush(o)
+		x.warnOfLaterFlush(ctx, o)
 	}
 	if o.At.IsZero() && !o.BeforeFlush {
 		x.warnOfRestart(ctx, o)
@@ -41,14 +41,14 @@ func (x *index) warnOfRestart(ctx context.Context, o *Restore) {
 }
 
 // warnOfLaterFlush says if the chosen flush may not be the last one. The keys that are restored now would then keep out newer values.
-func (x *index) warnOfLaterFlush(o *Restore) {
-	chosen, _ := x.chooseFlush(o.When) // choose has succeeded
-	flushes, newest := x.flushes(), time.UnixMilli(x.newestBatch().last)
+func (x *index) warnOfLaterFlush(ctx context.Context, o *Restore) {
+	chosen, _ := x.chooseFlush(ctx, o.When) // choose has succeeded
+	flushes, newest := x.flushes(ctx), time.UnixMilli(x.newestBatch().last)
 	switch last := flushes[len(flushes)-1]; {
 	case last.Time.After(chosen.Time):
 		o.Say("Warning: there was another %s at %s. If that was a mistake too, undo it first; after this restore, its newer values need --replace",
 			last.Command, Format(last.Time))
-	case o.At.IsZero() && time.Since(newest) > flushPatience:
+	case time.Since(newest) > x.uploadPatience(ctx):
 		o.Say("Warning: the backup has no recovery point after %s, so it may have missed a later flush. %s; newer values then need --replace",
 			Format(newest), catchUpAdvice)
 	}

@@ -28,6 +28,7 @@ type archive struct {
 	stats      *Stats
 	writer     string
 	generation string // which the settings must have
+	everyMs    int64  // see batch
 	wake       chan struct{}
 
 	mu       sync.Mutex
@@ -158,7 +159,7 @@ func (a *archive) covers(p point) bool {
 
 func (a *archive) addBatch(points []point) {
 	id := batchID{points[0].Time, points[len(points)-1].Time, a.generation, a.writer}
-	a.enqueue(object{id.name(), sealJSON(id.name(), batch{a.previous, points}), id.last})
+	a.enqueue(object{id.name(), sealJSON(id.name(), batch{a.previous, points, a.everyMs}), id.last})
 	a.previous = id.name()
 	a.stats.BaseMs.Store(a.catalog.baseTime(points[len(points)-1]))
 }

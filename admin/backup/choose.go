@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"kvorum/process"
 )
 
 // When says which recovery point is restored. The zero value stands for the newest one.
@@ -85,8 +83,8 @@ func (x *index) errNoPointAt(at int64) error {
 const catchUpAdvice = "If kvorum backup run has stopped, start it at once, let it catch up, and repeat this command"
 
 // chooseFlush returns the flush that When describes.
-func (x *index) chooseFlush(w When) (*Flush, error) {
-	flushes := x.flushes()
+func (x *index) chooseFlush(ctx context.Context, w When) (*Flush, error) {
+	flushes := x.flushes(ctx)
 	if x.lacksSettings && slices.ContainsFunc(flushes, func(f Flush) bool { return f.Shards > 1 }) {
 		return nil, errors.New("the object " + settingsName + " is missing, so it is not known which flushes belong together: use --at")
 	}
@@ -126,45 +124,13 @@ func (w When) flushAt(flushes []Flush) (*Flush, error) {
 	return &flushes[end-1], nil
 }
 
-// flushPatience is how long after a flush a running backup should have stored the next recovery point.
-const flushPatience = 3 * DefaultUploadEvery
-
-// awaitPointAfterFlush returns a newer index if the chosen flush has only just happened in a cluster. A flush is stored at once, but the
-// points only with the next upload, and the writes just before the flush need a later point: see slotsStayed.
-func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, error) {
-	began := time.Now()
-	for told := false; ; told = true {
-		f, err := x.chooseFlush(o.When)
-		if err != nil || x.hasPointAfter(f) {
-			return x, nil // choose reports the error
-		}
-		waited := max(time.Since(time.UnixMilli(f.last)), time.Since(began)) // the backup's clock may be ahead
-		if waited > flushPatience {
-			return x, nil
-		}
-		if p, _ := x.lastPointBefore(ctx, f); p == nil || p.isStandalone() {
-			return x, nil
-		}
-		if !told {
-			o.Say("Waiting for the backup to store its first recovery point after the %s", f.Command)
-		}
-		if !process.Pause(ctx, DefaultPointEvery) {
-			return nil, errors.New("interrupted; nothing was restored")
-		}
-		x, err = x.open(ctx, noProgress)
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
 func (x *index) hasPointAfter(f *Flush) bool { return x.newestBatch().last > f.last }
 
 func (p *point) isStandalone() bool { return len(p.Shards) == 1 && p.Shards[0].Node == "" }
 
 // beforeFlush returns the last point before a flush, with the shards that were flushed advanced to the command.
 func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, about string, err error) {
-	f, err := x.chooseFlush(w)
+	f, err := x.chooseFlush(ctx, w)
 	if err != nil {
 		return p, "", err
 	}
@@ -226,7 +192,7 @@ func (x *index) beforeFlush(ctx context.Context, w When, partly bool) (p point, 
 
 // sharesGap reports whether another flush has the same last point before it as f, whose time is given.
 func (x *index) sharesGap(ctx context.Context, f *Flush, pointTime int64) (bool, error) {
-	for _, other := range x.flushes() {
+	for _, other := range x.flushes(ctx) {
 		if other.segments[0] == f.segments[0] || other.Time.UnixMilli() < pointTime || other.Time.UnixMilli() > f.last+flushSpreadMs {
 			continue
 		}

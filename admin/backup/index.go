@@ -19,6 +19,7 @@ type index struct {
 	retention     retention
 	oneShard      []string // the generations that are no cluster
 	lacksSettings bool
+	knownFlushes  []Flush // see flushes
 }
 
 // extent is a segment in 32 bytes. A repository can have millions.

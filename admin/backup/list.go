@@ -46,7 +46,7 @@ type Window struct {
 	NewSource   bool // the window before is of another deployment
 }
 
-// Flush is a FLUSHALL or FLUSHDB. In a cluster it stands for those that the shards have got within a minute.
+// Flush is a FLUSHALL or FLUSHDB. In a cluster it stands for those of several shards: see flushes.go.
 type Flush struct {
 	Time    time.Time // when the backup got the first of them; later than the command if the stream was interrupted
 	Command string
@@ -70,7 +70,7 @@ func (r Repository) List(ctx context.Context) (*Contents, error) {
 	}
 	now := time.Now().UnixMilli()
 	keep := x.retention.at(now)
-	c := &Contents{Flushes: x.flushes(), Restarts: t.restarts(x), Newest: time.UnixMilli(x.newestBatch().last),
+	c := &Contents{Flushes: x.flushes(ctx), Restarts: t.restarts(x), Newest: time.UnixMilli(x.newestBatch().last),
 		Keep: milliseconds(keep.KeepMs), PendingKeep: keep.pending(now)}
 	c.Windows, c.Broken = t.divide(x.catalog, x.windows())
 	return c, nil
@@ -97,32 +97,39 @@ func (x *index) generationAt(ms int64) string {
 	return x.batches[max(after-1, 0)].generation
 }
 
-// flushes returns the flushes since the oldest point.
-func (x *index) flushes() (list []Flush) {
+// hasShardOf reports whether one of some segments is of the same shard as s.
+func (x *index) hasShardOf(some []segment, s segment) bool {
+	return slices.ContainsFunc(some, func(o segment) bool { return x.precedes(o.start(), s.start()) || x.precedes(s.start(), o.start()) })
+}
+
+func (f *Flush) add(s segment) {
+	f.Shards, f.last, f.segments = f.Shards+1, s.time, append(f.segments, s)
+}
+
+// flushBursts returns the flushes since the oldest point. Those that different shards have got within flushSpreadMs are one.
+func (x *index) flushBursts() (list []Flush) {
 	var all []segment
 	for _, h := range x.histories {
 		all = append(all, h.flushes...)
 	}
 	slices.SortFunc(all, func(a, b segment) int { return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.name(), b.name())) })
-	sameShard := func(a, b segment) bool { return x.precedes(a.start(), b.start()) || x.precedes(b.start(), a.start()) }
 	seen := map[span][]segment{}
 	for _, s := range all {
-		if s.time < x.batches[0].first || slices.ContainsFunc(seen[s.span], func(o segment) bool { return sameShard(o, s) }) {
+		if s.time < x.batches[0].first || x.hasShardOf(seen[s.span], s) {
 			continue // too old, or stored twice: by two processes, or again after a failover
 		}
 		seen[s.span] = append(seen[s.span], s)
 		n := len(list) - 1
 		if generation := x.generationAt(s.time); n < 0 || slices.Contains(x.oneShard, generation) || generation != x.generationAt(list[n].last) ||
 			s.time-list[n].Time.UnixMilli() > flushSpreadMs || list[n].segments[0].flush != s.flush ||
-			slices.ContainsFunc(list[n].segments, func(o segment) bool { return sameShard(o, s) }) {
+			x.hasShardOf(list[n].segments, s) {
 			command := strings.ToUpper(s.flush)
 			if s.flush == manyFlushes {
 				command = "series of flushes"
 			}
 			list, n = append(list, Flush{Time: time.UnixMilli(s.time), Command: command}), len(list)
 		}
-		f := &list[n]
-		f.Shards, f.last, f.segments = f.Shards+1, s.time, append(f.segments, s)
+		list[n].add(s)
 	}
 	return list
 }

@@ -71,6 +71,7 @@ func (list ranges) set() (set slot.Set) {
 type batch struct {
 	Previous string  `json:"previous,omitempty"` // name of an older batch, by which the loss of that one is noticed
 	Points   []point `json:"points"`
+	EveryMs  int64   `json:"every_ms,omitempty"` // the writer's Options.UploadEvery
 }
 
 // reading is what a master has said in one pass of a round. A pass begins when the one before has ended.

@@ -91,7 +91,7 @@ func (repo Repository) Run(ctx context.Context, o Options, stats *Stats) error {
 	o.BaseEvery, o.UploadEvery = cmp.Or(o.BaseEvery, DefaultBaseEvery), cmp.Or(o.UploadEvery, DefaultUploadEvery)
 	o.PointEvery = cmp.Or(o.PointEvery, DefaultPointEvery)
 	r := &runner{Options: o, bases: make(chan struct{}, basesAtOnce), streams: map[string]*stream{},
-		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: newName(), wake: make(chan struct{}, 1)}}
+		archive: &archive{Repository: repo, log: o.Log, stats: stats, writer: newName(), everyMs: o.UploadEvery.Milliseconds(), wake: make(chan struct{}, 1)}}
 	ctx, cancel := context.WithCancel(store.WithObserver(ctx, store.Observer{
 		Failed: func() { stats.StoreErrors.Add(1) },
 		Notice: func(text string) { o.Log.Warningf("%s", text) },

@@ -1,0 +1,25 @@
+package backup
+
+import (
+	"testing"
+	"time"
+)
+
+func TestPointsAreOverdueOnlyAfterTwoUploads(t *testing.T) {
+	const none = 0
+	for _, c := range []struct {
+		runs, age time.Duration
+		want      string
+	}{
+		{time.Hour, 6 * time.Minute, "POINT"}, {time.Hour, 11 * time.Minute, "OVERDUE"},
+		{time.Minute, time.Hour, "POINT"}, {time.Minute, none, "POINT"}, {time.Hour, none, "OVERDUE"},
+	} {
+		r := &runner{Options: Options{UploadEvery: 5 * time.Minute}, archive: &archive{stats: &Stats{}}, began: time.Now().Add(-c.runs)}
+		if c.age != none {
+			r.stats.NewestPointMs.Store(time.Now().Add(-c.age).UnixMilli())
+		}
+		if have := r.report(); have[0] != c.want || (have[1] == "-1") != (c.age == none) {
+			t.Errorf("%+v: %v", c, have)
+		}
+	}
+}
