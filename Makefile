@@ -452,7 +452,7 @@ hosts-test: package bin/kvorum-$(RELEASED).deb
 	@tools/deps.sh hosts
 	KVORUM_STRICT=1 KVORUM_HOSTS="$$(mktemp -u -p /var/tmp kvorum-hosts.XXXXXX)" $(GOTEST) -timeout 7200s -count=1 -v $(TESTFLAGS) \
 		-exec "'$(CURDIR)/tools/hosts.sh' with '$(CURDIR)/dist/kvorum_$(VERSION)_$(shell $(GO) env GOARCH).deb'" ./test/production -hosts \
-		-released '$(CURDIR)/bin/kvorum-$(RELEASED).deb'
+		-released '$(CURDIR)/bin/kvorum-$(RELEASED).deb' -tarball '$(CURDIR)/dist/kvorum-$(VERSION)-linux-$(shell $(GO) env GOARCH).tar.gz'
 
 # With that release's own units and maintainer scripts.
 bin/kvorum-$(RELEASED).deb: bin/kvorum-$(RELEASED)

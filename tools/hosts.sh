@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # usage: tools/hosts.sh COMMAND [ARGUMENT]...
 #
-# Debian hosts with systemd, sshd and the package, on a network of their own: a, b and c (10.70.0.1 to 3), the spare host d,
-# which only `boot d` starts, and the operator's machine, desk. The user ops has sudo and ssh everywhere. Needs root.
+# Debian hosts with systemd, sshd and the package, on a network of their own: a, b and c (10.70.0.1 to 3), the spare hosts d, x, y and z,
+# which only `boot` starts, and the operator's machine, desk. The user ops has sudo and ssh everywhere. Needs root.
 #
 #   up FILE.deb            start desk, a, b and c, and leave them running
 #   run HOST [COMMAND]     a shell, or a line for it, as ops on a host; the package is in the home directory
@@ -26,7 +26,7 @@ base=$cache/hostroot
 KVORUM_HOSTS=$(realpath -m "${KVORUM_HOSTS:-$cache/hosts}")
 export KVORUM_HOSTS
 state=$KVORUM_HOSTS
-declare -A number=([a]=1 [b]=2 [c]=3 [d]=4 [desk]=10)
+declare -A number=([a]=1 [b]=2 [c]=3 [d]=4 [x]=5 [y]=6 [z]=7 [desk]=10)
 
 fail() { echo "hosts.sh: $*" >&2 && exit 1; }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvorum/base/usage"
+	"kvorum/programs/apply"
 	"kvorum/programs/backup"
 	"kvorum/programs/cli"
 	"kvorum/programs/dashboard"
@@ -27,7 +28,7 @@ func pages() map[string]*usage.Page {
 	return map[string]*usage.Page{
 		"backup": backup.Page(), "cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page(),
 		"dashboard": dashboard.Page(), "status": status.Page(), "shared": shared.Page(), "init": host.InitPage(), "host": host.Page(),
-		"up": up.Page(), "pod": pod.Page(),
+		"apply": apply.Page(), "up": up.Page(), "pod": pod.Page(),
 	}
 }
 

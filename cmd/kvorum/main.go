@@ -11,6 +11,7 @@ import (
 	"kvorum/nodes/cluster"
 	"kvorum/nodes/quorum"
 	"kvorum/process"
+	"kvorum/programs/apply"
 	"kvorum/programs/backup"
 	"kvorum/programs/check"
 	"kvorum/programs/cli"
@@ -36,6 +37,7 @@ usage: kvorum <program> [arguments]
 programs:
   up        start a local deployment: cluster, sentinel, replication, proxy, single
   init      write the configuration of a production deployment on several hosts
+  apply     install, change or upgrade all hosts of such a deployment, over ssh
   host      install, restart or stop this host's part of such a deployment
   cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
   shared    set users, settings and functions once for a whole deployment
@@ -112,6 +114,8 @@ func run(name, program string, args []string) int {
 		return shared.Main(args, server.Version, os.Stdin, os.Stdout, os.Stderr)
 	case "init":
 		return host.Init(args, server.Version, os.Stdout, os.Stderr)
+	case "apply":
+		return apply.Main(args, server.Version, os.Stdin, os.Stdout, os.Stderr)
 	case "host":
 		return host.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "up":

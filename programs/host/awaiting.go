@@ -63,7 +63,7 @@ func (s *session) awaitingRestart(etc directory) []service {
 func (s *session) announceRestarts(etc directory) error {
 	var runIDs []string
 	for _, a := range s.survey(s.awaitingRestart(etc)) {
-		s.say("%s gets its new configuration at the next: kvorum host restart", a.unit())
+		s.advise("%s gets its new configuration at the next: kvorum host restart", a.unit())
 		runIDs = append(runIDs, a.RunID)
 	}
 	_, err := etc.write(jsonFile(nodeinfo.AwaitingFile, runIDs))

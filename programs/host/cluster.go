@@ -63,7 +63,7 @@ func (s *session) formCluster() error {
 		return err
 	}
 	for _, a := range s.emptyMasters(s.own()) {
-		s.say("The shard of %s has no slots. To move its share there: kvorum cluster rebalance %[1]s --use-empty-masters", a.address())
+		s.advise("The shard of %s has no slots. To move its share there: kvorum cluster rebalance %[1]s --use-empty-masters", a.address())
 	}
 	return nil
 }

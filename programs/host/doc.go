@@ -1,6 +1,6 @@
 // Package host is kvorum init, which writes the files of a production deployment, and kvorum host, which runs them under systemd.
 //
-//	options ─► deployment.json ─► NAME/HOST/* ── scp ──► /etc/kvorum/* ─► units ─► join ─► settled
+//	options ─► deployment.json ─► NAME/HOST/* ── ssh ──► /etc/kvorum/* ─► units ─► join ─► settled
 //	           (init.go)          (render.go)            (install.go)              (cluster.go, sentinel.go)
 //
 // I1: generated files are merged, never overwritten, so what an operator or a node has changed in them stays (merge.go, pending.go).

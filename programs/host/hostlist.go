@@ -123,7 +123,7 @@ func (d *deployment) describeChanges(out io.Writer, before *deployment) {
 	case d.Shards < before.Shards:
 		changes.line("  %d of the %d shards remain, and take over all keys.", d.Shards, before.Shards)
 	case d.Shards > before.Shards:
-		changes.line("  There are %d shards instead of %d. A new one gets its slots from kvorum cluster rebalance.", d.Shards, before.Shards)
+		changes.line("  There are %d shards instead of %d. A new one gets its slots by a rebalancing.", d.Shards, before.Shards)
 	}
 	for _, m := range before.Hosts {
 		if d.isRemoved(m.Name) {
@@ -134,10 +134,10 @@ func (d *deployment) describeChanges(out io.Writer, before *deployment) {
 		changes.line("  Synchronous replication begins when all hosts are installed. Writes pause briefly.")
 	}
 	if d.MaxMemory != before.MaxMemory {
-		changes.line("  maxmemory goes from %s to %s, at the next kvorum host restart.", cmp.Or(before.MaxMemory, "0"), d.MaxMemory)
+		changes.line("  maxmemory goes from %s to %s, with a restart of each host.", cmp.Or(before.MaxMemory, "0"), d.MaxMemory)
 	}
 	if len(before.Hosts) > 0 && changes.Len() > 0 {
-		fmt.Fprintf(out, "\nWhat kvorum host install will change:\n%s", &changes)
+		fmt.Fprintf(out, "\nWhat will change:\n%s", &changes)
 	}
 }
 

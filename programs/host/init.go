@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"kvorum/base/quote"
 	"kvorum/rules/placement"
 )
 
@@ -318,22 +319,14 @@ func (p *project) nextSteps(out io.Writer, dir string, updated, removed []string
 	if p.Kind == clustered {
 		open = fmt.Sprintf("%s and %d to the clients and the hosts, and %s to the hosts only", ports(p.Port), p.Port+proxyOffset, ports(p.Port+busOffset))
 	}
-	fmt.Fprintf(out, "\n1. Open the TCP ports %s.\n2. With the kvorum package on each host, in any order:\n", open)
-	for i, host := range slices.Concat(updated, removed) {
-		if i == len(updated) {
-			fmt.Fprintln(out, "   Last, on a removed host that still runs:")
-		}
-		source, target := filepath.Join(dir, host), host
-		if strings.Contains(host, ":") {
-			target = "[" + host + "]"
-		}
-		fmt.Fprintf(out, "     scp -r %s %s: && ssh -t %s sudo kvorum host install %[3]s\n", source, target, host)
-	}
+	fmt.Fprintf(out, "\n1. Open the TCP ports %s.\n", open)
+	fmt.Fprintf(out, "2. Install the files of %s over ssh. With --package FILE, this also installs kvorum:\n", strings.Join(slices.Concat(updated, removed), ", "))
+	fmt.Fprintf(out, "     kvorum apply %s\n", quote.Shell(dir))
 	connection := filepath.Join(dir, connectionFile)
 	if !filepath.IsAbs(connection) {
 		connection = "$PWD/" + connection // the variable outlives a cd
 	}
-	fmt.Fprintf(out, "3. Check the result:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", connection, p.addresses(p.Port)[0])
+	fmt.Fprintf(out, "3. Connect the other tools:\n     export KVORUM_CONNECTION=%s\n     kvorum status %s\n", connection, p.addresses(p.Port)[0])
 	fmt.Fprintf(out, "4. Give the applications the addresses %s, and the credentials in %s.\n", strings.Join(p.seeds(), ","), filepath.Join(dir, appConnectionFile))
-	fmt.Fprintf(out, "   Clients without cluster or Sentinel support use port %d of any host.\n", p.Port+proxyOffset)
+	fmt.Fprintf(out, "   Clients without cluster or Sentinel support use port %d of any data host.\n", p.Port+proxyOffset)
 }

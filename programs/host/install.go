@@ -27,18 +27,8 @@ func (s *session) install(source directory) error {
 	if s.isRemoved(s.Host) {
 		return s.retire()
 	}
-	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant(), s.checkNotLost(), s.checkBackup(source)); err != nil {
-		return err
-	}
-	stockOn, err := s.checkStock()
+	stopped, stockOn, err := s.checkInstall(source, editable)
 	if err != nil {
-		return err
-	}
-	stopped := slices.DeleteFunc(s.own(), s.active)
-	if err := s.checkFree(stopped, stockOn); err != nil {
-		return err
-	}
-	if err := s.consultPeers(source, editable); err != nil {
 		return err
 	}
 
@@ -58,7 +48,7 @@ func (s *session) install(source directory) error {
 		return err
 	}
 	if len(changed) > 0 {
-		s.say("Installed in %s: %s", etc.path, strings.Join(changed, " "))
+		s.advise("Installed in %s: %s", etc.path, strings.Join(changed, " "))
 	}
 	if err := s.authenticate(etc); err != nil {
 		return err
@@ -85,6 +75,23 @@ func (s *session) install(source directory) error {
 	}
 	err = s.withBackup(func() error { return join(len(stopped) > 0, purged) })
 	return errors.Join(err, s.dataLoss)
+}
+
+// checkInstall makes the checks that need no installed file, and changes only editable. It returns the services that do not run, and
+// whether the package's single server is on.
+func (s *session) checkInstall(source directory, editable []file) (stopped []service, stockOn bool, err error) {
+	if err := cmp.Or(s.checkLocal(s.Host), s.checkOccupant(), s.checkNotLost(), s.checkBackup(source)); err != nil {
+		return nil, false, err
+	}
+	stockOn, err = s.checkStock()
+	if err != nil {
+		return nil, false, err
+	}
+	stopped = slices.DeleteFunc(s.own(), s.active)
+	if err := s.checkFree(stopped, stockOn); err != nil {
+		return nil, false, err
+	}
+	return stopped, stockOn, s.consultPeers(source, editable)
 }
 
 // consultPeers checks the files against the running deployment, and adapts them to it.
@@ -321,7 +328,7 @@ func (s *session) leaveToOthers(absent []absentHost) (unreachable error) {
 			unreachable = errors.Join(unreachable, host.err)
 		}
 	}
-	s.say("%s is installed. %s forms when kvorum host install has also run on %s.", s.Host, s.Name, strings.Join(names, ", "))
-	s.say("If you have already run it there, those hosts do not answer: start their services or open port %d, and repeat this command.", s.Port)
+	s.advise("%s is installed. %s forms when kvorum host install has also run on %s.", s.Host, s.Name, strings.Join(names, ", "))
+	s.advise("If you have already run it there, those hosts do not answer: start their services or open port %d, and repeat this command.", s.Port)
 	return unreachable
 }

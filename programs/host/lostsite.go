@@ -128,7 +128,7 @@ func (s *session) announceRestore() error {
 	if !s.isFounded() {
 		return nil
 	}
-	s.say("%s waits for its data, and has no backup until then. Run on %s: kvorum host restore", s.Name, s.Backup.Host)
+	s.advise("%s waits for its data, and has no backup until then. Run on %s: kvorum host restore", s.Name, s.Backup.Host)
 	return s.shareUnlessRestored(rules.Entry{Key: restoreKey, Value: "off sanitize-payload resetchannels -@all"})
 }
 

@@ -183,7 +183,7 @@ func InitPage() *usage.Page {
 		Name: "kvorum init", Summary: "write the configuration of a production deployment",
 		Usage: []string{"cluster|sentinel NAME --hosts HOST,... [OPTION]..."},
 		About: []string{
-			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum host install takes. It looks up the addresses for new certificates, but contacts no host.",
+			"Writes the directory NAME with a CA, passwords, connection files, and a directory for each host, which kvorum apply installs. It looks up the addresses for new certificates, but contacts no host.",
 			"Run again, it keeps the secrets, your edits and the options that you do not repeat. It can add, replace and remove hosts, add a standby site, turn on --sync, renew certificates, and change --maxmemory and --zones.",
 		},
 		Commands: []usage.Command{
@@ -198,7 +198,7 @@ func InitPage() *usage.Page {
 			{Line: "kvorum init cluster shop --standby-hosts x,y,z", Does: "Add a standby site"},
 			{Line: "kvorum init cluster shop --renew", Does: "Renew its certificates"},
 		},
-		SeeAlso: []string{"kvorum-host"},
+		SeeAlso: []string{"kvorum-apply", "kvorum-host"},
 	}, initGroups())
 }
 
@@ -207,9 +207,11 @@ func Page() *usage.Page {
 	return usage.Describe(usage.Page{
 		Name: "kvorum host", Summary: "install, restart or stop this host's part of a deployment",
 		Usage: []string{"COMMAND [OPTION]..."},
-		About: []string{"The commands need root and systemd, ask no questions, and can be repeated. Restart or stop one host at a time."},
+		About: []string{"kvorum apply runs these commands on all hosts. They need root and systemd, ask no questions, and can be repeated. Restart or stop one host at a time."},
 		Commands: []usage.Command{
 			{Name: "install", Args: "DIR", Help: "install or update the files from kvorum init, start the services, and form, join or leave the deployment",
+				Example: "shop/a", Sections: []string{"Options"}},
+			{Name: "examine", Args: "DIR [BINARY]", Help: "make the checks of install, also with another kvorum binary, and print as JSON what is left to do",
 				Example: "shop/a", Sections: []string{"Options"}},
 			{Name: "restart", Help: "fail the masters over, restart or start the services, and wait until all is in sync",
 				Example: "--timeout 900", Sections: []string{"Options"}},
@@ -223,7 +225,7 @@ func Page() *usage.Page {
 			{Line: "sudo kvorum host install shop/app_proxy", Does: "Set up the proxy on an application host"},
 			{Line: "sudo kvorum host restart", Does: "Run a newly installed version"},
 		},
-		SeeAlso: []string{"kvorum-init"},
+		SeeAlso: []string{"kvorum-init", "kvorum-apply"},
 	}, hostGroups())
 }
 
@@ -304,14 +306,14 @@ func initWith(lookup resolve.LookupFunc, args []string, version string, stdout, 
 		o.lookup = lookup
 		err = initialize(o, func(string) root { return "/" }, stdout)
 	}
-	return exit(InitPage(), err, version, stdout, stderr)
+	return Exit(InitPage(), err, version, stdout, stderr)
 }
 
 // Main runs kvorum host, and returns its exit status.
 func Main(args []string, version string, stdout, stderr io.Writer) int {
 	// A broken ssh connection must not end this command, or its systemctl, between stopping and starting.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-	return exit(Page(), run(args, thisMachine, stdout), version, stdout, stderr)
+	return Exit(Page(), run(args, thisMachine, stdout), version, stdout, stderr)
 }
 
 func run(args []string, open func() (machine, error), out io.Writer) error {
@@ -331,8 +333,12 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 		command = s.restart
 	case slices.Equal(words, []string{"stop"}):
 		command = s.stop
+	case len(words) == 2 && words[0] == "examine":
+		command = func() error { return s.examine(directory{path: words[1]}, "") }
+	case len(words) == 3 && words[0] == "examine":
+		command = func() error { return s.examine(directory{path: words[1]}, absolute(words[2])) }
 	case len(words) != 2 || words[0] != "install":
-		return errors.New("expected install DIR, restart, stop or restore. See kvorum host --help")
+		return errors.New("expected install DIR, examine DIR, restart, stop or restore. See kvorum host --help")
 	default:
 		command = func() error { return s.install(directory{path: words[1]}) }
 	}
@@ -340,16 +346,20 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	defer s.disconnect()
+	if words[0] == "examine" { // a dry run must not make another operator's step fail
+		return command()
+	}
 	unlock, err := s.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	defer s.disconnect()
 	return command()
 }
 
-func exit(page *usage.Page, err error, version string, stdout, stderr io.Writer) int {
+// Exit prints the help, the version or the error that a program has ended with, and returns the exit status.
+func Exit(page *usage.Page, err error, version string, stdout, stderr io.Writer) int {
 	switch shown, _ := errors.AsType[usage.Shown](err); {
 	case shown == "--version":
 		fmt.Fprintln(stdout, page.Name, version)

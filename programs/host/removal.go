@@ -48,15 +48,15 @@ func (s *session) silentHost() (string, error) {
 // leavesChangeToOthers reports whether a change has to wait for the installation of another host, and says so.
 func (s *session) leavesChangeToOthers(leavers []service) bool {
 	if host, err := s.silentHost(); err != nil {
-		s.say("%s is installed. %s changes when kvorum host install has also run on %s.", s.Host, s.Name, host)
-		s.say("If it has, check its services and the firewall, and repeat this command: %v", err)
+		s.advise("%s is installed. %s changes when kvorum host install has also run on %s.", s.Host, s.Name, host)
+		s.advise("If it has, check its services and the firewall, and repeat this command: %v", err)
 		return true
 	}
 	for _, a := range s.survey(leavers) {
 		if a.err == nil {
-			s.say("%s is installed. %s still runs, and leaves %s when kvorum host install has also run there.", s.Host, a.host, s.Name)
+			s.advise("%s is installed. %s still runs, and leaves %s when kvorum host install has also run there.", s.Host, a.host, s.Name)
 			if lacking, _ := s.syncProgress(); len(lacking) > 0 {
-				s.say("Synchronous replication does not begin before that.")
+				s.advise("Synchronous replication does not begin before that.")
 			}
 			return true
 		}

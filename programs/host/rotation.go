@@ -126,7 +126,7 @@ func (s *session) leavesRenewalToOthers() bool {
 		return err
 	})
 	if hosts != nil {
-		s.say("%s is installed. The certificates of %s have expired: run kvorum host install there too, with the files of kvorum init --renew.",
+		s.advise("%s is installed. The certificates of %s have expired: run kvorum host install there too, with the files of kvorum init --renew.",
 			s.Host, strings.Join(hosts, ", "))
 	}
 	return hosts != nil

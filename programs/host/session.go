@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,6 +47,16 @@ type session struct {
 }
 
 func (s *session) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
+
+// AppliedVariable is set in the environment of the commands that kvorum apply runs.
+const AppliedVariable = "KVORUM_APPLY"
+
+// advise is say for what only an operator who takes the steps by hand needs to know.
+func (s *session) advise(format string, args ...any) {
+	if os.Getenv(AppliedVariable) == "" {
+		s.say(format, args...)
+	}
+}
 
 func readManifest(dir directory) (m manifest, err error) {
 	if err := dir.readJSON(hostFile, &m); err != nil {

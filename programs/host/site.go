@@ -105,7 +105,7 @@ func (s *session) joinSites(started, purged bool) error {
 			return closed
 		}
 		if len(absent) > 0 {
-			defer s.say("If %s has never run, --force on a host of site %s forms it without the other site.", s.Name, s.siteName(false))
+			defer s.advise("If %s has never run, --force on a host of site %s forms it without the other site.", s.Name, s.siteName(false))
 			return s.leaveToOthers(absent)
 		}
 		if slices.ContainsFunc(nodes, func(a siteAnswer) bool { return a.err != nil }) {
@@ -215,7 +215,7 @@ func (s *session) addStandbys() error {
 			op.New = append(op.New, a.address())
 		case atStandby || !a.knowsSlots() || !a.isActive():
 		case a.Site.Name == "":
-			s.say("The standbys join when kvorum host install has also run on %s.", a.host)
+			s.advise("The standbys join when kvorum host install has also run on %s.", a.host)
 			return nil
 		case op.Node == "" || a.host != s.Host: // see spread
 			op.Node = a.address()

@@ -51,7 +51,7 @@ func (s *session) enableSync() error {
 	for _, watcher := range s.all(sentinel) {
 		user, _ := s.at(watcher.address())("ACL", "GETUSER", syncReadyUser) // empty if it is down
 		if !begun && len(user.Elems) == 0 {
-			s.say("Synchronous replication begins when kvorum host install has also run on %s.", watcher.host)
+			s.advise("Synchronous replication begins when kvorum host install has also run on %s.", watcher.host)
 			return nil
 		}
 	}

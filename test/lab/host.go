@@ -4,6 +4,7 @@ package lab
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"kvorum/client"
 	"kvorum/client/resolve"
 	"kvorum/client/topology"
+	"kvorum/programs/apply"
 	"kvorum/programs/cmdline/link"
 	"kvorum/programs/host"
 	"kvorum/test/lab/network"
@@ -28,6 +30,7 @@ type Host struct {
 	lab   *Lab
 	root  string
 	disk  disk
+	due   []apply.Action
 	shell *resolve.Resolver // the network of the test's own connections from this host
 
 	mu       sync.Mutex
@@ -63,12 +66,14 @@ func (h *Host) Services(kinds ...Kind) []*Service {
 func (h *Host) Masters() []*Service { return filter(h.Services(), (*Service).IsMaster) }
 
 // Run runs kvorum host.
-func (h *Host) Run(args ...string) error {
+func (h *Host) Run(args ...string) error { return h.runTo(h.lab.logOf(h.Name), args) }
+
+func (h *Host) runTo(out io.Writer, args []string) error {
 	h.lab.Note("%s: kvorum host %s", h.Name, strings.Join(args, " "))
 	p := h.Start()
 	p.BeforeWrite = h.lab.toolSends
 	defer p.Kill()
-	return host.Virtual{Root: h.root, Exec: h.exec, Network: p}.Run(args, h.lab.logOf(h.Name))
+	return host.Virtual{Root: h.root, Exec: h.exec, Network: p}.Run(args, out)
 }
 
 // Install runs kvorum host install.

@@ -15,7 +15,7 @@ func (t *trial) useAppProxy() {
 }
 
 func (t *trial) updateAppProxy() {
-	t.run("sudo install -o kvorum -m 600 shop/app_proxy/* /etc/kvorum; sudo systemctl reload kvorum-proxy@shop-app")
+	t.run("sudo kvorum host install shop/app_proxy")
 	t.useAppProxy()
 }
 
@@ -51,8 +51,7 @@ func (t *trial) rotateCA() {
 	t.startApplications()
 	t.updateAppProxy()
 
-	function, _, _ := strings.Cut(blocks[0], "\n")
-	t.blocks[heading] = []string{function + "\n", blocks[1]}
+	t.blocks[heading] = blocks[1:]
 	t.follow(heading)
 	t.updateAppProxy()
 	t.refuses("kvorum cli --cacert old-ca.crt -h a -p 6379 PING", "certificate")
@@ -77,16 +76,50 @@ END`)
 	t.updateAppProxy()
 }
 
+// loseSite destroys the hosts b, c and d, and keeps only the backup's repository. It has all writes from before a marker.
+func (t *trial) loseSite() {
+	t.stopApplications()
+	t.run("kvorum shared set user app -flushall; kvorum cli -h b -p 6629 SET marker last")
+	t.eventually("ssh d 'sudo rm -f m.rdb; sudo kvorum backup restore /srv/backup --rdb m.rdb --match marker && sudo grep -q marker m.rdb'")
+	t.run("ssh d 'sudo systemctl kill -s STOP kvorum-backup; sudo tar -C /srv -c backup' >backup.tar")
+	t.power("kill", "b", "c", "d")
+	t.power("replace", "x", "y", "z")
+
+	initLine, _, _ := strings.Cut(t.blocks["A lost site"][0], "\n")
+	t.refuses(initLine+"; echo no | kvorum apply shop", "stay off")
+	t.refuses(applyAll, "kvorum host restore") // the repository is missing
+	t.run("ssh z sudo tar -C /srv -x <backup.tar")
+	writers := t.writers
+	t.writers = nil
+	t.follow("A lost site")
+
+	t.app.Addresses = strings.Fields(strings.NewReplacer("a:", "x:", "b:", "y:", "c:", "z:").Replace(strings.Join(t.app.Addresses, " ")))
+	reader := goRedis(t.T, t.app) // with the former CA and password
+	defer reader.Close()
+	for _, w := range writers {
+		if lost := w.countLost(t.T, reader); lost > 0 {
+			t.Errorf("the restore lacks %d writes of %s", lost, w.name)
+		}
+	}
+	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")
+	t.run("ssh z systemctl is-active kvorum-backup")
+}
+
+// copyIn copies a file of this machine into the home directory on a host.
+func (t *trial) copyIn(host, from, to string) {
+	file, err := os.Open(from)
+	must(t.T, err)
+	defer file.Close()
+	cmd := exec.Command("../../tools/hosts.sh", "run", host, "cat >"+to)
+	cmd.Stdin = file
+	must(t.T, cmd.Run())
+}
+
 // installReleased puts the released package in the place of the present one, which stays in the home directory.
 func (t *trial) installReleased(host string) {
-	deb, err := os.Open(*released)
-	must(t.T, err)
-	defer deb.Close()
-	cmd := exec.Command("../../tools/hosts.sh", "run", host, "cat >released.deb && sudo dpkg --purge kvorum && sudo rm -rf /var/lib/kvorum && sudo dpkg -i released.deb")
-	cmd.Stdin = deb
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	t.copyIn(host, *released, "released.deb")
+	t.empty(host)
+	t.run("ssh " + host + " sudo dpkg -i released.deb")
 }
 
 func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
@@ -99,30 +132,31 @@ func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
 			for _, host := range append([]string{"desk"}, threeHosts...) {
 				t.installReleased(host)
 			}
-			t.follow("Install")
+			initLine, _, _ := strings.Cut(t.blocks["Install"][0], applyAll)
+			t.run(initLine + "for host in a b c; do scp -r shop/$host $host:; ssh $host sudo kvorum host install $host; done")
 			t.startApplications()
 			t.run("sudo dpkg -i kvorum_*.deb")
+			t.refuses(applyAll, "older than kvorum apply")
 			t.follow("Upgrade")
-			out := t.run("kvorum init " + kind + " shop >/dev/null; for host in a b c; do scp -r shop/$host $host:; ssh $host sudo kvorum host install $host; done")
-			if strings.Contains(out, "host restart") {
-				t.Errorf("permissions need no restart:\n%s", out)
-			}
 			t.reboot("a")
 			t.run("kvorum init " + kind + " shop --adopt-defaults")
 			t.follow("Change settings")
-			t.rollBack()
+			t.rollBack(kind, "a b c")
 		})
 	}
 }
 
 // rollBack declines the defaults that the release lacks, and installs the released package as an upgrade would.
-func (t *trial) rollBack() {
-	t.run(`sed -i -z -E 's/,\s*"(restart-wait|spread-sooner)"//g' shop/deployment.json`)
-	t.readPage("production.md")
-	t.follow("Change settings")
-	t.run("mv released.deb kvorum_*.deb; sudo dpkg -i kvorum_*.deb")
-	t.readPage("production.md")
-	t.follow("Upgrade")
+func (t *trial) rollBack(kind, names string) {
+	const rollback = applyAll + " --package released.deb"
+	if t.cluster || t.sync {
+		t.refuses(rollback, "Nothing was changed")
+	}
+	t.run("kvorum init " + kind + " shop --decline restart-wait,spread-sooner; " + applyAll)
+	t.Log(t.run(rollback))
+	t.prints(rollback, "Nothing to change")
+	t.audit(false)
+	t.run("sudo dpkg -i released.deb")
 	t.run(`version=$(kvorum --version | cut -d ' ' -f 2)
-		for host in a b c; do kvorum cli -h $host -p 6379 INFO server | grep -F "kvorum_version:$version"; done`)
+		for host in ` + names + `; do kvorum cli -h $host -p 6379 INFO server | grep -F "kvorum_version:$version"; done`)
 }

@@ -23,6 +23,8 @@ import (
 
 var onHosts = flag.Bool("hosts", false, "the test runs under tools/hosts.sh, and may replace its hosts")
 
+const applyAll = "kvorum apply shop --yes"
+
 var threeHosts = []string{"a", "b", "c"}
 
 func must(t *testing.T, err error) {
@@ -77,7 +79,7 @@ func newTrial(t *testing.T) *trial {
 	}
 	logging.Disable()
 	tr := &trial{T: t}
-	tr.power("kill", "a", "b", "c", "d")
+	tr.power("kill", "a", "b", "c", "d", "x", "y", "z")
 	tr.power("replace", "desk", "a", "b", "c")
 	t.Cleanup(func() {
 		for _, host := range threeHosts {
@@ -110,6 +112,18 @@ func (t *trial) eventually(script string) {
 	await(t.T, "a command", func() error { _, err := desk(script); return err })
 }
 
+func (t *trial) prints(script, part string) {
+	t.Helper()
+	if out := t.run(script); !strings.Contains(out, part) {
+		t.Fatalf("%s: want %q, have:\n%s", script, part, out)
+	}
+}
+
+// empty removes kvorum from hosts that belong to no deployment.
+func (t *trial) empty(names string) {
+	t.run("for host in " + names + "; do ssh $host 'sudo dpkg --purge kvorum && sudo rm -rf /var/lib/kvorum && sudo userdel kvorum'; done")
+}
+
 func (t *trial) refuses(script, reason string) {
 	t.Helper()
 	if out, err := desk(script); err == nil || !strings.Contains(out, reason) {
@@ -126,9 +140,9 @@ func (t *trial) readPage(name string) {
 	if t.sync {
 		afterInit = " --sync" + afterInit
 	}
-	changes := []string{"a,b,c --sync\n", "a,b,c" + afterInit, " || break", ""}
+	changes := []string{"a,b,c --sync\n", "a,b,c" + afterInit, "witness c --sync\n", "witness c" + afterInit, "kvorum apply shop", applyAll}
 	if !t.cluster {
-		changes = append(changes, "init cluster", "init sentinel", "kvorum cluster ", ": ")
+		changes = append(changes, "init cluster", "init sentinel")
 	}
 	t.blocks = map[string][]string{}
 	for section := range strings.SplitSeq(strings.NewReplacer(changes...).Replace(string(page)), "\n## ") {
@@ -148,6 +162,9 @@ func (t *trial) follow(heading string) {
 	began := time.Now()
 	out := t.run(strings.Join(t.blocks[heading], ""))
 	t.Logf("== %s: %.0f s\n%s", heading, time.Since(began).Seconds(), out)
+	if strings.Contains(out, "The plan for") {
+		t.prints("kvorum apply shop --dry-run --package kvorum_*.deb", "Nothing to change")
+	}
 	delete(t.blocks, heading)
 	t.audit(false)
 }
@@ -215,6 +232,7 @@ func TestPage(t *testing.T) {
 }
 
 func (t *trial) followPage() {
+	t.empty("a b")
 	t.follow("Install")
 	t.startApplications()
 	t.follow("Connect applications")
@@ -262,14 +280,13 @@ func (t *trial) followPage() {
 	t.eventually("kvorum status d:6379")
 	t.changeHosts()
 	t.follow("Backup and dashboard")
-	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb; ssh c curl -fsS localhost:6619")
+	t.eventually("ssh c curl -fsS localhost:6619")
 	t.run("curl -fsS b:9121/metrics b:9122/metrics")
 	t.run(`for host in b c d; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`) // no user lacks a permission
 
-	t.writers = nil
-	t.power("replace", "a")
+	t.loseSite()
 	t.follow("Uninstall")
-	t.run(`ssh c '! pgrep -a kvorum && ! find /etc -name "kvorum*" 2>/dev/null | grep . && sudo test -d /var/lib/kvorum/shop-6379'`)
+	t.run(`ssh z '! pgrep -a kvorum && ! find /etc -name "kvorum*" 2>/dev/null | grep . && sudo test -d /var/lib/kvorum/shop-6379'`)
 	for heading := range t.blocks {
 		t.Errorf("the blocks below %q have not run", heading)
 	}
@@ -317,9 +334,6 @@ func TestAccidents(test *testing.T) {
 
 	t.follow("Backup and dashboard")
 	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb")
-	t.run("echo REPOSITORY=/opt/backup | ssh b sudo tee -a /etc/kvorum/backup.env; ssh b sudo systemctl start kvorum-backup")
-	t.eventually("ssh b sudo journalctl -u kvorum-backup | grep ReadWritePaths")
-	t.run("ssh b sudo systemctl stop kvorum-backup")
 
 	t.Log("== The directory is lost, and then a host")
 	t.power("replace", "c")
@@ -329,7 +343,7 @@ func TestAccidents(test *testing.T) {
 		ssh a sudo cat /etc/kvorum/host-ca.crt >>shop/ca.crt
 		for host in a b; do ssh $host sudo tee /etc/kvorum/host-ca.crt <shop/ca.crt; done`)
 	t.follow("Renew the certificates")
-	t.follow("Upgrade")
+	t.follow("Change settings")
 	t.run(`for host in a b c; do if kvorum cli -h $host -p 6379 ACL LOG | grep .; then exit 1; fi; done`)
 }
 

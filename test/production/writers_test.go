@@ -58,16 +58,22 @@ func (w *writer) record(n int, err error) {
 func (w *writer) audit(t *testing.T, reader redis.Cmdable) (lost int) {
 	t.Helper()
 	w.record(0, errors.New("no reply"))
-	var acked []int
 	await(t, "writes of "+w.name, func() error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		acked = slices.Clone(w.acked)
 		if w.streak <= sets {
 			return errors.New(w.lastError)
 		}
 		return nil
 	})
+	return w.countLost(t, reader)
+}
+
+func (w *writer) countLost(t *testing.T, reader redis.Cmdable) int {
+	t.Helper()
+	w.mu.Lock()
+	acked := slices.Clone(w.acked)
+	w.mu.Unlock()
 	stored := map[int]bool{}
 	for set := range sets {
 		var members []int

@@ -1,0 +1,196 @@
+package apply
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"kvorum/client/topology"
+	"kvorum/programs/host"
+)
+
+// run is one kvorum apply.
+type run struct {
+	Options
+	deployment *host.Inventory
+	connect    Connect
+	in         *bufio.Reader
+	out        io.Writer
+
+	listed  []*target // without the skipped hosts
+	leaving []*target
+}
+
+func (r *run) say(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }
+
+// Run applies a directory through the connections of connect.
+func Run(o Options, connect Connect, in *bufio.Reader, out io.Writer) error {
+	d, err := host.ReadInventory(o.Dir)
+	if err != nil {
+		return err
+	}
+	r := &run{Options: o, deployment: d, connect: connect, in: in, out: out}
+	defer func() {
+		for _, t := range slices.Concat(r.listed, r.leaving) {
+			t.Close()
+		}
+	}()
+
+	steps, err := r.agreeOnPlan()
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	if o.DryRun {
+		return nil
+	}
+	if err := r.carryOut(steps); err != nil {
+		return fmt.Errorf("%w\nThe later steps were not taken. To continue, repeat this command", err)
+	}
+	return r.showStatus(len(steps) > 0)
+}
+
+func (r *run) agreeOnPlan() ([]step, error) {
+	for _, phase := range []func() error{r.connectListed, r.examineListed, r.examineLeaving} {
+		if err := phase(); err != nil {
+			return nil, err
+		}
+	}
+	d, steps := r.deployment, plan(r.listed, r.leaving)
+	if d.Unrendered {
+		r.say("Note: the hosts' files in %s are from another version, or from before an edit of deployment.json. To update them: kvorum init %s %[1]s", r.Dir, d.Kind)
+	}
+	if r.RestoreAt != "" && !has(steps, restore) {
+		return nil, errors.New("--restore-at is for a lost site, and no restore is due. See kvorum backup restore")
+	}
+	if len(steps) == 0 {
+		r.say("Nothing to change.")
+		return nil, nil
+	}
+
+	r.say("\nThe plan for %s:\n%s", d.Name, describe(steps))
+	isNewSite := !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed })
+	if len(d.Lost) > 0 && isNewSite {
+		r.say("If the lost machines %s came back, applications could write to two deployments.", strings.Join(d.Lost, ", "))
+		if err := r.confirm("Will they stay off?"); err != nil {
+			return nil, err
+		}
+	}
+	return steps, r.confirm("Apply this plan?")
+}
+
+func (r *run) confirm(question string) error {
+	if r.Yes || r.DryRun {
+		return nil
+	}
+	fmt.Fprintf(r.out, "%s (yes/no): ", question)
+	answer, err := readAnswer(r.in)
+	if err != nil {
+		r.say("")
+		return fmt.Errorf("%w before the answer; --yes answers questions", err)
+	}
+	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+		return errors.New("the answer was not yes")
+	}
+	return nil
+}
+
+// connectListed takes one host at a time, since ssh and sudo may ask questions.
+func (r *run) connectListed() (failures error) {
+	d := r.deployment
+	for _, name := range slices.Concat(r.Skip, r.Force) {
+		if !slices.Contains(slices.Concat(d.Hosts, d.Removed), name) {
+			return fmt.Errorf("%s has no host %q", d.Name, name)
+		}
+	}
+	names := slices.DeleteFunc(slices.Clone(d.Hosts), func(name string) bool { return slices.Contains(r.Skip, name) })
+	if len(names) == 0 {
+		return errors.New("--skip names all hosts")
+	}
+
+	r.say("Examining %s.", strings.Join(names, ", "))
+	for _, name := range names {
+		h, err := r.connect(d, name)
+		switch {
+		case errors.Is(err, ErrUnreachable):
+			failures = errors.Join(failures, fmt.Errorf("%s is %w", name, err))
+		case err != nil:
+			return fmt.Errorf("%s: %w", name, err)
+		default:
+			r.listed = append(r.listed, &target{Host: h, name: name})
+		}
+	}
+	if failures != nil {
+		return fmt.Errorf("%w\nTo go on without a host, add --skip HOST. If it is gone for good, see kvorum init --remove", failures)
+	}
+	if r.DryRun {
+		return nil
+	}
+	for _, t := range slices.SortedFunc(slices.Values(r.listed), func(a, b *target) int { return strings.Compare(a.name, b.name) }) {
+		if err := t.Lock(); err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	return nil
+}
+
+func (r *run) forceOption(t *target) []string {
+	if slices.Contains(r.Force, t.name) {
+		return []string{"--force"}
+	}
+	return nil
+}
+
+func (r *run) installOptions(t *target) []string {
+	if r.Revert {
+		return append(r.forceOption(t), "--revert")
+	}
+	return r.forceOption(t)
+}
+
+func (r *run) examine(t *target) (err error) {
+	t.State, err = t.Examine(r.installOptions(t)...)
+	if err == nil && t.TooOld && (!t.Installed || len(t.Files) > 0) {
+		err = errors.New("that package is older than kvorum apply, so it serves only for a rollback. Apply the other changes with this version first")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", t.name, err)
+	}
+	return nil
+}
+
+func (r *run) examineListed() error { return errors.Join(topology.AskAll(r.listed, r.examine)...) }
+
+// examineLeaving contacts only the removed hosts of which a listed one still knows. They are not locked: a run with an older copy of
+// the directory may hold them while it waits for this one.
+func (r *run) examineLeaving() error {
+	d := r.deployment
+	for _, name := range d.Removed {
+		isKnown := slices.ContainsFunc(r.listed, func(t *target) bool { return slices.Contains(t.Leaving, name) })
+		if !isKnown || slices.Contains(slices.Concat(r.Skip, d.Lost), name) {
+			continue
+		}
+		h, err := r.connect(d, name)
+		if errors.Is(err, ErrUnreachable) {
+			r.say("The removed host %s is %v\nMake sure that it stays off.", name, err)
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+
+		t := &target{Host: h, name: name}
+		err = r.examine(t)
+		if err == nil && t.Installed {
+			r.leaving = append(r.leaving, t)
+			continue
+		}
+		t.Close()
+		if err != nil && !errors.Is(err, errNoBinary) {
+			return fmt.Errorf("%w\nIf that host is broken, switch it off", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,254 @@
+package apply
+
+// What the steps of a run are in a host's shell.
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvorum/programs/host"
+)
+
+const (
+	lockFile = "/run/kvorum-apply.lock"
+	// stateDir has the records of due steps, and unpacked packages: hardened systems execute nothing in /run and /tmp.
+	stateDir = "/var/lib/kvorum-apply"
+
+	debianBinary  = "/usr/bin/kvorum"
+	tarballBinary = "/usr/local/bin/kvorum"
+
+	// findBinary prints the program that the services run, or would run; nothing if there is none.
+	findBinary = `for b in $(sed -n 's|^ExecStart=\(/[^ ]*/kvorum\) .*|\1|p' /etc/systemd/system/kvorum@.service /lib/systemd/system/kvorum@.service 2>/dev/null) ` +
+		`$(command -v kvorum); do if [ -x "$b" ]; then echo "$b"; break; fi; done`
+)
+
+// fleet is what the connections of a run share.
+type fleet struct {
+	Options
+	packages []*packageFile
+	sudo     sudoPassword
+	out      io.Writer
+}
+
+// sshHost is a Host behind ssh.
+type sshHost struct {
+	*shell
+	fleet *fleet
+	name  string
+
+	source  string // the copy of its directory
+	scratch string // for the package
+	records string // what the names of this deployment's records begin with
+
+	prepared bool
+	binary   string       // "" while kvorum is not installed
+	next     *packageFile // unpacked and not installed yet, or nil
+}
+
+func (f *fleet) connect(d *host.Inventory, name string) (Host, error) {
+	s, err := openShell(name, &f.sudo)
+	if err != nil {
+		return nil, err
+	}
+	run := rand.Text()
+	return &sshHost{
+		shell: s, fleet: f, name: name, source: "/run/kvorum-apply." + run, scratch: stateDir + "/package." + run,
+		records: fmt.Sprintf("%s/%.8x.", stateDir, sha256.Sum256([]byte(d.ID))),
+	}, nil
+}
+
+func (h *sshHost) Source() string { return h.source }
+func (h *sshHost) Close()         { h.close() }
+
+func (h *sshHost) do(lines ...string) error {
+	_, err := h.output(strings.Join(lines, " && "))
+	return err
+}
+
+func (h *sshHost) Lock() error {
+	holder, err := h.output("umask 077; exec 9>>" + lockFile + "; umask 022; flock -n 9 || cat " + lockFile)
+	if err != nil {
+		return err
+	}
+	if holder != "" {
+		fmt.Fprintf(h.fleet.out, "Waiting for another kvorum apply, or the last step of an interrupted one, on %s: %s\n", h.name, holder)
+	}
+	return h.do("flock 9", `echo "${SUDO_USER:-root} since $(date), process $$" >`+lockFile)
+}
+
+// prepare copies the host's directory, and the package if the host needs it.
+func (h *sshHost) prepare(due []Action) (err error) {
+	cleanUp := command("rm", "-rf", h.source, h.scratch) + "; rmdir " + stateDir + " 2>/dev/null"
+	if err := h.do(command("trap", cleanUp, "EXIT"), "trap exit TERM", command("mkdir", "-m", "700", h.source)); err != nil {
+		return err
+	}
+	dir := filepath.Join(h.fleet.Dir, h.name)
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("%w. Create that directory, and repeat kvorum init", err)
+	}
+	for _, entry := range slices.DeleteFunc(entries, os.DirEntry.IsDir) {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err == nil {
+			err = h.upload(h.source+"/"+entry.Name(), content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := h.do(command("chmod", "-R", "go=", h.source)); err != nil {
+		return err
+	}
+
+	h.binary, err = h.output(findBinary)
+	if err != nil || len(h.fleet.packages) == 0 {
+		return err
+	}
+	p, err := h.choosePackage()
+	if err != nil {
+		return err
+	}
+	sum, _ := h.output(command("sha256sum", h.binary)) // empty without a binary
+	if strings.HasPrefix(sum, p.sha256) && !slices.Contains(due, installPackage) {
+		return nil
+	}
+	return h.unpack(p)
+}
+
+// choosePackage returns the package that replaces the host's binary. The other kind would be installed beside it.
+func (h *sshHost) choosePackage() (*packageFile, error) {
+	machine, err := h.output("uname -m")
+	if err != nil {
+		return nil, err
+	}
+	hasDebian := h.binary != "" && h.do(command("dpkg-query", "--search", h.binary)) == nil
+	takesDebian := hasDebian || h.binary == "" && h.do("command -v dpkg") == nil
+	for _, p := range h.fleet.packages {
+		if p.machine == machine && (p.isDebian && takesDebian || !p.isDebian && !hasDebian) {
+			return p, nil
+		}
+	}
+	if takesDebian {
+		return nil, fmt.Errorf("it needs a --package that is the Debian package for %s", machine)
+	}
+	return nil, fmt.Errorf("it needs a --package that is the tarball for %s", machine)
+}
+
+func (h *sshHost) uploaded() string { return h.scratch + "/package" }
+func (h *sshHost) unpacked() string { return h.scratch + "/usr/bin/kvorum" }
+
+func (h *sshHost) unpack(p *packageFile) error {
+	h.next = p
+	extract := command("tar", "-xzf", h.uploaded(), "--strip-components=1", "-C", h.scratch+"/usr")
+	if p.isDebian {
+		extract = command("dpkg-deb", "--extract", h.uploaded(), h.scratch)
+	}
+	return cmp.Or(h.do(command("mkdir", "-p", h.scratch+"/usr")), h.upload(h.uploaded(), p.content), h.do(extract))
+}
+
+// program describes a binary on the host.
+type program struct {
+	path, version string
+	examines      bool // it is not from before kvorum apply
+}
+
+func (h *sshHost) describe(path string) (p program, err error) {
+	if path == "" {
+		return p, nil
+	}
+	text, err := h.output(command(path, "--version"))
+	if _, scanErr := fmt.Sscanf(text, "kvorum %s", &p.version); scanErr != nil {
+		return p, fmt.Errorf("%s does not run: %w", path, cmp.Or(err, scanErr))
+	}
+	p.path, p.examines = path, h.do(command(path, "host", "--help")+" | grep -qw examine") == nil
+	return p, nil
+}
+
+func (h *sshHost) Examine(options ...string) (s State, err error) {
+	names, err := h.output(`for f in ` + h.records + `*; do if [ -e "$f" ]; then echo "${f##*.}"; fi; done`)
+	for name := range strings.FieldsSeq(names) {
+		s.Due = append(s.Due, Action(name))
+	}
+	if err == nil && !h.prepared {
+		h.prepared, err = true, h.prepare(s.Due)
+	}
+	if err != nil {
+		return s, err
+	}
+
+	installed, err := h.describe(h.binary)
+	final := installed
+	if h.next != nil { // which also repairs a broken binary
+		final, err = h.describe(h.unpacked())
+		s.Package = "kvorum " + final.version
+		if installed.version != "" {
+			s.Package += " in place of " + installed.version
+		}
+		options = append([]string{final.path}, options...)
+	}
+	s.TooOld = !final.examines
+	examiner := final
+	if s.TooOld { // a rollback
+		examiner = installed
+	}
+	switch {
+	case err != nil:
+		return s, err
+	case final.path == "":
+		return s, errNoBinary
+	case s.TooOld && len(h.fleet.packages) == 0:
+		return s, fmt.Errorf("its kvorum %s is older than kvorum apply. Upgrade it with --package FILE", final.version)
+	case !examiner.examines:
+		s.Installed = h.do("test -e /etc/kvorum/host.json") == nil
+		return s, nil
+	}
+
+	report, err := h.output(h.kvorum(examiner.path, append([]string{"host", "examine", h.source}, options...)))
+	if err != nil { // the operator knows only the original of the directory
+		return s, errors.New(strings.NewReplacer("kvorum host: ", "", h.source, filepath.Join(h.fleet.Dir, h.name)).Replace(err.Error()))
+	}
+	err = json.Unmarshal([]byte(report[strings.LastIndexByte(report, '\n')+1:]), &s.Report)
+	return s, err
+}
+
+// detached ends a line whose processes must neither read the shell's input, nor keep its lock.
+const detached = " </dev/null 9>&-"
+
+func (h *sshHost) kvorum(binary string, args []string) string {
+	return host.AppliedVariable + "=1 KVORUM_CONNECTION=/etc/kvorum/admin.connection " + command(append([]string{binary}, args...)...) + detached
+}
+
+func (h *sshHost) Run(out io.Writer, args ...string) error {
+	return h.run(out, h.kvorum(h.binary, args))
+}
+
+func (h *sshHost) InstallPackage() error {
+	isDebian := h.next.isDebian
+	h.next = nil
+	if isDebian {
+		h.binary = debianBinary
+		log := command(h.scratch + "/log") // dpkg would give up halfway if its output broke
+		return h.do(command("dpkg", "--force-confdef", "--force-confold", "--install", h.uploaded()) + detached + " >" + log + " 2>&1 || ! cat " + log)
+	}
+	h.binary = cmp.Or(h.binary, tarballBinary)
+	staged := h.binary + ".new"
+	return h.do(command("cp", "-r", h.scratch+"/usr/share/.", "/usr/local/share"),
+		command("install", "-D", h.unpacked(), staged), command("sync", staged), command("mv", "-f", staged, h.binary))
+}
+
+func (h *sshHost) Record(a Action, due bool) error {
+	record := h.records + string(a)
+	if !due {
+		return h.do(command("rm", "-f", record))
+	}
+	return h.do(command("mkdir", "-p", stateDir), command("touch", record), command("sync", stateDir))
+}

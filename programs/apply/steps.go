@@ -1,0 +1,137 @@
+package apply
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"kvorum/client"
+)
+
+const (
+	// After a change, kvorum status may report what the nodes have not told each other yet.
+	statusPatience = 20 * time.Second
+	statusEvery    = 2 * time.Second
+)
+
+// carryOut takes the steps, until one fails.
+func (r *run) carryOut(steps []step) error {
+	for _, t := range r.listed {
+		if !t.AddsShards {
+			continue
+		}
+		if err := t.Record(rebalance, true); err != nil { // afterwards, an uneven cluster may be what the operator wants
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	for i, s := range steps {
+		r.say("[%d/%d] %s", i+1, len(steps), s)
+		if err := r.take(s.action, s.on); err != nil {
+			return fmt.Errorf("step %d has failed on %s: %w", i+1, s.on.name, err)
+		}
+	}
+	return nil
+}
+
+func (r *run) take(a Action, t *target) error {
+	switch a {
+	case installPackage:
+		isListed := slices.Contains(r.listed, t)
+		if err := cmp.Or(t.Record(install, isListed && !t.TooOld), t.Record(restart, isListed && t.Installed)); err != nil {
+			return err
+		}
+		return recorded(t, a, t.InstallPackage)
+	case retire:
+		return r.install(t)
+	case conclude:
+		now, err := t.Examine(r.installOptions(t)...)
+		if err != nil || !now.Unfinished {
+			return err
+		}
+		return r.take(install, t)
+	case install:
+		return recorded(t, a, func() error { return r.install(t) })
+	case restart:
+		if err := r.kvorum(t, append([]string{"host", "restart"}, r.forceOption(t)...)...); err != nil {
+			return err
+		}
+		return t.Record(restart, false)
+	case rebalance:
+		return r.rebalance(t)
+	}
+	options := r.forceOption(t)
+	if r.RestoreAt != "" {
+		options = append(options, "--at", r.RestoreAt)
+	}
+	return r.kvorum(t, append([]string{"host", "restore"}, options...)...)
+}
+
+// recorded takes a step that stays due until it has succeeded.
+func recorded(t *target, a Action, do func() error) error {
+	if err := t.Record(a, true); err != nil {
+		return err
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	return t.Record(a, false)
+}
+
+func (r *run) install(t *target) error {
+	return r.kvorum(t, append([]string{"host", "install", t.Source()}, r.installOptions(t)...)...)
+}
+
+func (r *run) rebalance(t *target) error {
+	hosts := r.deployment.Hosts // the host's own name may lead to a loopback address
+	entry := client.Address(hosts[slices.IndexFunc(hosts, func(name string) bool { return name != t.name })], r.deployment.Port)
+	err := r.kvorum(t, "cluster", "rebalance", entry, "--use-empty-masters", "--resume", "--yes")
+	if err == nil {
+		err = r.kvorum(t, "cluster", "spread", entry, "--move-replicas", "--yes")
+	}
+	for _, each := range r.listed {
+		if err == nil {
+			err = each.Record(rebalance, false)
+		}
+	}
+	return err
+}
+
+func (r *run) kvorum(t *target, args ...string) error {
+	if err := t.Run(indented{r.out}, args...); err != nil {
+		return fmt.Errorf("kvorum %s %s: %w", args[0], args[1], err)
+	}
+	return nil
+}
+
+// indented sets a host's output off from the steps. It gets whole lines.
+type indented struct{ out io.Writer }
+
+func (w indented) Write(lines []byte) (int, error) {
+	for line := range strings.Lines(string(lines)) {
+		fmt.Fprint(w.out, "      ", line)
+	}
+	return len(lines), nil
+}
+
+func (r *run) showStatus(changed bool) error {
+	t := r.listed[0]
+	for began := time.Now(); ; time.Sleep(statusEvery) {
+		var text strings.Builder
+		err := t.Run(&text, "status")
+		if errors.Is(err, ErrUnreachable) {
+			return fmt.Errorf("no step is left, but %s is %w", t.name, err)
+		}
+		if err != nil && changed && time.Since(began) < statusPatience {
+			continue
+		}
+		fmt.Fprintf(r.out, "\n%s", &text)
+		if err != nil {
+			return errors.New("no step is left, but kvorum status reports problems")
+		}
+		return nil
+	}
+}

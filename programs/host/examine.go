@@ -1,0 +1,173 @@
+package host
+
+// kvorum host examine makes the checks of an installation, and reports what is left to do. It changes nothing.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"kvorum/config"
+)
+
+// Report is the output of kvorum host examine. kvorum apply of other versions reads it, so fields are only added.
+type Report struct {
+	Installed bool `json:"installed"`
+	Masters   int  `json:"masters"` // those that a restart would fail over
+
+	// What kvorum host install would do.
+	Files      []string `json:"files,omitempty"`
+	Settings   []string `json:"settings,omitempty"`   // the changes in these files, for people
+	Start      []string `json:"start,omitempty"`      // units
+	Leaving    []string `json:"leaving,omitempty"`    // removed hosts that are still members, or run
+	Unfinished bool     `json:"unfinished,omitempty"` // the deployment has not formed, or is in the middle of a change
+	AddsShards bool     `json:"addsShards,omitempty"`
+
+	// What would be due afterwards.
+	Restart []string `json:"restart,omitempty"` // units
+	Restore bool     `json:"restore,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// examine is kvorum host examine. program is the binary that is about to be installed, or "".
+func (s *session) examine(source directory, program string) error {
+	var warnings strings.Builder
+	out := s.out
+	s.out = &warnings
+	r, err := s.report(source, program)
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(warnings.String()) {
+		r.Warnings = append(r.Warnings, strings.TrimSpace(line))
+	}
+	return json.NewEncoder(out).Encode(r)
+}
+
+func (s *session) report(source directory, program string) (*Report, error) {
+	fixed, editable, err := s.readSource(source)
+	if err == nil {
+		err = s.checkRevision(source)
+	}
+	if err != nil {
+		return nil, err
+	}
+	before, missing := readManifest(directory{path: s.etc("")})
+	r := &Report{Installed: missing == nil}
+	if s.isRemoved(s.Host) {
+		r.Installed = r.Installed && before.ID == s.ID && before.Host == s.Host // its name may belong to another machine by now
+		return r, nil
+	}
+
+	stopped, _, err := s.checkInstall(source, editable)
+	if err == nil {
+		err = s.authenticate(source)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, own := range stopped {
+		r.Start = append(r.Start, own.unit())
+	}
+	r.Restore = s.awaitsRestore()
+	if !r.Installed {
+		return r, nil
+	}
+	s.reportMembers(r, &before.deployment)
+	return r, s.reportFiles(r, fixed, editable, program)
+}
+
+// reportMembers compares the running deployment with the new manifest. before is the installed one.
+func (s *session) reportMembers(r *Report, before *deployment) {
+	leavers := s.leavers()
+	asynchronous, _ := s.syncProgress()
+	r.Unfinished = len(leavers)+len(asynchronous) > 0 || s.awaitsConversion() || !s.hasSites() && !s.isFounded()
+	r.AddsShards = s.Shards > before.Shards
+
+	for _, a := range s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel))) {
+		switch {
+		case a.host == s.Host && a.IsMaster():
+			r.Masters++
+		case s.isRemoved(a.host) && (a.err == nil || before.index(a.host) >= 0):
+			leavers = append(leavers, a.service)
+		}
+	}
+	for _, leaver := range leavers {
+		r.Leaving = appendNew(r.Leaving, leaver.host)
+	}
+}
+
+// reportFiles installs into a temporary copy of /etc/kvorum.
+func (s *session) reportFiles(r *Report, fixed, editable []file, program string) error {
+	user, err := s.user()
+	if err != nil {
+		return err
+	}
+	etc := directory{s.etc(""), user}
+	trial, changed, err := s.trial(etc, fixed, editable, s.out)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(trial.path)
+
+	r.Files = changed
+	if program == "" { // otherwise the package decides about the units
+		r.Files = append(r.Files, s.outdatedUnits()...)
+	}
+	pending := s.awaitingRestart(trial)
+	for _, own := range s.own() {
+		if slices.Contains(pending, own) || s.runsReplacedBinary(own) {
+			r.Restart = append(r.Restart, own.unit())
+		}
+		if before, err := etc.read(own.file()); err == nil {
+			after, _ := trial.read(own.file()) // it has just been written
+			r.Settings = appendNew(r.Settings, changedSettings(before, after)...)
+		}
+	}
+
+	s.binary = cmp.Or(program, s.binary)
+	return s.rehearse(etc, fixed, editable)
+}
+
+// runsReplacedBinary reports whether kvorum has been installed again since a service started.
+func (m machine) runsReplacedBinary(s service) bool {
+	pid, _ := m.exec("systemctl", "show", "--value", "--property=MainPID", s.unit())
+	target, _ := os.Readlink(m.path("proc/" + pid + "/exe")) // empty if it does not run
+	return strings.HasSuffix(target, " (deleted)")
+}
+
+// changedSettings describes how two versions of a file differ. It shows only values that are known to be no secrets.
+func changedSettings(before, after string) (changes []string) {
+	for line := range strings.Lines(after + "\n" + before) {
+		name := directiveOf(line)
+		if name == "" || valueOf(before, name) == valueOf(after, name) {
+			continue
+		}
+		shown := func(content string) string {
+			words := strings.Fields(linesOf(content, name))
+			if len(words) == 0 {
+				return "the default"
+			}
+			return strings.Join(words[1:], " ")
+		}
+		if directive, known := config.Lookup(name); known && directive.Flags&config.Sensitive == 0 {
+			changes = appendNew(changes, fmt.Sprintf("%s changes from %s to %s", name, shown(before), shown(after)))
+		} else {
+			changes = appendNew(changes, strings.TrimSuffix(name, ":")+" changes")
+		}
+	}
+	return changes
+}
+
+func appendNew(list []string, more ...string) []string {
+	for _, element := range more {
+		if !slices.Contains(list, element) {
+			list = append(list, element)
+		}
+	}
+	return list
+}

@@ -1,0 +1,52 @@
+//go:build portable
+
+package lab
+
+import (
+	"strings"
+	"testing"
+)
+
+// converge applies the directory, and checks that a second run has nothing to do. It returns the output of the first.
+func (l *Lab) converge(off ...*Host) string {
+	l.T.Helper()
+	first, err := l.Apply(off...)
+	l.Must(err)
+	second, err := l.Apply(off...)
+	l.Must(err)
+	l.Must(mismatch(second, "Nothing to change"))
+	return first
+}
+
+func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
+	long(t)
+	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
+		l.Init(kind + " --hosts a.test,b.test,c.test")
+		l.converge()
+		data := &dataset{lab: l}
+		data.grow()
+
+		l.change(nil, "--renew")
+		l.Must(mismatch(l.converge(), "No server restarts"))
+		l.change(nil, "--maxmemory 1gb")
+		l.Must(mismatch(l.converge(), "maxmemory changes from the default to 1gb"))
+		for _, s := range l.Services(Server) {
+			l.Must(mismatch(flatten(s.Must("CONFIG", "GET", "maxmemory")), "1073741824"))
+		}
+
+		l.change(nil, "--hosts d.test")
+		if strings.Contains(l.converge(), "move slots") != l.isClustered() {
+			l.T.Fatal("a cluster, and only that, is rebalanced")
+		}
+		l.wantChanged(data)
+		l.change(l.masterHost(), "--sync")
+		l.converge()
+		l.wantChanged(data)
+
+		dead := l.masterHost()
+		PowerOff(dead)
+		l.change(dead, "--hosts e.test")
+		l.converge(dead)
+		l.wantChanged(data)
+	})
+}
