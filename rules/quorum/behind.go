@@ -213,14 +213,19 @@ func (m *Machine) needsMark(id string, s syncState) bool {
 	case g.marks(id) && g.Fsyncs != m.state.ID: // the mark is another master's, or a salvage has set it
 		return true
 	}
-	return m.isFailing(id) && slices.ContainsFunc(g.Lists, func(l List) bool { return l.canMark(id) })
+	return m.isFailing(id) && slices.ContainsFunc(g.Lists, func(l List) bool { return m.mayMark(&l, id) })
+}
+
+// mayMark is canMark for a master, which may be in no list yet. It must not make an absent member the only one that can be elected.
+func (m *Machine) mayMark(l *List, id string) bool {
+	return l.canMark(id) && slices.ContainsFunc(l.dataMembers(), func(other string) bool { return other != id && m.isPresent(other) })
 }
 
 func (m *Machine) mark(id string) {
 	g := m.state.Group
 	g.Lists, g.Fsyncs = slices.Clone(g.Lists), m.state.ID
 	for i := range g.Lists {
-		if g.Lists[i].canMark(id) {
+		if m.mayMark(&g.Lists[i], id) {
 			g.Lists[i].Behind = id
 		}
 	}

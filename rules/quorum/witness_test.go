@@ -80,7 +80,7 @@ func (w *world) inSync() *server {
 func (w *world) cutPower(s *server) {
 	second := slices.ContainsFunc(w.servers, func(o *server) bool { return o != s && !o.isWitness && (!o.up || !o.m.data.complete) })
 	isLost := func(mb Member) bool { return w.servers[mb.At.Port].disk.ID != mb.ID }
-	needsSalvage := slices.ContainsFunc(s.disk.Group.DataMembers(), isLost) && (s.disk.Group.Fsyncs != s.disk.ID || s.disk.Intact == "")
+	needsSalvage := slices.ContainsFunc(s.disk.Group.DataMembers(), isLost) && (!s.m.rule.Alone || s.disk.Intact == "")
 	if !s.up || needsSalvage || second && s.outdated != nil {
 		return
 	}
@@ -153,6 +153,9 @@ func (w *world) healWitnessGroup() {
 	clear(w.cut)
 	w.slow = false
 	w.runUntil(6000, nil)
+	for _, s := range w.servers {
+		s.post(Stopping{}) // a pause may have swapped the two orders
+	}
 	for i := range 2 * len(w.servers) {
 		before, master := w.writes, w.leader()
 		if master == nil || master.m.state.Group.Name != w.group {
@@ -211,7 +214,7 @@ func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
 		{"W1", awaitWitness, 0, 27}, {"W2", witnessPromise, 0, 166}, {"W3", heedMark, 0, 24}, {"W4", inheritMark, 0, 1007},
-		{"W6 while alone", fsyncAlone, 0, 3}, {"Q7", awaitLeases, 0, 1454}, {"Q8", doubtRestart, 0, 8},
+		{"W6 while alone", fsyncAlone, 0, 3}, {"Q7", awaitLeases, 0, 3336}, {"Q8", doubtRestart, 0, 8},
 	})
 	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 56}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 7}})
 }
@@ -260,6 +263,21 @@ func TestMarkedReplicaNeedsASalvage(t *testing.T) {
 	master.start()
 	if !w.runUntil(10_000, func() bool { return w.inSync() == replica }) {
 		t.Error("the former master does not rejoin", w.fault)
+	}
+}
+
+func TestSpareAsMasterDoesNotMarkTheOnlyLiveMember(t *testing.T) {
+	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
+	w.addServer(0)
+	w.runUntil(1000, nil)
+	live, spare := w.servers[0], w.servers[3]
+	w.servers[1].crash(true)
+	w.cut[[2]int{3, 1}] = true
+	live.post(Stopping{On: true})
+	spare.post(Lead{})
+	w.runUntil(3000, nil)
+	if w.leader() != spare || !w.serves(1000) {
+		t.Error("the spare does not serve", w.fault)
 	}
 }
 

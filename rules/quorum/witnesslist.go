@@ -92,7 +92,7 @@ func (m *Machine) witnessAnswered(e *Answered) bool {
 
 // configuredWitness returns the ID of the witness that answers at min-sync-witness, "" if none does.
 func (m *Machine) configuredWitness() string {
-	if w := m.leading.witnessLink(m.cfg.Witness); w != nil {
+	if w := m.leading.witnessLink(m.cfg.Witness); w != nil && m.isPresent(w.id) {
 		return w.id
 	}
 	return ""

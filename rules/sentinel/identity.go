@@ -76,6 +76,11 @@ func (n *Node) admit(s *nodeinfo.Status) bool {
 			w.own.addDataset(s.Identity.Dataset)
 		}
 	}
+
+	// If a master with a witness has lost its files, only one server can name the group, and after a salvage that one is no replica.
+	if w.own.group == "" && n.admitted && s.Group.HasWitness() {
+		w.own.group = s.Group.Name
+	}
 	return true
 }
 

@@ -85,6 +85,9 @@ func (g *group) info(line func(name string, v any)) {
 	line("sync_group", cmp.Or(s.Group.Name, "none"))
 	line("sync_replicas_needed", g.cfg.K)
 	line("sync_members", len(s.Group.DataMembers()))
+	if s.Witness.ID != "" {
+		line("sync_witness", "id="+s.Witness.ID)
+	}
 }
 
 // damageServer restarts a server with some of its files lost.

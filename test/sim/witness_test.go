@@ -24,6 +24,18 @@ func TestSentinelsWithAWitness(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) { newWitnessRing(t, seed).disturbSyncRing(seed) })
 }
 
+// A lone master loses its group file while two Sentinels restart. They must follow the salvaged replica, and not demote it.
+func TestRestartedSentinelsFollowASalvageWithAWitness(t *testing.T) {
+	t.Parallel()
+	newWitnessRing(t, 645).disturbSyncRing(645)
+}
+
+// A new witness falls silent between its first answer and the change that would admit it.
+func TestSilentWitnessIsNotAdmitted(t *testing.T) {
+	t.Parallel()
+	newWitnessRing(t, 1122).disturbSyncRing(1122)
+}
+
 // The replica and the witness replace the master. The new master is alone until the old one has caught up.
 func TestScenarioWitness(t *testing.T) {
 	t.Parallel()
