@@ -34,11 +34,15 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	if !g.tracker.Commits() {
 		p.Trouble = g.tracker.Trouble(status)
 	}
+	advice := ". If this persists, promote a replica"
+	if status.Witness.Alone {
+		advice = ". If this persists, repair its AOF or its disk, or bring its replica back"
+	}
 	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
-		p.Trouble = "this master acknowledges nothing: " + reason + ". If this persists, promote a replica"
+		p.Trouble = "this master acknowledges nothing: " + reason + advice
 	}
 	if state.Reason == serving.DiskStalled {
-		p.Trouble = "this master acknowledges nothing: its disk is stalled. If this persists, promote a replica"
+		p.Trouble = "this master acknowledges nothing: its disk is stalled" + advice
 	}
 	if p.Trouble == "" && g.Engine.LacksGoodReplicas() {
 		p.Trouble = "this master has fewer replicas than min-replicas-to-write requires. Start them, or run CONFIG SET min-replicas-to-write 0 here"
