@@ -7,7 +7,7 @@ package host
 //	      └── 3'   the files of another copy of the directory
 //
 // A setting that only the installed branch has changed would go back to its value in 2, the common ancestor. Certificates and edits of a
-// host's own files are not in the project, and so in no revision.
+// host's own files are in no revision.
 
 import (
 	"cmp"
@@ -36,13 +36,15 @@ const (
 	passwordPrefix = "passwords "
 )
 
-// values returns all that the project says, with fingerprints in the place of passwords.
+// values returns the settings of the project, with fingerprints in the place of passwords.
 func (p *project) values() settingValues {
 	var tree map[string]any
 	_ = json.Unmarshal([]byte(jsonFile("", p).Text), &tree) // it has just been encoded
 
 	// Certificates never cause a refusal.
 	delete(tree, "certNames")
+
+	delete(tree, "certNames") // certificates never cause a refusal
 	values := settingValues{}
 	values.add("", tree)
 	for name, value := range values {

@@ -40,7 +40,7 @@ func TestOnlyUnintendedRevertsAreRefused(t *testing.T) {
 		"zones":                {"", "--hosts a,b,c --zones x,y,z", "--hosts a,b,c", "hosts a zone would go from x"},
 		"sync":                 {"", "--sync", "--hosts a,b,c --maxmemory 20mb", "sync would go from true"},
 		"descendant":           {raise, "", "--maxmemory 20mb;--renew", ""},
-		"certificates":         {"", "--renew", "", ""},
+		"certificates":         {"", "--renew --cert-names db.test", "", ""},
 		"fresh copy, same":     {"", raise, raise, ""},
 		"fresh copy, back":     {"", raise, "--maxmemory=20mb", ""},
 		"fresh copy, hosts":    {"", "--hosts a,b,d --remove c", "--hosts a,b,c", ""},
