@@ -44,7 +44,6 @@ func (p *project) values() settingValues {
 	// Certificates never cause a refusal.
 	delete(tree, "certNames")
 
-	delete(tree, "certNames") // certificates never cause a refusal
 	values := settingValues{}
 	values.add("", tree)
 	for name, value := range values {
