@@ -60,9 +60,14 @@ func (t *trial) heardAgain() time.Time {
 // pauseMax returns the row's limit for check 2.
 func (t *trial) pauseMax() time.Duration {
 	limit := t.deployment.pauses[t.fault.pause]
+	needsBoth := t.deployment.hasWitness() && t.deployment.isSynchronous() // data servers for a write
 	switch {
 	case t.fault.is(allHosts):
 		return t.duration + limit
+	case needsBoth && t.place == atMaster && t.fault.is(cutsOff): // also if only the replica is silent for it
+		return t.deployment.pauses[silent]
+	case needsBoth && t.place == atReplica:
+		return limit
 	case len(t.hitMasters) == 0:
 		return t.deployment.pauses[harmless]
 	}

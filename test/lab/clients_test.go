@@ -32,7 +32,7 @@ var clientKinds = []clientKind{
 	{name: "lettuce"},
 	{name: "ioredis", resends: true},
 	{name: "netcat", follows: true, halfCloses: true},
-	{name: "proxy-port", resends: true, proxy: func(t *trial) string { return client.Address(t.bystander.Name, ProxyPort) }},
+	{name: "proxy-port", resends: true, proxy: func(t *trial) string { return client.Address(t.proxyHost().Name, ProxyPort) }},
 	{name: "app-proxy", resends: true, proxy: func(*trial) string { return appProxyAddress }},
 }
 

@@ -5,6 +5,7 @@ package lab
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -103,6 +104,9 @@ func cutOneLink(t *trial) {
 	if t.place == atMaster {
 		other = filter(t.Hosts, func(h *Host) bool { return h != t.victim.Host && h != t.bystander })[0]
 	}
+	if t.deployment.hasWitness() { // its three links differ, so each place has one
+		other = t.Hosts[(slices.Index(t.Hosts, t.victim.Host)+1)%len(t.Hosts)]
+	}
 	t.during(func(on bool) { t.victim.Host.SetCut(other.Machine, on) })
 }
 
@@ -142,7 +146,7 @@ func fillAllDisks(t *trial) {
 // crowdOut connects clients to the victim, and lowers maxclients to their number. So no place becomes free until they leave.
 func (t *trial) crowdOut() (leave func()) {
 	const crowd = 60
-	if t.victim.Kind == Sentinel { // it has no CONFIG
+	if t.victim.Kind != Server { // a Sentinel has no CONFIG
 		t.victim.Stop()
 		t.victim.Configure("maxclients %d", crowd)
 		t.victim.Start()
@@ -150,6 +154,9 @@ func (t *trial) crowdOut() (leave func()) {
 	}
 	p := t.App.Start()
 	app := t.AppDialer()
+	if t.victim.Kind == Witness { // it does not know the application
+		app = t.victim.Host.localAdmin()
+	}
 	app.Resolver = resolve.On(p)
 	for range crowd {
 		if _, err := app.Dial(t.T.Context(), t.victim.String()); t.victim.Kind == Server {

@@ -39,6 +39,8 @@ const ms = time.Millisecond
 var deployments = []deployment{
 	{"sentinel", "sentinel", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
 	{"sentinel-sync", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
+	{"witness", "sentinel --witness", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 7500 * ms, 7500 * ms, 4500 * ms}},
+	{"witness-sync", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 	{"cluster", "cluster", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
 	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 3500 * ms, 4500 * ms}},
 }
@@ -58,20 +60,20 @@ var faults = []fault{
 	{"crash loop", crashLoop, anywhere, crashed, kills | repeats},
 	{"slow load", slowLoad, servers, crashed, kills},
 	{"crash in each load", crashInEachLoad, servers, crashed, kills | repeats},
-	{"reboot", reboot, servers, planned, wholeHost | mutes},
+	{"reboot", reboot, anyHost, planned, wholeHost | mutes},
 	{"paused process", pause, anywhere, busy, freezes | mutes},
 	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
 	{"slow command", slowCommand, servers, busy, freezes | mutes},
-	{"silent host", silence, servers, silent, wholeHost | cutsOff | mutes},
-	{"one cut link", cutOneLink, servers, harmless, cutsOff | needsNoFailover},
+	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes},
+	{"one cut link", cutOneLink, anyHost, harmless, cutsOff | needsNoFailover},
 	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
-	{"stalled disk", stallDisks, servers, diskFailed, wholeHost},
+	{"stalled disk", stallDisks, anyHost, diskFailed, wholeHost},
 	{"all disks stalled", stallDisks, atMaster, diskFailed, allHosts | needsNoFailover},
-	{"full disk", fillDisk, servers, diskFailed, wholeHost | fills},
+	{"full disk", fillDisk, anyHost, diskFailed, wholeHost | fills},
 	{"all disks full", fillAllDisks, atMaster, diskFailed, allHosts | fills | needsNoFailover},
 	{"maxclients", useUpMaxClients, anywhere, harmless, crowds | needsNoFailover},
 	{"maxclients and a reconnect", lockOutReplicas, atMaster, crashed, crowds | needsNoFailover},
-	{"slow DNS", delayDNS, servers, harmless, needsNoFailover},
+	{"slow DNS", delayDNS, anyHost, harmless, needsNoFailover},
 }
 
 // duration is how long a fault lasts.
@@ -98,6 +100,9 @@ var sample = []string{
 	"sentinel-sync/paused with a full accept queue/master/just over",
 	"sentinel-sync/silent host/master/triple",
 	"sentinel-sync/all disks full/master/triple",
+	"witness/silent host/master/triple",
+	"witness-sync/crash/master/triple",
+	"witness-sync/reboot/replica/half",
 	"cluster/crash loop/master/triple",
 	"sentinel-sync/full disk/master/triple",
 	"cluster/full disk/master/just under",
@@ -115,12 +120,14 @@ const (
 	atMaster place = 1 << iota
 	atReplica
 	atSentinel
+	atWitness // its server, or without --sync its Sentinel
 
 	servers  = atMaster | atReplica
-	anywhere = servers | atSentinel
+	anyHost  = servers | atWitness
+	anywhere = anyHost | atSentinel
 )
 
-var placeNames = map[place]string{atMaster: "master", atReplica: "replica", atSentinel: "sentinel"}
+var placeNames = map[place]string{atMaster: "master", atReplica: "replica", atSentinel: "sentinel", atWitness: "witness"}
 
 // trait is what the checks must know about a fault.
 type trait uint16
@@ -150,13 +157,15 @@ type row struct {
 }
 
 func (d deployment) isCluster() bool     { return strings.HasPrefix(d.args, "cluster") }
+func (d deployment) hasWitness() bool    { return strings.Contains(d.args, "--witness") }
 func (d deployment) isSynchronous() bool { return strings.Contains(d.args, "--sync") }
 
 func (d deployment) rows(f fault) (rows []row) {
-	for _, at := range []place{atMaster, atReplica, atSentinel} {
+	for _, at := range []place{atMaster, atReplica, atSentinel, atWitness} {
 		name := d.name + "/" + f.name + "/" + placeNames[at] + "/"
 		switch {
-		case f.places&at == 0, at == atSentinel && d.isCluster():
+		case f.places&at == 0, at == atSentinel && d.isCluster(), at == atWitness && !d.hasWitness():
+		case at == atWitness && !d.isSynchronous() && f.places&atSentinel != 0: // the same as that row
 		case f.is(instant):
 			rows = append(rows, row{name + "once", d, f, at, 0})
 		default:

@@ -123,6 +123,8 @@ func (t *trial) chooseVictim() {
 		candidates = filter(own.members, func(s *Service) bool { return s != t.master })
 	case atSentinel:
 		candidates = t.Services(Sentinel)
+	case atWitness:
+		candidates = append(t.Services(Witness), t.Hosts[2].Services(Sentinel)...)[:1]
 	}
 	t.victim = candidates[t.Rand.IntN(len(candidates))]
 	others := filter(t.Hosts, func(h *Host) bool { return h != t.victim.Host && h != t.master.Host })
@@ -137,6 +139,17 @@ func (t *trial) chooseVictim() {
 		t.hit = []*Service{t.victim}
 	}
 	t.hitMasters = filter(t.hit, (*Service).IsMaster)
+}
+
+// proxyHost returns a host whose proxy the fault spares. A witness has none.
+func (t *trial) proxyHost() *Host {
+	switch {
+	case !t.deployment.hasWitness():
+		return t.bystander
+	case t.place == atMaster && t.fault.pause != harmless:
+		return filter(t.Hosts[:2], func(h *Host) bool { return h != t.master.Host })[0]
+	}
+	return t.master.Host
 }
 
 // storedKeys are in the base file of the victim's AOF, to which key-load-delay applies.

@@ -9,7 +9,9 @@ import (
 
 // Two data hosts and a witness, under kvorum init and kvorum host.
 
-var witnessed = []string{"sentinel --witness"}
+const syncWitness = "sentinel --witness --sync"
+
+var witnessed = []string{"sentinel --witness", syncWitness}
 
 // changeUnderWrites runs kvorum init, and installs the new hosts, then the others, and last a removed one that still runs.
 func (l *Lab) changeUnderWrites(data *dataset, args string) {
@@ -84,5 +86,16 @@ func TestWitnessBecomesADataHost(t *testing.T) {
 		}
 		l.restartUnderWrites()
 		l.wantChanged(data)
+	})
+}
+
+func TestWitnessDeploymentTurnsSyncOn(t *testing.T) {
+	long(t)
+	Run(t, func(l *Lab) {
+		data := l.deployForChanges("sentinel --witness")
+		l.changeUnderWrites(data, "--sync")
+		l.restartUnderWrites()
+		PowerOff(l.masterHost())
+		data.grow()
 	})
 }
