@@ -47,6 +47,7 @@ var sections = []section{
 	{"proxy", 40, true, proxySpeed},
 	{"plain-port", 25, true, plainPort},
 	{"sync", 60, true, synchronous},
+	{"witness", 30, true, witnessed},
 	{"etcd", 10, true, againstEtcd},
 	{"backup", 65, true, continuousBackup},
 	{"backup-history", 45, true, backupHistory},

@@ -28,9 +28,10 @@ func Placement(table nodetable.Table, infos map[string]nodeinfo.Status) (c place
 		}
 		if line.IsReplica() {
 			hasData := info.Link.Up && !info.Persistence.Loading && info.Link.Diverged == ""
+			isBehind := group.Behind != "" && group.Behind == info.Group.MemberID
 			n.Member = slices.ContainsFunc(group.Members, func(p nodeinfo.Peer) bool { return p.Online() && p.ID == info.Group.MemberID })
 			outsider := group.On && !n.Member
-			n.Ineligible = n.Ineligible || !hasData || outsider
+			n.Ineligible = n.Ineligible || !hasData || outsider || isBehind
 		} else if group.On {
 			n.Member = true
 			n.Group = placement.Group{Size: group.Size, Needed: group.Needed}

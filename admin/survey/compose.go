@@ -45,6 +45,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		p.place(s.view.lines, before)
 	}
 	p.nameHosts()
+	p.assumeWitnesses()
 	p.groupTheRest()
 	slices.SortStableFunc(p.Groups, p.compareGroups)
 	for _, n := range p.Nodes {
@@ -150,6 +151,8 @@ func (m *member) node() *Node {
 		}
 	case info.Mode == nodeinfo.Sentinel:
 		n.Role = Sentinel
+	case info.Role == nodeinfo.Witness:
+		n.Role = Witness
 	case info.CopyOf != "":
 		n.Role = Clone
 	case info.IsMaster():

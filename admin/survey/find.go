@@ -82,6 +82,7 @@ func (s *Survey) find() []*ring {
 	for _, m := range s.sorted {
 		if m.state == Answers {
 			anybody = true
+			name(witnessOf(&m.info), true, false)
 			if s.leftOut(m) != "" { // the cluster has forgotten it
 				m.named = true
 			}

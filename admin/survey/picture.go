@@ -17,6 +17,7 @@ const (
 	Replica  = "replica"
 	Sentinel = "sentinel"
 	Proxy    = "proxy"
+	Witness  = "witness"  // of a synchronous group
 	Fenced   = "fenced"   // the promotion of a site has left the node out
 	Outdated = "outdated" // the same, but the node has not heard of it
 	Clone    = "clone"    // the node has started from a copy of another's directory, and isolates itself

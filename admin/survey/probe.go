@@ -120,7 +120,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 		case p.inCluster:
 			err = p.askCluster(r)
 			p.findRemovedReplicas(ctx, r)
-		case !p.proxy:
+		case !p.proxy && r.info.Role != nodeinfo.Witness:
 			p.maybeListen(ctx, r.info)
 		}
 	}

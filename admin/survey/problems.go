@@ -63,7 +63,7 @@ var problemOrder = []string{
 	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
 	"problem.sentinel.refused", "problem.sentinel.copied", "problem.dns", "problem.unexamined", "problem.unheard",
 	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
-	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.down",
+	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.witness.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.change.revisions", "problem.change.sync", "problem.change.missing",
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
@@ -73,6 +73,7 @@ var problemOrder = []string{
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
 	"problem.backup.unrestored", "problem.backup.overdue",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
+	"problem.lone.sync", "problem.lone",
 }
 
 // diagnosis collects the problems of a picture.
@@ -300,6 +301,7 @@ func (d *diagnosis) replication(g *Group, n *Node) {
 	}
 	d.syncSetting(g, n)
 	d.emptied(g, n)
+	d.loneMaster(g, n)
 	fullSyncs := func(k *mark) int64 { return k.fullSyncs }
 	lagging := slices.IndexFunc(g.Replicas, func(address string) bool { return d.Node(address).State == Answers && d.Node(address).Link != "up" })
 	span := min(syncsWithin, m.at.Sub(m.refusedAt)) // the attempts of replicas that refuse an empty dataset are no loop
@@ -338,7 +340,7 @@ func (d *diagnosis) syncWarning(g *Group) {
 	}
 	for _, address := range asked {
 		n := d.Node(address)
-		if n.State != Answers || n.member.info.Group.Warning == "" {
+		if n.State != Answers || n.member.info.Group.Warning == "" || n.member.info.Group.Alone { // see loneMaster
 			continue
 		}
 		says := text.Say("problem.sync.warning", g.Master)
@@ -374,6 +376,8 @@ func (d *diagnosis) absent(n *Node) {
 		d.add(Warning, n, text.Say("problem.replica.down", n.Address), n.Reason, remove)
 	case n.Role == Sentinel:
 		d.add(Warning, n, text.Say("problem.sentinel.down", n.Address), n.Reason, remove)
+	case n.Role == Witness:
+		d.add(Warning, n, text.Say("problem.witness.down", n.Address), n.Reason)
 	case n.Role == Proxy:
 		d.add(Bad, n, text.Say("problem.proxy.down", n.Address), n.Reason, remove)
 	default:

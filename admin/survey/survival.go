@@ -110,7 +110,7 @@ func (p *Picture) whyFatalWithSentinels(g *Group, level placement.Level) []strin
 		}
 		table = append(table, line)
 	}
-	if reasons := p.placementRisks(plan.Placement(table, infos), level); reasons != nil {
+	if reasons := p.placementRisks(p.withWitness(plan.Placement(table, infos), p.Node(g.Master)), level); reasons != nil {
 		return reasons
 	}
 

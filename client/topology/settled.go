@@ -23,8 +23,9 @@ type Process struct {
 type Deployment struct {
 	Servers    []Process
 	Sentinels  []Process
-	MasterName string   // by which the Sentinels know the master
-	Ignored    []string // IDs of cluster nodes that may be up or down
+	MasterName string    // by which the Sentinels know the master
+	Ignored    []string  // IDs of cluster nodes that may be up or down
+	Witnesses  []Process // servers with witness yes
 }
 
 // Settled returns nil if the deployment has settled, else the first reason why it has not. Settled means:
@@ -33,6 +34,7 @@ type Deployment struct {
 //  2. All running nodes know each other, are connected, and agree on the roles, the slots, their epochs and who is down.
 //  3. Every running replica has the writes that its master had when it was asked.
 //  4. With min-sync-replicas and enough replicas that are not standbys, each master acknowledges writes.
+//  5. With min-sync-witness, a running witness is a member, and a running replica could replace the master.
 //
 // It asks each process a few questions, one after the other, and does not wait: callers repeat it.
 func Settled(d Deployment) error {
@@ -61,7 +63,10 @@ func Settled(d Deployment) error {
 	if err := sentinelsSettled(d, master, replicas); err != nil {
 		return err
 	}
-	return replicating(master, replicas)
+	if err := replicating(master, replicas); err != nil {
+		return err
+	}
+	return witnessSettled(d.Witnesses, master, len(replicas))
 }
 
 // surveyed is a process with its INFO at the beginning of Settled.
@@ -86,7 +91,6 @@ func replicating(master surveyed, replicas []surveyed) error {
 			active++
 		}
 		now, err := client.AskStatus(replica.call) // anew, so that its offset is not older than that of the master
-		isIt := func(member nodeinfo.Peer) bool { return member.Online() && member.ID == now.Group.MemberID }
 		switch {
 		case err != nil:
 			return err
@@ -94,7 +98,7 @@ func replicating(master surveyed, replicas []surveyed) error {
 			return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
 		case now.Link.Offset < master.Position.Offset:
 			return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
-		case now.Group.On && master.Group.On && !slices.ContainsFunc(master.Group.Members, isIt):
+		case now.Group.On && master.Group.On && !isOnlineMember(master.Group, now.Group.MemberID) && !hasNoRoom(master.Group, replicas):
 			return fmt.Errorf("%s is not an online member of the group of %s", replica.Name, master.Name)
 		}
 	}

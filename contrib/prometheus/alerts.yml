@@ -146,6 +146,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not count for min-sync-replicas"
           description: "It is not in sync, or its group has no master. The field sync_promise_reason of INFO has the reason."
+      - alert: KvorumSyncMasterAlone
+        expr: kvorum_sync_alone == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} is alone: only its own disk has the newest writes"
+          description: "If it fails, writes stop until it returns. If its disk is lost, so are the writes since its replica fell behind."
+      - alert: KvorumSyncWitnessMissing
+        expr: kvorum_sync_witness_online == 0 and on (job, instance) redis_instance_info{role="master"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} has no working witness"
+          description: "If either data server fails, writes stop. The field sync_warning of INFO has the reason."
       - alert: KvorumSyncNoFailover
         expr: kvorum_sync_failover_possible == 0
         for: 5m
@@ -173,8 +187,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The master {{ $labels.master_name }} has no replica that could take over"
-          description: "The Sentinel {{ $labels.instance }} reaches none."
+          summary: "The master {{ $labels.master_name }} is alone: it has no replica that could take over"
+          description: "The Sentinel {{ $labels.instance }} reaches none. If the master fails, writes stop, and those that no replica has can be lost."
 
       - alert: KvorumClusterDown
         expr: (redis_cluster_state == 0 or redis_cluster_slots_ok < 16384) unless on (job, instance) kvorum_site_info{site_role!="active"}

@@ -276,6 +276,12 @@ func (s *session) join(started, purged bool) error {
 			return err
 		}
 	}
+	if err := s.switchWitness(); err != nil {
+		return err
+	}
+	if err := s.dismissWitness(); err != nil {
+		return err
+	}
 	leavers := s.leavers()
 	asynchronous, _ := s.syncProgress()
 	if len(asynchronous) > 0 {

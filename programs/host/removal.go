@@ -121,6 +121,9 @@ func (s *session) handOver() error {
 	if s.Kind == clustered {
 		return s.reshape()
 	}
+	if err := s.switchWitness(); err != nil {
+		return err
+	}
 	release, err := s.awaitClaim()
 	if err != nil {
 		return err

@@ -170,6 +170,10 @@ func (r renderer) sentinel(t *text, s service) {
 	t.user("replication", r.Passwords.Replication, handoverRules)
 	t.line("sentinel sentinel-user sentinel\nsentinel sentinel-pass %s", r.Passwords.Sentinel)
 
+	if r.host.Witness && r.host.Zone != "" { // elsewhere the data server tells the zone
+		t.line("availability-zone %s", r.host.Zone)
+	}
+
 	t.line("\n# A replacement of this host gets the same ID, so the other Sentinels do not count it twice.")
 	t.line("sentinel myid %.20x", sha256.Sum256([]byte(r.ID+s.host)))
 	t.line("sentinel announce-ip %s\nsentinel resolve-hostnames yes\nsentinel announce-hostnames yes", s.host)

@@ -159,12 +159,8 @@ func (s *session) vacateReplication() error {
 	if majority := len(s.Hosts)/2 + 1; len(voters) < majority {
 		return fmt.Errorf("only %d of %d Sentinels would remain, and a failover needs %d", len(voters), len(s.Hosts), majority)
 	}
-	// A failover ends only when the replicas follow the new master, so a second copy also shows that it is over.
 	var replicas []topology.Process
-	copies, needed := 0, max(2, master.Group.Needed+1, master.Group.Size-master.Group.Needed)
-	if s.hasWitness() && !s.self().Witness {
-		needed = 1
-	}
+	copies, needed := 0, s.copiesToKeep(master)
 	for _, a := range s.survey(s.all(dataServer)) {
 		follows := a.Link.Up && a.Position.SameStream(master.Position)
 		if follows {
@@ -174,6 +170,9 @@ func (s *session) vacateReplication() error {
 		if a.host != s.Host && sound && (follows || a.RunID == master.RunID) {
 			copies++
 		}
+	}
+	if copies < needed && master.Group.Witness.Port != 0 && !master.Group.Witness.Online() {
+		return fmt.Errorf("the witness %s is missing, so writes need both data servers", master.Group.Witness.Address())
 	}
 	if copies < needed {
 		return fmt.Errorf("only %d of the other data servers are in sync, and %d are needed", copies, needed)

@@ -114,6 +114,14 @@ func (s *session) insist(address string, words ...string) error {
 	return s.await(patience, func() error { return s.tell(address, words...) })
 }
 
+// configure gives a running server pairs of directives and values, also for its next start.
+func (s *session) configure(server service, settings ...string) error {
+	if err := s.insist(server.address(), append([]string{"CONFIG", "SET"}, settings...)...); err != nil {
+		return err
+	}
+	return s.insist(server.address(), "CONFIG", "REWRITE")
+}
+
 // toolDialer returns a dialer with the time limits of kvorum cluster, for nodes that are busy with resyncs.
 func (s *session) toolDialer() client.Dialer {
 	dialer := s.dialer
@@ -183,6 +191,8 @@ func (s *session) settled() error {
 		case a.err != nil || !a.isActive():
 		case a.program == sentinel:
 			d.Sentinels = append(d.Sentinels, p)
+		case a.program == witnessServer:
+			d.Witnesses = append(d.Witnesses, p)
 		default:
 			d.Servers, informant = append(d.Servers, p), a
 		}
@@ -201,7 +211,7 @@ func (s *session) settled() error {
 
 // members returns the servers and Sentinels of this host's site, and those that have joined since the manifest was written.
 func (s *session) members() []service {
-	list := append(s.home().all(dataServer), s.all(sentinel)...)
+	list := slices.Concat(s.home().all(dataServer), s.all(sentinel), s.all(witnessServer))
 	discover := s.knownToSentinel
 	if s.Kind == clustered {
 		discover = s.knownToNode

@@ -5,7 +5,6 @@ package host
 // all servers. An installed host shows by its new nodes; with Sentinels, by a disabled user on its Sentinel.
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -62,12 +61,16 @@ func (s *session) enableSync() error {
 	}
 
 	servers := s.survey(s.home().all(dataServer))
+	settings := []string{syncDirective, "1"}
+	if s.hasWitness() {
+		settings = append(settings, witnessDirective, s.witnessAddress())
+	}
 	for _, masters := range []bool{false, true} {
 		for _, a := range servers {
 			if a.IsMaster() != masters {
 				continue
 			}
-			if err := cmp.Or(s.insist(a.address(), "CONFIG", "SET", syncDirective, "1"), s.insist(a.address(), "CONFIG", "REWRITE")); err != nil {
+			if err := s.configure(a.service, settings...); err != nil {
 				return err
 			}
 		}

@@ -1,10 +1,80 @@
 package host
 
-import "slices"
+// Changes of a running deployment's witness. The data servers learn of them from kvorum host install, without a restart.
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+
+	"kvorum/base/vfs"
+)
+
+func (m member) wasWitness() bool { return m.WasWitness }
+
+// switchWitness tells the data servers of another witness once that runs, or that they need none once the third data server is in sync.
+func (s *session) switchWitness() error {
+	converted := slices.ContainsFunc(s.Hosts, member.wasWitness)
+	if !s.Sync || !s.hasWitness() && !converted {
+		return nil
+	}
+	outdated := slices.DeleteFunc(s.survey(s.all(dataServer)), func(a answer) bool {
+		return a.Group.Witness.Port == 0 || a.Group.Witness.Address() == s.witnessAddress()
+	})
+	if host, _ := s.silentHost(); host != "" || len(outdated) == 0 {
+		return nil
+	}
+	if converted {
+		if err := s.await(s.timeout, s.settled); err != nil {
+			return err
+		}
+	}
+	for _, a := range outdated {
+		s.say("%s gets %s %q.", a.address(), witnessDirective, s.witnessAddress())
+		if err := s.configure(a.service, witnessDirective, s.witnessAddress()); err != nil {
+			return err
+		}
+	}
+	return s.await(s.timeout, s.settled)
+}
+
+// dismissWitness stops the witness of a host that has become a data host, unless a data server may still need it.
+func (s *session) dismissWitness() error {
+	witness := s.witnessOn(s.Host)
+	if !s.self().WasWitness || !exists(s.etc(witness.file())) {
+		return nil
+	}
+	err := s.await(patience, func() error {
+		for _, a := range s.survey(s.all(dataServer)) {
+			if a.err != nil || a.Group.HasWitness() {
+				return cmp.Or(a.err, fmt.Errorf("%s still counts on it", a.address()))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%s is installed, but its witness keeps running: %w\nRepeat this command when all hosts are up", s.Host, err)
+	}
+	s.say("Stopping and disabling the witness %s.", witness.unit())
+	if err := s.systemctl("disable", "--now", witness.unit()); err != nil {
+		return err
+	}
+	return vfs.Gone(os.Remove(s.etc(witness.file())))
+}
+
+// copiesToKeep returns how many data servers of other hosts must be in sync before this host stops.
+func (s *session) copiesToKeep(master answer) int {
+	if s.hasWitness() && !s.self().Witness {
+		return max(1, master.Group.CopiesNeeded())
+	}
+	// A failover ends only when the replicas follow the new master, so a second copy also shows that it is over.
+	return max(2, master.Group.CopiesNeeded())
+}
 
 // awaitsConversion reports whether a former witness host still runs as one: its Sentinel has never heard of a data server there.
 func (s *session) awaitsConversion() bool {
-	at := slices.IndexFunc(s.Hosts, func(m member) bool { return m.WasWitness })
+	at := slices.IndexFunc(s.Hosts, member.wasWitness)
 	if at < 0 {
 		return false
 	}

@@ -127,7 +127,7 @@ func (d *deployment) describeWitness(out io.Writer) {
 func (r renderer) witness(t *text, s service) {
 	r.listener(t, s)
 	t.user("replication", r.Passwords.Replication, replicationRules)
-	t.line("\n# It stores only the state of the synchronous group, and never gets data.\nwitness yes\nio-threads 1")
+	t.line("\n# It stores only the state of the synchronous group, and never gets data.\nwitness yes\nsave \"\"\nio-threads 1")
 	if r.host.Zone != "" {
 		t.line("availability-zone %s", r.host.Zone)
 	}

@@ -83,6 +83,9 @@ func (d *deployment) connect(auth string) string {
 
 // describe says in one line what the deployment consists of.
 func (d *deployment) describe() string {
+	if d.Sync && d.Witness {
+		return d.describeNodes() + ", with synchronous replication and a witness"
+	}
 	if d.Sync {
 		return d.describeNodes() + ", with synchronous replication"
 	}

@@ -35,6 +35,7 @@ func Page() *usage.Page {
 			{Names: []string{"--masters"}, Value: "N", Help: "number of masters in a cluster (3)"},
 			{Names: []string{"--replicas"}, Value: "N", Help: "replicas per master (2; 1 in a cluster without --sync)"},
 			{Names: []string{"--sync"}, Help: "synchronous replication: min-sync-replicas 1 in groups of three, so that a failover loses no acknowledged write"},
+			{Names: []string{"--witness"}, Help: "with sentinel: only one replica; with --sync, a witness without data takes the place of the second"},
 			{Names: []string{"--port"}, Value: "N", Help: "port of the proxy or the first node; the others follow (6379)"},
 			{Names: []string{"--tls"}, Help: "use TLS for all connections, with generated certificates"},
 			{Names: []string{"--dir"}, Value: "DIR", File: true,

@@ -77,7 +77,7 @@ func (r *request) choose(dir string) (*deployment, error) {
 	differs := r.kind != "" && had.Kind != r.want.Kind
 	for name, same := range map[string]bool{
 		"masters": had.Masters == r.want.Masters, "replicas": had.Replicas == r.want.Replicas, "port": had.Port == r.want.Port, "tls": had.TLS == r.want.TLS,
-		"sync": had.Sync == r.want.Sync,
+		"sync": had.Sync == r.want.Sync, "witness": had.Witness == r.want.Witness,
 	} {
 		differs = differs || r.given[name] && !same
 	}
@@ -115,12 +115,15 @@ func (r *request) command(action string) string {
 func (r *request) start(d *deployment, dir string) string {
 	usual, words := defaults[d.Kind], []string{d.Kind}
 	if d.Sync {
-		usual.Replicas, words = syncReplicas, append(words, "--sync")
+		words = append(words, "--sync")
+	}
+	if d.Witness {
+		words = append(words, "--witness")
 	}
 	for _, o := range []struct {
 		name        string
 		have, usual int
-	}{{"--masters", d.Masters, usual.Masters}, {"--replicas", d.Replicas, usual.Replicas}, {"--port", d.Port, usual.Port}} {
+	}{{"--masters", d.Masters, usual.Masters}, {"--replicas", d.Replicas, d.usualReplicas()}, {"--port", d.Port, usual.Port}} {
 		if o.have != o.usual {
 			words = append(words, o.name, strconv.Itoa(o.have))
 		}

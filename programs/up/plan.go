@@ -40,6 +40,8 @@ type deployment struct {
 	Port     int    `json:"port"`           // port of the proxy, or else of the first node; the other nodes have the ports after it
 	TLS      bool   `json:"tls,omitempty"`  // all connections are encrypted
 	Sync     bool   `json:"sync,omitempty"` // the servers begin with min-sync-replicas 1
+
+	Witness bool `json:"witness,omitempty"`
 }
 
 // role is what a node is when the deployment is new.
@@ -50,6 +52,7 @@ const (
 	isReplica
 	isSentinel
 	isProxy
+	isWitness
 )
 
 // spec describes a node of a new deployment.
@@ -68,6 +71,17 @@ func (s *spec) hasData() bool { return s.role == isMaster || s.role == isReplica
 
 // isCluster reports whether the servers are nodes of a cluster.
 func (d *deployment) isCluster() bool { return d.Kind == clustered || d.Kind == proxied }
+
+// usualReplicas returns the default of --replicas.
+func (d *deployment) usualReplicas() int {
+	switch {
+	case d.Witness:
+		return 1
+	case d.Sync && d.Kind != single:
+		return syncReplicas
+	}
+	return defaults[d.Kind].Replicas
+}
 
 // firstPort returns the port of the first server.
 func (d *deployment) firstPort() int {
@@ -92,9 +106,11 @@ func (d *deployment) check() error {
 		return fmt.Errorf("a deployment needs at least one master, and --replicas cannot be negative")
 	case !d.isCluster() && d.Masters != 1:
 		return fmt.Errorf("%s has one master; for sharding, use a cluster: up cluster --masters %d", d.Kind, d.Masters)
+	case d.Witness && (d.Kind != sentinel || d.Replicas != 1):
+		return fmt.Errorf("--witness is for a master with one replica and Sentinels: up sentinel --witness")
 	case d.Sync && d.Kind == single:
 		return fmt.Errorf("--sync needs replicas, and a single server has none: up sentinel --sync")
-	case d.Sync && d.Replicas < syncReplicas:
+	case d.Sync && !d.Witness && d.Replicas < syncReplicas:
 		return fmt.Errorf("--sync needs at least %d replicas per master, or one failure would stop all writes: omit --replicas %d", syncReplicas, d.Replicas)
 	case d.Kind == single && d.Replicas != 0:
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
@@ -115,7 +131,7 @@ func (d *deployment) check() error {
 	return nil
 }
 
-// nodes returns the nodes: first the masters, then the replicas by turns, then the Sentinels or the proxy.
+// nodes returns the nodes: first the masters, then the replicas by turns, then a witness, and the Sentinels or the proxy.
 func (d *deployment) nodes() []spec {
 	var list []spec
 	first := d.firstPort()
@@ -124,6 +140,9 @@ func (d *deployment) nodes() []spec {
 	}
 	for i := range d.Masters * d.Replicas {
 		list = append(list, spec{port: first + d.Masters + i, role: isReplica, master: first + i%d.Masters})
+	}
+	if d.Witness && d.Sync {
+		list = append(list, spec{port: d.witnessPort(), role: isWitness})
 	}
 	if d.Kind == sentinel {
 		for i := range sentinelCount {
@@ -150,6 +169,9 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	if s.role == isSentinel {
 		return map[string]string{configFile: d.sentinelConfig(s, all)}
 	}
+	if s.role == isWitness {
+		return map[string]string{configFile: witnessConfig(s)}
+	}
 	if s.role == isProxy {
 		return map[string]string{proxyFile: writtenOnce + "\n" + d.proxyConfig("")}
 	}
@@ -159,6 +181,9 @@ func (d *deployment) files(s *spec, all []spec) map[string]string {
 	}
 	if d.Sync {
 		lines = append(lines, "min-sync-replicas 1", "repl-fast-failover yes")
+		if d.Witness {
+			lines = append(lines, d.witnessDirective())
+		}
 	}
 	if !d.isCluster() {
 		if s.role == isReplica {

@@ -125,6 +125,9 @@ func (r *run) begin(args []string) (bool, error) {
 			n.first = append(n.first, plainDirective, "0") // CONFIG REWRITE may have written the port of an earlier start
 		}
 		n.first = append(n.first, n.passwordArgs()...)
+		if s.role == isWitness {
+			n.first = append(n.first, witnessLogin(nodes[0])...)
+		}
 		nodes = append(nodes, n)
 	}
 	if err := errors.Join(r.checkFiles(nodes), r.checkPasswords(nodes)); err != nil {
@@ -214,6 +217,8 @@ func (r *run) settled() bool {
 	for _, n := range r.nodes {
 		p := topology.Process{Name: strconv.Itoa(n.port), Do: n.ask}
 		switch {
+		case n.role == isWitness:
+			d.Witnesses = append(d.Witnesses, p)
 		case n.role == isSentinel:
 			d.Sentinels = append(d.Sentinels, p)
 		case n.hasData() && !(r.d.Kind == replication && n.isRemoved()): // a removed replica is a master of its own

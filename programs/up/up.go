@@ -52,6 +52,7 @@ func parse(args []string) (*request, error) {
 	set.BoolVar(&r.detach, "detach", false, "")
 	set.StringVar(&r.page, "dashboard", "", "")
 	encrypted, synchronous := set.Bool("tls", false, ""), set.Bool("sync", false, "")
+	witness := set.Bool("witness", false, "")
 	for rest := args; len(rest) > 0; {
 		if err := set.Parse(rest); err != nil {
 			if errors.Is(err, flag.ErrHelp) {
@@ -88,10 +89,8 @@ func parse(args []string) (*request, error) {
 	if r.kind != "" {
 		r.want = defaults[r.kind]
 	}
-	r.want.Sync = *synchronous
-	if r.want.Sync && r.want.Kind != single {
-		r.want.Replicas = syncReplicas
-	}
+	r.want.Sync, r.want.Witness = *synchronous, *witness
+	r.want.Replicas = r.want.usualReplicas()
 	for name, to := range map[string]struct{ from, to *int }{
 		"masters": {masters, &r.want.Masters}, "replicas": {replicas, &r.want.Replicas}, "port": {port, &r.want.Port},
 	} {
@@ -279,6 +278,8 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 			what = ""
 		case s.role == isProxy:
 			what = "proxy"
+		case s.role == isWitness:
+			what = "witness"
 		case s.role == isSentinel:
 			what = fmt.Sprintf("Sentinel, master is %d", seen.master)
 		case seen.master == s.port:

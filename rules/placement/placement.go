@@ -13,6 +13,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"kvorum/base/nodeinfo"
 )
 
 // Level is a kind of failure domain.
@@ -52,10 +54,7 @@ type Group struct {
 
 // quorum returns how many members are needed both to commit writes and to elect a master.
 func (g Group) quorum() int {
-	if g.Needed == 0 {
-		return 0
-	}
-	return max(g.Needed+1, g.Size-g.Needed)
+	return nodeinfo.Group{Size: g.Size, Needed: g.Needed}.CopiesNeeded()
 }
 
 // Domain returns the name of the node's host or zone.

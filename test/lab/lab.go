@@ -161,7 +161,7 @@ func (l *Lab) Settled() error {
 		}
 		return list
 	}
-	return topology.Settled(topology.Deployment{Servers: running(Server), Sentinels: running(Sentinel), MasterName: Name})
+	return topology.Settled(topology.Deployment{Servers: running(Server), Sentinels: running(Sentinel), Witnesses: running(Witness), MasterName: Name})
 }
 
 // Await repeats check until it returns nil, and fails the test if that takes minutes.

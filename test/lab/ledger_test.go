@@ -76,6 +76,12 @@ func (g *ledger) close() {
 	g.awaitWrites()
 	g.stop()
 	g.writers.Wait()
+	g.check()
+}
+
+// check is for a ledger whose writers have stopped.
+func (g *ledger) check() {
+	g.lab.T.Helper()
 	for _, a := range g.accounts {
 		_, list := served(g.lab.Services(), "LRANGE", a.key, "0", "-1")
 		stored := map[string]int{}

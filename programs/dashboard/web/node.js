@@ -8,7 +8,7 @@ import { roleOf, stateOf } from './overview.js';
 import { button, failure, field, nodeLink, switches } from './parts.js';
 import { t, whole, bytes, duration, clock } from './words.js';
 
-const partsOf = { sentinel: ['explain', 'info', 'clients'], proxy: ['backends', 'latency', 'hot', 'slow', 'clients', 'info'] };
+const partsOf = { witness: ['info', 'clients', 'config'], sentinel: ['explain', 'info', 'clients'], proxy: ['backends', 'latency', 'hot', 'slow', 'clients', 'info'] };
 const serverParts = ['info', 'memory', 'commands', 'slow', 'clients', 'config'];
 
 const usec = (cell) => duration(Number(cell));
@@ -59,7 +59,7 @@ function actionsOf(n) {
     group?.replicas.length > 0 && roleOf(n) !== 'standby' && actionButton({ action: 'failover', group: group.name, to: n.role === 'replica' && !group.sentinels.length ? n.address : '' }),
     n.slotCount > 0 && [actionButton({ action: 'move', node: n.address }), actionButton({ action: 'drain', node: n.address })],
     group && actionButton({ action: 'save', node: n.address }),
-    actionButton({ action: 'remove', node: n.address }),
+    n.role !== 'witness' && actionButton({ action: 'remove', node: n.address }),
   ];
 }
 
@@ -72,7 +72,7 @@ export function nodeView(address) {
   return [
     h('div.heading.title', h('h2.address', address), n.role && h('span', t(`role.${roleOf(n)}`)), n.master && h('span', t('node.follows'), ' ', nodeLink(n.master)), stateOf(n),
       h('bdi.quiet', n.version), h('div.buttons', actionsOf(n))),
-    n.role !== 'sentinel' && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n.state === 'ok' ? n : null),
+    !['sentinel', 'witness'].includes(n.role) && charts(n.role === 'proxy' ? ofProxies : ofServers, address, n.state === 'ok' ? n : null),
     h('section', { 'aria-label': t('details') },
       h('div.controls', switches(t('details'), shown.part, parts.map((part) => [part, t(`part.${part}`)]), (part) => load(address, part)),
         field(t('filter'), shown, 'filter', { type: 'search' }), button(t('reload'), () => load(address, shown.part))),

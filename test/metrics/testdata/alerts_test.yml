@@ -200,6 +200,19 @@ tests:
       - {series: 'redis_instance_info{job="cache", instance="a", role="master"}', values: 1x40}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncNoFailover"}', value: 1}]}
+  - name: a master is alone
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_alone{job="cache", instance="a"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncMasterAlone"}', value: 1}]}
+  - name: a witness is missing
+    interval: 1m
+    input_series:
+      - {series: 'kvorum_sync_witness_online{job="cache", instance="a"}', values: 0x40}
+      - {series: 'redis_instance_info{job="cache", instance="a", role="master"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="KvorumSyncWitnessMissing"}', value: 1}]}
   - name: a master is not replaced
     interval: 1m
     input_series:
