@@ -46,6 +46,9 @@ func (m *Machine) hello(payload string, fromReplica bool) {
 		p.lateUntil = m.now + m.timing.PublishPeriod/2
 	}
 	p.helloAt, p.names = m.now, w.replicaAt(m, Address{Host: f[5], Port: masterPort})
+	if w.helloPeriod() < m.timing.PublishPeriod {
+		w.wakeRivals()
+	}
 	if configEpoch <= w.ConfigEpoch {
 		return
 	}
@@ -248,8 +251,8 @@ func (w *Watch) current() *Node {
 
 // tellPeers sends the hello message to the other Sentinels.
 func (w *Watch) tellPeers(p *plan) {
-	m := w.machine
-	if len(w.peers) == 0 || !p.due(nextPing(w.toldAt, m.timing.PublishPeriod)) {
+	m, period := w.machine, w.helloPeriod()
+	if len(w.peers) == 0 || !p.due(nextPing(w.toldAt, period)) {
 		return
 	}
 	for _, peer := range w.peers {
@@ -258,7 +261,20 @@ func (w *Watch) tellPeers(p *plan) {
 		}
 	}
 	w.toldAt = m.now
-	p.due(nextPing(m.now, m.timing.PublishPeriod))
+	p.due(nextPing(m.now, period))
+}
+
+// helloPeriod is short when the replaced master of a pair has just returned. Its demotion waits for the next hello messages (correct).
+// Until then it acknowledges writes that will be discarded, because a pair cannot use min-replicas-to-write.
+func (w *Watch) helloPeriod() int64 {
+	const urgentMs = 100
+	usual := w.machine.timing.PublishPeriod
+	if w.FastFailover && len(w.replicas) == 1 {
+		if old := w.replicas[0]; old.stray && !old.saysReplica && w.machine.now-old.saysSince < usual {
+			return min(usual, urgentMs)
+		}
+	}
+	return usual
 }
 
 // tellAll makes everybody hear of a change at once.

@@ -100,7 +100,7 @@ var sample = []string{
 	"sentinel-sync/paused with a full accept queue/master/just over",
 	"sentinel-sync/silent host/master/triple",
 	"sentinel-sync/all disks full/master/triple",
-	"witness/silent host/master/triple",
+	"witness/slow command/master/triple",
 	"witness-sync/crash/master/triple",
 	"witness-sync/reboot/replica/half",
 	"cluster/crash loop/master/triple",
