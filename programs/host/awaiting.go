@@ -82,6 +82,8 @@ func (s *session) needsNoRestart(own service, name, content string) bool {
 		return true
 	case name == syncDirective && s.SyncAdded, name == "user "+syncReadyUser: // see enableSync
 		return true
+	case name == witnessDirective: // see switchWitness
+		return true
 	case strings.HasPrefix(name, "user "):
 		list, err := send("ACL", "LIST")
 		if err != nil {
