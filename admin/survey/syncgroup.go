@@ -18,13 +18,13 @@ func (n *Node) leads() bool {
 // min-sync-restart-wait ends. Otherwise it is empty.
 func (d *diagnosis) stranded(g *Group) []*Node {
 	servers := only(d.serversOf(g), func(n *Node) bool { return !n.IsStandby() })
-	members := only(servers, func(n *Node) bool { return n.answers() && n.Status.Group.Name != "" })
+	members := only(servers, func(n *Node) bool { return n.answers() && n.Status.Group.Name != "" && !d.isMissing(n) })
 	hasHope := func(n *Node) bool {
 		group := &n.Status.Group
 		canElect := (!group.NoFailover || group.WaitSuffices) && group.WaitLeftMs == 0
 		return n.leads() || group.Holds || canElect
 	}
-	if !slices.ContainsFunc(servers, (*Node).silent) || slices.ContainsFunc(members, hasHope) {
+	if !slices.ContainsFunc(servers, d.isMissing) || slices.ContainsFunc(members, hasHope) {
 		return nil
 	}
 	return members
@@ -76,7 +76,7 @@ func (d *diagnosis) elections() {
 	if heirs == nil {
 		return
 	}
-	missing := only(servers, func(n *Node) bool { return n.silent() && !n.IsStandby() })
+	missing := only(servers, func(n *Node) bool { return d.isMissing(n) && !n.IsStandby() })
 	p := d.add(Bad, nil, text.Say("problem.election", list(addressesOf(missing))), "")
 	p.concerns(servers)
 	for _, heir := range heirs {

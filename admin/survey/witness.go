@@ -54,3 +54,16 @@ func (d *diagnosis) loneMaster(g *Group, master *Node) {
 		d.add(Warning, master, text.Say("problem.lone", master.Address), "")
 	}
 }
+
+// isMissing reports whether a member is silent, or was a lone master and has lost its disk: it then answers with another ID.
+func (p *Picture) isMissing(n *Node) bool {
+	own := n.Status.Group
+	if !n.answers() || own.Witness.Port == 0 || n.Status.Persistence.Loading {
+		return n.silent()
+	}
+	wasAnother := func(member nodeinfo.Peer) bool { return p.Resolve(member.Address()) == n && member.ID != own.MemberID }
+	return slices.ContainsFunc(p.Where((*Node).answers), func(other *Node) bool {
+		group := other.Status.Group
+		return group.Behind == group.MemberID && slices.ContainsFunc(group.Members, wasAnother)
+	})
+}
