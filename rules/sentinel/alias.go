@@ -52,6 +52,12 @@ func isLoopback(host string) bool {
 // hasLoopbackAddress reports whether the address that others are told for a server works only on this host.
 func (n *Node) hasLoopbackAddress() bool { return isLoopback(n.watch.machine.shown(n.Addr)) }
 
+// namesItselfByLoopback reports whether a server that is known by another address gives its own port on loopback as its master. A member of
+// a group does so from its start until it has found the master.
+func (n *Node) namesItselfByLoopback() bool {
+	return isLoopback(n.masterHost) && n.masterPort == n.Addr.Port && !n.hasLoopbackAddress()
+}
+
 // noteLoopbackLink records that a replica reaches the master by a loopback address, as one on this host does that announces an address
 // outside of a NAT.
 func (n *Node) noteLoopbackLink() {

@@ -114,7 +114,7 @@ func (n *Node) readInfo(info string) {
 	n.dismissIfLoading()
 	if n == w.master {
 		w.sawMaster = w.sawMaster || (!r.saysReplica && !r.loading)
-		if w.beganAtReplica() { // successor checks the server that it follows
+		if w.beganAtReplica() && !n.namesItselfByLoopback() { // successor checks the server that it follows
 			w.addReplica(Address{Host: r.masterHost, Port: r.masterPort})
 		}
 		for _, a := range replicas {
