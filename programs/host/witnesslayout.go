@@ -66,7 +66,7 @@ func (p *project) allowsWitness(o *initOptions) error {
 	current := p.Hosts[len(p.Hosts)-1].Name
 	leaving := slices.DeleteFunc(slices.Clone(o.remove), p.isRemoved)
 	switch {
-	case len(leaving) > 1:
+	case len(leaving) > 1 && !o.lostSite:
 		return errors.New("with a witness, --remove takes one host at a time")
 	case o.witness == "" || o.witness == current:
 	case p.index(o.witness) >= 0:

@@ -66,3 +66,15 @@ func TestNoFileNamesAPortThatTheWitnessLacks(t *testing.T) {
 		t.Errorf("the witness host is not scraped:\n%s", targets)
 	}
 }
+
+func TestLostSiteGetsANewWitness(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	runInit(t, dir, "sentinel --hosts a,b --witness c --sync --no-tls --backup s3://bucket/shop", "")
+	runInit(t, dir, "sentinel --lost-site --hosts d,e --witness f --remove c,a,b", "")
+	m, err := readManifest(directory{path: dir + "/f"})
+	must(t, err)
+	if m.witnessAddress() != "f:6380" || m.Backup.Host != "d" && m.Backup.Host != "e" {
+		t.Errorf("the hosts are %v, and the backup is on %q", m.Hosts, m.Backup.Host)
+	}
+}
