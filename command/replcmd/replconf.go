@@ -53,16 +53,7 @@ func replconf(c *command.Ctx) {
 			}
 			r.IP = string(value)
 		case c.Is(i, "capa"):
-			r.EOF = r.EOF || ascii.EqualFold(value, "eof")
-			r.PSYNC2 = r.PSYNC2 || ascii.EqualFold(value, "psync2")
-			r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
-			r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
-			r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
-			r.Standby = r.Standby || ascii.EqualFold(value, repl.CapaStandby)
-			r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
-			if offer, ok := strings.CutPrefix(string(value), repl.CapaOffer); ok {
-				r.Offer = &offer
-			}
+			noteCapability(r, value)
 		case c.Is(i, "ack"):
 			acknowledge(c, i)
 			return
@@ -108,6 +99,20 @@ func replconf(c *command.Ctx) {
 		return
 	}
 	c.W.OK()
+}
+
+// noteCapability notes a value of the option CAPA. It ignores unknown ones.
+func noteCapability(r *command.ReplicaInfo, value []byte) {
+	r.EOF = r.EOF || ascii.EqualFold(value, "eof")
+	r.PSYNC2 = r.PSYNC2 || ascii.EqualFold(value, "psync2")
+	r.Kvorum = r.Kvorum || ascii.EqualFold(value, "kvorum")
+	r.Ungrouped = r.Ungrouped || ascii.EqualFold(value, repl.CapaUngrouped)
+	r.Observer = r.Observer || ascii.EqualFold(value, repl.CapaObserver)
+	r.Standby = r.Standby || ascii.EqualFold(value, repl.CapaStandby)
+	r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
+	if offer, ok := strings.CutPrefix(string(value), repl.CapaOffer); ok {
+		r.Offer = &offer
+	}
 }
 
 // acknowledge notes how far a replica has applied the stream. Values that are no numbers are

@@ -74,7 +74,7 @@ func (p *project) applyBackup(dir directory, o *initOptions) error {
 	if !p.Backup.isOn() {
 		return nil
 	}
-	candidates := slices.DeleteFunc(p.site(false).Hosts, func(m member) bool { return m.Witness })
+	candidates := p.site(false).dataHosts()
 	if !slices.ContainsFunc(candidates, func(m member) bool { return m.Name == p.Backup.Host }) {
 		p.Backup.Host = candidates[len(candidates)-1].Name // the replacement of a removed host, and not the first master
 	}

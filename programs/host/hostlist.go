@@ -58,6 +58,7 @@ func (p *project) applyHosts(o *initOptions) error {
 		}
 	}
 	p.applyWitness(o)
+	p.forgetConversions(o)
 	if err := p.check(); err != nil || len(vacant) == 0 || p.Kind != clustered {
 		return err
 	}

@@ -58,6 +58,13 @@ func (p *project) applyLostSite(o *initOptions) error {
 	return nil
 }
 
+// forgetConversions notes that no new host of a lost site has been a witness, whose place it may have taken.
+func (p *project) forgetConversions(o *initOptions) {
+	for i := range p.Hosts {
+		p.Hosts[i].WasWitness = p.Hosts[i].WasWitness && !o.lostSite
+	}
+}
+
 // describeOutcome says what installing the files will do.
 func (d *deployment) describeOutcome(out io.Writer, o *initOptions, before *deployment) {
 	if !o.lostSite {

@@ -132,7 +132,12 @@ func TestBackupFollowsTheHosts(t *testing.T) {
 	for range 2 {
 		step("--hosts x,y,z --remove a,b,d --lost-site", "z", "a,b,d")
 	}
+	step("--hosts x,y,z --remove x,y,z --lost-site", "z", "a,b,d,x,y,z")
 	if have := backupVariables(directory{path: filepath.Join(dir, "z")}); have["AWS_SECRET_ACCESS_KEY"] != "secret" {
 		t.Errorf("the new host has %v", have)
 	}
+
+	dir = filepath.Join(t.TempDir(), "shop")
+	step("--hosts a,b --witness c --backup /srv/backup", "b", "")
+	step("--hosts x,y --witness z --remove c,b,a --lost-site", "y", "a,b,c")
 }

@@ -270,6 +270,9 @@ func parseInit(args []string) (*initOptions, error) {
 		return nil, errors.New("expected cluster or sentinel, and a name, as in: kvorum init cluster shop --hosts a,b,c")
 	}
 	o.kind, o.dir, o.given = kind(words[0]), words[1], optionNames(args)
+	if o.lostSite { // a new host may have the name of a lost one
+		o.remove = slices.DeleteFunc(o.remove, func(host string) bool { return slices.Contains(o.firstSite(), host) })
+	}
 	switch {
 	case slices.Contains(o.hosts, o.witness), slices.Contains(o.remove, o.witness):
 		return nil, errors.New("the --witness must be a host of its own, which is in neither --hosts nor --remove")
