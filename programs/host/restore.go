@@ -28,7 +28,7 @@ import (
 // begunFile has the backup.Choice of a restore that has not finished.
 const begunFile = ".restore.json"
 
-const skipRestoreAdvice = "To do without a restore: kvorum shared delete ADDRESS user " + client.RestoreUser + ", and repeat this command"
+const skipRestoreAdvice = "To do without a restore: kvorum shared delete --connection /etc/kvorum/admin.connection user " + client.RestoreUser + ", and repeat this command"
 
 func setRestoreTime(o *hostOptions, value string) (err error) {
 	o.restoreAt, err = backupprogram.ParseTime(value)
