@@ -40,7 +40,7 @@ func TestApply(test *testing.T) {
 	t.Log("== sudo asks for a password")
 	t.run(`for host in a c; do ssh $host 'echo ops:sesame | sudo chpasswd; sudo sed -i s/NOPASSWD:// /etc/sudoers.d/ops'; done`)
 	t.refuses("echo wrong | "+applyAll, "valid password")
-	t.prints("echo sesame | "+applyAll, "[1/1] a: update host.crt")
+	t.prints("echo sesame | "+applyAll, "[1/1] a: update host.key, host.crt")
 	t.audit(false)
 	t.run(`for host in a b c; do ssh $host '! ls -d /run/kvorum-* /var/lib/kvorum-* ~/* /tmp/*kvorum* 2>/dev/null | grep -Ev "lock$|deb$|systemd-private"'; done`)
 }
