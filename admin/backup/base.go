@@ -118,6 +118,7 @@ func (w *partWriter) flush() error {
 	for wait := retryPauseFirst; ; wait = min(2*wait, retryPauseMax) {
 		w.err = w.a.put(w.ctx, name, data)
 		if w.err == nil {
+			w.a.stats.basePartMs.Store(time.Now().UnixMilli())
 			break
 		}
 		w.a.stats.StoreErrors.Add(1)

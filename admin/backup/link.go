@@ -195,6 +195,9 @@ func (l *link) acknowledge(offset int64, report []string) error {
 // overdueAfter is how long a failover or a slow store may delay the recovery points, beyond two uploads.
 const overdueAfter = 15 * time.Second
 
+// firstBaseMax bounds the time for which progress of a base excuses the points. It may be starting over again and again.
+const firstBaseMax = time.Hour
+
 // report returns what kvorum status learns from the servers: POINT, or OVERDUE if the next one is, and the age of the newest stored recovery
 // point in milliseconds, or -1. An idle deployment gets points like any other.
 func (r *runner) report() []string {
@@ -202,6 +205,9 @@ func (r *runner) report() []string {
 	if newest := r.stats.NewestPointMs.Load(); newest != 0 {
 		ageMs = max(time.Now().UnixMilli()-newest, 0)
 		waited = min(waited, milliseconds(ageMs))
+	}
+	if part := r.stats.basePartMs.Load(); part != 0 && waited < firstBaseMax { // a point needs a base, which takes minutes for gigabytes
+		waited = min(waited, time.Since(time.UnixMilli(part)))
 	}
 	if waited > 2*r.UploadEvery+overdueAfter {
 		word = "OVERDUE"

@@ -23,3 +23,16 @@ func TestPointsAreOverdueOnlyAfterTwoUploads(t *testing.T) {
 		}
 	}
 }
+
+func TestPointsAreNotOverdueWhileABaseProgresses(t *testing.T) {
+	for _, c := range []struct {
+		runs, sincePart time.Duration
+		want            string
+	}{{30 * time.Minute, 0, "POINT"}, {30 * time.Minute, 20 * time.Minute, "OVERDUE"}, {2 * time.Hour, 0, "OVERDUE"}} {
+		r := &runner{Options: Options{UploadEvery: time.Minute}, archive: &archive{stats: &Stats{}}, began: time.Now().Add(-c.runs)}
+		r.stats.basePartMs.Store(time.Now().Add(-c.sincePart).UnixMilli())
+		if have := r.report(); have[0] != c.want {
+			t.Errorf("%+v: %v", c, have)
+		}
+	}
+}

@@ -57,6 +57,7 @@ type Options struct {
 type Stats struct {
 	NewestPointMs atomic.Int64 // Unix time of the newest stored recovery point; 0 if there is none
 	BaseMs        atomic.Int64 // Unix time of the newest base of the shard for which that is oldest; 0 if there is none
+	basePartMs    atomic.Int64 // Unix time at which a part of a base was last stored
 	QueuedBytes   atomic.Int64
 	UploadedBytes atomic.Int64
 	StoreErrors   atomic.Int64
