@@ -48,7 +48,7 @@ const (
 	installPackage Action = "package"
 	install        Action = "install"
 	retire         Action = "retire"
-	conclude       Action = "conclude" // another installation, if the others have left a change unfinished
+	conclude       Action = "conclude" // further installations, if the first ones have left a change unfinished
 	restart        Action = "restart"
 	rebalance      Action = "rebalance"
 	restore        Action = "restore"

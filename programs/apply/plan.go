@@ -31,7 +31,7 @@ func plan(listed, leaving []*target) (steps []step) {
 		add(installPackage, t, t.Package != "")
 		add(retire, t, true)
 	}
-	if at := slices.IndexFunc(listed, func(t *target) bool { return t.Unfinished && !t.TooOld }); at >= 0 {
+	if at := slices.IndexFunc(listed, func(t *target) bool { return t.Unfinished != "" && !t.TooOld }); at >= 0 {
 		add(conclude, listed[at], true)
 	}
 
@@ -50,7 +50,12 @@ func sortedBy(hosts []*target, rank func(*target) int) []*target {
 	return slices.SortedStableFunc(slices.Values(hosts), func(a, b *target) int { return rank(a) - rank(b) })
 }
 
-func (s step) String() string { return s.on.name + ": " + s.title() }
+func (s step) String() string {
+	if s.action == conclude {
+		return "all hosts: " + s.on.Unfinished
+	}
+	return s.on.name + ": " + s.title()
+}
 
 func (s step) title() string {
 	switch t := s.on; {
@@ -58,10 +63,6 @@ func (s step) title() string {
 		return "install " + t.Package
 	case s.action == retire:
 		return "hand over its data, and leave the deployment"
-	case s.action == conclude && len(t.Leaving) > 0:
-		return "finish the removal of " + strings.Join(t.Leaving, ", ")
-	case s.action == conclude:
-		return "finish the change on all nodes"
 	case s.action == restart && t.Masters > 0:
 		return "fail over, and restart"
 	case s.action == restart:

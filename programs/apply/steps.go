@@ -31,7 +31,7 @@ func (r *run) carryOut(steps []step) error {
 	for i, s := range steps {
 		r.say("[%d/%d] %s", i+1, len(steps), s)
 		if err := r.take(s.action, s.on); err != nil {
-			return fmt.Errorf("step %d has failed on %s: %w", i+1, s.on.name, err)
+			return fmt.Errorf("step %d has failed: %w", i+1, err)
 		}
 	}
 	return nil
@@ -48,11 +48,7 @@ func (r *run) take(a Action, t *target) error {
 	case retire:
 		return r.install(t)
 	case conclude:
-		now, err := t.Examine(r.installOptions(t)...)
-		if err != nil || !now.Unfinished {
-			return err
-		}
-		return r.take(install, t)
+		return r.conclude(t)
 	case install:
 		return recorded(t, a, func() error { return r.install(t) })
 	case restart:
@@ -85,6 +81,30 @@ func (r *run) install(t *target) error {
 	return r.kvorum(t, append([]string{"host", "install", t.Source()}, r.installOptions(t)...)...)
 }
 
+// conclude installs again where that still does something: files that were held back during a change are due after it.
+func (r *run) conclude(first *target) error {
+	now, err := first.Examine(r.installOptions(first)...)
+	if err == nil && now.Unfinished != "" {
+		err = r.take(install, first)
+	}
+	if err != nil {
+		return err
+	}
+	for _, t := range r.listed {
+		now, err := t.Examine(r.installOptions(t)...)
+		if err == nil && now.Unfinished != "" {
+			return fmt.Errorf("%s cannot %s: %s", t.name, now.Unfinished, cmp.Or(now.Obstacle, "not all hosts have the new files. See kvorum status"))
+		}
+		if err == nil && len(now.Files) > 0 {
+			err = r.take(install, t)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	return nil
+}
+
 func (r *run) rebalance(t *target) error {
 	hosts := r.deployment.Hosts // the host's own name may lead to a loopback address
 	entry := client.Address(hosts[slices.IndexFunc(hosts, func(name string) bool { return name != t.name })], r.deployment.Port)
@@ -102,7 +122,7 @@ func (r *run) rebalance(t *target) error {
 
 func (r *run) kvorum(t *target, args ...string) error {
 	if err := t.Run(indented{r.out}, args...); err != nil {
-		return fmt.Errorf("kvorum %s %s: %w", args[0], args[1], err)
+		return fmt.Errorf("kvorum %s %s on %s: %w", args[0], args[1], t.name, err)
 	}
 	return nil
 }

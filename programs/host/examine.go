@@ -23,7 +23,8 @@ type Report struct {
 	Settings   []string `json:"settings,omitempty"`   // the changes in these files, for people
 	Start      []string `json:"start,omitempty"`      // units
 	Leaving    []string `json:"leaving,omitempty"`    // removed hosts that are still members, or run
-	Unfinished bool     `json:"unfinished,omitempty"` // the deployment has not formed, or is in the middle of a change
+	Unfinished string   `json:"unfinished,omitempty"` // the change of the whole deployment that the last installation carries out
+	Obstacle   string   `json:"obstacle,omitempty"`   // why such a change could not happen now
 	AddsShards bool     `json:"addsShards,omitempty"`
 
 	// What would be due afterwards.
@@ -74,19 +75,32 @@ func (s *session) report(source directory, program string) (*Report, error) {
 		r.Start = append(r.Start, own.unit())
 	}
 	r.Restore = s.awaitsRestore()
+	s.reportMembers(r, &before.deployment)
 	if !r.Installed {
 		return r, nil
 	}
-	s.reportMembers(r, &before.deployment)
+	r.AddsShards = s.Shards > before.Shards
 	return r, s.reportFiles(r, fixed, editable, program)
 }
 
-// reportMembers compares the running deployment with the new manifest. before is the installed one.
+// reportMembers compares the running deployment with the new manifest. before is the installed one, if any.
 func (s *session) reportMembers(r *Report, before *deployment) {
 	leavers := s.leavers()
 	asynchronous, _ := s.syncProgress()
-	r.Unfinished = len(leavers)+len(asynchronous) > 0 || s.awaitsConversion() || !s.hasSites() && !s.isFounded()
-	r.AddsShards = s.Shards > before.Shards
+	_, silent := s.silentHost()
+	switch {
+	case len(asynchronous) > 0:
+		r.Unfinished = "turn on synchronous replication"
+	case len(leavers) > 0:
+		r.Unfinished = "finish the removal of " + leavers[0].host
+	case s.awaitsConversion():
+		r.Unfinished = "turn the witness into a data host"
+	case (!r.Installed || silent == nil) && !s.hasSites() && !s.isFounded():
+		r.Unfinished = "form the deployment"
+	}
+	if silent != nil {
+		r.Obstacle = silent.Error()
+	}
 
 	for _, a := range s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel))) {
 		switch {
@@ -94,6 +108,9 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 			r.Masters++
 		case s.isRemoved(a.host) && (a.err == nil || before.index(a.host) >= 0):
 			leavers = append(leavers, a.service)
+			if a.err == nil {
+				r.Obstacle = cmp.Or(r.Obstacle, "the removed host "+a.host+" still runs. Make it reachable by ssh, or switch it off")
+			}
 		}
 	}
 	for _, leaver := range leavers {
@@ -144,7 +161,7 @@ func (m machine) runsReplacedBinary(s service) bool {
 func changedSettings(before, after string) (changes []string) {
 	for line := range strings.Lines(after + "\n" + before) {
 		name := directiveOf(line)
-		if name == "" || valueOf(before, name) == valueOf(after, name) {
+		if name == "" || name == "user "+syncReadyUser || valueOf(before, name) == valueOf(after, name) {
 			continue
 		}
 		shown := func(content string) string {
@@ -152,9 +169,10 @@ func changedSettings(before, after string) (changes []string) {
 			if len(words) == 0 {
 				return "the default"
 			}
-			return strings.Join(words[1:], " ")
+			return strings.Join(words[len(strings.Fields(name)):], " ")
 		}
-		if directive, known := config.Lookup(name); known && directive.Flags&config.Sensitive == 0 {
+		directive, known := config.Lookup(name)
+		if known && directive.Flags&config.Sensitive == 0 || strings.HasPrefix(name, "sentinel ") && !strings.Contains(strings.ToLower(name), "pass") {
 			changes = appendNew(changes, fmt.Sprintf("%s changes from %s to %s", name, shown(before), shown(after)))
 		} else {
 			changes = appendNew(changes, strings.TrimSuffix(name, ":")+" changes")
