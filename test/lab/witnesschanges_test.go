@@ -13,16 +13,12 @@ const syncWitness = "sentinel --witness --sync"
 
 var witnessed = []string{"sentinel --witness", syncWitness}
 
-// changeUnderWrites runs kvorum init, and installs the new hosts, then the others, and last a removed one that still runs.
+// changeUnderWrites runs kvorum init, and kvorum apply.
 func (l *Lab) changeUnderWrites(data *dataset, args string) {
 	l.T.Helper()
 	l.Init("sentinel " + args)
 	writes := l.startLedger()
-	fresh := filter(l.listed(), func(h *Host) bool { return !h.isRunning() })
-	leaving := filter(l.Hosts, func(h *Host) bool { return h.isRunning() && !slices.Contains(l.listed(), h) })
-	for _, h := range slices.Concat(fresh, filter(l.listed(), (*Host).isRunning), leaving) {
-		l.Must(h.Install())
-	}
+	l.converge(filter(l.Hosts, func(h *Host) bool { return !h.isRunning() && !slices.Contains(l.listed(), h) })...)
 	writes.close()
 	l.wantChanged(data)
 	l.Await(l.health)
