@@ -20,6 +20,7 @@ import (
 
 const (
 	behindMs = 1000 // a member that has owed an acknowledgement for so long is marked
+	lateMs   = 250  // so is one that is so late for an election. A master that hands over may be a little slower than the witness
 	keepUpMs = 500  // a marked member that lags by less rejoins
 )
 
@@ -72,6 +73,7 @@ type syncState struct {
 type marking struct {
 	states    map[string]syncState // of marked members, by ID
 	absentees []string             // members that have missed the election
+	absentAt  int64                // when they are marked, unless they have polled
 	pending   bool                 // a mark waits for the fsync
 	fsyncEnd  int64                // end of the stream when the present Rule came into force, which the disk must have before a mark
 	dueAt     int64                // when the acknowledgements must be looked at again; 0: at the usual time
@@ -144,7 +146,7 @@ func (m *Machine) marksDue() int64 {
 		if left := behindMs - m.view.Acks.Members[id].OwedMs; left > 0 {
 			wait = min(wait, left)
 		}
-		if k.pending || s.phase == rejoining {
+		if k.pending || s.phase == rejoining || m.now < k.absentAt {
 			wait = hurryMs
 		}
 	}
@@ -196,7 +198,7 @@ func (m *Machine) isFailing(id string) bool {
 	case p != nil:
 		return p.last.Stopping
 	}
-	return slices.Contains(l.marking.absentees, id)
+	return slices.Contains(l.marking.absentees, id) && m.now >= l.marking.absentAt
 }
 
 // canMark reports whether the list can go on without a member.

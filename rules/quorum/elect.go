@@ -742,7 +742,7 @@ func (m *Machine) win() {
 	}
 	m.inheritMarks(&g)
 	began := func() {
-		m.leading.marking.absentees = c.absentees(m)
+		m.leading.marking.absentees, m.leading.marking.absentAt = c.absentees(), c.beganAt+lateMs
 		m.endCampaign("")
 	}
 	m.beginTerm(c.epoch, g, false, began, func() { m.lose("it cannot save its term") })

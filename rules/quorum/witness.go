@@ -141,10 +141,10 @@ func (m *Machine) inheritMarks(g *Group) {
 	}
 }
 
-// absentees returns the members that have missed the election, without those that were only slower than the witness.
-func (c *campaign) absentees(m *Machine) (ids []string) {
+// absentees returns the members that have not answered the request for a promise.
+func (c *campaign) absentees() (ids []string) {
 	for _, v := range c.voters {
-		if v.answer == nil && (v.reason != "" || m.now-m.contacts[v.id].heardAt > behindMs) {
+		if v.answer == nil {
 			ids = append(ids, v.id)
 		}
 	}

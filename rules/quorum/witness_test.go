@@ -213,7 +213,7 @@ func TestMasterMayFailWhileAMarkChanges(t *testing.T)    { runSeeds(t, simulateM
 func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
-		{"W1", awaitWitness, 0, 27}, {"W2", witnessPromise, 0, 166}, {"W3", heedMark, 0, 24}, {"W4", inheritMark, 0, 1007},
+		{"W1", awaitWitness, 0, 31}, {"W2", witnessPromise, 0, 540}, {"W3", heedMark, 0, 31}, {"W4", inheritMark, 0, 1007},
 		{"W6 while alone", fsyncAlone, 0, 3}, {"Q7", awaitLeases, 0, 3336}, {"Q8", doubtRestart, 0, 8},
 	})
 	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 56}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 7}})
@@ -237,6 +237,18 @@ func TestLoneMasterRestartsWithoutAWait(t *testing.T) {
 	master.start()
 	if !w.serves(500) {
 		t.Error(master.m.Status().Trouble, w.fault)
+	}
+}
+
+// A master that loads its files neither answers nor refuses.
+func TestWinnerMarksASilentMasterWithoutAnotherWait(t *testing.T) {
+	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
+	w.servers[1].m.following.hurry()
+	w.runUntil(restMs, nil)
+	w.isolate(w.servers[0])
+	w.order(w.servers[1], Lead{})
+	if !w.serves(leaseMs + behindMs/2) {
+		t.Error("writes wait for the former master", w.fault)
 	}
 }
 

@@ -24,10 +24,24 @@ func TestSentinelsWithAWitness(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) { newWitnessRing(t, seed).disturbSyncRing(seed) })
 }
 
-// A lone master loses its group file while two Sentinels restart. They must follow the salvaged replica, and not demote it.
+// A lone master loses its group file while the Sentinels restart. They must follow the salvaged replica, and not demote it.
 func TestRestartedSentinelsFollowASalvageWithAWitness(t *testing.T) {
 	t.Parallel()
-	newWitnessRing(t, 645).disturbSyncRing(645)
+	w := newWitnessRing(t, max(*flagSeed, 1))
+	for _, g := range w.guards {
+		g.stop()
+	}
+	w.cut[[2]int{1, 2}] = true
+	w.run(3000)
+	w.sync.hosts[1].groupFile = nil
+	w.restartAtOnce(w.nodes[1])
+	w.nodes[2].group.take(stepSalvage)
+	w.run(5000)
+
+	for _, g := range w.guards {
+		g.restart()
+	}
+	w.await("the Sentinels name the salvaged replica", 20_000, func() bool { return w.guards[0].master("m0") == 2 })
 }
 
 // A new witness falls silent between its first answer and the change that would admit it.
