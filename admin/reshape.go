@@ -54,7 +54,8 @@ func (r Reshape) Next(s *bootstrap.Survey) (Operation, error) {
 	case !r.Goal.Exact:
 		return Spread{Node: r.Entry, Avoid: step.Vacate}, nil
 	}
-	master, heir := s.ByID(step.Vacate), bootstrap.Choose(plan.Planned, slices.DeleteFunc(s.ReplicasOf(step.Vacate), r.leaves))
+	master := s.ByID(step.Vacate)
+	heir := master.Successor(slices.DeleteFunc(s.ReplicasOf(step.Vacate), r.leaves))
 	if heir == nil {
 		return nil, fmt.Errorf("no replica can take the place of %s", master.Name)
 	}

@@ -92,9 +92,14 @@ func (s *session) reviewChanges() {
 	servers := s.examine(involved...)
 
 	var flows []plan.Flow
+	counts := slotCounts{}
 	for _, c := range s.foreseen {
 		if to := servers[c.toID]; to != nil && c.Slots.Len() > 0 {
-			flows = append(flows, plan.Flow{From: servers[c.fromID], To: to, Slots: c.Slots.Len(), Strays: c.Kind == Collect})
+			flow := plan.Flow{From: servers[c.fromID], To: to, Slots: c.Slots.Len(), Strays: c.Kind == Collect}
+			if from := s.byID(c.fromID); from != nil && c.Kind == Migrate && to.Memory.Max > 0 {
+				flow.KeyShare = counts.share(from, &c.Slots)
+			}
+			flows = append(flows, flow)
 		}
 	}
 	byAddress := func(a, b *plan.Server) int { return cmp.Compare(a.Address, b.Address) }

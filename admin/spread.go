@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"kvorum/admin/plan"
 	"kvorum/admin/wire"
 	"kvorum/client"
 	"kvorum/rules/cluster"
@@ -22,6 +23,8 @@ type Spread struct {
 	Partial        bool
 	MoveReplicas   bool // also give replicas other masters, which costs full resyncs
 	IncludeAvoided bool // end the effect of an earlier Avoid
+
+	Restart *plan.Restart // of the host to Avoid; if set, its masters need successors with room
 }
 
 // spreader is a running Spread.
@@ -58,6 +61,11 @@ func (op Spread) run(s *session) error {
 	steps, after := sp.forecast()
 	if err := sp.checkEvacuated(after); err != nil && !op.Partial {
 		return wire.Failf("%w Nothing was changed; cluster spread --partial moves the masters that can be moved.", err)
+	}
+	for _, step := range steps {
+		if err := sp.checkRoom(step.failover); err != nil {
+			return err
+		}
 	}
 	if len(steps) == 0 {
 		s.printf("No planned failover would improve the placement.\n")
@@ -161,6 +169,15 @@ func (sp *spreader) checkEvacuated(c placement.Cluster) error {
 		return wire.Failf("The cluster cannot do without %s.", sp.avoided)
 	}
 	return nil
+}
+
+// checkRoom returns an error if a Restart must not cause a failover.
+func (sp *spreader) checkRoom(f placement.Failover) error {
+	if sp.op.Restart == nil {
+		return nil
+	}
+	heir := plan.Seen(sp.now.ByID(f.Replica).Name, sp.now.infos[f.Replica])
+	return sp.op.Restart.CheckSuccessor(sp.now.table.ByID(f.Master).Port, sp.now.infos[f.Master].Memory, heir)
 }
 
 func (sp *spreader) dryRun(steps []spreadStep, after placement.Cluster) error {
@@ -281,6 +298,9 @@ func (sp *spreader) conclude() error {
 	for _, n := range sp.now.Cluster {
 		if n.Avoided {
 			avoided = append(avoided, n.Name)
+		}
+		if n.TooSmall {
+			sp.warn("[WARNING] %s stays a replica: its maxmemory is too small for the data of its master.\n", n.Name)
 		}
 	}
 	if len(avoided) > 0 {

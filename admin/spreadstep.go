@@ -45,6 +45,9 @@ func (sp *spreader) failOver(f placement.Failover) error {
 		return wire.Failf("The master %s is migrating slots, which a failover would interrupt. Wait for the end; --resume finishes an interrupted migration.",
 			master.address())
 	}
+	if err := sp.checkRoom(f); err != nil {
+		return err
+	}
 	sp.step(">>> %s\n", sp.failoverText(f))
 	failover := Failover{Way: plan.Coordinate, Heir: topology.Process{Do: sp.at(replica.address())}}
 	if err := failover.Order(); err != nil {

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"path/filepath"
@@ -227,6 +228,7 @@ func clusterSettings(cfg *config.Config) cluster.Settings {
 		FastFailover: cfg.Bool("repl-fast-failover"),
 		SpreadDelay:  cfg.Int("cluster-spread-delay") * clock.MsPerSec,
 		SpreadFirst:  cfg.Int("cluster-spread-first-delay") * clock.MsPerSec,
+		MaxMemory:    int64(min(cfg.Memory("maxmemory"), math.MaxInt64)),
 		Client:       clientAddress(cfg).Checked(),
 	}
 }
@@ -383,6 +385,9 @@ func (c *clustering) sight() (s cluster.Sight) {
 	s.Ending = c.s.ending.Load()
 	s.Serving = c.s.Serving()
 	s.Migrating = c.moves.Running()
+	if s.Linked {
+		s.MemoryBytes = c.s.eng.UsedMemory() - c.s.eng.Apart()
+	}
 	s.Recovering = s.Recovering || c.startSlots.Load() != nil
 	return clusternode.WithGroup(s, status, epoch, taken)
 }

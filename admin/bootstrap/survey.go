@@ -175,6 +175,12 @@ func Placement(members []*Member) placement.Cluster {
 	return plan.Placement(table, infos)
 }
 
+// Successor returns the replica to promote in a planned failover of m, nil if none is fit.
+func (m *Member) Successor(replicas []*Member) *Member {
+	best, _ := plan.ChooseSuccessor(plan.Planned, m.Info.Memory, replicas, func(r *Member) nodeinfo.Status { return r.Info })
+	return best
+}
+
 // Choose returns the replica to promote, nil if none is fit.
 func Choose(o plan.Occasion, replicas []*Member) *Member {
 	best, _ := plan.ChooseReplica(o, replicas, func(m *Member) nodeinfo.Status { return m.Info })

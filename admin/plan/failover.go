@@ -98,7 +98,11 @@ func (f Failover) way() Way {
 func (p *FailoverPlan) sentinelHeirs() []*Server {
 	heirs := where(p.Master.Followers, func(s *Server) bool { return !s.Silent && s.HasRole() && BySentinels.admits(s.Status) })
 	known := where(heirs, func(s *Server) bool { return s.Answered && s.IsReplica() })
-	first, _ := ChooseReplica(BySentinels, known, func(s *Server) nodeinfo.Status { return s.Status })
+	status := func(s *Server) nodeinfo.Status { return s.Status }
+	first, _ := ChooseReplica(BySentinels, known, status)
+	if p.Master.alive() {
+		first, _ = ChooseSuccessor(BySentinels, p.Master.Memory, known, status)
+	}
 	p.Heir = cmp.Or(first, p.Heir)
 	return heirs
 }

@@ -36,6 +36,8 @@ type Finding struct {
 	Args   []any
 	Grave  bool    // the request is probably a mistake: a front end that cannot ask refuses it, and names the option that overrides that
 	Counts []Count // the key counts among Args
+
+	WorstCase bool // the harm is not expected, but cannot be ruled out
 }
 
 // Count is a number of keys on which the operator's consent rests.

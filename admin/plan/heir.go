@@ -100,12 +100,12 @@ func (p *FailoverPlan) promotion(heir *Server) {
 		p.add("risk.heir.old", heir.Address, old.Address)
 	}
 
-	// A cache is always at its limit, so the master's own limit is no news.
-	used, limit := heir.Memory.Used, heir.Memory.Max
-	beginsToEvict := old.Memory.Policy == "noeviction" && heir.Memory.Policy != "noeviction"
-	stricter := old.Memory.Max == 0 || limit < old.Memory.Max || beginsToEvict
-	if limit > 0 && limit <= used && stricter {
-		p.add("risk.maxmemory.replica", heir.Address, num.HumanBytes(used), num.HumanBytes(limit))
+	keptUpTo := old.Memory.Max
+	if old.Memory.Policy == "noeviction" && heir.Memory.Policy != "noeviction" {
+		keptUpTo = 0 // the master keeps its keys at any size
+	}
+	if heir.Memory.TooSmall(keptUpTo) {
+		p.add("risk.maxmemory.replica", heir.Address, num.HumanBytes(heir.Memory.Used), num.HumanBytes(heir.Memory.Max))
 	}
 	p.fewReplicas(heir, where(followers, counts))
 }

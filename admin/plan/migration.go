@@ -13,7 +13,8 @@ import (
 type Flow struct {
 	From, To *Server // From is nil for slots that had no owner
 	Slots    int
-	Strays   bool // To owns the slots already
+	KeyShare float64 // the part of From's keys that is in these slots; 0 if they were not counted
+	Strays   bool    // To owns the slots already
 }
 
 // votersMin is the least number of masters with slots of which a majority survives the failure of one.
@@ -65,7 +66,8 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 			continue
 		}
 		size := f.From.Memory.At(target.Memory)
-		in.Likely += size * int64(f.Slots) / int64(max(f.From.Slots, f.Slots, 1))
+		bySlots := size * int64(f.Slots) / int64(max(f.From.Slots, f.Slots, 1))
+		in.Likely += max(bySlots, int64(float64(size)*f.KeyShare))
 		if !slices.Contains(sources, f.From) {
 			sources = append(sources, f.From)
 			in.Most += size // one slot can hold all keys of its master

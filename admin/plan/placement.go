@@ -32,6 +32,7 @@ func Placement(table nodetable.Table, infos map[string]nodeinfo.Status) (c place
 			n.Member = slices.ContainsFunc(group.Members, func(p nodeinfo.Peer) bool { return p.Online() && p.ID == info.Group.MemberID })
 			outsider := group.On && !n.Member
 			n.Ineligible = n.Ineligible || !hasData || outsider || isBehind
+			n.TooSmall = infos[line.MasterID].HasRole() && info.Memory.TooSmall(infos[line.MasterID].Memory.Max)
 		} else if group.On {
 			n.Member = true
 			n.Group = placement.Group{Size: group.Size, Needed: group.Needed}

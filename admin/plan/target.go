@@ -17,7 +17,7 @@ const (
 // Inflow is the memory that keys will take at a target, in bytes.
 type Inflow struct {
 	Likely   int64
-	Most     int64 // an upper bound, if Likely assumes that slots are equally large; else 0
+	Most     int64 // an upper bound, if Likely assumes that slots or keys are equally large; else 0
 	Replaces bool  // the target's present keys are deleted first
 }
 
@@ -32,6 +32,7 @@ func Fit(address string, target nodeinfo.Memory, in Inflow) (fs Findings) {
 	switch {
 	case exceeds(in.Most, target.Max):
 		fs.add(MayExceedMaxmemory, address, human(used), human(target.Max), human(in.Likely), human(in.Most))
+		fs[0].WorstCase = !exceeds(in.Likely, target.Max)
 	case exceeds(in.Likely, target.Max):
 		fs.add(ExceedsMaxmemory, address, human(in.Likely), human(max(target.Max-used, 0)), human(target.Max))
 	case target.Max == 0 && exceeds(in.Likely, target.System):

@@ -254,13 +254,17 @@ func (p *Picture) Successor(g *Group) *Node {
 		}
 	}
 	master := p.Node(g.Master)
-	best, _ := plan.ChooseReplica(plan.Forced, able, func(n *Node) nodeinfo.Status {
+	statusOf := func(n *Node) nodeinfo.Status {
 		status := n.Status
 		if master.RunID != "" && !master.Promises { // there is no group to be a member of
 			status.Group = nodeinfo.Group{}
 		}
 		return status
-	})
+	}
+	best, _ := plan.ChooseReplica(plan.Forced, able, statusOf)
+	if master.Works() {
+		best, _ = plan.ChooseSuccessor(plan.Forced, master.Status.Memory, able, statusOf)
+	}
 	return best
 }
 

@@ -69,7 +69,7 @@ var problemOrder = []string{
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
 	"problem.cert.kept", "problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
-	"problem.slots.open", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
+	"problem.slots.open", "problem.replica.small", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
 	"problem.backup.unrestored", "problem.backup.overdue",
 	"problem.sync.failover", "problem.sync.warning", "problem.unprotected", "problem.syncing", "problem.placement.host", "problem.placement.zone",
@@ -142,6 +142,7 @@ func problemsOf(p *Picture) []Problem {
 		d.unheardSentinels(n)
 		d.storage(n)
 		d.memory(n)
+		d.smallReplica(n)
 		d.replica(n)
 		d.circle(n)
 		d.pinnedReplica(n)

@@ -76,6 +76,22 @@ func (s *session) emptyMasters(nodes []service) []siteAnswer {
 	})
 }
 
+// awaitingChange returns the new nodes that run outside of the cluster until the last host of a change is installed.
+func (s *session) awaitingChange() (list []service) {
+	if s.Kind != clustered {
+		return nil
+	}
+	if asynchronous, _ := s.syncProgress(); len(asynchronous)+len(s.leavers()) == 0 {
+		return nil
+	}
+	for _, a := range s.emptyMasters(s.home().all(dataServer)) {
+		if len(a.view) == 1 {
+			list = append(list, a.service)
+		}
+	}
+	return list
+}
+
 // knownToNode returns the other nodes to which a node is connected, without standbys.
 func (s *session) knownToNode(address string) (list []service) {
 	table, _ := topology.AskNodes(s.at(address)) // empty if it is down
@@ -90,7 +106,7 @@ func (s *session) knownToNode(address string) (list []service) {
 
 // spread runs kvorum cluster spread. It asks a node of another host, because this host's name may lead to a loopback address.
 func (s *session) spread(op admin.Spread) error {
-	nodes := s.survey(s.home().all(dataServer))
+	nodes := s.survey(slices.DeleteFunc(s.home().all(dataServer), func(n service) bool { return slices.Contains(s.joinLater, n) }))
 	at := slices.IndexFunc(nodes, func(a answer) bool { return a.err == nil && a.host != s.Host && !a.isFenced() })
 	if at < 0 {
 		return errors.New("no other host answers")

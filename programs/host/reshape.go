@@ -131,7 +131,7 @@ func (s *session) drain(op admin.Drain) error {
 	var risks error
 	trial := admin.Options{Console: admin.Console{Out: io.Discard, Err: io.Discard}, Dialer: s.toolDialer(), DryRun: true}
 	trial.Found = func(f plan.Finding) {
-		if f.Kind.IsAboutMemory() {
+		if f.Kind.IsAboutMemory() && !f.WorstCase {
 			risks = errors.Join(risks, f.Phrase())
 		}
 	}

@@ -22,14 +22,19 @@ func (s *session) restart() error {
 	if err := s.checkConfig(directory{path: s.etc("")}, s.own()); err != nil {
 		return err
 	}
+	if !s.force {
+		s.restartLimits = s.nextLimits()
+	}
 	// The disks are checked before the masters move, too: the full resync of a demoted master clears the error of its AOF.
 	before := s.checkDisks()
 	mayStop := func() error { return cmp.Or(before, s.checkDisks()) }
+	s.joinLater = s.awaitingChange()
 	return s.whileStopped(mayStop, func() error {
 		s.say("Starting the services of %s.", s.Host)
 		if err := s.start(s.own()); err != nil {
 			return err
 		}
+		s.joinLater = s.awaitingChange() // this host's nodes may have been down before
 		return errors.Join(s.finish(true), s.systemctl("try-restart", "kvorum-dashboard.service", "kvorum-backup.service"))
 	})
 }
@@ -98,7 +103,7 @@ func (s *session) vacate() error {
 		return nil
 	}
 	if s.Kind == clustered {
-		return s.spread(admin.Spread{Avoid: s.Host, Partial: s.force})
+		return s.spread(admin.Spread{Avoid: s.Host, Partial: s.force, Restart: &s.restartLimits})
 	}
 	if err := s.await(patience, s.vacateReplication); err != nil {
 		return err

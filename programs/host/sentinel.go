@@ -180,6 +180,9 @@ func (s *session) vacateReplication() error {
 	if master.host != s.Host {
 		return nil
 	}
+	if err := s.checkRoom(master); err != nil {
+		return err
+	}
 	f := admin.Failover{Way: plan.AskSentinel, Sentinel: s.at(voters[0].address()), MasterName: s.Name, Coordinated: true}
 	f.Master = topology.Process{Name: master.address(), Do: s.at(master.address())}
 	if !s.reviewed {

@@ -41,6 +41,10 @@ type session struct {
 	reviewed bool  // the risks of the failover have been shown
 	dataLoss error // about the shards that have come back empty
 
+	// What a restart has found out.
+	restartLimits plan.Restart // nil with --force
+	joinLater     []service    // see awaitingChange
+
 	// What an installation has found out from the nodes.
 	secondActive bool // the second site has the masters
 	promoted     bool // a site has been promoted at some time
@@ -188,7 +192,7 @@ func (s *session) settled() error {
 			return a.err
 		case a.Site.Role == nodeinfo.SitePromoting:
 			return plan.Finding{Kind: plan.Promoting, Args: []any{a.address(), a.Site.Name}}.Phrase()
-		case a.err != nil || !a.isActive():
+		case a.err != nil || !a.isActive() || slices.Contains(s.joinLater, a.service):
 		case a.program == sentinel:
 			d.Sentinels = append(d.Sentinels, p)
 		case a.program == witnessServer:

@@ -58,6 +58,10 @@ func (m *Machine) AvoidedMs(now int64) int64 { return max(m.spread.avoidUntil-no
 // ownPlacement returns what this node tells the others.
 func (m *Machine) ownPlacement() bus.Placement {
 	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone, Site: m.settings.Site}
+	p.MaxMemory, p.TellsMaxMemory = m.settings.MaxMemory, true
+	if m.isTooSmall() {
+		p.State |= bus.TooSmall
+	}
 	if m.settings.SpreadDelay > 0 {
 		p.State |= bus.Spreads
 	}
@@ -127,7 +131,7 @@ func (m *Machine) appendLayout(layout placement.Cluster) placement.Cluster {
 		p := placement.Node{
 			ID: n.idText(), Host: cmp.Or(told.Host, n.IP), Zone: cmp.Or(told.Zone, n.Client.Zone), HasSlots: n.votes(),
 			Down: n.unreachable(), Ineligible: n.is(bus.NoFailover) || told.Is(bus.Unsynced),
-			Avoided: told.Is(bus.Avoided) || n.leader().placement.Is(bus.Migrating),
+			Avoided: told.Is(bus.Avoided) || n.leader().placement.Is(bus.Migrating), TooSmall: told.Is(bus.TooSmall),
 		}
 		if n.master != nil {
 			p.MasterID = n.master.idText()

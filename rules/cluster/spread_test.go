@@ -118,3 +118,28 @@ func TestStoppingMasterChoosesByPlacement(t *testing.T) {
 		}
 	}
 }
+
+// The master is on host A. The replica with room lags, so it is never the best placed one.
+func TestStoppingMasterPrefersRoom(t *testing.T) {
+	for _, c := range []struct {
+		small, roomy string
+		state        bus.PlacementState
+		preferred    bool
+	}{{"B", "C", 0, true}, {"A", "A", 0, true}, {"B", "A", 0, false}, {"B", "C", bus.Unsynced, false}} {
+		m, _ := impairedMaster(t, serving.OK)
+		m.remove(m.self.replicas[0])
+		m.sight.Offset, m.self.placement.Host = 10*successorLagBytesMax, "A"
+		add := func(host string, state bus.PlacementState, offset int64) *Node {
+			r := m.newNode(m.newID(), bus.Replica)
+			m.join(r, m.self)
+			r.placement, m.packet.Offset = bus.Placement{State: bus.Placed | state, Host: host}, offset
+			m.hear(r)
+			return r
+		}
+		add(c.small, bus.TooSmall, m.sight.Offset)
+		roomy := add(c.roomy, c.state, 1)
+		if all := m.Successors(); len(all) != 2 || (all[0] == roomy) != c.preferred {
+			t.Errorf("%+v: the first of %d successors has %+v", c, len(all), all[0].placement)
+		}
+	}
+}

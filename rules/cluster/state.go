@@ -81,6 +81,7 @@ type Settings struct {
 	BanMs          int64 // cluster-blacklist-ttl: how long a node that CLUSTER FORGET removed cannot come back
 	SpreadDelay    int64 // cluster-spread-delay, ms
 	SpreadFirst    int64 // cluster-spread-first-delay, ms; 0: SpreadDelay
+	MaxMemory      int64 // maxmemory, bytes
 	Barrier        int   // cluster-migration-barrier
 	NoFailover     bool  // cluster-replica-no-failover
 	FastFailover   bool  // repl-fast-failover
@@ -109,6 +110,8 @@ type Sight struct {
 	SilentMs int64
 	// Linked says that a replica has a link on which it gets the stream of its master.
 	Linked bool
+	// MemoryBytes is what counts towards the maxmemory of a Linked replica.
+	MemoryBytes int64
 	// MasterEmpty says that the master of a replica has lost the data that the replica still has.
 	MasterEmpty bool
 	// Stopped says that the master of a replica has data in databases that the replica does not have, so that the replica

@@ -242,7 +242,7 @@ func (m *Machine) offsetOf(n *Node) int64 {
 	return n.Offset
 }
 
-// Successors returns the replicas that could take the place of this master: first the best placed one, then those that have more
+// Successors returns the replicas that could take the place of this master: first the best placed one with room, then those that have more
 // data, then those that do not answer just now, and last those that may only do so when they are told to. The
 // offset of a replica that has been synchronized a moment ago may still be 0 here.
 func (m *Machine) Successors() []*Node {
@@ -253,11 +253,8 @@ func (m *Machine) Successors() []*Node {
 			cmp.Compare(a.Flags&bus.MaybeDown, b.Flags&bus.MaybeDown),
 			cmp.Compare(b.Offset, a.Offset))
 	})
-	best := m.bestPlacedReplica()
-	if at := slices.Index(list, best); at > 0 {
-		list = slices.Insert(slices.Delete(list, at, at+1), 0, best)
-	}
-	return list
+	list = putFirst(list, m.bestPlacedReplica())
+	return putFirst(list, m.roomierSuccessor(list))
 }
 
 // AwaitsReplica reports whether a node of the shard seems to work, serves no slots, and has not said yet that it follows

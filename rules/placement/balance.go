@@ -30,7 +30,7 @@ func (c Cluster) Next(level Level) (Failover, bool) {
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, s := range from[queue[0]] {
-			for _, r := range s.successors() {
+			for _, r := range withRoom(s.successors()) {
 				domain := r.Domain(level)
 				if masters.in[domain] <= masters.greatest-2 {
 					return Failover{Replica: r.ID, Master: s.master().ID}, true
@@ -51,6 +51,18 @@ func (s shard) successors() []*Node {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(s.replicas()), func(n *Node) bool { return !n.canServe() || n.Avoided })
+}
+
+func withRoom(replicas []*Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(replicas), func(n *Node) bool { return n.TooSmall })
+}
+
+// preferRoom is withRoom, unless that leaves none.
+func preferRoom(replicas []*Node) []*Node {
+	if roomy := withRoom(replicas); len(roomy) > 0 {
+		return roomy
+	}
+	return replicas
 }
 
 // After returns the cluster as a failover leaves it.
@@ -95,7 +107,7 @@ func (c Cluster) NextEvacuation(level Level) (Failover, bool) {
 	masters := countMasters(shards, level)
 	for _, s := range shards {
 		if successors := s.successors(); s.master().Avoided && len(successors) > 0 {
-			best := slices.MinFunc(successors, func(a, b *Node) int { return masters.in[a.Domain(level)] - masters.in[b.Domain(level)] })
+			best := slices.MinFunc(preferRoom(successors), func(a, b *Node) int { return masters.in[a.Domain(level)] - masters.in[b.Domain(level)] })
 			return Failover{Replica: best.ID, Master: s.master().ID}, true
 		}
 	}
@@ -111,7 +123,7 @@ func (c Cluster) Successor(level Level, masterID string) string {
 		return ""
 	}
 	host := shards[at].master().Host
-	candidates := slices.DeleteFunc(shards[at].successors(), func(n *Node) bool { return n.Host == host })
+	candidates := preferRoom(slices.DeleteFunc(shards[at].successors(), func(n *Node) bool { return n.Host == host }))
 	if len(candidates) == 0 {
 		return ""
 	}

@@ -31,7 +31,7 @@ type Remedy uint8
 const (
 	NoRemedy     Remedy = iota // there is no risk
 	Failovers                  // the steps of Next
-	Recovery                   // nodes are down, ineligible or avoided, and have to come back first
+	Recovery                   // nodes are down, ineligible, too small or avoided, and have to come back first
 	ReplicaMoves               // the steps of NextMoves, too
 	OtherShape                 // see ShapeAdvice
 	MoreReplicas
@@ -48,6 +48,8 @@ func (c Cluster) Remedy(level Level, address string) (Remedy, string) {
 		return NoRemedy, ""
 	case cured(c.Balanced(planned)):
 		return Failovers, "Run: kvorum cluster spread " + address
+	case cured(c.enlarged().Balanced(planned)):
+		return Recovery, "Some replicas are too small for the data of their masters: raise their maxmemory."
 	case unlabelledDown || cured(c.recovered().Balanced(planned)):
 		return Recovery, "Some nodes are down, not in sync, in maintenance or set to cluster-replica-no-failover: bring them back, or replace them."
 	case shape != "":
@@ -59,9 +61,18 @@ func (c Cluster) Remedy(level Level, address string) (Remedy, string) {
 	}
 }
 
+// enlarged returns the cluster with room on all its nodes.
+func (c Cluster) enlarged() Cluster {
+	c = slices.Clone(c)
+	for i := range c {
+		c[i].TooSmall = false
+	}
+	return c
+}
+
 // recovered returns the cluster with all its nodes in order.
 func (c Cluster) recovered() Cluster {
-	c = slices.Clone(c)
+	c = c.enlarged()
 	for i := range c {
 		c[i].Down, c[i].Ineligible, c[i].Avoided, c[i].Member = false, false, false, true
 	}

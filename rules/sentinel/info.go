@@ -64,7 +64,7 @@ func reportOf(s *nodeinfo.Status) report {
 		diverged: l.Diverged != "", priority: l.Priority, unannounced: l.Unannounced,
 
 		hasIdentity: s.Identity.Dataset != "", loading: s.Persistence.Loading, hasKeys: s.Keys() > 0,
-		offset: s.Position.Offset, position: s.Position, serving: s.Serving, aclChanges: s.ACLChanges,
+		offset: s.Position.Offset, position: s.Position, serving: s.Serving, aclChanges: s.ACLChanges, memory: s.Memory,
 	}
 	if r.saysReplica {
 		r.offset = l.Offset

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"kvorum/base/lineage"
+	"kvorum/base/nodeinfo"
 	"kvorum/base/rng"
 	"kvorum/base/serving"
 )
@@ -189,6 +190,8 @@ type report struct {
 
 	serving    serving.State
 	aclChanges int64 // acl_permission_changes
+
+	memory nodeinfo.Memory
 
 	saysReplica   bool   // role:slave, except during a recovery
 	recovering    bool   // a restarted master fetches writes from its replicas

@@ -101,7 +101,9 @@ func TestSpreadChecksTheReplicaThatItPromotes(t *testing.T) {
 	c := startOnHosts(t, true, "AB AC BC")
 	heir := c.Replicas[1]
 	heir.Must("CONFIG", "SET", "maxmemory", "1kb", "save", "3600 1")
-	expect(t, c, "spread --dry-run", 0, "Once promoted, it will evict keys")
+	expect(t, c, "spread --dry-run", 0, "stays a replica: its maxmemory is too small")
+	expect(t, c, "spread --dry-run --avoid 127.0.0.2", 0, "Once promoted, it will evict keys")
+	heir.Must("CONFIG", "SET", "maxmemory", "0")
 
 	file := string(heir.Must("CONFIG", "GET", "dir").Elems[1].Str) + "/dump.rdb"
 	if err := errors.Join(os.RemoveAll(file), os.MkdirAll(file+"/in-the-way", 0o700)); err != nil {

@@ -96,9 +96,7 @@ func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
 			l.Must(os.RemoveAll(a.Path("proc")))
 		}
 		l.Must(errors.Join(a.Install(), b.Install()))
-		if !l.isClustered() {
-			l.Must(b.Run("restart"))
-		}
+		l.Must(b.Run("restart"))
 		for _, s := range l.Services(Server) {
 			if s.Info().Group.On || s.Host == a && strings.Contains(l.readFile(s.File), "\nmin-sync-replicas ") {
 				l.T.Fatalf("%s has the setting before all hosts are installed", s)

@@ -32,7 +32,7 @@ func StepDown(c *bootstrap.Cluster, index int) {
 	}
 	s := c.Survey(c.Nodes)
 	defer s.Close()
-	best := bootstrap.Choose(plan.Planned, slices.DeleteFunc(s.ReplicasOf(own.ID), func(m *bootstrap.Member) bool { return m.Is("nofailover") }))
+	best := own.Successor(slices.DeleteFunc(s.ReplicasOf(own.ID), func(m *bootstrap.Member) bool { return m.Is("nofailover") }))
 	if best == nil {
 		return
 	}

@@ -1,15 +1,23 @@
 package bus
 
-import "bytes"
+import (
+	"bytes"
+	"strconv"
+
+	"kvorum/base/num"
+)
 
 // Placement is where a node runs, and how it takes part in spreading the masters. Only nodes of kvorum get it.
 //
-//	| state 1 | host | 0 | zone | 0 | site | 0 |
+//	| state 1 | host | 0 | zone | 0 | site | 0 | maxmemory in decimal | 0 |
 type Placement struct {
 	State PlacementState // 0: the node does not say
 	Host  string         // cluster-physical-host; "": its IP address
 	Zone  string
 	Site  string // cluster-site
+
+	MaxMemory      int64
+	TellsMaxMemory bool // older versions do not
 }
 
 // PlacementState is a set of bits.
@@ -24,6 +32,7 @@ const (
 	Migrating                             // a master that imports or exports slots
 	Attempting                            // the node has started a failover to spread the masters
 	Relapsed                              // the node has replaced a master that failed soon after such a failover
+	TooSmall                              // a replica without room for its master's data
 )
 
 // Is reports whether one of some bits is set.
@@ -33,7 +42,11 @@ func appendPlacement(b []byte, p *Placement) []byte {
 	if !p.Is(Placed) {
 		return b
 	}
-	return appendExtension(b, extPlacement, append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"+p.Site+"\x00"...))
+	value := append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"+p.Site+"\x00"...)
+	if p.TellsMaxMemory {
+		value = append(strconv.AppendInt(value, p.MaxMemory, 10), 0)
+	}
+	return appendExtension(b, extPlacement, value)
 }
 
 // parsePlacement reads a value that is not empty.
@@ -41,8 +54,11 @@ func parsePlacement(value []byte) Placement {
 	host := text(value[1:])
 	zone := text(value[min(len(host)+2, len(value)):])
 	site := text(value[min(len(host)+len(zone)+3, len(value)):])
+	limit := text(value[min(len(host)+len(zone)+len(site)+4, len(value)):])
 	if bytes.ContainsFunc(site, notOfZone) { // it goes into nodes.conf
 		site = nil
 	}
-	return Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone), Site: string(site)}
+	p := Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone), Site: string(site)}
+	p.MaxMemory, p.TellsMaxMemory = num.ParseInt64(limit)
+	return p
 }
