@@ -58,12 +58,7 @@ func replconf(c *command.Ctx) {
 			acknowledge(c, i)
 			return
 		case c.Is(i, "getack"):
-			if c.Sess.Flags&command.MasterLink != 0 {
-				c.Sess.Flags |= command.AckAsked
-				if string(value) == repl.AckAfterFsync {
-					c.Sess.Flags |= command.FsyncAsked
-				}
-			}
+			noteAckRequest(c.Sess, value)
 			return
 		case c.Is(i, "expect-backup") && c.Is(i+1, "yes"):
 			c.Host.Repl.ExpectBackup()
@@ -112,6 +107,17 @@ func noteCapability(r *command.ReplicaInfo, value []byte) {
 	r.Urgent = r.Urgent || ascii.EqualFold(value, repl.CapaUrgent)
 	if offer, ok := strings.CutPrefix(string(value), repl.CapaOffer); ok {
 		r.Offer = &offer
+	}
+}
+
+// noteAckRequest handles GETACK, which only a master may send.
+func noteAckRequest(s *command.Session, argument []byte) {
+	if s.Flags&command.MasterLink == 0 {
+		return
+	}
+	s.Flags |= command.AckAsked
+	if string(argument) == repl.AckAfterFsync {
+		s.Flags |= command.FsyncAsked
 	}
 }
 
