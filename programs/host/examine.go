@@ -93,7 +93,7 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 		r.Unfinished = "turn on synchronous replication"
 	case len(leavers) > 0:
 		r.Unfinished = "finish the removal of " + leavers[0].host
-	case s.awaitsConversion():
+	case s.awaitsConversion(), !s.hasWitness() && len(s.withFormerWitness()) > 0:
 		r.Unfinished = "turn the witness into a data host"
 	case (!r.Installed || silent == nil) && !s.hasSites() && !s.isFounded():
 		r.Unfinished = "form the deployment"
@@ -132,6 +132,9 @@ func (s *session) reportFiles(r *Report, fixed, editable []file, program string)
 	defer os.RemoveAll(trial.path)
 
 	r.Files = changed
+	if witness := s.witnessOn(s.Host); s.self().WasWitness && s.active(witness) { // see dismissWitness
+		r.Files = append(r.Files, witness.file())
+	}
 	if program == "" { // otherwise the package decides about the units
 		r.Files = append(r.Files, s.outdatedUnits()...)
 	}

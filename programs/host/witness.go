@@ -13,19 +13,26 @@ import (
 
 func (m member) wasWitness() bool { return m.WasWitness }
 
+// withFormerWitness returns the running data servers whose witness is not that of the manifest.
+func (s *session) withFormerWitness() []answer {
+	if !s.hasWitness() && !slices.ContainsFunc(s.Hosts, member.wasWitness) {
+		return nil
+	}
+	return slices.DeleteFunc(s.survey(s.all(dataServer)), func(a answer) bool {
+		return !s.Sync || a.Group.Witness.Port == 0 || a.Group.Witness.Address() == s.witnessAddress()
+	})
+}
+
 // switchWitness tells the data servers of another witness once that runs, or that they need none once the third data server is in sync.
 func (s *session) switchWitness() error {
-	converted := slices.ContainsFunc(s.Hosts, member.wasWitness)
-	if !s.Sync || !s.hasWitness() && !converted {
+	outdated := s.withFormerWitness()
+	if len(outdated) == 0 {
 		return nil
 	}
-	outdated := slices.DeleteFunc(s.survey(s.all(dataServer)), func(a answer) bool {
-		return a.Group.Witness.Port == 0 || a.Group.Witness.Address() == s.witnessAddress()
-	})
-	if host, _ := s.silentHost(); host != "" || len(outdated) == 0 {
+	if host, _ := s.silentHost(); host != "" {
 		return nil
 	}
-	if converted {
+	if !s.hasWitness() {
 		if err := s.await(s.timeout, s.settled); err != nil {
 			return err
 		}
