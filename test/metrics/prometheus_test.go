@@ -112,6 +112,7 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 	d.node.await(t, "CLUSTER INFO", "cluster_state:ok")
 	active, standby := startSites(t)
 	programs := append(startGroup(t, 3), active, standby, d.master, d.replica, d.sentinel, d.node, proxy, secure, startBackup(t, d.master))
+	programs = append(programs, startWitnessed(t)...)
 	p := startPrometheus(t, programs)
 	awaitData := func(t *testing.T, expression string) {
 		until(t, func() string {

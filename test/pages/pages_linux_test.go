@@ -87,7 +87,7 @@ func TestBlocksOfPages(t *testing.T) {
 	}
 	for _, path := range pages {
 		name := filepath.Base(path)
-		if name == "production.md" { // it needs several hosts: see test/production
+		if name == "production.md" || name == "witness.md" { // they need several hosts: see test/production
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
