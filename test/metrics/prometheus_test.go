@@ -131,7 +131,9 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 	})
 	t.Run("every metric of the alerts exists", func(t *testing.T) {
 		for _, name := range metricName.FindAllString(read(t, alertsFile), -1) {
-			awaitData(t, name)
+			if name != "kvorum_program" { // a label
+				awaitData(t, name)
+			}
 		}
 	})
 	t.Run("promtool accepts every name that is not the exporter's", func(t *testing.T) {
