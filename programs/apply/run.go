@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -155,13 +156,22 @@ func (r *run) examine(t *target) (err error) {
 	if err == nil && t.TooOld && (!t.Installed || len(t.Files) > 0) {
 		err = errors.New("that package is older than kvorum apply, so it serves only for a rollback. Apply the other changes with this version first")
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", t.name, err)
-	}
-	return nil
+	return err
 }
 
-func (r *run) examineListed() error { return errors.Join(topology.AskAll(r.listed, r.examine)...) }
+// examineListed reports each failure once, with all hosts that have it.
+func (r *run) examineListed() (failures error) {
+	hosts := map[string][]string{}
+	for i, err := range topology.AskAll(r.listed, r.examine) {
+		if err != nil {
+			hosts[err.Error()] = append(hosts[err.Error()], r.listed[i].name)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(hosts)) {
+		failures = errors.Join(failures, fmt.Errorf("%s: %s", strings.Join(hosts[reason], ", "), reason))
+	}
+	return failures
+}
 
 // examineLeaving contacts only the removed hosts of which a listed one still knows. They are not locked: a run with an older copy of
 // the directory may hold them while it waits for this one.
@@ -189,7 +199,7 @@ func (r *run) examineLeaving() error {
 		}
 		t.Close()
 		if err != nil && !errors.Is(err, errNoBinary) {
-			return fmt.Errorf("%w\nIf that host is broken, switch it off", err)
+			return fmt.Errorf("%s: %w\nIf that host is broken, switch it off", name, err)
 		}
 	}
 	return nil

@@ -116,7 +116,11 @@ func (s *shell) becomeRoot(host string, password *sudoPassword) error {
 		case reply != wantsPassword:
 			return err
 		case attempt > 0 || password.last == "":
-			password.last, err = password.ask("Password for sudo on " + host + ": ")
+			question := "Password for sudo on " + host + ": "
+			if attempt > 0 {
+				question = "sudo has rejected that password.\n" + question
+			}
+			password.last, err = password.ask(question)
 			if err != nil {
 				return fmt.Errorf("sudo needs a valid password: %w", err)
 			}

@@ -190,7 +190,7 @@ func (h *sshHost) Examine(options ...string) (s State, err error) {
 	if h.next != nil { // which also repairs a broken binary
 		final, err = h.describe(h.unpacked())
 		s.Package = "kvorum " + final.version
-		if installed.version != "" {
+		if installed.version != "" && installed.version != final.version {
 			s.Package += " in place of " + installed.version
 		}
 		options = append([]string{final.path}, options...)

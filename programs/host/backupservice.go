@@ -78,17 +78,21 @@ func (s *session) withBackup(join func() error) error {
 	return nil
 }
 
+// hasPlannedBackup reports whether this host's service is set up for the repository of --backup.
+func (s *session) hasPlannedBackup() bool {
+	return exists(s.path(backupDropIn)) || backupVariables(directory{path: s.etc("")}).Names(s.Backup.location(s.root))
+}
+
 // yieldBackup stops the service on a host that is not the backup's, unless the operator runs it for another repository.
 func (s *session) yieldBackup() error {
 	if s.systemctl("is-enabled", backupUnit) != nil && s.systemctl("is-active", backupUnit) != nil {
 		return nil
 	}
-	isOurs := exists(s.path(backupDropIn)) || backupVariables(directory{path: s.etc("")}).Names(s.Backup.location(s.root))
 	switch {
 	case !s.Backup.isOn():
 		s.say("Warning: kvorum-backup keeps running here. Move it to another host.")
 		return nil
-	case !isOurs:
+	case !s.hasPlannedBackup():
 		s.say("Warning: kvorum-backup keeps running here, with another repository than %s.", s.Backup.Repository)
 		return nil
 	}

@@ -74,13 +74,29 @@ func (s *session) report(source directory, program string) (*Report, error) {
 	for _, own := range stopped {
 		r.Start = append(r.Start, own.unit())
 	}
-	r.Restore = s.awaitsRestore()
+	s.reportBackup(r)
 	s.reportMembers(r, &before.deployment)
 	if !r.Installed {
 		return r, nil
 	}
 	r.AddsShards = s.Shards > before.Shards
 	return r, s.reportFiles(r, fixed, editable, program)
+}
+
+// reportBackup foresees what withBackup will do.
+func (s *session) reportBackup(r *Report) {
+	r.Restore = s.awaitsRestore()
+	if !s.Backup.isOn() || r.Restore {
+		return
+	}
+	runs := s.systemctl("is-active", backupUnit) == nil
+	switch {
+	case s.Host == s.Backup.Host && !runs:
+		r.Start = append(r.Start, backupUnit)
+	case s.Host != s.Backup.Host && runs && s.hasPlannedBackup():
+		s.say("Warning: the backup stops here, and %s runs it. A local repository and your edits of %s do not move.", s.Backup.Host, s.etc(backupFile))
+		s.say(`To keep it here, make %s the "host" of "backup" in %s, and repeat kvorum init.`, s.Host, projectFile)
+	}
 }
 
 // reportMembers compares the running deployment with the new manifest. before is the installed one, if any.
@@ -150,7 +166,8 @@ func (s *session) reportFiles(r *Report, fixed, editable []file, program string)
 	}
 
 	s.binary = cmp.Or(program, s.binary)
-	return s.rehearse(etc, fixed, editable)
+	lacksDirectory := func(own service) bool { return own.program != proxy && !exists(s.data(own.instance)) } // install creates it, and checks then
+	return s.rehearse(etc, fixed, editable, slices.DeleteFunc(s.own(), lacksDirectory))
 }
 
 // runsReplacedBinary reports whether kvorum has been installed again since a service started.
@@ -175,9 +192,14 @@ func changedSettings(before, after string) (changes []string) {
 			return strings.Join(words[len(strings.Fields(name)):], " ")
 		}
 		directive, known := config.Lookup(name)
-		if known && directive.Flags&config.Sensitive == 0 || strings.HasPrefix(name, "sentinel ") && !strings.Contains(strings.ToLower(name), "pass") {
+		switch {
+		case known && directive.Flags&config.Sensitive == 0, strings.HasPrefix(name, "sentinel ") && !strings.Contains(strings.ToLower(name), "pass"):
 			changes = appendNew(changes, fmt.Sprintf("%s changes from %s to %s", name, shown(before), shown(after)))
-		} else {
+		case linesOf(before, name) == "":
+			changes = appendNew(changes, strings.TrimSuffix(name, ":")+" is added")
+		case linesOf(after, name) == "":
+			changes = appendNew(changes, strings.TrimSuffix(name, ":")+" is removed")
+		default:
 			changes = appendNew(changes, strings.TrimSuffix(name, ":")+" changes")
 		}
 	}

@@ -37,7 +37,7 @@ func (s *session) install(source directory) error {
 	if err != nil {
 		return err
 	}
-	if err := s.rehearse(etc, fixed, editable); err != nil {
+	if err := s.rehearse(etc, fixed, editable, s.own()); err != nil {
 		return fmt.Errorf("%w\n%s is unchanged. Correct the file in %s, or there if it has the mistake, and repeat this command", err, etc.path, source.path)
 	}
 	if _, err := etc.write(jsonFile(startedFile, s.startRecords())); err != nil {
@@ -221,8 +221,8 @@ func (s *session) trial(etc directory, fixed, editable []file, warnings io.Write
 	return staged, changed, nil
 }
 
-// rehearse returns an error if a service would not start after an installation into etc.
-func (s *session) rehearse(etc directory, fixed, editable []file) error {
+// rehearse returns an error if one of the services would not start after an installation into etc.
+func (s *session) rehearse(etc directory, fixed, editable []file, services []service) error {
 	trial, _, err := s.trial(etc, fixed, editable, io.Discard)
 	if err != nil {
 		return err
@@ -236,7 +236,7 @@ func (s *session) rehearse(etc directory, fixed, editable []file) error {
 	if err := cmp.Or(trial.copyTo(trial, editable, moved...), os.Lchown(path, etc.owner.uid, etc.owner.gid)); err != nil {
 		return err
 	}
-	return cmp.Or(s.checkConfig(trial, s.own()), s.authenticate(trial))
+	return cmp.Or(s.checkConfig(trial, services), s.authenticate(trial))
 }
 
 // activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.

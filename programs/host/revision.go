@@ -227,6 +227,10 @@ func (s *session) checkRevision(source directory) error {
 		return err
 	}
 
+	if len(s.Revisions) == 0 && len(installed.Revisions) > 1 {
+		s.say("Warning: these files are from an older release, and may undo the changes that %s has got since. kvorum init adds their revision.", s.Host)
+	}
+
 	var difference text
 	have, get := installed.Revisions.values(), s.Revisions.values()
 	for _, name := range reverted(installed.Revisions, s.Revisions, command) {
@@ -244,7 +248,7 @@ func (s *session) checkRevision(source directory) error {
 	if difference.Len() == 0 {
 		return nil
 	}
-	return fmt.Errorf("these files are from an outdated copy of the directory %s. They lack changes that %s has in its revision %d:\n%s"+
+	return fmt.Errorf("these files are from an outdated copy of the directory %s. They lack changes that the host has in its revision %d:\n%s"+
 		"Nothing was installed. Use the current directory, or repeat those changes in this one. To undo them, add --revert",
-		s.Name, s.Host, len(installed.Revisions), &difference)
+		s.Name, len(installed.Revisions), &difference)
 }
