@@ -132,7 +132,9 @@ type indented struct{ out io.Writer }
 
 func (w indented) Write(lines []byte) (int, error) {
 	for line := range strings.Lines(string(lines)) {
-		fmt.Fprint(w.out, "      ", line)
+		if strings.Trim(line, "#\n") != "" { // a progress bar arrives only when it is full
+			fmt.Fprint(w.out, "      ", line)
+		}
 	}
 	return len(lines), nil
 }

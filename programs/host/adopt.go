@@ -92,7 +92,7 @@ func (p *project) applyDefaults(o *initOptions) (adopted []offer) {
 }
 
 func (p *project) describeDefaults(out io.Writer, o *initOptions, adopted []offer) {
-	showOffers(out, adopted, "These newer defaults apply after kvorum host install and kvorum host restart on each host:")
+	showOffers(out, adopted, "These newer defaults apply after kvorum apply, which restarts the hosts where necessary:")
 	if o.adoptDefaults && len(adopted) == 0 {
 		fmt.Fprintln(out, "There are no newer defaults to adopt.")
 	}
