@@ -100,6 +100,10 @@ func (d *diagnosis) removedHosts(deployment string, removed []string) {
 	running = slices.DeleteFunc(running, func(host string) bool { return !slices.Contains(removed, host) })
 	if len(running) > 0 {
 		d.addLasting(text.Say("problem.host.removed", list(running)))
+		return
+	}
+	if dead := d.Where(func(n *Node) bool { return n.Role != Proxy && !n.answers() && slices.Contains(removed, n.Host) }); len(dead) > 0 {
+		d.addLasting(text.Say("problem.change.removal", list(installedHosts(dead))))
 	}
 }
 

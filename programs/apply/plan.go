@@ -62,7 +62,7 @@ func (s step) title() string {
 	case s.action == installPackage:
 		return "install " + t.Package
 	case s.action == retire:
-		return "hand over its data, and leave the deployment"
+		return "leave the deployment, once the other hosts have all data"
 	case s.action == restart && t.Masters > 0:
 		return "fail over, and restart"
 	case s.action == restart:

@@ -2,16 +2,12 @@ package host
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"kvorum/admin"
-	"kvorum/client"
-	"kvorum/client/topology"
 )
 
 // restart is kvorum host restart.
@@ -111,49 +107,4 @@ func (s *session) vacate() error {
 	// All Sentinels should have heard of a failover. But a broken service on this host must not prevent its own restart.
 	_ = s.await(patience/2, s.settled)
 	return s.vacateReplication()
-}
-
-// claimPrefix begins the name of the connections by which a host tells the others that it is restarting or stopping.
-const claimPrefix = "kvorum-host:"
-
-// claim returns an error if the command runs on another host too, as under Ansible without "serial: 1". Each host first opens a named
-// connection to every host, and then looks for those of others. The claim ends with the process.
-func (s *session) claim() (release func(), err error) {
-	release = s.announce()
-	if rivals := s.rivals(); len(rivals) > 0 {
-		err = fmt.Errorf("kvorum host is running on %s, too. Take one host at a time", rivals[0])
-	}
-	return release, err
-}
-
-// rivals returns the other hosts that have announced a claim.
-func (s *session) rivals() []string {
-	return slices.Concat(topology.AskAll(s.addresses(s.Port), func(address string) (hosts []string) {
-		list, err := s.at(address)("CLIENT", "LIST", "TYPE", "normal")
-		if err != nil && !client.IsTimeout(err) { // see survey
-			list, _ = s.at(address)("CLIENT", "LIST", "TYPE", "normal") // a host that is down has no claims
-		}
-		for line := range strings.Lines(string(list.Str)) {
-			if other, claims := strings.CutPrefix(client.ClientFields(line)["name"], claimPrefix); claims && other != s.Host {
-				hosts = append(hosts, other)
-			}
-		}
-		return hosts
-	})...)
-}
-
-// announce opens the connections of a claim.
-func (s *session) announce() (release func()) {
-	dialer := s.dialer
-	dialer.Name = claimPrefix + s.Host
-	conns := topology.AskAll(s.addresses(s.Port), func(address string) *client.Conn {
-		conn, _ := dialer.Dial(context.Background(), address) // vacate judges the hosts that are down
-		return conn
-	})
-	conns = slices.DeleteFunc(conns, func(conn *client.Conn) bool { return conn == nil })
-	return func() {
-		for _, conn := range conns {
-			conn.Close()
-		}
-	}
 }

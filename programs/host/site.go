@@ -241,33 +241,6 @@ func (s *session) addStandbys() error {
 	return nil
 }
 
-// awaitClaim is claim that waits for its turn. Of hosts that see each other, that with the lowest name keeps its claim, and the others
-// only watch until it has finished. So one proceeds, however slow the connections are.
-func (s *session) awaitClaim() (release func(), err error) {
-	busy := errors.New("kvorum host is running on another host")
-	err = s.await(s.timeout, func() error {
-		if release == nil {
-			if len(s.rivals()) > 0 {
-				return busy
-			}
-			release = s.announce()
-		}
-		rivals := s.rivals()
-		if len(rivals) == 0 {
-			return nil
-		}
-		if slices.Min(rivals) < s.Host {
-			release()
-			release = nil
-		}
-		return busy
-	})
-	if err != nil && release != nil {
-		release()
-	}
-	return release, err
-}
-
 // isPassive reports whether this host's nodes are standbys, fenced, or waiting to become standbys. No master depends on them.
 func (s *session) isPassive() (passive bool) {
 	if s.Kind != clustered {

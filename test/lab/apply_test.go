@@ -4,7 +4,9 @@ package lab
 
 import (
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 // converge applies the directory, and checks that a second run has nothing to do. It returns the output of the first.
@@ -47,6 +49,35 @@ func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 		PowerOff(dead)
 		l.change(dead, "--hosts e.test")
 		l.converge(dead)
+		l.wantChanged(data)
+	})
+}
+
+func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
+	long(t)
+	Run(t, func(l *Lab) {
+		data := l.deployForChanges("cluster --no-tls")
+		old := l.Hosts[2]
+		l.change(old, "--hosts d.test")
+		l.installInTurn()
+
+		var once sync.Once
+		l.BeforeCommand(func(command []string) {
+			if strings.HasPrefix(strings.Join(command, " "), "CLUSTER MEET") {
+				once.Do(func() {
+					time.Sleep(time.Second) // its claim has reached the other hosts
+					PowerOff(old)
+				})
+			}
+		})
+		old.refuses("", "install", old.Source(), "--timeout", "1")
+		l.Hosts[0].awaitStatus(1, "still lists nodes of removed hosts: c.test")
+
+		began := time.Now()
+		l.converge(old)
+		if took := time.Since(began); took > 3*time.Minute {
+			l.Errorf("the claim of the dead host has delayed the change by %v", took)
+		}
 		l.wantChanged(data)
 	})
 }
