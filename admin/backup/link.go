@@ -204,7 +204,9 @@ func (r *runner) report() []string {
 	word, ageMs, waited := "POINT", int64(-1), time.Since(r.began)
 	if newest := r.stats.NewestPointMs.Load(); newest != 0 {
 		ageMs = max(time.Now().UnixMilli()-newest, 0)
-		waited = min(waited, milliseconds(ageMs))
+		if age := milliseconds(ageMs); age < waited || r.stats.StoreErrors.Load() > 0 { // a restart does not excuse a failing store
+			waited = age
+		}
 	}
 	if part := r.stats.basePartMs.Load(); part != 0 && waited < firstBaseMax { // a point needs a base, which takes minutes for gigabytes
 		waited = min(waited, time.Since(time.UnixMilli(part)))

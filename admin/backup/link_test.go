@@ -36,3 +36,12 @@ func TestPointsAreNotOverdueWhileABaseProgresses(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartDoesNotExcuseAFailingStore(t *testing.T) {
+	r := &runner{Options: Options{UploadEvery: time.Minute}, archive: &archive{stats: &Stats{}}, began: time.Now()}
+	r.stats.NewestPointMs.Store(time.Now().Add(-time.Hour).UnixMilli())
+	r.stats.StoreErrors.Add(1)
+	if have := r.report(); have[0] != "OVERDUE" {
+		t.Error(have)
+	}
+}

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// install is kvorum host install. It never restarts a running service.
+// install is kvorum host install. It never restarts a server, a Sentinel or a proxy.
 func (s *session) install(source directory) error {
 	if own, found := appProxyIn(source); found {
 		return s.installAppProxy(source, own)
@@ -50,7 +50,7 @@ func (s *session) install(source directory) error {
 	if len(changed) > 0 {
 		s.advise("Installed in %s: %s", etc.path, strings.Join(changed, " "))
 	}
-	if err := s.authenticate(etc); err != nil {
+	if err := cmp.Or(s.authenticate(etc), s.refreshTools(changed)); err != nil {
 		return err
 	}
 

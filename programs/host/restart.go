@@ -21,6 +21,9 @@ func (s *session) restart() error {
 	if !s.force {
 		s.restartLimits = s.nextLimits()
 	}
+	if err := s.checkMasterAuth(); err != nil {
+		return err
+	}
 	// The disks are checked before the masters move, too: the full resync of a demoted master clears the error of its AOF.
 	before := s.checkDisks()
 	mayStop := func() error { return cmp.Or(before, s.checkDisks()) }
@@ -31,7 +34,7 @@ func (s *session) restart() error {
 			return err
 		}
 		s.joinLater = s.awaitingChange() // this host's nodes may have been down before
-		return errors.Join(s.finish(true), s.systemctl("try-restart", "kvorum-dashboard.service", "kvorum-backup.service"))
+		return errors.Join(s.finish(true), s.restartTools())
 	})
 }
 

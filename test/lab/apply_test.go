@@ -3,6 +3,9 @@
 package lab
 
 import (
+	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -78,6 +81,27 @@ func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
 		if took := time.Since(began); took > 3*time.Minute {
 			l.Errorf("the claim of the dead host has delayed the change by %v", took)
 		}
+		l.wantChanged(data)
+	})
+}
+
+func TestApplyStopsAtAPasswordThatTheServersLack(t *testing.T) {
+	long(t)
+	Run(t, func(l *Lab) {
+		data := l.deployForChanges("cluster")
+		path := l.Path("deployment.json")
+		edited := regexp.MustCompile(`"replication": "\w+"`).ReplaceAllString(l.readFile(path), `"replication": "rotated"`)
+		l.Must(os.WriteFile(path, []byte(edited), 0))
+		l.change(nil, "")
+		_, err := l.Apply()
+		l.Must(mismatch(fmt.Sprint(err), "reject the masterauth"))
+		l.Must(l.Settled())
+
+		for _, s := range l.Services(Server) {
+			s.Must("ACL", "LOG", "RESET")
+		}
+		l.mustTool("shared set %s user replication >rotated", l.seeds()[0])
+		l.converge()
 		l.wantChanged(data)
 	})
 }

@@ -148,7 +148,7 @@ func (h *Host) exec(words ...string) (output string, err error) {
 	}
 
 	switch verb := words[1]; verb {
-	case "daemon-reload", "try-restart": // the lab has no dashboard and no backup
+	case "daemon-reload":
 	case "is-active", "is-enabled":
 		if len(services) == 0 || !services[0].Running() {
 			err = errors.New("inactive")

@@ -335,6 +335,14 @@ func TestAccidents(test *testing.T) {
 	t.follow("Backup and dashboard")
 	t.eventually("ssh c sudo kvorum backup restore /srv/backup --rdb /tmp/restored.rdb")
 
+	t.Log("== The administrator gets another password, and so do the backup and the dashboard")
+	t.run(`pids() { ssh c systemctl show --value -p MainPID kvorum-backup kvorum-dashboard | grep .; }; pids >before
+		echo '>rotated' | kvorum shared set -x user admin
+		for host in a b c; do kvorum cli -h $host -p 26379 ACL SETUSER admin '>rotated'; done
+		sed -i 's/"admin": ".*"/"admin": "rotated"/' shop/deployment.json; kvorum init sentinel shop
+		scp -r shop/c c:; ssh c sudo kvorum host install c
+		if pids | grep -xFf before; then exit 1; fi; ` + applyAll)
+
 	t.Log("== The directory is lost, and then a host")
 	t.power("replace", "c")
 	t.run("mv shop lost; kvorum init sentinel shop --hosts a,b,c")
