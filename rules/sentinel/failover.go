@@ -84,6 +84,7 @@ func (w *Watch) run(p *plan) {
 	if w.failover.state < failoverReconfReplicas { // later the others ask about the new master
 		w.checkObjectivelyDown()
 	}
+	w.closeFutileElection()
 	if w.shouldBegin(p) {
 		w.beginFailover(false)
 	}
@@ -207,6 +208,8 @@ func (w *Watch) runFailover(p *plan) {
 			w.endSwap()
 		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) || w.fenceExpires(p) {
 			w.abort("-failover-abort-slave-timeout")
+		} else {
+			w.reviewPromotion()
 		}
 	case failoverReconfReplicas:
 		w.reconfigure(p)
@@ -367,6 +370,7 @@ func (w *Watch) sendPromotion() {
 		return
 	}
 	f.promoted.sendReplicaOf(nil)
+	f.orderedAt = w.machine.now
 	w.awaitPromotion()
 }
 

@@ -329,6 +329,7 @@ type failover struct {
 	epoch       uint64 // epoch of this attempt
 	startedAt   int64  // time at which the attempt began
 	since       int64  // time at which the present state began
+	orderedAt   int64  // time at which promoted was last told to become master
 	promoted    *Node
 	successor   *Node // replica to which the master has handed over by itself, if this is the reason for the attempt
 }
