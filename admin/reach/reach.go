@@ -59,6 +59,7 @@ func (tooLarge) Unwrap() error   { return text.Say("error.large") }
 type Silence struct {
 	Address, Reason string
 	TimedOut        bool
+	InLogin         bool // the server has accepted the connection, and has not answered the login
 	Expired         bool // the server runs, but its certificate or that of its CA has expired
 	Untrusted       bool // the server runs, but no trusted CA has signed its certificate
 }
@@ -126,6 +127,9 @@ func DialWithin(ctx context.Context, address string, login client.Dialer, most t
 	c.unwatch = context.AfterFunc(ctx, func() { _ = socket.Close() }) // nothing is left to send
 	if err := login.Greet(c.Do); err != nil {
 		c.Close()
+		if s, ok := errors.AsType[*Silence](err); ok {
+			s.InLogin = true
+		}
 		return nil, err
 	}
 	return c, nil

@@ -20,7 +20,7 @@ type effects struct {
 var (
 	unreachable = []string{
 		"problem.master.down", "problem.master.failed", "problem.master.replacing", "problem.replica.down", "problem.sentinel.down",
-		"problem.proxy.down", "problem.witness.down", "problem.down",
+		"problem.proxy.down", "problem.proxy.login", "problem.witness.down", "problem.down",
 	}
 	// presumedDead adds what would be wrong advice about a server that runs.
 	presumedDead = append([]string{
@@ -56,7 +56,7 @@ var effectsOf = map[string]effects{
 	"problem.sentinel.refused": {own: append([]string{"problem.cut", "problem.replica.other"}, wrongRole...)},
 	"problem.sentinel.copied":  {anywhere: []string{"problem.majority"}},
 	"problem.sync.setting":     {group: weakened},
-	"problem.master.failed":    {anywhere: []string{"problem.proxy.down"}}, // a proxy holds the login until a master can check it
+	"problem.master.failed":    {anywhere: []string{"problem.proxy.down", "problem.proxy.login"}}, // a proxy holds the login until a master can check it
 	"problem.replica.down":     {group: []string{"problem.sync.failover"}},
 }
 

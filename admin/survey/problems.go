@@ -62,7 +62,8 @@ var problemOrder = []string{
 	"problem.busy", "problem.disk", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.syncs", "problem.cluster", "problem.clone", "problem.password.replica", "problem.cut", "problem.sync.setting",
 	"problem.sentinel.refused", "problem.sentinel.copied", "problem.dns", "problem.unexamined", "problem.unheard",
-	"problem.refuses", "problem.proxy.down", "problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
+	"problem.refuses", "problem.proxy.down", "problem.proxy.login",
+	"problem.proxy", "problem.proxy.replica", "problem.astray", "problem.misled", "problem.unseen",
 	"problem.loading", "problem.replica.down", "problem.sentinel.down", "problem.witness.down", "problem.down",
 	"problem.link", "problem.replica.master", "problem.replica.other", "problem.behind.preferred", "problem.behind",
 	"problem.change.revisions", "problem.change.sync", "problem.change.missing", "problem.change.removal",
@@ -379,6 +380,8 @@ func (d *diagnosis) absent(n *Node) {
 		d.add(Warning, n, text.Say("problem.sentinel.down", n.Address), n.Reason, remove)
 	case n.Role == Witness:
 		d.add(Warning, n, text.Say("problem.witness.down", n.Address), n.Reason)
+	case n.Role == Proxy && n.member.silence.InLogin && n.member.silence.TimedOut: // it holds a login until a master can check it
+		d.add(Bad, n, text.Say("problem.proxy.login", n.Address), n.Reason)
 	case n.Role == Proxy:
 		d.add(Bad, n, text.Say("problem.proxy.down", n.Address), n.Reason, remove)
 	default:
