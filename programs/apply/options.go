@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kvorum/base/usage"
+	"kvorum/programs/backup"
 	"kvorum/programs/cmdline/edit"
 	"kvorum/programs/host"
 )
@@ -86,6 +87,9 @@ func runOverSSH(args []string, stdin io.Reader, out io.Writer) error {
 		return fmt.Errorf("unexpected argument %q. Expected one directory, and one file after each --package", words[1])
 	}
 	o.Dir = words[0]
+	if _, err := backup.ParseTime(o.RestoreAt); err != nil && o.RestoreAt != "" {
+		return fmt.Errorf("--restore-at: %w", err)
+	}
 
 	answers := bufio.NewReader(stdin)
 	hosts := &fleet{Options: o, out: out}

@@ -115,7 +115,8 @@ func (s *session) choosePoint(ctx context.Context, repo backup.Repository, o *ba
 	}
 	point, err := repo.Choose(ctx, *o)
 	if err != nil {
-		return fmt.Errorf("%w\n%s", err, skipRestoreAdvice)
+		return fmt.Errorf("%w\nMake %s available on %s, or choose a time that kvorum backup list shows, and repeat this command.\n%s",
+			err, s.Backup.Repository, s.Host, skipRestoreAdvice)
 	}
 
 	resumes := point.Time.Equal(begun.Time) && point.Newest.Equal(begun.Newest) // newer points mean that life has gone on
