@@ -179,7 +179,11 @@ func (r *run) examineLeaving() error {
 	d := r.deployment
 	for _, name := range d.Removed {
 		isKnown := slices.ContainsFunc(r.listed, func(t *target) bool { return slices.Contains(t.Leaving, name) })
-		if !isKnown || slices.Contains(slices.Concat(r.Skip, d.Lost), name) {
+		if !isKnown || slices.Contains(r.Skip, name) {
+			continue
+		}
+		if slices.Contains(d.Lost, name) { // it has data of its own, and nobody to hand them to
+			r.say("Warning: the lost host %s runs again, and applications may write to it. Switch it off.", name)
 			continue
 		}
 		h, err := r.connect(d, name)
