@@ -147,7 +147,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 		usesKeyspace.when(flags&(mayPropagate|command.ReadOnly) != 0) |
 		usesData.when(dataFlags(s, spec, flags) != 0) |
 		subscribes.when(spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.Name == "ssubscribe") |
-		replicates.when(ad.unusual&witness != 0 && replicationCommands[spec.Name]) |
+		replicates.when(ad.unusual&witness != 0 && replicationCommands[spec.FullName()]) |
 		isPing.when(ping) |
 		sentinelPing.when(ping && s.IsSentinel()) |
 		tooNew.when(ad.settings.CompatibleWith != 0 && spec.Came > ad.settings.CompatibleWith) |

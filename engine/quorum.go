@@ -85,4 +85,7 @@ func (ad *admission) groupAllowsStale(s *command.Session, spec *command.Spec) bo
 }
 
 // replicationCommands are those that a witness refuses although they access no data.
-var replicationCommands = map[string]bool{"replicaof": true, "slaveof": true, "psync": true, "sync": true, "failover": true, "role": true}
+var replicationCommands = map[string]bool{
+	"replicaof": true, "slaveof": true, "psync": true, "sync": true, "failover": true, "role": true,
+	"syncgroup|forget": true, "syncgroup|leave": true, "syncgroup|salvage": true,
+}

@@ -23,9 +23,13 @@ func (s *Server) loadAsWitness() error {
 
 // witnessReplication writes the section Replication of a witness.
 func (r *report) witnessReplication() {
-	records := r.s.group.Status().Records
+	status := r.s.group.Status()
+	records := status.Records
 	r.line("role", "witness")
 	r.line("witness_groups", len(records))
+	if status.Unsaved != "" {
+		r.line("sync_warning", "this witness cannot write its group file: "+status.Unsaved)
+	}
 	if len(records) == 0 {
 		return
 	}

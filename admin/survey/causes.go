@@ -50,6 +50,8 @@ var effectsOf = map[string]effects{
 	"problem.stalled":          {own: presumedDead, group: unlinked},
 	"problem.stopping":         {own: presumedDead, group: unlinked},
 	"problem.disk":             {own: presumedDead, group: weakened},
+	"problem.disk.lone":        {own: presumedDead, group: append([]string{"problem.lone.sync"}, weakened...)},
+	"problem.witness.disk":     {own: slices.Concat(presumedDead, weakened)},
 	"problem.loading":          {own: presumedDead},
 	"problem.recovering":       {own: presumedDead},
 	"problem.password.replica": {own: []string{"problem.link"}, group: weakened},

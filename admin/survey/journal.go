@@ -61,7 +61,7 @@ var outages = []string{
 	"problem.nobody", "problem.cert.expired", "problem.election", "problem.election.waits", "problem.slots.lost", "problem.slots.unserved", "problem.cluster",
 	"problem.master.alone", "problem.master.manual", "problem.master.down", "problem.master.failed", "problem.master.replacing",
 	"problem.master.follows", "problem.circle", "problem.stalled", "problem.stopping", "problem.disk", "problem.loading", "problem.busy",
-	"problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
+	"problem.disk.lone", "problem.memory.full", "problem.promise", "problem.few", "problem.clients.shut", "problem.clients.full",
 	"problem.site.lost", "problem.site.promoting", "problem.site.replaced", "problem.site.waits", "problem.site.shard",
 }
 

@@ -13,7 +13,7 @@ import (
 
 // pictureOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
 // separated by semicolons.
-func pictureOf(replies map[string][]string) *Picture {
+func pictureOf(replies map[string][]string, rings ...*ring) *Picture {
 	ctx, end := context.WithCancel(context.Background())
 	end() // no probe asks anybody
 	s := &Survey{ctx: ctx, members: map[string]*member{}}
@@ -28,7 +28,7 @@ func pictureOf(replies map[string][]string) *Picture {
 		}
 	}
 	s.sort()
-	p := s.compose(nil, nil)
+	p := s.compose(rings, nil)
 	p.Problems = problemsOf(p)
 	return p
 }

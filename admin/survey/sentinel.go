@@ -152,7 +152,7 @@ func (s *Survey) groupsOfRings(p *Picture, rings []*ring) {
 		master.Role, master.Master, master.Link = Master, "", ""
 		// One Sentinel that cannot reach a master which answers here may be the one that is cut off.
 		down := len(slices.DeleteFunc(slices.Clone(r.votes), func(vote instance) bool { return vote != instance{r.master.address, true} }))
-		master.Failed = down > 0 && (master.State == Silent || down >= r.quorum)
+		master.Failed = down > 0 && (master.State == Silent || down >= r.quorum) && !master.servesAlone()
 		for _, address := range g.Replicas {
 			n := p.Node(address)
 			n.Role, n.Master = Replica, g.Master

@@ -52,6 +52,8 @@ func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 			reasons = append(reasons, fmt.Sprintf("Master %s cannot serve already.", g.Master))
 		case !p.Node(g.Master).Works():
 			reasons = append(reasons, fmt.Sprintf("Master %s is down already.", g.Master))
+		case p.Node(g.Master).servesAlone():
+			reasons = append(reasons, fmt.Sprintf("Master %s is alone, so no replica could replace it.", g.Master))
 		case !p.hasReplica(g):
 			reasons = append(reasons, fmt.Sprintf("Master %s has no replica.", g.Master))
 		case p.Cluster:

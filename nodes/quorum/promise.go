@@ -35,8 +35,8 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 		p.Trouble = g.tracker.Trouble(status)
 	}
 	advice := ". If this persists, promote a replica"
-	if status.Witness.Alone {
-		advice = ". If this persists, repair its AOF or its disk, or bring its replica back"
+	if status.Witness.Behind != "" { // clearing the mark needs the disk, too
+		advice = ". If this persists, repair its AOF or its disk: its replica is marked as behind, and cannot be promoted"
 	}
 	if reason := cmp.Or(g.Files.Undurable(), g.Files.Refusal()); reason != "" {
 		p.Trouble = "this master acknowledges nothing: " + reason + advice

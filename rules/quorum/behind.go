@@ -33,7 +33,7 @@ type Acks struct {
 // Ack is how far a member has acknowledged the stream.
 type Ack struct {
 	Offset int64 // -1: not at all
-	OwedMs int64 // for how long a commit has waited for it, without the time of slow commands
+	OwedMs int64 // for how long a commit has waited for it, without the time of the master's own slow commands
 }
 
 // Acks returns View.Acks.
@@ -44,7 +44,7 @@ func (t *CommitTracker) Acks(now int64) Acks {
 	acks := Acks{OnDisk: t.tally.own, Members: make(map[string]Ack)}
 	for _, id := range t.rule.Watched {
 		offset := t.tally.Had(id)
-		since := max(t.tally.behindSince(now, offset), t.tally.executingAt[id], t.busy.at)
+		since := max(t.tally.behindSince(now, offset), t.busy.stalledAt)
 		acks.Members[id] = Ack{offset, time.Duration(now - since).Milliseconds()}
 	}
 	return acks

@@ -8,6 +8,7 @@ import (
 
 // A member that executes a slow command acknowledges nothing, but has not failed. So min-sync-timeout counts from the last time at
 // which execution was known to be the cause of the wait. This only postpones errors: it commits nothing, and grants no lease.
+// A master with a witness need not wait, and marks a busy replica like an absent one.
 
 // StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
 // version ignores it, as it does any offset that is no news. It is also the answer to REPLCONF SAFE while a commit waits for such a member.
@@ -22,6 +23,7 @@ type busyState struct {
 	at         int64 // last time at which execution was the cause of the wait; 0: never
 	stalls     int   // stalls since the members were last heard
 	stallBegan int64 // beginning of the last stall
+	stalledAt  int64 // last time at which a stall was the cause of the wait
 }
 
 // MemberExecuting notes the report of a member that it is executing the stream of an epoch.
@@ -31,7 +33,7 @@ func (t *CommitTracker) MemberExecuting(now int64, member string, epoch uint64) 
 	}
 	t.tally.executingAt[member] = now
 	if at := t.tally.quorumAliveAt(now); at > t.busy.at {
-		t.busy = busyState{at: at}
+		t.busy = busyState{at: at, stalledAt: t.busy.stalledAt}
 	}
 }
 
@@ -48,7 +50,7 @@ func (t *CommitTracker) Stalled(now, began int64) {
 		t.busy.stalls++
 	}
 	if t.busy.stalls <= stallsMax {
-		t.busy.at = now
+		t.busy.at, t.busy.stalledAt = now, now
 	}
 }
 

@@ -36,6 +36,7 @@ type Status struct {
 	NeedsEmpty        bool // the machine needs View.Empty
 	Witness           WitnessStatus
 	Records           []Record // of a server that is a witness
+	Unsaved           string   // why the server cannot write its group file; "": it can
 }
 
 // AffectsCluster reports whether a node's cluster must look at this Status at once, and not at its next Tick.
@@ -57,7 +58,7 @@ func (m *Machine) Status() Status {
 	s, f := &m.state, &m.following
 	st := Status{Standing: m.standing(), ID: s.ID, Epoch: s.Term.Epoch.Number, Group: s.Group, Complete: m.data.complete, FailoverReadiness: m.readiness()}
 	st.FounderOnly, st.MayLackWrites, st.WrongNodeAtMaster = s.isFounderOnly(), m.on() && !m.bound() && !m.hasPlainMaster() && !f.isSole, f.wrongNode
-	st.Witness, st.Records = m.witnessStatus(), s.Records
+	st.Witness, st.Records, st.Unsaved = m.witnessStatus(), s.Records, m.failed
 	st.Resigned = m.resigns()
 	st.WaitSuffices = m.waitSuffices()
 	st.Intact = s.Intact != "" && m.data.intact.holds
@@ -206,6 +207,8 @@ func (m *Machine) forgetStep(away []Member) string {
 	switch {
 	case len(away) == 0:
 		return ""
+	case slices.ContainsFunc(away, func(mb Member) bool { return m.diskFault(mb) != "" }):
+		return ". Free or repair the disk of the witness"
 	case m.isOvertaken(): // it changes the group only after an election, for which the absent members may be needed
 		return salvageStep
 	case m.isStuck() && !m.mayExcludeWithout(away[0].ID):
@@ -226,11 +229,14 @@ func (m *Machine) describeMembers(st *Status) {
 	l, g := m.leading, &m.state.Group
 	var away, faults []string
 	for _, mb := range g.Members {
-		if mb.ID != m.state.ID && !l.isThere(mb.ID, m.now) {
+		switch {
+		case m.isPresent(mb.ID):
+			st.OnlineMembers = append(st.OnlineMembers, mb.ID)
+		case m.diskFault(mb) != "":
+			faults = append(faults, m.diskFault(mb))
+		default:
 			away = append(away, mb.At.String())
-			continue
 		}
-		st.OnlineMembers = append(st.OnlineMembers, mb.ID)
 	}
 	if len(away) > 0 {
 		faults = append(faults, "these members are unreachable: "+strings.Join(away, ", "))
@@ -304,7 +310,7 @@ func (m *Machine) masterReadiness() FailoverReadiness {
 		case mb.ID == m.state.ID:
 			continue
 		case !l.isThere(mb.ID, m.now):
-			faults = append(faults, mb.At.String()+" is unreachable")
+			faults = append(faults, cmp.Or(m.diskFault(mb), mb.At.String()+" is unreachable"))
 			continue
 		}
 		a := &l.follower(mb.ID).last

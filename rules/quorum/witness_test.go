@@ -213,8 +213,8 @@ func TestMasterMayFailWhileAMarkChanges(t *testing.T)    { runSeeds(t, simulateM
 func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
-		{"W1", awaitWitness, 0, 31}, {"W2", witnessPromise, 0, 540}, {"W3", heedMark, 0, 31}, {"W4", inheritMark, 0, 1007},
-		{"W6 while alone", fsyncAlone, 0, 3}, {"Q7", awaitLeases, 0, 3336}, {"Q8", doubtRestart, 0, 8},
+		{"W1", awaitWitness, 0, 31}, {"W2", witnessPromise, 0, 1111}, {"W3", heedMark, 0, 31}, {"W4", inheritMark, 0, 1007},
+		{"W6 while alone", fsyncAlone, 0, 7}, {"Q7", awaitLeases, 0, 3336}, {"Q8", doubtRestart, 0, 8},
 	})
 	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 56}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 7}})
 }
@@ -310,4 +310,25 @@ func TestOlderVersionsCanReadOnlyGroupsWithoutAWitness(t *testing.T) {
 	w.nameWitness(nil)
 	w.runUntil(3000, nil)
 	expect(1, 2)
+}
+
+func TestFullDiskOfTheWitnessIsKnownBeforeItIsNeeded(t *testing.T) {
+	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
+	master := w.servers[0]
+	w.runUntil(1000, nil)
+	w.witness.diskFull = true
+	w.runUntil(2*diskCheckMs, nil)
+	if st := master.m.Status(); st.Witness.Online || strings.Contains(st.FailoverReadiness.Warning, "unreachable") || !w.serves(100) {
+		t.Fatalf("the master says: %+v", st)
+	}
+
+	w.servers[1].crash(false)
+	w.runUntil(5000, nil)
+	if trouble := master.m.Status().Trouble; !strings.HasSuffix(trouble, "repair the disk of the witness") {
+		t.Error(trouble)
+	}
+	w.witness.diskFull = false
+	if !w.serves(2 * holdMs) {
+		t.Error(master.m.Status().Trouble, w.fault)
+	}
 }

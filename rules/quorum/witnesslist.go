@@ -22,6 +22,7 @@ type witnessLink struct {
 	askAt   int64
 	id      string // of the witness that has stored the last request; "": none has
 	trouble string // why not
+	unsaved string // Message.Unsaved of the last answer
 }
 
 // witnessLink returns the link to an address, nil if there is none.
@@ -69,6 +70,7 @@ func (m *Machine) witnessAnswered(e *Answered) bool {
 
 	w := &l.witnesses[i]
 	w.call, w.askAt, w.id, w.trouble = 0, m.now+holdMs, "", e.Reason
+	w.unsaved = a.Unsaved
 	switch {
 	case e.Reason != "":
 		w.askAt = m.now + retryMs
@@ -88,6 +90,14 @@ func (m *Machine) witnessAnswered(e *Answered) bool {
 		l.followers = append(l.followers, follower{last: a, heardAt: m.now})
 	}
 	return true
+}
+
+// diskFault describes a witness that counts as away only because of its disk. For any other member it is "".
+func (m *Machine) diskFault(mb Member) string {
+	if w := m.leading.witnessLink(mb.At); w != nil && w.unsaved != "" {
+		return fmt.Sprintf("the witness %s cannot write its group file (%s)", mb.At, w.unsaved)
+	}
+	return ""
 }
 
 // configuredWitness returns the ID of the witness that answers at min-sync-witness, "" if none does.

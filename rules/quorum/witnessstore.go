@@ -8,6 +8,9 @@ import "slices"
 // recordsMax bounds the file of a witness. The Record that has been unchanged for longest makes room.
 const recordsMax = 64
 
+// diskCheckMs is how often a witness rewrites its unchanged file. Otherwise a full disk would show only when a data member fails.
+const diskCheckMs = 5000
+
 // Record is what a witness knows of one group.
 type Record struct {
 	ID         string `json:"id"`
@@ -48,6 +51,9 @@ func (m *Machine) askedAsWitness(e Asked) {
 		return
 	default:
 		answer()
+		if a.Kind == Store && m.now-m.savedAt >= diskCheckMs { // not in an election, which it would delay
+			m.save(m.state, nothing, nothing)
+		}
 		return
 	}
 

@@ -78,13 +78,10 @@ func TestReplicaThatAcknowledgesNothing(t *testing.T) {
 func TestFullDiskOfAReplicaIsKnownToPreventAFailover(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3, "--appendonly", "yes")
-	limitFiles := func(bytes uint64) {
-		g[1].must(unix.Prlimit(g[1].Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil))
-	}
-	limitFiles(1)
+	g[1].limitFiles(1)
 	g[0].want("SET x 1", "OK")
 	g[0].awaitInfo("sync_warning", "cannot write its group file")
-	limitFiles(unix.RLIM_INFINITY)
+	g[1].limitFiles(unix.RLIM_INFINITY)
 	g[0].awaitInfo("sync_failover_possible", "1")
 }
 
@@ -158,4 +155,36 @@ func TestNoFailoverToReplicasThatCannotTakeTheData(t *testing.T) {
 	}
 	g.awaitWhole().send("SELECT 20", "SET x 1")
 	g[0].awaitInfo("sync_warning", "cannot take the data")
+}
+
+// limitFiles makes writes beyond a file size fail, as a full disk does.
+func (m *member) limitFiles(bytes uint64) {
+	m.must(unix.Prlimit(m.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil))
+}
+
+func TestIdleWitnessNoticesItsFullDisk(t *testing.T) {
+	t.Parallel()
+	g, witness := startWitnessed(t)
+	witness.limitFiles(1)
+	witness.awaitInfo("sync_warning", "cannot write its group file")
+	g[0].awaitInfo("sync_witness_online", "0")
+	g[0].want("INCR x", "1")
+	witness.limitFiles(unix.RLIM_INFINITY)
+	g.awaitWitnessed(witness)
+}
+
+func TestReplicaOfALoneMasterWithAFullDiskIsSalvaged(t *testing.T) {
+	t.Parallel()
+	g, _ := startWitnessed(t)
+	g[1].must(g[1].Pause())
+	g[0].want("INCR x", "1")
+	g[0].limitFiles(1)
+	g[0].send("SET y 1")
+	g[1].must(g[1].Resume())
+	g[1].awaitCalls("set", "1")
+	g[0].awaitInfo("sync_promise_reason", "cannot be promoted")
+
+	g[0].must(g[0].Kill())
+	g[1].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	g[1].await("GET x", "1")
 }

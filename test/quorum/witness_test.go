@@ -71,10 +71,36 @@ func TestWitnessTakesNoData(t *testing.T) {
 	t.Parallel()
 	g, witness := startWitnessed(t)
 	replicaOf := func(m *member) string { return "REPLICAOF " + strings.Join(m.asMaster()[1:], " ") }
-	for _, request := range []string{"SET x 1", "GET x", "EVAL return 0", "FUNCTION FLUSH", "PSYNC ? -1", "SYNC", "FAILOVER", replicaOf(g[0])} {
+	for _, request := range []string{"SET x 1", "GET x", "EVAL return 0", "FUNCTION FLUSH", "PSYNC ? -1", "SYNC", "FAILOVER", "SYNCGROUP SALVAGE", "SYNCGROUP LEAVE", replicaOf(g[0])} {
 		witness.want(request, "-ERR This server is a witness")
 	}
 	witness.want("CONFIG SET min-sync-replicas 1", "-ERR CONFIG SET failed")
 	g[0].want("CONFIG SET min-sync-replicas 2", "-ERR CONFIG SET failed")
 	g[0].want("CONFIG SET min-sync-witness without-a-port", "-ERR CONFIG SET failed")
+}
+
+func TestBusyReplicaIsMarked(t *testing.T) {
+	t.Parallel()
+	g, witness := startWitnessed(t, "--busy-reply-threshold", "10")
+	script := g[1].send("EVAL_RO repeat(type)(1)until(false) 0")
+	g[1].await("PING", "-BUSY")
+	g[0].want("INCR x", "1")
+	g[1].want("SCRIPT KILL", "OK")
+	script.want("-ERR")
+	g.awaitWitnessed(witness).want("INCR x", "2")
+}
+
+func TestLoneMasterIsSalvagedAfterBothOthersHaveLostTheirDisks(t *testing.T) {
+	t.Parallel()
+	g, witness := startWitnessed(t)
+	g[1].must(g[1].Kill())
+	g[0].want("INCR x", "1")
+	witness.must(witness.Kill())
+	for _, m := range []*member{witness, g[1]} {
+		m.loseDisk()
+		m.must(m.StartAgain())
+	}
+	g[0].awaitInfo("sync_warning", "SALVAGE")
+	g[0].await("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
+	g.awaitWitnessed(witness).want("INCR x", "2")
 }
