@@ -92,3 +92,8 @@ func (d *diagnosis) emptiedWitness(witness *Node) {
 
 // servesAlone reports whether a master acknowledges writes without its replica. Sentinels that do not reach it cannot replace it.
 func (n *Node) servesAlone() bool { return n.answers() && n.Status.Group.Alone && n.Status.Group.Holds }
+
+// cannotServeAlone reports whether a member of a group with a witness lacks the AOF that a lone master needs.
+func (n *Node) cannotServeAlone() bool {
+	return n.answers() && n.Status.Group.HasWitness() && n.Status.Group.Holds && !n.Status.Persistence.AOF
+}

@@ -54,6 +54,8 @@ func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 			reasons = append(reasons, fmt.Sprintf("Master %s is down already.", g.Master))
 		case p.Node(g.Master).servesAlone():
 			reasons = append(reasons, fmt.Sprintf("Master %s is alone, so no replica could replace it.", g.Master))
+		case slices.ContainsFunc(p.serversOf(g), (*Node).cannotServeAlone):
+			reasons = append(reasons, fmt.Sprintf("A data server in the group of %s has appendonly no, so it could not continue alone.", g.Master))
 		case !p.hasReplica(g):
 			reasons = append(reasons, fmt.Sprintf("Master %s has no replica.", g.Master))
 		case p.Cluster:

@@ -41,3 +41,12 @@ func TestCausesInAGroupWithAWitness(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupWithAWitnessNeedsAnAOFToSurvive(t *testing.T) {
+	for _, enabled := range []string{"0", "1"} {
+		p := pictureOf(map[string][]string{"a:1": {"role:master;sync_promise:holds;sync_witness:id=w,ip=c,port=1;aof_enabled:" + enabled}})
+		if verdicts := fmt.Sprint(p.Survivals()); strings.Contains(verdicts, "appendonly no") != (enabled == "0") {
+			t.Errorf("aof_enabled:%s: %s", enabled, verdicts)
+		}
+	}
+}

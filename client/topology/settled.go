@@ -108,8 +108,10 @@ func replicating(master surveyed, replicas []surveyed) error {
 	case len(online) < len(replicas):
 		return fmt.Errorf("%s does not list all its replicas as online", master.Name)
 	case needed == 0 || active < needed: // waiting would not help
-	case !master.Group.Holds || master.Group.Changing:
+	case !master.Group.Holds:
 		return fmt.Errorf("%s acknowledges no writes: %s", master.Name, master.Group.Reason)
+	case master.Group.Changing:
+		return fmt.Errorf("the group of %s is changing its members", master.Name)
 	case active > needed && master.Group.Size == 1+active && master.Group.NoFailover:
 		return fmt.Errorf("%s could not be replaced: %s", master.Name, master.Group.Warning)
 	}
