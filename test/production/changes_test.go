@@ -79,7 +79,7 @@ END`)
 // loseSite destroys the hosts b, c and d, and keeps only the backup's repository. It has all writes from before a marker.
 func (t *trial) loseSite() {
 	t.stopApplications()
-	t.run("kvorum shared set user app -flushall; kvorum cli -h b -p 6629 SET marker last")
+	t.run("kvorum cli -h b -p 6629 SET marker last")
 	t.eventually("ssh d 'sudo rm -f m.rdb; sudo kvorum backup restore /srv/backup --rdb m.rdb --match marker && sudo grep -q marker m.rdb'")
 	t.run("ssh d 'sudo systemctl kill -s STOP kvorum-backup; sudo tar -C /srv -c backup' >backup.tar")
 	t.power("kill", "b", "c", "d")

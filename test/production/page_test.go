@@ -279,6 +279,7 @@ func (t *trial) followPage() {
 	t.follow("Add a host")
 	t.eventually("kvorum status d:6379")
 	t.changeHosts()
+	t.run("kvorum shared set user app -flushall") // for loseSite
 	t.follow("Backup and dashboard")
 	t.eventually("ssh c curl -fsS localhost:6619")
 	t.run("curl -fsS b:9121/metrics b:9122/metrics")
@@ -324,6 +325,7 @@ func TestAccidents(test *testing.T) {
 	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")
 
 	t.run("kvorum cli -h a -p 6379 ACL SETUSER local on nopass; ssh a sudo kvorum host restart | grep 'Warning: These ACL users'")
+	t.run("kvorum cli -h a -p 6379 ACL DELUSER local; kvorum cli -h a -p 6379 CONFIG REWRITE")
 
 	t.Log("== The ssh connection breaks, without and with a terminal")
 	for _, flag := range []string{"-T", "-tt"} {
