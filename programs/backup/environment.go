@@ -19,7 +19,7 @@ type Environment map[string]string
 func ParseEnvironment(text string) Environment {
 	e := Environment{}
 	for line := range strings.Lines(text) {
-		name, value, assigns := strings.Cut(strings.TrimSpace(line), "=")
+		name, value, assigns := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=") // as cloud consoles print it
 		if !assigns || strings.ContainsAny(name, "#;") {
 			continue
 		}

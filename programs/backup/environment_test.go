@@ -6,7 +6,7 @@ func TestServiceSuppliesOnlyMissingCredentials(t *testing.T) {
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "KVORUM_S3_CREDENTIALS", "AWS_WEB_IDENTITY_TOKEN_FILE"} {
 		t.Setenv(name, "")
 	}
-	e := ParseEnvironment("AWS_SESSION_TOKEN = \"a=b\"\r\n#AWS_SESSION_TOKEN=old\nAWS_WEB_IDENTITY_TOKEN_FILE=/file\n")
+	e := ParseEnvironment("export AWS_SESSION_TOKEN = \"a=b\"\r\n#AWS_SESSION_TOKEN=old\nAWS_WEB_IDENTITY_TOKEN_FILE=/file\n")
 	if token, file := e.Getenv("AWS_SESSION_TOKEN"), e.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); token != "a=b" || file != "" {
 		t.Errorf("have %q and %q", token, file)
 	}
