@@ -20,7 +20,8 @@ const stoppingWait = 500 * time.Millisecond
 func witnessAddress(cfg *config.Config) (at rules.Address, err error) {
 	text, k, clustered := cfg.String("min-sync-witness"), cfg.Int("min-sync-replicas"), cfg.Bool("cluster-enabled")
 	_, _, isReplica := cfg.ReplicaOf()
-	needsData := text != "" || k > 0 || clustered || isReplica || cfg.Bool("appendonly")
+	isMember := text != "" || k > 0
+	needsData := isMember || clustered || isReplica || cfg.Bool("appendonly")
 	switch {
 	case cfg.Bool("witness") && needsData:
 		return at, errors.New("a witness has no data, so it cannot have replicaof, appendonly, cluster-enabled, min-sync-replicas or min-sync-witness")

@@ -133,7 +133,8 @@ func (h *sshHost) choosePackage() (*packageFile, error) {
 	hasDebian := h.binary != "" && h.do(command("dpkg-query", "--search", h.binary)) == nil
 	takesDebian := hasDebian || h.binary == "" && h.do("command -v dpkg") == nil
 	for _, p := range h.fleet.packages {
-		if p.machine == machine && (p.isDebian && takesDebian || !p.isDebian && !hasDebian) {
+		rightKind := p.isDebian && takesDebian || !p.isDebian && !hasDebian
+		if rightKind && p.machine == machine {
 			return p, nil
 		}
 	}

@@ -640,7 +640,8 @@ func (m *Machine) choose(v verdict, own *Message) {
 	}
 	for i := range c.voters {
 		a := c.voters[i].answer
-		if a != nil && a.Standing != Witnesses && (c.hasKeptWrites(a) || v == doubtful) && (best == nil || m.isNewer(a, best)) {
+		hasUsableData := a != nil && a.Standing != Witnesses && (c.hasKeptWrites(a) || v == doubtful)
+		if hasUsableData && (best == nil || m.isNewer(a, best)) {
 			best, c.source = a, &c.voters[i]
 		}
 	}

@@ -59,7 +59,8 @@ func (l *List) hasValidWitness() bool {
 		return l.Behind == ""
 	}
 	data := l.dataMembers()
-	return l.K == 1 && len(l.IDs) == 3 && len(data) == 2 && (l.Behind == "" || slices.Contains(data, l.Behind))
+	validMark := l.Behind == "" || slices.Contains(data, l.Behind)
+	return l.K == 1 && len(l.IDs) == 3 && len(data) == 2 && validMark
 }
 
 func (l *List) dataMembers() []string {

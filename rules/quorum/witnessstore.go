@@ -41,8 +41,9 @@ func (m *Machine) askedAsWitness(e Asked) {
 
 	r := m.state.record(a.Group.Name)
 	order := a.Promise.compare(r.Promise)
+	isNewer := a.Group.Name != "" && a.Group.compare(&r.Group) > 0
 	switch {
-	case a.Kind == Store && a.Group.Name != "" && a.Group.compare(&r.Group) > 0 && (order >= 0 || !m.keeps(witnessPromise)): // W2
+	case a.Kind == Store && isNewer && (order >= 0 || !m.keeps(witnessPromise)): // W2
 		r.Group = a.Group
 	case a.Kind == Prepare && r.ID != "" && order > 0:
 		m.notice("%s holds an election for epoch %d. This witness no longer accepts changes from older epochs.", a.At, a.Promise.Number)
