@@ -99,6 +99,9 @@ func TestBlocksOfPages(t *testing.T) {
 			r := readerOf(t, name)
 			files, script := map[string]string{}, string(common)+r.before[""]
 			delete(r.before, "")
+			if name == "security.md" {
+				need.Program(t, "prometheus-redis-exporter")
+			}
 			if name == "install.md" {
 				files["kvorum.tar.gz"] = string(packageFile(t, ".tar.gz"))
 			}
