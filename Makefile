@@ -289,7 +289,7 @@ PERCENT ?= 100
 .PHONY: lab untimed
 lab: HANGS = -timeout 0
 lab:
-	$(LABTEST) -v -run '$(RUN)' -percent $(PERCENT) $(TESTFLAGS) | sed '/^ *--- PASS/d'
+	$(LABTEST) $(HANGS) -v -run '$(RUN)' -percent $(PERCENT) $(TESTFLAGS) | sed '/^ *--- PASS/d'
 
 # These have no real timers, so they can use the CPU time that the other steps leave.
 untimed: PERCENT = 5
