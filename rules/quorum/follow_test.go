@@ -20,7 +20,7 @@ func joinFounder(master Address, saveError string) *Machine {
 	step(Started{Master: master}, "")
 
 	epoch, at := Epoch{1, "founder"}, Address{Port: master.Port}
-	group := Group{Name: "g", Epoch: epoch, Lists: []List{{K: 1, IDs: []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
+	group := Group{Name: "g", Epoch: epoch, Version: 1, Lists: []List{{K: 1, IDs: []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
 	answer := Message{ID: epoch.By, At: at, Standing: Leads, Promise: epoch, Term: Term{Epoch: epoch, History: "h"}, Group: group}
 	step(Answered{Call: m.following.poll, Message: answer}, saveError)
 	return m
@@ -33,6 +33,21 @@ func TestFounderIsSoughtWhereItWasFound(t *testing.T) {
 	m.Tick(2*silenceMs, m.view)
 	if s := m.following.searches; len(s) != 1 || s[0].at != master {
 		t.Errorf("the replica of %s searches at %v", master, s)
+	}
+}
+
+// The cluster learns the master's announced port, or an operator repeats CLUSTER REPLICATE, while the master adds this node to its group.
+func TestJoiningNodeKeepsItsIDAtAnotherOrderToFollow(t *testing.T) {
+	for _, port := range []int{7000, 7001} {
+		m := joinFounder(Address{"10.0.0.1", 7000}, "")
+		id, view := m.state.ID, View{Empty: true, Replica: true}
+		m.Step(2, view, Follow{Master: Address{"10.0.0.1", port}})
+		for m.next != nil {
+			m.Step(2, view, Done{})
+		}
+		if m.state.ID != id || m.state.Group.Name != "g" {
+			t.Errorf("port %d: the member %s of g has become %s of %q", port, id, m.state.ID, m.state.Group.Name)
+		}
 	}
 }
 

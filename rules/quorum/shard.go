@@ -87,9 +87,11 @@ func (m *Machine) ownShard() string {
 }
 
 // leaveLoneGroup is called when a server has got the order to follow a master, and calls next. A node gives a group of its own up at
-// once: it has nothing to lose there.
+// once: it has nothing to lose there. The group of a founder that it has just joined also has one member, but is not its own: the
+// founder may be adding this node's ID, and would wait for that ID for ever.
 func (m *Machine) leaveLoneGroup(next func()) {
-	if !m.view.Replica || !m.state.isFounderOnly() {
+	own := m.state.isFounderOnly() && m.state.Group.member(m.state.ID) != nil
+	if !m.view.Replica || !own {
 		next()
 		return
 	}
