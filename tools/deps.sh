@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need beside Go: a real redis-server and its tools to
 # compare with, the real twemproxy, HAProxy, memcached, Lua and exporter for Prometheus, openssl, tcl for the Tcl suite, a C compiler for the race
-# detector, ip for tests in network namespaces, redis-py, Celery, RQ and Sidekiq, node with npm and the client
+# detector, ip for tests in network namespaces, redis-py, phpredis, Celery, RQ and Sidekiq, node with npm and the client
 # libraries of test/interop/node. KVORUM_NO_NODE=1 leaves the last two out, and their tests then
 # say that they are skipped.
 # Arguments name groups of further programs, which only some targets of make need.
@@ -33,6 +33,8 @@ fi
 [ -e /usr/lib/python3/dist-packages/celery ] || need+=(python3-celery)
 [ -e /usr/lib/python3/dist-packages/redis ] || need+=(python3-redis)
 [ -e /usr/lib/python3/dist-packages/rq ] || need+=(python3-rq)
+want php php-cli
+php --ri redis >/dev/null 2>&1 || need+=(php-redis)
 want sidekiq ruby-sidekiq
 for group in "$@"; do
 	case $group in

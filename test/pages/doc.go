@@ -13,7 +13,7 @@
 //	#skip REASON            the blocks below the heading do not run
 //
 // A block without a language is a part of a configuration, which the server must accept, or the output of the block before.
-// The first block of Python on a page is the beginning of each later one. Blocks of Go and of go.mod are built as a module
+// The first block of Python or PHP on a page is the beginning of each later one. Blocks of Go and of go.mod are built as a module
 // of their own.
 //
 // Tests only; no package of the program may import it.

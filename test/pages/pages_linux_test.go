@@ -122,7 +122,11 @@ func TestBlocksOfPages(t *testing.T) {
 					verb = "proxied"
 				case b.language == "python":
 					need.File(t, "/usr/lib/python3/dist-packages/redis")
-					verb = "interpreted"
+					verb = "in_python"
+				case b.language == "php":
+					need.Program(t, "php")
+					need.File(t, "/var/lib/dpkg/info/php-redis.list")
+					verb = "in_php"
 				}
 				files["blocks/"+strconv.Itoa(i)] = strings.NewReplacer(r.replace...).Replace(b.text)
 				script += fmt.Sprintf("%s %d %s:%d\n", verb, i, name, b.line)

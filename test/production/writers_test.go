@@ -99,18 +99,18 @@ func trust(t *testing.T, app link.Connection) *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// goRedis returns a client with the settings that the page recommends.
+// goRedis returns a client with the settings that docs/ops/clients.md recommends.
 func goRedis(t *testing.T, app link.Connection) redis.UniversalClient {
-	const timeout = 2 * time.Second
+	const timeout, readTimeout = 2 * time.Second, 3 * time.Second
 	if app.MasterName == "" {
 		return redis.NewClusterClient(&redis.ClusterOptions{
 			Addrs: app.Addresses, Username: app.User, Password: app.Password, TLSConfig: trust(t, app),
-			DialTimeout: timeout, DialerRetries: 1, ReadTimeout: timeout, ClusterStateReloadInterval: timeout,
+			DialTimeout: timeout, DialerRetries: 1, ReadTimeout: readTimeout, ClusterStateReloadInterval: timeout,
 		})
 	}
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout / 2}, Config: trust(t, app)}
 	return redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: app.MasterName, SentinelAddrs: app.Addresses, ReadTimeout: timeout, DialerRetries: 1,
+		MasterName: app.MasterName, SentinelAddrs: app.Addresses, ReadTimeout: readTimeout, DialerRetries: 1,
 		Username: app.User, Password: app.Password, SentinelUsername: app.User, SentinelPassword: app.Password,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := dialer.DialContext(ctx, network, address)

@@ -80,12 +80,14 @@ proxied() {
 	haproxy -c -f "/box/blocks/$1" >/run/output 2>&1
 }
 
-# interpreted NUMBER PLACE runs a block of Python, after the page's first one. Only Debian's Python has Debian's modules.
+# interpreted NUMBER PLACE INTERPRETER... runs a block of a program, after the page's first one.
 interpreted() {
 	number=$1 block=$2
-	cat "${python_prelude:-/dev/null}" "/box/blocks/$1" | /usr/bin/python3 - >/run/output 2>&1
-	python_prelude=${python_prelude:-/box/blocks/$1}
+	cat "${prelude:-/dev/null}" "/box/blocks/$1" | "${@:3}" >/run/output 2>&1
+	prelude=${prelude:-/box/blocks/$1}
 }
+in_python() { interpreted "$@" /usr/bin/python3 -; } # only Debian's Python has Debian's modules
+in_php() { interpreted "$@" php -d zend.assertions=1; }
 
 # serve_part runs a server with the configuration that the page has shown last.
 serve_part() { kvorum server /run/part.conf; }

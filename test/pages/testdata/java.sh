@@ -1,0 +1,2 @@
+## TLS
+#skip keytool needs a Java runtime, which the tests do not install
