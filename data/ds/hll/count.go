@@ -21,10 +21,10 @@ func Count(b []byte) (n uint64, ok bool) {
 	return h.estimate(), true
 }
 
-// addDense counts the registers of a dense string. It uses four tables in turn, since
+// addDenseWords counts the registers of a dense string. It uses four tables in turn, since
 // neighbouring registers are often equal, and an addition to the number that the last
 // addition has just changed is slow.
-func (h *histogram) addDense(b []byte) {
+func (h *histogram) addDenseWords(b []byte) {
 	var parts [4][rankMask + 1]uint32
 	for at := HeaderSize; at < DenseSize; at += 4 * groupBytes {
 		w0, w1, w2, w3 := load192(b[at : at+4*groupBytes])
@@ -119,6 +119,12 @@ func (r *Registers) Merge(b []byte) (ok bool) {
 	if !IsDense(b) {
 		return r.mergeSparse(b)
 	}
+	r.mergeDense(b)
+	return true
+}
+
+// mergeWords is Merge for a dense string.
+func (r *Registers) mergeWords(b []byte) {
 	at := HeaderSize
 	for i := 0; i < RegisterCount; i += 4 * groupRegs {
 		w0, w1, w2, w3 := load192(b[at : at+4*groupBytes])
@@ -129,7 +135,6 @@ func (r *Registers) Merge(b []byte) (ok bool) {
 		raiseWord(words[24:32], w3)
 		at += 4 * groupBytes
 	}
-	return true
 }
 
 // raiseWord raises eight registers, one per byte of word, to the eight registers in the
@@ -158,6 +163,13 @@ func (r *Registers) mergeSparse(b []byte) bool {
 
 // Count estimates the cardinality of the union.
 func (r *Registers) Count() uint64 {
+	var h histogram
+	h.addUnion(r)
+	return h.estimate()
+}
+
+// addUnionWords is addDenseWords for a union.
+func (h *histogram) addUnionWords(r *Registers) {
 	var parts [4][rankMask + 1]uint32
 	for i := 0; i < RegisterCount; i += groupRegs {
 		w := binary.LittleEndian.Uint64(r[i : i+groupRegs])
@@ -174,11 +186,9 @@ func (r *Registers) Count() uint64 {
 		parts[2][w>>48&rankMask]++
 		parts[3][w>>56&rankMask]++
 	}
-	var h histogram
 	for i := range h {
-		h[i] = int(parts[0][i] + parts[1][i] + parts[2][i] + parts[3][i])
+		h[i] += int(parts[0][i] + parts[1][i] + parts[2][i] + parts[3][i])
 	}
-	return h.estimate()
 }
 
 // Next returns the index of the first register that is not 0, from index from on, or
@@ -198,6 +208,12 @@ func (r *Registers) Next(from int) int {
 // begin with the header of a HyperLogLog.
 func (r *Registers) Store(b []byte) {
 	b[encodingAt] = dense
+	r.storeDense(b)
+	Invalidate(b)
+}
+
+// storeWords is Store without the header.
+func (r *Registers) storeWords(b []byte) {
 	at := HeaderSize
 	for i := 0; i < RegisterCount; i += 4 * groupRegs {
 		words := r[i : i+4*groupRegs]
@@ -206,5 +222,4 @@ func (r *Registers) Store(b []byte) {
 			gather(binary.LittleEndian.Uint64(words[16:])), gather(binary.LittleEndian.Uint64(words[24:])))
 		at += 4 * groupBytes
 	}
-	Invalidate(b)
 }
