@@ -6,7 +6,7 @@
 //
 // It counts ones, finds the first one or zero, reads and writes integers of 1 to 64
 // bits at any position, and combines two rows by AND, OR and XOR. The functions work
-// on words of 64 bits, and on single bytes at the ends of a row.
+// on vectors (amd64) or words of 64 bits, and on single bytes at the ends of a row.
 //
 // All functions are pure: they allocate nothing, keep nothing, and may be called by
 // any goroutine that may use the bytes. Commands hold the lock of the key whose value
@@ -32,9 +32,14 @@ const (
 	allOnes   = ^uint64(0)
 )
 
-// Count returns the number of ones. O(n); processors with an instruction that counts
-// bits take one for 8 bytes.
+// Count returns the number of ones. O(n).
 func Count(b []byte) int64 {
+	ones, size := countBlocks(b)
+	return ones + countWords(b[size:])
+}
+
+// countWords is the portable version of Count.
+func countWords(b []byte) int64 {
 	// Four sums let the processor work on several words at once.
 	var n0, n1, n2, n3 int
 	for len(b) >= chunkSize {
@@ -75,13 +80,17 @@ func headMask(from int64) byte { return 0xff >> (from % byteBits) }
 func tailMask(to int64) byte { return byte(uint(0xff00) >> ((to-1)%byteBits + 1)) }
 
 // Find returns the position of the first one (if one is true) or of the first zero (if one
-// is false), or -1 if there is none. O(n), 64 bits at a time.
+// is false), or -1 if there is none. O(n).
 func Find(b []byte, one bool) int64 {
 	flip := allOnes // XOR with flip turns the wanted bits into ones
 	if one {
 		flip = 0
 	}
-	at := 0
+	return findWords(b, skipBlocks(b, flip), flip)
+}
+
+// findWords is the portable version of Find. It returns the first bit from byte at on that differs from those of flip.
+func findWords(b []byte, at int, flip uint64) int64 {
 	for at+chunkSize <= len(b) {
 		c := b[at : at+chunkSize : at+chunkSize]
 		if (binary.LittleEndian.Uint64(c[0:])^flip)|(binary.LittleEndian.Uint64(c[8:])^flip)|

@@ -1,8 +1,8 @@
 package bitmap
 
 const (
-	blockSize = 64 // bytes that one turn of the loops in combine_amd64.s combines
-	// callBytesMax bounds the bytes that one call in assembly combines: the Go runtime
+	blockSize = 64 // bytes that one turn of the loops in assembly reads
+	// callBytesMax bounds the bytes that one call in assembly reads: the Go runtime
 	// cannot interrupt it.
 	callBytesMax = 64 << 10
 )
