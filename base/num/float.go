@@ -116,6 +116,9 @@ func (l *literal) decimalToFloat64(b []byte) float64 {
 			return f / pow10Exact[-l.exp]
 		}
 	}
+	if !l.inexact && l.exp < 0 && -l.exp < len(pow10Int) { // most doubles that were printed with all their digits
+		return quotient(l.lo, pow10Int[-l.exp])
+	}
 	text := b[l.digits:l.end]
 	if len(text) > canonicalTextMax {
 		text = l.canonicalText(b)
@@ -124,6 +127,21 @@ func (l *literal) decimalToFloat64(b []byte) float64 {
 	// then, as it should be.
 	f, _ := strconv.ParseFloat(string(text), 64)
 	return f
+}
+
+// quotient returns n/d, rounded to nearest, ties to even. Neither may be 0.
+func quotient(n, d uint64) float64 {
+	nShift, dShift := bits.LeadingZeros64(n), bits.LeadingZeros64(d)
+	n, d = n<<nShift, d<<dShift
+
+	// q has 62 or 63 bits. Its lowest becomes the sticky bit, so that the conversion rounds it like the exact quotient.
+	const scale = 62
+	q, rest := bits.Div64(n>>(64-scale), n<<scale, d)
+	if rest != 0 {
+		q |= 1
+	}
+	exp := dShift - nShift - scale
+	return float64(int64(q)) * math.Float64frombits(uint64(exp+exponentBias-fractionBits)<<fractionBits)
 }
 
 // canonicalText rewrites a very long decimal as 0.digits e exp, with a bounded number of digits

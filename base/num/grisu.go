@@ -149,16 +149,21 @@ func (d diyFloat) times(e diyFloat) diyFloat {
 // grisuDigits writes n decimal digits of a number between lower and upper, as near to w as the
 // last digit allows. The number is digits * 10^dropped.
 func grisuDigits(digits *[grisuDigitsMax]byte, w, lower, upper diyFloat) (n, dropped int) {
-	point := uint(-upper.exp)
+	point := uint(-upper.exp) & 63 // the mask spares each shift a check
 	one := uint64(1) << point
 	toUpper := upper.frac - w.frac
 	delta := upper.frac - lower.frac
 	whole := upper.frac >> point
 	rest := upper.frac & (one - 1)
 
-	for dropped = integerDigitMax - 1; dropped >= 0; dropped-- {
+	// Divisions take most of the time. So leading zeros get none, and the others have 32 bits.
+	dropped = integerDigitMax - 1
+	for dropped > 0 && whole < pow10Int[dropped] {
+		dropped--
+	}
+	for ; dropped >= 0; dropped-- {
 		unit := pow10Int[dropped]
-		digit := whole / unit
+		digit := uint64(uint32(whole) / uint32(unit))
 		if digit != 0 || n != 0 {
 			digits[n] = byte('0' + digit)
 			n++

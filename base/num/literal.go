@@ -31,8 +31,8 @@ const (
 )
 
 const (
-	// decimalDigitsMax is the most digits that always fit into a uint64.
-	decimalDigitsMax = 19
+	// decimalFull is the least number of 19 digits, the most that always fit into a uint64.
+	decimalFull = 1e18
 	// exponentCap is the largest exponent that is computed exactly: far beyond any float, and far
 	// above the number of digits that a string can have.
 	exponentCap = 1 << 40
@@ -100,29 +100,24 @@ func (l *literal) scanWord(b []byte, i int) {
 // scanDecimal reads digits[.digits][e[+-]digits] at index i.
 func (l *literal) scanDecimal(b []byte, i int) {
 	l.digits = i
-	kept, dot := 0, false
+	lo, dropped, point := uint64(0), 0, -1
 	for ; i < len(b); i++ {
-		c := b[i]
-		if c == '.' && !dot {
-			dot = true
-			continue
-		}
-		d := c - '0'
+		d := b[i] - '0'
 		if d > 9 {
-			break
-		}
-		if dot {
-			l.exp--
-		}
-		if kept == decimalDigitsMax {
+			if b[i] != '.' || point >= 0 {
+				break
+			}
+			point = i
+		} else if lo < decimalFull {
+			lo = lo*10 + uint64(d)
+		} else {
 			l.inexact = l.inexact || d != 0
-			l.exp++
-			continue
+			dropped++
 		}
-		if kept > 0 || d != 0 {
-			kept++
-			l.lo = l.lo*10 + uint64(d)
-		}
+	}
+	l.lo, l.exp = lo, dropped
+	if point >= 0 {
+		l.exp -= i - point - 1
 	}
 	l.mantEnd = i
 	l.scanExponent(b, i, 'e')
