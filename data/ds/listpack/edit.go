@@ -87,6 +87,9 @@ func appendInt(dst []byte, n int64) []byte {
 // last byte has the lowest seven bits. The top bit of a byte says that the byte before
 // it belongs to the length too.
 func appendBack(dst []byte, n int) []byte {
+	if n < backFrom2 {
+		return append(dst, byte(n))
+	}
 	for i := backSize(n) - 1; i >= 0; i-- {
 		b := byte(n>>(i*backBits)) & backMask
 		if i < backSize(n)-1 {

@@ -19,7 +19,7 @@
 //
 // Functions other than [Validate] trust their input: bytes from a file or a client must
 // go through Validate first. Nobody may read a listpack while it is changed. The package
-// allocates nothing.
+// allocates nothing, except while an [Index] grows.
 package listpack
 
 import (
@@ -90,7 +90,7 @@ func (v Value) Len() int {
 
 // Of returns the value that the string s is stored as: an integer, or s itself, borrowed.
 func Of(s []byte) Value {
-	if len(s) <= intDigits {
+	if 0 < len(s) && len(s) <= intDigits && s[0] <= '9' { // a name that begins with a letter needs no call
 		if n, ok := num.ParseInt64(s); ok {
 			return Value{Int: n}
 		}
@@ -133,8 +133,43 @@ func End(lp []byte) int { return len(lp) - 1 }
 
 // Next returns the position after the entry at p.
 func Next(lp []byte, p int) int {
+	if size := shortSize(lp[p]); size != 0 {
+		return p + size
+	}
 	n := bodySize(lp[p:])
 	return p + n + backSize(n)
+}
+
+// Skip returns the position after the n entries from p on.
+func Skip(lp []byte, p, n int) int {
+	for ; n > 0; n-- {
+		if size := shortSize(lp[p]); size != 0 {
+			p += size
+		} else {
+			p = Next(lp, p)
+		}
+	}
+	return p
+}
+
+// shortSize returns the size of an entry whose first byte is c, or 0 if this byte does not tell it. Hot loops try it before they call
+// Next, which is too large to be inlined.
+//
+//kvorum:inline
+func shortSize(c byte) int {
+	switch {
+	case c&0xc0 == encStr6:
+		return int(c) - encStr6 + 2
+	case c <= maxInt7:
+		return 2
+	case c < encStr12:
+		return 3
+	case c == encInt64:
+		return 10
+	case encInt16 <= c && c <= encInt32:
+		return int(c) - encInt16 + 4
+	}
+	return 0
 }
 
 // Prev returns the position of the entry before p. p must not be the first position.
@@ -160,11 +195,7 @@ func Seek(lp []byte, i int) (p int, ok bool) {
 		return 0, false
 	}
 	if i < n/2 {
-		p = HeaderSize
-		for ; i > 0; i-- {
-			p = Next(lp, p)
-		}
-		return p, true
+		return Skip(lp, HeaderSize, i), true
 	}
 	p = End(lp)
 	for ; i < n; i++ {
@@ -182,7 +213,7 @@ func At(lp []byte, p int) (v Value, next int) {
 		return Value{Int: int64(c)}, p + 2
 	case c&0xc0 == encStr6:
 		n := 1 + int(c&maxStr6)
-		return Value{Str: b[1:n:n]}, p + n + backSize(n)
+		return Value{Str: b[1:n:n]}, p + n + 1
 	case c&0xe0 == encInt13:
 		v := int64(c&0x1f)<<8 | int64(b[1])
 		return Value{Int: v << 51 >> 51}, p + 3
@@ -267,42 +298,13 @@ func backSize(n int) int {
 	return 5
 }
 
-// Equal reports whether the entry at position p has the value v, which must come from [Of].
-func Equal(lp []byte, p int, v Value) bool {
-	have, _ := At(lp, p)
-	if have.Str == nil || v.Str == nil {
-		return have.Str == nil && v.Str == nil && have.Int == v.Int
-	}
-	return string(have.Str) == string(v.Str)
-}
-
-// Find looks for the value v, which must come from [Of], at position p and then at every
-// step'th entry after it. It returns the position of the first match.
-func Find(lp []byte, p int, v Value, step int) (at int, ok bool) {
-	end := End(lp)
-	for p < end {
-		if Equal(lp, p, v) {
-			return p, true
-		}
-		for range step {
-			if p >= end {
-				break
-			}
-			p = Next(lp, p)
-		}
-	}
-	return 0, false
-}
-
 // AppendPositions appends the positions of the first entry and of every step'th entry
 // after it to dst. The listpack must be smaller than 2 GiB, and its number of entries a
 // multiple of step.
 func AppendPositions(dst []int32, lp []byte, step int) []int32 {
 	for p := HeaderSize; p < End(lp); {
 		dst = append(dst, int32(p))
-		for range step {
-			p = Next(lp, p)
-		}
+		p = Skip(lp, p, step)
 	}
 	return dst
 }
