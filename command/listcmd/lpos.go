@@ -143,7 +143,8 @@ type posSearch struct {
 	c       *command.Ctx
 	at      list.Cursor
 	back    bool
-	looked  int
+	effort  int // the work so far, in the unit of Ctx.Long
+	stride  int // elements that may be looked at before the next Ctx.Stride
 	left    int // elements that may still be looked at
 	matches int64
 	index   int // index in the list of the last element looked at
@@ -165,25 +166,52 @@ func (s *posSearch) start(c *command.Ctx, o *posOptions, l *list.List) {
 
 // next goes to the next match and reports whether there is one.
 func (s *posSearch) next(v listpack.Value) bool {
-	for s.left > 0 && s.c.Step() {
-		s.left--
-		if s.looked++; s.looked == s.c.LongFrom && s.c.Long(s.looked) {
+	for s.left > 0 {
+		if s.stride == 0 {
+			s.stride = s.c.Stride(s.left)
+			if s.stride == 0 {
+				return false
+			}
+		}
+		looked, found := s.advance(v)
+		s.left -= looked
+		s.stride -= looked
+		if s.leaves(looked) {
 			return false
 		}
-		var equal bool
-		if s.back {
-			s.at.Prev()
-			s.index--
-			equal = s.at.Is(v)
-		} else {
-			equal = s.at.Is(v)
-			s.at.Next()
-			s.index++
-		}
-		if equal {
+		if found {
 			s.matches++
 			return true
 		}
 	}
 	return false
+}
+
+// advance looks at elements up to the next match, the end of their node or the end of the stride.
+func (s *posSearch) advance(v listpack.Value) (looked int, found bool) {
+	if s.back {
+		looked, found = s.at.FindBackInNode(v, s.stride)
+		s.index -= looked
+		return looked, found
+	}
+	looked, found = s.at.FindInNode(v, s.stride)
+	s.index += looked
+	if found {
+		s.at.Next()
+	}
+	return looked, found
+}
+
+// comparedPerStep is how many elements of a node are compared in the time in which other commands reply one.
+const comparedPerStep = 8
+
+// leaves counts the work of one advance, and reports whether the command leaves the loop now.
+func (s *posSearch) leaves(looked int) bool {
+	wasShort := s.effort < s.c.LongFrom
+	if s.c.Packing.List.Depth > 0 { // decompression takes the time
+		s.effort += looked
+	} else {
+		s.effort += (looked + comparedPerStep - 1) / comparedPerStep
+	}
+	return wasShort && s.c.Long(s.effort)
 }

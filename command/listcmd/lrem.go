@@ -81,10 +81,7 @@ func removeForward(l *list.List, v listpack.Value, limit int64) (n int) {
 func removeBackward(l *list.List, v listpack.Value, limit int64) (n int) {
 	var at list.Cursor
 	at.Hold()
-	for l.At(l.Len(), &at); at.Prev(); {
-		if !at.Is(v) {
-			continue
-		}
+	for l.At(l.Len(), &at); at.FindBack(v); {
 		at.Delete()
 		if n++; int64(n) == limit {
 			break
@@ -119,6 +116,9 @@ func removeLong(c *command.Ctx, l *list.List, v listpack.Value, limit int64) (e 
 		return e, n
 	}
 	if n > placesMax {
+		if c.Long(l.Len()) { // the search was short, but the copy is not
+			return e, 0
+		}
 		others := l.Without(v, first, last, c.Pause())
 		e = c.FindAgain(c.Keys[0])
 		l.Open(e.Rec, c.Packing.List, &c.Buf)

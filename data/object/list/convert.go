@@ -191,21 +191,6 @@ func (c *Cursor) after(n int) int {
 	return p
 }
 
-// Is reports whether the entry that the cursor is on has the value v, which must come from
-// [listpack.Of].
-func (c *Cursor) Is(v listpack.Value) bool { return listpack.Equal(c.lp, c.p, v) }
-
-// Find moves the cursor to the next entry that has the value v; this may be the present entry.
-// If there is none, the cursor moves after the last entry and Find returns false.
-func (c *Cursor) Find(v listpack.Value) bool {
-	for ok := c.Valid(); ok; ok = c.Next() {
-		if c.Is(v) {
-			return true
-		}
-	}
-	return false
-}
-
 // Nodes calls fn for the listpack of each node, borrowed until fn returns. A packed list has
 // one listpack.
 func (l *List) Nodes(fn func(packed []byte)) {

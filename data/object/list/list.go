@@ -195,6 +195,17 @@ func (c *Cursor) enter() bool {
 
 // Prev moves the cursor to the entry before. On the first entry it does not move and returns false.
 func (c *Cursor) Prev() bool {
+	if !c.enterBack() {
+		return false
+	}
+	c.p = listpack.Prev(c.lp, c.p)
+	c.step--
+	return true
+}
+
+// enterBack moves a cursor that is on the first entry of its node after the last entry of the node before. It returns false if no
+// entry is before the cursor.
+func (c *Cursor) enterBack() bool {
 	if c.lp == nil {
 		return false
 	}
@@ -208,8 +219,6 @@ func (c *Cursor) Prev() bool {
 		c.open()
 		c.p, c.step = listpack.End(c.lp), int(c.c.Entry().B)
 	}
-	c.p = listpack.Prev(c.lp, c.p)
-	c.step--
 	return true
 }
 
