@@ -6,6 +6,7 @@ import (
 	"kvorum/acl"
 	"kvorum/base/num"
 	"kvorum/base/rng"
+	"kvorum/data/ds/listpack"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
 	"kvorum/data/object/hash"
@@ -150,6 +151,8 @@ type Ctx struct {
 	// ReplyLarge is W.Bulk for the whole reply of a command that only reads key 0. It may write the string to the client's
 	// socket without a copy. nil outside of an engine.
 	ReplyLarge func(value []byte)
+
+	indexes [indexesMax]listpack.Index // see Index
 }
 
 // Packing holds the limits within which collections stay packed.

@@ -20,3 +20,15 @@ func (c *Ctx) Bulks(lp []byte, p, n int) (next int) {
 		n--
 	}
 }
+
+// indexesMax is the number of listpacks that one command can index.
+const indexesMax = 8
+
+// Index returns an empty index for about so many lookups in a listpack, or nil if the command does without. It is valid until the
+// handler returns. A command on several values numbers them by i, from 0 on.
+func (c *Ctx) Index(i, lookups int) *listpack.Index {
+	if i >= len(c.indexes) {
+		return nil
+	}
+	return c.indexes[i].For(lookups)
+}

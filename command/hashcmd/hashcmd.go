@@ -8,6 +8,7 @@ package hashcmd
 import (
 	"kvorum/command"
 	"kvorum/data/keyspace"
+	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/hash"
 )
@@ -42,15 +43,21 @@ func openHash(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
 	if d.Timed() {
 		return openTimed(c, e, h)
 	}
-	h.Open(e.Rec, 0)
+	open(c, h, e.Rec, 0)
 	return true
 }
 
 func openTimed(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
 	if c.DueFields(c.Keys[0], e); e.OK() {
-		h.Open(e.Rec, c.FieldsNow())
+		open(c, h, e.Rec, c.FieldsNow())
 	}
 	return true
+}
+
+// open is [hash.Hash.Open], with an index if the request names many fields. In a long request at least every other argument is one.
+func open(c *command.Ctx, h *hash.Hash, rec mem.Handle, nowMs int64) {
+	h.Open(rec, nowMs)
+	h.UseIndex(c.Index(0, (len(c.Args)-2)/2))
 }
 
 // openField is openHash for a command that is fed unchanged and whose effect depends on whether the field
@@ -73,7 +80,7 @@ func orNew(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) {
 	rec := hash.New(c.DB.ArenaOf(k), k.Bytes, c.Access)
 	*e = c.DB.Add(k, rec)
 	c.Notify(command.NotifyNew, "new", k.Bytes)
-	h.Open(rec, 0)
+	open(c, h, rec, 0)
 }
 
 // changed counts changes of the fields of the key's hash, and tells watchers and publishes the

@@ -44,12 +44,20 @@ func members(list []input) (n int) {
 }
 
 // result makes the record of an empty set for the first key, and opens it, so that members can be
-// added.
-func result(c *command.Ctx) (rec mem.Handle, s set.Set) {
+// added: about so many.
+func result(c *command.Ctx, count int) (rec mem.Handle, s set.Set) {
 	k := c.Keys[0]
 	rec = set.NewAs(c.DB.ArenaOf(k), k.Bytes, object.EncIntset, c.Access)
 	s.Open(rec)
+	s.UseIndex(c.Index(0, count))
 	return rec, s
+}
+
+// indexOthers prepares the other sets for a lookup of each member of the first, which must be there. Index 0 is left to the result.
+func indexOthers(c *command.Ctx, list []input) {
+	for i := 1; i < len(list); i++ {
+		list[i].UseIndex(c.Index(i, list[0].Len()))
+	}
 }
 
 // longResult is Ctx.Long for a command whose result may have all members of some sets.

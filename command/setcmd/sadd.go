@@ -29,6 +29,7 @@ func sadd(c *command.Ctx) {
 	} else {
 		create(c, &s, 0, members[0], len(members))
 	}
+	s.UseIndex(c.Index(0, len(members)))
 	added := 0
 	for _, m := range members {
 		if s.Add(m, lim, &c.Buf) {

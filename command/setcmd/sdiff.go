@@ -54,7 +54,7 @@ func effort(list []input) int {
 // the choice is that of Redis: it assumes that the first way costs half of the look-ups that it may
 // need.
 func difference(c *command.Ctx, list []input) mem.Handle {
-	rec, to := result(c)
+	rec, to := result(c, members(list[:1]))
 	if !list[0].there {
 		return rec
 	}
@@ -78,6 +78,7 @@ func difference(c *command.Ctx, list []input) mem.Handle {
 
 // lookUp adds the members of the first set that no other set has to the result.
 func lookUp(c *command.Ctx, list []input, to *set.Set) {
+	indexOthers(c, list)
 	var it set.Iter
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {
 		if !inAny(list[1:], &it) {

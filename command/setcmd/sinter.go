@@ -37,6 +37,7 @@ func sinter(c *command.Ctx) {
 		return
 	}
 	sortBySize(list)
+	indexOthers(c, list)
 	if c.Long(list[0].Len() * len(list)) {
 		return
 	}
@@ -62,6 +63,7 @@ func sinterstore(c *command.Ctx) {
 		return
 	}
 	sortBySize(list)
+	indexOthers(c, list)
 	if longResult(c, list[0].Len()*len(list), list[:1]) {
 		return
 	}
@@ -73,6 +75,7 @@ func sinterstore(c *command.Ctx) {
 	rec := set.NewAs(c.DB.ArenaOf(k), k.Bytes, enc, c.Access)
 	var to set.Set
 	to.Open(rec)
+	to.UseIndex(c.Index(0, list[0].Len()))
 	integers := true
 	var it set.Iter
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {

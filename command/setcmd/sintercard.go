@@ -48,6 +48,7 @@ func sintercard(c *command.Ctx) {
 	n := int64(0)
 	if allThere(list) {
 		sortBySize(list)
+		indexOthers(c, list)
 		if c.Long(list[0].Len() * len(list)) {
 			return
 		}

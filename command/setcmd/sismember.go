@@ -46,6 +46,7 @@ func smismember(c *command.Ctx) {
 	if e.OK() {
 		s.Open(e.Rec)
 	}
+	s.UseIndex(c.Index(0, len(c.Args)-2))
 	c.W.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
 		c.W.Int(present(e.OK() && s.Has(m)))

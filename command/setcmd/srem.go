@@ -27,6 +27,7 @@ func srem(c *command.Ctx) {
 	}
 	var s set.Set
 	s.Open(e.Rec)
+	s.UseIndex(c.Index(0, len(c.Args)-2))
 	deleted := 0
 	for _, m := range c.Args[2:] {
 		if s.Delete(m) {

@@ -41,7 +41,7 @@ func sunionstore(c *command.Ctx) {
 
 // union returns the record of a set of the members of all sets.
 func union(c *command.Ctx, list []input) mem.Handle {
-	rec, to := result(c)
+	rec, to := result(c, members(list))
 	var it set.Iter
 	for i := range list {
 		if !list[i].there {

@@ -155,6 +155,7 @@ func add(c *command.Ctx, flags addFlags) {
 	if s.Packed() && ((len(c.Args)-at)/2 > lim.Entries || !e.OK() && len(c.Args[at+1]) > lim.Value) {
 		s.Unpack()
 	}
+	s.UseIndex(c.Index(0, (len(c.Args)-at)/2))
 	a := adding{flags: flags}
 	reserved := !e.OK() && s.Reserve(c.Args[at:])
 	var next uint64

@@ -7,6 +7,7 @@ import (
 
 	"kvorum/base/num"
 	"kvorum/command"
+	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/data/object/set"
@@ -174,6 +175,7 @@ type input struct {
 	isSet  bool
 	count  int
 	weight float64
+	index  *listpack.Index // for find
 }
 
 func zunion(c *command.Ctx) { combine(c, combination{op: opUnion}) }
@@ -201,6 +203,9 @@ func combine(c *command.Ctx, o combination) {
 	if o.op != opDiff {
 		// The order decides how sums of floating point numbers are rounded.
 		slices.SortStableFunc(o.inputs, func(a, b input) int { return cmp.Compare(a.count, b.count) })
+	}
+	for i := range o.inputs {
+		o.inputs[i].index = c.Index(i, o.inputs[0].count)
 	}
 	if o.countOnly {
 		n := int64(0)
@@ -457,9 +462,11 @@ func (in *input) find(name []byte) (score float64, ok bool) {
 	if in.isSet {
 		var s set.Set
 		s.Open(in.rec)
+		s.UseIndex(in.index)
 		return 1, s.Has(name)
 	}
 	var s zset.Set
 	s.Open(in.rec)
+	s.UseIndex(in.index)
 	return s.Score(name)
 }

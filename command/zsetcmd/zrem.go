@@ -27,6 +27,7 @@ func zrem(c *command.Ctx) {
 		return
 	}
 	s := open(c, e)
+	s.UseIndex(c.Index(0, len(c.Args)-2))
 	n := 0
 	for _, m := range c.Args[2:] {
 		if s.Len() > 0 && s.Delete(m) {

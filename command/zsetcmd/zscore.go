@@ -1,6 +1,9 @@
 package zsetcmd
 
-import "kvorum/command"
+import (
+	"kvorum/command"
+	"kvorum/data/object/zset"
+)
 
 var zscoreSpec = &command.Spec{
 	Name: "zscore", Since: "1.2.0", Group: "sorted-set", Complexity: "O(1)",
@@ -45,10 +48,15 @@ func zmscore(c *command.Ctx) {
 	if !isZSet(c, e) {
 		return
 	}
+	var s *zset.Set
+	if e.OK() {
+		s = open(c, e)
+		s.UseIndex(c.Index(0, len(c.Args)-2))
+	}
 	c.W.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
 		if e.OK() {
-			if score, ok := open(c, e).Score(m); ok {
+			if score, ok := s.Score(m); ok {
 				c.W.Double(score)
 				continue
 			}

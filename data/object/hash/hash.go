@@ -43,6 +43,8 @@ type Hash struct {
 	pack  bool        // the hash is one listpack
 	timed bool        // some field has, or had, a TTL
 	now   int64       // time of the view, in Unix milliseconds: fields that were due before it are gone
+
+	index *listpack.Index // of the listpack; may be nil
 }
 
 // New makes the record of an empty hash. The caller must add a field before it stores the record
@@ -78,6 +80,22 @@ func (h *Hash) Open(rec mem.Handle, nowMs int64) {
 	h.table, h.cut = table.Load(h.root), object.CutOf(rec)
 }
 
+// UseIndex gives the view an empty index, or nil, for many lookups in a listpack.
+func (h *Hash) UseIndex(x *listpack.Index) { h.index = x }
+
+// splice is [listpack.Splice] for lp, the listpack of the hash. All changes go through it, so that the index stays valid.
+func (h *Hash) splice(lp []byte, from, to int, entries []byte, change int) []byte {
+	step := 2
+	if h.timed {
+		step = object.TimedStride
+		lp = object.SpliceTimed(h.arena, h.rec, lp, from, to, entries, change)
+	} else {
+		lp = object.SplicePacked(h.arena, h.rec, lp, from, to, entries, change)
+	}
+	h.index.Spliced(lp, from, to, len(entries), change, step)
+	return lp
+}
+
 // Len returns the number of fields that are not gone. O(1); O(log n) in a timed hash, and if
 // that is packed, O(number of fields that are gone).
 func (h *Hash) Len() int {
@@ -106,7 +124,7 @@ func (h *Hash) Get(field, scratch []byte) (value []byte, ok bool) {
 	}
 	if h.pack {
 		lp := object.Packed(h.rec)
-		p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(field), 2)
+		p, ok := h.index.Find(lp, listpack.Of(field), 2)
 		if !ok {
 			return nil, false
 		}
@@ -127,7 +145,7 @@ func (h *Hash) Has(field []byte) bool {
 		return ok
 	}
 	if h.pack {
-		_, ok := listpack.Find(object.Packed(h.rec), listpack.HeaderSize, listpack.Of(field), 2)
+		_, ok := h.index.Find(object.Packed(h.rec), listpack.Of(field), 2)
 		return ok
 	}
 	return h.find(field, object.NameHash(field)).OK()
@@ -223,16 +241,16 @@ func (h *Hash) set(field, value []byte, keepTTL bool, lim Limits, buf *[]byte) (
 func (h *Hash) setPacked(field, value []byte, buf *[]byte) (created bool) {
 	lp := object.Packed(h.rec)
 	f, v := listpack.Of(field), listpack.Of(value)
-	if p, ok := listpack.Find(lp, listpack.HeaderSize, f, 2); ok {
+	if p, ok := h.index.Find(lp, f, 2); ok {
 		from := listpack.Next(lp, p)
 		*buf = listpack.AppendEntry((*buf)[:0], v)
-		object.SplicePacked(h.arena, h.rec, lp, from, listpack.Next(lp, from), *buf, 0)
+		h.splice(lp, from, listpack.Next(lp, from), *buf, 0)
 		return false
 	}
 	*buf = listpack.AppendEntry((*buf)[:0], f)
 	*buf = listpack.AppendEntry(*buf, v)
 	end := listpack.End(lp)
-	object.SplicePacked(h.arena, h.rec, lp, end, end, *buf, 2)
+	h.splice(lp, end, end, *buf, 2)
 	return true
 }
 
@@ -288,9 +306,9 @@ func (h *Hash) Delete(field []byte) bool {
 	}
 	if h.pack {
 		lp := object.Packed(h.rec)
-		p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(field), 2)
+		p, ok := h.index.Find(lp, listpack.Of(field), 2)
 		if ok {
-			object.SplicePacked(h.arena, h.rec, lp, p, listpack.Next(lp, listpack.Next(lp, p)), nil, -2)
+			h.splice(lp, p, listpack.Next(lp, listpack.Next(lp, p)), nil, -2)
 		}
 		return ok
 	}

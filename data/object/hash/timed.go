@@ -56,8 +56,8 @@ func tripleAt(lp []byte, p int) (t triple) {
 }
 
 // findTriple finds a field in the listpack of a timed hash, even if it is gone.
-func findTriple(lp []byte, field []byte) (t triple, ok bool) {
-	p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(field), object.TimedStride)
+func (h *Hash) findTriple(lp []byte, field []byte) (t triple, ok bool) {
+	p, ok := h.index.Find(lp, listpack.Of(field), object.TimedStride)
 	if !ok {
 		return triple{}, false
 	}
@@ -68,7 +68,7 @@ func findTriple(lp []byte, field []byte) (t triple, ok bool) {
 func (h *Hash) getTimed(field, scratch []byte) (value []byte, ok bool) {
 	if h.pack {
 		lp := h.packed()
-		t, ok := findTriple(lp, field)
+		t, ok := h.findTriple(lp, field)
 		if !ok || h.isGone(t.due) {
 			return nil, false
 		}
@@ -89,7 +89,7 @@ func (h *Hash) Due(field []byte) (due int64, ok bool) {
 	case !h.timed:
 		return 0, h.Has(field)
 	case h.pack:
-		t, ok := findTriple(h.packed(), field)
+		t, ok := h.findTriple(h.packed(), field)
 		return t.due, ok && !h.isGone(t.due)
 	}
 	s := h.find(field, object.NameHash(field))
@@ -112,7 +112,7 @@ func (h *Hash) SetDue(field []byte, due int64, buf *[]byte) {
 	}
 	if h.pack {
 		lp := h.packed()
-		if t, ok := findTriple(lp, field); ok && t.due != due {
+		if t, ok := h.findTriple(lp, field); ok && t.due != due {
 			*buf = append((*buf)[:0], lp[t.at:t.ttl]...)
 			h.moveTriple(lp, t, due, buf)
 		}
@@ -174,18 +174,15 @@ func (h *Hash) removeFromOrder(t *btree.Tree, e mem.Handle) {
 // the due time is appended to it.
 func (h *Hash) moveTriple(lp []byte, t triple, due int64, buf *[]byte) {
 	*buf = listpack.AppendEntry(*buf, listpack.Value{Int: due})
-	lp = object.SpliceTimed(h.arena, h.rec, lp, t.at, t.end, nil, -object.TimedStride)
+	lp = h.splice(lp, t.at, t.end, nil, -object.TimedStride)
 	p := listpack.End(lp)
 	if due != 0 {
-		for p = listpack.HeaderSize; p < listpack.End(lp); {
-			next := tripleAt(lp, p)
-			if next.due == 0 || next.due >= due {
-				break
-			}
-			p = next.end
-		}
+		p = h.index.Search(lp, object.TimedStride, func(p int) bool {
+			other, _ := listpack.At(lp, listpack.Skip(lp, p, 2))
+			return other.Int == 0 || other.Int >= due
+		})
 	}
-	object.SpliceTimed(h.arena, h.rec, lp, p, p, *buf, object.TimedStride)
+	h.splice(lp, p, p, *buf, object.TimedStride)
 	h.root = object.Root(h.rec)
 }
 
@@ -193,17 +190,17 @@ func (h *Hash) moveTriple(lp []byte, t triple, due int64, buf *[]byte) {
 func (h *Hash) setTimedPacked(field, value []byte, keepTTL bool, buf *[]byte) (created bool) {
 	lp := h.packed()
 	f, v := listpack.Of(field), listpack.Of(value)
-	t, ok := findTriple(lp, field)
+	t, ok := h.findTriple(lp, field)
 	switch {
 	case !ok:
 		*buf = listpack.AppendEntry((*buf)[:0], f)
 		*buf = listpack.AppendEntry(*buf, v)
 		*buf = listpack.AppendEntry(*buf, listpack.Value{})
 		end := listpack.End(lp)
-		object.SpliceTimed(h.arena, h.rec, lp, end, end, *buf, object.TimedStride)
+		h.splice(lp, end, end, *buf, object.TimedStride)
 	case t.due == 0 || keepTTL && !h.isGone(t.due):
 		*buf = listpack.AppendEntry((*buf)[:0], v)
-		object.SpliceTimed(h.arena, h.rec, lp, t.value, t.ttl, *buf, 0)
+		h.splice(lp, t.value, t.ttl, *buf, 0)
 	default:
 		*buf = append((*buf)[:0], lp[t.at:t.value]...)
 		*buf = listpack.AppendEntry(*buf, v)
@@ -256,11 +253,11 @@ func (h *Hash) setTimedTable(field, value []byte, keepTTL bool) (created bool) {
 func (h *Hash) deleteTimed(field []byte) bool {
 	if h.pack {
 		lp := h.packed()
-		t, ok := findTriple(lp, field)
+		t, ok := h.findTriple(lp, field)
 		if !ok || h.isGone(t.due) {
 			return false
 		}
-		object.SpliceTimed(h.arena, h.rec, lp, t.at, t.end, nil, -object.TimedStride)
+		h.splice(lp, t.at, t.end, nil, -object.TimedStride)
 		h.root = object.Root(h.rec)
 		return true
 	}
@@ -332,7 +329,7 @@ func (h *Hash) expirePacked(nowMs int64, limit int, gone func(field []byte)) (n 
 		p = t.end
 	}
 	if n > 0 {
-		object.SpliceTimed(h.arena, h.rec, lp, listpack.HeaderSize, p, nil, -n*object.TimedStride)
+		h.splice(lp, listpack.HeaderSize, p, nil, -n*object.TimedStride)
 		h.root = object.Root(h.rec)
 	}
 	return n
@@ -357,6 +354,7 @@ func (h *Hash) MakeTimed() {
 	} else {
 		lp := object.Packed(h.rec)
 		h.root = timedPack(h.arena, lp)
+		h.index.Reset()
 		object.SetRoot(h.rec, h.root, object.EncListpackEx)
 	}
 	h.timed = true

@@ -113,7 +113,7 @@ func (s *Set) Pop(r *rng.Rand, dst []byte) []byte {
 		v, next := listpack.At(lp, p)
 		var digits [digitsMax]byte
 		dst = append(dst, v.Bytes(digits[:])...)
-		object.SplicePacked(s.arena, s.rec, lp, p, next, nil, -1)
+		s.splice(lp, p, next, nil, -1)
 		return dst
 	}
 	slot := s.sample(r)

@@ -94,7 +94,7 @@ func (s *Set) removeFromListpack(r *rng.Rand, count int, buf *[]byte, take func(
 		p = next
 	}
 	*buf = stay
-	object.SplicePacked(s.arena, s.rec, lp, listpack.HeaderSize, listpack.End(lp), stay, -gone)
+	s.splice(lp, listpack.HeaderSize, listpack.End(lp), stay, -gone)
 }
 
 // refit unpacks a packed set that is above the limits.

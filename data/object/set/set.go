@@ -43,6 +43,8 @@ type Set struct {
 	table table.Table // valid if the set is not packed
 	cut   object.Cut  // cuts of the table, for walks that read it
 	enc   object.Encoding
+
+	index *listpack.Index // of the listpack; may be nil
 }
 
 // New makes the record of an empty set, in the encoding that Redis chooses for a set that is
@@ -67,7 +69,7 @@ func NewAs(a *mem.Arena, key []byte, enc object.Encoding, access uint32) mem.Han
 
 // Open makes s the view of the record of a set.
 func (s *Set) Open(rec mem.Handle) {
-	s.rec, s.root = rec, object.Root(rec)
+	s.rec, s.root, s.index = rec, object.Root(rec), nil
 	s.arena = mem.ArenaOf(s.root)
 	s.enc, s.cut = object.Load(rec).Encoding(), object.CutOf(rec)
 	if s.enc == object.EncHashtable {
@@ -88,6 +90,15 @@ func parse(member []byte) (n int64, ok bool) {
 func (s *Set) ints() []byte {
 	root := object.Root(s.rec)
 	return intset.Open(mem.View(root, mem.BlockSize(root)))
+}
+
+// UseIndex gives the view an empty index, or nil, for many lookups in a listpack. Open drops it.
+func (s *Set) UseIndex(x *listpack.Index) { s.index = x }
+
+// splice is [listpack.Splice] for lp, the listpack of the set. All changes go through it, so that the index stays valid.
+func (s *Set) splice(lp []byte, from, to int, entries []byte, change int) {
+	lp = object.SplicePacked(s.arena, s.rec, lp, from, to, entries, change)
+	s.index.Spliced(lp, from, to, len(entries), change, 1)
 }
 
 // Len returns the number of members. O(1).
@@ -111,7 +122,7 @@ func (s *Set) Has(member []byte) bool {
 		}
 		return ok
 	case object.EncListpack:
-		_, ok := listpack.Find(object.Packed(s.rec), listpack.HeaderSize, listpack.Of(member), 1)
+		_, ok := s.index.Find(object.Packed(s.rec), listpack.Of(member), 1)
 		return ok
 	}
 	return s.find(member, object.NameHash(member)).OK()
@@ -165,13 +176,13 @@ func (s *Set) Add(member []byte, lim Limits, buf *[]byte) bool {
 	}
 	if s.enc == object.EncListpack {
 		lp, v := object.Packed(s.rec), listpack.Of(member)
-		if _, ok := listpack.Find(lp, listpack.HeaderSize, v, 1); ok {
+		if _, ok := s.index.Find(lp, v, 1); ok {
 			return false
 		}
 		if listpack.Count(lp) < lim.Entries && len(member) <= lim.Value && len(lp)+len(member) <= packedMax {
 			*buf = listpack.AppendEntry((*buf)[:0], v)
 			end := listpack.End(lp)
-			object.SplicePacked(s.arena, s.rec, lp, end, end, *buf, 1)
+			s.splice(lp, end, end, *buf, 1)
 			return true
 		}
 		s.Unpack()
@@ -281,9 +292,9 @@ func (s *Set) Delete(member []byte) bool {
 		return ok
 	case object.EncListpack:
 		lp := object.Packed(s.rec)
-		p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(member), 1)
+		p, ok := s.index.Find(lp, listpack.Of(member), 1)
 		if ok {
-			object.SplicePacked(s.arena, s.rec, lp, p, listpack.Next(lp, p), nil, -1)
+			s.splice(lp, p, listpack.Next(lp, p), nil, -1)
 		}
 		return ok
 	}

@@ -48,7 +48,7 @@ func (c *Cursor) Score() float64 {
 func (c *Cursor) Next() bool {
 	if c.s.pack {
 		if c.p < listpack.End(c.lp) {
-			c.p = listpack.Next(c.lp, listpack.Next(c.lp, c.p))
+			c.p = listpack.Skip(c.lp, c.p, 2)
 		}
 		return c.p < listpack.End(c.lp)
 	}
@@ -75,7 +75,7 @@ func (c *Cursor) Rank() int {
 	}
 	n := 0
 	for p := listpack.HeaderSize; p < c.p; n++ {
-		p = listpack.Next(c.lp, listpack.Next(c.lp, p))
+		p = listpack.Skip(c.lp, p, 2)
 	}
 	return n
 }
@@ -128,11 +128,12 @@ func (s *Set) SeekScore(score float64, beyond bool, c *Cursor) {
 		c.c = s.order.Seek(btree.Key{A: w})
 		return
 	}
-	for s.At(0, c); c.Valid(); c.Next() {
-		if have := c.Score(); have > score || have == score && !beyond {
-			return
-		}
-	}
+	lp := object.Packed(s.rec)
+	c.lp = lp
+	c.p = s.index.Search(lp, 2, func(p int) bool {
+		have, _ := scoreOf(lp, listpack.Next(lp, p))
+		return have > score || have == score && !beyond
+	})
 }
 
 // SeekMember puts the cursor c on the first member that is not less than member or, if beyond is
@@ -160,13 +161,12 @@ func (s *Set) SeekMember(member []byte, beyond bool, c *Cursor) {
 // the set does not have the member.
 func (s *Set) Rank(member []byte, c *Cursor) (rank int, score float64, ok bool) {
 	if s.pack {
-		for s.At(0, c); c.Valid(); c.Next() {
-			if string(c.Member()) == string(member) {
-				return rank, c.Score(), true
-			}
-			rank++
+		c.s, c.lp = s, object.Packed(s.rec)
+		c.p, ok = s.index.Find(c.lp, listpack.Of(member), 2)
+		if !ok {
+			return 0, 0, false
 		}
-		return 0, 0, false
+		return c.Rank(), c.Score(), true
 	}
 	score, ok = s.Score(member)
 	if !ok {

@@ -48,6 +48,7 @@ func (s *Set) Pack(lim Limits, buf *[]byte) {
 	object.DropRoot(s.rec)
 	object.SetRoot(s.rec, h, object.EncListpack)
 	s.root, s.pack = h, true
+	s.index.Reset()
 }
 
 // Random puts the cursor c on a random member; all members are equally likely. The set must not be

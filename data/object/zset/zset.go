@@ -40,6 +40,8 @@ type Set struct {
 	order btree.Tree
 	cut   object.Cut // cuts of the table, for walks that read it
 	pack  bool       // the set is one listpack; table and order are not used
+
+	index *listpack.Index // of the listpack; may be nil
 }
 
 // New makes the record of an empty sorted set. The caller must add a member before it
@@ -50,7 +52,7 @@ func New(a *mem.Arena, key []byte, access uint32) mem.Handle {
 
 // Open makes s the view of the record of a sorted set.
 func (s *Set) Open(rec mem.Handle) {
-	s.rec, s.root = rec, object.Root(rec)
+	s.rec, s.root, s.index = rec, object.Root(rec), nil
 	s.arena = mem.ArenaOf(s.root)
 	s.pack, s.cut = object.Load(rec).Encoding() == object.EncListpack, object.CutOf(rec)
 	if !s.pack {
@@ -62,6 +64,15 @@ func (s *Set) Open(rec mem.Handle) {
 func (s *Set) save() {
 	s.table.Save(s.root)
 	object.SaveOrder(&s.order, s.root)
+}
+
+// UseIndex gives the view an empty index, or nil, for many lookups in a listpack. Open drops it.
+func (s *Set) UseIndex(x *listpack.Index) { s.index = x }
+
+// splice is [listpack.Splice] for lp, the listpack of the set. All changes go through it, so that the index stays valid.
+func (s *Set) splice(lp []byte, from, to int, entries []byte, change int) {
+	lp = object.SplicePacked(s.arena, s.rec, lp, from, to, entries, change)
+	s.index.Spliced(lp, from, to, len(entries), change, 2)
 }
 
 // Len returns the number of members. O(1).
@@ -92,7 +103,7 @@ func scoreOf(lp []byte, p int) (score float64, next int) {
 func (s *Set) Score(member []byte) (score float64, ok bool) {
 	if s.pack {
 		lp := object.Packed(s.rec)
-		p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(member), 2)
+		p, ok := s.index.Find(lp, listpack.Of(member), 2)
 		if !ok {
 			return 0, false
 		}
@@ -153,7 +164,7 @@ const (
 func (s *Set) Put(member []byte, score float64, lim Limits, buf *[]byte) Change {
 	if s.pack {
 		lp := object.Packed(s.rec)
-		if p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(member), 2); ok {
+		if p, ok := s.index.Find(lp, listpack.Of(member), 2); ok {
 			if old, _ := scoreOf(lp, listpack.Next(lp, p)); old == score {
 				return Same
 			}
@@ -161,7 +172,7 @@ func (s *Set) Put(member []byte, score float64, lim Limits, buf *[]byte) Change 
 			s.insertPacked(member, score, buf)
 			return Updated
 		}
-		if len(member) <= lim.Value && s.Len() < lim.Entries {
+		if s.hasRoom(member, lim) {
 			s.insertPacked(member, score, buf)
 			return Added
 		}
@@ -180,6 +191,11 @@ func (s *Set) Put(member []byte, score float64, lim Limits, buf *[]byte) Change 
 	c.Insert(s.arena, btree.Entry{A: word(score), B: uint64(e)})
 	s.save()
 	return Added
+}
+
+// hasRoom reports whether a packed set stays packed with a new member.
+func (s *Set) hasRoom(member []byte, lim Limits) bool {
+	return len(member) <= lim.Value && s.Len() < lim.Entries
 }
 
 // move changes the score of the element at a slot of the table.
@@ -201,13 +217,16 @@ func (s *Set) move(slot table.Slot, hash uint64, score float64) Change {
 
 // removePacked removes the member at position p of the listpack lp of the set.
 func (s *Set) removePacked(lp []byte, p int) {
-	object.SplicePacked(s.arena, s.rec, lp, p, listpack.Next(lp, listpack.Next(lp, p)), nil, -2)
+	s.splice(lp, p, listpack.Next(lp, listpack.Next(lp, p)), nil, -2)
 }
 
 // insertPacked inserts a new member at its place in the listpack of the set.
 func (s *Set) insertPacked(member []byte, score float64, buf *[]byte) {
-	lp := object.Packed(s.rec)
-	p := placeOf(lp, member, score)
+	s.insertPackedAt(s.placeOf(member, score), member, score, buf)
+}
+
+// insertPackedAt is insertPacked for a member that belongs at position p.
+func (s *Set) insertPackedAt(p int, member []byte, score float64, buf *[]byte) {
 	*buf = listpack.AppendEntry((*buf)[:0], listpack.Of(member))
 	if whole, ok := num.FloatToInt(score); ok { // drops the sign of -0, as Redis does in listpacks
 		*buf = listpack.AppendEntry(*buf, listpack.Value{Int: whole})
@@ -215,26 +234,23 @@ func (s *Set) insertPacked(member []byte, score float64, buf *[]byte) {
 		var digits [32]byte
 		*buf = listpack.AppendEntry(*buf, listpack.Of(num.AppendFloat(digits[:0], score)))
 	}
-	object.SplicePacked(s.arena, s.rec, lp, p, p, *buf, 2)
+	s.splice(object.Packed(s.rec), p, p, *buf, 2)
 }
 
-// placeOf returns the position in a listpack at which a new member belongs.
-func placeOf(lp, member []byte, score float64) int {
-	p, end := listpack.HeaderSize, listpack.End(lp)
-	if p == end {
+// placeOf returns the position in the listpack at which a new member belongs.
+func (s *Set) placeOf(member []byte, score float64) int {
+	lp := object.Packed(s.rec)
+	end := listpack.End(lp)
+	if end == listpack.HeaderSize {
 		return end
 	}
 	if last, _ := scoreOf(lp, listpack.Prev(lp, end)); last < score { // scores are often times
 		return end
 	}
-	for p < end {
-		have, next := scoreOf(lp, listpack.Next(lp, p))
-		if have > score || have == score && compareAt(lp, p, member) > 0 {
-			break
-		}
-		p = next
-	}
-	return p
+	return s.index.Search(lp, 2, func(p int) bool {
+		have, _ := scoreOf(lp, listpack.Next(lp, p))
+		return have > score || have == score && compareAt(lp, p, member) > 0
+	})
 }
 
 // compareAt compares the member at position p of a listpack with another member: -1, 0 or 1.
@@ -252,11 +268,14 @@ func compareAt(lp []byte, p int, member []byte) int {
 }
 
 // Unpack turns the listpack of a packed set into a table and a tree.
-func (s *Set) Unpack() {
+func (s *Set) Unpack() { s.unpackInto(table.Table{}) }
+
+// unpackInto is Unpack with an empty table that may have buckets already.
+func (s *Set) unpackInto(t table.Table) {
 	lp := object.Packed(s.rec)
 	old := object.Root(s.rec)
 	var digits [20]byte
-	s.table, s.order = table.Table{}, btree.New(object.ElementName)
+	s.table, s.order = t, btree.New(object.ElementName)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
 		v, after := listpack.At(lp, p)
 		score, next := scoreOf(lp, after)
@@ -278,7 +297,7 @@ func (s *Set) Unpack() {
 func (s *Set) Delete(member []byte) bool {
 	if s.pack {
 		lp := object.Packed(s.rec)
-		p, ok := listpack.Find(lp, listpack.HeaderSize, listpack.Of(member), 2)
+		p, ok := s.index.Find(lp, listpack.Of(member), 2)
 		if ok {
 			s.removePacked(lp, p)
 		}
