@@ -21,6 +21,18 @@ func (c *Ctx) Bulks(lp []byte, p, n int) (next int) {
 	}
 }
 
+// AllBulks replies all entries of a listpack as bulk strings, in steps.
+func (c *Ctx) AllBulks(lp []byte) {
+	for p, left := listpack.HeaderSize, listpack.Count(lp); left > 0; {
+		n := c.Stride(left)
+		if n == 0 {
+			return
+		}
+		p = c.Bulks(lp, p, n)
+		left -= n
+	}
+}
+
 // indexesMax is the number of listpacks that one command can index.
 const indexesMax = 8
 

@@ -2,6 +2,7 @@ package hashcmd
 
 import (
 	"kvorum/command"
+	"kvorum/data/object"
 	"kvorum/data/object/hash"
 )
 
@@ -39,6 +40,10 @@ func hgetall(c *command.Ctx) {
 		return
 	}
 	c.W.Map(h.Len())
+	if object.Load(e.Rec).Encoding() == object.EncListpack {
+		c.AllBulks(object.Packed(e.Rec))
+		return
+	}
 	var it hash.Iter
 	for it.Start(&h); it.Next() && c.Step(); {
 		field, value := it.Pair()

@@ -36,6 +36,10 @@ func smembers(c *command.Ctx) {
 // replySet replies all members.
 func replySet(c *command.Ctx, s *set.Set) {
 	c.W.Set(s.Len())
+	if lp := s.Listpack(); lp != nil {
+		c.AllBulks(lp)
+		return
+	}
 	var it set.Iter
 	for it.Start(s); it.Next() && c.Step(); {
 		c.W.Bulk(it.Member())

@@ -158,6 +158,14 @@ func (s *Set) Prepare(count int, lim Limits) {
 // Packed reports whether the set is one intset or listpack.
 func (s *Set) Packed() bool { return s.enc != object.EncHashtable }
 
+// Listpack returns the listpack that the set is, borrowed, or nil if it has another encoding.
+func (s *Set) Listpack() []byte {
+	if s.enc != object.EncListpack {
+		return nil
+	}
+	return object.Packed(s.rec)
+}
+
 // Encoding returns the encoding of the set.
 func (s *Set) Encoding() object.Encoding { return s.enc }
 
