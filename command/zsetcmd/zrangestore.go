@@ -51,16 +51,39 @@ func zrangestore(c *command.Ctx) {
 	}
 	d := zset.Begin(c.DB.ArenaOf(dst), dst.Bytes, c.Access, &c.ZSets[1])
 	if e.OK() {
-		s := open(c, e)
-		if q.order == byRank && count > c.Packing.ZSet.Entries {
-			d.Set.Unpack()
-		}
-		var at zset.Cursor
-		for s.At(first, &at); count > 0 && c.Step(); count-- {
-			c.Draft(len(at.Member()) + command.MemberOverhead)
-			d.Set.Put(at.Member(), at.Score(), c.Packing.ZSet, &c.Buf)
-			at.Step(q.reverse)
-		}
+		q.copyRange(c, d.Set, open(c, e), first, count)
 	}
 	Store(c, dst, &d, "zrangestore")
+}
+
+const (
+	reserveStep = 64 // members whose buckets are allocated in one step
+	bucketShare = 8  // about how much of command.MemberOverhead is in the buckets, in bytes
+)
+
+// copyRange fills the new set to with the members that find has returned for the set from.
+func (q *query) copyRange(c *command.Ctx, to, from *zset.Set, first, count int) {
+	lim, pause := c.Packing.ZSet, c.Pause()
+	var f zset.Filler
+	f.Start(to, q.reverse)
+	if count > lim.Entries {
+		for n := 0; n < count; n += reserveStep {
+			pause()
+			c.Draft(reserveStep * bucketShare)
+			f.Reserve(min(n+reserveStep, count))
+		}
+		if q.order == byRank {
+			f.Unpack()
+		}
+	}
+
+	var at zset.Cursor
+	for from.At(first, &at); count > 0; count-- {
+		pause()
+		member := at.Member()
+		c.Draft(len(member) + command.MemberOverhead - bucketShare)
+		f.Add(member, at.Score(), lim, &c.Buf)
+		at.Step(q.reverse)
+	}
+	f.Finish()
 }

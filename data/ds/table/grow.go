@@ -19,11 +19,23 @@ func (t *Table) init(a *mem.Arena) {
 
 // Presize gives a table without buckets those that it would have after so many inserts, which then need no splits.
 func (t *Table) Presize(a *mem.Arena, records int) {
+	if t.buckets == 0 {
+		t.Widen(a, records)
+	}
+}
+
+// Widen is Presize for a table that has no records but may have buckets, so that a large table can be made in slices.
+func (t *Table) Widen(a *mem.Arena, records int) {
+	if t.count != 0 {
+		invariants.Fail("table: widened with %d records", t.count)
+	}
 	n := uint32(records / loadMax)
-	if t.buckets != 0 || n == 0 {
+	if n <= t.buckets {
 		return
 	}
-	t.init(a)
+	if t.buckets == 0 {
+		t.init(a)
+	}
 	for t.buckets < n {
 		t.addBucket(a)
 	}
@@ -31,7 +43,7 @@ func (t *Table) Presize(a *mem.Arena, records int) {
 	t.split = n - (t.mask + 1)
 }
 
-// Trim merges buckets until the table is not sparse. Only Presize makes a table sparse.
+// Trim merges buckets until the table is not sparse. Only Presize and Widen make a table sparse.
 func (t *Table) Trim(a *mem.Arena, hasher Hasher) {
 	for t.isSparse() {
 		t.shrink(a, hasher)

@@ -1,0 +1,62 @@
+package zset
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"kvorum/data/mem"
+	"kvorum/data/object"
+	"kvorum/internal/seed"
+)
+
+func TestFillerEqualsPut(t *testing.T) {
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
+	a := mem.NewArena()
+	defer a.Close()
+	for round := range 100 {
+		lim, descending := Limits{Entries: r.IntN(60), Value: 1 + r.IntN(4)}, round%2 == 0
+		pairs := make([]pair, r.IntN(1<<r.IntN(14)))
+		for i := range pairs {
+			pairs[i] = pair{fmt.Sprint(i), randomScore(r)}
+		}
+		slices.SortFunc(pairs, order)
+		if descending {
+			slices.Reverse(pairs)
+		}
+
+		have, want := Begin(a, nil, 0, new(Set)), Begin(a, nil, 0, new(Set))
+		var f Filler
+		var buf []byte
+		f.Start(have.Set, descending)
+		if len(pairs) > lim.Entries {
+			f.Reserve(r.IntN(len(pairs)))
+			f.Reserve(len(pairs))
+		}
+		for _, p := range pairs {
+			f.Add([]byte(p.member), p.score, lim, &buf)
+			want.Set.Put([]byte(p.member), p.score, lim, &buf)
+		}
+		f.Finish()
+
+		have.Set.Open(have.Rec)
+		if have.Len() != want.Len() || have.Set.table.Buckets() != want.Set.table.Buckets() ||
+			!bytes.Equal(object.PackedBytes(have.Rec), object.PackedBytes(want.Rec)) {
+			t.Fatalf("%d members under %+v are stored differently", len(pairs), lim)
+		}
+		var c Cursor
+		for _, p := range pairs {
+			wantRank, _, _ := want.Set.Rank([]byte(p.member), &c)
+			if rank, score, ok := have.Set.Rank([]byte(p.member), &c); !ok || rank != wantRank || score != p.score {
+				t.Fatalf("%v has rank %d and score %v, %v; want rank %d", p, rank, score, ok, wantRank)
+			}
+		}
+		have.Free()
+		want.Free()
+		if n := a.UsedBytes(); n != 0 {
+			t.Fatalf("%d bytes left", n)
+		}
+	}
+}
