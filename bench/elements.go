@@ -1,0 +1,63 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"kvorum/bench/launch"
+)
+
+// Commands that work on many elements of one value, so that the data structure counts and not the network.
+
+// numbered repeats a format with each number below count, in a scattered order.
+func numbered(format string, count int) string {
+	const prime = 7919
+	var words strings.Builder
+	for i := range count {
+		fmt.Fprintf(&words, " "+format, i*prime%count)
+	}
+	return words.String()
+}
+
+func manyElements(r *run) {
+	fields, scored := numbered("field:%d", 50), numbered("0.%[1]d1415926535897 member:%[1]d", 100)
+	sides := r.prepare(r.startAll(r.withDefaultPeers()), func(s *side) {
+		for _, command := range []string{
+			"PFADD monday" + numbered("a%d", 10_000),
+			"PFADD tuesday" + numbered("b%d", 10_000),
+			"SETRANGE bits 1000000 x",
+			"HSETEX timed EX 3600 FIELDS 50" + numbered("field:%d value", 50),
+			"SADD hundred" + numbered("member:%d", 100),
+			"SADD ten" + numbered("other:%d", 10),
+			"ZADD small" + scored,
+			"ZADD large" + numbered("%[1]d member:%[1]d", 2000),
+			"RPUSH list" + numbered("element:%d", 10_000),
+		} {
+			r.do(s.srv, request(command)...)
+		}
+	})
+	for _, c := range []struct{ title, command string }{
+		{"PFMERGE of 2 keys", "PFMERGE week monday tuesday"},
+		{"PFCOUNT of 2 keys", "PFCOUNT monday tuesday"},
+		{"BITCOUNT of 1 MB", "BITCOUNT bits"},
+		{"HSET of 50 fields", "HSET hash" + numbered("field:%d value", 50)},
+		{"HTTL of 50 fields", "HTTL timed FIELDS 50" + fields},
+		{"HEXPIRE of 50 fields", "HEXPIRE timed 3600 FIELDS 50" + fields},
+		{"SISMEMBER among 100 members", "SISMEMBER hundred absent"},
+		{"SMEMBERS of 100 members", "SMEMBERS hundred"},
+		{"SUNION of 100 and 10 members", "SUNION hundred ten"},
+		{"ZADD of 100 members to a new key", "ZADD new:#" + scored},
+		{"ZSCAN of 100 members", "ZSCAN small 0"},
+		{"ZRANGESTORE of 2000 members", "ZRANGESTORE copy large 0 -1 REV"},
+		{"LPOS among 10 000 elements", "LPOS list absent"},
+	} {
+		r.compare(c.title, bursts, sides, func(s *side) figures {
+			const depth, keys = 10, 1_000_000_000
+			l := r.burst(s.srv, request(c.command), depth, keys)
+			l.Conns = 8
+			return r.rateAndCPU([]*launch.Server{s.srv}, l)[1:]
+		})
+	}
+}
