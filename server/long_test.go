@@ -44,7 +44,7 @@ func longReplies(n int) map[string]int {
 		"HGETALL h": 2 * n, "HKEYS h": n, "HVALS h": n, "SMEMBERS s": n, "LRANGE l 0 -1": n, "ZRANGE z 0 -1": n,
 		"ZRANGE z 0 -1 WITHSCORES": 2 * n, "ZREVRANGEBYSCORE z +inf -inf": n, "SUNION s none": n, "SINTER s s": n, "SDIFF s none": n,
 		"SINTERCARD 2 s s": n, "ZUNION 2 z s": n, "ZINTER 2 z s": n, "ZDIFF 2 z none": n, "ZINTERCARD 2 z s": n, "XRANGE x - +": n,
-		"XREVRANGE x + -": n, "LPOS l none COUNT 0": 0, "SUNIONSTORE d1 s none": n, "SINTERSTORE d2 s s": n, "SDIFFSTORE d3 s none": n,
+		"XREVRANGE x + -": n, "LPOS longer none COUNT 0": 0, "SUNIONSTORE d1 s none": n, "SINTERSTORE d2 s s": n, "SDIFFSTORE d3 s none": n,
 		"ZUNIONSTORE d4 2 z s": n, "ZINTERSTORE d5 2 z s": n, "ZDIFFSTORE d6 2 z none": n, "ZRANGESTORE d7 z 0 -1": n,
 	}
 }
@@ -64,6 +64,7 @@ func TestLongCommands(t *testing.T) {
 	const n = 4500
 	bigKeys(s, n)
 	c := s.Dial()
+	call(c, strings.Fields("RPUSH longer"+strings.Repeat(" x", 8*n))...) // a search counts eight elements as one
 	for line, want := range longReplies(n) {
 		var in []byte
 		for _, l := range []string{"PING", line, "PING", "MULTI", line, "EXEC"} {
