@@ -216,7 +216,7 @@ sysctl:
   resources: {}
   resourcesPreset: ""
 
-# Sets repl-fast-failover on the servers, and fast-failover on the Sentinels: docs/ops/sync.md.
+# Sets repl-fast-failover on the servers, and fast-failover on the Sentinels: docs/ops/failover.md.
 fastFailover: false
 
 commonConfiguration: |-
