@@ -40,7 +40,8 @@ func TestFounderIsSoughtWhereItWasFound(t *testing.T) {
 func TestJoiningNodeKeepsItsIDAtAnotherOrderToFollow(t *testing.T) {
 	for _, port := range []int{7000, 7001} {
 		m := joinFounder(Address{"10.0.0.1", 7000}, "")
-		id, view := m.state.ID, View{Empty: true, Replica: true}
+		id, view := m.state.ID, m.view
+		view.Replica = true
 		m.Step(2, view, Follow{Master: Address{"10.0.0.1", port}})
 		for m.next != nil {
 			m.Step(2, view, Done{})
