@@ -76,7 +76,7 @@ func Page() *usage.Page {
 		About: []string{
 			"Manages kvorum, Redis and Valkey clusters. NODE is the address of any healthy node: HOST:PORT, or a redis:// or rediss:// URI. A connection file can supply it.",
 			"Commands, options and output are those of redis-cli --cluster. Each option may also be written as redis-cli has it: --cluster-replicas is the same as --replicas. " +
-				"Options may stand anywhere.",
+				"Options may stand anywhere. A command warns of those that it ignores.",
 			"site add NODE NEW... makes empty nodes standbys, and site status NODE shows their lag. site switchover NODE makes the site of NODE active, without loss; " +
 				"site promote NODE does so after a disaster, and site rejoin NODE OLD... then brings fenced nodes back.",
 		},

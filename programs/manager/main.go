@@ -101,6 +101,9 @@ func prepare(args []string, console admin.Console) (admin.Operation, *options, e
 	if c.operation == nil {
 		return nil, o, nil
 	}
+	for _, warning := range o.warnings {
+		fmt.Fprintln(console.Err, warning)
+	}
 	return c.operation(o, words), o, nil
 }
 

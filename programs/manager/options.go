@@ -19,8 +19,9 @@ type options struct {
 	admin.Options
 	askPassword bool
 	link        link.Options
-	from        string // of reshard and of import
-	fromTLS     bool   // the server that is imported wants TLS, too
+	from        string   // of reshard and of import
+	fromTLS     bool     // the server that is imported wants TLS, too
+	warnings    []string // of options that the command ignores
 
 	// The operations that have options of their own.
 	create    admin.Create
@@ -46,6 +47,9 @@ type option struct {
 	kinds []string // the possible values, if they are few
 	set   func(o *options, value string) error
 }
+
+// name returns the first of the option's names.
+func (o option) name() string { return strings.Fields(o.names)[0] }
 
 func flagOption(names, help string, to func(*options) *bool) option {
 	return option{names: names, help: help, set: func(o *options, _ string) error { *to(o) = true; return nil }}
@@ -168,13 +172,13 @@ func domainOption(names, help string, to func(*options) *string) option {
 
 var moveRows = []option{
 	textOption("from", "ID,...", "source masters of reshard; all for all masters", func(o *options) *string { return &o.from }),
-	textOption("to", "ID", "target master", func(o *options) *string { return &o.reshard.To }),
-	numberOption("slots", "COUNT", "number of slots to migrate", func(o *options) *int { return &o.reshard.Slots }),
+	textOption("to", "ID", "target master of reshard", func(o *options) *string { return &o.reshard.To }),
+	numberOption("slots", "COUNT", "number of slots that reshard migrates", func(o *options) *int { return &o.reshard.Slots }),
 	{names: "weight", value: "ID=WEIGHT", help: "weight of a master for rebalance (1); 0 drains the master", set: func(o *options, v string) error {
 		o.rebalance.Weights = append(o.rebalance.Weights, v)
 		return nil
 	}},
-	flagOption("use-empty-masters use-empty-primaries", "also assign slots to masters that have none", func(o *options) *bool { return &o.rebalance.UseEmpty }),
+	flagOption("use-empty-masters use-empty-primaries", "rebalance also assigns slots to masters that have none", func(o *options) *bool { return &o.rebalance.UseEmpty }),
 	{names: "by", value: "MEASURE", help: "what rebalance evens out (slots)", kinds: admin.Measures, set: func(o *options, v string) error {
 		if !slices.Contains(admin.Measures, v) {
 			return fmt.Errorf("%q is none of %s", v, strings.Join(admin.Measures, ", "))
@@ -301,6 +305,7 @@ func parse(args []string) (command string, words []string, o *options, err error
 	o = &options{rebalance: admin.Rebalance{Threshold: admin.DefaultThreshold}, source: admin.Import{Databases: []int{0}}}
 	o.Yes = cmp.Or(os.Getenv("REDISCLI_CLUSTER_YES"), os.Getenv("VALKEYCLI_CLUSTER_YES")) == "1"
 	sections := optionSections()
+	var given []givenOption
 	for i := 0; i < len(args); i++ {
 		word := args[i]
 		if word == "--cluster" && command == "" {
@@ -325,7 +330,7 @@ func parse(args []string) (command string, words []string, o *options, err error
 		opt := findOption(name, sections)
 		switch {
 		case opt == nil:
-			return "", nil, nil, usage.BadOption(word)
+			return "", nil, nil, o.unknownOption(command, word)
 		case assigned == (opt.value != ""): // a flag, or --name=value
 		case assigned || i+1 == len(args):
 			return "", nil, nil, usage.BadOption(word)
@@ -336,29 +341,21 @@ func parse(args []string) (command string, words []string, o *options, err error
 		if err := opt.set(o, value); err != nil {
 			return "", nil, nil, errors.New(name + ": " + err.Error())
 		}
+		given = append(given, givenOption{name: opt.name(), word: name, empty: opt.value != "" && value == ""})
 		// --cluster-weight takes several words, as in redis-cli.
 		for opt.names == "weight" && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && strings.Contains(args[i+1], "=") {
 			i++
 			o.rebalance.Weights = append(o.rebalance.Weights, args[i])
 		}
 	}
-	if o.check.Without != "" && command != "check" {
-		return "", nil, nil, errors.New("--without is an option of check")
-	}
-	if o.spread != (admin.Spread{}) && command != "spread" {
-		return "", nil, nil, errors.New("--avoid, --partial, --include-avoided and --move-replicas are options of spread")
-	}
 	o.source.To.Required = o.link.MasterName+o.link.SentinelUser+o.link.SentinelPassword != ""
-	if o.source.To.Required && command != "import" {
-		return "", nil, nil, errors.New("--master-name, --sentinel-user and --sentinel-password are options of import")
-	}
 	if o.AtomicOnly && o.KeyByKey {
 		return "", nil, nil, errors.New("--key-by-key and --use-atomic-slot-migration exclude each other")
 	}
-	if o.fix.Misplaced != "" && command != "fix" {
-		return "", nil, nil, errors.New("--misplaced is an option of fix")
-	}
 	if err := o.checkSiteOptions(command); err != nil {
+		return "", nil, nil, err
+	}
+	if err := o.checkScopes(command, given); err != nil {
 		return "", nil, nil, err
 	}
 	words, err = o.connect(command, words)

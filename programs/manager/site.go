@@ -15,7 +15,7 @@ var promoteRows = []option{
 	flagOption("async", "turn min-sync-replicas and min-replicas-to-write off in shards with too few nodes", func(o *options) *bool { return &o.promote.Async }),
 }
 
-// checkSiteOptions refuses a wrong site command, and options that would have no effect.
+// checkSiteOptions refuses a wrong site command, and options that are dangerous to ignore with one.
 func (o *options) checkSiteOptions(command string) error {
 	isSite := command == "site" || strings.HasPrefix(command, "site ")
 	switch {
@@ -25,10 +25,6 @@ func (o *options) checkSiteOptions(command string) error {
 		return errors.New("the site commands choose the masters themselves: omit --replicas, --replica and --master-id")
 	case isSite && o.Simulate:
 		return errors.New("--simulate is no option of the site commands; use --dry-run")
-	case o.promote != admin.SitePromote{} && command != "site promote":
-		return errors.New("--accept-loss, --accept-missing-slots, --accept-split-brain and --async are options of site promote")
-	case o.IgnoreStandbys && !slices.Contains([]string{"reshard", "rebalance", "drain", "fix"}, command):
-		return errors.New("--ignore-standbys is an option of reshard, rebalance, drain and fix")
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func TestMaintenanceOfZones(t *testing.T) {
 		first.manage("check", 0, "3 hosts by cluster-physical-host", "survives the loss of any zone")
 		first.manage("check --without 192.0.2.99", 1, "The cluster has: host-A, host-B, host-C, A, B, C.")
 		first.manage("fix --without A", 1, "option of check")
-		first.manage("check --avoid A", 1, "options of spread")
+		first.manage("check --avoid A", 1, "option of spread")
 
 		first.manage("spread --avoid A", 0)
 		l.awaitClusterInfo("cluster_survives_zone_loss:0", l.Services()...)
