@@ -1,11 +1,15 @@
-# Everything a developer runs, and what CI runs: CI calls `make test`, then the rest of `make test-all`.
-#
+# Start with these:
 #   make build            bin/kvorum, one static binary
-#   make run              build, then a cluster of six nodes from 127.0.0.1:6379 on; RUNDIR=... has its data,
-#                         and RUNFLAGS='--port 7000' chooses other ports
-#   make test             the whole product in under ten minutes; needs only Go, and installs nothing
-#   make test-all         all checks of CI; needs root, and installs the Debian and npm packages they need
+#   make run              build, then start a local cluster; RUNFLAGS='--port 7000' for other ports, RUNDIR=... for its data
 #   make quick            format, lint, short unit tests and simulations, without the binary
+#   make test             the tests that need only Go, in under ten minutes; run it before you send a change
+#   make install          into PREFIX (/usr/local), below DESTDIR; REDIS_NAMES=1 adds the redis-* names
+#   make package          a Debian package and a tarball in dist/
+#
+# `make help-all` also lists the other targets.
+
+# The other targets. CI calls `make test`, then the rest of `make test-all`.
+#   make test-all         all checks of CI; needs root, and installs the Debian and npm packages they need
 #   make stress           unit and system tests from a fresh seed, or from KVORUM_SEED; PKG=./data/... limits the packages
 #   make lint race        single steps of test-all; also vet, staticcheck, unit, system, portable, cross
 #   make peers            installs Redis 8.8 and Valkey 9.1 into PEERS, if there is micromamba
@@ -41,7 +45,6 @@
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            measures and rewrites the tables of docs/benchmarks.md; needs make peers; BENCHFLAGS=-help
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
-#   make package          a Debian package and an archive in dist/
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would, the one for the other processor
 #                         if qemu-user-static is installed; needs root
@@ -51,7 +54,6 @@
 #                         needs root, and caches a Debian root. tools/hosts.sh starts such hosts for manual trials
 #   make arm64-test       the allocator, the replies and a cluster on Debian's arm64 kernels in QEMU, with pages of 4 and 16 KB;
 #                         PAGES=16384 for one. Run it for each release
-#   make install          PREFIX, DESTDIR; REDIS_NAMES=1 adds the redis-* names
 
 GO          ?= go
 PREFIX      ?= /usr/local
@@ -115,11 +117,14 @@ PORTABLE_PKGS := $(call dirs,server frontend netloop)
 SYSTEM_PKGS   := $(call dirs,test/move test/cluster test/interop test/pages test bench)
 CROSS         := linux/arm64 darwin/arm64
 
-# The comment at the top of this file.
+# The first comment at the top of this file, and both.
 help:
-	@sed -n '/^# *$$/d; s/^# \{0,1\}//p; /^$$/q' Makefile
+	@sed -n '/^$$/q; s/^# \{0,1\}//p' Makefile
 
-.PHONY: help build built run test test-all test-rest quick stress deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
+help-all:
+	@sed -n '/^[^#]/q; /help-all/d; s/^# \{0,1\}//p' Makefile
+
+.PHONY: help help-all build built run test test-all test-rest quick stress deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
 	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test arm64-test install clean
 
 build:
