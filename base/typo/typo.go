@@ -1,4 +1,5 @@
-// Package typo finds the name that somebody probably meant, for "did you mean" messages. Any goroutine may call it.
+// Package typo finds the name that somebody probably meant, for "did you mean" messages about directives and options.
+// It has no state. Any goroutine may call it.
 package typo
 
 import (

@@ -1,4 +1,5 @@
-// Package example lets an Example function, which has no *testing.T, run code that needs one. Only tests may import it.
+// Package example lets an Example function, which has no *testing.T, run code that needs one. Only tests may import it,
+// and they use its testing.TB from one goroutine.
 package example
 
 import (

@@ -13,7 +13,6 @@ chmod 755 /box/terminal/make
 systemctl stop kvorum
 checkout source
 cd source
-#replace git clone URL => checkout
 
 ## Production on three hosts
 #skip the block needs three hosts: see TestCopiesOfBlocks
