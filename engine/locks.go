@@ -32,6 +32,7 @@ func (l *lockSet) lock(keys []keyspace.Key) {
 		return
 	}
 	l.count = len(keys)
+	ks.FetchLocks(keys)
 	for i := range keys {
 		s := keyspace.ShardOf(keys[i].Hash)
 		l.words[s>>6] |= 1 << (s & 63)

@@ -24,6 +24,7 @@ func (b *batch) prefetch(db *keyspace.DB) {
 			ks.TouchWaited(b.keys[i].Hash)
 		}
 	}
+	b.finder.ks.FetchLocks(b.keys[:n])
 	db.FetchTables(b.keys[:n])
 	var addrs [batchMax]uintptr
 	at := 0
@@ -61,7 +62,7 @@ func (b *batch) prefetchDeeply(db *keyspace.DB, n int) {
 	if len(b.keys) < 2 {
 		return
 	}
-	b.finder.ks.FetchShards(db, b.keys[:min(len(b.keys), hintMax)])
+	db.FetchShardTables(b.keys[:min(len(b.keys), hintMax)])
 	b.prefetch(db)
 
 	const rootTail = 55 // a small root often lies in two cache lines

@@ -238,7 +238,30 @@ func (ks *Keyspace) Lock(i int) {
 		lockorder.Here().Wait(lockorder.Shard, i)
 		lockorder.Here().Take(lockorder.Shard, i)
 	}
-	ks.shards[i].mu.Lock()
+	if mu := &ks.shards[i].mu; !mu.TryLock() {
+		lockContended(mu)
+	}
+}
+
+// lockSpins is for how many looks at a locked shard, a few microseconds, a goroutine stays awake.
+const lockSpins = 2000
+
+// lockContended waits for a shard. Most commands hold one for less than a microsecond. sync.Mutex would look only four times before it
+// sleeps, and a command that sleeps with some of its shards locked sends other loops to sleep, too.
+func lockContended(mu *sync.Mutex) {
+	for range lockSpins {
+		if mu.TryLock() {
+			return
+		}
+	}
+	mu.Lock()
+}
+
+// FetchLocks starts to fetch the locks of some keys. Another core has often used them last, and these transfers then overlap.
+func (ks *Keyspace) FetchLocks(keys []Key) {
+	for i := range keys {
+		mem.PrefetchValueForWrite(&ks.shards[ShardOf(keys[i].Hash)])
+	}
 }
 
 // TryLock locks shard i if nobody else has locked it, and reports whether it did.

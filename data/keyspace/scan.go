@@ -210,11 +210,8 @@ func (db *DB) FetchTables(keys []Key) {
 	}
 }
 
-// FetchShards starts to fetch the locks of some keys, and the tables that FetchTables leaves out.
-func (ks *Keyspace) FetchShards(db *DB, keys []Key) {
-	for i := range keys {
-		mem.PrefetchValue(&ks.shards[ShardOf(keys[i].Hash)])
-	}
+// FetchShardTables starts to fetch the tables that FetchTables leaves out.
+func (db *DB) FetchShardTables(keys []Key) {
 	if tables := db.tables; len(tables) == ShardCount {
 		fetchTables(tables, keys)
 	}

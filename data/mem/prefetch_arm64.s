@@ -23,3 +23,9 @@ loop:
 	BNE  loop
 done:
 	RET
+
+// func PrefetchForWrite(p unsafe.Pointer)
+TEXT ·PrefetchForWrite(SB), NOSPLIT|NOFRAME, $0-8
+	MOVD p+0(FP), R0
+	PRFM (R0), PSTL1KEEP
+	RET
