@@ -108,6 +108,7 @@ type Session struct {
 	Parser      resp.Parser
 	Proto       uint8        // 2 or 3
 	Misdirected Misdirection // the frontend clears it
+	HotSpot     HotSpot
 	Flags       SessionFlags
 	Ran         Flags    // flags of all commands that have run since the frontend began to serve the client's newest input
 	ReadKeys    []uint64 // hashes of the keys of those reads among them that wait only for these keys, and add no ReadOnly to Ran
@@ -298,3 +299,6 @@ func (s *Session) Replays() bool { return s.Flags&Internal != 0 && s.Import == n
 // Propagated reports whether the session's commands have succeeded before: on a master, on the source of a slot migration, or
 // on the server that wrote an AOF. That may be another product or version, so a check that is meant for clients must let them pass.
 func (s *Session) Propagated() bool { return s.Flags&Internal != 0 }
+
+// HotSpot is the engine's number for the lock that all of a client's last pipeline has needed; 0: there is none.
+type HotSpot uint16

@@ -238,6 +238,7 @@ func (sc *scripting) restFor(wait func()) {
 		e.slow.refusal.Store(&text)
 		e.unusual.Or(slowScript)
 	}
+	sc.w.turn.release()
 	e.gate.LetLoopsPass()
 	wait()
 	e.gate.KeepLoopsOut()

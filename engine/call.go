@@ -226,6 +226,7 @@ func (w *Worker) unlockAll() {
 // turned on what the worker has not seen yet: the feed, or clients that cache. stop returns false, and
 // the worker goes on with its batch, if a script runs for long and the worker's clients get BUSY.
 func (w *Worker) stop() bool {
+	w.turn.stops++
 	for !w.place.stopOthers() {
 		if w.look(); w.unusual&slowScript != 0 {
 			return false

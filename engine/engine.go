@@ -173,6 +173,7 @@ type Engine struct {
 
 	snapshots atomic.Pointer[[]*snapshot.Snapshot] // under way; nil: none
 	slow      slowScripts
+	hotSpots  [spotCount]spotQueue
 
 	// KeyPositions says which keys of a replica may have uncommitted writes.
 	KeyPositions KeyPositions

@@ -5,6 +5,7 @@ import (
 
 	"kvorum/base/rng"
 	"kvorum/command"
+	"kvorum/data/keyspace"
 	"kvorum/data/mem"
 	"kvorum/engine/route"
 	"kvorum/engine/tally"
@@ -27,6 +28,7 @@ type Worker struct {
 	recorder recorder
 	time     workerTime
 	calls    serveCalls
+	turn     spotTurn
 	out      output
 	locks    lockSet
 	ctx      command.Ctx
@@ -174,6 +176,7 @@ func (w *Worker) end() {
 	}
 	w.totals.Publish()
 	w.place.leave()
+	w.turn.handOver()
 	if w.recorder.on || w.relays {
 		w.recorder.send()
 	}
@@ -226,7 +229,7 @@ func (w *Worker) adopt(s *Settings) {
 // the replies to out and returns it. consumed bytes of in are done with; need is
 // the total that the next request wants, counted from the first byte not
 // consumed, 0 when unknown. Serve returns early when the replies have grown
-// large, when the session is to be closed, when a Task must run first, when a
+// large, when its turn at a hot spot is over, when the session is to be closed, when a Task must run first, when a
 // request waits for keys, when a script is suspended, or when CLIENT PAUSE or eviction postpones a
 // request, which is then not consumed.
 func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, replies []byte) {
@@ -236,6 +239,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	w.out.begin(out, s.Proto)
 	w.out.fullAt = len(out) + outMax
 	w.calls.all++
+	w.beginTurn(s, len(in))
 	w.begin()
 	dirty := w.totals.Dirty
 	s.LastSeen = w.ctx.Now
@@ -250,6 +254,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		need, w.batch.count = more, n
 		w.calls.noteWork(&w.batch, n, used)
 		w.batch.prefetch(s.DB)
+		w.turn.see(w.batch.keys)
 		w.reporter.expect(used)
 		ran := 0
 		switch {
@@ -287,18 +292,24 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 				break
 			}
 		}
-		if w.out.isFull() && consumed < len(in) {
+		if consumed < len(in) && (w.out.isFull() || w.turn.isOver(w.time.last)) {
 			need = More
 			break
 		}
 	}
+	w.turn.predict(s)
 	s.NetIn += uint64(consumed)
 	w.totals.NetIn += uint64(consumed)
 	w.totals.NetOut += uint64(len(w.out.B) - len(out))
+	w.endServe(s, pinWait, w.totals.Dirty != dirty)
+	return consumed, need, w.out.end()
+}
+
+// endServe ends the last batch of Serve.
+func (w *Worker) endServe(s *command.Session, pinWait *keyspace.PinWait, wrote bool) {
 	if pinWait != nil {
 		w.e.endPinWait(s, pinWait)
 	}
-	wrote := w.totals.Dirty != dirty
 	if wrote && w.route.View != nil {
 		w.route.disown(s)
 	}
@@ -306,7 +317,6 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	if wrote && w.e.snapshots.Load() != nil {
 		w.pause()
 	}
-	return consumed, need, w.out.end()
 }
 
 // mustAuth reports whether the client has still to authenticate.
