@@ -25,6 +25,7 @@ var sections = []section{
 	{"restart", 115, true, restart},
 	{"catch-up", 90, true, catchUp},
 	{"scripts", 60, true, luaScripts},
+	{"loops", 95, true, secondLoop},
 	{"latency", 40, true, latency},
 	{"memory", 100, false, memory},
 	{"connections-memory", 35, false, connectionsMemory},
