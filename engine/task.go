@@ -18,7 +18,8 @@ func unfinished(spec *command.Spec, args [][]byte) *command.Unfinished {
 func (w *Worker) RunTask(s *command.Session, out []byte) []byte {
 	task := s.Task
 	s.Task = nil
-	rest, start := resp.Writer{Proto: s.Proto}, w.e.clock.MonoNs()
+	rest := resp.Writer{Proto: s.Proto, B: out[len(out):]} // a reply that fits is written where it belongs
+	start := w.e.clock.MonoNs()
 	task(&rest)
 	if u := s.Unfinished; u != nil && u.Repeat {
 		u.Brief, u.Repeat, s.Task = false, false, task

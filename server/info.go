@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 
 	"kvorum/base/clock"
 	"kvorum/base/hist"
@@ -85,7 +86,9 @@ func (r *reports) Info(want command.InfoFilter, alone bool) (text, refusal strin
 }
 
 func (r *report) write(want command.InfoFilter) string {
-	r.text = make([]byte, 0, usualBytes)
+	buffer := reportBuffers.Get().(*[]byte)
+	defer reportBuffers.Put(buffer)
+	r.text = (*buffer)[:0]
 	var moved []string // rows that the section Kvorum does not repeat
 	for _, sec := range r.s.sections() {
 		if !want(strings.ToLower(sec.title), sec.byDefault, sec.named) {
@@ -94,7 +97,7 @@ func (r *report) write(want command.InfoFilter) string {
 		if len(r.text) > 0 {
 			r.text = append(r.text, "\r\n"...)
 		}
-		r.printf("# %s\r\n", sec.title)
+		r.print("# ", sec.title, "\r\n")
 		for _, f := range sec.fields {
 			if v := f.value(r); v != nil && !slices.Contains(moved, f.name) {
 				r.line(f.name, v)
@@ -112,11 +115,12 @@ func (r *report) write(want command.InfoFilter) string {
 			sec.list(r)
 		}
 	}
-	return string(r.text)
+	*buffer, r.text = r.text, nil
+	return string(*buffer)
 }
 
-// usualBytes is a little more than the length of INFO without arguments.
-const usualBytes = 10 << 10
+// reportBuffers has the memory in which earlier reports were written.
+var reportBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // line writes a row. The common types of values do not go through package fmt, which would take
 // most of the time of an INFO.
@@ -134,7 +138,17 @@ func (r *report) line(name string, value any) {
 	default:
 		b = fmt.Append(b, v)
 	}
-	r.text = append(b, "\r\n"...)
+	r.text = append(b, '\r', '\n')
+}
+
+func (r *report) print(words ...string) {
+	for _, word := range words {
+		r.text = append(r.text, word...)
+	}
+}
+
+func (r *report) count(label string, n uint64) {
+	r.text = strconv.AppendUint(append(r.text, label...), n, 10)
 }
 
 func (r *report) printf(format string, values ...any) {
@@ -162,7 +176,6 @@ type report struct {
 	dbs        []dbFigures
 	loops      frontend.LoopSums
 	loopsRead  bool
-	measured   []*hist.Histogram // result of latencies; nil before its first call
 
 	filesRead bool
 	filesNow  persist.Figures
@@ -240,23 +253,22 @@ func ratio(a, b int64) string {
 }
 
 func (r *report) commandStats() {
-	var t tally.Totals
-	r.exclusive(func() { t = r.s.eng.TotalsExclusive() })
-	if t.PerCommand == nil {
-		return // a script runs for long
-	}
-	for _, spec := range r.s.table.Specs() {
-		st := &t.PerCommand[spec.ID]
-		if st.Calls == 0 && st.Rejected == 0 && st.Failed == 0 {
-			continue
-		}
+	var used []tally.UsedCommand // none while a script runs for long
+	r.exclusive(func() { used = r.s.eng.UsedCommands() })
+	for _, st := range used {
 		usec := r.s.clock.TicksToNs(int64(st.Ticks)) / clock.NsPerUs
 		per := 0.0
 		if st.Calls > 0 {
 			per = float64(usec) / float64(st.Calls)
 		}
-		r.printf("cmdstat_%s:calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d\r\n",
-			spec.FullName(), st.Calls, usec, per, st.Rejected, st.Failed)
+		r.print("cmdstat_", r.s.table.Specs()[st.ID].FullName())
+		r.count(":calls=", st.Calls)
+		r.count(",usec=", uint64(usec))
+		r.print(",usec_per_call=")
+		r.text = strconv.AppendFloat(r.text, per, 'f', 2, 64)
+		r.count(",rejected_calls=", st.Rejected)
+		r.count(",failed_calls=", st.Failed)
+		r.print("\r\n")
 	}
 }
 
@@ -284,14 +296,6 @@ func (r *report) modules() {
 	}
 }
 
-// latencies returns the histograms of the commands by Spec.ID, which are read only once.
-func (r *report) latencies() []*hist.Histogram {
-	if r.measured == nil {
-		r.measured = r.s.eng.Latencies(r.exclusive)
-	}
-	return r.measured
-}
-
 func (r *report) latencyStats() {
 	var points []float64
 	r.s.cfgMu.RLock()
@@ -302,21 +306,21 @@ func (r *report) latencyStats() {
 	if len(points) == 0 {
 		return
 	}
-	measured := r.latencies()
-	for _, spec := range r.s.table.Specs() {
-		h := measured[spec.ID]
-		if h == nil {
-			continue
-		}
-		r.printf("latency_percentiles_usec_%s:", spec.FullName())
-		for i, p := range points {
-			if i > 0 {
-				r.text = append(r.text, ',')
-			}
-			r.printf("p%s=%.3f", strconv.FormatFloat(p, 'f', -1, 64), float64(h.Percentile(p))/clock.NsPerUs)
-		}
-		r.text = append(r.text, "\r\n"...)
+	labels := make([]string, len(points))
+	for i, p := range points {
+		labels[i] = "p" + strconv.FormatFloat(p, 'f', -1, 64) + "="
 	}
+	specs := r.s.table.Specs()
+	r.s.eng.EachLatency(r.exclusive, func(id int, h *hist.Histogram) {
+		r.print("latency_percentiles_usec_", specs[id].FullName())
+		separator := ":"
+		for i, p := range points {
+			r.print(separator, labels[i])
+			r.text = strconv.AppendFloat(r.text, float64(h.Percentile(p))/clock.NsPerUs, 'f', 3, 64)
+			separator = ","
+		}
+		r.print("\r\n")
+	})
 }
 
 func (r *report) serverLines() {
@@ -340,6 +344,6 @@ func (r *report) keyspace() {
 		if version >= 900 {
 			r.printf(",keys_with_volatile_items=%d", db.timed)
 		}
-		r.printf("\r\n")
+		r.print("\r\n")
 	}
 }

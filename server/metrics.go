@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/base/clock"
+	"kvorum/base/hist"
 	"kvorum/config"
 	"kvorum/metrics"
 	"kvorum/rules/cluster"
@@ -113,7 +114,6 @@ func (m *metricsPort) end() {
 func (s *Server) collectMetrics(p *metrics.Page) {
 	r := &report{s: s, nowMs: s.clock.NowMs()}
 	text := r.write(func(_ string, _, named bool) bool { return !named })
-	measured := r.latencies()
 	busy, databases := r.refusal != "", s.ks.DBCount()
 	if busy {
 		databases = 0 // the keys could not be counted, and a count of 0 would be wrong
@@ -123,11 +123,7 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 	}
 	p.AddProgram(s.mode(), Version, s.startMs/clock.MsPerSec, !busy)
 	p.AddInfo(text, databases)
-	for _, spec := range s.table.Specs() {
-		if h := measured[spec.ID]; h != nil && !busy {
-			p.AddCommandLatency(spec.FullName(), h)
-		}
-	}
+	s.eng.EachLatency(r.exclusive, func(id int, h *hist.Histogram) { p.AddCommandLatency(s.table.Specs()[id].FullName(), h) })
 	if s.watches() {
 		s.sentinel.Read(func(m *sentinel.Machine, nowMs int64) { addWatched(p, m, nowMs) })
 		return

@@ -120,9 +120,12 @@ func (h *Of[C]) Percentile(p float64) int64 {
 	return h.max
 }
 
+// used returns the number of counters up to that of Max. All others are 0.
+func (h *Of[C]) used() int { return min(slot(uint64(h.max), h.stepBits())+1, len(h.counts)) }
+
 // Merge adds the values of o, which does not change.
 func (h *Of[C]) Merge(o *Of[C]) {
-	for i := range len(h.counts) {
+	for i := range o.used() {
 		h.counts[i] += o.counts[i]
 	}
 	h.total += o.total
@@ -133,7 +136,7 @@ func (h *Of[C]) Merge(o *Of[C]) {
 // Each calls fn for every step that has values, in ascending order, with the largest value of the
 // step and the number of its values.
 func (h *Of[C]) Each(fn func(top int64, count uint64)) {
-	for i := range len(h.counts) {
+	for i := range h.used() {
 		if n := h.counts[i]; n > 0 {
 			fn(top(i, h.stepBits()), n)
 		}

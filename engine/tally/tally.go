@@ -36,6 +36,14 @@ type CommandStats struct {
 	Latency  *hist.Histogram // nanoseconds; nil before the first call
 }
 
+// add sums o into st, but for the histogram.
+func (st *CommandStats) add(o *CommandStats) {
+	st.Calls += o.Calls
+	st.Ticks += o.Ticks
+	st.Rejected += o.Rejected
+	st.Failed += o.Failed
+}
+
 // Totals are the counts of one worker, or of all. A worker's are written by its
 // goroutine only; others read them while the world is stopped, or what it published.
 type Totals struct {
@@ -61,11 +69,13 @@ func (t *Worker) Init(commands int) {
 }
 
 // Record adds the duration of a call to the histogram.
-func (st *CommandStats) Record(ns int64) {
+func (st *CommandStats) Record(ns int64) { st.histogram().Record(ns) }
+
+func (st *CommandStats) histogram() *hist.Histogram {
 	if st.Latency == nil {
 		st.Latency = hist.New()
 	}
-	st.Latency.Record(ns)
+	return st.Latency
 }
 
 // CountError counts an error reply by its code.
@@ -106,11 +116,7 @@ func (t *Totals) add(o *Totals) {
 		t.PerCommand = make([]CommandStats, len(o.PerCommand))
 	}
 	for i := range o.PerCommand {
-		a, b := &t.PerCommand[i], &o.PerCommand[i]
-		a.Calls += b.Calls
-		a.Ticks += b.Ticks
-		a.Rejected += b.Rejected
-		a.Failed += b.Failed
+		t.PerCommand[i].add(&o.PerCommand[i])
 	}
 	if t.ErrorCodes == nil {
 		t.ErrorCodes = make(map[string]uint64)
@@ -118,17 +124,12 @@ func (t *Totals) add(o *Totals) {
 	addCodes(t.ErrorCodes, o.ErrorCodes)
 }
 
-// merge adds the histogram of one command to h, which may be nil, and returns the
-// sum.
-func (t *Totals) merge(h *hist.Histogram, id int) *hist.Histogram {
-	if id >= len(t.PerCommand) || t.PerCommand[id].Latency == nil {
-		return h
+// latency returns the histogram of one command, nil if it has none.
+func (t *Totals) latency(id int) *hist.Histogram {
+	if id >= len(t.PerCommand) {
+		return nil
 	}
-	if h == nil {
-		h = hist.New()
-	}
-	h.Merge(t.PerCommand[id].Latency)
-	return h
+	return t.PerCommand[id].Latency
 }
 
 // reset zeroes the counts that CONFIG RESETSTAT resets.
@@ -198,8 +199,9 @@ func (r *Register) Retire(t *Worker) {
 	}
 	r.retired.add(&t.Totals)
 	for id := range t.PerCommand {
-		st := &r.retired.PerCommand[id]
-		st.Latency = t.merge(st.Latency, id)
+		if h := t.latency(id); h != nil {
+			r.retired.PerCommand[id].histogram().Merge(h)
+		}
 	}
 }
 
@@ -263,28 +265,91 @@ func (r *Register) TotalsExclusive() Totals {
 	return sum
 }
 
+// UsedCommand has the counts of a command, without its histogram.
+type UsedCommand struct {
+	ID int // Spec.ID
+	CommandStats
+}
+
+// UsedCommands returns the sums of the commands that have been called or refused, by ascending ID. The caller is exclusive.
+func (r *Register) UsedCommands() (used []UsedCommand) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id := range r.commands {
+		var sum CommandStats
+		if r.retired.PerCommand != nil {
+			sum.add(&r.retired.PerCommand[id])
+		}
+		for _, w := range r.workers {
+			sum.add(&w.PerCommand[id])
+		}
+		if sum.Calls+sum.Rejected+sum.Failed > 0 {
+			used = append(used, UsedCommand{id, sum})
+		}
+	}
+	return used
+}
+
 // latencyStep is the number of histograms that are added up in one stop of the
 // world: some microseconds for each loop.
 const latencyStep = 8
 
-// Latencies returns, by Spec.ID, the histogram of each command's durations in
-// nanoseconds, nil for a command without. They are the caller's. exclusive is
-// Engine.Exclusive, which stops the world for some microseconds at a time, or a
-// function that only calls fn if the caller is exclusive already.
+// latencySums are the histograms that one stop of the world has added up. They take 80 KB, so they are reused.
+type latencySums struct {
+	ids   [latencyStep]int
+	sums  [latencyStep]hist.Histogram
+	count int
+}
+
+var latencySumsPool = sync.Pool{New: func() any { return new(latencySums) }}
+
+// EachLatency calls visit, in the order of Spec.ID, with the histogram of each command that has one: its durations in nanoseconds,
+// borrowed. exclusive is Engine.Exclusive, which stops the world for some microseconds at a time, or a function that only calls
+// fn if the caller is exclusive already. If it does not call fn, the visits end. They happen between the stops.
+func (r *Register) EachLatency(exclusive func(fn func()), visit func(id int, h *hist.Histogram)) {
+	step := latencySumsPool.Get().(*latencySums)
+	defer latencySumsPool.Put(step)
+	for from := 0; from < r.commands; {
+		next := r.commands
+		step.count = 0
+		exclusive(func() { next = r.sumLatencies(step, from) })
+		for i := range step.count {
+			visit(step.ids[i], &step.sums[i])
+			step.sums[i].Reset()
+		}
+		from = next
+	}
+}
+
+// sumLatencies fills an empty step with the commands from id on, and returns the first one that it has not looked at.
+func (r *Register) sumLatencies(step *latencySums, id int) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for ; id < r.commands && step.count < latencyStep; id++ {
+		sum := &step.sums[step.count]
+		if h := r.retired.latency(id); h != nil {
+			sum.Merge(h)
+		}
+		for _, w := range r.workers {
+			if h := w.latency(id); h != nil {
+				sum.Merge(h)
+			}
+		}
+		if sum.Count() > 0 {
+			step.ids[step.count] = id
+			step.count++
+		}
+	}
+	return id
+}
+
+// Latencies returns copies of the histograms of EachLatency by Spec.ID, nil for a command without one.
 func (r *Register) Latencies(exclusive func(fn func())) []*hist.Histogram {
 	list := make([]*hist.Histogram, r.commands)
-	for from := 0; from < len(list); from += latencyStep {
-		exclusive(func() {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			for id := from; id < min(from+latencyStep, len(list)); id++ {
-				list[id] = r.retired.merge(list[id], id)
-				for _, w := range r.workers {
-					list[id] = w.merge(list[id], id)
-				}
-			}
-		})
-	}
+	r.EachLatency(exclusive, func(id int, h *hist.Histogram) {
+		own := *h
+		list[id] = &own
+	})
 	return list
 }
 
