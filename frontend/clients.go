@@ -30,14 +30,13 @@ func (f *Frontend) EachClient(visit func(*command.Session)) {
 // each calls visit for the sessions of a loop, in slices. Not to be called on a loop.
 func (state *loopState) each(visit func(*command.Session)) {
 	var clients []*Client
-	// Only copy the list: looking at all clients at once would take too long.
-	if !state.run(func() { clients = slices.Clone(state.roster.list) }) {
-		return
-	}
-	for len(clients) > 0 {
-		if !state.run(func() { clients = clients[state.visitSome(clients, visit):] }) {
-			return
-		}
+	next := func() { clients = clients[state.visitSome(clients, visit):] }
+	alive := state.run(func() {
+		clients = slices.Clone(state.roster.list) // it may change between the slices
+		next()
+	})
+	for alive && len(clients) > 0 {
+		alive = state.run(next)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -355,7 +354,7 @@ func socketName(fd int) string {
 }
 
 func hostPort(ip netip.Addr, port int) string {
-	return net.JoinHostPort(ip.String(), strconv.Itoa(port))
+	return netip.AddrPortFrom(ip, uint16(port)).String()
 }
 
 func (p *peerAddr) addr() netip.Addr {

@@ -115,7 +115,12 @@ func (f *clientFacts) asks(r request) {
 // On any goroutine.
 func (f *clientFacts) append(b []byte, now int64) []byte {
 	number := func(name string, n int64) {
-		b = strconv.AppendInt(append(b, name...), n, 10)
+		b = append(b, name...)
+		if n == 0 { // as most are
+			b = append(b, '0')
+			return
+		}
+		b = strconv.AppendInt(b, n, 10)
 	}
 	words := func(name, value string) { b = append(append(b, name...), value...) }
 

@@ -121,9 +121,9 @@ type clientSet struct {
 }
 
 const (
-	factsBlock = 64       // clients of a block
-	linesBlock = 64 << 10 // bytes of lines in one allocation
-	lineRoom   = 2 << 10  // bytes that one line may take
+	factsBlock = 8        // clients of a block
+	linesBlock = 64 << 10 // most bytes of lines in one allocation
+	lineRoom   = 384      // bytes that a usual line takes at most
 	replyChunk = 1 << 20  // bytes of one piece of the reply
 	yieldLines = 32       // lines that are made before other goroutines have their turn
 )
@@ -179,7 +179,7 @@ func clientLines(list []*clientFacts, now int64) (parts [][]byte) {
 			if part != nil {
 				parts = append(parts, part)
 			}
-			part = make([]byte, 0, linesBlock)
+			part = make([]byte, 0, min(linesBlock, (len(list)-i)*lineRoom))
 		}
 		part = append(f.append(part, now), '\n')
 		if i%yieldLines == yieldLines-1 {
