@@ -273,16 +273,22 @@ func (c *Config) SetReplicaOf(host string, port int) {
 // Ineffective yields, in table order, the rows that the server does not act
 // on although their value is not the default. The server logs them once.
 func (c *Config) Ineffective(yield func(*Directive) bool) {
-	for i := range table {
-		d := &table[i]
-		if d.Effective() || c.at(i).equal(defaults[i]) {
-			continue
-		}
-		if !yield(d) {
+	for _, i := range ineffectiveRows {
+		if !c.at(i).equal(defaults[i]) && !yield(&table[i]) {
 			return
 		}
 	}
 }
+
+// ineffectiveRows are the indexes of the rows that the server does not act on.
+var ineffectiveRows = func() (rows []int) {
+	for i := range table {
+		if !table[i].Effective() {
+			rows = append(rows, i)
+		}
+	}
+	return rows
+}()
 
 func (c *Config) warn(text string) {
 	if c.opt.Warn != nil {

@@ -6,6 +6,8 @@ package capability
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 
 	"kvorum/base/nodeinfo"
 )
@@ -63,9 +65,19 @@ type Peer struct {
 
 // Parse returns the peer for a version such as 8.8.0.
 func Parse(product nodeinfo.Product, version string) Peer {
-	var major, minor int
-	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // what is no version counts as 0.0
+	major, rest := leadingNumber(version) // what is no version counts as 0.0
+	minor, _ := leadingNumber(strings.TrimPrefix(rest, "."))
 	return Peer{product, 100*major + min(minor, 99)}
+}
+
+// leadingNumber splits a text after its first digits. It returns 0 and no rest if they are no number.
+func leadingNumber(text string) (n int, rest string) {
+	rest = strings.TrimLeft(text, "0123456789")
+	n, err := strconv.Atoi(text[:len(text)-len(rest)])
+	if err != nil {
+		return 0, ""
+	}
+	return n, rest
 }
 
 // Of returns the peer that has replied to INFO server.
