@@ -15,6 +15,7 @@ import (
 // Options say how strings are encoded.
 type Options struct {
 	Compress bool // rdbcompression: compress long strings if they become shorter
+	Sampled  bool // compress only while it pays (yield.go); not for DUMP, whose payload depends only on its value
 	Frugal   bool // the Go heap may have no room for a copy of a long string: see collectedMax
 
 	atOnceMax int // length of the longest string that is compressed; 0: there is no limit
@@ -29,6 +30,7 @@ func (o Options) mayCompress(n int) bool {
 // one goroutine.
 type Finisher struct {
 	packer lzf.Packer
+	yields yields
 	group  stagedGroup // group of a stream whose pending entries are still coming
 	left   int         // bytes still to come of a long string
 	text   []byte      // bytes of the long string so far, if it may be compressed
@@ -98,7 +100,7 @@ func (fin *Finisher) addText(dst, b []byte, o Options) []byte {
 	return dst
 }
 
-// appendRDBString appends a string in its shortest encoding.
+// appendRDBString appends a string as an integer, compressed, or as it is.
 func (fin *Finisher) appendRDBString(dst, s []byte, o Options) []byte {
 	if len(s) <= digitsMax {
 		if n, ok := num.ParseInt64(s); ok && n == int64(int32(n)) {
@@ -106,7 +108,7 @@ func (fin *Finisher) appendRDBString(dst, s []byte, o Options) []byte {
 		}
 	}
 	if o.mayCompress(len(s)) {
-		if out, ok := fin.appendCompressed(dst, s); ok {
+		if out, ok := fin.tryCompressed(dst, s, o); ok {
 			return out
 		}
 	}
@@ -121,6 +123,21 @@ func appendInt(dst []byte, n int64) []byte {
 		return append(dst, lenEnc|encInt16, byte(n), byte(n>>8))
 	}
 	return binary.LittleEndian.AppendUint32(append(dst, lenEnc|encInt32), uint32(n))
+}
+
+// tryCompressed is appendCompressed, unless Options.Sampled says that it would not pay.
+func (fin *Finisher) tryCompressed(dst, s []byte, o Options) (out []byte, ok bool) {
+	y := fin.yields.of(len(s))
+	if o.Sampled && y.skips() {
+		return dst, false
+	}
+	out, ok = fin.appendCompressed(dst, s)
+	saved := 0
+	if ok {
+		saved = len(s) - (len(out) - len(dst))
+	}
+	y.note(len(s), saved)
+	return out, ok
 }
 
 // appendCompressed appends a string in LZF-compressed form. Both lengths stand before the

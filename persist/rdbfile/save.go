@@ -135,7 +135,7 @@ func (w *writer) Database(db int, keys, volatile int64) error {
 
 // Frames implements Sink.
 func (w *writer) Frames(staged []byte, keys int) error {
-	w.buf = w.fin.Finish(w.buf, staged, rdb.Options{Compress: w.Settings.Compress, Frugal: w.Settings.Frugal})
+	w.buf = w.fin.Finish(w.buf, staged, rdb.Options{Compress: w.Settings.Compress, Sampled: true, Frugal: w.Settings.Frugal})
 	w.keys += int64(keys)
 	if w.Settings.SaveDelay > 0 {
 		w.delay(int64(keys))

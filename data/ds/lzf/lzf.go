@@ -184,7 +184,7 @@ func UnpackInParts(dst, src []byte, pause func()) bool {
 }
 
 // unpack unpacks the items of src that begin at offsets from i to stop, and writes them to dst[to:]. It
-// returns the offsets behind them; ok is false if src is not valid.
+// returns the offsets behind them; ok is false if src is not valid. It may overwrite later bytes of dst.
 func unpack(dst, src []byte, i, to, stop int) (nextItem, end int, ok bool) {
 	for i < stop {
 		c := int(src[i])
@@ -194,7 +194,11 @@ func unpack(dst, src []byte, i, to, stop int) (nextItem, end int, ok bool) {
 			if n > len(src)-i || n > len(dst)-to {
 				return i, to, false
 			}
-			copy(dst[to:], src[i:i+n])
+			if min(len(src)-i, len(dst)-to) >= literalMax {
+				copyWide(dst[to:], src[i:])
+			} else {
+				copy(dst[to:], src[i:i+n])
+			}
 			i, to = i+n, to+n
 			continue
 		}
@@ -215,10 +219,22 @@ func unpack(dst, src []byte, i, to, stop int) (nextItem, end int, ok bool) {
 		if from < 0 || n > len(dst)-to {
 			return i, to, false
 		}
-		copyWithin(dst, to, from, n)
+		if n <= min(literalMax, to-from) && len(dst)-to >= literalMax {
+			copyWide(dst[to:], dst[from:])
+		} else {
+			copyWithin(dst, to, from, n)
+		}
 		to += n
 	}
 	return i, to, true
+}
+
+// copyWide copies literalMax bytes. Copying too many is much faster than copy, whose branches on the length are mispredicted.
+func copyWide(dst, src []byte) {
+	const half = literalMax / 2 // the compiler moves so many bytes without a call
+	to, from := (*[literalMax]byte)(dst), (*[literalMax]byte)(src)
+	*(*[half]byte)(to[:]) = [half]byte(from[:])
+	*(*[half]byte)(to[half:]) = [half]byte(from[half:])
 }
 
 // copyWithin copies n bytes of dst from offset from to the later offset to. If they

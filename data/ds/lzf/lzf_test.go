@@ -108,6 +108,33 @@ func BenchmarkPackRandom(b *testing.B) {
 	}
 }
 
+// BenchmarkDifferentValues has too many values for the CPU to learn their branches. Random hex digits have many short copies.
+func BenchmarkDifferentValues(b *testing.B) {
+	const count, size = 1000, 1000
+	var p Packer
+	var plain, packed [count][]byte
+	r := rand.New(rand.NewPCG(9, 10))
+	for i := range plain {
+		for range size {
+			plain[i] = append(plain[i], "0123456789abcdef"[r.IntN(16)])
+		}
+		packed[i], _ = p.Append(nil, plain[i], 2*size)
+	}
+	dst := make([]byte, size, 3*size)
+	b.Run("pack", func(b *testing.B) {
+		b.SetBytes(size)
+		for i := range b.N {
+			p.Append(dst[:0], plain[i%count], 2*size)
+		}
+	})
+	b.Run("unpack", func(b *testing.B) {
+		b.SetBytes(size)
+		for i := range b.N {
+			Unpack(dst, packed[i%count])
+		}
+	})
+}
+
 // BenchmarkPackText packs text that repeats words.
 func BenchmarkPackText(b *testing.B) {
 	words := strings.Fields("user name mail address street city country phone active since last seen order item price count total")
