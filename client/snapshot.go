@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -80,12 +81,48 @@ func early(err error) error {
 
 // UntilMark returns a reader of the bytes before a mark, which it removes. The buffer of in must have room for
 // the mark.
-func UntilMark(in *bufio.Reader, mark []byte) io.Reader { return &untilMark{in: in, mark: mark} }
+func UntilMark(in *bufio.Reader, mark []byte) io.Reader {
+	r := &untilMark{in: in, mark: mark}
+	for at := 0; at+gramSize <= len(mark); at++ {
+		r.grams[gramHash(mark[at:])] = true
+	}
+	return r
+}
 
 type untilMark struct {
-	in   *bufio.Reader
-	mark []byte
-	done bool
+	in    *bufio.Reader
+	mark  []byte
+	grams [1 << gramBits]bool // by gramHash: whether the mark may contain some gramSize bytes
+	done  bool
+}
+
+const (
+	gramSize = 4
+	gramBits = 12
+)
+
+func gramHash(b []byte) uint32 {
+	const golden = 2654435761 // 2^32 divided by the golden ratio
+	return binary.LittleEndian.Uint32(b) * golden >> (32 - gramBits)
+}
+
+// index is bytes.Index for the mark, with a q-gram filter: it looks at one gram in each stride, of which any occurrence contains one.
+// bytes.Index stops at each byte that equals the first one of the mark, a hex digit, which is slow in text.
+func (r *untilMark) index(b []byte) int {
+	stride := len(r.mark) - gramSize + 1
+	if stride < 1 {
+		return bytes.Index(b, r.mark)
+	}
+	for from := 0; from+len(r.mark) <= len(b); from += stride {
+		last := from + stride - 1 // an occurrence that begins between from and last contains the gram at last
+		if !r.grams[gramHash(b[last:])] {
+			continue
+		}
+		if at := bytes.Index(b[from:min(last+len(r.mark), len(b))], r.mark); at >= 0 {
+			return from + at
+		}
+	}
+	return -1
 }
 
 func (r *untilMark) Read(p []byte) (int, error) {
@@ -96,7 +133,7 @@ func (r *untilMark) Read(p []byte) (int, error) {
 		return 0, early(err)
 	}
 	have, _ := r.in.Peek(r.in.Buffered()) // never fails: the bytes are in the buffer
-	switch at := bytes.Index(have, r.mark); {
+	switch at := r.index(have); {
 	case at == 0:
 		r.done = true
 		_, _ = r.in.Discard(len(r.mark)) // never fails, either
