@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"kvorum/bench/launch"
 )
 
 // What metrics, COMMANDLOG, HOTKEYS and the dashboard cost.
@@ -126,4 +128,21 @@ func (r *run) dashboardOfCluster() {
 		r.pause(r.span(3 * time.Second))
 	})
 	r.compareAtOnce("an idle cluster node that the dashboard monitors", longRuns, sides, func(s *side) figures { return figures{r.cpuShare(s.srv, 3*time.Second)} })
+}
+
+// introspection measures the commands that monitoring sends.
+func introspection(r *run) {
+	sides := r.startFilled(r.withDefaultPeers())
+	for _, s := range sides {
+		for _, c := range usualCommands { // each gets its lines in INFO
+			r.fill(s.srv, request(c.command), 1000)
+		}
+	}
+	for _, command := range []string{"INFO", "INFO everything", "CLIENT LIST", "CONFIG GET maxmemory", "CONFIG SET hz 10"} {
+		r.compare(command, longBursts, sides, func(s *side) figures {
+			l := r.burst(s.srv, request(command), 10, usualKeys)
+			l.Conns = 8
+			return r.rateAndCPU([]*launch.Server{s.srv}, l)[1:]
+		})
+	}
 }

@@ -95,5 +95,5 @@ func (r *run) unreadReply(sides []*side, backend *launch.Server) {
 	r.compare(title, once, sides[:len(sides)-1], func(s *side) figures {
 		return figures{cost("extra memory", r.peakGrowth(s.srv, func() { measure(s) })/1e6, "MB")}
 	})
-	r.compare(title, longRuns, sides, measure)
+	r.compare(title, bursts, sides, measure) // one hiccup of the machine decides the p99 of a round
 }

@@ -35,6 +35,7 @@ var sections = []section{
 	{"bloom", 10, true, bloomFilters},
 	{"aof", 35, true, appendOnly},
 	{"tls", 115, true, encrypted},
+	{"production", 300, true, production},
 	{"growth", 110, true, growth},
 	{"stalls", 90, true, stalls},
 	{"bgsave", 105, true, backgroundSaves},
@@ -54,6 +55,7 @@ var sections = []section{
 	{"backup", 65, true, continuousBackup},
 	{"backup-history", 45, true, backupHistory},
 	{"monitoring", 35, true, monitoring},
+	{"introspection", 20, true, introspection},
 	{"go-tests", 25, false, goTests},
 }
 

@@ -15,7 +15,10 @@ import (
 )
 
 // Client is a connection for single commands. It is not safe for concurrent use.
-type Client struct{ Conn *client.Conn }
+type Client struct {
+	Conn     *client.Conn
+	requests []byte // buffer of Pipeline
+}
 
 // CommandTimeout is how long one command may take: a FLUSHALL of the peer takes seconds.
 const CommandTimeout = 60 * time.Second
@@ -26,7 +29,7 @@ func Dial(addr string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{client.New(conn, CommandTimeout)}, nil
+	return &Client{Conn: client.New(conn, CommandTimeout)}, nil
 }
 
 // Do sends one command and returns its reply as a string. The elements of an aggregate are joined
@@ -82,13 +85,13 @@ func (c *Client) Close() {
 
 // Pipeline sends commands in one write, and reads their replies. Empty commands are left out. An error reply is returned as an error.
 func (c *Client) Pipeline(commands ...[]string) error {
-	var requests []byte
-	count := 0
+	requests, count := c.requests[:0], 0
 	for _, words := range commands {
 		if len(words) > 0 {
 			requests, count = resp.AppendCommandStrings(requests, words...), count+1
 		}
 	}
+	c.requests = requests
 	err := c.Conn.Send(requests)
 	for ; err == nil && count > 0; count-- {
 		var v resp.Value

@@ -33,6 +33,8 @@ type Load struct {
 	Window   time.Duration   // width of Result.Windows; 0 for none
 	Stop     <-chan struct{} // ends the load before Duration; may be nil
 
+	User, Password string // for AUTH; empty for none
+
 	TLS     bool
 	Started func() // called at the first reply, when all connections are established; may be nil
 }
@@ -52,6 +54,7 @@ func (l *Load) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	target.Login, target.User, target.Password = l.User != "", l.User, l.Password
 	if l.TLS {
 		target.Encrypted, target.TLS = true, &tls.Config{InsecureSkipVerify: true}
 	}

@@ -1,0 +1,139 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvorum/bench/launch"
+	"kvorum/bench/load"
+	"kvorum/client"
+)
+
+// A server as kvorum init configures it.
+
+const (
+	appUser       = "app"
+	bulkKeys      = 2_000_000
+	bulkValueSize = 1000
+)
+
+// placement are the directives of init that give a server its place on a host and in a deployment. The benchmark leaves them out.
+var placement = []string{
+	"bind", "bind-source-addr", "port", "tls-port", "metrics-port", "dir", "logfile",
+	"replicaof", "replica-announce-ip", "masteruser", "masterauth", "min-replicas-to-write", "shutdown-on-sigterm",
+}
+
+// initOutput is what kvorum init has written for a data server.
+type initOutput struct {
+	directives  []string // lines, without placement and other users than appUser
+	appPassword string
+}
+
+func production(r *run) {
+	generated := r.runInit()
+	r.scope(func() {
+		sides := r.withAllPeers()
+		for _, s := range sides {
+			s.srv = r.startAsInit(s.Program, generated)
+			r.fill(s.srv, setRequest, usualKeys)
+		}
+		for _, words := range setAndGet {
+			for _, depth := range []int{1, 16} {
+				r.compare(withDepth(words[0], depth), longBursts, sides, func(s *side) figures {
+					l := r.burst(r.otherPort(s.srv, "tls-port"), words, depth, usualKeys)
+					l.TLS, l.User, l.Password = true, appUser, generated.appPassword
+					return r.rate(l)
+				})
+			}
+		}
+	})
+	keys := r.size(bulkKeys)
+	megabytes := float64(keys) * bulkValueSize / 1e6
+	r.compare("2 GB", once, r.withDefaultPeers(), func(s *side) figures {
+		master, replica := r.startAsInit(s.Program, generated), r.startAsInit(s.Program, generated)
+		tlsPort := r.otherPort(master, "tls-port")
+		r.follow(replica, tlsPort) // a master has a backlog only once it has had a replica
+		r.do(replica, "REPLICAOF", "NO", "ONE")
+		loading := timed(func() { r.bulkLoad(tlsPort, generated.appPassword, keys) })
+		r.do(master, "CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
+		r.await(func() bool { return r.info(master, "persistence")["aof_rewrite_in_progress"] == "0" })
+		resync := r.timeResync(r.startAsInit(s.Program, generated), tlsPort, keys)
+		return figures{gain("bulk load", megabytes/loading, "MB/s"), gain(resync.what, megabytes/resync.value, "MB/s")}
+	})
+}
+
+// runInit generates a Sentinel deployment, and reads the files of its first host.
+func (r *run) runInit() (generated initOutput) {
+	binary, err := filepath.Abs(r.ours)
+	r.check(err)
+	cmd := r.command(binary, "init", "sentinel", "bench", "--hosts", "127.0.0.1,127.0.0.2,127.0.0.3")
+	cmd.Dir = r.tempDir("")
+	r.output(cmd)
+
+	var deployment struct{ Passwords map[string]string }
+	text, err := os.ReadFile(filepath.Join(cmd.Dir, "bench", "deployment.json"))
+	r.check(err)
+	r.check(json.Unmarshal(text, &deployment))
+	generated.appPassword = deployment.Passwords[appUser]
+
+	host := filepath.Join(cmd.Dir, "bench", "127.0.0.1")
+	text, err = os.ReadFile(filepath.Join(host, "bench-6379.conf"))
+	r.check(err)
+	for line := range strings.Lines(strings.ReplaceAll(string(text), "/etc/kvorum", host)) {
+		words := strings.Fields(line)
+		if len(words) < 2 || line[0] == '#' || slices.Contains(placement, words[0]) {
+			continue
+		}
+		if words[0] != "user" || words[1] == appUser {
+			generated.directives = append(generated.directives, line)
+		}
+	}
+	return generated
+}
+
+// startAsInit starts a server with those directives of init that it knows. The benchmark controls it through a non-TLS port.
+func (r *run) startAsInit(p launch.Program, generated initOutput) *launch.Server {
+	var conf []byte
+	r.scope(func() {
+		plain := r.start(p)
+		for _, line := range generated.directives {
+			if name := strings.Fields(line)[0]; name == "user" || r.do(plain, "CONFIG", "GET", name) != "" {
+				conf = append(conf, line...)
+			}
+		}
+	})
+	file := filepath.Join(r.tempDir(""), "init.conf")
+	r.check(os.WriteFile(file, conf, 0o600))
+	srv := r.start(p, "--tls-port", r.freePort(), "--include", file)
+	r.require(r.info(srv, "persistence")["aof_enabled"] == "1", "%s has no AOF", p.Name)
+	return srv
+}
+
+// bulkLoad writes keys with different values of random hex digits, as appUser over TLS.
+func (r *run) bulkLoad(srv *launch.Server, password string, keys int) {
+	const conns, depth = 4, 250
+	raw := make([]byte, 1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(raw) // never fails
+	digits := hex.EncodeToString(raw)
+	r.parallel(conns, func(i int) {
+		conn, err := load.DialTLS(srv.Addr)
+		r.check(err)
+		c := &load.Client{Conn: client.New(conn, load.CommandTimeout)}
+		defer c.Close()
+		r.check(c.Pipeline([]string{"AUTH", appUser, password}))
+		for from := i * depth; from < keys; from += conns * depth {
+			var sets [][]string
+			for n := from; n < min(from+depth, keys); n++ {
+				sets = append(sets, []string{"SET", keyName(n), digits[rand.IntN(len(digits)-bulkValueSize):][:bulkValueSize]})
+			}
+			r.check(c.Pipeline(sets...))
+		}
+	})
+}
