@@ -22,6 +22,8 @@ cat >"$root/plan" <<END
 data/mem -test.skip ^TestOtherKernels$
 netloop/region
 resp
+data/ds/bitmap
+data/ds/hll
 base/checksum
 base/slot
 base/clock

@@ -6,7 +6,7 @@
 //
 // It counts ones, finds the first one or zero, reads and writes integers of 1 to 64
 // bits at any position, and combines two rows by AND, OR and XOR. The functions work
-// on vectors (amd64) or words of 64 bits, and on single bytes at the ends of a row.
+// on vectors (amd64, arm64) or words of 64 bits, and on single bytes at the ends of a row.
 //
 // All functions are pure: they allocate nothing, keep nothing, and may be called by
 // any goroutine that may use the bytes. Commands hold the lock of the key whose value

@@ -1,5 +1,46 @@
 #include "textflag.h"
 
+// COMBINE combines CX bytes at DI with CX bytes at SI by the instruction OP, 64 bytes in
+// each turn of the loop. CX is a positive multiple of 64.
+#define COMBINE(OP) \
+	MOVQ  dst+0(FP), DI; \
+	MOVQ  src+8(FP), SI; \
+	MOVQ  n+16(FP), CX;  \
+loop:                    \
+	MOVOU (DI), X0;      \
+	MOVOU 16(DI), X1;    \
+	MOVOU 32(DI), X2;    \
+	MOVOU 48(DI), X3;    \
+	MOVOU (SI), X4;      \
+	MOVOU 16(SI), X5;    \
+	MOVOU 32(SI), X6;    \
+	MOVOU 48(SI), X7;    \
+	OP    X4, X0;        \
+	OP    X5, X1;        \
+	OP    X6, X2;        \
+	OP    X7, X3;        \
+	MOVOU X0, (DI);      \
+	MOVOU X1, 16(DI);    \
+	MOVOU X2, 32(DI);    \
+	MOVOU X3, 48(DI);    \
+	ADDQ  $64, DI;       \
+	ADDQ  $64, SI;       \
+	SUBQ  $64, CX;       \
+	JG    loop;          \
+	RET
+
+// func andBlocks(dst, src *byte, n int)
+TEXT ·andBlocks(SB), NOSPLIT|NOFRAME, $0-24
+	COMBINE(PAND)
+
+// func orBlocks(dst, src *byte, n int)
+TEXT ·orBlocks(SB), NOSPLIT|NOFRAME, $0-24
+	COMBINE(POR)
+
+// func xorBlocks(dst, src *byte, n int)
+TEXT ·xorBlocks(SB), NOSPLIT|NOFRAME, $0-24
+	COMBINE(PXOR)
+
 // AHEAD is the distance of prefetches in bytes: the processor's own stop at the end of each page. A prefetch never faults.
 #define AHEAD 2048
 
@@ -18,8 +59,8 @@ GLOBL nibbleOnes<>(SB), RODATA|NOPTR, $16
 	VPSHUFB Y2, Y4, Y2; \
 	VPADDB  Y2, Y, Y
 
-// func countAVX2(p *byte, n int) (ones int64)
-TEXT ·countAVX2(SB), NOSPLIT|NOFRAME, $0-24
+// func countVectors(p *byte, n int) (ones int64)
+TEXT ·countVectors(SB), NOSPLIT|NOFRAME, $0-24
 	MOVQ           p+0(FP), SI
 	MOVQ           n+8(FP), CX
 	VBROADCASTI128 nibbleOnes<>(SB), Y4
@@ -51,8 +92,8 @@ loop:
 	VZEROUPPER
 	RET
 
-// func skipAVX2(p *byte, n int, word uint64) (size int)
-TEXT ·skipAVX2(SB), NOSPLIT|NOFRAME, $0-32
+// func skipVectors(p *byte, n int, word uint64) (size int)
+TEXT ·skipVectors(SB), NOSPLIT|NOFRAME, $0-32
 	MOVQ         p+0(FP), SI
 	MOVQ         n+8(FP), CX
 	MOVQ         word+16(FP), AX
