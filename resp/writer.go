@@ -121,7 +121,8 @@ func ShortHead(size int) (head uint64, n int) {
 //go:noinline
 func appendBigHead(b []byte, kind byte, n int64) []byte {
 	b = append(room(b, headSizeMax), kind)
-	return append(strconv.AppendInt(b, n, 10), '\r', '\n')
+	digits := num.FormatInt(b[len(b):], n)
+	return append(b[:len(b)+len(digits)], '\r', '\n')
 }
 
 // Raw appends encoded replies without any change.
@@ -184,8 +185,17 @@ func (w *Writer) Bulk(s []byte) {
 	if n := len(s) + headSizeMax + 2; cap(b)-len(b) < n {
 		b = w.makeRoom(n)
 	}
-	b = append(appendHead(b, '$', int64(len(s))), s...)
-	w.B = append(b, '\r', '\n')
+	if len(s) >= headCount {
+		w.B = append(append(appendBigHead(b, '$', int64(len(s))), s...), '\r', '\n')
+		return
+	}
+	// The copy comes last, so that nothing has to be kept across its call.
+	head, at := ShortHead(len(s))
+	free := b[len(b):cap(b)]
+	binary.LittleEndian.PutUint64(free, head)
+	binary.LittleEndian.PutUint16(free[at+len(s):], '\n'<<8|'\r')
+	w.B = b[:len(b)+at+len(s)+2]
+	copy(free[at:], s)
 }
 
 // BulkHead appends the beginning of a bulk string. The caller appends its n bytes and a line
@@ -205,7 +215,7 @@ func (w *Writer) BulkString(s string) {
 // BulkInt appends n as a bulk string of decimal digits.
 func (w *Writer) BulkInt(n int64) {
 	var digits [20]byte
-	w.Bulk(strconv.AppendInt(digits[:0], n, 10))
+	w.Bulk(num.FormatInt(digits[:], n))
 }
 
 // Null appends the null reply: "_" in RESP3, the null bulk string in RESP2.

@@ -18,6 +18,10 @@ func ParseFloat(b []byte) (float64, bool) {
 	if n, ok := ParseInt64(b); ok { // most scores; the conversion rounds as strtod does
 		return float64(n), true
 	}
+	unsigned, sign := cutMinus(b)
+	if n, places := scanPlain(unsigned); places > 0 {
+		return sign * plainValue(n, places), true
+	}
 	if len(b) == 0 || isSpace(b[0]) {
 		return 0, false
 	}

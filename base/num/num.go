@@ -1,8 +1,8 @@
 // Package num reads and writes numbers exactly as Redis 7.2 does. It decides which texts are an
 // integer, a float or a memory size, and which bytes a number has in a reply.
 //
-//	integers     ParseInt64 ParseCursor AppendInt AppendUint
-//	doubles      ParseFloat ParseFloatLoose ScanFloat AppendFloat AppendFloat17 AppendFixed
+//	integers     ParseInt64 ParseCursor AppendInt AppendUint FormatInt
+//	doubles      ParseFloat ParseFloatLoose ScanFloat AppendFloat AppendFloat17 AppendFixed Reprint
 //	long double  LongDouble (INCRBYFLOAT, HINCRBYFLOAT, GEOPOS)
 //	sizes        ParseMemory HumanBytes
 //
