@@ -43,6 +43,12 @@ func valueSize(v Value) int {
 // AppendEntry appends an encoded entry with the value v to dst.
 func AppendEntry(dst []byte, v Value) []byte {
 	start := len(dst)
+	if n := len(v.Str); 0 < n && n <= maxStr6 && start+n+2 <= cap(dst) { // most entries
+		dst = dst[:start+n+2]
+		dst[start], dst[start+n+1] = encStr6|byte(n), byte(n+1)
+		copy(dst[start+1:], v.Str)
+		return dst
+	}
 	if v.Str != nil {
 		dst = appendString(dst, v.Str)
 	} else {
@@ -114,7 +120,11 @@ func Splice(buf, lp []byte, from, to int, entries []byte, change int) []byte {
 	if &out[0] != &lp[0] {
 		copy(out, lp[:from])
 	}
-	copy(out[from+len(entries):], lp[to:])
+	if to == End(lp) {
+		out[size-1] = endMark
+	} else {
+		copy(out[from+len(entries):], lp[to:])
+	}
 	copy(out[from:], entries)
 	binary.LittleEndian.PutUint32(out, uint32(size))
 	setCount(out, change)

@@ -70,22 +70,40 @@ func (x *Index) Find(lp []byte, name Value, step int) (at int, ok bool) {
 			return p, true
 		}
 	}
-	for p := x.end; p < End(lp); p = x.end {
-		if x.extend(lp, step) == tag && Equal(lp, p, name) {
+	for x.end < End(lp) {
+		if p := x.extend(lp, step, tag); p != 0 && Equal(lp, p, name) {
 			return p, true
 		}
 	}
 	return 0, false
 }
 
-// extend adds the element at x.end, and returns its tag.
-func (x *Index) extend(lp []byte, step int) byte {
-	name, next := At(lp, x.end)
-	tag := tagOf(name)
-	x.tags = append(x.tags, tag)
-	x.positions = append(x.positions, uint32(x.end))
-	x.end = Skip(lp, next, step-1)
-	return tag
+// extend adds elements up to the next one with the wanted tag, and returns its position, or 0 if there is none.
+func (x *Index) extend(lp []byte, step int, wanted byte) (at int) {
+	p := x.end
+	for at == 0 && p < End(lp) {
+		var name Value
+		if c := lp[p]; c&0xc0 == encStr6 {
+			name.Str = lp[p+1 : p+1+int(c&maxStr6)]
+		} else {
+			name, _ = At(lp, p)
+		}
+		tag := tagOf(name)
+		x.tags = append(x.tags, tag)
+		x.positions = append(x.positions, uint32(p))
+		if tag == wanted {
+			at = p
+		}
+		for range step {
+			if size := shortSize(lp[p]); size != 0 {
+				p += size
+			} else {
+				p = Next(lp, p)
+			}
+		}
+	}
+	x.end = p
+	return at
 }
 
 // Spliced must follow each [Splice] of the listpack. lp is its result, and size the length of the new entries. If change is 0, no
@@ -121,7 +139,7 @@ func (x *Index) Spliced(lp []byte, from, to, size, change, step int) {
 func (x *Index) Search(lp []byte, step int, reached func(p int) bool) int {
 	if x != nil {
 		for x.end < End(lp) {
-			x.extend(lp, step)
+			x.extend(lp, step, 0)
 		}
 		return bisect(x.positions, End(lp), reached)
 	}

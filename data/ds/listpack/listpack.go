@@ -73,7 +73,7 @@ func (v Value) Bytes(scratch []byte) []byte {
 	if v.Str != nil {
 		return v.Str
 	}
-	return num.AppendInt(scratch[:0], v.Int)
+	return num.FormatInt(scratch, v.Int)
 }
 
 // Len returns the length of the value as a string.
@@ -85,7 +85,7 @@ func (v Value) Len() int {
 		return 1
 	}
 	var buf [intDigits]byte
-	return len(num.AppendInt(buf[:0], v.Int))
+	return len(num.FormatInt(buf[:], v.Int))
 }
 
 // Of returns the value that the string s is stored as: an integer, or s itself, borrowed.
