@@ -3,6 +3,7 @@ package command
 import (
 	"kvorum/base/glob"
 	"kvorum/base/num"
+	"kvorum/data/ds/listpack"
 	"kvorum/resp"
 )
 
@@ -62,9 +63,12 @@ func (c *Ctx) Cursor(i int) (cursor uint64, ok bool) {
 	return cursor, true
 }
 
+// scanEnded begins a reply with the cursor 0.
+const scanEnded = "*2\r\n$1\r\n0\r\n"
+
 // Absent replies to a scan of a key that does not exist.
 func (s *ElementScan) Absent() {
-	s.ctx.W.RawString("*2\r\n$1\r\n0\r\n*0\r\n")
+	s.ctx.W.RawString(scanEnded + "*0\r\n")
 }
 
 // Options reads the options from argument 3 on; ok is false after the error reply.
@@ -119,6 +123,17 @@ func (s *ElementScan) Wants(name []byte, replies int) bool {
 func (s *ElementScan) More() bool {
 	s.steps--
 	return s.Cursor != 0 && s.steps >= 0 && s.seen < s.count && s.ctx.Step()
+}
+
+// ReplyPacked replies a whole listpack in place of the walk and Reply, unless options filter it. It reports whether it did.
+func (s *ElementScan) ReplyPacked(lp []byte) bool {
+	if s.pattern != nil || s.NoValues {
+		return false
+	}
+	s.ctx.W.RawString(scanEnded)
+	s.ctx.W.Array(listpack.Count(lp))
+	s.ctx.AllBulks(lp)
+	return true
 }
 
 // Reply replies what was found.

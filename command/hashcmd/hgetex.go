@@ -85,8 +85,13 @@ func (o *fieldOptions) readAndChange(c *command.Ctx, e keyspace.Entry, h *hash.H
 	words = append(words, fieldsName, nil)
 	head := len(words)
 	for _, f := range o.list {
-		replyField(c, h, f)
-		if have, ok := h.Due(f); ok && (have != 0 || due != 0) {
+		value, have, ok := h.GetWithDue(f, c.Scratch[:])
+		if !ok {
+			c.W.Null()
+			continue
+		}
+		c.W.Bulk(value)
+		if have != 0 || due != 0 {
 			h.SetDue(f, due, &c.Buf)
 			c.NoteField(f)
 			words = append(words, f)

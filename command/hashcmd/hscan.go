@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"kvorum/command"
+	"kvorum/data/object"
 	"kvorum/data/object/hash"
 )
 
@@ -36,6 +37,9 @@ func hscan(c *command.Ctx) {
 		return
 	}
 	if s.Long(h.Len()) {
+		return
+	}
+	if object.Load(e.Rec).Encoding() == object.EncListpack && s.ReplyPacked(object.Packed(e.Rec)) {
 		return
 	}
 	for more := true; more; more = s.More() {

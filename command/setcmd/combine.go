@@ -72,12 +72,13 @@ func longResult(c *command.Ctx, effort int, from []input) bool {
 	return c.Long(effort)
 }
 
-// addToResult adds a member to a set that no key has yet.
+// memberOverhead is command.MemberOverhead for a member of a set, which has no score and no rank.
+const memberOverhead = command.MemberOverhead / 2
+
+// addToResult adds a member that it lacks to a set that no key has yet.
 func addToResult(c *command.Ctx, to *set.Set, member []byte) {
-	const overhead = command.MemberOverhead / 2 // a member of a set has no score and no rank
-	if to.Add(member, c.Packing.Set, &c.Buf) {
-		c.Draft(len(member) + overhead)
-	}
+	to.AddNew(member, c.Packing.Set, &c.Buf)
+	c.Draft(len(member) + memberOverhead)
 }
 
 // replyAndDrop replies the members of a result and frees it.

@@ -75,7 +75,6 @@ func sinterstore(c *command.Ctx) {
 	rec := set.NewAs(c.DB.ArenaOf(k), k.Bytes, enc, c.Access)
 	var to set.Set
 	to.Open(rec)
-	to.UseIndex(c.Index(0, list[0].Len()))
 	integers := true
 	var it set.Iter
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {

@@ -37,6 +37,9 @@ func sscan(c *command.Ctx) {
 	if scan.Long(s.Len()) {
 		return
 	}
+	if lp := s.Listpack(); lp != nil && scan.ReplyPacked(lp) {
+		return
+	}
 	for more := true; more; more = scan.More() {
 		scan.Cursor = s.Scan(scan.Cursor, func(member []byte) {
 			if scan.Wants(member, 1) {

@@ -48,7 +48,12 @@ func union(c *command.Ctx, list []input) mem.Handle {
 			continue
 		}
 		for it.Start(&list[i].Set); it.Next() && c.Step(); {
-			addToResult(c, &to, it.Member())
+			member := it.Member()
+			if i == 0 {
+				addToResult(c, &to, member)
+			} else if to.Add(member, c.Packing.Set, &c.Buf) {
+				c.Draft(len(member) + memberOverhead)
+			}
 		}
 	}
 	return rec

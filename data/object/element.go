@@ -64,6 +64,15 @@ func layoutOf(h mem.Handle) (l elemLayout) {
 	return l
 }
 
+// shortName is the offset of the name in most fields: those without a TTL whose lengths take one byte each. Their head is elemValue.
+const shortName = elemHead + 2
+
+// shortField returns the offsets of the value of such a field and of its end, faster than layoutOf.
+func shortField(h mem.Handle) (value, end int) {
+	value = shortName + int(mem.Load8(h, elemHead))
+	return value, value + int(mem.Load8(h, elemHead+1))
+}
+
 // elemLen reads a length at an offset of an element and returns the offset after it.
 func elemLen(h mem.Handle, at int, long bool) (n, next int) {
 	if long {
@@ -94,6 +103,10 @@ func ElementName(h mem.Handle) []byte {
 
 // ElementValue returns the value of an element, which must have one, borrowed.
 func ElementValue(h mem.Handle) []byte {
+	if mem.Load8(h, 0) == elemValue {
+		at, end := shortField(h)
+		return mem.View(h, end)[at:]
+	}
 	l := layoutOf(h)
 	if l.blob {
 		n := int(mem.Load64(h, l.value+elemWord))
@@ -113,6 +126,11 @@ func ElementValueLen(h mem.Handle) int {
 
 // ElementPair returns the name and the value of an element, which must have a value, borrowed.
 func ElementPair(h mem.Handle) (name, value []byte) {
+	if mem.Load8(h, 0) == elemValue {
+		at, end := shortField(h)
+		both := mem.View(h, end)
+		return both[shortName:at:at], both[at:]
+	}
 	l := layoutOf(h)
 	if l.blob {
 		return ElementName(h), ElementValue(h)
@@ -223,6 +241,12 @@ func putLen(h mem.Handle, at, n int) int {
 // SetFieldInPlace replaces the value of a field if a new element with this value would take a
 // block of the same size. It reports whether it did. value must not lie in the element.
 func SetFieldInPlace(h mem.Handle, value []byte) bool {
+	if mem.Load8(h, 0) == elemValue {
+		if at, end := shortField(h); end-at == len(value) {
+			copy(mem.View(h, end)[at:], value)
+			return true
+		}
+	}
 	l := layoutOf(h)
 	if l.blob {
 		if len(value) <= InlineMax || !rewriteBlob(mem.Handle(mem.Load64(h, l.value)), value) {

@@ -120,7 +120,8 @@ func (h *Hash) Stored() int {
 // have a capacity of 20 bytes. O(1), O(n) if the hash is packed.
 func (h *Hash) Get(field, scratch []byte) (value []byte, ok bool) {
 	if h.timed {
-		return h.getTimed(field, scratch)
+		value, _, ok = h.GetWithDue(field, scratch)
+		return value, ok
 	}
 	if h.pack {
 		lp := object.Packed(h.rec)
@@ -221,12 +222,14 @@ func (h *Hash) set(field, value []byte, keepTTL bool, lim Limits, buf *[]byte) (
 		h.Unpack()
 	}
 	if h.pack {
+		var stored int
 		if h.timed {
 			created = h.setTimedPacked(field, value, keepTTL, buf)
+			stored = h.Stored()
 		} else {
-			created = h.setPacked(field, value, buf)
+			created, stored = h.setPacked(field, value, buf)
 		}
-		if h.Stored() > lim.Entries { // an old field can be one too many, too, after the limit was lowered
+		if stored > lim.Entries { // an old field can be one too many, too, after the limit was lowered
 			h.Unpack()
 		}
 		return created
@@ -237,21 +240,21 @@ func (h *Hash) set(field, value []byte, keepTTL bool, lim Limits, buf *[]byte) (
 	return h.setTable(field, value)
 }
 
-// setPacked is Set for a packed hash that is not timed.
-func (h *Hash) setPacked(field, value []byte, buf *[]byte) (created bool) {
+// setPacked is Set for a packed hash that is not timed. It also returns Stored.
+func (h *Hash) setPacked(field, value []byte, buf *[]byte) (created bool, stored int) {
 	lp := object.Packed(h.rec)
 	f, v := listpack.Of(field), listpack.Of(value)
 	if p, ok := h.index.Find(lp, f, 2); ok {
 		from := listpack.Next(lp, p)
 		*buf = listpack.AppendEntry((*buf)[:0], v)
-		h.splice(lp, from, listpack.Next(lp, from), *buf, 0)
-		return false
+		lp = h.splice(lp, from, listpack.Next(lp, from), *buf, 0)
+		return false, listpack.Count(lp) / 2
 	}
 	*buf = listpack.AppendEntry((*buf)[:0], f)
 	*buf = listpack.AppendEntry(*buf, v)
 	end := listpack.End(lp)
-	h.splice(lp, end, end, *buf, 2)
-	return true
+	lp = h.splice(lp, end, end, *buf, 2)
+	return true, listpack.Count(lp) / 2
 }
 
 // setTable is Set for a hash with a table that is not timed.

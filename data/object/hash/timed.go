@@ -55,6 +55,12 @@ func tripleAt(lp []byte, p int) (t triple) {
 	return t
 }
 
+// dueAt returns only the due time of the triple at position p.
+func dueAt(lp []byte, p int) int64 {
+	v, _ := listpack.At(lp, listpack.Skip(lp, p, 2))
+	return v.Int
+}
+
 // findTriple finds a field in the listpack of a timed hash, even if it is gone.
 func (h *Hash) findTriple(lp []byte, field []byte) (t triple, ok bool) {
 	p, ok := h.index.Find(lp, listpack.Of(field), object.TimedStride)
@@ -64,22 +70,28 @@ func (h *Hash) findTriple(lp []byte, field []byte) (t triple, ok bool) {
 	return tripleAt(lp, p), true
 }
 
-// getTimed is Get for a timed hash.
-func (h *Hash) getTimed(field, scratch []byte) (value []byte, ok bool) {
+// GetWithDue is Get and Due with one lookup, for a timed hash.
+func (h *Hash) GetWithDue(field, scratch []byte) (value []byte, due int64, ok bool) {
 	if h.pack {
 		lp := h.packed()
-		t, ok := h.findTriple(lp, field)
-		if !ok || h.isGone(t.due) {
-			return nil, false
+		p, ok := h.index.Find(lp, listpack.Of(field), object.TimedStride)
+		if !ok {
+			return nil, 0, false
 		}
-		v, _ := listpack.At(lp, t.value)
-		return v.Bytes(scratch), true
+		v, p := listpack.At(lp, listpack.Next(lp, p))
+		ttl, _ := listpack.At(lp, p)
+		value, due = v.Bytes(scratch), ttl.Int
+	} else {
+		s := h.find(field, object.NameHash(field))
+		if !s.OK() {
+			return nil, 0, false
+		}
+		value, due = object.ElementValue(s.Handle()), object.ElementDue(s.Handle())
 	}
-	s := h.find(field, object.NameHash(field))
-	if !s.OK() || h.isGone(object.ElementDue(s.Handle())) {
-		return nil, false
+	if h.isGone(due) {
+		return nil, 0, false
 	}
-	return object.ElementValue(s.Handle()), true
+	return value, due, true
 }
 
 // Due returns the due time of a field in Unix milliseconds, 0 if it has no TTL. ok is false if
@@ -89,8 +101,13 @@ func (h *Hash) Due(field []byte) (due int64, ok bool) {
 	case !h.timed:
 		return 0, h.Has(field)
 	case h.pack:
-		t, ok := h.findTriple(h.packed(), field)
-		return t.due, ok && !h.isGone(t.due)
+		lp := h.packed()
+		p, ok := h.index.Find(lp, listpack.Of(field), object.TimedStride)
+		if !ok {
+			return 0, false
+		}
+		due = dueAt(lp, p)
+		return due, !h.isGone(due)
 	}
 	s := h.find(field, object.NameHash(field))
 	if !s.OK() {
@@ -178,8 +195,8 @@ func (h *Hash) moveTriple(lp []byte, t triple, due int64, buf *[]byte) {
 	p := listpack.End(lp)
 	if due != 0 {
 		p = h.index.Search(lp, object.TimedStride, func(p int) bool {
-			other, _ := listpack.At(lp, listpack.Skip(lp, p, 2))
-			return other.Int == 0 || other.Int >= due
+			other := dueAt(lp, p)
+			return other == 0 || other >= due
 		})
 	}
 	h.splice(lp, p, p, *buf, object.TimedStride)

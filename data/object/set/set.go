@@ -174,7 +174,12 @@ func (s *Set) Same(t *Set) bool { return s.rec == t.rec }
 
 // Add adds a member and reports whether it is new. The bytes of member must not lie in the set.
 // buf is scratch memory, which grows when needed.
-func (s *Set) Add(member []byte, lim Limits, buf *[]byte) bool {
+func (s *Set) Add(member []byte, lim Limits, buf *[]byte) bool { return s.add(member, false, lim, buf) }
+
+// AddNew is Add for a member that the set certainly lacks. It spares the lookup.
+func (s *Set) AddNew(member []byte, lim Limits, buf *[]byte) { s.add(member, true, lim, buf) }
+
+func (s *Set) add(member []byte, isNew bool, lim Limits, buf *[]byte) bool {
 	if s.enc == object.EncIntset {
 		n, ok := parse(member)
 		if ok {
@@ -184,8 +189,10 @@ func (s *Set) Add(member []byte, lim Limits, buf *[]byte) bool {
 	}
 	if s.enc == object.EncListpack {
 		lp, v := object.Packed(s.rec), listpack.Of(member)
-		if _, ok := s.index.Find(lp, v, 1); ok {
-			return false
+		if !isNew {
+			if _, ok := s.index.Find(lp, v, 1); ok {
+				return false
+			}
 		}
 		if listpack.Count(lp) < lim.Entries && len(member) <= lim.Value && len(lp)+len(member) <= packedMax {
 			*buf = listpack.AppendEntry((*buf)[:0], v)
@@ -196,7 +203,7 @@ func (s *Set) Add(member []byte, lim Limits, buf *[]byte) bool {
 		s.Unpack()
 	}
 	hash := object.NameHash(member)
-	if s.find(member, hash).OK() {
+	if !isNew && s.find(member, hash).OK() {
 		return false
 	}
 	slot := s.table.Insert(s.arena, hash, object.NewElement(s.arena, member), object.ByName)
