@@ -57,9 +57,7 @@ func pushAll(c *command.Ctx, end End, existing bool) {
 		size += len(v)
 	}
 	l.Grow(len(values), size)
-	for _, v := range values {
-		l.Push(v, end == Left)
-	}
+	l.PushAll(values, end == Left)
 	c.Dirty += len(values)
 	c.W.Int(int64(l.Len()))
 	c.DB.Modified(k)

@@ -20,6 +20,31 @@ func (l *List) Push(value []byte, front bool) {
 	c.Insert(value)
 }
 
+// PushAll is Push for each of the values. A packed list gets them with one splice.
+func (l *List) PushAll(values [][]byte, front bool) {
+	if !l.pack || len(values) == 1 {
+		for _, v := range values {
+			l.Push(v, front)
+		}
+		return
+	}
+	entries := (*l.buf)[:0]
+	for i, v := range values {
+		if front {
+			v = values[len(values)-1-i]
+		}
+		entries = listpack.AppendEntry(entries, listpack.Of(v))
+	}
+	*l.buf = entries
+
+	lp := object.Packed(l.rec)
+	at := listpack.End(lp)
+	if front {
+		at = listpack.HeaderSize
+	}
+	object.SplicePacked(l.arena, l.rec, lp, at, at, entries, len(values))
+}
+
 // pushInPlace is a faster Push for the usual case that the block of the node at this end has
 // room for the value. It reports whether it inserted the value.
 func (l *List) pushInPlace(value []byte, front bool) bool {
