@@ -218,7 +218,6 @@ func combine(c *command.Ctx, o combination) {
 	}
 	dst := c.Keys[0] // for a reply the draft may be in any arena
 	d := zset.Begin(c.DB.ArenaOf(dst), dst.Bytes, c.Access, &c.ZSets[1])
-	d.Set.Unpack()
 	o.fill(c, d.Set)
 	if o.store {
 		if d.Len() > 0 {
@@ -233,7 +232,7 @@ func combine(c *command.Ctx, o combination) {
 	pairs(c, d.Len(), o.withScores)
 	var at zset.Cursor
 	for d.Set.At(0, &at); at.Valid() && c.Step(); at.Next() {
-		member(c, at.Member(), at.Score(), o.withScores)
+		member(c, &at, o.withScores)
 	}
 	c.KS.Discard(d.Rec)
 }
@@ -364,10 +363,15 @@ func (o *combination) weights(c *command.Ctx, i int) (ok bool) {
 	return true
 }
 
-// fill puts the result into an empty sorted set that is not packed.
+// fill puts the result into a new sorted set, which it unpacks.
 func (o *combination) fill(c *command.Ctx, dst *zset.Set) {
+	var to zset.Collector
+	to.Start(dst)
 	put := func(name []byte, score float64) bool {
-		if dst.Put(name, score, zset.Limits{}, &c.Buf) == zset.Added {
+		if place, exists := to.Find(name); exists {
+			to.Update(place, o.aggregate.join(place.Score(), score))
+		} else {
+			to.Add(place, name, score)
 			c.Draft(len(name) + command.MemberOverhead)
 		}
 		return true
@@ -378,20 +382,16 @@ func (o *combination) fill(c *command.Ctx, dst *zset.Set) {
 	case opDiff:
 		o.first(c, put)
 	default:
+		// The last input is the largest. The limit keeps the call short.
+		to.Reserve(min(o.inputs[len(o.inputs)-1].count, command.LongSteps))
 		for i := range o.inputs {
 			in := &o.inputs[i]
 			in.each(c, func(name []byte, score float64) bool {
-				score = orZero(o.aggregate.weighted(score, in.weight))
-				if old, ok := dst.Score(name); ok {
-					score = o.aggregate.join(old, score)
-					if score == 0 && math.Signbit(score) != math.Signbit(old) {
-						dst.Delete(name) // Put keeps a score that equals the new one, and 0 equals -0
-					}
-				}
-				return put(name, score)
+				return put(name, orZero(o.aggregate.weighted(score, in.weight)))
 			})
 		}
 	}
+	to.Finish()
 }
 
 // common calls fn for the members that all inputs have, until fn returns false. The inputs are

@@ -83,7 +83,7 @@ func randomMany(c *command.Ctx) {
 		pairs(c, int(-count), withScores)
 		for ; count < 0 && c.Step(); count++ {
 			s.Random(c.Rng, &at)
-			member(c, at.Member(), at.Score(), withScores)
+			member(c, &at, withScores)
 		}
 		return
 	}
@@ -96,7 +96,7 @@ func randomMany(c *command.Ctx) {
 	switch {
 	case n == s.Len() && n > 1: // all members, in Redis's order
 		for s.At(n-1, &at); n > 0 && c.Step(); n-- {
-			member(c, at.Member(), at.Score(), withScores)
+			member(c, &at, withScores)
 			at.Prev()
 		}
 	case s.Packed():
@@ -114,7 +114,7 @@ func randomInOrder(c *command.Ctx, s *zset.Set, n int, withScores bool) {
 	left := s.Len()
 	for s.At(0, &at); n > 0; at.Next() {
 		if c.Rng.Intn(left) < n {
-			member(c, at.Member(), at.Score(), withScores)
+			member(c, &at, withScores)
 			n--
 		}
 		left--
@@ -134,6 +134,6 @@ func randomRanks(c *command.Ctx, s *zset.Set, n int, withScores bool) {
 		}
 		drawn[rank] = true
 		s.At(rank, &at)
-		member(c, at.Member(), at.Score(), withScores)
+		member(c, &at, withScores)
 	}
 }

@@ -281,11 +281,7 @@ func replyRange(c *command.Ctx, q *query) {
 	}
 	var at zset.Cursor
 	for s.At(first, &at); count > 0 && c.Step(); count-- {
-		if q.withScores {
-			member(c, at.Member(), at.Score(), true)
-		} else {
-			c.W.Bulk(at.Member())
-		}
+		member(c, &at, q.withScores)
 		at.Step(q.reverse)
 	}
 }

@@ -65,8 +65,9 @@ func scanPacked(s *command.ElementScan, set *zset.Set) {
 		if s.NoValues {
 			scanMember(s, at.Member())
 		} else if s.Wants(at.Member(), 2) {
-			s.Found.Bulk(at.Member())
-			s.Found.Bulk(num.AppendFloat(digits[:0], at.Score()))
+			member, score := at.Texts(digits[:])
+			s.Found.Bulk(member)
+			s.Found.Bulk(score)
 		}
 	}
 	s.Cursor = 0

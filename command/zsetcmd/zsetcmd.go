@@ -115,15 +115,16 @@ func pairs(c *command.Ctx, n int, withScores bool) {
 	c.W.Array(n)
 }
 
-// member replies a member in an array that pairs has begun.
-func member(c *command.Ctx, name []byte, score float64, withScores bool) {
+// member replies the member at a cursor in an array that pairs has begun.
+func member(c *command.Ctx, at *zset.Cursor, withScores bool) {
 	if !withScores {
-		c.W.Bulk(name)
+		c.W.Bulk(at.Member())
 		return
 	}
 	if c.W.Proto == 3 {
 		c.W.Array(2)
 	}
+	name, score := at.Texts(c.Scratch[:])
 	c.W.Bulk(name)
-	c.W.Double(score)
+	c.W.DoubleText(score)
 }

@@ -188,6 +188,24 @@ func (t *Tree) Seek(k Key) (c Cursor) {
 	return c
 }
 
+// SeekInLeaf is Seek for a key that probably belongs into the leaf of the cursor (a finger search). If that is not certain, it
+// returns false and leaves the cursor.
+func (c *Cursor) SeekInLeaf(k Key) bool {
+	l := c.leaf()
+	if l.n == 0 || k.A <= l.n.entry(0).A {
+		return false
+	}
+	switch last := l.n.entry(l.n.len() - 1).A; {
+	case k.A < last:
+		l.i = c.t.lower(l.n, k, leafShift, headerSize)
+	case k.A > last && c.rightmost(c.t.height):
+		l.i = l.n.len()
+	default:
+		return false
+	}
+	return true
+}
+
 // seekLeaf sets the path of c down to the leaf where an entry with key k belongs, and
 // returns this leaf.
 func (t *Tree) seekLeaf(c *Cursor, k Key) node {

@@ -1,6 +1,7 @@
 package zset
 
 import (
+	"kvorum/base/num"
 	"kvorum/data/ds/btree"
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
@@ -41,6 +42,27 @@ func (c *Cursor) Score() float64 {
 		return score
 	}
 	return object.ElementScore(mem.Handle(c.c.Entry().B))
+}
+
+// Texts returns Member, and Score as num.AppendFloat writes it. The score is borrowed like the member, or written into scratch.
+func (c *Cursor) Texts(scratch []byte) (member, score []byte) {
+	if !c.s.pack {
+		e := mem.Handle(c.c.Entry().B)
+		return object.ElementName(e), num.AppendFloat(scratch[:0], object.ElementScore(e))
+	}
+	name, p := listpack.At(c.lp, c.p)
+	member = name.Bytes(c.digits[:])
+
+	// A listpack from a file may spell a score in another way, or have an integer that is no double.
+	const exactMax = 1 << 53
+	switch v, _ := listpack.At(c.lp, p); {
+	case v.Str != nil:
+		return member, num.Reprint(scratch, v.Str)
+	case -exactMax <= v.Int && v.Int <= exactMax:
+		return member, num.FormatInt(scratch, v.Int)
+	default:
+		return member, num.AppendFloat(scratch[:0], float64(v.Int))
+	}
 }
 
 // Next moves the cursor to the next member. If there is none, it moves after the last member
