@@ -2,9 +2,8 @@ package keycmd
 
 import (
 	"bytes"
-	"cmp"
+	"encoding/binary"
 	"math"
-	"slices"
 
 	"kvorum/base/ascii"
 	"kvorum/base/num"
@@ -23,7 +22,7 @@ import (
 //
 //	text  | elem 0 | elem 1 | ... | elem 900 |   | elem 901 | ... | weight 0 | weight 1 | ...
 //	        block 0                                block 1
-//	items { elem, weight: place and length; score }
+//	items { elem, weight: place and length; key }
 //
 // A place is the number of a block and an offset in the block. Blocks are never copied to grow: Go
 // cannot interrupt the copying of many megabytes, and other clients would wait for its end.
@@ -51,8 +50,8 @@ type sortItem struct {
 	elem      int64 // place of the element in text
 	weight    int64 // place in text of the element's weight: what BY names for it
 	elemLen   int32
-	weightLen int32 // -1: the element has no weight, since the key or field that BY names is absent
-	score     float64
+	weightLen int32  // -1: the element has no weight, since the key or field that BY names is absent
+	key       uint64 // decides most comparisons: the ScoreWord of a number, or the first bytes of a text
 }
 
 // forget drops the elements.
@@ -99,7 +98,7 @@ func (s *sorter) elementOf(it *sortItem) []byte { return s.textAt(it.elem, it.el
 func (s *sorter) weightOf(it *sortItem) []byte { return s.textAt(it.weight, it.weightLen) }
 
 func (s *sorter) add(elem []byte) {
-	s.nul = s.nul || bytes.IndexByte(elem, 0) >= 0
+	s.nul = s.nul || s.alpha && bytes.IndexByte(elem, 0) >= 0
 	s.items = append(s.items, sortItem{elem: s.keepText(elem), elemLen: int32(len(elem)), weightLen: -1})
 }
 
@@ -257,7 +256,7 @@ func (s *sorter) arrange(l lookup) (ok bool) {
 	}
 	l.pause()
 	if ok && !s.ended {
-		slices.SortFunc(s.items, s.order())
+		s.sort(s.items)
 	}
 	return ok
 }
@@ -267,17 +266,24 @@ func (s *sorter) weigh(it *sortItem, l lookup) (ok bool) {
 	value := s.elementOf(it)
 	if s.by != nil {
 		if value, ok = l.find(s.by, value); !ok {
-			return true // without a weight it counts as 0, and comes before all texts
+			if !s.alpha { // without a weight it counts as 0, and comes before all texts
+				it.key = object.ScoreWord(0)
+			}
+			return true
 		}
 	}
 	if !s.alpha {
-		it.score, ok = scoreOf(value, s.propagated)
+		score, ok := scoreOf(value, s.propagated)
+		it.key = object.ScoreWord(score)
 		return ok
 	}
 	if s.by != nil {
 		s.nul = s.nul || bytes.IndexByte(value, 0) >= 0
 		it.weight, it.weightLen = s.keepText(value), int32(len(value))
 	}
+	var first [8]byte
+	copy(first[:], s.compared(value))
+	it.key = binary.BigEndian.Uint64(first[:])
 	return true
 }
 
@@ -304,65 +310,6 @@ func scoreOf(text []byte, subnormal bool) (score float64, ok bool) {
 		return 0, false
 	}
 	return score, ok
-}
-
-// order returns the function that compares two items. It gets copies of the items: references would
-// have to be allocated for each comparison.
-//
-// COMPAT: sort-ties: items of equal weight keep the order of the source, with LIMIT, too.
-func (s *sorter) order() func(a, b sortItem) int {
-	compare := s.compareScores
-	switch {
-	case s.alpha && s.by != nil:
-		compare = s.compareWeights
-	case s.alpha:
-		compare = s.compareElements
-	}
-	return func(a, b sortItem) int {
-		if s.rest(); s.ended {
-			return 0 // SortFunc cannot be stopped, but soon returns when all items are equal
-		}
-		c := compare(a, b)
-		if s.desc {
-			c = -c
-		}
-		if c == 0 {
-			c = cmp.Or(cmp.Compare(a.elem, b.elem), cmp.Compare(a.elemLen, b.elemLen)) // an empty element shares its place with the next
-		}
-		return c
-	}
-}
-
-func (s *sorter) compareScores(a, b sortItem) int {
-	switch {
-	case a.score < b.score:
-		return -1
-	case a.score > b.score:
-		return 1
-	}
-	return bytes.Compare(s.elementOf(&a), s.elementOf(&b))
-}
-
-func (s *sorter) compareElements(a, b sortItem) int {
-	return s.compareTexts(s.elementOf(&a), s.elementOf(&b))
-}
-
-func (s *sorter) compareWeights(a, b sortItem) int {
-	if a.weightLen < 0 || b.weightLen < 0 {
-		return cmp.Compare(min(a.weightLen, 0), min(b.weightLen, 0))
-	}
-	return s.compareTexts(s.weightOf(&a), s.weightOf(&b))
-}
-
-// compareTexts compares as C does in the locale C: up to the first zero byte. For a result that is
-// stored, all bytes count.
-//
-// COMPAT: locale-collate: texts are compared by their bytes in every locale.
-func (s *sorter) compareTexts(a, b []byte) int {
-	if s.nul && s.store == 0 {
-		a, b = ascii.CString(a), ascii.CString(b)
-	}
-	return bytes.Compare(a, b)
 }
 
 // size returns the number of elements of the result.
