@@ -119,10 +119,13 @@ func (r *sweeping) sweep(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	d, n := c.W.DeferLen(), 0
 	set := g.AllPending()
 	at := set.Seek(r.from)
+	var e stream.Cursor
 	for left := r.count * attemptsPerClaim; left > 0 && r.count > 0 && at.Valid(); left-- {
 		p := at.Pending()
 		id := p.ID()
-		e := s.Seek(id)
+		if !e.NextIs(id) {
+			e = s.Seek(id)
+		}
 		if !e.Valid() || e.ID() != id {
 			claimEffect(c, key, g, p, nil)
 			c.Dirty++

@@ -31,6 +31,7 @@ func (r *reading) readMinIdle(c *command.Ctx, i int) (ok bool) {
 // findIdle adds the entries that the request may claim in a group to idle, and notes when the next
 // one may be claimed. Entries that are no longer in the stream stay pending.
 func (r *reading) findIdle(c *command.Ctx, s *stream.Stream, g stream.Group, idle *idSeq) {
+	var e stream.Cursor
 	g.Oldest(func(p stream.Pending) bool {
 		if !p.IdleFor(r.minIdle, c.Now) {
 			if at := later(p.Time(), r.minIdle); r.idleAt == 0 || at < r.idleAt {
@@ -38,7 +39,10 @@ func (r *reading) findIdle(c *command.Ctx, s *stream.Stream, g stream.Group, idl
 			}
 			return false
 		}
-		if s.Has(p.ID()) {
+		if !e.NextIs(p.ID()) {
+			e = s.Seek(p.ID())
+		}
+		if e.Valid() && e.ID() == p.ID() {
 			idle.add(p.ID())
 		}
 		return r.count == 0 || int64(idle.n) < r.count

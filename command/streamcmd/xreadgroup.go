@@ -87,10 +87,13 @@ func (r *reading) deliver(c *command.Ctx, key []byte, s *stream.Stream, g stream
 	past := s.Counters()
 	from, _ := g.Last().Next()
 	d, n := c.W.DeferLen(), int64(idle.n)
+	var e stream.Cursor
 	for i := range idle.n {
 		p, _ := g.Pending(idle.at(i))
-		at := s.Seek(p.ID())
-		replyClaimed(c, &at, max(c.Now-p.Time(), 0), p.Count())
+		if !e.NextIs(p.ID()) {
+			e = s.Seek(p.ID())
+		}
+		replyClaimed(c, &e, max(c.Now-p.Time(), 0), p.Count())
 		g.Assign(p, consumer)
 		g.Deliver(p, c.Now, p.NextCount())
 		consumer.SetActive(c.Now)
@@ -122,9 +125,13 @@ func (r *reading) history(c *command.Ctx, after stream.ID, s *stream.Stream, g s
 	from, _ := after.Next()
 	set := consumer.AllPending()
 	d, n := c.W.DeferLen(), int64(0)
+	var e stream.Cursor
 	for at := set.Seek(from); at.Valid() && (r.count == 0 || n < r.count); at.Next() {
 		p := at.Pending()
-		if e := s.Seek(p.ID()); e.Valid() && e.ID() == p.ID() {
+		if !e.NextIs(p.ID()) {
+			e = s.Seek(p.ID())
+		}
+		if e.Valid() && e.ID() == p.ID() {
 			replyEntry(c, &e)
 			g.Deliver(p, c.Now, p.NextCount())
 		} else {

@@ -110,7 +110,7 @@ func (c *Cursor) end() int {
 	if c.flags&flagSame == 0 {
 		n += c.count
 	}
-	return skip(c.node.lp, c.data, n)
+	return listpack.Skip(c.node.lp, c.data, n)
 }
 
 // forward moves to the next entry, which may be deleted.
@@ -156,6 +156,10 @@ func (c *Cursor) Next() bool {
 	c.rewind()
 	return c.on
 }
+
+// NextIs is Next for a cursor that may be invalid, and reports whether it arrives at the entry with this id. Pending entries are
+// mostly neighbours, so a walk over them tries NextIs before Seek.
+func (c *Cursor) NextIs(id ID) bool { return c.on && c.Next() && c.id == id }
 
 // Prev moves the cursor to the entry before. If there is none, it returns false and the cursor
 // is not valid any more.

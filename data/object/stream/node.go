@@ -81,21 +81,13 @@ func BeginsEmptied(rec mem.Handle) bool {
 
 // findFirst sets n.first.
 func (n *node) findFirst() {
-	n.first = listpack.Next(n.lp, skip(n.lp, n.fieldsAt, n.fields))
+	n.first = listpack.Next(n.lp, listpack.Skip(n.lp, n.fieldsAt, n.fields))
 }
 
 // intAt returns the integer at position p of a listpack and the position after it.
 func intAt(lp []byte, p int) (v, next int) {
 	value, next := listpack.At(lp, p)
 	return int(value.Int), next
-}
-
-// skip returns the position that is count elements after p.
-func skip(lp []byte, p, count int) int {
-	for range count {
-		p = listpack.Next(lp, p)
-	}
-	return p
 }
 
 // full reports whether an entry of these fields and values must go to a new node. As in Redis
@@ -176,7 +168,7 @@ func markDeleted(lp []byte, p int) {
 func setCount(lp []byte, live, dead int) {
 	var room [2 * elementMax]byte
 	head := appendInt(appendInt(room[:0], live), dead)
-	end := skip(lp, listpack.HeaderSize, 2)
+	end := listpack.Skip(lp, listpack.HeaderSize, 2)
 	if len(head) == end-listpack.HeaderSize {
 		copy(lp[listpack.HeaderSize:], head)
 		return
@@ -232,7 +224,7 @@ func CheckNode(base ID, lp []byte) (c NodeCheck, ok bool) {
 func AppendRecounted(dst, lp []byte, c NodeCheck) []byte {
 	start := len(dst)
 	dst = appendInt(appendInt(append(dst, lp[:listpack.HeaderSize]...), c.Live), c.Dead)
-	dst = append(dst, lp[skip(lp, listpack.HeaderSize, 2):]...)
+	dst = append(dst, lp[listpack.Skip(lp, listpack.HeaderSize, 2):]...)
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start))
 	return dst
 }
