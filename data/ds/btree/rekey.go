@@ -5,13 +5,8 @@ import (
 	"kvorum/internal/invariants"
 )
 
-// itemChecksMax is how many entries with equal first words SeekItem compares by their items
-// before it compares names.
-const itemChecksMax = 8
-
 // SeekItem is Seek for an entry that is in the tree and whose item is known. It is faster:
-// names lie anywhere in memory, and it reads them only if many entries have the first word
-// of k.
+// names lie anywhere in memory, and within a leaf it compares items instead.
 func (t *Tree) SeekItem(k Key, item mem.Handle) (c Cursor) {
 	c.t = t
 	n := t.seekLeaf(&c, k)
@@ -27,7 +22,7 @@ func (t *Tree) SeekItem(k Key, item mem.Handle) (c Cursor) {
 func (t *Tree) enterItem(c *Cursor, n node, k Key, item mem.Handle) {
 	count := n.len()
 	low := lowerWord(n, k.A, leafShift, headerSize, count)
-	for i := low; i < min(low+itemChecksMax, count); i++ {
+	for i := low; i < count; i++ {
 		if e := n.entry(i); e.A != k.A {
 			break
 		} else if e.B == uint64(item) {

@@ -190,12 +190,13 @@ func (s *Set) Rank(member []byte, c *Cursor) (rank int, score float64, ok bool) 
 		}
 		return c.Rank(), c.Score(), true
 	}
-	score, ok = s.Score(member)
-	if !ok {
+	slot := s.find(member, object.NameHash(member))
+	if !slot.OK() {
 		return 0, 0, false
 	}
+	score = object.ElementScore(slot.Handle())
 	c.s = s
-	c.c = s.order.Seek(btree.Key{A: word(score), Name: member})
+	c.c = s.order.SeekItem(btree.Key{A: word(score), Name: member}, slot.Handle())
 	return c.Rank(), score, true
 }
 
