@@ -179,10 +179,11 @@ func (s Slot) SetFlag(f Flag, on bool) {
 
 // Probe is a search for a hash: it walks over the slots whose tag matches. Table.Probe
 // returns one; it is valid until the next Insert, Delete, Clear or Evacuate.
+//
+// It has only four fields, so that the compiler passes it in registers without a copy in memory.
 type Probe struct {
 	bucket mem.Handle
-	low    uint64 // slots 0-7 still to return: the highest bit of a slot's byte is set
-	high   uint32 // slots 8-9 still to return, likewise
+	left   uint64 // slots still to return: see matches
 	index  int32
 	tag    uint8
 }
@@ -192,9 +193,8 @@ func (t *Table) Probe(hash uint64) Probe {
 	if t.buckets == 0 {
 		return Probe{}
 	}
-	p := Probe{tag: tagOf(hash)}
-	p.open(t.at(t.bucketOf(hash)))
-	return p
+	b, tag := t.at(t.bucketOf(hash)), tagOf(hash)
+	return Probe{bucket: b, left: matches(b, tag), tag: tag}
 }
 
 // PrefetchProbe prefetches the bucket that Probe will read for this hash.
@@ -204,30 +204,26 @@ func (t *Table) PrefetchProbe(hash uint64) {
 	}
 }
 
-// open finds the matching slots of bucket b.
-func (p *Probe) open(b mem.Handle) {
-	p.bucket = b
+// matches returns the slots of bucket b with a tag. In byte i, bit 0 stands for slot i, and bit 1 for slot 8+i.
+func matches(b mem.Handle, tag uint8) uint64 {
 	// A tag matches where a byte of x or y is 0. The usual shorter test for zero bytes
 	// would also report a byte of 1 above a match; this may be an empty slot with a
 	// stale handle.
-	x := mem.Load64(b, 0) ^ uint64(p.tag)*ones
-	p.low = ^((x&^highs + ^uint64(highs)) | x) & highs
-	y := uint32(mem.Load16(b, 8)) ^ uint32(p.tag)*0x0101
-	p.high = ^((y&0x7f7f + 0x7f7f) | y) & 0x8080
+	x := mem.Load64(b, 0) ^ uint64(tag)*ones
+	low := ^((x&^highs + ^uint64(highs)) | x) & highs
+	y := uint32(mem.Load16(b, 8)) ^ uint32(tag)*0x0101
+	high := ^((y&0x7f7f + 0x7f7f) | y) & 0x8080
+	return low>>7 | uint64(high>>6)
 }
 
 // Next moves to the next slot whose tag matches and reports whether there is one. The
 // caller must compare the keys: one of 250 other records has the same tag.
 func (p *Probe) Next() bool {
 	for {
-		if p.low != 0 {
-			p.index = int32(bits.TrailingZeros64(p.low) >> 3)
-			p.low &= p.low - 1
-			return true
-		}
-		if p.high != 0 {
-			p.index = int32(8 + bits.TrailingZeros32(p.high)>>3)
-			p.high &= p.high - 1
+		if p.left != 0 {
+			bit := bits.TrailingZeros64(p.left)
+			p.index = int32(bit>>3 + bit&1*8)
+			p.left &= p.left - 1
 			return true
 		}
 		if p.bucket == 0 {
@@ -237,7 +233,7 @@ func (p *Probe) Next() bool {
 		if b == 0 {
 			return false
 		}
-		p.open(b)
+		p.bucket, p.left = b, matches(b, p.tag)
 	}
 }
 
