@@ -2,13 +2,14 @@
 #include "textflag.h"
 
 // A turn of each loop converts 32 registers: 24 bytes of a dense string, or 32 of a union. In between, each of the eight
-// doublewords of a vector has four registers in its low three bytes.
+// doublewords of a vector has four registers.
 
-// widen spreads bytes 0-11 of the low half of a vector, and bytes 4-15 of the high half, over the doublewords.
-DATA widen<>+0(SB)/8, $0x8005040380020100
-DATA widen<>+8(SB)/8, $0x800b0a0980080706
-DATA widen<>+16(SB)/8, $0x8009080780060504
-DATA widen<>+24(SB)/8, $0x800f0e0d800c0b0a
+// widen spreads bytes 0-11 of the low half of a vector, and bytes 4-15 of the high half, over the doublewords. It repeats the middle
+// one of each three bytes, so that each word has two whole registers.
+DATA widen<>+0(SB)/8, $0x0504040302010100
+DATA widen<>+8(SB)/8, $0x0b0a0a0908070706
+DATA widen<>+16(SB)/8, $0x0908080706050504
+DATA widen<>+24(SB)/8, $0x0f0e0e0d0c0b0b0a
 GLOBL widen<>(SB), RODATA|NOPTR, $32
 
 // narrow gathers the low three bytes of the doublewords at the start of their half.
@@ -32,25 +33,20 @@ TEXT ·mergeAVX2(SB), NOSPLIT|NOFRAME, $0-16
 	MOVQ    from+8(FP), SI
 	MOVQ    $const_RegisterCount, CX
 	VMOVDQU widen<>(SB), Y8
-	REPEAT($const_rankMask, X4, Y4)
-	VPSLLD  $8, Y4, Y5
-	VPSLLD  $16, Y4, Y6
-	VPSLLD  $24, Y4, Y7
+	REPEAT($0x003f003f, X4, Y4)
+	REPEAT($0x3f003f00, X5, Y5)
+	REPEAT($0x00010010, X6, Y6)
 
 loop:
 	VMOVDQU     (SI), X0
 	VINSERTI128 $1, 8(SI), Y0, Y0
 	VPSHUFB     Y8, Y0, Y0
-	VPSLLD      $2, Y0, Y1        // register i of a doubleword moves from bit 6i to bit 8i
-	VPSLLD      $4, Y0, Y2
-	VPSLLD      $6, Y0, Y3
+	VPMULLW     Y6, Y0, Y0        // shifts the low words, so that all have their registers at bits 4 and 10
+	VPSRLW      $2, Y0, Y1
+	VPSRLW      $4, Y0, Y0
 	VPAND       Y4, Y0, Y0
 	VPAND       Y5, Y1, Y1
-	VPAND       Y6, Y2, Y2
-	VPAND       Y7, Y3, Y3
 	VPOR        Y1, Y0, Y0
-	VPOR        Y3, Y2, Y2
-	VPOR        Y2, Y0, Y0
 	VPMAXUB     (DI), Y0, Y0
 	VMOVDQU     Y0, (DI)
 	ADDQ        $24, SI
