@@ -46,13 +46,15 @@ func (x *Index) Reset() {
 
 // tagOf hashes a name. It needs no seed: if all tags are equal, a lookup compares all names, as it would without an index.
 func tagOf(v Value) byte {
-	const golden = 0x9e3779b97f4a7c15 // the multiplier of Fibonacci hashing
 	h, s := uint64(v.Int), v.Str
-	for ; len(s) > word; s = s[word:] {
-		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(s))*golden, 32)
+	for ; len(s) >= word; s = s[word:] {
+		h = mix(h, binary.LittleEndian.Uint64(s))
 	}
-	return byte((h ^ shortWord(s)) * golden >> 56)
+	return byte(mix(h, shortWord(s)))
 }
+
+// mix adds a word to a hash, by Fibonacci hashing. The best byte of the product becomes the lowest.
+func mix(h, w uint64) uint64 { return bits.RotateLeft64((h^w)*0x9e3779b97f4a7c15, 8) }
 
 // Find returns the position of the element with a name, which must come from [Of].
 func (x *Index) Find(lp []byte, name Value, step int) (at int, ok bool) {
@@ -80,30 +82,53 @@ func (x *Index) Find(lp []byte, name Value, step int) (at int, ok bool) {
 
 // extend adds elements up to the next one with the wanted tag, and returns its position, or 0 if there is none.
 func (x *Index) extend(lp []byte, step int, wanted byte) (at int) {
-	p := x.end
-	for at == 0 && p < End(lp) {
-		var name Value
-		if c := lp[p]; c&0xc0 == encStr6 {
-			name.Str = lp[p+1 : p+1+int(c&maxStr6)]
-		} else {
-			name, _ = At(lp, p)
+	for x.end < End(lp) {
+		if !x.extendShort(lp, step, wanted) && x.end < End(lp) {
+			name, next := At(lp, x.end)
+			x.tags = append(x.tags, tagOf(name))
+			x.positions = append(x.positions, uint32(x.end))
+			x.end = Skip(lp, next, step-1)
 		}
-		tag := tagOf(name)
-		x.tags = append(x.tags, tag)
-		x.positions = append(x.positions, uint32(p))
-		if tag == wanted {
-			at = p
-		}
-		for range step {
-			if size := shortSize(lp[p]); size != 0 {
-				p += size
-			} else {
-				p = Next(lp, p)
-			}
+		if last := len(x.tags) - 1; x.tags[last] == wanted {
+			return int(x.positions[last])
 		}
 	}
-	x.end = p
-	return at
+	return 0
+}
+
+// extendShort is the loop of extend for the usual elements, whose entries are short and whose names are strings, while the index
+// has room. It makes no calls, so its variables stay in registers. It reports whether it has stopped because of the tag.
+func (x *Index) extendShort(lp []byte, step int, wanted byte) (found bool) {
+	p, n := x.end, len(x.tags)
+	room := min(cap(x.tags), cap(x.positions))
+	tags, positions := x.tags[:room], x.positions[:room]
+elements:
+	for ; !found && n < room && lp[p]&0xc0 == encStr6; n++ {
+		size := int(lp[p] & maxStr6)
+		next := p + size + 2
+		if next+word > len(lp) {
+			break
+		}
+		for range step - 1 {
+			entry := shortSize(lp[next])
+			if entry == 0 {
+				break elements
+			}
+			next += entry
+		}
+
+		// This is tagOf, which may not read beyond the name.
+		h, at := uint64(0), p+1
+		for ; size >= word; size, at = size-word, at+word {
+			h = mix(h, wordAt(lp, at))
+		}
+		tag := byte(mix(h, wordAt(lp, at)&(1<<(8*size&63)-1)))
+
+		tags[n], positions[n] = tag, uint32(p)
+		p, found = next, tag == wanted
+	}
+	x.tags, x.positions, x.end = x.tags[:n], x.positions[:n], p
+	return found
 }
 
 // Spliced must follow each [Splice] of the listpack. lp is its result, and size the length of the new entries. If change is 0, no
