@@ -39,6 +39,10 @@ func readDigits(text uint64) (v uint64, ok bool) {
 
 // FormatInt is AppendInt(scratch[:0], v), but faster, since it may also overwrite the bytes of scratch after the result.
 func FormatInt(scratch []byte, v int64) []byte {
+	if v < 0 && -v > 0 && cap(scratch) >= int64TextMax {
+		text := append(scratch[:0], '-')
+		return text[:1+len(FormatInt(text[1:], -v))]
+	}
 	first := uint64(v)
 	if first >= wordUnit*wordUnit || cap(scratch) < 2*wordDigits {
 		return strconv.AppendInt(scratch[:0], v, 10)

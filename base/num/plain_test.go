@@ -52,7 +52,7 @@ func TestFormatIntEqualsStrconv(t *testing.T) {
 	r := rng.New(seed.Of(t))
 	for i := range int64(10_000) {
 		power := int64(pow10Int[r.Intn(19)])
-		for _, v := range []int64{i, i * 10_001, power - 1, power, int64(r.Uint64()) >> r.Intn(64)} {
+		for _, v := range []int64{i, i * 10_001, power - 1, power, -power, math.MinInt64 + i, int64(r.Uint64()) >> r.Intn(64)} {
 			if have := FormatInt(make([]byte, 15+r.Intn(10)), v); string(have) != strconv.FormatInt(v, 10) {
 				t.Fatalf("%d is written as %q", v, have)
 			}
