@@ -60,3 +60,40 @@ func TestFillerEqualsPut(t *testing.T) {
 		}
 	}
 }
+
+// Scores ascend in runs, as those of the inputs of a union do, and members repeat.
+func TestCollectorEqualsPut(t *testing.T) {
+	r := rand.New(rand.NewPCG(seed.Of(t), 1))
+	a := mem.NewArena()
+	defer a.Close()
+	for range 40 {
+		have, want := Begin(a, nil, 0, new(Set)), Begin(a, nil, 0, new(Set))
+		var to Collector
+		to.Start(have.Set)
+		count, score := 1+r.IntN(1<<r.IntN(14)), 0
+		for range count {
+			member := fmt.Append(nil, r.IntN(2*count))
+			score = (score + r.IntN(3)) % (1 + count/3)
+			if place, exists := to.Find(member); exists {
+				to.Update(place, float64(score))
+			} else {
+				to.Add(place, member, float64(score))
+			}
+			want.Set.Put(member, float64(score), Limits{}, nil)
+		}
+		to.Finish()
+
+		have.Set.Open(have.Rec)
+		if x, y := object.Weigh(have.Rec, count), object.Weigh(want.Rec, count); x != y {
+			t.Fatalf("the set takes %d bytes, want %d", x, y)
+		}
+		var at, scratch Cursor
+		for want.Set.At(0, &at); at.Valid(); at.Next() {
+			if rank, score, ok := have.Set.Rank(at.Member(), &scratch); !ok || rank != at.Rank() || score != at.Score() {
+				t.Fatalf("%s has rank %d and score %v, %v; want %d and %v", at.Member(), rank, score, ok, at.Rank(), at.Score())
+			}
+		}
+		have.Free()
+		want.Free()
+	}
+}
