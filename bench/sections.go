@@ -19,7 +19,7 @@ type section struct {
 var sections = []section{
 	{"throughput", 75, true, throughput},
 	{"pipelines", 125, true, pipelines},
-	{"elements", 80, true, manyElements},
+	{"elements", 50, true, manyElements},
 	{largeValuesName, 110, true, largeValues},
 	{"eviction", 60, true, eviction},
 	{"restart", 115, true, restart},
