@@ -16,7 +16,8 @@ import (
 
 const (
 	ttlSamples = 32  // volatile keys from which the average TTL is computed
-	ttlDraws   = 512 // random draws to find them
+	ttlKeys    = 192 // random keys among which they are looked for
+	ttlDraws   = 512 // most buckets that are drawn for these: with hash tags, many are empty
 )
 
 // dbFigures are the figures of one database.
@@ -71,9 +72,12 @@ func (f *dbFigures) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
 			db.ScanShard((first+i)%keyspace.ShardCount, add)
 		}
 	} else {
-		for i := 0; i < ttlDraws && n < ttlSamples; i++ {
-			if e, ok := db.Sample(random.Intn(keyspace.ShardCount), random.Uint32(), random.Uint32()); ok {
-				add(e)
+		var draw keyspace.Draw
+		for i, keys := 0, 0; i < ttlDraws && keys < ttlKeys && n < ttlSamples; i++ {
+			db.SampleBucket(random.Intn(keyspace.ShardCount), random.Uint32(), random.Uint32(), &draw)
+			for _, rec := range draw.Records() {
+				add(keyspace.Entry{Rec: rec})
+				keys++
 			}
 		}
 	}

@@ -451,16 +451,16 @@ func TestResetstatAmidCommands(t *testing.T) {
 // INFO estimates the average TTL of a database from a sample.
 func TestInfoAverageTTL(t *testing.T) {
 	c := servertest.Start(t).Dial()
-	for i := range 200 {
-		c.Want("+OK", "SET", fmt.Sprint(i), "v", "EX", "1000")
-	}
-	have := c.Info("db0")
-	m := regexp.MustCompile(`^keys=200,expires=200,avg_ttl=(\d+)$`).FindStringSubmatch(have)
-	if m == nil {
-		t.Fatalf("db0:%s", have)
-	}
-	if ttl, _ := strconv.Atoi(m[1]); ttl < 900_000 || ttl > 1_000_000 {
-		t.Errorf("avg_ttl:%d", ttl)
+	for _, keys := range []string{"200", "6000"} { // a small database is walked, and a large one sampled
+		c.Want(":1", "EVAL", "for i = 1, tonumber(ARGV[1]) do redis.call('SET', i, 'v', 'EX', 1000) end return 1", "0", keys)
+		have := c.Info("db0")
+		m := regexp.MustCompile(`^keys=` + keys + `,expires=` + keys + `,avg_ttl=(\d+)$`).FindStringSubmatch(have)
+		if m == nil {
+			t.Fatalf("db0:%s", have)
+		}
+		if ttl, _ := strconv.Atoi(m[1]); ttl < 900_000 || ttl > 1_000_000 {
+			t.Errorf("avg_ttl:%d", ttl)
+		}
 	}
 }
 

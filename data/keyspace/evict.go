@@ -47,7 +47,7 @@ func (ks *Keyspace) SpanBytes() int64 {
 // gatherMax is the largest number of records that a draw can be asked for.
 const gatherMax = 16
 
-// Draw is a set of records that GatherNext or GatherRandom has found: up to gatherMax that were asked for, and the rest
+// Draw is a set of records that GatherNext, GatherRandom or SampleBucket has found: up to gatherMax that were asked for, and the rest
 // of the last record's bucket.
 type Draw struct {
 	handles [gatherMax + table.SlotCount]mem.Handle

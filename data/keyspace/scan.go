@@ -177,15 +177,27 @@ func (db *DB) ShardAt(n int64) int {
 // random numbers. All records of the shard are equally likely. ok is false when
 // the draw must be repeated.
 func (db *DB) Sample(shard int, r1, r2 uint32) (e Entry, ok bool) {
-	t := &db.tables[shard]
-	if len(db.tables) > ShardCount {
-		t = drawTable(db.tables, shard, db.ShardLen(shard), r1, r2)
-	}
-	s, ok := t.Sample(r1, r2)
+	s, ok := db.sampledTable(shard, r1, r2).Sample(r1, r2)
 	if !ok {
 		return Entry{}, false
 	}
 	return Entry{s.Handle(), s}, true
+}
+
+// SampleBucket is Sample for all records of a bucket, perhaps none, which cost hardly more cache misses than one. It starts
+// fetching them, and leaves their visited marks alone.
+func (db *DB) SampleBucket(shard int, r1, r2 uint32, d *Draw) {
+	d.n, d.visits = 0, 0
+	if t := db.sampledTable(shard, r1, r2); t.Len() > 0 {
+		d.fetch(t, int(uint64(r1)*uint64(t.Buckets())>>32))
+	}
+}
+
+func (db *DB) sampledTable(shard int, r1, r2 uint32) *table.Table {
+	if len(db.tables) > ShardCount {
+		return drawTable(db.tables, shard, db.ShardLen(shard), r1, r2)
+	}
+	return &db.tables[shard]
 }
 
 // drawTable chooses one of the tables of a shard, in proportion to their keys.
