@@ -46,7 +46,7 @@ func groups() []usage.Group[Options] {
 			option("--force", "HOST,...", "give --force to kvorum host on these hosts, which can cause an outage",
 				func(o *Options, v string) { o.Force = append(o.Force, strings.Split(strings.ToLower(v), ",")...) }),
 			option("--revert", "", "undo changes that this directory does not know of", func(o *Options, _ string) { o.Revert = true }),
-			option("--restore-at", "TIME", "restore a lost site as it was then (the newest point)", func(o *Options, v string) { o.RestoreAt = v }),
+			option("--at", "TIME", "restore a lost site as it was then (the newest point)", func(o *Options, v string) { o.RestoreAt = v }),
 		}},
 		{Title: "About the program", Rows: usage.About[Options]()},
 	}
@@ -88,7 +88,7 @@ func runOverSSH(args []string, stdin io.Reader, out io.Writer) error {
 	}
 	o.Dir = words[0]
 	if _, err := backup.ParseTime(o.RestoreAt); err != nil && o.RestoreAt != "" {
-		return fmt.Errorf("--restore-at: %w", err)
+		return fmt.Errorf("--at: %w", err)
 	}
 
 	answers := bufio.NewReader(stdin)

@@ -64,7 +64,7 @@ func (r *run) agreeOnPlan() ([]step, error) {
 		r.say("Note: the hosts' files in %s are from another version, or from before an edit of deployment.json. To update them: kvorum init %s %[1]s", r.Dir, d.Kind)
 	}
 	if r.RestoreAt != "" && !has(steps, restore) {
-		return nil, errors.New("--restore-at is for a lost site, and no restore is due. See kvorum backup restore")
+		return nil, errors.New("--at is for a lost site, and no restore is due. See kvorum backup restore")
 	}
 	if len(steps) == 0 {
 		r.say("Nothing to change.")

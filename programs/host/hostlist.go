@@ -115,7 +115,7 @@ func (d *deployment) describeChanges(out io.Writer, before *deployment) {
 		if at := before.index(m.Name); at < 0 {
 			changes.line("  %s joins.", m.Name)
 		} else if before.Hosts[at].Witness && !m.Witness {
-			changes.line("  %s becomes a data host, and needs the memory, the disk and the ports of one.", m.Name)
+			changes.line("  %s becomes a data host for good, and needs the memory, the disk and the ports of one.", m.Name)
 		} else if had := before.Hosts[at].Nodes; m.Nodes > had {
 			changes.line("  %s runs %d nodes instead of %d, and needs the memory and the ports for them.", m.Name, m.Nodes, had)
 		}

@@ -160,7 +160,7 @@ func writeDirectory(path string, fixed, editable []file, out io.Writer) (changed
 func openProject(dir directory, o *initOptions) (p *project, isNew bool, err error) {
 	p = &project{}
 	if err := dir.readJSON(projectFile, p); !errors.Is(err, fs.ErrNotExist) {
-		return p, false, cmp.Or(err, p.openHistory(dir))
+		return p, false, cmp.Or(err, checkProjectKeys(dir), p.openHistory(dir))
 	}
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
@@ -318,6 +318,9 @@ func (p *project) nextSteps(out io.Writer, dir string, updated, removed []string
 	open := fmt.Sprintf("%d, %d and %d to the clients and the hosts", p.Port, p.Port+proxyOffset, p.Port+sentinelOffset)
 	if p.Kind == clustered {
 		open = fmt.Sprintf("%s and %d to the clients and the hosts, and %s to the hosts only", ports(p.Port), p.Port+proxyOffset, ports(p.Port+busOffset))
+	}
+	if witness := p.witnessAddress(); witness != "" {
+		open += ", and " + witness + " to the hosts"
 	}
 	fmt.Fprintf(out, "\n1. Open the TCP ports %s.\n", open)
 	fmt.Fprintf(out, "2. Install the files of %s over ssh. With --package FILE, this also installs kvorum:\n", strings.Join(slices.Concat(updated, removed), ", "))

@@ -92,10 +92,11 @@ func TestEachFieldOfAProjectHasItsOptions(t *testing.T) {
 func TestErrorInTheProjectNamesItsLine(t *testing.T) {
 	dir := directory{path: t.TempDir()}
 	for content, line := range map[string]string{
-		"":                                   "line 1:",
-		"{\n\"name\": \"shop\n}":             "line 2:",
-		"{\r\n\"port\": 1,\r\n}\r\n":         "line 3:",
-		"{\n\n\n\"port\": \"6379\"\n\n\n}\n": "line 4:",
+		"":                                     "line 1:",
+		"{\n\"name\": \"shop\n}":               "line 2:",
+		"{\r\n\"port\": 1,\r\n}\r\n":           "line 3:",
+		"{\n\n\n\"port\": \"6379\"\n\n\n}\n":   "line 4:",
+		"{\n\"comment\": 1,\n\"synch\": true}": `line 3: "synch" should probably be "sync"`,
 	} {
 		_, err := dir.write(file{projectFile, content})
 		must(t, err)

@@ -68,6 +68,8 @@ func (p *project) allowsWitness(o *initOptions) error {
 	switch {
 	case len(leaving) > 1 && !o.lostSite:
 		return errors.New("with a witness, --remove takes one host at a time")
+	case len(leaving) > 0 && slices.Contains(o.hosts, current) && !o.lostSite:
+		return fmt.Errorf("--hosts lists the witness %s, which would become a data host for good. Leave it out, or convert it in a separate step", current)
 	case o.witness == "" || o.witness == current:
 	case p.index(o.witness) >= 0:
 		return fmt.Errorf("the data host %s cannot become the witness", o.witness)

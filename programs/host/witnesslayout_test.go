@@ -26,6 +26,7 @@ func TestInitChangesADeploymentWithAWitness(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	for _, step := range []struct{ args, says, shape string }{
 		{"--no-tls --hosts a,b --witness c --zones x,y,z", "--sync prevents that", "a:x3 b:y3 c:z1"},
+		{"--hosts d,b,c --remove a", "lists the witness c", "a:x3 b:y3 c:z1"},
 		{"--hosts d,b --remove a", "a leaves", "b:y3 d:x3 c:z1"},
 		{"--sync", "c:6380", "b:y3 d:x3 c:z2"},
 		{"--witness e", "add --remove c", "b:y3 d:x3 c:z2"},
