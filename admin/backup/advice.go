@@ -31,13 +31,20 @@ func (x *index) warnOfLoss(ctx context.Context, p point, o *Restore) {
 
 // warnOfRestart says if the newest point comes after a restart that has lost data.
 func (x *index) warnOfRestart(ctx context.Context, o *Restore) {
+	if r, ok := x.lastLoss(ctx); ok {
+		o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
+	}
+}
+
+// lastLoss returns the newest restart that has lost most keys.
+func (x *index) lastLoss(ctx context.Context) (loss Restart, ok bool) {
 	t, _ := x.timeline(ctx) // if the store fails, so does the restore
 	for _, r := range slices.Backward(t.restarts(x)) {
 		if r.lostMostKeys() {
-			o.Say("Warning: master %s came back from a restart with only %d keys. The last point before that is --at %s", r.Master, *r.KeysAfter, Format(r.Before))
-			return
+			return r, true
 		}
 	}
+	return loss, false
 }
 
 // warnOfLaterFlush says if the chosen flush may not be the last one. The keys that are restored now would then keep out newer values.

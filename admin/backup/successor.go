@@ -4,6 +4,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,7 +24,8 @@ func (c Choice) IsOf(server lineage.Position) bool {
 	return slices.ContainsFunc(c.shards, func(s shard) bool { return server.SameStream(lineage.Position{ID: s.ID}) })
 }
 
-// Choose returns the point for o.At, and gives the warnings that Restore would give about that choice.
+// Choose returns the point for o.At, for a restore that cannot be repeated. So where Restore would only warn that the newest point
+// comes after a loss of most keys, Choose asks for a time.
 func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {
 	x, err := r.open(ctx, o.Progress)
 	if err != nil {
@@ -34,7 +36,10 @@ func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {
 		return Choice{}, x.withReadablePoint(ctx, err, &o)
 	}
 	if o.At.IsZero() {
-		x.warnOfRestart(ctx, &o)
+		if loss, ok := x.lastLoss(ctx); ok {
+			return Choice{}, fmt.Errorf("master %s came back from a restart with only %d keys. Add --at %s for the last point before that, or --at %s for the newest",
+				loss.Master, *loss.KeysAfter, Format(loss.Before), formatMs(p.Time))
+		}
 	}
 	return Choice{time.UnixMilli(p.Time), time.UnixMilli(x.newestBatch().last), p.Shards}, nil
 }

@@ -73,6 +73,9 @@ func (r *run) agreeOnPlan() ([]step, error) {
 
 	r.say("\nThe plan for %s:\n%s", d.Name, describe(steps))
 	isNewSite := !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed })
+	if len(d.Lost) == 0 && isNewSite {
+		r.say("This creates an empty deployment. If you are replacing lost hosts and want their backup, first run: kvorum init %s %s --lost-site", d.Kind, r.Dir)
+	}
 	if len(d.Lost) > 0 && isNewSite {
 		r.say("If the lost machines %s came back, applications could write to two deployments.", strings.Join(d.Lost, ", "))
 		if err := r.confirm("Will they stay off?"); err != nil {
@@ -154,7 +157,8 @@ func (r *run) installOptions(t *target) []string {
 func (r *run) examine(t *target) (err error) {
 	t.State, err = t.Examine(r.installOptions(t)...)
 	if err == nil && t.TooOld && (!t.Installed || len(t.Files) > 0) {
-		err = errors.New("that package is older than kvorum apply, so it serves only for a rollback. Apply the other changes with this version first")
+		err = errors.New("that package is older than kvorum apply, so it serves only for a rollback. Apply the other changes with this version first, " +
+			"or use its own kvorum host install")
 	}
 	return err
 }

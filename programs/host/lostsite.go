@@ -85,7 +85,7 @@ func (s *session) checkNotLost() error {
 	if err != nil || !slices.Contains(s.lostHosts(), s.Host) || len(installed.lostHosts()) > 0 {
 		return nil
 	}
-	return fmt.Errorf("--lost-site has given up %s, but this machine still has its installation. Nothing was installed. Uninstall it first, "+
+	return fmt.Errorf("--lost-site has given up %s, but this machine still has its installation. Nothing was installed. Uninstall it first (docs/ops/production.md#uninstall), "+
 		"or if the site is not lost, delete \"lostSite\" from %s and repeat kvorum init without that option", s.Host, projectFile)
 }
 

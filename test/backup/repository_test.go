@@ -52,6 +52,9 @@ func TestRestartWithoutDataIsListed(t *testing.T) {
 	}
 	f.awaitPoint()
 	before := find(t, `(\S+) master \S+, 2 keys before, 0 keys after`, r.must("list"))
+	if _, err := (backup.Repository{Store: r.store}).Choose(t.Context(), backup.Restore{}); err == nil || !strings.Contains(err.Error(), "--at "+before) {
+		t.Errorf("a lost site would get the empty point: %v", err)
+	}
 	find(t, `Warning.*(`+before+`)`, r.must("restore", "--to", address(source)))
 	if keys := r.keysAt("--at", before); keys != "a b" {
 		t.Errorf("keys: %s", keys)
