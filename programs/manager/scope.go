@@ -20,6 +20,7 @@ type scope struct {
 }
 
 const (
+	reading   = "check, info, backup"
 	migrating = "reshard, rebalance, drain"
 	repairing = "fix, site promote"
 	// resuming are the commands for which --resume finishes slot migrations.
@@ -96,11 +97,10 @@ func (o *options) checkScopes(command string, given []givenOption) error {
 		if s.refused && !g.empty {
 			return fmt.Errorf("%s is an option of %s", g.word, s.commands)
 		}
-		warning := fmt.Sprintf("Warning: %s ignores %s, which is an option of %s.", command, g.word, s.commands)
-		if g.name == "simulate" {
-			o.Simulate = false // it would skip checks that a real migration needs
-			warning += " Use --dry-run to change nothing."
+		if g.name == "simulate" && (o.Resume || !isAmong(command, reading)) && !o.DryRun {
+			return fmt.Errorf("%s is an option of %s, and %s would make real changes. Use --dry-run", g.word, s.commands, command)
 		}
+		warning := fmt.Sprintf("Warning: %s ignores %s, which is an option of %s.", command, g.word, s.commands)
 		if !slices.Contains(o.warnings, warning) {
 			o.warnings = append(o.warnings, warning)
 		}

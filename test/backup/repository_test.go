@@ -14,6 +14,7 @@ import (
 	"kvorum/internal/child"
 	"kvorum/internal/s3mock"
 	"kvorum/internal/wait"
+	backupprogram "kvorum/programs/backup"
 	"kvorum/test/deploy"
 )
 
@@ -52,7 +53,9 @@ func TestRestartWithoutDataIsListed(t *testing.T) {
 	}
 	f.awaitPoint()
 	before := find(t, `(\S+) master \S+, 2 keys before, 0 keys after`, r.must("list"))
-	if _, err := (backup.Repository{Store: r.store}).Choose(t.Context(), backup.Restore{}); err == nil || !strings.Contains(err.Error(), "--at "+before) {
+	var newest backup.Restore
+	backupprogram.Show(&newest, t.Output())
+	if _, err := (backup.Repository{Store: r.store}).Choose(t.Context(), newest); err == nil || !strings.Contains(err.Error(), "--at "+before) {
 		t.Errorf("a lost site would get the empty point: %v", err)
 	}
 	find(t, `Warning.*(`+before+`)`, r.must("restore", "--to", address(source)))
