@@ -33,9 +33,6 @@ const (
 	// commandsPerStopMax is how many commands may run between two exclusive ones if the gate is to be a hot spot. Longer runs are
 	// worth executing in parallel.
 	commandsPerStopMax = 50
-
-	// turnNs is the time after which Serve ends a turn, so that a deep pipeline does not hold up the short ones of other loops.
-	turnNs = 2_000_000
 )
 
 // spotQueue is where loops wait for their turn at one hot spot.
@@ -46,8 +43,7 @@ type spotQueue struct {
 
 // spotTurn is a worker's turn at a hot spot, and finds the hot spot of the pipeline that it serves.
 type spotTurn struct {
-	held   *spotQueue // nil: the worker has no turn
-	endsAt int64      // ticks
+	held *spotQueue // nil: the worker has no turn
 
 	commands uint64          // of the session, before the pipeline
 	stops    uint64          // how often the pipeline has closed the gate
@@ -66,7 +62,6 @@ func (w *Worker) beginTurn(s *command.Session, inputBytes int) {
 	t.held = &w.e.hotSpots[s.HotSpot]
 	t.held.loops.Add(1)
 	t.held.mu.Lock()
-	t.endsAt = w.e.clock.Ticks() + w.e.clock.NsToTicks(turnNs)
 }
 
 // see takes note of the keys of a batch.
@@ -79,9 +74,6 @@ func (t *spotTurn) see(keys []keyspace.Key) {
 		t.spread = spot != t.shard
 	}
 }
-
-// isOver reports whether the worker has had a turn for long enough.
-func (t *spotTurn) isOver(nowTicks int64) bool { return t.held != nil && nowTicks >= t.endsAt }
 
 // release ends the worker's turn, if it has one, and reports whether another loop waits.
 func (t *spotTurn) release() (awaited bool) {

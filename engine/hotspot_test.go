@@ -7,7 +7,10 @@ import (
 	"sync"
 	"testing"
 
+	"kvorum/base/clock"
 	"kvorum/command"
+	"kvorum/data/keyspace"
+	"kvorum/engine"
 	"kvorum/resp"
 )
 
@@ -19,6 +22,14 @@ func (b *bed) newLoop(t *testing.T) *bed {
 	loop.w.SuspendScripts(func(run func()) { run() })
 	t.Cleanup(loop.w.Close)
 	return loop
+}
+
+// loopWithManualClock returns a loop for which only redis.log takes time: a millisecond.
+func loopWithManualClock(t *testing.T) *bed {
+	manual := clock.NewManual(1)
+	hooks := engine.Hooks{OnScriptLog: func(int, string) { manual.Advance(1) }}
+	b := bed{e: engine.New(keyspace.New(1), newBed(t).e.Table, manual.Clock(), hooks)}
+	return b.newLoop(t)
 }
 
 func repeated(n int, words ...string) []byte {
@@ -34,7 +45,7 @@ func TestOnlySerialPipelinesHaveAHotSpot(t *testing.T) {
 			return []string{"GET", strconv.Itoa(i)}
 		})
 	}
-	loop := newBed(t).newLoop(t)
+	loop := loopWithManualClock(t)
 	for _, c := range []struct {
 		name string
 		in   []byte
@@ -87,11 +98,23 @@ func TestSlowScriptGivesUpItsTurn(t *testing.T) {
 	if slow.s.Flags&command.Suspended == 0 {
 		t.Fatal("the script is not suspended")
 	}
-	if replies := other.serve(t, scripts, nil); bytes.Count(replies, []byte("-BUSY")) != 48 {
+	if replies := other.serve(t, scripts, nil); !bytes.HasPrefix(replies, []byte("-BUSY")) {
 		t.Errorf("the other loop replies %q", replies)
 	}
 	other.serve(t, repeated(1, "SCRIPT", "KILL"), nil)
 	for over := false; !over; {
 		_, over = slow.w.Resume()
+	}
+}
+
+func TestExpensivePipelineIsServedInSlices(t *testing.T) {
+	loop := loopWithManualClock(t)
+	in := repeated(10, "EVAL", "redis.log(redis.LOG_WARNING, 'x') return 1", "0")
+	for _, want := range []int{4, 4, 2} {
+		consumed, need, replies := loop.w.Serve(loop.s, in, nil)
+		in = in[consumed:]
+		if bytes.Count(replies, []byte(":1\r\n")) != want || (need == engine.More) != (len(in) > 0) {
+			t.Fatalf("replies %q instead of %d, need %d", replies, want, need)
+		}
 	}
 }

@@ -29,6 +29,7 @@ type Worker struct {
 	time     workerTime
 	calls    serveCalls
 	turn     spotTurn
+	yieldAt  int64 // ticks at which Serve returns
 	out      output
 	locks    lockSet
 	ctx      command.Ctx
@@ -229,7 +230,7 @@ func (w *Worker) adopt(s *Settings) {
 // the replies to out and returns it. consumed bytes of in are done with; need is
 // the total that the next request wants, counted from the first byte not
 // consumed, 0 when unknown. Serve returns early when the replies have grown
-// large, when its turn at a hot spot is over, when the session is to be closed, when a Task must run first, when a
+// large, when the client has had an event loop for serveNs, when the session is to be closed, when a Task must run first, when a
 // request waits for keys, when a script is suspended, or when CLIENT PAUSE or eviction postpones a
 // request, which is then not consumed.
 func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, replies []byte) {
@@ -241,6 +242,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	w.calls.all++
 	w.beginTurn(s, len(in))
 	w.begin()
+	w.limitServing()
 	dirty := w.totals.Dirty
 	s.LastSeen = w.ctx.Now
 	pinWait := s.PinWait // the first request waited for pinned keys and is tried again
@@ -292,7 +294,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 				break
 			}
 		}
-		if consumed < len(in) && (w.out.isFull() || w.turn.isOver(w.time.last)) {
+		if consumed < len(in) && w.mustYield() {
 			need = More
 			break
 		}
@@ -304,6 +306,24 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	w.endServe(s, pinWait, w.totals.Dirty != dirty)
 	return consumed, need, w.out.end()
 }
+
+// serveNs is for how long an event loop executes one client's pipeline before it serves others. That also bounds a turn at a hot spot.
+// A whole input buffer of cheap commands takes less, so their replies still wait for one fsync or commit.
+const serveNs = 4_000_000
+
+// limitServing starts the time of serveNs.
+func (w *Worker) limitServing() {
+	w.yieldAt = math.MaxInt64
+	if w.place.flag.Loop {
+		w.yieldAt = w.time.in(serveNs)
+	}
+}
+
+// mustYield reports whether Serve has to leave the rest of a pipeline to its next call.
+func (w *Worker) mustYield() bool { return w.out.isFull() || w.OutOfTime() }
+
+// OutOfTime reports whether Serve has used up serveNs.
+func (w *Worker) OutOfTime() bool { return w.time.last >= w.yieldAt }
 
 // endServe ends the last batch of Serve.
 func (w *Worker) endServe(s *command.Session, pinWait *keyspace.PinWait, wrote bool) {
@@ -330,7 +350,7 @@ func (w *Worker) run(s *command.Session, n int) int {
 	b := &w.batch
 	for i := range n {
 		b.running, w.out.replyAt = i, len(w.out.B)
-		if w.out.isFull() && i > 0 {
+		if w.mustYield() && i > 0 {
 			return i // others need not wait for all replies of a batch
 		}
 		req, spec, keys := b.request(i)

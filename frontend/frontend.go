@@ -189,7 +189,9 @@ type Client struct {
 	generation    uint32 // value of Safety.generation when the client's newest requests began, or its oldest muted write
 	mutedWrite    bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
-	waitUsec      int64  // how long the running long command had waited to begin, in microseconds; -1 without one
+	sliced        bool   // the rest of a pipeline waits for a later round
+	slicedUsec    uint32 // how long the pipeline had waited before this round; while sliced, minus the time of its last round
+	waitUsec      int32  // how long the running long command had waited to begin, in microseconds; -1 without one
 }
 
 // New makes a Frontend without an engine. It does nothing before Attach.

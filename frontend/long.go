@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"math"
+
 	"kvorum/base/clock"
 	"kvorum/command"
 	"kvorum/netloop"
@@ -49,7 +51,7 @@ func (cl *Client) taskIsBrief() bool {
 func (h handler) start(l *netloop.Loop, cl *Client) {
 	task, proto, class := cl.Task, cl.Proto, cl.class()
 	if u := cl.Unfinished; u != nil {
-		cl.waitUsec = waitUsec(cl.Conn, h.f.Clock.TicksToNs(u.Ticks)/clock.NsPerUs)
+		cl.waitUsec = int32(min(waitUsec(cl.Conn, h.f.Clock.TicksToNs(u.Ticks)/clock.NsPerUs), math.MaxInt32))
 	}
 	if cl.Dialogue == nil {
 		cl.Conn.Park()

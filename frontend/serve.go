@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"kvorum/base/clock"
 	"kvorum/command"
 	"kvorum/engine"
 	"kvorum/netloop"
@@ -135,7 +136,11 @@ func (cl *Client) readsSlowly() bool {
 func (state *loopState) execute(cl *Client, in []byte) (consumed, need int) {
 	l := state.loop
 	state.serving = cl
+	cl.beginSlice()
 	consumed, need, l.Out = state.worker.Serve(cl.Session, in, l.Out)
+	if need == engine.More && state.worker.OutOfTime() {
+		cl.endSlice()
+	}
 	if cl.Task != nil && cl.taskIsBrief() {
 		state.publish(l) // INFO shows what this loop has done so far
 		cl.Unfinished.Brief = true
@@ -149,6 +154,23 @@ func (state *loopState) execute(cl *Client, in []byte) (consumed, need int) {
 	}
 	state.serving = nil
 	return consumed, need
+}
+
+// endSlice leaves the rest of an expensive pipeline to a later round. It runs even if the client closes without reading.
+func (cl *Client) endSlice() {
+	cl.Conn.ServeAll()
+	cl.sliced = true
+	cl.slicedUsec -= uint32(cl.state.loop.Now / clock.NsPerUs) // wraps around until beginSlice
+}
+
+// beginSlice updates how long the requests have waited in earlier rounds, for the slow log.
+func (cl *Client) beginSlice() {
+	if !cl.sliced {
+		cl.slicedUsec = 0
+		return
+	}
+	cl.sliced = false
+	cl.slicedUsec += uint32(cl.state.loop.Now / clock.NsPerUs)
 }
 
 // countServed counts executed commands, the bytes of their requests and those of their replies.

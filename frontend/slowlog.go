@@ -92,11 +92,15 @@ func (l *Slowlog) trimLocked() {
 // moment when its loop heard of the client. For a long command this time was noted when it left
 // the loop.
 func waitUsec(c *netloop.Conn, tookUs int64) int64 {
-	if cl, ok := c.Data.(*Client); ok && cl.waitUsec >= 0 {
-		return cl.waitUsec
-	}
 	loop := c.Loop()
-	return max((loop.Server().Mono()-loop.Now)/clock.NsPerUs-tookUs, 0)
+	waited := (loop.Server().Mono()-loop.Now)/clock.NsPerUs - tookUs
+	if cl, ok := c.Data.(*Client); ok {
+		if cl.waitUsec >= 0 {
+			return int64(cl.waitUsec)
+		}
+		waited += int64(cl.slicedUsec)
+	}
+	return max(waited, 0)
 }
 
 // setMax changes the largest number of entries.
