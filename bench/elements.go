@@ -5,6 +5,8 @@ package main
 import (
 	"fmt"
 	"strings"
+
+	"kvorum/bench/launch"
 )
 
 // Commands that work on many elements of one value, so that the data structure counts and not the network.
@@ -68,11 +70,7 @@ func manyElements(r *run) {
 			const depth, keys = 10, 1_000_000_000
 			l := r.burst(s.srv, request(c.command), depth, keys)
 			l.Conns = 8
-
-			// rateAndCPU counts from the first reply on, by when a server may have executed most of these slow requests.
-			before := r.cpu(s.srv)
-			requests := r.send(l).Requests
-			return figures{cpuPerRequest(r.cpu(s.srv)-before, float64(requests))}
+			return r.rateAndCPU([]*launch.Server{s.srv}, l)[1:]
 		})
 	}
 }

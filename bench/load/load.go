@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"net"
 	"strconv"
-	"sync"
 	"time"
 
 	"kvorum/base/hist"
@@ -36,7 +35,7 @@ type Load struct {
 	User, Password string // for AUTH; empty for none
 
 	TLS     bool
-	Started func() // called at the first reply, when all connections are established; may be nil
+	Started func() // called before the first request, when all connections are established; may be nil
 }
 
 // beat is the time between two bursts of an open loop. The generator shares the processors with the server.
@@ -65,11 +64,8 @@ func (l *Load) Run(ctx context.Context) (*Result, error) {
 		Requests: int64(l.Total), Duration: l.Duration, WarmUp: l.WarmUp, Answered: r.Windows.Add,
 	}
 	if l.Started != nil {
-		started := sync.OnceFunc(l.Started)
-		run.Answered = func(sinceBegin, took time.Duration, count int) {
-			started()
-			r.Windows.Add(sinceBegin, took, count)
-		}
+		// Only a reply shows that the server has finished its part of a handshake.
+		run.Hello, run.Connected = [][]string{{"PING"}}, l.Started
 	}
 	over := make(chan struct{})
 	defer close(over)

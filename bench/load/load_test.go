@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -120,6 +121,23 @@ func TestLoadSendsEveryKeyOnce(t *testing.T) {
 	}
 	if len(f.keys) != n+1 || f.keys["key:000000000000"] != 1 || f.keys["key:000000010006"] != 1 {
 		t.Errorf("%d different keys, want %d", len(f.keys)-1, n)
+	}
+}
+
+// What a server does after Started is divided by all requests, so it must not have executed any of them by then.
+func TestStartedPrecedesAllRequests(t *testing.T) {
+	f := startFake(t, map[string]string{"PING": "+PONG\r\n", "GET": "$-1\r\n"})
+	var executed []int
+	l := &Load{Addr: f.addr, Conns: 4, Depth: 10, Total: 80, Request: []string{"GET", "a"}, Started: func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		executed = append(executed, f.keys["a"])
+	}}
+	if _, err := l.Run(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(executed, []int{0}) {
+		t.Errorf("requests executed at each call of Started: %v, want one call and none", executed)
 	}
 }
 

@@ -38,6 +38,8 @@ type Run struct {
 	// Beat is how long requests with a fixed rate may wait for others that become due: to send several at a time takes
 	// less of the processors. Their durations begin when they are written, not when they were due.
 	Beat time.Duration
+	// Connected is called once, when all connections have the replies to Hello, and before the first request; may be nil.
+	Connected func()
 	// Answered is called by the workers for count replies that took the same time and arrived at the same moment; may
 	// be nil. sinceBegin counts from Result.Began.
 	Answered func(sinceBegin, took time.Duration, count int)
@@ -98,6 +100,9 @@ func (r *Run) Do() (*Result, error) {
 			return nil, err
 		}
 		workers[i] = w
+	}
+	if r.Connected != nil {
+		r.Connected()
 	}
 	r.clock = time.Now()
 	errs, done := make([]error, threads), make(chan struct{})
