@@ -62,13 +62,7 @@ func addDefaults(names *[]laterDefault, list string) error {
 	return nil
 }
 
-func joinDefaults(names []laterDefault) string {
-	var words []string
-	for _, name := range names {
-		words = append(words, string(name))
-	}
-	return strings.Join(words, ", ")
-}
+func joinDefaults(names []laterDefault) string { return strings.Join(wordsOf(names), ", ") }
 
 // applyDefaults carries out --decline, --adopt and --adopt-defaults, and returns the offers that it has taken. The last option also
 // adopts those that only a later change, such as --sync, brings into effect.

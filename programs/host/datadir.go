@@ -61,12 +61,6 @@ func (s *session) dataDropIns() (list []systemFile) {
 	return list
 }
 
-// leavesDataOf reports whether this installation would make a service start empty, while its data are in another directory.
-func (s *session) leavesDataOf(installed manifest) bool {
-	former := &session{machine: s.machine, manifest: installed}
-	return former.dataDir() != s.dataDir() && former.hasRun(former.own()[0])
-}
-
 // makeOwned creates the directories that are missing, for the services' user.
 func makeOwned(user *owner, paths ...string) error {
 	for _, path := range paths {

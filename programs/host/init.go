@@ -55,6 +55,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	if err != nil {
 		return err
 	}
+	p.warnOfFixedSettings(out)
 	before := p.deployment
 	before.Hosts = slices.Clone(p.Hosts)
 	if err := p.apply(o); err != nil {
@@ -160,7 +161,7 @@ func writeDirectory(path string, fixed, editable []file, out io.Writer) (changed
 func openProject(dir directory, o *initOptions) (p *project, isNew bool, err error) {
 	p = &project{}
 	if err := dir.readJSON(projectFile, p); !errors.Is(err, fs.ErrNotExist) {
-		return p, false, cmp.Or(err, checkProjectKeys(dir), p.openHistory(dir))
+		return p, false, cmp.Or(err, checkProjectNames(dir), p.openHistory(dir))
 	}
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
@@ -185,6 +186,7 @@ func absolute(path string) string {
 
 // apply changes the project as the options say. Options that are not given keep their values.
 func (p *project) apply(o *initOptions) error {
+	p.takeBackConversion(o)
 	if err := cmp.Or(p.allowsWitness(o), p.allows(o)); err != nil {
 		return err
 	}
@@ -201,7 +203,7 @@ func (p *project) apply(o *initOptions) error {
 	all := p.Passwords
 	for _, password := range []string{all.Admin, all.App, all.Replication, all.Sentinel, all.Proxy, cmp.Or(all.Monitor, "unset")} {
 		if !passwordPattern.MatchString(password) {
-			return fmt.Errorf("the passwords in %s must consist of letters, digits and _.+/=-", projectFile)
+			return fmt.Errorf("the passwords in %s must consist of letters, digits and _.+/=-, and none may be missing", projectFile)
 		}
 	}
 	if p.Kind != clustered || p.Shards != 0 {
@@ -220,7 +222,7 @@ func (p *project) apply(o *initOptions) error {
 // allows refuses what installing new files host by host cannot change in a running deployment.
 func (p *project) allows(o *initOptions) error {
 	fixed := func(what string) error {
-		return fmt.Errorf("%s exists, and kvorum init cannot %s. If it is not installed yet, delete the directory and begin again", o.dir, what)
+		return fmt.Errorf("%s exists, and kvorum init cannot %s. If no host has been installed from it, delete the directory and begin again", o.dir, what)
 	}
 	hasSites := p.hasSites() || o.standbyHosts != nil
 	switch {

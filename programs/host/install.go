@@ -151,15 +151,37 @@ func (s *session) checkOccupant() error {
 	case installed.ID != s.ID || installed.Host != s.Host:
 		return fmt.Errorf("this machine is already the host %s of a deployment %s, and these files are from another kvorum init or for another host. "+
 			"See A lost directory, or Uninstall, in docs/ops/production.md", installed.Host, installed.Name)
-	case s.leavesDataOf(installed):
-		return fmt.Errorf("this host has its data in %s, and these files have the --data-dir %s. Correct dataDir in %s, and repeat kvorum init",
-			installed.dataDir(), s.dataDir(), projectFile)
+	default:
+		if err := s.checkFixedSettings(installed); err != nil {
+			return err
+		}
 	}
 	id, _ := directory{path: s.data("")}.read(s.idFile().Name) // without it, data are somebody else's
 	for _, own := range s.own() {
 		if s.hasRun(own) && id != s.idFile().Text {
 			return fmt.Errorf("%s has the data of another deployment or host. Move that directory away", s.data(own.instance))
 		}
+	}
+	return nil
+}
+
+// checkFixedSettings returns an error for a change that the installed host cannot follow. A data directory has the port in its name.
+// Somebody who has moved the data by hand, or has stopped the services for a change of TLS, is not refused.
+func (s *session) checkFixedSettings(installed manifest) error {
+	former := &session{machine: s.machine, manifest: installed}
+	hasData := former.hasRun(former.own()[0])
+	correct := func(key string, value any) string {
+		return fmt.Sprintf("Set %q in %s back to %#v, and repeat kvorum init", key, projectFile, value)
+	}
+	switch {
+	case former.dataDir() != s.dataDir() && hasData:
+		return fmt.Errorf("this host has its data in %s, and these files have the --data-dir %s. %s", former.dataDir(), s.dataDir(), correct("dataDir", former.dataDir()))
+	case former.Port != s.Port && hasData && former.own()[0].program == dataServer:
+		return fmt.Errorf("these files have the --port %d, so the servers would start without their data. %s", s.Port, correct("port", former.Port))
+	case former.TLS != s.TLS && slices.ContainsFunc(former.own(), s.active):
+		return fmt.Errorf("TLS cannot be turned on or off while the services run. %s", correct("tls", former.TLS))
+	case !former.hasWitness() && s.hasWitness():
+		return fmt.Errorf("the deployment has three data hosts by now, and cannot get a witness. Repeat kvorum init with %s in --hosts", s.Hosts[hostsMin-1].Name)
 	}
 	return nil
 }

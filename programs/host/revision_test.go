@@ -92,15 +92,34 @@ func TestEachFieldOfAProjectHasItsOptions(t *testing.T) {
 func TestErrorInTheProjectNamesItsLine(t *testing.T) {
 	dir := directory{path: t.TempDir()}
 	for content, line := range map[string]string{
-		"":                                     "line 1:",
-		"{\n\"name\": \"shop\n}":               "line 2:",
-		"{\r\n\"port\": 1,\r\n}\r\n":           "line 3:",
-		"{\n\n\n\"port\": \"6379\"\n\n\n}\n":   "line 4:",
-		"{\n\"comment\": 1,\n\"synch\": true}": `line 3: "synch" should probably be "sync"`,
+		"":                                           "line 1:",
+		"{\n\"name\": \"shop\n}":                     "line 2:",
+		"{\r\n\"port\": 1,\r\n}\r\n":                 "line 3:",
+		"{\n\n\n\"port\": \"6379\"\n\n\n}\n":         "line 4:",
+		"{\"hosts\": [{},\n{\"witnes\": true}]}":     `line 2: "witnes" should probably be "witness"`,
+		"{\"defaults\": [\"later\",\n\"aof-onyl\"]}": `line 2: "aof-onyl" should probably be "aof-only"`,
+		"{\n\"comment\": 1,\n\"synch\": true}":       `line 3: "synch" should probably be "sync"`,
 	} {
 		_, err := dir.write(file{projectFile, content})
 		must(t, err)
 		runInit(t, dir.path, "cluster", line)
+	}
+}
+
+func TestEditOfAFixedSettingGetsAWarning(t *testing.T) {
+	dir := directory{path: filepath.Join(t.TempDir(), "shop")}
+	runInit(t, dir.path, "sentinel --hosts a,b,c --maxmemory 20mb", "")
+	for _, c := range []struct{ old, edited, warning string }{
+		{`"port": 6379`, `"port": 7000`, `"port" in deployment.json has changed from 6379 to 7000`},
+		{`"tls": true`, `"tls": false`, `"tls" in deployment.json has changed from true to false`},
+		{"20mb", "30mb", ""},
+	} {
+		must(t, dir.copyTo(dir, []file{{Name: projectFile}}, c.old, c.edited))
+		var out strings.Builder
+		status := initWith(nil, []string{"sentinel", dir.path}, "", &out, &out)
+		if status != 0 || !strings.Contains(out.String(), c.warning) || strings.Contains(out.String(), "has changed from") != (c.warning != "") {
+			t.Errorf("%s: status %d, want %q in:\n%s", c.edited, status, c.warning, &out)
+		}
 	}
 }
 

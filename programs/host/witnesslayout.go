@@ -55,11 +55,22 @@ func (d *deployment) checkWitness() error {
 	return nil
 }
 
+// takeBackConversion lets --witness undo a kvorum init that has made the witness a data host. That works only until the files are
+// installed, which only the hosts can tell: see checkFixedSettings.
+func (p *project) takeBackConversion(o *initOptions) {
+	if len(p.Hosts) != hostsMin {
+		return
+	}
+	if last := &p.Hosts[hostsMin-1]; last.WasWitness && last.Name == o.witness {
+		last.Witness, last.WasWitness, last.Nodes = true, false, 0
+	}
+}
+
 // allowsWitness refuses the changes that a running deployment cannot make.
 func (p *project) allowsWitness(o *initOptions) error {
 	if !p.hasWitness() {
 		if o.witness != "" && len(p.Hosts) > 0 && p.Kind == monitored {
-			return fmt.Errorf("%s exists, and kvorum init cannot give it a witness. If it is not installed yet, delete the directory and begin again", o.dir)
+			return fmt.Errorf("%s exists, and kvorum init cannot give it a witness. If no host has been installed from it, delete the directory and begin again", o.dir)
 		}
 		return nil
 	}

@@ -35,7 +35,8 @@ func TestInitChangesADeploymentWithAWitness(t *testing.T) {
 		{"--hosts b,d,f", "exactly two", "b:y3 d:x3 c:z2"},
 		{"--witness e --remove c", "e joins", "b:y3 d:x3 e:z2"},
 		{"--hosts b,d,e", "e becomes a data host", "b:y3 d:x3 e:z3"},
-		{"--hosts b,d --witness e", "cannot give it a witness", "b:y3 d:x3 e:z3"},
+		{"--hosts b,e --witness d", "cannot give it a witness", "b:y3 d:x3 e:z3"},
+		{"--hosts b,d --witness e", "e:6380", "b:y3 d:x3 e:z2"},
 	} {
 		var out strings.Builder
 		initWith(nil, append([]string{"sentinel", dir}, strings.Fields(step.args)...), "", &out, &out)

@@ -85,6 +85,27 @@ func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
 	})
 }
 
+func TestApplyRefusesAnEditedPortOrTLS(t *testing.T) {
+	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
+		data := l.deployForChanges(kind)
+		path := l.Path("deployment.json")
+		for _, c := range []struct{ key, installed, edited string }{{`"port"`, "6379", "7000"}, {`"tls"`, "true", "false"}} {
+			original := l.readFile(path)
+			l.Must(os.WriteFile(path, []byte(strings.Replace(original, c.key+": "+c.installed, c.key+": "+c.edited, 1)), 0))
+			l.Init(kind)
+			_, err := l.Apply()
+			l.Must(mismatch(fmt.Sprint(err), "Set "+c.key+" in deployment.json back to "+c.installed+".*Nothing was changed"))
+
+			l.Must(os.WriteFile(path, []byte(original), 0))
+			l.Init(kind)
+			if out := l.converge(); !strings.Contains(out, "No server restarts") || strings.Contains(out, "Warning") {
+				l.Errorf("the undone edit of %s has left something:\n%s", c.key, out)
+			}
+		}
+		l.wantChanged(data)
+	})
+}
+
 func TestApplyStopsAtAPasswordThatTheServersLack(t *testing.T) {
 	long(t)
 	Run(t, func(l *Lab) {

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -76,6 +77,16 @@ func TestWitnessBecomesADataHost(t *testing.T) {
 	long(t)
 	runEach(t, witnessed, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
+		const takeBack = "sentinel --hosts a.test,b.test --witness c.test"
+		l.Init("sentinel " + threeHosts)
+		l.Init(takeBack)
+		l.Must(mismatch(l.converge(), "No server restarts"))
+		l.Await(l.health)
+
+		l.changeUnderWrites(data, threeHosts)
+		l.Init(takeBack)
+		_, err := l.Apply()
+		l.Must(mismatch(fmt.Sprint(err), "with c.test in --hosts.*Nothing was changed"))
 		l.changeUnderWrites(data, threeHosts)
 		if left := l.Services(Witness); len(left) > 0 || len(l.dataHosts()) != 3 {
 			l.T.Fatalf("the witnesses are %v, and the servers %v", left, l.Services(Server))
