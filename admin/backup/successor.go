@@ -24,6 +24,12 @@ func (c Choice) IsOf(server lineage.Position) bool {
 	return slices.ContainsFunc(c.shards, func(s shard) bool { return server.SameStream(lineage.Position{ID: s.ID}) })
 }
 
+// Exists reports whether a backup has ever run into the store. It is false if the store fails.
+func (r Repository) Exists(ctx context.Context) bool {
+	_, err := r.settings(ctx)
+	return err == nil
+}
+
 // Choose returns the point for o.At, for a restore that cannot be repeated. So where Restore would only warn that the newest point
 // comes after a loss of most keys, Choose asks for a time.
 func (r Repository) Choose(ctx context.Context, o Restore) (Choice, error) {

@@ -72,10 +72,10 @@ func (r *run) agreeOnPlan() ([]step, error) {
 	}
 
 	r.say("\nThe plan for %s:\n%s", d.Name, describe(steps))
-	isNewSite := !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed })
-	if len(d.Lost) == 0 && isNewSite {
-		r.say("This creates an empty deployment. If you are replacing lost hosts and want their backup, first run: kvorum init %s %s --lost-site", d.Kind, r.Dir)
+	if err := r.checkEmptyStart(steps); err != nil {
+		return nil, err
 	}
+	isNewSite := !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed })
 	if len(d.Lost) > 0 && isNewSite {
 		r.say("If the lost machines %s came back, applications could write to two deployments.", strings.Join(d.Lost, ", "))
 		if err := r.confirm("Will they stay off?"); err != nil {
@@ -83,6 +83,27 @@ func (r *run) agreeOnPlan() ([]step, error) {
 		}
 	}
 	return steps, r.confirm("Apply this plan?")
+}
+
+// checkEmptyStart looks for a forgotten --lost-site, if the plan creates an empty deployment. Applications would use that at once, and
+// its backup would put empty recovery points after the last good one.
+func (r *run) checkEmptyStart(steps []step) error {
+	d := r.deployment
+	exists := len(r.Skip) > 0 || slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed || t.HasData })
+	if exists || has(steps, restore) {
+		return nil
+	}
+	lostSite := fmt.Sprintf("kvorum init %s %s --lost-site", d.Kind, r.Dir)
+	for _, t := range r.listed {
+		if t.HasBackup && r.forceOption(t) == nil {
+			return fmt.Errorf("this would create an empty deployment, although its repository has a backup. To restore that, first run: %s\n"+
+				"To begin empty, give kvorum init --backup another repository, or add --force %s", lostSite, t.name)
+		}
+	}
+	if len(d.Lost) == 0 {
+		r.say("This creates an empty deployment. If you are replacing lost hosts and want their backup, first run: %s", lostSite)
+	}
+	return nil
 }
 
 func (r *run) confirm(question string) error {

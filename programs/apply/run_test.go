@@ -142,6 +142,29 @@ func TestNothingChangesBeforeAllAgree(t *testing.T) {
 	s.wantDone("a install, c install")
 }
 
+func TestNoEmptyDeploymentBeginsBesideABackup(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		a       host.Report
+		options Options
+		refused bool
+	}{
+		{name: "a forgotten --lost-site", refused: true},
+		{name: "forced", options: Options{Force: []string{"d"}}},
+		{name: "a replaced host", a: host.Report{Installed: true}},
+		{name: "a skipped host", options: Options{Skip: []string{"a"}}},
+		{name: "purged hosts", a: host.Report{HasData: true}},
+		{name: "a lost site", a: host.Report{Restore: true}},
+	} {
+		s := newSite(t)
+		s.hosts["a"].Report, s.hosts["b"].Report, s.hosts["d"].Report = c.a, host.Report{}, host.Report{HasBackup: true}
+		err := s.apply(c.options, "yes\n")
+		if (err != nil) != c.refused || (len(s.done) == 0) != c.refused || c.refused && !strings.Contains(err.Error(), "--lost-site") {
+			t.Errorf("%s: %v, after the steps %q", c.name, err, s.done)
+		}
+	}
+}
+
 func TestAnOlderPackageGetsNoFiles(t *testing.T) {
 	s := newSite(t)
 	a := s.hosts["a"]

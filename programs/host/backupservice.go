@@ -4,6 +4,7 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"slices"
 
 	"kvorum/admin/backup"
+	"kvorum/admin/backup/store"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	backupprogram "kvorum/programs/backup"
@@ -38,6 +40,17 @@ func (s *session) checkBackup(source directory) error {
 		return fmt.Errorf("%w. Nothing was installed. Edit %s/%s, and repeat kvorum init", err, s.Name, backupFile)
 	}
 	return nil
+}
+
+// repositoryExists reports whether the repository of --backup is in use already, as far as this host can tell.
+func (s *session) repositoryExists(source directory) bool {
+	objects, err := store.Open(s.Backup.location(s.root), backupVariables(source).Getenv)
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience/3)
+	defer cancel()
+	return backup.Repository{Store: objects}.Exists(ctx)
 }
 
 func (s *session) isFounded() bool {

@@ -18,6 +18,10 @@ type Report struct {
 	Installed bool `json:"installed"`
 	Masters   int  `json:"masters"` // those that a restart would fail over
 
+	// What a host that is not installed has from earlier times.
+	HasData   bool `json:"hasData,omitempty"`   // of this deployment, which outlive a purge
+	HasBackup bool `json:"hasBackup,omitempty"` // it is to run the backup, and the repository exists
+
 	// What kvorum host install would do.
 	Files      []string `json:"files,omitempty"`
 	Settings   []string `json:"settings,omitempty"`   // the changes in these files, for people
@@ -77,6 +81,7 @@ func (s *session) report(source directory, program string) (*Report, error) {
 	s.reportBackup(r)
 	s.reportMembers(r, &before.deployment)
 	if !r.Installed {
+		r.HasData, r.HasBackup = s.hasRun(s.own()[0]), s.Host == s.Backup.Host && s.repositoryExists(source)
 		return r, nil
 	}
 	r.AddsShards = s.Shards > before.Shards

@@ -130,9 +130,10 @@ func (s *session) lacksRestore() bool {
 // awaitsRestore reports whether kvorum host restore is due on this host, which need not be installed yet. It changes nothing.
 func (s *session) awaitsRestore() bool { return s.Host == s.Backup.Host && s.lacksRestore() }
 
-// announceRestore lets kvorum status know that a deployment which has just been founded lacks its data.
+// announceRestore lets kvorum status know that a deployment which has just been founded lacks its data. That needs all
+// servers, so it falls to the last host: data directories that have outlived a purge make the deployment count as founded sooner.
 func (s *session) announceRestore() error {
-	if !s.isFounded() {
+	if absent, _ := s.probeOthers(s.home()); len(absent) > 0 || !s.isFounded() {
 		return nil
 	}
 	s.advise("%s waits for its data, and has no backup until then. Run on %s: kvorum host restore", s.Name, s.Backup.Host)

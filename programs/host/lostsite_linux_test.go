@@ -1,6 +1,8 @@
 package host
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -37,6 +39,18 @@ func (f *fleet) expectBackupOn(want ...*fakeHost) {
 	}
 }
 
+// expectReport checks what a host that is not installed has from earlier times.
+func (h *fakeHost) expectReport(want Report) {
+	h.t.Helper()
+	var out bytes.Buffer
+	var have Report
+	must(h.t, Virtual{Root: string(h.root), Exec: h.exec}.Run([]string{"examine", h.source}, &out))
+	must(h.t, json.Unmarshal(out.Bytes(), &have))
+	if have.HasBackup != want.HasBackup || have.HasData != want.HasData {
+		h.t.Fatalf("have %s, want %+v", &out, want)
+	}
+}
+
 // The new hosts have the old names, so that no address tells the two deployments apart.
 func TestLostSiteIsRestoredOnce(t *testing.T) {
 	f := newFleet(t)
@@ -70,6 +84,10 @@ func TestLostSiteIsRestoredOnce(t *testing.T) {
 	for _, h := range slices.Backward(hosts) {
 		h.wipe()
 	}
+	c.expectReport(Report{})
+	mount()
+	c.expectReport(Report{HasBackup: true})
+	must(t, os.Remove(c.path("srv")))
 
 	must(t, installAtOnce(hosts))
 	a.awaitStatus(1, "kvorum host restore")

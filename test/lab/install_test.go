@@ -86,3 +86,23 @@ func TestEmptyFirstHostIsNoMasterWhileTheOthersAreDown(t *testing.T) {
 		a.expect(SentinelPort, "PUBLISH __sentinel__:hello x", "NOPERM")
 	})
 }
+
+// After an apply without --lost-site, kvorum advises to uninstall. That leaves the data directories.
+func TestPurgedHostsBecomeALostSiteOneAtATime(t *testing.T) {
+	Run(t, func(l *Lab) {
+		l.Deploy("sentinel --backup /srv/backup")
+		l.Init("sentinel --lost-site")
+		for _, h := range l.Hosts {
+			Kill(h.Services()...)
+			l.Must(os.RemoveAll(h.Path("etc/kvorum")))
+		}
+		for _, h := range l.Hosts {
+			state, err := login{h}.Examine()
+			if err != nil || !state.HasData {
+				l.Errorf("%s reports %+v, %v", h.Name, state, err)
+			}
+			l.Must(h.Install())
+		}
+		l.Hosts[0].awaitStatus(1, "kvorum host restore")
+	})
+}
