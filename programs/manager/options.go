@@ -299,8 +299,8 @@ func findOption(word string, sections []optionSection) *option {
 }
 
 // parse divides a command line into the command, its arguments and the options. Options may be anywhere.
-// The word --cluster before the command may be left out. Behind the command that call sends to the nodes, only
-// --dry-run and names that begin with --cluster- are options. After --help the error is usage.Shown, with the command.
+// The word --cluster before the command may be left out. Behind the command that call sends to the nodes, most
+// words are its arguments. After --help the error is usage.Shown, with the command.
 func parse(args []string) (command string, words []string, o *options, err error) {
 	o = &options{rebalance: admin.Rebalance{Threshold: admin.DefaultThreshold}, source: admin.Import{Databases: []int{0}}}
 	o.Yes = cmp.Or(os.Getenv("REDISCLI_CLUSTER_YES"), os.Getenv("VALKEYCLI_CLUSTER_YES")) == "1"
@@ -311,7 +311,10 @@ func parse(args []string) (command string, words []string, o *options, err error
 		if word == "--cluster" && command == "" {
 			continue
 		}
-		sent := command == "call" && len(words) > 1 && word != "--dry-run" && !strings.HasPrefix(word, "--cluster-")
+		sent := command == "call" && len(words) > 1 && !isOptionAnywhere(word)
+		if sent {
+			o.warnOfSentOption(word, sections)
+		}
 		if len(word) < 2 || word[0] != '-' || sent {
 			switch command {
 			case "":

@@ -108,6 +108,18 @@ func (o *options) checkScopes(command string, given []givenOption) error {
 	return nil
 }
 
+// isOptionAnywhere reports whether a word is an option even behind the command that call sends. Whoever asks for no changes must get none.
+func isOptionAnywhere(word string) bool {
+	return word == "--dry-run" || word == "--simulate" || strings.HasPrefix(word, "--cluster-")
+}
+
+// warnOfSentOption adds a warning if an argument of the command that call sends looks like an option of call.
+func (o *options) warnOfSentOption(word string, sections []optionSection) {
+	if row := findOption(word, sections); row != nil && strings.HasPrefix(word, "--") && o.uses("call", row.name()) {
+		o.warnings = append(o.warnings, fmt.Sprintf("Warning: %s is sent to the nodes as an argument. Options go before the command.", word))
+	}
+}
+
 // unknownOption returns the error for a word that names no option, with the one that was probably meant. Among equally close options it
 // prefers those of the command.
 func (o *options) unknownOption(command, word string) error {

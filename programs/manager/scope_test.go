@@ -34,6 +34,9 @@ func TestScopesOfOptions(t *testing.T) {
 		"check a:1 --pipeline 5 --resume":            "",
 		"info a:1 --yes --verbose --dry-run -a x":    "",
 		"call a:1 echo --slots":                      "",
+		"call a:1 lrange l -4 -6":                    "",
+		"call a:1 del k --only-masters":              "Warning: --only-masters is sent to the nodes as an argument. Options go before the command.\n",
+		"call a:1 del k --simulate":                  "--simulate is an option of rebalance, drain, spread, and call would make real changes. Use --dry-run",
 		"check a:1 --master-name shop":               "--master-name is an option of import",
 		"fix a:1 --async":                            "--async is an option of site promote",
 	} {
