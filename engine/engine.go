@@ -162,6 +162,7 @@ type Engine struct {
 	scriptsRead atomic.Bool                  // see CountScriptsAsReads
 	refusal     atomic.Pointer[string]       // error reply for refused commands: QuorumState.Refusal
 	view        atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
+	viewAlone   atomic.Pointer[cluster.View] // the last View of SetViewAlone
 	lease       atomic.Pointer[lease]        // see ServeUntil
 	observer    keyspace.Observer            // told of changes that no worker makes
 	long        longCommands

@@ -32,6 +32,7 @@ func (e *Engine) SetView(v *cluster.View) {
 func (e *Engine) SetViewAlone(v *cluster.View) {
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
+		e.viewAlone.Store(v)
 		e.viewChanged(old, v)
 	}
 }
@@ -178,10 +179,24 @@ func (r *routing) mayUseAnySlot(s *command.Session, spec *command.Spec, args [][
 	return spec.RunsScripts && !r.scripts.isConfined(spec, args)
 }
 
+// beginScript prepares for the commands of a script. Unless it is part of a transaction, this is the last moment at which the end of
+// the lease can stop it.
+func (r *routing) beginScript(s *command.Session, db *keyspace.DB, keys []keyspace.Key) {
+	if r.View != nil && s.Flags&command.InExec == 0 {
+		r.View = r.present()
+	}
+	r.BeginScript(db, keys)
+}
+
 // inScript returns the error of a command of a script that this node does not serve, "" if it does. oneSlot says that all
 // keys of the script must have the same slot.
+//
+// A script keeps its View, as a transaction does: an error here would leave half of its writes, which replicas would apply, too.
+// If the lease ends meanwhile, disown keeps the reply from the client.
 func (r *routing) inScript(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, oneSlot bool) string {
-	r.View = r.present() // an earlier command of the script may have changed it
+	if v := r.e.viewAlone.Load(); v != nil && isNewer(v, r.View) { // so it is from an earlier command of this script or transaction
+		r.View = r.present()
+	}
 	if spec.NamesChannels() {
 		r.keys = r.finder.appendSlotted(r.keys[:0], spec, args)
 		keys = r.keys

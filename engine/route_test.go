@@ -98,19 +98,48 @@ func TestNobodyBelievesLateWrites(t *testing.T) {
 		"a script, which looks again": {"STAND|EVAL redis.call('SET',KEYS[1],1) 1 a", 1000, false},
 	} {
 		hand := clock.NewManual(1_700_000_000_000)
-		stand := &command.Spec{Name: "stand", Arity: 1, AtOnce: true, Handler: func(ctx *command.Ctx) {
-			hand.Advance(c.ms)
-			ctx.W.OK()
-		}}
-		s := newLeased(t, hand, []*command.Spec{stand})
-		var in []byte
-		for request := range strings.SplitSeq(c.requests, "|") {
-			in = resp.AppendCommandStrings(in, strings.Fields(request)...)
-		}
-		if s.Serve(s.Session("main", 2), in); len(s.Disowned) > 0 != c.disowned {
+		s := newLeased(t, hand, []*command.Spec{standFor(hand, c.ms)})
+		if s.Serve(s.Session("main", 2), pipelineOf(c.requests)); len(s.Disowned) > 0 != c.disowned {
 			t.Errorf("%s: the client does not get the replies: %t", name, !c.disowned)
 		}
 	}
+}
+
+// The lease ends in the middle of a script or a transaction, as when the process stalls. Half of their writes would reach the replicas.
+func TestLeaseEndsNoScriptHalfWay(t *testing.T) {
+	const incr, stand = "redis.call('INCR',KEYS[1]);", "redis.call('STAND');"
+	for name, c := range map[string]struct{ requests, want string }{
+		"a script":                    {"EVAL " + incr + stand + incr + " 1 a", "2"},
+		"a script in a transaction":   {"MULTI|INCR a|STAND|EVAL " + incr + " 1 a|INCR a|EXEC", "3"},
+		"a script that has not begun": {"SET a 0|STAND|EVAL " + incr + incr + " 1 a", "0"},
+	} {
+		hand := clock.NewManual(1_700_000_000_000)
+		s := newLeased(t, hand, []*command.Spec{standFor(hand, 1000)})
+		s.Serve(s.Session("main", 2), pipelineOf(c.requests))
+		if len(s.Disowned) == 0 {
+			t.Errorf("%s: the client gets the replies", name)
+		}
+		s.Engine.ServeUntil(2000)
+		if have := s.Do("GET", "a"); have != "$1\r\n"+c.want+"\r\n" {
+			t.Errorf("%s: the counter is %q, want %s", name, have, c.want)
+		}
+	}
+}
+
+// standFor returns the command STAND, during which the process stands still.
+func standFor(hand *clock.Manual, ms int64) *command.Spec {
+	return &command.Spec{Name: "stand", Arity: 1, AtOnce: true, Handler: func(ctx *command.Ctx) {
+		hand.Advance(ms)
+		ctx.W.OK()
+	}}
+}
+
+// pipelineOf encodes requests that are separated by bars.
+func pipelineOf(requests string) (in []byte) {
+	for request := range strings.SplitSeq(requests, "|") {
+		in = resp.AppendCommandStrings(in, strings.Fields(request)...)
+	}
+	return in
 }
 
 // While keys of a slot are moving, a request gets the same replies as from redis-server 7.0.15: it is sent where its

@@ -107,7 +107,7 @@ func (sc *scripting) run(c *command.Ctx, name string, declared script.Flags, rea
 	db, proto, flags, last := s.DB, s.Proto, s.Flags, s.LastCmd
 	sc.begin(c, name, declared, readOnly, w.time.last)
 	sc.restAt = sc.began + sc.patience
-	w.route.BeginScript(db, c.Keys)
+	w.route.beginScript(s, db, c.Keys)
 	s.Flags |= command.InExec | command.InScript
 	c.World = aloneInWorld{sc.e}
 	readAt := w.time.stop()
