@@ -10,6 +10,7 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
+	"kvorum/resp"
 	"kvorum/rules/placement"
 )
 
@@ -197,7 +198,7 @@ func (s *session) copySharedEntries(from, to *node) {
 // copyFunctions gives a new master the functions that the cluster has. A replica gets them from its master.
 func (s *session) copyFunctions(from, to *node) error {
 	s.step(">>> Getting functions from cluster\n")
-	functions, err := from.do("FUNCTION", "DUMP")
+	functions, err := s.dumpFunctions(from)
 	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
 		s.step(">>> Failed retrieving Functions from the cluster, skip this step as Redis version do not support function command (error = '%s')\n", reply.Text)
 		return nil
@@ -216,4 +217,18 @@ func (s *session) copyFunctions(from, to *node) error {
 	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
 	_, err = to.do("FUNCTION", "RESTORE", string(functions.Str))
 	return err
+}
+
+// dumpFunctions asks first, and then the masters. An error reply says that the cluster has no such command for this user.
+//
+// COMPAT: add-node-functions: redis-cli takes any error for that, such as LOADING, and adds a master without the functions.
+func (s *session) dumpFunctions(first *node) (dump resp.Value, err error) {
+	withSlots := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == first || n.Slots.Len() == 0 })
+	for _, n := range append([]*node{first}, withSlots...) {
+		dump, err = n.do("FUNCTION", "DUMP")
+		if !client.IsReply(err) || client.IsReply(err, "ERR", "NOPERM") {
+			return dump, err
+		}
+	}
+	return dump, wire.Failf("No master can send the functions now (%s). The node was not added: repeat this command.", client.Reason(err))
 }
