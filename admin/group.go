@@ -79,18 +79,25 @@ func (ms *membership) checkCanLeave(n *node) error {
 		return nil
 	}
 	// The removal of a member that is away stops nothing now, so then those count that may come back.
-	replicas := -1 // the master is a member, too
+	replicas, away := -1, 0 // the master is a member, too
 	for _, m := range g.Members {
-		if m.ID != ms.member.ID && (!isAway(m) || isAway(ms.member)) {
+		switch {
+		case m.ID == ms.member.ID:
+		case isAway(m) && !isAway(ms.member):
+			away++
+		default:
 			replicas++
 		}
 	}
 	if replicas >= g.Needed {
 		return nil
 	}
-	return wire.Failf("Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. "+
-		"First add a replica with add-node --replica --master-id %s and let it catch up, or lower min-sync-replicas on the master.",
-		n.address(), g.master.address(), replicas, g.Needed, g.master.ID)
+	advice := "First add a replica with add-node --replica --master-id " + g.master.ID + " and let it catch up, or lower min-sync-replicas on the master."
+	if replicas+away >= g.Needed {
+		advice += " If the members that are away come back, as after a failover, just run this command again."
+	}
+	return wire.Failf("Without %s the master %s would have %d working replicas, and min-sync-replicas is %d: it would refuse all writes. %s",
+		n.address(), g.master.address(), replicas, g.Needed, advice)
 }
 
 // awaitLeft waits until the group no longer lists the member. Until then elections need its answer.

@@ -3,10 +3,14 @@
 package lab
 
 import (
+	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 )
+
+// kvorum cluster add-node and del-node while a shard lacks members.
 
 // A master that has lost its replicas refuses FUNCTION DUMP, as one without that command does.
 func TestNewMasterGetsTheFunctionsWhileAShardCannotServe(t *testing.T) {
@@ -33,5 +37,19 @@ func TestNewMasterGetsTheFunctionsWhileAShardCannotServe(t *testing.T) {
 		})
 		l.mustTool("cluster add-node %s %s", added.address(), masters[0].address())
 		l.Must(mismatch(flatten(added.Must("FUNCTION", "LIST")), "price"))
+	})
+}
+
+func TestDelNodeAdvisesToAwaitAMemberThatIsAway(t *testing.T) {
+	Run(t, func(l *Lab) {
+		masters, replicas := l.form("ADE BDE CDE", "min-sync-replicas 1", "appendonly yes")
+		delNode := fmt.Sprint("cluster del-node ", masters[0].address(), " ", replicas[0].id())
+
+		Kill(replicas[1])
+		l.until("the master misses the member", func() bool { return strings.Contains(masters[0].ask("INFO replication"), "state=away") })
+		l.wantTool(1, "would refuse all writes.*run this command again", "%s", delNode)
+		replicas[1].Start()
+		l.Await(l.Settled)
+		l.mustTool("%s", delNode)
 	})
 }
