@@ -30,6 +30,7 @@ type Config struct {
 	DisklessSync  bool   // send snapshots while they are being made
 	DisklessDelay int64  // wait so long for more replicas before a snapshot begins
 	DisklessMax   int    // so many waiting replicas end this wait, 0: no number does
+	MinReplicas   int    // min-replicas-to-write: with fewer, there is no such wait
 	PingPeriod    int64  // between PINGs in the stream
 	Timeout       int64  // a silent master or replica is given up
 	BacklogTTL    int64  // keep the stream so long after the last replica has left, 0: for ever

@@ -442,6 +442,20 @@ func TestMasterServesReplicas(t *testing.T) {
 	}
 }
 
+// After a failover, the other replica may need a full resync, and min-replicas-to-write refuses writes until it has had it.
+func TestSnapshotIsNotDelayedWhileWritesNeedTheReplica(t *testing.T) {
+	cfg := config()
+	cfg.DisklessDelay, cfg.MinReplicas = 1000, 1
+	b := newBench(t, cfg)
+	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
+	id, _, _ := b.m.History()
+	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
+	b.step(repl.SnapshotEnded{Snapshot: 1, OK: true}, "FreeSnapshot{Snapshot:1}")
+	b.step(repl.PayloadSent{Peer: 1})
+	b.step(repl.Ack{Peer: 1, Synced: -1}, "AcksChanged{}", "Stream{Peer:1 From:0}")
+	b.psync(2, "?", -1, "") // writes are accepted now, so this one waits for more
+}
+
 // The cut of a snapshot lies between its order and SnapshotBegun, so also one that has not begun may be too old.
 func TestFreshReplicaWaitsForASnapshotThatIsOrderedAfterIt(t *testing.T) {
 	b := newBench(t, config())

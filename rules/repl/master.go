@@ -308,8 +308,11 @@ func (side *masterSide) mayWait() bool {
 	if !side.m.cfg.DisklessSync || side.m.cfg.DisklessDelay == 0 || side.m.bound.on { // writes may wait for this replica
 		return false
 	}
-	waiting, oldest := 0, side.m.now
+	waiting, online, oldest := 0, 0, side.m.now
 	for _, p := range side.peers {
+		if p.counts() {
+			online++
+		}
 		if p.State != PeerWaiting {
 			continue
 		}
@@ -318,6 +321,9 @@ func (side *masterSide) mayWait() bool {
 		}
 		waiting++
 		oldest = min(oldest, p.since)
+	}
+	if online < side.m.cfg.MinReplicas { // COMPAT: repl-delay: Redis refuses writes for the whole delay, too.
+		return false
 	}
 	return side.m.now-oldest < side.m.cfg.DisklessDelay && (side.m.cfg.DisklessMax == 0 || waiting < side.m.cfg.DisklessMax)
 }
