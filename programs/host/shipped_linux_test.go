@@ -51,7 +51,8 @@ func liveThrough(t *testing.T, args string) {
 
 	must(t, f.masterHost().run("restart"))
 	f.write()
-	must(t, a.tool("shared status %s", a.seeds()[0]))
+	// A node that has started before its neighbor reports the refused connection until its next exchange.
+	must(t, eventually(func() error { return a.tool("shared status %s", a.seeds()[0]) }))
 	f.restore(repository)
 	a.awaitStatus(0, "[OK]")
 }
