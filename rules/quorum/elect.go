@@ -44,6 +44,7 @@ type campaign struct {
 	source   *voter // member whose data are being fetched
 	progress fetchProgress
 	wayUntil int64  // see givesWay
+	rival    Epoch  // see noteRival
 	told     bool   // the log says that too few members answer
 	toldWait string // the members for which the log says that the group waits
 
@@ -233,6 +234,22 @@ func (c *campaign) take(m *Machine, e *Answered) {
 	v.answer, v.heardAt = &a, m.now
 	if a.Group.compare(&c.group) > 0 {
 		c.group = a.Group
+	}
+	c.noteRival(m, &a)
+}
+
+// noteRival has the survey ask the silent members again when a witness first tells of another server's election. Only they can say
+// whether it was won, and their silence so far may belong to an outage that has just ended.
+func (c *campaign) noteRival(m *Machine, a *Message) {
+	isNews := a.Promise.compare(m.state.Promise) > 0 && a.Promise.compare(c.rival) > 0
+	if !isNews || a.Standing != Witnesses || c.stage != preVoting || !c.defersToLeader {
+		return
+	}
+	c.rival = a.Promise
+	for i := range c.voters {
+		if v := &c.voters[i]; v.answer == nil && v.reason != "" {
+			*v = voter{id: v.id, at: v.at}
+		}
 	}
 }
 

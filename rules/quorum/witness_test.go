@@ -252,6 +252,24 @@ func TestWinnerMarksASilentMasterWithoutAnotherWait(t *testing.T) {
 	}
 }
 
+// The former master hears the witness first, while its request to the winner is still lost in the outage.
+func TestReturningMasterDoesNotDeposeTheWinner(t *testing.T) {
+	for phase := int64(0); phase < silenceMs; phase += 50 {
+		w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
+		former, winner := w.servers[0], w.servers[1]
+		w.isolate(former)
+		w.runUntil(4*silenceMs+phase, nil)
+		w.order(winner, Lead{})
+		w.runUntil(orderMs, func() bool { return winner.m.leading != nil })
+		epoch := winner.disk.Term.Epoch
+
+		clear(w.cut)
+		if !w.runUntil(10_000, func() bool { return w.inSync() == winner }) || winner.disk.Term.Epoch != epoch {
+			t.Errorf("after %d ms more of the outage, epoch %v has given way to %v. %s", phase, epoch, winner.disk.Promise, w.fault)
+		}
+	}
+}
+
 func TestMarkedReplicaNeedsASalvage(t *testing.T) {
 	w := witnessWorld(newTimeline(t, 1, 0, 0), restartWaitMs)
 	master, replica := w.servers[0], w.servers[1]
