@@ -634,6 +634,8 @@ func (c *Conn) sysInWrite() int { return 0 }
 
 func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.SendQueue(c.fd) }
 
+func (c *Conn) sysRetransmissions() int { return sock.Retransmits(c.fd) }
+
 // sysAwaitWritable has the output queue written when the socket takes more.
 func (c *Conn) sysAwaitWritable() { c.arm(c.armed | evOut) }
 

@@ -500,6 +500,8 @@ func (c *Conn) sysFD() int {
 
 func (c *Conn) sysUnacknowledged() (bytes int, known bool) { return sock.Unacknowledged(c.socket) }
 
+func (c *Conn) sysRetransmissions() int { return sock.Retransmissions(c.socket) }
+
 func (c *Conn) sysNoDelay(on bool) {
 	if tcp, ok := c.socket.(*net.TCPConn); ok {
 		_ = tcp.SetNoDelay(on) // fails if the peer is gone

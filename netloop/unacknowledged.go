@@ -6,3 +6,11 @@ func (c *Conn) Delivered() bool {
 	bytes, known := c.sysUnacknowledged()
 	return known && bytes == 0 && c.PendingOut() == 0 && !c.Closing()
 }
+
+// Retransmissions returns how often in a row TCP has repeated output of c without an answer; 0 if that is not known. That costs a system call.
+func (c *Conn) Retransmissions() int {
+	if c.Closing() {
+		return 0
+	}
+	return c.sysRetransmissions()
+}

@@ -28,3 +28,6 @@ func result(n int, err error) int {
 
 // SendQueue is Unacknowledged for a descriptor. Only Linux is asked.
 func SendQueue(int32) (bytes int, known bool) { return 0, false }
+
+// Retransmits is Retransmissions for a descriptor. Only Linux is asked.
+func Retransmits(int32) int { return 0 }

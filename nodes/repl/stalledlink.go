@@ -2,9 +2,9 @@ package repl
 
 import (
 	"context"
-	"net"
 
 	"kvorum/base/lineage"
+	"kvorum/netloop/sock"
 	rules "kvorum/rules/repl"
 )
 
@@ -17,10 +17,7 @@ import (
 
 const (
 	stallCheckMs = 500 // least time between two checks of a link
-
-	// Retransmissions in a row.
-	stalledMin   = 2
-	backedOffMin = 3 // the next one is over a second away, and mere packet loss is unlikely
+	stalledMin   = 2   // retransmissions in a row
 )
 
 // stallWatch is what checkStalledLink remembers of a link.
@@ -33,7 +30,7 @@ type stallWatch struct {
 // note reports whether TCP has backed off, and nothing has arrived since. Each direction has its own timer, so the master's may still be
 // waiting when the replica's retransmission has got through.
 func (w *stallWatch) note(repeats int, received uint64) bool {
-	w.backedOff = repeats >= backedOffMin || w.backedOff && received == w.received
+	w.backedOff = repeats >= sock.BackedOff || w.backedOff && received == w.received
 	w.received = received
 	return w.backedOff
 }
@@ -46,7 +43,7 @@ func (r *Node) checkStalledLink() {
 		return
 	}
 	link.stall.checkedAt = now
-	repeats, received := retransmissions(link.conn), link.netIn.Load()
+	repeats, received := sock.Retransmissions(link.conn), link.netIn.Load()
 	backedOff := link.stall.note(repeats, received)
 	if repeats < stalledMin && !backedOff {
 		return
@@ -60,7 +57,7 @@ func (r *Node) checkStalledLink() {
 		defer cancel()
 		a, info, err := r.examinePeer(ctx, master)
 		stillSilent := link.netIn.Load() == received
-		holdsUp := repeats >= backedOffMin || a.Position.Offset > own.Offset // acknowledgements, or the stream
+		holdsUp := repeats >= sock.BackedOff || a.Position.Offset > own.Offset // acknowledgements, or the stream
 		resumable := info.Backlog.Active && info.Backlog.FirstByte <= own.Offset+1
 		switch {
 		case err != nil || !a.Position.Known() || r.link.Load() != link:
@@ -72,17 +69,4 @@ func (r *Node) checkStalledLink() {
 			link.CloseLink()
 		}
 	})
-}
-
-// retransmissions returns how often TCP has repeated a segment without an answer. A connection that is no socket may have a method for that.
-func retransmissions(conn net.Conn) int {
-	switch c := conn.(type) {
-	case *net.TCPConn:
-		return socketRetransmissions(c)
-	case interface{ NetConn() net.Conn }: // TLS
-		return retransmissions(c.NetConn())
-	case interface{ Retransmissions() int }:
-		return c.Retransmissions()
-	}
-	return 0
 }

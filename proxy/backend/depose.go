@@ -6,12 +6,16 @@ import (
 	"slices"
 	"time"
 
+	"kvorum/netloop/sock"
 	"kvorum/proxy/timer"
 )
 
 // A server that has left the layout may still owe replies. Ending its connections makes these writes ambiguous, and waiting holds their
 // clients up. A master that has yielded for its disk answers when it has been demoted and its successor has confirmed the writes, which
 // takes no fixed time. So the proxy waits as long as the server answers PING on another connection. A silent or busy one does not.
+//
+// That says nothing about a connection that TCP has backed off during an outage: its requests are still on their way, and the server
+// holds no replies back. Such a connection gets only the grace period.
 
 const (
 	// DeposedGrace is how long a former master has for its last replies, or for a first sign of life.
@@ -76,7 +80,7 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 		case k.state != ready:
 			late = (first || last) && (!k.Idle() || len(k.waiters) > 0)
 		case k.Idle():
-		case last || k.blocks:
+		case last || k.blocks || k.backedOff():
 			late = now-max(k.Since(), d.since) >= int64(DeposedGrace)
 		case !k.Kind.Replica:
 			owing = k
@@ -86,6 +90,14 @@ func (d *deposal) endLate(now int64) (owing *Conn) {
 		}
 	}
 	return owing
+}
+
+// backedOff reports whether the requests of a connection that is ready wait for a distant retransmission.
+func (k *Conn) backedOff() bool {
+	if k.shared != nil {
+		return sock.Retransmissions(k.shared.member.Conn()) >= sock.BackedOff
+	}
+	return k.socket.Retransmissions() >= sock.BackedOff
 }
 
 // ping asks for a sign of life, unless a PING is under way, or the pool has no failovers.

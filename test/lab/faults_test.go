@@ -98,6 +98,17 @@ func slowCommand(t *trial) {
 
 func silence(t *trial) { t.during(t.victim.Host.SetSilent) }
 
+// silenceUntilFailover ends at the worst moment: the former master answers on new connections, while TCP has backed off on the old ones.
+func silenceUntilFailover(t *trial) {
+	replicas := filter(t.ownShard().members, func(s *Service) bool { return s != t.master })
+	t.victim.Host.SetSilent(true)
+	for len(filter(replicas, (*Service).IsMaster)) == 0 && time.Since(t.began) < patience {
+		time.Sleep(5 * ms)
+	}
+	t.victim.Host.SetSilent(false)
+	t.duration = time.Since(t.began)
+}
+
 // cutOneLink spares the hosts of the master and the bystander, between which the proxy port needs its link.
 func cutOneLink(t *trial) {
 	other := t.bystander

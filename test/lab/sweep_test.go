@@ -65,6 +65,7 @@ var faults = []fault{
 	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
 	{"slow command", slowCommand, servers, busy, freezes | mutes},
 	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes},
+	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant},
 	{"one cut link", cutOneLink, anyHost, harmless, cutsOff | needsNoFailover},
 	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
 	{"stalled disk", stallDisks, anyHost, diskFailed, wholeHost},
