@@ -58,7 +58,7 @@ func proxySpeed(r *run) {
 	}
 	compare("MGET of 100 keys over four backends", r.startProxies(backends[1:]), request("MGET"+strings.Repeat(" key:#", 100)), 1)
 	r.compare("20 000 requests/s", longBursts, sides, func(s *side) figures { return r.probeP99(s.srv) })
-	r.unreadReply(against(sides, sides[0].asBaseline("no such client")), backends[0])
+	r.unreadReply(sides[:len(sides)-1], backends[0]) // without twemproxy
 
 	sides = r.prepare(r.kvorumAnd(r.kvorum("a fixed pool")), func(s *side) {
 		if s.role == baseline {
@@ -73,15 +73,12 @@ func proxySpeed(r *run) {
 	}
 }
 
-// unreadReply measures proxies at which a large reply waits for its client. The last side has no such client.
+// unreadReply measures proxies at which a large reply waits for its client.
 func (r *run) unreadReply(sides []*side, backend *launch.Server) {
 	const title = "a client leaves a 100 MB reply unread"
 	size := r.size(100_000_000)
 	r.do(backend, "SETRANGE", "large", fmt.Sprint(size-1), "x")
 	measure := func(s *side) figures {
-		if s.role == baseline {
-			return r.probeP99(s.srv)
-		}
 		conn := r.dial(s.srv).Conn
 		r.check(conn.Send(resp.AppendCommandStrings(nil, "GET", "large")))
 		head, err := conn.Line()
@@ -92,7 +89,7 @@ func (r *run) unreadReply(sides []*side, backend *launch.Server) {
 		r.check(err)
 		return seen
 	}
-	r.compare(title, once, sides[:len(sides)-1], func(s *side) figures {
+	r.compare(title, once, sides, func(s *side) figures {
 		return figures{cost("extra memory", r.peakGrowth(s.srv, func() { measure(s) })/1e6, "MB")}
 	})
 	r.compare(title, bursts, sides, measure) // one hiccup of the machine decides the p99 of a round
