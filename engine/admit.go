@@ -145,6 +145,10 @@ var admissionRules = [...]admissionRule{
 	// A recovering master is a replica for a while, which its clients are not to see.
 	{starting, recovering, facts(frozen) | heldByPause, fromSubscriber, mustWait},
 
+	// Whoever has seen role:master gets no error of a replica. Messages pass: a Sentinel's PING would wait behind its PUBLISH.
+	{starting, promoted, facts(replica) | heldByPause, publishes | fromSubscriber, mustWait},
+	{starting, promoted, facts(stale) | usesData, allowsStale | staleInGroup | fromSubscriber, mustWait},
+
 	// During a FAILOVER the new master may still be a replica.
 	{starting, halted, facts(replica) | redirectable | heldByPause, 0, mustWait},
 	{starting, replica, redirectable, 0, rejectRedirect},

@@ -34,6 +34,7 @@ const (
 	fenced                          // commands with data are refused: see SetFenced
 	diskStalled                     // the PING of a Sentinel is refused
 	witness                         // commands with data, and those of replication, are refused
+	promoted                        // what only a replica would refuse is postponed: see SetPromoted
 
 	noQuorum = undecided | unconfirmed | quorumLost
 	paused   = pausedWrites | pausedAll
@@ -83,17 +84,33 @@ func (e *Engine) HoldReads(on bool) (released bool) {
 		e.unusual.Or(outdated)
 		return false
 	}
-	released = e.unusual.Load()&outdated != 0 && e.unusual.And(^outdated)&outdated != 0
-	if released {
-		e.KS.Pins.Recheck()
-	}
-	return released
+	return e.release(outdated)
 }
 
 // Thaw ends Freeze, FreezeAsMaster and HoldReads. Postponed requests have to be served again.
 func (e *Engine) Thaw() {
 	e.unusual.And(^(frozen | recovering | outdated))
 	e.KS.Pins.Recheck()
+}
+
+// SetPromoted says that clients can see this replica as a master, although SetRole still waits for long commands. Commands that a
+// replica refuses are postponed meanwhile. It reports whether postponed requests have to be served again. It does not wait, and any
+// goroutine may call it.
+func (e *Engine) SetPromoted(on bool) (released bool) {
+	if on {
+		e.unusual.Or(promoted)
+		return false
+	}
+	return e.release(promoted)
+}
+
+// release ends a state in which commands are postponed, and reports whether it was in force.
+func (e *Engine) release(state uint32) (released bool) {
+	released = e.unusual.Load()&state != 0 && e.unusual.And(^state)&state != 0
+	if released {
+		e.KS.Pins.Recheck()
+	}
+	return released
 }
 
 // SetFenced has the commands of a fenced cluster node refused, also those without keys, or ends this. Any goroutine may call it.

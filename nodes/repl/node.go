@@ -443,6 +443,9 @@ func (r *Node) holdOutdatedReads() {
 // ResumeWrites implements driver.Node.
 func (r *Node) ResumeWrites() { r.opts.ResumeWrites() }
 
+// Promoting implements driver.Node.
+func (r *Node) Promoting() { r.eng.SetPromoted(true) }
+
 // RoleChanged implements driver.Node.
 func (r *Node) RoleChanged(isReplica bool) {
 	if !isReplica {
@@ -458,8 +461,11 @@ func (r *Node) RoleChanged(isReplica bool) {
 	r.NoteRole()
 	if isReplica {
 		r.front.UnblockAll()
-	} else {
-		r.group.Promoted()
+		return
+	}
+	r.group.Promoted()
+	if r.eng.SetPromoted(false) {
+		r.front.ResumeAll()
 	}
 }
 

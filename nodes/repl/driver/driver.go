@@ -113,6 +113,9 @@ type Node interface {
 
 	PauseWrites()
 	ResumeWrites()
+	// Promoting announces RoleChanged(false) before Ask can show the new role. The goroutine that has changed the machine calls it with
+	// the driver's mutex held, so it must not wait or call the driver.
+	Promoting()
 	RoleChanged(replica bool)
 	AskToLead(host string, port int)
 }
@@ -156,7 +159,12 @@ type world struct{ *Driver }
 func (w world) Sight() repl.View { return w.view }
 
 // Do implements driver.World: it leaves the action to run.
-func (w world) Do(a repl.Action) { w.todo = append(w.todo, a) }
+func (w world) Do(a repl.Action) {
+	if change, ok := a.(repl.RoleChanged); ok && !change.Replica {
+		w.node.Promoting()
+	}
+	w.todo = append(w.todo, a)
+}
 
 // Write implements driver.World. Nobody calls it, because the machine has no state of its own on disk.
 func (w world) Write() {}

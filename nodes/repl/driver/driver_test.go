@@ -40,6 +40,7 @@ func (n *node) Refresh()                    {}
 func (n *node) NowMs() int64                { return 0 } // no time passes, so nothing times out
 func (n *node) Log(logx.Level, string)      {}
 func (n *node) MarkHistory(string)          {}
+func (n *node) Promoting()                  {}
 func (n *node) RoleChanged(bool)            {}
 func (n *node) KeepStream()                 {}
 func (n *node) Fit(context.Context, func()) {}
