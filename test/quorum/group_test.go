@@ -126,6 +126,17 @@ func (m *member) send(requests ...string) conn {
 	return conn{c, m.t}.send(requests...)
 }
 
+// queue begins a transaction on a new connection, and reads the replies before EXEC. In one pipeline with EXEC they would be held with
+// its reply or sent before it, depending on whether the server's time slice ends in between.
+func (m *member) queue(requests ...string) conn {
+	m.t.Helper()
+	c := m.send("MULTI").want("OK")
+	for _, r := range requests {
+		c.send(r).want("QUEUED")
+	}
+	return c
+}
+
 func (c conn) send(requests ...string) conn {
 	var b []byte
 	for _, r := range requests {

@@ -19,12 +19,15 @@ import (
 	"kvorum/internal/wait"
 )
 
-// awaitCalls waits until a server has executed a command so many times.
+// hasCalls reports whether a server has executed a command so many times.
+func (m *member) hasCalls(name, count string) bool {
+	return strings.HasPrefix(client.ParseInfo(m.ask("INFO commandstats"))["cmdstat_"+name], "calls="+count+",")
+}
+
+// awaitCalls waits until hasCalls.
 func (m *member) awaitCalls(name, count string) {
 	m.t.Helper()
-	wait.For(m.t, name+" has been executed", func() bool {
-		return strings.HasPrefix(client.ParseInfo(m.ask("INFO commandstats"))["cmdstat_"+name], "calls="+count+",")
-	}, m.explain)
+	wait.For(m.t, name+" has been executed", func() bool { return m.hasCalls(name, count) }, m.explain)
 }
 
 func (m *member) awaitBlocked(count string) {
@@ -46,7 +49,7 @@ func TestNothingIsShownBeforeItIsSafe(t *testing.T) {
 	m.must(g[1].Pause())
 	m.must(g[2].Pause())
 
-	writer := m.send("MULTI", "PUBLISH news hello", "SET x 1", "SET cached 1", "RPUSH list a", "EXEC")
+	writer := m.queue("PUBLISH news hello", "SET x 1", "SET cached 1", "RPUSH list a").send("EXEC")
 	m.awaitCalls("exec", "1")
 	reader, loser, script := m.send("GET x"), m.send("SETNX x 2"), m.send("EVAL return(redis.call('get','x')) 0")
 	m.awaitCalls("setnx", "1")
@@ -61,7 +64,7 @@ func TestNothingIsShownBeforeItIsSafe(t *testing.T) {
 	}
 
 	m.must(g[1].Resume())
-	writer.want("OK", "QUEUED", "QUEUED", "QUEUED", "QUEUED", "1 OK OK 1")
+	writer.want("1 OK OK 1")
 	reader.want("1")
 	loser.want("0")
 	script.want("1")
@@ -97,13 +100,17 @@ func TestMasterWithoutReplicasRefusesInWords(t *testing.T) {
 	m.awaitBlocked("1")
 	m.must(g[1].Pause())
 	m.must(g[2].Pause())
-	writer := m.send("SET x 1", "GET x")
-	m.awaitCalls("get", "1")
-	reader, script := m.send("GET x"), m.send("MULTI", "GET x", "EVAL redis.call('incr','y') 0", "EXEC")
-	m.awaitCalls("get", "3")
+	writer := m.send("SET x 1", "STRLEN x")
+	m.awaitCalls("set", "1")
+	reader, script := m.send("GET x"), m.queue("GET x", "EVAL redis.call('incr','y') 0").send("EXEC")
+	m.awaitCalls("get", "2")
 	m.awaitCalls("exec", "1")
 	m.want("CONFIG SET min-sync-timeout 100", "OK")
-	writer.want("-UNCONFIRMED ", "-UNCONFIRMED ", "EOF")
+	// Each executed request gets an error. A busy machine may have cut the pipeline after SET, and then STRLEN has never run.
+	if writer.want("-UNCONFIRMED "); m.hasCalls("strlen", "1") {
+		writer.want("-UNCONFIRMED ")
+	}
+	writer.want("EOF")
 	reader.want("-NOREPLICAS ", "EOF")
 	script.want("-UNCONFIRMED ")
 	popper.want("-NOREPLICAS ")
