@@ -99,7 +99,7 @@ type routing struct {
 
 // leased reports whether the server may serve the slots of a View at the end of the last command.
 func (r *routing) leased(v *cluster.View) bool {
-	return v == nil || !v.OK || v.Replica || r.e.lease.Load().holds(r.time.last, r.ctx.Now, &r.e.clock)
+	return v == nil || !v.OK || v.Replica || !v.HasSlots() || r.e.lease.Load().holds(r.time.last, r.ctx.Now, &r.e.clock)
 }
 
 // present returns the View for commands that begin now.

@@ -83,6 +83,20 @@ func TestSlotsAreServedForTheirTime(t *testing.T) {
 	}
 }
 
+// A master without slots gets no lease, and still redirects clients and takes the keys of its first slot.
+func TestMasterWithoutSlotsNeedsNoLease(t *testing.T) {
+	s := enginetest.NewNode(t, all.Families()...)
+	v := viewOf(t, fmt.Sprintf("[%d-<-THERE]", slotA), "0-16383")
+	s.SetView(&v)
+	s.Engine.ServeUntil(0)
+	if have := s.Do("SET", "a", "1"); !strings.HasPrefix(have, "-MOVED") {
+		t.Errorf("SET gets %q", have)
+	}
+	if have := s.Do("ASKING") + s.Do("SET", "a", "1"); have != "+OK\r\n+OK\r\n" {
+		t.Errorf("ASKING and SET get %q", have)
+	}
+}
+
 // A process stands still between two requests of a pipeline, or in a request, until another node may serve its slots. Its
 // client does not get the replies if anything has changed.
 func TestNobodyBelievesLateWrites(t *testing.T) {

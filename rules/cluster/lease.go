@@ -84,6 +84,15 @@ func (m *Machine) leaseEnd() int64 {
 	return end
 }
 
+// leaseForCommands returns the lease that commands get. It is never extended while this node has no slots: a lease takes effect at once,
+// but a View that takes slots away only when all running commands have ended. Until then the old View would serve the lost slots again.
+func (m *Machine) leaseForCommands() int64 {
+	if !m.HasSlots() {
+		return min(m.lease.until, m.lease.told)
+	}
+	return m.lease.until
+}
+
 // answersEnd returns the time until which most masters let this one take writes.
 func (m *Machine) answersEnd() int64 {
 	others := m.majority() - 1

@@ -33,7 +33,7 @@ type Send struct {
 type Show struct{}
 
 // Lease says until when clients may use the slots that the View gives to this node. This must hold also if the process
-// stands still meanwhile, and so cannot be told to stop.
+// stands still meanwhile, and so cannot be told to stop. A View without own slots needs no lease.
 type Lease struct{ Until int64 }
 
 // DataAction changes the data of this server, or who may change them.
@@ -79,9 +79,9 @@ func (m *Machine) Take() []Output {
 		m.version++
 		m.savedAt = m.now
 	}
-	if m.lease.until != m.lease.told || p.seal {
-		m.lease.told = m.lease.until
-		outs = append(outs, Output{Do: Lease{m.lease.until}, Seals: p.seal})
+	if until := m.leaseForCommands(); until != m.lease.told || p.seal {
+		m.lease.told = until
+		outs = append(outs, Output{Do: Lease{until}, Seals: p.seal})
 	}
 	outs = append(outs, p.links...)
 	first := 0

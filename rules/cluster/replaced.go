@@ -21,7 +21,7 @@ func (v *View) ReplacedBy(successor *Place) *View {
 		return v
 	}
 	next := v.Stop()
-	next.Successor, next.parts = successor, new(parts)
+	next.Successor, next.parts, next.hasSlots = successor, new(parts), false
 	for i, part := range v.parts {
 		for _, r := range part {
 			if r.Master == v.Self {

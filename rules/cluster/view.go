@@ -35,8 +35,9 @@ type View struct {
 
 	Standbys outage.Standbys // see outage.go
 
-	parts *parts   // the node that serves each slot
-	known []*Place // all nodes
+	parts    *parts   // the node that serves each slot
+	known    []*Place // all nodes
+	hasSlots bool     // parts names Self
 }
 
 // parts has the ranges of slots that somebody serves, for partSlots slots at a time. Views share the parts that stay as
@@ -99,16 +100,7 @@ func (v *View) Owner(s int) *Place {
 }
 
 // HasSlots reports whether the node that made the View is the master of any slot, even while the cluster is down.
-func (v *View) HasSlots() bool {
-	for _, part := range v.parts {
-		for i := range part {
-			if part[i].Master == v.Self {
-				return true
-			}
-		}
-	}
-	return false
-}
+func (v *View) HasSlots() bool { return v.hasSlots }
 
 // Served returns all slots that somebody serves, as the fewest ranges, in ascending order.
 func (v *View) Served() (list []Served) {
@@ -139,7 +131,7 @@ func (m *Machine) View() *View {
 	v := &View{
 		Number: m.views, OK: m.health.ok, Replica: m.self.is(bus.Replica), Shares: m.shares(), Shard: m.self.Shard, Self: m.self.shown,
 		Migrating: make(map[int]*Place, len(m.slots.migrating)), Importing: make(map[int]*Place, len(m.slots.importing)),
-		Fenced: m.isFenced(), Copied: m.isolation.reason, Standbys: m.outageStandbys(), parts: m.parts,
+		Fenced: m.isFenced(), Copied: m.isolation.reason, Standbys: m.outageStandbys(), parts: m.parts, hasSlots: m.HasSlots(),
 	}
 	if m.self.master != nil {
 		v.Master = m.self.master.shown

@@ -118,7 +118,7 @@ func (g *group) servedShard() *syncShard {
 		return nil
 	case mb == nil:
 		return shards[(n.id-1)/n.w.group]
-	case !mb.view.OK || mb.now() >= mb.lease:
+	case !mb.view.OK || !mb.isLeased():
 		return nil
 	}
 	for i, shard := range shards {

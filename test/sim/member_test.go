@@ -68,9 +68,12 @@ func (n *member) now() int64 { return n.r.now + n.r.now*n.drift/driftSteps }
 // isPaused reports whether writes are paused for a manual failover. The data end a pause by themselves if nobody else does.
 func (n *member) isPaused() bool { return n.paused && n.now() < n.pausedTo }
 
+// isLeased reports whether the lease lets commands use the node's view.
+func (n *member) isLeased() bool { return !n.view.HasSlots() || n.now() < n.lease }
+
 // takesWrites reports whether clients can change the keys of the slots that the node holds for its own.
 func (n *member) takesWrites() bool {
-	return n.up && !n.frozen && !n.isPaused() && n.view.OK && !n.view.Replica && n.now() < n.lease && !n.data.m.IsReplica() && !n.data.paused && !n.ending
+	return n.up && !n.frozen && !n.isPaused() && n.view.OK && !n.view.Replica && n.isLeased() && !n.data.m.IsReplica() && !n.data.paused && !n.ending
 }
 
 func (n *member) change(fn func() error) {
