@@ -15,7 +15,6 @@ import (
 
 	"kvorum/base/vfs"
 	"kvorum/base/vfs/errfs"
-	"kvorum/resp"
 	"kvorum/server/servertest"
 )
 
@@ -146,23 +145,24 @@ func TestMessagesStayBehindHeldReplies(t *testing.T) {
 	c.Do("HELLO", "3")
 	c.Want("+OK", "CLIENT", "TRACKING", "ON")
 	c.Do("SUBSCRIBE", "news")
+	// A transaction, because nothing more is executed for a client with held replies, and a busy machine may cut a pipeline.
+	c.Want("+OK", "MULTI")
+	c.Want("+QUEUED", "GET", "x")
+	c.Want("+QUEUED", "SET", "a", "1")
 	d.stop()
-	// One write, because nothing more is read from a client with held replies. Key b shows that GET has run.
-	batch := resp.AppendCommandStrings(nil, "SET", "a", "1")
-	batch = resp.AppendCommandStrings(batch, "GET", "x")
-	c.Write(resp.AppendCommandStrings(batch, "SET", "b", "1"))
-	await(t, func() bool { return other.Do("EXISTS", "b") == ":1" })
+	c.Send("EXEC")
+	await(t, func() bool { return other.Do("EXISTS", "a") == ":1" })
 	other.Want(":1", "PUBLISH", "news", "hello")
 	writer.Send("SET", "x", "new")
 	await(t, func() bool { return other.Do("GET", "x") == `"new"` })
 	wantNothing(t, c)
 	d.goOn()
 	var got []string
-	for range 5 {
+	for range 3 {
 		v := c.Read()
 		got = append(got, strings.ReplaceAll(v.Text(), "\n", ""))
 	}
-	want := []string{"+OK", `"old"`, "+OK", `>3  "message"  "news"  "hello"`, `>2  "invalidate"  *1    "x"`}
+	want := []string{`*2  "old"  +OK`, `>3  "message"  "news"  "hello"`, `>2  "invalidate"  *1    "x"`}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

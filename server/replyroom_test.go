@@ -35,10 +35,13 @@ func TestClientListTellsThePeakOfReplies(t *testing.T) {
 		t.Errorf("rbs of a new client: %d", room)
 	}
 	want("one reply", int64(len("+OK\r\n")))
-	c.Write([]byte("PING\r\nPING\r\nPING\r\n"))
-	for range 3 {
-		c.Read()
-	}
+	await(t, func() bool { // a busy machine may cut a pipeline
+		c.Write([]byte("PING\r\nPING\r\nPING\r\n"))
+		for range 3 {
+			c.Read()
+		}
+		return replyField(t, admin, "reader", "rbp") > 2*int64(len("+PONG\r\n"))
+	})
 	want("a pipeline", 3*int64(len("+PONG\r\n")))
 	c.Want("+PONG", "PING")
 	want("a shorter reply", 3*int64(len("+PONG\r\n")))

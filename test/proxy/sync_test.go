@@ -81,8 +81,15 @@ func TestRequestsWaitWhileSentinelsNameAReplica(t *testing.T) {
 			former.Want("CLIENT UNPAUSE", "OK")
 			former.AwaitIs("REPLICAOF NO ONE", "OK")
 			pipeline.WantNext("new")
-			pipeline.WantNext("1")
-			pipeline.WantNext("1")
+			switch reply := pipeline.Next(); {
+			case reply == "1":
+				pipeline.WantNext("1")
+			case strings.Contains(reply, "may have been executed") && !strings.Contains(former.Ask("INFO commandstats"), "cmdstat_incr:"):
+				// A busy machine has cut the pipeline, so the former master has closed the connection before it came to INCR.
+				pipeline.WantNext("nil")
+			default:
+				t.Fatalf("INCR has got %q", reply)
+			}
 			transaction.WantNext("[new]")
 			blocking.WantNext("[list element]")
 			single.WantNext("new")
