@@ -213,6 +213,7 @@ type Unfinished struct {
 
 	Refused     bool // the command was never executed: Waiter.Refused
 	ShowsNoData bool // and its error does not depend on the data, so it waits for no commit
+	Unleased    bool // a long write has ended after the cluster lease, so its client must not get the reply
 
 	BriefTask bool // Spec.BriefTask; for EXEC, whether this is true of all commands that have left the rest to a Task
 

@@ -274,6 +274,10 @@ func (o *offLoop) run(to *resp.Writer) {
 	if o.repeats() {
 		return
 	}
+	if write {
+		// Before the pins go: a View without the slots waits for them, and with that View Finish would see nothing wrong.
+		o.sess.Unfinished.Unleased = !o.e.leasedNow()
+	}
 	o.e.long.endReply(o)
 	wake := w.e.KS.Pins.Remove(o.keys, write)
 	o.hasPins(false)

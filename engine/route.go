@@ -99,8 +99,15 @@ type routing struct {
 
 // leased reports whether the server may serve the slots of a View at the end of the last command.
 func (r *routing) leased(v *cluster.View) bool {
-	return v == nil || !v.OK || v.Replica || !v.HasSlots() || r.e.lease.Load().holds(r.time.last, r.ctx.Now, &r.e.clock)
+	return !needsLease(v) || r.e.lease.Load().holds(r.time.last, r.ctx.Now, &r.e.clock)
 }
+
+// leasedNow is leased for the newest View and the present time.
+func (e *Engine) leasedNow() bool {
+	return !needsLease(e.view.Load()) || e.lease.Load().holds(e.clock.Ticks(), e.clock.NowMs(), &e.clock)
+}
+
+func needsLease(v *cluster.View) bool { return v != nil && v.OK && !v.Replica && v.HasSlots() }
 
 // present returns the View for commands that begin now.
 func (r *routing) present() *cluster.View {
@@ -114,8 +121,15 @@ func (r *routing) present() *cluster.View {
 // disown ends the connection of a client whose requests have changed data after another node may have taken the slots over:
 // the process has stood still since it judged the requests. The client must not believe the replies. In a batch.
 func (r *routing) disown(s *command.Session) {
-	if s.Flags&(command.Internal|command.MasterLink) == 0 && !r.leased(r.e.view.Load()) && r.e.hooks.Disown != nil {
-		r.e.hooks.Disown(s)
+	if !r.leased(r.e.view.Load()) {
+		r.e.disown(s)
+	}
+}
+
+// disown ends the connection of a client without its pending replies.
+func (e *Engine) disown(s *command.Session) {
+	if s.Flags&(command.Internal|command.MasterLink) == 0 && e.hooks.Disown != nil {
+		e.hooks.Disown(s)
 	}
 }
 

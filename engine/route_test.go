@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -115,6 +116,33 @@ func TestNobodyBelievesLateWrites(t *testing.T) {
 		s := newLeased(t, hand, []*command.Spec{standFor(hand, c.ms)})
 		if s.Serve(s.Session("main", 2), pipelineOf(c.requests)); len(s.Disowned) > 0 != c.disowned {
 			t.Errorf("%s: the client does not get the replies: %t", name, !c.disowned)
+		}
+	}
+}
+
+// The process stands still during a long write. The View of a replica waits for its end, and may be in force before the client's loop
+// sends the reply. After a planned failover, within the lease, the client gets its reply.
+func TestNobodyBelievesALateLongWrite(t *testing.T) {
+	for ms, disowned := range map[int64]bool{900: false, 1000: true} {
+		hand := clock.NewManual(1_700_000_000_000)
+		store := &command.Spec{Name: "store", Arity: 2, Flags: command.Write, Keys: []command.KeySpec{{Flags: command.OW, Index: 1, Step: 1}}}
+		store.Handler = func(ctx *command.Ctx) {
+			if !ctx.Long(math.MaxInt) {
+				hand.Advance(ms)
+				ctx.W.OK()
+			}
+		}
+		s := newLeased(t, hand, []*command.Spec{store})
+		session := s.Session("main", 2)
+		s.Worker.Serve(session, pipelineOf("STORE a"), nil)
+		reply := resp.Writer{Proto: 2}
+		session.Task(&reply)
+
+		replaced := viewOf(t, "", "0-16383")
+		replaced.Number, replaced.Replica = s.Engine.View().Number+1, true
+		s.Engine.SetView(&replaced)
+		if s.Worker.Finish(session, 0, reply.Take()); len(s.Disowned) > 0 != disowned {
+			t.Errorf("after %d ms the client gets the reply: %t", ms, disowned)
 		}
 	}
 }

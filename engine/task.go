@@ -66,7 +66,10 @@ func (w *Worker) Finish(s *command.Session, ns int64, pieces [][]byte) {
 		w.count(u.Spec, spent, failed)
 		w.reporter.reportSized(s, u.Spec, u.Args, spent, size)
 	}
-	if u.Spec.Flags&command.Write != 0 && w.route.View != nil {
+	switch {
+	case u.Unleased:
+		w.e.disown(s)
+	case u.Spec.Flags&command.Write != 0 && w.route.View != nil:
 		w.route.disown(s)
 	}
 	w.end()
