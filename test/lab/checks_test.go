@@ -186,6 +186,12 @@ func (t *trial) checkHealth() {
 		time.Sleep(spreadDelay)
 		err = t.health()
 	}
+	// An idle replica learns only in its election that its disk is full. After that attempt it waits twice as long.
+	backsOff := func(s *Service) bool { return s.logged("The failover to spread the masters has failed") > 0 }
+	if err != nil && t.fault.is(fills) && slices.ContainsFunc(t.hit, backsOff) {
+		time.Sleep(2 * spreadDelay)
+		err = t.health()
+	}
 	if err != nil {
 		t.Errorf("check 5: %v", err)
 	}

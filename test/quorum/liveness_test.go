@@ -242,12 +242,17 @@ func (o *operator) awaitWrites() {
 func (o *operator) awaitClients() {
 	o.t.Helper()
 	for _, endpoints := range o.entrances() {
-		r := &reader{w: o.workload, number: -1, endpoints: endpoints}
+		r := &reader{w: o.workload, number: -1, endpoints: func() []endpoint { return slices.DeleteFunc(endpoints(), o.leadsToSpare) }}
 		o.within(*recovery, "each kind of client can write", func() string {
 			return unless(r.do(operation{kind: pop, instance: o.current()}), "a client of %s gets %q", endpoints()[0].address, r.outcome)
 		})
 		r.hangUp()
 	}
+}
+
+// leadsToSpare reports whether an endpoint is the proxy port of a removed node. A request there waits for a master until it times out.
+func (o *operator) leadsToSpare(e endpoint) bool {
+	return slices.ContainsFunc(o.spares, func(n *node) bool { return e.address == n.plainAddress() })
 }
 
 // awaitWhole waits until the status says that all is well. The manual lets an operator go on then.

@@ -356,12 +356,14 @@ func (s *site) serverEndpoints() (all []endpoint) {
 	return all
 }
 
+func (n *node) plainAddress() string { return fmt.Sprint(n.host, ":", n.plainPort) }
+
 // plainEndpoints returns the cluster-plain-port of each node, as a client on the node's host reaches it.
 func (s *site) plainEndpoints() (all []endpoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.running {
-		address, machine := fmt.Sprint(n.host, ":", n.plainPort), n.machine
+		address, machine := n.plainAddress(), n.machine
 		all = append(all, endpoint{address: address, proxies: true, dial: func() (net.Conn, error) {
 			return s.net.Dial(s.t.Context(), machine, &net.Dialer{Timeout: replyTimeout}, "tcp", address)
 		}})
