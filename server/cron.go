@@ -17,6 +17,10 @@ const (
 	restAfterTicks = 50
 	// heartbeatsMax is how many heartbeats of other servers in a round are no work.
 	heartbeatsMax = 20
+	// After a round with at most lightRequestsMax requests, as those of monitoring, catchUpBytes more of the free memory are
+	// returned to the system.
+	lightRequestsMax = 20
+	catchUpBytes     = 64 << 20
 	// availableTicks is for how many rounds of cron the memory that this process can have is taken to
 	// be constant. An operator may change the limit of a container while it runs.
 	availableTicks = 100
@@ -57,7 +61,11 @@ func (s *Server) cron() {
 			continue
 		}
 		now := time.Now()
+		worked, light := s.worked(&pace)
 		purging := mem.Housekeep(now.Sub(processStart).Milliseconds())
+		if purging && light {
+			mem.CatchUp(catchUpBytes)
+		}
 		s.reports.sampleRates(now.Sub(last))
 		last = now
 		s.targets.Retire(now)
@@ -83,7 +91,7 @@ func (s *Server) cron() {
 			s.reports.logState()
 		}
 		turns += pace.step
-		works := s.worked(&pace) || purging || saves
+		works := worked || purging || saves
 		if pace.note(works && !s.watches()) && !s.watches() { // a Sentinel has no data, so it rests always
 			s.front.Rest.Begin()
 		}
@@ -102,14 +110,16 @@ func (s *Server) nodeLinks() (count int) {
 	return count
 }
 
-// worked reports whether clients or a master have sent more than heartbeats since the last round of cron.
-func (s *Server) worked(p *pace) bool {
+// worked reports whether clients or a master have sent more than heartbeats since the last round of cron, and whether
+// they have sent little or nothing.
+func (s *Server) worked(p *pace) (worked, light bool) {
 	sum := s.front.SumLoops()
 	_, loaded := s.repl.Transfer()
 	requests := sum.Worked + s.eng.Streamed() + uint64(loaded)
-	worked := requests != p.requests || sum.Heartbeats-p.heartbeats > uint64(heartbeatsMax*p.step)
+	worked = requests != p.requests || sum.Heartbeats-p.heartbeats > uint64(heartbeatsMax*p.step)
+	light = requests-p.requests <= uint64(lightRequestsMax*p.step)
 	p.requests, p.heartbeats = requests, sum.Heartbeats
-	return worked
+	return worked, light
 }
 
 // pace is how often cron runs.

@@ -80,6 +80,14 @@ func Housekeep(nowMs int64) (more bool) {
 	return heap.dirtyFree > 0
 }
 
+// CatchUp returns up to about maxBytes more of the pages that Housekeep would return in later calls. It is for a process
+// with a processor to spare: a MiB takes about 100 µs.
+func CatchUp(maxBytes int64) {
+	keeper.mu.Lock()
+	defer keeper.mu.Unlock()
+	heap.returnOld(uint32(maxBytes>>pageShift), returnAfterMs)
+}
+
 // Purge returns up to about maxBytes of free pages to the system, no matter how
 // long they have been free, and gives up empty spans. It returns how many bytes of
 // resident memory the system got back. It is for MEMORY PURGE and for a process

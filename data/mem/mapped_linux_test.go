@@ -55,6 +55,7 @@ func TestFreePagesGoBackToTheSystem(t *testing.T) {
 	before := ReadStats()
 	a.Free(h, KindBlob)
 	Housekeep(now + 900)
+	CatchUp(100 << 20)
 	if got := residentPages(t, page, n); got != full {
 		t.Fatalf("%d of %d pages left after 0.9 s", got, full)
 	}
@@ -62,7 +63,11 @@ func TestFreePagesGoBackToTheSystem(t *testing.T) {
 	if got := residentPages(t, page, n); got != full-returnPagesMax*2 {
 		t.Fatalf("%d of %d pages left after one call past the second", got, full)
 	}
-	for i := range int64(100<<20>>pageShift/returnPagesMax) - 1 {
+	CatchUp(returnPagesMax << pageShift * 10)
+	if got := residentPages(t, page, n); got != full-returnPagesMax*2*11 {
+		t.Fatalf("%d of %d pages left after catching up by ten calls", got, full)
+	}
+	for i := range int64(100<<20>>pageShift/returnPagesMax) - 11 {
 		Housekeep(now + 1200 + i)
 	}
 	if got := residentPages(t, page, n); got != 0 {
