@@ -31,6 +31,20 @@ func (c *Ctx) Free(rec mem.Handle) {
 	}
 }
 
+// draftFreeBudget is the buckets or nodes that FreeDraft frees between two looks at the clock.
+const draftFreeBudget = 32
+
+// FreeDraft frees a temporary value that the command has made for itself. Others may run meanwhile, as in Step, so the command must not
+// be in the middle of a change.
+func (c *Ctx) FreeDraft(rec mem.Handle) {
+	for !object.FreeSome(rec, draftFreeBudget) {
+		if c.LeftLoop() {
+			c.LookSoon()
+			c.Step() // even if nobody waits for the reply any more, the value must go
+		}
+	}
+}
+
 // RemoveStored is Store for an empty result: it deletes the key under which the result was to be
 // stored, even if the key has expired.
 func (c *Ctx) RemoveStored(k keyspace.Key) {

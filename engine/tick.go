@@ -15,6 +15,7 @@ type ticker struct {
 	seen       uint64 // requests at the last slice
 	activeNs   int64  // when the last slice began that followed requests
 	quiet      bool   // slices are rare, until the next requests
+	noted      uint64 // requests at the last call of noteRequests
 
 	walks    bool   // a snapshot was under way at the last look
 	walkedNs int64  // when the last slice of a walk began; 0 between walks
@@ -48,6 +49,14 @@ func (tk *ticker) untilDue(nowNs int64) (waitNs int64) {
 	return 0
 }
 
+// noteRequests keeps all loops from freeing without pauses while this one has requests.
+func (tk *ticker) noteRequests(nowNs int64) {
+	if have := tk.requests(); have != tk.noted {
+		tk.noted = have
+		tk.e.NoteRequests(nowNs)
+	}
+}
+
 // restFor has the next slice begin ns nanoseconds after nowNs, and returns ns.
 func (tk *ticker) restFor(nowNs, ns int64) int64 {
 	tk.nextNs = nowNs + ns
@@ -73,6 +82,9 @@ func (tk *ticker) updateQuiet(nowNs int64, mayRest bool) bool {
 // goroutine between batches.
 func (w *Worker) Tick(nowNs int64) (waitNs int64) {
 	tk := &w.ticker
+	if w.e.KS.Freeing() {
+		tk.noteRequests(nowNs)
+	}
 	if wait := tk.untilDue(nowNs); wait > 0 {
 		return wait
 	}

@@ -101,12 +101,15 @@ func restore(c *command.Ctx) {
 		return
 	}
 	if text := incompatible(c, rec); text != "" {
-		c.KS.Discard(rec)
+		c.FreeDraft(rec)
 		c.Err(text)
 		return
 	}
 	var portable []byte
-	if c.Feed != nil { // else no step follows in which a feed could begin
+	dead := ttl > 0 && c.DeletesAtOnce(due)
+	if dead {
+		c.FreeDraft(rec)
+	} else if c.Feed != nil { // else no step follows in which a feed could begin
 		portable = c.Payloads().Portable(c.Args[3], rec)
 	}
 	old := c.DB.Find(k)
@@ -114,8 +117,7 @@ func restore(c *command.Ctx) {
 	if old.OK() {
 		c.DB.Delete(k, old)
 	}
-	if ttl > 0 && c.DeletesAtOnce(due) {
-		c.KS.Discard(rec)
+	if dead {
 		restoredDead(c, k, old.OK())
 		return
 	}

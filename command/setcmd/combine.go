@@ -86,7 +86,7 @@ func replyAndDrop(c *command.Ctx, rec mem.Handle) {
 	var s set.Set
 	s.Open(rec)
 	replySet(c, &s)
-	c.KS.Discard(rec)
+	c.FreeDraft(rec)
 }
 
 // store puts a result in the place of the first key's value, of whatever type, and replies its
@@ -96,7 +96,7 @@ func store(c *command.Ctx, rec mem.Handle, event string) {
 	s.Open(rec)
 	n := s.Len()
 	if n == 0 {
-		c.KS.Discard(rec)
+		c.FreeDraft(rec)
 		storeNothing(c)
 		return
 	}

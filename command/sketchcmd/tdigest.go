@@ -254,7 +254,7 @@ func digestMerge(c *command.Ctx) {
 		c.LookSoon()
 		c.Step() // only between sources: commands that read one rearrange it
 		if d.AddDigest(source) != nil {
-			c.Free(d.Rec)
+			c.FreeDraft(d.Rec)
 			c.Err(errDigestOverflow)
 			return
 		}

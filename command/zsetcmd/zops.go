@@ -234,7 +234,7 @@ func combine(c *command.Ctx, o combination) {
 	for d.Set.At(0, &at); at.Valid() && c.Step(); at.Next() {
 		member(c, &at, o.withScores)
 	}
-	c.KS.Discard(d.Rec)
+	c.FreeDraft(d.Rec)
 }
 
 // effort returns about how many elements or look-ups the operation takes.

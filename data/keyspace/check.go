@@ -27,8 +27,7 @@ func (ks *Keyspace) MemCheck() error {
 			err = e
 		}
 	}
-	ks.detachedBlocks(add)
-	ks.orphanBlocks(add)
+	ks.backlogBlocks(add)
 	ks.partBlocks(add)
 	if err != nil {
 		return err
@@ -47,10 +46,19 @@ func (db *DB) ticketBlocks(fn func(mem.Handle)) {
 	}
 }
 
-func (ks *Keyspace) detachedBlocks(fn func(mem.Handle)) {
-	ks.reclaimMu.Lock()
-	defer ks.reclaimMu.Unlock()
-	for _, d := range ks.reclaim {
+func (ks *Keyspace) backlogBlocks(fn func(mem.Handle)) {
+	b := &ks.backlog
+	b.background.Lock()
+	defer b.background.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, h := range b.orphans {
+		object.Blocks(h, fn)
+	}
+	for _, c := range b.cut {
+		object.Blocks(c.rec, fn)
+	}
+	for _, d := range b.flushed {
 		db := &DB{ks: ks, tables: d.tables, groups: d.groups}
 		db.tableBlocks(fn)
 		db.ticketBlocks(fn)

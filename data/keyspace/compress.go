@@ -220,12 +220,12 @@ func (ks *Keyspace) checkCompressed() error {
 			}
 		}
 	}
-	ks.reclaimMu.Lock()
-	defer ks.reclaimMu.Unlock()
+	ks.backlog.background.Lock()
+	defer ks.backlog.background.Unlock()
 	for _, db := range ks.dbs {
 		walk(db.tables)
 	}
-	for _, d := range ks.reclaim {
+	for _, d := range ks.backlog.flushed {
 		walk(d.tables)
 	}
 	if haveKeys, haveSaved := ks.Compressed(); haveKeys != keys || haveSaved != saved {

@@ -103,12 +103,7 @@ type Keyspace struct {
 	watchingClients atomic.Int64 // see Watched
 	watchedKeys     atomic.Int64
 
-	reclaimMu sync.Mutex
-	reclaim   []*detached  // flushed data that waits to be freed
-	pending   atomic.Int64 // records and tickets in reclaim and orphans, for lazyfree_pending_objects
-	freed     atomic.Int64 // records freed from reclaim since the start
-	orphanMu  sync.Mutex
-	orphans   []mem.Handle // large values that wait to be freed; guarded by orphanMu
+	backlog   backlog // what waits to be freed
 	compactor compactor
 	flushes   atomic.Uint64 // see Flushes
 	walks     [WalksMax]atomic.Pointer[Walk]
@@ -160,8 +155,10 @@ func newKeyspace(databases int, bySlot bool) *Keyspace {
 		tickets: mem.NewArena(),
 	}
 	ks.Pins.init(ks)
+	ks.backlog.init()
 	for i := range ks.groups {
 		ks.groups[i].arena = mem.NewArena()
+		ks.groups[i].arena.SetAssist(ks.assist)
 	}
 	for i := range databases {
 		db := &DB{ks: ks, index: i}
@@ -430,8 +427,8 @@ func (ks *Keyspace) SwapDB(i, j int, nowMs int64) {
 	ks.signalAll(b)
 }
 
-// Flush empties a database in constant time; its data are freed by later calls
-// of Reclaim. The caller is exclusive. Returns the number of keys it had.
+// Flush empties a database in constant time; its data are freed
+// lazily. The caller is exclusive. Returns the number of keys it had.
 func (db *DB) Flush() int64 {
 	if !db.used() {
 		return 0

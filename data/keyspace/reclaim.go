@@ -12,14 +12,18 @@ type detached struct {
 	tables []table.Table
 	groups []dbGroup
 	keys   int64
-	table  int // next table to free
-	group  int // next wheel to free
+	table  int  // next table to free
+	group  int  // next wheel to free
+	taken  bool // a goroutine works on it; guarded by backlog.mu
 
 	sections [WalksMax]*section // sections of walks that still go through the tables
 }
 
 // held reports whether a walk has still to go through the next table to be freed.
 func (d *detached) held() bool {
+	if d.table == len(d.tables) {
+		return false
+	}
 	for _, s := range d.sections {
 		if s != nil && int(s.done.Load()) <= d.table {
 			return true
@@ -28,108 +32,97 @@ func (d *detached) held() bool {
 	return false
 }
 
+// heapBytes returns about how much the database takes of Go's heap, however few keys it has.
+func (d *detached) heapBytes() int { return len(d.tables)*table.StateSize + len(d.groups)*cacheLine }
+
+// detach leaves a database to lazy free. The caller has allocated the tables of another one in its place, and pays for these.
 func (ks *Keyspace) detach(d *detached) {
-	ks.pending.Add(d.keys)
-	ks.reclaimMu.Lock()
-	ks.reclaim = append(ks.reclaim, d)
-	ks.reclaimMu.Unlock()
+	size := d.heapBytes()
+	ks.backlog.addFlushed(d)
+	ks.assist(size)
 }
 
-// Reclaim frees flushed data, about budget buckets of it, and reports whether
-// more is left. Any goroutine may call it; at most one works at a time, the
+// Reclaim frees about budget buckets of what waits to be freed, and reports whether
+// more is left. Any goroutine may call it, without locks; at most one works at a time, the
 // others return false at once.
 func (ks *Keyspace) Reclaim(budget int) (more bool) {
-	if ks.pending.Load() == 0 && !ks.hasDetached() {
+	b := &ks.backlog
+	if b.isEmpty() || !b.background.TryLock() {
 		return false
 	}
-	if !ks.reclaimMu.TryLock() {
-		return false
-	}
-	defer ks.reclaimMu.Unlock()
-	return ks.reclaimSome(budget)
+	defer b.background.Unlock()
+	ks.settleCut()
+	ks.freeSome(budget)
+	return b.hasWork(false)
 }
 
 // ReclaimNow is Reclaim for a caller that refuses a write if there is nothing to free: it
-// waits while another goroutine frees its budget. The caller holds no locks.
+// waits while another goroutine frees its budget.
 func (ks *Keyspace) ReclaimNow(budget int) (more bool) {
 	if lockorder.Enabled {
 		lockorder.Here().Wait(lockorder.Reclaim, 0)
 	}
-	ks.reclaimMu.Lock()
-	defer ks.reclaimMu.Unlock()
-	return ks.reclaimSome(budget)
-}
-
-// reclaimSome frees flushed data, about budget buckets of it, and reports whether more is
-// left. The caller holds reclaimMu.
-func (ks *Keyspace) reclaimSome(budget int) (more bool) {
-	if ks.freeOrphans(budget) {
-		return true
-	}
-	i := ks.nextDetached()
-	if i < 0 {
+	b := &ks.backlog
+	if b.isEmpty() && b.pending.Load() == 0 {
 		return false
 	}
-	if ks.free(ks.reclaim[i], budget) {
-		ks.reclaim = append(ks.reclaim[:i], ks.reclaim[i+1:]...)
-	}
-	return ks.nextDetached() >= 0 || ks.hasOrphans()
+	b.background.Lock()
+	defer b.background.Unlock()
+	ks.settleCut()
+	ks.freeSome(budget)
+	return b.hasWork(true)
 }
 
-// nextDetached returns the index of the flushed data to free next, -1 if there are none, or if
-// walks still need all of them. The caller holds reclaimMu.
-func (ks *Keyspace) nextDetached() int {
-	for i, d := range ks.reclaim {
-		if d.table == len(d.tables) || !d.held() {
-			return i
+// settleCut leaves the cut records to the walks that still read them, and makes orphans of the others.
+func (ks *Keyspace) settleCut() {
+	for _, c := range ks.backlog.takeCut() {
+		ks.Lock(c.shard)
+		left := ks.leaveToWalks(c.rec)
+		ks.Unlock(c.shard)
+		if left {
+			ks.backlog.countFreed(1)
+		} else {
+			ks.backlog.addOrphan(c.rec)
 		}
 	}
-	return -1
 }
 
-func (ks *Keyspace) hasOrphans() bool {
-	ks.orphanMu.Lock()
-	defer ks.orphanMu.Unlock()
-	return len(ks.orphans) > 0
-}
-
-func (ks *Keyspace) hasDetached() bool {
-	if !ks.reclaimMu.TryLock() {
+// freeSome frees about budget buckets or nodes of one job, and reports whether there was one. The caller may hold any lock.
+func (ks *Keyspace) freeSome(budget int) (worked bool) {
+	b := &ks.backlog
+	j, ok := b.take()
+	if !ok {
 		return false
 	}
-	defer ks.reclaimMu.Unlock()
-	return ks.nextDetached() >= 0
+	done := false
+	if j.flushed != nil {
+		done = ks.freeFlushed(j.flushed, budget)
+	} else if object.FreeSome(j.orphan, budget) {
+		done = true
+		b.countFreed(1)
+	}
+	b.giveBack(j, done)
+	return true
 }
 
-// free works on d and reports whether all of it is gone.
-func (ks *Keyspace) free(d *detached, budget int) bool {
+// freeFlushed works on d and reports whether all of it is gone.
+func (ks *Keyspace) freeFlushed(d *detached, budget int) bool {
 	n := int64(0)
 	drop := func(h mem.Handle) {
-		if object.Load(h).Compressed() {
+		switch header := object.Load(h); {
+		case header.Compressed():
 			ks.freeCompressed(h)
 			n++
-			return
+		case header&object.FlagCut != 0 && ks.walking():
+			ks.backlog.addCut(cutRecord{h, d.table & shardMask})
+		case object.FreeCost(h) >= lazyBlocks:
+			ks.backlog.addOrphan(h)
+		default:
+			object.Free(h)
+			n++
 		}
-		if object.Load(h)&object.FlagCut != 0 {
-			ks.Lock(d.table & shardMask)
-			left := ks.leaveToWalks(h)
-			ks.Unlock(d.table & shardMask)
-			if left {
-				n++
-				return
-			}
-		}
-		if object.FreeCost(h) >= lazyBlocks {
-			ks.putAside(h)
-			return
-		}
-		object.Free(h)
-		n++
 	}
-	defer func() {
-		ks.pending.Add(-n)
-		ks.freed.Add(n)
-	}()
+	defer func() { ks.backlog.countFreed(n) }()
 	for ; d.table < len(d.tables); d.table++ {
 		if d.held() {
 			return false
@@ -155,16 +148,20 @@ func (ks *Keyspace) free(d *detached, budget int) bool {
 // Held reports whether there are flushed data to free, and walks still have to go through all of
 // them.
 func (ks *Keyspace) Held() bool {
-	ks.reclaimMu.Lock()
-	defer ks.reclaimMu.Unlock()
-	return len(ks.reclaim) > 0 && ks.nextDetached() < 0 && !ks.hasOrphans()
+	b := &ks.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.flushed) > 0 && b.taken == 0 && !b.hasWorkLocked()
 }
 
-// PendingObjects returns the number of flushed keys not yet freed.
-func (ks *Keyspace) PendingObjects() int64 { return ks.pending.Load() }
+// Freeing reports whether anything waits to be freed.
+func (ks *Keyspace) Freeing() bool { return !ks.backlog.isEmpty() }
+
+// PendingObjects returns the number of large values and flushed keys that are not freed yet.
+func (ks *Keyspace) PendingObjects() int64 { return ks.backlog.pending.Load() }
 
 // ResetFreed makes FreedObjects count from 0 again.
-func (ks *Keyspace) ResetFreed() { ks.freed.Store(0) }
+func (ks *Keyspace) ResetFreed() { ks.backlog.freed.Store(0) }
 
-// FreedObjects returns the number of flushed keys freed so far.
-func (ks *Keyspace) FreedObjects() int64 { return ks.freed.Load() }
+// FreedObjects returns the number of such objects freed so far.
+func (ks *Keyspace) FreedObjects() int64 { return ks.backlog.freed.Load() }

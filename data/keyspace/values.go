@@ -19,7 +19,7 @@ func (db *DB) Add(k Key, rec mem.Handle) Entry {
 	return Entry{rec, slot}
 }
 
-// release frees a record that is in no table any more: at once, or by Reclaim in slices if the
+// release frees a record that is in no table any more: at once, or lazily if the
 // record has many blocks.
 func (ks *Keyspace) release(h mem.Handle) {
 	if object.Load(h).Compressed() {
@@ -33,47 +33,11 @@ func (ks *Keyspace) release(h mem.Handle) {
 		object.Free(h)
 		return
 	}
-	ks.pending.Add(1)
-	ks.putAside(h)
+	ks.backlog.pending.Add(1)
+	ks.backlog.addOrphan(h)
 }
 
-// putAside leaves a record to freeOrphans. PendingObjects counts the record already.
-func (ks *Keyspace) putAside(h mem.Handle) {
-	ks.orphanMu.Lock()
-	ks.orphans = append(ks.orphans, h)
-	ks.orphanMu.Unlock()
-}
-
-// freeOrphans frees values that release put aside, about budget nodes of them, and
-// reports whether more is left. The caller holds reclaimMu.
-func (ks *Keyspace) freeOrphans(budget int) (more bool) {
-	ks.orphanMu.Lock()
-	n := len(ks.orphans)
-	if n == 0 {
-		ks.orphanMu.Unlock()
-		return false
-	}
-	h := ks.orphans[n-1]
-	ks.orphans = ks.orphans[:n-1]
-	ks.orphanMu.Unlock()
-	if object.FreeSome(h, budget) {
-		ks.pending.Add(-1)
-		ks.freed.Add(1)
-		return n > 1
-	}
-	ks.putAside(h)
-	return true
-}
-
-func (ks *Keyspace) orphanBlocks(fn func(mem.Handle)) {
-	ks.orphanMu.Lock()
-	defer ks.orphanMu.Unlock()
-	for _, h := range ks.orphans {
-		object.Blocks(h, fn)
-	}
-}
-
-// Discard frees a record that is in no table: at once, or in slices by Reclaim.
+// Discard frees a record that is in no table: at once, or lazily.
 func (ks *Keyspace) Discard(rec mem.Handle) { ks.release(rec) }
 
 // Free is Discard for a caller that has only the database at hand.

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"kvorum/data/object/hash"
 )
@@ -40,7 +41,7 @@ func TestReclaimNowWaitsForOthers(t *testing.T) {
 	defer c.ks.Close()
 	c.fill()
 	c.ks.DB(0).Flush()
-	c.ks.reclaimMu.Lock() // the other goroutine
+	c.ks.backlog.background.Lock() // the other goroutine
 	begun, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -52,9 +53,30 @@ func TestReclaimNowWaitsForOthers(t *testing.T) {
 	if c.ks.Reclaim(8) {
 		t.Error("Reclaim worked beside another goroutine")
 	}
-	c.ks.reclaimMu.Unlock()
+	c.ks.backlog.background.Unlock()
 	<-done
 	if n := c.ks.PendingObjects(); n != 0 {
 		t.Errorf("%d keys pending", n)
 	}
+}
+
+// The same goes for a writer that pays for its allocation, and has taken the only job.
+func TestReclaimNowWaitsForWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &collections{ks: New(1), limits: hash.Limits{Entries: 20, Value: 64}, sizes: []int{5, 2000, 7}}
+		defer c.ks.Close()
+		c.fill()
+		c.ks.DB(0).Flush()
+		taken, _ := c.ks.backlog.take()
+		go func() {
+			for c.ks.ReclaimNow(8) {
+			}
+		}()
+		synctest.Wait()
+		c.ks.backlog.giveBack(taken, false)
+		synctest.Wait()
+		if n := c.ks.PendingObjects(); n != 0 {
+			t.Errorf("%d keys pending", n)
+		}
+	})
 }

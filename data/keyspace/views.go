@@ -56,7 +56,11 @@ func (v *Views) Plain(ks *Keyspace, e Entry) Entry {
 		made.sum = maphash.Bytes(ks.seed, value)
 	}
 	ks.compression.temporary[made.group].bytes.Add(int64(made.bytes))
-	made.rec = object.NewPlain(mem.ArenaOf(e.Rec), e.Rec, value, object.Temporary)
+	arena := mem.ArenaOf(e.Rec)
+	if !ks.backlog.isEmpty() {
+		arena.Exempt(made.bytes) // a read does not pay for lazy free
+	}
+	made.rec = object.NewPlain(arena, e.Rec, value, object.Temporary)
 	if len(v.list) >= viewsUnindexed {
 		if v.byStored == nil {
 			v.byStored = map[mem.Handle]mem.Handle{}

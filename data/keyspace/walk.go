@@ -139,6 +139,16 @@ func (ks *Keyspace) BeginWalkOf(slots *slot.Set, k Keeper) (*Walk, error) {
 	return w, nil
 }
 
+// walking reports whether any walk is under way.
+func (ks *Keyspace) walking() bool {
+	for i := range ks.walks {
+		if ks.walks[i].Load() != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // restrict lets a section count as passed except for some slots, and returns how many keys these have.
 func (s *section) restrict(slots *slot.Set) (keys int64) {
 	for i := range s.tables {

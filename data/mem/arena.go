@@ -97,6 +97,7 @@ type Arena struct {
 
 	mu        sync.Mutex
 	id        uint32
+	unpaid    int       // bytes allocated since assist was last due
 	emptySeen [2]uint64 // bit set of classes whose current span was empty at the last trim
 	emptied   [2]uint64 // bit set of classes whose current span became empty since reuseEmptied ran
 	reused    int       // empty spans that reuseEmptied gave up since the last trim
@@ -110,6 +111,8 @@ type Arena struct {
 	scanClass int    // class whose spans MarkSparse looks at
 	scanLeft  uint32 // spans of scanClass that MarkSparse still has to look at
 	scanNext  int    // class that MarkSparse looks at after scanClass
+
+	assist func(allocated int) // see SetAssist; may be nil
 
 	quarantine quarantine
 }
@@ -185,6 +188,11 @@ func (a *Arena) Alloc(size int, k Kind) Handle {
 	storeCounter(&a.total, a.total+int64(sp.size))
 	if debugBuild {
 		debugAlloc(sp, h)
+	}
+	a.unpaid += int(sp.size)
+	if a.unpaid >= AssistBytes {
+		a.unlockAndAssist()
+		return h
 	}
 	a.mu.Unlock()
 	return h
@@ -373,7 +381,8 @@ func (a *Arena) allocLarge(size int, k Kind) Handle {
 	if debugBuild {
 		debugAlloc(sp, h)
 	}
-	a.mu.Unlock()
+	a.unpaid += usable
+	a.unlockAndAssist()
 	return h
 }
 

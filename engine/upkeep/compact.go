@@ -25,6 +25,7 @@ type compaction struct {
 	from      atomic.Int64 // ticks at its beginning
 	nextNs    atomic.Int64 // when the next pass may begin, on the clock of slices
 	nextTight atomic.Int64 // ticks: when a tight pass is worth looking for again
+	usedBytes atomic.Int64 // memory in use at the last call of shrinksByLazyFree
 }
 
 // beginCompaction notes that a pass of compaction is under way.
@@ -45,7 +46,7 @@ func (s *Shared) Compacting() (on bool, ms int64) {
 // compact moves records out of sparse spans until the slice ends.
 func (k *Keeper) compact(nowNs, end int64) (more bool) {
 	s, c := k.s, &k.s.compaction
-	if s.expiry.lagMs.Load() >= lagBusyMs || s.ks.PendingObjects() > 0 {
+	if s.expiry.lagMs.Load() >= lagBusyMs {
 		return false // memory is being freed anyway: what moves now may go in a moment
 	}
 	if !c.on.Load() {
@@ -53,6 +54,9 @@ func (k *Keeper) compact(nowNs, end int64) (more bool) {
 		tight := k.evictor.tight()
 		if !tight && nowNs < next || !c.nextNs.CompareAndSwap(next, nowNs+compactEveryNs) {
 			return false
+		}
+		if s.shrinksByLazyFree() {
+			return false // likewise
 		}
 		if tight {
 			if !s.ks.CompactTight(k.evictor.tightBudget()) {
@@ -76,6 +80,14 @@ func (k *Keeper) compact(nowNs, end int64) (more bool) {
 		c.on.Store(false)
 	}
 	return more
+}
+
+// shrinksByLazyFree reports whether there is a backlog to free, and less memory is in use than at the last call. A backlog alone says
+// nothing: under a steady load there always is one.
+func (s *Shared) shrinksByLazyFree() bool {
+	used := s.ks.UsedBytes()
+	before := s.compaction.usedBytes.Swap(used)
+	return s.ks.Freeing() && used < before
 }
 
 // tight reports whether holes in spans take so much memory that compaction must not

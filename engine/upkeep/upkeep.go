@@ -32,6 +32,7 @@ const (
 	ExpireNs   = 50_000_000    // between looks at the wheels
 	restNs     = 500_000       // pause between two slices; slices take a tenth of the processor
 	restBusyNs = 150_000       // pause between two slices with a backlog; slices take a third of the processor
+	catchUpNs  = 10_000_000    // after so long without a request on any loop, lazy free goes on without pauses
 
 	clearBudget = 32 // buckets freed between looks at the clock
 	sweepBudget = 64 // tickets swept between looks at the clock
@@ -66,6 +67,7 @@ type Shared struct {
 	expiry      expiry
 	own         ownKeys      // keys that clients wrote on a replica with replica-read-only no
 	keepers     atomic.Int32 // keepers that do slices
+	requestsNs  atomic.Int64 // see NoteRequests
 }
 
 // New returns what the keepers of a keyspace share. cached is the registry of clients that cache,
@@ -131,6 +133,13 @@ func (k *Keeper) Leave() {
 	}
 }
 
+// NoteRequests tells that a worker has served requests at nowNs, on the clock of slices. It is needed only while there are objects to free.
+func (s *Shared) NoteRequests(nowNs int64) {
+	if nowNs-s.requestsNs.Load() > clock.NsPerMs { // the loops share the cache line
+		s.requestsNs.Store(nowNs)
+	}
+}
+
 // Slice does background work until the tick clock shows end, and returns how long the keeper may
 // rest. nowNs is a monotonic time. own says that clients of a replica change its data, quiet that the worker has not
 // served anybody for a while.
@@ -139,7 +148,8 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 		k.joined = true
 		k.s.keepers.Add(1)
 	}
-	busy := k.reclaim(end)
+	frees := k.reclaim(end)
+	busy := frees
 	if k.Limited() && k.evictor.relieve(end) {
 		busy = true
 	}
@@ -155,6 +165,8 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 		k.s.own.forget()
 	}
 	switch {
+	case frees && nowNs-k.s.requestsNs.Load() > catchUpNs:
+		return 0
 	case lag >= lagBusyMs || busy && k.evictor.tight() || sweeps && quiet:
 		return restBusyNs
 	case busy || x.busy || sweeps:
@@ -168,7 +180,7 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	return IdleNs
 }
 
-// reclaim frees flushed data until the slice ends and reports whether more is
+// reclaim frees large values and flushed data until the slice ends and reports whether more is
 // left.
 func (k *Keeper) reclaim(end int64) (more bool) {
 	for k.s.ks.Reclaim(clearBudget) {
