@@ -8,6 +8,7 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/command"
+	"kvorum/data/keyspace"
 	"kvorum/data/mem"
 	"kvorum/engine"
 	"kvorum/engine/upkeep"
@@ -188,4 +189,34 @@ func TestLazyFreePausesOnlyWhileALoopHasRequests(t *testing.T) {
 	if rest := idle.Tick(now + upkeep.IdleNs); rest != 0 {
 		t.Errorf("an idle server pauses for %d ns", rest)
 	}
+}
+
+func TestSteadyBacklogDoesNotSuspendDefragmentation(t *testing.T) {
+	const looks = 20
+	e := newEngine(t, clock.New())
+	w := e.NewWorker()
+	defer w.Close()
+	run := runner(t, w, e.NewSession(nil))
+	var keys []string // of one arena
+	for i := 0; len(keys) < 3000; i++ {
+		if key := "k" + strconv.Itoa(i); keyspace.ShardOf(e.KS.Hash([]byte(key)))%keyspace.GroupCount == 0 {
+			keys = append(keys, key)
+			run("SET " + key + " " + value1k)
+		}
+	}
+	for i, key := range keys {
+		if i%10 != 0 {
+			run("DEL " + key)
+		}
+	}
+	run(addMembers("source", 20_000)) // more than a slice can free
+	run("COPY source copy")
+	for look := range int64(looks) {
+		run("COPY source copy REPLACE")
+		w.Tick((look + 1) * clock.NsPerSec)
+		if on, _ := e.Compacting(); on {
+			return
+		}
+	}
+	t.Errorf("no defragmentation in %d seconds", looks)
 }
