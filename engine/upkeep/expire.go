@@ -46,6 +46,10 @@ type expirer struct {
 	left    int   // wheels to look at after this one
 	busy    bool  // the last look left due tickets behind
 	tickets [dueMax]wheel.Ticket
+
+	overtime    overtime
+	ownOvertime overtime // of expireOwn
+	ownBusy     bool     // the last slice of expireOwn left due keys behind
 }
 
 // volatile reports whether any key, or a field, has a due time.
@@ -103,6 +107,7 @@ func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
 // the slice ends, and returns the lag in milliseconds.
 func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
 	x.k.host.BeginInternal()
+	x.overtime.begin(end, x.busy)
 	ks := x.s.ks
 	wheels := ks.DBCount() * keyspace.GroupCount
 	if !x.busy {
@@ -117,6 +122,7 @@ func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
 		lag, more := x.expireGroup(ks.DB(x.wheel/keyspace.GroupCount), x.wheel%keyspace.GroupCount, end)
 		lagMs = max(lagMs, lag)
 		if x.busy = more; more {
+			x.overtime.pause()
 			x.s.expiry.lagMs.Store(lagMs)
 			return lagMs
 		}
@@ -136,10 +142,11 @@ func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int6
 			break // 0 tickets with a lag: the wheel is still sorting, ask again
 		}
 		prefetchTickets(db, x.tickets[:n])
+		fields := x.k.ctx.St.ExpiredFields
 		for _, t := range x.tickets[:n] {
 			x.fire(db, t)
 		}
-		if x.s.clock.Ticks() >= end {
+		if x.overtime.isOver(max(n, int(x.k.ctx.St.ExpiredFields-fields))) {
 			return lagMs, true
 		}
 	}

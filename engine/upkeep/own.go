@@ -13,7 +13,8 @@ import (
 // deleted here when they are due.
 
 const (
-	ownLook = 64      // remembered keys that one slice looks at
+	ownLook = 64      // remembered keys in one sample
+	ownFew  = 16      // sampling goes on until fewer keys of a sample can be forgotten
 	ownMost = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
 )
 
@@ -69,13 +70,26 @@ func (k *Keeper) NoteOwn() {
 	}
 }
 
-// expireOwn deletes some of the remembered keys that are due, and forgets those that do
-// not expire any more.
-func (x *expirer) expireOwn() {
-	own := &x.s.own
-	if own.count.Load() == 0 || !x.s.expiry.on.Load() {
-		return
+// expireOwn samples the remembered keys until the slice ends, or until few of them are due.
+func (x *expirer) expireOwn(end int64) {
+	x.ownOvertime.begin(end, x.ownBusy)
+	x.ownBusy = false
+	for x.s.own.count.Load() > 0 && x.s.expiry.on.Load() {
+		forgotten := x.sampleOwn()
+		if forgotten < ownFew {
+			return
+		}
+		if x.ownOvertime.isOver(forgotten) {
+			x.ownBusy = true
+			x.ownOvertime.pause()
+			return
+		}
 	}
+}
+
+// sampleOwn deletes the keys of a sample that are due, and forgets them and those that do not expire any more.
+func (x *expirer) sampleOwn() (forgotten int) {
+	own := &x.s.own
 	var list [ownLook]ownKey
 	n := 0
 	own.mu.Lock()
@@ -95,9 +109,11 @@ func (x *expirer) expireOwn() {
 			delete(own.keys, list[i])
 			own.count.Store(int64(len(own.keys)))
 			own.mu.Unlock()
+			forgotten++
 		}
 	}
 	x.k.ctx.KeepExpired = kept
+	return forgotten
 }
 
 // expireOne deletes a key if it is due, and reports whether it need not be remembered.

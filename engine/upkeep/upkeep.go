@@ -6,7 +6,7 @@
 //
 // U1: a Keeper belongs to one goroutine, which is in a batch and holds no lock when it calls.
 // U2: a Keeper holds one shard's lock at a time. U3: no slice is longer than its end plus one
-// step, whatever there is to do.
+// step, whatever there is to do, except where writers outrun expiry (overtime.go).
 //
 // The package must not execute commands or write to the feed: what it changes goes through the
 // worker's context, which feeds and tells it.
@@ -121,7 +121,7 @@ type Keeper struct {
 func (k *Keeper) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts, dirty *uint64) {
 	*k = Keeper{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
 	k.evictor = evictor{k: k, s: s}
-	k.expirer = expirer{k: k, s: s}
+	k.expirer = expirer{k: k, s: s, overtime: overtime{k: k}, ownOvertime: overtime{k: k}}
 	ctx.Room = k
 }
 
@@ -160,7 +160,7 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	x := &k.expirer
 	lag := x.expire(nowNs, end)
 	if own {
-		x.expireOwn()
+		x.expireOwn(end)
 	} else if x.expires() {
 		k.s.own.forget()
 	}
@@ -169,7 +169,7 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 		return 0
 	case lag >= lagBusyMs || busy && k.evictor.tight() || sweeps && quiet:
 		return restBusyNs
-	case busy || x.busy || sweeps:
+	case busy || x.busy || own && x.ownBusy || sweeps:
 		return restNs
 	case quiet:
 		k.Leave() // other keepers take its share of the wheels
