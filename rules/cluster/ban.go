@@ -82,6 +82,8 @@ func (m *Machine) tellBans(e *bus.Extension, to *Node) {
 	for id, span := range b.banned {
 		if span.until > now {
 			e.Forgotten = append(e.Forgotten, bus.Forgotten{ID: id, Sec: uint64((span.until - now + 999) / 1000)})
+		} else {
+			delete(b.banned, id)
 		}
 	}
 	for id, p := range b.pardoned {

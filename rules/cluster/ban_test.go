@@ -31,3 +31,18 @@ func TestCrowdedClusterSpreadsOnlyPardonsOfBannedNodes(t *testing.T) {
 		t.Errorf("told: %v", told)
 	}
 }
+
+// Each packet looks at all bans, and nobody asks again about a node that is gone for good.
+func TestEndedBansAreForgotten(t *testing.T) {
+	const banMs = 60_000
+	m := New(Settings{Timeout: 1000, BanMs: banMs}, 1)
+	for range 10 {
+		m.now += banMs
+		m.bans.add(m.newID(), ban{m.now, m.now + banMs})
+		var e bus.Extension
+		m.tellBans(&e, &Node{})
+		if len(e.Forgotten) != 1 || len(m.bans.banned) != 1 {
+			t.Fatalf("%d bans are told, and %d are kept", len(e.Forgotten), len(m.bans.banned))
+		}
+	}
+}
