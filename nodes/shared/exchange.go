@@ -48,9 +48,21 @@ func (n *Node) call(ctx context.Context, m *rules.Machine, call rules.Call) {
 	case errors.Is(err, rules.ErrUnreachable), errors.Is(err, rules.ErrNotYet), call.Relation == rules.Former, client.IsReply(err, "ERR "+errStranger.Error()):
 		// Replication and the cluster log what is down, and a new node knows the others in a moment.
 	case n.logged[call.Address] != err.Error():
-		n.logged[call.Address] = err.Error()
+		n.noteLogged(call.Address, err)
 		n.o.Log.Warningf("Can't exchange shared entries with %s: %s", call.Address, err)
 	}
+}
+
+// noteLogged remembers the failure that is logged about an address, and forgets those of addresses that are no peers any more. mu is held.
+func (n *Node) noteLogged(address string, err error) {
+	kept := make(map[string]string, len(n.logged)+1)
+	for _, p := range n.machine.Peers() {
+		if failure, ok := n.logged[p.Address]; ok {
+			kept[p.Address] = failure
+		}
+	}
+	kept[address] = err.Error()
+	n.logged = kept
 }
 
 // probeFormer looks at all former peers now, so that no change is made before a separate one is noticed.
