@@ -63,7 +63,8 @@ SUITEFLAGS  ?=
 RUNFLAGS    ?=
 RANDOMTIME  ?= 10m
 RUNDIR      ?= $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kvorum
-RELEASE     := $(shell sed -n 's/^const Release = "\(.*\)"/\1/p' server/main.go)
+READ_RELEASE = sed -n 's/^const Release = "\(.*\)"/\1/p'
+RELEASE     := $(shell $(READ_RELEASE) server/main.go)
 VERSION     ?= $(shell tools/version.sh $(RELEASE))
 VERSION     := $(VERSION)
 LDFLAGS     := -X kvorum/server.Version=$(VERSION)
@@ -373,11 +374,12 @@ sites: deps build
 	$(GO) test -count=1 -timeout 0 -parallel $$((2 * $(CPUS))) ./test/site -all
 	$(GO) test -count=1 -timeout 0 -v -run Figures ./test/site -figures
 
-# The release from which the operator of the histories upgrades.
-RELEASED := 8f7cb1e0
+# The release from which the histories and hosts-test upgrade. Its binary gets its full version, by which the tests tell it from this one.
+RELEASED := 0be6aa73
 bin/kvorum-$(RELEASED):
 	src=$$(mktemp -d); trap 'rm -rf "$$src"' EXIT; git archive $(RELEASED) | tar -x -C "$$src"; \
-		GOFLAGS=-trimpath $(GO) -C "$$src" build -o '$(CURDIR)/$@' ./cmd/kvorum
+		version=$$(tools/version.sh "$$($(READ_RELEASE) "$$src/server/main.go")" $(RELEASED)); \
+		GOFLAGS=-trimpath $(GO) -C "$$src" build -ldflags "-X kvorum/server.Version=$$version" -o '$(CURDIR)/$@' ./cmd/kvorum
 
 histories: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
 histories: export KVORUM_RELEASED ?= $(CURDIR)/bin/kvorum-$(RELEASED)

@@ -39,15 +39,15 @@ func settingsOfHosts(t *testing.T, dir string) (lines string) {
 }
 
 // Besides a new deployment of each kind, the samples have cluster-sites, with --standby-hosts, and cluster-changed, after the
-// replacement of a host with --remove and a later --sync.
+// replacement of a host with --remove and a later --sync. From 0be6aa73 on they have sentinel-witness, with --sync, --data-dir, --backup
+// and --decline, and sentinel-witness-changed, which is the same directory after --maxmemory 200mb.
 func TestInitKeepsTheSettingsOfEveryRelease(t *testing.T) {
 	samples, err := filepath.Glob("../../test/upgrade/testdata/*/init/*")
 	if len(samples) == 0 {
 		t.Fatalf("there are no samples: %v", err)
 	}
 	for _, sample := range samples {
-		dir := filepath.Join(t.TempDir(), "shop")
-		must(t, os.CopyFS(dir, os.DirFS(sample)))
+		dir := releasedCopy(t, sample)
 		kind, _, _ := strings.Cut(filepath.Base(sample), "-")
 		initOutput(t, dir, kind)
 		if settings := settingsOfHosts(t, dir); settings != settingsOfHosts(t, sample) {
@@ -58,8 +58,7 @@ func TestInitKeepsTheSettingsOfEveryRelease(t *testing.T) {
 
 func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 	for _, kind := range []string{"cluster", "sentinel"} {
-		dir := filepath.Join(t.TempDir(), "shop")
-		must(t, os.CopyFS(dir, os.DirFS("../../test/upgrade/testdata/377293a5/init/"+kind)))
+		dir := releasedCopy(t, "../../test/upgrade/testdata/377293a5/init/"+kind)
 		listed := initOutput(t, dir, kind)
 		for _, name := range laterDefaults {
 			applies := kind == "sentinel" || name != "min-replicas-to-write"
@@ -86,8 +85,7 @@ func TestReleasedDeploymentGetsNewerDefaultsOnlyOnRequest(t *testing.T) {
 }
 
 func TestSynchronousDeploymentAdoptsTheRestartWaitWithItsPrice(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "shop")
-	must(t, os.CopyFS(dir, os.DirFS("../../test/upgrade/testdata/8f7cb1e0/init/cluster-changed")))
+	dir := releasedCopy(t, "../../test/upgrade/testdata/8f7cb1e0/init/cluster-changed")
 	out := initOutput(t, dir, "cluster --adopt-defaults")
 	if !strings.Contains(out, restartWaitPrice) || !strings.Contains(settingsOfHosts(t, dir), "min-sync-restart-wait 30\n") {
 		t.Error(out)

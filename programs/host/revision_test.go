@@ -72,6 +72,65 @@ func TestOnlyUnintendedRevertsAreRefused(t *testing.T) {
 	}
 }
 
+// releasedCopy returns a copy of a directory that a released init has written.
+func releasedCopy(t *testing.T, sample string) string {
+	dir := filepath.Join(t.TempDir(), "shop")
+	must(t, os.CopyFS(dir, os.DirFS(sample)))
+	return dir
+}
+
+func revisionsIn(t *testing.T, dir string) string {
+	text, err := directory{path: dir}.read(historyFile)
+	must(t, err)
+	return text
+}
+
+func TestInitKeepsTheRevisionsOfEveryRelease(t *testing.T) {
+	t.Parallel()
+	histories, err := filepath.Glob("../../test/upgrade/testdata/*/init/*/" + historyFile)
+	if len(histories) == 0 {
+		t.Fatalf("there are no samples: %v", err)
+	}
+	for _, path := range histories {
+		sample := filepath.Dir(path)
+		dir := releasedCopy(t, sample)
+		kind, _, _ := strings.Cut(filepath.Base(sample), "-")
+		initOutput(t, dir, kind)
+		if have := revisionsIn(t, dir); have != revisionsIn(t, sample) {
+			t.Errorf("init has changed the revisions of %s:\n%s", sample, have)
+		}
+	}
+}
+
+// The hosts have the second revision from the release. The operator has a copy of the first one, and this version.
+func TestReleasedRevisionsTellAnOutdatedCopy(t *testing.T) {
+	t.Parallel()
+	const first = "../../test/upgrade/testdata/0be6aa73/init/sentinel-witness"
+	const second = first + "-changed"
+	check := func(dir, host string) error {
+		s, source := &session{machine: machine{root: root(t.TempDir())}}, directory{path: filepath.Join(dir, host)}
+		must(t, os.CopyFS(s.etc(""), os.DirFS(filepath.Join(second, host))))
+		_, _, err := s.readSource(source)
+		must(t, err)
+		return s.checkRevision(source)
+	}
+
+	untouched, regenerated, repeated := releasedCopy(t, first), releasedCopy(t, first), releasedCopy(t, first)
+	initOutput(t, regenerated, "sentinel")
+	initOutput(t, repeated, "sentinel --maxmemory 200mb")
+	if have := revisionsIn(t, repeated); have != revisionsIn(t, second) {
+		t.Errorf("the same command makes other revisions than in the release:\n%s", have)
+	}
+	for _, host := range []string{"127.0.9.1", "127.0.9.3"} { // a data host and the witness
+		for _, outdated := range []string{untouched, regenerated} {
+			if err := check(outdated, host); err == nil || !strings.Contains(err.Error(), "maxmemory would go from 200mb back to 100mb") {
+				t.Errorf("%s: %v", host, err)
+			}
+		}
+		must(t, check(repeated, host))
+	}
+}
+
 func TestEachFieldOfAProjectHasItsOptions(t *testing.T) {
 	var all invocation
 	for _, group := range initGroups() {

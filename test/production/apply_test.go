@@ -65,8 +65,7 @@ func TestWitnessPage(test *testing.T) {
 				t.follow(heading)
 			}
 			t.copyIn("desk", *released, "released.deb")
-			t.sync = true
-			t.rollBack("sentinel", "b c d")
+			t.rollBack("b c d")
 		})
 	}
 }

@@ -133,26 +133,21 @@ func TestUpgradeFromTheReleaseAndBack(test *testing.T) {
 				t.installReleased(host)
 			}
 			initLine, _, _ := strings.Cut(t.blocks["Install"][0], applyAll)
-			t.run(initLine + "for host in a b c; do scp -r shop/$host $host:; ssh $host sudo kvorum host install $host; done")
+			t.run(initLine + applyAll)
 			t.startApplications()
 			t.run("sudo dpkg -i kvorum_*.deb")
-			t.refuses(applyAll, "older than kvorum apply")
 			t.follow("Upgrade")
 			t.reboot("a")
 			t.run("kvorum init " + kind + " shop --adopt-defaults")
 			t.follow("Change settings")
-			t.rollBack(kind, "a b c")
+			t.rollBack("a b c")
 		})
 	}
 }
 
-// rollBack declines the defaults that the release lacks, and installs the released package as an upgrade would.
-func (t *trial) rollBack(kind, names string) {
+// rollBack installs the released package as an upgrade would. The release knows all defaults, so none is declined first.
+func (t *trial) rollBack(names string) {
 	const rollback = applyAll + " --package released.deb"
-	if t.cluster || t.sync {
-		t.refuses(rollback, "Nothing was changed")
-	}
-	t.run("kvorum init " + kind + " shop --decline restart-wait,spread-sooner; " + applyAll)
 	t.Log(t.run(rollback))
 	t.prints(rollback, "Nothing to change")
 	t.audit(false)

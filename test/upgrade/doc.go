@@ -20,11 +20,12 @@
 //	users.acl, functions.rdb     state_test.go
 //	shared.state                 shared_test.go: shared users, settings and functions
 //	group/, shard/               group_test.go: members with min-sync-replicas, outside of a cluster and in one
+//	witness/                     witness_test.go: a lone master, a replica that is behind, and their witness
 //	migration/                   migration_test.go: the records and the journal of a pool migration
 //	import-journal               import_test.go: an interrupted cluster import
 //	backup/                      backup_test.go: a repository of kvorum backup; testdata/backup-1 is an older one
 //	saved/                       backup_test.go: a directory of kvorum backup save
 //	records/                     records_test.go: data directories whose records decide the start
 //	sites/                       sites_test.go: an active, a standby and a fenced node
-//	init/                        programs/host/adopt_test.go, released_linux_test.go: the directories of kvorum init
+//	init/                        programs/host/adopt_test.go, revision_test.go, test/lab/released_test.go: the directories of kvorum init
 package upgrade

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -53,13 +54,25 @@ func TestShardStartsFromReleasedFiles(t *testing.T) {
 func wantGroup(t *testing.T, path string, members []*client) {
 	for i, c := range members {
 		wait.For(t, "the member counts", func() bool { return c.info("sync_promise") == "holds" })
-		wantParts(t, readText(t, path, memberNames[i], "syncgroup.json"), "{\n  \"format\": 1,\n  \"id\": \""+c.info("sync_id")+`"`)
+		if have, want := c.info("sync_id"), memberID(t, path, memberNames[i]); have != want {
+			t.Errorf("%s has the ID %s, and had %s", memberNames[i], have, want)
+		}
 	}
 	for _, c := range members {
 		for key, value := range map[string]string{"first": "epoch-1", "second": "epoch-2", "third": "without-a"} {
 			c.talk().AwaitIs("GET "+key, value) // a replica in a cluster redirects until it knows the new master's slots
 		}
 	}
+}
+
+// memberID returns the ID in the group file of a member of a sample.
+func memberID(t *testing.T, path, name string) string {
+	var file struct{ ID string }
+	must(t, json.Unmarshal([]byte(readText(t, path, name, "syncgroup.json")), &file))
+	if file.ID == "" {
+		t.Fatalf("the group file of %s has no ID", name)
+	}
+	return file.ID
 }
 
 // startMembers starts a server on a copy of each member's directory.
