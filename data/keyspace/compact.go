@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"math/bits"
 	"sync"
 
 	"kvorum/data/ds/table"
@@ -13,11 +14,50 @@ import (
 // worth emptying.
 const sparseFill = 50
 
-// sparseBudget bounds the live bytes that one pass sets out to move.
-const sparseBudget = 64 << 20
+// sparseBudget bounds the live bytes that one pass sets out to move, since the copies exist beside the originals until a span is empty.
+// The groups of a pass share it, but each may move a sparseShare of its spans' bytes, up to the whole budget.
+const (
+	sparseBudget = 64 << 20
+	sparseShare  = 16
+)
+
+// groupSet has bit i set for group i.
+type groupSet uint32
+
+// first returns the lowest group of a set that is not empty.
+func (s groupSet) first() int { return bits.TrailingZeros32(uint32(s)) }
+
+// rest returns the set without its lowest group.
+func (s groupSet) rest() groupSet { return s & (s - 1) }
+
+// noteGuest is called when the record h comes to key k from another key. RENAME does not copy a value, so its blocks may lie in the arena
+// of another group. A pass over that arena must then walk the tables of k's group too. The note is never taken back: that would cost
+// every deletion a look at the value's arena.
+func (ks *Keyspace) noteGuest(k Key, h mem.Handle) {
+	a, guest := object.ValueArena(h), ShardOf(k.Hash)&groupMask
+	if a == nil || a == ks.groups[guest].arena {
+		return
+	}
+	for i := range ks.groups {
+		// Loading first keeps the cache line, which every allocation reads, shared between the cores.
+		if host := &ks.groups[i]; host.arena == a && host.guests.Load()&(1<<guest) == 0 {
+			host.guests.Or(1 << guest)
+		}
+	}
+}
+
+// withGuests returns a group, its guests, their guests and so on. The keys of these groups lead to all values in their arenas.
+func (ks *Keyspace) withGuests(group int) (all groupSet) {
+	for todo := groupSet(1) << group; todo != 0; todo &^= all {
+		i := todo.first()
+		all |= 1 << i
+		todo |= groupSet(ks.groups[i].guests.Load())
+	}
+	return all
+}
 
 // compactor is the position of the pass that moves records out of sparse spans. One pass covers one
-// group: its sparse spans are marked, its shards' tables are walked in every database, and each
+// group and its guests: their sparse spans are marked, their shards' tables are walked in every database, and each
 // record found in a marked span moves. A record is referenced from one slot, so a move is a copy
 // and a rewritten slot. The blocks of a record's value move with it. A large value moves in parts,
 // and the shard is unlocked in between: if records of its bucket come or go meanwhile, a value may
@@ -25,7 +65,9 @@ const sparseBudget = 64 << 20
 type compactor struct {
 	mu     sync.Mutex
 	active bool
-	group  int
+	origin int      // the group that was last looked at for a pass
+	groups groupSet // of the pass
+	left   groupSet // groups whose tables are not done; the first one is being walked
 	db     int
 	table  int // the next table of the group is GroupCount further
 	bucket int
@@ -39,7 +81,9 @@ type compactor struct {
 // CompactBegin starts a pass over the next group that has at least minBytes to
 // give back and reports whether there is one.
 func (ks *Keyspace) CompactBegin(minBytes int) bool {
-	return ks.compactBegin(minBytes, func(*mem.Arena) (int, int) { return sparseFill, sparseBudget })
+	return ks.compactBegin(minBytes, func(a *mem.Arena, groups int) (fill, bytes int) {
+		return sparseFill, min(max(sparseBudget/groups, int(a.SpanBytes()/sparseShare)), sparseBudget)
+	})
 }
 
 // The limits of CompactTight. Groups that are fuller than tightFull percent are left alone. In
@@ -52,21 +96,23 @@ const (
 
 // CompactTight is CompactBegin for when memory is short: it empties spans that are less full than
 // most, at whatever cost in copying. The copies of a pass exist beside the originals until a span
-// is empty, so a pass moves at most budget bytes plus half of the free bytes in the group's spans.
+// is empty, so a pass moves at most budget bytes plus half of the free bytes in its groups' spans.
 func (ks *Keyspace) CompactTight(budget int) bool {
-	return ks.compactBegin(1, func(a *mem.Arena) (fill, bytes int) {
+	return ks.compactBegin(1, func(a *mem.Arena, groups int) (fill, bytes int) {
 		held, used := a.SpanBytes(), a.UsedBytes()
 		if held == 0 || 100*used > tightFull*held {
 			return 0, 0
 		}
-		return min(max(int(100*used/held), sparseFill), tightFill), budget + int(held-used)/2
+		return min(max(int(100*used/held), sparseFill), tightFill), budget/groups + int(held-used)/2
 	})
 }
 
-// compactBegin starts a pass over the next group whose sparse spans have at least minBytes to give
-// back. aim returns the percentage below which a span of a group is sparse, and the live bytes that
-// a pass over the group may move; 0 percent leaves the group out.
-func (ks *Keyspace) compactBegin(minBytes int, aim func(*mem.Arena) (fill, bytes int)) bool {
+// compactAim returns the percentage below which a span of an arena is sparse, and the live bytes that a pass over so many groups may
+// move in it; 0 percent leaves the arena out.
+type compactAim func(a *mem.Arena, groups int) (fill, bytes int)
+
+// compactBegin starts a pass over the next group whose sparse spans have at least minBytes to give back.
+func (ks *Keyspace) compactBegin(minBytes int, aim compactAim) bool {
 	c := &ks.compactor
 	if lockorder.Enabled {
 		lockorder.Here().Wait(lockorder.Compactor, 0)
@@ -77,20 +123,35 @@ func (ks *Keyspace) compactBegin(minBytes int, aim func(*mem.Arena) (fill, bytes
 		return true
 	}
 	for range GroupCount {
-		c.group = (c.group + 1) & groupMask
-		a := ks.groups[c.group].arena
-		fill, bytes := aim(a)
-		if fill == 0 {
+		c.origin = (c.origin + 1) & groupMask
+		groups := ks.withGuests(c.origin)
+		count := bits.OnesCount32(uint32(groups))
+		if !markSparse(ks.groups[c.origin].arena, count, minBytes, aim) {
 			continue
 		}
-		if a.MarkSparse(fill, bytes) >= minBytes {
-			c.active, c.db, c.table = true, 0, c.group
-			c.bucket, c.record, c.part = 0, 0, 0
-			return true
+		// The tables of the guests are walked anyway, so the pass serves their arenas too.
+		for s := groups &^ (1 << c.origin); s != 0; s = s.rest() {
+			markSparse(ks.groups[s.first()].arena, count, minBytes, aim)
 		}
-		a.UnmarkSparse()
+		c.active, c.groups, c.left = true, groups, groups
+		c.db, c.table = 0, groups.first()
+		c.bucket, c.record, c.part = 0, 0, 0
+		return true
 	}
 	return false
+}
+
+// markSparse marks the sparse spans of an arena for a pass over so many groups, if they have at least minBytes to give back.
+func markSparse(a *mem.Arena, groups, minBytes int, aim compactAim) (marked bool) {
+	fill, bytes := aim(a, groups)
+	if fill == 0 {
+		return false
+	}
+	if a.MarkSparse(fill, bytes) < minBytes {
+		a.UnmarkSparse()
+		return false
+	}
+	return true
 }
 
 // CompactStep goes on with the pass for about budget buckets, those inside of large values
@@ -125,7 +186,7 @@ func (ks *Keyspace) CompactStep(budget int) (more bool) {
 // moveBucket moves the records of a bucket, beginning where the last step stopped, and goes to the
 // next bucket if it reaches the end. It returns what is left of the budget.
 func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
-	a := ks.groups[c.group].arena
+	a := ks.arenaOf(c.table)
 	n, stopped := 0, false
 	t.Walk(c.bucket, func(s table.Slot) {
 		if n++; n <= c.record || stopped {
@@ -160,18 +221,25 @@ func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
 	return budget
 }
 
-// advance goes to the next table, database, or the end of the pass.
+// advance goes to the next table, database or group, or the end of the pass.
 func (c *compactor) advance(ks *Keyspace) {
 	c.bucket, c.record, c.part = 0, 0, 0
 	if c.table += GroupCount; c.table < ks.tableCount() {
 		return
 	}
-	c.table = c.group
+	c.table = c.left.first()
 	if c.db++; c.db < len(ks.dbs) {
 		return
 	}
+	c.left = c.left.rest()
+	if c.left != 0 {
+		c.db, c.table = 0, c.left.first()
+		return
+	}
 	c.active = false
-	ks.groups[c.group].arena.UnmarkSparse()
+	for s := c.groups; s != 0; s = s.rest() {
+		ks.groups[s.first()].arena.UnmarkSparse()
+	}
 }
 
 // CompactedKeys returns how many times compaction has moved a key, or a part of its value, and how many times it

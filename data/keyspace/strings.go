@@ -227,6 +227,7 @@ func (db *DB) CopyOf(e Entry, dst Key, pause func()) mem.Handle {
 // one. due is its due time, -1 without a TTL.
 func (db *DB) Place(k Key, h mem.Handle, due int64, access uint32) {
 	Touch(h, access)
+	db.ks.noteGuest(k, h)
 	db.insert(k, h)
 	if due >= 0 {
 		db.setDue(k, h, due)

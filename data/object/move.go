@@ -26,6 +26,19 @@ func MoveValue(a *mem.Arena, h mem.Handle, from, budget int) (bytes, looked, nex
 	return moveBlob(a, h, at), 0, 0
 }
 
+// ValueArena returns the arena of the blocks of the value of the record h, or nil if the value lies in the record.
+func ValueArena(h mem.Handle) *mem.Arena {
+	switch d := Load(h); {
+	case d.Compressed():
+		return nil
+	case d.Type() != String:
+		return mem.ArenaOf(Root(h))
+	case d&FlagBlob != 0:
+		return mem.ArenaOf(mem.Handle(mem.Load64(h, d.payload(h))))
+	}
+	return nil
+}
+
 // moveBlob moves the blob whose handle is at the offset at of the block h, if its span is being
 // evacuated. It returns the size of a moved blob, else 0.
 func moveBlob(a *mem.Arena, h mem.Handle, at int) (bytes int) {
