@@ -170,7 +170,7 @@ func (db *DB) SampleTickets(i, ticketsMax int, r uint32, dst []wheel.Ticket) int
 func (db *DB) FindVolatile(t wheel.Ticket) Entry {
 	for l, more := db.lookupTicket(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
-			if h := p.Handle(); object.Load(h)&object.FlagVolatile != 0 && object.TicketTick(h) == uint8(t.Tick()) {
+			if h := p.Handle(); object.Load(h)&object.FlagVolatile != 0 && stampHasTick(object.TicketStamp(h), t) {
 				return Entry{h, p.Slot()}
 			}
 		}

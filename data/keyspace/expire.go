@@ -9,25 +9,32 @@ import (
 // TickMs is the length of a tick of the expiry wheels in milliseconds.
 const TickMs = 64
 
-// A ticket carries 40 bits of its key's hash, enough to find the bucket and the tag of the key. No
+// A ticket carries 39 bits of its key's hash, enough to find the bucket and the tag of the key. No
 // ticket ever points to memory, so a key may move or go without anybody looking for its ticket.
 //
-//	| tag 8 | shard 10 | bucket 22 |                       one table for each shard
-//	| tag 8 | shard 10 | rest of the slot 4 | bucket 18 |  one table for each slot
+//	| generation 1 | tag 8 | shard 10 | bucket 21 |                       one table for each shard
+//	| generation 1 | tag 8 | shard 10 | rest of the slot 4 | bucket 17 |  one table for each slot
+//
+// A record knows its valid ticket by a stamp: the ticket's generation (stale.go) and the low bits of its tick.
+//
+//	| generation 1 | tick 7 |
 const (
 	ticketTag    = 8
 	ticketShard  = 10
-	ticketBucket = 22
+	ticketBucket = 21
+
+	generationShift = ticketTag + ticketShard + ticketBucket
+	stampTickBits   = 7
 
 	ticketSlot       = 4  // bits of a slot that do not name the shard
-	ticketSlotBucket = 18 // bits of the bucket beside them
+	ticketSlotBucket = 17 // bits of the bucket beside them
 	slotRestShift    = shardShift + ticketShard
 )
 
 // pinnedTicks is how many ticks later a ticket fires again whose key is pinned when it is due.
 const pinnedTicks = 2
 
-// ticketHash packs the parts of a hash that a lookup needs into 40 bits.
+// ticketHash packs the parts of a hash that a lookup needs into 39 bits.
 func (ks *Keyspace) ticketHash(hash uint64) uint64 {
 	if ks.bySlot {
 		const rest = 1<<ticketSlot - 1
@@ -47,6 +54,22 @@ func unpackHash(t uint64) uint64 {
 		t&(1<<ticketBucket-1)
 }
 
+// keyBits returns what ticketHash returned for the key of a ticket.
+func keyBits(t wheel.Ticket) uint64 { return t.Hash() & (1<<generationShift - 1) }
+
+// generationOf returns the generation of a ticket, 0 or 1.
+func generationOf(t wheel.Ticket) uint64 { return t.Hash() >> generationShift }
+
+// stamp returns what a record stores of its valid ticket.
+func stamp(generation, tick uint64) uint8 {
+	return uint8(generation<<stampTickBits | tick&(1<<stampTickBits-1))
+}
+
+// stampHasTick reports whether a stamp is that of the ticket t, or of a successor that the sweep has made for the same tick.
+func stampHasTick(have uint8, t wheel.Ticket) bool {
+	return stamp(0, uint64(have)) == stamp(0, t.Tick())
+}
+
 // ticketLookup goes through the hashes by which the record of a ticket can be found. There is more
 // than one only in tables so large that a ticket does not name the bucket.
 type ticketLookup struct {
@@ -56,7 +79,7 @@ type ticketLookup struct {
 }
 
 func (db *DB) lookupTicket(t wheel.Ticket) ticketLookup {
-	l := ticketLookup{hash: unpackHash(t.Hash()), bucket: ticketBucket}
+	l := ticketLookup{hash: unpackHash(keyBits(t)), bucket: ticketBucket}
 	if db.ks.bySlot {
 		l.bucket = ticketSlotBucket
 		l.hash = l.hash&^(1<<ticketBucket-1) | l.hash&(1<<ticketSlotBucket-1)
@@ -84,21 +107,37 @@ func (db *DB) setDue(k Key, h mem.Handle, due int64) {
 		g.volatile.Add(1)
 	}
 	if last := object.LastDue(h); last != 0 && due >= last {
-		object.SetDue(h, due, object.TicketTick(h), true)
+		object.SetDue(h, due, object.TicketStamp(h), true)
 		return
 	}
-	tick := tickOf(due)
-	object.SetDue(h, due, uint8(tick), true)
-	db.addTicket(g, tick, db.ks.ticketHash(k.Hash))
+	db.addTicket(k, h, KeyDue, due, tickOf(due))
 }
 
-func (db *DB) addTicket(g *dbGroup, tick, hash uint64) {
+// addTicket gives the record h of key k a new valid ticket that fires at tick: for the key, or for its fields. It stores due as
+// their due time.
+func (db *DB) addTicket(k Key, h mem.Handle, what Due, due int64, tick uint64) {
+	shard := ShardOf(k.Hash)
+	g := &db.groups[shard&groupMask]
 	g.mu.Lock()
 	if g.wheel == nil {
 		g.wheel = wheel.New(db.ks.tickets, db.ks.tick.Load())
 	}
-	g.wheel.Add(tick, hash)
+	generation := g.generation()
+	setTicket(h, what, due, stamp(generation, tick))
+	g.wheel.Add(tick, generation<<generationShift|db.ks.ticketHash(k.Hash))
+	if g.assistIsDue() {
+		db.assistSweep(g, shard)
+	}
 	g.mu.Unlock()
+}
+
+// setTicket stores the due time of a key or of its fields, and the stamp of their valid ticket.
+func setTicket(h mem.Handle, what Due, due int64, stamp uint8) {
+	if what == KeyDue {
+		object.SetDue(h, due, stamp, true)
+	} else {
+		object.SetFieldTicket(h, due, stamp)
+	}
 }
 
 // applyTTL gives the record h, whose value was just overwritten, the TTL that ttl asks for. If ttl
@@ -112,7 +151,7 @@ func (db *DB) applyTTL(k Key, h mem.Handle, ttl TTL) {
 	}
 }
 
-// dropTTL removes the TTL of the record h. The ticket stays in the wheel, and h remembers it.
+// dropTTL removes the TTL of the record h. The ticket stays in the wheel, and h remembers it until it fires or is swept.
 func (db *DB) dropTTL(k Key, h mem.Handle) {
 	d := object.Load(h)
 	if d&object.FlagVolatile == 0 {
@@ -185,10 +224,10 @@ func (db *DB) ExpiryRest(nowMs, mostMs int64) int64 {
 }
 
 // TicketShard returns the shard whose lock Fire needs for a ticket.
-func TicketShard(t wheel.Ticket) int { return ShardOf(unpackHash(t.Hash())) }
+func TicketShard(t wheel.Ticket) int { return ShardOf(unpackHash(keyBits(t))) }
 
 // TicketHash returns the part of the key's hash that a ticket carries: enough for Hint.
-func TicketHash(t wheel.Ticket) uint64 { return unpackHash(t.Hash()) }
+func TicketHash(t wheel.Ticket) uint64 { return unpackHash(keyBits(t)) }
 
 // Fire looks up the key of a due ticket and says what is due at nowMs. After KeyDue the caller
 // deletes the key. After FieldsDue it removes fields that are due from the key's hash, and calls
@@ -204,7 +243,7 @@ func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, due Due) {
 			}
 			key := object.Key(h)
 			full := db.ks.Hash(key)
-			if db.ks.ticketHash(full) != t.Hash() {
+			if db.ks.ticketHash(full) != keyBits(t) {
 				continue
 			}
 			k = Key{key, full}
@@ -233,11 +272,11 @@ const (
 // countsOn reports whether the record h needs the ticket t for its key (ofKey), or for the fields
 // of its hash (ofFields). The ticket of another key may look the same.
 func countsOn(h mem.Handle, t wheel.Ticket) (ofKey, ofFields bool) {
-	d := object.Load(h)
-	ofKey = d&object.FlagExpiry != 0 && object.TicketTick(h) == uint8(t.Tick())
+	d, want := object.Load(h), stamp(generationOf(t), t.Tick())
+	ofKey = d&object.FlagExpiry != 0 && object.TicketStamp(h) == want
 	if d.Ticketed() {
-		due, tick := object.FieldTicket(h)
-		ofFields = due != 0 && tick == uint8(t.Tick())
+		due, have := object.FieldTicket(h)
+		ofFields = due != 0 && have == want
 	}
 	return ofKey, ofFields
 }
@@ -257,8 +296,7 @@ func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 		}
 		tick = tickOf(nowMs) + pinnedTicks
 	}
-	object.SetDue(h, due, uint8(tick), true)
-	db.addTicket(&db.groups[ShardOf(k.Hash)&groupMask], tick, db.ks.ticketHash(k.Hash))
+	db.addTicket(k, h, KeyDue, due, tick)
 	return false
 }
 
@@ -278,44 +316,4 @@ func (db *DB) Tickets() int64 {
 		g.mu.Unlock()
 	}
 	return n
-}
-
-// staleMin is the number of stale tickets of a group that Sweep tolerates.
-const staleMin = 4096
-
-// Sweep removes stale tickets of one group of the database: keys that are deleted or overwritten
-// leave theirs behind. It does nothing unless the group has more tickets than twice its volatile
-// keys and timed hashes, plus staleMin. It looks at up to budget tickets and reports whether more
-// is to do.
-func (db *DB) Sweep(i, budget int) (more bool) { return db.SweepBeyond(i, budget, staleMin) }
-
-// SweepBeyond is Sweep with another number of stale tickets that are tolerated.
-func (db *DB) SweepBeyond(i, budget int, tolerated int64) (more bool) {
-	g := &db.groups[i]
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.wheel == nil || int64(g.wheel.Count()) <= 2*(g.volatile.Load()+g.tickets())+tolerated {
-		return false
-	}
-	return !g.wheel.Sweep(budget, db.ticketNeeded)
-}
-
-// ticketNeeded reports whether a record still needs the ticket. It runs under the group's lock, which
-// comes after the shards' in the lock order, so it must not wait for a shard: a ticket whose shard
-// is locked is kept.
-func (db *DB) ticketNeeded(t wheel.Ticket) bool {
-	shard := &db.ks.shards[TicketShard(t)]
-	if !shard.mu.TryLock() {
-		return true
-	}
-	defer shard.mu.Unlock()
-	for l, more := db.lookupTicket(t), true; more; more = l.next() {
-		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
-			h := p.Handle()
-			if ofKey, ofFields := countsOn(h, t); ofFields || ofKey && object.LastDue(h) != 0 {
-				return true
-			}
-		}
-	}
-	return false
 }

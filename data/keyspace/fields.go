@@ -31,27 +31,19 @@ func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
 	if due < 0 || last != 0 && due >= last {
 		return
 	}
-	g := &db.groups[ShardOf(k.Hash)&groupMask]
 	if last == 0 {
-		g.countTicket(rec, 1)
+		db.groups[ShardOf(k.Hash)&groupMask].countTicket(rec, 1)
 	}
-	db.addFieldTicket(g, k, rec, due)
-}
-
-func (db *DB) addFieldTicket(g *dbGroup, k Key, rec mem.Handle, due int64) {
-	tick := tickOf(due)
-	object.SetFieldTicket(rec, due, uint8(tick))
-	db.addTicket(g, tick, db.ks.ticketHash(k.Hash))
+	db.addTicket(k, rec, FieldsDue, due, tickOf(due))
 }
 
 // RescheduleFields is ScheduleFields for a hash whose field ticket has fired.
 func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
-	g := &db.groups[ShardOf(k.Hash)&groupMask]
 	if due := object.NextFieldDue(rec); due >= 0 {
-		db.addFieldTicket(g, k, rec, due)
+		db.addTicket(k, rec, FieldsDue, due, tickOf(due))
 		return
 	}
-	g.forgetFields(rec)
+	db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
 	object.SetFieldTicket(rec, 0, 0)
 }
 
@@ -72,9 +64,7 @@ func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	case due < 0 || nowMs <= due:
 		db.RescheduleFields(k, h)
 	case db.ks.Pins.Has(k), db.ks.Hides(k.Hash):
-		tick := tickOf(nowMs) + pinnedTicks
-		object.SetFieldTicket(h, due, uint8(tick))
-		db.addTicket(&db.groups[ShardOf(k.Hash)&groupMask], tick, db.ks.ticketHash(k.Hash))
+		db.addTicket(k, h, FieldsDue, due, tickOf(nowMs)+pinnedTicks)
 	default:
 		return true
 	}

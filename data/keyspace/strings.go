@@ -108,7 +108,7 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 func copyExpiry(h, old mem.Handle) {
 	d := object.Load(old)
 	if d&object.FlagExpiry != 0 {
-		object.SetDue(h, object.LastDue(old), object.TicketTick(old), d&object.FlagVolatile != 0)
+		object.SetDue(h, object.LastDue(old), object.TicketStamp(old), d&object.FlagVolatile != 0)
 	}
 }
 

@@ -7,8 +7,8 @@
 //	bits 0-4 type, 5-10 encoding, 11-15 flags, 16-17 use (compressed.go), 18-44 access (LRU or LFU),
 //	45-52 key length (if it fits in a byte), 53-63 payload length (of inline strings)
 //	expiry:
-//	bits 0-55 due time in Unix milliseconds, 56-63 low bits of the tick of the record's
-//	valid ticket in the expiry wheel (package wheel)
+//	bits 0-55 due time in Unix milliseconds, 56-63 the stamp of the record's
+//	valid ticket in the expiry wheel (package keyspace)
 //
 // Exactly one table slot refers to a record, so a record can be moved: copy it and
 // change this slot.
@@ -159,18 +159,18 @@ func LastDue(h mem.Handle) int64 {
 	return int64(mem.Load64(h, headerSize) & DueMax)
 }
 
-// TicketTick returns the low 8 bits of the tick of the record's valid ticket. The record must
+// TicketStamp returns the 8 bits by which the record knows its valid ticket. The record must
 // have an expiry field.
-func TicketTick(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> dueBits) }
+func TicketStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> dueBits) }
 
 // SetDue writes the expiry field, which must be present. volatile is true if the key has a
 // TTL, false if it only has a ticket in the wheel.
-func SetDue(h mem.Handle, due int64, tick uint8, volatile bool) {
+func SetDue(h mem.Handle, due int64, stamp uint8, volatile bool) {
 	d := Load(h)
 	if d&FlagExpiry == 0 || due < 0 || due > DueMax {
 		invariants.Fail("object: due %d for header %#x", due, uint64(d))
 	}
-	mem.Store64(h, headerSize, uint64(due)|uint64(tick)<<dueBits)
+	mem.Store64(h, headerSize, uint64(due)|uint64(stamp)<<dueBits)
 	if volatile {
 		d |= FlagVolatile
 	} else {

@@ -82,15 +82,15 @@ func ticketAt(enc Encoding) int {
 }
 
 // FieldTicket returns the due time that the ticket of a Ticketed record stands for, in Unix
-// milliseconds, and the low 8 bits of the tick of this ticket. due is 0 if there is no ticket.
-func FieldTicket(h mem.Handle) (due int64, tick uint8) {
+// milliseconds, and the stamp of this ticket. due is 0 if there is no ticket.
+func FieldTicket(h mem.Handle) (due int64, stamp uint8) {
 	w := mem.Load64(Root(h), ticketAt(Load(h).Encoding()))
 	return int64(w & DueMax), uint8(w >> dueBits)
 }
 
 // SetFieldTicket stores what FieldTicket returns. due is 0 if there is no ticket.
-func SetFieldTicket(h mem.Handle, due int64, tick uint8) {
-	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(due)|uint64(tick)<<dueBits)
+func SetFieldTicket(h mem.Handle, due int64, stamp uint8) {
+	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(due)|uint64(stamp)<<dueBits)
 }
 
 // NextFieldDue returns the earliest due time of a field of a Ticketed record, in Unix

@@ -87,10 +87,14 @@ func (x *expirer) quietNs(own bool) int64 {
 // expires reports whether keys that are due are deleted now.
 func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired }
 
-// expire does expireDue if it is time, measures it, and returns its lag.
+// expire does expireDue if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale tickets
+// are still swept.
 func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
-	if !x.expires() || nowNs < x.nextNs && !x.busy {
+	if nowNs < x.nextNs && !x.busy {
 		return 0
+	}
+	if !x.expires() {
+		return x.expireDue(nowNs, end) // no time of expiry, for INFO and the latency monitor
 	}
 	start := x.s.clock.Ticks()
 	lagMs = x.expireDue(nowNs, end)
@@ -135,7 +139,7 @@ func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
 // expireGroup works on one wheel and reports whether the slice ended before it
 // was done.
 func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int64, more bool) {
-	for {
+	for x.expires() {
 		n, lag := db.Due(group, x.k.ctx.Now, x.tickets[:])
 		lagMs = max(lagMs, lag)
 		if n == 0 && lag == 0 {

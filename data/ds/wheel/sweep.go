@@ -33,19 +33,29 @@ func (w *Wheel) after(r *rings) *rings {
 	return w.main
 }
 
+// BeginPass begins a pass of Sweep, unless one is under way.
+func (w *Wheel) BeginPass() {
+	if w.pass.r != nil {
+		return
+	}
+	w.passes++
+	w.pass.enter(w.main)
+	if len(w.parked) > 0 {
+		w.pass.r = w.parked[0]
+	}
+}
+
+// Passes returns how many passes of Sweep have begun.
+func (w *Wheel) Passes() uint64 { return w.passes }
+
 // Sweep does a piece of a pass over all tickets. It calls keep for about budget tickets,
 // drops those for which keep returns false, and packs the others into fewer blocks. It
 // returns true when the pass is done; the next call then begins a new pass. Add and Due may
 // be called between the pieces. A pass visits every ticket that is in the wheel all the
 // time, some more than once. keep must not call the wheel.
 func (w *Wheel) Sweep(budget int, keep func(Ticket) bool) (done bool) {
+	w.BeginPass()
 	s := &w.pass
-	if s.r == nil {
-		s.enter(w.main)
-		if len(w.parked) > 0 {
-			s.r = w.parked[0]
-		}
-	}
 	for budget > 0 {
 		p := w.seek()
 		if p == nil {

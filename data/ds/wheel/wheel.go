@@ -104,6 +104,7 @@ type Wheel struct {
 	pieceTick uint64   // tick in which Due last cascaded a piece
 	parked    []*rings // rings that were replaced when the clock went back
 	pass      pass     // progress of Sweep
+	passes    uint64   // passes of Sweep that have begun
 }
 
 // New returns an empty wheel whose clock stands at nowTick. Its blocks come from

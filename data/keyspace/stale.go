@@ -1,0 +1,165 @@
+package keyspace
+
+import (
+	"kvorum/data/ds/wheel"
+	"kvorum/data/mem"
+	"kvorum/data/object"
+)
+
+// A key that is deleted or renamed, or gets an earlier TTL, leaves a stale ticket in the wheel. The sweep removes these.
+//
+// Looking up the key does not tell whether a ticket is stale: a key that is recreated with the same deadline gets a ticket that
+// equals its old ones. So the sweep works like a copying collector. Each pass begins a new generation, to which all new tickets belong. It
+// drops every ticket of the other generation, and gives a record that counts on one a new ticket. That changes the record's stamp, so the
+// duplicates find nobody who counts on them. One bit is enough for the generation: a ticket that a pass had to skip is skipped by the
+// next one too, and is dropped by the third.
+//
+// Bound, for each wheel: background slices sweep above sweepFactor tickets for each one that is needed, plus staleMin. Above
+// assistFactor, plus assistMin, whoever adds tickets sweeps too. So the bound holds at any rate of writes, and during a load.
+
+const (
+	sweepFactor = 2
+	staleMin    = 64
+
+	assistFactor = 3
+	assistMin    = 256
+	// One in assistEvery new tickets pays, by looking up the keys of assistLookups old ones.
+	assistEvery   = 8
+	assistLookups = 32
+	// assistPiecesMax bounds the search for so many tickets while most shards are locked, as by a large transaction.
+	assistPiecesMax = 32
+
+	// pieceTickets is the budget of a piece of the sweep. The wheel may exceed it by a block.
+	pieceTickets = 64
+	// renewalsMax is the room for the new tickets of a piece. A ticket for whose successor there is no room is skipped.
+	renewalsMax = 3 * pieceTickets
+
+	noShard = -1
+)
+
+// generation returns the generation of new tickets. The caller holds g.mu, and the group has a wheel.
+func (g *dbGroup) generation() uint64 { return g.wheel.Passes() & 1 }
+
+// hasMoreTickets reports whether the wheel has more than factor tickets for each one that is needed, plus extra.
+func (g *dbGroup) hasMoreTickets(factor, extra int64) bool {
+	return int64(g.wheel.Count()) > factor*(g.volatile.Load()+g.tickets())+extra
+}
+
+// assistIsDue reports whether the caller, who has just added a ticket, must call assistSweep.
+func (g *dbGroup) assistIsDue() bool {
+	return g.wheel.Count()%assistEvery == 0 && g.hasMoreTickets(assistFactor, assistMin)
+}
+
+// assistSweep does a writer's share of the sweep. The caller holds g.mu and the lock of shard.
+func (db *DB) assistSweep(g *dbGroup, shard int) {
+	s := ticketSweep{db: db, group: g, held: shard}
+	for range assistPiecesMax {
+		if s.piece(pieceTickets) || s.lookups >= assistLookups {
+			return
+		}
+	}
+}
+
+// Sweep removes stale tickets of one group of the database, if it has too many. It looks at about budget tickets and reports whether
+// more is to do.
+func (db *DB) Sweep(i, budget int) (more bool) { return db.SweepBeyond(i, budget, staleMin) }
+
+// SweepBeyond is Sweep with another number in place of staleMin.
+func (db *DB) SweepBeyond(i, budget int, tolerated int64) (more bool) {
+	g := &db.groups[i]
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.wheel == nil || !g.hasMoreTickets(sweepFactor, tolerated) {
+		return false
+	}
+	s := ticketSweep{db: db, group: g, held: noShard}
+	for ; budget > 0; budget -= pieceTickets {
+		if s.piece(min(budget, pieceTickets)) {
+			return false
+		}
+	}
+	return true
+}
+
+// ticketSweep is the state of one goroutine's work on a pass, under the group's lock.
+type ticketSweep struct {
+	db         *DB
+	group      *dbGroup
+	held       int    // the shard that the caller has locked, or noShard
+	generation uint64 // of the pass
+	lookups    int
+
+	// renewals are new tickets that wait for the end of the piece, because the wheel must not change during it.
+	renewals [renewalsMax]struct{ tick, hash uint64 }
+	renewed  int
+}
+
+// piece sweeps about budget tickets, and reports whether the pass is done.
+func (s *ticketSweep) piece(budget int) (done bool) {
+	w := s.group.wheel
+	w.BeginPass()
+	s.generation = s.group.generation()
+	done = w.Sweep(budget, s.keep)
+	for _, r := range s.renewals[:s.renewed] {
+		w.Add(r.tick, r.hash)
+	}
+	s.renewed = 0
+	return done
+}
+
+// keep reports whether a ticket stays in the wheel. The group's lock comes after the shards' in the lock order, so keep must not wait for
+// a shard: it skips a ticket whose shard is locked.
+func (s *ticketSweep) keep(t wheel.Ticket) bool {
+	if generationOf(t) == s.generation {
+		return true
+	}
+	shard := TicketShard(t)
+	if shard == s.held {
+		return !s.replace(t)
+	}
+	mu := &s.db.ks.shards[shard].mu
+	if !mu.TryLock() {
+		return true
+	}
+	replaced := s.replace(t)
+	mu.Unlock()
+	return !replaced
+}
+
+// replace gives a new ticket to each record that counts on t, and reports whether none counts on it any more. There can be several, since
+// a ticket has only a part of the hash.
+func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
+	db := s.db
+	s.lookups++
+	for l, more := db.lookupTicket(t), true; more; more = l.next() {
+		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
+			h := p.Handle()
+			ofKey, ofFields := countsOn(h, t)
+			if !ofKey && !ofFields || db.ks.ticketHash(db.ks.HashOf(h)) != keyBits(t) {
+				continue
+			}
+			if s.renewed+2 > renewalsMax {
+				return false
+			}
+			if due := object.Due(h); ofKey && due >= 0 {
+				s.renew(t, h, KeyDue, due)
+			} else if ofKey {
+				object.SetDue(h, 0, 0, false) // the key has lost its TTL, and now its ticket
+			}
+			if ofFields {
+				due, _ := object.FieldTicket(h)
+				s.renew(t, h, FieldsDue, due)
+			}
+		}
+	}
+	return true
+}
+
+// renew gives the record h a new ticket in place of old. Its tick comes from the record, since old may be a stale ticket with the
+// same stamp and a later tick.
+func (s *ticketSweep) renew(old wheel.Ticket, h mem.Handle, what Due, due int64) {
+	r := &s.renewals[s.renewed]
+	s.renewed++
+	r.tick, r.hash = tickOf(due), s.generation<<generationShift|keyBits(old)
+	setTicket(h, what, due, stamp(s.generation, r.tick))
+}
