@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,9 @@ const (
 	retryNameMs = 1000      // for a name that had no address
 )
 
+// forgetNameMs is the time after its last lookup at which a name that no server or Sentinel has can be forgotten.
+const forgetNameMs = 24 * 60 * 60 * 1000
+
 // isAt reports whether a host and port that somebody else named are the address a. Names of servers decide, because
 // servers may exchange their IP addresses. A name that belongs to no server is another name for the one whose address
 // it has; it is taken for another server until somebody has looked it up.
@@ -64,6 +68,9 @@ func (m *Machine) find(name string) string {
 	if known.ip == "" {
 		wait = retryNameMs
 	}
+	if !ok {
+		m.forgetUnusedNames()
+	}
 	if !ok || !known.asking && m.now >= known.askedAt+wait {
 		if m.names == nil {
 			m.names = make(map[string]hostName)
@@ -74,6 +81,14 @@ func (m *Machine) find(name string) string {
 	return known.ip
 }
 
+// forgetUnusedNames keeps the names of hosts that come and go from piling up.
+func (m *Machine) forgetUnusedNames() {
+	maps.DeleteFunc(m.names, func(name string, known hostName) bool {
+		unused := !known.asking && m.now-known.askedAt >= forgetNameMs
+		return unused && !m.hasAddress(func(a Address) bool { return strings.EqualFold(a.Host, name) })
+	})
+}
+
 // isAsked reports whether nobody knows yet which server a host name means.
 func (m *Machine) isAsked(host string) bool {
 	return m.settings.ResolveHostnames && !isIP(host) && m.find(host) == "" && m.names[host].asking
@@ -81,7 +96,11 @@ func (m *Machine) isAsked(host string) bool {
 
 // isNameOfServer reports whether a server or Sentinel is known by this name.
 func (m *Machine) isNameOfServer(host string, port int) bool {
-	is := func(a Address) bool { return a.Port == port && strings.EqualFold(a.Host, host) }
+	return m.hasAddress(func(a Address) bool { return a.Port == port && strings.EqualFold(a.Host, host) })
+}
+
+// hasAddress reports whether a server or Sentinel has an address for which a condition holds.
+func (m *Machine) hasAddress(is func(a Address) bool) bool {
 	for _, w := range m.watches {
 		if slices.ContainsFunc(w.nodes(), func(n *Node) bool { return is(n.Addr) }) ||
 			slices.ContainsFunc(w.peers, func(p *Peer) bool { return is(p.Addr) }) {

@@ -67,3 +67,24 @@ func TestSecondNameOfAServer(t *testing.T) {
 		t.Error("the second name of n2 still means n1")
 	}
 }
+
+func TestNamesOfPastHostsAreForgotten(t *testing.T) {
+	s := watchNames(t)
+	lookUp := func(name string) {
+		s.m.find(name)
+		s.m.resolved(Resolved{Name: name, IP: "10.0.2.1"})
+	}
+	lookUp("n1")
+	for day := range 30 {
+		s.m.now += 24 * 60 * 60 * 1000
+		lookUp("pod" + itoa(day))
+	}
+	for name := range s.m.names {
+		if strings.HasPrefix(name, "pod") && name != "pod29" {
+			t.Fatalf("%s is remembered, among %d names", name, len(s.m.names))
+		}
+	}
+	if s.m.names["n1"].ip == "" {
+		t.Error("the address of a replica is forgotten")
+	}
+}
