@@ -46,6 +46,7 @@ func (s *Survey) want(address string, sentinel bool) *member {
 func (s *Survey) drop(address string) {
 	if m := s.members[address]; m != nil {
 		m.stop()
+		m.followed, m.waitedFor = nil, nil // its successor may still point to it, and would keep the chain of all earlier masters alive
 		delete(s.members, address)
 	}
 }
@@ -142,14 +143,16 @@ func (s *Survey) dropRetired() {
 		}
 		backends := proxy.backends
 		if proxy.pooled == nil || proxy.info.PoolKind == "cluster" {
-			proxy.pooled = map[string]bool{}
+			proxy.pooled = map[string]time.Time{}
 		}
 		for address := range backends {
-			proxy.pooled[address], used[s.members[s.canonical(address)]] = true, true
+			proxy.pooled[address], used[s.members[s.canonical(address)]] = time.Now(), true
 		}
-		for address := range proxy.pooled {
+		for address, listedAt := range proxy.pooled {
 			m := s.members[s.canonical(address)]
 			switch {
+			case m == nil && time.Since(listedAt) > missedFor:
+				delete(proxy.pooled, address)
 			case m == nil || len(backends) == 0: // a proxy that has just started may not know its masters yet
 			case m.info.Link.Up: // a failover may make it the master again
 				delete(proxy.pooled, address)

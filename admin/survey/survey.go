@@ -95,7 +95,9 @@ type member struct {
 	listedAt     time.Time
 	hearsCluster bool
 
-	pooled map[string]bool // of a proxy outside of a cluster: the addresses of all backends that it has had
+	// pooled has the backends of a proxy outside of a cluster, also former ones, with the time at which it last had each. One that is not
+	// watched any more stays for missedFor.
+	pooled map[string]time.Time
 
 	doubt      doubt     // of a replica
 	followed   *member   // the master that the server has named last, even if it has been promoted since
