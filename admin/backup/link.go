@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -113,6 +114,15 @@ func hasOtherKeys(replica, master nodeinfo.Status) bool {
 func (r *runner) skipReplica(ctx context.Context, address, why string) {
 	if told, _ := r.skipped.Swap(address, why); told != why && ctx.Err() == nil {
 		r.log.Warningf("Replica %s is not read: %s", address, why)
+	}
+}
+
+// forgetSkipped forgets what was logged about the replicas that no master has any more. readings are those of all masters.
+func (r *runner) forgetSkipped(readings []*reading) {
+	for address := range r.skipped.Range {
+		if !slices.ContainsFunc(readings, func(master *reading) bool { return slices.Contains(master.replicas, address.(string)) }) {
+			r.skipped.Delete(address)
+		}
 	}
 }
 

@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"kvorum/base/logx"
 )
 
 func TestPointsAreOverdueOnlyAfterTwoUploads(t *testing.T) {
@@ -43,5 +46,21 @@ func TestRestartDoesNotExcuseAFailingStore(t *testing.T) {
 	r.stats.StoreErrors.Add(1)
 	if have := r.report(); have[0] != "OVERDUE" {
 		t.Error(have)
+	}
+}
+
+func TestSkippedReplicaIsForgottenWhenItLeaves(t *testing.T) {
+	var log strings.Builder
+	r := &runner{archive: &archive{log: logx.New(logx.Options{Stdout: &log})}}
+	for range 3 {
+		r.skipReplica(t.Context(), "stays:1", "it is writable")
+		r.skipReplica(t.Context(), "leaves:1", "it is writable")
+		r.forgetSkipped([]*reading{{}, {replicas: []string{"stays:1"}}})
+	}
+	if _, kept := r.skipped.Load("leaves:1"); kept {
+		t.Error("the replica that has left is remembered")
+	}
+	if lines := strings.Count(log.String(), "stays:1"); lines != 1 {
+		t.Errorf("the replica that stays is logged %d times", lines)
 	}
 }

@@ -83,7 +83,7 @@ type runner struct {
 	toldWaitAt time.Time
 	unknown    sync.Map     // names of unknown commands that are logged
 	unknowns   atomic.Int32 // their number
-	skipped    sync.Map     // the logged reason why a replica is not read, by its address
+	skipped    sync.Map     // the logged reason why a replica is not read, by its address; see forgetSkipped
 }
 
 // Run archives a deployment until the context ends. It outlasts failures of the servers and of the store; an error is about the
@@ -341,6 +341,7 @@ func (r *runner) takePoint(ctx context.Context, rs *rounds) error {
 		round.point.Shared = r.sharedNow()
 		r.addPoint(round.point)
 		r.lastPoint = round.point
+		r.forgetSkipped(round.readings)
 	}
 	return round.problem
 }
