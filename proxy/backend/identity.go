@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"maps"
 	"sync"
 	"time"
 
@@ -49,9 +50,15 @@ func (k *Conn) identityStep() (s step, ok bool) {
 // toleratesNoIdentity reports whether a connection is used unchecked after an error reply: the command may be forbidden or renamed.
 func (k *Conn) toleratesNoIdentity(reply []byte) bool {
 	if g := k.Backend.Group; bytes.HasPrefix(reply, []byte("-NOPERM ")) {
-		g.identityDenied[k.Credentials().Name()] = g.Loop.Now() + int64(deniedPause)
+		g.noteIdentityDenied(k.Credentials().Name(), g.Loop.Now())
 	}
 	return !k.hidesNodeID(reply)
+}
+
+// noteIdentityDenied begins the pause of a user, and forgets the users whose pauses are over: temporary users never return.
+func (g *Group) noteIdentityDenied(user string, now int64) {
+	maps.DeleteFunc(g.identityDenied, func(_ string, until int64) bool { return until <= now })
+	g.identityDenied[user] = now + int64(deniedPause)
 }
 
 // hidesNodeID reports whether an error reply in the handshake may come from a stranger at a node's address. A server that has just got

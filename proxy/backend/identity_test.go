@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -26,5 +27,15 @@ func TestForeignDatasetIsRefusedForALimitedTime(t *testing.T) {
 		if got := known.accepts(step.found, int64(step.at)); got != step.want {
 			t.Errorf("%s is accepted: %t", step.what, got)
 		}
+	}
+}
+
+func TestDeniedUsersAreForgottenAfterTheirPause(t *testing.T) {
+	g := &Group{identityDenied: map[string]int64{}}
+	for i := range 100 {
+		g.noteIdentityDenied(fmt.Sprint("user", i), int64(i)*int64(deniedPause)/10)
+	}
+	if len(g.identityDenied) != 10 {
+		t.Errorf("%d users are remembered, want the last 10", len(g.identityDenied))
 	}
 }
