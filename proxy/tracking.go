@@ -151,11 +151,8 @@ func (c *trackers) note(s *session, r *rule, args [][]byte) {
 	if mode.OptIn && !said || mode.OptOut && said {
 		return
 	}
-	for key := range c.readers {
-		if len(c.readers) < trackedMax {
-			break
-		}
-		c.changed(key, false)
+	if len(c.readers) >= trackedMax { // even the first step through a map takes long if it was once large
+		c.evict()
 	}
 	for _, key := range s.loop.keysOf(r, args) {
 		if ids := c.readers[string(key)]; !slices.Contains(ids, s.id) {
@@ -163,6 +160,16 @@ func (c *trackers) note(s *session, r *rule, args [][]byte) {
 				ids = slices.DeleteFunc(ids, func(id uint64) bool { return c.clients[id] == nil })
 			}
 			c.readers[string(key)] = append(ids, s.id)
+		}
+	}
+}
+
+// evict forgets keys, and tells their readers, until there is room for another one.
+func (c *trackers) evict() {
+	for key := range c.readers {
+		c.changed(key, false)
+		if len(c.readers) < trackedMax {
+			return
 		}
 	}
 }
