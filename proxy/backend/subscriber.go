@@ -37,6 +37,7 @@ type Subscriber struct {
 	complaint []byte                               // first error since the newest answer to PING
 	awaitedAt int64                                // since when pings have waited without any input from the server
 	wokeAt    int64                                // when the server has last ended a silence of SilenceShort; 0 if never
+	backlog   int                                  // bytes that addToBacklog has counted since the server's last input
 	Works     bool                                 // the server has answered a PING
 	Refused   bool                                 // the server has refused to send messages
 	Data      any                                  // for the Listener
@@ -105,7 +106,11 @@ func (es *Subscribers) List() (all []*Subscriber) {
 }
 
 // Send sends a request whose reply matters only if it is an error.
-func (e *Subscriber) Send(args ...[]byte) { e.Conn.Send(resp.AppendCommand(nil, args...)) }
+func (e *Subscriber) Send(args ...[]byte) {
+	request := resp.AppendCommand(nil, args...)
+	e.Conn.Send(request)
+	e.addToBacklog(len(request))
+}
 
 // Ping calls done when the server has executed all that was sent, or the connection has ended. complaint is the first error that the server
 // has sent since the PING before.
@@ -115,6 +120,7 @@ func (e *Subscriber) Ping(done func(complaint []byte, heard bool)) {
 	}
 	e.Send([]byte("PING"))
 	e.pings = append(e.pings, done)
+	e.addToBacklog(pingBytes)
 }
 
 // Pinging reports whether the server owes the answer to a PING.
@@ -137,7 +143,7 @@ func (e *Subscriber) serve(in []byte) (consumed, need int) {
 	if e.SilentFor(SilenceShort) {
 		e.wokeAt = lp.Net.Now
 	}
-	e.awaitedAt = lp.Net.Now
+	e.awaitedAt, e.backlog = lp.Net.Now, 0
 	for consumed < len(in) && !e.Conn.socket.Closing() {
 		v, n, wanted, err := parser.Next(in[consumed:])
 		if err != nil {
