@@ -125,7 +125,7 @@ func (r *Registry) push(to *Client, b []byte) {
 
 // Remember notes that a client may have a key in its cache from now on. The client tracks keys that
 // it reads, not prefixes. The caller holds the lock of the key's shard.
-func (r *Registry) Remember(c *Client, k keyspace.Key) { r.table.add(k, c.ID) }
+func (r *Registry) Remember(c *Client, k keyspace.Key) { r.table.add(k, c.ID, r) }
 
 // Changed tells clients that a key has changed. The caller holds the lock of the key's shard. asked
 // says that a command of the actor's client wanted the change; it is false for a key that expired

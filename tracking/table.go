@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"sort"
 	"sync/atomic"
 
 	"kvorum/base/rng"
@@ -16,6 +17,9 @@ import (
 //
 // The key stands at the end of its block: ids are added as long as there is room in front of it.
 // Keys of the same name in different databases share a block, since messages name no database.
+//
+// A client that leaves does not search for its ids. They are dropped when a block is full, before it grows. Bound: a block has room for
+// at most about three times the readers that were connected when it was last full. The reader that finds it full pays, O(1) amortized.
 
 const (
 	offKeySize = 0
@@ -85,8 +89,8 @@ func (t *cacheTable) newBlock(key []byte, n int) mem.Handle {
 	return h
 }
 
-// add remembers that the client id may have a key in its cache.
-func (t *cacheTable) add(k keyspace.Key, id uint64) {
+// add remembers that the client id may have a key in its cache. r knows which clients are connected.
+func (t *cacheTable) add(k keyspace.Key, id uint64, r *Registry) {
 	slot := t.find(k)
 	if !slot.OK() {
 		h := t.newBlock(k.Bytes, 1)
@@ -97,24 +101,51 @@ func (t *cacheTable) add(k keyspace.Key, id uint64) {
 		return
 	}
 	h := slot.Handle()
-	n := int(mem.Load32(h, offCount))
-	at := n
-	for at > 0 && idAt(h, at-1) >= id {
-		if at--; idAt(h, at) == id {
-			return
-		}
+	at, found := searchID(h, id)
+	if found {
+		return
 	}
-	if n == room(h) {
-		h = t.grow(h, n)
+	if int(mem.Load32(h, offCount)) == room(h) {
+		t.items.Add(-int64(r.dropGone(h)))
+		h = t.refit(h)
 		slot.Replace(h)
+		at, _ = searchID(h, id)
 	}
 	insertID(h, at, id)
 	t.items.Add(1)
 }
 
-// grow moves the n ids and the key of a block that is full to a larger one.
-func (t *cacheTable) grow(old mem.Handle, n int) mem.Handle {
-	h := t.newBlock(keyOf(old), n+max(n/2, 1))
+// searchID returns the place in a block where an id is or belongs.
+func searchID(h mem.Handle, id uint64) (at int, found bool) {
+	n := int(mem.Load32(h, offCount))
+	at = sort.Search(n, func(i int) bool { return idAt(h, i) >= id })
+	return at, at < n && idAt(h, at) == id
+}
+
+// dropGone removes the ids of clients that have left from a block, and returns their number.
+func (r *Registry) dropGone(h mem.Handle) (dropped int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	n, kept := int(mem.Load32(h, offCount)), 0
+	for i := range n {
+		if id := idAt(h, i); r.clients[id] != nil {
+			mem.Store64(h, offIDs+kept*idSize, id)
+			kept++
+		}
+	}
+	mem.Store32(h, offCount, uint32(kept))
+	return n - kept
+}
+
+// refit returns a block with the key and the ids of old, and with room for half as many again. That is old itself, unless it is too
+// small or more than twice too large.
+func (t *cacheTable) refit(old mem.Handle) mem.Handle {
+	n := int(mem.Load32(old, offCount))
+	want := n + max(n/2, 1)
+	if have := room(old); want <= have && have <= 2*want {
+		return old
+	}
+	h := t.newBlock(keyOf(old), want)
 	for i := range n {
 		mem.Store64(h, offIDs+i*idSize, idAt(old, i))
 	}
@@ -128,11 +159,10 @@ func idAt(h mem.Handle, i int) uint64 { return mem.Load64(h, offIDs+i*idSize) }
 // insertID puts an id in front of id number i of a block that has room.
 func insertID(h mem.Handle, i int, id uint64) {
 	n := int(mem.Load32(h, offCount))
-	for ; n > i; n-- {
-		mem.Store64(h, offIDs+n*idSize, idAt(h, n-1))
-	}
+	ids := mem.View(h, offIDs+(n+1)*idSize)[offIDs:]
+	copy(ids[(i+1)*idSize:], ids[i*idSize:])
 	mem.Store64(h, offIDs+i*idSize, id)
-	mem.Store32(h, offCount, mem.Load32(h, offCount)+1)
+	mem.Store32(h, offCount, uint32(n+1))
 }
 
 // remove takes a key out and returns its block, which the caller frees.

@@ -16,8 +16,9 @@
 // next change of that key, before any other client that sees the change can tell it: Changed sends
 // the message before the shard is unlocked. I2: a key is in the table of its shard only, once, with
 // ids in ascending order. I3: ids are never reused, so the table may hold ids of clients that are
-// gone or track no more: such ids are dropped with the key. I4: the counts of keys and ids are
-// exact whenever no shard is locked.
+// gone or track no more: such ids are dropped with the key, and those of clients that are gone also
+// when the key needs room for another. I4: the counts of keys and ids are exact whenever no shard
+// is locked.
 //
 // The package must not touch sessions, sockets or the data.
 package tracking

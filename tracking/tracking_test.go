@@ -102,6 +102,40 @@ func TestTableEqualsModel(t *testing.T) {
 	}
 }
 
+// A key that never changes is read by clients that come and go. It forgets these, and none that is still connected.
+func TestKeyForgetsClientsThatAreGone(t *testing.T) {
+	f := newFixture(t)
+	id := uint64(0)
+	reader := func() *Client {
+		id++
+		c := f.join(id)
+		f.TurnOn(c, Mode{})
+		f.under("settings", func(k keyspace.Key) { f.Remember(c, k) })
+		return c
+	}
+	paused := reader()
+	f.TurnOff(paused)
+	var crowd []*Client
+	for range 1000 {
+		crowd = append(crowd, reader())
+	}
+	stays := reader()
+	for _, c := range crowd {
+		f.Leave(c)
+	}
+	for range 5000 {
+		f.Leave(reader())
+	}
+	if used, _ := f.Bytes(); used > 512 || f.Counts().Items > 10 {
+		t.Errorf("%d bytes and %d ids for two clients", used, f.Counts().Items)
+	}
+	f.TurnOn(paused, Mode{})
+	f.under("settings", func(k keyspace.Key) { f.Changed(k, &Actor{}, true) })
+	if told := slices.Sorted(maps.Keys(f.got)); !slices.Equal(told, []uint64{paused.ID, stays.ID}) || f.Counts().Items != 0 {
+		t.Errorf("%v were told, and %d ids are left", told, f.Counts().Items)
+	}
+}
+
 // TestTrimTellsClients: clients learn of keys that are forgotten for want of room as of changed
 // keys.
 func TestTrimTellsClients(t *testing.T) {
