@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -84,7 +85,7 @@ const evalMax = 500
 type Cache struct {
 	mu      sync.RWMutex
 	scripts map[string]*Script
-	evals   int           // scripts that may be evicted
+	evals   []*Script     // scripts that may be evicted, in any order: at most evalMax
 	uses    atomic.Uint64 // number of the newest use
 	evicted uint64
 	bytes   int
@@ -161,15 +162,15 @@ func (c *Cache) Add(text []byte, load bool) (*Script, error) {
 			c.scripts = make(map[string]*Script)
 		}
 		c.scripts[name] = s
-		c.evals++
+		c.evals = append(c.evals, s)
 		c.bytes += len(s.Text)
 	}
 	if load && !s.loaded {
 		s.loaded = true
-		c.evals--
+		c.dropEval(slices.Index(c.evals, s))
 	}
 	s.used.Store(c.uses.Add(1))
-	if c.evals > evalMax {
+	if len(c.evals) > evalMax {
 		c.evict()
 	}
 	return s, nil
@@ -177,17 +178,26 @@ func (c *Cache) Add(text []byte, load bool) (*Script, error) {
 
 // evict forgets the script that was not used for the longest time.
 func (c *Cache) evict() {
-	var oldest *Script
-	for _, s := range c.scripts {
-		if !s.loaded && (oldest == nil || s.used.Load() < oldest.used.Load()) {
-			oldest = s
+	at, least := 0, c.evals[0].used.Load()
+	for i, s := range c.evals {
+		if used := s.used.Load(); used < least {
+			at, least = i, used
 		}
 	}
+	oldest := c.evals[at]
+	c.dropEval(at)
 	delete(c.scripts, oldest.SHA)
 	oldest.gone.Store(true)
 	c.bytes -= len(oldest.Text)
-	c.evals--
 	c.evicted++
+}
+
+// dropEval takes script number i out of those that may be evicted.
+func (c *Cache) dropEval(i int) {
+	last := len(c.evals) - 1
+	c.evals[i] = c.evals[last]
+	c.evals[last] = nil
+	c.evals = c.evals[:last]
 }
 
 // Flush forgets all scripts.
@@ -197,7 +207,7 @@ func (c *Cache) Flush() {
 	for _, s := range c.scripts {
 		s.gone.Store(true)
 	}
-	c.scripts, c.evals, c.bytes = nil, 0, 0
+	c.scripts, c.evals, c.bytes = nil, nil, 0
 }
 
 // Figures returns the number of scripts, the bytes of their texts, and how many were evicted.
