@@ -32,25 +32,15 @@ func referencesAt(c *command.Ctx, i int) references {
 
 // isNeeded reports whether a group was not given the entry yet or has not acknowledged it.
 func isNeeded(s *stream.Stream, id stream.ID) bool {
-	groups := s.Groups()
-	for at := groups.First(); at.Valid(); at.Next() {
-		g := at.Group()
-		if _, pending := g.Pending(id); pending || g.Last().Less(id) {
-			return true
-		}
-	}
-	return false
+	return s.DeliveredToAll().Less(id) || s.IsPending(id)
 }
 
 // unlink makes an entry pending in no group, feeds that, and returns in how many groups it was.
 func unlink(c *command.Ctx, s *stream.Stream, id stream.ID) (n int) {
-	groups := s.Groups()
-	for at := groups.First(); at.Valid(); at.Next() {
-		if g := at.Group(); g.Ack(id) {
-			n++
-			c.Effect(xackName, c.Keys[0].Bytes, g.Name(), id.Append(scratch(c)))
-		}
-	}
+	s.AckAll(id, func(g stream.Group) {
+		n++
+		c.Effect(xackName, c.Keys[0].Bytes, g.Name(), id.Append(scratch(c)))
+	})
 	return n
 }
 
@@ -61,11 +51,14 @@ func (o *options) trimInEffects(c *command.Ctx, s *stream.Stream) (removed int) 
 	case refsNone:
 		return trimAcked(c, s, o.trim)
 	case refsDrop:
+		unlinked := 0
 		removed = s.TrimChosen(o.trim, stream.MaxID, func(id stream.ID) bool {
-			unlink(c, s, id)
+			unlinked += unlink(c, s, id)
 			return true
 		})
-		recount(c, c.Keys[0], s)
+		if unlinked > 0 {
+			recount(c, c.Keys[0], s)
+		}
 	default:
 		removed = s.Trim(o.trim)
 	}
@@ -77,17 +70,11 @@ func (o *options) trimInEffects(c *command.Ctx, s *stream.Stream) (removed int) 
 
 // trimAcked is trimInEffects for the option ACKED.
 func trimAcked(c *command.Ctx, s *stream.Stream, t stream.Trimming) (removed int) {
-	until := stream.MaxID
-	groups := s.Groups()
-	for at := groups.First(); at.Valid(); at.Next() {
-		if last := at.Group().Last(); last.Less(until) {
-			until = last
-		}
-	}
+	until := s.DeliveredToAll()
 	var holes []stream.ID // removed entries after one that stays
 	stays := false
 	removed = s.TrimChosen(t, until, func(id stream.ID) bool {
-		if isNeeded(s, id) {
+		if until.Less(id) || s.IsPending(id) {
 			stays = true
 			return false
 		}

@@ -12,16 +12,19 @@ import (
 // what is needed to free, copy and walk over them.
 //
 //	root:     | nodes 24 | groups 24 | length 8 | last id 16 | greatest deleted id 16 | added 8 |
-//	          | producers 8 | ticket 8 | counted 8 |
+//	          | producers 8 | ticket 8 | counted 8 | index 8 |
 //	node:     | id 16, big endian | listpack |
 //	group:    | name length 4 | name offset 4 | last id 16 | entries read 8 | last stamp 8 |
 //	          | releases 8 | released 8 | pending 24 | consumers 24 | order 24 | cuts 16 | name |
 //	consumer: | name length 4 | name offset 4 | seen 8 | active 8 | pending 24 | name |
 //	pending:  | seq of the id, big endian 8 | stamp 8 | deliveries 8 | consumer and flags 8 |
 //	ordered:  | id 16, big endian |
+//	index:    | references 24 | groups done 8 | next id 16 | least last id 16 | groups at that id 8 |
+//	reference: | name length 4 | name offset 4 | seq of the id, big endian 8 | name of the group |
 //
 // Cuts and flags are for walks that read the pending entries: see cutgroups.go. Stamps and the
-// tree order are explained in stream/order.go, producers in streamproducers.go.
+// tree order are explained in stream/order.go, producers in streamproducers.go, the index in
+// stream/references.go.
 //
 // Fields of 24 bytes are trees (package btree). Trees of nodes and of pending entries are
 // ordered by id: ms is the first word of a tree entry, seq the name of the item. A pending
@@ -39,8 +42,25 @@ const (
 	StreamProducersAt = StreamAddedAt + 8
 	streamTicketAt    = StreamProducersAt + 8
 	streamCountedAt   = streamTicketAt + 8
-	streamRootSize    = streamCountedAt + 8
+	StreamIndexAt     = streamCountedAt + 8
+	streamRootSize    = StreamIndexAt + 8
 )
+
+// Offsets in the index of a stream, and its size.
+const (
+	IndexTreeAt    = 0
+	IndexDoneAt    = IndexTreeAt + btree.StateSize
+	IndexNextAt    = IndexDoneAt + 8
+	IndexLeastAt   = IndexNextAt + 16
+	IndexAtLeastAt = IndexLeastAt + 16
+	IndexSize      = IndexAtLeastAt + 8
+)
+
+// StreamIndex returns the index of the stream with this root, 0 if it has none.
+func StreamIndex(root mem.Handle) mem.Handle { return mem.Handle(mem.Load64(root, StreamIndexAt)) }
+
+// NewReference makes an item of the index. PartyName returns its name.
+func NewReference(a *mem.Arena, name []byte) mem.Handle { return newParty(a, name, 8) }
 
 // StreamNodeHead is the offset of the listpack in a node: the id of the node stands before it.
 const StreamNodeHead = 16
@@ -158,6 +178,13 @@ func (streamValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 	if !freeProducers(a, root, &left) {
 		return false
 	}
+	if index := StreamIndex(root); index != 0 {
+		if !clearTree(a, index, IndexTreeAt, &left, freeItem) {
+			return false
+		}
+		mem.Free(index, mem.KindNode)
+		mem.Store64(root, StreamIndexAt, 0)
+	}
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
 	for c := groups.Last(); c.Valid(); c = groups.Last() {
 		if left <= 0 {
@@ -226,6 +253,11 @@ func (streamValue) blocks(root mem.Handle, fn func(mem.Handle)) {
 		order.Blocks(fn, item)
 	})
 	producerBlocks(root, fn)
+	if index := StreamIndex(root); index != 0 {
+		fn(index)
+		references := btree.Load(index, IndexTreeAt, PartyName)
+		references.Blocks(fn, item)
+	}
 }
 
 // groupSamplesMin is how many groups weigh measures at least: often one of them has nearly all pending entries.
@@ -241,7 +273,14 @@ func (streamValue) weigh(root mem.Handle, samples int) int {
 			weighTree(g, GroupPendingAt, samples, ownedItem) + weighTree(g, GroupOrderAt, samples, ownedItem)
 	}
 	return weighTree(root, StreamNodesAt, samples, ownedItem) + weighTree(root, StreamGroupsAt, max(samples, groupSamplesMin), group) +
-		weighProducers(root, samples)
+		weighProducers(root, samples) + weighIndex(StreamIndex(root), samples)
+}
+
+func weighIndex(index mem.Handle, samples int) int {
+	if index == 0 {
+		return 0
+	}
+	return mem.BlockSize(index) + weighTree(index, IndexTreeAt, samples, ownedItem)
 }
 
 // copy calls pause between nodes and between pending entries.
@@ -262,6 +301,7 @@ func (streamValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle 
 	}
 	groups.Save(to, StreamGroupsAt)
 	mem.Store64(to, streamCountedAt, 0)
+	mem.Store64(to, StreamIndexAt, 0)
 	copyProducers(a, root, to, pause)
 	return to
 }
@@ -333,6 +373,10 @@ func (streamValue) cost(root mem.Handle) int {
 	nodes := btree.Load(root, StreamNodesAt, StreamNodeSeq)
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
 	cost := int(nodes.Len()) + requestCount(root)
+	if index := StreamIndex(root); index != 0 {
+		references := btree.Load(index, IndexTreeAt, PartyName)
+		cost += int(references.Len())
+	}
 	for c := groups.First(); c.Valid(); c.Next() {
 		pending := btree.Load(mem.Handle(c.Entry().B), GroupPendingAt, PendingSeq)
 		cost += 1 + int(pending.Len())

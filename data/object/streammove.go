@@ -7,7 +7,7 @@ import (
 
 // Defragmentation of a stream. Its trees are numbered, and the cursor of MoveValue names a tree and an entry in it:
 //
-//	trees:  | nodes | for each group: consumers, pending, order | for each producer: requests |
+//	trees:  | nodes | index | for each group: consumers, pending, order | for each producer: requests |
 //	cursor: | tree, 31 bits | position, 32 bits |
 //
 // A group or a producer moves when one of its trees is entered. The tree of a consumer moves with the group's pending entries.
@@ -57,7 +57,11 @@ func (m *streamMover) moveTree(root mem.Handle, n int) (exists bool) {
 		m.walk(root, StreamNodesAt, StreamNodeSeq, m.moveItem)
 		return true
 	}
-	n--
+	if n == 1 {
+		m.moveIndex(root)
+		return true
+	}
+	n -= 2
 
 	if group := m.moveParty(root, StreamGroupsAt, n/groupTrees); group != 0 {
 		switch n % groupTrees {
@@ -88,6 +92,17 @@ func (m *streamMover) moveTree(root mem.Handle, n int) (exists bool) {
 		return mem.Handle(e.B)
 	})
 	return true
+}
+
+func (m *streamMover) moveIndex(root mem.Handle) {
+	index := StreamIndex(root)
+	if index == 0 {
+		m.position = 0
+		return
+	}
+	index = m.moveBlock(index)
+	mem.Store64(root, StreamIndexAt, uint64(index))
+	m.walk(index, IndexTreeAt, PartyName, m.moveItem)
 }
 
 // walk moves the nodes of the tree at the offset at of owner, from m.position on. move returns the new handle of an entry's item.

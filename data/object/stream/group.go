@@ -10,6 +10,7 @@ import (
 // The zero value is no group.
 type Group struct {
 	arena *mem.Arena
+	root  mem.Handle // of the stream
 	h     mem.Handle
 }
 
@@ -48,7 +49,7 @@ func (s *Stream) GroupCount() int { t := s.groups(); return int(t.Len()) }
 func (s *Stream) Group(name []byte) (g Group, ok bool) {
 	t := s.groups()
 	_, h := find(&t, name)
-	return Group{s.arena, h}, h != 0
+	return Group{s.arena, s.root, h}, h != 0
 }
 
 // CreateGroup creates a group that will read the entries after the id last. read is the number
@@ -58,10 +59,11 @@ func (s *Stream) CreateGroup(name []byte, last ID, read int64) (g Group, ok bool
 	t := s.groups()
 	c, h := find(&t, name)
 	if h != 0 {
-		return Group{s.arena, h}, false
+		return Group{s.arena, s.root, h}, false
 	}
-	g = Group{s.arena, object.NewGroup(s.arena, name)}
-	g.SetLast(last, read)
+	g = Group{s.arena, s.root, object.NewGroup(s.arena, name)}
+	g.storeLast(last, read)
+	g.index().groupCreated(&c, last)
 	c.Insert(s.arena, btree.Entry{A: object.PartyWord(name), B: uint64(g.h)})
 	t.Save(s.root, object.StreamGroupsAt)
 	return g, true
@@ -69,16 +71,17 @@ func (s *Stream) CreateGroup(name []byte, last ID, read int64) (g Group, ok bool
 
 // DestroyGroup removes a group with its consumers and pending entries. It returns a record
 // without a key that holds them, which the caller must free, perhaps in slices, or 0 if there
-// is no group with this name. O(log groups).
+// is no group with this name. O(log groups), and bounded work for the index.
 func (s *Stream) DestroyGroup(name []byte) (rest mem.Handle) {
 	t := s.groups()
 	c, h := find(&t, name)
 	if h == 0 {
 		return 0
 	}
+	rest = New(s.arena, nil, 0)
+	s.unindexGroup(&c, object.Root(rest))
 	c.Delete(s.arena)
 	t.Save(s.root, object.StreamGroupsAt)
-	rest = New(s.arena, nil, 0)
 	alone := Stream{root: object.Root(rest), arena: s.arena}
 	t = alone.groups()
 	c, _ = find(&t, name)
@@ -91,20 +94,22 @@ func (s *Stream) DestroyGroup(name []byte) (rest mem.Handle) {
 // Groups are the groups of a stream. They are valid until a group is created or destroyed.
 type Groups struct {
 	arena *mem.Arena
+	root  mem.Handle
 	t     btree.Tree
 }
 
 // Groups returns the groups of the stream.
-func (s *Stream) Groups() Groups { return Groups{s.arena, s.groups()} }
+func (s *Stream) Groups() Groups { return Groups{s.arena, s.root, s.groups()} }
 
 // GroupCursor walks over the groups of a stream in the order of their names.
 type GroupCursor struct {
 	arena *mem.Arena
+	root  mem.Handle
 	c     btree.Cursor
 }
 
 // First returns a cursor on the first group.
-func (g *Groups) First() GroupCursor { return GroupCursor{g.arena, g.t.First()} }
+func (g *Groups) First() GroupCursor { return GroupCursor{g.arena, g.root, g.t.First()} }
 
 // Valid reports whether the cursor is on a group.
 func (c *GroupCursor) Valid() bool { return c.c.Valid() }
@@ -113,7 +118,7 @@ func (c *GroupCursor) Valid() bool { return c.c.Valid() }
 func (c *GroupCursor) Next() bool { return c.c.Next() }
 
 // Group returns the group that the cursor is on.
-func (c *GroupCursor) Group() Group { return Group{c.arena, mem.Handle(c.c.Entry().B)} }
+func (c *GroupCursor) Group() Group { return Group{c.arena, c.root, mem.Handle(c.c.Entry().B)} }
 
 // Name returns the name of the group: borrowed.
 func (g Group) Name() []byte { return object.PartyName(g.h) }
@@ -126,6 +131,14 @@ func (g Group) Read() int64 { return int64(mem.Load64(g.h, object.GroupReadAt)) 
 
 // SetLast sets Last and Read.
 func (g Group) SetLast(last ID, read int64) {
+	if x := g.index(); x.h != 0 {
+		x.addLast(last)
+		x.removeLast(g.Last())
+	}
+	g.storeLast(last, read)
+}
+
+func (g Group) storeLast(last ID, read int64) {
 	storeID(g.h, object.GroupLastAt, last)
 	mem.Store64(g.h, object.GroupReadAt, uint64(read))
 }
@@ -182,6 +195,7 @@ func (g Group) DeleteConsumer(name []byte) (pending int, ok bool) {
 		e := p.Entry()
 		object.KeepClaim(g.arena, g.h, e.A, mem.Handle(e.B))
 		g.unorder(pendingOf(e))
+		g.unindex(pendingOf(e))
 		drop(g.arena, &all, e)
 		pending++
 	}

@@ -70,6 +70,9 @@ func (p Pending) remove(a *mem.Arena, h mem.Handle, at int) {
 // Pending returns the pending entry with an id; ok is false if there is none. O(log n).
 func (g Group) Pending(id ID) (p Pending, ok bool) {
 	t := g.pending()
+	if t.Len() == 0 {
+		return Pending{}, false
+	}
 	return findPending(&t, id)
 }
 
@@ -122,6 +125,9 @@ func (g Group) AddUnassigned(id ID, ms, count int64) (p Pending, ok bool) {
 	if g.ordered() {
 		g.order(p)
 	}
+	if x := g.index(); x.h != 0 {
+		x.add(id, g.Name())
+	}
 	at.Insert(g.arena, p.entry())
 	t.Save(g.h, object.GroupPendingAt)
 	object.MarkNewClaim(g.h, id.Ms, p.h)
@@ -151,6 +157,7 @@ func (g Group) Ack(id ID) bool {
 	}
 	object.KeepClaim(g.arena, g.h, p.ms, p.h)
 	g.unorder(p)
+	g.unindex(p)
 	if p.Released() {
 		g.countReleased(-1)
 	} else {
