@@ -579,3 +579,27 @@ func TestEvictionEndsWhenTheLimitIsLifted(t *testing.T) {
 	c.Apply(limited)
 	c.want(":99", "DBSIZE")
 }
+
+// With many databases several steps of eviction share one count of the keys. Keys that have moved since then are found all the same.
+func TestEvictionAmongManyDatabases(t *testing.T) {
+	const databases, used = 200, 50
+	c := newCacheOf(t, keyspace.New(databases))
+	c.limit(upkeep.AllKeysLRU, 1<<20)
+	limit := c.Settings().Memory.Max
+	for round := range databases / used {
+		for db := round * used; db < (round+1)*used; db++ {
+			c.want("+OK", "SELECT "+strconv.Itoa(db))
+			c.fill("k", 0, 30, "")
+			c.hand.Advance(1000)
+		}
+		if over := c.UsedMemory() - limit; over > 64<<10 {
+			t.Fatalf("round %d: %d bytes above the limit", round, over)
+		}
+		if left := c.exists("k", 0, 30); left < 25 {
+			t.Fatalf("round %d: %d of the 30 newest keys are left", round, left)
+		}
+		if round == 1 {
+			c.want("+OK", "FLUSHALL")
+		}
+	}
+}

@@ -92,7 +92,15 @@ type clockHand struct {
 // starts fetching them. It finds fewer records only when the shard has fewer. It clears their
 // visited marks.
 func (db *DB) GatherNext(shard, want int, d *Draw) {
-	db.gather(shard, &db.hands[shard], min(want, gatherMax), d)
+	want = min(want, gatherMax)
+	if db.hands.Load() == nil && db.ShardLen(shard) > want {
+		db.hands.CompareAndSwap(nil, new([ShardCount]clockHand))
+	}
+	hand := &clockHand{} // a draw that takes the whole shard can begin anywhere
+	if hands := db.hands.Load(); hands != nil {
+		hand = &hands[shard]
+	}
+	db.gather(shard, hand, want, d)
 	d.prefetch()
 }
 

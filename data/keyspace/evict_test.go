@@ -52,7 +52,7 @@ func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 			w.ks.Lock(0)
 			for table := range uint32(len(db.tables) / ShardCount) {
 				for bucket := range uint32(6) {
-					db.hands[0] = clockHand{table, bucket}
+					db.hands.Store(&[ShardCount]clockHand{{table, bucket}})
 					db.GatherNext(0, gatherMax, &d)
 					if len(d.Records()) != keys {
 						t.Errorf("from table %d, bucket %d: %d of %d keys", table, bucket, len(d.Records()), keys)
@@ -60,6 +60,22 @@ func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 				}
 			}
 			w.ks.Unlock(0)
+		}
+	})
+}
+
+// A database whose shards each fit into one draw needs no memory for hands.
+func TestSmallDatabaseHasNoHands(t *testing.T) {
+	inBothForms(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		fillShard(w, gatherMax)
+		db := w.ks.DB(0)
+		var d Draw
+		w.ks.Lock(0)
+		defer w.ks.Unlock(0)
+		db.GatherNext(0, gatherMax, &d)
+		if len(d.Records()) != gatherMax || db.hands.Load() != nil {
+			t.Errorf("%d of %d keys drawn; hands allocated: %t", len(d.Records()), gatherMax, db.hands.Load() != nil)
 		}
 	})
 }

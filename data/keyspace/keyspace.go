@@ -128,7 +128,8 @@ type DB struct {
 	hiddenKeys atomic.Int64 // keys in hidden slots
 	reserved   reservedSet
 
-	hands [ShardCount]clockHand // of eviction, each guarded by the lock of its shard
+	// hands are those of eviction, each guarded by the lock of its shard. nil until a shard has more keys than a draw takes.
+	hands atomic.Pointer[[ShardCount]clockHand]
 }
 
 // Key is a key with its hash. Bytes are borrowed.

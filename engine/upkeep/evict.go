@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"math"
+	"slices"
 
 	"kvorum/base/clock"
 	"kvorum/command"
@@ -55,6 +56,8 @@ const (
 	// than staleTickets stale ones: evicted keys leave theirs behind.
 	sweepGroups  = 4
 	staleTickets = 64
+	// countedPerStep is how many databases a step pays for counting. With more databases, several steps share one count.
+	countedPerStep = 16
 )
 
 // candidate is a key that may be evicted.
@@ -96,6 +99,7 @@ type evictor struct {
 
 	total  int64   // keys to choose from, at the last count
 	counts []int64 // keys to choose from in each database and all before it
+	credit int     // steps that may still use that count
 	swept  int     // group of a database whose tickets were looked at last
 }
 
@@ -113,6 +117,7 @@ func (k *Keeper) Adopt(limit *Limit) {
 	ev := &k.evictor
 	if ev.limit.Policy != limit.Policy {
 		ev.n = 0 // ranks of another kind
+		ev.credit = 0
 	}
 	ev.limit = *limit
 	ev.room = 0
@@ -288,7 +293,7 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 			return true
 		}
 	}
-	if ev.full = ev.limit.Policy == NoEviction || !ev.countKeys(); ev.full {
+	if ev.full = ev.limit.Policy == NoEviction || !ev.hasKeys(); ev.full {
 		// The last to go are tickets of keys that are gone.
 		for n := 0; ev.full && ev.sweep(ev.s.ks.DBCount()*keyspace.GroupCount, 0); n++ {
 			ev.full = n < sweepSteps
@@ -308,7 +313,24 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 			break
 		}
 	}
+	if freed == 0 {
+		ev.credit = 0 // the keys may be elsewhere by now
+	}
 	return false
+}
+
+// hasKeys reports whether there are keys to choose from. The answer yes can come from the count of an earlier step: the counts only
+// weigh the databases for sampling.
+func (ev *evictor) hasKeys() bool {
+	if ev.credit > 0 {
+		ev.credit--
+		return true
+	}
+	if !ev.countKeys() {
+		return false
+	}
+	ev.credit = (ev.s.ks.DBCount() - 1) / countedPerStep
+	return true
 }
 
 // countKeys counts the keys to choose from by database and reports whether there
@@ -339,10 +361,7 @@ func (ev *evictor) countKeys() bool {
 func (ev *evictor) place() (db *keyspace.DB, group int) {
 	ks := ev.s.ks
 	n := int64(ev.k.ctx.Rng.Uint64n(uint64(ev.total)))
-	i := 0
-	for i < len(ev.counts)-1 && n >= ev.counts[i] {
-		i++
-	}
+	i, _ := slices.BinarySearch(ev.counts, n+1)
 	if i > 0 {
 		n -= ev.counts[i-1]
 	}

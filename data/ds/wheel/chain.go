@@ -53,7 +53,12 @@ func (w *Wheel) put(r *rings, tick uint64, t Ticket) {
 		h = new(half)
 		r.halves[i] = h
 	}
-	p := &h[slot&slotMask]
+	var p *blockRef
+	if h.dense() {
+		p = &h.chains[slot&slotMask]
+	} else {
+		p = h.place(slot, w.count)
+	}
 	if *p == 0 {
 		r.used[i].set(slot)
 	}

@@ -2,10 +2,6 @@ package wheel
 
 import "math/bits"
 
-// half is one round of a level: 256 slots, each a chain of blocks of tickets. The bits of
-// the tick that belong to the level choose the slot.
-type half [slotCount]blockRef
-
 // bitmap tells which slots of a half have tickets.
 type bitmap [slotCount / 64]uint64
 
@@ -30,7 +26,7 @@ func (b *bitmap) next(i int) int {
 type rings struct {
 	base   uint64            // first window of level 0
 	pos    uint64            // cursor: the next tick whose tickets are handed out
-	halves [halfCount]*half  // nil: no slot of the half was ever used
+	halves [halfCount]*half  // nil: the half has no tickets
 	used   [halfCount]bitmap // slots with tickets
 }
 

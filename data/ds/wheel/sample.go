@@ -34,7 +34,7 @@ func (s *sampler) place(i int) int { return (s.start + i*s.total) / len(s.dst) }
 func (s *sampler) visitRings(r *rings) {
 	for half := range r.used {
 		for slot := r.used[half].next(0); slot < slotCount; slot = r.used[half].next(slot + 1) {
-			s.visitChain(r.halves[half][slot])
+			s.visitChain(*r.halves[half].find(slot))
 		}
 	}
 }

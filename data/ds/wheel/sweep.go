@@ -64,7 +64,7 @@ func (w *Wheel) Sweep(budget int, keep func(Ticket) bool) (done bool) {
 		}
 		budget -= w.sweepBlock(p, budget, keep)
 		if *p == 0 && s.half >= 0 {
-			s.r.used[s.half].clear(s.slot)
+			s.r.vacate(s.half, s.slot)
 		}
 	}
 	return false
@@ -76,7 +76,7 @@ func (w *Wheel) seek() *blockRef {
 	s := &w.pass
 	for s.half >= 0 {
 		if slot := s.r.used[s.half].next(s.slot); slot < slotCount {
-			p := &s.r.halves[s.half][slot]
+			p := s.r.halves[s.half].find(slot)
 			if slot != s.slot {
 				s.slot, s.prev = slot, 0
 			}
@@ -176,10 +176,10 @@ func (w *Wheel) Free(budget int) (done bool) {
 			w.parked = w.parked[1:]
 			continue
 		}
-		if !w.freeChain(&r.halves[s.half][s.slot], &budget) {
+		if !w.freeChain(r.halves[s.half].find(s.slot), &budget) {
 			return false
 		}
-		r.used[s.half].clear(s.slot)
+		r.vacate(s.half, s.slot)
 	}
 }
 
@@ -213,11 +213,12 @@ func (w *Wheel) chains(fn func(r *rings, s slotInfo, e blockRef)) {
 		if i < len(w.parked) {
 			r = w.parked[i]
 		}
-		for half, slots := range r.halves {
-			if slots == nil {
-				continue
-			}
-			for slot, e := range slots {
+		for half, h := range r.halves {
+			for slot := 0; h != nil && slot < slotCount; slot++ {
+				var e blockRef
+				if p := h.find(slot); p != nil {
+					e = *p
+				}
 				fn(r, r.info(half, slot), e)
 			}
 		}

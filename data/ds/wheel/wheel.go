@@ -194,10 +194,10 @@ func (w *Wheel) collect(r *rings, now uint64, dst []Ticket, n, budget int) (int,
 		if tick, ok := r.next(); ok && tick <= now {
 			r.pos = tick
 			half, slot := int(tick>>levelBits&1), int(tick&slotMask)
-			p := &r.halves[half][slot]
+			p := r.halves[half].find(slot)
 			n += w.take(p, dst[n:])
 			if *p == 0 {
-				r.used[half].clear(slot)
+				r.vacate(half, slot)
 			}
 			continue
 		}
@@ -222,7 +222,7 @@ func (w *Wheel) takeOverdue(r *rings, now uint64, dst []Ticket, n, budget int) (
 		if r.pos < s.first || !r.used[s.half].has(s.slot) {
 			continue
 		}
-		p := &r.halves[s.half][s.slot]
+		p := r.halves[s.half].find(s.slot)
 		for *p != 0 && n < len(dst) && budget > 0 {
 			t := w.pop(p)
 			budget--
@@ -235,7 +235,7 @@ func (w *Wheel) takeOverdue(r *rings, now uint64, dst []Ticket, n, budget int) (
 			w.count--
 		}
 		if *p == 0 {
-			r.used[s.half].clear(s.slot)
+			r.vacate(s.half, s.slot)
 		}
 	}
 	return n, budget
@@ -258,7 +258,7 @@ func (w *Wheel) cascade(r *rings, budget int) {
 // moveTickets moves about budget tickets from the slot s of the rings from to the rings to,
 // and returns what is left of the budget.
 func (w *Wheel) moveTickets(to, from *rings, s slotInfo, budget int) int {
-	p := &from.halves[s.half][s.slot]
+	p := from.halves[s.half].find(s.slot)
 	for budget > 0 && *p != 0 {
 		e := *p
 		h := e.handle()
@@ -271,7 +271,7 @@ func (w *Wheel) moveTickets(to, from *rings, s slotInfo, budget int) int {
 		*p = w.release(e)
 	}
 	if *p == 0 {
-		from.used[s.half].clear(s.slot)
+		from.vacate(s.half, s.slot)
 	}
 	return budget
 }
@@ -309,10 +309,10 @@ func (w *Wheel) unpark(now uint64, dst []Ticket, n, budget int) (int, int) {
 			if n == len(dst) {
 				break
 			}
-			p := &r.halves[s.half][s.slot]
+			p := r.halves[s.half].find(s.slot)
 			n += w.take(p, dst[n:])
 			if *p == 0 {
-				r.used[s.half].clear(s.slot)
+				r.vacate(s.half, s.slot)
 			}
 		}
 		if !r.empty() {

@@ -348,15 +348,24 @@ func TestOwnMemoryIsSmall(t *testing.T) {
 	for shift := range 36 {
 		m.add(m.now + 1<<shift)
 	}
-	size := 0
-	for _, h := range m.w.main.halves {
+	if size := slotBytes(m.w); size > 1<<10 {
+		t.Errorf("%d bytes of slots for %d tickets", size, m.w.Count())
+	}
+	for n := range uint64(denseFrom) {
+		m.add(m.now + 1<<(n%36) + n)
+	}
+	if size := slotBytes(m.w); size > 16<<10 {
+		t.Errorf("%d bytes of slots for %d tickets", size, m.w.Count())
+	}
+}
+
+func slotBytes(w *Wheel) (size int) {
+	for _, h := range w.main.halves {
 		if h != nil {
-			size += len(h) * 8
+			size += cap(h.chains)*8 + cap(h.slots)
 		}
 	}
-	if size > 16<<10 {
-		t.Errorf("%d bytes of slots", size)
-	}
+	return size
 }
 
 // Whoever calls Due only after the pause that Rest allows hands out every ticket at its tick.
