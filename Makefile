@@ -44,6 +44,8 @@
 #   make reference        regenerate the tables in docs/reference from the code
 #   make profile          what the compiler is to know of hot code, measured anew
 #   make bench            measures and rewrites the tables of docs/benchmarks.md; needs make peers; BENCHFLAGS=-help
+#   make soak             a synchronous Sentinel deployment keeps its size and its speed under a steady load for SOAKTIME (20m);
+#                         SOAKFLAGS='-address 127.0.0.1:6379' loads one that runs instead, such as that of make run
 #   make suite SRC=DIR    the Tcl suite of a Valkey checkout against our server
 #   make image            container images for amd64 and arm64 in dist/image; ARCHS=amd64 for one
 #   make image-test       unpacks and starts them as Docker would, the one for the other processor
@@ -60,6 +62,8 @@ PREFIX      ?= /usr/local
 FUZZTIME    ?= 30s
 BENCHFLAGS  ?=
 SUITEFLAGS  ?=
+SOAKFLAGS   ?=
+SOAKTIME    ?= 20m
 RUNFLAGS    ?=
 RANDOMTIME  ?= 10m
 RUNDIR      ?= $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kvorum
@@ -126,7 +130,7 @@ help-all:
 	@sed -n '/^[^#]/q; /help-all/d; s/^# \{0,1\}//p' Makefile
 
 .PHONY: help help-all build built run test test-all test-rest quick stress deps profile check fmt vet staticcheck lint unit unit-long race memdebug portable system peers newer newer-all \
-	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench suite suite-src package package-try image image-test chart-test hosts-test arm64-test install clean
+	fuzz fuzz-short cross scripts random compressed lua crash chaos histories sites dashboard metrics move backup sim reference bench soak suite suite-src package package-try image image-test chart-test hosts-test arm64-test install clean
 
 build:
 	@[ -e bin/kvorum ] || echo 'The first build takes some minutes: it downloads the libraries and compiles everything with a profile.'
@@ -340,6 +344,9 @@ profile:
 
 bench: build
 	$(GO) run ./bench -peers '$(PEERS)' $(BENCHFLAGS)
+
+soak: build
+	$(GO) run ./bench/soak -time $(SOAKTIME) $(SOAKFLAGS)
 
 # A test that fails prints its seed: `make random RANDOMFLAGS='-seed N -run Storm'` begins with it.
 random: deps
