@@ -74,14 +74,14 @@ func continuousBackup(r *run) {
 	r.compare("restore of that backup into a running server", longRuns, against(sides, aof), func(s *side) figures {
 		if s == aof {
 			srv, seconds := r.timeStart(s.Program, r.size(keys), append(aofFlags, dir)...)
-			return figures{cost("", seconds, "s"), cost("CPU of all processes", r.cpu(srv), "s")}
+			return figures{cost("", seconds, "s"), cost("CPU of all processes", r.cpuAfterLoad(srv), "s")}
 		}
 		target := r.start(s.Program)
 		cmd := r.command(s.Binary, "backup", "restore", repository(s), "--to", target.Addr)
 		seconds := timed(func() { r.output(cmd) })
 		r.requireKeys(r.size(keys), target)
 		used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-		return figures{cost("", seconds, "s"), cost("CPU of all processes", used.Seconds()+r.cpu(target), "s")}
+		return figures{cost("", seconds, "s"), cost("CPU of all processes", used.Seconds()+r.cpuAfterLoad(target), "s")}
 	})
 }
 

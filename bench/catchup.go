@@ -32,7 +32,7 @@ func catchUp(r *run) {
 				r.check(replica.Signal(syscall.SIGCONT))
 				awaitReplica()
 			})
-			masterCPU, replicaCPU = r.cpu(master)-masterCPU, r.cpu(replica)-replicaCPU
+			masterCPU, replicaCPU = r.cpuAfterLoad(master)-masterCPU, r.cpuAfterLoad(replica)-replicaCPU
 			r.require(r.info(master, "stats").Number("sync_full") == 1, "the replica of %s has needed another full resync", s.Name)
 			return figures{gain("catching up", count/seconds, "writes/s"), cost("CPU of the replica", 100*replicaCPU/masterCPU, "% of the master's")}
 		})

@@ -103,7 +103,7 @@ func (r *run) rateAndCPU(servers []*launch.Server, loads ...*load.Load) figures 
 		requests += float64(res.Requests)
 		seconds = max(seconds, (res.Began.Sub(began) + res.Elapsed).Seconds())
 	}
-	return figures{requestRate(requests / seconds), cpuPerRequest(r.cpu(servers...)-before, requests)}
+	return figures{requestRate(requests / seconds), cpuPerRequest(r.cpuAfterLoad(servers...)-before, requests)}
 }
 
 func cpuPerRequest(seconds, requests float64) figure {
@@ -125,7 +125,7 @@ func (r *run) redisBenchmark(srv *launch.Server, requests int, format string, ar
 	before := r.cpu(srv)
 	perSecond, err := load.BenchmarkFigure(r.output(cmd), "rps")
 	r.check(err)
-	return figures{requestRate(perSecond), cpuPerRequest(r.cpu(srv)-before, float64(requests))}
+	return figures{requestRate(perSecond), cpuPerRequest(r.cpuAfterLoad(srv)-before, float64(requests))}
 }
 
 // usualBenchmark is redisBenchmark with the usual keys and values.

@@ -9,7 +9,7 @@
 // makes a row of each figure. The table replaces the text between its markers as soon as it is complete (page.go), and the chart is
 // drawn from the page (chart.go). A section that fails or times out keeps its old table, and the others still run.
 //
-// Package load sends requests, package launch starts servers, and package proc reads what they use.
+// Packages load and steady send requests, package launch starts servers, and package proc reads what they use.
 package main
 
 import (

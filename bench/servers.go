@@ -134,7 +134,7 @@ func (r *run) freePort() string {
 // otherPort returns the same process as reached on the port that a directive names.
 func (r *run) otherPort(srv *launch.Server, directive string) *launch.Server {
 	_, port, _ := strings.Cut(r.do(srv, "CONFIG", "GET", directive), "\n")
-	return &launch.Server{Process: srv.Process, Addr: "127.0.0.1:" + port, Port: port}
+	return &launch.Server{Process: srv.Process, Addr: "127.0.0.1:" + port, Port: port, InfoAddr: srv.InfoAddr}
 }
 
 func (r *run) dial(srv *launch.Server) *load.Client {
@@ -196,21 +196,4 @@ func (r *run) peakGrowth(srv *launch.Server, work func()) float64 {
 	work()
 	stop()
 	return float64(slices.Max(sizes) - sizes[0])
-}
-
-// cpu returns the CPU seconds that some servers have used.
-func (r *run) cpu(servers ...*launch.Server) (seconds float64) {
-	for _, srv := range servers {
-		used, err := proc.CPU(srv.Pid())
-		r.check(err)
-		seconds += used.Seconds()
-	}
-	return seconds
-}
-
-// cpuShare watches a server for some time.
-func (r *run) cpuShare(srv *launch.Server, d time.Duration) figure {
-	before := r.cpu(srv)
-	seconds := timed(func() { r.pause(r.span(d)) })
-	return cost("CPU", 100*(r.cpu(srv)-before)/seconds, "% of a core")
 }

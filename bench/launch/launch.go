@@ -57,11 +57,22 @@ type Server struct {
 	Addr string // host and port
 	Port string
 	Dir  string // temporary directory, which Stop removes
+
+	InfoAddr string // where a data server answers INFO without TLS or a password; "" for other programs
 }
 
 // StartServer starts a data server on a free port and waits until it answers PING.
 func StartServer(ctx context.Context, p Program, extra []string) (*Server, error) {
-	return StartProcess(ctx, p, func(port, dir string) ([]string, error) { return p.CommandLine(port, dir, extra), nil })
+	return startDataServer(ctx, p, func(port, dir string) ([]string, error) { return p.CommandLine(port, dir, extra), nil })
+}
+
+// startDataServer is StartProcess for a server that has an InfoAddr.
+func startDataServer(ctx context.Context, p Program, args func(port, dir string) ([]string, error)) (*Server, error) {
+	srv, err := StartProcess(ctx, p, args)
+	if err == nil {
+		srv.InfoAddr = srv.Addr
+	}
+	return srv, err
 }
 
 // StartProcess starts the program of a side on a free port and waits until it answers PING. args

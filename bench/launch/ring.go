@@ -71,7 +71,7 @@ func (r *Ring) Stop() (err error) {
 
 // startNode starts a node that knows no other one.
 func startNode(ctx context.Context, p Program, extra []string) (*Server, error) {
-	return StartProcess(ctx, p, func(port, dir string) ([]string, error) {
+	return startDataServer(ctx, p, func(port, dir string) ([]string, error) {
 		bus, err := FreePort()
 		return p.CommandLine(port, dir, append([]string{"--cluster-enabled", "yes", "--cluster-port", bus}, extra...)), err
 	})
