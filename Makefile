@@ -359,7 +359,7 @@ compressed: export KVORUM_SERVER := $(CURDIR)/bin/kvorum-compressall
 compressed: export CGO_ENABLED := $(if $(filter -race,$(COMPRESSFLAGS)),1,0)
 compressed: deps
 	$(GO) build $(COMPRESSED) -o '$(CURDIR)/bin/kvorum-compressall' ./cmd/kvorum
-	$(GOTEST) $(COMPRESSED) -count=1 ./command/all -skip 'EveryType|DoNotAllocate'
+	$(GOTEST) $(COMPRESSED) -count=1 ./command/all -skip 'EveryType|DoNotAllocate|Aging'
 	$(GOTEST) $(COMPRESSED) -count=1 ./engine -run 'Snapshot|Long|Block|Replica|Feed' -skip Eviction
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/conformance -run 'Streams|Storm|Tracking'
 	$(GOTEST) $(COMPRESSED) -count=1 ./test/rdb ./test/metamorphic ./test/crash

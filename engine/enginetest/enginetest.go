@@ -68,10 +68,14 @@ func New(t testing.TB, families ...[]*command.Spec) *Server {
 // NewAt is New on another clock, such as one that a clock.Manual moves.
 func NewAt(t testing.TB, c clock.Clock, families ...[]*command.Spec) *Server {
 	t.Helper()
-	return newServer(t, c, keyspace.New(databases), families)
+	return newServer(t, c, keyspace.New(databases), families, (*Server).record)
 }
 
-func newServer(t testing.TB, c clock.Clock, ks *keyspace.Keyspace, families [][]*command.Spec) *Server {
+// record has the server keep effects and events, for Effects and Events.
+func (s *Server) record(hooks *engine.Hooks) { hooks.Feed, hooks.OnEvent = &s.effects, s.onEvent }
+
+// newServer returns a server with the hooks that all have, and those that addHooks sets.
+func newServer(t testing.TB, c clock.Clock, ks *keyspace.Keyspace, families [][]*command.Spec, addHooks func(*Server, *engine.Hooks)) *Server {
 	t.Helper()
 	s := &Server{t: t, sessions: make(map[string]*command.Session)}
 	table, err := command.NewTable(copies(families, "config"), []*command.Spec{s.configSpec()})
@@ -79,10 +83,9 @@ func newServer(t testing.TB, c clock.Clock, ks *keyspace.Keyspace, families [][]
 		t.Fatal(err)
 	}
 	s.host = host{table: table}.parts()
-	s.Engine = engine.New(ks, table, c, engine.Hooks{
-		Host: s.host, Feed: &s.effects, OnEvent: s.onEvent,
-		Disown: func(session *command.Session) { s.Disowned = append(s.Disowned, session) },
-	})
+	hooks := engine.Hooks{Host: s.host, Disown: func(session *command.Session) { s.Disowned = append(s.Disowned, session) }}
+	addHooks(s, &hooks)
+	s.Engine = engine.New(ks, table, c, hooks)
 	s.Worker = s.Engine.NewWorker()
 	t.Cleanup(s.close)
 	return s
@@ -205,7 +208,7 @@ func (s *Server) Serve(session *command.Session, in []byte) []byte {
 		clearBytes(in[at : at+used])
 		at += used
 		if task := session.Task; task != nil {
-			session.Task = nil
+			session.Task, session.Abandon = nil, nil
 			w := resp.Writer{Proto: session.Proto}
 			task(&w)
 			pieces := w.Take()

@@ -19,7 +19,7 @@ func NewNode(t testing.TB, families ...[]*command.Spec) *Server {
 // NewNodeAt is NewNode on another clock.
 func NewNodeAt(t testing.TB, c clock.Clock, families ...[]*command.Spec) *Server {
 	t.Helper()
-	return newServer(t, c, keyspace.NewBySlot(1), families)
+	return newServer(t, c, keyspace.NewBySlot(1), families, (*Server).record)
 }
 
 // SetView says which slots the node serves.
