@@ -12,7 +12,7 @@ import (
 // what is needed to free, copy and walk over them.
 //
 //	root:     | nodes 24 | groups 24 | length 8 | last id 16 | greatest deleted id 16 | added 8 |
-//	          | producers 8 | ticket 8 | counted 8 | index 8 |
+//	          | producers 8 | ticket 8 | index 7 | counted 1 |
 //	node:     | id 16, big endian | listpack |
 //	group:    | name length 4 | name offset 4 | last id 16 | entries read 8 | last stamp 8 |
 //	          | releases 8 | released 8 | pending 24 | consumers 24 | order 24 | cuts 16 | name |
@@ -41,9 +41,9 @@ const (
 	StreamAddedAt     = StreamDeletedAt + 16
 	StreamProducersAt = StreamAddedAt + 8
 	streamTicketAt    = StreamProducersAt + 8
-	streamCountedAt   = streamTicketAt + 8
-	StreamIndexAt     = streamCountedAt + 8
-	streamRootSize    = StreamIndexAt + 8
+	streamIndexAt     = streamTicketAt + 8
+	streamCountedAt   = streamIndexAt + 7 // a handle leaves this byte of its word free
+	streamRootSize    = streamIndexAt + 8
 )
 
 // Offsets in the index of a stream, and its size.
@@ -57,7 +57,16 @@ const (
 )
 
 // StreamIndex returns the index of the stream with this root, 0 if it has none.
-func StreamIndex(root mem.Handle) mem.Handle { return mem.Handle(mem.Load64(root, StreamIndexAt)) }
+func StreamIndex(root mem.Handle) mem.Handle {
+	return mem.Handle(mem.Load64(root, streamIndexAt) & (1<<mem.HandleBits - 1))
+}
+
+// SetStreamIndex stores what StreamIndex returns.
+func SetStreamIndex(root, index mem.Handle) {
+	counted := mem.Load8(root, streamCountedAt)
+	mem.Store64(root, streamIndexAt, uint64(index))
+	mem.Store8(root, streamCountedAt, counted)
+}
 
 // NewReference makes an item of the index. PartyName returns its name.
 func NewReference(a *mem.Arena, name []byte) mem.Handle { return newParty(a, name, 8) }
@@ -183,7 +192,7 @@ func (streamValue) free(a *mem.Arena, root mem.Handle, budget int) (done bool) {
 			return false
 		}
 		mem.Free(index, mem.KindNode)
-		mem.Store64(root, StreamIndexAt, 0)
+		SetStreamIndex(root, 0)
 	}
 	groups := btree.Load(root, StreamGroupsAt, PartyName)
 	for c := groups.Last(); c.Valid(); c = groups.Last() {
@@ -300,8 +309,8 @@ func (streamValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle 
 		appendEntry(a, &groups, e.A, copyGroup(a, mem.Handle(e.B), pause))
 	}
 	groups.Save(to, StreamGroupsAt)
-	mem.Store64(to, streamCountedAt, 0)
-	mem.Store64(to, StreamIndexAt, 0)
+	mem.Store8(to, streamCountedAt, 0)
+	SetStreamIndex(to, 0)
 	copyProducers(a, root, to, pause)
 	return to
 }
@@ -405,7 +414,7 @@ func NewerStream(h mem.Handle) bool {
 }
 
 // StreamCounted returns 1 if its database counts the stream of the record h as a NewerStream, else 0.
-func StreamCounted(h mem.Handle) int64 { return int64(mem.Load64(Root(h), streamCountedAt)) }
+func StreamCounted(h mem.Handle) int64 { return int64(mem.Load8(Root(h), streamCountedAt)) }
 
 // SetStreamCounted sets StreamCounted.
-func SetStreamCounted(h mem.Handle, n int64) { mem.Store64(Root(h), streamCountedAt, uint64(n)) }
+func SetStreamCounted(h mem.Handle, n int64) { mem.Store8(Root(h), streamCountedAt, uint8(n)) }

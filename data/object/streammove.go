@@ -101,7 +101,7 @@ func (m *streamMover) moveIndex(root mem.Handle) {
 		return
 	}
 	index = m.moveBlock(index)
-	mem.Store64(root, StreamIndexAt, uint64(index))
+	SetStreamIndex(root, index)
 	m.walk(index, IndexTreeAt, PartyName, m.moveItem)
 }
 

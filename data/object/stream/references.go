@@ -44,7 +44,7 @@ func (s *Stream) wantIndex() index {
 	if x.h == 0 && s.GroupCount() > unindexedGroupsMax {
 		x.h = s.arena.Alloc(object.IndexSize, mem.KindNode)
 		clear(mem.View(x.h, object.IndexSize))
-		mem.Store64(s.root, object.StreamIndexAt, uint64(x.h))
+		object.SetStreamIndex(s.root, x.h)
 	}
 	return x
 }
@@ -178,8 +178,8 @@ func (s *Stream) unindexGroup(at *btree.Cursor, rest mem.Handle) {
 		return
 	}
 	if g.PendingCount() > unindexMax || s.GroupCount() <= unindexedGroupsMax/2 {
-		mem.Store64(rest, object.StreamIndexAt, uint64(x.h))
-		mem.Store64(s.root, object.StreamIndexAt, 0)
+		object.SetStreamIndex(rest, x.h)
+		object.SetStreamIndex(s.root, 0)
 		return
 	}
 	pending := g.pending()
