@@ -78,7 +78,10 @@ func (s *Server) SentReplies() uint64 { return s.front.SumLoops().NetOut }
 // sees it.
 func (s *Server) WorkMeter() (worked func() bool) {
 	p := &pace{step: 1}
-	return func() bool { return s.worked(p) }
+	return func() bool {
+		worked, _ := s.worked(p)
+		return worked
+	}
 }
 
 // MemorySample returns a value that changes with each round of cron.
