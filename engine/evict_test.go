@@ -603,3 +603,32 @@ func TestEvictionAmongManyDatabases(t *testing.T) {
 		}
 	}
 }
+
+// A loop that has not evicted for a while must not sample by its old count: it would see only the databases that were large then.
+func TestEvictionFindsTheDatabaseThatHasGrown(t *testing.T) {
+	const databases, tenants = 1000, 40
+	c := newCacheOf(t, keyspace.New(databases))
+	inEach := func(do func()) {
+		for db := range tenants {
+			c.want("+OK", "SELECT "+strconv.Itoa(db))
+			do()
+		}
+	}
+	c.limit(upkeep.AllKeysLRU, 1<<30)
+	inEach(func() { c.fill("cold", 0, 1, "") })
+	c.limit(upkeep.AllKeysLRU, -100)
+	c.do("PING") // evicts, and so counts
+
+	c.limit(upkeep.AllKeysLRU, 1<<30)
+	inEach(func() { c.do("DEL cold0") })
+	c.want("+OK", "SELECT "+strconv.Itoa(databases-1))
+	c.fill("cold", 0, 2000, "")
+	c.hand.Advance(60_000)
+	inEach(func() { c.fill("hot", 0, 1, "") })
+	c.limit(upkeep.AllKeysLRU, -100<<10)
+	left := 0
+	inEach(func() { left += c.exists("hot", 0, 1) })
+	if left < tenants {
+		t.Errorf("%d of %d hot keys are left", left, tenants)
+	}
+}

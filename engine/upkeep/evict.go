@@ -56,8 +56,10 @@ const (
 	// than staleTickets stale ones: evicted keys leave theirs behind.
 	sweepGroups  = 4
 	staleTickets = 64
-	// countedPerStep is how many databases a step pays for counting. With more databases, several steps share one count.
+	// countedPerStep is how many databases a step pays for counting. With more databases, several steps share one count, but only
+	// for countAgeMsMax: other loops change the databases meanwhile.
 	countedPerStep = 16
+	countAgeMsMax  = 10
 )
 
 // candidate is a key that may be evicted.
@@ -97,10 +99,11 @@ type evictor struct {
 	samplings []sampling // by database
 	tagged    int        // evictions for which the last hash tag in a draw still counts
 
-	total  int64   // keys to choose from, at the last count
-	counts []int64 // keys to choose from in each database and all before it
-	credit int     // steps that may still use that count
-	swept  int     // group of a database whose tickets were looked at last
+	total     int64   // keys to choose from, at the last count
+	counts    []int64 // keys to choose from in each database and all before it
+	credit    int     // steps that may still use that count
+	countedMs int64   // when it was made
+	swept     int     // group of a database whose tickets were looked at last
 }
 
 // Limited reports whether there is a limit.
@@ -322,14 +325,16 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 // hasKeys reports whether there are keys to choose from. The answer yes can come from the count of an earlier step: the counts only
 // weigh the databases for sampling.
 func (ev *evictor) hasKeys() bool {
-	if ev.credit > 0 {
+	now := ev.k.ctx.Now
+	if age := now - ev.countedMs; ev.credit > 0 && age >= 0 && age <= countAgeMsMax {
 		ev.credit--
 		return true
 	}
+	ev.credit = 0
 	if !ev.countKeys() {
 		return false
 	}
-	ev.credit = (ev.s.ks.DBCount() - 1) / countedPerStep
+	ev.credit, ev.countedMs = (ev.s.ks.DBCount()-1)/countedPerStep, now
 	return true
 }
 
