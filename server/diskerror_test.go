@@ -27,7 +27,7 @@ func TestChangesThatCannotBeSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Want("+Background saving started", "BGSAVE")
-	awaitField(t, c, "rdb_last_bgsave_status", "err")
+	awaitSaveEnd(t, c, "err")
 	set := "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n"
 	fmt.Fprint(m.conn, set)
 	awaitInfo(t, c, "slave_repl_offset", strconv.Itoa(len(set)))

@@ -26,6 +26,13 @@ func awaitField(t *testing.T, c *servertest.Conn, name, want string) {
 	await(t, func() bool { return infoField(c, name) == want })
 }
 
+// awaitSaveEnd waits until a background save has ended with a status. INFO shows the status a moment before it decides about writes.
+func awaitSaveEnd(t *testing.T, c *servertest.Conn, status string) {
+	t.Helper()
+	awaitField(t, c, "rdb_last_bgsave_status", status)
+	awaitField(t, c, "rdb_bgsave_in_progress", "0")
+}
+
 // Data that were saved by SAVE, by BGSAVE, by a save point or at the end of the server are there
 // after a restart.
 func TestSaves(t *testing.T) {
@@ -143,7 +150,7 @@ func TestMisconf(t *testing.T) {
 	c.Want("-ERR Error saving, see the log", "SAVE")
 	c.Want("+OK", "SET", "a", "2") // a successful SAVE does not allow writes again
 	c.Want("+Background saving started", "BGSAVE")
-	awaitField(t, c, "rdb_last_bgsave_status", "err")
+	awaitSaveEnd(t, c, "err")
 	for _, words := range [][]string{{"SET", "a", "3"}, {"PING"}, {"DEL", "a"}} {
 		if got := c.Str(words...); !strings.HasPrefix(got, "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk.") {
 			t.Errorf("%v: %s", words, got)
@@ -157,7 +164,7 @@ func TestMisconf(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Want("+Background saving started", "BGSAVE")
-	awaitField(t, c, "rdb_last_bgsave_status", "ok")
+	awaitSaveEnd(t, c, "ok")
 	c.Want("+OK", "SET", "a", "5")
 	p.signal(t, syscall.SIGTERM)
 	p.exit(t)
