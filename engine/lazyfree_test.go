@@ -12,6 +12,7 @@ import (
 	"kvorum/data/mem"
 	"kvorum/engine"
 	"kvorum/engine/upkeep"
+	"kvorum/internal/invariants"
 )
 
 // What could break: values are replaced faster than background slices free them. No test here runs such slices unless it says so.
@@ -21,6 +22,14 @@ const (
 	// backlogSlack is what a keyspace may have beyond that: the newest value, and what each arena has not paid for yet.
 	backlogSlack = 400 << 10
 )
+
+// lessIfChecked returns a size, or a tenth of it in builds with checked memory, which are far slower.
+func lessIfChecked(n int) int {
+	if invariants.Enabled {
+		return n / 10
+	}
+	return n
+}
 
 // addMembers returns a request that adds n members to a set.
 func addMembers(key string, n int) string {
@@ -74,7 +83,7 @@ func TestWritersFreeWhatTheyReplace(t *testing.T) {
 				for e.KS.Reclaim(1000) {
 				}
 				before := e.KS.UsedBytes()
-				for range rounds {
+				for range lessIfChecked(rounds) {
 					run(requests)
 				}
 				grown, pending := e.KS.UsedBytes()-before, e.KS.PendingObjects()
@@ -111,7 +120,7 @@ func TestWritersOnManyLoopsFreeWhatTheyReplace(t *testing.T) {
 			w, n := c.NewWorker(), strconv.Itoa(i)
 			defer w.Close()
 			run := runner(t, w, c.NewSession(nil))
-			for range rounds {
+			for range lessIfChecked(rounds) {
 				run("SUNIONSTORE copy" + n + " source" + n)
 			}
 		})
@@ -126,7 +135,7 @@ func TestLargeBacklogIsPaidInProportionAndEnds(t *testing.T) {
 	for _, removal := range []string{"DEL huge", "FLUSHDB ASYNC"} {
 		c := newCache(t)
 		c.KS.SetBacklogMax(testBacklogMax)
-		c.do(addMembers("huge", 40_000))
+		c.do(addMembers("huge", lessIfChecked(40_000)))
 		full := c.KS.UsedBytes()
 		c.do(removal)
 		if left := c.KS.UsedBytes(); left < full*9/10 {
@@ -177,7 +186,7 @@ func TestLazyFreePausesOnlyWhileALoopHasRequests(t *testing.T) {
 	idle, busy, s := e.NewWorker(), e.NewWorker(), e.NewSession(nil)
 	defer idle.Close()
 	defer busy.Close()
-	do(busy, s, addMembers("huge", 100_000)) // far more than three slices can free
+	do(busy, s, addMembers("huge", lessIfChecked(100_000))) // far more than three slices can free
 	do(busy, s, "DEL huge")
 
 	now := int64(clock.NsPerSec)
@@ -209,7 +218,7 @@ func TestSteadyBacklogDoesNotSuspendDefragmentation(t *testing.T) {
 			run("DEL " + key)
 		}
 	}
-	run(addMembers("source", 20_000)) // more than a slice can free
+	run(addMembers("source", lessIfChecked(20_000))) // more than a slice can free
 	run("COPY source copy")
 	for look := range int64(looks) {
 		run("COPY source copy REPLACE")
