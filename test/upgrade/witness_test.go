@@ -30,12 +30,11 @@ func startWithWitness(t *testing.T, path string) {
 
 	witness := start(2, "--witness", "yes")
 	witnessID, behindID := memberID(t, path, "c"), memberID(t, path, "a")
-	wantParts(t, string(witness.Must("INFO", "replication").Str), "witness_groups:1\r", "sync_epoch:2\r", "sync_id:"+witnessID, "sync_behind:"+behindID)
+	awaitReplication(witness, "witness_groups:1", "sync_epoch:2", "sync_id:"+witnessID, "sync_behind:"+behindID)
 
 	master := start(1, append(data, "--replicaof", "127.0.0.1", ports[0])...)
 	master.talk().AwaitIs("SET fourth upgraded", "OK")
-	master.talk().Await("INFO replication", "sync_alone:1")
-	wantParts(t, string(master.Must("INFO", "replication").Str), "sync_behind:"+behindID, fmt.Sprintf("sync_witness:id=%s,", witnessID))
+	awaitReplication(master, "sync_alone:1", "sync_behind:"+behindID, fmt.Sprintf("sync_witness:id=%s,", witnessID))
 
 	replica := start(0, append(data, "--replicaof", "127.0.0.1", ports[1])...)
 	wantGroup(t, path, []*client{replica, master})
@@ -43,4 +42,11 @@ func startWithWitness(t *testing.T, path string) {
 	wait.For(t, "the witness has cleared the mark", func() bool {
 		return !strings.Contains(string(witness.Must("INFO", "replication").Str), "sync_behind")
 	})
+}
+
+// awaitReplication waits for parts of INFO replication. A server accepts connections before its group has published a status.
+func awaitReplication(c *client, parts ...string) {
+	for _, part := range parts {
+		c.talk().Await("INFO replication", part)
+	}
 }
