@@ -44,10 +44,11 @@ func NewPair(t testing.TB, families ...[]*command.Spec) *Pair {
 	p.link.Flags |= command.Internal | command.MasterLink | command.Authenticated
 
 	stream := p.Master.Engine.Feed
-	var err error
-	if p.cursor, err = stream.NewCursor(stream.Offset(), feed.CursorOptions{Hold: true}); err != nil {
+	cursor, err := stream.NewCursor(stream.Offset(), feed.CursorOptions{Hold: true})
+	if err != nil {
 		t.Fatal(err)
 	}
+	p.cursor = cursor
 	t.Cleanup(p.cursor.Close)
 	return p
 }

@@ -296,7 +296,8 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 			return true
 		}
 	}
-	if ev.full = ev.limit.Policy == NoEviction || !ev.hasKeys(); ev.full {
+	ev.full = ev.limit.Policy == NoEviction || !ev.hasKeys()
+	if ev.full {
 		// The last to go are tickets of keys that are gone.
 		for n := 0; ev.full && ev.sweep(ev.s.ks.DBCount()*keyspace.GroupCount, 0); n++ {
 			ev.full = n < sweepSteps

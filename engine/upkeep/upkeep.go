@@ -164,12 +164,13 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	} else if x.expires() {
 		k.s.own.forget()
 	}
+	expiring := x.busy || own && x.ownBusy
 	switch {
 	case frees && nowNs-k.s.requestsNs.Load() > catchUpNs:
 		return 0
 	case lag >= lagBusyMs || busy && k.evictor.tight() || sweeps && quiet:
 		return restBusyNs
-	case busy || x.busy || own && x.ownBusy || sweeps:
+	case busy || expiring || sweeps:
 		return restNs
 	case quiet:
 		k.Leave() // other keepers take its share of the wheels
