@@ -30,9 +30,6 @@ const (
 
 	// diskSlackMB is growth that is not judged: a Sentinel's files are so small that a few lines of its log are a tenth.
 	diskSlackMB = 0.01
-	// rewriteSlackMB is what one AOF rewrite adds to RSS until its buffers have been collected. It is not judged if the base window has so
-	// few rewrites that the last one may get more than its share.
-	rewriteSlackMB = 15
 )
 
 var errAged = errors.New("more than a tenth higher in the last window than in the second one")
@@ -114,19 +111,17 @@ func generatorRows(samples []sample) []row {
 func processRows(process string, samples []sample, isLocal bool) []row {
 	rows := []row{{process: process, figure: cpuFigure, values: perWindow(samples, cpuMicroseconds)}}
 	last := samples[len(samples)-1]
-	rss := row{process: process, figure: "RSS, MB", values: perWindow(samples, rssMB)}
-	disk := row{process: process, figure: "disk use, MB", values: perWindow(samples, diskMB), slack: diskSlackMB}
-	teeth := row{process: process, figure: "AOF rewrites", values: perWindow(samples, rewrites), notJudged: forContext}
-	mustRewrite := isLocal && len(samples) > windowCount*int(fullWindow/sampleGap)
-	if last.hasAOF && !mustRewrite && teeth.values[baseWindow] < rewritesMin {
-		rss.slack, disk.notJudged = rewriteSlackMB, tooFewTeeth
-	}
-
 	if last.rssBytes > 0 {
-		rows = append(rows, rss)
+		rows = append(rows, row{process: process, figure: "RSS, MB", values: perWindow(samples, rssMB)})
 	}
+	disk := row{process: process, figure: "disk use, MB", values: perWindow(samples, diskMB), slack: diskSlackMB}
 	switch {
 	case last.hasAOF:
+		teeth := row{process: process, figure: "AOF rewrites", values: perWindow(samples, rewrites), notJudged: forContext}
+		mustRewrite := isLocal && len(samples) > windowCount*int(fullWindow/sampleGap)
+		if !mustRewrite && teeth.values[baseWindow] < rewritesMin {
+			disk.notJudged = tooFewTeeth
+		}
 		rows = append(rows, disk, teeth)
 	case last.diskBytes > 0:
 		rows = append(rows, disk)

@@ -30,8 +30,6 @@ func TestOnlyGrowthFails(t *testing.T) {
 	}{
 		"windows cut the teeth": {sawtooth(300, 130, unchanged), ""},
 		"a short run":           {sawtooth(20, 130, unchanged), ""},
-		"one late rewrite":      {sawtooth(75, 190, func(s *sample, _ float64) { s.rssBytes += 15e6 * float64(s.rewrites) }), ""},
-		"a short run leaks":     {sawtooth(75, 190, func(s *sample, second float64) { s.rssBytes += 3e5 * second }), "RSS"},
 		"warming up":            {sawtooth(300, 20, func(s *sample, second float64) { s.rssBytes = 1e6 * min(second+1, 300) }), ""},
 		"memory is returned":    {sawtooth(300, 20, func(s *sample, second float64) { s.rssBytes -= 5e4 * second }), ""},
 		"memory leaks":          {sawtooth(300, 20, func(s *sample, second float64) { s.rssBytes += 2e4 * second }), "RSS"},
