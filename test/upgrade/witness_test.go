@@ -30,7 +30,7 @@ func startWithWitness(t *testing.T, path string) {
 
 	witness := start(2, "--witness", "yes")
 	witnessID, behindID := memberID(t, path, "c"), memberID(t, path, "a")
-	awaitReplication(witness, "witness_groups:1", "sync_epoch:2", "sync_id:"+witnessID, "sync_behind:"+behindID)
+	awaitReplication(witness, "witness_groups:1\r", "sync_epoch:2\r", "sync_id:"+witnessID, "sync_behind:"+behindID)
 
 	master := start(1, append(data, "--replicaof", "127.0.0.1", ports[0])...)
 	master.talk().AwaitIs("SET fourth upgraded", "OK")
