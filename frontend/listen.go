@@ -79,7 +79,18 @@ func (s *Sockets) refused(port int, kind string) error {
 	return s.log.Logged(fmt.Sprintf("Failed listening on port %d (%s), aborting.", port, kind))
 }
 
-// Listen opens all sockets that the configuration names. If it fails, no socket is open.
+// LoadCertificates reads the certificates, if the configuration uses TLS. A starting server must call it before it connects to another
+// server: until then, outgoing connections are not encrypted.
+func (s *Sockets) LoadCertificates() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.usesTLS() && !s.readCertificates() {
+		return s.log.Logged(errTLS)
+	}
+	return nil
+}
+
+// Listen opens all sockets that the configuration names, after LoadCertificates. If it fails, no socket is open.
 func (s *Sockets) Listen() error {
 	err := s.listen()
 	if err != nil {
@@ -88,10 +99,10 @@ func (s *Sockets) Listen() error {
 	return err
 }
 
-// Check returns the error that Listen would return whatever is free on this machine: wrong certificates, or no port at all.
+// Check returns the error that a start would have whatever is free on this machine: wrong certificates, or no port at all.
 func (s *Sockets) Check() error {
-	if s.usesTLS() && !s.readCertificates() {
-		return s.log.Logged(errTLS)
+	if err := s.LoadCertificates(); err != nil {
+		return err
 	}
 	if s.cfg.Int("port") == 0 && s.cfg.Int("tls-port") == 0 && s.cfg.String("unixsocket") == "" {
 		return errors.New(errNowhere)
@@ -103,9 +114,6 @@ func (s *Sockets) listen() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	port, tlsPort := int(s.cfg.Int("port")), int(s.cfg.Int("tls-port"))
-	if s.usesTLS() && !s.readCertificates() {
-		return s.log.Logged(errTLS)
-	}
 	if !s.listenTCP(&s.plain, port) {
 		return s.refused(port, "tcp")
 	}

@@ -247,6 +247,9 @@ func (s *Server) Run() error {
 	if err != nil {
 		return err
 	}
+	if err := s.front.Sockets.LoadCertificates(); err != nil {
+		return err
+	}
 	s.readInstallation()
 	if !s.watches() {
 		sweep := s.files.SweepSpools()

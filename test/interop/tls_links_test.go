@@ -3,10 +3,13 @@ package interop
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"kvorum/certs/certstest"
 	"kvorum/internal/wait"
@@ -54,6 +57,39 @@ func TestLinksWithTLS(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A promoted server asks its peers about its role before it listens. Without TLS they could not answer, and masterauth would be exposed.
+func TestStartingServerAsksItsPeersWithTLS(t *testing.T) {
+	t.Parallel()
+	a := certstest.New(t)
+	old := startSecure(t, peer.StartKvorum, a, withRDB...)
+	promoted := startSecure(t, peer.StartKvorum, a, slices.Concat(withRDB, []string{"--replicaof", "127.0.0.1", strconv.Itoa(old.port)})...)
+	promoted.await(t, "master_link_status", "up")
+	old.addKeys(t, "k", 10, 10)
+	inStep(t, old, promoted)
+	old.replies(t, "OK", "FAILOVER")
+	old.await(t, "master_link_status", "up")
+	promoted.replies(t, "OK", "SAVE")
+	noError(t, promoted.Kill())
+	noError(t, old.Kill())
+
+	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(old.port))
+	noError(t, err)
+	defer listener.Close()
+	noError(t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
+	noError(t, promoted.LaunchAgainWith("--masterauth", "sesame"))
+	conn, err := listener.Accept()
+	noError(t, err)
+	defer conn.Close()
+	first := make([]byte, 64)
+	n, err := conn.Read(first)
+	noError(t, err)
+	const handshakeRecord = 0x16
+	if first[0] != handshakeRecord {
+		t.Errorf("the first connection begins with %q, not with a TLS handshake", first[:n])
+	}
+	noError(t, promoted.Kill())
 }
 
 // A replica with a wrong certificate does not come in, and both logs say why. When it gets the right one
