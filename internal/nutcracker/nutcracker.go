@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvorum/internal/child"
 	"kvorum/internal/need"
 	"kvorum/internal/wait"
 )
@@ -55,14 +56,13 @@ func write(t testing.TB, file []byte) string {
 // serves. The result is what the statistics port says: a JSON document of counters by pool and server.
 func Start(t testing.TB, file []byte) (statistics func() []byte) {
 	t.Helper()
-	// The port is free now. If another process takes it before nutcracker does, the test fails.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	reserved, err := child.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := l.Addr().String()
-	port := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	l.Close()
+	t.Cleanup(func() { _ = reserved.Release() }) // an error of closing says nothing about the test
+	port := strconv.Itoa(reserved.Number)
+	address := net.JoinHostPort("127.0.0.1", port)
 
 	log := filepath.Join(t.TempDir(), "log")
 	cmd := exec.Command(Path(t), "--conf-file", write(t, file), "--output", log,
