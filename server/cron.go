@@ -83,6 +83,7 @@ func (s *Server) cron() {
 		heap := readGo()
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))
+		limit.adjustPercent(heap)
 		if s.ownsProcess && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}

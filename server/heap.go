@@ -22,6 +22,8 @@ const (
 	// gcPercent lets the Go heap grow to five times its live part between collections. The heap
 	// is small, because the data are not in it (docs/design/0003).
 	gcPercent = 400
+	// heapGoalMin is the size to which the heap may grow at gcPercent whatever is in it: see gcPercentFor.
+	heapGoalMin = 40 << 20
 	// sentinelGCPercent is for a Sentinel, which has all its state in the heap.
 	sentinelGCPercent = 50
 	// heapLimitMin is the size above which the Go heap may only grow to heapLimitTimes its live
@@ -150,16 +152,43 @@ func heapCeiling(live, maxMemory, available, others int64) (want, most int64) {
 // heapLimit controls Go's garbage collector. It does nothing if the environment has settings for
 // the collector, or if the server shares the heap with another program.
 type heapLimit struct {
-	off bool
-	now int64
+	off        bool
+	now        int64
+	percent    int    // GOGC at present
+	percentMax int    // GOGC of a small heap
+	gcCycles   uint64 // goFigures.gcCycles when percent was chosen
 }
 
 func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
-	l := &heapLimit{off: !ownsProcess || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""}
+	l := &heapLimit{percent: percent, percentMax: percent}
+	l.off = !ownsProcess || os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != ""
 	if !l.off {
 		debug.SetGCPercent(percent)
 	}
 	return l
+}
+
+// adjustPercent chooses GOGC once after each collection. Later, goFigures.scanBytes would count the new garbage as well.
+func (l *heapLimit) adjustPercent(f goFigures) {
+	if l.off || f.gcCycles == l.gcCycles {
+		return
+	}
+	l.gcCycles = f.gcCycles
+	percent := gcPercentFor(f, l.percentMax)
+	if percent != l.percent {
+		l.percent = percent
+		debug.SetGCPercent(percent)
+	}
+}
+
+// gcPercentFor returns the GOGC for a heap that has just been collected.
+//
+// Room for garbage pays for the work of a collection, and the collector does not read buffers. So only memory with pointers earns
+// percentMax, and a heap of buffers may double. Otherwise a collection that meets the buffers of an AOF rewrite or of a few large
+// requests would let the heap grow by five times their size.
+func gcPercentFor(f goFigures, percentMax int) int {
+	garbage := max(f.scanBytes*int64(percentMax)/100, f.liveBytes, heapGoalMin-f.liveBytes)
+	return int(min(100*garbage/max(f.liveBytes, 1), int64(percentMax)))
 }
 
 // adjust moves the soft limit of the Go heap to want bytes, but not beyond most, in steps.

@@ -63,6 +63,7 @@ const (
 	metricMapped   = "/memory/classes/total:bytes"
 	metricReleased = "/memory/classes/heap/released:bytes"
 	metricAllocs   = "/gc/heap/allocs:bytes"
+	metricScan     = "/gc/scan/total:bytes"
 )
 
 // sampledFigures are figures that take long to read. INFO shows the newest sample,
@@ -76,6 +77,7 @@ type sampledFigures struct {
 type goFigures struct {
 	heapBytes int64 // live objects and garbage that has not been swept
 	liveBytes int64 // live bytes at the last garbage collection
+	scanBytes int64 // objects with pointers, stacks and globals: what the last collection has read, and what was allocated since
 	gcCPUNs   int64 // CPU time of garbage collection, without marking on idle processors
 	gcCycles  uint64
 	heldBytes int64  // memory that the Go runtime has from the system
@@ -84,7 +86,7 @@ type goFigures struct {
 
 func readGo() (f goFigures) {
 	list := []metrics.Sample{{Name: metricHeapLive}, {Name: metricGCTotal}, {Name: metricGCIdle}, {Name: metricGCCycles}, {Name: metricLive},
-		{Name: metricMapped}, {Name: metricReleased}, {Name: metricAllocs}}
+		{Name: metricMapped}, {Name: metricReleased}, {Name: metricAllocs}, {Name: metricScan}}
 	metrics.Read(list)
 	pages := mem.GoHeapBytes()
 	f.heapBytes = max(int64(list[0].Value.Uint64())-pages, 0)
@@ -93,6 +95,7 @@ func readGo() (f goFigures) {
 	f.liveBytes = max(int64(list[4].Value.Uint64())-pages, 0)
 	f.heldBytes = max(int64(list[5].Value.Uint64()-list[6].Value.Uint64())-pages, 0)
 	f.allocated = list[7].Value.Uint64()
+	f.scanBytes = int64(list[8].Value.Uint64())
 	return f
 }
 
