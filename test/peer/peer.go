@@ -360,7 +360,12 @@ func (s *Server) Exchange(t testing.TB) error {
 }
 
 // await waits until the server has loaded its data, and reads its name and version.
-func (s *Server) await() error { return s.proc.Await(context.Background(), patience, s.ready) }
+func (s *Server) await() error {
+	if err := s.proc.Await(context.Background(), patience, s.ready); err != nil {
+		return fmt.Errorf("%w%s", err, holdersOfPort(s.Log()))
+	}
+	return nil
+}
 
 // ready returns why the server does not answer yet, or nil if it has loaded its data. Then it reads the name and the
 // version. A Sentinel may close the connection meanwhile, because it gives the server another role.

@@ -1,6 +1,9 @@
 package peer
 
 import (
+	"fmt"
+	"os/exec"
+	"regexp"
 	"testing"
 
 	"kvorum/internal/child"
@@ -21,4 +24,20 @@ func ReservePort(t testing.TB) int {
 		}
 	})
 	return port
+}
+
+var portInUse = regexp.MustCompile(`:(\d+): bind: Address already in use`)
+
+// holdersOfPort lists the sockets and processes at the port that a server's log calls in use; "" if there is no such line. A reserved
+// port can only be taken by a program that names it without having reserved it, and nothing else in the failed test says which one.
+func holdersOfPort(log string) string {
+	match := portInUse.FindStringSubmatch(log)
+	if match == nil {
+		return ""
+	}
+	out, err := exec.Command("ss", "--tcp", "--all", "--numeric", "--processes", "sport = :"+match[1]).CombinedOutput()
+	if err != nil {
+		return fmt.Sprintf("ss cannot list the sockets at port %s: %v\n%s", match[1], err, out)
+	}
+	return fmt.Sprintf("sockets at port %s:\n%s", match[1], out)
 }
