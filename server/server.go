@@ -263,15 +263,7 @@ func (s *Server) Run() error {
 	if err := s.openShared(); err != nil {
 		return err
 	}
-	if err := s.front.Sockets.Listen(); err != nil {
-		return err
-	}
-	if s.cluster != nil {
-		if err := s.cluster.listen(); err != nil {
-			return err
-		}
-	}
-	if err := s.metrics.listen(); err != nil {
+	if err := s.listen(); err != nil {
 		return err
 	}
 	if s.plain != nil {
@@ -316,6 +308,19 @@ func (s *Server) Run() error {
 	}
 	<-s.stop
 	return s.end()
+}
+
+// listen opens the ports for clients, the cluster bus and metrics.
+func (s *Server) listen() error {
+	if err := s.front.Sockets.Listen(); err != nil {
+		return err
+	}
+	if s.cluster != nil {
+		if err := s.cluster.listen(); err != nil {
+			return err
+		}
+	}
+	return s.metrics.listen()
 }
 
 // load loads the data. A cluster node does not talk on the bus meanwhile. With repl-fast-failover, the master of a group also refuses
