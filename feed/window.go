@@ -32,7 +32,8 @@ type page struct {
 	pins    int   // cursors that read borrowed bytes of this page
 	out     bool  // no longer in the window
 	control []span
-	buf     [pageSize]byte
+	// buf is an allocation of its own. Within the struct it would be rounded up by an eighth, and count as work for the collector.
+	buf *[pageSize]byte
 }
 
 // span is a range of a page that holds control commands.
@@ -97,7 +98,7 @@ func (w *window) tail() *page {
 		p, w.free = w.free[n-1], w.free[:n-1]
 		p.size, p.out, p.control = 0, false, nil
 	} else {
-		p = new(page)
+		p = &page{buf: new([pageSize]byte)}
 	}
 	p.at = w.end
 	w.pages = append(w.pages, p)
