@@ -83,7 +83,8 @@ func (s *Server) cron() {
 		heap := readGo()
 		s.noteMemory(heap)
 		limit.adjust(s.heapCeiling(heap))
-		limit.adjustPercent(heap)
+		_, backlogBytes, _ := s.repl.Memory()
+		limit.adjustPercent(heap, backlogBytes)
 		if s.ownsProcess && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}

@@ -24,6 +24,8 @@ const (
 	gcPercent = 400
 	// heapGoalMin is the size to which the heap may grow at gcPercent whatever is in it: see gcPercentFor.
 	heapGoalMin = 40 << 20
+	// gcPercentMin is for a heap that is nearly all replication backlog. Each collection still has to sweep it.
+	gcPercentMin = 5
 	// sentinelGCPercent is for a Sentinel, which has all its state in the heap.
 	sentinelGCPercent = 50
 	// heapLimitMin is the size above which the Go heap may only grow to heapLimitTimes its live
@@ -169,12 +171,12 @@ func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
 }
 
 // adjustPercent chooses GOGC once after each collection. Later, goFigures.scanBytes would count the new garbage as well.
-func (l *heapLimit) adjustPercent(f goFigures) {
+func (l *heapLimit) adjustPercent(f goFigures, backlogBytes int64) {
 	if l.off || f.gcCycles == l.gcCycles {
 		return
 	}
 	l.gcCycles = f.gcCycles
-	percent := gcPercentFor(f, l.percentMax)
+	percent := gcPercentFor(f, backlogBytes, l.percentMax)
 	if percent != l.percent {
 		l.percent = percent
 		debug.SetGCPercent(percent)
@@ -185,10 +187,13 @@ func (l *heapLimit) adjustPercent(f goFigures) {
 //
 // Room for garbage pays for the work of a collection, and the collector does not read buffers. So only memory with pointers earns
 // percentMax, and a heap of buffers may double. Otherwise a collection that meets the buffers of an AOF rewrite or of a few large
-// requests would let the heap grow by five times their size.
-func gcPercentFor(f goFigures, percentMax int) int {
-	garbage := max(f.scanBytes*int64(percentMax)/100, f.liveBytes, heapGoalMin-f.liveBytes)
-	return int(min(100*garbage/max(f.liveBytes, 1), int64(percentMax)))
+// requests would let the heap grow by five times their size. The replication backlog reuses its pages, so it earns nothing: a server
+// with a backlog has as much room as one without.
+func gcPercentFor(f goFigures, backlogBytes int64, percentMax int) int {
+	live := max(f.liveBytes-backlogBytes, 0)
+	garbage := max(f.scanBytes*int64(percentMax)/100, live, heapGoalMin-live)
+	percent := 100 * garbage / max(f.liveBytes, 1)
+	return int(min(max(percent, gcPercentMin), int64(percentMax)))
 }
 
 // adjust moves the soft limit of the Go heap to want bytes, but not beyond most, in steps.

@@ -19,19 +19,21 @@ func TestHeapFitsIntoContainer(t *testing.T) {
 // Buffers that are alive during a collection do not multiply the heap's size. Objects with pointers keep their room for garbage.
 func TestRoomForGarbageFollowsTheWorkOfTheCollector(t *testing.T) {
 	for _, c := range []struct {
-		name                     string
-		percentMax               int
-		liveMB, scanMB, wantGoal int64
+		name                                string
+		percentMax                          int
+		liveMB, scanMB, backlogMB, wantGoal int64
 	}{
-		{"small server", gcPercent, 7, 1, 35},
-		{"during an AOF rewrite", gcPercent, 20, 1, 40},
-		{"large requests", gcPercent, 100, 2, 200},
-		{"scripts with large tables", gcPercent, 30, 30, 150},
-		{"buffers beside scripts", gcPercent, 40, 20, 120},
-		{"Sentinel", sentinelGCPercent, 10, 1, 15},
-		{"before the first collection", gcPercent, 0, 0, 0},
+		{"small server", gcPercent, 7, 1, 0, 35},
+		{"during an AOF rewrite", gcPercent, 20, 1, 0, 40},
+		{"large requests", gcPercent, 100, 2, 0, 200},
+		{"scripts with large tables", gcPercent, 30, 30, 0, 150},
+		{"buffers beside scripts", gcPercent, 40, 20, 0, 120},
+		{"the backlog of init", gcPercent, 100, 2, 64, 136},
+		{"a huge backlog", gcPercent, 10000, 2, 9990, 10500},
+		{"Sentinel", sentinelGCPercent, 10, 1, 0, 15},
+		{"before the first collection", gcPercent, 0, 0, 0, 0},
 	} {
-		percent := gcPercentFor(goFigures{liveBytes: c.liveMB << 20, scanBytes: c.scanMB << 20}, c.percentMax)
+		percent := gcPercentFor(goFigures{liveBytes: c.liveMB << 20, scanBytes: c.scanMB << 20}, c.backlogMB<<20, c.percentMax)
 		if goal := c.liveMB * int64(100+percent) / 100; goal != c.wantGoal {
 			t.Errorf("%s: the heap may grow to %d MB, want %d", c.name, goal, c.wantGoal)
 		}
