@@ -217,7 +217,7 @@ func (r *report) used() int64 {
 // overhead returns the used memory without keys and their values.
 func (r *report) overhead() int64 {
 	m := r.memory()
-	return r.used() - m.Used[mem.KindRecord] - m.Used[mem.KindBlob]
+	return r.used() - m.Used[mem.KindRecord] - m.Used[mem.KindBlob] - m.Used[mem.KindNode]
 }
 
 func (r *report) cpu() *process.Usage {

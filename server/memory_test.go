@@ -206,6 +206,25 @@ func TestMemoryStats(t *testing.T) {
 	}
 }
 
+// Values of every type are data, not overhead. cluster rebalance and the checks of disk space go by this figure.
+func TestCollectionsCountAsDataset(t *testing.T) {
+	const keys, elementBytes = 100, 1000
+	c, element := servertest.Start(t).Dial(), strings.Repeat("v", elementBytes)
+	for _, write := range [][]string{{"SET"}, {"RPUSH"}, {"SADD"}, {"HSET", "field"}, {"ZADD", "1"}, {"XADD", "*", "field"}} {
+		c.Want("+OK", "FLUSHALL", "SYNC")
+		for i := range keys {
+			c.Send(slices.Concat([]string{write[0], strconv.Itoa(i)}, write[1:], []string{element})...)
+			c.Read()
+		}
+		c.Send("INFO", "memory")
+		_, rest, _ := strings.Cut(string(c.Read().Str), "used_memory_dataset:")
+		text, _, _ := strings.Cut(rest, "\r\n")
+		if n, err := strconv.Atoi(text); err != nil || n < keys*elementBytes {
+			t.Errorf("%s: used_memory_dataset is %q with %d bytes of values", write[0], text, keys*elementBytes)
+		}
+	}
+}
+
 func dbFields(v resp.Value) string {
 	var names []string
 	for i := 0; i < len(v.Elems); i += 2 {
