@@ -268,14 +268,13 @@ func TestStreamFilesGoWithTheReplica(t *testing.T) {
 	}
 }
 
-// If the disk fails the stream stays in memory. When the output limit of its class is reached the
-// replica is closed, and the log says why.
-func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
-	t.Parallel()
+// loadingWithFullDisk returns a master whose disk is full, and a replica that is loading its snapshot. The master has written 8 values
+// since, has seen the disk fail, and has room for 12 in memory. More values before that would count as a slow disk.
+func loadingWithFullDisk(t *testing.T, value string) (*servertest.Instance, *servertest.Conn, *rawReplica) {
+	t.Helper()
 	in := servertest.Start(t, "repl-diskless-sync-delay 0", "repl-backlog-size 1mb", "client-output-buffer-limit replica 12mb 0 0")
 	c := in.Dial()
 	in.Server.FailStreamDisk(server.ErrDiskFull, 1<<20)
-	value := strings.Repeat("v", fullSyncValue)
 	r := askFull(t, in, true)
 	r.begin()
 	r.payload()
@@ -283,13 +282,24 @@ func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
 	await(t, func() bool {
 		return strings.Contains(in.Log.String(), "Can't write the replication stream to disk, keeping it in memory until writes succeed: No space left on device")
 	})
+	return in, c, r
+}
+
+// If the disk fails the stream stays in memory.
+func TestStreamStaysInMemoryWithoutDisk(t *testing.T) {
+	t.Parallel()
+	value := strings.Repeat("v", fullSyncValue)
+	_, _, r := loadingWithFullDisk(t, value)
 	r.online()
 	r.wantValues(8, value)
+}
 
-	r = askFull(t, in, true)
-	r.begin()
-	r.payload()
-	setMany(c, 24, value)
+// When that stream reaches the output limit of its class, the replica is closed, and the log says why.
+func TestStreamWithoutDiskEndsAtTheOutputLimit(t *testing.T) {
+	t.Parallel()
+	value := strings.Repeat("v", fullSyncValue)
+	in, c, r := loadingWithFullDisk(t, value)
+	setMany(c, 16, value)
 	await(t, func() bool {
 		return strings.Contains(in.Log.String(), "discarding what was stored there: No space left on device")
 	})
