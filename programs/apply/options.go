@@ -20,6 +20,7 @@ type Options struct {
 	Packages, Skip, Force []string
 	DryRun, Yes, Revert   bool
 	RestoreAt             string
+	Ignore                []host.Check
 }
 
 func groups() []usage.Group[Options] {
@@ -45,6 +46,10 @@ func groups() []usage.Group[Options] {
 				func(o *Options, v string) { o.Skip = append(o.Skip, strings.Split(strings.ToLower(v), ",")...) }),
 			option("--force", "HOST,...", "give --force to kvorum host on these hosts, which can cause an outage",
 				func(o *Options, v string) { o.Force = append(o.Force, strings.Split(strings.ToLower(v), ",")...) }),
+			{
+				Option: usage.Option{Names: []string{"--ignore"}, Value: "CHECK,...", Help: "go on although these checks fail: " + ignorableChecks(), Common: true},
+				Set:    (*Options).ignore,
+			},
 			option("--revert", "", "undo changes that this directory does not know of", func(o *Options, _ string) { o.Revert = true }),
 			option("--at", "TIME", "restore a lost site as it was then (the newest point)", func(o *Options, v string) { o.RestoreAt = v }),
 		}},

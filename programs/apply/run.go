@@ -75,6 +75,9 @@ func (r *run) agreeOnPlan() ([]step, error) {
 	if err := r.checkEmptyStart(steps); err != nil {
 		return nil, err
 	}
+	if err := r.checkRefusals(steps); err != nil {
+		return nil, err
+	}
 	isNewSite := !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed })
 	if len(d.Lost) > 0 && isNewSite {
 		r.say("If the lost machines %s came back, applications could write to two deployments.", strings.Join(d.Lost, ", "))

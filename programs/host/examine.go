@@ -35,7 +35,8 @@ type Report struct {
 	Restart []string `json:"restart,omitempty"` // units
 	Restore bool     `json:"restore,omitempty"`
 
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
+	Refusals []Refusal `json:"refusals,omitempty"` // they count if the plan has a step on this host
 }
 
 // examine is kvorum host examine. program is the binary that is about to be installed, or "".
