@@ -208,7 +208,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 	}
 	switch {
 	case e.Reason == "" && f.wrongNode:
-		m.cannotJoin(searchMs, "%s", m.impostorTrouble())
+		m.cannotJoin(searchMs, "%s", m.impostorTrouble(a))
 	case m.notePlain(e):
 	case m.mustLeaveFor(e):
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)

@@ -7,7 +7,7 @@ import "strings"
 // server that has lost its file:
 //
 //	a replica leaves    the master removes it at once, and needs its answer for nothing
-//	the master leaves   its replicas leave, too, and go on following it
+//	the master leaves   its replicas leave, too, and go on following it. In a cluster, only those do whose master it is there (isImpostor)
 
 // Departure says that a server has left a group.
 type Departure struct {

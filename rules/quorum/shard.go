@@ -101,18 +101,24 @@ func (m *Machine) leaveLoneGroup(next func()) {
 	})
 }
 
-// isImpostor reports whether the answer to a poll has come from another node than the master of this one, and from outside its group.
+// isImpostor reports whether the answer to a poll has come from outside this node's group, and from another node than the master that the
+// cluster has given it. A master of the cluster has been given none, so it follows only members.
 //
 // Without this rule, a replica without a group would join that of whichever master has the address now, as after two pods have swapped
-// theirs, and replace its data with those of another shard.
+// theirs, and replace its data with those of another shard. And the owner of the slots would follow a replica that has won the group's
+// election, and is moved to another shard before it gets the slots.
 func (m *Machine) isImpostor(a *Message) bool {
-	otherNode := a.Node != "" && m.view.Master != "" && a.Node != m.view.Master
+	placed := m.view.Shard != ""
+	otherNode := placed && a.Node != "" && a.Node != m.view.Master
 	sameGroup := a.Group.Name != "" && a.Group.Name == m.state.Group.Name // the group may know of a failover before the cluster
 	return otherNode && !sameGroup
 }
 
 // impostorTrouble says why this node does not follow the sender of such an answer.
-func (m *Machine) impostorTrouble() string {
+func (m *Machine) impostorTrouble(a *Message) string {
+	if m.bound() && a.Left.Group == m.state.Group.Name {
+		return fmt.Sprintf("%s has left the group%s", m.following.master, m.silentStep())
+	}
 	return fmt.Sprintf("another node of the cluster has the address of the master, %s%s", m.following.master, m.silentStep())
 }
 

@@ -127,6 +127,21 @@ func TestScenarioMovedReplica(t *testing.T) {
 	s.record("moved-replica")
 }
 
+// A replica has won the election of its group, and is moved before it gets the slots. It leaves as the group's master, but the owner of
+// the slots must not go with it.
+func TestElectedReplicaIsMoved(t *testing.T) {
+	s := newScenario(t, 2)
+	n, master := s.members[3], s.members[1]
+	s.stallBus(n.id) // no vote arrives
+	n.command("FAILOVER FORCE", func() error { return n.m.Failover(true, false) })
+	s.await("the replica leads its group", clusterTimeout, func() bool { return !n.data.m.IsReplica() })
+	s.run(200)
+
+	n.command("REPLICATE "+master.nodeID(), func() error { return n.replicate(master) })
+	s.expectKeptData(s.members[0], 2*clusterTimeout)
+	s.healSync()
+}
+
 // The replicas find the master of another shard at the address of theirs.
 func TestScenarioSwappedAddresses(t *testing.T) {
 	s := newScenario(t, 2)
