@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"kvorum/base/lineage"
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
 )
@@ -32,6 +33,8 @@ type manual struct {
 	unvoted  bool  // the replica takes over without votes once it leads its group
 	unasked  bool  // it has begun by itself, because the replica had won its group's election
 	ready    bool  // on a replica: all data are here, or are not waited for
+
+	position lineage.Position // offset with its replication IDs; unknown if the master does not tell them, as Redis and Valkey
 }
 
 // isOver reports whether the replica has not taken over in time.
@@ -55,14 +58,27 @@ func (m *Machine) beginPause(by *Node) {
 // checkOffset begins the election of a manual failover when the replica has all data of its master.
 func (m *Machine) checkOffset() {
 	f := &m.manual
-	if f.until == 0 || f.ready || f.offset < 0 || m.sight.Offset < f.offset {
+	if f.until == 0 || f.ready || f.offset < 0 || !m.hasPausedStream() {
 		return
-	}
-	if m.sight.Offset > f.offset && !m.sight.Linked {
-		return // the offset may belong to another history, as that of a former master does until it has got the data anew
 	}
 	f.ready, m.election = true, election{} // voters make those wait who ask because the master is down
 	m.log(logx.LevelNotice, "All master replication stream processed, manual failover can start.")
+}
+
+// hasPausedStream reports whether this replica has its master's stream up to where the master has paused writes. Offsets alone do not
+// show that: until its resync, a former master counts writes that its successor never had.
+func (m *Machine) hasPausedStream() bool {
+	f, s := &m.manual, &m.sight
+	if s.Offset < f.offset {
+		return false
+	}
+	switch lineage.Compare(s.Position, f.position) {
+	case lineage.Equal:
+		return true
+	case lineage.Ahead, lineage.Unknown:
+		return s.Linked // the master has accepted this replica's history, or replaced it
+	}
+	return false
 }
 
 // checkManual gives up a manual failover that takes too long.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/base/lineage"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -20,7 +21,7 @@ func TestSilentMasterIsNoManualFailover(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		now, sight := int64(100), Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: 10}
+		now, sight := int64(100), Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: 10, Linked: paused}
 		m.Tick(now, sight)
 		for _, d := range take(m).dials {
 			m.Step(now, sight, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.0.1"})
@@ -57,24 +58,40 @@ func TestSilentMasterIsNoManualFailover(t *testing.T) {
 	}
 }
 
-// A former master may have a larger offset than its successor, and yet lack the successor's writes. It takes over only when it gets
-// the stream.
-func TestLargerOffsetOfAnotherHistoryIsNotEnough(t *testing.T) {
-	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
-	for _, test := range []struct {
+// A former master may have the offset of its successor, or a larger one, and yet lack the successor's writes.
+func TestOffsetOfAnotherHistoryIsNotEnough(t *testing.T) {
+	oldID, newID := strings.Repeat("1", 40), strings.Repeat("2", 40)
+	promotedAt := func(offset int64) lineage.Position {
+		return lineage.Position{ID: newID, Offset: 70, Former: []lineage.Span{{ID: oldID, To: offset}}}
+	}
+	var redis lineage.Position
+	for name, test := range map[string]struct {
+		master        lineage.Position
+		id            string
 		offset        int64
 		linked, ready bool
-	}{{69, true, false}, {70, false, true}, {71, false, false}, {71, true, true}} {
-		m := New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
-		if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 4 connected\n" +
-			b + " 127.0.0.1:2@12 master - 0 0 4 connected 0-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
-			t.Fatal(err)
-		}
-		m.Adopt(true, nil)
-		m.manual = manual{until: 5000, offset: 70}
-		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: test.offset, Linked: test.linked})
+	}{
+		"behind":                      {promotedAt(50), newID, 69, true, false},
+		"equal, without a link":       {promotedAt(50), newID, 70, false, true},
+		"ahead":                       {promotedAt(50), newID, 71, true, true},
+		"forked":                      {promotedAt(50), oldID, 70, false, false},
+		"forked, with a stale link":   {promotedAt(50), oldID, 71, true, false},
+		"no write since a promotion":  {promotedAt(70), oldID, 70, false, true},
+		"former master that has more": {promotedAt(70), oldID, 71, false, false},
+		"Redis":                       {redis, oldID, 70, true, true},
+		"Redis, behind":               {redis, oldID, 69, true, false},
+		"Redis, without a link":       {redis, oldID, 70, false, false},
+	} {
+		m, _ := replicaOfTwoShards(t)
+		m.manual.until = 5000
+		master := m.self.master
+		header := bus.Header{Type: bus.Ping, Sender: master.ID, Slots: master.slots, ConfigEpoch: 4, Epoch: 4, Flags: bus.Master, Offset: 70, Marks: bus.Paused | bus.Extensions}
+		paused := bus.AppendExtensions(bus.AppendHeader(nil, &header), &bus.Extension{Shard: master.Shard, Position: test.master})
+		sight := Sight{Offset: test.offset, Position: lineage.Position{ID: test.id, Offset: test.offset}, Linked: test.linked}
+		m.Step(100, sight, Accepted{Link: Inbound})
+		m.Step(100, sight, &Received{Link: Inbound, Packet: bus.Finish(paused)})
 		if m.manual.isReady() != test.ready {
-			t.Errorf("%+v: the replica is ready: %t", test, m.manual.isReady())
+			t.Errorf("%s: the replica is ready: %t", name, m.manual.isReady())
 		}
 	}
 }
@@ -95,7 +112,7 @@ func TestOvertakenManualFailoverAsksAgain(t *testing.T) {
 		}
 		m.Adopt(true, nil)
 		m.manual = manual{until: 5000, offset: 70}
-		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70})
+		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70, Linked: true})
 		m.election.votes[m.self.master] = true
 
 		m.Find([]byte(c)).ConfigEpoch = test.otherEpoch
@@ -119,7 +136,7 @@ func TestWinnerDoesNotVoteInItsOwnEpoch(t *testing.T) {
 	}
 	m.Adopt(true, nil)
 	m.manual = manual{until: 5000, offset: 70}
-	m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70})
+	m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70, Linked: true})
 	m.win()
 	for _, want := range []string{"already voted for epoch 6", ""} {
 		if have := m.objection(&request{from: m.Find([]byte(d)), epoch: m.epoch, configEpoch: 5, forced: true}); have != want {

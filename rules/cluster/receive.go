@@ -116,7 +116,7 @@ func (m *Machine) hear(n *Node) {
 		m.election = election{}
 	}
 	if m.manual.until != 0 && m.self.master == n && p.Marks&bus.Paused != 0 && m.manual.offset < 0 {
-		m.manual.offset = p.Offset
+		m.manual.offset, m.manual.position = p.Offset, p.Position
 		m.todo |= doElection
 		m.log(logx.LevelNotice, "Received replication offset for paused master manual failover: %d", p.Offset)
 	}
