@@ -305,6 +305,7 @@ func (m *Machine) endMutual(master *Node) {
 func (m *Machine) takeOver() {
 	old := m.self.master
 	m.noteRelapse(old)
+	m.noteOrder()
 	m.setMaster(m.self)
 	m.act(DataAction{Kind: BecomeMaster})
 	for s := old.slots.Next(0); s < slot.Count; s = old.slots.Next(s + 1) {

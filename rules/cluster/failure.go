@@ -162,6 +162,7 @@ func (m *Machine) convict(n *Node) {
 func (m *Machine) markDown(n *Node) {
 	n.Flags = n.Flags&^bus.MaybeDown | bus.Down
 	n.failedAt = m.now
+	m.noteOutage()
 	m.changed(doState | doElection)
 }
 

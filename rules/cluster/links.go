@@ -81,6 +81,9 @@ func (m *Machine) linkUp(e LinkUp) {
 	}
 	l.open, l.local, l.remote, l.since = true, e.Local, e.Remote, m.now
 	l.madeAt = m.sight.UnixMs
+	if l.node.heardAt != 0 || l.node.unreachable() { // else it is a new node
+		m.noteOutage()
+	}
 	waiting := l.node.pingSent
 	if l.node.is(bus.MeetAgain) {
 		m.ping(l, bus.Meet)

@@ -307,7 +307,7 @@ func (m *Machine) Failover(force, takeover bool) error {
 	}
 	m.endManual()
 	m.election = election{}
-	m.manual.until = m.now + m.settings.ManualTimeout
+	m.manual.until, m.manual.requested = m.now+m.settings.ManualTimeout, true
 	switch {
 	case takeover && m.sight.Group.InGroup && m.canReplace(master):
 		m.log(logx.LevelNotice, "Taking over the master (user request), after an election in the group.")

@@ -34,7 +34,8 @@ type manual struct {
 	unasked  bool  // it has begun by itself, because the replica had won its group's election
 	ready    bool  // on a replica: all data are here, or are not waited for
 
-	position lineage.Position // offset with its replication IDs; unknown if the master does not tell them, as Redis and Valkey
+	requested bool             // Failover has begun it
+	position  lineage.Position // offset with its replication IDs; unknown if the master does not tell them, as Redis and Valkey
 }
 
 // isOver reports whether the replica has not taken over in time.

@@ -18,9 +18,15 @@ import (
 // cluster-spread-first-delay shortens the wait, but a host that keeps crashing must not get masters back each time. Its own nodes forget
 // with each restart, so the others remember:
 //
-//	a replica is Attempting ─► its shard notes the time ─► it fails within cluster-spread-delay ─► its successor is Relapsed
+//	a replica is Attempting ─► its shard notes the time ─► it fails within cluster-spread-delay ─► its successor is Delaying
 //
-// While any node is Relapsed, all shards use the long delay: otherwise the plan would give that host the master of another shard.
+// Nor must a host get masters back that an operator has moved away to work on it:
+//
+//	CLUSTER FAILOVER promotes a replica ─► it is Delaying ─► until any node fails or restarts
+//
+// A master that shuts down sends the same command. It exits right afterwards, which ends the long delay.
+//
+// While any node is Delaying, all shards use the long delay: otherwise the plan would give that host the master of another shard.
 
 const (
 	// AvoidSecMax is the longest time for which Avoid suspends balancing towards a node.
@@ -38,6 +44,7 @@ type spreading struct {
 	plannedAt   int64 // time of the last plan that had no step for this node
 	attemptedAt int64 // last time at which a node of this shard was Attempting; 0: never
 	relapsed    bool  // until nothing has changed for cluster-spread-delay
+	ordered     bool  // CLUSTER FAILOVER has promoted this node, and no node has failed or restarted since
 	attempting  bool  // this node has started a failover
 	failures    int   // of such failovers in a row
 	avoidUntil  int64
@@ -71,8 +78,8 @@ func (m *Machine) ownPlacement() bus.Placement {
 	if m.spread.attempting {
 		p.State |= bus.Attempting
 	}
-	if m.spread.relapsed {
-		p.State |= bus.Relapsed
+	if m.spread.relapsed || m.spread.ordered {
+		p.State |= bus.Delaying
 	}
 	importing, migrating := m.Opened()
 	switch {
@@ -257,12 +264,20 @@ func (m *Machine) maySpread() bool {
 // spreadDelay returns for how many ms nothing must have changed before the next step.
 func (m *Machine) spreadDelay() int64 {
 	first, failures := m.settings.SpreadFirst, m.spread.failures
-	relapsed := func(n *Node) bool { return n.placement.Is(bus.Relapsed) && !n.unreachable() }
-	if first == 0 || failures > 0 || slices.ContainsFunc(m.list, relapsed) {
+	delaying := func(n *Node) bool { return n.placement.Is(bus.Delaying) && !n.unreachable() }
+	if first == 0 || failures > 0 || slices.ContainsFunc(m.list, delaying) {
 		return m.settings.SpreadDelay << failures
 	}
 	return min(first, m.settings.SpreadDelay)
 }
+
+// noteOrder is called when this replica is promoted. A step of the plan is no operator's order.
+func (m *Machine) noteOrder() {
+	m.spread.ordered = m.spread.ordered || (m.manual.requested && !m.spread.attempting)
+}
+
+// noteOutage is called when a node is flagged as failed, or is reached on a new connection, as after its restart.
+func (m *Machine) noteOutage() { m.spread.ordered = false }
 
 // noteRelapse is called when this replica is promoted. A planned failover, as in a rolling restart, is no failure.
 func (m *Machine) noteRelapse(old *Node) {

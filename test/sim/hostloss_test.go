@@ -71,3 +71,39 @@ func TestCrashingHostGetsMastersBackQuicklyOnlyOnce(t *testing.T) {
 		r.awaitSpread(11_000)
 	})
 }
+
+// emptyHostA promotes the replica that host B has of the first shard. B then has two of the three masters.
+func (r *ring) emptyHostA() {
+	n := r.members[3]
+	n.command("FAILOVER", func() error { return n.m.Failover(false, false) })
+	r.await("the failover is over", settleMs, func() bool { return !n.view.Replica && r.trouble() == "" })
+}
+
+func TestOperatorsFailoverGetsTheLongDelay(t *testing.T) {
+	forEachHostLayout(t, func(r *ring) {
+		r.emptyHostA()
+		r.expectNoFailover(longSpreadDelay - 5000)
+		r.awaitSpread(11_000)
+	})
+}
+
+// The restart is too quick for any node to be flagged as failed.
+func TestRestartEndsTheOperatorsDelay(t *testing.T) {
+	forEachHostLayout(t, func(r *ring) {
+		r.emptyHostA()
+		r.expectNoFailover(10_000)
+		r.members[0].crash()
+		r.members[0].restart()
+		r.awaitSpread(11_000)
+	})
+}
+
+func TestHandoverAtAShutdownKeepsTheShortDelay(t *testing.T) {
+	forEachHostLayout(t, func(r *ring) {
+		n := r.members[0]
+		n.retire(true)
+		r.await("the master has exited", settleMs, func() bool { return !n.up })
+		n.restart()
+		r.awaitSpread(11_000)
+	})
+}

@@ -31,7 +31,7 @@ const (
 	Unsynced                              // a replica that lacks its master's data, its link, or a working disk
 	Migrating                             // a master that imports or exports slots
 	Attempting                            // the node has started a failover to spread the masters
-	Relapsed                              // the node has replaced a master that failed soon after such a failover
+	Delaying                              // the node asks all shards to do without cluster-spread-first-delay
 	TooSmall                              // a replica without room for its master's data
 )
 
