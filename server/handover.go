@@ -7,10 +7,32 @@ import (
 	"time"
 
 	"kvorum/command"
+	"kvorum/config"
 	"kvorum/nodes/handover"
 	"kvorum/rules/cluster"
 	"kvorum/rules/repl"
 )
+
+// finishPromotion waits for the end of a planned failover to this cluster replica, because its master pauses writes until then. It
+// reports whether the node has been promoted, and whether SHUTDOWN ABORT has come.
+func (sh *shutdown) finishPromotion(flags int64, timer *shutdownTimer) (promoted, aborted bool) {
+	c := sh.s.cluster
+	if c == nil || flags&config.ShutdownNow != 0 || timer.timeout == 0 || !c.isBeingPromoted() {
+		return false, false
+	}
+	aborted = !sh.await(timer, "Finishing the planned failover to this replica before shutting down.", func() bool { return !c.isBeingPromoted() })
+	return !c.View().Replica, aborted
+}
+
+// isBeingPromoted reports whether this node is in a planned failover, or has won one that commands do not see yet.
+func (c *clustering) isBeingPromoted() (under bool) {
+	view := c.View()
+	if view == nil || !view.Replica {
+		return false
+	}
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { under = m.PausesMaster() || !m.Self().IsReplica() })
+	return under
+}
 
 // handOver lets a replica take over before the server ends, until deadline at most. It returns
 // false if the server must continue: the shutdown was aborted, or nobody takes over and the server

@@ -125,6 +125,15 @@ func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
 		sh.s.Stop()
 		return true
 	}
+	promoted, aborted := sh.finishPromotion(flags, timer)
+	if aborted {
+		sh.callOff()
+		return false
+	}
+	if promoted && flags&config.ShutdownFailover == 0 { // it was told to stop as a replica, which costs the shard nothing
+		flags |= config.ShutdownFailover
+		alone = true
+	}
 	if flags&config.ShutdownFailover != 0 && (!sh.handOver(alone, timer.deadline().Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
 		sh.callOff()
 		return false

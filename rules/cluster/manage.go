@@ -298,6 +298,8 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
 	case !force && !takeover && m.sight.Diverged:
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
+	case !force && !takeover && m.sight.Ending:
+		return errors.New("This replica is shutting down")
 	case m.inTransit():
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or run SYNCGROUP LEAVE here first")
 	case !takeover && m.sight.Group.MayLackWrites && master.slotCount == 0 && m.data.foreign:
@@ -324,7 +326,7 @@ func (m *Machine) Failover(force, takeover bool) error {
 		m.todo |= doElection
 	default:
 		m.log(logx.LevelNotice, "Manual failover user request accepted.")
-		m.send(master.out, m.header(bus.PauseRequest, 0), machine.Unsaved)
+		m.askForPause()
 	}
 	return nil
 }

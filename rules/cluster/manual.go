@@ -4,6 +4,7 @@ import (
 	"kvorum/base/lineage"
 	"kvorum/base/logx"
 	"kvorum/rules/cluster/bus"
+	"kvorum/rules/machine"
 )
 
 // A replica that is told to take over (CLUSTER FAILOVER) needs all writes of its master, so the master pauses writes:
@@ -34,6 +35,7 @@ type manual struct {
 	unasked  bool  // it has begun by itself, because the replica had won its group's election
 	ready    bool  // on a replica: all data are here, or are not waited for
 
+	pauses    bool             // this replica has asked its master to pause writes
 	requested bool             // Failover has begun it
 	position  lineage.Position // offset with its replication IDs; unknown if the master does not tell them, as Redis and Valkey
 }
@@ -43,6 +45,16 @@ func (f *manual) isOver(now int64) bool { return f.until != 0 && f.until < now }
 
 // isReady reports whether this replica can ask for votes.
 func (f *manual) isReady() bool { return f.until != 0 && f.ready }
+
+// askForPause has the master of this replica pause writes, and tell where its stream ends.
+func (m *Machine) askForPause() {
+	m.manual.pauses = true
+	m.send(m.self.master.out, m.header(bus.PauseRequest, 0), machine.Unsaved)
+}
+
+// PausesMaster reports whether this replica is in a planned failover. The bus has no packet that withdraws one: if the replica exited
+// now, its master would pause writes until the time is over.
+func (m *Machine) PausesMaster() bool { return m.manual.pauses }
 
 // beginPause pauses writes on this master because a replica wants to take over. Writes that are paused for an earlier
 // request stay so without a gap: the replica may still win with the votes that it got for that one.

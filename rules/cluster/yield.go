@@ -6,7 +6,6 @@ import (
 	"kvorum/base/logx"
 	"kvorum/base/serving"
 	"kvorum/rules/cluster/bus"
-	"kvorum/rules/machine"
 )
 
 // A master that answers on the bus but cannot serve yields to a replica that can, and that has its writes. It does so in one of two ways:
@@ -190,5 +189,5 @@ func (m *Machine) learnServing(n *Node) {
 	m.log(logx.LevelWarning, "Master %s cannot serve (%s), and asks this replica to take over.", n.describe(), told.Reason)
 	m.yield.askedAt, m.election = m.now, election{}
 	m.manual = manual{until: m.now + m.settings.ManualTimeout, offset: -1}
-	m.send(n.out, m.header(bus.PauseRequest, 0), machine.Unsaved)
+	m.askForPause()
 }

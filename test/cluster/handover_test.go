@@ -123,3 +123,32 @@ func TestNewMasterHandsOver(t *testing.T) {
 		t.Errorf("no replica has taken over\n%s\n%s", now.Log(), old.Log())
 	}
 }
+
+// The master stands still while its replica asks for the pause and begins to shut down. The replica must not leave it paused, and must not
+// exit with the slots either.
+func TestStoppingReplicaFinishesItsFailover(t *testing.T) {
+	t.Parallel()
+	c := Start(t, "kkk", "k")
+	master, replica := c.Masters[0], c.Replicas[0]
+	for _, n := range c.Nodes() { // no timeout ends the pause
+		n.Must("CONFIG", "SET", "cluster-node-timeout", "600000", "cluster-manual-failover-timeout", "600000", "shutdown-timeout", "100")
+	}
+	if err := master.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	replica.Must("CLUSTER", "FAILOVER")
+	if err := replica.Terminate(); err != nil {
+		t.Fatal(err)
+	}
+	c.Until("that the replica waits or exits", func() bool { return strings.Contains(replica.Log(), "Finishing the planned") || !replica.Alive() })
+	if reply := replica.Ask("CLUSTER", "FAILOVER"); !strings.Contains(reply, "This replica is shutting down") {
+		t.Errorf("another failover during the shutdown: %q", reply)
+	}
+	if err := errors.Join(master.Resume(), replica.AwaitEnd(patience)); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(replica.Log(), "Another server is the master now") {
+		t.Fatalf("the replica has not handed the slots back\n%s", replica.Log())
+	}
+	c.Until("that the master takes writes", func() bool { return master.Ask("SET", c.keyOf(0), "v") == "OK" })
+}
