@@ -421,6 +421,7 @@ type FailoverRequest struct {
 	Port      int
 	Force     bool
 	Abort     bool
+	NoWait    bool  // with Abort: the reply does not wait for the outcome
 	TimeoutMs int64 // 0: none
 }
 

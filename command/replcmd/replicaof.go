@@ -133,6 +133,7 @@ func failover(c *command.Ctx) {
 		c.Err(command.ErrSyntax)
 		return
 	}
+	r.NoWait = c.Sess.IsSentinel() // a Sentinel takes a silent master for down, and sees the outcome in INFO
 	h := c.Host
 	c.Sess.Task = func(w *resp.Writer) {
 		if text := h.Repl.Failover(r); text != "" {

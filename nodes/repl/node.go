@@ -658,10 +658,33 @@ func (r *Node) Failover(f command.FailoverRequest) (text string) {
 	case text != "":
 	case f.Abort:
 		r.driver.Call(rules.AbortFailover{})
+		if !f.NoWait {
+			text = r.awaitAbort()
+		}
 	default:
 		r.driver.Call(event)
 	}
 	return text
+}
+
+// awaitAbort waits until an aborted failover is over, and returns why this server is not the master again, or "".
+func (r *Node) awaitAbort() (text string) {
+	const look = 10 * time.Millisecond
+	// The machine ends the failover within AbortWaitMs, unless the server stops meanwhile.
+	for deadline := r.NowMs() + 2*rules.AbortWaitMs; r.NowMs() < deadline; time.Sleep(look) {
+		var running, replica bool
+		r.driver.Ask(func(m *rules.Machine) {
+			running, replica = m.FailoverState() == rules.FailoverInProgress, m.IsReplica()
+		})
+		switch {
+		case !replica:
+			r.driver.Sync() // the new role is in force before the reply
+			return ""
+		case !running:
+			return "FAILOVER ABORT came too late: the target has been promoted, and this server is its replica."
+		}
+	}
+	return "FAILOVER is still in progress."
 }
 
 // ChangeReplID implements command.ReportHost.

@@ -7,6 +7,9 @@ import (
 // A coordinated failover: clients stop writing until a replica has the whole stream, then the
 // master and this replica swap their roles.
 
+// AbortWaitMs is how long FAILOVER ABORT waits for the answer of a replica that has been asked to take over.
+const AbortWaitMs = 5000
+
 // FailoverState is the progress of a failover.
 type FailoverState uint8
 
@@ -41,6 +44,8 @@ type failover struct {
 	port     int
 	force    bool  // after the deadline the replica takes over without the whole stream
 	deadline int64 // monotonic time in milliseconds, 0: none
+	asked    bool  // PSYNC FAILOVER has been sent, so the replica may be a master already
+	abortAt  int64 // time at which FAILOVER ABORT stops waiting for the answer; 0: nobody has aborted
 
 	successors []Address // see Failover
 }
@@ -124,6 +129,10 @@ func (m *Machine) tickFailover() {
 	if o.state == FailoverInProgress && m.bound.on && m.now >= o.deadline {
 		m.abortFailover("Failover target has not won an election")
 	}
+	if o.abortAt != 0 && m.now >= o.abortAt {
+		m.warn("Failover target %s:%d has not answered. If it has been promoted, there are two masters now: check its ROLE.", o.host, o.port)
+		m.abortFailover(abortedManually)
+	}
 	if o.state != FailoverWaiting {
 		return
 	}
@@ -196,6 +205,22 @@ func (m *Machine) AbortError() string {
 		return "No failover in progress."
 	}
 	return ""
+}
+
+const abortedManually = "Failover manually aborted"
+
+// orderAbort handles FAILOVER ABORT. A request to take over cannot be withdrawn, so once it is sent, the replica's answer decides which
+// of the two is the master. The link repeats the request if it breaks.
+//
+// COMPAT: failover-abort: Redis becomes a master again at once, even if the replica has been promoted.
+func (m *Machine) orderAbort() {
+	switch o := &m.failover; {
+	case !o.asked:
+		m.abortFailover(abortedManually)
+	case o.abortAt == 0:
+		m.notice("FAILOVER ABORT waits for the answer of %s:%d, which has already been asked to take over.", o.host, o.port)
+		o.abortAt = m.now + AbortWaitMs
+	}
 }
 
 func (m *Machine) abortFailover(why string) {

@@ -68,3 +68,48 @@ func TestFailoverAnswerIsLost(t *testing.T) {
 	b.step(line("-ERR PSYNC FAILOVER can't be sent to a master."), "ResumeWrites{}", "Send{Args:[PSYNC "+id+" 1]}")
 	b.step(line("+CONTINUE "+otherID), "Drop{Peer:1}", "Apply{FromValkey:true}")
 }
+
+// The replica may have been promoted when the abort comes, so its answer decides.
+func TestAbortAwaitsTheAnswerOfTheTarget(t *testing.T) {
+	b := newBench(t, config())
+	b.handOver()
+	b.step(repl.AbortFailover{})
+	b.step(line("+CONTINUE "+otherID), "ResumeWrites{}", "Drop{Peer:1}", "Apply{FromValkey:true}")
+
+	b = newBench(t, config())
+	b.handOver()
+	b.step(repl.AbortFailover{})
+	b.step(line("-ERR no"), "Hangup{}", "RoleChanged{Replica:false}", "ResumeWrites{}")
+}
+
+func TestAbortAsksAgainIfTheAnswerIsLost(t *testing.T) {
+	b := newBench(t, config())
+	id := b.handOver()
+	b.step(repl.LinkDown{Reason: "reset"})
+	b.step(repl.AbortFailover{})
+	b.pass(1000, "Dial{Host:1.2.3.4 Port:1}")
+	b.askedToTakeOver(id)
+	b.step(line("-ERR PSYNC FAILOVER can't be sent to a master."), "ResumeWrites{}", "Send{Args:[PSYNC "+id+" 1]}")
+}
+
+// A second abort does not extend the wait.
+func TestAbortGivesUpOnASilentTarget(t *testing.T) {
+	b := newBench(t, config())
+	b.handOver()
+	b.step(repl.AbortFailover{})
+	b.pass(repl.AbortWaitMs - 100)
+	b.step(repl.AbortFailover{})
+	b.pass(100, "Hangup{}\nRoleChanged{Replica:false}\nResumeWrites{}")
+	if !strings.Contains(b.log.String(), "there are two masters now") {
+		t.Errorf("no warning in\n%s", b.log.String())
+	}
+}
+
+func TestAbortBeforeTheRequestDoesNotWait(t *testing.T) {
+	b := newBench(t, config())
+	b.online()
+	b.m.Step(b.now, b.view, repl.Failover{Host: "1.2.3.4", Port: 1})
+	b.actions()
+	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:1}")
+	b.step(repl.AbortFailover{}, "Hangup{}", "RoleChanged{Replica:false}", "ResumeWrites{}")
+}

@@ -336,6 +336,7 @@ func (m *Machine) askStream() {
 	args := []string{"PSYNC", id, strconv.FormatInt(offset, 10)}
 	if m.failover.state == FailoverInProgress {
 		args = append(args, "FAILOVER")
+		m.failover.asked = true
 	}
 	m.link.state, m.link.withoutPsync = LinkPsync, false
 	m.do(Send{args})

@@ -203,7 +203,7 @@ func (m *Machine) ordered(e Event) {
 	case Failover:
 		m.beginFailover(e)
 	case AbortFailover:
-		m.abortFailover("Failover manually aborted")
+		m.orderAbort()
 	case Ending:
 		m.ending(e.On, e.Waits)
 	case Site:
