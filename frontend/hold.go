@@ -65,6 +65,7 @@ type held struct {
 	size    int       // bytes of replies and of rare.long
 	number  uint64    // effect that must be in the log before the replies are sent
 	listed  bool      // the client is in holders.list
+	answers bool      // the output includes the replies of a batch, so the client's next requests are not read yet
 	rare    *heldRare // nil until it is needed
 }
 
@@ -72,8 +73,8 @@ type held struct {
 type heldRare struct {
 	long [][]byte          // the replies behind held.replies, from the first long piece on; long pieces are not copied
 	wait quorum.CommitWait // what must be committed before the replies are sent
-	// next is output behind this one that has a later sequence number; nil: none. If it were added to this one, a subscriber that gets
-	// messages all the time would wait for ever.
+	// next is output behind this one that has a later sequence number, or is of later batches; nil: none. If it were added to this
+	// one, a subscriber that gets messages all the time would wait for ever, and so would the first replies of a long pipeline.
 	next *held
 
 	offset int64 // during a stall: end of the replication stream when the output was made (stall.go); 0: unknown
@@ -116,6 +117,12 @@ func (h *held) tail(w *quorum.CommitWait) *held {
 		return next
 	}
 	return h
+}
+
+// awaitsReplies reports whether the replies of some batch are held.
+func (h *held) awaitsReplies() bool {
+	next := h.more().next
+	return h.answers || next != nil && next.answers
 }
 
 // releasable says whether output that waits for an effect and for w can be sent, or never will be.
@@ -163,14 +170,41 @@ func (cl *Client) hold(from int, executed bool, before engine.LogMark) bool {
 	if send, _ := f.releasable(number, &w); send && cl.held.size == 0 {
 		return false
 	}
+	if cl.held.size > 0 && cl.held.more().next == nil {
+		cl.held.makeMore().next = new(held)
+	}
 	state.addHeld(cl, l.Out[from:], false, number, &w)
+	cl.held.last().answers = true
 	l.Out = l.Out[:from]
 	return true
 }
 
+// last returns the newest part of the held output.
+func (h *held) last() *held { return cmp.Or(h.more().next, h) }
+
+// slicedHeldMax is how many bytes of held replies stop a sliced pipeline.
+const slicedHeldMax = 1 << 20
+
+// goesOnHeld reports whether the rest of a sliced pipeline runs while earlier replies are held, so that its slices do not wait for a
+// commit or an fsync each. It stops before the replies could reach an output limit. The Guest of a client of the plain port needs all
+// replies of a run before the next one: see Client.direct.
+func (cl *Client) goesOnHeld() bool {
+	if !cl.sliced || cl.guest != nil {
+		return false
+	}
+	room := uint64(slicedHeldMax)
+	limit := &cl.state.f.outLimits.Load()[cl.class()]
+	for _, bytes := range [...]uint64{limit.HardBytes, limit.SoftBytes} {
+		if bytes != 0 {
+			room = min(room, bytes/2)
+		}
+	}
+	return uint64(cl.Conn.PendingOut()+cl.held.bytes()) < room
+}
+
 // noteUnanswered has the client's next reply wait for an effect: after CLIENT REPLY OFF or SKIP, that reply acknowledges the writes.
 func (cl *Client) noteUnanswered(number uint64) {
-	last := cmp.Or(cl.held.more().next, &cl.held)
+	last := cl.held.last()
 	last.number = max(last.number, number)
 }
 
@@ -346,6 +380,8 @@ func (cl *Client) sendHeld(waited *held) {
 	switch {
 	case cl.held.size > 0 && cl.Flags&command.CloseAfterReply != 0, cl.Task != nil || cl.Flags&(command.Blocked|command.Postponed|command.Suspended) != 0:
 		// The client still waits for something else.
+	case cl.held.awaitsReplies() && !cl.goesOnHeld():
+		// The end of the client's stream, if it were read now, would close the connection without these replies.
 	case cl.Flags&command.CloseAfterReply != 0:
 		cl.Conn.CloseAfterWrite()
 	default:
@@ -364,7 +400,7 @@ func (cl *Client) dropHeld() {
 // allWait reports whether all clients of the loop wait for the log. On the loop.
 func (state *loopState) allWait() bool {
 	h := &state.holders
-	return len(h.list)-h.ended == state.loop.Len()
+	return len(h.list)-h.ended == state.loop.Len() && !slices.ContainsFunc(h.list, (*Client).goesOnHeld)
 }
 
 // logHeld returns a function that lets the log be written on the loop's goroutine. It is called at the

@@ -215,6 +215,10 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 		return run, true
 	case cl.PinWait != nil: // only the engine can end the wait of its request
 		return directRun{1, g.First(in)}, !g.Alone()
+	case cl.sliced && cl.state.f.safety.on():
+		// Each further slice would wait for a commit of its own. On the Guest's connection to this node, they need not.
+		cl.sliced = false
+		return run, false
 	}
 	run.requests, run.bytes = g.Direct(in, &eng.View().Own)
 	if run.requests == 0 {

@@ -76,9 +76,10 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()
 	if mayHold && !held {
 		onlyBegun := cl.Task != nil && cl.Commands == commands+1
-		held = cl.hold(from, consumed > 0 && !onlyBegun, logged)
+		held = cl.hold(from, consumed > 0 && !onlyBegun, logged) || cl.held.awaitsReplies()
 	}
-	if held || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
+	waits := held && !cl.goesOnHeld()
+	if waits || cl.Task != nil || cl.Flags&(command.Suspended|command.Postponed|command.Blocked|command.CloseAfterReply) != 0 {
 		if !h.halt(cl, held) { // last: the reply to the request that waits comes behind all these
 			return whole, 0
 		}
@@ -197,7 +198,7 @@ func (h handler) halt(cl *Client, held bool) (goesOn bool) {
 	case cl.Flags&command.Blocked != 0:
 		state.beginWait(cl)
 	case held:
-		cl.Conn.Park() // later replies must not overtake the held one (H1); sendHeld resumes or closes the connection
+		cl.Conn.Park() // sendHeld resumes or closes the connection
 	default:
 		cl.Conn.CloseAfterWrite()
 		return false
