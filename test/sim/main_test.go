@@ -8,9 +8,11 @@ import (
 	"kvorum/internal/seed"
 )
 
-// Simulations make much garbage in a small heap, and would spend their time collecting it.
+// Simulations make much garbage in a small heap, and would spend their time collecting it. The limit is for the cluster of 1000
+// nodes, whose live heap is 2 GB.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
+	debug.SetMemoryLimit(4 << 30)
 	need.LongRun(m)
 }
 
