@@ -330,6 +330,8 @@ type ReplicationHost interface {
 	// stream is on the replica's disk (synced; -1 if the replica did not say). By the handler of
 	// the session.
 	ReplicaAck(s *Session, offset, synced int64)
+	// ReplicaIsMember notes which ID a replica has in the group of min-sync-replicas. By the handler of the session.
+	ReplicaIsMember(s *Session, member string)
 	// BackupAck notes the age of a continuous backup's newest recovery point (-1 if it has none), and whether the next one is overdue.
 	BackupAck(s *Session, ageMs int64, overdue bool)
 	// ExpectBackup makes the server miss a continuous backup, as if one had followed it.

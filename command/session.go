@@ -181,6 +181,7 @@ type ReplicaInfo struct {
 	Urgent     bool   // writes wait for the snapshot that the replica asks for
 	Standby    bool   // the replica is at a standby site
 	Identifies bool   // the replica has asked who this server is
+	IsMember   bool   // the replica has acknowledged the stream as a member of a group
 	Valkey     int    // major version of Valkey that the replica is, or that kvorum stands for; 0: the replica did not say
 	RDBOnly    bool   // the replica wants a snapshot and no stream
 	Filtered   bool   // the replica wants only a part of the snapshot

@@ -12,7 +12,7 @@ import (
 	"kvorum/rules/repl"
 )
 
-// The queue of the writers that repl-lag-target delays; rules/repl/pace.go sets the limit.
+// The queue of the writers that wait for a lagging replica; rules/repl/pace.go sets the limit.
 //
 //	Serve: the stream is at its limit ─► Throttled ─► the engine postpones a write: Paced ─► queue ─► paceTick ─► the client's turn
 //

@@ -180,7 +180,7 @@ var plainFields = map[string]plain{
 	"diverged_files_unsaved":                    {kind: Counter, name: "kvorum_diverged_files_unsaved_total", help: "Files with such data that were not written, because saving is off or has failed."},
 	"replica_diverged":                          {kind: Gauge, name: "kvorum_replica_diverged", help: "1 while a replica lacks a write that it could not apply."},
 	"repl_lag_target":                           {kind: Gauge, name: "kvorum_repl_lag_target_seconds", help: "repl-lag-target on a master without min-sync-replicas, else 0."},
-	"repl_paced_writes":                         {kind: Counter, name: "kvorum_repl_paced_writes_total", help: "Writes or pipelines that repl-lag-target has delayed."},
+	"repl_paced_writes":                         {kind: Counter, name: "kvorum_repl_paced_writes_total", help: "Writes or pipelines that were delayed for a lagging replica."},
 	"uncertain_writes":                          {kind: Counter, name: "kvorum_uncertain_writes_total", help: "Replayed JSON and cuckoo filter commands whose result may differ from that on the server that executed them."},
 	"aof_load_skipped_writes":                   {kind: Gauge, name: "kvorum_aof_load_skipped_writes", help: "Commands that failed when the AOF was last loaded."},
 	"connected_observers":                       {kind: Gauge, name: "kvorum_connected_observers", help: "Followers that do not count as replicas, such as backups and imports."},

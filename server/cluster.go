@@ -453,7 +453,7 @@ func (c *clustering) act(a cluster.DataAction) {
 		recovering := c.sight().Recovering // then it follows a standby for a moment, and stays the master
 		c.moves.SetReplica(c.s.eng.IsReplica() && !recovering)
 	case cluster.LeadGroup:
-		c.s.group.Elect()
+		c.s.group.Elect(a.Planned)
 	case cluster.LeaveGroup:
 		c.s.group.LeaveShard(a.Flushes)
 	case cluster.DismissNode:

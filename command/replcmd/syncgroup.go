@@ -91,6 +91,10 @@ func memberRequest(c *command.Ctx) bool {
 	case len(c.Args) == 5 && c.Is(1, "have") && s.Flags&command.Replica != 0: // there is no reply
 		offset, ok := num.ParseInt64(c.Args[2])
 		if epoch, isNumber := num.ParseInt64(c.Args[4]); ok && isNumber && !s.Replica.Observer {
+			if !s.Replica.IsMember {
+				s.Replica.IsMember = true
+				c.Host.Repl.ReplicaIsMember(s, string(c.Args[3]))
+			}
 			g.Have(c.Args[3], uint64(epoch), offset)
 		}
 	case len(c.Args) == 5 && c.Is(1, "safe") && c.Is(3, "history"):

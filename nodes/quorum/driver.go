@@ -377,6 +377,9 @@ func (g *Group) showStatus() {
 	if now.Standing != rules.Off && (now.Master != before.Master || before.Standing == rules.Off) {
 		g.Repl.NoteMaster(now.Master.Host, now.Master.Port, now.Group.Name != "" && now.Group.Name == before.Group.Name)
 	}
+	if now.CatchingUp != before.CatchingUp {
+		g.Repl.AwaitRejoin(now.CatchingUp)
+	}
 	if now.AffectsCluster(before) {
 		g.safety.Want()
 		g.Changed()

@@ -69,14 +69,14 @@ func (g *Group) ChangeMaster(host string, port int, by *command.Session, foreign
 	return reason
 }
 
-// Elect begins an election in which this server is the candidate, and does not wait. Any goroutine.
-func (g *Group) Elect() { g.post(rules.Lead{}) }
+// Elect begins an election in which this server is the candidate, and does not wait. planned is that of rules.Lead. Any goroutine.
+func (g *Group) Elect(planned bool) { g.post(rules.Lead{Planned: planned}) }
 
 // Promoted implements repl.Group.
 func (g *Group) Promoted() {
 	if g.On() && !g.gated.Load() {
 		g.closeIfPlain()
-		g.Elect()
+		g.Elect(false)
 	}
 }
 

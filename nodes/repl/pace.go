@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"kvorum/base/nodeinfo"
+	"kvorum/command"
 	rules "kvorum/rules/repl"
 )
 
 // promotableAskMs is the least time between two questions to a replica whether it can be promoted.
 const promotableAskMs = 5000
 
-// refreshPace gives the frontend the limit of repl-lag-target. The driver's goroutine calls it.
+// refreshPace gives the frontend the limit for writes. The driver's goroutine calls it.
 func (r *Node) refreshPace() {
 	lagging := false
 	r.driver.Ask(func(m *rules.Machine) {
@@ -50,6 +51,16 @@ func (r *Node) askPromotable(rc *replicaConn) {
 
 // Drain has repl-lag-target slow writers down until a replica has caught up, or ends this. Any goroutine.
 func (r *Node) Drain(on bool) { r.driver.Change(func(m *rules.Machine) { m.Drain(on) }) }
+
+// AwaitRejoin is rules.Machine.AwaitRejoin. Any goroutine.
+func (r *Node) AwaitRejoin(member string) {
+	r.driver.Change(func(m *rules.Machine) { m.AwaitRejoin(member) })
+}
+
+// ReplicaIsMember implements command.ReplicationHost.
+func (r *Node) ReplicaIsMember(sess *command.Session, member string) {
+	r.driver.Post(rules.IsMember{Peer: rules.PeerID(sess.ID), Member: member})
+}
 
 // AtRisk is rules.Machine.AtRisk, now. Any goroutine.
 func (r *Node) AtRisk() (risk rules.Risk) {

@@ -196,7 +196,7 @@ func (m *Machine) askGroup() {
 	due := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
 	if due && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
 		m.group.askedAt = m.now
-		m.act(DataAction{Kind: LeadGroup})
+		m.act(DataAction{Kind: LeadGroup, Planned: ordered && m.manual.offset >= 0})
 	}
 }
 

@@ -47,6 +47,8 @@ type DataAction struct {
 	Site SiteState // ChangeSite
 	// Flushes is for LeaveGroup: Flush follows.
 	Flushes bool
+	// Planned is for LeadGroup: the master has paused its writes for this failover.
+	Planned bool
 	// Slots are those of DeleteLost: other nodes have claimed them. Nobody changes the set.
 	Slots *slot.Set
 }

@@ -87,9 +87,11 @@ type (
 		Vet     bool
 	}
 	// Lead wants this server to be the master. With Stays it tries again whenever the group has no master, until Follow.
+	// Planned says that the master has paused its writes for this election.
 	Lead struct {
-		Call  Call
-		Stays bool
+		Call    Call
+		Stays   bool
+		Planned bool
 	}
 	// Salvage wants this server to be the master of those members that answer, although they are too few. Without Accepted
 	// nothing happens, and Outcome says what may be lost.

@@ -19,7 +19,7 @@ import (
 // change no quorum. A rejoining member that fails is marked anew: a Save of its clearance may have reached the disk despite an error.
 
 const (
-	behindMs = 1000 // a member that has owed an acknowledgement for so long is marked
+	behindMs = 1000 // a member that has owed an acknowledgement for so long is marked, unless the master was cut off (reach.go)
 	lateMs   = 250  // so is one that is so late for an election. A master that hands over may be a little slower than the witness
 	keepUpMs = 500  // a marked member that lags by less rejoins
 )
@@ -76,7 +76,8 @@ type marking struct {
 	absentAt  int64                // when they are marked, unless they have polled
 	pending   bool                 // a mark waits for the fsync
 	fsyncEnd  int64                // end of the stream when the present Rule came into force, which the disk must have before a mark
-	dueAt     int64                // when the acknowledgements must be looked at again; 0: at the usual time
+	reach     reach
+	dueAt     int64 // when the acknowledgements must be looked at again; 0: at the usual time
 }
 
 // withMarks returns a master's rule with the waivers and the fsync that the marks call for.
@@ -115,6 +116,9 @@ func (m *Machine) updateMarks() {
 	for _, id := range m.rule.Watched {
 		s := m.nextSyncState(id)
 		states[id] = s
+		if m.lacksProof(id) {
+			m.callWitnessesNow()
+		}
 		switch {
 		case m.needsMark(id, s):
 			toMark = id
@@ -189,11 +193,20 @@ func (m *Machine) mayRejoin(id string) bool {
 	return a.Complete && a.NoAckReason == "" && !a.Stopping
 }
 
+// catchingUp returns Status.CatchingUp. Writers are paced for that member, or it might never reach them (package repl).
+func (m *Machine) catchingUp() string {
+	id := m.state.Group.Behind()
+	if m.leading.marking.states[id].phase != waived || !m.mayRejoin(id) {
+		return ""
+	}
+	return id
+}
+
 // isFailing reports whether writes should not wait for a member.
 func (m *Machine) isFailing(id string) bool {
 	l := m.leading
 	switch p := l.follower(id); {
-	case m.view.Acks.Members[id].OwedMs >= behindMs:
+	case l.marking.reach.provenMs(m.now, m.view.Acks.Members[id].OwedMs) >= behindMs:
 		return true
 	case p != nil:
 		return p.last.Stopping

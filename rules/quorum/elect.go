@@ -14,6 +14,7 @@ import (
 const (
 	orderMs     = 3000 // time for which an order to lead is tried while too few members answer
 	fenceMs     = 3000 // longest wait for promises
+	handOverMs  = 2000 // longest wait for the promise of a master that hands over, if the others suffice
 	fetchMs     = 5000 // longest wait for more of the newest data, at the first attempt
 	leaseShare  = 10   // a lease is respected for a tenth longer than it lasts, as clocks run at different rates
 	salvageJump = 1000 // epochs that a salvage leaves out, so that members that come back have older ones
@@ -31,6 +32,7 @@ const (
 // campaign is an election in which this server is the candidate.
 type campaign struct {
 	defersToLeader bool       // the server gives way to a master or a candidate that others hear
+	planned        bool       // see Lead
 	salvage        bool       // the members that answer suffice, however few they are
 	accepted       bool       // the operator has accepted what the salvage may lose
 	exclusion      *exclusion // not nil: the master goes on with the members that answer (exclude.go)
@@ -108,9 +110,9 @@ func (m *Machine) orderLead(e Lead) {
 		if c.defersToLeader && c.stage == preVoting {
 			c.beganAt = m.now
 		}
-		c.defersToLeader, c.orders = false, append(c.orders, e.Call)
+		c.defersToLeader, c.planned, c.orders = false, e.Planned, append(c.orders, e.Call)
 	default:
-		m.beginCampaign(campaign{orders: []Call{e.Call}})
+		m.beginCampaign(campaign{planned: e.Planned, orders: []Call{e.Call}})
 	}
 }
 
@@ -407,7 +409,7 @@ func (m *Machine) elect() {
 		m.surveyed(v, &own)
 	case c.stage == fetching:
 		m.fetch()
-	case v != tooFew && m.now >= c.leasesEnd(m, &own):
+	case v != tooFew && m.now >= c.leasesEnd(m, &own) && !c.awaitsOldMaster(m):
 		m.choose(v, &own)
 	case v == tooFew && m.now-c.beganAt > fenceMs:
 		m.lose(c.lacking(m))
@@ -641,6 +643,13 @@ func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
 		}
 	}
 	return end
+}
+
+// awaitsOldMaster reports whether a planned election waits for the promise of the master, although it could do without. Until it
+// promises, that master adds probes to its stream. A winner that lacks one could serve it only by a full resync.
+func (c *campaign) awaitsOldMaster(m *Machine) bool {
+	v := c.voter(m.state.Term.Epoch.By)
+	return c.planned && v != nil && v.answer == nil && v.reason == "" && m.now-c.beganAt < handOverMs
 }
 
 // choose finds the newest data among the answers, and has them copied (Q4).

@@ -183,6 +183,9 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 		p.olderRun, p.changedAt = p.last.Run, m.now
 	}
 	p.last, p.heardAt, l.self = *a, m.now, a.You
+	if g.member(a.ID) != nil {
+		l.marking.reach.hear(m.now, l.witnessRoundTripMs())
+	}
 	return false
 }
 

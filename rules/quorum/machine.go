@@ -443,7 +443,7 @@ func (m *Machine) asked(e Asked) {
 		m.answer(e.Call)
 		m.noteClaim(msg)
 	case msg.Kind == TakeOver && ours:
-		m.orderLead(Lead{})
+		m.orderLead(Lead{Planned: true})
 		fallthrough
 	default:
 		m.answer(e.Call)

@@ -26,6 +26,7 @@ type Status struct {
 	WrongNodeAtMaster bool      // another node of the cluster has last answered at the address of the master
 	Rejoining         bool      // the member has started and loads its own files, which are no restored backup. The driver sets it
 	Resigned          bool      // the master has restarted, and waits for another member to take its place
+	CatchingUp        string    // on a master that commits alone: ID of the marked member if only its lag keeps it from rejoining
 	Joining           int       // on a master: servers that poll it and are no members yet
 	QuorumLost        bool      // on a master: too few members have polled it for a while, although the group has enough
 	Trouble           string    // why the server can confirm nothing, or does not count; "" if all is well
@@ -67,6 +68,7 @@ func (m *Machine) Status() Status {
 	case !m.on():
 	case l != nil:
 		st.Settled, st.Established, st.QuorumLost = l.settled, l.established, m.isQuorumLost()
+		st.CatchingUp = m.catchingUp()
 		m.describeMembers(&st)
 		if m.isClaimed() {
 			st.Trouble = fmt.Sprintf("the group of %s is missing a member at the address of this server, which therefore admits no replicas. "+

@@ -140,7 +140,7 @@ func simulateWitness(t *testing.T, number uint64, omitted rules, wrong mistake) 
 		case 11, 12:
 			w.changeWitnessGroup(s)
 		default:
-			w.order(s, Lead{})
+			w.order(s, Lead{Planned: i%2 == 0})
 		}
 		w.runUntil(w.upTo([]int{30, 300, 3000}[w.random.Intn(3)]), nil)
 	}
@@ -207,15 +207,27 @@ func simulateMarkedMoment(t *testing.T, number uint64, omitted rules, wrong mist
 	return w.fault
 }
 
-func TestWitnessKeepsHistoriesLinearizable(t *testing.T) { runSeeds(t, simulateWitness) }
-func TestMasterMayFailWhileAMarkChanges(t *testing.T)    { runSeeds(t, simulateMarkedMoment) }
+// simulateCutOffMaster replaces a master that still has a lease, and goes on answering reads.
+func simulateCutOffMaster(t *testing.T, number uint64, omitted rules, wrong mistake) string {
+	w := witnessWorld(newTimeline(t, number, omitted, wrong), 0)
+	w.runUntil(w.upTo(1000), nil)
+	w.isolate(w.servers[0])
+	w.order(w.servers[1], Lead{})
+	w.runUntil(orderMs, nil)
+	return w.fault
+}
+
+func TestWinnerOutwaitsTheLeaseOfACutOffMaster(t *testing.T) { runSeeds(t, simulateCutOffMaster) }
+func TestWitnessKeepsHistoriesLinearizable(t *testing.T)     { runSeeds(t, simulateWitness) }
+func TestMasterMayFailWhileAMarkChanges(t *testing.T)        { runSeeds(t, simulateMarkedMoment) }
 
 func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
-		{"W1", awaitWitness, 0, 31}, {"W2", witnessPromise, 0, 1111}, {"W3", heedMark, 0, 31}, {"W4", inheritMark, 0, 1007},
-		{"W6 while alone", fsyncAlone, 0, 7}, {"Q7", awaitLeases, 0, 3336}, {"Q8", doubtRestart, 0, 8},
+		{"W1", awaitWitness, 0, 218}, {"W2", witnessPromise, 0, 1683}, {"W3", heedMark, 0, 60}, {"W4", inheritMark, 0, 1683},
+		{"W6 while alone", fsyncAlone, 0, 8}, {"Q8", doubtRestart, 0, 8},
 	})
+	findViolations(t, simulateCutOffMaster, []omission{{"Q7", awaitLeases, 0, 1102}})
 	findViolations(t, simulateMarkedMoment, []omission{{"W5", awaitRejoin, 0, 56}, {"W6 before the mark", fsyncFirst, 0, 1}, {"W7", doubtMarked, 0, 7}})
 }
 

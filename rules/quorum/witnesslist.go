@@ -20,6 +20,8 @@ type witnessLink struct {
 	call    Call   // request that is under way; 0: none
 	version uint64 // of the group in the last request
 	askAt   int64
+	askedAt int64  // time of the last request
+	tripMs  int64  // shortest time that an answer has taken; 0: none has come
 	id      string // of the witness that has stored the last request; "": none has
 	trouble string // why not
 	unsaved string // Message.Unsaved of the last answer
@@ -52,7 +54,7 @@ func (m *Machine) callWitnesses() {
 			l.witnesses = append(l.witnesses, witnessLink{at: at})
 		}
 		if w := l.witnessLink(at); w.version != g.Version || w.call == 0 && m.now >= w.askAt {
-			w.call, w.version = m.ask(at, m.message(Store)), g.Version
+			w.call, w.version, w.askedAt = m.ask(at, m.message(Store)), g.Version, m.now
 		}
 	}
 }
@@ -71,6 +73,10 @@ func (m *Machine) witnessAnswered(e *Answered) bool {
 	w := &l.witnesses[i]
 	w.call, w.askAt, w.id, w.trouble = 0, m.now+holdMs, "", e.Reason
 	w.unsaved = a.Unsaved
+	if e.Reason == "" {
+		w.timeAnswer(m.now)
+		l.marking.reach.hear(m.now, l.witnessRoundTripMs())
+	}
 	switch {
 	case e.Reason != "":
 		w.askAt = m.now + retryMs

@@ -62,6 +62,11 @@ type (
 		Peer           PeerID
 		Offset, Synced int64
 	}
+	// IsMember: a replica has told which ID it has in the group of min-sync-replicas.
+	IsMember struct {
+		Peer   PeerID
+		Member string
+	}
 	// Alive: a replica sent an empty line to show that it is there.
 	Alive struct{ Peer PeerID }
 	// PeerGone: the connection of a replica has ended.
@@ -214,6 +219,7 @@ func (Promote) isEvent()       {}
 func (NameData) isEvent()      {}
 func (Psync) isEvent()         {}
 func (Ack) isEvent()           {}
+func (IsMember) isEvent()      {}
 func (Alive) isEvent()         {}
 func (PeerGone) isEvent()      {}
 func (SnapshotBegun) isEvent() {}

@@ -145,6 +145,8 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 		m.master.psync(e)
 	case Ack:
 		m.master.ack(e)
+	case IsMember:
+		m.master.noteMember(e)
 	case Alive:
 		m.master.alive(e.Peer)
 	case PeerGone:

@@ -56,6 +56,7 @@ type Peer struct {
 
 	progress      progress // lag.go
 	neverPromoted bool     // see SetPromotable
+	member        string   // see IsMember
 }
 
 // snapshot is a snapshot for replicas that is being made.

@@ -250,3 +250,54 @@ func TestDrainWorksTheLagOff(t *testing.T) {
 	}
 	t.Error("the replica still lags after 12 s")
 }
+
+// newLoneFlow returns a master of a group whose replica has fallen three seconds behind.
+func newLoneFlow(t *testing.T, targetMs int64) (*flow, *slowReplica) {
+	f := newFlow(t, targetMs)
+	f.m.Step(f.now, f.view, repl.Promote{})
+	r := f.attach(linkRate, ordinary)
+	f.m.Step(f.now, f.view, repl.IsMember{Member: "member"})
+	if before := f.run(4000); before.delayMs > 0 {
+		t.Fatalf("before the group asks for it: %+v", before)
+	}
+	return f, r
+}
+
+func TestRejoiningMemberPacesWhateverTheTarget(t *testing.T) {
+	for _, target := range []int64{0, 60_000} {
+		f, _ := newLoneFlow(t, target)
+		f.m.AwaitRejoin("member")
+		if during := f.run(20_000); during.percent < 40 || during.percent > 60 {
+			t.Errorf("target %d: writers should get half the replica's rate: %+v", target, during)
+		}
+		f.run(10_000)
+		if later := f.run(5000); later.lagMs > 400 || later.percent < 80 {
+			t.Errorf("target %d: the member has not come close enough to rejoin: %+v", target, later)
+		}
+		if risk := f.m.AtRisk(f.now); risk.Connected || f.m.LagTargetMs() != 0 {
+			t.Errorf("target %d: a shutdown would wait: %+v", target, risk)
+		}
+		f.m.AwaitRejoin("")
+		f.run(10)
+		if after := f.run(1000); after.delayMs > 0 {
+			t.Errorf("target %d: after it has rejoined: %+v", target, after)
+		}
+	}
+}
+
+func TestRejoiningMemberPacesOnlyWhileItAdvances(t *testing.T) {
+	for name, fail := range map[string]func(*flow, *slowReplica){
+		"stalled":        func(f *flow, r *slowReplica) { r.rate = 0; f.run(2000) },
+		"disconnected":   func(f *flow, r *slowReplica) { f.m.Step(f.now, f.view, repl.PeerGone{}) },
+		"another server": func(f *flow, r *slowReplica) { f.m.AwaitRejoin("other") },
+	} {
+		f, r := newLoneFlow(t, 0)
+		f.m.AwaitRejoin("member")
+		f.run(3000)
+		fail(f, r)
+		f.run(10)
+		if result := f.run(3000); result.delayMs > 0 {
+			t.Errorf("%s: %+v", name, result)
+		}
+	}
+}

@@ -68,7 +68,7 @@ func (n field) actInGroup(a cluster.DataAction, end func()) {
 		g.order(func(call quorum.Call) quorum.Event { return quorum.Leave{Call: call, Alone: true, Flushes: a.Flushes} }, end)
 		return
 	case a.Kind == cluster.LeadGroup:
-		g.post(quorum.Lead{})
+		g.post(quorum.Lead{Planned: a.Planned})
 	case a.Kind == cluster.DismissNode:
 		g.post(quorum.Dismiss{Node: a.Node.String()})
 	case a.Kind == cluster.Flush:
