@@ -4,6 +4,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,10 +25,13 @@ func (c Choice) IsOf(server lineage.Position) bool {
 	return slices.ContainsFunc(c.shards, func(s shard) bool { return server.SameStream(lineage.Position{ID: s.ID}) })
 }
 
-// Exists reports whether a backup has ever run into the store. It is false if the store fails.
-func (r Repository) Exists(ctx context.Context) bool {
+// Exists reports whether a backup has ever run into the store. A directory or a prefix that does not exist is no error.
+func (r Repository) Exists(ctx context.Context) (bool, error) {
 	_, err := r.settings(ctx)
-	return err == nil
+	if errors.Is(err, errNoRepository) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Choose returns the point for o.At, for a restore that cannot be repeated. So where Restore would only warn that the newest point

@@ -59,6 +59,8 @@ type target struct {
 	Host
 	State
 	name string
+
+	keepsBackup bool // see keepBackups
 }
 
 func (t *target) isDue(a Action) bool { return slices.Contains(t.Due, a) }

@@ -21,6 +21,7 @@ type refusal struct {
 
 // refusals returns all that speaks against a plan: what the hosts have reported, and what only follows from the plan as a whole.
 func (r *run) refusals(steps []step) (list []refusal) {
+	list = r.repositoryRefusals(steps)
 	for _, t := range slices.Concat(r.listed, r.leaving) {
 		if !slices.ContainsFunc(steps, func(s step) bool { return s.on == t }) {
 			continue

@@ -54,14 +54,14 @@ func Run(o Options, connect Connect, in *bufio.Reader, out io.Writer) error {
 }
 
 func (r *run) agreeOnPlan() ([]step, error) {
-	for _, phase := range []func() error{r.connectListed, r.examineListed, r.examineLeaving} {
+	for _, phase := range []func() error{r.connectListed, r.examineListed, r.examineLeaving, r.keepBackups} {
 		if err := phase(); err != nil {
 			return nil, err
 		}
 	}
 	d, steps := r.deployment, plan(r.listed, r.leaving)
 	if d.Unrendered {
-		r.say("Note: the hosts' files in %s are from another version, or from before an edit of deployment.json. To update them: kvorum init %s %[1]s", r.Dir, d.Kind)
+		r.say("Note: the hosts' files in %s are from another version, or from before an edit of deployment.json or backup.env. To update them: kvorum init %s %[1]s", r.Dir, d.Kind)
 	}
 	if r.RestoreAt != "" && !has(steps, restore) {
 		return nil, errors.New("--at is for a lost site, and no restore is due. See kvorum backup restore")
@@ -92,8 +92,7 @@ func (r *run) agreeOnPlan() ([]step, error) {
 // its backup would put empty recovery points after the last good one.
 func (r *run) checkEmptyStart(steps []step) error {
 	d := r.deployment
-	exists := len(r.Skip) > 0 || slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed || t.HasData })
-	if exists || has(steps, restore) {
+	if !r.startsEmpty(steps) {
 		return nil
 	}
 	lostSite := fmt.Sprintf("kvorum init %s %s --lost-site", d.Kind, r.Dir)
@@ -172,10 +171,14 @@ func (r *run) forceOption(t *target) []string {
 }
 
 func (r *run) installOptions(t *target) []string {
+	options := r.forceOption(t)
 	if r.Revert {
-		return append(r.forceOption(t), "--revert")
+		options = append(options, "--revert")
 	}
-	return r.forceOption(t)
+	if t.keepsBackup {
+		options = append(options, "--keep-backup")
+	}
+	return options
 }
 
 func (r *run) examine(t *target) (err error) {

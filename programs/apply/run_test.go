@@ -42,6 +42,7 @@ type recorder struct {
 	site    *site
 	name    string
 	refusal error
+	options []string // of the last installation
 }
 
 func (h *recorder) Lock() error                      { return nil }
@@ -66,6 +67,7 @@ func (h *recorder) Run(_ io.Writer, args ...string) error {
 	case args[1] == "package":
 		h.Package = ""
 	case args[1] == "install":
+		h.options = args[3:]
 		h.Report = host.Report{Installed: true, Masters: h.Masters}
 	}
 	line := h.name + " " + args[1]

@@ -29,6 +29,9 @@ func Main(args []string, out, errOut io.Writer) int {
 		fmt.Fprint(errOut, Page().Full())
 		return 1
 	}
+	if len(args) == 2 && args[0] == storeCommand {
+		return serveStore(args[1], out, errOut)
+	}
 	o, err := parse(args)
 	if errors.As(err, new(usage.Shown)) {
 		fmt.Fprint(out, Page().Full())
@@ -55,11 +58,21 @@ func (o *options) tellTime(out, errOut io.Writer) {
 	}
 }
 
+// open opens the repository. Under sudo, the service's own one is read as the service does it.
+func (o *options) open() (s store.Store, release func(), err error) {
+	if os.Geteuid() == 0 && o.service.Names(o.repository) && o.command != "run" {
+		return o.service.OpenForPerson(o.repository)
+	}
+	s, err = store.Open(o.repository, o.service.Getenv)
+	return s, func() {}, err
+}
+
 func (o *options) execute(out, errOut io.Writer) error {
-	s, err := store.Open(o.repository, o.service.Getenv)
+	s, release, err := o.open()
 	if err != nil {
 		return err
 	}
+	defer release()
 	if (o.command == "list" || o.command == "verify") && hasOnlyRDBFiles(o.repository) {
 		return fmt.Errorf("%s has RDB files, as backup save writes them, and is no repository of backup run. "+
 			"kvorum check-rdb FILE verifies each file, and with --report it lists the contents", o.repository)

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,7 @@ var page = usage.Page{
 		"REPOSITORY is a directory or s3://BUCKET/PREFIX. S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or KVORUM_S3_CREDENTIALS with profile, web-identity, container or instance. It reads AWS_ENDPOINT_URL, AWS_REGION and AWS_SESSION_TOKEN, and retries a request for five minutes.",
 		"BACKUP is a repository, a directory of save or of kvorum cluster backup, an RDB file, or an AOF or its directory. It is only read.",
 		"ADDRESS is HOST:PORT, a redis:// or rediss:// URI, or a Unix socket. A connection file can supply it.",
-		"If /etc/kvorum/backup.env is readable, as with sudo, it supplies missing S3 credentials, and for its own repository the connection.",
+		"If /etc/kvorum/backup.env is readable, as with sudo, it supplies missing S3 credentials, and for its own repository the connection and all other variables.",
 	},
 	Commands: []usage.Command{
 		{Name: "save", Args: "DIRECTORY --from ADDRESS", Help: "take one backup of a deployment, into a new directory",
@@ -111,6 +112,14 @@ func parseDuration(text string) (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
+func setMetrics(o *options, address string) error {
+	o.metrics = address
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		return &usage.BadValue{Problem: "HOST:PORT or :PORT is expected"}
+	}
+	return nil
+}
+
 func addSeeds(o *options, list string) error { return o.link.Add(list) }
 
 func sections() []usage.Group[options] {
@@ -123,7 +132,7 @@ func sections() []usage.Group[options] {
 			flag("--shorten-now", "apply a --keep of less than half the present one at once, not after three days", func(o *options) *bool { return &o.run.ShortenNow }),
 			duration("--base-every", "time between two RDB files of a shard; a restore replays the writes since the last one (24h)", time.Second, 365*day, func(o *options) *time.Duration { return &o.run.BaseEvery }),
 			duration("--upload-every", "time between two uploads of the newest writes (10s)", time.Second, 5*time.Minute, func(o *options) *time.Duration { return &o.run.UploadEvery }),
-			text("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", func(o *options) *string { return &o.metrics }),
+			row("--metrics", "HOST:PORT", "serve Prometheus metrics at /metrics on this address", setMetrics),
 			flag("--new-source", "the deployment replaces the one whose backup the repository has", func(o *options) *bool { return &o.run.NewSource }),
 		}},
 		{Title: forRestore, Rows: []setting{
@@ -164,16 +173,29 @@ var groupsOf = map[string][]string{
 	"restore": {forRestore, forServers, forSecurity}, "list": nil, "verify": nil, "shared": nil,
 }
 
-// parse reads a command line. Options may stand anywhere.
-func parse(args []string) (o *options, err error) {
-	defer func() { err = link.Redact(err) }()
-	o = &options{service: serviceEnvironment()}
+// CheckRunOptions returns the error with which the service would end for a value of OPTIONS. It reads no file.
+func CheckRunOptions(value string) error {
+	_, err := parseArguments(append([]string{"run", "REPOSITORY"}, splitWords(value)...))
+	switch {
+	case errors.As(err, new(usage.Shown)):
+		return errors.New("--help is no option of the service")
+	case errors.Is(err, errTooManyArguments):
+		return errors.New("a word is neither an option nor its value. A comment needs a line of its own")
+	}
+	return link.Redact(err)
+}
+
+var errTooManyArguments = errors.New("too many arguments: put a time with spaces, or a pattern, in quotes")
+
+// parseArguments reads a command line, and checks what does not depend on this machine. Options may stand anywhere.
+func parseArguments(args []string) (*options, error) {
+	o := &options{}
 	words, err := usage.TakeAll(o, sections(), args)
 	if err != nil {
 		return nil, err
 	}
 	if len(words) > 2 {
-		return nil, errors.New("too many arguments: put a time with spaces, or a pattern, in quotes")
+		return nil, errTooManyArguments
 	}
 	if len(words) != 2 {
 		return nil, errors.New("a command and a repository are expected: save, run, list, verify, restore or shared, and a directory or s3://BUCKET/PREFIX")
@@ -191,6 +213,21 @@ func parse(args []string) (o *options, err error) {
 			return nil, fmt.Errorf("%s has no effect with --rdb", given[1])
 		}
 	}
+	if o.run.ShortenNow && o.run.Keep == 0 {
+		return nil, errors.New("--shorten-now needs --keep")
+	}
+	return o, nil
+}
+
+// parse reads a command line, and completes it from the connection file and the service's variables.
+func parse(args []string) (o *options, err error) {
+	defer func() { err = link.Redact(err) }()
+	o, err = parseArguments(args)
+	if err != nil {
+		return nil, err
+	}
+	o.service = serviceEnvironment()
+	groups := groupsOf[o.command]
 	if slices.Contains(groups, forServers) && o.restore.File == "" {
 		if o.service.Names(o.repository) {
 			o.link.DefaultFile(o.service["KVORUM_CONNECTION"])
@@ -202,8 +239,6 @@ func parse(args []string) (o *options, err error) {
 	switch r := &o.restore; {
 	case slices.Contains(groups, forSource) && o.link.Addresses == nil:
 		return nil, errors.New(o.command + " needs --from")
-	case o.run.ShortenNow && o.run.Keep == 0:
-		return nil, errors.New("--shorten-now needs --keep")
 	case o.command == "restore" && (o.link.Addresses == nil) == (r.File == ""):
 		return nil, errors.New("restore needs either --to or --rdb")
 	case r.IgnoreMemory && r.File != "":

@@ -3,18 +3,16 @@ package host
 // What kvorum host install does for a deployment with --backup.
 
 import (
-	"cmp"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"kvorum/admin/backup"
-	"kvorum/admin/backup/store"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/vfs"
 	backupprogram "kvorum/programs/backup"
@@ -31,26 +29,35 @@ func backupVariables(dir directory) backupprogram.Environment {
 	return backupprogram.ParseEnvironment(content)
 }
 
-// checkBackup returns an error if the files lack the credentials. Each host checks that, since it may stop a backup that works.
+// accessVariables returns those of a service's variables that say where the repository is, and how to reach it.
+func accessVariables(all backupprogram.Environment) backupprogram.Environment {
+	access := maps.Clone(all)
+	delete(access, "OPTIONS")
+	delete(access, "KVORUM_CONNECTION")
+	return access
+}
+
+// checkBackup returns an error if the service could not start with the files. Each host checks that, since it may stop a backup that works.
 func (s *session) checkBackup(source directory) error {
 	if !s.Backup.isOn() || s.self().Witness {
 		return nil
 	}
-	if err := s.Backup.checkAccess(backupVariables(source)); err != nil {
+	refuse := func(err error) error {
 		return fmt.Errorf("%w. Nothing was installed. Edit %s/%s, and repeat kvorum init", err, s.Name, backupFile)
 	}
-	return nil
-}
-
-// repositoryExists reports whether the repository of --backup is in use already, as far as this host can tell.
-func (s *session) repositoryExists(source directory) bool {
-	objects, err := store.Open(s.Backup.location(s.root), backupVariables(source).Getenv)
-	if err != nil {
-		return false
+	installed := backupFileFlaws(directory{path: s.etc("")})
+	for _, f := range backupFileFlaws(source) {
+		if !slices.ContainsFunc(installed, func(other flaw) bool { return other.text == f.text }) {
+			return refuse(f.err)
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience/3)
-	defer cancel()
-	return backup.Repository{Store: objects}.Exists(ctx)
+	for _, f := range installed {
+		s.say("Warning: %v.", f.err)
+	}
+	if err := s.Backup.checkAccess(backupVariables(source)); err != nil {
+		return refuse(err)
+	}
+	return nil
 }
 
 func (s *session) isFounded() bool {
@@ -105,12 +112,21 @@ func (s *session) yieldBackup() error {
 	case !s.Backup.isOn():
 		s.say("Warning: kvorum-backup keeps running here. Move it to another host.")
 		return nil
+	case s.keepBackup:
+		s.say("kvorum-backup keeps running here.")
+		return nil
 	case !s.hasPlannedBackup():
 		s.say("Warning: kvorum-backup keeps running here, with another repository than %s.", s.Backup.Repository)
 		return nil
 	}
 	s.say("Stopping and disabling %s: %s runs the backup.", backupUnit, s.Backup.Host)
-	return cmp.Or(s.systemctl("stop", backupUnit), s.systemctl("disable", backupUnit), vfs.Gone(os.Remove(s.path(backupDropIn))))
+	if err := s.systemctl("stop", backupUnit); err != nil {
+		return err
+	}
+	if err := s.systemctl("disable", backupUnit); err != nil {
+		return err
+	}
+	return vfs.Gone(os.Remove(s.path(backupDropIn)))
 }
 
 // startBackup starts the service, or restarts it if its variables have changed.
@@ -131,13 +147,30 @@ func (s *session) startBackup() error {
 		return s.systemctl("enable", backupUnit)
 	}
 
+	if err := backupprogram.CheckRunOptions(variables["OPTIONS"]); err != nil { // after an edit on this host
+		return fmt.Errorf("the OPTIONS in %s are wrong, so the backup stays as it is: %v", s.etc(backupFile), err)
+	}
 	if err := s.prepareRepository(); err != nil {
 		return err
 	}
 	s.say("Starting %s.", backupUnit)
 	// The service stops first, so that the drop-in never describes a process with older variables.
-	return cmp.Or(s.systemctl("stop", backupUnit), os.MkdirAll(filepath.Dir(path), 0o755), vfs.ReplaceText(path, dropIn.String(), 0o644),
-		s.systemctl("daemon-reload"), s.systemctl("enable", backupUnit), s.systemctl("start", backupUnit))
+	if err := s.systemctl("stop", backupUnit); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	if err := vfs.ReplaceText(path, dropIn.String(), 0o644); err != nil {
+		return err
+	}
+	if err := s.systemctl("daemon-reload"); err != nil {
+		return err
+	}
+	if err := s.systemctl("enable", backupUnit); err != nil {
+		return err
+	}
+	return s.systemctl("start", backupUnit)
 }
 
 // prepareRepository creates a local repository, and gives it to the services' user, who may have had another ID on the former host.
@@ -147,7 +180,13 @@ func (s *session) prepareRepository() error {
 	}
 	path := s.Backup.location(s.root)
 	user, err := s.user()
-	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o755), os.MkdirAll(path, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
 	entries, _ := os.ReadDir(path) // OpenRoot fails alike
@@ -160,7 +199,10 @@ func (s *session) prepareRepository() error {
 	}
 	defer tree.Close()
 	err = fs.WalkDir(tree.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
-		return vfs.Gone(cmp.Or(err, tree.Lchown(name, user.uid, user.gid))) // a running backup deletes files
+		if err == nil {
+			err = tree.Lchown(name, user.uid, user.gid)
+		}
+		return vfs.Gone(err) // a running backup deletes files
 	})
 	if err != nil { // a network file system may refuse that, and let the user write all the same
 		s.say("Warning: %s cannot be given to the user %s: %v", path, serviceUser, err)

@@ -31,6 +31,9 @@ type Report struct {
 	Obstacle   string   `json:"obstacle,omitempty"`   // why such a change could not happen now
 	AddsShards bool     `json:"addsShards,omitempty"`
 
+	StopsBackup bool               `json:"stopsBackup,omitempty"` // a running one, for another host or for other settings
+	Repository  *RepositoryFailure `json:"repository,omitempty"`
+
 	// What would be due afterwards.
 	Restart []string `json:"restart,omitempty"` // units
 	Restore bool     `json:"restore,omitempty"`
@@ -66,6 +69,7 @@ func (s *session) report(source directory, program string) (*Report, error) {
 	r := &Report{Installed: missing == nil}
 	if s.isRemoved(s.Host) {
 		r.Installed = r.Installed && before.ID == s.ID && before.Host == s.Host // its name may belong to another machine by now
+		s.reportYielding(r)
 		return r, nil
 	}
 
@@ -79,30 +83,16 @@ func (s *session) report(source directory, program string) (*Report, error) {
 	for _, own := range stopped {
 		r.Start = append(r.Start, own.unit())
 	}
-	s.reportBackup(r)
+	if err := s.reportBackup(r, source, &before.deployment); err != nil {
+		return nil, err
+	}
 	s.reportMembers(r, &before.deployment)
 	if !r.Installed {
-		r.HasData, r.HasBackup = s.hasRun(s.own()[0]), s.Host == s.Backup.Host && s.repositoryExists(source)
+		r.HasData = s.hasRun(s.own()[0])
 		return r, nil
 	}
 	r.AddsShards = s.Shards > before.Shards
 	return r, s.reportFiles(r, fixed, editable, program)
-}
-
-// reportBackup foresees what withBackup will do.
-func (s *session) reportBackup(r *Report) {
-	r.Restore = s.awaitsRestore()
-	if !s.Backup.isOn() || r.Restore {
-		return
-	}
-	runs := s.systemctl("is-active", backupUnit) == nil
-	switch {
-	case s.Host == s.Backup.Host && !runs:
-		r.Start = append(r.Start, backupUnit)
-	case s.Host != s.Backup.Host && runs && s.hasPlannedBackup():
-		s.say("Warning: the backup stops here, and %s runs it. A local repository and your edits of %s do not move.", s.Backup.Host, s.etc(backupFile))
-		s.say(`To keep it here, make %s the "host" of "backup" in %s, and repeat kvorum init.`, s.Host, projectFile)
-	}
 }
 
 // reportMembers compares the running deployment with the new manifest. before is the installed one, if any.
@@ -153,7 +143,7 @@ func (s *session) reportFiles(r *Report, fixed, editable []file, program string)
 	}
 	defer os.RemoveAll(trial.path)
 
-	r.Files = changed
+	r.Files = append(r.Files, changed...)
 	if witness := s.witnessOn(s.Host); s.self().WasWitness && s.active(witness) { // see dismissWitness
 		r.Files = append(r.Files, witness.file())
 	}

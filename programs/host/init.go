@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvorum/base/quote"
+	backupprogram "kvorum/programs/backup"
 	"kvorum/rules/placement"
 )
 
@@ -32,8 +33,8 @@ type project struct {
 	Declined  []laterDefault `json:"declined,omitempty"`
 	CertNames []certName     `json:"certNames,omitempty"`
 
-	history         history           // from historyFile
-	backupVariables map[string]string // of the operator's backupFile
+	history         history                   // from historyFile
+	backupVariables backupprogram.Environment // of the operator's backupFile
 }
 
 type passwords struct {
@@ -58,10 +59,8 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	p.warnOfFixedSettings(out)
 	before := p.deployment
 	before.Hosts = slices.Clone(p.Hosts)
-	if err := p.apply(o); err != nil {
-		return err
-	}
-	if err := cmp.Or(p.applySites(o), p.applyBackup(dir, o)); err != nil {
+	tolerated, err := p.applyAll(dir, o, &before, out)
+	if err != nil {
 		return err
 	}
 	adopted := p.applyDefaults(o)
@@ -90,7 +89,7 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 		top = append(ca.files(), top...)
 	}
 
-	if err := p.writeTop(dir, append(top, p.newBackupFile()...), out); err != nil {
+	if err := p.writeTop(dir, slices.Concat(top, p.newBackupFile(), []file{tolerated}), out); err != nil {
 		return err
 	}
 	if err := p.writeRevision(o); err != nil {
@@ -121,13 +120,27 @@ func initialize(o *initOptions, rootOf func(host string) root, out io.Writer) er
 	describeCertificates(out, requests)
 	p.describeDefaults(out, o, adopted)
 	p.describeOutcome(out, o, &before)
-	p.nextSteps(out, o.dir, updated, o.remove)
+	p.nextSteps(out, o, updated)
 	if appProxyChanged {
 		p.appProxySteps(out, o.dir)
 	}
 	advice, err := o.rotateCA.conclude(o.dir)
 	fmt.Fprint(out, advice)
 	return err
+}
+
+// applyAll applies the options for the shape and the backup, and checks the result. It returns the next toleratedFile.
+func (p *project) applyAll(dir directory, o *initOptions, before *deployment, out io.Writer) (file, error) {
+	if err := p.apply(o); err != nil {
+		return file{}, err
+	}
+	if err := p.applySites(o); err != nil {
+		return file{}, err
+	}
+	if err := p.applyBackup(dir, o, before); err != nil {
+		return file{}, err
+	}
+	return p.checkEdits(dir, before, out)
 }
 
 // writeTop writes the fixed files of the deployment's own directory, and the connection files.
@@ -160,8 +173,14 @@ func writeDirectory(path string, fixed, editable []file, out io.Writer) (changed
 
 func openProject(dir directory, o *initOptions) (p *project, isNew bool, err error) {
 	p = &project{}
-	if err := dir.readJSON(projectFile, p); !errors.Is(err, fs.ErrNotExist) {
-		return p, false, cmp.Or(err, checkProjectNames(dir), p.openHistory(dir))
+	switch err := dir.readJSON(projectFile, p); {
+	case err == nil:
+		if err := checkProjectNames(dir); err != nil {
+			return nil, false, err
+		}
+		return p, false, p.openHistory(dir)
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, false, err
 	}
 	if entries, _ := os.ReadDir(dir.path); len(entries) > 0 { // a missing directory is as good as an empty one
 		return nil, false, fmt.Errorf("%s is not empty, and has no %s. Choose another name", dir.path, projectFile)
@@ -187,7 +206,10 @@ func absolute(path string) string {
 // apply changes the project as the options say. Options that are not given keep their values.
 func (p *project) apply(o *initOptions) error {
 	p.takeBackConversion(o)
-	if err := cmp.Or(p.allowsWitness(o), p.allows(o)); err != nil {
+	if err := p.allowsWitness(o); err != nil {
+		return err
+	}
+	if err := p.allows(o); err != nil {
 		return err
 	}
 	p.MaxMemory = cmp.Or(o.maxMemory, p.MaxMemory)
@@ -305,7 +327,11 @@ func (d *deployment) warnOfZones(out io.Writer) {
 	}
 }
 
-func (p *project) nextSteps(out io.Writer, dir string, updated, removed []string) {
+func (p *project) nextSteps(out io.Writer, o *initOptions, updated []string) {
+	dir, removed := o.dir, o.remove
+	if o.lostSite { // nobody is left to hand anything over
+		removed = nil
+	}
 	if len(updated) == 0 {
 		fmt.Fprintln(out, "No host's files have changed.")
 		return

@@ -17,7 +17,9 @@ type Inventory struct {
 	Removed  []string // by --remove, at any time
 	Lost     []string // given up with --lost-site
 
-	Unrendered bool // kvorum init would write other files: it is newer than they are, or deployment.json was edited
+	BackupHost string // "" without --backup
+
+	Unrendered bool // kvorum init would write other files: it is newer than they are, or deployment.json or backup.env was edited
 }
 
 // ReadInventory reads a directory of kvorum init.
@@ -30,11 +32,14 @@ func ReadInventory(path string) (*Inventory, error) {
 	if err == nil {
 		err = p.check()
 	}
+	if err == nil && p.Backup.isOn() {
+		err = p.readBackupFile(directory{path: path})
+	}
 	if err != nil {
 		return nil, err
 	}
 
-	list := &Inventory{Name: p.Name, ID: p.ID, Kind: string(p.Kind), Port: p.Port, Lost: p.lostHosts()}
+	list := &Inventory{Name: p.Name, ID: p.ID, Kind: string(p.Kind), Port: p.Port, Lost: p.lostHosts(), BackupHost: p.Backup.Host}
 	for _, m := range p.Removed {
 		list.Removed = append(list.Removed, m.Name)
 	}

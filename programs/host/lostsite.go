@@ -71,7 +71,7 @@ func (d *deployment) describeOutcome(out io.Writer, o *initOptions, before *depl
 		d.describeChanges(out, before)
 		return
 	}
-	fmt.Fprintln(out, "\nThe new hosts found an empty deployment, with the same CA and passwords. The lost machines must stay off.")
+	fmt.Fprintln(out, "\nThe new hosts form an empty deployment, with the same CA and passwords. The lost machines must stay off.")
 	if d.Lost.Restore {
 		fmt.Fprintf(out, "Keep the applications stopped until kvorum apply, or kvorum host restore on %s, has restored the backup.\n", d.Backup.Host)
 	} else {

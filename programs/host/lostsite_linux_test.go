@@ -67,6 +67,8 @@ func TestLostSiteIsRestoredOnce(t *testing.T) {
 	must(t, installAtOnce(hosts))
 	a.awaitStatus(0, "s old")
 	must(t, a.controlBackup("start")) // as if by hand
+	must(t, a.run("install", a.source, "--keep-backup"))
+	f.expectBackupOn(a, c)
 	must(t, a.install())
 	f.expectBackupOn(c)
 

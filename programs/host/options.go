@@ -35,9 +35,9 @@ type initOptions struct {
 
 	standbyHosts, standbyZones, sites []string
 
-	witness  string
-	backup   string
-	lostSite bool
+	witness            string
+	backup, backupHost string
+	lostSite           bool
 
 	remove   []string
 	rotateCA rotationStep
@@ -48,9 +48,10 @@ func (o *initOptions) listed() []string { return slices.Concat(o.firstSite(), o.
 
 // hostOptions is the command line of kvorum host.
 type hostOptions struct {
-	force   bool
-	revert  bool
-	timeout time.Duration
+	force      bool
+	revert     bool
+	keepBackup bool
+	timeout    time.Duration
 
 	restoreAt time.Time
 
@@ -75,6 +76,7 @@ func initGroups() []usage.Group[initOptions] {
 			}),
 			option("--lost-site", "", "all hosts are gone for good: new ones, under any names, get the same secrets and restore the backup", usage.Flag(func(o *initOptions) { o.lostSite = true })),
 			option("--backup", "REPOSITORY", "run the continuous backup on one host, to s3://BUCKET/PREFIX or a directory", setBackup),
+			option("--backup-host", "HOST", "the data host that runs it, at either site (the last of --hosts)", setBackupHost),
 			option("--zones", "ZONE,...", "the availability zone of each host, in the order of --hosts, and then of --witness", func(o *initOptions, v string) error {
 				o.zones = splitList(v)
 				return nil
@@ -126,6 +128,7 @@ func hostGroups() []usage.Group[hostOptions] {
 		{Title: "Options", Rows: []usage.Setting[hostOptions]{
 			option("--force", "", "restart or stop even if the deployment cannot do without this host; install even if the other hosts reject the files or memory is short, or form a new cluster without its standby site; restore beside existing keys, or without unreadable shared entries", usage.Flag(func(o *hostOptions) { o.force = true })),
 			option("--revert", "", "install files from an outdated copy of the directory, although they undo later changes", usage.Flag(func(o *hostOptions) { o.revert = true })),
+			option("--keep-backup", "", "install without stopping a backup that another host is to run", usage.Flag(func(o *hostOptions) { o.keepBackup = true })),
 			option("--timeout", "SECONDS", "how long to wait until all nodes are in sync (as long as they make progress, and 600 without any)", func(o *hostOptions, v string) (err error) {
 				o.followsProgress = false
 				o.timeout, err = usage.Seconds(v)
@@ -328,6 +331,8 @@ func run(args []string, open func() (machine, error), out io.Writer) error {
 		return err
 	case s.revert && len(words) == 1:
 		return errors.New("--revert is for install DIR")
+	case s.keepBackup && len(words) == 1:
+		return errors.New("--keep-backup is for install DIR")
 	case slices.Equal(words, []string{"restore"}):
 		command = s.restore
 	case !s.restoreAt.IsZero():

@@ -54,7 +54,10 @@ func (s *session) restore() error {
 	default:
 		s.say("%s needs no restore, and keeps its data.", s.Name)
 	}
-	if err := errors.Join(vfs.Gone(os.Remove(s.etc(begunFile))), s.startBackup()); err != nil {
+	if err := vfs.Gone(os.Remove(s.etc(begunFile))); err != nil {
+		return err
+	}
+	if err := s.startBackup(); err != nil {
 		return err
 	}
 	s.awaitBackup()
@@ -68,11 +71,15 @@ func (s *session) restoreBackup() error {
 	if err := s.await(s.timeout, s.settled); err != nil {
 		return err
 	}
-	etc := directory{path: s.etc("")}
-	objects, err := store.Open(s.Backup.location(s.root), backupVariables(etc).Getenv)
+	open := backupprogram.Environment.OpenForPerson
+	if os.Getenv(AppliedVariable) != "" { // as the examination has tried it
+		open = backupprogram.Environment.OpenAsService
+	}
+	objects, release, err := open(backupVariables(directory{path: s.etc("")}), s.Backup.location(s.root))
 	if err != nil {
 		return err
 	}
+	defer release()
 	ctx := store.WithObserver(context.Background(), store.Observer{Notice: func(text string) { s.say("%s", text) }})
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // the temporary files are as large as the data
 	defer stop()

@@ -130,14 +130,15 @@ func optionNames(args []string) (names []string) {
 // namingOptions has the options that state a field of the project, unless there is one of the field's own name, as --maxmemory is. A field
 // of a list's elements without a row goes with its list.
 var namingOptions = map[string][]string{
-	"hosts":      {"--hosts", "--standby-hosts", "--witness"},
-	"hosts zone": {"--zones", "--standby-zones"},
-	"removed":    {"--hosts", "--witness"},
-	"shards":     {"--hosts", "--shards"},
-	"syncAdded":  {"--sync"},
-	"tls":        {"--no-tls"},
-	"defaults":   {"--adopt-defaults", "--adopt", "--decline"},
-	"declined":   {"--adopt", "--decline"},
+	"hosts":       {"--hosts", "--standby-hosts", "--witness"},
+	"hosts zone":  {"--zones", "--standby-zones"},
+	"backup host": {"--backup", "--backup-host"},
+	"removed":     {"--hosts", "--witness"},
+	"shards":      {"--hosts", "--shards"},
+	"syncAdded":   {"--sync"},
+	"tls":         {"--no-tls"},
+	"defaults":    {"--adopt-defaults", "--adopt", "--decline"},
+	"declined":    {"--adopt", "--decline"},
 
 	"name": nil, "id": nil, "kind": nil, "passwords": nil,
 }
@@ -148,6 +149,9 @@ func (c invocation) names(setting string) bool {
 	options, hasRow := namingOptions[path[0]]
 	if len(path) == 3 && namingOptions[path[0]+" "+path[2]] != nil {
 		options = namingOptions[path[0]+" "+path[2]]
+	}
+	if path[0] == "backup" {
+		options, hasRow = namingOptions[setting]
 	}
 	return slices.ContainsFunc(c.Options, func(given string) bool {
 		if hasRow {

@@ -77,6 +77,9 @@ func (b *bucket) listPage(ctx context.Context, prefix, delimiter, token string) 
 // ListNumbered is like s.List for objects whose names, after the last slash, begin with decimal numbers of one width. It may leave
 // out others. In S3 it is much faster, and costs up to three times the requests. see is called by one goroutine at a time.
 func ListNumbered(ctx context.Context, s Store, dir string, see func(name string)) error {
+	if r, ok := s.(*Remote); ok {
+		return r.list(ctx, opListNumbered, dir, see)
+	}
 	b, ok := s.(*bucket)
 	if !ok {
 		return s.List(ctx, dir, see)

@@ -53,8 +53,11 @@ func (r *retrier) retry(ctx context.Context, request func() error) error {
 		if err == nil || minio.ToErrorResponse(err).StatusCode != 0 {
 			r.answered.Store(true)
 		}
-		if err == nil || ctx.Err() != nil || !transient(err) {
+		if err == nil || errors.Is(ctx.Err(), context.Canceled) || !transient(err) {
 			return err
+		}
+		if ctx.Err() != nil {
+			return outage{err}
 		}
 
 		limit := retryFirstFor
@@ -65,12 +68,16 @@ func (r *retrier) retry(ctx context.Context, request func() error) error {
 			failingSince = time.Now()
 		}
 		if time.Since(failingSince) >= limit {
-			return fmt.Errorf("S3 has failed for %v: %w", limit, err)
+			return outage{fmt.Errorf("S3 has failed for %v: %w", limit, err)}
 		}
 		r.report(ctx, err, limit)
-		if !process.Pause(ctx, backoff/2+rand.N(backoff/2)) {
+		if process.Pause(ctx, backoff/2+rand.N(backoff/2)) {
+			continue
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
+		return outage{fmt.Errorf("%w (%w)", err, ctx.Err())}
 	}
 }
 

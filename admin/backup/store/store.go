@@ -33,6 +33,14 @@ const RequestsAtOnce = 32
 // ErrMissing says that an object does not exist.
 var ErrMissing = errors.New("no such object")
 
+// ErrOutage matches the error of a request that has been given up, although a later one may succeed with the same settings.
+var ErrOutage = errors.New("outage")
+
+// outage is an error that matches ErrOutage.
+type outage struct{ error }
+
+func (o outage) Unwrap() []error { return []error{o.error, ErrOutage} }
+
 // Open returns the store at a location: s3://BUCKET/PREFIX, or the path of a directory. It does not access the store. getenv gives
 // the settings of S3.
 func Open(location string, getenv func(string) string) (Store, error) {

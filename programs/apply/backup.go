@@ -1,0 +1,77 @@
+package apply
+
+// A run must neither stop a backup that works for one that does not, nor create an empty deployment where there may be data to restore.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvorum/programs/host"
+)
+
+// keepBackups lets the hosts that would yield the backup keep it, if its new host is skipped or cannot read the repository.
+func (r *run) keepBackups() error {
+	successor, hosts, reason := r.deployment.BackupHost, slices.Concat(r.listed, r.leaving), "is skipped"
+	if !slices.Contains(r.Skip, successor) {
+		if !slices.ContainsFunc(r.listed, func(t *target) bool { return t.Repository != nil }) {
+			return nil
+		}
+		hosts, reason = r.listed, "cannot read the repository" // no later run would stop the backup of a host that has left
+	}
+	advice := fmt.Sprintf("To move it for good: kvorum init %s %s --backup-host", r.deployment.Kind, r.Dir)
+	for _, t := range hosts {
+		switch {
+		case t.name == successor:
+		case t.StopsBackup:
+			r.say("The backup keeps running on %s, because %s %s. %s HOST", t.name, successor, reason, advice)
+			t.keepsBackup = true
+			if err := r.examine(t); err != nil {
+				return fmt.Errorf("%s: %w", t.name, err)
+			}
+		case t.stopsBackupRegardless() && r.forceOption(t) == nil:
+			return fmt.Errorf("%s would stop its backup, although %s %s. %s %[1]s\nOr upgrade that host with --package FILE, or add --force %[1]s",
+				t.name, successor, reason, advice)
+		}
+	}
+	return nil
+}
+
+// stopsBackupRegardless reports whether an installation is due on a host of version 0.4.0, which has no --keep-backup, and stops its backup.
+func (t *target) stopsBackupRegardless() bool {
+	warns := slices.ContainsFunc(t.Warnings, func(line string) bool { return strings.HasPrefix(line, host.BackupStopsWarning) })
+	return warns && !t.StopsBackup && (t.needsFiles() || t.isDue(install))
+}
+
+// repositoryRefusals decides what a repository that cannot be read means for a plan. Where it is no refusal, it prints a warning: above
+// all, an outage of S3 must not prevent the replacement of a host.
+func (r *run) repositoryRefusals(steps []step) (list []refusal) {
+	for _, t := range r.listed {
+		failure := t.Repository
+		var harm string
+		switch {
+		case failure == nil:
+			continue
+		case t.Restore:
+			harm = "The restore would fail, and leave an empty deployment."
+		case r.startsEmpty(steps):
+			harm = "This would create an empty deployment, although the repository may have a backup to restore with kvorum init --lost-site."
+		case t.StopsBackup:
+			harm = "The running backup would stop for these settings."
+		case failure.IsNew && !failure.Outage:
+			harm = "The backup would store nothing."
+		default:
+			r.say("Warning: %s cannot read the repository %s", t.name, failure.Reason)
+			continue
+		}
+		reason := fmt.Sprintf("cannot read the repository %s\n%s After an edit of %s/backup.env, repeat kvorum init.", failure.Reason, harm, r.Dir)
+		list = append(list, refusal{host.Refusal{Check: host.CheckRepository, Reason: reason}, []string{t.name}})
+	}
+	return list
+}
+
+// startsEmpty reports whether a plan creates an empty deployment.
+func (r *run) startsEmpty(steps []step) bool {
+	exists := len(r.Skip) > 0 || slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed || t.HasData })
+	return !exists && !has(steps, restore)
+}
