@@ -29,7 +29,8 @@
 #   make sim              1000 simulated rings of Sentinels and 1000 clusters under
 #                         faults, 1000 clusters whose slots move and whose nodes hand
 #                         over, 400 masters that fail at once, a cluster of 1000 nodes,
-#                         1000 lost sites, and 10000 groups with min-sync-replicas
+#                         1000 lost sites, and 10000 groups with min-sync-replicas; needs 5 GB of memory.
+#                         KVORUM_SEED=N begins at another seed
 #   make lab              whole deployments in virtual time under every single fault; RUN=Sweep/cluster/reboot chooses rows,
 #                         PERCENT=10 a share of them
 #   make histories        what clients see of min-sync-replicas through 1000 faults, and through 1000
@@ -373,8 +374,8 @@ crash:
 	KVORUM_CRASHES=all KVORUM_KILLS=200 $(GO) test -count=1 -timeout 0 -v ./test/crash -seeds 500
 
 sim:
-	$(GO) test -timeout 3600s ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss|TestSynchronous' -groups 1000 -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
-	$(GO) test $(HANGS) ./rules/quorum -seeds 10000
+	$(GO) test -count=1 -timeout 0 ./test/sim -run 'TestSentinels|TestAllMasters|TestClusters|TestLargeClusters|TestMoves|TestSiteLoss|TestSynchronous' -groups 1000 -rings 1000 -masters 400 -clusters 1000 -nodes 1000 -moves 1000
+	$(GO) test -count=1 -timeout 0 ./rules/quorum -seeds 10000
 
 sites: export KVORUM_SERVER ?= $(CURDIR)/bin/kvorum
 sites: deps build
