@@ -1,6 +1,7 @@
 package network
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"net"
@@ -14,22 +15,30 @@ var errReset = failure("read", syscall.ECONNRESET)
 
 // conn is one end of a connection:
 //
-//	Write ─► unsent, ending ─► transmit ─► the peer's received, ended ─► Read
+//	Write ─► unsent, ending ─► transmit ─► inFlight, on a Link ─► the peer's received, ended ─► Read
 type conn struct {
 	owner   *Process
 	peer    *conn
 	local   net.Addr
 	changed sync.Cond
 
-	unsent       []byte
-	ending       error // what follows unsent: io.EOF for a FIN, or errReset
-	transmitting bool  // a call of transmit is due
-	losses       int   // its failures in a row
-	received     []byte
-	ended        error // what follows received
+	unsent        []byte
+	ending        error // what follows unsent: io.EOF for a FIN, or errReset
+	transmitting  bool  // a call of transmit is due
+	losses        int   // its failures in a row
+	inFlight      []packet
+	bytesInFlight int
+	received      []byte
+	ended         error // what follows received
 
 	shut, closed                bool // for writing; altogether
 	readDeadline, writeDeadline time.Time
+}
+
+// packet is a part of the stream, and what follows it.
+type packet struct {
+	data   []byte
+	ending error
 }
 
 func connectLocked(from, to *Process, source, target net.Addr) (near, far *conn) {
@@ -79,7 +88,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (c *conn) hasRoomLocked() bool { return len(c.unsent)+len(c.peer.received) < windowBytes }
+func (c *conn) hasRoomLocked() bool {
+	return len(c.unsent)+c.bytesInFlight+len(c.peer.received) < windowBytes
+}
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
@@ -112,28 +123,68 @@ func (c *conn) transmit(backoff time.Duration) {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
 	peer := c.peer
-	switch {
+	switch w := c.owner.machine.wires[peer.owner.machine]; {
 	case c.closed && peer.closed:
 	case !c.owner.machine.reachesLocked(peer.owner.machine):
 		c.losses++
 		time.AfterFunc(backoff, func() { c.transmit(min(2*backoff, retransmitMax)) })
 		return
-	case peer.closed:
-		peer.ending = errReset
-		peer.sendLocked()
+	case w != nil:
+		c.launchLocked(w)
+		return
 	default:
-		peer.received = append(peer.received, c.unsent...)
-		peer.ended = cmp.Or(peer.ended, c.ending)
-		peer.shut = peer.shut || c.ending == errReset
-		peer.changed.Broadcast()
+		peer.receiveLocked(packet{c.unsent, c.ending})
 	}
 	c.unsent, c.transmitting, c.losses = c.unsent[:0], false, 0
 }
 
+// launchLocked puts the next packet on a wire. The one after it follows when that has left.
+func (c *conn) launchLocked(w *wire) {
+	size, wait := w.enqueue(len(c.unsent))
+	p := packet{data: bytes.Clone(c.unsent[:size])}
+	c.unsent, c.losses = c.unsent[size:], 0
+	if len(c.unsent) == 0 {
+		p.ending = c.ending
+	}
+	c.inFlight = append(c.inFlight, p)
+	c.bytesInFlight += size
+
+	time.AfterFunc(wait+w.Latency, func() { c.owner.net.locked(c.landLocked) })
+	time.AfterFunc(wait, func() {
+		c.changed.L.Lock()
+		c.transmitting = len(c.unsent) > 0 || c.ending != p.ending
+		more := c.transmitting
+		c.changed.L.Unlock()
+		if more {
+			c.transmit(retransmitMin)
+		}
+	})
+}
+
+// landLocked delivers the oldest packet in flight, so the order holds whichever timer fires first.
+func (c *conn) landLocked() {
+	p := c.inFlight[0]
+	c.inFlight = c.inFlight[1:]
+	c.bytesInFlight -= len(p.data)
+	c.peer.receiveLocked(p)
+}
+
+func (c *conn) receiveLocked(p packet) {
+	if c.closed {
+		c.ending = errReset
+		c.sendLocked()
+		return
+	}
+	c.received = append(c.received, p.data...)
+	c.ended = cmp.Or(c.ended, p.ending)
+	c.shut = c.shut || p.ending == errReset
+	c.changed.Broadcast()
+}
+
 // Unacknowledged returns the bytes that the peer's kernel has not acknowledged, as SIOCOUTQ does.
-func (c *conn) Unacknowledged() (bytes int) {
-	c.owner.net.locked(func() { bytes = len(c.unsent) })
-	return bytes
+func (c *conn) Unacknowledged() (count int) {
+	c.owner.net.locked(func() { count = len(c.unsent) + c.bytesInFlight })
+	return count
 }
 
 // Retransmissions returns how often the unacknowledged bytes have been sent again, as TCP_INFO does.

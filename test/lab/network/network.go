@@ -6,8 +6,9 @@
 //   - Lost data are retransmitted with exponential backoff, so a connection stays silent for a while after its link is back.
 //   - The kernel of a paused process accepts connections and acknowledges data. That of a killed one closes its sockets.
 //   - Data for a closed socket are answered with a reset.
+//   - A Link has a latency, and a bandwidth that its connections share. Without one, machines are 0.2 ms apart and have no limit.
 //
-// It has no IPv6, Unix listeners, keepalive probes or limit of bandwidth. Any goroutine may call any method: one mutex guards everything.
+// It has no IPv6, Unix listeners, keepalive probes or slow start. Any goroutine may call any method: one mutex guards everything.
 package network
 
 import (
@@ -21,7 +22,7 @@ import (
 )
 
 const (
-	latency       = 200 * time.Microsecond // one way
+	latency       = 200 * time.Microsecond // one way, besides that of a Link
 	retransmitMin = 200 * time.Millisecond // as in Linux
 	retransmitMax = 2 * time.Minute
 	synEvery      = time.Second
@@ -46,6 +47,7 @@ type Machine struct {
 	ip        netip.Addr
 	silent    bool
 	cut       map[*Machine]bool
+	wires     map[*Machine]*wire // by where they lead
 	dnsDelay  time.Duration
 	listeners map[uint16]*listener
 	lastPort  uint16
@@ -56,7 +58,7 @@ func (n *Network) Add(name string) *Machine {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(len(n.machines) + 1)})
-	m := &Machine{net: n, name: name, ip: ip, cut: map[*Machine]bool{}, listeners: map[uint16]*listener{}}
+	m := &Machine{net: n, name: name, ip: ip, cut: map[*Machine]bool{}, wires: map[*Machine]*wire{}, listeners: map[uint16]*listener{}}
 	n.machines = append(n.machines, m)
 	return m
 }

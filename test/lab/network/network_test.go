@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -104,5 +105,50 @@ func TestCutLinkIsSilentUntilARetransmission(t *testing.T) {
 		server.Kill()
 		wantError(t, readByte(near), io.EOF)
 		wantError(t, dial(), syscall.ECONNREFUSED)
+	})
+}
+
+func TestLinkHasALatencyAndSharesItsBandwidth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n Network
+		a, b := n.Add("a"), n.Add("b")
+		a.SetLink(b, Link{Latency: 50 * time.Millisecond, BytesPerSec: 1_000_000})
+		began := time.Now()
+		wantTime := func(what string, want time.Duration) {
+			t.Helper()
+			if have := time.Since(began); have < want || have > want+5*time.Millisecond {
+				t.Errorf("%s after %v, want %v", what, have, want)
+			}
+		}
+		_, light, lightEnd := connect(t, a.Start(), b.Start(), b.IP().String()+":1")
+		wantTime("connected", 100*time.Millisecond)
+		_, first, firstEnd := connect(t, a.Start(), b.Start(), b.IP().String()+":2")
+		_, second, secondEnd := connect(t, a.Start(), b.Start(), b.IP().String()+":3")
+
+		began = time.Now()
+		text := strings.Repeat("1234567", 500_000/7)
+		for _, c := range []net.Conn{first, second} {
+			send(t, c, text)
+			must(t, c.Close())
+		}
+		send(t, light, "?")
+		must(t, readByte(lightEnd))
+		wantTime("a byte beside two transfers", 50*time.Millisecond)
+
+		for _, c := range []net.Conn{firstEnd, secondEnd} {
+			have, err := io.ReadAll(c)
+			must(t, err)
+			if string(have) != text {
+				t.Errorf("%d bytes have arrived, which differ from the %d that were sent", len(have), len(text))
+			}
+		}
+		wantTime("both transfers", 1050*time.Millisecond)
+
+		// The reset takes a round trip.
+		must(t, light.Close())
+		send(t, lightEnd, "!")
+		time.Sleep(101 * time.Millisecond)
+		_, err := io.WriteString(lightEnd, "!")
+		wantError(t, err, syscall.EPIPE)
 	})
 }

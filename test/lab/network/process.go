@@ -123,7 +123,7 @@ func (p *Process) Dial(ctx context.Context, options *net.Dialer, _, address stri
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 
-	for wait := 2 * latency; ; wait = synEvery {
+	for wait := p.machine.roundTrip(to.Addr()); ; wait = synEvery {
 		if err := sleep(ctx, wait); err != nil {
 			return nil, failure("dial", err)
 		}
