@@ -346,6 +346,9 @@ func findViolations(t *testing.T, simulate simulation, omissions []omission) {
 			for number := c.from; number < c.from+5000; number++ {
 				if fault := simulate(t, number, c.omitted, c.wrong); isViolation(fault) {
 					t.Logf("seed %d: %s", number, fault)
+					if fault := simulate(t, number, 0, 0); isViolation(fault) {
+						t.Errorf("seed %d proves nothing, since it also fails with all rules: %s", number, fault)
+					}
 					return
 				}
 			}
