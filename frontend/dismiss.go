@@ -40,10 +40,14 @@ func (f *Frontend) NoteRole(replica bool) {
 	}
 }
 
-// NoteSentinelKill implements command.ClientHost. A server that loads refuses REPLICAOF, so this is all that it hears of its successor.
+// NoteSentinelKill implements command.ClientHost.
 func (f *Frontend) NoteSentinelKill() {
-	if f.eng.Loading() {
-		f.replaced.Store(&replacement{f.Clock.MonoNs(), killGrace})
+	now := f.Clock.MonoNs()
+	switch r := f.replaced.Load(); {
+	case f.eng.Loading(): // it refuses REPLICAOF, so this is all that it hears of its successor
+		f.replaced.Store(&replacement{now, killGrace})
+	case r != nil: // a Sentinel that lags behind may send the killed clients straight back
+		f.replaced.CompareAndSwap(r, &replacement{r.atMono, min(r.grace, time.Duration(now-r.atMono)+killGrace)})
 	}
 }
 
