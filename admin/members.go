@@ -10,7 +10,6 @@ import (
 	"kvorum/admin/wire"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/resp"
 	"kvorum/rules/placement"
 )
 
@@ -193,42 +192,4 @@ func (s *session) copySharedEntries(from, to *node) {
 	if err != nil {
 		s.warn("*** The new node may lack the shared users and settings: %s. Run kvorum shared status before it gets slots or clients.\n", client.Reason(err))
 	}
-}
-
-// copyFunctions gives a new master the functions that the cluster has. A replica gets them from its master.
-func (s *session) copyFunctions(from, to *node) error {
-	s.step(">>> Getting functions from cluster\n")
-	functions, err := s.dumpFunctions(from)
-	if reply, ok := errors.AsType[*client.ReplyError](err); ok {
-		s.step(">>> Failed retrieving Functions from the cluster, skip this step as Redis version do not support function command (error = '%s')\n", reply.Text)
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	s.step(">>> Send FUNCTION LIST to %s to verify there is no functions in it\n", to.address())
-	had, err := to.do("FUNCTION", "LIST")
-	if err != nil {
-		return err
-	}
-	if len(had.Elems) > 0 {
-		return wire.Failf("New node already contains functions and can not be added to the cluster. Use FUNCTION FLUSH and try again.")
-	}
-	s.step(">>> Send FUNCTION RESTORE to %s\n", to.address())
-	_, err = to.do("FUNCTION", "RESTORE", string(functions.Str))
-	return err
-}
-
-// dumpFunctions asks first, and then the masters. An error reply says that the cluster has no such command for this user.
-//
-// COMPAT: add-node-functions: redis-cli takes any error for that, such as LOADING, and adds a master without the functions.
-func (s *session) dumpFunctions(first *node) (dump resp.Value, err error) {
-	withSlots := slices.DeleteFunc(s.masters(), func(n *node) bool { return n == first || n.Slots.Len() == 0 })
-	for _, n := range append([]*node{first}, withSlots...) {
-		dump, err = n.do("FUNCTION", "DUMP")
-		if !client.IsReply(err) || client.IsReply(err, "ERR", "NOPERM") {
-			return dump, err
-		}
-	}
-	return dump, wire.Failf("No master can send the functions now (%s). The node was not added: repeat this command.", client.Reason(err))
 }

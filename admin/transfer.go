@@ -134,6 +134,9 @@ func (s *session) attempt(list []*transfer, look style, interrupted func() bool)
 		return 0, fmt.Errorf("*** %s and %s cannot migrate slots atomically: both must run kvorum, or both Valkey 9",
 			list[last].from.address(), list[last].to.address())
 	}
+	if err := s.prepareShards(list); err != nil {
+		return 0, err
+	}
 	total := countSlots(list)
 	shown := s.newProgress(len(list), total)
 	stop := &brake{interrupted: interrupted}

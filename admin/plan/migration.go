@@ -48,6 +48,9 @@ func Migration(masters []*Server, flows []Flow) (fs Findings) {
 	for _, source := range masters {
 		fs.missingUsers(source, receivers[source])
 		for _, target := range receivers[source] {
+			if target.Slots == 0 { // a new shard gets the libraries first
+				continue
+			}
 			missing := slices.DeleteFunc(slices.Clone(source.Functions), func(name string) bool { return slices.Contains(target.Functions, name) })
 			if unread := target.Libraries > 0 && target.Functions == nil; len(missing) > 0 && !unread {
 				fs.add("risk.functions", source.Address, target.Address, strings.Join(missing, ", "))
