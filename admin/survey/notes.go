@@ -16,6 +16,7 @@ func notesOf(p *Picture) []Problem {
 	d.ownDNS(Note)
 	d.nodesDNS(Note)
 	d.headroom()
+	d.clocks(Note)
 	d.certificates(near, Note)
 	d.clientUsage(Note)
 	d.divergedFiles()

@@ -39,6 +39,7 @@ type report struct {
 	audit    *audit                  // nil if the server takes part in no failover
 
 	removedReplicas []string // see findRemovedReplicas
+	libraries       []string // see maybeListLibraries
 
 	unresolved   bool // err comes from DNS
 	hearsCluster bool // the node has received a message on the cluster bus since its start
@@ -81,6 +82,8 @@ type probe struct {
 	auditedAt time.Time
 
 	listed nodetable.Table // the last view of a node whose deployment has removed hosts
+
+	libraries libraryList
 
 	sitesRefused bool // the account may not send CLUSTER SITE
 }
@@ -127,6 +130,9 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 	r.listedAt = p.listedAt
 	if err == nil {
 		err = p.maybeAudit(r)
+	}
+	if err == nil {
+		err = p.maybeListLibraries(r)
 	}
 	reconnect := p.readCertificate(r)
 	if err != nil || reconnect {

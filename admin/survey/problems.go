@@ -71,6 +71,7 @@ var problemOrder = []string{
 	"problem.site.fenced", "problem.site.roles", "problem.site.down", "problem.standby.down", "problem.site.outside", "problem.standby.none",
 	"problem.standby.behind", "problem.site.incomplete",
 	"problem.cert.kept", "problem.cert.ca", "problem.cert.expiring", "problem.password.open", "problem.password.users", "problem.password.failover",
+	"problem.clocks", "problem.libraries", "problem.libraries.fewer",
 	"problem.slots.open", "problem.replica.small", "problem.memory.nearly", "problem.clients.nearly", "problem.tilt",
 	"problem.shared.unsaved", "problem.shared.differs", "problem.shared.drift", "problem.backup.down", "problem.backup.stale", "problem.backup.stopped",
 	"problem.backup.unrestored", "problem.backup.overdue",
@@ -134,26 +135,14 @@ func problemsOf(p *Picture) []Problem {
 		}
 	}
 	for _, n := range p.Nodes {
-		if n.State != Answers {
-			d.absent(n)
-			continue
-		}
-		if n.Role == Clone {
-			d.clone(n)
-		}
-		d.unheardSentinels(n)
-		d.storage(n)
-		d.memory(n)
-		d.smallReplica(n)
-		d.replica(n)
-		d.circle(n)
-		d.pinnedReplica(n)
-		d.others(n)
+		d.node(n)
 	}
 	d.sentinelFaults()
 	d.siteFaults()
 	d.placement()
 	d.shared()
+	d.libraries()
+	d.clocks(Warning)
 	d.backup()
 	d.certificates(urgent, Warning)
 	d.clientUsage(Warning)
@@ -163,6 +152,25 @@ func problemsOf(p *Picture) []Problem {
 		return cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(slices.Index(problemOrder, a.Says.Key), slices.Index(problemOrder, b.Says.Key)))
 	})
 	return d.arrange()
+}
+
+// node finds the problems of one node.
+func (d *diagnosis) node(n *Node) {
+	if n.State != Answers {
+		d.absent(n)
+		return
+	}
+	if n.Role == Clone {
+		d.clone(n)
+	}
+	d.unheardSentinels(n)
+	d.storage(n)
+	d.memory(n)
+	d.smallReplica(n)
+	d.replica(n)
+	d.circle(n)
+	d.pinnedReplica(n)
+	d.others(n)
 }
 
 // unformed reports whether the servers that answer are empty and wait for the rest of a new deployment: cluster nodes that know

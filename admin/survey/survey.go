@@ -109,6 +109,7 @@ type member struct {
 	followsSince time.Time // time of the first answer with the current master
 
 	removedReplicas []string // see findRemovedReplicas
+	libraries       []string // names of its function libraries; nil if there are none, or they are not known
 }
 
 // Start begins to watch a deployment, until ctx ends.
@@ -239,7 +240,7 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	m.at, m.took, m.info, m.cluster, m.watches = r.at, r.took, r.info, cluster, r.watches
 	m.fields, m.backends = r.fields, r.backends
-	m.removedReplicas = r.removedReplicas
+	m.removedReplicas, m.libraries = r.removedReplicas, r.libraries
 	m.audit, m.listedAt, m.hearsCluster = *cmp.Or(r.audit, new(audit)), r.listedAt, r.hearsCluster || r.cluster == nil
 	m.marks = append(m.marks[max(len(m.marks)+1-marksMax, 0):], markOf(r))
 	m.loads = append(m.loads[max(len(m.loads)-smoothOver, 0):], loadOf(r))
