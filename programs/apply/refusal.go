@@ -23,11 +23,11 @@ type refusal struct {
 func (r *run) refusals(steps []step) (list []refusal) {
 	list = r.repositoryRefusals(steps)
 	for _, t := range slices.Concat(r.listed, r.leaving) {
-		if !slices.ContainsFunc(steps, func(s step) bool { return s.on == t }) {
-			continue
-		}
 		for _, reported := range t.Refusals {
-			list = append(list, refusal{reported, []string{t.name}})
+			affects := func(s step) bool { return s.on == t && (s.action == restart || !reported.OnlyRestart) }
+			if slices.ContainsFunc(steps, affects) {
+				list = append(list, refusal{reported, []string{t.name}})
+			}
 		}
 	}
 	return list

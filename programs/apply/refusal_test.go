@@ -29,3 +29,14 @@ func TestAnUnknownCheckYieldsOnlyToForce(t *testing.T) {
 	wantError(t, s.apply(Options{Yes: true}, ""), "add --force a")
 	wantError(t, runOverSSH([]string{s.dir, "--ignore", "repository,future"}, nil, io.Discard), "takes repository")
 }
+
+func TestWrongClocksStopOnlyAPlanThatRestarts(t *testing.T) {
+	s := newSite(t)
+	a, skew := s.hosts["a"], []host.Refusal{{Check: host.CheckClocks, Reason: "a wrong clock", OnlyRestart: true}}
+	a.Files, a.Restart, a.Refusals = []string{"host.json"}, []string{"a unit"}, skew
+	wantError(t, s.apply(Options{Yes: true}, ""), "a: a wrong clock\nTo go on all the same, add --force a")
+	s.wantDone("")
+	a.Restart = nil
+	must(t, s.apply(Options{Yes: true}, ""))
+	s.wantDone("a install")
+}

@@ -6,6 +6,7 @@ package apply
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -22,6 +23,10 @@ const (
 	// A shell ends, and frees its lock, if the operator's machine is silent for idleLimit.
 	idleLimit      = 2 * time.Minute
 	heartbeatEvery = idleLimit / 4
+
+	// silenceMax is how long a host may take for a short command before the operator hears of it. The run goes on waiting: ssh may be
+	// asking for a passphrase. The limits of sshOptions do not apply behind a ControlMaster.
+	silenceMax = 15 * time.Second
 
 	// remoteCommand means the same to every login shell.
 	remoteCommand = `sh -c 'read -r line && eval "$line"'`
@@ -63,6 +68,20 @@ type shell struct {
 	stderr bytes.Buffer // of ssh itself, whose questions go to the terminal
 	marker string
 	broken error
+
+	watch watchdog
+}
+
+// watchdog is called before a wait for the host that should be short, and its result afterwards.
+type watchdog func() (stop func() bool)
+
+// nameIfSilent returns a watchdog that names a host once it has been silent for limit.
+func nameIfSilent(host string, limit time.Duration, out io.Writer) watchdog {
+	return func() func() bool {
+		return time.AfterFunc(limit, func() {
+			fmt.Fprintf(out, "Waiting for %s, which has not answered for %.0f seconds. If it is down, press Ctrl-C, and add --skip %[1]s.\n", host, limit.Seconds())
+		}).Stop
+	}
 }
 
 // sshOptions returns time limits for a silent host, where the user's configuration has none.
@@ -79,8 +98,8 @@ func sshOptions(host string) (options []string) {
 }
 
 // openShell connects to a host. If ssh fails, the error is ErrUnreachable.
-func openShell(host string, password *sudoPassword) (*shell, error) {
-	s := &shell{marker: rand.Text()}
+func openShell(host string, password *sudoPassword, watch watchdog) (*shell, error) {
+	s := &shell{marker: rand.Text(), watch: watch}
 	s.ssh = exec.Command("ssh", append(sshOptions(host), "-T", "--", host, remoteCommand)...)
 	s.ssh.Stderr, s.ssh.WaitDelay = &s.stderr, time.Second // a ControlPersist process keeps the pipe open
 	in, inErr := s.ssh.StdinPipe()
@@ -109,7 +128,9 @@ func (s *shell) becomeRoot(host string, password *sudoPassword) error {
 	line := fmt.Sprintf(`exec 2>&1; [ "$(id -u)" != 0 ] || exec %s; exec sudo -S -p "$(printf '\n%s %s\n ')" %[1]s`, serve, s.marker, wantsPassword)
 	for attempt := 0; ; attempt++ {
 		var said strings.Builder
+		stop := s.watch()
 		reply, err := s.turn(&said, []byte(line+"\n"))
+		stop()
 		switch {
 		case err != nil && !errors.Is(err, ErrUnreachable):
 			return fmt.Errorf("cannot become root: %s", strings.TrimSpace(said.String()+s.stderr.String()))
@@ -164,8 +185,9 @@ func (s *shell) run(out io.Writer, line string) error {
 	return err
 }
 
-// output is run for a line whose output is a result, or else explains the error.
+// output is run for a short command whose output is a result, or else explains the error.
 func (s *shell) output(line string) (string, error) {
+	defer s.watch()()
 	var out strings.Builder
 	err := s.run(&out, line)
 	text := strings.TrimSpace(out.String())
@@ -177,6 +199,7 @@ func (s *shell) output(line string) (string, error) {
 
 // upload writes a file. All of the content is consumed even if that fails, or the shell would execute the rest.
 func (s *shell) upload(path string, content []byte) error {
+	defer s.watch()()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var said strings.Builder
@@ -193,6 +216,7 @@ func (s *shell) upload(path string, content []byte) error {
 
 // close returns when the shell has cleaned up.
 func (s *shell) close() {
+	defer s.watch()()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken == nil {
@@ -206,6 +230,6 @@ func (s *shell) end() {
 	_ = s.ssh.Wait() // see the exit status
 	s.broken = errors.New("the ssh session has ended")
 	if s.ssh.ProcessState.ExitCode() == failureOfSSH {
-		s.broken = fmt.Errorf("%w: %s", ErrUnreachable, strings.TrimSpace(s.stderr.String()))
+		s.broken = fmt.Errorf("%w: %s", ErrUnreachable, cmp.Or(strings.TrimSpace(s.stderr.String()), "the connection has ended"))
 	}
 }

@@ -42,12 +42,12 @@ func TestSudoAsksOnlyWhenItsPasswordIsUnknown(t *testing.T) {
 	standIns(t)
 	password := typing("a typo", "it's east", "it's west")
 	for _, host := range []string{"east1", "east2", "west1"} {
-		s, err := openShell(host, password)
+		s, err := openShell(host, password, nameIfSilent(host, silenceMax, io.Discard))
 		must(t, err)
 		s.close()
 	}
 	for host, reason := range map[string]string{"north1": "valid password", "forbidden": "sudoers", "off": "No route"} {
-		_, err := openShell(host, password)
+		_, err := openShell(host, password, nameIfSilent(host, silenceMax, io.Discard))
 		wantError(t, err, reason)
 		if errors.Is(err, ErrUnreachable) != (host == "off") {
 			t.Errorf("%s: %v", host, err)
@@ -57,7 +57,7 @@ func TestSudoAsksOnlyWhenItsPasswordIsUnknown(t *testing.T) {
 
 func TestWordsAndFilesStayText(t *testing.T) {
 	dir := standIns(t)
-	s, err := openShell("east1", typing("it's east"))
+	s, err := openShell("east1", typing("it's east"), nameIfSilent("east1", silenceMax, io.Discard))
 	must(t, err)
 	defer s.close()
 

@@ -25,10 +25,6 @@ const (
 
 	debianBinary  = "/usr/bin/kvorum"
 	tarballBinary = "/usr/local/bin/kvorum"
-
-	// findBinary prints the program that the services run, or would run; nothing if there is none.
-	findBinary = `for b in $(sed -n 's|^ExecStart=\(/[^ ]*/kvorum\) .*|\1|p' /etc/systemd/system/kvorum@.service /lib/systemd/system/kvorum@.service 2>/dev/null) ` +
-		`$(command -v kvorum); do if [ -x "$b" ]; then echo "$b"; break; fi; done`
 )
 
 // fleet is what the connections of a run share.
@@ -37,6 +33,7 @@ type fleet struct {
 	packages []*packageFile
 	sudo     sudoPassword
 	out      io.Writer
+	root     string // what the hosts' paths begin with; "" outside of tests
 }
 
 // sshHost is a Host behind ssh.
@@ -55,19 +52,21 @@ type sshHost struct {
 }
 
 func (f *fleet) connect(d *host.Inventory, name string) (Host, error) {
-	s, err := openShell(name, &f.sudo)
+	s, err := openShell(name, &f.sudo, nameIfSilent(name, silenceMax, f.out))
 	if err != nil {
 		return nil, err
 	}
 	run := rand.Text()
 	return &sshHost{
-		shell: s, fleet: f, name: name, source: "/run/kvorum-apply." + run, scratch: stateDir + "/package." + run,
-		records: fmt.Sprintf("%s/%.8x.", stateDir, sha256.Sum256([]byte(d.ID))),
+		shell: s, fleet: f, name: name, source: f.root + "/run/kvorum-apply." + run, scratch: f.root + stateDir + "/package." + run,
+		records: fmt.Sprintf("%s/%.8x.", f.root+stateDir, sha256.Sum256([]byte(d.ID))),
 	}, nil
 }
 
 func (h *sshHost) Source() string { return h.source }
 func (h *sshHost) Close()         { h.close() }
+
+func (h *sshHost) path(absolute string) string { return h.fleet.root + absolute }
 
 func (h *sshHost) do(lines ...string) error {
 	_, err := h.output(strings.Join(lines, " && "))
@@ -75,19 +74,33 @@ func (h *sshHost) do(lines ...string) error {
 }
 
 func (h *sshHost) Lock() error {
-	holder, err := h.output("umask 077; exec 9>>" + lockFile + "; umask 022; flock -n 9 || cat " + lockFile)
+	if missing, _ := h.missingPrograms("flock"); len(missing) > 0 { // the next line reports a broken connection
+		return errors.New("the program flock is missing. Install util-linux")
+	}
+	file := command(h.path(lockFile))
+	holder, err := h.output("umask 077; exec 9>>" + file + "; umask 022; flock -n 9 || cat " + file)
 	if err != nil {
 		return err
 	}
 	if holder != "" {
 		fmt.Fprintf(h.fleet.out, "Waiting for another kvorum apply, or the last step of an interrupted one, on %s: %s\n", h.name, holder)
 	}
-	return h.do("flock 9", `echo "${SUDO_USER:-root} since $(date), process $$" >`+lockFile)
+	if err := h.run(h.fleet.out, "flock 9"); err != nil {
+		return err
+	}
+	return h.do(`echo "${SUDO_USER:-root} since $(date), process $$" >` + file)
+}
+
+// findBinary returns the program that the services run, or would run; "" if there is none.
+func (h *sshHost) findBinary() (string, error) {
+	units := command(h.path("/etc/systemd/system/kvorum@.service"), h.path("/lib/systemd/system/kvorum@.service"))
+	return h.output(`for b in $(sed -n 's|^ExecStart=\(/[^ ]*/kvorum\) .*|\1|p' ` + units + ` 2>/dev/null) $(command -v kvorum); ` +
+		`do case $b in ` + command(h.path("/")) + `*) if [ -x "$b" ]; then echo "$b"; break; fi; esac; done`)
 }
 
 // prepare copies the host's directory, and the package if the host needs it.
 func (h *sshHost) prepare(due []Action) (err error) {
-	cleanUp := command("rm", "-rf", h.source, h.scratch) + "; rmdir " + stateDir + " 2>/dev/null"
+	cleanUp := command("rm", "-rf", h.source, h.scratch) + "; rmdir " + command(h.path(stateDir)) + " 2>/dev/null"
 	if err := h.do(command("trap", cleanUp, "EXIT"), "trap exit TERM", command("mkdir", "-m", "700", h.source)); err != nil {
 		return err
 	}
@@ -109,7 +122,7 @@ func (h *sshHost) prepare(due []Action) (err error) {
 		return err
 	}
 
-	h.binary, err = h.output(findBinary)
+	h.binary, err = h.findBinary()
 	if err != nil || len(h.fleet.packages) == 0 {
 		return err
 	}
@@ -153,7 +166,13 @@ func (h *sshHost) unpack(p *packageFile) error {
 	if p.isDebian {
 		extract = command("dpkg-deb", "--extract", h.uploaded(), h.scratch)
 	}
-	return cmp.Or(h.do(command("mkdir", "-p", h.scratch+"/usr")), h.upload(h.uploaded(), p.content), h.do(extract))
+	if err := h.do(command("mkdir", "-p", h.scratch+"/usr")); err != nil {
+		return err
+	}
+	if err := h.upload(h.uploaded(), p.content); err != nil {
+		return err
+	}
+	return h.do(extract)
 }
 
 // program describes a binary on the host.
@@ -174,8 +193,18 @@ func (h *sshHost) describe(path string) (p program, err error) {
 	return p, nil
 }
 
-func (h *sshHost) Examine(options ...string) (s State, err error) {
-	names, err := h.output(`for f in ` + h.records + `*; do if [ -e "$f" ]; then echo "${f##*.}"; fi; done`)
+func (h *sshHost) Examine(options ...string) (State, error) {
+	s, err := h.examine(options)
+	if err != nil {
+		return s, err
+	}
+	refusals, err := h.preflight()
+	s.Refusals = append(s.Refusals, refusals...)
+	return s, err
+}
+
+func (h *sshHost) examine(options []string) (s State, err error) {
+	names, err := h.output(`for f in ` + command(h.records) + `*; do if [ -e "$f" ]; then echo "${f##*.}"; fi; done`)
 	for name := range strings.FieldsSeq(names) {
 		s.Due = append(s.Due, Action(name))
 	}
@@ -209,7 +238,7 @@ func (h *sshHost) Examine(options ...string) (s State, err error) {
 	case s.TooOld && len(h.fleet.packages) == 0:
 		return s, fmt.Errorf("its kvorum %s is older than kvorum apply. Upgrade it with --package FILE", final.version)
 	case !examiner.examines:
-		s.Installed = h.do("test -e /etc/kvorum/host.json") == nil
+		s.Installed = h.do(command("test", "-e", h.path("/etc/kvorum/host.json"))) == nil
 		return s, nil
 	}
 
@@ -232,17 +261,22 @@ func (h *sshHost) Run(out io.Writer, args ...string) error {
 	return h.run(out, h.kvorum(h.binary, args))
 }
 
+// destination returns where the unpacked package puts its binary.
+func (h *sshHost) destination() string {
+	if h.next.isDebian {
+		return h.path(debianBinary)
+	}
+	return cmp.Or(h.binary, h.path(tarballBinary))
+}
+
 func (h *sshHost) InstallPackage() error {
 	isDebian := h.next.isDebian
-	h.next = nil
+	h.binary, h.next = h.destination(), nil
 	if isDebian {
-		h.binary = debianBinary
-		log := command(h.scratch + "/log") // dpkg would give up halfway if its output broke
-		return h.do(command("dpkg", "--force-confdef", "--force-confold", "--install", h.uploaded()) + detached + " >" + log + " 2>&1 || ! cat " + log)
+		return h.installDebian()
 	}
-	h.binary = cmp.Or(h.binary, tarballBinary)
 	staged := h.binary + ".new"
-	return h.do(command("cp", "-r", h.scratch+"/usr/share/.", "/usr/local/share"),
+	return h.do(command("cp", "-r", h.scratch+"/usr/share/.", h.path("/usr/local/share")),
 		command("install", "-D", h.unpacked(), staged), command("sync", staged), command("mv", "-f", staged, h.binary))
 }
 
@@ -251,5 +285,5 @@ func (h *sshHost) Record(a Action, due bool) error {
 	if !due {
 		return h.do(command("rm", "-f", record))
 	}
-	return h.do(command("mkdir", "-p", stateDir), command("touch", record), command("sync", stateDir))
+	return h.do(command("mkdir", "-p", h.path(stateDir)), command("touch", record), command("sync", h.path(stateDir)))
 }

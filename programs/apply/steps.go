@@ -41,7 +41,10 @@ func (r *run) take(a Action, t *target) error {
 	switch a {
 	case installPackage:
 		isListed := slices.Contains(r.listed, t)
-		if err := cmp.Or(t.Record(install, isListed && !t.TooOld), t.Record(restart, isListed && t.Installed)); err != nil {
+		if err := t.Record(install, isListed && !t.TooOld); err != nil {
+			return err
+		}
+		if err := t.Record(restart, isListed && t.Installed); err != nil {
 			return err
 		}
 		return recorded(t, a, t.InstallPackage)
@@ -58,7 +61,13 @@ func (r *run) take(a Action, t *target) error {
 		return t.Record(restart, false)
 	case rebalance:
 		return r.rebalance(t)
+	case restore:
+		return r.restore(t)
 	}
+	return fmt.Errorf("unknown action %q", a)
+}
+
+func (r *run) restore(t *target) error {
 	options := r.forceOption(t)
 	if r.RestoreAt != "" {
 		options = append(options, "--at", r.RestoreAt)

@@ -87,6 +87,7 @@ func (s *session) report(source directory, program string) (*Report, error) {
 		return nil, err
 	}
 	s.reportMembers(r, &before.deployment)
+	s.reportDisks(r)
 	if !r.Installed {
 		r.HasData = s.hasRun(s.own()[0])
 		return r, nil
@@ -114,7 +115,9 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 		r.Obstacle = silent.Error()
 	}
 
-	for _, a := range s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel))) {
+	answers := s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel)))
+	s.reportClocks(r, answers)
+	for _, a := range answers {
 		switch {
 		case a.host == s.Host && a.IsMaster():
 			r.Masters++

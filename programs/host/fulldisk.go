@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -29,6 +30,33 @@ func (s *session) ownServers() []service {
 
 // checkDisks returns an error if a running server of this host cannot write its files.
 func (s *session) checkDisks() error {
+	if reason := s.diskFailure(); reason != "" {
+		return fmt.Errorf("%s.\nNothing was stopped. Free disk space or repair the disk, and repeat this command; kvorum host stop also works now", reason)
+	}
+	return nil
+}
+
+// reportDisks foresees checkDisks, and finds the full disks on which a first installation would fail.
+func (s *session) reportDisks(r *Report) {
+	if r.Installed {
+		if reason := s.diskFailure(); reason != "" {
+			r.Refusals = append(r.Refusals, Refusal{Check: CheckDataDisk, Reason: reason + ". Free disk space or repair the disk", OnlyRestart: true})
+		}
+		return
+	}
+	for _, dir := range []string{s.etc(""), s.data("")} {
+		for !exists(dir) && dir != filepath.Dir(dir) {
+			dir = filepath.Dir(dir)
+		}
+		if isFull(dir) {
+			r.Refusals = append(r.Refusals, Refusal{Check: CheckDiskSpace, Reason: "the disk of " + dir + " is full. Free disk space"})
+			return
+		}
+	}
+}
+
+// diskFailure names a running server of this host that cannot write its files; "" if there is none.
+func (s *session) diskFailure() string {
 	for _, a := range s.survey(s.ownServers()) {
 		if a.err != nil {
 			continue
@@ -36,11 +64,10 @@ func (s *session) checkDisks() error {
 		_, pingErr := s.at(a.address())("PING") // releases without serving_state
 		fails := a.Serving.Reason.IsDisk() || a.Persistence.WriteFailed || client.IsReply(pingErr, "MISCONF")
 		if dir := s.data(a.instance); fails || isFull(dir) {
-			return fmt.Errorf("%s cannot write to %s, so it would not get in sync after a restart.\n"+
-				"Nothing was stopped. Free disk space or repair the disk, and repeat this command; kvorum host stop also works now", a.address(), dir)
+			return fmt.Sprintf("%s cannot write to %s, so it would not get in sync after a restart", a.address(), dir)
 		}
 	}
-	return nil
+	return ""
 }
 
 func isFull(path string) bool {

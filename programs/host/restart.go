@@ -24,6 +24,9 @@ func (s *session) restart() error {
 	if err := s.checkMasterAuth(); err != nil {
 		return err
 	}
+	if err := s.checkClocks(); err != nil {
+		return err
+	}
 	// The disks are checked before the masters move, too: the full resync of a demoted master clears the error of its AOF.
 	before := s.checkDisks()
 	mayStop := func() error { return cmp.Or(before, s.checkDisks()) }

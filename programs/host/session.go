@@ -144,11 +144,13 @@ func (s *session) disconnect() {
 type answer struct {
 	service
 	nodeinfo.Status
-	err error
+	err   error
+	clock nodeinfo.ClockReading
 }
 
 func (s *session) survey(services []service) []answer {
 	return topology.AskAll(services, func(at service) answer {
+		sent := time.Now()
 		status, err := client.AskStatus(s.at(at.address()))
 		if err != nil && !client.IsTimeout(err) { // the connection may be from before a restart
 			status, err = client.AskStatus(s.at(at.address()))
@@ -156,7 +158,7 @@ func (s *session) survey(services []service) []answer {
 		if err != nil {
 			err = fmt.Errorf("%s does not answer: %w", at.address(), err)
 		}
-		return answer{at, status, err}
+		return answer{at, status, err, nodeinfo.ClockReading{TimeUs: status.TimeUs, Sent: sent, Received: time.Now()}}
 	})
 }
 
