@@ -4,7 +4,7 @@
 #   make quick            format, lint, short unit tests and simulations, without the binary
 #   make test             the tests that need only Go, in under ten minutes; run it before you send a change
 #   make install          into PREFIX (/usr/local), below DESTDIR; REDIS_NAMES=1 adds the redis-* names
-#   make package          a Debian package and a tarball in dist/
+#   make package          a Debian package and a tarball in dist/; GOARCH=arm64 for another CPU
 #
 # `make help-all` also lists the other targets.
 
@@ -456,8 +456,16 @@ endif
 
 # Without symbols the binary is a quarter smaller. Reports of crashes need none.
 package: LDFLAGS += -s -w
+ifeq ($(if $(GOARCH),$(filter-out $(shell $(GO) env GOHOSTARCH),$(GOARCH))),)
 package: build
 	tools/package.sh '$(VERSION)'
+else
+# The binary for another CPU does not run here, so one for this machine writes the manual pages.
+package:
+	GOARCH=$$($(GO) env GOHOSTARCH) $(GO) build -ldflags '$(LDFLAGS)' -o bin/kvorum ./cmd/kvorum
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/linux-$(GOARCH)/kvorum ./cmd/kvorum
+	BINARY=bin/linux-$(GOARCH)/kvorum NATIVE_BINARY=bin/kvorum tools/package.sh '$(VERSION)'
+endif
 
 # For CI: the package is installed into an empty root and serves there.
 package-try: package

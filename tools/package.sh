@@ -3,13 +3,14 @@
 #
 # Packs bin/kvorum into dist/: a Debian package with a systemd service, and an archive for
 # every other Linux. GOARCH names the processor that bin/kvorum was built for. BINARY and DIST name another binary and
-# another folder.
+# another folder. If BINARY does not run on this machine, NATIVE_BINARY names one of the same version that does.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
 
 version=$1
 arch=${GOARCH:-$(go env GOARCH)}
-export BINARY=${BINARY:-bin/kvorum}
+BINARY=${BINARY:-bin/kvorum}
+native=${NATIVE_BINARY:-$BINARY}
 dist=${DIST:-dist}
 name=kvorum-$version-linux-$arch
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || date +%s) # the same input gives the same files
@@ -41,7 +42,7 @@ documents "$root/usr/share/doc/kvorum"
 ln -sf copyright "$root/usr/share/doc/kvorum/LICENSE"
 tools/licenses.sh >"$root/usr/share/doc/kvorum/copyright"
 changes | gzip -9n >"$root/usr/share/doc/kvorum/changelog.gz"
-tools/describe.sh "$root/usr/share"
+BINARY=$native tools/describe.sh "$root/usr/share"
 gzip -9n "$root"/usr/share/man/man*/*
 install -D -m 644 tools/deb/kvorum.conf "$root/etc/kvorum/kvorum.conf"
 install -D -m 644 tools/deb/sentinel.conf "$root/usr/share/kvorum/sentinel.conf"
@@ -88,7 +89,7 @@ dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/kvorum_${version}_$arc
 install -D -m 755 "$BINARY" "$work/$name/bin/kvorum"
 documents "$work/$name"
 install -m 644 tools/tarball-install.txt "$work/$name/INSTALL"
-tools/describe.sh "$work/$name/share"
+BINARY=$native tools/describe.sh "$work/$name/share"
 tools/licenses.sh >"$work/$name/LICENSES"
 tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$work" -c "$name" |
 	gzip -n >"$dist/$name.tar.gz"

@@ -59,7 +59,7 @@ examples:
 `,
 	"completion": "usage: kvorum completion " + strings.Join(usage.Shells, "|") +
 		"\n\nPrints a shell completion script. For bash, put the example into ~/.bashrc.\n\nexamples:\n  source <(kvorum completion bash)\n",
-	"manual": "usage: kvorum manual kvorum|server|sentinel|up|init|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health\n\n" +
+	"manual": "usage: kvorum manual kvorum|server|sentinel|up|init|apply|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health\n\n" +
 		"Prints a manual page in the format of man.\n\nexamples:\n  kvorum manual cli | man -l -\n",
 	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n\nexamples:\n  kvorum version\n",
 	"help":    "usage: kvorum help [PROGRAM [COMMAND]]\n\nPrints the list of programs, or all options of one of them.\n\nexamples:\n  kvorum help cluster create\n",
