@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"kvorum/base/nodeinfo"
 	"kvorum/rules/placement"
@@ -105,6 +106,8 @@ func (d *deployment) check() error {
 	}
 	for i, m := range d.Hosts {
 		switch {
+		case strings.Contains(m.Name, "@"):
+			return fmt.Errorf("%q is neither a host name nor an IP address. The user goes into ~/.ssh/config", m.Name)
 		case !m.isIP() && !hostPattern.MatchString(m.Name):
 			return fmt.Errorf("%q is neither a host name nor an IP address. A port goes into --port", m.Name)
 		case !m.Witness && (m.Nodes < 1 || m.Nodes > nodesPerHostMax):

@@ -274,7 +274,8 @@ func (p *project) allows(o *initOptions) error {
 		case slices.Contains(other, m.Name):
 			return fixed("move the host " + m.Name + " to the other site; it stays in " + option + " whichever site is active")
 		case own != nil && !slices.Contains(own, m.Name) && !slices.Contains(o.remove, m.Name):
-			return fmt.Errorf("%s cannot leave out the host %s. To remove or replace it, add --remove %[2]s", option, m.Name)
+			return fmt.Errorf("%s cannot leave out the host %s. To remove or replace it, add --remove %[2]s. "+
+				"If no host is installed yet, delete the directory instead, and begin again", option, m.Name)
 		}
 	}
 	return nil

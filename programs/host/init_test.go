@@ -57,6 +57,7 @@ func TestBadOptionsWriteNothing(t *testing.T) {
 		"cluster --hosts a,b":                      "at least 3",
 		"cluster --hosts a,b,A":                    "twice",
 		"cluster --hosts a:6379,b,c":               "--port",
+		"cluster --hosts ops@a,b,c":                "~/.ssh/config",
 		"cluster --hosts a,b,../c":                 "neither",
 		"cluster --hosts a,b,10.0.0.300":           "neither",
 		"cluster --hosts a,b,c --shards 4":         "half of the masters",
