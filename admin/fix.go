@@ -196,7 +196,10 @@ func (s *session) openTransfers() (list []*transfer) {
 
 // fixOpen closes an open slot.
 func (s *session) fixOpen(number int) error {
-	if err := cmp.Or(s.mayFix("open slots"), s.awaitsFailover(number)); err != nil {
+	if err := s.mayFix("open slots"); err != nil {
+		return err
+	}
+	if err := s.awaitsFailover(number); err != nil {
 		return err
 	}
 	s.shareEpoch()

@@ -243,7 +243,10 @@ func (r *siteSession) mustBeServing() error {
 			return wire.Failf("%s", f)
 		}
 	}
-	if err := cmp.Or(r.nodes[0].checkNotFenced(), r.mustHaveSlots()); err != nil {
+	if err := r.nodes[0].checkNotFenced(); err != nil {
+		return err
+	}
+	if err := r.mustHaveSlots(); err != nil {
 		return err
 	}
 	for _, shard := range r.sites.Shards {

@@ -320,7 +320,12 @@ func (p *promoter) finish() error {
 			return errors.Join(err, wire.Failf("Site %s is active, but has open or unassigned slots. Run: kvorum cluster fix %s", p.site, p.op.Node))
 		}
 	}
-	return p.until(func() error { return cmp.Or(p.agreed(), p.writable(true)) })
+	return p.until(func() error {
+		if err := p.agreed(); err != nil {
+			return err
+		}
+		return p.writable(true)
+	})
 }
 
 // writable returns pending until the groups of all masters work and, if asked, until they find the cluster up.

@@ -24,7 +24,10 @@ func (op SiteStatus) run(s *session) error {
 		return err
 	}
 	defer r.close()
-	if err := cmp.Or(r.nodes[0].checkNotFenced(), r.mustHaveSlots()); err != nil {
+	if err := r.nodes[0].checkNotFenced(); err != nil {
+		return err
+	}
+	if err := r.mustHaveSlots(); err != nil {
 		return err
 	}
 	before, began := r.sites, time.Now()

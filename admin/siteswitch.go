@@ -35,7 +35,10 @@ func (op SiteSwitchover) run(s *session) error {
 		err = r.refresh()
 		return err != nil || r.agreed() == nil && r.sites.Find(lags) == nil
 	})
-	if err := cmp.Or(err, r.mustNotMigrate()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.mustNotMigrate(); err != nil {
 		return err
 	}
 
@@ -100,7 +103,10 @@ func (w *shardSwitch) advance() error {
 			return cmp.Or(w.tell(w.byID(n.ID), "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
 		}
 	}
-	if err := cmp.Or(w.agreed(), w.stable(shard)); err != nil {
+	if err := w.agreed(); err != nil {
+		return err
+	}
+	if err := w.stable(shard); err != nil {
 		return err
 	}
 	if shard.Master.Site != w.site {

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -51,7 +50,8 @@ func (d *testbed) deployFromInit() {
 	d.output(d.command(d.ours, words...))
 	var description struct{ Passwords struct{ Admin string } }
 	content, err := os.ReadFile(filepath.Join(project, "deployment.json"))
-	d.check(cmp.Or(err, json.Unmarshal(content, &description)))
+	d.check(err)
+	d.check(json.Unmarshal(content, &description))
 	d.password, d.survivor = description.Passwords.Admin, trialHosts[2]
 	if d.isAged() {
 		authority, err := os.ReadFile(filepath.Join(project, "ca.crt"))

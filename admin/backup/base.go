@@ -64,7 +64,10 @@ func checkRDB(data io.Reader) (indexes bool, err error) {
 		case it.Kind == rdb.KindModule:
 			indexes = indexes || it.SearchIndexes
 		case it.Kind == rdb.KindKey:
-			if err := cmp.Or(it.Lacks(), in.PassLarge(it)); err != nil {
+			if err := it.Lacks(); err != nil {
+				return indexes, err
+			}
+			if err := in.PassLarge(it); err != nil {
 				return indexes, err
 			}
 		}

@@ -3,7 +3,6 @@ package backup
 // Whether the target has the databases and the memory for the keys is found out before the first write: a live target would evict its own keys.
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 
@@ -109,7 +108,9 @@ func (t *target) measure(shards []*replayed, size dataSize) (d demand, err error
 	err = newCopier(t.ctx, &quiet, m).copyAll("Measuring", shards)
 	d.highestDB = m.highestDB
 	for _, one := range m.tallies {
-		err = cmp.Or(err, one.flush())
+		if err == nil {
+			err = one.flush()
+		}
 		d.bytes = append(d.bytes, one.bytes)
 	}
 	return d, err
@@ -154,7 +155,10 @@ type tally struct {
 
 func (t *tally) addIfMissing(it *rdb.Item, bytes float64) error {
 	if it.DB != t.db || len(t.pending) == existsBatch {
-		if err := cmp.Or(t.flush(), selectDB(t.conn, t.db, it.DB)); err != nil {
+		if err := t.flush(); err != nil {
+			return err
+		}
+		if err := selectDB(t.conn, t.db, it.DB); err != nil {
 			return err
 		}
 		t.db = it.DB

@@ -76,7 +76,11 @@ func (f *rdbFile) key(it *rdb.Item, value []byte) error {
 func (f *rdbFile) finish() (int64, error) {
 	_ = f.write(rdb.AppendEnd(f.buffer)) // out keeps its first error
 	_ = f.write(rdb.AppendSum(f.buffer, f.sum))
-	if err := cmp.Or(f.out.Flush(), f.temp.Sync(), f.temp.Close()); err != nil {
+	err := f.out.Flush()
+	if err == nil {
+		err = f.temp.Sync()
+	}
+	if err := cmp.Or(err, f.temp.Close()); err != nil {
 		return 0, err
 	}
 	return 0, vfs.Install(f.temp.Name(), f.path)

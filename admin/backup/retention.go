@@ -176,13 +176,16 @@ func (r Repository) obsoleteData(ctx context.Context, oldest, nowMs int64) (obso
 	}
 
 	for _, dir := range []string{sharedDir, probesDir} {
-		err = cmp.Or(err, r.Store.List(ctx, dir, func(name string) {
+		if err != nil {
+			break
+		}
+		err = r.Store.List(ctx, dir, func(name string) {
 			var ms int64
 			// The first points of the next period name shared entries, too.
 			if parseNumbers(strings.Split(strings.TrimPrefix(name, dir), "-"), &ms) && ms+2*sharedPeriodMs < oldest {
 				obsolete = append(obsolete, name)
 			}
-		}))
+		})
 	}
 	return obsolete, rest, err
 }

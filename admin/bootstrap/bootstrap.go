@@ -74,10 +74,19 @@ func (c *Cluster) Form(ctx context.Context) error { return c.Repeat(ctx, c.Nodes
 
 // Step takes one step of Form, on a survey of Nodes.
 func (c *Cluster) Step(s *Survey) error {
-	if err := cmp.Or(c.Check(), s.oneCluster()); err != nil {
+	if err := c.Check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.place(s, s.Members), s.Silent, s.closedBus(s.Members)); err != nil {
+	if err := s.oneCluster(); err != nil {
+		return err
+	}
+	if err := c.place(s, s.Members); err != nil {
+		return err
+	}
+	if s.Silent != nil {
+		return s.Silent
+	}
+	if err := s.closedBus(s.Members); err != nil {
 		return err
 	}
 	if err := nodetable.AgreeOnSlots(s.Tables()); err != nil {

@@ -124,7 +124,10 @@ func (c *Cluster) assign(s *Survey, members []*Member) (result error) {
 			break
 		}
 	}
-	return cmp.Or(result, s.mayNeed(members[0]))
+	if result != nil {
+		return result
+	}
+	return s.mayNeed(members[0])
 }
 
 // missesNewNode reports whether the cluster has no keys yet, and the nodes that have not answered are only slow: the members reach them.

@@ -82,7 +82,9 @@ func parse(args []string) (*commandLine, error) {
 	c := &commandLine{Options: Options{Listen: defaultListen}}
 	addresses, err := usage.TakeAll(c, optionGroups(), args)
 	for _, address := range addresses {
-		err = cmp.Or(err, c.link.Add(address))
+		if err == nil {
+			err = c.link.Add(address)
+		}
 	}
 	switch {
 	case err != nil:

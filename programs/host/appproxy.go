@@ -4,7 +4,6 @@ package host
 // application host can run its own proxy, which fails only together with its applications.
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -90,14 +89,20 @@ func (s *session) installAppProxy(source directory, own service) error {
 	if err := s.rehearseAppProxy(source, own, files, user); err != nil {
 		return err
 	}
-	if err := cmp.Or(makeOwned(user, s.etc(""), s.log("")), source.copyTo(directory{s.etc(""), user}, files)); err != nil {
+	if err := makeOwned(user, s.etc(""), s.log("")); err != nil {
+		return err
+	}
+	if err := source.copyTo(directory{s.etc(""), user}, files); err != nil {
 		return err
 	}
 	verb := "start"
 	if s.active(own) {
 		verb = "reload"
 	}
-	if err := cmp.Or(s.systemctl("enable", own.unit()), s.systemctl(verb, own.unit())); err != nil {
+	if err := s.systemctl("enable", own.unit()); err != nil {
+		return err
+	}
+	if err := s.systemctl(verb, own.unit()); err != nil {
 		return err
 	}
 	s.say("%s runs with %s.", own.unit(), s.etc(own.file()))
@@ -116,7 +121,10 @@ func (s *session) rehearseAppProxy(source directory, own service, files []file, 
 		moved = append(moved, s.etc(f.Name), filepath.Join(path, f.Name))
 	}
 	trial := directory{path, user}
-	if err := cmp.Or(source.copyTo(trial, files, moved...), os.Lchown(path, user.uid, user.gid)); err != nil {
+	if err := source.copyTo(trial, files, moved...); err != nil {
+		return err
+	}
+	if err := os.Lchown(path, user.uid, user.gid); err != nil {
 		return err
 	}
 	return s.checkConfig(trial, []service{own})

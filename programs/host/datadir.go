@@ -67,7 +67,14 @@ func makeOwned(user *owner, paths ...string) error {
 		if exists(path) {
 			continue
 		}
-		if err := cmp.Or(makePublic(filepath.Dir(path)), os.MkdirAll(path, 0o750), os.Lchown(path, user.uid, user.gid)); err != nil {
+		err := makePublic(filepath.Dir(path))
+		if err == nil {
+			err = os.MkdirAll(path, 0o750)
+		}
+		if err == nil {
+			err = os.Lchown(path, user.uid, user.gid)
+		}
+		if err != nil {
 			return fmt.Errorf("cannot create %s: %w", path, err)
 		}
 	}
@@ -79,7 +86,10 @@ func makePublic(path string) error {
 	if exists(path) || path == filepath.Dir(path) {
 		return nil
 	}
-	if err := cmp.Or(makePublic(filepath.Dir(path)), os.MkdirAll(path, 0o755)); err != nil {
+	if err := makePublic(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(path, 0o755); err != nil {
 		return err
 	}
 	return os.Chmod(path, 0o755)

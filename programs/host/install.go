@@ -50,7 +50,10 @@ func (s *session) install(source directory) error {
 	if len(changed) > 0 {
 		s.advise("Installed in %s: %s", etc.path, strings.Join(changed, " "))
 	}
-	if err := cmp.Or(s.authenticate(etc), s.refreshTools(changed)); err != nil {
+	if err := s.authenticate(etc); err != nil {
+		return err
+	}
+	if err := s.refreshTools(changed); err != nil {
 		return err
 	}
 
@@ -100,7 +103,16 @@ func (s *session) consultPeers(source directory, editable []file) error {
 		return err
 	}
 	defer s.disconnect()
-	return cmp.Or(s.checkPeers(), s.checkRotation(source), s.checkMemory(), s.holdBack(editable))
+	if err := s.checkPeers(); err != nil {
+		return err
+	}
+	if err := s.checkRotation(source); err != nil {
+		return err
+	}
+	if err := s.checkMemory(); err != nil {
+		return err
+	}
+	return s.holdBack(editable)
 }
 
 // readSource reads a host's directory from kvorum init.
@@ -255,10 +267,16 @@ func (s *session) rehearse(etc directory, fixed, editable []file, services []ser
 	for _, f := range fixed {
 		moved = append(moved, s.etc(f.Name), filepath.Join(path, f.Name))
 	}
-	if err := cmp.Or(trial.copyTo(trial, editable, moved...), os.Lchown(path, etc.owner.uid, etc.owner.gid)); err != nil {
+	if err := trial.copyTo(trial, editable, moved...); err != nil {
 		return err
 	}
-	return cmp.Or(s.checkConfig(trial, services), s.authenticate(trial))
+	if err := os.Lchown(path, etc.owner.uid, etc.owner.gid); err != nil {
+		return err
+	}
+	if err := s.checkConfig(trial, services); err != nil {
+		return err
+	}
+	return s.authenticate(trial)
 }
 
 // activate starts the stopped services. Of the running ones, servers and Sentinels reload certificates by themselves.
@@ -281,7 +299,10 @@ func (s *session) activate(etc directory, stopped []service) error {
 	if err := s.announceRestarts(etc); err != nil {
 		return err
 	}
-	return cmp.Or(s.systemctl(unitsOf("enable", s.own())...), s.start(s.own()))
+	if err := s.systemctl(unitsOf("enable", s.own())...); err != nil {
+		return err
+	}
+	return s.start(s.own())
 }
 
 // join founds the deployment if this is the last host, or else joins it if it exists. The last host also carries out a change.

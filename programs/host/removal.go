@@ -94,7 +94,13 @@ func (s *session) retire() error {
 	}
 
 	s.say("Stopping and disabling the services of %s.", s.Host)
-	if err := cmp.Or(s.yieldBackup(), s.systemctl(unitsOf("disable", s.own())...), s.stopServices(true)); err != nil {
+	if err := s.yieldBackup(); err != nil {
+		return err
+	}
+	if err := s.systemctl(unitsOf("disable", s.own())...); err != nil {
+		return err
+	}
+	if err := s.stopServices(true); err != nil {
 		return err
 	}
 	s.disconnect()

@@ -72,7 +72,10 @@ func (s *session) nextAction() (action, error) {
 		return nil, err
 	}
 	// The plan is made from this survey, so that must not be from the middle of a change either.
-	if err := cmp.Or(nodetable.Agree(now.Tables()), s.settled()); err != nil {
+	if err := nodetable.Agree(now.Tables()); err != nil {
+		return nil, err
+	}
+	if err := s.settled(); err != nil {
 		return nil, err
 	}
 

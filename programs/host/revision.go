@@ -227,7 +227,10 @@ func (s *session) checkRevision(source directory) error {
 	var installed manifest
 	var command invocation
 	etc := directory{path: s.etc("")}
-	if err := cmp.Or(vfs.Gone(etc.readJSON(hostFile, &installed)), vfs.Gone(source.readJSON(invocationFile, &command))); err != nil {
+	if err := vfs.Gone(etc.readJSON(hostFile, &installed)); err != nil {
+		return err
+	}
+	if err := vfs.Gone(source.readJSON(invocationFile, &command)); err != nil {
 		return err
 	}
 

@@ -4,7 +4,6 @@ package host
 // which a checksum in its first line tells.
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"embed"
 	"errors"
@@ -141,5 +140,8 @@ func (m machine) writeSystemFile(f systemFile) error {
 	case filepath.Ext(f.path) == ".service" && !runnable:
 		return fmt.Errorf("services cannot run %s. Install the package, or copy the program to /usr/local/bin and run that one", m.binary)
 	}
-	return cmp.Or(makePublic(filepath.Dir(f.path)), vfs.ReplaceText(f.path, f.text, 0o644))
+	if err := makePublic(filepath.Dir(f.path)); err != nil {
+		return err
+	}
+	return vfs.ReplaceText(f.path, f.text, 0o644)
 }

@@ -281,7 +281,10 @@ func (b *browser) picture(name string) {
 		params = fields{"captureBeyondViewport": true, "clip": clip}
 	}
 	b.call("Page.captureScreenshot", params, &shot)
-	if err := cmp.Or(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name+".png"), shot.Data, 0o644)); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		b.t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, name+".png"), shot.Data, 0o644); err != nil {
 		b.t.Fatal(err)
 	}
 }

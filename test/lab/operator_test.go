@@ -3,7 +3,6 @@
 package lab
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -116,7 +115,10 @@ func (l *Lab) tryTool(exit int, pattern, format string, args ...any) (string, er
 	if exit != 0 {
 		err = mismatch(fmt.Sprint(err, "\n", out), fmt.Sprintf("exit status %d\n", exit))
 	}
-	return out, cmp.Or(err, mismatch(out, pattern))
+	if err != nil {
+		return out, err
+	}
+	return out, mismatch(out, pattern)
 }
 
 func (l *Lab) wantTool(exit int, pattern, format string, args ...any) string {

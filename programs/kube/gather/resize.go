@@ -10,7 +10,6 @@
 package gather
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +78,10 @@ func (r *resizing) turn(s *bootstrap.Survey) error {
 		return bootstrap.ErrChanged
 	}
 	// Less than topology.Settled on purpose: one full resync after the other may take longer than Helm waits for the job.
-	if err := cmp.Or(r.Meet(s, s.Members), nodetable.Agree(s.Tables())); err != nil {
+	if err := r.Meet(s, s.Members); err != nil {
+		return err
+	}
+	if err := nodetable.Agree(s.Tables()); err != nil {
 		return err
 	}
 	if staying[0].Covered() < slot.Count {

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"strings"
@@ -23,7 +22,10 @@ func (p *Process) Listen(_ net.ListenConfig, _, address string) (net.Listener, e
 		address = "0.0.0.0" + address
 	}
 	at, err := netip.ParseAddrPort(address)
-	if err = cmp.Or(err, p.TryBind(at.Addr())); err != nil {
+	if err == nil {
+		err = p.TryBind(at.Addr())
+	}
+	if err != nil {
 		return nil, err
 	}
 
