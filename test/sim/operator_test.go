@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -94,7 +95,19 @@ func (o *operator) newestFirst() []*node {
 
 // advice returns what INFO says, and the error of the last order.
 func (g *group) advice() string {
-	return g.status.Trouble + " " + g.status.FailoverReadiness.Warning + " " + g.refusal
+	return g.status.Trouble + " " + g.status.FailoverReadiness.Warning + " " + g.refusal + " " + g.referral()
+}
+
+// referral returns the error by which another server sends the operator to this one, or "".
+func (g *group) referral() string {
+	w := g.n.w
+	named := fmt.Sprintf(":%d is not a member, but has newer data", w.ports+g.n.id)
+	for _, n := range w.nodes {
+		if !n.dead && strings.Contains(n.group.refusal, named) {
+			return n.group.refusal
+		}
+	}
+	return ""
 }
 
 // shard returns the shard in which the server believes to be, nil if there is none.
