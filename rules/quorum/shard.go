@@ -108,10 +108,18 @@ func (m *Machine) leaveLoneGroup(next func()) {
 // theirs, and replace its data with those of another shard. And the owner of the slots would follow a replica that has won the group's
 // election, and is moved to another shard before it gets the slots.
 func (m *Machine) isImpostor(a *Message) bool {
-	placed := m.view.Shard != ""
-	otherNode := placed && a.Node != "" && a.Node != m.view.Master
-	sameGroup := a.Group.Name != "" && a.Group.Name == m.state.Group.Name // the group may know of a failover before the cluster
-	return otherNode && !sameGroup
+	own := m.state.Group.Name
+	switch {
+	case a.Node == "" || m.view.Shard == "" && m.view.Master == "":
+		return false
+	case own != "" && a.Group.Name == own: // the group may know of a failover before the cluster
+		return false
+	case m.view.Master != "":
+		return a.Node != m.view.Master
+	}
+
+	// A member that has only lost its group file leads nowhere, and may soon be back.
+	return a.Group.Name != "" || own != "" && a.Left.Group == own
 }
 
 // impostorTrouble says why this node does not follow the sender of such an answer.
