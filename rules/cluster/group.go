@@ -196,7 +196,7 @@ func (m *Machine) askGroup() {
 	due := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
 	if due && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
 		m.group.askedAt = m.now
-		m.act(DataAction{Kind: LeadGroup, Planned: ordered && m.manual.offset >= 0})
+		m.act(DataAction{Kind: LeadGroup, Planned: m.manual.isPlanned()})
 	}
 }
 
@@ -382,3 +382,7 @@ func (m *Machine) resign() {
 func (m *Machine) electionPossible(voters int) bool {
 	return m.self.working() >= voters && m.mastersHeard() >= m.majority()
 }
+
+// isPlanned reports whether a healthy master has paused its writes for this failover. One that yields has paused them, too, but its disk
+// may not let it answer the group's election.
+func (f *manual) isPlanned() bool { return f.requested && f.offset >= 0 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,5 +95,24 @@ func TestDemotedMasterDoesNotAskForItsSlotsBack(t *testing.T) {
 	m.Tick(400, sight)
 	if !m.election.asked {
 		t.Error("it has won a later election, and does not ask for votes")
+	}
+}
+
+// The group's election waits for the master of a planned failover, so it must not take a silent or a yielding one for such.
+func TestGroupIsToldOfAPlannedFailover(t *testing.T) {
+	for name, test := range map[string]struct {
+		manual  manual
+		planned bool
+	}{
+		"CLUSTER FAILOVER":       {manual{until: 5000, offset: 70, requested: true}, true},
+		"CLUSTER FAILOVER FORCE": {manual{until: 5000, offset: -1, requested: true, ready: true}, false},
+		"the master yields":      {manual{until: 5000, offset: 70}, false},
+	} {
+		m, _ := replicaOfTwoShards(t)
+		m.manual = test.manual
+		m.Tick(100, Sight{Offset: 70, Linked: true, Group: GroupSight{InGroup: true}})
+		if actions := take(m).data; !slices.Contains(actions, DataAction{Kind: LeadGroup, Planned: test.planned}) {
+			t.Errorf("%s: %+v", name, actions)
+		}
 	}
 }
