@@ -14,7 +14,6 @@ import (
 const (
 	orderMs     = 3000 // time for which an order to lead is tried while too few members answer
 	fenceMs     = 3000 // longest wait for promises
-	handOverMs  = 2000 // longest wait for the promise of a master that hands over, if the others suffice
 	fetchMs     = 5000 // longest wait for more of the newest data, at the first attempt
 	leaseShare  = 10   // a lease is respected for a tenth longer than it lasts, as clocks run at different rates
 	salvageJump = 1000 // epochs that a salvage leaves out, so that members that come back have older ones
@@ -646,10 +645,11 @@ func (c *campaign) leasesEnd(m *Machine, own *Message) (end int64) {
 }
 
 // awaitsOldMaster reports whether a planned election waits for the promise of the master, although it could do without. Until it
-// promises, that master adds probes to its stream. A winner that lacks one could serve it only by a full resync.
+// promises, that master adds probes to its stream. A winner that lacks one could serve it only by a full resync. A request that has failed does
+// not end the wait, since the master may only be slow.
 func (c *campaign) awaitsOldMaster(m *Machine) bool {
 	v := c.voter(m.state.Term.Epoch.By)
-	return c.planned && v != nil && v.answer == nil && v.reason == "" && m.now-c.beganAt < handOverMs
+	return c.planned && v != nil && v.answer == nil && m.now-c.beganAt < fenceMs
 }
 
 // choose finds the newest data among the answers, and has them copied (Q4).

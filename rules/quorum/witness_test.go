@@ -224,7 +224,7 @@ func TestMasterMayFailWhileAMarkChanges(t *testing.T)        { runSeeds(t, simul
 func TestEachRuleOfTheWitnessIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulateWitness, []omission{
-		{"W1", awaitWitness, 0, 218}, {"W2", witnessPromise, 0, 1683}, {"W3", heedMark, 0, 60}, {"W4", inheritMark, 0, 1683},
+		{"W1", awaitWitness, 0, 218}, {"W2", witnessPromise, 0, 2036}, {"W3", heedMark, 0, 133}, {"W4", inheritMark, 0, 2156},
 		{"W6 while alone", fsyncAlone, 0, 8}, {"Q8", doubtRestart, 0, 8},
 	})
 	findViolations(t, simulateCutOffMaster, []omission{{"Q7", awaitLeases, 0, 1102}})
