@@ -86,9 +86,9 @@ func (t *trial) loseSite() {
 	t.power("replace", "x", "y", "z")
 
 	initLine, _, _ := strings.Cut(t.blocks["A lost site"][0], "\n")
-	t.refuses(initLine+"; echo no | kvorum apply shop", "stay off")
-	t.refuses(applyAll, "kvorum host restore") // the repository is missing
+	t.refuses(initLine+"; "+applyAll, "no backup to restore")
 	t.run("ssh z sudo tar -C /srv -x <backup.tar")
+	t.refuses("echo no | kvorum apply shop", "stay off")
 	writers := t.writers
 	t.writers = nil
 	t.follow("A lost site")
