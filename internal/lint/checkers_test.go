@@ -59,6 +59,19 @@ func TestLoadReportsSyntaxErrors(t *testing.T) {
 	}
 }
 
+func TestSequences(t *testing.T) {
+	want(t, CheckSequences(parse(t, map[string]string{"num/a.go": `package num
+		import "cmp"
+		func stop() error { return cmp.Or(os.Remove(a), os.Mkdir(b)) }
+		func f() string {
+			err := cmp.Or(os.Remove(a), checkB(), os.Rename(a, b))
+			must(cmp.Or(x.Flush(), stop()))
+			must(cmp.Or(err, x.Sync()))
+			err = cmp.Or(stop(), err, x.Close(), errors.New("late"))
+			return cmp.Or(os.Getenv(a), os.Getenv(b))
+		}`})), "num/a.go:3 os.Mkdir", "num/a.go:5 os.Rename", "num/a.go:6 stop", "num/a.go:7 x.Sync")
+}
+
 func TestArrows(t *testing.T) {
 	imports := func(pkg string, paths ...string) string {
 		s := "package " + pkg + "\n"

@@ -7,6 +7,7 @@
 //
 //	layout.go    the rooms, from the lowest up, as a table; imports between them
 //	bans.go      what packages must not use, as a table, with the exceptions
+//	sequence.go  cmp.Or in the place of steps that stop at an error
 //	size.go      lines of files and functions; exempt.txt
 //	docs.go      package docs, docs of exported names, docs of goroutines
 //	comments.go  TODO topics, COMPAT keys, build tags

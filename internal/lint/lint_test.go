@@ -39,6 +39,8 @@ func TestArrowsPointDown(t *testing.T) { report(t, CheckArrows(load(t))) }
 
 func TestBannedThingsStayOut(t *testing.T) { report(t, CheckBans(load(t))) }
 
+func TestStepsStopAtAnError(t *testing.T) { report(t, CheckSequences(load(t))) }
+
 func TestFilesAndFunctionsFit(t *testing.T) {
 	text, err := os.ReadFile("exempt.txt")
 	if err != nil {
