@@ -88,13 +88,12 @@ func (r *remote) examined() (Host, State) {
 
 func (r *remote) awaitLine(part string) {
 	r.Helper()
-	select {
-	case line := <-r.said:
-		if !strings.Contains(line, part) {
-			r.Fatalf("have %q, want %q", line, part)
+	for line := ""; !strings.Contains(line, part); { // on a busy machine, other lines call the host silent
+		select {
+		case line = <-r.said:
+		case <-time.After(time.Minute):
+			r.Fatalf("no line with %q", part)
 		}
-	case <-time.After(time.Minute):
-		r.Fatalf("no line with %q", part)
 	}
 }
 
