@@ -14,6 +14,7 @@ func (t *trial) judge() {
 	t.checkFailovers()
 	t.checkHealth()
 	t.Await(t.Settled)
+	t.checkFullSyncs()
 	master := t.ownShard().master
 	for _, w := range t.writers {
 		stored := map[int]int{} // how often the list has each value
@@ -59,7 +60,7 @@ func (t *trial) heardAgain() time.Time {
 
 // pauseMax returns the row's limit for check 2.
 func (t *trial) pauseMax() time.Duration {
-	limit := t.deployment.pauses[t.fault.pause]
+	limit := t.deployment.pauses[t.fault.pause] + t.fsyncDelay
 	needsBoth := t.deployment.hasWitness() && t.deployment.isSynchronous() // data servers for a write
 	switch {
 	case t.fault.is(allHosts):
@@ -75,6 +76,7 @@ func (t *trial) pauseMax() time.Duration {
 }
 
 // Check 2: each client writes again in time. Its time begins anew while its own connection is silent, or maxclients turns it away.
+// While a master flaps, no outage reaches the failure timeout, and TCP may miss each of its returns. So the time begins with the last outage.
 func (t *trial) checkPauses(w *writer) {
 	var longest time.Duration
 	since := w.attempts[0].from
@@ -82,6 +84,9 @@ func (t *trial) checkPauses(w *writer) {
 	for _, a := range w.attempts {
 		if t.keepsOut(w, a) {
 			since = a.at
+		}
+		if len(t.hitMasters) > 0 && since.Before(t.flappedUntil) && a.at.After(t.began) {
+			since = t.flappedUntil
 		}
 		if a.at.Sub(since) > longest {
 			longest, worst = a.at.Sub(since), since
@@ -91,8 +96,12 @@ func (t *trial) checkPauses(w *writer) {
 		}
 	}
 	t.timeline.note(w.name, "longest pause: %v", longest.Round(ms))
-	if longest > t.pauseMax() {
-		t.Errorf("check 2: %s could not write for %v from %s on; the limit is %v", w.name, longest.Round(ms), t.timeline.stamp(worst), t.pauseMax())
+	limit := t.pauseMax()
+	if t.deployment.isLoaded() {
+		limit += loadDelayMax
+	}
+	if longest > limit {
+		t.Errorf("check 2: %s could not write for %v from %s on; the limit is %v", w.name, longest.Round(ms), t.timeline.stamp(worst), limit)
 	}
 }
 
@@ -173,7 +182,7 @@ func (t *trial) checkExactlyOnce(w *writer, stored map[int]int) {
 // isDemoted reports whether a server has lost its role by about a time. It then sends its clients away by closing their connections.
 func (t *trial) isDemoted(s *Service, at time.Time) (demoted bool) {
 	for _, f := range t.failovers {
-		demoted = demoted && (f.to != s || f.at.After(at)) || f.from == s && f.at.Before(at.Add(electionTime))
+		demoted = demoted && (f.to != s || f.at.After(at)) || f.from == s && f.at.Before(at.Add(electionTime+t.fsyncDelay))
 	}
 	return demoted
 }
@@ -186,15 +195,37 @@ func (t *trial) checkHealth() {
 		time.Sleep(spreadDelay)
 		err = t.health()
 	}
-	// An idle replica learns only in its election that its disk is full. After that attempt it waits twice as long.
+	// An idle replica learns only in its election that its disk is full, or that its host is silent again. After that attempt it waits
+	// twice as long.
 	backsOff := func(s *Service) bool { return s.logged("The failover to spread the masters has failed") > 0 }
-	if err != nil && t.fault.is(fills) && slices.ContainsFunc(t.hit, backsOff) {
+	if err != nil && t.fault.is(fills|flaps) && slices.ContainsFunc(t.hit, backsOff) {
 		time.Sleep(2 * spreadDelay)
 		err = t.health()
 	}
 	if err != nil {
 		t.Errorf("check 5: %v", err)
 	}
+}
+
+// Check 6: a planned failover causes no full resync, and neither does an orderly reboot.
+func (t *trial) checkFullSyncs() {
+	if t.fault.pause != planned {
+		return
+	}
+	after := t.countFullSyncs()
+	for _, s := range t.Services(Server) {
+		if count := after[s.running()] - t.fullSyncs[s.running()]; count > 0 {
+			t.Errorf("check 6: %s has served %d full resyncs", s, count)
+		}
+	}
+}
+
+func (t *trial) countFullSyncs() map[*instance]int64 {
+	counts := map[*instance]int64{}
+	for _, s := range t.Services(Server) {
+		counts[s.running()] = s.Info().Backlog.FullSyncs
+	}
+	return counts
 }
 
 func (l *Lab) health() error {

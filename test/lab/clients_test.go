@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -24,6 +25,7 @@ type clientKind struct {
 	follows    bool                // it also looks after each error, and while it waits; it gives a write up if the master has changed
 	resends    bool                // after a lost connection, it sends the unanswered write again
 	halfCloses bool                // it connects for each write, and shuts its sending side down behind it
+	pipelines  int                 // it sends so many other writes in front of each one, and does not pause after a reply
 	proxy      func(*trial) string // its only address
 }
 
@@ -95,7 +97,7 @@ func (w *writer) key() string { return tag + w.name }
 func (w *writer) run(ctx context.Context) {
 	defer w.disconnect()
 	told := ""
-	for value := 0; ctx.Err() == nil; time.Sleep(writeEvery) {
+	for value := 0; ctx.Err() == nil; w.rest() {
 		a := attempt{value: value, from: time.Now()}
 		a.outcome, a.err = w.write(ctx, value)
 		a.to, a.at = w.t.ServiceAt(w.address), time.Now()
@@ -123,6 +125,13 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
+// rest is the pause after an attempt.
+func (w *writer) rest() {
+	if w.pipelines == 0 || w.attempts[len(w.attempts)-1].outcome != acknowledged {
+		time.Sleep(writeEvery)
+	}
+}
+
 func (w *writer) write(ctx context.Context, value int) (outcome, error) {
 	if w.conn != nil && w.wasClosed() {
 		w.disconnect()
@@ -133,7 +142,8 @@ func (w *writer) write(ctx context.Context, value int) (outcome, error) {
 		}
 	}
 	conn := w.conn
-	if err := conn.Send(resp.AppendCommandStrings(nil, "RPUSH", w.key(), strconv.Itoa(value))); err != nil {
+	requests := resp.AppendCommandStrings(bytes.Repeat(bulkRequest, w.pipelines), "RPUSH", w.key(), strconv.Itoa(value))
+	if err := conn.Send(requests); err != nil {
 		return unsent, err
 	}
 	if w.halfCloses {
@@ -143,6 +153,9 @@ func (w *writer) write(ctx context.Context, value int) (outcome, error) {
 	result := make(chan error, 1)
 	go func() {
 		reply, err := conn.Read()
+		for i := 0; i < w.pipelines && err == nil; i++ {
+			reply, err = conn.Read()
+		}
 		if err == nil && reply.Type == '-' {
 			err = &client.ReplyError{Text: string(reply.Str)}
 		}

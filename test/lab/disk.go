@@ -37,7 +37,8 @@ func (d *disk) mount(p *instance) vfs.FS {
 	fsys := errfs.New(vfs.OS{})
 	fsys.Fail(func(op errfs.Op) error {
 		if op.Name == "sync" {
-			time.Sleep(fsyncTime + time.Duration(d.slowNs.Load()))
+			delay := max(time.Until(time.Unix(0, p.fsyncsAtNs.Load())), 0)
+			time.Sleep(fsyncTime + time.Duration(d.slowNs.Load()) + delay)
 		}
 		if resumed := d.resumed.Load(); resumed != nil && op.Name != "open" {
 			select {

@@ -11,6 +11,7 @@
 //	faults_test.go     how each fault is caused
 //	clients_test.go    the kinds of applications
 //	checks_test.go     how a row is judged
+//	load_test.go       slow links, a client that saturates them, and the checks for that
 //	operations_test.go the sweep of tools
 //	operator_test.go, layout_test.go, ledger_test.go   helpers of the remaining tests
 //	lab.go, host.go, service.go, disk.go, network/   the fixture

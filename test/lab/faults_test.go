@@ -109,6 +109,49 @@ func silenceUntilFailover(t *trial) {
 	t.duration = time.Since(t.began)
 }
 
+// flap makes a host silent several times for less than the failure timeout, and then for the row's duration. A master's last outage begins
+// at the worst moment: as soon as a witness has recorded that a member is behind.
+func flap(t *trial) {
+	isWorstMoment := func() bool {
+		return t.place == atMaster && slices.ContainsFunc(t.Services(Witness), func(s *Service) bool { return s.Info().Group.Behind != "" })
+	}
+	timeout := t.deployment.timeout
+	for i := 0; i < 4 && !isWorstMoment(); i++ {
+		t.victim.Host.SetSilent(true)
+		time.Sleep(timeout*6/10 + time.Duration(t.Rand.Int64N(int64(timeout/10))))
+		t.victim.Host.SetSilent(false)
+		for back := time.Now(); time.Since(back) < timeout*3/10 && !isWorstMoment(); {
+			time.Sleep(20 * ms)
+		}
+	}
+	t.flappedUntil = time.Now()
+	t.Note("the last outage begins")
+	silence(t)
+}
+
+func failOverAndBack(t *trial) { t.handOverTwice(0) }
+
+// failOverSlowly is a busy machine: the election waits for an fsync, for longer than a master lets its stream be idle.
+func failOverSlowly(t *trial) { t.handOverTwice(1300 * ms) }
+
+// handOverTwice makes two planned failovers. In a cluster the second one restores the spread of the masters.
+func (t *trial) handOverTwice(fsyncDelay time.Duration) {
+	t.hit, t.fsyncDelay = t.ownShard().members, fsyncDelay
+	master := t.master
+	for range 2 {
+		replicas := filter(t.hit, func(s *Service) bool { return s != master })
+		for _, s := range replicas {
+			s.DelayFsyncs(fsyncDelay)
+		}
+		if t.deployment.isCluster() && master != t.master {
+			replicas = []*Service{t.master}
+		}
+		handOver(master, replicas)
+		master = filter(replicas, (*Service).IsMaster)[0]
+		time.Sleep(3 * time.Second) // the others follow it, and the clients write
+	}
+}
+
 // cutOneLink spares the hosts of the master and the bystander, between which the proxy port needs its link.
 func cutOneLink(t *trial) {
 	other := t.bystander

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing/synctest"
+	"time"
 
 	"kvorum/base/nodeinfo"
 	"kvorum/client"
@@ -66,8 +67,9 @@ type instance struct {
 	server *server.Server  // nil for a proxy
 	proxy  *proxy.Embedded // nil for the others
 
-	stopping atomic.Bool
-	admin    connection // from its own host, so that no fault of the network disturbs it
+	stopping   atomic.Bool
+	fsyncsAtNs atomic.Int64 // the Unix time until which its fsyncs wait
+	admin      connection   // from its own host, so that no fault of the network disturbs it
 }
 
 func (h *Host) newService(unit string) *Service {
@@ -228,6 +230,11 @@ func (s *Service) SetPaused(paused bool) {
 	} else {
 		s.running().network.Resume()
 	}
+}
+
+// DelayFsyncs makes the fsyncs of the running process wait until some time from now.
+func (s *Service) DelayFsyncs(d time.Duration) {
+	s.running().fsyncsAtNs.Store(time.Now().Add(d).UnixNano())
 }
 
 // Configure adds a directive to the installed file, for the next start.

@@ -10,7 +10,7 @@ import (
 )
 
 // The sweep: each deployment, under each fault, at each place, for each duration. All kinds of clients write meanwhile
-// (clients_test.go), and five checks judge the result (checks_test.go). To extend it, add a line to one of the tables.
+// (clients_test.go), and checks judge the result (checks_test.go, load_test.go). To extend it, add a line to one of the tables.
 
 // deployment has the arguments of kvorum init, and the times that the manual states for the result.
 type deployment struct {
@@ -43,6 +43,10 @@ var deployments = []deployment{
 	{"witness-sync", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 	{"cluster", "cluster", 5000 * ms, pauses{500 * ms, 500 * ms, 7000 * ms, 8500 * ms, 8500 * ms, 4500 * ms}},
 	{"cluster-sync", "cluster --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 3500 * ms, 4500 * ms}},
+
+	// These are under load (load_test.go). No cluster is: its bus alone would fill much of their narrow links.
+	{"loaded-sentinel", "sentinel --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1200 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
+	{"loaded-witness", "sentinel --witness --sync", 2000 * ms, pauses{500 * ms, 500 * ms, 1500 * ms, 3500 * ms, 7500 * ms, 4500 * ms}},
 }
 
 // fault is a line of the sweep.
@@ -56,16 +60,19 @@ type fault struct {
 
 var faults = []fault{
 	{"crash and restart", crashAndRestart, anywhere, crashed, kills | instant},
-	{"crash", crash, anywhere, crashed, kills},
+	{"crash", crash, anywhere, crashed, kills | underLoad},
 	{"crash loop", crashLoop, anywhere, crashed, kills | repeats},
 	{"slow load", slowLoad, servers, crashed, kills},
 	{"crash in each load", crashInEachLoad, servers, crashed, kills | repeats},
-	{"reboot", reboot, anyHost, planned, wholeHost | mutes},
-	{"paused process", pause, anywhere, busy, freezes | mutes},
+	{"reboot", reboot, anyHost, planned, wholeHost | mutes | underLoad},
+	{"planned failover", failOverAndBack, atMaster, planned, instant | underLoad},
+	{"slow planned failover", failOverSlowly, atMaster, planned, instant | underLoad},
+	{"paused process", pause, anywhere, busy, freezes | mutes | underLoad},
 	{"paused with a full accept queue", pauseInACrowd, atMaster, busy, freezes | mutes},
 	{"slow command", slowCommand, servers, busy, freezes | mutes},
 	{"silent host", silence, anyHost, silent, wholeHost | cutsOff | mutes},
 	{"silent host until the failover", silenceUntilFailover, atMaster, silent, wholeHost | cutsOff | mutes | instant},
+	{"flapping host", flap, anyHost, silent, wholeHost | cutsOff | mutes | repeats | flaps | underLoad},
 	{"one cut link", cutOneLink, anyHost, harmless, cutsOff | needsNoFailover},
 	{"all links cut", cutAllLinks, atMaster, silent, allHosts | cutsOff | needsNoFailover},
 	{"stalled disk", stallDisks, anyHost, diskFailed, wholeHost},
@@ -79,16 +86,17 @@ var faults = []fault{
 
 // duration is how long a fault lasts.
 type duration struct {
-	name string
-	of   func(timeout time.Duration) time.Duration
+	name      string
+	essential bool // the rows that cost most, those under load and those that flap, have no others
+	of        func(timeout time.Duration) time.Duration
 }
 
 var durations = []duration{
-	{"half", func(timeout time.Duration) time.Duration { return timeout / 2 }},
-	{"just under", func(timeout time.Duration) time.Duration { return timeout * 9 / 10 }},
-	{"just over", func(timeout time.Duration) time.Duration { return timeout * 5 / 4 }},
-	{"triple", func(timeout time.Duration) time.Duration { return timeout * 3 }},
-	{"for good", func(time.Duration) time.Duration { return 70 * time.Second }}, // beyond every limit, and beyond repl-timeout
+	{"half", false, func(timeout time.Duration) time.Duration { return timeout / 2 }},
+	{"just under", true, func(timeout time.Duration) time.Duration { return timeout * 9 / 10 }},
+	{"just over", false, func(timeout time.Duration) time.Duration { return timeout * 5 / 4 }},
+	{"triple", true, func(timeout time.Duration) time.Duration { return timeout * 3 }},
+	{"for good", false, func(time.Duration) time.Duration { return 70 * time.Second }}, // beyond every limit, and beyond repl-timeout
 }
 
 // sample has the rows that always run.
@@ -112,6 +120,9 @@ var sample = []string{
 	"cluster-sync/crash and restart/master/once",
 	"cluster-sync/slow load/master/triple",
 	"cluster-sync/all links cut/master/just over",
+	"witness-sync/slow planned failover/master/once",
+	"loaded-witness/crash/replica/triple",
+	"loaded-witness/flapping host/master/triple",
 }
 
 // place is where a fault strikes. Every host has a Sentinel, so a fault of a whole host needs no row for that.
@@ -142,9 +153,11 @@ const (
 	fills                             // a disk is full
 	mutes                             // the connections of clients to the victim are silent
 	crowds                            // the victim has no place for new clients
-	repeats                           // the host keeps crashing
+	repeats                           // the host keeps failing
 	needsNoFailover                   // however long it lasts
 	instant                           // it has no duration
+	flaps                             // short outages precede it
+	underLoad                         // the deployments under load have it, too
 )
 
 func (f fault) is(traits trait) bool { return f.traits&traits != 0 }
@@ -159,19 +172,26 @@ type row struct {
 
 func (d deployment) isCluster() bool     { return strings.HasPrefix(d.args, "cluster") }
 func (d deployment) hasWitness() bool    { return strings.Contains(d.args, "--witness") }
+func (d deployment) isLoaded() bool      { return strings.HasPrefix(d.name, "loaded") }
 func (d deployment) isSynchronous() bool { return strings.Contains(d.args, "--sync") }
 
 func (d deployment) rows(f fault) (rows []row) {
+	if d.isLoaded() && !f.is(underLoad) {
+		return nil
+	}
 	for _, at := range []place{atMaster, atReplica, atSentinel, atWitness} {
 		name := d.name + "/" + f.name + "/" + placeNames[at] + "/"
 		switch {
 		case f.places&at == 0, at == atSentinel && d.isCluster(), at == atWitness && !d.hasWitness():
 		case at == atWitness && !d.isSynchronous() && f.places&atSentinel != 0: // the same as that row
+		case d.isLoaded() && at&servers == 0: // the load does not reach the others
 		case f.is(instant):
 			rows = append(rows, row{name + "once", d, f, at, 0})
 		default:
 			for _, lasts := range durations {
-				rows = append(rows, row{name + lasts.name, d, f, at, lasts.of(d.timeout)})
+				if lasts.essential || !d.isLoaded() && !f.is(flaps) {
+					rows = append(rows, row{name + lasts.name, d, f, at, lasts.of(d.timeout)})
+				}
 			}
 		}
 	}

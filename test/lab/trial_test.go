@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,10 @@ type trial struct {
 	hitMasters     []*Service
 	began, ended   time.Time // of the fault
 
+	fsyncDelay   time.Duration // by which the fault delays an election
+	flappedUntil time.Time     // when the last outage of a flapping host began
+
+	fullSyncs map[*instance]int64 // that each server had served before the fault
 	writers   []*writer
 	failovers []failover
 }
@@ -40,6 +45,11 @@ const recoveryTime = 15 * time.Second
 func (r row) try(l *Lab) {
 	t := &trial{Lab: l, row: r}
 	l.Deploy(r.deployment.args, "enable-debug-command yes")
+	kinds := clientKinds
+	if r.deployment.isLoaded() {
+		t.narrowLinks()
+		kinds = append(slices.Clone(kinds), bulkLoader)
+	}
 	l.StartAppProxy()
 	l.Await(l.Settled)
 	t.chooseVictim()
@@ -51,23 +61,34 @@ func (r row) try(l *Lab) {
 	defer stop()
 	shards := t.shards()
 	background.Go(func() { t.watchFailovers(ctx, shards) })
-	for _, kind := range clientKinds {
+	for _, kind := range kinds {
 		w := t.newWriter(kind)
 		t.writers = append(t.writers, w)
 		background.Go(func() { w.run(ctx) })
 	}
 	time.Sleep(3*time.Second + time.Duration(l.Rand.Int64N(int64(2*time.Second)))) // any phase of the heartbeats
+	if r.deployment.isLoaded() {
+		time.Sleep(baselineTime)
+	}
 
+	t.fullSyncs = t.countFullSyncs()
 	t.began = time.Now()
 	l.Note("BEGIN: %s at %s", r.fault.name, t.victim)
 	r.fault.cause(t)
 	t.ended = time.Now()
 	l.Note("END: %s", r.fault.name)
 
-	l.Await(t.caughtUp)
-	l.Note("all have caught up")
-	time.Sleep(recoveryTime)
-	stop()
+	if r.deployment.isLoaded() { // it never settles, since some write is always on its way
+		t.checkTolerance()
+		loadEnded := time.Now()
+		stop()
+		t.checkThroughput(t.writers[len(t.writers)-1], loadEnded)
+	} else {
+		l.Await(t.caughtUp)
+		l.Note("all have caught up")
+		time.Sleep(recoveryTime)
+		stop()
+	}
 	t.judge()
 }
 
