@@ -184,19 +184,25 @@ func (m *Machine) isMarkStored(id string) bool {
 	return !slices.ContainsFunc(m.state.Group.Lists, func(l List) bool { return l.Behind == id && l.count(m.hasVersion) <= l.others() })
 }
 
-// mayRejoin reports whether a marked member works again. It must have stored its mark, for W7.
+// mayRejoin reports whether a marked member can be taken back once it keeps up.
 func (m *Machine) mayRejoin(id string) bool {
+	return m.worksAgain(id) && m.leading.follower(id).last.Complete
+}
+
+// worksAgain reports whether a marked member acknowledges the stream. It must have stored its mark, for W7.
+func (m *Machine) worksAgain(id string) bool {
 	if !m.leading.isThere(id, m.now) || !m.hasVersion(id) {
 		return false
 	}
 	a := &m.leading.follower(id).last
-	return a.Complete && a.NoAckReason == "" && !a.Stopping
+	return a.NoAckReason == "" && !a.Stopping
 }
 
 // catchingUp returns Status.CatchingUp. Writers are paced for that member, or it might never reach them (package repl).
+// It need not be Complete: after a restart it becomes so only by catching up.
 func (m *Machine) catchingUp() string {
 	id := m.state.Group.Behind()
-	if m.leading.marking.states[id].phase != waived || !m.mayRejoin(id) {
+	if m.leading.marking.states[id].phase != waived || !m.worksAgain(id) {
 		return ""
 	}
 	return id
