@@ -72,14 +72,15 @@ type shell struct {
 	watch watchdog
 }
 
-// watchdog is called before a wait for the host that should be short, and its result afterwards.
-type watchdog func() (stop func() bool)
+// watchdog is called before a wait for the host that should be short, and its result afterwards. allowed is how long the command
+// may itself wait for others.
+type watchdog func(allowed time.Duration) (stop func() bool)
 
 // nameIfSilent returns a watchdog that names a host once it has been silent for limit.
 func nameIfSilent(host string, limit time.Duration, out io.Writer) watchdog {
-	return func() func() bool {
-		return time.AfterFunc(limit, func() {
-			fmt.Fprintf(out, "Waiting for %s, which has not answered for %.0f seconds. If it is down, press Ctrl-C, and add --skip %[1]s.\n", host, limit.Seconds())
+	return func(allowed time.Duration) func() bool {
+		return time.AfterFunc(limit+allowed, func() {
+			fmt.Fprintf(out, "Waiting for %s, which has not answered for %.0f seconds. If it is down, press Ctrl-C, and add --skip %[1]s.\n", host, (limit + allowed).Seconds())
 		}).Stop
 	}
 }
@@ -128,7 +129,7 @@ func (s *shell) becomeRoot(host string, password *sudoPassword) error {
 	line := fmt.Sprintf(`exec 2>&1; [ "$(id -u)" != 0 ] || exec %s; exec sudo -S -p "$(printf '\n%s %s\n ')" %[1]s`, serve, s.marker, wantsPassword)
 	for attempt := 0; ; attempt++ {
 		var said strings.Builder
-		stop := s.watch()
+		stop := s.watch(0)
 		reply, err := s.turn(&said, []byte(line+"\n"))
 		stop()
 		switch {
@@ -186,8 +187,11 @@ func (s *shell) run(out io.Writer, line string) error {
 }
 
 // output is run for a short command whose output is a result, or else explains the error.
-func (s *shell) output(line string) (string, error) {
-	defer s.watch()()
+func (s *shell) output(line string) (string, error) { return s.slowOutput(line, 0) }
+
+// slowOutput is output for a command that may wait for others for some time.
+func (s *shell) slowOutput(line string, allowed time.Duration) (string, error) {
+	defer s.watch(allowed)()
 	var out strings.Builder
 	err := s.run(&out, line)
 	text := strings.TrimSpace(out.String())
@@ -199,7 +203,7 @@ func (s *shell) output(line string) (string, error) {
 
 // upload writes a file. All of the content is consumed even if that fails, or the shell would execute the rest.
 func (s *shell) upload(path string, content []byte) error {
-	defer s.watch()()
+	defer s.watch(0)()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var said strings.Builder
@@ -216,7 +220,7 @@ func (s *shell) upload(path string, content []byte) error {
 
 // close returns when the shell has cleaned up.
 func (s *shell) close() {
-	defer s.watch()()
+	defer s.watch(0)()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken == nil {

@@ -242,7 +242,7 @@ func (h *sshHost) examine(options []string) (s State, err error) {
 		return s, nil
 	}
 
-	report, err := h.output(h.kvorum(examiner.path, append([]string{"host", "examine", h.source}, options...)))
+	report, err := h.slowOutput(h.kvorum(examiner.path, append([]string{"host", "examine", h.source}, options...)), host.TrialTimeout)
 	if err != nil { // the operator knows only the original of the directory
 		return s, errors.New(strings.NewReplacer("kvorum host: ", "", h.source, filepath.Join(h.fleet.Dir, h.name)).Replace(err.Error()))
 	}

@@ -199,13 +199,21 @@ func (p *project) describeBackup(out io.Writer, dir string) {
 // privatePattern matches the paths that units/common hides from the services.
 var privatePattern = regexp.MustCompile(`^/(home|root|tmp|var/tmp)/`)
 
+// usualVariables are those whose misspellings get a warning. The service and its credential helpers may read others.
+var usualVariables = []string{"OPTIONS", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ENDPOINT_URL",
+	"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_REGION", "AWS_DEFAULT_REGION", "KVORUM_S3_CREDENTIALS",
+	"SSL_CERT_FILE", "SSL_CERT_DIR", "HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"}
+
 // warnOfBackupVariables names the lines of the operator's file that are valid, but will not have the effect that they seem to have.
 func warnOfBackupVariables(out io.Writer, dir directory) {
 	content, _ := dir.read(backupFile) // applyBackup has read it
 	assignments, _ := backupprogram.ParseAssignments(content)
 	for i, a := range assignments {
 		where := fmt.Sprintf("%s, line %d", filepath.Join(dir.path, backupFile), a.Line)
+		mistyped := resembling([]string{a.Name}, usualVariables)
 		switch {
+		case len(mistyped) > 0:
+			fmt.Fprintf(out, "Warning: %s: %s should probably be %s.\n", where, a.Name, mistyped[0].meant)
 		case slices.ContainsFunc(assignments[i+1:], func(later backupprogram.Assignment) bool { return later.Name == a.Name }):
 			fmt.Fprintf(out, "Warning: %s has no effect, because a later line sets %s again.\n", where, a.Name)
 		case a.Name != "OPTIONS" && strings.Contains(a.Value, "\n"):

@@ -15,8 +15,8 @@ import (
 	backupprogram "kvorum/programs/backup"
 )
 
-// trialTimeout is how long the repository may take to answer.
-const trialTimeout = 10 * time.Second
+// TrialTimeout is how long the repository may take to answer.
+const TrialTimeout = 10 * time.Second
 
 // RepositoryFailure says that the backup's host cannot read the repository with the settings that it is about to get.
 type RepositoryFailure struct {
@@ -98,7 +98,7 @@ func (s *session) tryRepository(variables backupprogram.Environment) (found bool
 		return false, err
 	}
 	defer release()
-	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), TrialTimeout)
 	defer cancel()
 	return backup.Repository{Store: objects}.Exists(ctx)
 }

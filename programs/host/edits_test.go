@@ -26,6 +26,7 @@ func TestEditsPassTheChecksOfTheOptions(t *testing.T) {
 		{projectFile, "/srv/data", "/tmp/data", `"dataDir": must be outside`},
 		{projectFile, "/srv/backup", "/home/backup", `"repository": the service cannot`},
 		{projectFile, `"host": "c"`, `"host": "cc"`, "no data host cc"},
+		{projectFile, `"repository"`, `"repo"`, `"repo" should probably be "repository"`},
 		{backupFile, "#AWS_ACCESS_KEY_ID=", "AWS_ACCESS_KEY_ID id", "line 2: expected NAME=VALUE"},
 		{backupFile, "#AWS_ACCESS_KEY_ID=", "OPTIONS=--keep 30d # agreed", "line 2: OPTIONS"},
 	} {
@@ -102,5 +103,18 @@ func TestABackupThatDoesNotStopIsRestartedByTheNextInstallation(t *testing.T) {
 	}
 	if first, second := s.startBackup(), s.startBackup(); first == nil || second != nil || stops != 2 {
 		t.Errorf("%v, then %v, with %d stops", first, second, stops)
+	}
+}
+
+func TestMistypedVariablesOfTheBackupGetAWarning(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "shop")
+	runInit(t, dir, "cluster --hosts a,b,c --no-tls --backup s3://bucket/shop", "")
+	editFile(t, filepath.Join(dir, backupFile), "#AWS_REGION=", "OPTION=--keep 30d\nAWS_ENDPOINT=http://s3\nno_proxy=a\nAWS_PROFILE=p\nAWS_REGION=")
+	var out strings.Builder
+	must(t, InitVirtual([]string{"cluster", dir}, "/", &out))
+	have := out.String()
+	if strings.Count(have, "should probably be") != 2 || !strings.Contains(have, "OPTION should probably be OPTIONS") ||
+		!strings.Contains(have, "AWS_ENDPOINT should probably be AWS_ENDPOINT_URL") {
+		t.Error(have)
 	}
 }

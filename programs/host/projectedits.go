@@ -72,11 +72,22 @@ func resembling(written, known []string) (found []mistypedName) {
 		})
 	}
 	for _, name := range without(written, known) {
-		if meant := typo.Closest(name, without(known, written)); meant != "" {
+		missing := without(known, written)
+		if meant := cmp.Or(typo.Closest(name, missing), abbreviated(name, missing)); meant != "" {
 			found = append(found, mistypedName{name, meant})
 		}
 	}
 	return found
+}
+
+// abbreviated returns the first of the names that begins with a word of at least four letters, or "".
+func abbreviated(word string, names []string) string {
+	for _, name := range names {
+		if len(word) >= 4 && strings.HasPrefix(strings.ToLower(name), strings.ToLower(word)) {
+			return name
+		}
+	}
+	return ""
 }
 
 func wordsOf[T any](list []T) (words []string) {
