@@ -230,7 +230,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 		MaxInput:    f.inputLimit,
 		Overflow:    f.overflow,
 		Kept:        f.kept,
-		ParkAtEnd:   keepsPacedWrite,
+		ParkAtEnd:   parkAtEnd,
 		Pending:     f.pendingOut,
 		Flush:       func(l *netloop.Loop) { l.User.(*loopState).worker.Broadcast() },
 		KeepAlive:   func() int { return int(f.keepAlive.Load()) },

@@ -114,6 +114,21 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	}
 }
 
+// parkAtEnd implements netloop.Config.ParkAtEnd. A blocked client that has ended its stream must not be given an element. But it may
+// only have shut down its sending side, so it still gets the held replies to its earlier requests.
+func parkAtEnd(c *netloop.Conn) bool {
+	cl, ok := c.Data.(*Client)
+	if !ok {
+		return false
+	}
+	if cl.Flags&command.Blocked != 0 && cl.held.awaitsReplies() {
+		cl.abandonWait()
+		cl.Flags |= command.CloseAfterReply
+		return true
+	}
+	return cl.keepsPacedWrite()
+}
+
 // Tick does a slice of background work.
 func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	state := l.User.(*loopState)

@@ -8,7 +8,6 @@ import (
 
 	"kvorum/base/clock"
 	"kvorum/command"
-	"kvorum/netloop"
 	"kvorum/rules/repl"
 )
 
@@ -103,11 +102,8 @@ func (state *loopState) enqueuePaced(cl *Client) {
 	p.mu.Unlock()
 }
 
-// keepsPacedWrite implements netloop.Config.ParkAtEnd.
-func keepsPacedWrite(c *netloop.Conn) bool {
-	cl, ok := c.Data.(*Client)
-	return ok && cl.Flags&command.Paced != 0 && cl.mayEndStream
-}
+// keepsPacedWrite reports whether a client whose stream has just ended has a waiting write that is still to run.
+func (cl *Client) keepsPacedWrite() bool { return cl.Flags&command.Paced != 0 && cl.mayEndStream }
 
 // expireHalfClose makes a later end of the client's stream count as a timeout, once halfCloseMs have passed. It asks the kernel,
 // because a busy loop may not have read an end that has come in time. On the client's loop.

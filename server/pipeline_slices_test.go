@@ -79,3 +79,29 @@ func TestSlicedPipelineStopsBeforeItsHeldRepliesReachTheOutputLimit(t *testing.T
 	}
 	writer.Want(strconv.Quote(strconv.Itoa(count)), "GET", "n")
 }
+
+func TestBlockedClientThatEndsItsStreamGetsItsHeldReplies(t *testing.T) {
+	t.Parallel()
+	d := newSlowDisk()
+	s := servertest.StartOn(t, d, "appendonly yes", "appendfsync always")
+	defer d.goOn()
+	writer, other := s.Dial(), s.Dial()
+	other.Want("+OK", "SET", "n", "0")
+	d.writes.Store(true)
+	d.stop()
+	writer.Write([]byte("INCR n\r\nBLPOP list 0\r\nINCR n\r\n"))
+	awaitInfo(t, other, "blocked_clients", "1")
+	if err := writer.Conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	awaitInfo(t, other, "blocked_clients", "0")
+
+	d.goOn()
+	if reply := writer.Read(); reply.Int != 1 {
+		t.Errorf("INCR returns %s", reply.Text())
+	}
+	writer.WantClosed()
+	other.Want(`"1"`, "GET", "n")
+	other.Want(":1", "RPUSH", "list", "x")
+	other.Want(":1", "LLEN", "list")
+}
