@@ -43,9 +43,15 @@ func (t *target) stopsBackupRegardless() bool {
 	return warns && !t.StopsBackup && (t.needsFiles() || t.isDue(install))
 }
 
+const emptyStartHarm = "This would create an empty deployment, although the repository may have a backup to restore with kvorum init --lost-site."
+
 // repositoryRefusals decides what a repository that cannot be read means for a plan. Where it is no refusal, it prints a warning: above
 // all, an outage of S3 must not prevent the replacement of a host.
 func (r *run) repositoryRefusals(steps []step) (list []refusal) {
+	if d := r.deployment; slices.Contains(r.Skip, d.BackupHost) && len(d.Lost) == 0 && r.startsEmpty(steps) {
+		reason := "it is skipped, so the repository cannot be read.\n" + emptyStartHarm
+		list = append(list, refusal{host.Refusal{Check: host.CheckRepository, Reason: reason}, []string{d.BackupHost}})
+	}
 	for _, t := range r.listed {
 		failure := t.Repository
 		var harm string
@@ -55,7 +61,7 @@ func (r *run) repositoryRefusals(steps []step) (list []refusal) {
 		case t.Restore:
 			harm = "The restore would fail, and leave an empty deployment."
 		case r.startsEmpty(steps):
-			harm = "This would create an empty deployment, although the repository may have a backup to restore with kvorum init --lost-site."
+			harm = emptyStartHarm
 		case t.StopsBackup:
 			harm = "The running backup would stop for these settings."
 		case failure.IsNew && !failure.Outage:
@@ -72,6 +78,8 @@ func (r *run) repositoryRefusals(steps []step) (list []refusal) {
 
 // startsEmpty reports whether a plan creates an empty deployment.
 func (r *run) startsEmpty(steps []step) bool {
-	exists := len(r.Skip) > 0 || slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed || t.HasData })
-	return !exists && !has(steps, restore)
+	exists := slices.ContainsFunc(r.listed, func(t *target) bool { return t.Installed && !t.Unformed || t.HasData })
+	findsNone := slices.ContainsFunc(r.listed, func(t *target) bool { return t.Unfinished == host.FormDeployment })
+	mayBeOnSkipped := len(r.Skip) > 0 && !findsNone
+	return !exists && !mayBeOnSkipped && !has(steps, restore)
 }

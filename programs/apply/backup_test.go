@@ -75,3 +75,13 @@ func TestABackupYieldsOnlyToAHostThatCanRunIt(t *testing.T) {
 	wantError(t, s.apply(Options{Yes: true, Skip: []string{"d"}}, ""), "--backup-host a")
 	must(t, s.apply(Options{Yes: true, Skip: []string{"d"}, Force: []string{"a"}}, ""))
 }
+
+func TestSkippingTheBackupsHostDoesNotHideAnEmptyStart(t *testing.T) {
+	s := newBackedUpSite(t)
+	s.hosts["a"].Report, s.hosts["b"].Report = host.Report{Unfinished: host.FormDeployment}, host.Report{Unfinished: host.FormDeployment}
+	o := Options{Yes: true, Skip: []string{"d"}}
+	wantError(t, s.apply(o, ""), "--lost-site")
+	s.wantDone("")
+	o.Ignore = []host.Check{host.CheckRepository}
+	must(t, s.apply(o, ""))
+}

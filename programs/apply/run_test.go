@@ -154,6 +154,7 @@ func TestNoEmptyDeploymentBeginsBesideABackup(t *testing.T) {
 		{name: "a forgotten --lost-site", refused: true},
 		{name: "forced", options: Options{Force: []string{"d"}}},
 		{name: "a replaced host", a: host.Report{Installed: true}},
+		{name: "a run that has installed only some hosts", a: host.Report{Installed: true, Unformed: true}, refused: true},
 		{name: "a skipped host", options: Options{Skip: []string{"a"}}},
 		{name: "purged hosts", a: host.Report{HasData: true}},
 		{name: "a lost site", a: host.Report{Restore: true}},

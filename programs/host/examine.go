@@ -18,6 +18,9 @@ type Report struct {
 	Installed bool `json:"installed"`
 	Masters   int  `json:"masters"` // those that a restart would fail over
 
+	// Unformed says that the host is installed, and its servers are empty and still wait for the deployment to form.
+	Unformed bool `json:"unformed,omitempty"`
+
 	// What a host that is not installed has from earlier times.
 	HasData   bool `json:"hasData,omitempty"`   // of this deployment, which outlive a purge
 	HasBackup bool `json:"hasBackup,omitempty"` // it is to run the backup, and the repository exists
@@ -41,6 +44,9 @@ type Report struct {
 	Warnings []string  `json:"warnings,omitempty"`
 	Refusals []Refusal `json:"refusals,omitempty"` // they count if the plan has a step on this host
 }
+
+// FormDeployment is the Report.Unfinished of a host that finds no deployment to join.
+const FormDeployment = "form the deployment"
 
 // examine is kvorum host examine. program is the binary that is about to be installed, or "".
 func (s *session) examine(source directory, program string) error {
@@ -109,7 +115,7 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 	case s.awaitsConversion(), !s.hasWitness() && len(s.withFormerWitness()) > 0:
 		r.Unfinished = "turn the witness into a data host"
 	case (!r.Installed || silent == nil) && !s.hasSites() && !s.isFounded():
-		r.Unfinished = "form the deployment"
+		r.Unfinished = FormDeployment
 	}
 	if silent != nil {
 		r.Obstacle = silent.Error()
@@ -117,6 +123,8 @@ func (s *session) reportMembers(r *Report, before *deployment) {
 
 	answers := s.survey(slices.Concat(s.all(dataServer), s.removed().all(dataServer), s.removed().all(sentinel)))
 	s.reportClocks(r, answers)
+	mayHaveData := func(a answer) bool { return a.host == s.Host && (a.err != nil || !isEmpty(a.Status)) }
+	r.Unformed = r.Installed && !s.hasSites() && !slices.ContainsFunc(answers, mayHaveData) && !s.isFounded()
 	for _, a := range answers {
 		switch {
 		case a.host == s.Host && a.IsMaster():

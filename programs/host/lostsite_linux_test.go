@@ -39,14 +39,14 @@ func (f *fleet) expectBackupOn(want ...*fakeHost) {
 	}
 }
 
-// expectReport checks what a host that is not installed has from earlier times.
+// expectReport checks what a host tells about earlier data.
 func (h *fakeHost) expectReport(want Report) {
 	h.t.Helper()
 	var out bytes.Buffer
 	var have Report
 	must(h.t, Virtual{Root: string(h.root), Exec: h.exec}.Run([]string{"examine", h.source}, &out))
 	must(h.t, json.Unmarshal(out.Bytes(), &have))
-	if have.HasBackup != want.HasBackup || have.HasData != want.HasData {
+	if have.HasBackup != want.HasBackup || have.HasData != want.HasData || have.Unformed != want.Unformed {
 		h.t.Fatalf("have %s, want %+v", &out, want)
 	}
 }
@@ -90,8 +90,11 @@ func TestLostSiteIsRestoredOnce(t *testing.T) {
 	mount()
 	c.expectReport(Report{HasBackup: true})
 	must(t, os.Remove(c.path("srv")))
+	must(t, a.install())
+	a.expectReport(Report{Unformed: true})
 
 	must(t, installAtOnce(hosts))
+	a.expectReport(Report{})
 	a.awaitStatus(1, "kvorum host restore")
 	a.refuses("run this command on "+c.Host, "restore")
 	c.refuses("no backup repository", "restore")
