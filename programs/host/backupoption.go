@@ -139,15 +139,17 @@ func backupFileFlaws(dir directory) (flaws []flaw) {
 }
 
 // backupFlaws returns the flaws of the operator's file. They were accepted if the backup's host has got the variables of that file.
+// Its copy may have further ones, and other values: the operator can edit that, too.
 func (p *project) backupFlaws(dir directory, before *deployment) []flaw {
 	if !p.Backup.isOn() {
 		return nil
 	}
 	rendered := backupVariables(directory{path: filepath.Join(dir.path, before.Backup.Host)})
-	access := accessVariables(rendered)
-	delete(access, "REPOSITORY")
-	wasAccepted := before.Backup.isOn() && rendered["REPOSITORY"] != "" && maps.Equal(access, accessVariables(p.backupVariables)) &&
-		strings.HasSuffix(rendered["OPTIONS"], p.backupVariables["OPTIONS"])
+	wasAccepted := before.Backup.isOn() && rendered["REPOSITORY"] != "" && strings.Contains(rendered["OPTIONS"], p.backupVariables["OPTIONS"])
+	for name := range p.backupVariables {
+		_, isRendered := rendered[name]
+		wasAccepted = wasAccepted && isRendered
+	}
 
 	flaws := backupFileFlaws(dir)
 	for i := range flaws {

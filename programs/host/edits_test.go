@@ -45,6 +45,7 @@ func TestWhatAnEarlierVersionHasAcceptedGetsAWarning(t *testing.T) {
 
 	editFile(t, filepath.Join(dir, historyFile), `"2gb"`, `"4096"`)
 	editFile(t, filepath.Join(dir, backupFile), "# Further", "Further")
+	editFile(t, filepath.Join(dir, "c", backupFile), "REPOSITORY=", "SSL_CERT_FILE=/etc/ca.crt\nREPOSITORY=")
 	for range 2 {
 		var out strings.Builder
 		must(t, InitVirtual([]string{"cluster", dir}, "/", &out))
