@@ -220,6 +220,8 @@ func warnOfBackupVariables(out io.Writer, dir directory) {
 			fmt.Fprintf(out, "Warning: %s has no effect, because a later line sets %s again.\n", where, a.Name)
 		case a.Name != "OPTIONS" && strings.Contains(a.Value, "\n"):
 			fmt.Fprintf(out, "Warning: %s: the value of %s takes in the next line. Is a quote missing?\n", where, a.Name)
+		case a.Name != "OPTIONS" && strings.Contains(a.Value, " #"):
+			fmt.Fprintf(out, "Warning: %s: the text after # belongs to the value of %s. A comment needs a line of its own.\n", where, a.Name)
 		case privatePattern.MatchString(a.Value):
 			fmt.Fprintf(out, "Warning: %s: the service sees no file in /home, /root, /tmp or /var/tmp. Put that of %s into /etc.\n", where, a.Name)
 		}

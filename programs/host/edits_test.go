@@ -110,12 +110,12 @@ func TestABackupThatDoesNotStopIsRestartedByTheNextInstallation(t *testing.T) {
 func TestMistypedVariablesOfTheBackupGetAWarning(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	runInit(t, dir, "cluster --hosts a,b,c --no-tls --backup s3://bucket/shop", "")
-	editFile(t, filepath.Join(dir, backupFile), "#AWS_REGION=", "OPTION=--keep 30d\nAWS_ENDPOINT=http://s3\nno_proxy=a\nAWS_PROFILE=p\nAWS_REGION=")
+	editFile(t, filepath.Join(dir, backupFile), "#AWS_REGION=", "OPTION=--keep 30d\nAWS_ENDPOINT=http://s3\nno_proxy=a\nAWS_PROFILE=p # ours\nAWS_REGION=")
 	var out strings.Builder
 	must(t, InitVirtual([]string{"cluster", dir}, "/", &out))
 	have := out.String()
 	if strings.Count(have, "should probably be") != 2 || !strings.Contains(have, "OPTION should probably be OPTIONS") ||
-		!strings.Contains(have, "AWS_ENDPOINT should probably be AWS_ENDPOINT_URL") {
+		!strings.Contains(have, "AWS_ENDPOINT should probably be AWS_ENDPOINT_URL") || !strings.Contains(have, "belongs to the value of AWS_PROFILE") {
 		t.Error(have)
 	}
 }
