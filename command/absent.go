@@ -20,13 +20,16 @@ var absentFeatures = []absentFeature{
 	{"filters in the format of valkey-bloom", []string{"bf.load"}},
 }
 
-// A BundledModule is a module that the official images of Redis or Valkey load.
+// A BundledModule is a module that the official images of Redis, Redis Stack or Valkey load.
 type BundledModule struct {
 	Files      []string // names of the library, without a directory
-	Commands   []string // prefixes of the names of its commands; nil if kvorum has the commands built in
+	Commands   []string // prefixes of the names of its commands; nil if kvorum lacks none of them
 	Categories []string // its ACL categories
 	Settings   []string // prefixes of the names of its directives
 }
+
+// CompatModule is the file of the module with which Redis Stack 7 skips the auxiliary data that RedisGraph has left in RDB files.
+const CompatModule = "rediscompat.so"
 
 // BundledModules must not be changed.
 var BundledModules = []BundledModule{
@@ -35,6 +38,9 @@ var BundledModules = []BundledModule{
 	{[]string{"libvalkey_bloom.so"}, nil, nil, []string{"bf."}},
 	{[]string{"redisearch.so", "libsearch.so"}, []string{"ft."}, []string{"search"}, []string{"search-", "search."}},
 	{[]string{"redistimeseries.so"}, []string{"ts."}, []string{"timeseries"}, []string{"ts-"}},
+	{[]string{"redisgears.so"}, []string{"tfcall", "tfunction", "redisgears_2.", "rg."}, nil, []string{"redisgears_2."}},
+	{[]string{"redisgraph.so"}, []string{"graph."}, nil, nil},
+	{[]string{CompatModule}, nil, nil, nil},
 	{[]string{"libvalkey_ldap.so"}, []string{"ldap."}, nil, nil}, // its directives stop the start: authentication depends on them
 }
 
@@ -59,7 +65,7 @@ func IsAbsent(name string) bool {
 	for _, m := range BundledModules {
 		for _, prefix := range m.Commands {
 			if rest, ok := strings.CutPrefix(name, prefix); ok {
-				return rest != "" && strings.Trim(rest, "abcdefghijklmnopqrstuvwxyz_|") == ""
+				return !strings.HasSuffix(name, ".") && strings.Trim(rest, "abcdefghijklmnopqrstuvwxyz_|") == ""
 			}
 		}
 	}

@@ -78,12 +78,15 @@ func (x *extraLines) check(log *logx.Logger) error {
 	for _, file := range x.modules {
 		m := bundledModule(file)
 		prefixes = append(prefixes, m.Settings...)
-		if m.Commands == nil {
+		switch {
+		case path.Base(file) == command.CompatModule:
+			log.Noticef("Module %s is not loaded: kvorum reads the files of older Redis Stack versions without it", file)
+		case m.Commands == nil:
 			log.Noticef("Module %s is not loaded: its commands are built in", file)
-			continue
+		default:
+			log.Warningf("Module %s is not loaded, because kvorum does not support modules: the commands %s* are missing, and their keys cannot be loaded",
+				file, strings.ToUpper(strings.Join(m.Commands, "*, ")))
 		}
-		log.Warningf("Module %s is not loaded, because kvorum does not support modules: the commands %s* are missing, and their keys cannot be loaded",
-			file, strings.ToUpper(strings.Join(m.Commands, "*, ")))
 	}
 	for _, name := range x.settings {
 		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {

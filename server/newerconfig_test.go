@@ -37,3 +37,25 @@ func TestFileOfRedis88(t *testing.T) {
 		}
 	}
 }
+
+// The modules that Redis Stack 6.2 to 7.4 loads for everybody do not stop the start.
+func TestFileOfRedisStack(t *testing.T) {
+	dir := shortDir(t)
+	conf := "redisgears_2.lock-redis-timeout 100\nuser app on nopass ~* +@all -tfcall -tfcallasync -tfunction|load -graph.query\n"
+	for _, module := range []string{
+		"rediscompat.so", "redisearch.so", "redisgraph.so", "redistimeseries.so", "rejson.so", "redisbloom.so",
+		"redisgears.so v8-plugin-path /opt/redis-stack/lib/libredisgears_v8_plugin.so",
+	} {
+		conf += "loadmodule /opt/redis-stack/lib/" + module + "\n"
+	}
+	writeFiles(t, dir, map[string]string{"a.conf": conf})
+	p := startProcess(t, dir, "a.conf", "--port", "0", "--unixsocket", dir+"/s")
+	for _, want := range []string{
+		"Ready to accept connections", "rediscompat.so is not loaded: kvorum reads the files",
+		"redisgears.so is not loaded, because kvorum does not support modules: the commands TFCALL",
+		"redisgraph.so is not loaded, because kvorum does not support modules: the commands GRAPH",
+	} {
+		awaitLog(t, p.stdout.Text, want)
+	}
+	dial(t, dir).Want("+OK", "JSON.SET", "k", "$", "{}")
+}
