@@ -254,7 +254,7 @@ NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
 	TestZonesWithValkey TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
 NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb $(SHARE)
-ROLE_TESTS   := TestEachTypeIsReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
+ROLE_TESTS   := TestEachTypeIsReplicated TestAmbiguousListpacksAreReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'

@@ -81,11 +81,11 @@ func (p *Payloads) DumpSketch(rec mem.Handle) []byte {
 	return payload
 }
 
-// Portable returns what replicas and the AOF get in place of the payload from which rec was built, nil if they can load the payload
-// itself. The result has no TTLs of hash fields. It takes steps.
+// Portable returns what replicas and the AOF get in place of the payload from which Build has just made rec, nil if they can load the
+// payload itself. The result has no TTLs of hash fields. It takes steps.
 func (p *Payloads) Portable(payload []byte, rec mem.Handle) []byte {
 	form := p.c.DumpForm
-	return p.finisher.Portable(payload, rec, p.form(form.FedVersion()), rdb.Options{Compress: form.Compress}, p.c.Pause())
+	return p.finisher.Portable(payload, p.builder.Ambiguous(), rec, p.form(form.FedVersion()), rdb.Options{Compress: form.Compress}, p.c.Pause())
 }
 
 const (

@@ -65,6 +65,9 @@ type Builder struct {
 	json    jsonScratch
 }
 
+// Ambiguous reports whether the input of the last value had a listpack that only older or only newer servers read (listpack.Ambiguous).
+func (b *Builder) Ambiguous() bool { return b.pack.ambiguous }
+
 // mend adds a sentence to Mended, which has a limited length.
 func (b *Builder) mend(format string, args ...any) {
 	const mendedMax = 200
@@ -143,7 +146,7 @@ var errCannotSeek = newProblem(ErrCorrupt, "the value cannot be read again to fi
 // record makes the record of the value of type t that is next in the input. whole says that nothing
 // may follow the value.
 func (b *Builder) record(in *input, to target, t byte, whole bool) (rec mem.Handle, err error) {
-	b.Mended = ""
+	b.Mended, b.pack.ambiguous = "", false
 	if in.err == nil {
 		rec = formats[t].build(b, in, to, t)
 	}

@@ -58,7 +58,7 @@ func (r *streamReader) nodes() {
 			return
 		}
 		base := idAt(name)
-		lp := r.element()
+		lp := r.b.pack.widen(r.element())
 		if r.err != nil {
 			return
 		}

@@ -1,13 +1,14 @@
 package rdb
 
 import (
+	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 )
 
 // StageCompressed is StageKey for a compressed record, except that it leaves out the bytes of the plain value, which belong before the
 // last trailer bytes. So a snapshot can decompress them later, without a lock. ok is false, and nothing is appended, if the version
-// has no type that takes the value as it is.
+// may have no type that takes the value as it is.
 func (f *Form) StageCompressed(dst []byte, rec mem.Handle) (out []byte, trailer int, ok bool) {
 	v := object.CompressedOf(rec)
 	var t byte
@@ -22,6 +23,8 @@ func (f *Form) StageCompressed(dst []byte, rec mem.Handle) (out []byte, trailer 
 		return out, len(out) - len(dst), true
 	case v.Encoding == object.EncIntset:
 		t, since = typeIntset, VersionMin
+	case v.Size >= listpack.AmbiguousSizeMin: // only its entries tell whether the listpack can be written
+		return dst, 0, false
 	case of == object.Set:
 		t, since = typeSetListpack, versionSetListpack
 	case of == object.Hash:

@@ -5,17 +5,19 @@ import (
 
 	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
+	"kvorum/data/object"
 	"kvorum/data/object/list"
+	"kvorum/internal/invariants"
 )
 
 // listCodec is the codec of lists.
 type listCodec struct{}
 
-func (listCodec) typeOf(f Form, _ mem.Handle) byte {
-	if f.Version >= versionListpacks {
-		return typeQuicklist2
+func (listCodec) typeOf(f Form, rec mem.Handle) byte {
+	if f.Version < versionListpacks || object.Load(rec).Encoding() == object.EncListpack && ambiguous(rec) {
+		return typeList
 	}
-	return typeList
+	return typeQuicklist2
 }
 
 // digest mixes the elements into the digest, in order.
@@ -30,11 +32,12 @@ func (listCodec) digest(d *Digest, rec mem.Handle) {
 	}
 }
 
-func (listCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
+func (c listCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	var l list.List
 	var buf []byte
 	l.Open(rec, list.Limits{}, &buf)
-	if f.Version < versionListpacks {
+	if c.typeOf(f, rec) == typeList {
+		f.Version = VersionMin // in which nodes are staged as their elements
 		dst = appendLenFrame(dst, l.Len())
 	} else {
 		dst = appendLenFrame(dst, l.NodeCount())
@@ -46,8 +49,8 @@ func (listCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 // StageListNode appends the frames of a list node, given as its listpack lp.
 func (f *Form) StageListNode(dst, lp []byte) []byte {
 	if f.Version >= versionListpacks {
-		dst = append(dst, 1, 0, 0, 0, nodePacked)
-		return appendString(dst, lp)
+		container, content := listNodeContent(lp)
+		return appendString(append(dst, 1, 0, 0, 0, container), content)
 	}
 	var digits [24]byte
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
@@ -58,10 +61,26 @@ func (f *Form) StageListNode(dst, lp []byte) []byte {
 	return dst
 }
 
+// listNodeContent returns the kind and the bytes, borrowed, that a file has for a list node. A node with an ambiguous entry has no
+// other entries (I2 of package list), so it can be a plain node, which all servers read alike.
+func listNodeContent(lp []byte) (container byte, content []byte) {
+	if !listpack.Ambiguous(lp) {
+		return nodePacked, lp
+	}
+	v, next := listpack.At(lp, listpack.HeaderSize)
+	if next != listpack.End(lp) {
+		invariants.Fail("rdb: a list node of %d bytes has %d entries", len(lp), listpack.Count(lp))
+	}
+	return nodePlain, v.Str
+}
+
 // stageListBlock is StageListNode for a block, which may be compressed.
 func (f *Form) stageListBlock(dst, block []byte) []byte {
+	if !list.Compressed(block) {
+		return f.StageListNode(dst, listpack.Open(block))
+	}
 	size := list.NodeSize(block)
-	if f.Version < versionListpacks {
+	if f.Version < versionListpacks || size >= listpack.AmbiguousSizeMin {
 		lp := make([]byte, size)
 		list.ReadNode(lp, block)
 		return f.StageListNode(dst, lp)
@@ -161,9 +180,15 @@ func (b *Builder) buildQuicklist(in *input, to target, t byte) mem.Handle {
 	return rec
 }
 
-var listCommands = rewriter{"RPUSH", (*Commander).beginElements, 2, (*Commander).listNode}
+var (
+	listCommands      = rewriter{"RPUSH", (*Commander).beginElements, 2, (*Commander).listNode}
+	plainListCommands = rewriter{"RPUSH", (*Commander).beginElements, 1, (*Commander).member}
+)
 
 func (c *Commander) listNode() {
-	c.in.bytes() // says only that the node is packed
-	c.packed(c.in.bytes())
+	if container := c.in.bytes(); container[0] == nodePlain {
+		c.member()
+	} else {
+		c.packed(c.in.bytes())
+	}
 }

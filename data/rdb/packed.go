@@ -21,6 +21,19 @@ type packed struct {
 	n       int  // number of its entries
 	longest int  // bytes of the longest entry as a string
 	wrong   bool // the listpack in the input had a wrong count of entries in its header
+
+	ambiguous bool // widen has met an ambiguous entry; reset does not clear this
+}
+
+// widen returns a listpack from the input, which is still to be validated, with its ambiguous entries in the form that values have
+// in memory. It returns nil if the listpack becomes too large.
+func (p *packed) widen(lp []byte) []byte {
+	lp, found := listpack.Widen(nil, lp)
+	p.ambiguous = p.ambiguous || found
+	if len(lp) > packedMax {
+		return nil
+	}
+	return lp
 }
 
 func (p *packed) reset() {
@@ -46,6 +59,7 @@ func (p *packed) done() []byte {
 // reports whether lp is a valid listpack.
 func (p *packed) fromListpack(lp []byte) bool {
 	p.reset()
+	lp = p.widen(lp)
 	n, longest, shortest, ok := listpack.Inspect(lp)
 	if !ok {
 		return false

@@ -14,12 +14,14 @@ import (
 //	old enough                           stays as it is
 //	newer, but the value's type is old   copied, with another version and checksum
 //	all others                           written anew from the record
+//
+// A payload with an ambiguous listpack is written anew whatever its version is: some readers would crash on it.
 
 // Portable returns a payload for the record rec, which was built from payload, that all readers of f.Version can load; nil if payload
 // is one. f.Version is at most VersionMax. The result has no TTLs of hash fields, and a stream gets VersionStreams if f.ofStream says so.
-// pause is that of DumpParts.
-func (fin *Finisher) Portable(payload []byte, rec mem.Handle, f Form, o Options, pause func()) (out []byte) {
-	if payload[0] <= newestType(f.Version) && emptiedNodes(rec) == 0 {
+// ambiguous is what Builder.Ambiguous said of payload, and pause is that of DumpParts.
+func (fin *Finisher) Portable(payload []byte, ambiguous bool, rec mem.Handle, f Form, o Options, pause func()) (out []byte) {
+	if payload[0] <= newestType(f.Version) && emptiedNodes(rec) == 0 && !ambiguous {
 		return Restamp(payload, f.Version, pause)
 	}
 	f.noFieldTTLs = true

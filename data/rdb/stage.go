@@ -3,6 +3,7 @@ package rdb
 import (
 	"encoding/binary"
 
+	"kvorum/data/ds/listpack"
 	"kvorum/data/mem"
 	"kvorum/data/object"
 	"kvorum/internal/invariants"
@@ -108,8 +109,14 @@ func (f *Form) typeOf(rec mem.Handle) byte {
 
 // asListpack reports whether a value is a listpack that can be written as it is, which is so from a version on.
 func (f *Form) asListpack(rec mem.Handle, version int) bool {
-	return object.Load(rec).Encoding() == object.EncListpack && f.Version >= version
+	return object.Load(rec).Encoding() == object.EncListpack && f.Version >= version && !ambiguous(rec)
 }
+
+// ambiguous reports whether a value that is one listpack has an entry that older and newer servers read differently. The version of a
+// file does not tell who will read it, so such a value is written element by element.
+//
+// COMPAT: ambiguous-entries: streams have no such form, and are written as Redis 7 does it.
+func ambiguous(rec mem.Handle) bool { return listpack.Ambiguous(object.PackedBytes(rec)) }
 
 // Versions that brought new types of values.
 const (

@@ -28,23 +28,26 @@ func (f *Form) StageNode(dst []byte, t object.Type, node mem.Handle, from int) (
 	} else if !long || f.Version < versionListpacks || list.Compressed(block) {
 		return f.stageListBlock(dst, block), 0
 	}
-	lp := listpack.Open(block[at:])
+	content, container := listpack.Open(block[at:]), byte(nodePacked)
+	if t == object.List {
+		container, content = listNodeContent(content)
+	}
 	if from == 0 {
 		if t == object.Stream {
-			if stream.Emptied(lp) {
+			if stream.Emptied(content) {
 				return dst, 0
 			}
 			dst = append(binary.LittleEndian.AppendUint32(dst, frameString|idSize), block[:at]...)
 		} else {
-			dst = append(dst, 1, 0, 0, 0, nodePacked)
+			dst = append(dst, 1, 0, 0, 0, container)
 		}
 		if !long {
-			return appendString(dst, lp), 0
+			return appendString(dst, content), 0
 		}
-		dst = appendLongFrame(dst, len(lp))
+		dst = appendLongFrame(dst, len(content))
 	}
-	to := min(from+nodePage, len(lp))
-	if dst = append(dst, lp[from:to]...); to == len(lp) {
+	to := min(from+nodePage, len(content))
+	if dst = append(dst, content[from:to]...); to == len(content) {
 		return dst, 0
 	}
 	return dst, to

@@ -72,6 +72,7 @@ func (s *Scanner) named(t byte) {
 
 // packedNumber returns the integer with which a listpack begins, or a number that no template has.
 func packedNumber(lp []byte) uint64 {
+	lp, _ = listpack.Widen(nil, lp)
 	if n, ok := listpack.Entries(lp); ok && n > 0 {
 		if v, _ := listpack.At(lp, listpack.HeaderSize); v.Str == nil {
 			return uint64(v.Int)
@@ -94,7 +95,7 @@ func (b *Builder) buildNamed(in *input, to target, t byte) mem.Handle {
 	var values []byte
 	at := listpack.HeaderSize
 	if t == typeNamedPack {
-		values = in.element()
+		values = b.pack.widen(in.element())
 		if in.err != nil {
 			return 0
 		}

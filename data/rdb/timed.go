@@ -34,7 +34,7 @@ func (f *Form) typeOfTimed(rec mem.Handle) byte {
 		return typeHashDueLast
 	case f.dueLast():
 		return typeHash
-	case packed && (due || f.Version >= VersionTimed):
+	case packed && (due || f.Version >= VersionTimed) && !ambiguous(rec):
 		return typeHashPackDue
 	case due:
 		return typeHashDue

@@ -58,7 +58,7 @@ type format struct {
 var formats = [256]format{
 	typeString: {"string", (*input).skipSingle, (*Builder).buildString, &stringCommands},
 
-	typeList:        {"list-linked", (*input).skipElements, (*Builder).buildList, nil},
+	typeList:        {"list-linked", (*input).skipElements, (*Builder).buildList, &plainListCommands},
 	typeListZiplist: {"list-ziplist", (*input).skipSingle, (*Builder).buildListZiplist, nil},
 	typeQuicklist:   {"quicklist", (*input).skipElements, (*Builder).buildQuicklist, nil},
 	typeQuicklist2:  {"quicklist-v2", (*input).skipElements, (*Builder).buildQuicklist, &listCommands},

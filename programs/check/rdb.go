@@ -129,6 +129,7 @@ type rdbCheck struct {
 	keys, expires, expired int64
 	damaged                int64 // keys that cannot be read, while the next key can be found
 	lacking                int64 // keys of types that kvorum does not have
+	ambiguous              int64 // streams that newer servers cannot read in the form that kvorum writes
 	copies                 int64 // keys that another node served, of slots that were being migrated
 	bytes                  int64 // see Contents
 	indexes                bool  // the file has search indexes
@@ -196,6 +197,14 @@ func (c *rdbCheck) lack(it *rdb.Item, err error) {
 	c.lacking++
 	if c.err == nil {
 		c.say("Key %s of database %d cannot be loaded: %s", quote.Printable(string(it.Key)), it.DB, rdb.Reason(err))
+	}
+}
+
+// warnOfStream names a stream with an ambiguous listpack entry. Other types are written in a form that all servers read.
+func (c *rdbCheck) warnOfStream(it *rdb.Item) {
+	c.ambiguous++
+	if c.err == nil {
+		c.say("Stream %s of database %d has a field or value of 16378, 2097146 or 268435450 bytes", quote.Printable(string(it.Key)), it.DB)
 	}
 }
 
@@ -282,6 +291,9 @@ func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		return c.scan.PassLarge(it)
 	}
 	if err == nil {
+		if b.Ambiguous() && object.Load(rec).Type() == object.Stream {
+			c.warnOfStream(it)
+		}
 		object.Free(rec)
 	}
 	return err
@@ -302,6 +314,9 @@ func (c *rdbCheck) end() {
 	}
 	if c.lacking > 0 {
 		fmt.Fprintf(c.out, "[info] %d keys of types that kvorum does not have\n", c.lacking)
+	}
+	if c.ambiguous > 0 {
+		fmt.Fprintf(c.out, "[info] %d streams that Redis 8.8 and Valkey 9.1 cannot read once kvorum has written them\n", c.ambiguous)
 	}
 }
 

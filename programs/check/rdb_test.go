@@ -124,3 +124,29 @@ func TestDamagedKeys(t *testing.T) {
 		}
 	}
 }
+
+// Only streams cannot be written for all servers, whichever form of an ambiguous listpack entry the file has.
+func TestStreamsThatNewerServersCannotReadAreNamed(t *testing.T) {
+	pack := func(before string, n int, after string) string {
+		lp := before + string(binary.LittleEndian.AppendUint32([]byte{0xf0}, uint32(n))) + strings.Repeat("x", n) + after + "\xff"
+		size := uint32(len(lp) + 6)
+		return string(binary.LittleEndian.AppendUint32(binary.BigEndian.AppendUint32([]byte{0x80}, size), size)) + "\xff\xff" + lp
+	}
+	stream := func(key string, n int, back string) string {
+		const head = "\x01\x01\x00\x01\x01\x01\x81f\x02\x00\x01" + "\x02\x01\x00\x01\x00\x01" // the node's field f, and the entry's ID
+		return "\x0f\x03" + key + "\x01\x10" + strings.Repeat("\x00", 15) + "\x01" + pack(head, n, back+"\x04\x01") + "\x01\x00\x01\x00"
+	}
+	b := rdb.AppendDB(rdb.AppendHead(nil, rdb.VersionMax), 3, 4, 0)
+	b = append(b, stream("old", 16378, "\x00\xff\xff")+stream("any", 16377, "\x7f\xfe")+stream("new", 16378, "\x7f\xff")...)
+	b = append(b, "\x14\x03set"+pack("", 16378, "\x7f\xff")...)
+	name := filepath.Join(t.TempDir(), "dump.rdb")
+	if err := os.WriteFile(name, rdb.AppendSum(rdb.AppendEnd(b), 0), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	status, out, _ := run(name)
+	for _, want := range []string{"] Stream old of database 3 has", "] Stream new of database 3 has", "[info] 2 streams that Redis 8.8 and Valkey 9.1 cannot read"} {
+		if status != 0 || !strings.Contains(out, want) {
+			t.Errorf("status %d, and no %q in\n%s", status, want, out)
+		}
+	}
+}

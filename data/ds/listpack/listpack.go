@@ -18,7 +18,7 @@
 // stored as an integer, in the shortest encoding, so equal values have equal encodings.
 //
 // Functions other than [Validate] trust their input: bytes from a file or a client must
-// go through Validate first. Nobody may read a listpack while it is changed. The package
+// go through [Widen] and Validate first. Nobody may read a listpack while it is changed. The package
 // allocates nothing, except while an [Index] grows.
 package listpack
 
@@ -275,7 +275,7 @@ func bodySize(b []byte) int {
 }
 
 // The lengths from which on the length at the end of an entry takes 2, 3, 4 and 5 bytes.
-// From 2 bytes on, Redis does not use the largest length that would fit.
+// From 2 bytes on, Redis 7 does not use the largest length that would fit: see border.go.
 const (
 	backFrom2 = 1 << 7
 	backFrom3 = 1<<14 - 1
