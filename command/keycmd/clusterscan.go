@@ -78,10 +78,8 @@ func clusterscan(c *command.Ctx) {
 	if !s.parse(c) {
 		return
 	}
-	only := noSlot // the slot of all keys that match
-	if s.pattern != nil {
-		only = slotOfPattern(s.pattern)
-	}
+	only := onlySlot(c.KS, s.pattern)
+	s.only = only
 	apart := r.chosen != noSlot && only != noSlot && r.chosen != only // no key is in both slots
 	if string(c.Args[1]) == "0" {
 		r.replyStart(c, max(r.chosen, only, 0), apart)
@@ -158,17 +156,4 @@ func (r *slotRange) appendCursor(dst []byte, next uint64) []byte {
 		return appendStart(dst, r.last+1)
 	}
 	return append(dst, '0')
-}
-
-// slotOfPattern returns the slot of all keys that match a pattern, or noSlot if they may have several.
-func slotOfPattern(pattern []byte) int {
-	tag := slot.Tag(pattern)
-	end := len(pattern)
-	if len(tag) < len(pattern) {
-		end = bytes.IndexByte(pattern, '{') + 1 + len(tag)
-	}
-	if bytes.ContainsAny(pattern[:end], "*?[\\") {
-		return noSlot
-	}
-	return slot.Of(pattern)
 }

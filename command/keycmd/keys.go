@@ -1,7 +1,10 @@
 package keycmd
 
 import (
+	"bytes"
+
 	"kvorum/base/glob"
+	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
@@ -24,13 +27,14 @@ type lister struct {
 	db      *keyspace.DB
 	now     int64
 	pattern []byte // nil: all
+	only    int    // the only slot that is walked, or noSlot
 	w       *resp.Writer
 	found   int
 }
 
 func keys(c *command.Ctx) {
 	l := lister{ks: c.KS, db: c.DB, now: c.KeysNow(), pattern: patternOf(c.Args[1])}
-	if c.DB.Len() < longWalk {
+	if l.only = onlySlot(c.KS, l.pattern); keysToWalk(c, l.only) < longWalk {
 		l.w = c.W
 		l.list(command.NoPass{})
 		return
@@ -50,10 +54,25 @@ func keys(c *command.Ctx) {
 // COMPAT: keys-moment: a large database may change while KEYS walks over it.
 func (l *lister) list(pass command.Pass) {
 	count := l.w.DeferLen()
-	for shard := 0; shard < keyspace.ShardCount && l.w.AskWanted(); shard++ {
-		scanShard(l.ks, l.db, shard, pass, l.visit)
+	if l.only != noSlot {
+		l.scanSlot(pass)
+	} else {
+		for shard := 0; shard < keyspace.ShardCount && l.w.AskWanted(); shard++ {
+			scanShard(l.ks, l.db, shard, pass, l.visit)
+		}
 	}
 	l.w.SetDeferredArray(count, l.found)
+}
+
+// scanSlot is scanShard for the records of the only slot.
+func (l *lister) scanSlot(pass command.Pass) {
+	for at, more := uint64(0), true; more; more = at != 0 {
+		pass.Enter()
+		l.ks.Lock(l.only % keyspace.ShardCount)
+		at = l.db.ScanSlotPart(l.only, at, l.visit)
+		l.ks.Unlock(l.only % keyspace.ShardCount)
+		pass.Leave()
+	}
 }
 
 // scanShard visits all records of a shard, in parts; other clients are served between two parts.
@@ -97,4 +116,32 @@ func kept(pattern []byte) []byte {
 		return nil
 	}
 	return append([]byte{}, pattern...)
+}
+
+// onlySlot returns the slot of all keys that match a pattern. It returns noSlot if they may have several, for the pattern nil, and
+// outside of a cluster, where keys are not stored by slots.
+func onlySlot(ks *keyspace.Keyspace, pattern []byte) int {
+	if pattern == nil || !ks.BySlot() {
+		return noSlot
+	}
+	tag := slot.Tag(pattern)
+	end := len(pattern)
+	if len(tag) < len(pattern) {
+		end = bytes.IndexByte(pattern, '{') + 1 + len(tag)
+	}
+	if bytes.ContainsAny(pattern[:end], "*?[\\") {
+		return noSlot
+	}
+	return slot.Of(pattern)
+}
+
+// keysToWalk returns the number of keys that the selected database has in a slot, or in all for noSlot.
+func keysToWalk(c *command.Ctx, only int) int64 {
+	if only == noSlot {
+		return c.DB.Len()
+	}
+	c.KS.Lock(only % keyspace.ShardCount)
+	keys := c.DB.SlotLen(only)
+	c.KS.Unlock(only % keyspace.ShardCount)
+	return int64(keys)
 }

@@ -4,6 +4,7 @@ import (
 	"kvorum/base/ascii"
 	"kvorum/base/glob"
 	"kvorum/base/num"
+	"kvorum/base/slot"
 	"kvorum/command"
 	"kvorum/data/keyspace"
 	"kvorum/data/object"
@@ -39,7 +40,8 @@ type scanner struct {
 	db      *keyspace.DB
 	now     int64
 	cursor  uint64
-	slots   *slotRange // slots whose keys are wanted; nil: all keys
+	slots   *slotRange // slots whose keys CLUSTERSCAN wants; nil for SCAN
+	only    int        // the only slot that is walked, or noSlot
 	count   int64
 	pattern []byte // nil: all
 	byType  bool
@@ -59,14 +61,18 @@ func scan(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	if s.parse(c) {
-		s.run(c)
+	if !s.parse(c) {
+		return
 	}
+	if s.only = onlySlot(c.KS, s.pattern); s.only != noSlot && int(s.cursor%slot.Count) < s.only {
+		s.cursor = uint64(s.only)
+	}
+	s.run(c)
 }
 
 // run walks and replies, on the loop or off it.
 func (s *scanner) run(c *command.Ctx) {
-	if min(s.count, c.DB.Len()) >= longWalk {
+	if s.count >= longWalk && keysToWalk(c, s.only) >= longWalk {
 		s.runOff(c)
 		return
 	}
@@ -126,9 +132,12 @@ func (s *scanner) walk(pass command.Pass, c *command.Ctx) {
 	effort := min(s.count, scanEffortMax) * scanEffort
 	for more := true; more && effort > 0 && s.visited < s.count && !s.keys.Unwanted(); effort-- {
 		pass.Enter()
-		if s.slots != nil {
+		switch {
+		case s.slots != nil:
 			s.cursor = s.db.ScanSlots(s.cursor, s.slots.last+1, s.visit)
-		} else {
+		case s.only != noSlot:
+			s.cursor = s.db.ScanSlots(s.cursor, s.only+1, s.visit)
+		default:
 			s.cursor, _ = s.db.Scan(s.cursor, false, s.visit)
 		}
 		pass.Leave()

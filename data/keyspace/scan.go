@@ -109,17 +109,20 @@ const partShift = 40
 // left out. fn must not write to the database.
 func (db *DB) ScanPart(shard int, at uint64, fn func(Entry)) (next uint64) {
 	i := shard + int(at>>partShift)*ShardCount
-	if at &= 1<<partShift - 1; db.ks.hidesTable(i) {
-		at = 0
-	} else {
-		at = db.ks.scanPart(&db.tables[i], at, fn)
-	}
-	if at == 0 {
+	if at = db.ScanSlotPart(i, at&(1<<partShift-1), fn); at == 0 {
 		if i += ShardCount; i >= len(db.tables) {
 			return 0
 		}
 	}
 	return uint64(i/ShardCount)<<partShift | at
+}
+
+// ScanSlotPart is ScanPart for one table, which in a keyspace by slots has the records of the slot with its number.
+func (db *DB) ScanSlotPart(slot int, at uint64, fn func(Entry)) (next uint64) {
+	if db.ks.hidesTable(slot) {
+		return 0
+	}
+	return db.ks.scanPart(&db.tables[slot], at, fn)
 }
 
 func (ks *Keyspace) scanPart(t *table.Table, at uint64, fn func(Entry)) (next uint64) {
