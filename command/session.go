@@ -51,6 +51,7 @@ const (
 	Throttled     // repl-lag-target: writes have to wait; the frontend decides this before each batch
 	Paced         // the next request is Postponed because of Throttled
 	FsyncAsked    // with AckAsked: a client of the master waits for this replica's fsync
+	RemovesCopies // no client: the session deletes keys that another node of the cluster has
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.

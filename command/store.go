@@ -18,9 +18,14 @@ func (c *Ctx) IsType(e keyspace.Entry, t object.Type) bool {
 
 // Remove deletes a key whose value has become empty, and publishes the event. The caller counts the
 // change in Dirty.
+//
+// The removal of a copy is no event: the key lives on, and the node that serves its slot says what becomes of it. Replicas know a copy
+// by its hidden slot.
 func (c *Ctx) Remove(k keyspace.Key, e keyspace.Entry) {
 	c.DB.Delete(k, e)
-	c.Notify(NotifyGeneric, "del", k.Bytes)
+	if c.NotifyMask&NotifyGeneric != 0 && c.Sess.Flags&RemovesCopies == 0 && !c.KS.Hides(k.Hash) {
+		c.Notify(NotifyGeneric, "del", k.Bytes)
+	}
 }
 
 // Free frees a record that belongs to no key, such as a part that was cut off a value; a large one

@@ -180,6 +180,7 @@ func (cl *cleaner) execute(db int, args ...[]byte) (reply []byte) {
 func (cl *cleaner) turnTo(db int) {
 	if cl.work == nil {
 		cl.work, cl.named = cl.m.Engine.NewWorker(), cl.m.Engine.NewInternal()
+		cl.named.Flags |= command.RemovesCopies
 	}
 	cl.named.DB = cl.m.Engine.KS.DB(db)
 }
