@@ -59,6 +59,7 @@ type session struct {
 	quota     *quota          // nil if the client's user has no limits
 	throttle  *throttle       // nil until a request of the client counts for a rate of the pool
 	spool     *spool          // not nil while replies wait in a file
+	scans     []scanMark      // of the client's unfinished scans, the newest last
 
 	publisher publisher
 

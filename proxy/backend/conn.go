@@ -41,11 +41,12 @@ type Conn struct {
 	turnedAway  bool        // the reply to a request was the error of a server at maxclients
 	timedOut    bool        // the connection is being closed because a reply is late
 	blocks      bool        // see SetBlocks
+	noRunID     bool        // see HidesRunID
 	Lost        bool        // the connection has ended by a fault
 	WaitsForAll bool        // the server is known to be kvorum, whose WAIT covers the writes of all connections
 	steps       []step      // steps of the handshake whose replies are still to come
 	ClientID    []byte      // number of a private connection among the clients of the server; nil if the server does not tell it
-	RunID       string      // run_id of an old server of a pool that moves; "" if the server does not tell it
+	RunID       string      // run_id of the server, which SCAN and a pool that moves ask for; "" unless the server has told it
 	waiting     []byte      // requests that are sent when the connection is ready, or its stall ends
 	sentUpTo    int64       // during a stall: the value of Replies at which all that was sent is answered
 	coalesced   []byte      // requests that wait for those of the next rounds

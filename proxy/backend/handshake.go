@@ -165,3 +165,21 @@ func (k *Conn) readRunID(reply []byte) (problem string) {
 	k.RunID = RunIDIn(reply)
 	return ""
 }
+
+// NoteRunID reads the reply to a RunIDRequest that was sent after the handshake.
+func (k *Conn) NoteRunID(reply []byte) {
+	k.RunID = RunIDIn(reply)
+	if g := k.Backend.Group; bytes.HasPrefix(reply, []byte("-NOPERM ")) {
+		g.noteIdentityDenied(k.runIDAsker(), g.Loop.Now())
+	}
+	k.noRunID = k.RunID == "" && !isLoading(reply) && !bytes.HasPrefix(reply, []byte("-BUSY "))
+}
+
+// HidesRunID reports whether asking for the run_id is in vain: INFO is forbidden or renamed, or lacks the field.
+func (k *Conn) HidesRunID() bool {
+	g := k.Backend.Group
+	return k.RunID == "" && (k.noRunID || g.Loop.Now() < g.identityDenied[k.runIDAsker()])
+}
+
+// runIDAsker returns the connection's key in Group.identityDenied. A user without INFO may still have CLUSTER MYID.
+func (k *Conn) runIDAsker() string { return k.Credentials().Name() + " run_id" }
