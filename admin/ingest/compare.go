@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"kvorum/admin/compare"
 )
 
 // difference is a key that is not the same in the source and in the cluster.
@@ -214,7 +216,7 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 				if !theirs.expires() && !ours.expires() { // else only one of the servers has noticed that the key is due
 					what = map[bool]string{true: "only the cluster has it", false: "only the source has it"}[theirs.value == nil]
 				}
-			case !theirs.sameDue(ours):
+			case !theirs.expiry().Same(ours.expiry(), 0):
 				what = fmt.Sprintf("it expires at %s in the source, at %s in the cluster", dueText(theirs.due), dueText(ours.due))
 			case !e.src.comparer.Same(theirs.value, ours.value):
 				unsure = append(unsure, pair{k, theirs.db, to})
@@ -264,7 +266,8 @@ func (p *part) compareContents(src *reader, pairs []pair) (differ []difference, 
 			return nil, err
 		}
 		for i := range keys {
-			if theirs[i] != ours[i] {
+			// The TTLs have been compared. The dump is all that can be compared of an unknown type.
+			if verdict := compare.Judge(&theirs[i], &ours[i], 0); verdict != compare.Equal && verdict != compare.TTLs || theirs[i].Opaque {
 				differ = append(differ, difference{name{p.Layout.into(g.db), keys[i]}, "the values differ"})
 			}
 		}

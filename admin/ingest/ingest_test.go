@@ -234,16 +234,3 @@ func TestServerWithoutFLUSHDBKeepsItsKeys(t *testing.T) {
 		}
 	}
 }
-
-func TestConsumerWithoutEntriesMakesNoDifference(t *testing.T) {
-	text := func(consumers, pending int64) string {
-		word := func(s string) resp.Value { return resp.Value{Type: '$', Str: []byte(s)} }
-		group := resp.Value{Type: '*', Elems: []resp.Value{word("consumers"), {Type: ':', Int: consumers}, word("pending"), {Type: ':', Int: pending}}}
-		groups := resp.Value{Type: '*', Elems: []resp.Value{group}}
-		dropEstimates(&groups)
-		return groups.Text()
-	}
-	if text(1, 5) != text(2, 5) || text(1, 5) == text(1, 6) {
-		t.Error(text(1, 5), text(2, 5), text(1, 6))
-	}
-}

@@ -1,28 +1,25 @@
 package ingest
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"maps"
-	"math/big"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"kvorum/admin/compare"
 	"kvorum/admin/hidden"
 	"kvorum/admin/wire"
 	"kvorum/base/nodeinfo"
 	"kvorum/base/num"
 	"kvorum/base/slot"
 	"kvorum/client"
-	"kvorum/data/ds/jsondoc"
 	"kvorum/data/rdb"
 	"kvorum/resp"
 )
@@ -59,6 +56,7 @@ type reader struct {
 	requests []byte // memory of the newest requests
 	piece    []byte // memory for replies, of which the first bytes are used
 	comparer rdb.Comparer
+	values   *compare.Reader // nil until contents needs it
 }
 
 func (s *Server) dial() (*reader, error) {
@@ -152,13 +150,7 @@ func (d *dumped) expires() bool {
 	return d.value != nil && d.due >= 0 && d.due <= time.Now().Add(dueSlack).UnixMilli()
 }
 
-func (d *dumped) sameDue(other *dumped) bool {
-	if d.exact && other.exact || d.due < 0 || other.due < 0 {
-		return d.due == other.due
-	}
-	off := d.due - other.due
-	return max(off, -off) <= dueSlack.Milliseconds()
-}
+func (d *dumped) expiry() compare.Expiry { return compare.Expiry{AtMs: max(d.due, 0), Exact: d.exact} }
 
 // portions divides keys into portions that can be dumped at once: at most most keys, and fewer if values are large.
 func (r *reader) portions(keys []string, most int) iter.Seq[[]string] {
@@ -366,128 +358,14 @@ func (r *reader) scanAll(take func(db int, keys []string) error) error {
 	return nil
 }
 
-// contents returns the values of keys of the selected database as texts that do not depend on their encoding.
-func (r *reader) contents(keys []string) ([]string, error) {
-	texts := make([]string, len(keys))
-	r.requests = r.requests[:0]
-	for _, k := range keys {
-		r.requests = resp.AppendCommandStrings(r.requests, "TYPE", k)
+// contents reads keys of the selected database as clients do.
+func (r *reader) contents(keys []string) ([]compare.State, error) {
+	r.busy.Lock()
+	defer r.busy.Unlock()
+	if r.values == nil {
+		r.values = compare.NewReader(r.Conn)
+		r.values.ExchangeBytes = dumpBytes
 	}
-	if err := r.exchange(len(keys), func(i int, v *resp.Value) { texts[i] = string(v.Str) }); err != nil {
-		return nil, err
-	}
-	r.requests = r.requests[:0]
-	var of []int // key of each request
-	for i, k := range keys {
-		t, known := client.KeyTypeOf(texts[i])
-		if !known {
-			t.Whole = []client.KeyCommand{{"DUMP", "KEY"}}
-		}
-		for _, request := range t.Whole {
-			r.requests = resp.AppendCommandStrings(r.requests, request.For(k)...)
-			of = append(of, i)
-		}
-	}
-	err := r.together(func() error {
-		for _, i := range of {
-			v, err := r.Read()
-			if err == nil && isOfChangedKey(&v) {
-				texts[i] += "\nchanged on " + r.Address // equals no text of another server, so the key is compared again
-				continue
-			}
-			if err := r.Failed(&v, err); err != nil {
-				return err
-			}
-			if strings.HasPrefix(texts[i], "stream\n") { // the reply after the entries
-				dropEstimates(&v)
-			}
-			texts[i] += "\n" + valueText(texts[i], &v)
-		}
-		return nil
-	})
-	return texts, err
-}
-
-// isOfChangedKey reports whether a reply is the error for a key that has been deleted, or has got another type, since TYPE.
-func isOfChangedKey(v *resp.Value) bool {
-	return v.IsError() && slices.ContainsFunc([]string{"WRONGTYPE", "wrong Redis type", "not found", "key does not exist", "no such key"},
-		func(part string) bool { return bytes.Contains(v.Str, []byte(part)) })
-}
-
-// dropEstimates takes the fields out of a reply to XINFO GROUPS that Redis lacks before 7.0, and that later versions estimate in different ways.
-// The number of consumers goes, too: an XCLAIM that claims nothing creates one, which is in no replication stream.
-func dropEstimates(groups *resp.Value) {
-	for i := range groups.Elems {
-		var kept []resp.Value
-		for pair := range slices.Chunk(groups.Elems[i].Elems, 2) {
-			if field := string(pair[0].Str); field != "entries-read" && field != "lag" && field != "consumers" {
-				kept = append(kept, pair...)
-			}
-		}
-		groups.Elems[i].Elems = kept
-	}
-}
-
-// documentText returns a JSON document with canonical numbers and sorted members. Valkey keeps numbers as they were
-// typed, and leaves members in another order after a deletion.
-func documentText(v *resp.Value) string {
-	canonical, err := new(jsondoc.Parser).Append(nil, v.Str)
-	decoder := json.NewDecoder(bytes.NewReader(canonical))
-	decoder.UseNumber()
-	var document any
-	if err != nil || decoder.Decode(&document) != nil {
-		return v.Text()
-	}
-	sorted, err := json.Marshal(document)
-	if err != nil {
-		return v.Text()
-	}
-	return string(sorted) + longIntegers(v.Str)
-}
-
-// longIntegers returns the integers of a document that exceed 64 bits, in order. Valkey keeps their digits, and kvorum would round them.
-func longIntegers(document []byte) string {
-	var long []string
-	decoder := json.NewDecoder(bytes.NewReader(document))
-	decoder.UseNumber()
-	for token, err := decoder.Token(); err == nil; token, err = decoder.Token() {
-		number, _ := token.(json.Number)
-		if n, ok := new(big.Int).SetString(string(number), 10); ok && !n.IsInt64() && !n.IsUint64() {
-			long = append(long, " "+string(number))
-		}
-	}
-	slices.Sort(long)
-	return strings.Join(long, "")
-}
-
-// valueText returns the elements of a value of a type, in an order that does not depend on the encoding.
-func valueText(kind string, v *resp.Value) string {
-	t, _ := client.KeyTypeOf(kind) // the reply for an unknown type is taken as it is
-	if t.Name == client.JSONType {
-		return documentText(v)
-	}
-	if t.Scores { // old servers write scores with 17 digits, newer ones with as few as possible
-		for i := 1; i < len(v.Elems); i += 2 {
-			if score, err := strconv.ParseFloat(string(v.Elems[i].Str), 64); err == nil {
-				v.Elems[i].Str = strconv.AppendFloat(nil, score, 'g', -1, 64)
-			}
-		}
-	}
-	if !t.Unordered {
-		return v.Text()
-	}
-	step := 1
-	if t.Pairs {
-		step = 2
-	}
-	var parts []string
-	for some := range slices.Chunk(v.Elems, step) {
-		part := ""
-		for i := range some {
-			part += some[i].Text() + " "
-		}
-		parts = append(parts, part)
-	}
-	slices.Sort(parts)
-	return strings.Join(parts, "\n")
+	states := make([]compare.State, len(keys))
+	return states, r.values.Read(keys, states)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/admin/compare"
 	"kvorum/base/checksum"
 	"kvorum/data/rdb"
 	"kvorum/server/servertest"
@@ -16,8 +17,8 @@ func TestKeyThatChangesDuringAComparisonDiffers(t *testing.T) {
 		"MBbloom--": "-ERR not found", "CMSk-TYPE": "-CMS: key does not exist", "TopK-TYPE": "-TopK: key does not exist",
 		"TDIS-TYPE": "-ERR T-Digest: key does not exist", "stream": "-ERR no such key", "hash": "-WRONGTYPE Operation against a key",
 	} {
-		var texts [2][]string
-		for i := range texts {
+		var states [2][]compare.State
+		for i := range states {
 			r := dial(t, fake(t, func(words []string) string {
 				if words[0] == "TYPE" {
 					return "+" + kind + "\r\n"
@@ -25,11 +26,11 @@ func TestKeyThatChangesDuringAComparisonDiffers(t *testing.T) {
 				return reply + "\r\n"
 			}))
 			var err error
-			if texts[i], err = r.contents([]string{"k"}); err != nil {
+			if states[i], err = r.contents([]string{"k"}); err != nil {
 				t.Fatalf("%s: %v", kind, err)
 			}
 		}
-		if texts[0][0] == texts[1][0] {
+		if compare.Judge(&states[0][0], &states[1][0], 0) == compare.Equal {
 			t.Errorf("%s: two errors count as equal values", kind)
 		}
 	}

@@ -1,16 +1,9 @@
-package ingest
+package compare
 
-import (
-	"testing"
-
-	"kvorum/client"
-	"kvorum/resp"
-)
+import "testing"
 
 func TestDocumentsAreComparedByValue(t *testing.T) {
-	text := func(document string) string {
-		return valueText(client.JSONType, &resp.Value{Type: '$', Str: []byte(document)})
-	}
+	text := func(document string) string { return string(canonicalDocument([]byte(document))) }
 	if text(`{"a":2.50,"b":[1e3]}`) != text(`{"b":[1000.0],"a":2.5}`) {
 		t.Error("the spelling of numbers or the order of members counts")
 	}
