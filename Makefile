@@ -254,14 +254,15 @@ NEWER_TESTS  := TestAddressForClientsWithValkey TestCommandsWithSeveralDatabases
 	TestValkeyReadsOurFieldsWithTTLs TestGroupsAreReplicated TestGroupRequestsGetTheRepliesOfRedis \
 	TestZonesWithValkey TestManagerFindsKeysThatRedisConceals TestFieldTTLsOfValkeyAreBackedUp
 NEWER_PKGS   := ./test/backup ./test/cluster ./test/conformance ./test/interop ./test/rdb $(SHARE)
-ROLE_TESTS   := TestEachTypeIsReplicated TestAmbiguousListpacksAreReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther
+ROLE_TESTS   := TestEachTypeIsReplicated TestAmbiguousListpacksAreReplicated TestEachKindLeadsAFailover TestEachKindTakesOverFromTheOther \
+	TestVerifyFindsExactlyThePlantedDifferences TestEncodingsMakeNoDifference
 EACH_PEER     = tools/with-peers.sh '$(PEERS)' --each
 newer: build
 	@tools/peers.sh '$(PEERS)' || echo 'The installation has failed: the tests that need the missing servers are skipped.'
 	@tools/with-peers.sh '$(PEERS)' $(GOTEST) -count=1 -v -run $(call only,$(NEWER_TESTS)) $(TESTFLAGS) $(NEWER_PKGS) | grep -v '^=== '
 	@$(EACH_PEER) 'the scripts' $(GOTEST) -count=1 ./command/all ./config $(SHARE) -run Script -oracle @SERVER@
 	@$(EACH_PEER) 'the random commands' $(GOTEST) -count=1 ./test/conformance $(SHARE) -run $(call only,TestStreamsOnOneLoop) -streams 10
-	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) $(OVERLAP) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster $(SHARE)
+	@$(EACH_PEER) 'replication, Sentinel and Cluster' $(GOTEST) $(OVERLAP) -count=1 -run $(call only,$(ROLE_TESTS)) $(TESTFLAGS) ./test/interop ./test/ring ./test/cluster ./test/verify $(SHARE)
 
 # What else passes with each peer, but takes long, is random or depends on timing.
 LONG_RING_TESTS    := TestCoordinatedFailover TestDeploymentIsExchangedNodeByNode TestMasterIsReplaced TestManualFailover \

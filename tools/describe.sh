@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 binary=${BINARY:-bin/kvorum}
 install -d "$1/man/man1" "$1/bash-completion/completions" "$1/zsh/site-functions" "$1/fish/vendor_completions.d"
 "$binary" manual kvorum >"$1/man/man1/kvorum.1"
-for program in server sentinel up init apply host status dashboard proxy cli benchmark cluster backup shared health; do
+for program in server sentinel up init apply host status verify dashboard proxy cli benchmark cluster backup shared health; do
 	"$binary" manual $program >"$1/man/man1/kvorum-$program.1"
 done
 "$binary" completion bash >"$1/bash-completion/completions/kvorum"

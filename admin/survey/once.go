@@ -38,6 +38,22 @@ func Once(o Options) *Picture {
 	}
 }
 
+// AwaitNodes returns the first picture in which each node that others name has been asked, or the one after onceMost.
+func (s *Survey) AwaitNodes() *Picture {
+	for began := time.Now(); ; {
+		p, next := s.Picture()
+		asked := p.Ready && s.listening.Load() == 0 && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
+		if asked || time.Since(began) > onceMost {
+			return p
+		}
+		select {
+		case <-next:
+		case <-s.ctx.Done():
+			return p
+		}
+	}
+}
+
 // withUnexamined returns a copy of the picture in which the nodes that have not been heard yet are problems.
 func (p *Picture) withUnexamined() *Picture {
 	d := &diagnosis{Picture: new(*p), found: slices.Clone(p.Problems)}

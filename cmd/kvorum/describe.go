@@ -21,6 +21,7 @@ import (
 	"kvorum/programs/shared"
 	"kvorum/programs/status"
 	"kvorum/programs/up"
+	"kvorum/programs/verify"
 )
 
 // pages returns the descriptions of the programs that have one.
@@ -28,7 +29,7 @@ func pages() map[string]*usage.Page {
 	return map[string]*usage.Page{
 		"backup": backup.Page(), "cli": cli.Page(), "benchmark": loadgen.Page(), "cluster": manager.Page(), "proxy": proxy.Page(), "health": health.Page(),
 		"dashboard": dashboard.Page(), "status": status.Page(), "shared": shared.Page(), "init": host.InitPage(), "host": host.Page(),
-		"apply": apply.Page(), "up": up.Page(), "pod": pod.Page(),
+		"apply": apply.Page(), "up": up.Page(), "pod": pod.Page(), "verify": verify.Page(),
 	}
 }
 
@@ -59,7 +60,7 @@ examples:
 `,
 	"completion": "usage: kvorum completion " + strings.Join(usage.Shells, "|") +
 		"\n\nPrints a shell completion script. For bash, put the example into ~/.bashrc.\n\nexamples:\n  source <(kvorum completion bash)\n",
-	"manual": "usage: kvorum manual kvorum|server|sentinel|up|init|apply|host|status|dashboard|proxy|cli|benchmark|cluster|backup|shared|health\n\n" +
+	"manual": "usage: kvorum manual kvorum|server|sentinel|up|init|apply|host|status|verify|dashboard|proxy|cli|benchmark|cluster|backup|shared|health\n\n" +
 		"Prints a manual page in the format of man.\n\nexamples:\n  kvorum manual cli | man -l -\n",
 	"version": "usage: kvorum version\n\nPrints the version of kvorum, and the Redis version that it is compatible with.\n\nexamples:\n  kvorum version\n",
 	"help":    "usage: kvorum help [PROGRAM [COMMAND]]\n\nPrints the list of programs, or all options of one of them.\n\nexamples:\n  kvorum help cluster create\n",

@@ -27,6 +27,7 @@ import (
 	"kvorum/programs/shared"
 	"kvorum/programs/status"
 	"kvorum/programs/up"
+	"kvorum/programs/verify"
 	"kvorum/server"
 )
 
@@ -42,6 +43,7 @@ programs:
   cluster   create, check and reshard clusters (redis-cli --cluster, redis-trib)
   shared    set users, settings and functions once for a whole deployment
   status    nodes, problems and fault tolerance of a deployment
+  verify    check that replicas, or two deployments, hold the same data
   dashboard web dashboard to monitor and manage a deployment
   server    the data server (arguments of redis-server)
   sentinel  monitoring and automatic failover (arguments of redis-sentinel)
@@ -122,6 +124,8 @@ func run(name, program string, args []string) int {
 		return up.Main(args, os.Stdout, os.Stderr)
 	case "status":
 		return status.Main(args, server.Version, os.Stdout, os.Stderr)
+	case "verify":
+		return verify.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "dashboard":
 		return dashboard.Main(args, server.Version, os.Stdout, os.Stderr)
 	case "cli":

@@ -96,10 +96,15 @@ func parse(args []string) (*commandLine, error) {
 }
 
 // Aim gives a survey the addresses and the credentials of a whole command line.
-func Aim(o *survey.Options, given *link.Options) (err error) {
+func Aim(o *survey.Options, given *link.Options) error {
 	if err := given.Resolve(); err != nil {
 		return err
 	}
+	return AimResolved(o, given)
+}
+
+// AimResolved is Aim for options that are resolved already.
+func AimResolved(o *survey.Options, given *link.Options) (err error) {
 	o.Seeds = given.Addresses
 	if o.Seeds == nil {
 		o.Seeds = []string{defaultConnect}

@@ -25,14 +25,8 @@ func (o *Options) Resolve() error {
 		o.Addresses = []string{o.server.Address()}
 	}
 	o.findMaster = o.MasterName != "" || o.Addresses == nil
-	o.ResolveURIs()
-	if path := cmp.Or(o.file, os.Getenv(fileVariable)); path != "" {
-		file, err := ReadFile(path)
-		if err != nil {
-			return err
-		}
-		o.fill(file)
-		o.Proxies, o.FileAddresses = file.Proxies, file.Addresses
+	if err := o.ResolveOther(cmp.Or(o.file, os.Getenv(fileVariable))); err != nil {
+		return err
 	}
 	o.fill(Connection{
 		User: o.User, Password: cmp.Or(os.Getenv(passwordVariable), os.Getenv("VALKEYCLI_AUTH")),
@@ -50,6 +44,21 @@ func (o *Options) DefaultFile(path string) {
 
 // ResolveURIs is Resolve for a second deployment on the command line, to which the connection file and the variables do not apply.
 func (o *Options) ResolveURIs() { o.fill(o.uris) }
+
+// ResolveOther is ResolveURIs for a deployment that may have a connection file of its own; path is "" if it has none.
+func (o *Options) ResolveOther(path string) error {
+	o.ResolveURIs()
+	if path == "" {
+		return nil
+	}
+	file, err := ReadFile(path)
+	if err != nil {
+		return err
+	}
+	o.fill(file)
+	o.Proxies, o.FileAddresses = file.Proxies, file.Addresses
+	return nil
+}
 
 // fill takes from c what o leaves open. The password of one user is not taken for another.
 func (o *Options) fill(c Connection) {

@@ -1,0 +1,18 @@
+// Package verify checks that two copies hold the same data while both serve: masters and their replicas, or two deployments.
+//
+//	Replicas, Against (plan.go) ─► comparison of two sides ─► Result
+//	                                 ├─ worker: scans the first side, and compares each key          (scan.go)
+//	                                 └─ worker: scans the second side for keys that the first lacks
+//	                                      └─ a key that seems to differ is a suspect, and read again (suspects.go, catchup.go)
+//
+// Package compare reads and judges single keys. Package survey finds the servers, and follows failovers and reshardings.
+//
+//  1. A key is reported only after it has differed in the same way, and was unchanged on both sides, in each of several readings.
+//     Between two of them, servers that replicate each other have reached the same offset.
+//  2. A key counts as equal only if one reading has shown that.
+//  3. A slot counts as scanned only if one process has had it from the first to the last step of a SCAN. So each key that exists all the
+//     time is seen, also across a restart, a failover or a resharding.
+//  4. Memory is bounded by suspectsMax and DifferencesMax, whatever the number of keys.
+//
+// The package must not write to a server, and must not print.
+package verify

@@ -1,0 +1,139 @@
+package verify
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"kvorum/admin/compare"
+)
+
+// A suspect is read from both sides again and again, until
+//
+//	it is equal                                                          ─► equal
+//	both sides were unchanged for readingsMin readings and the hold time ─► a difference
+//	it still changes after the hold time and changesMin changes          ─► busy: not compared
+//
+// One reading proves nothing, nor do two: a lock that is taken and released all the time can look the same at each of them. That both
+// sides show the same opposite states of such a key in all of readingsMin readings has a chance of less than one in a billion.
+const (
+	readingsMin = 16
+	changesMin  = 8
+	// linkedHold is the hold time for servers that replicate each other. It covers clocks that differ slightly, and so expire a key at
+	// different moments. Others have Options.RetryTime.
+	linkedHold = 2 * time.Second
+
+	suspectsMax = 5000 // of a worker; with so many, its scan waits
+)
+
+type suspect struct {
+	Name
+	foundAt    time.Time
+	states     [2]compare.State // at the first of the readings without a change
+	stillSince time.Time
+	readings   int // since then
+	changes    int
+}
+
+func (w *worker) suspect(name Name) {
+	w.suspects = append(w.suspects, suspect{Name: name, foundAt: time.Now()})
+}
+
+func (w *worker) holdTime() time.Duration {
+	if w.link.replicated {
+		return linkedHold
+	}
+	return w.RetryTime
+}
+
+// attendToSuspects is called between two steps of a scan.
+func (w *worker) attendToSuspects() error {
+	for due := len(w.suspects) > 0 && !time.Now().Before(w.nextRead); due || len(w.suspects) >= suspectsMax; due = false {
+		if err := w.rereadWhenDue(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rereadWhenDue reads all suspects once, and removes those that it can decide.
+func (w *worker) rereadWhenDue() error {
+	if err := w.sleep(time.Until(w.nextRead)); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := w.retry(w.awaitCatchUp); err != nil {
+		return err
+	}
+	slices.SortStableFunc(w.suspects, func(a, b suspect) int { return cmp.Compare(a.DB, b.DB) })
+	open := w.suspects[:0]
+	for rest := w.suspects; len(rest) > 0; {
+		var keys []string
+		for _, s := range rest[:min(len(rest), nearBatchKeys*w.conns[1].scale())] {
+			if s.DB == rest[0].DB {
+				keys = append(keys, s.Key)
+			}
+		}
+		err := w.retry(func() error {
+			w.prepareStates(len(keys))
+			return w.readBoth(rest[0].DB, keys)
+		})
+		if err != nil {
+			return err
+		}
+		if open, err = w.decide(rest[:len(keys)], open); err != nil {
+			return err
+		}
+		rest = rest[len(keys):]
+	}
+	w.suspects = open
+	// The scan gets at least as much time as the suspects, also while a replica lags.
+	pause := w.holdTime() / readingsMin
+	if len(open) < suspectsMax && w.scanning {
+		pause = max(pause, time.Since(began))
+	}
+	w.nextRead = time.Now().Add(pause)
+	return nil
+}
+
+// decide takes the newest reading of some suspects, and appends those to open that need another one.
+func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
+	var tally Tally
+	var busy int64
+	defer w.update(func(r *Result) {
+		r.add(tally)
+		r.Busy += busy
+	})
+	now := time.Now()
+	for i, s := range suspects {
+		states := [2]compare.State{w.states[0][i], w.states[1][i]}
+		counted := &tally
+		if s.DB == Libraries || w.from == 1 { // no key, or one that is new or that the other worker counts
+			counted = new(Tally)
+		}
+		verdict := w.judge(&states[0], &states[1], counted)
+		if verdict == compare.Equal {
+			continue
+		}
+		if states[0].Elsewhere || states[1].Elsewhere {
+			w.hurry()
+		}
+
+		if s.readings == 0 || verdict == compare.Unknown || !isStill(&s.states[0], &states[0]) || !isStill(&s.states[1], &states[1]) {
+			s.states, s.stillSince, s.readings = states, now, 0
+			if s.changes++; s.changes > changesMin && now.Sub(s.foundAt) > w.holdTime() {
+				busy++
+				continue
+			}
+		}
+		if s.readings++; s.readings < readingsMin || now.Sub(s.stillSince) < w.holdTime() {
+			open = append(open, s)
+		} else if !w.differs(Difference{s.Name, verdict, states[0], states[1]}) {
+			return nil, errEnough
+		}
+	}
+	return open, nil
+}
+
+// isStill reports whether two readings of one server are the same.
+func isStill(before, now *compare.State) bool { return compare.Judge(before, now, 0) == compare.Equal }
