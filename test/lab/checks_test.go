@@ -4,6 +4,7 @@ package lab
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,7 @@ func (t *trial) judge() {
 		t.checkPauses(w)
 		t.checkExactlyOnce(w, stored)
 	}
+	t.checkCopies()
 }
 
 // wasReplaced reports whether the fault has cost the clients' master its role.
@@ -226,6 +228,35 @@ func (t *trial) countFullSyncs() map[*instance]int64 {
 		counts[s.running()] = s.Info().Backlog.FullSyncs
 	}
 	return counts
+}
+
+// comparedPair matches the line of kvorum verify for a replica of which no key was left out.
+var comparedPair = regexp.MustCompile(`(?m)^Master \S+ and replica (\S+): (\d+) equal, 0 different, 0 not compared$`)
+
+// Check 9: each replica has the data of its master. All hosts are back and the clients have stopped, so nothing may be left out.
+func (t *trial) checkCopies() {
+	report, err := t.Tool("verify")
+	if err != nil {
+		t.Errorf("check 9: %v", err)
+		return
+	}
+	equal := map[*Service]int64{}
+	for _, match := range comparedPair.FindAllStringSubmatch(report, -1) {
+		equal[t.ServiceAt(match[1])], _ = strconv.ParseInt(match[2], 10, 64)
+	}
+	var total int64
+	for _, shard := range t.shards() {
+		keys := shard.master.Must("DBSIZE").Int
+		total += keys
+		for _, s := range shard.members {
+			if count, compared := equal[s]; s != shard.master && (!compared || count < keys) {
+				t.Errorf("check 9: kvorum verify has not compared all %d keys of %s:\n%s", keys, s, report)
+			}
+		}
+	}
+	if total == 0 {
+		t.Errorf("check 9: there were no keys to compare")
+	}
 }
 
 func (l *Lab) health() error {

@@ -15,6 +15,7 @@ import (
 	"kvorum/programs/manager"
 	"kvorum/programs/shared"
 	"kvorum/programs/status"
+	"kvorum/programs/verify"
 	"kvorum/resp"
 	"kvorum/server"
 )
@@ -39,8 +40,8 @@ func (l *Lab) addWorkstation() {
 	resolve.Default = resolve.On(p)
 }
 
-// Tool runs kvorum status, cluster or shared with the administrator's connection file, and answers its questions with yes. An exit
-// status other than 0 is an error.
+// Tool runs kvorum status, cluster, shared or verify with the administrator's connection file, and answers its questions with yes.
+// An exit status other than 0 is an error.
 func (l *Lab) Tool(format string, args ...any) (output string, err error) {
 	line := fmt.Sprintf(format, args...)
 	l.Note("kvorum %s", line)
@@ -56,6 +57,8 @@ func (l *Lab) Tool(format string, args ...any) (output string, err error) {
 		exit = manager.MainWithoutSignals(words[1:], in, out, out)
 	case "shared":
 		exit = shared.Main(words[1:], server.Version, in, out, out)
+	case "verify":
+		exit = verify.Main(words[1:], server.Version, out, out)
 	default:
 		l.T.Fatalf("the lab has no tool %s", words[0])
 	}
