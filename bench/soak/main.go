@@ -7,7 +7,8 @@
 //
 // It sends the load of package steady, and samples each process once a second (sample.go). The time is divided into four windows, of which
 // the first one is for warming up. The run fails if the load has an error, or if a figure of a process is more than a tenth higher in the
-// last window than in the second one (report.go).
+// last window than in the second one (report.go). After the last window the load continues while kvorum verify compares the masters with
+// their replicas. A difference, or a server that it cannot read, also fails the run (verify.go).
 package main
 
 import (
@@ -35,7 +36,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.binary, "binary", "bin/kvorum", "the `binary` that runs the deployment, unless -address or -connection names one that runs")
+	flag.StringVar(&o.binary, "binary", "bin/kvorum", "the `binary` for kvorum verify, and for the deployment unless -address or -connection names one that runs")
 	flag.StringVar(&o.address, "address", "", "`HOST:PORT` of a running master, Sentinel or cluster node; the load writes keys that begin with "+steady.KeyPrefix)
 	flag.StringVar(&o.connection, "connection", "", "the connection `file` of a running deployment")
 	flag.DurationVar(&o.duration, "time", windowCount*fullWindow, "duration of the load")
@@ -61,7 +62,7 @@ func (o *options) execute(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = o.soak(ctx, d, nil)
+		err = o.soak(ctx, d, nil, o.runningVerifier())
 		return errors.Join(err, d.DeleteKeys(context.WithoutCancel(ctx)))
 	}
 
@@ -69,7 +70,7 @@ func (o *options) execute(ctx context.Context) error {
 	defer hosts.remove()
 	d, err := hosts.start(ctx)
 	if err == nil {
-		err = o.soak(ctx, d, hosts.processes)
+		err = o.soak(ctx, d, hosts.processes, verifier{o.binary, []string{"--connection", hosts.path("admin.connection")}})
 	}
 	if err != nil && !errors.Is(err, errAged) {
 		hosts.printLogs()
@@ -97,8 +98,8 @@ func discover(ctx context.Context, file, address string) (d *steady.Deployment, 
 	return d, d.Discover(ctx, address)
 }
 
-// soak runs the load, and prints the table. local has the processes that this program has started, by their addresses.
-func (o *options) soak(ctx context.Context, d *steady.Deployment, local map[string]*localProcess) error {
+// soak runs the load and kvorum verify, and prints the table. local has the processes that this program has started, by their addresses.
+func (o *options) soak(ctx context.Context, d *steady.Deployment, local map[string]*localProcess, v verifier) error {
 	var watched []*watchedProcess
 	for _, p := range d.Processes() {
 		c, err := d.Dial(ctx, p)
@@ -115,14 +116,25 @@ func (o *options) soak(ctx context.Context, d *steady.Deployment, local map[stri
 	if err != nil {
 		return err
 	}
-	generator, err := watch(load, watched, window)
-	if err := errors.Join(load.Stop(), err); err != nil {
-		return err
+	if local == nil {
+		if err := v.rehearse(ctx, d); err != nil {
+			return errors.Join(load.Stop(), err)
+		}
 	}
+	generator, err := watch(load, watched, window)
+	if err != nil {
+		return errors.Join(load.Stop(), err)
+	}
+	errVerify := v.judge(ctx, os.Stdout, d)
+	errLoad := load.Stop()
 
 	rows := generatorRows(generator)
 	for _, p := range watched {
 		rows = append(rows, processRows(fmt.Sprint(p.Role, " ", p.Address), p.samples, p.local != nil)...)
 	}
-	return report(os.Stdout, rows)
+	errReport := report(os.Stdout, rows) // the windows are complete, whatever has failed since
+	if err := errors.Join(errLoad, errVerify); err != nil {
+		return fmt.Errorf("after the last window: %w", err)
+	}
+	return errReport
 }
