@@ -1,0 +1,67 @@
+//go:build linux
+
+package main
+
+import (
+	"regexp"
+	"strconv"
+	"time"
+
+	"kvorum/bench/launch"
+)
+
+// Comparing two copies.
+
+const verifiedKeys = 1_000_000
+
+// allEqual matches the summary of a comparison that has left no key out.
+var allEqual = regexp.MustCompile(`: (\d+) equal, 0 different, 0 not compared\n`)
+
+// verification compares kvorum verify with kvorum cluster import of the same keys, and shows what it costs other clients.
+func verification(r *run) {
+	sides := r.kvorumAnd()
+	source := r.start(sides[0].Program)
+	r.fill(source, setOf(movedSize), verifiedKeys)
+	r.scope(func() {
+		target := &side{Program: sides[0].Program}
+		r.startCluster(target, masters)
+		r.importAll(target, source)
+		r.compareVerify("`verify --against`, 1 M keys", sides, source, target.srv.Addr, "--against", source.Addr)
+	})
+	r.follow(r.start(sides[0].Program), source)
+	r.compareVerify("`verify` of a replica, 1 M keys", sides, source, source.Addr)
+}
+
+// compareVerify adds the rows of one command line. The other clients are those of source.
+func (r *run) compareVerify(title string, sides []*side, source *launch.Server, args ...string) {
+	verify := func(s *side) {
+		report := r.output(r.command(s.Binary, append([]string{"verify"}, args...)...))
+		match := allEqual.FindStringSubmatch(report)
+		r.require(match != nil && match[1] == strconv.Itoa(r.size(verifiedKeys)), "not each key was compared once: %s", report)
+	}
+	importer := sides[0].asBaseline("`cluster import`")
+	next := r.clustersForRounds([]*side{importer}, masters, false)
+	r.compare(title, longRuns, against(sides, importer), func(s *side) figures {
+		if s == importer {
+			next(s)
+			return figures{cost("", r.importAll(s, source), "s")}
+		}
+		return figures{cost("", timed(func() { verify(s) }), "s")}
+	})
+	r.compare(title, longRuns, against(sides, sides[0].asBaseline("without it")), func(s *side) figures {
+		work := func() { verify(s) }
+		if s.role == baseline {
+			work = func() { r.pause(r.span(2 * time.Second)) }
+		}
+		return figures{percentile("GET p99", r.during(work, r.probe(source, getRequest)), 99)}
+	})
+}
+
+// importAll copies the keys of source into the empty cluster of a side, and returns the seconds that this takes.
+func (r *run) importAll(s *side, source *launch.Server) float64 {
+	seconds := timed(func() {
+		r.output(r.command(s.Binary, "cluster", "import", s.srv.Addr, "--from", source.Addr, "--copy"))
+	})
+	r.requireKeys(r.size(verifiedKeys), s.ring.Nodes...)
+	return seconds
+}
