@@ -7,8 +7,8 @@
 //
 // Package compare reads and judges single keys. Package survey finds the servers, and follows failovers and reshardings.
 //
-//  1. A key is reported only after it has differed in the same way, and was unchanged on both sides, in each of several readings.
-//     Between two of them, servers that replicate each other have reached the same offset.
+//  1. A key is reported only after it has differed in each of many readings, and its values were unchanged on both sides
+//     from one reading to the next. Between two of them, servers that replicate each other have reached the same offset.
 //  2. A key counts as equal only if one reading has shown that.
 //  3. A slot counts as scanned only if one process has had it from the first to the last step of a SCAN. So each key that exists all the
 //     time is seen, also across a restart, a failover or a resharding.

@@ -148,9 +148,10 @@ func Replicas(ctx context.Context, d Deployment, o Options) (Shards, error) {
 		return Shards{}, err
 	}
 	r := &replicasRun{run: &run{Options: o, ctx: ctx}, watched: w}
-	for _, address := range w.picture.Unknown() {
-		if n := w.picture.Resolve(address); n != nil {
-			r.Results = append(r.Results, Result{First: address, Err: unreadable(n)})
+	for _, n := range w.picture.Nodes {
+		// Such a server is in no group: an address of the command line, or a replica that only its master names. A cluster tells all roles.
+		if n.Role == "" && !w.picture.Cluster {
+			r.Results = append(r.Results, Result{First: n.Address, Err: unreadable(n)})
 		}
 	}
 	todo, p := allSlots(), w.picture

@@ -25,6 +25,8 @@ type Progress struct{ Done, Total atomic.Int64 }
 // DifferencesMax is the number of differences at which a comparison stops.
 const DifferencesMax = 10_000
 
+const busyNamesMax = 3 // of Result.SomeBusy
+
 // TTLSlack is by how much times of expiry may differ. Whoever sends a TTL as a duration shifts it by the time on the way.
 const TTLSlack = 2 * time.Second
 
@@ -52,6 +54,7 @@ type Result struct {
 	Tally
 	Differences []Difference // sorted by name; at most DifferencesMax
 	Busy        int64        // keys that were not compared, because they kept changing or moving
+	SomeBusy    []Name       // the first of them
 	Err         error        // why the comparison is incomplete
 
 	SlotsLeft       int      // slots that moved during each attempt to scan them

@@ -12,13 +12,18 @@ import (
 //
 //	it is equal                                                          ─► equal
 //	both sides were unchanged for readingsMin readings and the hold time ─► a difference
+//	its values have outlasted outlastedMin catch-ups of the replica      ─► a difference
 //	it still changes after the hold time and changesMin changes          ─► busy: not compared
 //
 // One reading proves nothing, nor do two: a lock that is taken and released all the time can look the same at each of them. That both
 // sides show the same opposite states of such a key in all of readingsMin readings has a chance of less than one in a billion.
+//
+// A key in use, such as a session or a counter, may never hold still for so long. Its values outlast a catch-up if they differ, and are
+// the same before and after it. That need not happen in a row, so it must happen more often for the same certainty.
 const (
-	readingsMin = 16
-	changesMin  = 8
+	readingsMin  = 16
+	outlastedMin = 24
+	changesMin   = 8
 	// linkedHold is the hold time for servers that replicate each other. It covers clocks that differ slightly, and so expire a key at
 	// different moments. Others have Options.RetryTime.
 	linkedHold = 2 * time.Second
@@ -33,6 +38,7 @@ type suspect struct {
 	stillSince time.Time
 	readings   int // since then
 	changes    int
+	outlasted  int // catch-ups
 }
 
 func (w *worker) suspect(name Name) {
@@ -99,10 +105,11 @@ func (w *worker) rereadWhenDue() error {
 // decide takes the newest reading of some suspects, and appends those to open that need another one.
 func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 	var tally Tally
-	var busy int64
+	var busy []Name
 	defer w.update(func(r *Result) {
 		r.add(tally)
-		r.Busy += busy
+		r.Busy += int64(len(busy))
+		r.SomeBusy = append(r.SomeBusy, busy[:min(len(busy), busyNamesMax-len(r.SomeBusy))]...)
 	})
 	now := time.Now()
 	for i, s := range suspects {
@@ -119,21 +126,42 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 			w.hurry()
 		}
 
-		if s.readings == 0 || verdict == compare.Unknown || !isStill(&s.states[0], &states[0]) || !isStill(&s.states[1], &states[1]) {
-			s.states, s.stillSince, s.readings = states, now, 0
-			if s.changes++; s.changes > changesMin && now.Sub(s.foundAt) > w.holdTime() {
-				busy++
-				continue
+		switch s.note(&states, verdict, now, w.link.replicated); {
+		case s.outlasted >= outlastedMin, s.readings >= readingsMin && now.Sub(s.stillSince) >= w.holdTime():
+			if !w.differs(Difference{s.Name, verdict, states[0], states[1]}) {
+				return nil, errEnough
 			}
-		}
-		if s.readings++; s.readings < readingsMin || now.Sub(s.stillSince) < w.holdTime() {
+		case s.readings == 1 && s.changes > changesMin && now.Sub(s.foundAt) > w.holdTime():
+			busy = append(busy, s.Name)
+		default:
 			open = append(open, s)
-		} else if !w.differs(Difference{s.Name, verdict, states[0], states[1]}) {
-			return nil, errEnough
 		}
 	}
 	return open, nil
 }
 
-// isStill reports whether two readings of one server are the same.
-func isStill(before, now *compare.State) bool { return compare.Judge(before, now, 0) == compare.Equal }
+// note takes a reading in which the sides were not equal. caughtUp says that a catch-up has come between the last reading and this one.
+func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now time.Time, caughtUp bool) {
+	drifts := [2]compare.Verdict{compare.Judge(&s.states[0], &states[0], 0), compare.Judge(&s.states[1], &states[1], 0)}
+	// Not a missing key: where the clocks differ, one with a short TTL can be missing on the same side at each reading.
+	outlasted := caughtUp && isOfValues(verdict) && keepsValue(drifts[0]) && keepsValue(drifts[1])
+	if outlasted {
+		s.outlasted++
+	}
+	if s.readings == 0 || verdict == compare.Unknown || drifts != [2]compare.Verdict{compare.Equal, compare.Equal} {
+		s.states, s.stillSince, s.readings = *states, now, 0
+		if !outlasted {
+			s.changes++
+		}
+	}
+	s.readings++
+}
+
+func isOfValues(v compare.Verdict) bool {
+	return v == compare.Types || v == compare.Values || v == compare.Groups
+}
+
+// keepsValue reports whether two readings of one server differ at most in TTLs.
+func keepsValue(drift compare.Verdict) bool {
+	return drift == compare.Equal || drift == compare.NearlyEqual || drift == compare.FieldTTLs || drift == compare.TTLs
+}

@@ -113,11 +113,17 @@ func expiryText(e compare.Expiry) string {
 func (r *report) addNotes() {
 	var busy, near, later int64
 	var touched []string
+	var someBusy []string
 	var denied error
 	partial := map[string]int64{}
 	for _, result := range r.Results {
 		busy, near, later = busy+result.Busy, near+result.NearTTLs, later+result.LaterTTLs
 		touched = append(touched, result.Touched...)
+		if someBusy == nil {
+			for _, name := range result.SomeBusy {
+				someBusy = append(someBusy, nameOf(name))
+			}
+		}
 		for kind, keys := range result.Partial {
 			partial[kind] += keys
 		}
@@ -126,7 +132,7 @@ func (r *report) addNotes() {
 		}
 	}
 	if busy > 0 {
-		r.printf("Not compared: %d keys that kept changing or moving.", busy)
+		r.printf("Not compared: %d keys that kept changing or moving, such as %s.", busy, strings.Join(someBusy, ", "))
 	}
 	if r.SlotsLeft > 0 {
 		r.printf("Not compared: %d slots that kept moving. Repeat the command after the resharding.", r.SlotsLeft)

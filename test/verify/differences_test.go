@@ -153,3 +153,24 @@ func TestEncodingsMakeNoDifference(t *testing.T) {
 		"PFADD hll c b a", "PFCOUNT hll", "SET ttl v PXAT "+strconv.FormatInt(ours.Must("PEXPIRETIME", "ttl").Int+700, 10))...)
 	run(t, address(ours), "--against", address(theirs)).want(0, "8 equal, 0 different, 0 not compared")
 }
+
+func TestKeyInUseDiffersIfItsValueHoldsStill(t *testing.T) {
+	t.Parallel()
+	nodes := deploy.Group(t, "kk")
+	master, replica := nodes[0], nodes[1]
+	lines := sow(t, master, replica, plant{"SET session a EX 1000", "SET session b EX 1000", `db 0 "session": the values differ`})
+	seconds := 1000
+	repeat(t, master, func() []string {
+		seconds++
+		return []string{"EXPIRE session " + strconv.Itoa(seconds)}
+	})
+	run(t, address(master)).wantDifferences(lines...)
+}
+
+func TestKeyThatNeverHoldsStillIsNotCompared(t *testing.T) {
+	t.Parallel()
+	first, second := deploy.Spec{Ours: true}.Server(t), deploy.Spec{Ours: true}.Server(t)
+	send(t, first, "INCR counter")
+	repeat(t, first, func() []string { return []string{"INCR counter"} })
+	run(t, address(first), "--against", address(second), "--retry-time", "3").want(0, "0 equal, 0 different, 1 not compared", `such as db 0 "counter"`)
+}

@@ -192,12 +192,10 @@ func tamper(t *testing.T, replica deploy.Node, lines ...string) {
 	send(t, replica, slices.Concat([]string{"CONFIG SET replica-read-only no"}, lines, []string{"CONFIG SET replica-read-only yes"})...)
 }
 
-// startLoad writes to a master until the test ends, in the ways that make two copies look different for a moment. It changes the keys
-// of fill, but deletes none.
-func startLoad(t *testing.T, master deploy.Node, keys int) {
+// repeat sends the lines of a function one by one, and calls it again, until the test ends.
+func repeat(t *testing.T, n deploy.Node, lines func() []string) {
 	t.Helper()
-	random, p := rand.New(rand.NewPCG(uint64(seed.Of(t)), 0)), dial(t, master)
-	must(t, p.do("XGROUP CREATE load:stream g 0 MKSTREAM", "SET load:here x"))
+	p := dial(t, n)
 	var ended atomic.Bool
 	var running sync.WaitGroup
 	t.Cleanup(func() {
@@ -205,20 +203,32 @@ func startLoad(t *testing.T, master deploy.Node, keys int) {
 		running.Wait()
 	})
 	running.Go(func() {
-		for i := 1; !ended.Load(); i++ {
-			other := strconv.Itoa(random.IntN(2000))
-			for _, line := range []string{
-				"INCR load:counter", "SET load:lock x", write(random.IntN(keys), i), "DEL load:lock",
-				"SET load:expires:" + other + " x PX " + strconv.Itoa(1+random.IntN(300)), "EXPIRE load:counter " + strconv.Itoa(100+i%100),
-				"RENAME load:here load:there", "HINCRBY load:hash " + other + " 1", "RENAME load:there load:here",
-				"SET load:type x", "DEL load:type", "RPUSH load:type x", "PFADD load:hll " + other,
-				"XADD load:stream MAXLEN 100 * f v", "XREADGROUP GROUP g c NOACK STREAMS load:stream >",
-			} {
+		for !ended.Load() {
+			for _, line := range lines() {
 				if err := p.do(line); err != nil {
 					t.Errorf("the load: %v", err)
 					return
 				}
 			}
+		}
+	})
+}
+
+// startLoad writes to a master until the test ends, in the ways that make two copies look different for a moment. It changes the keys
+// of fill, but deletes none.
+func startLoad(t *testing.T, master deploy.Node, keys int) {
+	t.Helper()
+	random, round := rand.New(rand.NewPCG(uint64(seed.Of(t)), 0)), 0
+	send(t, master, "XGROUP CREATE load:stream g 0 MKSTREAM", "SET load:here x")
+	repeat(t, master, func() []string {
+		round++
+		other := strconv.Itoa(random.IntN(2000))
+		return []string{
+			"INCR load:counter", "SET load:lock x", write(random.IntN(keys), round), "DEL load:lock", "SET load:flag " + strconv.Itoa(round%2),
+			"SET load:expires:" + other + " x PX " + strconv.Itoa(1+random.IntN(300)), "EXPIRE load:counter " + strconv.Itoa(100+round%100),
+			"RENAME load:here load:there", "HINCRBY load:hash " + other + " 1", "RENAME load:there load:here",
+			"SET load:type x", "DEL load:type", "RPUSH load:type x", "PFADD load:hll " + other,
+			"XADD load:stream MAXLEN 100 * f v", "XREADGROUP GROUP g c NOACK STREAMS load:stream >",
 		}
 	})
 }

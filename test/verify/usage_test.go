@@ -151,3 +151,10 @@ func TestTheAdviceResyncsAReplica(t *testing.T) {
 		follow(t, c.Masters[0].Node, c.Replicas[0].Node, c.AwaitSettled)
 	})
 }
+
+func TestReplicaThatOnlyItsMasterNamesMustBeRead(t *testing.T) {
+	t.Parallel()
+	nodes := deploy.Group(t, "kkk")
+	nodes[1].Must("ACL", "SETUSER", "default", "-info")
+	run(t, address(nodes[0])).want(2, "cannot read "+address(nodes[1]), "replica "+address(nodes[2])+": 0 equal")
+}
