@@ -15,13 +15,21 @@ type State struct {
 	Changed   bool // the key was deleted or replaced while it was read
 	Elsewhere bool // the server has redirected to another node of its cluster
 
-	value  digest
-	groups digest // of a stream
-	fields fieldTTLs
+	value   digest
+	groups  digest // of a stream: their names and positions
+	pending digest // the pending entries of these groups
+	fields  fieldTTLs
 }
 
 // Exists reports whether the server has the key.
 func (s *State) Exists() bool { return s.Type != "" }
+
+// SameValue reports whether two complete states differ at most in the TTLs of the key and its fields.
+func (s *State) SameValue(other *State) bool {
+	a, b := *s, *other
+	a.Expiry, a.fields = b.Expiry, b.fields
+	return Judge(&a, &b, 0) == Equal
+}
 
 // Expiry is the time at which a key expires. The zero value is a key without a TTL.
 type Expiry struct {
@@ -65,9 +73,10 @@ const (
 	OnlySecond
 	Types
 	Values
-	Groups // the consumer groups of a stream, their positions or their pending entries
+	Groups // the consumer groups of a stream, or their positions
 	FieldTTLs
 	TTLs
+	Pending // the pending entries of consumer groups
 )
 
 // Judge compares two states of a key. Times of expiry may differ by slack.
@@ -89,6 +98,8 @@ func Judge(a, b *State, slack time.Duration) Verdict {
 		return FieldTTLs
 	case !a.Expiry.Same(b.Expiry, slack):
 		return TTLs
+	case a.pending != b.pending:
+		return Pending
 	case a.fields.times != b.fields.times:
 		return NearlyEqual
 	}

@@ -85,7 +85,7 @@ func (r *Reader) takePending(w *walk) step {
 		if len(consumer) == 0 {
 			consumer = []byte(releasedTo)
 		}
-		w.state.groups += group.then(digestOf([]byte(last))).then(digestOf(consumer))
+		w.state.pending += group.then(digestOf([]byte(last))).then(digestOf(consumer))
 		r.in.sequence(0, 2) // the idle time and the delivery count
 	}
 	if w.cursor = idAfter(last); count == elementsMax && w.cursor != "" {

@@ -267,7 +267,8 @@ func (p *part) compareContents(src *reader, pairs []pair) (differ []difference, 
 		}
 		for i := range keys {
 			// The TTLs have been compared. The dump is all that can be compared of an unknown type.
-			if verdict := compare.Judge(&theirs[i], &ours[i], 0); verdict != compare.Equal && verdict != compare.TTLs || theirs[i].Opaque {
+			ours[i].Expiry = theirs[i].Expiry
+			if compare.Judge(&theirs[i], &ours[i], 0) != compare.Equal || theirs[i].Opaque {
 				differ = append(differ, difference{name{p.Layout.into(g.db), keys[i]}, "the values differ"})
 			}
 		}

@@ -25,6 +25,17 @@ func (l *link) explains(first, second compare.Expiry) bool {
 	return bothExpire && l.replicated && l.statuses[later].IsReplica() && !l.statuses[1-later].RedisVersion.AtLeast(7, 0)
 }
 
+// dropsPending reports whether a server of Redis 7.0 or later replicates an older one. If a consumer claims an entry that was deleted, the
+// older server keeps it pending, and the newer one does not.
+func (l *link) dropsPending() bool {
+	for i, s := range l.statuses {
+		if l.replicated && s.IsReplica() && s.RedisVersion.AtLeast(7, 0) && !l.statuses[1-i].RedisVersion.AtLeast(7, 0) {
+			return true
+		}
+	}
+	return false
+}
+
 // examineLink asks the servers how they are related now.
 func (w *worker) examineLink() error {
 	w.link = link{replicated: w.ofReplica}

@@ -80,7 +80,7 @@ func (w *watched) whole() (*side, error) {
 		for _, g := range groups {
 			names = append(names, g.Name)
 		}
-		return nil, fmt.Errorf("%s leads to several masters: %s. Name one of them", w.Seeds[0], strings.Join(names, ", "))
+		return nil, fmt.Errorf("%s leads to several masters: %s. Name one, by its address or its name at the Sentinels", w.Seeds[0], strings.Join(names, ", "))
 	}
 	if len(groups[0].Sentinels) == 0 { // behind a proxy
 		return w.server(groups[0].Master), nil

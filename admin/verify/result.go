@@ -64,10 +64,11 @@ type Result struct {
 
 // Tally counts the keys that were found equal. SCAN may return a key twice.
 type Tally struct {
-	Equal     int64
-	Partial   map[string]int64 // those of Equal whose values could not be read completely, by their types
-	NearTTLs  int64            // those of Equal whose fields expire at slightly different times: see compare.NearlyEqual
-	LaterTTLs int64            // those of Equal that expire later on the replica of a Redis before 7.0
+	Equal        int64
+	Partial      map[string]int64 // those of Equal whose values could not be read completely, by their types
+	NearTTLs     int64            // those of Equal whose fields expire at slightly different times: see compare.NearlyEqual
+	LaterTTLs    int64            // those of Equal that expire later on the replica of a Redis before 7.0
+	OtherPending int64            // those of Equal that have other pending entries on a newer replica of such a Redis
 }
 
 func (t *Tally) addPartial(kind string, keys int64) {
@@ -81,6 +82,7 @@ func (t *Tally) add(other Tally) {
 	t.Equal += other.Equal
 	t.NearTTLs += other.NearTTLs
 	t.LaterTTLs += other.LaterTTLs
+	t.OtherPending += other.OtherPending
 	for kind, keys := range other.Partial {
 		t.addPartial(kind, keys)
 	}

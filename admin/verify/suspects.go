@@ -142,13 +142,11 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 
 // note takes a reading in which the sides were not equal. caughtUp says that a catch-up has come between the last reading and this one.
 func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now time.Time, caughtUp bool) {
-	drifts := [2]compare.Verdict{compare.Judge(&s.states[0], &states[0], 0), compare.Judge(&s.states[1], &states[1], 0)}
-	// Not a missing key: where the clocks differ, one with a short TTL can be missing on the same side at each reading.
-	outlasted := caughtUp && isOfValues(verdict) && keepsValue(drifts[0]) && keepsValue(drifts[1])
+	outlasted := caughtUp && s.readings > 0 && differsInValue(states, verdict, now) && s.states[0].SameValue(&states[0]) && s.states[1].SameValue(&states[1])
 	if outlasted {
 		s.outlasted++
 	}
-	if s.readings == 0 || verdict == compare.Unknown || drifts != [2]compare.Verdict{compare.Equal, compare.Equal} {
+	if s.readings == 0 || verdict == compare.Unknown || !isStill(&s.states[0], &states[0]) || !isStill(&s.states[1], &states[1]) {
 		s.states, s.stillSince, s.readings = *states, now, 0
 		if !outlasted {
 			s.changes++
@@ -157,11 +155,18 @@ func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now ti
 	s.readings++
 }
 
-func isOfValues(v compare.Verdict) bool {
-	return v == compare.Types || v == compare.Values || v == compare.Groups
+// clockSkewMax is by how much the clocks of two servers may differ before kvorum status reports a problem.
+const clockSkewMax = time.Minute
+
+// differsInValue reports whether two states differ in more than TTLs. Where the clocks differ, a key with a short TTL can be missing on the
+// same side at each reading.
+func differsInValue(states *[2]compare.State, verdict compare.Verdict, now time.Time) bool {
+	if verdict == compare.OnlyFirst || verdict == compare.OnlySecond {
+		atMs := max(states[0].Expiry.AtMs, states[1].Expiry.AtMs)
+		return atMs == 0 || atMs > now.Add(clockSkewMax).UnixMilli()
+	}
+	return verdict == compare.Types || verdict == compare.Values || verdict == compare.Groups || verdict == compare.Pending
 }
 
-// keepsValue reports whether two readings of one server differ at most in TTLs.
-func keepsValue(drift compare.Verdict) bool {
-	return drift == compare.Equal || drift == compare.NearlyEqual || drift == compare.FieldTTLs || drift == compare.TTLs
-}
+// isStill reports whether two readings of one server are the same.
+func isStill(before, now *compare.State) bool { return compare.Judge(before, now, 0) == compare.Equal }

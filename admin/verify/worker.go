@@ -149,10 +149,14 @@ func (w *worker) examine(db int, keys []string, tally *Tally) error {
 // judge compares two states, and counts them if they are as equal as they can be.
 func (w *worker) judge(first, second *compare.State, tally *Tally) compare.Verdict {
 	switch verdict := compare.Judge(first, second, TTLSlack); {
+	case verdict == compare.NearlyEqual && w.link.replicated: // the stream has the times of fields, not durations
+		return compare.FieldTTLs
 	case verdict == compare.NearlyEqual:
 		tally.NearTTLs++
 	case verdict == compare.TTLs && w.link.explains(first.Expiry, second.Expiry):
 		tally.LaterTTLs++
+	case verdict == compare.Pending && w.link.dropsPending():
+		tally.OtherPending++
 	case verdict != compare.Equal:
 		return verdict
 	}

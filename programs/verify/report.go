@@ -27,6 +27,7 @@ type report struct {
 }
 
 func differs(r verify.Result) bool { return len(r.Differences) > 0 }
+func hasBusy(r verify.Result) bool { return r.Busy > 0 }
 func failed(r verify.Result) bool  { return r.Err != nil }
 
 func (r *report) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
@@ -90,7 +91,9 @@ func explain(d verify.Difference, first, second string) string {
 	case compare.Types:
 		return fmt.Sprintf("a %s on %s, a %s on %s", text.Line(d.First.Type), first, text.Line(d.Second.Type), second)
 	case compare.Groups:
-		return "the consumer groups or their pending entries differ"
+		return "the consumer groups differ"
+	case compare.Pending:
+		return "the pending entries differ"
 	case compare.FieldTTLs:
 		return "the TTLs of fields differ"
 	case compare.TTLs:
@@ -111,13 +114,13 @@ func expiryText(e compare.Expiry) string {
 
 // addNotes says what was not compared, or only in part.
 func (r *report) addNotes() {
-	var busy, near, later int64
+	var busy, near, later, pending int64
 	var touched []string
 	var someBusy []string
 	var denied error
 	partial := map[string]int64{}
 	for _, result := range r.Results {
-		busy, near, later = busy+result.Busy, near+result.NearTTLs, later+result.LaterTTLs
+		busy, near, later, pending = busy+result.Busy, near+result.NearTTLs, later+result.LaterTTLs, pending+result.OtherPending
 		touched = append(touched, result.Touched...)
 		if someBusy == nil {
 			for _, name := range result.SomeBusy {
@@ -147,10 +150,13 @@ func (r *report) addNotes() {
 		r.printf("Compared in part: %d keys of type %s, whose values cannot be read completely.", partial[kind], text.Line(kind))
 	}
 	if near > 0 {
-		r.printf("Compared in part: %d hashes whose fields expire at different times, on average within %v.", near, verify.TTLSlack)
+		r.printf("Compared in part: %d hashes whose fields expire at different times. Only their mean was compared, which differs by less than %v.", near, verify.TTLSlack)
 	}
 	if later > 0 {
 		r.printf("Compared in part: %d keys that expire later on the replica. Redis before 7.0 replicates TTLs as durations.", later)
+	}
+	if pending > 0 {
+		r.printf("Compared in part: %d streams with other pending entries on the replica. It drops those of deleted entries, unlike Redis before 7.0.", pending)
 	}
 	if slices.Sort(touched); len(touched) > 0 {
 		r.printf("The reads have updated the LRU or LFU data of servers without CLIENT NO-TOUCH: %s.", strings.Join(slices.Compact(touched), ", "))
@@ -158,12 +164,14 @@ func (r *report) addNotes() {
 }
 
 const resyncAdvice = `The master may be the copy that is wrong, and a resync destroys the other one. First look at these keys on both, and back up the replica.
-To resync a replica, stop it, move its RDB file and its AOF directory away, and start it again.`
+To resync a replica, stop it, move its RDB file and its AOF directory out of its data directory, and start it again.`
 
 func (r *report) conclude() {
 	switch {
 	case !slices.ContainsFunc(r.Results, differs) && slices.ContainsFunc(r.Results, failed):
-		r.printf("No difference was found, but not all servers could be read.")
+		r.printf("No difference was found, but the comparison is incomplete.")
+	case !slices.ContainsFunc(r.Results, differs) && (r.SlotsLeft > 0 || len(r.Alone) > 0 || slices.ContainsFunc(r.Results, hasBusy)):
+		r.printf("No difference was found, but not all keys were compared.")
 	case !slices.ContainsFunc(r.Results, differs):
 		r.printf("No difference was found.")
 	case r.Results[0].Replicated || r.ofReplicas:

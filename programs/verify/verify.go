@@ -76,5 +76,5 @@ func (c *commandLine) run(errOut io.Writer) (r *report, err error) {
 func progressLine(p *verify.Progress, took time.Duration) string {
 	done, total := p.Done.Load(), p.Total.Load()
 	total = max(total, done)
-	return bar.Text(float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d keys of both sides", done, total), done, "keys", took)
+	return bar.Text(float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d", done, total), done, "keys", took)
 }

@@ -31,15 +31,16 @@ var plants = []plant{
 	{"XADD p:stream 1-1 f a", "DEL p:stream|XADD p:stream 1-1 f b", `db 0 "p:stream": the values differ (stream)`},
 	{"XADD p:group 1-1 f a|XGROUP CREATE p:group g 0", "XGROUP SETID p:group g 1-1", `db 0 "p:group": the consumer groups`},
 	{"XADD p:pending 1-1 f a|XGROUP CREATE p:pending g 0|XREADGROUP GROUP g c STREAMS p:pending >", "XCLAIM p:pending g d 0 1-1",
-		`db 0 "p:pending": the consumer groups`},
+		`db 0 "p:pending": the pending entries differ`},
 	{"SET p:ttl v PXAT 4102444800000", "PEXPIREAT p:ttl 4102444805000", `db 0 "p:ttl": expires at 2100-01-01T00:00:00Z on MASTER, expires at 2100-01-01T00:00:05Z`},
 	{"SET p:persist v EX 100000", "PERSIST p:persist", `db 0 "p:persist": expires at`},
 	{"SET p:\x1b[2J\n\xff v", "DEL p:\x1b[2J\n\xff", `db 0 "p:\x1b[2J\n\xff": missing on REPLICA`},
 }
 
 var (
-	fieldTTLPlant = plant{"HSET p:field a 1 b 2|HPEXPIREAT p:field 4102444800000 FIELDS 1 a", "HPERSIST p:field FIELDS 1 a", `db 0 "p:field": the TTLs of fields differ`}
-	modulePlants  = []plant{
+	fieldTTLPlant = plant{"HSET p:field a 1 b 2|HPEXPIREAT p:field 4102444800000 FIELDS 2 a b",
+		"HPEXPIREAT p:field 4102444700000 FIELDS 1 a|HPEXPIREAT p:field 4102444900000 FIELDS 1 b", `db 0 "p:field": the TTLs of fields differ`}
+	modulePlants = []plant{
 		{`JSON.SET p:json $ {"a":[1,2]}`, "JSON.SET p:json $.a[1] 3", `db 0 "p:json": the values differ (ReJSON-RL)`},
 		{"BF.ADD p:bloom a", "BF.ADD p:bloom b", `db 0 "p:bloom": the values differ (MBbloom--)`},
 	}
@@ -158,11 +159,12 @@ func TestKeyInUseDiffersIfItsValueHoldsStill(t *testing.T) {
 	t.Parallel()
 	nodes := deploy.Group(t, "kk")
 	master, replica := nodes[0], nodes[1]
-	lines := sow(t, master, replica, plant{"SET session a EX 1000", "SET session b EX 1000", `db 0 "session": the values differ`})
+	lines := sow(t, master, replica, plant{"SET session a EX 1000", "SET session b EX 1000", `db 0 "session": the values differ`},
+		plant{"SET lost a EX 1000", "DEL lost", `db 0 "lost": missing on REPLICA`})
 	seconds := 1000
 	repeat(t, master, func() []string {
 		seconds++
-		return []string{"EXPIRE session " + strconv.Itoa(seconds)}
+		return []string{"EXPIRE session " + strconv.Itoa(seconds), "EXPIRE lost " + strconv.Itoa(seconds)}
 	})
 	run(t, address(master)).wantDifferences(lines...)
 }
@@ -172,5 +174,5 @@ func TestKeyThatNeverHoldsStillIsNotCompared(t *testing.T) {
 	first, second := deploy.Spec{Ours: true}.Server(t), deploy.Spec{Ours: true}.Server(t)
 	send(t, first, "INCR counter")
 	repeat(t, first, func() []string { return []string{"INCR counter"} })
-	run(t, address(first), "--against", address(second), "--retry-time", "3").want(0, "0 equal, 0 different, 1 not compared", `such as db 0 "counter"`)
+	run(t, address(first), "--against", address(second), "--retry-time", "3").want(0, "0 equal, 0 different, 1 not compared", `such as db 0 "counter"`, "not all keys were compared")
 }
