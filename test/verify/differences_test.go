@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"unicode/utf8"
 
 	"kvorum/test/deploy"
 )
@@ -85,7 +86,7 @@ func TestVerifyFindsExactlyThePlantedDifferences(t *testing.T) {
 
 			o := run(t, address(replica)).wantDifferences(lines...).wantEqualAtLeast(manyKeys * 99 / 100)
 			o.want(1, "The master may be the copy that is wrong", "To resync a replica")
-			if strings.Contains(o.text, secret) || strings.ContainsAny(o.text, "\x1b\xff") {
+			if strings.Contains(o.text, secret) || strings.Contains(o.text, "\x1b") || !utf8.ValidString(o.text) {
 				t.Errorf("a value or a control character was printed:\n%q", o.text)
 			}
 		})
