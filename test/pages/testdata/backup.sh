@@ -23,7 +23,11 @@ run_backup() {
 }
 #replace kvorum backup run => run_backup
 
+## With kvorum init
+kvorum init cluster shop --hosts a,b,c --backup s3://bucket/shop >/run/output
+
 ## Restore
+grep -rq s3-ca.crt shop/c
 #replace '10m ago' => "$(newest_point)"
 
 ## A wrong FLUSHALL
