@@ -253,7 +253,7 @@ func (m *Machine) follow(master *Node) {
 	m.join(m.self, master)
 	m.setShard(m.self, master.Shard)
 	m.endManual()
-	m.mutualAt, m.data.tenure = 0, tenure{}
+	m.mutualAt, m.masterMovedAt, m.data.tenure = 0, 0, tenure{}
 	m.copyFrom(master)
 	m.changed(doState)
 	m.pong(false, machine.Synced) // the master must know its replicas before one of them asks for a failover

@@ -166,6 +166,9 @@ func (m *Machine) receiveGossip(l *busLink, sender *Node) {
 	if !l.inbound() && p.Type == bus.Pong {
 		m.answered(l.node)
 	}
+	if m.awaitsSuccessor(sender) {
+		return
+	}
 	if m.mutual(sender) {
 		m.endMutual(sender) // until then its slots are known here
 	} else if !m.predatesPromotion(sender) {
@@ -290,6 +293,38 @@ func (m *Machine) predatesPromotion(n *Node) bool {
 	p := &m.packet
 	justPromoted := n.votes() && n.promotedAt != 0 && m.now-n.promotedAt < newsDelay
 	return justPromoted && p.Master != (bus.ID{}) && p.ConfigEpoch < n.ConfigEpoch
+}
+
+// awaitsSuccessor reports whether the present packet is ignored, because this replica has to learn first who has its master's slots.
+// The sender is that master, and has moved to another shard without them, so this replica has missed a failover. It would follow the
+// sender out of its shard, and leave the successor without a replica. Any node corrects the old claims of this replica with an Update.
+// If none does within a node timeout, the slots were deleted.
+func (m *Machine) awaitsSuccessor(sender *Node) bool {
+	if sender != m.self.master {
+		return false
+	}
+	p := &m.packet
+	next := m.nodes[p.Master]
+	if next == nil || next.Shard == sender.Shard || !m.hasSlotsBeside(sender, (*slot.Set)(p.Claims)) {
+		m.masterMovedAt = 0
+		return false
+	}
+	if m.masterMovedAt == 0 {
+		m.masterMovedAt = m.now
+	}
+	m.data.foreign = true // the data may already come from that shard
+	return m.now-m.masterMovedAt < m.settings.Timeout
+}
+
+// hasSlotsBeside reports whether a node serves slots, as far as this one knows, and none of them is among the given ones.
+func (m *Machine) hasSlotsBeside(n *Node, others *slot.Set) (serves bool) {
+	for i, owned := range n.slots {
+		if owned&others[i] != 0 {
+			return false
+		}
+		serves = serves || owned&^m.slots.released[i] != 0
+	}
+	return serves
 }
 
 // learnRole notes whether the sender is a master or a replica, and whose.

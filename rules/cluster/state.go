@@ -43,6 +43,8 @@ type Machine struct {
 	following bool  // the data follow self.master
 	mutualAt  int64 // time since which the master of this replica says that it follows this replica; 0: it does not
 
+	masterMovedAt int64 // time since which it says that it follows a master of another shard (awaitsSuccessor); 0: it does not
+
 	links     map[LinkID]*busLink
 	lastLink  LinkID
 	gaps      bool       // a node may need a connection, or be in a handshake

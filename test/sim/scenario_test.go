@@ -252,3 +252,23 @@ func TestSentinelsFollowASalvagedGroup(t *testing.T) {
 	w.endRingFaults()
 	w.sync.awaitHealthy(healthyMs, w.trouble)
 }
+
+// While a replica is down, its master is replaced, and then moved to another shard. The replica hears that from its old master first.
+func TestReturningReplicaStaysInItsShard(t *testing.T) {
+	s := newScenario(t, 2)
+	old, successor, absent, other := s.members[0], s.members[3], s.members[6], s.members[1]
+	absent.crash()
+	successor.command("FAILOVER", func() error { return successor.m.Failover(false, false) })
+	s.awaitNewTerm()
+	s.run(500)
+	old.command("REPLICATE "+other.nodeID(), func() error { return old.replicate(other) })
+	s.run(2000)
+
+	s.cutOff(absent.id, 1, 2, 3, 4, 5, 7, 8)
+	absent.restart()
+	s.expectKeptData(absent, clusterTimeout)
+	s.healSync()
+	if absent.view.Master.ID != successor.view.Self.ID {
+		s.fail("node %d has left its shard", absent.id)
+	}
+}
