@@ -122,13 +122,15 @@ func (cl *cleaner) owes(slots *slot.Set) bool {
 }
 
 // Look deals with lost and hidden slots after a change of who serves which slot. A replica that has become a master may have
-// keys of slots that its old master has lost, and has not deleted any more.
+// keys of slots that its old master has lost, and has not deleted any more. On a master that has become a replica, the failed moves
+// end, whose cleaning the failover has interrupted.
 func (m *Mover) Look() {
 	m.ledger.kick()
 	isReplica := m.View().Replica
-	if m.cleaner.follows.Swap(isReplica) && !isReplica {
+	wasReplica := m.cleaner.follows.Swap(isReplica)
+	if wasReplica && !isReplica {
 		m.cleaner.lose(&allSlots, false)
-	} else if m.cleaner.owes(&allSlots) {
+	} else if isReplica != wasReplica || m.cleaner.owes(&allSlots) {
 		m.cleaner.kick()
 	}
 }

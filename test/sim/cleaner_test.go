@@ -21,7 +21,7 @@ func (v *mover) look() {
 	was := v.follows
 	if v.follows = v.n.view.Replica; was && !v.follows {
 		v.lose(&allSlots, false)
-	} else if v.owes(&allSlots) {
+	} else if v.follows != was || v.owes(&allSlots) {
 		v.clean()
 	}
 }
