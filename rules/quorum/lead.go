@@ -44,6 +44,7 @@ type follower struct {
 	olderRun  string // Run that the server had before its present one
 	changedAt int64  // when the present Run of the server was first heard
 	twin      string // Run of a server that has taken the ID of another one
+	displaced string // ID of the server that had its address before (displace)
 }
 
 // found makes this server the master of a new group, of which it is the only member. call is an order that waits for it. atStart
@@ -137,12 +138,25 @@ func (l *leading) follower(id string) *follower {
 
 // displace counts the server that has polled from an address as away, because a new one polls from there. So one change of the group
 // replaces the old server by the new one, and no list has both. If the old one lives, its next poll brings it back.
-func (l *leading) displace(at Address, nowMs int64) {
+// It returns the ID of the old one, "" if there is none.
+func (l *leading) displace(at Address, nowMs int64) (id string) {
 	for i := range l.followers {
 		if p := &l.followers[i]; p.last.At == at {
 			p.heardAt = min(p.heardAt, nowMs-silenceMs-1)
+			id = p.last.ID
 		}
 	}
+	return id
+}
+
+// skipsLatePoll reports whether a poll is the first one of a server since it was displaced and forgotten. Its process has probably ended,
+// and the network has delayed the poll, which must not displace the successor in turn. A server that lives polls again.
+func (l *leading) skipsLatePoll(id string) bool {
+	i := slices.IndexFunc(l.followers, func(p follower) bool { return p.displaced == id })
+	if i >= 0 {
+		l.followers[i].displaced = ""
+	}
+	return i >= 0
 }
 
 // polledAsMaster notes what a poll tells. It reports whether the poll is answered already.
@@ -161,10 +175,14 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 	}
 	p := l.follower(a.ID)
 	if p == nil {
+		first := follower{last: *a}
 		if g.member(a.ID) == nil {
-			l.displace(a.At, m.now)
+			if l.skipsLatePoll(a.ID) {
+				return false
+			}
+			first.displaced = l.displace(a.At, m.now)
 		}
-		l.followers = append(l.followers, follower{last: *a})
+		l.followers = append(l.followers, first)
 		p = &l.followers[len(l.followers)-1]
 	}
 	switch a.Run {
