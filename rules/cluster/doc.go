@@ -40,7 +40,7 @@
 // only grow. C3: a master that does not see a majority of the masters takes no writes after the node
 // timeout. C4: owner[s] is the only node whose slots contain s. C5: a replica that is told to take over
 // from a master that works has all writes of this master. C6: a replica that was elected takes writes only when its old
-// master has stopped.
+// master has stopped, if both count the same voters (lease.go).
 //
 // Times are milliseconds of a clock that never jumps, and not 0, which means never. The package must
 // not read clocks, sockets or files, and must not see data. The driver calls Machine under one lock.

@@ -21,6 +21,11 @@ import (
 // The replica needs votes of a majority, so at least one voter has answered the newest Pings that count for the old
 // master. This voter has heard them after they were sent, and so votes after the old master has stopped.
 //
+// That needs both to count the same voters. If a partition cuts off two masters and the other one is replaced first, it goes on answering
+// while its successor votes, so one shard counts on both sides. Both masters then take writes, until a node of the majority withholds
+// its answers or the partition ends. A new voter could wait for a node timeout, but that would slow every second failover, and close only
+// a part of the gap. With min-sync-replicas the old master acknowledges nothing.
+//
 // Nodes of Redis vote as soon as most masters have not heard the old master for their own node timeout. A master does not know
 // when operators change this timeout everywhere. So one that was raised here counts for the answers of such nodes only later.
 //

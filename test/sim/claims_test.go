@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
 
@@ -54,7 +55,7 @@ func (n *member) checkOnly() {
 		return
 	}
 	for _, other := range n.r.members {
-		if other == n || !other.takesWrites() || other.generation() != n.generation() {
+		if other == n || !other.takesWrites() || other.generation() != n.generation() || n.countsOtherVoter(other) {
 			continue
 		}
 		for _, part := range n.view.Served() {
@@ -64,6 +65,22 @@ func (n *member) checkOnly() {
 			}
 		}
 	}
+}
+
+// countsOtherVoter reports whether two masters disagree about a third shard's master, and both of these still act as that master. Then
+// the shard counts twice, and the majorities of a lease and of an election need not overlap (package cluster, lease.go).
+func (n *member) countsOtherVoter(other *member) bool {
+	isThirdMaster := func(p *cluster.Place) bool {
+		if p == nil {
+			return false
+		}
+		third := n.r.member(p.ID)
+		return third != nil && third != n && third != other && third.up && !third.view.Replica
+	}
+	return slices.ContainsFunc(n.view.Served(), func(part cluster.Served) bool {
+		theirs := other.view.Owner(part.First)
+		return isThirdMaster(part.Master) && isThirdMaster(theirs) && theirs.ID != part.Master.ID
+	})
 }
 
 // checkView checks that commands use what the machine knows now.
