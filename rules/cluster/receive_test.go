@@ -84,3 +84,21 @@ func TestSlotsStayServedIfTheOldMasterReportsItsFailoverFirst(t *testing.T) {
 		t.Errorf("the successor has %d slots, and the replica follows %s", successor.slotCount, m.self.master.ID)
 	}
 }
+
+// The replica cannot know whether its master was replaced before it moved, or gave its slots up.
+func TestReplicaAwaitsASuccessorForOneNodeTimeout(t *testing.T) {
+	m, old, other, _ := newReplica(t)
+	m.setMaster(other)
+	other.Shard = other.ID
+	moved := bus.Header{Type: bus.Ping, Sender: old.ID, Epoch: 5, ConfigEpoch: 5, Flags: bus.Replica, Master: other.ID, Slots: &noSlots}
+	for _, step := range []struct {
+		now   int64
+		waits bool
+	}{{100, true}, {99 + m.settings.Timeout, true}, {100 + m.settings.Timeout, false}} {
+		m.Step(step.now, Sight{}, Accepted{Link: Inbound})
+		m.Step(step.now, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &moved))})
+		if waits := !old.IsReplica(); waits != step.waits {
+			t.Errorf("at %d ms the replica waits for a successor: %t", step.now, waits)
+		}
+	}
+}
