@@ -57,14 +57,16 @@ const (
 // target returns the size of the next buffer in direct mode for a connection that has received
 // have bytes and needs need (0 if unknown). It is at least 1.5 times have: need is the end of one
 // argument only, and a request of thousands of arguments would be copied for each of them if its
-// buffer grew by one argument at a time.
+// buffer grew by one argument at a time. From aheadMax on it is no more than that or need, because
+// a larger step may not fit into a limited address space.
 func target(have, need int) int {
 	size := max(bufferMin, growFactor*have)
 	if have >= growLarge {
 		size = growFactorLarge * have
 	}
-	if need >= have+have/2 {
-		size = min(size, need)
+	least := have + have/2
+	if need >= least || need > have && have >= aheadMax {
+		size = min(size, max(need, least))
 	}
 	return size
 }
@@ -119,7 +121,7 @@ func (c *Conn) canGrow() bool {
 	if have-len(c.in) >= readMax || c.need != 0 && c.need <= have {
 		return true
 	}
-	return region.Fits(target(have, c.need))
+	return c.loop.buffers.regions.CanGrow(c.in, target(have, c.need))
 }
 
 // store keeps rest, which is not empty, in a buffer of c.

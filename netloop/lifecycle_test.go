@@ -751,6 +751,19 @@ func TestGrowthFollowsWhatWasReceived(t *testing.T) {
 	}
 }
 
+// Under ulimit -v, a value that fits must not be refused for the sake of a buffer several times its size.
+func TestLargeValueGetsLittleMoreThanItNeeds(t *testing.T) {
+	for need := aheadMax + 1; need < 512<<20; need += need / 7 {
+		have := aheadMax
+		for have < need {
+			have = target(have, need)
+		}
+		if have > need+need/2 {
+			t.Errorf("a request of %d bytes gets a buffer of %d", need, have)
+		}
+	}
+}
+
 // A request of many arguments needs one small argument more at each read. Its buffer must be
 // moved only some ten times on the way to 64 MB, not once for each read.
 func TestManyArgumentsMoveTheBufferSeldom(t *testing.T) {

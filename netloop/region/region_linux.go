@@ -24,8 +24,17 @@ const (
 	stackRoom = 8 << 20  // for what lies outside of the heap
 )
 
-// Fits reports whether a limit of the address space leaves room for a region of size bytes.
-func Fits(size int) bool {
+// CanGrow reports whether a limit of the address space lets buf get a capacity of size bytes. A region needs room only for
+// what it gains, because the kernel moves it without a copy.
+func (r *Set) CanGrow(buf []byte, size int) bool {
+	if r.find(buf) >= 0 {
+		size -= cap(buf)
+	}
+	return fits(size)
+}
+
+// fits reports whether a limit of the address space leaves room for size more bytes of regions.
+func fits(size int) bool {
 	free := FreeAddressSpace()
 	return int64(size)+heapRoom <= free || int64(size)+stackRoom <= free && idleHeap() >= heapRoom/2
 }
@@ -51,7 +60,7 @@ func (r *Set) Take(size int) []byte {
 			return region[:0]
 		}
 	}
-	if !Fits(size) {
+	if !fits(size) {
 		return nil
 	}
 	region, err := syscall.Mmap(-1, 0, wholePages(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)

@@ -5,9 +5,9 @@ package region
 // Set has no regions in this build: large input buffers are on Go's heap like all others.
 type Set struct{}
 
-// Fits reports whether a limit of the address space leaves room for a buffer of size bytes on Go's heap, which never unmaps
+// CanGrow reports whether a limit of the address space leaves room for a buffer of size bytes on Go's heap, which never unmaps
 // the smaller buffers before it.
-func Fits(size int) bool { return 2*int64(size) <= FreeAddressSpace() }
+func (Set) CanGrow(_ []byte, size int) bool { return 2*int64(size) <= FreeAddressSpace() }
 
 // Take returns nil.
 func (Set) Take(int) []byte { return nil }
