@@ -49,7 +49,8 @@ func (l *layout) scanStamp(k *backend.Conn, inner uint64) uint64 {
 // judgeStamp reports whether a cursor that has been sent through k has its meaning there, and whether its stamp is a plain one.
 func (l *layout) judgeStamp(cursor, inner uint64, k *backend.Conn) (valid, plain bool) {
 	stamp := cursor & stampMax
-	if cursor == 0 || cursor > stampMax && stamp == l.scanStamp(k, inner) && (inner == 0 || k.RunID != "") {
+	identified := inner == 0 || k.RunID != "" // the beginning of a server's scan needs no identity
+	if cursor == 0 || identified && cursor > stampMax && stamp == l.scanStamp(k, inner) {
 		return true, false
 	}
 	plain = stamp == plainStamp(l.sharedStamp) || stamp == plainStamp(l.stamp)
@@ -156,7 +157,8 @@ func parseScanReply(reply []byte) (cursor uint64, keys []byte, ok bool) {
 
 // askRunID fills in the RunID of a connection, if its server tells it.
 func (j *job) askRunID(k *backend.Conn) {
-	if k.RunID != "" || k.HidesRunID() || k.Broken() || k.Closing() || j.canceled {
+	answered := k.RunID != "" || k.HidesRunID()
+	if answered || k.Broken() || k.Closing() || j.canceled {
 		return
 	}
 	q := j.send(k, &subrequest{request: resp.AppendCommandStrings(nil, backend.RunIDRequest...), count: 1, reads: true})

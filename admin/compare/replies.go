@@ -36,7 +36,8 @@ const (
 func (r *replies) peek() []byte {
 	if r.err == nil && !r.peeked {
 		var err error
-		if r.line, err = r.conn.Line(); err != nil {
+		r.line, err = r.conn.Line()
+		if err != nil {
 			r.err = r.conn.Failed(nil, err)
 		} else if len(r.line) == 0 {
 			r.unexpected()

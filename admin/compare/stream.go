@@ -20,7 +20,8 @@ func (r *Reader) takeEntries(w *walk) step {
 		}
 		w.state.value = w.state.value.then(digestOf(id)).then(r.in.digest())
 	}
-	if w.cursor = idAfter(last); count < w.size || w.cursor == "" {
+	w.cursor = idAfter(last)
+	if count < w.size || w.cursor == "" {
 		return streamLastID
 	}
 	return streamEntries
@@ -88,7 +89,8 @@ func (r *Reader) takePending(w *walk) step {
 		w.state.pending += group.then(digestOf([]byte(last))).then(digestOf(consumer))
 		r.in.sequence(0, 2) // the idle time and the delivery count
 	}
-	if w.cursor = idAfter(last); count == elementsMax && w.cursor != "" {
+	w.cursor = idAfter(last)
+	if count == elementsMax && w.cursor != "" {
 		return streamPending
 	}
 	w.names = w.names[1:]

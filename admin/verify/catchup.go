@@ -59,7 +59,7 @@ func (w *worker) examineLink() error {
 	}
 	// A replica that has lost its link, or has none yet, must catch up like any other.
 	waits := func(s *nodeinfo.Status) bool { return s.IsReplica() && !s.Link.Up }
-	if (a.IsReplica() || b.IsReplica()) && a.Position.SameStream(b.Position) || waits(a) || waits(b) {
+	if shareStream(a, b) || waits(a) || waits(b) {
 		w.link.replicated = true
 	}
 	w.update(func(r *Result) { r.Replicated = w.link.replicated })
@@ -74,10 +74,15 @@ func (w *worker) outOfSync() string {
 		}
 	}
 	a, b := &w.link.statuses[0], &w.link.statuses[1]
-	if !a.Position.SameStream(b.Position) || !a.IsReplica() && !b.IsReplica() {
+	if !shareStream(a, b) {
 		return fmt.Sprintf("%s and %s do not replicate each other", w.sides[0].name, w.sides[1].name)
 	}
 	return ""
+}
+
+// shareStream reports whether one server replicates the other, or both replicate the same master.
+func shareStream(a, b *nodeinfo.Status) bool {
+	return a.Position.SameStream(b.Position) && (a.IsReplica() || b.IsReplica())
 }
 
 // awaitCatchUp returns when each side has all writes that the other had at the call. It does not matter which of them is the master, so a

@@ -206,7 +206,8 @@ func (cs *conns) read(how reading, db int, keys []string, states []compare.State
 		s := &shares[owner]
 		if s.conn == nil {
 			var err error
-			if s.conn, err = cs.to(cs.layout.servers[owner]); err != nil {
+			s.conn, err = cs.to(cs.layout.servers[owner])
+			if err != nil {
 				return err
 			}
 		}

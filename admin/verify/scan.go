@@ -75,7 +75,8 @@ func (s *scan) connect() (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.runID = cmp.Or(s.runID, c.runID); s.runID != c.runID {
+	s.runID = cmp.Or(s.runID, c.runID)
+	if s.runID != c.runID {
 		return nil, errReplaced
 	}
 	return c, nil

@@ -142,7 +142,8 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 
 // note takes a reading in which the sides were not equal. caughtUp says that a catch-up has come between the last reading and this one.
 func (s *suspect) note(states *[2]compare.State, verdict compare.Verdict, now time.Time, caughtUp bool) {
-	outlasted := caughtUp && s.readings > 0 && differsInValue(states, verdict, now) && s.states[0].SameValue(&states[0]) && s.states[1].SameValue(&states[1])
+	unchanged := s.readings > 0 && s.states[0].SameValue(&states[0]) && s.states[1].SameValue(&states[1])
+	outlasted := caughtUp && unchanged && differsInValue(states, verdict, now)
 	if outlasted {
 		s.outlasted++
 	}

@@ -34,7 +34,8 @@ type lister struct {
 
 func keys(c *command.Ctx) {
 	l := lister{ks: c.KS, db: c.DB, now: c.KeysNow(), pattern: patternOf(c.Args[1])}
-	if l.only = onlySlot(c.KS, l.pattern); keysToWalk(c, l.only) < longWalk {
+	l.only = onlySlot(c.KS, l.pattern)
+	if keysToWalk(c, l.only) < longWalk {
 		l.w = c.W
 		l.list(command.NoPass{})
 		return

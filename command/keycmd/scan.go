@@ -64,7 +64,8 @@ func scan(c *command.Ctx) {
 	if !s.parse(c) {
 		return
 	}
-	if s.only = onlySlot(c.KS, s.pattern); s.only != noSlot && int(s.cursor%slot.Count) < s.only {
+	s.only = onlySlot(c.KS, s.pattern)
+	if s.only != noSlot && int(s.cursor%slot.Count) < s.only {
 		s.cursor = uint64(s.only)
 	}
 	s.run(c)

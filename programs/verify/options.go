@@ -45,7 +45,8 @@ func optionGroups() []usage.Group[commandLine] {
 			row("--match", "PATTERN", "only the keys that match this pattern of SCAN, and no function libraries",
 				func(c *commandLine, v string) error { c.options.Match = v; return nil }),
 			row("--rate", "KEYS", "scan at most so many keys per second, on both sides together (no limit)", func(c *commandLine, v string) (err error) {
-				if c.options.Rate, err = usage.Number(v); err == nil && c.options.Rate < 1 {
+				c.options.Rate, err = usage.Number(v)
+				if err == nil && c.options.Rate < 1 {
 					err = &usage.BadValue{Problem: "the rate must be at least 1"}
 				}
 				return err
