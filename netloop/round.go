@@ -58,6 +58,8 @@ func (l *Loop) writeDelayed() {
 		r.c.flags &^= flagDelayed
 		if begin += r.sent; begin < r.end {
 			l.write(r.c, l.delayedBytes[begin:r.end])
+		} else if r.c.sysSealed() > 0 {
+			r.c.tellPending()
 		}
 		r.c.maybeFinish()
 		begin = r.end

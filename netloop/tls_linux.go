@@ -38,8 +38,9 @@ const (
 // tlsBuffers are the buffers that the encrypted connections of a loop share. They are empty between
 // two calls.
 type tlsBuffers struct {
-	in  []byte // encrypted input of the connection that is being read
-	out []byte // encrypted output of the connection that is being written
+	in    []byte          // encrypted input of the connection that is being read
+	out   []byte          // encrypted output of the connections that are being written
+	sends []encryptedSend // whose output is in out, if the ring writes it
 }
 
 // transport lies between the socket of a connection and crypto/tls, as the net.Conn of a tls.Conn.
@@ -247,17 +248,25 @@ func (c *Conn) sysSealed() int {
 // receiveTLS is receive for a connection with TLS: it reads once from the socket and decrypts as
 // much as fits into b. Input may wait inside crypto/tls, of which epoll knows nothing (T2): if b is
 // full, c is read again in the next round.
-func (c *Conn) receiveTLS(b []byte) (n int) {
+func (c *Conn) receiveTLS(b []byte) int {
 	t := c.medium.tls
 	t.room, t.got, t.full = max(len(b), minReceive), 0, false
+	return c.decrypt(b)
+}
+
+// decrypt is receiveTLS after the transport has been told what it has received, and how much it may still read.
+func (c *Conn) decrypt(b []byte) (n int) {
+	t := c.medium.tls
 	var err error
 	for n < len(b) && err == nil {
 		var more int
 		more, err = t.conn.Read(b[n:])
 		n += more
 	}
-	if t.got > 0 {
-		t.in = bytes.Clone(t.in) // empty, unless b is full: the loop needs its buffer for other connections
+	if len(t.in) == 0 {
+		t.in = nil
+	} else if t.got > 0 {
+		t.in = bytes.Clone(t.in) // b is full, and the loop needs its buffer for other connections
 	}
 	if !c.pushTLS() && err == errNothingYet {
 		err = errBroken
@@ -289,12 +298,17 @@ func (c *Conn) pushTLS() bool {
 		return c.outlives(err)
 	}
 	if len(t.out) > 0 {
-		if c.out == nil {
-			c.out = c.loop.takeQueue()
-		}
-		c.sysAwaitWritable()
+		c.awaitUnsent()
 	}
 	return true
+}
+
+// awaitUnsent has the rest in the transport written when the socket takes more (T3).
+func (c *Conn) awaitUnsent() {
+	if c.out == nil {
+		c.out = c.loop.takeQueue()
+	}
+	c.sysAwaitWritable()
 }
 
 // writeTLS is sysWrite for a connection with TLS. What it returns counts as written, although some

@@ -19,6 +19,8 @@ import (
 // The ring does only what usually succeeds. Where it received nothing, or sent less than all, an
 // ordinary system call tries again and handles what is wrong: the end of a stream, a broken
 // connection, a full socket. So connections behave the same with and without a ring.
+//
+// With TLS the ring carries the encrypted bytes: see together_tls_linux.go.
 
 const (
 	togetherMin  = 2        // fewest connections for which a loop uses its ring
@@ -57,10 +59,10 @@ func (l *Loop) releaseRing() {
 }
 
 // perform performs the calls that were added to the ring and returns their number. Too few of them
-// are dropped. If the ring fails, the loop goes on without one.
+// are dropped, unless some have been encrypted for it. If the ring fails, the loop goes on without one.
 func (l *Loop) perform() (count uint64) {
 	r := l.ring
-	if r.Count() < l.togetherMin {
+	if r.Count() < l.togetherMin && len(l.tls.sends) == 0 {
 		return 0
 	}
 	count = uint64(r.Count())
@@ -104,8 +106,8 @@ func (l *Loop) receiveAll(events []syscall.EpollEvent) {
 			continue
 		}
 		onlyInput := events[i].Events == evIn && c.flags&special == 0
-		usesSharedBuffer := len(c.in) == 0 && c.medium == nil && !c.bulky
-		if onlyInput && usesSharedBuffer {
+		usesSharedBuffer := len(c.in) == 0 && !c.bulky
+		if onlyInput && usesSharedBuffer && (c.medium == nil || c.encrypted()) {
 			r.Receive(i, c.fd, l.room[i*togetherRoom:][:togetherRoom])
 		}
 	}
@@ -119,6 +121,10 @@ func (l *Loop) serveReceived(c *Conn, input []byte) {
 		return
 	}
 	l.pauser.clients |= 1 << (c.slot & 63)
+	if c.encrypted() {
+		l.serveEncrypted(c, input)
+		return
+	}
 	full := len(input) == togetherRoom // the socket may hold more
 	if c.flags&flagPaused != 0 {       // a request of another connection has paused this one since its input was read
 		if full {
@@ -149,12 +155,10 @@ func (l *Loop) sendDelayed() {
 		r := l.ring
 		r.Begin()
 		for i := range batch {
-			if c := batch[i].c; !c.encrypted() {
-				r.Send(i, c.fd, l.delayedBytes[begin:batch[i].end])
-			}
+			l.addSend(i, batch[i].c, l.delayedBytes[begin:batch[i].end])
 			begin = batch[i].end
 		}
-		l.Writes += l.perform()
+		l.performSends()
 		for i := range batch {
 			batch[i].sent = max(int(r.Results[i]), 0)
 		}
@@ -169,18 +173,35 @@ func (l *Loop) sendDirty() {
 	r, batch := l.ring, l.dirty[:min(len(l.dirty), uring.Size)]
 	r.Begin()
 	for i, c := range batch {
-		if c.flags&flagClosing == 0 && c.out != nil && !c.encrypted() {
+		if c.flags&flagClosing == 0 && c.out != nil {
 			if b := c.out.only(); len(b) > 0 && len(b) <= togetherRoom {
-				r.Send(i, c.fd, b)
+				l.addSend(i, c, b)
 			}
 		}
 	}
-	l.Writes += l.perform()
+	l.performSends()
 	for i, c := range batch {
 		if n := int(r.Results[i]); n > 0 {
 			c.wrote(n)
 		}
 	}
+}
+
+// addSend has the next performSends write b to c. The ring's result i then says how much of b counts as written.
+func (l *Loop) addSend(i int, c *Conn, b []byte) {
+	if c.encrypted() {
+		l.encryptForRing(i, c, b)
+	} else {
+		l.ring.Send(i, c.fd, b)
+	}
+}
+
+// performSends writes what addSend was given.
+func (l *Loop) performSends() {
+	r := l.ring // perform may give it up
+	l.tls.addSends(r)
+	l.Writes += l.perform()
+	l.tls.endSends(r)
 }
 
 // only returns the unwritten bytes if they are in one piece, else nil. They are borrowed.

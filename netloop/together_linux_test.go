@@ -4,11 +4,13 @@ package netloop
 
 import (
 	"bytes"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -61,14 +63,16 @@ func TestWithoutRing(t *testing.T) {
 
 // Short replies and messages to clients that do not read wait in order, while others in the same
 // round get theirs.
-func TestFullSocketsLoseNothing(t *testing.T) {
+func TestFullSocketsLoseNothing(t *testing.T) { withAndWithoutTLS(t, testFullSocketsLoseNothing) }
+
+func testFullSocketsLoseNothing(t *testing.T, network string) {
 	const clients, requests = 6, 800
 	h := &script{serve: func(l *Loop, c *Conn, in []byte) (int, int) {
 		l.Out = append(l.Out, bytes.Repeat(in[:1], 10_000)...)
 		return 1, Again
 	}}
 	s := start(t, Config{}, h)
-	ln, l := listen(t, s, "tcp"), s.Loops()[0]
+	ln, l := listen(t, s, network), s.Loops()[0]
 	conns := make([]net.Conn, clients)
 	for i := range conns {
 		conns[i] = dial(t, ln)
@@ -100,22 +104,23 @@ func TestFullSocketsLoseNothing(t *testing.T) {
 
 // Clients that break their connection after their requests have been read, and before the replies
 // are written, do not disturb others.
-func TestEndsDuringARound(t *testing.T) {
+func TestEndsDuringARound(t *testing.T) { withAndWithoutTLS(t, testEndsDuringARound) }
+
+func testEndsDuringARound(t *testing.T, network string) {
 	const clients = 20
 	conns := make([]net.Conn, clients)
 	h := &script{}
 	h.serve = func(l *Loop, c *Conn, in []byte) (int, int) {
 		if in[0] == 'b' {
 			for i := 0; i < clients; i += 2 {
-				conns[i].(*net.TCPConn).SetLinger(0)
-				conns[i].Close()
+				reset(conns[i])
 			}
 		}
 		l.Out = append(l.Out, in...)
 		return len(in), 0
 	}
 	s := start(t, Config{}, h)
-	ln := listen(t, s, "tcp")
+	ln := listen(t, s, network)
 	for i := range conns {
 		conns[i] = dial(t, ln)
 	}
@@ -136,7 +141,9 @@ func TestEndsDuringARound(t *testing.T) {
 
 // A request that was read, but not served before a request of another client stops its connection,
 // is served after Resume, and never if the connection was closed.
-func TestStoppedDuringARound(t *testing.T) {
+func TestStoppedDuringARound(t *testing.T) { withAndWithoutTLS(t, testStoppedDuringARound) }
+
+func testStoppedDuringARound(t *testing.T, network string) {
 	for _, stop := range []struct {
 		name   string
 		run    func(*Conn)
@@ -160,7 +167,7 @@ func TestStoppedDuringARound(t *testing.T) {
 					return len(in), 0
 				}
 				s := start(t, Config{}, h)
-				ln, l := listen(t, s, "tcp"), s.Loops()[0]
+				ln, l := listen(t, s, network), s.Loops()[0]
 				conns := []net.Conn{dial(t, ln), dial(t, ln), dial(t, ln)}
 				wait.For(t, "all open", func() bool { return h.opened.Load() == 3 })
 				inOneRound(t, l, func() {
@@ -180,6 +187,61 @@ func TestStoppedDuringARound(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The ring reads from and writes to all connections of a round, also encrypted ones.
+func TestRingServesTheRound(t *testing.T) { withAndWithoutTLS(t, testRingServesTheRound) }
+
+func testRingServesTheRound(t *testing.T, network string) {
+	const clients = 5
+	var received []int32 // the sizes of the ring's reads in the last round that served a request
+	h := &script{serve: func(l *Loop, c *Conn, in []byte) (int, int) {
+		received = slices.DeleteFunc(slices.Clone(l.received[:]), func(n int32) bool { return n <= 0 })
+		l.Out = append(l.Out, in...)
+		return len(in), 0
+	}}
+	s := start(t, Config{}, h)
+	ln, l := listen(t, s, network), s.Loops()[0]
+	if s.rings.Load() == 0 {
+		t.Skip("this system has no io_uring for programs")
+	}
+	var conns [clients]net.Conn
+	for i := range conns {
+		conns[i] = dial(t, ln)
+		write(t, conns[i], []byte("first"))
+		expect(t, conns[i], []byte("first"))
+	}
+	inOneRound(t, l, func() {
+		for _, c := range conns {
+			write(t, c, []byte("second"))
+		}
+	})
+	for _, c := range conns {
+		expect(t, c, []byte("second"))
+	}
+	on(t, l, func() {
+		if len(received) != clients {
+			t.Errorf("the ring has received %d bytes", received)
+		}
+		if network == "tls" && cap(l.tls.sends) == 0 {
+			t.Error("nothing was encrypted for the ring")
+		}
+	})
+}
+
+func withAndWithoutTLS(t *testing.T, test func(t *testing.T, network string)) {
+	for _, network := range []string{"tcp", "tls"} {
+		t.Run(network, func(t *testing.T) { test(t, network) })
+	}
+}
+
+// reset breaks a connection.
+func reset(c net.Conn) {
+	if encrypted, ok := c.(*tls.Conn); ok {
+		c = encrypted.NetConn()
+	}
+	c.(*net.TCPConn).SetLinger(0)
+	c.Close()
 }
 
 // Where the system forbids io_uring, or forbids it later, the loop serves its clients without it and
