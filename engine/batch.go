@@ -12,8 +12,10 @@ const (
 	// batchMax is the number of requests whose memory accesses overlap; more
 	// measured slower (docs/design/0002).
 	batchMax = 16
-	// hintMax bounds the keys of a batch that are prefetched.
+	// hintMax is the number of keys that are prefetched together.
 	hintMax = 64
+	// requestHintsMax bounds the prefetched keys of one request: more would leave the cache before they are used.
+	requestHintsMax = 8 * hintMax
 	// keysKept bounds the scratch that a request of very many keys leaves.
 	keysKept = 4096
 )
@@ -30,6 +32,7 @@ type batch struct {
 	running  int           // index of the request that runs
 	scripts  bool          // a request of the batch runs a script
 	keys     []keyspace.Key
+	fetched  int // keys before this index have been prefetched, or left out
 	hints    [hintMax]keyspaceHint
 }
 

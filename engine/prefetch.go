@@ -11,29 +11,42 @@ import (
 // keyspaceHint is the place of one key, between the two stages of prefetching.
 type keyspaceHint = table.Hint
 
-// prefetch starts the memory accesses of all keys of the batch: first the lines
+// prefetch is prefetchFrom for the first keys of the batch.
+func (b *batch) prefetch(db *keyspace.DB) { b.prefetchFrom(db, 0) }
+
+// prefetchRest is prefetchFrom for the keys of a request that is about to run, if earlier calls have not covered them.
+func (b *batch) prefetchRest(db *keyspace.DB, p *prepared) {
+	b.fetched = max(b.fetched, int(p.from))
+	for b.fetched < min(int(p.to), int(p.from)+requestHintsMax) {
+		b.prefetchFrom(db, b.fetched)
+	}
+}
+
+// prefetchFrom starts the memory accesses of up to hintMax keys of the batch: first the lines
 // of the buckets, then two lines of each candidate record, so that the
 // latencies overlap. It reads without locks: see table.Hint.
-func (b *batch) prefetch(db *keyspace.DB) {
-	n := min(len(b.keys), hintMax)
+func (b *batch) prefetchFrom(db *keyspace.DB, from int) {
+	b.fetched = min(len(b.keys), from+hintMax)
+	keys := b.keys[from:b.fetched]
+	n := len(keys)
 	if n < 2 {
 		return
 	}
 	if ks := b.finder.ks; ks.Waits() {
 		for i := range n {
-			ks.TouchWaited(b.keys[i].Hash)
+			ks.TouchWaited(keys[i].Hash)
 		}
 	}
-	b.finder.ks.FetchLocks(b.keys[:n])
-	db.FetchTables(b.keys[:n])
+	b.finder.ks.FetchLocks(keys)
+	db.FetchTables(keys)
 	var addrs [batchMax]uintptr
 	at := 0
 	for i := range n {
-		if i > 0 && b.keys[i].Hash == b.keys[i-1].Hash {
+		if i > 0 && keys[i].Hash == keys[i-1].Hash {
 			b.hints[i] = keyspaceHint{} // the bucket is being fetched for the key before
 			continue
 		}
-		b.hints[i] = db.Hint(b.keys[i].Hash)
+		b.hints[i] = db.Hint(keys[i].Hash)
 		addrs[at] = b.hints[i].Bucket()
 		if at++; at == batchMax {
 			mem.Prefetch16(&addrs, at)

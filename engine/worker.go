@@ -354,6 +354,9 @@ func (w *Worker) run(s *command.Session, n int) int {
 			return i // others need not wait for all replies of a batch
 		}
 		req, spec, keys := b.request(i)
+		if p := &b.prepared[i]; int(p.to) > b.fetched {
+			b.prefetchRest(s.DB, p)
+		}
 		if spec != nil && spec.PrefetchArg > 0 && i+1 < n {
 			w.ctx.Next = b.nextElement(i)
 		}
