@@ -47,9 +47,7 @@ func production(r *run) {
 		for _, words := range setAndGet {
 			for _, depth := range []int{1, 16} {
 				r.compare(withDepth(words[0], depth), longBursts, sides, func(s *side) figures {
-					l := r.burst(r.otherPort(s.srv, "tls-port"), words, depth, usualKeys)
-					l.TLS, l.User, l.Password = true, appUser, generated.appPassword
-					return r.rate(l)
+					return r.rateAndCPU([]*launch.Server{s.srv}, r.appBurst(s.srv, generated, words, depth))
 				})
 			}
 		}
@@ -69,11 +67,39 @@ func production(r *run) {
 	})
 }
 
+// appBurst is burst as appUser over TLS.
+func (r *run) appBurst(srv *launch.Server, generated initOutput, words []string, depth int) *load.Load {
+	l := r.burst(r.otherPort(srv, "tls-port"), words, depth, usualKeys)
+	l.TLS, l.User, l.Password = true, appUser, generated.appPassword
+	return l
+}
+
+// productionSync measures the three data servers of init sentinel --sync. The peers do not know its min-sync-replicas.
+func productionSync(r *run) {
+	generated := r.runInit("--sync")
+	sides := r.withDefaultPeers()
+	for _, s := range sides {
+		s.srv = r.startAsInit(s.Program, generated)
+		replicaOf := []string{"--replicaof", "127.0.0.1", r.otherPort(s.srv, "tls-port").Port}
+		r.awaitGroup(s.srv, r.startAsInit(s.Program, generated, replicaOf...), r.startAsInit(s.Program, generated, replicaOf...))
+		r.require(s.IsRedis() || r.info(s.srv, "replication")["sync_members"] == "3", "%s is not synchronous", s.Name)
+		r.fill(s.srv, setRequest, usualKeys)
+	}
+	for _, words := range setAndGet {
+		r.compare(words[0]+", with asynchronous peers", bursts, sides, func(s *side) figures {
+			return r.rate(r.appBurst(s.srv, generated, words, 1))
+		})
+	}
+	r.compareWithWait(sides, func(srv *launch.Server) *load.Client {
+		return r.dialApp(r.otherPort(srv, "tls-port"), generated.appPassword)
+	})
+}
+
 // runInit generates a Sentinel deployment, and reads the files of its first host.
-func (r *run) runInit() (generated initOutput) {
+func (r *run) runInit(options ...string) (generated initOutput) {
 	binary, err := filepath.Abs(r.ours)
 	r.check(err)
-	cmd := r.command(binary, "init", "sentinel", "bench", "--hosts", "127.0.0.1,127.0.0.2,127.0.0.3")
+	cmd := r.command(binary, append([]string{"init", "sentinel", "bench", "--hosts", "127.0.0.1,127.0.0.2,127.0.0.3"}, options...)...)
 	cmd.Dir = r.tempDir("")
 	r.output(cmd)
 
@@ -99,7 +125,7 @@ func (r *run) runInit() (generated initOutput) {
 }
 
 // startAsInit starts a server with those directives of init that it knows. The benchmark controls it through a non-TLS port.
-func (r *run) startAsInit(p launch.Program, generated initOutput) *launch.Server {
+func (r *run) startAsInit(p launch.Program, generated initOutput, flags ...string) *launch.Server {
 	var conf []byte
 	r.scope(func() {
 		plain := r.start(p)
@@ -111,9 +137,19 @@ func (r *run) startAsInit(p launch.Program, generated initOutput) *launch.Server
 	})
 	file := filepath.Join(r.tempDir(""), "init.conf")
 	r.check(os.WriteFile(file, conf, 0o600))
-	srv := r.start(p, "--tls-port", r.freePort(), "--include", file)
+	srv := r.start(p, append([]string{"--tls-port", r.freePort(), "--include", file}, flags...)...)
 	r.require(r.info(srv, "persistence")["aof_enabled"] == "1", "%s has no AOF", p.Name)
 	return srv
+}
+
+// dialApp connects to a TLS port as appUser.
+func (r *run) dialApp(srv *launch.Server, password string) *load.Client {
+	conn, err := load.DialTLS(srv.Addr)
+	r.check(err)
+	c := &load.Client{Conn: client.New(conn, load.CommandTimeout)}
+	r.cleanup(c.Close)
+	r.check(c.Pipeline([]string{"AUTH", appUser, password}))
+	return c
 }
 
 // bulkLoad writes keys with different values of random hex digits, as appUser over TLS.
@@ -123,11 +159,7 @@ func (r *run) bulkLoad(srv *launch.Server, password string, keys int) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(raw) // never fails
 	digits := hex.EncodeToString(raw)
 	r.parallel(conns, func(i int) {
-		conn, err := load.DialTLS(srv.Addr)
-		r.check(err)
-		c := &load.Client{Conn: client.New(conn, load.CommandTimeout)}
-		defer c.Close()
-		r.check(c.Pipeline([]string{"AUTH", appUser, password}))
+		c := r.dialApp(srv, password)
 		for from := i * depth; from < keys; from += conns * depth {
 			var sets [][]string
 			for n := from; n < min(from+depth, keys); n++ {

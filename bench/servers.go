@@ -78,12 +78,17 @@ func (r *run) startGroup(p launch.Program, flags ...string) []*launch.Server {
 	master := r.start(p, flags...)
 	flags = slices.Concat(flags, []string{"--replicaof", "127.0.0.1", master.Port})
 	group := []*launch.Server{master, r.start(p, flags...), r.start(p, flags...)}
+	r.awaitGroup(master, group[1], group[2])
+	return group
+}
+
+// awaitGroup waits until both replicas are in sync, and members of the master's group if it has one.
+func (r *run) awaitGroup(master, first, second *launch.Server) {
 	r.await(func() bool {
 		info := r.info(master, "replication")
 		settled := info["sync_promise"] == "" || info["sync_members"] == "3" && info["sync_members_changing"] == "0"
-		return settled && r.inSync(group[1]) && r.inSync(group[2]) && r.do(master, "WAIT", "2", "100") == "2"
+		return settled && r.inSync(first) && r.inSync(second) && r.do(master, "WAIT", "2", "100") == "2"
 	})
-	return group
 }
 
 // follow makes a server a replica, and waits for the end of the full resync.

@@ -49,14 +49,19 @@ func synchronous(r *run) {
 		l.Conns = 1
 		return figures{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
 	})
-	r.compare("SET, which on the peers is followed by `WAIT 1 0`", bursts, r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), func(s *side) figures {
+	r.compareWithWait(r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), r.dial)
+}
+
+// compareWithWait adds the row in which the peers' clients wait for a replica after each write.
+func (r *run) compareWithWait(sides []*side, dial func(*launch.Server) *load.Client) {
+	r.compare("SET, which on the peers is followed by `WAIT 1 0`", bursts, sides, func(s *side) figures {
 		var wait []string
 		if s.IsRedis() {
 			wait = request("WAIT 1 0")
 		}
 		var conns [clients]*load.Client
 		for i := range conns {
-			conns[i] = r.dial(s.srv)
+			conns[i] = dial(s.srv)
 		}
 		return r.goroutineRate(func(i int, key string) error { return conns[i].Pipeline([]string{"SET", key, usualValue}, wait) })
 	})
