@@ -21,15 +21,16 @@ import (
 
 const (
 	sharedPeriodMs = 3_600_000
-	sharedUnknown  = "unknown" // in point.Shared: the last poll has failed, or is long ago
-	emptyNodesMax  = 3         // if so many kvorum nodes have no entries, the deployment has none
+	sharedUnknown  = "unknown"   // in point.Shared: no poll has succeeded lately
+	sharedRetry    = time.Second // pause after a poll that has failed
+	emptyNodesMax  = 3           // if so many kvorum nodes have no entries, the deployment has none
 )
 
 func sharedName(nowMs int64, digest string) string {
 	return fmt.Sprintf("%s%013d-%s", sharedDir, nowMs-nowMs%sharedPeriodMs, digest)
 }
 
-// sharedPoll is the result of a poll.
+// sharedPoll is the result of a poll that has succeeded.
 type sharedPoll struct {
 	name  string
 	began time.Time
@@ -43,28 +44,31 @@ func (r *runner) sharedNow() string {
 	return sharedUnknown
 }
 
-// archiveShared polls the deployment's shared entries until the context ends.
+// archiveShared polls the deployment's shared entries until the context ends. After a poll that fails, as in a failover, the last
+// result holds until it is too old.
 func (r *runner) archiveShared(ctx context.Context) {
 	select {
 	case <-r.finder.found:
 	case <-ctx.Done():
 	}
-	told := false
-	for going := true; going; going = process.Pause(ctx, r.UploadEvery) {
+	for failing := false; ctx.Err() == nil; {
 		began := time.Now()
 		name, err := r.pollShared(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil {
-			name = sharedUnknown
+		pause := r.UploadEvery
+		if err == nil {
+			r.shared.Store(&sharedPoll{name, began})
+		} else {
+			pause = min(pause, sharedRetry)
 			r.stats.SharedErrors.Add(1)
-			if !told {
+			if !failing {
 				r.log.Warningf("Shared users and settings, if there are any, are not backed up: %v", err)
 			}
 		}
-		told = err != nil
-		r.shared.Store(&sharedPoll{name, began})
+		failing = err != nil
+		process.Pause(ctx, pause)
 	}
 }
 
