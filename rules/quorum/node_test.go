@@ -173,7 +173,7 @@ func (n *node) look() bool {
 
 // takeOver makes the master of a group the master of its shard.
 func (n *node) takeOver() {
-	if !n.isMaster && n.opened > 1 { // the first epoch is that of a founder
+	if !n.isMaster && n.opened > 1 && !n.status.FounderOnly { // as in leadsGroup of package rules/cluster
 		n.isMaster = true
 		if n.c.mistake == forgetsTaken {
 			n.taken = new(slotmove.Slots)

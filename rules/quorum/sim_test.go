@@ -130,11 +130,18 @@ func (w *world) mayLoseData() bool {
 		for _, l := range s.disk.Group.Lists {
 			k = min(k, l.K)
 		}
-		if !s.up || !s.m.data.complete || len(s.disk.Group.Lists) != 1 || len(s.disk.Group.Members) != len(w.servers) || s.disk.Group.member(s.disk.ID) == nil {
+		if !s.up || !s.m.data.complete || !s.isListed() {
 			lost++
 		}
 	}
 	return lost < k
+}
+
+// isListed reports whether the server's file has it in a single list with all servers. Being among the members is not enough: a server
+// that has lost its file can win an election while the list still has its former ID.
+func (s *server) isListed() bool {
+	g := &s.disk.Group
+	return len(g.Lists) == 1 && len(g.Members) == len(s.w.servers) && slices.Contains(g.Lists[0].IDs, s.disk.ID)
 }
 
 // allComplete reports whether all servers run and have all that they have acknowledged.
