@@ -193,9 +193,6 @@ type ClientHost interface {
 	// that owns it, one at a time and in no order. In a Task only. Clients that
 	// come or go meanwhile may be missed.
 	EachClient(visit func(*Session))
-	// EachClientAtOnce is EachClient for a Task that runs on the loop of me (Unfinished.Brief). It visits nobody, and returns
-	// false, if that would take long or needs another loop.
-	EachClientAtOnce(me *Session, visit func(*Session)) bool
 	// Unblock ends the wait of a client whose request waits for keys, with an error or as if its
 	// time were over, and reports whether the client did wait. In visit of EachClient.
 	Unblock(s *Session, asError bool) bool

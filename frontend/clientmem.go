@@ -218,12 +218,6 @@ type clientSize struct {
 	bytes int64
 }
 
-// mayEvict reports whether Evict has anything to do.
-func (m *ClientMemory) mayEvict() bool {
-	limit := m.ceiling()
-	return limit != 0 && (m.recount.Load() || m.charged() > limit)
-}
-
 // Evict closes the largest clients until all clients together take no more than the limit. It
 // waits for the loops, so it must not be called on one.
 func (m *ClientMemory) Evict() {

@@ -27,25 +27,6 @@ func (f *Frontend) EachClient(visit func(*command.Session)) {
 	}
 }
 
-// atOnceMax is how many clients EachClientAtOnce visits: their lines of CLIENT LIST take about visitNs.
-const atOnceMax = 128
-
-// EachClientAtOnce implements command.ClientHost.
-func (f *Frontend) EachClientAtOnce(me *command.Session, visit func(*command.Session)) bool {
-	own := me.Peer.(*netloop.Conn).Data.(*Client).state
-	elsewhere := func(state *loopState) bool { return state != own && state.loop.Len() > 0 }
-	if len(own.roster.list) > atOnceMax || slices.ContainsFunc(f.loops, elsewhere) || f.Memory.mayEvict() {
-		return false
-	}
-	for clients := own.roster.list; len(clients) > 0; {
-		clients = clients[own.visitSome(clients, visit):]
-	}
-	if link := f.replicas.MasterLink(); link != nil {
-		visit(link)
-	}
-	return true
-}
-
 // each calls visit for the sessions of a loop, in slices. Not to be called on a loop.
 func (state *loopState) each(visit func(*command.Session)) {
 	var clients []*Client

@@ -55,7 +55,7 @@ func TestSlowlogTellsTheWait(t *testing.T) {
 	if wait := v.Elems[0].Elems[6].Int; wait < 30_000 || wait > 20_000_000 {
 		t.Errorf("the request behind a sleep of 30 ms waited %d us", wait)
 	}
-	c.Write([]byte("DEBUG SLEEP 0.03\r\nCLIENT UNBLOCK 999\r\n")) // CLIENT UNBLOCK continues on a goroutine of its own
+	c.Write([]byte("DEBUG SLEEP 0.03\r\nCLIENT LIST\r\n")) // CLIENT LIST continues on a goroutine of its own
 	c.Read()
 	c.Read()
 	c.Send("SLOWLOG", "WAIT", "1")

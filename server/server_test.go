@@ -65,24 +65,6 @@ func TestStrangerHasSmallLimits(t *testing.T) {
 	}
 }
 
-// A loop lists a few clients of its own at once, and more of them in slices. The replies are the same, also in a transaction.
-func TestClientListOfOneLoop(t *testing.T) {
-	s := servertest.Start(t, "io-threads 1")
-	admin := s.Dial()
-	for clients := 1; clients < 150; clients++ {
-		admin.Write([]byte("CLIENT LIST\r\nMULTI\r\nCLIENT LIST\r\nEXEC\r\n"))
-		alone := string(admin.Read().Str)
-		admin.Read()
-		admin.Read()
-		for _, list := range []string{alone, string(admin.Read().Elems[0].Str)} {
-			if strings.Count(list, "\n") != clients || strings.Count(list, " cmd=ping ") != clients-1 {
-				t.Fatalf("%d clients are listed as\n%s", clients, list)
-			}
-		}
-		s.Dial().Want("+PONG", "PING")
-	}
-}
-
 // CLIENT LIST shows the clients of all loops in the order in which they connected, and CLIENT
 // KILL works for all of them.
 func TestClientListAndKillOverLoops(t *testing.T) {

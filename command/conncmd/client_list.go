@@ -33,9 +33,8 @@ var clientListSpec = &command.Spec{
 		{Since: "8.1.0", Text: "Added filters USER, ADDR, LADDR, SKIPME, and MAXAGE."},
 		newerFilterHistory,
 	},
-	Args:      listFilterArgs,
-	BriefTask: true,
-	Handler:   clientList,
+	Args:    listFilterArgs,
+	Handler: clientList,
 }
 
 func clientInfo(c *command.Ctx) {
@@ -103,27 +102,14 @@ func clientList(c *command.Ctx) {
 	}
 	host, now, me, own := c.Host, c.Now, c.Sess, requestOf(c)
 	c.Sess.Task = func(w *resp.Writer) {
-		onLoop := me.Unfinished != nil && me.Unfinished.Brief
-		var set clientSet
-		note := func(s *command.Session) {
-			if f.passes(s, me) {
-				set.add(s, host.Clients.BufferBytes(s))
-			}
-		}
-		if !onLoop {
-			host.Clients.EachClient(note)
-		} else if !host.Clients.EachClientAtOnce(me, note) {
-			me.Unfinished.Repeat = true
-			return
-		}
-		list := set.sorted()
+		list := listClients(host, &f, me).sorted()
 		for _, facts := range choose(list, []uint64{me.ID}) {
 			facts.asks(own)
 		}
 		if f.ids != nil {
 			list = choose(list, f.ids)
 		}
-		w.VerbatimParts("txt", clientLines(list, now, !onLoop), replyChunk)
+		w.VerbatimParts("txt", clientLines(list, now), replyChunk)
 	}
 }
 
@@ -141,6 +127,18 @@ const (
 	replyChunk = 1 << 20  // bytes of one piece of the reply
 	yieldLines = 32       // lines that are made before other goroutines have their turn
 )
+
+// listClients returns the facts about the clients that pass the filter. me is the client that sent the
+// command. For a Task.
+func listClients(host *command.Host, f *clientFilter, me *command.Session) *clientSet {
+	set := new(clientSet)
+	host.Clients.EachClient(func(s *command.Session) {
+		if f.passes(s, me) {
+			set.add(s, host.Clients.BufferBytes(s))
+		}
+	})
+	return set
+}
 
 func (set *clientSet) add(s *command.Session, buffers int) {
 	n := set.count % factsBlock
@@ -172,9 +170,9 @@ func choose(list []*clientFacts, ids []uint64) (chosen []*clientFacts) {
 	return chosen
 }
 
-// clientLines returns the lines of clients, in parts. With yields it gives up the processor from time to time, as
+// clientLines returns the lines of clients, in parts. It yields the processor from time to time, as
 // the loops may need it.
-func clientLines(list []*clientFacts, now int64, yields bool) (parts [][]byte) {
+func clientLines(list []*clientFacts, now int64) (parts [][]byte) {
 	part := []byte(nil)
 	for i, f := range list {
 		if cap(part)-len(part) < lineRoom {
@@ -184,7 +182,7 @@ func clientLines(list []*clientFacts, now int64, yields bool) (parts [][]byte) {
 			part = make([]byte, 0, min(linesBlock, (len(list)-i)*lineRoom))
 		}
 		part = append(f.append(part, now), '\n')
-		if yields && i%yieldLines == yieldLines-1 {
+		if i%yieldLines == yieldLines-1 {
 			runtime.Gosched()
 		}
 	}
