@@ -14,9 +14,10 @@ type world struct{ *Mover }
 
 // Sight implements driver.World.
 func (w world) Sight() rules.Sight {
-	grouped, _, _ := w.Group.Term()
+	grouped, term, _ := w.Group.Term()
 	return rules.Sight{
-		Grouped: grouped, UnixMs: w.Clock.NowMs(), Flushes: w.Engine.KS.Flushes(), JobsMax: w.JobsMax(), TimeoutMs: w.TimeoutMs(), Ends: w.ended(), Frozen: w.cleaner.still.Load(), Stops: w.stops,
+		Grouped: grouped, Term: term, UnixMs: w.Clock.NowMs(), Flushes: w.Engine.KS.Flushes(), JobsMax: w.JobsMax(), TimeoutMs: w.TimeoutMs(),
+		Ends: w.ended(), Frozen: w.cleaner.still.Load(), Stops: w.stops,
 	}
 }
 

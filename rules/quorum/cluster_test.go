@@ -205,6 +205,14 @@ func oneSlot(at int) *slotmove.Slots { return slotmove.Set([]slot.Range{{First: 
 
 func TestSlotsTakeTheirSafetyAlong(t *testing.T) { runSeeds(t, simulateMoves) }
 
+// In this world a master is cut off after it has granted a slot. Its successor gets the slot back. Then the first master is elected
+// again, and only afterwards hears that its target had taken the slot.
+func TestGrantOfAnEarlierTermCedesNothing(t *testing.T) {
+	if fault := simulateMoves(t, 613006058, 0, 0); fault != "" {
+		t.Error(fault)
+	}
+}
+
 // A simulation in which hardly any move succeeds would show nothing.
 func TestSlotsMoveInTheSimulation(t *testing.T) {
 	t.Parallel()

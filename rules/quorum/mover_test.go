@@ -49,7 +49,8 @@ func (c *cluster) node(id bus.ID) *node { return c.nodes[id[0]-'0'] }
 // change calls fn, which may change the machine, and carries out what follows.
 func (v *mover) change(fn func(now int64, s slotmove.Sight)) {
 	s := v.n.s
-	fn(s.clock(), slotmove.Sight{JobsMax: 20, TimeoutMs: silentMs, Grouped: v.n.c.mistake != takesBack})
+	_, term, _ := v.n.Term()
+	fn(s.clock(), slotmove.Sight{JobsMax: 20, TimeoutMs: silentMs, Grouped: v.n.c.mistake != takesBack, Term: term})
 	for _, o := range slices.Clone(v.m.Take()) {
 		v.do(o.Do)
 	}

@@ -30,6 +30,7 @@ type exportJob struct {
 	askedAt int64  // when the question was sent that the target has not answered
 	heldAt  int64  // when requests for the slots began to wait; 0: they do not
 	gaveAt  int64  // when the slots were granted
+	term    uint64 // Sight.Term when the grant was in the group's ledger
 	wakeAt  int64  // time of the next call of wakeExport; 0: none
 	reason  string // why the move has failed; "": it has not
 
@@ -85,6 +86,7 @@ const (
 	reasonNotMine  = "Slots are no longer owned by myself"
 	reasonSlow     = "Timed out before streaming completed"
 	reasonNoAnswer = "Timed out after too long with no interaction"
+	reasonNewTerm  = "A failover has overtaken the migration. Check CLUSTER SHARDS for the owner of the slots"
 )
 
 var errNoMoves = errors.New("No migrations ongoing")
@@ -147,6 +149,9 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 	case Followed:
 		m.followed(x, e.Stalled)
 	case Sent:
+		if x.stage >= granted {
+			x.term = m.sight.Term
+		}
 		if x.stage <= granted { // else the connection was lost before the question left
 			x.askedAt, x.wakeAt = m.now, m.now+x.patience()
 		}
@@ -439,7 +444,14 @@ func takenEpoch(text string) (epoch uint64, ok bool) {
 }
 
 // cede sends clients to the target. known says that this node has learned from the bus that others serve the slots.
+//
+// A master that has been elected again since the grant cedes nothing: each new master settles the grants of the ledger before it serves
+// (Keeper.Inherit), and the slots may have come back to the group meanwhile.
 func (m *Machine) cede(x *exportJob, epoch uint64, known bool) {
+	if !known && x.term != 0 && m.sight.Term > x.term {
+		m.end(x, reasonNewTerm)
+		return
+	}
 	x.stage, x.wakeAt, x.reason = ceding, 0, ""
 	m.do(x.link, Cede{x.link, x.set, x.Target, epoch, known})
 }

@@ -41,6 +41,8 @@ type Sight struct {
 	// Grouped says that the node has min-sync-replicas. It never takes granted slots back from a target that is down, as
 	// the target's replicas may know of them.
 	Grouped bool
+	// Term is the epoch in which the node is the master of its group; 0: it is not.
+	Term uint64
 	// TimeoutMs is how long another server may be silent (repl-timeout).
 	TimeoutMs int64
 	Stops     Stops
