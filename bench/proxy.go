@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"kvorum/bench/launch"
 	"kvorum/resp"
@@ -57,7 +58,11 @@ func proxySpeed(r *run) {
 		}
 	}
 	compare("MGET of 100 keys over four backends", r.startProxies(backends[1:]), request("MGET"+strings.Repeat(" key:#", 100)), 1)
-	r.compare("20 000 requests/s", longBursts, sides, func(s *side) figures { return r.probeP99(s.srv) })
+	r.compare("20 000 requests/s", longBursts, sides, func(s *side) figures {
+		l := r.probe(s.srv, getRequest)
+		l.Duration = r.span(1500 * time.Millisecond) // requests come in one burst per millisecond, so three bursts would decide the usual p99
+		return figures{percentile("GET p99", &r.send(l).Hist, 99)}
+	})
 	r.unreadReply(sides[:len(sides)-1], backends[0]) // without twemproxy
 
 	sides = r.prepare(r.kvorumAnd(r.kvorum("a fixed pool")), func(s *side) {
