@@ -13,9 +13,9 @@ import (
 // Loops that compete for it command by command are slower than one loop, because the data move between their caches, and each unlock
 // wakes a waiter in vain. So they take turns for whole pipelines, and meanwhile the others read and write their sockets.
 //
-// A turn is only scheduling. Each command still takes its own locks, so clients without such pipelines never wait for a turn, and get
-// in between two commands. A client's previous pipeline predicts its hot spot. That lets a loop wait before it passes the gate, while it
-// holds nothing, and a wrong prediction costs one wait.
+// A turn is only scheduling. Each command still takes its own locks, so the clients of loops that do not wait get in between two
+// commands. A loop that waits serves nobody, as a single loop would not while it ran those pipelines itself. A client's previous pipeline
+// predicts its hot spot. That lets a loop wait before it passes the gate, while it holds nothing, and a wrong prediction costs one wait.
 
 // The values of command.HotSpot.
 const (
