@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,20 @@ import (
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
 )
+
+// disconnectReplicas closes the present connections of a master's replicas. CLIENT KILL TYPE replica visits one event loop after the
+// other, so it may also find the next connection of a replica that it has disconnected.
+func (m *member) disconnectReplicas(count int) {
+	m.t.Helper()
+	list := m.ask("CLIENT LIST TYPE replica")
+	ids := regexp.MustCompile(`\bid=(\d+) `).FindAllStringSubmatch(list, -1)
+	if len(ids) != count {
+		m.t.Fatalf("want %d replicas, have\n%s", count, list)
+	}
+	for _, id := range ids {
+		m.want("CLIENT KILL ID "+id[1], "1")
+	}
+}
 
 // leaveBehind lets a replica of a group miss all writes from now on.
 func (m *member) leaveBehind() {
@@ -169,7 +184,7 @@ func TestSentinelsLoseNothing(t *testing.T) {
 				})
 			}
 			g[0].must(g[1].Pause())
-			g[0].want("CLIENT KILL TYPE replica", "2")
+			g[0].disconnectReplicas(2)
 			g[0].want("SET x confirmed", "OK")
 			g[0].must(g[0].Kill())
 			g[0].must(g[1].Resume())

@@ -116,7 +116,7 @@ func TestReplicaOfRedisThatTakesOver(t *testing.T) {
 		return strings.Contains(ours[0].ask("CLUSTER INFO"), "sync_warning:a replica") && strings.Contains(ours[0].Log(), "cluster-replica-no-failover yes")
 	}, ours.explain)
 	replica.must(replica.Pause())
-	ours[0].want("CLIENT KILL TYPE replica", "3")
+	ours[0].disconnectReplicas(3)
 	ours[0].want("SET {b}x confirmed", "OK")
 	ours[0].must(ours[0].Kill())
 	replica.must(replica.Resume())

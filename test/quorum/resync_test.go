@@ -30,7 +30,7 @@ func (g group) forceFullResyncs() {
 	for _, m := range g[1:] {
 		m.must(m.Pause())
 	}
-	g[0].want("CLIENT KILL TYPE replica", "2")
+	g[0].disconnectReplicas(2)
 	end := g[0].info().Number("master_repl_offset")
 	g[0].send("SET burst " + strings.Repeat("y", 3<<20))
 	wait.For(g[0].t, "the write is in the stream", func() bool { return g[0].info().Number("master_repl_offset") > end+3<<20 }, g[0].explain)
