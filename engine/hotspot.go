@@ -14,7 +14,7 @@ import (
 // wakes a waiter in vain. So they take turns for whole pipelines, and meanwhile the others read and write their sockets.
 //
 // A turn is only scheduling. Each command still takes its own locks, so the clients of loops that do not wait get in between two
-// commands. A loop that waits serves nobody, as a single loop would not while it ran those pipelines itself. A client's previous pipeline
+// commands. A loop that waits for a turn delays all its clients (docs/benchmarks.md has their latency). A client's previous pipeline
 // predicts its hot spot. That lets a loop wait before it passes the gate, while it holds nothing, and a wrong prediction costs one wait.
 
 // The values of command.HotSpot.
