@@ -1,4 +1,6 @@
-package resolve_test
+//kvorum:also race
+
+package dialing
 
 // Real servers and Go's own resolver, with a name server inside the process.
 
