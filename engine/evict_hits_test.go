@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvorum/engine/upkeep"
+	"kvorum/internal/need"
 )
 
 // What could break: keys that are used go before keys that are not, so that a cache
@@ -139,6 +140,7 @@ const (
 )
 
 func TestHitsAsManyAsRedis(t *testing.T) {
+	need.Long(t)
 	if testing.Short() {
 		t.Skip("a million requests, which take long in the instrumented builds that run with -short")
 	}

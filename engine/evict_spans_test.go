@@ -9,6 +9,7 @@ import (
 
 	"kvorum/data/mem"
 	"kvorum/engine/upkeep"
+	"kvorum/internal/need"
 )
 
 // Not for the checked builds: their blocks are larger than they are counted.
@@ -19,6 +20,7 @@ const boundMin = 64 << 20
 // Spans must not stay where values of another size left them: evicting 1 KB values
 // for small ones, and these for large ones, keeps the process small.
 func TestSpansFollowTheSizeOfValues(t *testing.T) {
+	need.Long(t)
 	if testing.Short() {
 		t.Skip("fills and empties many spans, which takes long in the instrumented builds that run with -short")
 	}

@@ -1,3 +1,5 @@
+//kvorum:also race memdebug
+
 package engine_test
 
 import (
@@ -21,6 +23,7 @@ import (
 	"kvorum/data/rdb"
 	"kvorum/data/snapshot"
 	"kvorum/engine"
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -594,6 +597,7 @@ func lines(line string, n int) (out string) {
 
 // Changes that take a whole value apart while a snapshot is amid it.
 func TestSnapshotOfWhatFallsApart(t *testing.T) {
+	need.Long(t)
 	value := strings.Repeat("v", 40)
 	long := strings.Repeat("x", 70_000)
 	waiting := lines("XADD k %d-1 f v", 400) + "XGROUP CREATE k g 0\nXGROUP CREATE k h 0\nXGROUP CREATE k idle 0\n" +

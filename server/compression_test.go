@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kvorum/base/vfs"
+	"kvorum/internal/need"
 	"kvorum/internal/samples"
 	"kvorum/internal/seed"
 	"kvorum/server/servertest"
@@ -96,6 +97,7 @@ func startWithSites(t *testing.T, dir string, sites, pages int) (*servertest.Con
 
 // The pages fit with a dictionary for each site, as a server has that gets one site after the other. A load brings them mixed.
 func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	for _, sites := range []int{6, 16} { // 16 are more than one extended dictionary holds
 		t.Run(strconv.Itoa(sites), func(t *testing.T) {
@@ -119,6 +121,7 @@ func TestMixedDataFitAfterRestartAndFullResync(t *testing.T) {
 }
 
 func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	const pages = 32_000
 	_, port := startWithSites(t, t.TempDir(), 16, pages)
@@ -131,6 +134,7 @@ func TestReplicaThatIsPromotedBeforeItsDataFitEvictsNothing(t *testing.T) {
 }
 
 func TestMixedDataFitIntoALoweredLimitAndArriveByRestore(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	const pages, pipeline = 32_000, 200
 	source, _ := startWithSites(t, t.TempDir(), 6, pages)
@@ -194,6 +198,7 @@ func TestMasterWarnsOfReplicaThatDoesNotCompress(t *testing.T) {
 }
 
 func TestDoctorEstimatesWhatCompressionSaves(t *testing.T) {
+	need.Long(t)
 	skipIfShort(t)
 	c := servertest.Start(t).Dial()
 	if c.Info("value_compression_enabled") != "0" {

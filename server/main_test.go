@@ -1,3 +1,5 @@
+//kvorum:also race portable
+
 package server_test
 
 import (

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/server/servertest"
 )
 
@@ -58,6 +59,7 @@ func TestDebuggedScriptsOutliveTheirClients(t *testing.T) {
 // A copy of the data serves the debugger of SCRIPT DEBUG YES: other clients go on, and see nothing of the
 // script. The copy is gone at the end, as Start checks.
 func TestDebuggedScriptsWorkOnACopy(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	s := servertest.Start(t)
 	other := s.Dial()

@@ -5,12 +5,14 @@
 # that failed. One target may have --background: it runs beside the later ones at the lowest priority, and its output comes last.
 #
 # After a failed or interrupted run, the next one skips the targets that have passed with the same files and settings.
-# RESUME=0 skips nothing, and neither does a run outside of a git checkout.
+# RESUME=0 skips nothing, and neither does a run outside of a git checkout. A run whose targets call this script again needs a
+# record of its own, which STEPS_RECORD names.
 set -u -o pipefail
 cd "$(dirname "$0")/.."
 
 times=() failed=
-record=bin/passed-steps # lines of FINGERPRINT TARGET
+record=${STEPS_RECORD:-bin/passed-steps} # lines of FINGERPRINT TARGET SECONDS
+unset STEPS_RECORD
 
 # fingerprint prints a hash of the files that git does not ignore, of Go's version, and of the variables that steps look at.
 fingerprint() {
@@ -24,7 +26,8 @@ tree=$(fingerprint) || tree=
 [ "${RESUME-}" != 0 ] || rm -f "$record"
 
 unchanged() { [ -n "$tree" ] && [ "$(fingerprint)" = "$tree" ]; }
-has_passed() { [ "${RESUME-}" != 0 ] && grep -qsxF "$tree $1" "$record" && unchanged; }
+has_passed() { [ "${RESUME-}" != 0 ] && grep -qs "^$tree $1 " "$record" && unchanged; }
+row() { times+=("$(printf '%-14s %5d s  %s' "$@")"); }
 
 # step TARGET COMMAND... runs the command, and records its time and its result for the target.
 step() {
@@ -32,9 +35,9 @@ step() {
 	echo "== $1"
 	"${@:2}" || result=FAILED failed+=" $1"
 	if [ "$result" = ok ] && unchanged; then
-		mkdir -p bin && echo "$tree $1" >>"$record"
+		mkdir -p bin && echo "$tree $1 $((SECONDS - start))" >>"$record"
 	fi
-	times+=("$(printf '%-12s %4d s  %s' "$1" $((SECONDS - start)) "$result")")
+	row "$1" $((SECONDS - start)) "$result"
 }
 
 background=
@@ -57,7 +60,7 @@ await_background() {
 
 for target in "$@"; do
 	if has_passed "${target#*=}"; then
-		times+=("$(printf '%-12s %4d s  %s' "${target#*=}" 0 'passed before (RESUME=0 runs it again)')")
+		row "${target#*=}" "$(sed -n "s/^$tree ${target#*=} //p" "$record" | tail -n 1)" 'passed before (RESUME=0 runs it again)'
 		continue
 	fi
 	case $target in
@@ -68,7 +71,8 @@ done
 [ -z "$background" ] || step "$background" await_background
 
 echo "== times"
-printf '%s\n' "${times[@]}" "$(printf '%-12s %4d s' all "$SECONDS")"
+row 'this run' "$SECONDS" "${tree:+at $(git describe --always --dirty)}"
+printf '%s\n' "${times[@]}"
 if [ -n "$failed" ]; then
 	echo "FAILED:$failed"
 	exit 1

@@ -1,3 +1,5 @@
+//kvorum:also race
+
 package tracking
 
 import (

@@ -1,3 +1,5 @@
+//kvorum:also race memdebug
+
 package all_test
 
 import (

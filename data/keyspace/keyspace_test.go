@@ -1,3 +1,5 @@
+//kvorum:also race memdebug
+
 package keyspace
 
 import (
@@ -10,6 +12,7 @@ import (
 	"kvorum/data/ds/wheel"
 	"kvorum/data/mem"
 	"kvorum/data/object"
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -286,7 +289,10 @@ func testRandomOperationsEqualModel(t *testing.T) {
 }
 
 // TestTicketsStayFew repeats the patterns that leave tickets behind.
-func TestTicketsStayFew(t *testing.T) { inBothForms(t, testTicketsStayFew) }
+func TestTicketsStayFew(t *testing.T) {
+	need.Long(t)
+	inBothForms(t, testTicketsStayFew)
+}
 
 func testTicketsStayFew(t *testing.T) {
 	patterns := map[string]func(w *world, name string, i int){

@@ -13,7 +13,7 @@
 //	comments.go  TODO topics, COMPAT keys, build tags
 //	pages.go     links, paths and headings that pages name; pages that the code names
 //	inline.go    //kvorum:inline pins, compared with the compiler's report
-//	targets.go   packages with tests and names of tests, compared with the Makefile
+//	targets.go   the names of tests in the makefiles
 //
 // I1: a finding names a file and a line, the rule, and what to do. I2: findings are sorted, so no
 // checker depends on the order of a map.

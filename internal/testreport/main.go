@@ -1,5 +1,6 @@
 // Package main turns the output of `go test -json` into the report of `make test`: a line for each package when it ends, the
-// output of what failed, and the counts. It exits with status 1 if anything failed, or if no test passed.
+// output of what failed, what the skipped tests need, and the counts.
+// It exits with status 1 if anything failed, or if no test passed.
 package main
 
 import (
@@ -9,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +24,9 @@ func main() {
 
 // silenceMax is the time after which a package that is still running gets a line, too.
 const silenceMax = 20 * time.Second
+
+// needPattern matches the message with which internal/need skips a test.
+var needPattern = regexp.MustCompile(`\bneeds .*`)
 
 // event is a line of `go test -json`: see `go doc test2json`.
 type event struct {
@@ -43,11 +48,14 @@ type report struct {
 
 	packages, passed, skipped, failed int
 	failures                          []string // packages and tests
+
+	// needs counts the skipped tests by what they say that they need.
+	needs map[string]int
 }
 
 // summarize writes the report on the events of in, and reports whether the run has passed.
 func summarize(in io.Reader, out io.Writer) bool {
-	r := &report{out: out, start: time.Now(), shown: time.Now(), pending: map[string]map[string][]byte{}}
+	r := &report{out: out, start: time.Now(), shown: time.Now(), pending: map[string]map[string][]byte{}, needs: map[string]int{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
 		var e event
@@ -64,6 +72,9 @@ func summarize(in io.Reader, out io.Writer) bool {
 		r.endPackage(event{Action: "fail", Package: name})
 	}
 
+	for _, what := range slices.Sorted(maps.Keys(r.needs)) {
+		fmt.Fprintf(out, "Skipped %d times: %s\n", r.needs[what], what)
+	}
 	for _, name := range r.failures {
 		fmt.Fprintln(out, "FAILED:", name)
 	}
@@ -92,6 +103,11 @@ func (r *report) add(e event) {
 func (r *report) endTest(e event) {
 	if e.Action == "fail" {
 		fmt.Fprintf(r.out, "%s", r.pending[e.Package][e.Test])
+	}
+	if e.Action == "skip" {
+		if what := needPattern.Find(r.pending[e.Package][e.Test]); what != nil {
+			r.needs[string(what)]++
+		}
 	}
 	delete(r.pending[e.Package], e.Test)
 

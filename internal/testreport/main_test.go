@@ -21,6 +21,17 @@ func TestPassingRunShowsOnlyCounts(t *testing.T) {
 	}
 }
 
+func TestReportSaysWhatSkippedTestsNeed(t *testing.T) {
+	const skip = `{"Action":"output","Package":"b","Test":"TestB","Output":"    b_test.go:7: needs another Go\n"}
+{"Action":"skip","Package":"b","Test":"TestB"}
+`
+	var out strings.Builder
+	summarize(strings.NewReader(skip+skip+passingPackage), &out)
+	if !strings.Contains(out.String(), "Skipped 2 times: needs another Go\n") {
+		t.Error(&out)
+	}
+}
+
 func TestEachKindOfFailureFailsTheRunAndShowsItsCause(t *testing.T) {
 	const (
 		output     = `{"Action":"output","Package":"b","Test":"TestB","Output":"the cause\n"}` + "\n"

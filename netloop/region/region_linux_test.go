@@ -1,5 +1,7 @@
 //go:build linux && !portable
 
+//kvorum:also race portable
+
 package region
 
 import (

@@ -1,3 +1,5 @@
+//kvorum:also race portable
+
 package sock_test
 
 import (

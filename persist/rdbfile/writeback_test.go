@@ -1,3 +1,5 @@
+//kvorum:also race
+
 package rdbfile
 
 import (

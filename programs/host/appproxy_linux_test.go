@@ -88,9 +88,7 @@ func (f *fleet) startAppProxy(p *project) (address string) {
 }
 
 func TestAppProxyHidesASilentHostFromLibraries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for whole deployments")
-	}
+	need.Long(t)
 	need.File(t, "/usr/lib/python3/dist-packages/redis")
 	t.Parallel()
 	for _, args := range []string{"cluster", "sentinel --sync"} {

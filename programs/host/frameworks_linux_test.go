@@ -33,9 +33,7 @@ func frameworkCommand(t *testing.T, framework, url, master string) *exec.Cmd {
 }
 
 func TestFrameworksRunAsAppUnderSentinels(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a whole deployment")
-	}
+	need.Long(t)
 	f := newFleet(t)
 	f.unedited = true
 	must(t, installAtOnce(f.init("sentinel")))

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"kvorum/internal/need"
 )
 
 // fillDisk lets the running servers of a host write no file beyond a size, which nodes.conf stays below.
@@ -19,9 +21,7 @@ func (h *fakeHost) fillDisk(bytes uint64) {
 
 // Without the later defaults, nothing replaces such a master, and it does not exit without a snapshot.
 func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a whole deployment")
-	}
+	need.Long(t)
 	f := newFleet(t)
 	f.unedited = true
 	f.init("cluster --sync --no-tls")

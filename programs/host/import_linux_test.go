@@ -33,9 +33,7 @@ func (f *fleet) startRedis(port int, lines string, args ...string) (address stri
 }
 
 func TestRunningRedisMovesIntoASentinelDeployment(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a whole deployment")
-	}
+	need.Long(t)
 	f := newFleet(t)
 	f.unedited = true
 	source := f.startRedis(f.port, "requirepass secret\nsave \"\"\nrepl-diskless-sync-delay 0")

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // controlBackup stands for systemctl start and stop of the backup's unit.
@@ -53,6 +55,7 @@ func (h *fakeHost) expectReport(want Report) {
 
 // The new hosts have the old names, so that no address tells the two deployments apart.
 func TestLostSiteIsRestoredOnce(t *testing.T) {
+	need.Long(t)
 	f := newFleet(t)
 	hosts := f.init("cluster --backup /srv/backup")
 	a, c := hosts[0], hosts[2]

@@ -16,10 +16,14 @@ import (
 	"kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/internal/child"
+	"kvorum/internal/need"
 )
 
 func TestShippedSynchronousSentinels(t *testing.T) { liveThrough(t, "sentinel --sync") }
-func TestShippedCluster(t *testing.T)              { liveThrough(t, "cluster") }
+func TestShippedCluster(t *testing.T) {
+	need.Long(t)
+	liveThrough(t, "cluster")
+}
 
 func liveThrough(t *testing.T, args string) {
 	if testing.Short() {

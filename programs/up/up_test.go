@@ -45,7 +45,7 @@ var otherProgram = flag.String("program", "", "a kvorum binary to test, instead 
 // The test binary is also the program: a deployment starts its own binary as kvorum server.
 func TestMain(m *testing.M) {
 	if os.Args[0] != "kvorum" {
-		os.Exit(need.LongRun(m))
+		os.Exit(need.LongPackage(m))
 	}
 	switch args := os.Args[2:]; os.Args[1] {
 	case "up":

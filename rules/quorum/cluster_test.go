@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/slotmove"
 )
 
@@ -227,6 +228,7 @@ func TestSlotsMoveInTheSimulation(t *testing.T) {
 }
 
 func TestEachPartOfQ9IsNeeded(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	findViolations(t, simulateMoves, []omission{
 		{"the source notes the grant", 0, givesUnnoted, 1},

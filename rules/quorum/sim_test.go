@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"kvorum/base/rng"
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 150, "number of simulated worlds of each kind")
+	seeds     = need.CountFlag("seeds", 30, 150, "number of simulated worlds of each kind")
 	onlySeed  = flag.Uint64("seed", 0, "the only simulated world, whose servers write their logs")
 	firstSeed = flag.Uint64("from", 0, "seed of the first simulated world; 0: KVORUM_SEED")
 )
@@ -326,7 +327,7 @@ func TestOvertakenMasterNamesAStepThatWorks(t *testing.T) {
 func runSeeds(t *testing.T, simulate simulation) {
 	t.Parallel()
 	first := seed.Or(t, *firstSeed)
-	last := first + *seeds - 1
+	last := first + uint64(seeds()) - 1
 	if *onlySeed != 0 {
 		first, last = *onlySeed, *onlySeed
 	}
@@ -365,6 +366,7 @@ func findViolations(t *testing.T, simulate simulation, omissions []omission) {
 }
 
 func TestEachRuleIsNeeded(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	findViolations(t, simulate, []omission{
 		{"Q1", countReplicas, 0, 70}, {"Q2", 0, showsAtOnce, 9}, {"Q3", keepPromise, 0, 1269}, {"Q4 epochs", compareEpochs, 0, 388},

@@ -38,6 +38,8 @@ func beforeTheMoveWith(oracle *Node) []string {
 
 // Clients learn of a slot that moves in the same words from kvorum and from a real node: those that send
 // a request, those that wait for a key, and those that listen to a sharded channel.
+//
+//kvorum:also peers-long
 func TestClientsFollowASlot(t *testing.T) {
 	t.Parallel()
 	transcripts := map[string]string{}

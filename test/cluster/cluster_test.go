@@ -76,6 +76,8 @@ func (c *Cluster) moveKey(from, to int) {
 
 // In a ring of kvorum and real nodes any replica takes over from any master: after a crash, when it is
 // told to, and when it returns.
+//
+//kvorum:also peers-long
 func TestReplicasTakeOver(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range [][2]string{{"kkk", "kkk"}, {"krr", "rkr"}, {"rkk", "krk"}} {
@@ -111,6 +113,8 @@ func TestReplicasTakeOver(t *testing.T) {
 
 // A master has a replica of Redis, and one of kvorum, while a key moves. The stream has nothing that the replica of Redis
 // refuses: with this setting it would end.
+//
+//kvorum:also peers-long
 func TestMovesDoNoHarmToRealReplicas(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "kr")
@@ -131,6 +135,8 @@ func TestMovesDoNoHarmToRealReplicas(t *testing.T) {
 }
 
 // redis-cli creates a cluster, checks it, and moves slots from and to kvorum, while a client goes on.
+//
+//kvorum:also peers-long
 func TestRedisCliManagesTheRing(t *testing.T) {
 	t.Parallel()
 	cli := need.Program(t, "redis-cli")
@@ -186,6 +192,8 @@ func TestRedisCliManagesTheRing(t *testing.T) {
 
 // A master that is killed and starts again at once serves its slots again. Its log has lost the end, as after a power
 // failure, and its replica gives this part back.
+//
+//kvorum:also peers-long
 func TestNodesComeBack(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "krk", "krk", "--appendonly", "yes")

@@ -15,6 +15,8 @@ import (
 // A running cluster of real nodes becomes one of kvorum, node by node, each on the files of its
 // predecessor, and then becomes Redis again. Meanwhile a client writes and reads keys of all masters, and
 // misses nothing that was confirmed.
+//
+//kvorum:also peers-long
 func TestClusterIsExchangedNodeByNode(t *testing.T) {
 	t.Parallel()
 	const longestPause = 5 * time.Second

@@ -47,6 +47,8 @@ func (c *Cluster) flagged(down *Node) bool {
 
 // A master that is shut down hands over to its replica before it ends, also to a real one. No confirmed write
 // is missing, and nobody elects anybody when the end of the old master is noticed.
+//
+//kvorum:also peers-long
 func TestShutdownPromotesAReplica(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkr", "rkr")

@@ -19,6 +19,8 @@ import (
 )
 
 // Sentinels tell which server is the master, and a name that they do not know is refused.
+//
+//kvorum:also peers-long
 func TestImportAsksSentinels(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "")
@@ -75,6 +77,8 @@ func increase(t *testing.T, do func(ctx context.Context, key string) error, coun
 }
 
 // Every master of a cluster is a source. Writes that were acknowledged during the copy are in the new cluster.
+//
+//kvorum:also peers-long
 func TestImportOfACluster(t *testing.T) {
 	t.Parallel()
 	source, c := Start(t, "rkr", ""), Start(t, "krk", "")

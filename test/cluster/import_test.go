@@ -19,6 +19,8 @@ func standalone(t *testing.T, ours bool, args ...string) (*Node, *redis.Client) 
 }
 
 // Values of all types arrive with their due times, and a key that the cluster has already is not overwritten.
+//
+//kvorum:also peers-long
 func TestImportKeepsValues(t *testing.T) {
 	t.Parallel()
 	for _, ours := range []bool{true, false} {

@@ -150,6 +150,8 @@ func TestSetSlotWaitsForReplicas(t *testing.T) {
 // In a mixed cluster either kind of node redirects to the other one, is its replica, and takes over from it with its vote. One of two
 // masters is no majority, so no replica takes over by itself, however slow the machine is. So `make newer` runs this with each
 // newer server.
+//
+//kvorum:also peers
 func TestEachKindTakesOverFromTheOther(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kr", "rk")

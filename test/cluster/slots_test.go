@@ -46,6 +46,8 @@ CLUSTER FAILOVER FORCE X
 
 // Requests that change slots have the replies of a real node, also in transactions and scripts, and leave
 // the same slots.
+//
+//kvorum:also peers-long
 func TestSlotsAreChangedAsByARealNode(t *testing.T) {
 	t.Parallel()
 	requests, theirs := slotChanges, StartNode(t, false)
@@ -192,6 +194,8 @@ func compareNodes(t *testing.T, ours, theirs *Node, requests string) {
 // A master that has lost its last slot becomes a replica. Its own replicas then follow the new master, too,
 // even if they are told not to move to other masters. Until the data of this master have come, nobody takes them
 // for replicas with data.
+//
+//kvorum:also peers-long
 func TestNoReplicaFollowsAReplica(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkk", "kkk")

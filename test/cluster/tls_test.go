@@ -11,6 +11,8 @@ import (
 
 // Nodes of both kinds make a cluster in which everything is encrypted: the bus, the links of replicas, the
 // clients and where they are sent to.
+//
+//kvorum:also peers-long
 func TestRingWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certstest.New(t)

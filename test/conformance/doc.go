@@ -20,12 +20,12 @@
 // a real server on the same files have the same data.
 //
 //	make random RANDOMTIME=3h                     all of it for hours, with new seeds
-//	go test ./test/conformance                    a short run, always with the same streams
-//	go test ./test/conformance -seed 7            begin with stream 7
-//	go test ./test/conformance -seconds 600       a longer run
-//	go test ./test/conformance -streams 20        the same streams on a machine of any speed
-//	go test ./test/conformance -failures 20       do not stop at the first mismatch
-//	go test ./test/conformance -only set,get      only these commands, for a server that replies to others differently
+//	KVORUM_LONG=1 go test ./test/conformance                    a short run, always with the same streams
+//	KVORUM_LONG=1 go test ./test/conformance -seed 7            begin with stream 7
+//	KVORUM_LONG=1 go test ./test/conformance -seconds 600       a longer run
+//	KVORUM_LONG=1 go test ./test/conformance -streams 20        the same streams on a machine of any speed
+//	KVORUM_LONG=1 go test ./test/conformance -failures 20       do not stop at the first mismatch
+//	KVORUM_LONG=1 go test ./test/conformance -only set,get      only these commands, for a server that replies to others differently
 //	CONFORMANCE_SECONDS=600, REDIS_SERVER=...     the same by environment; another server
 //
 // I1: nothing in a stream depends on the time at which it runs: keys have expired long ago or

@@ -21,7 +21,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-func TestMain(m *testing.M) { need.LongRun(m) }
+func TestMain(m *testing.M) { need.LongPackage(m) }
 
 // binary returns the path of the server: a new build, or the program that KVORUM_SERVER names.
 func binary(t *testing.T, dir string) string {

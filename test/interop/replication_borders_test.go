@@ -19,6 +19,8 @@ var borderKeys = []string{
 }
 
 // Such values reach a replica in a snapshot and as payloads of either server. `make newer` runs this with each newer server.
+//
+//kvorum:also peers
 func TestAmbiguousListpacksAreReplicated(t *testing.T) {
 	t.Parallel()
 	for _, p := range pairs {

@@ -28,6 +28,8 @@ const fieldTTLs = "HSET KEY a 1 b 2 c 3|HEXPIREAT KEY 33333333333 FIELDS 2 a b|H
 
 // Keys of each type reach a replica in a snapshot and in the stream. Nothing here is random or depends on the time, so `make newer`
 // runs it with each newer server.
+//
+//kvorum:also peers
 func TestEachTypeIsReplicated(t *testing.T) {
 	t.Parallel()
 	for _, p := range pairs {

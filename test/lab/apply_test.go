@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // converge applies the directory, and checks that a second run has nothing to do. It returns the output of the first.
@@ -24,7 +26,7 @@ func (l *Lab) converge(off ...*Host) string {
 }
 
 func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
 		l.Init(kind + " --hosts a.test,b.test,c.test")
 		l.converge()
@@ -57,7 +59,7 @@ func TestApplyTakesADeploymentThroughItsLife(t *testing.T) {
 }
 
 func TestApplyContinuesWhenTheLeavingHostLosesPower(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("cluster --no-tls")
 		old := l.Hosts[2]
@@ -107,7 +109,7 @@ func TestApplyRefusesAnEditedPortOrTLS(t *testing.T) {
 }
 
 func TestApplyStopsAtAPasswordThatTheServersLack(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("cluster")
 		path := l.Path("deployment.json")

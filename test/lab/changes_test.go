@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvorum/certs"
+	"kvorum/internal/need"
 )
 
 // Changes of a running deployment by another kvorum init: of its hosts, of --sync and of its certificates.
@@ -85,7 +86,7 @@ func (l *Lab) wantForgotten(gone *Host) {
 }
 
 func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
@@ -115,7 +116,7 @@ func TestSyncIsTurnedOnAndADeadHostReplaced(t *testing.T) {
 }
 
 func TestChangesOfHosts(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "cluster --sync", "sentinel", "sentinel --sync"}, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		old := l.masterHost()
@@ -152,7 +153,7 @@ func TestChangesOfHosts(t *testing.T) {
 }
 
 func TestChangesKeepTheLastCopy(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("cluster")
 		a, b := l.Hosts[0], l.Hosts[1]
@@ -171,7 +172,7 @@ func TestChangesKeepTheLastCopy(t *testing.T) {
 
 // The operator first only adds a host, and then removes the dead one.
 func TestChangesAfterAPowerLossNameTheSalvage(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("cluster --sync", "min-sync-restart-wait 0") // intact members would need no salvage
 		a := l.Hosts[0]
@@ -198,7 +199,7 @@ func TestChangesAfterAPowerLossNameTheSalvage(t *testing.T) {
 }
 
 func TestChangesOfCertificates(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("cluster")
 		a, authority, authorityKey := l.Hosts[0], l.readFile(l.Path("ca.crt")), l.readFile(l.Path("ca.key"))

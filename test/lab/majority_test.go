@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // A deployment serves while two of its three hosts are up, and what it does after several failures. The sweep has the single ones.
@@ -61,7 +63,7 @@ func (h *Host) loseDisk() {
 func (h *Host) server() *Service { return h.Services(Server)[0] }
 
 func TestMajoritySurvivesEachHostInTurn(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster --sync", syncWitness}, func(l *Lab, args string) {
 		writes, a, b, c := l.deployUnderWrites(args)
 		for _, h := range []*Host{c, a, b} {
@@ -76,7 +78,7 @@ func TestMajoritySurvivesEachHostInTurn(t *testing.T) {
 }
 
 func TestMajorityGivesACrashingHostItsMastersBackOnce(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		writes, a, _, _ := l.deployUnderWrites("cluster --sync")
 		for _, want := range []int{1, 0} {
@@ -94,7 +96,7 @@ func TestMajorityGivesACrashingHostItsMastersBackOnce(t *testing.T) {
 }
 
 func TestMajorityReturnsAfterAPowerLoss(t *testing.T) {
-	long(t)
+	need.Long(t)
 	for _, dead := range []string{"a.test", "b.test", "c.test"} {
 		t.Run("without "+dead, func(t *testing.T) {
 			runEach(t, synchronous, func(l *Lab, args string) {
@@ -115,7 +117,7 @@ func TestMajorityReturnsAfterAPowerLoss(t *testing.T) {
 
 // A lone master has fsynced all its writes, and so waits for nobody.
 func TestMajorityOutlastsARestartOfTheMaster(t *testing.T) {
-	long(t)
+	need.Long(t)
 	limits := map[string]time.Duration{"sentinel --sync": restartWait + 5*time.Second, syncWitness: 3500 * ms}
 	runEach(t, synchronous, func(l *Lab, args string) {
 		writes, a, b, _ := l.deployUnderWrites(args)
@@ -128,7 +130,7 @@ func TestMajorityOutlastsARestartOfTheMaster(t *testing.T) {
 }
 
 func TestMajorityDoesNotCountAnEmptyDisk(t *testing.T) {
-	long(t)
+	need.Long(t)
 	for _, empty := range []string{"b.test", "c.test"} {
 		t.Run(empty, func(t *testing.T) {
 			runEach(t, synchronous, func(l *Lab, args string) {
@@ -147,7 +149,7 @@ func TestMajorityDoesNotCountAnEmptyDisk(t *testing.T) {
 }
 
 func TestWitnessLetsOneMasterServeAcrossACutLink(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, witnessed, func(l *Lab, args string) {
 		writes, a, b, _ := l.deployUnderWrites(args)
 		a.SetCut(b.Machine, true)
@@ -166,7 +168,7 @@ func TestWitnessLetsOneMasterServeAcrossACutLink(t *testing.T) {
 }
 
 func TestWitnessElectsNoReplicaThatIsBehind(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"the master returns", "the master is gone", "the master has lost its disk"}, func(l *Lab, fate string) {
 		writes, a, b, _ := l.deployUnderWrites(syncWitness)
 		a.server().Must("SET", "k", "before the mark")
@@ -200,7 +202,7 @@ func TestWitnessElectsNoReplicaThatIsBehind(t *testing.T) {
 }
 
 func TestWitnessRejoinsWithAnEmptyDisk(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		writes, a, _, c := l.deployUnderWrites(syncWitness)
 		PowerOff(c)

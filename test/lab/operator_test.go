@@ -19,13 +19,6 @@ import (
 
 // What the tests outside of the sweep of faults do with a deployment, as its operator and its application.
 
-// long leaves a test out of make test.
-func long(t *testing.T) {
-	if *percent == 0 {
-		t.Skip("needs -percent")
-	}
-}
-
 // runEach runs a test in a new lab for each variant, which usually has arguments of kvorum init.
 func runEach(t *testing.T, variants []string, test func(l *Lab, variant string)) {
 	for _, variant := range variants {

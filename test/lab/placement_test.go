@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -47,7 +48,7 @@ func (s *Service) manage(command string, exit int, parts ...string) {
 }
 
 func TestMaintenanceOfZones(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		masters, _ := l.form("ABC BCA CAB", "min-sync-replicas 1", "cluster-spread-delay 1", "appendonly yes")
 		first := masters[0]
@@ -84,7 +85,7 @@ func TestMaintenanceOfZones(t *testing.T) {
 }
 
 func TestSpreadMovesReplicas(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"AA BC CB", "AAB BCC CAB"}, func(l *Lab, layout string) {
 		masters, _ := l.form(layout, copiesOf(layout))
 		first := masters[0]
@@ -101,7 +102,7 @@ func TestSpreadMovesReplicas(t *testing.T) {
 }
 
 func TestWritesResumeAfterRebootsAndAHostLoss(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"AB BC CA", "ABC BCA CAB"}, func(l *Lab, layout string) {
 		l.form(layout, copiesOf(layout), "cluster-spread-delay 1", "cluster-node-timeout 1500", "appendonly yes")
 		l.until("writes are taken", l.takesAllWrites)
@@ -118,7 +119,7 @@ func TestWritesResumeAfterRebootsAndAHostLoss(t *testing.T) {
 }
 
 func TestVerdictPredictsWhetherWritesResume(t *testing.T) {
-	long(t)
+	need.Long(t)
 	random := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range *layouts {
 		copies := 2 + random.IntN(2)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvorum/client/resolve"
+	"kvorum/internal/need"
 )
 
 // Restarts of cluster nodes and changes of their addresses, mostly with a server's default persistence, which is snapshots only.
@@ -51,7 +52,7 @@ func (s *Service) replace(master *Service) {
 }
 
 func TestCrashedMasterDoesNotRollItsShardBack(t *testing.T) {
-	long(t)
+	need.Long(t)
 	tests := map[string]struct {
 		saves, promoted, moves bool
 		directive              string
@@ -96,7 +97,7 @@ func (h *Host) swapAddresses(other *Host) {
 
 // Source and target crash in turn, and load snapshots from before the slot has moved.
 func TestSnapshotFromBeforeAReshardingLeavesNoTrace(t *testing.T) {
-	long(t)
+	need.Long(t)
 	tests := map[string]struct {
 		option  string
 		written int // bytes after the resharding
@@ -131,7 +132,7 @@ func TestSnapshotFromBeforeAReshardingLeavesNoTrace(t *testing.T) {
 }
 
 func TestRestartsAfterAManualFailoverLoseNothing(t *testing.T) {
-	long(t)
+	need.Long(t)
 	restarts := map[string]func(former, promoted *Service){
 		"the former master crashes": func(former, _ *Service) { former.killAndStart() },
 		"the new master crashes":    func(_, promoted *Service) { promoted.killAndStart() },
@@ -155,7 +156,7 @@ func TestRestartsAfterAManualFailoverLoseNothing(t *testing.T) {
 }
 
 func TestNodesSwapTheirAddresses(t *testing.T) {
-	long(t)
+	need.Long(t)
 	partners := map[string]rune{"two masters": 'B', "a master and its replica": 'D', "a master and the replica of another": 'E'}
 	runEach(t, slices.Sorted(maps.Keys(partners)), func(l *Lab, name string) {
 		masters, replicas := l.form("AD BE C", snapshots)
@@ -179,7 +180,7 @@ func TestNodesSwapTheirAddresses(t *testing.T) {
 
 // The stranger answers on both ports all the time, so the failover would never come if it passed for the master.
 func TestFailoverDespiteAnotherNodeAtTheMastersAddress(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"of another shard", "of another cluster"}, func(l *Lab, name string) {
 		masters, replicas := l.form("AD BE C", snapshots)
 		dead, replica, stranger := masters[0], replicas[0], replicas[1]
@@ -204,7 +205,7 @@ func TestFailoverDespiteAnotherNodeAtTheMastersAddress(t *testing.T) {
 // A replica stops before its master, and is back long before it. It must not replace the master, which has newer data, until
 // the master has had its time (TestAgeOfLoadedData in test/sim), or an operator says so.
 func TestRestartOfAllNodesWaitsForTheMaster(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"the master comes back", "the master is gone"}, func(l *Lab, name string) {
 		masters, replicas := l.form("AD B C", "appendonly yes")
 		master, replica := masters[0], replicas[0]

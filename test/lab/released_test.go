@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"kvorum/client"
+	"kvorum/internal/need"
 )
 
 // releasedInit has a directory for each kind, from: kvorum init KIND shop --hosts 127.0.9.1,127.0.9.2,127.0.9.3 --no-tls
@@ -68,7 +69,7 @@ func (l *Lab) wantLaterPermissions(want bool) {
 
 // The permissions apply without a restart, and stay through CONFIG REWRITE and a reboot.
 func TestReleasedDeploymentGetsThePermissionsForAHandover(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, kind string) {
 		l.copyReleased(kind)
 		l.Must(Install(l.Hosts...))

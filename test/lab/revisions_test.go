@@ -6,10 +6,12 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 func TestStatusFollowsAChange(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
 		l.Deploy(args + " --no-tls --maxmemory 1gb")
 		a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
@@ -35,7 +37,7 @@ func TestStatusFollowsAChange(t *testing.T) {
 }
 
 func TestStatusShowsARemovedHostThatIsBack(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
 		data := l.deployForChanges(args + " --no-tls")
 		gone, other := l.Hosts[0], l.Hosts[1]

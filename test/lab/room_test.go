@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"kvorum/internal/need"
 )
 
 // fill writes megabytes to each shard.
@@ -33,7 +35,7 @@ func (h *Host) wantNoMasters(after string) {
 }
 
 func TestPlannedFailoversPreferRoom(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster --sync", "sentinel"}, func(l *Lab, args string) {
 		l.deployForChanges(args)
 		a, b, small := l.Hosts[0], l.Hosts[1], l.Hosts[2]
@@ -60,7 +62,7 @@ func TestPlannedFailoversPreferRoom(t *testing.T) {
 }
 
 func TestMaxMemoryOfAFullCacheChangesHostByHost(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"cluster", "sentinel"}, func(l *Lab, args string) {
 		l.deployForChanges(args+" --maxmemory 4mb", "maxmemory-policy allkeys-lru", "repl-backlog-size 64kb")
 		l.fill(4)

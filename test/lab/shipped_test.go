@@ -5,6 +5,8 @@ package lab
 import (
 	"slices"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // Deployments as they ship, through the events of their lives. programs/host takes the other two kinds through the same with real
@@ -15,7 +17,7 @@ func TestShippedSentinels(t *testing.T) {
 }
 
 func TestShippedSynchronousCluster(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) { l.liveThrough("cluster --sync") })
 }
 

@@ -17,6 +17,7 @@ import (
 	"kvorum/base/nodeinfo"
 	"kvorum/base/slot"
 	"kvorum/client/topology"
+	"kvorum/internal/need"
 )
 
 // kvorum cluster site, and the other commands of kvorum cluster beside a standby site.
@@ -171,7 +172,7 @@ func (s *twoSites) addStandbys() {
 
 // The commands of the manual in their order. Each is refused where it would do harm, and changes nothing when it is repeated.
 func TestSiteCommands(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		s := l.startSites(asyncShards)
 		a, b := s.a[0], s.b[0]
@@ -237,7 +238,7 @@ func TestSiteCommands(t *testing.T) {
 
 // Each command is interrupted after each of its steps, with TLS, ACL users and synchronous groups.
 func TestSiteCommandsResume(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		l.initNodes("")
 		s := l.startSites(syncShards)
@@ -275,7 +276,7 @@ func TestSiteCommandsResume(t *testing.T) {
 
 // A resharding stops for an absent standby. If it is forced, a promotion names the gap, and also finishes an open migration.
 func TestSitePromotionAfterResharding(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		s := l.startSites(asyncShards)
 		setKeys(s.a, 0, 300)
@@ -319,7 +320,7 @@ func TestSitePromotionAfterResharding(t *testing.T) {
 
 // Ordinary commands neither choose standbys nor wait for them.
 func TestSiteStandbysInOrdinaryCommands(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		s := l.startSites(asyncShards)
 		a, master, standby := s.a[0], s.spare("a"), s.spare("b")
@@ -361,7 +362,7 @@ func TestSiteStandbysInOrdinaryCommands(t *testing.T) {
 
 // The active site loses all nodes of one shard. fix does not give its keys up, and the promotion that it names brings them back.
 func TestSiteStandbyIsTheLastCopy(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{asyncShards, syncShards}, func(l *Lab, layout string) {
 		s := l.startSites(layout)
 		setKeys(s.a, 0, 300)
@@ -383,7 +384,7 @@ func TestSiteStandbyIsTheLastCopy(t *testing.T) {
 
 // Mistakes of an operator before and after a promotion.
 func TestSiteCommandsRefuseMistakes(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		s := l.startSites(asyncShards)
 		a, b := s.a[0], s.b[0]
@@ -420,7 +421,7 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 
 // add-node succeeds although the node to which it has sent the new one is killed at that moment.
 func TestAddNodeSurvivesItsPeer(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		_, replicas := l.form("AD B C")
 		s := &twoSites{Lab: l}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // kvorum host in a cluster with a standby site.
@@ -13,7 +15,7 @@ import (
 const secondSite = " --sites east,west --standby-hosts d.test,e.test,f.test"
 
 func TestHostsFollowASwitchover(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		l.Deploy("cluster --sync --no-tls" + secondSite)
 		east, west := l.Hosts[:3], l.Hosts[3:]
@@ -37,7 +39,7 @@ func TestHostsFollowASwitchover(t *testing.T) {
 }
 
 func TestHostsAddASiteAndFollowItsPromotion(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		l.Deploy("cluster")
 		l.Init("cluster" + threeHosts + secondSite)
@@ -73,7 +75,7 @@ func TestHostsAddASiteAndFollowItsPromotion(t *testing.T) {
 }
 
 func TestLostShardIsNotEmptiedWhileAStandbyHasIt(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		l.Init("cluster --no-tls" + threeHosts + secondSite)
 		l.installInTurn()

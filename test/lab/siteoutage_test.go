@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/base/nodeinfo"
+	"kvorum/internal/need"
 )
 
 // Power losses at the active site, with one shard. test/sim has the time limit of the wait, and the restarts that must not wait.
@@ -20,7 +21,7 @@ type outage struct {
 
 // withOneShard runs a test on a shard with one standby, with and without min-sync-replicas.
 func withOneShard(t *testing.T, test func(*outage)) {
-	long(t)
+	need.Long(t)
 	runEach(t, []string{"AB", "ABC"}, func(l *Lab, layout string) {
 		const timeout = "cluster-node-timeout 15000"
 		w := &outage{Lab: l, east: slices.Concat(l.form(layout, "cluster-site east", copiesOf(layout), timeout))}

@@ -3,40 +3,12 @@
 package lab
 
 import (
-	"fmt"
 	"runtime"
 	"runtime/debug"
-	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-	"unsafe"
 )
-
-// testing/synctest does not advance time while a goroutine waits for a mutex, since a goroutine outside the test might release it. But a
-// stalled disk, a slow command and a paused process all block goroutines that hold mutexes, and only time ends these faults. So the lab
-// runs one test at a time, and marks the waits for mutexes as idle in the runtime's table. The linker allows that with -checklinkname=0.
-// The product and all other tests use the runtime as it is.
-
-//go:linkname waitReasonStrings runtime.waitReasonStrings
-var waitReasonStrings [1]string // the first element of a longer array
-
-//go:linkname isIdleInSynctest runtime.isIdleInSynctest
-var isIdleInSynctest [1]bool // likewise, with the same indexes
-
-var countMutexWaitsAsIdle = sync.OnceValue(func() error {
-	const reasonsMin = 40 // the arrays have at least this length
-	names, idle := unsafe.Slice(&waitReasonStrings[0], reasonsMin), unsafe.Slice(&isIdleInSynctest[0], reasonsMin)
-	for _, reason := range []string{"sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"} {
-		at := slices.Index(names, reason)
-		if at < 0 {
-			return fmt.Errorf("%s has no wait reason %s: adapt virtualtime.go", runtime.Version(), reason)
-		}
-		idle[at] = true
-	}
-	return nil
-})
 
 const (
 	standstillMax = 5 * time.Minute  // of real time, in which virtual time does not advance
@@ -46,9 +18,7 @@ const (
 
 // inVirtualTime runs a test. hung is called before the process ends because of a deadlock or a goroutine that spins.
 func inVirtualTime(t *testing.T, hung func(), test func(*testing.T)) {
-	if err := countMutexWaitsAsIdle(); err != nil {
-		t.Fatal(err)
-	}
+	prepareRuntime(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // further threads would spend their time waking each other
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	abort := func(why string) {

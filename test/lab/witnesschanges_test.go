@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // Two data hosts and a witness, under kvorum init and kvorum host.
@@ -51,7 +53,7 @@ func TestWitnessDeploymentStopsOneHostAtATime(t *testing.T) {
 }
 
 func TestWitnessDeploymentReplacesEachHost(t *testing.T) {
-	long(t)
+	need.Long(t)
 	for _, state := range []string{"alive", "dead", "same name"} {
 		t.Run(state, func(t *testing.T) {
 			runEach(t, witnessed, func(l *Lab, args string) {
@@ -74,7 +76,7 @@ func TestWitnessDeploymentReplacesEachHost(t *testing.T) {
 }
 
 func TestWitnessBecomesADataHost(t *testing.T) {
-	long(t)
+	need.Long(t)
 	runEach(t, witnessed, func(l *Lab, args string) {
 		data := l.deployForChanges(args)
 		const takeBack = "sentinel --hosts a.test,b.test --witness c.test"
@@ -97,7 +99,7 @@ func TestWitnessBecomesADataHost(t *testing.T) {
 }
 
 func TestWitnessDeploymentTurnsSyncOn(t *testing.T) {
-	long(t)
+	need.Long(t)
 	Run(t, func(l *Lab) {
 		data := l.deployForChanges("sentinel --witness")
 		l.changeUnderWrites(data, "--sync")

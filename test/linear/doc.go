@@ -10,8 +10,8 @@
 // speed, for which the checker is too slow: no reader may ever see half of a command on several
 // keys, of a FLUSHALL or of a SWAPDB, and afterwards no memory may be lost (DEBUG MEMCHECK).
 //
-//	go test ./test/linear -seed 7          the same commands again
-//	go test ./test/linear -seconds 300     a longer run (LINEAR_SECONDS)
+//	KVORUM_LONG=1 go test ./test/linear -seed 7          the same commands again
+//	KVORUM_LONG=1 go test ./test/linear -seconds 300     a longer run (LINEAR_SECONDS)
 //	KVORUM_BUILDFLAGS=-race ...            with a server that detects races
 //
 // I1: a test with changed histories shows that the checker finds errors. I2: a seed determines

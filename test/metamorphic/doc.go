@@ -13,8 +13,8 @@
 // The ways are a table. A new way, such as one that loads its data from a file or another server,
 // needs only a new row.
 //
-//	go test ./test/metamorphic -seed 7         begin with stream 7
-//	go test ./test/metamorphic -seconds 600    a longer run
+//	KVORUM_LONG=1 go test ./test/metamorphic -seed 7         begin with stream 7
+//	KVORUM_LONG=1 go test ./test/metamorphic -seconds 600    a longer run
 //	METAMORPHIC_SECONDS=600                    the same by environment
 //
 // I1: nothing in a stream depends on the time at which it runs or on chance; if a reply does,

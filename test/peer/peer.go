@@ -68,9 +68,11 @@ var build struct {
 	err  error
 }
 
-// Main is for TestMain: it runs the tests, unless -short is set, and removes the binary that was built for them.
-func Main(m *testing.M) {
-	code := need.LongRun(m)
+// Main is the TestMain of system tests, which are opt-in: see need.LongPackage.
+func Main(m *testing.M) { Exit(need.LongPackage(m)) }
+
+// Exit removes the binary that was built for the tests, and ends the process. It is for a TestMain whose tests always run.
+func Exit(code int) {
 	if build.dir != "" {
 		if err := os.RemoveAll(build.dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -91,6 +93,7 @@ func StartKvorum(t testing.TB, args ...string) *Server {
 func Binary(t testing.TB) string {
 	t.Helper()
 	if bin := os.Getenv("KVORUM_SERVER"); bin != "" {
+		_, _ = os.Stat(bin) // Go's test cache notes the files in the module that a test looks at
 		return bin
 	}
 	build.once.Do(buildKvorum)
@@ -144,37 +147,22 @@ func StartOracle(t testing.TB, args ...string) *Server {
 	return start(t, oracle(t), nil, args, false)
 }
 
-// UseValkey makes Valkey 9 the server to compare with until the end of a test. If VALKEY_SERVER does not name it, the
-// test is skipped.
+// UseValkey makes Valkey 9 the server to compare with until the end of a test.
 func UseValkey(t *testing.T) {
 	t.Helper()
-	bin := os.Getenv("VALKEY_SERVER")
-	if bin == "" {
-		t.Skip("needs Valkey 9: set VALKEY_SERVER to the path of its valkey-server")
-	}
-	t.Setenv("REDIS_SERVER", bin)
+	t.Setenv("REDIS_SERVER", need.Valkey(t))
 }
 
 // UseRedis8 does for Redis 8.8 what UseValkey does.
 func UseRedis8(t *testing.T) {
 	t.Helper()
-	t.Setenv("REDIS_SERVER", redis8(t))
+	t.Setenv("REDIS_SERVER", need.Redis8(t))
 }
 
 // StartRedis8 starts Redis 8.8.
 func StartRedis8(t testing.TB, args ...string) *Server {
 	t.Helper()
-	return start(t, redis8(t), nil, args, false)
-}
-
-// redis8 returns the path of Redis 8.8. If REDIS8_SERVER does not name it, the test is skipped.
-func redis8(t testing.TB) string {
-	t.Helper()
-	bin := os.Getenv("REDIS8_SERVER")
-	if bin == "" {
-		t.Skip("needs Redis 8.8: set REDIS8_SERVER to the path of its redis-server")
-	}
-	return bin
+	return start(t, need.Redis8(t), nil, args, false)
 }
 
 // oracle returns the path of the server to compare with.

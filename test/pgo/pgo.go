@@ -2,10 +2,12 @@
 //
 // The go command applies -pgo to the packages on its command line and to their imports, but not to what only their tests import.
 // Each list of packages would therefore compile another variant of the program, and of much of the standard library. The Makefile
-// adds this package to its lists. It has no tests, so that it takes any test flag.
+// and internal/testlist add this package to their lists. It has no tests, so that it takes any test flag.
 package pgo
 
 import (
+	_ "go/importer"
+
 	_ "github.com/redis/go-redis/v9"
 
 	_ "kvorum/engine/enginetest"

@@ -3,6 +3,8 @@ package ring
 import "testing"
 
 // The Sentinels elect the one that was asked for a coordinated failover, and the master hands over.
+//
+//kvorum:also peers-long
 func TestCoordinatedFailover(t *testing.T) {
 	t.Parallel()
 	r := Start(t, Plan{Masters: []string{"kk"}, Sentinels: "kkk"})

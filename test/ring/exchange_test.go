@@ -16,6 +16,8 @@ import (
 // A running deployment of redis-server and redis-sentinel becomes one of kvorum, process by process, each on the files
 // of its predecessor, and then becomes Redis again. Meanwhile a client writes and reads at the master that the
 // Sentinels name, and misses nothing that was confirmed. docs/ops/migrate.md describes the same steps.
+//
+//kvorum:also peers-long
 func TestDeploymentIsExchangedNodeByNode(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"no", "yes"} {

@@ -27,6 +27,8 @@ var mixes = []struct {
 
 // A killed master is replaced. Every Sentinel and every configuration file name the new one, the
 // leader tells the steps in the documented order, and the old master returns as a replica.
+//
+//kvorum:also peers-long
 func TestMasterIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, mix := range mixes {

@@ -12,6 +12,8 @@ import (
 )
 
 // Sentinels and data servers of both kinds that speak only TLS replace a dead master.
+//
+//kvorum:also peers-long
 func TestFailoverWithTLS(t *testing.T) {
 	t.Parallel()
 	for _, plan := range []Plan{{Sentinels: "krk", Leader: 1, Masters: []string{"rkk"}}, {Sentinels: "rkr", Leader: 1, Masters: []string{"krk"}}} {

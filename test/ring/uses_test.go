@@ -9,6 +9,8 @@ import (
 )
 
 // SENTINEL FAILOVER replaces a master that works, and the old one follows the new one at once.
+//
+//kvorum:also peers-long
 func TestManualFailover(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range []string{"kkk", "krr"} {
@@ -35,6 +37,8 @@ func TestManualFailover(t *testing.T) {
 }
 
 // Sentinels that watch several masters replace all that fail, at the same time.
+//
+//kvorum:also peers-long
 func TestSeveralMasters(t *testing.T) {
 	t.Parallel()
 	r := Start(t, Plan{Sentinels: "krk", Masters: []string{"kr", "rk", "kk"}})
@@ -81,6 +85,8 @@ func TestManualHasTheSmallestUsers(t *testing.T) {
 
 // A failover works if all processes want a password, and if replicas and Sentinels have users with the
 // documented rights only.
+//
+//kvorum:also peers-long
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	plans := map[string]Plan{
@@ -112,6 +118,8 @@ func TestPasswords(t *testing.T) {
 
 // The scripts of operators are told of events and of the new master, by the leader and by the
 // others.
+//
+//kvorum:also peers-long
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -204,6 +212,8 @@ func TestSettingsSurviveACrash(t *testing.T) {
 
 // Either kind of Sentinel leads a failover to either kind of server, and the other one agrees. The test only awaits the outcome,
 // however many attempts it takes, so `make newer` runs it with each newer server.
+//
+//kvorum:also peers
 func TestEachKindLeadsAFailover(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range []string{"kr", "rk"} {

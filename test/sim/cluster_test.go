@@ -1,13 +1,13 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/cluster"
 )
 
@@ -15,7 +15,7 @@ import (
 // cluster. Each node has a clock of its own, which runs a little slower or faster than the others. After the faults end, all nodes
 // must agree within a limited time about who serves which slot.
 
-var flagClusters = flag.Int("clusters", 50, "how many clusters")
+var flagClusters = need.CountFlag("clusters", 5, 50, "how many clusters")
 
 const (
 	clusterTimeout = 2000
@@ -212,7 +212,7 @@ func (r *ring) heal() int64 {
 
 func TestClustersUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagClusters)
+	first, last := seedRange(t, flagClusters())
 	longest, wins := int64(0), 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		r := newCluster(t, seed, 3+int(seed%3), 1+int(seed%2))

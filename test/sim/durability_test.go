@@ -2,13 +2,13 @@ package sim
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/quorum"
 )
 
@@ -18,7 +18,7 @@ import (
 //	G2  A member gets slots only after it has won the election of that shard's group. Any other node needs every acknowledged write.
 //	G3  After the faults end, writes resume within a limited time, and all replicas are members again.
 
-var flagGroups = flag.Int("groups", 30, "how many deployments of each kind with min-sync-replicas")
+var flagGroups = need.CountFlag("groups", 10, 30, "how many deployments of each kind with min-sync-replicas")
 
 // In these worlds each write is one byte from firstValue on, so that a lost write differs from the one that takes its place.
 const (
@@ -213,7 +213,7 @@ func (s *syncWorld) awaitHealthy(limitMs int64, deployment func() string) {
 // forEachSeed runs a history for each seed, as a subtest, so that one run shows all seeds that fail.
 func forEachSeed(t *testing.T, history func(t *testing.T, seed uint64)) {
 	t.Parallel()
-	first, last := seedRange(t, *flagGroups)
+	first, last := seedRange(t, flagGroups())
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { history(t, seed) })
 	}

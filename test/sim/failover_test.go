@@ -10,7 +10,7 @@ import (
 // A master and a replica change places while connections break and clients write to every server
 // that accepts it. In the end there is one master, which has every write.
 func TestFailoverUnderFaults(t *testing.T) {
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	changed := 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 3)

@@ -1,15 +1,16 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
+
+	"kvorum/internal/need"
 )
 
 // Fast failover with the settings of kvorum init --sync, on three hosts in a LAN: how long writes pause, and what causes no failover.
 
-var flagPauses = flag.Int("pauses", 4, "how many deployments of each kind suffer each fault with fast failover")
+var flagPauses = need.CountFlag("pauses", 2, 4, "how many deployments of each kind suffer each fault with fast failover")
 
 const (
 	lanLatencyMs = 3
@@ -81,7 +82,7 @@ func newFastSentinels(t *testing.T, seed uint64) *fastTrial {
 func forEachFastTrial(t *testing.T, trial func(f *fastTrial)) {
 	t.Parallel()
 	for kind, start := range map[string]func(*testing.T, uint64) *fastTrial{"cluster": newFastCluster, "sentinel": newFastSentinels} {
-		for seed := 1; seed <= *flagPauses; seed++ {
+		for seed := 1; seed <= flagPauses(); seed++ {
 			t.Run(fmt.Sprint(kind, seed), func(t *testing.T) {
 				f := start(t, uint64(seed))
 				f.latencyMost = lanLatencyMs

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/cluster"
 	"kvorum/rules/cluster/bus"
 )
@@ -16,7 +16,7 @@ import (
 // A large cluster in which nothing happens, and then a tenth of its hosts vanish. Half of the nodes are
 // masters. Packets arrive at once: only their number and size matter.
 
-var flagNodes = flag.Int("nodes", 200, "nodes of the large cluster")
+var flagNodes = need.CountFlag("nodes", 120, 200, "nodes of the large cluster")
 
 const (
 	idleTimeout = 15_000 // node timeout, ms
@@ -241,7 +241,7 @@ func textbookBytes(size int) int64 {
 // who has vanished.
 func TestLargeClusters(t *testing.T) {
 	t.Parallel()
-	size := *flagNodes
+	size := flagNodes()
 	c := newCrowd(t, size)
 	c.run(idleWarmMs)
 	c.bytes = 0

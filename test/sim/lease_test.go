@@ -19,7 +19,7 @@ func (n *member) holdsDown(other *member) bool {
 // their replicas, which have newer data.
 func TestMastersReturnBeforeTheVotes(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*flagClusters / 5) {
+	for seed := range uint64(flagClusters() / 5) {
 		masters := 3 + 2*int(seed%4)
 		r := newCluster(t, seed+1, masters, 1)
 		r.run(1000)
@@ -53,7 +53,7 @@ func TestMastersReturnBeforeTheVotes(t *testing.T) {
 // for the same slots.
 func TestNodeTimeoutChangesNodeByNode(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*flagClusters) {
+	for seed := range uint64(flagClusters()) {
 		r := newCluster(t, seed+1, 3, 1)
 		to := int64(clusterTimeout * 5)
 		if seed%2 == 0 {
@@ -132,7 +132,7 @@ func TestVotersStartAgain(t *testing.T) {
 func TestMasterReturnsInTheMomentOfItsFailure(t *testing.T) {
 	t.Parallel()
 	longest := int64(0)
-	for seed := range uint64(*flagClusters) {
+	for seed := range uint64(flagClusters()) {
 		r := newCluster(t, seed+1, 3, 1)
 		master, replica := r.members[0], r.members[3]
 		master.stop()
@@ -239,7 +239,7 @@ func TestMasterGoesOnAfterItsReplicaHasFailed(t *testing.T) {
 // Planned failovers of one shard after the other, as in a switchover of sites, never take the cluster down on any node.
 func TestClusterStaysUpThroughPlannedFailovers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*flagClusters) {
+	for seed := range uint64(flagClusters()) {
 		masters := 3 + int(seed%3)
 		r := newCluster(t, seed+1, masters, 1)
 		r.run(2 * clusterTimeout)

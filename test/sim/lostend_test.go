@@ -12,7 +12,7 @@ import (
 // of its replicas had, although connections break meanwhile and clients never stop writing.
 func TestReplicasGiveTheLostEndBack(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	back := int64(0)
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 4)
@@ -77,7 +77,7 @@ func TestReplicasGiveTheLostEndBack(t *testing.T) {
 // The machine of a master fails soon after its replicas have got all data, so their streams may not reach back to the end
 // of its log. They give all data then. What a replica has confirmed is never lost.
 func TestReplicasGiveAllDataBack(t *testing.T) {
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	fulls := 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 2+int(seed%3))

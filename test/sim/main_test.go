@@ -4,7 +4,6 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -13,7 +12,7 @@ import (
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	debug.SetMemoryLimit(4 << 30)
-	need.LongRun(m)
+	m.Run()
 }
 
 // seedRange returns the seeds of count worlds, or of the one that -seed names.

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"kvorum/base/slot"
+	"kvorum/internal/need"
 	"kvorum/rules/cluster/bus"
 	"kvorum/rules/repl"
 	"kvorum/rules/slotmove"
@@ -21,7 +21,7 @@ import (
 // a shard have had. The changes of the last moment of a move are as safe as new writes. V2: no two nodes take writes for a key. V3: when everything works again, each key is on one side, and replicas
 // have the data of their masters.
 
-var flagMoves = flag.Int("moves", 150, "how many clusters whose slots move")
+var flagMoves = need.CountFlag("moves", 10, 150, "how many clusters whose slots move")
 
 const (
 	countedSlots = 6      // slots that move, the first ones
@@ -238,7 +238,7 @@ func (n *member) unsettled() string {
 
 func TestMovesUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagMoves)
+	first, last := seedRange(t, flagMoves())
 	ends := map[slotmove.State]int{}
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		x := &exchange{ring: newCluster(t, seed, 3, int(seed%3)), last: map[int]int{}}
@@ -279,7 +279,7 @@ func TestMovesUnderFaults(t *testing.T) {
 		}
 	}
 	t.Logf("moves on both sides by their ends: %v", ends)
-	if *flagSeed == 0 && (ends[slotmove.Success] < *flagMoves/4 || ends[slotmove.Failed] < *flagMoves/4) {
+	if *flagSeed == 0 && (ends[slotmove.Success] < flagMoves()/4 || ends[slotmove.Failed] < flagMoves()/4) {
 		t.Error("the test does not see all ends of moves often enough")
 	}
 }

@@ -87,7 +87,7 @@ func (o *observers) look(n *node) {
 // No observer continues a diverged history, however many failovers, restarts and full resyncs it has missed.
 func TestObserversUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	ancestral := 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 2+int(seed%4))

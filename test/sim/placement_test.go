@@ -75,7 +75,7 @@ func (r *ring) someFailsOver() bool {
 
 func TestMastersSpreadAfterFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagClusters/5)
+	first, last := seedRange(t, flagClusters()/5)
 	cured := 0
 	for seed := first; seed <= last; seed++ {
 		r := newCluster(t, seed, 3+int(seed%3), 1+int(seed%2))

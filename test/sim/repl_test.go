@@ -7,12 +7,13 @@ import (
 	"slices"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/rules/repl"
 )
 
 var (
 	flagSeed   = flag.Uint64("seed", 0, "the one world to run; 0: many")
-	flagWorlds = flag.Int("worlds", 300, "how many worlds")
+	flagWorlds = need.CountFlag("worlds", 30, 300, "how many worlds")
 )
 
 const (
@@ -79,7 +80,7 @@ func (w *world) above(a, b int) bool {
 // R1 holds whatever happens; after the repair all servers have the same data.
 func TestReplicationUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	fulls := 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 2+int(seed%4))

@@ -89,7 +89,7 @@ func (w *world) startNode(id int, host string, port int, file *saved) *node {
 // Servers restart at any time with any part of their data. R1 holds, and after the repair all
 // servers have the same data.
 func TestRestartsUnderFaults(t *testing.T) {
-	first, last := seedRange(t, *flagWorlds)
+	first, last := seedRange(t, flagWorlds())
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		w := newWorld(t, seed, 2+int(seed%4))
 		w.trace = append(w.trace, fmt.Sprint("seed ", seed))

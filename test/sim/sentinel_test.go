@@ -1,13 +1,13 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/rules/repl"
 	"kvorum/rules/sentinel"
 )
@@ -15,8 +15,8 @@ import (
 // Rings of Sentinels under faults. The invariants are those of package sentinel.
 
 var (
-	flagRings   = flag.Int("rings", 50, "how many rings of Sentinels")
-	flagMasters = flag.Int("masters", 40, "how many masters fail at once")
+	flagRings   = need.CountFlag("rings", 5, 50, "how many rings of Sentinels")
+	flagMasters = need.CountFlag("masters", 10, 40, "how many masters fail at once")
 )
 
 const (
@@ -325,7 +325,7 @@ func (g *guard) master(name string) int {
 
 func TestSentinelsUnderFaults(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagRings)
+	first, last := seedRange(t, flagRings())
 	longest, switches := int64(0), 0
 	for seed := first; seed <= last && !t.Failed(); seed++ {
 		size := 3 + int(seed%5)
@@ -360,25 +360,25 @@ func TestSentinelsUnderFaults(t *testing.T) {
 func TestAllMastersAreReplacedAtOnce(t *testing.T) {
 	t.Parallel()
 	const guards = 17
-	w := newRing(t, max(*flagSeed, 1), guards, *flagMasters, 1, guards/2+1, ringDownAfter)
+	w := newRing(t, max(*flagSeed, 1), guards, flagMasters(), 1, guards/2+1, ringDownAfter)
 	w.run(4000) // time for the Sentinels to find each other
 	// Some transfers of the data fail, and Sentinels do not promote a replica without data.
-	for i := range *flagMasters {
+	for i := range flagMasters() {
 		for w.groupOf(i)[1].m.Link().State != repl.LinkConnected {
 			w.run(ringDownAfter)
 		}
 	}
-	for i := range *flagMasters {
+	for i := range flagMasters() {
 		w.kill(w.groupOf(i)[0])
 	}
 	failed := w.now
 	for left := w.unreplaced(); len(left) > 0; left = w.unreplaced() {
 		if w.now-failed >= 3*ringDownAfter {
-			w.fail("%d of %d masters are not replaced %d ms after all have failed: %v", len(left), *flagMasters, w.now-failed, left)
+			w.fail("%d of %d masters are not replaced %d ms after all have failed: %v", len(left), flagMasters(), w.now-failed, left)
 		}
 		w.run(50)
 	}
-	t.Logf("%d masters are replaced after %d ms", *flagMasters, w.now-failed)
+	t.Logf("%d masters are replaced after %d ms", flagMasters(), w.now-failed)
 }
 
 // unreplaced returns the masters for which some Sentinel does not name the first replica yet.

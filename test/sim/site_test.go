@@ -282,7 +282,7 @@ func loseSite(t *testing.T, seed uint64, fencing bool) []string {
 
 func TestSiteLoss(t *testing.T) {
 	t.Parallel()
-	first, last := seedRange(t, *flagClusters)
+	first, last := seedRange(t, flagClusters())
 	for seed := first; seed <= last; seed++ {
 		loseSite(t, seed, true)
 	}

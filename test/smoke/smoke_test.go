@@ -23,7 +23,7 @@ import (
 	"kvorum/test/ring"
 )
 
-func TestMain(m *testing.M) { peer.Main(m) }
+func TestMain(m *testing.M) { peer.Exit(m.Run()) }
 
 func TestSentinelsReplaceAKilledMaster(t *testing.T) {
 	t.Parallel()

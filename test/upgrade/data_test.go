@@ -12,7 +12,7 @@ import (
 	"kvorum/test/talk"
 )
 
-func TestMain(m *testing.M) { peer.Main(m) }
+func TestMain(m *testing.M) { peer.Exit(m.Run()) }
 
 // client is a connection with the steps that these tests share.
 type client struct{ talk.Caller }

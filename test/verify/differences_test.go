@@ -63,6 +63,7 @@ func sow(t *testing.T, master, replica deploy.Node, plants ...plant) (lines []st
 	return lines
 }
 
+//kvorum:also peers
 func TestVerifyFindsExactlyThePlantedDifferences(t *testing.T) {
 	t.Parallel()
 	for _, kinds := range []string{"kk", "kr", "rk"} {
@@ -144,6 +145,7 @@ func TestLargeValuesAreReadInPiecesToTheirEnd(t *testing.T) {
 	run(t, address(master)).wantDifferences(lines...)
 }
 
+//kvorum:also peers
 func TestEncodingsMakeNoDifference(t *testing.T) {
 	t.Parallel()
 	ours := deploy.Spec{Ours: true}.Server(t)

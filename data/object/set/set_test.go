@@ -1,3 +1,5 @@
+//kvorum:also race memdebug
+
 package set
 
 import (
