@@ -42,7 +42,9 @@ endif
 # The program, its tests and the checks are compiled with the same flags, so that they share their packages.
 export CGO_ENABLED := 0
 # With fewer garbage collections the compiler takes a quarter less time. -toolexec keeps the setting away from tests and servers.
-export GOFLAGS := $(GOFLAGS) $(BUILD_LOAD) -trimpath '-pgo=$(CURDIR)/$(PROFILE)' '-toolexec=env $(TOOL_LOAD) GOGC=400 GOMEMLIMIT=1GiB'
+# Without inlining, the client libraries of the tests compile in a third of the time.
+export GOFLAGS := $(GOFLAGS) $(BUILD_LOAD) -trimpath '-pgo=$(CURDIR)/$(PROFILE)' '-toolexec=env $(TOOL_LOAD) GOGC=400 GOMEMLIMIT=1GiB' \
+	'-gcflags=github.com/redis/...=-l -dwarf=false'
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -e -o pipefail -c

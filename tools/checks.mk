@@ -58,9 +58,9 @@ cover:
 	rm -rf '$(COVERDIR)' && mkdir -p '$(COVERDIR)/raw'
 	$(GO) build $(COVER) -ldflags '$(LDFLAGS)' -o '$(KVORUM_SERVER)' ./cmd/kvorum
 	@status=0; \
-	$(COVERTEST) $(OVERLAP) -count=1 $(call tests,unit) -test.gocoverdir='$(COVERDIR)/raw' | cut -f 1-3 || status=1; \
-	$(COVERTEST) -count=1 -parallel $$((2 * $(CPUS))) $(call tests,system) -test.gocoverdir='$(COVERDIR)/raw' | cut -f 1-3 || status=1; \
-	$(COVERTEST) $(LAB) -percent 5 -test.gocoverdir='$(COVERDIR)/raw' | cut -f 1-3 || status=1; \
+	$(COVERTEST) $(OVERLAP) -count=1 $(call tests,unit) -test.gocoverdir='$(COVERDIR)/raw' || status=1; \
+	$(COVERTEST) -count=1 -parallel $$((2 * $(CPUS))) $(call tests,system) -test.gocoverdir='$(COVERDIR)/raw' || status=1; \
+	$(COVERTEST) $(LAB) -percent 5 -test.gocoverdir='$(COVERDIR)/raw' || status=1; \
 	$(GO) tool covdata textfmt -i '$(COVERDIR)/raw' -o '$(COVERDIR)/profile'; \
 	$(GO) run ./internal/covertable <'$(COVERDIR)/profile'; \
 	exit $$status

@@ -23,7 +23,7 @@ func main() {
 }
 
 // helpers are the directories that only tests and benchmarks use.
-var helpers = []string{"test/", "bench/", "internal/", "engine/enginetest/", "server/servertest/", "certs/certstest/", "certs/certstest/", "base/vfs/errfs/"}
+var helpers = []string{"test/", "bench/", "internal/", "engine/enginetest/", "server/servertest/", "certs/certstest/", "base/vfs/errfs/"}
 
 // count is a number of statements, and how many of them have run.
 type count struct{ all, run int }

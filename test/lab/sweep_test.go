@@ -103,26 +103,30 @@ var durations = []duration{
 var sample = []string{
 	"sentinel/stalled disk/master/just under",
 	"sentinel/all links cut/master/triple",
+	"sentinel-sync/silent host/master/triple",
+	"witness/slow command/master/triple",
+	"witness-sync/crash/master/triple",
+	"sentinel-sync/full disk/master/triple",
+	"cluster/reboot/master/half",
+	"cluster-sync/crash and restart/master/once",
+	"witness-sync/slow planned failover/master/once",
+	"loaded-witness/flapping host/master/triple",
+}
+
+// longSample has the further rows that run with any -percent, as in CI.
+var longSample = []string{
 	"sentinel/crash in each load/master/triple",
 	"sentinel/maxclients and a reconnect/master/triple",
 	"sentinel-sync/slow load/master/triple",
 	"sentinel-sync/paused with a full accept queue/master/just over",
-	"sentinel-sync/silent host/master/triple",
 	"sentinel-sync/all disks full/master/triple",
-	"witness/slow command/master/triple",
-	"witness-sync/crash/master/triple",
 	"witness-sync/reboot/replica/half",
 	"cluster/crash loop/master/triple",
-	"sentinel-sync/full disk/master/triple",
 	"cluster/full disk/master/just under",
-	"cluster/reboot/master/half",
 	"cluster/stalled disk/master/just under",
-	"cluster-sync/crash and restart/master/once",
 	"cluster-sync/slow load/master/triple",
 	"cluster-sync/all links cut/master/just over",
-	"witness-sync/slow planned failover/master/once",
 	"loaded-witness/crash/replica/triple",
-	"loaded-witness/flapping host/master/triple",
 }
 
 // place is where a fault strikes. Every host has a Sentinel, so a fault of a whole host needs no row for that.
@@ -205,11 +209,15 @@ func TestSweep(t *testing.T) {
 			rows = append(rows, d.rows(f)...)
 		}
 	}
-	if found := filter(rows, func(r row) bool { return slices.Contains(sample, r.name) }); len(found) != len(sample) {
-		t.Error("the sample names a row that does not exist")
+	always := sample
+	if *percent > 0 {
+		always = slices.Concat(sample, longSample)
+	}
+	if found := filter(rows, func(r row) bool { return slices.Contains(always, r.name) }); len(found) != len(always) {
+		t.Error("a sample names a row that does not exist")
 	}
 	for _, r := range rows {
-		if slices.Contains(sample, r.name) || isChosen(r.name) {
+		if slices.Contains(always, r.name) || isChosen(r.name) {
 			t.Run(r.name, func(t *testing.T) { Run(t, r.try) })
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // Nodes that come back at other addresses find each other by their host names if all have moved, and without names if some
 // have stayed. Clients are told where the nodes are.
 func TestNodesMove(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range pinnedSeeds(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		all := seed%2 == 0
 		for _, n := range r.members {
@@ -40,7 +40,7 @@ func TestNodesMove(t *testing.T) {
 // A node that was removed comes back as soon as an operator wants it to, although all others have banned it. A node that
 // nobody wants back stays away.
 func TestForgottenNodesComeBack(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range pinnedSeeds(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		gone := r.members[3]
 		id := gone.view.Self.ID
@@ -82,7 +82,7 @@ func TestForgottenNodesComeBack(t *testing.T) {
 func TestRemovedNodesComeByThemselves(t *testing.T) {
 	t.Parallel()
 	const banMs = 60_000
-	for seed := range uint64(20) {
+	for seed := range pinnedSeeds(20) {
 		r := newCluster(t, seed+1, 3, 1)
 		gone, met, reset := r.members[3], r.members[0], seed%2 == 0
 		id := gone.view.Self.ID

@@ -83,7 +83,7 @@ func TestNodeTimeoutChangesNodeByNode(t *testing.T) {
 
 // Masters take writes without a break while operators change cluster-node-timeout.
 func TestMastersServeWhileTheNodeTimeoutChanges(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range pinnedSeeds(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		for _, to := range []int64{10 * clusterTimeout, clusterTimeout / 2, 3 * clusterTimeout} {
 			for _, n := range r.members {
@@ -105,7 +105,7 @@ func TestMastersServeWhileTheNodeTimeoutChanges(t *testing.T) {
 // Masters that have started again still know for how long they may have let another one take writes.
 func TestVotersStartAgain(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(10) {
+	for seed := range pinnedSeeds(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		master, replica, voters := r.members[0], r.members[3], r.members[1:3]
 		master.timeout = 5 * clusterTimeout
@@ -155,7 +155,7 @@ func TestMasterReturnsInTheMomentOfItsFailure(t *testing.T) {
 // knows that the replica has replaced it.
 func TestMasterStandsStillWhileItHandsOver(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range pinnedSeeds(20) {
 		r := newCluster(t, seed+1, 3, 1)
 		for _, n := range r.members {
 			n.timeout = 20 * clusterTimeout // much longer than a manual failover takes
@@ -184,7 +184,7 @@ func TestMasterStandsStillWhileItHandsOver(t *testing.T) {
 func TestMasterIsCutOffWhileItHandsOver(t *testing.T) {
 	t.Parallel()
 	won := 0
-	for seed := range uint64(40) {
+	for seed := range pinnedSeeds(40) {
 		r := newCluster(t, seed+1, 3, 1)
 		for _, n := range r.members {
 			n.timeout = 20 * clusterTimeout
@@ -217,7 +217,7 @@ func TestMasterIsCutOffWhileItHandsOver(t *testing.T) {
 // A replica that does not get the last data of its master cannot take over. The master takes writes again soon after the time for
 // it is over, and serves readers all the time.
 func TestMasterGoesOnAfterItsReplicaHasFailed(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range pinnedSeeds(20) {
 		r := newCluster(t, seed+1, 1+2*int(seed%2), 1)
 		master, to := r.members[0], r.members[len(r.members)/2]
 		to.data.starved = true

@@ -4,6 +4,7 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"kvorum/internal/need"
 	"kvorum/internal/seed"
 )
 
@@ -14,6 +15,11 @@ func TestMain(m *testing.M) {
 	debug.SetMemoryLimit(4 << 30)
 	m.Run()
 }
+
+var flagPinned = need.CountFlag("pinned", 20, 100, "percentage of the seeds that run in tests with fixed seeds")
+
+// pinnedSeeds returns how many of a test's count seeds run.
+func pinnedSeeds(count int) uint64 { return uint64(count * flagPinned() / 100) }
 
 // seedRange returns the seeds of count worlds, or of the one that -seed names.
 func seedRange(t *testing.T, count int) (first, last uint64) {

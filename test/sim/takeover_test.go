@@ -39,7 +39,7 @@ func served(n *member, without bus.ID) bool {
 // A master that has lost its data, and perhaps nodes.conf as well, is replaced by a replica that has them.
 func TestReplicasSaveLostData(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range pinnedSeeds(40) {
 		r := newCluster(t, seed+1, 3, 1+int(seed%2))
 		n, other := r.members[0], r.members[1]
 		id, anew := n.view.Self.ID, seed%4 == 0
@@ -116,7 +116,7 @@ func TestAgeOfLoadedData(t *testing.T) {
 		"all crash together":                  {together: true, crash: true, takes: true},
 		"without data":                        {empty: true},
 	} {
-		for seed := range uint64(10) {
+		for seed := range pinnedSeeds(10) {
 			r := newCluster(t, seed+1, 3, 1)
 			r.note("%s", name)
 			for _, n := range r.members {
@@ -170,7 +170,7 @@ func TestAgeOfLoadedData(t *testing.T) {
 // A replica replaces its master, and a moment later an operator has the old master take over again without votes. The old
 // master serves its slots without a break, although the others have just voted for its replica.
 func TestMasterTakesItsSlotsBack(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range pinnedSeeds(10) {
 		r := newCluster(t, seed+1, 3, 1)
 		old, replica := r.members[0], r.members[3]
 		replica.change(func() error { return replica.m.Failover(false, false) })
@@ -193,7 +193,7 @@ func TestMasterTakesItsSlotsBack(t *testing.T) {
 // write (C5).
 func TestTakeoverAskedForTwice(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
+	for seed := range pinnedSeeds(200) {
 		r := newCluster(t, seed+1, 3, 1)
 		to := r.members[3]
 		for asked := 0; asked < 2 && to.m.Self().IsReplica(); asked++ {
@@ -212,7 +212,7 @@ func TestTakeoverAskedForTwice(t *testing.T) {
 // and loses no write (C5).
 func TestMasterStartsAgainWhilePaused(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range pinnedSeeds(20) {
 		r := newCluster(t, seed+1, 3, 1)
 		master, to := r.members[0], r.members[3]
 		to.data.starved = true
@@ -240,7 +240,7 @@ func TestMasterStartsAgainWhilePaused(t *testing.T) {
 // replica in vain, and no write is lost.
 func TestMasterRestoredAsReplica(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range pinnedSeeds(20) {
 		masters := 1 + int(seed%3)
 		r := newCluster(t, seed+1, masters, 1+int(seed%2))
 		n, replica := r.members[0], r.members[masters]
