@@ -225,7 +225,7 @@ func TestReplicaSupervisedBySystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("NOTIFY_SOCKET", dir+"/n")
-	host, port, _ := relay(t, servertest.Start(t, "repl-diskless-sync-delay 0"))
+	host, port, _ := relayTo(t, servertest.Start(t, "repl-diskless-sync-delay 0"))
 	launch(t, dir, "--supervised", "systemd", "--replicaof", host+" "+port)
 	for _, want := range []string{
 		"STATUS=Redis is loading...\n",

@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -9,39 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/relay"
 	"kvorum/server/servertest"
 )
 
-// relay forwards connections from a port to a server that has only a Unix socket. cut closes the
-// open connections.
-func relay(t *testing.T, to *servertest.Instance) (host, port string, cut func()) {
+// relayTo gives a TCP address to a server that has only a Unix socket. cut closes the open connections.
+func relayTo(t *testing.T, to *servertest.Instance) (host, port string, cut func()) {
 	t.Helper()
-	l := listenTCP(t)
-	conns := make(chan net.Conn, 16)
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("unix", to.Socket)
-			if err != nil {
-				in.Close()
-				return
-			}
-			conns <- in
-			go func() { io.Copy(out, in); out.Close() }()
-			go func() { io.Copy(in, out); in.Close() }()
-		}
-	}()
-	cut = func() {
-		for len(conns) > 0 {
-			(<-conns).Close()
-		}
-	}
-	t.Cleanup(cut)
-	host, port, _ = net.SplitHostPort(l.Addr().String())
-	return host, port, cut
+	r := relay.Start(t, to.Socket, relay.Options{})
+	host, port, _ = net.SplitHostPort(r.Address())
+	return host, port, r.Cut
 }
 
 func listenTCP(t *testing.T) net.Listener {
@@ -58,7 +34,7 @@ func listenTCP(t *testing.T) net.Listener {
 // log has one DEL for them.
 func TestMigrate(t *testing.T) {
 	s, target := servertest.Start(t, "appendonly yes", "appendfsync always"), servertest.Start(t)
-	host, port, cut := relay(t, target)
+	host, port, cut := relayTo(t, target)
 	c, other := s.Dial(), target.Dial()
 	c.Want("+OK", "MSET", "a", "1", "b", "2", "c", "3", "d", "4", "e", "5")
 	const due = 33177117420000
@@ -129,7 +105,7 @@ func TestMigrateKeepsNobodyWaiting(t *testing.T) {
 func TestMigrateFails(t *testing.T) {
 	t.Parallel()
 	s, target := servertest.Start(t, "slowlog-log-slower-than 0"), servertest.Start(t, "requirepass open")
-	host, port, _ := relay(t, target)
+	host, port, _ := relayTo(t, target)
 	c := s.Dial()
 	c.Want("+OK", "SET", "k", "v")
 	c.Want("-ERR Target instance replied with error: NOAUTH Authentication required.", "MIGRATE", host, port, "k", "0", "5000")

@@ -2,56 +2,24 @@ package dashboard
 
 import (
 	"errors"
-	"io"
-	"net"
 	"os"
 	"strconv"
-	"sync/atomic"
 	"testing"
 
+	"kvorum/internal/relay"
 	"kvorum/internal/wait"
 	"kvorum/programs/dashboard/act"
 )
-
-// tunnel returns a port whose new connections lead to the server that to has at that time.
-func tunnel(t *testing.T, to *atomic.Pointer[server]) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = listener.Close() })
-	pass := func(dst, src net.Conn) {
-		_, _ = io.Copy(dst, src) // ends with either process
-		_ = dst.Close()
-	}
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", to.Load().address())
-			if err != nil {
-				_ = near.Close()
-				continue
-			}
-			go pass(near, far)
-			go pass(far, near)
-		}
-	}()
-	return strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
-}
 
 // The address by which a replica reaches its master leads the dashboard to an unrelated server.
 func TestUnrelatedServerAtTheAddressOfAMasterIsRefused(t *testing.T) {
 	t.Parallel()
 	master, unrelated := startServer(t, "127.0.0.1", true, "--repl-diskless-sync-delay", "0"), startServer(t, "127.0.0.1", true)
-	var to atomic.Pointer[server]
-	to.Store(master)
-	entrance := &server{port: tunnel(t, &to)}
+	tunnel := relay.Start(t, master.address(), relay.Options{})
+	entrance := &server{port: strconv.Itoa(tunnel.Port())}
 	replica := startServer(t, "127.0.0.1", true, "--replicaof", "127.0.0.1", entrance.port, "--repl-timeout", "3600")
 	wait.For(t, "the link is up", func() bool { return replica.follows(entrance) })
-	to.Store(unrelated)
+	tunnel.SetTarget(unrelated.address())
 	p := startPage(t, "--connect", replica.address(), "--backup-dir", t.TempDir())
 	p.awaitProblem("is not the master of")
 	p.awaitRefusal(act.Request{Action: "backup"}, "error.misled")

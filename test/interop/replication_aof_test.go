@@ -264,15 +264,16 @@ func TestReplicaAheadOfTheLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := startNode(t, peer.StartKvorum, logs("--repl-backlog-size", "1mb", "--repl-backlog-disk-size", "64mb")...)
-			w := newWire(t, m.port)
+			w := relayTo(t, m)
 			ahead, behind := startNode(t, run), startNode(t, run)
 			ahead.follow(t, m.port)
-			behind.follow(t, w.port())
+			behind.follow(t, w.Port())
 			for i := range 100 {
 				m.do(t, "RPUSH", "list", strings.Repeat("v", 1000)+strconv.Itoa(i))
 			}
 			inStep(t, m, ahead, behind)
-			w.cut(true)
+			w.Refuse(true)
+			w.Cut()
 			m.await(t, "connected_slaves", "1")
 			for i := range 3000 {
 				m.do(t, "RPUSH", "list", strings.Repeat("v", 1000)+strconv.Itoa(i))
@@ -281,9 +282,7 @@ func TestReplicaAheadOfTheLog(t *testing.T) {
 			had := m.do(t, "LLEN", "list")
 			m.kill(t)
 			m.cutLog(t, 5000)
-			w.mu.Lock()
-			w.down = false
-			w.mu.Unlock()
+			w.Refuse(false)
 			m.restart(t)
 			m.do(t, "PUBLISH", "c", "message") // does not wait for the lost end, and does not disturb the search for it
 			m.hasAll(t, had)
@@ -328,8 +327,8 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 			secured := append([]string{"--requirepass", "secret", "--masterauth", "secret"}, c.user...)
 			m := startNode(t, peer.StartKvorum, logs(secured...)...)
 			r := startNode(t, peer.StartOracle, append([]string{"--repl-backlog-size", "16kb"}, secured...)...)
-			w := newWire(t, m.port)
-			r.follow(t, w.port())
+			w := relayTo(t, m)
+			r.follow(t, w.Port())
 			s := watch(t, m)
 			const size = 1000
 			for range 100 {
@@ -338,7 +337,7 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 			if have := m.do(t, "WAIT", "1", "0"); have != "1" {
 				t.Fatal(have)
 			}
-			w.quiet.Store(true)
+			w.HideCloses()
 			m.kill(t)
 			m.cutLog(t, int64(c.lost)*size)
 			m.restart(t)
@@ -349,7 +348,7 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 			if r.info(t, "master_link_status") != "up" || m.info(t, "role") != "master" {
 				t.Errorf("the replica has noticed the failure, or the master is none\n%s", m.Log())
 			}
-			w.cut(false)
+			w.Cut()
 			r.await(t, "master_link_status", "up")
 			inStep(t, m, r)
 			if got, gave := m.info(t, "sync_full"), r.info(t, "sync_full"); got != "0" || gave != c.full {

@@ -30,15 +30,13 @@ func TestLinkLostWhileLoading(t *testing.T) {
 			m.do(t, "DEBUG", "POPULATE", keys)
 			r := startNode(t, c.replica, "--key-load-delay", loadDelayUs, "--loading-process-events-interval-bytes", "1024",
 				"--replica-announce-ip", "127.0.0.9")
-			w := newWire(t, m.port)
-			r.do(t, "REPLICAOF", "127.0.0.1", strconv.Itoa(w.port()))
+			w := relayTo(t, m)
+			r.do(t, "REPLICAOF", "127.0.0.1", strconv.Itoa(w.Port()))
 			r.await(t, c.loading, "1")
 			wait.For(t, "that the master has sent all", func() bool {
 				return strings.Contains(m.Log(), "Streamed RDB transfer with replica 127.0.0.9:"+strconv.Itoa(r.port)+" succeeded")
 			})
-			w.mu.Lock()
-			w.down = true // for new connections
-			w.mu.Unlock()
+			w.Refuse(true)
 			m.do(t, "CLIENT", "KILL", "TYPE", "replica")
 			m.await(t, "connected_slaves", "0")
 			value := strings.Repeat("v", 1<<20)
@@ -46,9 +44,7 @@ func TestLinkLostWhileLoading(t *testing.T) {
 				m.do(t, "SET", "large"+strconv.Itoa(i), value)
 			}
 			r.await(t, c.loading, "0")
-			w.mu.Lock()
-			w.down = false
-			w.mu.Unlock()
+			w.Refuse(false)
 			r.await(t, "master_link_status", "up")
 			inStep(t, m, r)
 			if full, partial := m.info(t, "sync_full"), m.info(t, "sync_partial_ok"); full != "1" || partial != "1" {

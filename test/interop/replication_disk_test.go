@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvorum/internal/relay"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
 )
@@ -19,13 +20,14 @@ func TestLongAbsence(t *testing.T) {
 	)
 	m := startNode(t, peer.StartKvorum, "--repl-backlog-size", "1mb", "--repl-backlog-disk-size", "1gb")
 	a, b := startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)
-	wires := []*wire{newWire(t, m.port), newWire(t, m.port)}
-	a.follow(t, wires[0].port())
-	b.follow(t, wires[1].port())
+	relays := []*relay.Relay{relayTo(t, m), relayTo(t, m)}
+	a.follow(t, relays[0].Port())
+	b.follow(t, relays[1].Port())
 	m.do(t, "SET", "k", "v")
 	inStep(t, m, a, b)
-	for _, w := range wires {
-		w.cut(true)
+	for _, w := range relays {
+		w.Refuse(true)
+		w.Cut()
 	}
 	m.await(t, "connected_slaves", "0")
 	value := strings.Repeat("v", valueBytes)
@@ -35,10 +37,8 @@ func TestLongAbsence(t *testing.T) {
 	if mem, err := strconv.Atoi(m.info(t, "mem_replication_backlog")); err != nil || mem > 64<<20 {
 		t.Errorf("the stream takes %d bytes of memory: %v", mem, err)
 	}
-	for _, w := range wires {
-		w.mu.Lock()
-		w.down = false
-		w.mu.Unlock()
+	for _, w := range relays {
+		w.Refuse(false)
 	}
 	a.await(t, "master_link_status", "up")
 	b.await(t, "master_link_status", "up")

@@ -2,10 +2,8 @@ package interop
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/relay"
 	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
@@ -172,87 +171,10 @@ func keysThatDiffer(t *testing.T, a, b *server) string {
 	return out.String()
 }
 
-// wire is a TCP connection between two servers that the test can cut.
-type wire struct {
-	ln    net.Listener
-	to    string
-	mu    sync.Mutex
-	conns map[net.Conn]bool
-	down  bool
-	quiet atomic.Bool // the end of one side is not passed on to the other, as if its machine had failed
-}
-
-func newWire(t *testing.T, port int) *wire {
+// relayTo returns a relay to a server, through which a replica can follow it.
+func relayTo(t *testing.T, s *server) *relay.Relay {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &wire{ln: ln, to: fmt.Sprint("127.0.0.1:", port), conns: map[net.Conn]bool{}}
-	go w.run()
-	t.Cleanup(func() {
-		ln.Close()
-		w.cut(true)
-	})
-	return w
-}
-
-func (w *wire) port() int { return w.ln.Addr().(*net.TCPAddr).Port }
-
-func (w *wire) run() {
-	for {
-		c, err := w.ln.Accept()
-		if err != nil {
-			return
-		}
-		up, err := net.Dial("tcp", w.to)
-		if err != nil || !w.add(c, up) {
-			c.Close()
-			if err == nil {
-				up.Close()
-			}
-			continue
-		}
-		go w.pipe(c, up)
-		go w.pipe(up, c)
-	}
-}
-
-func (w *wire) add(conns ...net.Conn) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.down {
-		return false
-	}
-	for _, c := range conns {
-		w.conns[c] = true
-	}
-	return true
-}
-
-// pipe copies everything from one end to the other. All bytes arrive even if the sending end is
-// closed meanwhile, as on a direct connection.
-func (w *wire) pipe(from, to net.Conn) {
-	_, _ = io.Copy(to, from) // ends when the wire is cut or one end is closed
-	if w.quiet.Load() {
-		return // cut closes both
-	}
-	_ = to.(*net.TCPConn).CloseWrite()
-	_, _ = io.Copy(io.Discard, from) // closing a socket with unread data would reset the connection
-	from.Close()
-	w.mu.Lock()
-	delete(w.conns, from)
-	w.mu.Unlock()
-}
-
-// cut closes the connections over the wire. With down no new ones are possible.
-func (w *wire) cut(down bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.down = down
-	for c := range w.conns {
-		c.Close()
-	}
+	return relay.Start(t, fmt.Sprint("127.0.0.1:", s.port), relay.Options{})
 }
 
 // writing is a load of writes that is running.
@@ -378,12 +300,12 @@ func TestReplicaFollows(t *testing.T) {
 			before.more(t, 500)
 			before.stop()
 			r := startNode(t, p.replica)
-			w := newWire(t, m.port)
+			w := relayTo(t, m)
 			l := load(t, m, seed+1, 4)
-			r.follow(t, w.port())
+			r.follow(t, w.Port())
 			for range 3 {
 				l.more(t, 300)
-				w.cut(false)
+				w.Cut()
 				r.await(t, "master_link_status", "up")
 			}
 			n := l.stop()

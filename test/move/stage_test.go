@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 
+	"kvorum/internal/relay"
 	"kvorum/resp"
 	"kvorum/test/peer"
 )
@@ -66,29 +67,12 @@ func rest(method, url string, body, result any) error {
 
 // playServer returns the address of a relay that gives a Redis server the commands that proxies send to a codis-server.
 func (w *world) playServer(s *peer.Server) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
-	w.t.Cleanup(func() { ln.Close() })
-	go func() {
-		for {
-			near, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("unix", s.Sock())
-			if err != nil {
-				near.Close()
-				continue
-			}
-			go func() { io.Copy(near, far); near.Close() }()
-			go func() { translate(far, near); far.Close() }()
-		}
-	}()
-	return ln.Addr().String()
+	copiers := func() (requests, replies relay.Copier) { return translate, nil }
+	return relay.Start(w.t, s.Sock(), relay.Options{Copiers: copiers}).Address()
 }
 
 // translate passes requests on. Those that only a codis-server knows become scripts.
-func translate(to io.Writer, from io.Reader) {
+func translate(to, from net.Conn) {
 	var parser resp.Parser
 	var request resp.Request
 	var in []byte

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kvorum/internal/relay"
 )
 
 // load loads or replaces a library, whose functions return a text.
@@ -98,17 +100,9 @@ func TestDryRunFindsTypesThatTheClusterLacks(t *testing.T) {
 	w, _, c := newSmallWorld(t)
 	c.writeSamples()
 	sock := filepath.Join(w.dir, "module")
-	ln, err := net.Listen("unix", sock)
-	w.must(err)
-	defer ln.Close()
-	go func() {
-		for near, err := ln.Accept(); err == nil; near, err = ln.Accept() {
-			if far, err := net.Dial("unix", w.old[0].Sock()); err == nil {
-				go func() { io.Copy(far, near); far.Close() }()
-				go func() { io.Copy(retyper{near}, far); near.Close() }()
-			}
-		}
-	}()
+	relay.Start(t, w.old[0].Sock(), relay.Options{Socket: sock, Copiers: func() (requests, replies relay.Copier) {
+		return nil, func(to, from net.Conn) { io.Copy(retyper{to}, from) }
+	}})
 	w.write("import.yml", strings.Replace(w.read(w.proxies[0].args[1]), w.old[0].Sock(), sock, 1))
 	w.imports("--dry-run", 1, "1 keys have types that the cluster cannot load", `"zset": TSDB-TYPE`)
 }

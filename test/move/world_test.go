@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kvorum/internal/child"
+	"kvorum/internal/relay"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/cluster"
@@ -302,25 +303,11 @@ func (h heldWriter) Write(b []byte) (int, error) {
 // relay returns a Unix socket whose connections go to a server by way of the trap.
 func (w *world) relay(name, server string) (sock string) {
 	sock = filepath.Join(w.dir, name)
-	ln, err := net.Listen("unix", sock)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(func() { ln.Close(); w.trap.release() })
-	go func() {
-		for {
-			near, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("unix", server)
-			if err != nil {
-				near.Close()
-				continue
-			}
-			go func() { io.Copy(io.MultiWriter(&w.trap, far), near); far.Close() }()
-			go func() { io.Copy(heldWriter{&w.trap, near}, far); near.Close() }()
-		}
-	}()
+	relay.Start(w.t, server, relay.Options{Socket: sock, Copiers: func() (requests, replies relay.Copier) {
+		requests = func(to, from net.Conn) { io.Copy(io.MultiWriter(&w.trap, to), from) }
+		replies = func(to, from net.Conn) { io.Copy(heldWriter{&w.trap, to}, from) }
+		return requests, replies
+	}})
+	w.t.Cleanup(w.trap.release)
 	return sock
 }

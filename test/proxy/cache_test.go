@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kvorum/internal/relay"
 	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
@@ -25,8 +26,8 @@ import (
 // caching are the directives of a pool whose cached replies do not end by themselves during a test.
 var caching = []string{`cache_prefixes: ["hot:", "hot:very:", "warm"]`, "cache_ttl: 3600000"}
 
-// relay lies between the proxy and a server. It tells the connections for invalidations from the others, and can disturb both kinds.
-type relay struct {
+// cacheRelay lies between the proxy and a server. It tells the connections for invalidations from the others, and can disturb both kinds.
+type cacheRelay struct {
 	sock     string
 	swallows atomic.Bool  // invalidations are lost, although the connection works
 	silent   atomic.Bool  // the connections for invalidations carry nothing to the proxy
@@ -37,34 +38,18 @@ type relay struct {
 	ears []net.Conn // connections for invalidations
 }
 
-func startRelay(t *testing.T, to *peer.Server) *relay {
-	r := &relay{sock: filepath.Join(shortDir(t), "relay")}
-	ln, err := net.Listen("unix", r.sock)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	go func() {
-		for {
-			near, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("unix", to.Sock())
-			if err != nil {
-				near.Close()
-				continue
-			}
-			var isEar atomic.Bool
-			go r.carryRequests(near, far, &isEar)
-			go r.carryReplies(far, near, &isEar)
-		}
-	}()
+func startRelay(t *testing.T, server *peer.Server) *cacheRelay {
+	r := &cacheRelay{sock: filepath.Join(shortDir(t), "relay")}
+	relay.Start(t, server.Sock(), relay.Options{Socket: r.sock, Copiers: func() (requests, replies relay.Copier) {
+		var isEar atomic.Bool
+		requests = func(far, near net.Conn) { r.carryRequests(near, far, &isEar) }
+		replies = func(near, far net.Conn) { r.carryReplies(far, near, &isEar) }
+		return requests, replies
+	}})
 	return r
 }
 
-func (r *relay) carryRequests(near, far net.Conn, isEar *atomic.Bool) {
-	defer far.Close()
+func (r *cacheRelay) carryRequests(near, far net.Conn, isEar *atomic.Bool) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := near.Read(b)
 		if err != nil {
@@ -79,8 +64,7 @@ func (r *relay) carryRequests(near, far net.Conn, isEar *atomic.Bool) {
 	}
 }
 
-func (r *relay) carryReplies(far, near net.Conn, isEar *atomic.Bool) {
-	defer near.Close()
+func (r *cacheRelay) carryReplies(far, near net.Conn, isEar *atomic.Bool) {
 	var in []byte
 	for b := make([]byte, 64<<10); ; {
 		n, err := far.Read(b)
@@ -109,7 +93,7 @@ func (r *relay) carryReplies(far, near net.Conn, isEar *atomic.Bool) {
 }
 
 // cutEars ends the connections for invalidations.
-func (r *relay) cutEars() {
+func (r *cacheRelay) cutEars() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.ears {
@@ -120,7 +104,7 @@ func (r *relay) cutEars() {
 // cachingProxy is a proxy with a cache before one real server, with a relay between them.
 type cachingProxy struct {
 	*running
-	*relay
+	*cacheRelay
 	direct client // connection to the server itself, past the proxy
 	lines  []string
 }
@@ -128,8 +112,8 @@ type cachingProxy struct {
 func startCaching(t *testing.T, lines ...string) *cachingProxy {
 	t.Parallel()
 	server := servers(t, 1)[0]
-	p := &cachingProxy{relay: startRelay(t, server), direct: clientOn(t, connect(t, server.Sock()))}
-	p.lines = slices.Concat(lines, []string{"servers:", " - " + p.relay.sock + ":1"})
+	p := &cachingProxy{cacheRelay: startRelay(t, server), direct: clientOn(t, connect(t, server.Sock()))}
+	p.lines = slices.Concat(lines, []string{"servers:", " - " + p.cacheRelay.sock + ":1"})
 	p.running = startChangeable(t, nil, p.lines...)
 	return p
 }

@@ -22,6 +22,7 @@ import (
 	"kvorum/internal/child"
 	"kvorum/internal/need"
 	"kvorum/internal/nutcracker"
+	"kvorum/internal/relay"
 	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/test/peer"
@@ -323,28 +324,15 @@ func TestMemcachedFailures(t *testing.T) {
 // cutting returns an address that leads to a server. Each connection ends after a random number of bytes from the server.
 func cutting(t *testing.T, server *daemon, r *rand.Rand, cuts *atomic.Int64) *daemon {
 	front := &daemon{sock: filepath.Join(t.TempDir(), "c")}
-	ln, err := net.Listen("unix", front.sock)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	pass := func(to, from net.Conn, limit int64) {
-		_, _ = io.CopyN(to, from, limit) // the connections end in any case
-		to.Close()
-		from.Close()
-	}
-	go func() {
-		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-			s, err := net.Dial("unix", server.sock)
-			if err != nil {
-				c.Close()
-				continue
-			}
-			cuts.Add(1)
-			go pass(s, c, 1<<40)
-			go pass(c, s, r.Int64N(1<<(8+r.IntN(13))))
+	relay.Start(t, server.sock, relay.Options{Socket: front.sock, Copiers: func() (requests, replies relay.Copier) {
+		cuts.Add(1)
+		limit := r.Int64N(1 << (8 + r.IntN(13)))
+		return nil, func(to, from net.Conn) {
+			_, _ = io.CopyN(to, from, limit) // the connections end in any case
+			to.Close()
+			from.Close()
 		}
-	}()
+	}})
 	return front
 }
 

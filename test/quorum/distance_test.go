@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/relay"
 	"kvorum/internal/wait"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
@@ -20,50 +20,7 @@ const roundTrip = 200 * time.Millisecond
 
 // delayed returns a port that leads to another one, a roundTrip away.
 func delayed(t *testing.T, port int) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	go func() {
-		for {
-			near, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-			if err != nil {
-				near.Close()
-				continue
-			}
-			go carryLate(near, far)
-			go carryLate(far, near)
-		}
-	}()
-	return strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
-}
-
-func carryLate(from, to net.Conn) {
-	type piece struct {
-		bytes []byte
-		due   <-chan time.Time
-	}
-	pieces := make(chan piece, 1024)
-	defer close(pieces)
-	go func() {
-		defer to.Close()
-		for p := range pieces {
-			<-p.due
-			_, _ = to.Write(p.bytes) // the other direction notices the end
-		}
-	}()
-	for buf := make([]byte, 64<<10); ; {
-		n, err := from.Read(buf)
-		if err != nil {
-			return
-		}
-		pieces <- piece{slices.Clone(buf[:n]), time.After(roundTrip / 2)}
-	}
+	return strconv.Itoa(relay.Start(t, fmt.Sprint("127.0.0.1:", port), relay.Options{Delay: roundTrip / 2}).Port())
 }
 
 // keepIncrementing has clients increment a key several times in each roundTrip, until they get another reply than a number. The returned
