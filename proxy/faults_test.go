@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/acked"
+	"kvorum/internal/relay"
 	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/proxy"
@@ -38,27 +40,14 @@ type cable struct {
 
 // lay returns the port of a cable.
 func (c cable) lay(t *testing.T, seed uint64) int {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	streams := uint64(0)
+	copier := func() relay.Copier {
+		r := rand.New(rand.NewPCG(seed, streams))
+		streams++
+		return func(to, from net.Conn) { c.carry(from, to, r) }
 	}
-	t.Cleanup(func() { ln.Close() })
-	go func() {
-		for n := uint64(0); ; n += 2 {
-			near, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("unix", c.server)
-			if err != nil {
-				near.Close()
-				continue
-			}
-			go c.carry(near, far, rand.New(rand.NewPCG(seed, n)))
-			go c.carry(far, near, rand.New(rand.NewPCG(seed, n+1)))
-		}
-	}()
-	return ln.Addr().(*net.TCPAddr).Port
+	copiers := func() (requests, replies relay.Copier) { return copier(), copier() }
+	return relay.Start(t, c.server, relay.Options{Copiers: copiers}).Port()
 }
 
 func (c cable) carry(from, to net.Conn, r *rand.Rand) {
@@ -97,8 +86,9 @@ type actor struct {
 	conn  net.Conn
 	in    *resp.ReplyReader
 	steps int
-	// least and most bound the client's counters: writes with an error may or may not have been executed, also later.
-	least, most [4]int64
+	// Writes with an error may or may not have been executed, also later.
+	counters [4]acked.Counter
+	finding  error // of the counter that was checked last
 }
 
 // check says whether a reply that is no error belongs to its request.
@@ -127,15 +117,17 @@ func (a *actor) plan() (requests []byte, checks []check) {
 	}
 	for range 1 + a.r.IntN(6) {
 		a.steps++
-		mark, k := fmt.Sprint(a.name, ".", a.steps), a.r.IntN(len(a.least))
+		mark, k := fmt.Sprint(a.name, ".", a.steps), a.r.IntN(len(a.counters))
 		counter, long := fmt.Sprint(a.name, ":", k), mark+strings.Repeat("x", a.r.IntN(1+a.r.IntN(60_000)))
 		counted := func() check {
-			a.most[k]++
+			a.counters[k].Send()
 			return func(v resp.Value) bool {
+				if v.Null {
+					return true
+				}
 				n, _ := strconv.ParseInt(strings.TrimSuffix(textsOf(v), " "+mark), 10, 64)
-				right := v.Null || a.least[k] < n && n <= a.most[k]
-				a.least[k] = max(a.least[k], n)
-				return right
+				a.finding = a.counters[k].Acknowledge(n)
+				return a.finding == nil
 			}
 		}
 		switch a.r.IntN(10) {
@@ -144,7 +136,8 @@ func (a *actor) plan() (requests []byte, checks []check) {
 		case 1:
 			add(func(v resp.Value) bool {
 				n, _ := strconv.ParseInt(string(v.Str), 10, 64)
-				return a.least[k] <= n && n <= a.most[k]
+				a.finding = a.counters[k].Check(n)
+				return a.finding == nil
 			}, "GET", counter)
 		case 2:
 			add(is(long), []string{"EVAL", "EVAL_RO"}[a.r.IntN(2)], "return ARGV[1]", "1", mark, long)
@@ -209,7 +202,7 @@ func (a *actor) act(t *testing.T, address string) (errors int) {
 		case v.IsError():
 			errors++
 		case !checks[i](v):
-			t.Errorf("%s: reply %d is %.100q; counters are from %v to %v", a.name, i, text, a.least, a.most)
+			t.Errorf("%s: reply %d is %.100q; counters: %v", a.name, i, text, a.finding)
 		}
 		i++
 	}
