@@ -77,8 +77,8 @@ func checkMoved(t *testing.T, c *Cluster, w *Writers) {
 	}
 	want := 0
 	for _, one := range w.writers {
-		for _, n := range one.counts {
-			if n > 0 {
+		for i := range one.counts {
+			if one.counts[i].Value() > 0 {
 				want += 2
 			}
 		}

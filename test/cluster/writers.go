@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvorum/base/slot"
+	"kvorum/internal/acked"
 	"kvorum/resp"
 )
 
@@ -36,8 +37,7 @@ type writer struct {
 	w      *Writers
 	db     int
 	keys   []string
-	counts []int64 // value of each key as the last reply told
-	unsure []bool  // one more change may have happened
+	counts []acked.Counter // by key
 	conns  map[int]*wire
 	owner  [slot.Count]int // port of the node that served the slot last
 	worst  time.Duration
@@ -81,7 +81,7 @@ func StartWritersIn(t testing.TB, c *Cluster, databases []int, asks bool, keys i
 
 // start starts a writer in a database. The names of its keys begin with prefix.
 func (w *Writers) start(db int, prefix string, keys int, in func(s int) bool) {
-	one := &writer{w: w, db: db, conns: make(map[int]*wire), counts: make([]int64, keys), unsure: make([]bool, keys)}
+	one := &writer{w: w, db: db, conns: make(map[int]*wire), counts: make([]acked.Counter, keys)}
 	for k := 0; len(one.keys) < keys; k++ {
 		if key := fmt.Sprintf("%s:%d", prefix, k); in(slot.Of([]byte(key))) {
 			one.keys = append(one.keys, key)
@@ -108,8 +108,8 @@ func (w *Writers) End() {
 // Count returns how many changes have been acknowledged, and the longest time that one took.
 func (w *Writers) Count() (changes int64, worst time.Duration) {
 	for _, one := range w.writers {
-		for _, n := range one.counts {
-			changes += n
+		for i := range one.counts {
+			changes += one.counts[i].Value()
 		}
 		worst = max(worst, one.worst)
 	}
@@ -150,26 +150,28 @@ func (one *writer) run() {
 
 // change adds one to a counter, and an element to its list, in one transaction.
 func (one *writer) change(i int) {
-	if one.unsure[i] && !one.verify(i) {
+	count := &one.counts[i]
+	if count.InDoubt() && !one.verify(i) {
 		return
 	}
 	key := one.keys[i]
 	begun := time.Now()
+	count.Send()
 	v, err := one.ask(key, []string{"EVAL", "return {redis.call('INCR', KEYS[1]), redis.call('RPUSH', KEYS[2], ARGV[1])}", "2", key, "{" + key + "}l", "x"})
 	if err != nil {
-		one.unsure[i] = true
 		return
 	}
 	took := time.Since(begun)
 	one.worst = max(one.worst, took)
 	one.waits = append(one.waits, took)
-	want := one.counts[i] + 1
-	if v.IsError() || len(v.Elems) != 2 || v.Elems[0].Int != want || v.Elems[1].Int != want {
-		one.w.fault("%s: %s, want %d twice", key, v.AppendWire(nil), want)
-		one.unsure[i] = true
+	if v.IsError() || len(v.Elems) != 2 || v.Elems[0].Int != v.Elems[1].Int {
+		one.w.fault("%s: %s, want the same number twice", key, v.AppendWire(nil))
 		return
 	}
-	one.counts[i] = want
+	if err := count.Acknowledge(v.Elems[0].Int); err != nil {
+		one.w.fault("%s: %v", key, err)
+	}
+	count.Settle(v.Elems[0].Int)
 }
 
 // verify compares a key with what it must be. It reports false if no node answers.
@@ -184,14 +186,13 @@ func (one *writer) verify(i int) bool {
 		return false
 	}
 	have, _ := strconv.ParseInt(string(v.Elems[0].Str), 10, 64)
-	most := one.counts[i]
-	if one.unsure[i] {
-		most++
+	if err := one.counts[i].Check(have); err != nil {
+		one.w.fault("%s: %v", key, err)
 	}
-	if have < one.counts[i] || have > most || v.Elems[1].Int != have {
-		one.w.fault("%s is %d with %d elements, want %d to %d", key, have, v.Elems[1].Int, one.counts[i], most)
+	if v.Elems[1].Int != have {
+		one.w.fault("%s is %d, and its list has %d elements", key, have, v.Elems[1].Int)
 	}
-	one.counts[i], one.unsure[i] = have, false
+	one.counts[i].Settle(have)
 	return true
 }
 

@@ -3,6 +3,7 @@ package interop
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 
+	"kvorum/internal/acked"
 	"kvorum/internal/child"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
@@ -24,21 +26,23 @@ import (
 type tally struct {
 	t *testing.T
 
-	mu        sync.Mutex
-	confirmed map[string]int64 // newest value of each key
+	counters sync.Map // *acked.Counter by key
 }
 
-// add takes the outcome of an INCR: the new value, or the text of an error. A value that comes twice shows a lost write.
+func (y *tally) counter(key string) *acked.Counter {
+	counter, _ := y.counters.LoadOrStore(key, new(acked.Counter))
+	return counter.(*acked.Counter)
+}
+
+// add takes the outcome of an INCR: the new value, or the text of an error. Libraries retry by themselves, so an increment may be doubled.
 func (y *tally) add(key, outcome string) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
 	n, err := strconv.ParseInt(outcome, 10, 64)
-	switch {
-	case err == nil && n > y.confirmed[key]:
-		y.confirmed[key] = n
-	case err != nil && mayFail.MatchString(outcome):
-	default:
-		y.t.Errorf("%s: after %d comes %s", key, y.confirmed[key], outcome)
+	if err == nil {
+		y.counter(key).Send()
+		err = y.counter(key).Acknowledge(n)
+	}
+	if err != nil && !errors.Is(err, acked.Doubled) && !mayFail.MatchString(outcome) {
+		y.t.Errorf("%s: %v", key, err)
 	}
 }
 
@@ -49,14 +53,9 @@ var mayFail = regexp.MustCompile(`(?i)may have been executed|timeout|deadline ex
 // awaitProgress waits until each key has been counted up a few more times.
 func (y *tally) awaitProgress(keys []string) {
 	y.t.Helper()
-	value := func(key string) int64 {
-		y.mu.Lock()
-		defer y.mu.Unlock()
-		return y.confirmed[key]
-	}
 	for _, key := range keys {
-		before := value(key)
-		wait.For(y.t, "that "+key+" grows", func() bool { return value(key) > before+2 || y.t.Failed() })
+		before := y.counter(key).Value()
+		wait.For(y.t, "that "+key+" grows", func() bool { return y.counter(key).Value() > before+2 || y.t.Failed() })
 	}
 }
 
@@ -138,7 +137,7 @@ func TestLibrariesCountThroughProxy(t *testing.T) {
 	t.Parallel()
 	c := steadyCluster(t, "kkk")
 	from, to, killed := c.Masters[0], c.Masters[1], c.Masters[2]
-	y := &tally{t: t, confirmed: map[string]int64{}}
+	y := &tally{t: t}
 	keys := y.countWithAll(proxyOfCluster(t, c))
 	y.awaitProgress(keys)
 	for i, master := range c.Masters {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/acked"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 	"kvorum/test/peer"
@@ -20,17 +21,17 @@ const keysPerClient = 8
 // clients count up keys of their own, one client at each proxy, and read the keys of all. A counter must never skip or repeat a number, and no
 // read may return less than was confirmed before it was sent.
 type clients struct {
-	t         *testing.T
-	confirmed []atomic.Int64 // newest confirmed value of each counter
-	rounds    []atomic.Int64 // rounds without an error, by client
-	mayFail   atomic.Bool    // a process is killed, so requests may get errors
-	longest   atomic.Int64   // nanoseconds of the longest round without an error
-	stop      atomic.Bool
-	all       sync.WaitGroup
+	t        *testing.T
+	counters []acked.Counter
+	rounds   []atomic.Int64 // rounds without an error, by client
+	mayFail  atomic.Bool    // a process is killed, so requests may get errors
+	longest  atomic.Int64   // nanoseconds of the longest round without an error
+	stop     atomic.Bool
+	all      sync.WaitGroup
 }
 
 func (w *world) startClients() *clients {
-	cs := &clients{t: w.t, confirmed: make([]atomic.Int64, keysPerClient*len(w.proxies)), rounds: make([]atomic.Int64, len(w.proxies))}
+	cs := &clients{t: w.t, counters: make([]acked.Counter, keysPerClient*len(w.proxies)), rounds: make([]atomic.Int64, len(w.proxies))}
 	for i, p := range w.proxies {
 		cs.all.Go(func() { cs.run(i, p.sock) })
 	}
@@ -60,7 +61,6 @@ func (cs *clients) awaitProgress(only ...int) {
 }
 
 func (cs *clients) run(client int, sock string) {
-	unsure := make([]int64, keysPerClient) // writes of each key that may have been executed since the last confirmed one
 	var c *peer.Conn
 	tick := time.NewTicker(2 * time.Millisecond) // other tests need the processors, too
 	defer tick.Stop()
@@ -70,7 +70,7 @@ func (cs *clients) run(client int, sock string) {
 			c, err = peer.Connect(sock)
 		}
 		if err == nil {
-			if err = cs.round(c, client, unsure); err != nil {
+			if err = cs.round(c, client); err != nil {
 				c.Close()
 			}
 		}
@@ -88,25 +88,25 @@ func (cs *clients) run(client int, sock string) {
 func counter(k int) string { return "counter:" + strconv.Itoa(k) }
 
 // round counts each key of a client up, half of them by a script, and reads all keys, in one pipeline.
-func (cs *clients) round(c *peer.Conn, client int, unsure []int64) (failure error) {
+func (cs *clients) round(c *peer.Conn, client int) (failure error) {
 	var requests []byte
-	for k := range unsure {
+	for k := range keysPerClient {
 		if key := counter(client*keysPerClient + k); k%2 == 0 {
 			requests = resp.AppendCommandStrings(requests, "INCR", key)
 		} else {
 			requests = resp.AppendCommandStrings(requests, "EVAL", "return redis.call('INCR', KEYS[1])", "1", key)
 		}
-		unsure[k]++
+		cs.counters[client*keysPerClient+k].Send()
 	}
-	mget, least := []string{"MGET"}, make([]int64, len(cs.confirmed))
+	mget, least := []string{"MGET"}, make([]int64, len(cs.counters))
 	for k := range least {
-		mget, least[k] = append(mget, counter(k)), cs.confirmed[k].Load()
+		mget, least[k] = append(mget, counter(k)), cs.counters[k].Value()
 	}
 	began := time.Now()
 	if err := c.Send(resp.AppendCommandStrings(requests, mget...)); err != nil {
 		return err
 	}
-	for k := range len(unsure) + 1 {
+	for k := range keysPerClient + 1 {
 		raw, err := c.Reply()
 		if err != nil {
 			return err
@@ -114,13 +114,13 @@ func (cs *clients) round(c *peer.Conn, client int, unsure []int64) (failure erro
 		switch v, _ := peer.Parse(raw); {
 		case v.IsError():
 			failure = fmt.Errorf("request %d: %s", k, v.Str)
-		case k < len(unsure):
+		case k < keysPerClient:
 			key := client*keysPerClient + k
-			if last := cs.confirmed[key].Load(); v.Int <= last || v.Int > last+unsure[k] {
-				cs.t.Errorf("%s: after %d comes %d", counter(key), last, v.Int)
+			if err := cs.counters[key].Acknowledge(v.Int); err != nil {
+				cs.t.Errorf("%s: %v", counter(key), err)
 			}
-			cs.confirmed[key].Store(v.Int)
-			least[key], unsure[k] = v.Int, 0
+			cs.counters[key].Settle(v.Int) // an increment that has failed must not be executed after a later one
+			least[key] = v.Int
 		default:
 			for key, text := range strings.Fields(strings.Trim(talk.Flat(v), "[]")) {
 				if n, _ := strconv.ParseInt(text, 10, 64); n < least[key] {

@@ -281,12 +281,12 @@ func TestDashboardMovesSlotsAndPromotes(t *testing.T) {
 			a := c.connect(p.sock)
 			a.writeSamples()
 			cs := c.startClients()
-			for k := range len(cs.confirmed) {
+			for k := range len(cs.counters) {
 				if slot := slotOf(counter(k)); slot%2 == 0 {
 					c.admin("slots/action/create", slot, 2)
 				}
 			}
-			for k := range len(cs.confirmed) {
+			for k := range len(cs.counters) {
 				a.AwaitIs(fmt.Sprint("SLOTSMAPPING ", slotOf(counter(k))), fmt.Sprintf("[%d %s  nil]", slotOf(counter(k)), c.servers[1]))
 				c.has(c.servers[1], counter(k))
 			}

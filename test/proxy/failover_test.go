@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kvorum/internal/acked"
 	"kvorum/internal/wait"
 	"kvorum/test/cluster"
 	"kvorum/test/peer"
@@ -35,7 +37,7 @@ func startCounters(t *testing.T, d *deployment, mayLag bool) *counters {
 	for i := range cs.rounds {
 		c := connect(t, d.sock)
 		cs.all.Go(func() {
-			values := make([]int64, keysPerCounter)
+			values := make([]acked.Counter, keysPerCounter)
 			for !cs.stop.Load() && cs.round(c, i, values) {
 				cs.rounds[i].Add(1)
 			}
@@ -61,11 +63,12 @@ func (cs *counters) awaitProgress() {
 }
 
 // round counts each key up once, in one pipeline, and reports whether all was right.
-func (cs *counters) round(c *peer.Conn, client int, values []int64) bool {
+func (cs *counters) round(c *peer.Conn, client int, values []acked.Counter) bool {
 	var out bytes.Buffer
 	mget := []string{"MGET"}
 	for k := range values {
 		key := fmt.Sprint("counter:", client, ":", k)
+		values[k].Send()
 		switch mget = append(mget, key); k % 4 {
 		case 0:
 			out.Write(slices.Concat(request("MULTI"), request("INCR", key), request("EXEC")))
@@ -91,22 +94,39 @@ func (cs *counters) round(c *peer.Conn, client int, values []int64) bool {
 		return false
 	}
 	read := strings.Fields(replies[len(values)])
-	for k, reply := range replies[:len(values)] {
-		n, err := strconv.ParseInt(reply, 10, 64)
-		now, _ := strconv.ParseInt(read[min(k, len(read)-1)], 10, 64)
-		switch {
-		case len(read) != len(values) || read[0][0] == '-':
-			cs.t.Errorf("client %d: MGET: %s", client, replies[len(values)])
-		case strings.Contains(reply, "the command may have been executed") && now <= values[k]+1:
-			cs.unsure.Add(1)
-		case err != nil || n > values[k]+1 || now > n || !cs.mayLag && (n <= values[k] || now < n):
-			cs.t.Errorf("client %d, key %d: after %d comes %s, and MGET reads %d", client, k, values[k], reply, now)
-		}
-		if values[k] = now; cs.mayLag { // a master that has failed may have had more
-			values[k] = max(now, n, values[k]) + 1
+	if len(read) != len(values) || read[0][0] == '-' {
+		cs.t.Errorf("client %d: MGET: %s", client, replies[len(values)])
+		return false
+	}
+	for k := range values {
+		now, _ := strconv.ParseInt(read[k], 10, 64) // a missing key is 0
+		if err := cs.check(&values[k], replies[k], now); err != nil {
+			cs.t.Errorf("client %d, key %d: INCR replies %s, and MGET reads %d: %v", client, k, replies[k], now, err)
 		}
 	}
 	return !cs.t.Failed()
+}
+
+// check judges the reply to an increment, and the value that was read behind it.
+func (cs *counters) check(counter *acked.Counter, reply string, now int64) error {
+	var findings []error
+	switch n, err := strconv.ParseInt(reply, 10, 64); {
+	case strings.Contains(reply, "the command may have been executed"):
+		cs.unsure.Add(1)
+	case err != nil:
+		return err
+	case now > n:
+		return acked.Doubled
+	default:
+		findings = append(findings, counter.Acknowledge(n))
+	}
+	findings = append(findings, counter.Check(now))
+	if cs.mayLag {
+		findings = slices.DeleteFunc(findings, func(err error) bool { return errors.Is(err, acked.Lost) })
+	} else {
+		counter.Settle(now)
+	}
+	return errors.Join(findings...)
 }
 
 // bystanders are clients whose sessions have to outlive a failover.
