@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"kvorum/internal/acked"
 )
 
 func (t *trial) judge() {
@@ -18,14 +20,11 @@ func (t *trial) judge() {
 	t.checkFullSyncs()
 	master := t.ownShard().master
 	for _, w := range t.writers {
-		stored := map[int]int{} // how often the list has each value
-		for _, element := range master.Must("LRANGE", w.key(), "0", "-1").Elems {
-			value, _ := strconv.Atoi(string(element.Str))
-			stored[value]++
-		}
-		t.checkLoss(w, stored)
+		list := elements(master.Must("LRANGE", w.key(), "0", "-1"))
+		findings := checkList(w.history(), list)
+		t.checkLoss(w, findings)
 		t.checkPauses(w)
-		t.checkExactlyOnce(w, stored)
+		t.checkExactlyOnce(w, findings, list)
 	}
 	t.checkCopies()
 }
@@ -36,14 +35,23 @@ func (t *trial) wasReplaced() bool {
 }
 
 // Check 1: no acknowledged write is lost. Without --sync, those of a master that is replaced after it has died or fallen silent may be.
-func (t *trial) checkLoss(w *writer, stored map[int]int) {
+// The list is also in order, and has nothing that was refused or never sent.
+func (t *trial) checkLoss(w *writer, findings acked.Findings[string]) {
 	mayLose := !t.deployment.isSynchronous() && t.wasReplaced() && t.fault.is(kills|cutsOff|freezes)
-	for _, a := range w.attempts {
-		if a.outcome == acknowledged && stored[a.value] == 0 && !(mayLose && t.meetsTheFault(a)) {
-			t.Errorf("check 1: %s has lost write %d, acknowledged at %s", w.name, a.value, t.timeline.stamp(a.at))
-			return
+	findings = findings.Except(func(f acked.Finding[string]) bool {
+		if f.Kind == acked.Lost || f.Kind == acked.OutOfOrder { // an earlier attempt at a lost write may arrive late
+			return mayLose && t.meetsTheFault(w.attempts[f.Index])
 		}
+		return f.Kind == acked.Doubled // left to check 4
+	})
+	if len(findings) == 0 {
+		return
 	}
+	first, when := findings[0], ""
+	if first.Kind != acked.NeverSent {
+		when = "; it was answered at " + t.timeline.stamp(w.attempts[first.Index].at)
+	}
+	t.Errorf("check 1: %s: %v%s", w.name, first.Err(), when)
 }
 
 // meetsTheFault reports whether an attempt may have gone to a server that the fault had hit.
@@ -157,19 +165,19 @@ func (t *trial) checkFailovers() {
 const proxyTimeout = 12 * time.Second
 
 // Check 4: without a good reason, no write is executed twice, and none is left without both a reply and an effect.
-func (t *trial) checkExactlyOnce(w *writer, stored map[int]int) {
+func (t *trial) checkExactlyOnce(w *writer, findings acked.Findings[string], list []string) {
 	serverFailed := t.fault.is(kills|cutsOff|fills) || t.fault.is(freezes) && t.wasReplaced()
 	for i, a := range w.attempts {
 		proxyGaveUp := w.proxy != nil && a.at.Sub(a.from) >= proxyTimeout
 		if serverFailed && t.meetsTheFault(a) || proxyGaveUp {
 			continue
 		}
-		harm := ""
+		harm, value := "", strconv.Itoa(a.value)
 		isLast := i+1 == len(w.attempts) || w.attempts[i+1].value != a.value
 		switch {
-		case stored[a.value] > 1 && (a.outcome == unanswered || i == 0 || w.attempts[i-1].value != a.value && isLast):
+		case findings.Has(acked.Doubled, value) && (a.outcome == unanswered || i == 0 || w.attempts[i-1].value != a.value && isLast):
 			harm = "was executed twice"
-		case a.outcome == unanswered && !w.resends && stored[a.value] == 1:
+		case a.outcome == unanswered && !w.resends && slices.Contains(list, value):
 			harm = "was executed but not answered, so a retry would double it"
 		case a.outcome == unanswered && !w.resends && !t.isDemoted(a.to, a.at):
 			harm = "was dropped"

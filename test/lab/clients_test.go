@@ -16,6 +16,7 @@ import (
 	"kvorum/base/slot"
 	"kvorum/client"
 	"kvorum/client/topology"
+	"kvorum/internal/acked"
 	"kvorum/resp"
 )
 
@@ -93,6 +94,18 @@ func (t *trial) newWriter(kind clientKind) *writer {
 }
 
 func (w *writer) key() string { return tag + w.name }
+
+// history returns a write for each attempt.
+func (w *writer) history() (history acked.History[string]) {
+	for _, a := range w.attempts {
+		write := acked.Write[string]{Value: strconv.Itoa(a.value), Outcome: ackedOutcome(a.err)}
+		if a.outcome == abandoned {
+			write.Outcome = acked.Unknown
+		}
+		history = append(history, write)
+	}
+	return history
+}
 
 func (w *writer) run(ctx context.Context) {
 	defer w.disconnect()

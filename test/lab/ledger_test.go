@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/internal/acked"
 	"kvorum/resp"
 )
 
@@ -23,9 +24,9 @@ type ledger struct {
 }
 
 type account struct {
-	key          string
-	acknowledged []string
-	count        atomic.Int64 // len(acknowledged), for other goroutines
+	key     string
+	history acked.History[string]
+	count   atomic.Int64 // of acknowledged writes, for other goroutines
 }
 
 func (l *Lab) startLedger() *ledger {
@@ -51,10 +52,11 @@ func (a *account) write(ctx context.Context, hosts []*Host, dialer client.Dialer
 			}
 			for ; ctx.Err() == nil; time.Sleep(writeEvery) {
 				value++
-				if _, err := c.Call("RPUSH", a.key, strconv.Itoa(value)); err != nil {
+				_, err := c.Call("RPUSH", a.key, strconv.Itoa(value))
+				a.history.Record(strconv.Itoa(value), ackedOutcome(err))
+				if err != nil {
 					break
 				}
-				a.acknowledged = append(a.acknowledged, strconv.Itoa(value))
 				a.count.Add(1)
 			}
 			c.Close()
@@ -84,15 +86,36 @@ func (g *ledger) check() {
 	g.lab.T.Helper()
 	for _, a := range g.accounts {
 		_, list := served(g.lab.Services(), "LRANGE", a.key, "0", "-1")
-		stored := map[string]int{}
-		for _, element := range list.Elems {
-			stored[string(element.Str)]++
-		}
-		if wrong := filter(a.acknowledged, func(value string) bool { return stored[value] != 1 }); len(wrong) > 0 {
-			g.lab.Errorf("%s has lost or doubled the acknowledged writes %v", a.key, wrong)
+		if err := checkList(a.history, elements(list)).Err(); err != nil {
+			g.lab.Errorf("%s: %v", a.key, err)
 		}
 		served(g.lab.Services(), "DEL", a.key) // for the next ledger
 	}
+}
+
+// ackedOutcome classifies the result of a write. Other errors than these two may come after its execution.
+func ackedOutcome(err error) acked.Outcome {
+	switch {
+	case err == nil:
+		return acked.Acknowledged
+	case client.IsReply(err, "MOVED"), client.IsReply(err, "READONLY"):
+		return acked.Refused
+	}
+	return acked.Unknown
+}
+
+// checkList compares a history with its list. A write that its client has given up may arrive behind later ones.
+func checkList(history acked.History[string], list []string) acked.Findings[string] {
+	return history.CheckList(list).Except(func(f acked.Finding[string]) bool {
+		return f.Kind == acked.OutOfOrder && f.Outcome == acked.Unknown
+	})
+}
+
+func elements(list resp.Value) (texts []string) {
+	for _, element := range list.Elems {
+		texts = append(texts, string(element.Str))
+	}
+	return texts
 }
 
 // served repeats a command at the masters among some services, and returns the first reply that is no error.
