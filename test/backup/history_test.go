@@ -14,6 +14,7 @@ import (
 
 	"kvorum/admin/backup"
 	"kvorum/base/slot"
+	"kvorum/internal/acked"
 	"kvorum/internal/seed"
 	"kvorum/internal/wait"
 	"kvorum/resp"
@@ -32,7 +33,7 @@ var (
 type writer struct {
 	list, counter string
 	nodes         []deploy.Node
-	sent, acked   []int64 // Unix milliseconds by number; acked is 0 if there was no reply
+	writes        acked.History[int]
 	done          atomic.Int64
 }
 
@@ -83,15 +84,15 @@ func exchange(n deploy.Node, request []byte, replies int) (problem string) {
 
 func (w *writer) run(ending *atomic.Bool) {
 	for at, next := w.nodes[0], 0; !ending.Load(); time.Sleep(2 * time.Millisecond) { // the pause limits the load
-		number := len(w.sent)
-		w.sent, w.acked = append(w.sent, time.Now().UnixMilli()), append(w.acked, 0)
-		if w.write(&at, number) {
-			w.acked[number] = time.Now().UnixMilli()
+		write := acked.Write[int]{Value: len(w.writes), Outcome: acked.Unknown, Sent: time.Now()}
+		if w.write(&at, write.Value) {
+			write.Outcome, write.Answered = acked.Acknowledged, time.Now()
 			w.done.Add(1)
 		} else {
 			next++
 			at = w.nodes[next%len(w.nodes)]
 		}
+		w.writes = append(w.writes, write)
 	}
 }
 
@@ -179,18 +180,14 @@ func (h *history) check(times ...string) {
 // compare checks a restore against the writes: it has those that were acknowledged before one time, and none that was sent after another.
 func (w *writer) compare(target deploy.Node, survived []int, from, to int64) error {
 	have := numbers(target.Must("LRANGE", w.list, "0", "-1"))
-	for i, n := range have {
-		if i > 0 && n <= have[i-1] {
-			return fmt.Errorf("%d follows %d", n, have[i-1])
-		}
-		if w.sent[n] > to {
-			return fmt.Errorf("it has %d, which was sent %d ms later", n, w.sent[n]-to)
-		}
-	}
-	for _, n := range survived {
-		if _, found := slices.BinarySearch(have, n); !found && w.acked[n] != 0 && w.acked[n] < from {
-			return fmt.Errorf("it lacks %d, which was acknowledged %d ms before", n, from-w.acked[n])
-		}
+	// A write from after the restored point counts as never sent.
+	sent := slices.DeleteFunc(slices.Clone(w.writes), func(write acked.Write[int]) bool { return write.Sent.UnixMilli() > to })
+	findings := sent.CheckList(have).Except(func(f acked.Finding[int]) bool {
+		// The backup need not have a write that a failover has lost.
+		return f.Kind == acked.Lost && (f.Answered.UnixMilli() >= from || !slices.Contains(survived, f.Value))
+	})
+	if err := findings.Err(); err != nil {
+		return err
 	}
 	if w.counter != "" {
 		if count, _ := strconv.Atoi(string(target.Must("GET", w.counter).Str)); count != len(have) {

@@ -97,8 +97,8 @@ func (t *trial) loseSite() {
 	reader := goRedis(t.T, t.app) // with the former CA and password
 	defer reader.Close()
 	for _, w := range writers {
-		if lost := w.countLost(t.T, reader); lost > 0 {
-			t.Errorf("the restore lacks %d writes of %s", lost, w.name)
+		if lost := w.findLost(t.T, reader); lost != nil {
+			t.Errorf("%s, after the restore: %v", w.name, lost)
 		}
 	}
 	t.refuses("kvorum cli --connection shop/app.connection -e FLUSHALL", "NOPERM")

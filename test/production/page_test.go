@@ -172,8 +172,8 @@ func (t *trial) follow(heading string) {
 func (t *trial) audit(mayLose bool) {
 	t.Helper()
 	for _, w := range t.writers {
-		if lost := w.audit(t.T, t.reader); lost > 0 && !mayLose {
-			t.Fatalf("%s has lost %d acknowledged writes", w.name, lost)
+		if lost := w.audit(t.T, t.reader); lost != nil && !mayLose {
+			t.Fatalf("%s: %v", w.name, lost)
 		}
 	}
 }

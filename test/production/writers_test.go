@@ -19,6 +19,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"kvorum/internal/acked"
 	"kvorum/internal/need"
 	"kvorum/programs/cmdline/link"
 )
@@ -33,8 +34,8 @@ type writer struct {
 	name string
 
 	mu        sync.Mutex
-	acked     []int
-	streak    int // acknowledgments since the last error
+	history   acked.History[int] // only the acknowledged writes
+	streak    int                // acknowledgments since the last error
 	lastError string
 	lastAck   time.Time
 	pause     time.Duration // the longest one since the last audit
@@ -49,13 +50,13 @@ func (w *writer) record(n int, err error) {
 		w.streak, w.lastError = 0, err.Error()
 		return
 	}
-	w.acked = append(w.acked, n)
+	w.history.Record(n, acked.Acknowledged)
 	w.streak++
 	w.pause, w.lastAck = max(w.pause, time.Since(w.lastAck)), time.Now()
 }
 
-// audit waits until the writer has written to every shard again. It returns how many acknowledged writes have been lost since the last audit.
-func (w *writer) audit(t *testing.T, reader redis.Cmdable) (lost int) {
+// audit waits until the writer has written to every shard again. It returns the acknowledged writes that have been lost since the last audit.
+func (w *writer) audit(t *testing.T, reader redis.Cmdable) (lost error) {
 	t.Helper()
 	w.record(0, errors.New("no reply"))
 	await(t, "writes of "+w.name, func() error {
@@ -66,28 +67,28 @@ func (w *writer) audit(t *testing.T, reader redis.Cmdable) (lost int) {
 		}
 		return nil
 	})
-	return w.countLost(t, reader)
+	return w.findLost(t, reader)
 }
 
-func (w *writer) countLost(t *testing.T, reader redis.Cmdable) int {
+// findLost reports each loss once.
+func (w *writer) findLost(t *testing.T, reader redis.Cmdable) error {
 	t.Helper()
 	w.mu.Lock()
-	acked := slices.Clone(w.acked)
+	history := slices.Clone(w.history)
 	w.mu.Unlock()
-	stored := map[int]bool{}
+	var stored []int
 	for set := range sets {
 		var members []int
 		await(t, "a read", func() error { return reader.SMembers(t.Context(), w.key(set)).ScanSlice(&members) })
-		for _, n := range members {
-			stored[n] = true
-		}
+		stored = append(stored, members...)
 	}
-	missing := slices.DeleteFunc(acked, func(n int) bool { return stored[n] })
+	lost := history.CheckSet(stored).Only(acked.Lost)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t.Logf("    %s: %d acknowledged, %d lost, longest pause %.1f s", w.name, len(w.acked), len(missing), w.pause.Seconds())
-	w.acked, w.pause = slices.DeleteFunc(w.acked, func(n int) bool { return slices.Contains(missing, n) }), 0
-	return len(missing)
+	t.Logf("    %s: %d acknowledged, %d lost, longest pause %.1f s", w.name, len(w.history), len(lost), w.pause.Seconds())
+	w.history = slices.DeleteFunc(w.history, func(write acked.Write[int]) bool { return lost.Has(acked.Lost, write.Value) })
+	w.pause = 0
+	return lost.Err()
 }
 
 // trust verifies chains and host names.

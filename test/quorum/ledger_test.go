@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kvorum/internal/acked"
 )
 
 // The clients of asynchronous sites. Their histories need not be linearizable, so each write makes a key of its own, and a ledger says
@@ -18,7 +20,7 @@ const (
 	// To overflow the default backlog, a client sends ballastSize bytes before every ballastEvery-th write.
 	ballastSize  = 1200 << 10
 	ballastEvery = 30
-	entryValue   = "v"
+	entryValue   = "v" // one character, so that the length of a value counts the executions
 )
 
 // entry is a write that a master has acknowledged.
@@ -178,31 +180,40 @@ func (o *operator) awaitReplicated(writers []*writer) {
 	}
 }
 
-// inspectScript returns a word for each key: its value, and whether it has a TTL.
+// inspectScript returns a word for each key: its value, which is empty if the key is missing, and whether it has a TTL.
 const inspectScript = `local states = {}
-for i, key in ipairs(KEYS) do states[i] = (redis.call('get', key) or 'missing') .. ',ttl=' .. tostring(redis.call('ttl', key) >= 0) end
+for i, key in ipairs(KEYS) do states[i] = (redis.call('get', key) or '') .. ',' .. tostring(redis.call('ttl', key) >= 0) end
 return states`
+
+// effect is what one execution of a write leaves in its key.
+type effect struct {
+	entry   *entry
+	value   string
+	expires bool
+}
+
+func (e effect) String() string {
+	return fmt.Sprintf("%s=%s (TTL: %v, sent to %s, %s)", e.entry.key, e.value, e.expires, e.entry.endpoint, e.entry.required)
+}
 
 // verifyLedger checks that the masters have all required writes of all rounds.
 func (o *operator) verifyLedger() {
-	const shownMax = 5
-	var lost []string
+	var history acked.History[effect]
+	var found []effect
 	required := o.ledger.required()
 	for object := 1; object <= int(o.object.Load()); object++ {
 		entries := required[object]
 		for i, state := range o.inspect(entries) {
-			if e := entries[i]; state != fmt.Sprint(entryValue, ",ttl=", e.expires) {
-				lost = append(lost, fmt.Sprintf("%s %s at %s, %s: %s", e.at.Format("15:04:05.000"), e.key, e.endpoint, e.required, state))
+			e := &entries[i]
+			history = append(history, acked.Write[effect]{Value: effect{e, entryValue, e.expires}, Outcome: acked.Acknowledged, Answered: e.at})
+			value, expires, _ := strings.Cut(state, ",")
+			for _, appended := range value {
+				found = append(found, effect{e, string(appended), expires == "true"})
 			}
 		}
 	}
-
-	count := len(lost)
-	if count > 2*shownMax {
-		lost = append(append(lost[:shownMax], "..."), lost[count-shownMax:]...)
-	}
-	if count > 0 {
-		o.fail("%s, and %d are lost or changed:\n%s", o.ledger.summary(), count, strings.Join(lost, "\n"))
+	if err := history.CheckSet(found).Err(); err != nil {
+		o.fail("%s:\n%v", o.ledger.summary(), err)
 	}
 }
 

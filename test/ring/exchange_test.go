@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"kvorum/internal/acked"
+	"kvorum/internal/wait"
 )
 
 // A running deployment of redis-server and redis-sentinel becomes one of kvorum, process by process, each on the files
@@ -40,14 +43,8 @@ func TestDeploymentIsExchangedNodeByNode(t *testing.T) {
 				t.Errorf("reads have missed %v, and the longest pause was %v", u.missed, u.longest)
 			}
 			for _, n := range r.Nodes[0] {
-				r.Until("that every server has all confirmed writes", func() bool {
-					have := n.List("SMEMBERS", u.key)
-					slices.Sort(have)
-					return !slices.ContainsFunc(u.confirmed, func(number string) bool {
-						_, found := slices.BinarySearch(have, number)
-						return !found
-					})
-				})
+				lost := func() error { return u.confirmed.CheckSet(n.List("SMEMBERS", u.key)).Only(acked.Lost).Err() }
+				wait.For(t, "that every server has all confirmed writes", func() bool { return lost() == nil }, func() { t.Log(lost(), n.Log()) })
 			}
 		})
 	}
@@ -89,7 +86,7 @@ type user struct {
 	over chan struct{}
 
 	mu        sync.Mutex // guards the fields below
-	confirmed []string
+	confirmed acked.History[string]
 	missed    []string      // confirmed numbers that a later request did not find
 	failed    int           // requests that the library has given up
 	last      time.Time     // time of the last confirmation
@@ -130,11 +127,11 @@ func (u *user) work(ctx context.Context, client *redis.Client, number string) {
 	now := time.Now()
 	u.longest, u.last = max(u.longest, now.Sub(u.last)), now
 	if n := len(u.confirmed); n > 0 {
-		if found, err := client.SIsMember(ctx, u.key, u.confirmed[n-1]).Result(); err == nil && !found {
-			u.missed = append(u.missed, u.confirmed[n-1])
+		if found, err := client.SIsMember(ctx, u.key, u.confirmed[n-1].Value).Result(); err == nil && !found {
+			u.missed = append(u.missed, u.confirmed[n-1].Value)
 		}
 	}
-	u.confirmed = append(u.confirmed, number)
+	u.confirmed.Record(number, acked.Acknowledged)
 }
 
 // end stops the user after the request that is under way.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"kvorum/internal/acked"
 )
 
 // One deployment goes through a switchover and back, a promotion while the old site goes on serving, and a rejoin.
@@ -73,19 +75,19 @@ func (f *followers) promoteDuringPartition() {
 
 // wantInFiles checks that the RDB files which rejoin has printed have all writes.
 func (l *load) wantInFiles(output string) {
-	saved := map[string]bool{}
+	var saved []string
 	for _, path := range regexp.MustCompile(`/\S+/fenced-\S+\.rdb`).FindAllString(output, -1) {
 		dir := l.w.TempDir()
 		l.w.must(os.Symlink(path, filepath.Join(dir, "dump.rdb")))
 		reader := l.w.startServer(app, "--dir", dir)
 		for _, key := range reader.Must("KEYS", "*").Elems {
-			saved[string(key.Str)] = true
+			saved = append(saved, string(key.Str))
 		}
 		l.w.kill(reader)
 	}
 	for _, writes := range l.acknowledged() {
-		if at := slices.IndexFunc(writes, func(w write) bool { return !saved[w.key] }); at >= 0 {
-			l.w.Fatalf("no saved file has %s", writes[at].key)
+		if err := writes.CheckSet(saved).Only(acked.Lost).Err(); err != nil {
+			l.w.Fatalf("in the saved files: %v", err)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (w *world) measureLatency(with string) {
 	l := w.startLoad(w.east, fullRate).await(seconds(5)).finish()
 	var took []time.Duration
 	for _, write := range slices.Concat(l.writes[:]...) {
-		took = append(took, write.acked.Sub(write.sent))
+		took = append(took, write.Answered.Sub(write.Sent))
 	}
 	w.report("latency with %s: p50 %v, p99 %v at %.0f writes/s", with, percentile(took, 50), percentile(took, 99), float64(len(took))/time.Since(began).Seconds())
 	if l.failed != nil {
@@ -109,7 +109,7 @@ func (w *world) measureSwitchover(to []node) {
 	for shard, writes := range l.writes {
 		var pause time.Duration
 		for i, next := range writes[1:] {
-			pause = max(pause, next.acked.Sub(writes[i].acked))
+			pause = max(pause, next.Answered.Sub(writes[i].Answered))
 		}
 		w.wantWithin(2*time.Second, fmt.Sprint("switchover, longest pause of shard ", shard), pause)
 	}
@@ -129,7 +129,7 @@ func (w *world) measurePromotion() {
 	w.promote()
 	var slowest time.Duration
 	for _, writes := range probe.finish().writes {
-		slowest = max(slowest, writes[0].acked.Sub(began))
+		slowest = max(slowest, writes[0].Answered.Sub(began))
 	}
 	w.wantWithin(10*time.Second, "from promote to the first write on every shard", slowest)
 	checkPromise()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvorum/client"
+	"kvorum/internal/acked"
 	"kvorum/internal/wait"
 	"kvorum/resp"
 )
@@ -69,20 +70,14 @@ func (w *world) repeat(nodes []node, lanes int, every time.Duration, step func(c
 	return stop
 }
 
-// write is an acknowledged write of a key that is written only once.
-type write struct {
-	key         string
-	sent, acked time.Time
-}
-
 // load writes new keys to all shards.
 type load struct {
 	w    *world
 	stop func()
 
 	mu     sync.Mutex
-	writes [len(tags)][]write // in the order of their acknowledgements
-	failed []error            // other than redirections
+	writes [len(tags)]acked.History[string] // keys, in the order of their acknowledgements
+	failed []error                          // other than redirections
 }
 
 // startLoad sends so many writes per second to the masters among some nodes.
@@ -96,7 +91,7 @@ func (w *world) startLoad(nodes []node, rate int) *load {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if err == nil {
-			l.writes[shard] = append(l.writes[shard], write{key, sent, time.Now()})
+			l.writes[shard] = append(l.writes[shard], acked.Write[string]{Value: key, Outcome: acked.Acknowledged, Sent: sent, Answered: time.Now()})
 		} else if !client.IsReply(err, "MOVED") {
 			l.failed = append(l.failed, err)
 		}
@@ -104,7 +99,7 @@ func (w *world) startLoad(nodes []node, rate int) *load {
 	return l
 }
 
-func (l *load) acknowledged() [len(tags)][]write {
+func (l *load) acknowledged() [len(tags)]acked.History[string] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writes
@@ -136,14 +131,20 @@ func (l *load) wantAt(nodes []node) {
 
 func (l *load) wantBefore(moment time.Time, shard int, nodes []node) {
 	l.w.Helper()
-	exists := []string{"EXISTS"}
+	var history acked.History[string]
+	var keys, found []string
 	for _, write := range l.acknowledged()[shard] {
-		if write.acked.Before(moment) {
-			exists = append(exists, write.key)
+		if write.Answered.Before(moment) {
+			history, keys = append(history, write), append(keys, write.Value)
 		}
 	}
-	if have := l.w.master(nodes, tags[shard]).Must(exists...).Int; int(have) != len(exists)-1 {
-		l.w.Fatalf("shard %d has %d of %d acknowledged writes", shard, have, len(exists)-1)
+	for i, value := range l.w.master(nodes, tags[shard]).Must(append([]string{"MGET"}, keys...)...).Elems {
+		if !value.Null {
+			found = append(found, keys[i])
+		}
+	}
+	if err := history.CheckSet(found).Err(); err != nil {
+		l.w.Fatalf("shard %d, of %d acknowledged writes: %v", shard, len(history), err)
 	}
 }
 

@@ -69,7 +69,7 @@ func TestBackupBringsKeysBack(t *testing.T) {
 
 			c := d.ledger.connect()
 			for _, key := range d.keys {
-				d.must(c.Del(t.Context(), key).Err())
+				d.must(c.Del(t.Context(), key.Value).Err())
 			}
 			const dir = "/opt/bitnami/redis/certs/"
 			_, err := d.backup("restore", "/backup", "--to", row.to, "--at", at, "--match", "key*",

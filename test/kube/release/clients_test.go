@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"kvorum/client"
+	"kvorum/internal/acked"
 	"kvorum/test/kube/node"
 )
 
@@ -108,8 +108,7 @@ func (w *world) page(service, portAndPath, want string) {
 type ledger struct {
 	w       *world
 	connect func() redis.UniversalClient
-	keys    []string
-	times   []time.Time // when each key was confirmed
+	keys    acked.History[string] // each key is also its value
 	tried   int
 }
 
@@ -118,7 +117,7 @@ func (l *ledger) writeOne(c redis.UniversalClient) error {
 	key := fmt.Sprint("key", l.tried)
 	err := c.Set(context.Background(), key, key, 0).Err()
 	if err == nil {
-		l.keys, l.times = append(l.keys, key), append(l.times, time.Now())
+		l.keys.Record(key, acked.Acknowledged)
 	}
 	return err
 }
@@ -157,9 +156,10 @@ func (l *ledger) during(work func()) time.Duration {
 	}()
 	c.Close()
 	longest, last := time.Duration(0), began
-	for _, at := range append(slices.Clone(l.times[before:]), time.Now()) {
-		longest, last = max(longest, at.Sub(last)), at
+	for _, write := range l.keys[before:] {
+		longest, last = max(longest, write.Answered.Sub(last)), write.Answered
 	}
+	longest = max(longest, time.Since(last))
 	l.w.Logf("%d writes in %v, longest pause %v", len(l.keys)-before, time.Since(began).Round(time.Second), longest.Round(10*time.Millisecond))
 	return longest
 }
@@ -169,25 +169,25 @@ func (l *ledger) check() {
 	l.w.Helper()
 	c := l.connect()
 	defer c.Close()
-	var lost []string
+	var found []string
 	l.w.await("reads", func() string {
 		replies, _ := c.Pipelined(context.Background(), func(p redis.Pipeliner) error { // each reply has its own error
 			for _, key := range l.keys {
-				p.Get(context.Background(), key)
+				p.Get(context.Background(), key.Value)
 			}
 			return nil
 		})
-		lost = nil
+		found = nil
 		for i, r := range replies {
 			if r.Err() != nil && r.Err() != redis.Nil {
 				return r.Err().Error()
-			} else if r.(*redis.StringCmd).Val() != l.keys[i] {
-				lost = append(lost, l.keys[i]+l.times[i].UTC().Format(" of 15:04:05.000"))
+			} else if value := r.(*redis.StringCmd).Val(); value == l.keys[i].Value {
+				found = append(found, value)
 			}
 		}
 		return ""
 	})
-	if len(lost) > 0 {
-		l.w.Fatalf("%d of %d confirmed keys are lost, from %s to %s", len(lost), len(l.keys), lost[0], lost[len(lost)-1])
+	if err := l.keys.CheckSet(found).Err(); err != nil {
+		l.w.Fatalf("of %d acknowledged writes: %v", len(l.keys), err)
 	}
 }

@@ -70,7 +70,7 @@ func TestClusterSurvivesNewAddressesAndLostVolumes(t *testing.T) {
 
 	// Without any copy of some keys the cluster serves their slots empty.
 	d.lose(d.shards(3)[0]...)
-	d.keys, d.times = nil, nil
+	d.keys = nil
 	d.verify()
 	d.shards(3)
 }

@@ -80,7 +80,7 @@ func (d *deployment) restartWithLateMaster(group []string) (conclusive bool) {
 	d.Logf("the hooks began within %v", skew)
 	conclusive = skew < 4500*time.Millisecond // a pod looks four times a second
 	if !conclusive {
-		d.keys, d.times = d.keys[:keysBefore], d.times[:keysBefore]
+		d.keys = d.keys[:keysBefore]
 	}
 	d.write()
 	d.check()

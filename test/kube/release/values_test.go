@@ -37,7 +37,7 @@ func TestUsersHaveThePasswordsOfASecret(t *testing.T) {
 	d.helm(sentinels, "auth: {acl: {enabled: true, sentinel: true, userSecret: users, users: [{username: reader, commands: +get}, {username: forgotten}]}}")
 	d.verify()
 	for _, row := range [][]string{
-		{"my-redis-master:6379", "reader", "a 'b'", "GET " + d.keys[0], d.keys[0]},
+		{"my-redis-master:6379", "reader", "a 'b'", "GET " + d.keys[0].Value, d.keys[0].Value},
 		{"my-redis-master:6379", "reader", "a 'b'", "SET k v", "NOPERM"},
 		{"my-redis-master:6379", "reader", "wrong", "GET k", "WRONGPASS"},
 		{"my-redis-master:6379", "forgotten", "any", "GET k", "WRONGPASS"},
@@ -173,7 +173,7 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	}
 	reader := redis.NewClient(&redis.Options{Addr: "my-redis-master:6379", Username: "reader", Password: "r", Dialer: d.dial})
 	defer reader.Close()
-	d.must(reader.Get(context.Background(), d.keys[0]).Err())
+	d.must(reader.Get(context.Background(), d.keys[0].Value).Err())
 	if err := reader.Set(context.Background(), "k", "v", 0).Err(); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
 		t.Errorf("a user without the right writes: %v", err)
 	}
