@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kvorum/internal/acked"
 	"kvorum/resp"
 )
 
@@ -158,9 +160,16 @@ func (w *Writer) numbers(s *Server) map[string]bool {
 }
 
 // Lost returns the confirmed writes that a server does not have.
-func (w *Writer) Lost(s *Server) []Write {
-	have := w.numbers(s)
-	return slices.DeleteFunc(w.Acked(), func(a Write) bool { return have[strconv.Itoa(a.Number)] })
+func (w *Writer) Lost(s *Server) (lost []Write) {
+	var history acked.History[string]
+	writes := w.Acked()
+	for _, write := range writes {
+		history.Record(strconv.Itoa(write.Number), acked.Acknowledged)
+	}
+	for _, f := range history.CheckSet(slices.Collect(maps.Keys(w.numbers(s)))).Only(acked.Lost) {
+		lost = append(lost, writes[f.Index])
+	}
+	return lost
 }
 
 // checkLosses ends the Writer and looks for confirmed writes that the new master does not have. Only the old one
