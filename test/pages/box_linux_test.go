@@ -183,10 +183,28 @@ func enter(dir string) error {
 			return fmt.Errorf("%s: %w", m.to, err)
 		}
 	}
+	coverage, err := shareCoverage(root)
+	if err != nil {
+		return err
+	}
 	if err := errors.Join(syscall.Chroot(root), os.Mkdir(home, 0o700), os.Chdir(home), syscall.Sethostname([]byte("box"))); err != nil {
 		return err
 	}
-	return syscall.Exec("/bin/bash", []string{"bash", "/box/script.sh"}, []string{
-		"PATH=/box/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + home, "TERM=dumb", "LC_ALL=C.UTF-8",
-	})
+	return syscall.Exec("/bin/bash", []string{"bash", "/box/script.sh"}, append(coverage,
+		"PATH=/box/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME="+home, "TERM=dumb", "LC_ALL=C.UTF-8",
+	))
+}
+
+// shareCoverage gives all users of the box the directory in which make cover collects its counts, and returns the variable that names it.
+// Without it, the instrumented binary would add a warning to each output.
+func shareCoverage(root string) (env []string, err error) {
+	const inside = "/run/coverage"
+	outside := os.Getenv("GOCOVERDIR")
+	if outside == "" {
+		return nil, nil
+	}
+	if err := errors.Join(os.Chmod(outside, os.ModeSticky|0o777), os.Mkdir(root+inside, 0o755)); err != nil {
+		return nil, err
+	}
+	return []string{"GOCOVERDIR=" + inside}, syscall.Mount(outside, root+inside, "", syscall.MS_BIND, "")
 }
