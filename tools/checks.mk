@@ -1,4 +1,4 @@
-
+#
 # Longer checks, and generated files:
 #   make cover            the coverage of unit tests, the lab and the binary under the system tests, by package; leaves bin/cover/profile
 #   make stress           unit and system tests from a fresh seed, or from KVORUM_SEED; PKG=./data/... limits the packages

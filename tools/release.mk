@@ -1,4 +1,4 @@
-
+#
 # Packages, images and releases:
 #   make release-check    .ci/run, sim, lab, soak, histories, upgrade-test, hosts-test, arm64-test and bench-released, one after the other.
 #                         It takes hours, resumes where it was interrupted, and ends with one table; needs root and micromamba
