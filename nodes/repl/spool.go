@@ -45,7 +45,6 @@ var (
 
 // syncSnapshot is a snapshot for replicas.
 type syncSnapshot struct {
-	number    uint64
 	closeFile func(io.Closer)            // closes a file on another goroutine
 	room      func(spool) (int64, error) // free bytes on the disk of a file
 
@@ -211,7 +210,7 @@ type snapshots struct {
 // TakeSnapshot implements driver.Node.
 func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64), ended func(bool)) {
 	s.node.relayMessages() // replicas get the stream behind the snapshot
-	p := &syncSnapshot{number: number, closeFile: s.closeAside, room: s.node.onDisk.freeOf()}
+	p := &syncSnapshot{closeFile: s.closeAside, room: s.node.onDisk.freeOf()}
 	file, err := s.node.files.SpoolFile()
 	if err != nil {
 		s.node.log.Warningf("Can't create the snapshot file for a full resync: %v", err)

@@ -48,7 +48,6 @@ type Settings struct {
 	PeerPass          string // sentinel-pass
 	OwnPass           string // requirepass; used at others if PeerPass is ""
 	StateFile         string // path of the file that has what this Sentinel has learned; "": the configuration file
-	LogLevel          string // loglevel, for SENTINEL CONFIG GET
 }
 
 // Timing holds periods and limits in milliseconds, which SENTINEL DEBUG can change.
