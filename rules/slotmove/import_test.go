@@ -320,3 +320,46 @@ func TestClaimsWaitForGrantedSlots(t *testing.T) {
 		t.Error("the node does not claim the slots that it was waiting for")
 	}
 }
+
+// A failed move deletes the keys that it has brought. Keys that were there before may be the only copy.
+func TestRefusedMoveKeepsTheKeysThatTheTargetHad(t *testing.T) {
+	const link = 1 | Inbound
+	m := New()
+	m.Change(1, Sight{JobsMax: 10}, func() {
+		_ = m.Offer(link, bus.ID{2}, Offer{Name: bus.ID{1}, Source: bus.ID{3}, Slots: []slot.Range{{First: 0, Last: 9}}})
+	})
+	actions := steps(m, Emptied{link}, Hidden{link, 4}, Settled{link})
+	if a, _ := has[Answer](actions); !strings.HasPrefix(a.Text, "-ERR ") {
+		t.Errorf("the source is answered %q", a.Text)
+	}
+	if _, cleans := has[Clean](actions); cleans || len(m.Pending().Failed) > 0 {
+		t.Error("the keys are deleted")
+	}
+	if a, shows := has[Show](actions); !shows || a.Slots.Len() != 10 {
+		t.Error("the keys stay hidden")
+	}
+	steps(m, Shown{link})
+	if m.Jobs()[0].State != Failed {
+		t.Errorf("the move ends as %s", m.Jobs()[0].State)
+	}
+}
+
+// M2: nobody knows whether the claim has reached the disk. After TAKEN the source would delete its keys, and after a refusal it would
+// serve them.
+func TestTargetThatStopsWithAnUnsavedClaimDecidesNothing(t *testing.T) {
+	m := New()
+	take(m, bus.ID{1})
+	m.Step(1, Sight{JobsMax: 10, Ends: true}, Claimed{Link: 1 | Inbound, Epoch: 8, Counts: true, Own: &Slots{}, Reason: "disk full"})
+	var actions []Action
+	for _, out := range m.Take() {
+		actions = append(actions, out.Do)
+	}
+	if a, _ := has[Answer](actions); a.Text != "+WAIT" {
+		t.Errorf("the source is answered %q", a.Text)
+	}
+	_, shows := has[Show](actions)
+	_, givesUp := has[Settle](actions)
+	if shows || givesUp {
+		t.Errorf("the keys are shown or given up: %#v", actions)
+	}
+}

@@ -1,6 +1,7 @@
 package slotmove
 
 import (
+	"errors"
 	"testing"
 
 	"kvorum/base/slot"
@@ -65,5 +66,34 @@ func TestSlotThatComesBackEndsItsGrant(t *testing.T) {
 	book.Take("back", Set(slotOne))
 	if book.Decide("out", true); len(book.Gone) > 0 || len(book.Taken) == 0 {
 		t.Errorf("the ledger is %s", book.Text())
+	}
+}
+
+func TestReplacedMasterDoesNotClaimAnAssignedSlot(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		claimed := false
+		reason := Keeper{&leader{replaced: replaced}}.Assign(1, func() { claimed = true })
+		if claimed == replaced || (reason != "") != replaced {
+			t.Errorf("replaced: %t; claimed: %t; reason: %q", replaced, claimed, reason)
+		}
+	}
+}
+
+// successor is a new master whose attempt to claim slots ends with err.
+type successor struct {
+	leader
+	err error
+}
+
+func (s *successor) Restore(*Slots, *Ledger) error { return s.err }
+
+// The source has deleted its keys. A master that served without the claim would drop the only copy.
+func TestNewMasterDoesNotServeBeforeItsClaimIsSaved(t *testing.T) {
+	book := Ledger{Taken: slotOne}
+	for _, err := range []error{nil, errors.New("disk full")} {
+		taken, reason := Keeper{&successor{leader{note: book.Text()}, err}}.Inherit(1)
+		if serves := reason == ""; serves != (err == nil) || serves && !taken.Has(1) {
+			t.Errorf("error %v: the reason is %q", err, reason)
+		}
 	}
 }
