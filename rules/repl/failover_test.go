@@ -113,3 +113,26 @@ func TestAbortBeforeTheRequestDoesNotWait(t *testing.T) {
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:1}")
 	b.step(repl.AbortFailover{}, "Hangup{}", "RoleChanged{Replica:false}", "ResumeWrites{}")
 }
+
+// The first error is that of Redis. A member of a group becomes the master by an election only.
+func TestReplicaRefusesAFailoverThatCouldLoseWrites(t *testing.T) {
+	for _, test := range []struct {
+		id     string
+		member bool
+		want   string
+	}{
+		{otherID, false, "-ERR PSYNC FAILOVER replid must match my replid.\r\n"},
+		{masterID, true, "min-sync-replicas"},
+	} {
+		b := newBench(t, config())
+		b.connected(5)
+		if test.member {
+			b.step(repl.Bind{Host: "m", Port: 1, History: masterID})
+		}
+		b.m.Step(b.now, b.view, repl.Psync{Peer: 1, ID: test.id, Offset: 101, Failover: true, Info: repl.PeerInfo{PSYNC2: true}})
+		actions := b.actions()
+		if id, _, _ := b.m.History(); !b.m.IsReplica() || id != masterID || !strings.HasPrefix(actions, "Refuse{") || !strings.Contains(actions, test.want) {
+			t.Errorf("member: %t; the server is a replica: %t, with the ID %s, after %s", test.member, b.m.IsReplica(), id, actions)
+		}
+	}
+}
