@@ -85,3 +85,56 @@ func TestRecoveringMasterIsReplacedOnlyIfItIsSlowOrFails(t *testing.T) {
 		}
 	}
 }
+
+// fencedMaster returns a Sentinel that has paused the master for SENTINEL FAILOVER, and waits for a replica that lags.
+func fencedMaster(t *testing.T) (s *servers, master, replica *puppetServer) {
+	t.Helper()
+	master, replica = puppetMaster("a", ourData+"master_repl_offset:200;"), puppetReplica("b", ourData)
+	master.denies = []string{"FAILOVER"}
+	s = watchPair(t, master, replica)
+	s.run(5000)
+	if err := s.m.Failover(s.now, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	master.got = []string{}
+	s.run(1000)
+	if !master.was("CLIENT PAUSE") || replica.was("SLAVEOF NO ONE") {
+		t.Fatalf("the replica is not awaited\n%s", s.log())
+	}
+	return s, master, replica
+}
+
+// A restart ends the pause, so the master may acknowledge writes again. One that stays down acknowledges none.
+func TestFailuresDuringAFence(t *testing.T) {
+	for _, test := range []struct {
+		name     string
+		fault    func(s *servers, replica *puppetServer)
+		promoted bool
+	}{
+		{"the master stops", func(s *servers, _ *puppetServer) { s.end("10.0.0.1") }, true},
+		{"the master restarts, and the replica catches up", func(s *servers, replica *puppetServer) {
+			restarted := puppetMaster("c", ourData+"master_repl_offset:200;")
+			s.replace("10.0.0.1", restarted)
+			s.run(2000)
+			replica.says = restarted.says
+		}, false},
+	} {
+		s, _, replica := fencedMaster(t)
+		test.fault(s, replica)
+		s.run(catchUpMs)
+		if replica.was("SLAVEOF NO ONE") != test.promoted || strings.Contains(s.log(), "-failover-abort-") == test.promoted {
+			t.Errorf("%s:\n%s", test.name, s.log())
+		}
+	}
+}
+
+func TestRemovedMasterIsNotLeftFenced(t *testing.T) {
+	s, master, replica := fencedMaster(t)
+	if err := s.m.Remove(s.now, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	s.run(1000)
+	if !master.was("CLIENT UNPAUSE") || replica.was("SLAVEOF NO ONE") {
+		t.Errorf("the master has got %q, the replica %q", master.got, replica.got)
+	}
+}
