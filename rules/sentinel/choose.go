@@ -47,7 +47,7 @@ func (w *Watch) choose(byHand bool) (best *Node) {
 // isFit reports whether a replica that was chosen may still be promoted.
 func (n *Node) isFit(byHand bool) bool {
 	c := candidate{n, cmp.Or(n.exclusion(), n.inferiority(), n.emptiness(), n.staleness())}
-	if c.excluded == excludedRestarted && n.foundAt > n.watch.failover.startedAt {
+	if c.awaitsMaster() && n.foundAt > n.watch.failover.startedAt {
 		return false // whoever asked for the failover did not know of this restart
 	}
 	return c.excluded == "" || byHand && c.isLastResort()
@@ -55,8 +55,12 @@ func (n *Node) isFit(byHand bool) bool {
 
 // isLastResort reports whether an operator can promote a replica that is otherwise excluded.
 func (c *candidate) isLastResort() bool {
-	awaitsMaster := c.excluded == excludedEmpty || c.excluded == excludedRestarted
-	return c.excluded == excludedLost || awaitsMaster && c.node.watch.master.health.downSince != 0
+	return c.excluded == excludedLost || c.awaitsMaster() && c.node.watch.master.health.downSince != 0
+}
+
+// awaitsMaster reports whether a replica is excluded because the master may come back with better data.
+func (c *candidate) awaitsMaster() bool {
+	return c.excluded == excludedEmpty || c.excluded == excludedRestarted
 }
 
 func (n *Node) hasMoreThan(other *Node) bool {

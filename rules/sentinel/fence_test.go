@@ -138,3 +138,25 @@ func TestRemovedMasterIsNotLeftFenced(t *testing.T) {
 		t.Errorf("the master has got %q, the replica %q", master.got, replica.got)
 	}
 }
+
+// SENTINEL FAILOVER may promote an empty replica if the master is down, but this one had data when the operator asked. The master may
+// come back, and would then drop the only copy.
+func TestReplicaThatRestartsEmptyDuringAFailoverIsNotPromoted(t *testing.T) {
+	s, _, _ := fencedMaster(t)
+	s.end("10.0.0.1")
+	s.run(5000)
+	empty := puppetReplica("c", linkDown+"master_replid:new;master_repl_offset:0;slave_repl_offset:0;")
+	s.replace("10.0.0.2", empty)
+	s.run(catchUpMs)
+	if empty.was("SLAVEOF NO ONE") {
+		t.Fatalf("the empty replica is promoted\n%s", s.log())
+	}
+
+	if err := s.m.Failover(s.now, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	s.run(3000)
+	if !empty.was("SLAVEOF NO ONE") {
+		t.Errorf("a second SENTINEL FAILOVER does not promote the empty replica\n%s", s.log())
+	}
+}
