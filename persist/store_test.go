@@ -45,10 +45,11 @@ func (alone) DropReplies()                                  {}
 // once.
 var commandTable = sync.OnceValues(func() (*command.Table, error) { return command.NewTable(all.Families()...) })
 
-func newSaver(t *testing.T) *saver {
+// newSaver returns a store with the given lines in its configuration file.
+func newSaver(t *testing.T, directives ...string) *saver {
 	t.Helper()
 	cfg := config.New(config.Options{Dir: saverDir})
-	if err := cfg.Load([]byte("save \"\"\n"), config.Loader{}); err != nil {
+	if err := cfg.Load([]byte("save \"\"\n"+strings.Join(directives, "\n")), config.Loader{}); err != nil {
 		t.Fatal(err)
 	}
 	table, err := commandTable()
@@ -56,7 +57,11 @@ func newSaver(t *testing.T) *saver {
 		t.Fatal(err)
 	}
 	v, now := &saver{t: t}, clock.New()
-	ks := keyspace.New(int(cfg.Int("databases")))
+	newKeyspace := keyspace.New
+	if cfg.Bool("cluster-enabled") {
+		newKeyspace = keyspace.NewBySlot
+	}
+	ks := newKeyspace(int(cfg.Int("databases")))
 	v.Store = New(Options{
 		Engine: engine.New(ks, table, now, engine.Hooks{}), Table: table, Clock: &now, Log: logx.New(logx.Options{Stdout: &v.log}),
 		Config: cfg, ConfigMu: new(sync.RWMutex), Replication: alone{}, Replies: alone{}, Stop: make(chan struct{}),

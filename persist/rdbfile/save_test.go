@@ -2,6 +2,8 @@ package rdbfile
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"testing"
 
 	"kvorum/data/keyspace"
@@ -35,5 +37,48 @@ func TestPlainWalkHandsOutALongStringInParts(t *testing.T) {
 	want := new(rdb.Finisher).Finish(nil, form.StageKey(nil, db.Find(k).Rec), rdb.Options{})
 	if got.keys != 1 || got.longest > stagedMax || !bytes.Equal(got.out, want) {
 		t.Errorf("%d keys in %d bytes, up to %d at once; want one key in %d", got.keys, len(got.out), got.longest, len(want))
+	}
+}
+
+// failingOnce is a Sink in which one call fails.
+type failingOnce struct {
+	calls, failAt int
+	keys          int
+}
+
+func (f *failingOnce) Database(int, int64, int64) error { return f.Frames(nil, 0) }
+
+func (f *failingOnce) Frames(_ []byte, keys int) error {
+	f.calls++
+	if f.calls == f.failAt {
+		return io.ErrShortWrite
+	}
+	f.keys += keys
+	return nil
+}
+
+// The walk hands out every key, or returns an error, even if later writes would work again (R1).
+func TestPlainWalkReportsEveryError(t *testing.T) {
+	ks := keyspace.New(3)
+	defer ks.Close()
+	sizes := []int{1, 1, stagedMax, 2 * stagedMax}
+	for _, db := range []*keyspace.DB{ks.DB(0), ks.DB(2)} {
+		for i, size := range sizes {
+			k := ks.Key(fmt.Appendf(nil, "key:%d", i))
+			db.SetString(k, db.Find(k), bytes.Repeat([]byte("x"), size), keyspace.NoTTL, 0)
+		}
+	}
+	for at := 1; ; at++ {
+		sink := &failingOnce{failAt: at}
+		err := (&Dumps{ks: ks}).walkPlain(&rdb.Form{Version: rdb.VersionMax}, sink)
+		if sink.calls < at {
+			if err != nil || sink.keys != 2*len(sizes) {
+				t.Errorf("without a fault: %d keys, %v", sink.keys, err)
+			}
+			return
+		}
+		if err == nil {
+			t.Errorf("the error of call %d is lost", at)
+		}
 	}
 }
