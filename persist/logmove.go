@@ -233,11 +233,11 @@ func (m *logMove) switchOver(w *logWriter) error {
 		return err
 	}
 	history := w.history.file.CopyTo(&m.dir, &m.to)
-	if !m.record() {
+	if err := m.record(); err != nil {
 		if history != nil {
 			_ = history.Close() // without the manifest nobody reads it
 		}
-		return errNotRecorded
+		return err
 	}
 
 	w.syncer.finish(w.file)
@@ -247,9 +247,17 @@ func (m *logMove) switchOver(w *logWriter) error {
 	return nil
 }
 
-// record has the record name the copy, and reports whether it does.
-func (m *logMove) record() bool {
-	old, moved := datadir.Look(m.dir.FS, datadir.PlaceOf(&m.dir)), datadir.Look(m.to.FS, datadir.PlaceOf(&m.to))
+// record has the record name the copy. A start follows the move only if the record identifies both AOFs correctly.
+func (m *logMove) record() error {
+	old, err := datadir.Identify(&m.dir)
+	if err != nil {
+		return err
+	}
+	moved, err := datadir.Identify(&m.to)
+	if err != nil {
+		return err
+	}
+
 	name := func(live, left datadir.File) bool {
 		m.generation = m.recorder.nextGeneration()
 		return m.recorder.change(func(r *datadir.Record) {
@@ -260,10 +268,10 @@ func (m *logMove) record() bool {
 		}).wait(recordEndWait)
 	}
 	if name(moved, old) {
-		return true
+		return nil
 	}
 	name(old, datadir.File{Place: moved.Place})
-	return false
+	return errNotRecorded
 }
 
 // undo removes the copies, the manifest first.

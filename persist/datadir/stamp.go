@@ -1,8 +1,10 @@
 package datadir
 
 import (
+	"cmp"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -31,26 +33,35 @@ type Stamp struct {
 
 // StampOf returns the stamp of a file, the zero value if it does not exist.
 func StampOf(fsys vfs.FS, path string) Stamp {
+	s, _ := readStamp(fsys, path) // the load reports a file that cannot be read
+	return s
+}
+
+// readStamp returns the stamp of a file. After an error it returns one with which the file passes for another.
+func readStamp(fsys vfs.FS, path string) (Stamp, error) {
 	info, err := fsys.Stat(path)
 	if err != nil {
-		return Stamp{}
+		return Stamp{}, err
 	}
 	s := Stamp{Size: info.Size, Sum: 1, ModifiedNs: timesOf(fsys, path).modifiedNs} // an empty file is not the zero value
 	if s.Size == 0 {
-		return s
+		return s, nil
 	}
 	f, err := fsys.Open(path)
 	if err != nil {
-		return s // the load reports this
+		return s, err
 	}
 	defer func() { _ = f.Close() }() // a file that was only read has nothing to lose
 
 	sample := make([]byte, min(s.Size, sampleBytes))
 	for _, offset := range []int64{0, s.Size - int64(len(sample))} {
-		n, _ := f.ReadAt(sample, offset) // after an error the file passes for another
+		n, readErr := f.ReadAt(sample, offset)
+		if n < len(sample) {
+			err = cmp.Or(err, readErr)
+		}
 		s.Sum = crc32.Update(s.Sum, crc32.IEEETable, sample[:n])
 	}
-	return s
+	return s, err
 }
 
 // matches reports whether a file that was found is the recorded one.
@@ -68,6 +79,29 @@ func Look(fsys vfs.FS, p Place) File {
 		f.End = StampOf(fsys, last)
 	}
 	return f
+}
+
+// Identify is Look for an AOF that must exist. It returns an error if a file cannot be read, where Look would return a version that no
+// start recognizes.
+func Identify(d *aof.Dir) (File, error) {
+	m, err := d.Load()
+	if err != nil {
+		return File{}, err
+	}
+	if m.Empty() {
+		return File{}, fs.ErrNotExist
+	}
+
+	files := m.Files()
+	first, err := readStamp(d.FS, d.Path(files[0].Name))
+	if err != nil {
+		return File{}, err
+	}
+	last, err := readStamp(d.FS, d.Path(files[len(files)-1].Name))
+	if err != nil {
+		return File{}, err
+	}
+	return File{Place: PlaceOf(d), Stamp: first, End: last}, nil
 }
 
 // ends returns the paths of the first and the last file that are loaded from a place.
