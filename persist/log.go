@@ -487,13 +487,10 @@ func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size 
 	return nil
 }
 
-// stopWriter waits until everything is on disk and ends the writer. Not to be called with exclusive
+// stopWriter waits until everything is on disk and ends the writer, which must exist. Not to be called with exclusive
 // access to the data.
 func (a *Log) stopWriter() {
 	w := a.writer.Load()
-	if w == nil {
-		return
-	}
 	w.end()
 	a.writer.Store(nil)
 	a.repl.AcksChanged()
