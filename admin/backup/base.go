@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -87,7 +86,7 @@ func (r *firstError) Read(p []byte) (int, error) {
 	}
 	n, err := r.Reader.Read(p)
 	r.ended = err != nil
-	if !errors.Is(err, io.EOF) {
+	if err != io.EOF { // an error that only wraps io.EOF is a failure, such as a request that got no reply
 		r.err = err
 	}
 	return n, err
