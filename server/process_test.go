@@ -418,13 +418,14 @@ func cmdline(t *testing.T, p *process) string {
 // process still knows its arguments.
 func TestProcessTitle(t *testing.T) {
 	linuxOnly(t)
+	long := strings.Repeat("long title ", 40) + "end"
+	t.Setenv("KVORUM_TEST_PADDING", long) // a title overwrites the arguments and the environment, which may be tiny
 	dir := shortDir(t)
 	p := launch(t, dir)
 	c := dial(t, dir)
 	if have, want := cmdline(t, p), fmt.Sprintf("%s unixsocket:%s/s", os.Args[0], dir); have != want {
 		t.Errorf("the title is %q, not %q", have, want)
 	}
-	long := strings.Repeat("long title ", 40) + "end"
 	for template, want := range map[string]string{
 		"T {port} {tls-port} {unixsocket} {config-file} {server-mode}": "T 0 0 " + dir + "/s -",
 		"{{x} {title}": "{x} " + os.Args[0],
