@@ -5,5 +5,5 @@ package lab
 import "testing"
 
 func TestLab(t *testing.T) {
-	t.Skip("needs a build tag and a linker flag: make test runs a sample of the lab, and make lab all of it")
+	t.Skip("the lab is built with a tag and a linker flag: make test runs a sample of it, and make lab all")
 }
