@@ -10,7 +10,7 @@ import (
 
 const (
 	// batchMax is the number of requests whose memory accesses overlap; more
-	// measured slower (docs/design/0002).
+	// measured slower (docs/design/table-locks-feed.md).
 	batchMax = 16
 	// hintMax is the number of keys that are prefetched together.
 	hintMax = 64

@@ -261,7 +261,7 @@ func (f *Frontend) Attach(eng *engine.Engine, replicas Replicas, processors int)
 
 // loopCount returns the number of event loops. If io-threads is set it is used, but at most the
 // number of processors, because more loops would only take turns. The default is one less than
-// the processors: clients and the kernel's network code need one too (docs/design/0001). The servers
+// the processors: clients and the kernel's network code need one too (docs/design/event-loop.md). The servers
 // of a host divide that default among them.
 func loopCount(ioThreads int, set bool, processors, servers int) int {
 	if set {

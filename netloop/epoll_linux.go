@@ -40,7 +40,7 @@ import (
 // goroutine keeps its processor. Only after polls without an event, and perhaps a pause
 // (pause_linux.go), does it sleep, in a system call that the Go scheduler knows of. Waking a sleeping loop takes time of
 // the client that sends the request: measured, 16 us on a virtual machine, a fifth of what 50
-// unpipelined clients cost (docs/design/0001).
+// unpipelined clients cost (docs/design/event-loop.md).
 //
 // A loop whose last sleep was long sleeps in the runtime's poller instead (see parker). Waking up
 // there takes a little longer, but a goroutine in a system call keeps the scheduler's monitor
@@ -67,7 +67,7 @@ const (
 	idListener = -2
 
 	// pollForNs is for how long a busy loop polls before it sleeps. It polls only once if one poll takes pollCostMax or
-	// more (docs/design/0001). Loops poll like this only if there are more processors than loops (Server.spareCPU).
+	// more (docs/design/event-loop.md). Loops poll like this only if there are more processors than loops (Server.spareCPU).
 	pollForNs   = 13_000
 	pollCostMax = 600 * time.Nanosecond
 

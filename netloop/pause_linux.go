@@ -13,7 +13,7 @@ import (
 // collect until it is over, and are served in one round. So clients on the same machine need not
 // wake the loop, which costs them more than sending the request, and the loop polls and sleeps
 // less often. With 50 clients that wait for each reply the server needs less processor time, and
-// the clients get more replies (docs/design/0001).
+// the clients get more replies (docs/design/event-loop.md).
 //
 // Other clients would only see a longer latency. So the loop tries out which clients it has: for
 // some slices of time it pauses in every second one. It goes on with pauses only if the clients

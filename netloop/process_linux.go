@@ -83,7 +83,7 @@ func DefaultScheduling() bool {
 // later: a thread that wakes up no longer interrupts another process, but waits until that
 // process sleeps or has used up its share. It is for servers with a loop for every processor.
 // Otherwise their loops would take the processor from clients on the same machine at every
-// request (docs/design/0001). Any goroutine may call it.
+// request (docs/design/event-loop.md). Any goroutine may call it.
 func BatchThreads() error {
 	var priority int32 // the kernel demands 0 for this policy
 	return eachThread("sched_setscheduler", func(tid uintptr) syscall.Errno {

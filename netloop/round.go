@@ -3,7 +3,7 @@ package netloop
 // When a round serves several connections, their short replies are written together at its end,
 // as in Redis. The processor then runs first the loop's code and then the kernel's, instead of
 // changing between them for each connection, and a client that has slept finds more than one
-// reply when it wakes up (docs/design/0001). Delayed replies are written before any other output
+// reply when it wakes up (docs/design/event-loop.md). Delayed replies are written before any other output
 // to one of their connections.
 
 const (

@@ -14,7 +14,7 @@ import (
 //
 //	epoll ─► events ─► receive from all ─► Serve, Serve, Serve ─► send to all
 //
-// This saves a twentieth of the processor time, and a quarter where entering the kernel is dear (docs/design/0001).
+// This saves a twentieth of the processor time, and a quarter where entering the kernel is dear (docs/design/event-loop.md).
 //
 // The ring does only what usually succeeds. Where it received nothing, or sent less than all, an
 // ordinary system call tries again and handles what is wrong: the end of a stream, a broken

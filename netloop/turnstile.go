@@ -9,7 +9,7 @@ import (
 )
 
 // turnstile schedules TLS handshakes. One takes about a millisecond of CPU, so only a few compute at a time: otherwise many new
-// clients would take all CPUs from the event loops (docs/design/0012). A handshake computes after it has read from its peer, and
+// clients would take all CPUs from the event loops (docs/design/tls.md). A handshake computes after it has read from its peer, and
 // gives up its turn at its next read or write, which may block.
 //
 // The order decides how many clients of a crowd connect within their timeout:

@@ -20,7 +20,7 @@ import (
 
 const (
 	// gcPercent lets the Go heap grow to five times its live part between collections. The heap
-	// is small, because the data are not in it (docs/design/0003).
+	// is small, because the data are not in it (docs/design/memory-and-collector.md).
 	gcPercent = 400
 	// heapGoalMin is the size to which the heap may grow at gcPercent whatever is in it: see gcPercentFor.
 	heapGoalMin = 40 << 20

@@ -42,7 +42,7 @@ import (
 
 const (
 	// ShardCount is the number of shards: so many that two loops rarely need the same one, few
-	// enough to walk over (docs/design/0002).
+	// enough to walk over (docs/design/table-locks-feed.md).
 	ShardCount = 1024
 	// GroupCount is the number of arenas and, per database, of wheels.
 	GroupCount = 16

@@ -256,11 +256,11 @@ func TestPages(t *testing.T) {
 	for name, text := range map[string]string{
 		"README.md": "[a](docs/ops/a.md#who-is-slow) [b](docs/ops/b.md) [c](docs/ops/a.md#gone) [d](https://example.org/x)\n" +
 			"`engine/call.go`, `engine/gone.go`, `old/gone.go`, `application/json`\n```\n[x](gone.md) `engine/x`\n```\n",
-		"docs/ops/a.md":         "# A\n\n## Who is slow?\n\n[up](../../README.md) [here](#a) [not](#b)\n",
-		"docs/design/0001-a.md": "# One\n",
+		"docs/ops/a.md":      "# A\n\n## Who is slow?\n\n[up](../../README.md) [here](#a) [not](#b)\n",
+		"docs/design/one.md": "# One\n",
 		"engine/call.go": "package engine\n" +
-			"// See docs/design/0001 and docs/ops/a.md.\n" +
-			"// See docs/design/0002.\n" + // line 3
+			"// See docs/design/one.md and docs/ops/a.md.\n" +
+			"// See docs/design/on.\n" + // line 3
 			"const page = \"docs/ops/c.md\"\n",
 	} {
 		files[name] = &fstest.MapFile{Data: []byte(text)}
@@ -273,7 +273,7 @@ func TestPages(t *testing.T) {
 		"README.md `engine/gone.go` does not exist", "README.md `old/gone.go` does not exist",
 		"README.md docs/ops/a.md has no heading for the link docs/ops/a.md#gone", "README.md link docs/ops/b.md leads nowhere",
 		"docs/ops/a.md has no heading for the link #b",
-		"engine/call.go:3 docs/design/0002 does not exist", "engine/call.go:4 docs/ops/c.md does not exist")
+		"engine/call.go:3 docs/design/on does not exist", "engine/call.go:4 docs/ops/c.md does not exist")
 }
 
 func TestComments(t *testing.T) {

@@ -102,16 +102,16 @@ var layout = []room{
 // dependencies are the modules that code outside of test/ and bench/ may import, each with the
 // design note that justifies it.
 var dependencies = map[string]string{
-	"github.com/BurntSushi/toml":         "docs/design/0016-moving-pools.md",
+	"github.com/BurntSushi/toml":         "docs/design/pool-migration.md",
 	"github.com/klauspost/compress":      "docs/design/rdb.md",
 	"github.com/minio/minio-go/v7":       "docs/design/backup.md",
 	"github.com/pierrec/lz4/v4":          "docs/design/rdb.md",
-	"github.com/nyaosorg/go-readline-ny": "docs/design/0011-line-editing.md",
+	"github.com/nyaosorg/go-readline-ny": "docs/design/line-editing.md",
 	"github.com/zeebo/xxh3":              "docs/design/rdb.md",
 	"go.yaml.in/yaml/v4":                 "docs/design/yaml.md",
-	"golang.org/x/crypto":                "docs/design/0012-tls.md",
-	"golang.org/x/sys":                   "docs/design/0011-line-editing.md",
-	"golang.org/x/term":                  "docs/design/0011-line-editing.md",
+	"golang.org/x/crypto":                "docs/design/tls.md",
+	"golang.org/x/sys":                   "docs/design/line-editing.md",
+	"golang.org/x/term":                  "docs/design/line-editing.md",
 }
 
 // find returns the place in the layout of the room that a package belongs to, or -1 if it has none.

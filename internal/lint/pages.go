@@ -16,13 +16,12 @@ var (
 	pageCode    = regexp.MustCompile("(?s)```.*?```")
 	// A path in backticks that names a file or a folder of the repository: `engine/call.go`, `data/ds/table`.
 	pagePath = regexp.MustCompile("`([a-z]+(?:/[a-z0-9_.-]+)+)`")
-	// What a comment or a message says of a page: docs/design/0003, docs/ops/sentinel.md.
+	// What a comment or a message says of a page: docs/design/memory-and-collector.md, docs/ops/sentinel.md.
 	pageMention = regexp.MustCompile(`\bdocs/(?:design|ops|reference)/[a-zA-Z0-9_.-]*[a-zA-Z0-9]`)
 )
 
 // CheckPages checks the pages (*.md) of the root and of docs/: each link to a file of the repository leads there, to a
-// heading too, and each path in backticks exists. Pages that comments and strings of the code mention must exist as
-// well; the number of a design note is enough.
+// heading too, and each path in backticks exists. Pages that comments and strings of the code mention must exist as well.
 func CheckPages(root fs.FS, t *Tree) []Finding {
 	var out []Finding
 	for name, text := range t.Texts {
@@ -43,7 +42,7 @@ func CheckPages(root fs.FS, t *Tree) []Finding {
 		for _, f := range p.Files {
 			t.texts(f, func(pos, text string) {
 				for _, page := range pageMention.FindAllString(text, -1) {
-					if found, err := fs.Glob(root, page+"*"); err != nil || len(found) == 0 {
+					if !exists(root, page) {
 						out = append(out, Finding{pos, "page", page + " does not exist"})
 					}
 				}

@@ -10,5 +10,5 @@
 // has an effect. D3: whatever a person asks for goes to the servers with this person's login, or with none; never with the
 // dashboard's own account. D4: every change is in the log, with the user's name, before it is sent. D5: one action runs at a time.
 //
-// docs/design/0017 has the reasons.
+// docs/design/dashboard.md has the reasons.
 package dashboard

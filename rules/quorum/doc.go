@@ -43,5 +43,5 @@
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is
-// decided here. docs/design/0015-quorum.md has the reasons.
+// decided here. docs/design/quorum.md has the reasons.
 package quorum

@@ -15,7 +15,7 @@
 // never reaches the deployment that it has left. S1 to S3 hold among the nodes of one branch.
 //
 // A Set is a value that never changes, so any goroutine may read it. The package does not know what an entry means, and uses no
-// clock, file or socket. docs/design/0019-shared-entries.md has the reasons.
+// clock, file or socket. docs/design/shared-entries.md has the reasons.
 package shared
 
 import (

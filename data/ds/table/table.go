@@ -30,7 +30,7 @@
 // Not safe for concurrent use: the caller holds the lock of the shard. The only
 // exception is Hint: it reads without a lock, and the addresses that it returns may
 // only be prefetched. Rejected: tables that double their size (25-150 % more memory,
-// see docs/design/0002).
+// see docs/design/table-locks-feed.md).
 package table
 
 import (
