@@ -203,7 +203,8 @@ func TestDamagedFileChangesNothing(t *testing.T) {
 		"user a on (+get ~x\nuser b":                                      "F:1: Unmatched parenthesis in selector definition. ",
 	} {
 		_, err := us.Load("F", []byte(text), "")
-		if want += "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"; err == nil || err.Error() != want {
+		want += "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
+		if err == nil || err.Error() != want {
 			t.Errorf("%q:\nhave %v\nwant %s", text, err, want)
 		}
 	}

@@ -127,7 +127,8 @@ func (r *Rules) applyPassword(word string) error {
 	i := slices.Index(r.passwords, hash)
 	switch {
 	case word[0] == '>' || word[0] == '#':
-		if r.noPassword = false; i < 0 {
+		r.noPassword = false
+		if i < 0 {
 			r.passwords = append(r.passwords, hash)
 		}
 	case i < 0:

@@ -40,7 +40,8 @@ func (s *session) codisPool() (*oldPool, error) {
 		}
 		var homes [codis.SlotCount]int
 		for i, slot := range o.Slots {
-			if homes[i] = slices.IndexFunc(p.Servers, func(m *ingest.Server) bool { return m.Name == slot.Master }); homes[i] >= 0 {
+			homes[i] = slices.IndexFunc(p.Servers, func(m *ingest.Server) bool { return m.Name == slot.Master })
+			if homes[i] >= 0 {
 				continue
 			}
 			n, err := parseAddress(slot.Master)

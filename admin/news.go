@@ -55,7 +55,8 @@ func (s *session) mastersKnowEpoch() bool {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if newest = max(newest, epoch); !n.IsReplica() {
+		newest = max(newest, epoch)
+		if !n.IsReplica() {
 			ofMasters = append(ofMasters, epoch)
 		}
 		return nil

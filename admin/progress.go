@@ -83,7 +83,8 @@ func (p *progress) close(transfer int) {
 	defer p.mu.Unlock()
 	p.closed[transfer] = true
 	for p.bar == nil && p.current < len(p.closed) && p.closed[p.current] {
-		if p.current++; p.current < len(p.texts) {
+		p.current++
+		if p.current < len(p.texts) {
 			_, _ = io.WriteString(p.out, p.texts[p.current].String())
 			p.texts[p.current].Reset()
 		}

@@ -182,7 +182,8 @@ func (c *Ctx) Large(s []byte, whole int) {
 // Raw appends bytes to the reply, in steps if they are many.
 func (c *Ctx) Raw(b []byte) {
 	for part := range slices.Chunk(b, bytesPerStep) {
-		if c.W.Raw(part); !c.Step() {
+		c.W.Raw(part)
+		if !c.Step() {
 			return
 		}
 	}

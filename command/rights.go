@@ -58,7 +58,8 @@ func (r *Rights) Request(spec *Spec, args [][]byte, db, dbCount int) *acl.Reques
 	}
 	r.findDatabases(spec, args, db, dbCount)
 	if refs, ok := spec.AppendKeys(args, r.refs[:0]); ok {
-		if r.refs = refs; spec.VaryFlags != nil {
+		r.refs = refs
+		if spec.VaryFlags != nil {
 			spec.VaryFlags(args, refs)
 		}
 		for _, ref := range refs {

@@ -240,7 +240,8 @@ func (u *Unfinished) Looked(found bool) {
 func (s *Session) TakePushes() []byte {
 	b := s.Pushes
 	s.Flags &^= Pushed
-	if s.Pushes = b[:0]; cap(b) > pushesKept {
+	s.Pushes = b[:0]
+	if cap(b) > pushesKept {
 		s.Pushes = nil
 	}
 	return b

@@ -88,7 +88,8 @@ func TestHookAfterAnyChangeSeesTheResultsOfOthers(t *testing.T) {
 	if _, err := c.RunHooks(); err != nil || seen != 6379 {
 		t.Fatalf("at the start: %d, %v", seen, err)
 	}
-	if mustSet(t, c, "port", "1"); seen != 1 {
+	mustSet(t, c, "port", "1")
+	if seen != 1 {
 		t.Errorf("after a directive that only the other hook reads: %d", seen)
 	}
 	if err := c.Set([][2]string{{"timeout", "5"}, {"port", "2"}}, SetContext{}); err != nil || seen != 2 {

@@ -84,11 +84,13 @@ func (b *batch) prepare(n int, args [][]byte) {
 	if n == 0 || string(args[0]) != string(b.requests[n-1].Args[0]) {
 		b.named = b.table.Lookup(args[0])
 	}
-	if p.spec = b.named; p.spec == nil {
+	p.spec = b.named
+	if p.spec == nil {
 		return
 	}
 	if len(p.spec.Subs) > 0 && len(args) > 1 {
-		if p.spec = p.spec.Sub(args[1]); p.spec == nil {
+		p.spec = p.spec.Sub(args[1])
+		if p.spec == nil {
 			return
 		}
 	}

@@ -228,7 +228,8 @@ func (w *Worker) unlockAll() {
 func (w *Worker) stop() bool {
 	w.turn.stops++
 	for !w.place.stopOthers() {
-		if w.look(); w.unusual&slowScript != 0 {
+		w.look()
+		if w.unusual&slowScript != 0 {
 			return false
 		}
 	}
@@ -263,7 +264,8 @@ func (w *Worker) account(s *command.Session, spec *command.Spec, args [][]byte, 
 	s.LastCmd = spec
 	s.LastSeen = w.ctx.Now
 	if s.Task != nil || s.Flags&command.Blocked != 0 {
-		if s.Unfinished = w.left; w.left == nil {
+		s.Unfinished = w.left
+		if w.left == nil {
 			s.Unfinished = unfinished(spec, args)
 		}
 		if spec.Mode == command.Transaction {

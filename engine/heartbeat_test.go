@@ -84,7 +84,8 @@ func TestLoopsOfAReplicaRest(t *testing.T) {
 	if n := l.sleep(restSec, beat); n > wakeupsMost || l.hastened > 0 {
 		t.Errorf("%d wakeups in %d seconds, and %d by the master's stream", n, restSec, l.hastened)
 	}
-	if stream("DEL other"); l.hastened != 1 {
+	stream("DEL other")
+	if l.hastened != 1 {
 		t.Errorf("a change of the master wakes the loops %d times", l.hastened)
 	}
 	l.w.Hasten()
@@ -98,7 +99,8 @@ func TestLoopsOfAReplicaRest(t *testing.T) {
 		t.Errorf("a new role wakes the loops %d times", l.hastened)
 	}
 	l.w.Hasten()
-	if l.w.Tick(l.clk.MonoNs()); l.e.KS.DB(0).Len() != 0 {
+	l.w.Tick(l.clk.MonoNs())
+	if l.e.KS.DB(0).Len() != 0 {
 		t.Error("the new master has not deleted the key that is due")
 	}
 }

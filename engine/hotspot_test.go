@@ -58,7 +58,8 @@ func TestOnlySerialPipelinesHaveAHotSpot(t *testing.T) {
 		{"rare scripts", scriptEvery(200), false},
 		{"frequent scripts", scriptEvery(20), true},
 	} {
-		if loop.serve(t, c.in, nil); (loop.s.HotSpot != 0) != c.hot {
+		loop.serve(t, c.in, nil)
+		if (loop.s.HotSpot != 0) != c.hot {
 			t.Errorf("%s: hot spot %d", c.name, loop.s.HotSpot)
 		}
 	}

@@ -98,7 +98,8 @@ func (p *site) client(seed uint64, waits bool) {
 					}
 					args = append(args, []byte(word))
 				}
-				if w.Do(s, args...); s.Flags&command.Blocked != 0 {
+				w.Do(s, args...)
+				if s.Flags&command.Blocked != 0 {
 					fresh()
 				}
 			default:

@@ -157,7 +157,8 @@ func TestReadsFreeOnlyTheirOwnTemporaryValues(t *testing.T) {
 	c.do(addMembers("b", 700))
 	before := c.KS.UsedBytes()
 	for _, request := range []string{"ZUNION 2 a b", "ZINTER 2 a b", "ZDIFF 2 b a", "SUNION a b", "SINTER a b", "SDIFF b a"} {
-		if c.do(request); c.KS.UsedBytes() != before {
+		c.do(request)
+		if c.KS.UsedBytes() != before {
 			t.Fatalf("%s leaves %d bytes", request, c.KS.UsedBytes()-before)
 		}
 	}

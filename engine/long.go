@@ -162,7 +162,8 @@ func (w *Worker) goOff(near command.Near) bool {
 		// The long command replies when the transaction is over, and sees what it would see now: its
 		// keys, whose shards are locked, are pinned before others have them.
 		o.keys = w.finder.append(nil, o.spec, o.args)
-		if o.pinned = w.e.KS.Pins.TryAdd(o.keys, false); !o.pinned {
+		o.pinned = w.e.KS.Pins.TryAdd(o.keys, false)
+		if !o.pinned {
 			return false
 		}
 		w.transaction.pinned = true
@@ -247,7 +248,8 @@ func (o *offLoop) run(to *resp.Writer) {
 		o.takeSlot()
 		w.begin()
 		w.locks.lock(o.keys)
-		if o.held = o.keys; write {
+		o.held = o.keys
+		if write {
 			o.held = w.locks.lockMore(o.keys)
 		}
 	} else {

@@ -182,7 +182,8 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 			}
 		})
 	}
-	if t.Logf("%d of %d commands were held in their middle", amid, len(longChanges)); amid == 0 {
+	t.Logf("%d of %d commands were held in their middle", amid, len(longChanges))
+	if amid == 0 {
 		t.Error("none was")
 	}
 }
@@ -381,7 +382,8 @@ func TestALongChangeAmidASnapshot(t *testing.T) {
 			}
 		})
 	}
-	if t.Logf("%d of %d commands were held in their middle", amid, len(longChanges)); amid == 0 {
+	t.Logf("%d of %d commands were held in their middle", amid, len(longChanges))
+	if amid == 0 {
 		t.Error("none was")
 	}
 }

@@ -64,7 +64,8 @@ func (m *meter) note(spec *command.Spec, args [][]byte, c load.SlotCost) {
 	if m.hot != nil {
 		m.noteKeys(keys, spec.NamesChannels(), load.Cost{Ns: c.Ns, Bytes: c.In + c.Out})
 	}
-	if clear(keys); cap(keys) <= keysKept { // the bytes of the keys are borrowed
+	clear(keys)
+	if cap(keys) <= keysKept { // the bytes of the keys are borrowed
 		m.keys = keys
 	}
 }

@@ -60,7 +60,8 @@ func (o *output) push(s *command.Session) {
 
 // pushFirst puts what has come for a session in front of the reply to come.
 func (o *output) pushFirst(s *command.Session) {
-	if o.push(s); len(o.B) > o.replyAt {
+	o.push(s)
+	if len(o.B) > o.replyAt {
 		o.replyAt = len(o.B)
 	}
 }

@@ -48,7 +48,8 @@ func (b *batch) prefetchFrom(db *keyspace.DB, from int) {
 		}
 		b.hints[i] = db.Hint(keys[i].Hash)
 		addrs[at] = b.hints[i].Bucket()
-		if at++; at == batchMax {
+		at++
+		if at == batchMax {
 			mem.Prefetch16(&addrs, at)
 			at = 0
 		}
@@ -61,7 +62,8 @@ func (b *batch) prefetchFrom(db *keyspace.DB, from int) {
 			continue
 		}
 		addrs[at], addrs[at+1] = first, second
-		if at += 2; at == batchMax {
+		at += 2
+		if at == batchMax {
 			mem.Prefetch16(&addrs, at)
 			at = 0
 		}

@@ -19,7 +19,8 @@ func (e *Engine) SetQuorumState(s QuorumState) {
 	switch {
 	case s.Refusal != "":
 		e.refusal.Store(&s.Refusal)
-		if bits = unconfirmed; s.QuorumLost {
+		bits = unconfirmed
+		if s.QuorumLost {
 			bits |= quorumLost
 		}
 	case s.Waits:

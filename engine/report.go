@@ -50,7 +50,8 @@ func (r *reporter) adopt() {
 
 // countIn has the keys of commands counted in hot, which may be nil.
 func (r *reporter) countIn(hot *load.HotKeys) {
-	if r.meter.hot, r.usualFrom = hot, r.slowFrom; r.meter.on() && !r.loads {
+	r.meter.hot, r.usualFrom = hot, r.slowFrom
+	if r.meter.on() && !r.loads {
 		r.usualFrom = math.MinInt64
 	}
 	r.expect(r.input)
@@ -58,7 +59,8 @@ func (r *reporter) countIn(hot *load.HotKeys) {
 
 // expect is called before a batch or a transaction is executed. input is the size of all its requests in bytes.
 func (r *reporter) expect(input int) {
-	if r.input, r.from = input, r.usualFrom; input >= r.requestFrom {
+	r.input, r.from = input, r.usualFrom
+	if input >= r.requestFrom {
 		r.from = math.MinInt64
 	}
 }
@@ -141,7 +143,8 @@ func (r *reporter) followLate(s *command.Session, q *command.Queued, task comman
 		size, began := out.Size(), e.clock.MonoNs()
 		task(out)
 		large.Bytes = max(out.Size()-size, 0)
-		if e.reportLarge(e.hooks.OnLargeReply, from, large); m.on() {
+		e.reportLarge(e.hooks.OnLargeReply, from, large)
+		if m.on() {
 			m.note(large.Spec, large.Args, load.SlotCost{Ns: uint64(e.clock.MonoNs() - began), Out: uint64(large.Bytes)})
 		}
 	}

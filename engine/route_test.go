@@ -114,7 +114,8 @@ func TestNobodyBelievesLateWrites(t *testing.T) {
 	} {
 		hand := clock.NewManual(1_700_000_000_000)
 		s := newLeased(t, hand, []*command.Spec{standFor(hand, c.ms)})
-		if s.Serve(s.Session("main", 2), pipelineOf(c.requests)); len(s.Disowned) > 0 != c.disowned {
+		s.Serve(s.Session("main", 2), pipelineOf(c.requests))
+		if len(s.Disowned) > 0 != c.disowned {
 			t.Errorf("%s: the client does not get the replies: %t", name, !c.disowned)
 		}
 	}
@@ -141,7 +142,8 @@ func TestNobodyBelievesALateLongWrite(t *testing.T) {
 		replaced := viewOf(t, "", "0-16383")
 		replaced.Number, replaced.Replica = s.Engine.View().Number+1, true
 		s.Engine.SetView(&replaced)
-		if s.Worker.Finish(session, 0, reply.Take()); len(s.Disowned) > 0 != disowned {
+		s.Worker.Finish(session, 0, reply.Take())
+		if len(s.Disowned) > 0 != disowned {
 			t.Errorf("after %d ms the client gets the reply: %t", ms, disowned)
 		}
 	}

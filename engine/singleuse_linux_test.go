@@ -66,7 +66,8 @@ func TestOnlyLargeRequestsKeepTheirInput(t *testing.T) {
 	w.LendInput = func() bool { t.Error("a short request asks for its input"); return false }
 	in := resp.AppendCommand(nil, []byte("HGETALL"), []byte("h"))
 	in = resp.AppendCommand(in, []byte("SET"), []byte("k"), bytes.Repeat([]byte("v"), 2<<20))
-	if w.Serve(s, in, nil); s.Task == nil {
+	w.Serve(s, in, nil)
+	if s.Task == nil {
 		t.Fatal("HGETALL of many fields does not leave the loop")
 	}
 }

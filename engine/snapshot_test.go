@@ -190,7 +190,8 @@ func newCollector() *collector {
 
 // Keys implements snapshot.Sink.
 func (c *collector) Keys(db int, b []byte, more bool) error {
-	if c.calls++; c.failAt > 0 && c.calls > c.failAt {
+	c.calls++
+	if c.failAt > 0 && c.calls > c.failAt {
 		return errSink
 	}
 	if c.slow > 0 {
@@ -317,7 +318,8 @@ func (g *chatter) fill(t string, now int64) [][]byte {
 		case w == "-N":
 			w = "-" + g.num(400)
 		case w == "W":
-			if w = "w"; g.r.IntN(4) == 0 {
+			w = "w"
+			if g.r.IntN(4) == 0 {
 				w = strings.Repeat("long", 16_000+g.r.IntN(40_000))
 			}
 		case w == "J":
@@ -430,7 +432,8 @@ func TestSnapshotIsTheDataOfItsCut(t *testing.T) {
 				one.s.Step(g.r.IntN(4 << 10))
 			}
 			e.KS.Reclaim(g.r.IntN(40))
-			if e.KS.CompactStep(g.r.IntN(40)); g.r.IntN(20) == 0 {
+			e.KS.CompactStep(g.r.IntN(40))
+			if g.r.IntN(20) == 0 {
 				e.KS.CompactBegin(1)
 			}
 			if g.r.IntN(60) == 0 {

@@ -261,7 +261,8 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		ran := 0
 		switch {
 		case w.apart.suspendable(s):
-			if ran = w.apart.run(s, n); w.apart.away {
+			ran = w.apart.run(s, n)
+			if w.apart.away {
 				return w.apart.leave(s, consumed, pinWait)
 			}
 		case used < mem.SingleUseMin:

@@ -420,7 +420,8 @@ func TestSequencerFinishesWhatFlushLeaves(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c.Advance(len(b)); len(b) == 0 {
+			c.Advance(len(b))
+			if len(b) == 0 {
 				<-ready
 			}
 		}

@@ -145,7 +145,8 @@ func (f *Feed) mergeOwn() (more bool) {
 		if to&controlDB != 0 {
 			return // the log does not need it
 		}
-		if to &^= logDB; to != db {
+		to &^= logDB
+		if to != db {
 			db = to
 			b = appendSelect(b, db)
 		}

@@ -217,7 +217,8 @@ func (r *Ring) FlushLazy() {
 	if r.flushed == r.last {
 		return
 	}
-	if r.skipped++; r.skipped >= lazyFlushes || r.last-r.f.mergedTo.Load() >= lazyEffects {
+	r.skipped++
+	if r.skipped >= lazyFlushes || r.last-r.f.mergedTo.Load() >= lazyEffects {
 		r.Flush()
 	}
 }

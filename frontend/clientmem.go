@@ -240,7 +240,8 @@ func (m *ClientMemory) Evict() {
 			if sess.Flags&command.Replica != 0 {
 				return // the output limits apply to replicas instead
 			}
-			if sum += mem; evictable(sess) {
+			sum += mem
+			if evictable(sess) {
 				list = append(list, clientSize{state, sess.ID, mem})
 			}
 		})

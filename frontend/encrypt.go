@@ -160,7 +160,8 @@ func (f *Frontend) RefreshCertificates(now time.Time, renewed func()) {
 	f.ConfigMu.Lock()
 	defer f.ConfigMu.Unlock()
 	before := s.encryption.Load()
-	if s.refreshCertificates(now); s.encryption.Load() != before {
+	s.refreshCertificates(now)
+	if s.encryption.Load() != before {
 		renewed()
 	}
 }

@@ -55,7 +55,8 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	f.stats.accepted.Add(1)
 	cl := &Client{Session: f.eng.NewSession(c), Conn: c, state: state, waitUsec: -1}
 	_, plain := c.Data.(plainPort)
-	if c.Data = cl; plain {
+	c.Data = cl
+	if plain {
 		cl.guest = f.proxy.Welcome(c)
 	}
 	cl.ReplyRoom, cl.peakSince = replyRoomMax, cl.Created

@@ -343,7 +343,8 @@ func (cl *Client) release(before int64) bool {
 		}
 		cl.sendOldestHeld()
 	}
-	if cl.held.listed = false; cl.closed {
+	cl.held.listed = false
+	if cl.closed {
 		cl.held = held{}
 	}
 	return true
@@ -476,7 +477,8 @@ func (f *Frontend) DropReplies() {
 				cl.Conn.CloseAfterWrite()
 				return true
 			})
-			if h.waiting.Store(len(h.list) > 0); len(h.list) < before {
+			h.waiting.Store(len(h.list) > 0)
+			if len(h.list) < before {
 				f.Log.Warningf("The writes of %d clients cannot be written to the AOF. Closing their connections without a reply.", before-len(h.list))
 			}
 		})

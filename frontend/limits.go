@@ -52,7 +52,8 @@ func raiseFileLimit(want int64, fixed bool) (fileLimit, error) {
 		f.refusal = syscall.EPERM
 		return f, nil
 	}
-	if f.refusal = setFileLimit(want, limit.Max); f.refusal == nil {
+	f.refusal = setFileLimit(want, limit.Max)
+	if f.refusal == nil {
 		f.now = want
 		return f, nil
 	}

@@ -87,7 +87,8 @@ func (h handler) carry(l *netloop.Loop, cl *Client) {
 	task, u, begin := cl.Task, cl.Unfinished, h.f.Clock.MonoNs()
 	u.Near.Carry(func() {
 		w := resp.Writer{Proto: cl.Proto, InPieces: true}
-		if task(&w); u.Repeat {
+		task(&w)
+		if u.Repeat {
 			u.Repeat = false
 			h.start(l, cl)
 			return

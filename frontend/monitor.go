@@ -137,7 +137,8 @@ func (m *monitors) deliver(mon *monitor) {
 			cl.Conn.Send(lines)
 		}
 	}
-	if mon.spare = lines[:0]; cap(lines) > scratchKept {
+	mon.spare = lines[:0]
+	if cap(lines) > scratchKept {
 		mon.spare = nil
 	}
 }

@@ -171,7 +171,8 @@ func (cl *Client) LogIn(user, password string) (refusal string) {
 	f := cl.state.f
 	users := f.eng.Users
 	if user == "" {
-		if user = acl.DefaultName; users.NeedsNoPassword() {
+		user = acl.DefaultName
+		if users.NeedsNoPassword() {
 			return errNoPassword
 		}
 	}
@@ -196,7 +197,8 @@ func (cl *Client) LogOut() (known bool) {
 	users := cl.state.f.eng.Users
 	cl.SetUser(users.Default())
 	known = users.Open()
-	if cl.Flags &^= command.Authenticated; known {
+	cl.Flags &^= command.Authenticated
+	if known {
 		cl.Flags |= command.Authenticated
 	}
 	return known
@@ -229,7 +231,8 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 		return directRun{}, false
 	}
 	cl.DB, cl.Proto = eng.KS.DB(db), proto
-	if cl.Flags &^= command.NoTouch; noTouch {
+	cl.Flags &^= command.NoTouch
+	if noTouch {
 		cl.Flags |= command.NoTouch
 	}
 	return run, false

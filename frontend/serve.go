@@ -19,7 +19,6 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 		return serveOutgoing(c, in)
 	}
 	state := cl.state
-
 	if cl.closeOverMemory() { // first: a client over its limit must not get a large request executed
 		return len(in), 0
 	}
@@ -52,7 +51,8 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	consumed, need = state.execute(cl, in)
 	held := false
 	if cl.guest != nil {
-		if held = cl.ran(run, int(cl.Commands-commands), in[:consumed], from); consumed < whole {
+		held = cl.ran(run, int(cl.Commands-commands), in[:consumed], from)
+		if consumed < whole {
 			need = engine.More
 		}
 	}

@@ -66,7 +66,8 @@ func (state *loopState) sweep(nowMono int64) {
 		if r.next >= len(r.list) {
 			r.next = 0
 		}
-		if r.calm++; r.list[r.next].Conn.PendingOut() > 0 {
+		r.calm++
+		if r.list[r.next].Conn.PendingOut() > 0 {
 			r.calm = 0
 		}
 		r.list[r.next].maintain(now)

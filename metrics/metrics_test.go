@@ -76,7 +76,8 @@ func TestServiceAnswersEachRequest(t *testing.T) {
 			}
 			_, _ = io.WriteString(c, request) // the reply shows whether it has arrived
 			reply, err := io.ReadAll(c)
-			if c.Close(); !strings.Contains(string(reply), want) {
+			c.Close()
+			if !strings.Contains(string(reply), want) {
 				t.Fatalf("%q: the reply lacks %q: %q, %v", request, want, reply, err)
 			}
 		}

@@ -375,7 +375,8 @@ func (l *Loop) pollIsVain() bool {
 	if l.pollNs > 0 || l.pauser.on || l.vainPolls < vainPollsMax {
 		return false
 	}
-	if l.vainPolls++; l.vainPolls > vainPollsMax+vainPollsSkipped {
+	l.vainPolls++
+	if l.vainPolls > vainPollsMax+vainPollsSkipped {
 		l.vainPolls = 0
 	}
 	return true
@@ -463,7 +464,8 @@ func (l *Loop) readHungUp() {
 			l.readable(c)
 		}
 	}
-	if l.hungUpAt = end; end == len(l.hungUp) {
+	l.hungUpAt = end
+	if end == len(l.hungUp) {
 		l.hungUp, l.hungUpAt = l.hungUp[:0], 0
 	}
 }
@@ -710,7 +712,8 @@ func (c *Conn) sysFlush() {
 			c.emptied()
 			return
 		}
-		if written += n; n < total || written >= flushMax {
+		written += n
+		if n < total || written >= flushMax {
 			if n == total {
 				c.armed &^= evOut // the socket would take more, and epoll reports this only if evOut is registered anew
 			}

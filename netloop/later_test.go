@@ -42,7 +42,8 @@ func TestRequestsWaitForSlowReader(t *testing.T) {
 		write(t, c, requests)
 		awaitOn(t, s.Loops()[0], "requests wait", func() (later bool) {
 			s.Loops()[0].Each(func(c *Conn) bool {
-				if later = c.flags&flagLater != 0; c.PendingOut() > laterOut+128<<10 {
+				later = c.flags&flagLater != 0
+				if c.PendingOut() > laterOut+128<<10 {
 					t.Errorf("%s: %d bytes of output wait", network, c.PendingOut())
 				}
 				return true

@@ -726,7 +726,8 @@ func TestKeptInputModel(t *testing.T) {
 				t.Fatalf("seed %d: %d bytes granted, %d counted", seed, c.granted, l.grantedBytes)
 			}
 		}
-		if c.keep(nil); len(c.in) == 0 {
+		c.keep(nil)
+		if len(c.in) == 0 {
 			c.TrimInput(true)
 		}
 		if c.in != nil || l.grantedBytes != 0 {

@@ -36,7 +36,8 @@ func (g *lingerer) tries(now int64) bool { return now >= g.restsTo }
 
 // ended notes that the loop has lingered from began to now, and whether an event has come.
 func (g *lingerer) ended(began, now int64, found bool) {
-	switch g.misses++; {
+	g.misses++
+	switch {
 	case now-began >= lingerLostNs:
 		if began-g.busyTo > lingerBusyNs {
 			g.busyNs = 0

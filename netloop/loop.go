@@ -376,7 +376,8 @@ func (c *Conn) sendAfterFlush() {
 
 // shrinkOut replaces a large Out by a small one when smallRepliesMax replies have not needed it.
 func (l *Loop) shrinkOut() {
-	if l.smallReplies++; len(l.Out) > outKeep {
+	l.smallReplies++
+	if len(l.Out) > outKeep {
 		l.smallReplies = 0
 	}
 	if l.smallReplies > smallRepliesMax {

@@ -767,7 +767,8 @@ func TestLentInputStays(t *testing.T) {
 		case lends && len(in) < size:
 			return 0, size
 		case lends:
-			if lends = false; !c.LendInput() {
+			lends = false
+			if !c.LendInput() {
 				t.Error("the input cannot be lent")
 			}
 			lent <- in[:size]

@@ -68,7 +68,8 @@ func (p *pauser) endSlice(now int64, reads uint64) {
 		p.on, p.before = false, 0
 		return
 	}
-	if p.weak = weak; weak || now < p.restsTo {
+	p.weak = weak
+	if weak || now < p.restsTo {
 		return
 	}
 	rate := requests / ns

@@ -53,7 +53,8 @@ func TestPausesEndWithTheLoad(t *testing.T) {
 		if !p.on {
 			t.Fatal("no pauses, although the clients gain")
 		}
-		if (testLoad{1, 100, 50}).slices(p, 2); p.on {
+		(testLoad{1, 100, 50}).slices(p, 2)
+		if p.on {
 			t.Fatal("the loop still pauses for one client")
 		}
 	}

@@ -56,7 +56,8 @@ func (l *Loop) writeDelayed() {
 	begin := 0
 	for _, r := range l.delayed {
 		r.c.flags &^= flagDelayed
-		if begin += r.sent; begin < r.end {
+		begin += r.sent
+		if begin < r.end {
 			l.write(r.c, l.delayedBytes[begin:r.end])
 		} else if r.c.sysSealed() > 0 {
 			r.c.tellPending()

@@ -220,7 +220,8 @@ func TestPendingOutputIsPlain(t *testing.T) {
 		return len(in), 0
 	}}
 	s := start(t, Config{Pending: func(_ *Loop, c *Conn, n int) {
-		if most.Store(max(most.Load(), int64(n))); n > size/4 {
+		most.Store(max(most.Load(), int64(n)))
+		if n > size/4 {
 			c.Close()
 		}
 	}}, h)

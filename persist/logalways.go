@@ -46,7 +46,8 @@ func (w *logWriter) planSync(number uint64) {
 	if w.loops.short || w.loops.wrote || int64(clients)*clientNs < took*int64(w.log.replies.LoopCount()) {
 		return
 	}
-	if a.due = now; merged-number < clients/4 {
+	a.due = now
+	if merged-number < clients/4 {
 		a.awaited, a.due = number+clients/2, now+int64(syncDelayMax)
 	}
 }

@@ -106,7 +106,8 @@ func TestSaveAndErrors(t *testing.T) {
 		failed := false
 		at := fsys.Count() + op
 		fsys.Fail(func(o errfs.Op) error {
-			if failed = failed || o.Number == at; o.Number == at {
+			failed = failed || o.Number == at
+			if o.Number == at {
 				return syscall.ENOSPC
 			}
 			return nil

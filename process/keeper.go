@@ -59,7 +59,8 @@ func (k *Keeper) readClaims() {
 		if n, _, _ := syscall.Recvfrom(int(k.socket.Fd()), pid[:], syscall.MSG_DONTWAIT); n != len(pid) { // nothing more has come
 			return
 		}
-		if k.newest = int(binary.BigEndian.Uint32(pid[:])); k.ending != 0 { // the signal went to a process that was being replaced
+		k.newest = int(binary.BigEndian.Uint32(pid[:]))
+		if k.ending != 0 { // the signal went to a process that was being replaced
 			_ = syscall.Kill(k.newest, k.ending) // fails if the process has ended
 		}
 	}

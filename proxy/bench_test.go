@@ -36,7 +36,8 @@ func BenchmarkPipelines(b *testing.B) {
 				var cutter resp.ReplyCutter
 				for left, rest := pipeline.replies, in; left > 0; {
 					n, ended, err := cutter.Next(rest)
-					if rest = rest[n:]; ended {
+					rest = rest[n:]
+					if ended {
 						left--
 					} else if err == nil {
 						n, err = conn.Read(rest[len(rest):cap(rest)])

@@ -48,7 +48,8 @@ func (b *loopPool) LargeReply(command uint16, request []byte, size int) {
 
 // noteRequest counts a request of size bytes for its first key.
 func (s *session) noteRequest(r *rule, key []byte, size int) {
-	if s.sample(key); size >= order.LargeMin {
+	s.sample(key)
+	if size >= order.LargeMin {
 		s.loopPool.noteBig(key, r.id, size)
 	}
 }

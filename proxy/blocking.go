@@ -206,7 +206,8 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 		}
 		q := j.send(k, e)
 		j.awaitWaiting(k, q, w, t, e.key)
-		if k.Release(); j.waiter != nil {
+		k.Release()
+		if j.waiter != nil {
 			j.since = j.loop.now() // the time for a failover begins when the wait has ended
 		}
 		return q
@@ -270,7 +271,8 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 		w.moved = key != nil && !q.Done && j.loopPool.hasLost(k.Backend, key)
 		return q.Done || w.unblocked || w.moved
 	})
-	if delete(j.loopPool.paused, j); ends {
+	delete(j.loopPool.paused, j)
+	if ends {
 		j.unblockAtServer(k, q, w.asError)
 	}
 	if !q.Done && !j.canceled {

@@ -33,7 +33,8 @@ func scriptedServer(t *testing.T, answer func(request string) string) place.Opti
 			if err != nil {
 				return
 			}
-			if reply = ":1\r\n"; textsOf(v) != "CLIENT ID" && textsOf(v) != "PING" {
+			reply = ":1\r\n"
+			if textsOf(v) != "CLIENT ID" && textsOf(v) != "PING" {
 				reply = answer(textsOf(v))
 			}
 			if reply == "crash" {

@@ -274,7 +274,8 @@ func (kw *keyWaiters) arm(j *job, sources []source) bool {
 			sure = false
 			continue
 		}
-		if e.Send([]byte("TYPE"), s.key); !slices.Contains(asked, e) {
+		e.Send([]byte("TYPE"), s.key)
+		if !slices.Contains(asked, e) {
 			asked = append(asked, e)
 		}
 	}
@@ -308,7 +309,8 @@ func (kw *keyWaiters) wakeAll() {
 func (kw *keyWaiters) Opened(e *backend.Subscriber) {
 	e.Send(wire.Words("CLIENT", "TRACKING", "ON")...)
 	e.Ping(func(complaint []byte, heard bool) {
-		if e.Refused = complaint != nil; heard {
+		e.Refused = complaint != nil
+		if heard {
 			kw.wakeAll()
 		}
 	})

@@ -55,7 +55,8 @@ func (j *job) askEach(backends []*backend.Backend, e *subrequest) (replies [][]b
 		p.Conn(kind) // missing connections are made side by side
 	}
 	for i, p := range backends {
-		if conns[i], replies[i], why[i] = j.readyConn(p, kind, false); conns[i] != nil {
+		conns[i], replies[i], why[i] = j.readyConn(p, kind, false)
+		if conns[i] != nil {
 			questions[i] = j.send(conns[i], e)
 		}
 	}

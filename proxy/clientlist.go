@@ -182,7 +182,8 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 			if !f.passes(s) {
 				return
 			}
-			if killed++; s == j.session {
+			killed++
+			if s == j.session {
 				me = true
 			} else {
 				s.conn.Close()
@@ -193,7 +194,8 @@ func (j *job) killClients(_ *rule, args [][]byte) []byte {
 	}
 	reply := intReply(killed)
 	if old {
-		if reply = okReply; killed == 0 {
+		reply = okReply
+		if killed == 0 {
 			reply = wire.Line("-ERR No such client")
 		}
 	}

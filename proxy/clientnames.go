@@ -22,7 +22,8 @@ func (s *session) forwardName() {
 	if have == want || s.Owed() || s.watch != nil {
 		return
 	}
-	if s.kind.Name = (backend.ConnName{}); want != "" {
+	s.kind.Name = (backend.ConnName{})
+	if want != "" {
 		s.kind.Name = unique.Make(want)
 	}
 	s.review()

@@ -130,7 +130,8 @@ func (j *job) attemptInSlot(e *subrequest) (p *backend.Backend, reply []byte, wh
 	}
 	if s.From != "" && len(e.key) > 0 && e.own == nil {
 		ask := j.askFormerMaster
-		if p = b.backendAt(s.From); s.Method == codis.Sync {
+		p = b.backendAt(s.From)
+		if s.Method == codis.Sync {
 			ask = j.fetchKey
 		}
 		if reply, why = ask(e, p); reply != nil || why != backend.NotRefused {
@@ -177,7 +178,8 @@ func (j *job) askFormerMaster(e *subrequest, from *backend.Backend) (reply []byt
 		case "0":
 			return nil, backend.NotRefused
 		case "1": // the key is on its way, and the request would change it
-			if j.pause(min(try, 3), never, j.loopPool.layout); j.canceled {
+			j.pause(min(try, 3), never, j.loopPool.layout)
+			if j.canceled {
 				return errGone, backend.NotRefused
 			}
 		default: // the reply to the request, or why it cannot be executed

@@ -204,7 +204,8 @@ func (s *session) connFor(r *rule, place int) (k *backend.Conn, again order.Agai
 	}
 	switch {
 	case !o.follows():
-		if s.resends = s.resends || r.byName; s.resends { // later requests are kept, too: their keys decide whether it may be sent again
+		s.resends = s.resends || r.byName
+		if s.resends { // later requests are kept, too: their keys decide whether it may be sent again
 			again = order.IfRefused
 		}
 	case r.reads:

@@ -123,7 +123,8 @@ func (g *gossip) sourceOf(name string) string {
 // setReported notes that another proxy has ejected the server, or with "" that none has any more. pool.mu is held.
 func (s *server) setReported(source string) {
 	pool := s.pool
-	switch s.reported = source != ""; {
+	s.reported = source != ""
+	switch {
 	case s.ejected: // the server gets no requests in any case
 	case s.reported:
 		s.ejectAt = time.Now()
@@ -146,7 +147,8 @@ func (pool *Pool) hear(text []byte) {
 	if known != nil && known.Version > m.Version {
 		return
 	}
-	if g.heard[m.Proxy] = m; known == nil || known.Version != m.Version {
+	g.heard[m.Proxy] = m
+	if known == nil || known.Version != m.Version {
 		pool.change()
 	}
 	time.AfterFunc(gossipLasts, func() {

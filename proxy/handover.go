@@ -222,7 +222,8 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	b.loop.proxy.clients.Store(s.id, s)
 	s.header, s.noEvict = a.HeaderDue, a.NoEvict
 	s.kind.DB, s.kind.Proto, s.kind.NoTouch = a.DB, max(a.Proto, 2), a.NoTouch
-	if s.restoreLogin(a.Carried); b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
+	s.restoreLogin(a.Carried)
+	if b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet
 		s.cacheState().Distrust()
 	}
 	if a.RepliesOff {
@@ -253,7 +254,8 @@ func (s *session) restoreLogin(c *Carried) {
 	}
 	if serverUsers {
 		who := backend.Credentials{User: string(c.Login.User), Password: string(c.Login.Password)}
-		if s.kind.Login = b.logins[who]; s.kind.Login == nil {
+		s.kind.Login = b.logins[who]
+		if s.kind.Login == nil {
 			s.kind.Login = &backend.Login{Credentials: who, Checked: -int64(checkedFor)} // no server has accepted them from this process
 			if len(b.logins) < loginsMax {
 				b.logins[who] = s.kind.Login
@@ -261,7 +263,8 @@ func (s *session) restoreLogin(c *Carried) {
 		}
 	}
 	s.known = true
-	if s.become(string(c.User)); b.layout.users != nil && s.user == nil || c.HadRules && b.layout.asksOnlyPassword() {
+	s.become(string(c.User))
+	if b.layout.users != nil && s.user == nil || c.HadRules && b.layout.asksOnlyPassword() {
 		s.conn.Close()
 	}
 	if s.quota != nil && c.Counted {
@@ -294,11 +297,13 @@ func (j *job) restoreTracking(t *carriedTracking) {
 	for _, prefix := range t.Prefixes {
 		mode.Prefixes = append(mode.Prefixes, string(prefix))
 	}
-	if c.turnOn(j.session, mode); t.Caching {
+	c.turnOn(j.session, mode)
+	if t.Caching {
 		j.tracking.caching, j.tracking.cachingFor = true, j.requests
 	}
 	j.catchUp(c.List())
-	if c.settled = c.Wanted; slices.ContainsFunc(c.List(), func(e *backend.Subscriber) bool { return e.Refused }) {
+	c.settled = c.Wanted
+	if slices.ContainsFunc(c.List(), func(e *backend.Subscriber) bool { return e.Refused }) {
 		j.conn.Close()
 	}
 	j.sendInvalidation(nil, false)

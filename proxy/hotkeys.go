@@ -32,7 +32,8 @@ const (
 // sample counts a key of a request now and then.
 func (s *session) sample(key []byte) {
 	h := &s.loopPool.hot
-	if h.skip--; h.skip < 0 {
+	h.skip--
+	if h.skip < 0 {
 		h.count(key, s.loop.net.Now)
 	}
 }

@@ -184,7 +184,8 @@ type serverCensus struct {
 // addTo adds what the event loop has.
 func (b *loopPool) addTo(c *census) {
 	b.eachClient(func(s *session) {
-		if c.clients++; s.waits() {
+		c.clients++
+		if s.waits() {
 			c.waiting++
 		}
 		if s.topics != nil {

@@ -124,7 +124,8 @@ func (lp *loop) runJobs() {
 // end lets the client go on with its next request.
 func (j *job) end() {
 	s := j.session
-	if s.job = nil; s.gone {
+	s.job = nil
+	if s.gone {
 		s.forget() // a reply that came just before the client's end may have given it a connection for WATCH
 		return
 	}

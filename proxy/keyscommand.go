@@ -59,7 +59,8 @@ func (j *job) keys(_ *rule, args [][]byte) []byte {
 			reply = nil
 			j.sendKeys(f)
 		}
-		if f.close(); !again {
+		f.close()
+		if !again {
 			return reply
 		}
 	}
@@ -98,7 +99,8 @@ func (f *keyFile) write(keys []byte) {
 }
 
 func (f *keyFile) close() {
-	if f.closed = true; f.file != nil {
+	f.closed = true
+	if f.file != nil {
 		_ = f.file.Close() // nobody needs what the file has
 	}
 }
@@ -107,7 +109,8 @@ func (f *keyFile) close() {
 func (j *job) sendKeys(f *keyFile) {
 	piece := make([]byte, spoolPiece)
 	for at, pause := int64(0), keysPauseMin; at < f.size && !j.canceled; {
-		if pause = min(2*pause, keysPauseMax); j.backlog() < spoolPiece {
+		pause = min(2*pause, keysPauseMax)
+		if j.backlog() < spoolPiece {
 			n, err := f.file.ReadAt(piece[:min(f.size-at, spoolPiece)], at)
 			if err != nil {
 				j.loop.proxy.log.Warningf("Client %s is disconnected: its reply to KEYS cannot be read in %s: %s", j.remote(), os.TempDir(), logx.Reason(err))

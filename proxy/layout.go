@@ -87,7 +87,8 @@ func (pool *Pool) lay() *layout {
 	serverAt := func(name, address string) *server {
 		key := serverKey{name, address}
 		if pool.servers[key] == nil {
-			if pool.servers[key] = before[key]; before[key] == nil {
+			pool.servers[key] = before[key]
+			if before[key] == nil {
 				pool.servers[key] = newServer(pool, o, key)
 			}
 		}
@@ -114,7 +115,8 @@ func (pool *Pool) lay() *layout {
 			sh.readers = append(sh.readers, serverAt(name, address))
 		}
 		l.shards, ejected = append(l.shards, sh), append(ejected, sh.ejected)
-		if sum = append(sum, ' '); !sh.ejected {
+		sum = append(sum, ' ')
+		if !sh.ejected {
 			sum = append(sum, known.Master.Address...)
 		}
 		ids = append(ids, ' ')
@@ -123,7 +125,8 @@ func (pool *Pool) lay() *layout {
 		}
 	}
 	if o.Kind == Cluster {
-		if l.slots = noSlots; pool.view != nil {
+		l.slots = noSlots
+		if pool.view != nil {
 			l.slots = pool.view.Slots
 		}
 		for _, n := range l.slots {

@@ -74,7 +74,8 @@ func (handler) Open(l *netloop.Loop, c *netloop.Conn) bool {
 		}
 		s := newSession(d.loopPools[l.ID], c)
 		c.Data = s
-		if s.welcome(); s.layout.options.Codis != nil {
+		s.welcome()
+		if s.layout.options.Codis != nil {
 			s.admitToCodis(s.layout.options.Codis)
 		}
 	case *backend.Conn:

@@ -111,7 +111,8 @@ func (b *loopPool) findBackends() {
 			readers = append(readers, b.backendOf(s))
 			b.backendOf(s).InLayout = true
 		}
-		if b.masters, b.readers = append(b.masters, master), append(b.readers, readers); b.layout.held {
+		b.masters, b.readers = append(b.masters, master), append(b.readers, readers)
+		if b.layout.held {
 			b.masters[len(b.masters)-1] = b.group.Nobody
 		}
 		if sh.ejected && b.layout.options.EjectPolicy != Rehash { // the shard keeps its keys, and has no master

@@ -53,7 +53,8 @@ func (s *session) serveMemcached(in []byte) (consumed, need int) {
 		}
 		r := memcache.Request{Keys: s.loop.keys}
 		size, need, refusal := m.parser.Next(in[consumed:], &r)
-		switch s.loop.keys = r.Keys; {
+		s.loop.keys = r.Keys
+		switch {
 		case refusal != nil:
 			s.refuseMemcached(refusal)
 		case size == 0:
@@ -117,7 +118,8 @@ func (s *session) forwardMemcached(r *memcache.Request, key, whole []byte) {
 	}
 	k.Expect(queue, &order.Request{Bytes: whole, Now: s.loop.net.Now, Command: uint16(r.Kind)})
 	k.Count(1, len(whole))
-	if k.Send(r.Bytes); r.NoReply {
+	k.Send(r.Bytes)
+	if r.NoReply {
 		k.Send(r.Rest)
 	}
 }

@@ -74,7 +74,8 @@ func (pool *Pool) figures() *PoolFigures {
 // addFigures adds the figures of the event loop, which calls it.
 func (b *loopPool) addFigures(f *PoolFigures) {
 	b.eachClient(func(s *session) {
-		if f.Clients++; s.waits() {
+		f.Clients++
+		if s.waits() {
 			f.Waiting++
 		}
 		if s.topics != nil {

@@ -105,7 +105,8 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 		s.forward(r, p.list[0].place, in, from, to)
 		return
 	}
-	if lp.flush(in); to-from > partKept {
+	lp.flush(in)
+	if to-from > partKept {
 		p.reserve(args, r.step)
 	}
 	p.write(r, args)
@@ -114,7 +115,8 @@ func (s *session) split(r *rule, in []byte, from, to int) {
 	for i := range p.list {
 		t := &p.list[i]
 		s.sendPart(whole, r, t.place, t.request)
-		if t.key = nil; cap(t.request) > partKept {
+		t.key = nil
+		if cap(t.request) > partKept {
 			t.request = nil
 		}
 	}

@@ -67,7 +67,8 @@ func sessionOf(c *netloop.Conn) *session {
 
 // welcomeAtNode does what welcome does, for a client of the plain port.
 func (s *session) welcomeAtNode(host Host) {
-	if s.known, s.anonymous = host.LogOut(), false; s.known {
+	s.known, s.anonymous = host.LogOut(), false
+	if s.known {
 		s.kind.Login = nobodyLoggedIn
 		if s.loop.proxy.nodeSettings.Load().CertUsers {
 			s.kind.Login = defaultLogin

@@ -23,7 +23,8 @@ func (s *session) output() order.Output {
 
 // connectOutput sets Out after spool or replies have changed.
 func (s *session) connectOutput() {
-	if s.Out = s.output(); s.replies != repliesOn {
+	s.Out = s.output()
+	if s.replies != repliesOn {
 		s.Out = muted{s.Out}
 	}
 }
@@ -85,7 +86,8 @@ func (s *session) limitOutput() {
 	}
 	lp, now := s.loop, s.backlog()
 	lp.waitingSum += int64(now - s.counted) // what clients have read since is taken out below
-	if s.counted = now; lp.waitingSum <= lp.proxy.outputMax {
+	s.counted = now
+	if lp.waitingSum <= lp.proxy.outputMax {
 		return
 	}
 	lp.waitingSum = 0
@@ -152,7 +154,8 @@ func (sp *spool) pump() {
 	}
 	if sp.read == sp.written {
 		sp.remove()
-		if s.conn.KeepOpen(sp.keepOpen); sp.closeAfter {
+		s.conn.KeepOpen(sp.keepOpen)
+		if sp.closeAfter {
 			s.conn.CloseAfterWrite()
 		}
 		return
@@ -165,7 +168,8 @@ func (sp *spool) pump() {
 		sp.fail(err)
 		return
 	}
-	if sp.read += int64(len(piece)); sp.read == sp.written {
+	sp.read += int64(len(piece))
+	if sp.read == sp.written {
 		sp.read, sp.written = 0, 0 // the file is used again from its beginning
 	}
 	s.conn.Give(piece)
@@ -197,7 +201,8 @@ func (sp *spool) Send(b []byte) {
 		sp.fail(err)
 		return
 	}
-	if sp.written += int64(len(b)); sp.written > 2*s.loop.proxy.outputMax { // the client reads, but never catches up
+	sp.written += int64(len(b))
+	if sp.written > 2*s.loop.proxy.outputMax { // the client reads, but never catches up
 		sp.fail(syscall.EFBIG)
 	}
 	s.limitOutput()

@@ -141,7 +141,8 @@ const handshakeMax = 10 * time.Second
 func (pool *Pool) listen(o *PoolOptions) (*netloop.Listener, error) {
 	listen := o.Listen
 	listen.Refusal = o.Dialect.TooManyClients()
-	if listen.Data = pool; o.Clients.TLS != nil {
+	listen.Data = pool
+	if o.Clients.TLS != nil {
 		if pool.certificates.CompareAndSwap(nil, o.Clients.TLS) {
 			pool.wantsHeader.Store(o.Clients.ProxyProtocol)
 		}

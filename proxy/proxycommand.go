@@ -49,7 +49,8 @@ func (j *job) inspect(_ *rule, args [][]byte) []byte {
 			w.BulkString(s.Master)
 			break
 		}
-		if j.awaitMasters(); j.loopPool.masterOf(args[2]).Server == nil {
+		j.awaitMasters()
+		if j.loopPool.masterOf(args[2]).Server == nil {
 			return j.loopPool.NoMaster()
 		}
 		w.BulkString(j.loopPool.masterOf(args[2]).Address())

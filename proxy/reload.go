@@ -36,7 +36,8 @@ func (p *Proxy) Reload(list []PoolOptions) error {
 		if old := pools[i]; err == nil && (old.listener == nil || old.given.options.Listen.Addr != o.Listen.Addr) {
 			listeners[i], err = old.listenInstead(o, before)
 		}
-		if setups[i] = s; err != nil {
+		setups[i] = s
+		if err != nil {
 			for _, ln := range slices.DeleteFunc(listeners, func(ln *netloop.Listener) bool { return ln == nil }) {
 				_ = ln.Close() // err says what is wrong
 			}
@@ -147,7 +148,8 @@ func (pool *Pool) adopt(s *setup) {
 	pool.setup = s
 	pool.follow()
 	for _, server := range pool.servers {
-		if server.ejected = server.ejected && o.Eject; server.ejected {
+		server.ejected = server.ejected && o.Eject
+		if server.ejected {
 			go server.awaitReturn(pool.background, o)
 		}
 	}
@@ -180,7 +182,8 @@ func (b *loopPool) drain() {
 	look.Fn = func() {
 		remaining := 0
 		b.eachClient(func(s *session) {
-			switch remaining++; {
+			remaining++
+			switch {
 			case s.waits():
 				s.job.final = true
 				s.job.endWait()
@@ -222,7 +225,8 @@ func (b *loopPool) end() {
 // every client when the servers begin or cease to decide who a client is, or when a password replaces the users.
 func (b *loopPool) reloaded(before *PoolOptions) {
 	o := b.layout.options
-	if b.databases = 1; !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
+	b.databases = 1
+	if !reflect.DeepEqual(o.Place, before.Place) { // a key may have another value at its new server
 		b.trackers.allChanged()
 	}
 	if o.SharedConnections != before.SharedConnections {
@@ -237,7 +241,8 @@ func (b *loopPool) reloaded(before *PoolOptions) {
 		case !s.known:
 			s.welcome()
 		default:
-			if s.become(s.userName); s.user != nil && !s.mayHearAll(s.user.Rules()) {
+			s.become(s.userName)
+			if s.user != nil && !s.mayHearAll(s.user.Rules()) {
 				s.conn.Close()
 			}
 		}

@@ -160,7 +160,8 @@ func (j *job) executeParts(r *rule, args [][]byte, whole *subrequest) []byte {
 		return j.executeByKey(r, args)
 	}
 	var p parts
-	if p.divide(j.loopPool.layout, r.withoutTail(args), r.step); len(p.list) == 1 {
+	p.divide(j.loopPool.layout, r.withoutTail(args), r.step)
+	if len(p.list) == 1 {
 		return j.run(whole)
 	}
 	return j.runParts(r, args, &p)

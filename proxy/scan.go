@@ -97,7 +97,8 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if !ok {
 			return reply
 		}
-		if keys = append(keys, wire.Elements(found)...); next == 0 {
+		keys = append(keys, wire.Elements(found)...)
+		if next == 0 {
 			at++
 		}
 		if bits.Len64(next)+bits.Len64(count)+stampBits > 64 {
@@ -112,7 +113,8 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		cursor = (next*count+at)<<stampBits | stamp
 		if at == count {
 			j.awaitMovedSlots()
-			if cursor = 0; b.layout.sharedStamp != l.sharedStamp {
+			cursor = 0
+			if b.layout.sharedStamp != l.sharedStamp {
 				continue
 			}
 		}
@@ -162,7 +164,8 @@ func (j *job) askRunID(k *backend.Conn) {
 		return
 	}
 	q := j.send(k, &subrequest{request: resp.AppendCommandStrings(nil, backend.RunIDRequest...), count: 1, reads: true})
-	if j.awaitReply(k, q); q.Done && !q.Lost {
+	j.awaitReply(k, q)
+	if q.Done && !q.Lost {
 		k.NoteRunID(q.Reply)
 	}
 }

@@ -150,7 +150,8 @@ func (s *session) remote() string {
 func (s *session) serve(in []byte) (consumed, need int) {
 	lp := s.loop
 	if s.header {
-		if consumed = s.readHeader(in); s.header {
+		consumed = s.readHeader(in)
+		if s.header {
 			return consumed, 0
 		}
 	}

@@ -59,7 +59,8 @@ func (s *session) logSlow(args []string, k *backend.Conn, took, queue int64) {
 	}
 	e := slowEntry{unixSeconds: time.Now().Unix(), args: args, client: s.remote(), name: s.name, took: time.Duration(took), queue: time.Duration(min(queue, took))}
 	if k != nil {
-		if e.server = k.Backend.Address(); k.Ready() {
+		e.server = k.Backend.Address()
+		if k.Ready() {
 			e.network = min(k.RoundTrip(), e.took-e.queue)
 		}
 	}
@@ -92,7 +93,8 @@ func shownArgs(args [][]byte, count int) (shown []string) {
 func shownRequest(request []byte) []string {
 	number := func() int {
 		line, rest, whole := bytes.Cut(request, []byte("\r\n"))
-		if request = rest; !whole || len(line) == 0 {
+		request = rest
+		if !whole || len(line) == 0 {
 			return -1
 		}
 		n, _ := num.ParseInt64(line[1:]) // the parser of requests has checked the number

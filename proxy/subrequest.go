@@ -63,7 +63,8 @@ func (j *job) runOrGiveUp(e *subrequest) ([]byte, backend.Refusal) {
 		tried, p := j.loopPool.layout, e.to
 		var reply []byte
 		var why backend.Refusal
-		if e.slot = tried.slotOf(e.key); e.slot != nil {
+		e.slot = tried.slotOf(e.key)
+		if e.slot != nil {
 			p, reply, why = j.attemptInSlot(e)
 		} else {
 			p = cmp.Or(p, j.loopPool.masterOf(e.key))

@@ -156,11 +156,13 @@ func (c *channels) leave(s *session, t topic) {
 		return
 	}
 	delete(s.topics.all, t)
-	if s.topics.counts[t.kind]--; len(s.topics.all) == 0 {
+	s.topics.counts[t.kind]--
+	if len(s.topics.all) == 0 {
 		s.topics = nil
 		s.review()
 	}
-	if delete(c.listeners[t], s); len(c.listeners[t]) > 0 {
+	delete(c.listeners[t], s)
+	if len(c.listeners[t]) > 0 {
 		c.loopPool.pool.audience.add(t, -1)
 		return
 	}
@@ -182,7 +184,8 @@ func (c *channels) leaveAll(s *session) {
 // confirm appends the reply that tells a client of a subscription or its end. name is nil if the client had none to end.
 func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []byte) {
 	w.Push(3)
-	if w.BulkString(word); name == nil {
+	w.BulkString(word)
+	if name == nil {
 		w.Null()
 	} else {
 		w.Bulk(name)
@@ -201,7 +204,8 @@ func (s *session) confirm(w *resp.Writer, word string, kind topicKind, name []by
 func (j *job) subscribe(r *rule, args [][]byte) []byte {
 	c, w := &j.loopPool.channels, j.writer()
 	kind, _ := kindOf(r.spec.Name, "subscribe")
-	if j.awaitMasters(); j.canceled {
+	j.awaitMasters()
+	if j.canceled {
 		return errGone
 	}
 	c.Want(true)
@@ -304,7 +308,8 @@ func (c *channels) deliver(t topic, message []byte) {
 		if s.revokedAtNode() {
 			continue
 		}
-		if message[0] = '*'; s.kind.Proto == 3 {
+		message[0] = '*'
+		if s.kind.Proto == 3 {
 			message[0] = '>'
 		}
 		s.push(message)
@@ -326,7 +331,8 @@ func (a *audience) add(t topic, n int64) {
 	if a.counts[t.kind] == nil {
 		a.counts[t.kind] = map[string]int64{}
 	}
-	if a.counts[t.kind][t.name] += n; a.counts[t.kind][t.name] == 0 {
+	a.counts[t.kind][t.name] += n
+	if a.counts[t.kind][t.name] == 0 {
 		delete(a.counts[t.kind], t.name)
 	}
 	a.size.Add(n)

@@ -77,7 +77,8 @@ func (j *job) track(_ *rule, args [][]byte) []byte {
 	if problem != "" {
 		return wire.Line(problem)
 	}
-	if j.awaitMasters(); j.canceled {
+	j.awaitMasters()
+	if j.canceled {
 		return errGone
 	}
 	c.turnOn(j.session, mode)
@@ -119,7 +120,8 @@ func (c *trackers) turnOff(s *session) {
 	s.tracking = nil
 	s.review()
 	delete(c.broadcast, s)
-	if delete(c.clients, s.id); len(c.clients) == 0 {
+	delete(c.clients, s.id)
+	if len(c.clients) == 0 {
 		c.readers, c.settled = map[string][]uint64{}, false
 		c.Want(false)
 	}
@@ -208,7 +210,8 @@ func (c *trackers) changed(key string, toPrefixes bool) {
 			s.invalidate(keys)
 		}
 	}
-	if delete(c.readers, key); !toPrefixes {
+	delete(c.readers, key)
+	if !toPrefixes {
 		return
 	}
 	for s := range c.broadcast {
@@ -237,7 +240,8 @@ func (s *session) invalidate(keys []byte) {
 		target.loop.net.Post(func() { target.sendInvalidation(keys, true) })
 		return
 	}
-	if s.tracking.broken = true; s.kind.Proto == 3 {
+	s.tracking.broken = true
+	if s.kind.Proto == 3 {
 		w := s.writer()
 		w.Push(2)
 		w.BulkString("tracking-redir-broken")
@@ -262,7 +266,8 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 	default:
 		return
 	}
-	if w.Raw(keys); keys == nil {
+	w.Raw(keys)
+	if keys == nil {
 		w.Null()
 	}
 	s.push(w.B)
@@ -272,7 +277,8 @@ func (s *session) sendInvalidation(keys []byte, redirected bool) {
 func (c *trackers) Opened(e *backend.Subscriber) {
 	e.Send(wire.Words("CLIENT", "TRACKING", "ON", "BCAST")...)
 	e.Ping(func(complaint []byte, heard bool) {
-		if e.Refused = complaint != nil; heard && c.settled {
+		e.Refused = complaint != nil
+		if heard && c.settled {
 			c.allChanged()
 		}
 	})

@@ -118,7 +118,8 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 	if first == nil {
 		first = s.loop.firstKey(r, args)
 	}
-	if s.noteSlots("MULTI", r, args, first); s.loop.apart(l, r, args, l.placeOf(first)) {
+	s.noteSlots("MULTI", r, args, first)
+	if s.loop.apart(l, r, args, l.placeOf(first)) {
 		return string(errApart(l))
 	}
 	return ""
@@ -197,7 +198,8 @@ func (j *job) execAtServer(t *transaction) []byte {
 		e.rest = appendRequest(e.rest, c.request)
 		e.reads, own = e.reads && c.rule.reads, own || c.rule.txn == ownConn
 		e.message = e.message || c.rule.way == published
-		if e.count++; e.key == nil && c.rule.way == published {
+		e.count++
+		if e.key == nil && c.rule.way == published {
 			e.key = j.liveOutletFor(c.rule, c.args[1])
 		}
 	}
@@ -311,7 +313,8 @@ func (j *job) updateWatchConn() bool {
 	if kind.Proto != k.Kind.Proto && !j.canceled && accepts("HELLO", strconv.Itoa(int(kind.Proto))) {
 		k.Kind.Proto = kind.Proto
 	}
-	if kind.Use = backend.Private; kind != k.Kind {
+	kind.Use = backend.Private
+	if kind != k.Kind {
 		k.Close()
 	}
 	return k.Ready()
@@ -328,7 +331,8 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if j.txn != nil {
 		return wire.Line("-ERR WATCH inside MULTI is not allowed")
 	}
-	if j.noteSlots("", r, args, args[1]); j.watch != nil {
+	j.noteSlots("", r, args, args[1])
+	if j.watch != nil {
 		j.noteWatched(args[1])
 	}
 	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watch.conn != nil && j.watchesElsewhere(args[1]) {
@@ -395,7 +399,8 @@ var unwatchRequest = resp.AppendCommandStrings(nil, "UNWATCH")
 // unwatch forgets the keys that the client watches.
 func (s *session) unwatch() {
 	w := s.watch
-	if s.watch = nil; w == nil || w.conn == nil {
+	s.watch = nil
+	if w == nil || w.conn == nil {
 		return
 	}
 	if k := w.conn; k.Ready() && k.Idle() {

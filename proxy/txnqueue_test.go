@@ -24,7 +24,8 @@ func TestTransactionIsHeldOnce(t *testing.T) {
 	}
 	count := 0
 	for i, c := range q.all() {
-		if count++; !reflect.DeepEqual(c.args, want[i]) {
+		count++
+		if !reflect.DeepEqual(c.args, want[i]) {
 			t.Fatalf("command %d is %.80q", i, c.args)
 		}
 	}

@@ -35,7 +35,8 @@ func (b *loopPool) foreignRule(args [][]byte) *rule {
 	}
 	var lower [nameMax]byte
 	for i, c := range args[0] {
-		if lower[i] = c; 'A' <= c && c <= 'Z' {
+		lower[i] = c
+		if 'A' <= c && c <= 'Z' {
 			lower[i] = c + 'a' - 'A'
 		}
 	}

@@ -86,7 +86,8 @@ func (j *job) waitForReplicas(r *rule, args [][]byte) []byte {
 	for _, p := range backends {
 		counts, problem, failed := j.waitAt(p, args, &t, func(k *backend.Conn) { unsure = unsure || !j.sameProcess(written[p], k) })
 		if problem != nil {
-			if j.wrote = wrote; j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
+			j.wrote = wrote
+			if j.overtaken(tried) && !bytes.HasPrefix(problem, []byte(errUnblocked)) {
 				return j.waitForReplicas(r, args)
 			}
 			if failed && !t.broken {

@@ -233,7 +233,8 @@ func (t *topic) leave(s *Subscriber, at int32) {
 			moved.Sub.lists[t.kind][moved.at].at = at
 		}
 		g.members[last] = Member{}
-		if g.members = g.members[:last]; last == 0 {
+		g.members = g.members[:last]
+		if last == 0 {
 			end := len(t.groups) - 1
 			t.groups[i] = t.groups[end]
 			t.groups[end] = group{}

@@ -63,7 +63,8 @@ func (p *Pool) Hurry() (done func()) {
 		if !fired {
 			return
 		}
-		if p.hurry.count--; p.hurry.count == 0 {
+		p.hurry.count--
+		if p.hurry.count == 0 {
 			p.hurry.begin(p.ending)
 		}
 	}

@@ -91,7 +91,8 @@ func (p *Pool) forget(n *near) {
 
 // Carry implements command.Near.
 func (n *near) Carry(run func()) {
-	if n.run = run; n.next == nil {
+	n.run = run
+	if n.next == nil {
 		n.next, n.end = iter.Pull(n.serve)
 	}
 	n.next()

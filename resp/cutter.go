@@ -36,14 +36,16 @@ func (c *ReplyCutter) Next(in []byte) (n int, ended bool, err error) {
 			}
 			n += int(c.text)
 			c.text = 0
-			if c.values--; c.values == 0 {
+			c.values--
+			if c.values == 0 {
 				return n, true, nil
 			}
 			continue
 		}
 		if size := ShortReply(in[n:]); size > 0 {
 			n += size
-			if c.values--; c.values == 0 {
+			c.values--
+			if c.values == 0 {
 				return n, true, nil
 			}
 			continue
@@ -55,7 +57,8 @@ func (c *ReplyCutter) Next(in []byte) (n int, ended bool, err error) {
 			}
 			return n, false, err
 		}
-		if n += head; c.values == 0 {
+		n += head
+		if c.values == 0 {
 			return n, true, nil
 		}
 	}

@@ -94,7 +94,8 @@ func FuzzCutterAgreesWithParser(f *testing.F) {
 		at := 0
 		for _, arrived := range []int{min(max(cut, 0), want-1), want} {
 			n, ended, err := c.Next(in[at:arrived])
-			if at += n; err != nil || ended != (at == want) {
+			at += n
+			if err != nil || ended != (at == want) {
 				t.Fatalf("%q: %d of %d bytes, ended %v, error %v", in[:arrived], at, want, ended, err)
 			}
 		}

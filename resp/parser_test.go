@@ -144,7 +144,8 @@ func (d *dumbParser) fail(text string) {
 func (d *dumbParser) line(end byte, skip int, tooBig string) []byte {
 	for i := d.at; i < len(d.s) && i <= d.at+d.lim.MaxInline && d.s[i] != 0; i++ {
 		if d.s[i] == end {
-			if d.over = i+skip >= len(d.s); d.over {
+			d.over = i+skip >= len(d.s)
+			if d.over {
 				return nil
 			}
 			line := d.s[d.at:i]
@@ -152,7 +153,8 @@ func (d *dumbParser) line(end byte, skip int, tooBig string) []byte {
 			return line
 		}
 	}
-	if d.over = true; len(d.s)-d.at > d.lim.MaxInline {
+	d.over = true
+	if len(d.s)-d.at > d.lim.MaxInline {
 		d.fail(tooBig)
 	}
 	return nil
@@ -214,7 +216,8 @@ func (d *dumbParser) bulk() []byte {
 		d.fail("unauthenticated bulk length")
 		return nil
 	}
-	if d.over = int64(len(d.s)-d.at-2) < size; d.over {
+	d.over = int64(len(d.s)-d.at-2) < size
+	if d.over {
 		return nil
 	}
 	arg := d.s[d.at : d.at+int(size)]

@@ -49,7 +49,8 @@ func TestWriterForms(t *testing.T) {
 	} {
 		for proto, want := range map[uint8]string{0: c.resp2, 2: c.resp2, 3: c.resp3} {
 			w := Writer{B: []byte("x"), Proto: proto}
-			if c.write(&w); string(w.B) != "x"+want {
+			c.write(&w)
+			if string(w.B) != "x"+want {
 				t.Errorf("RESP%d: got %q, want %q", proto, w.B[1:], want)
 			}
 		}

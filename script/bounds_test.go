@@ -46,7 +46,8 @@ type countingHost struct {
 }
 
 func (h countingHost) Pause() error {
-	if *h.left--; *h.left <= 0 {
+	*h.left--
+	if *h.left <= 0 {
 		return errors.New("enough")
 	}
 	return nil

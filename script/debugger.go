@@ -335,7 +335,8 @@ func (d *Debugger) showCalls(t *lua.Thread) {
 func (d *Debugger) setLineMax(args []string) {
 	if len(args) == 1 {
 		d.hinted = true
-		if d.lineMax = leadingInt(args[0]); d.lineMax != 0 {
+		d.lineMax = leadingInt(args[0])
+		if d.lineMax != 0 {
 			d.lineMax = max(d.lineMax, lineMaxLeast)
 		}
 	}
@@ -507,7 +508,8 @@ func appendReply(dst, reply []byte) (text, rest []byte) {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			if dst, rest = appendReply(dst, rest); kind == '%' {
+			dst, rest = appendReply(dst, rest)
+			if kind == '%' {
 				dst, rest = appendReply(append(dst, " => "...), rest)
 			}
 		}

@@ -111,7 +111,8 @@ func (f *Functions) compileAll(list library.List, have []*Library, h Host, stric
 	}
 	all := make([]*Library, len(list))
 	for i, lib := range list {
-		if all[i] = byCode[codeOf(lib)]; all[i] != nil {
+		all[i] = byCode[codeOf(lib)]
+		if all[i] != nil {
 			continue
 		}
 		compiled, err := f.compile(lib, h)
@@ -324,7 +325,8 @@ func (f *Functions) register(t *lua.Thread, args []lua.Value) error {
 		if fn.Name, named = lua.ToText(args[0]); !named {
 			return refuse("first argument to " + registerName + " must be a string")
 		}
-		if fn.callback = args[1]; fn.callback.Kind() != lua.KindFunction {
+		fn.callback = args[1]
+		if fn.callback.Kind() != lua.KindFunction {
 			return refuse("second argument to " + registerName + " must be a function")
 		}
 	default:
@@ -359,7 +361,8 @@ func (fn *Function) fromTable(t *lua.Table) (problem string) {
 			}
 			fn.Described = true
 		case "callback":
-			if fn.callback = v; v.Kind() != lua.KindFunction {
+			fn.callback = v
+			if v.Kind() != lua.KindFunction {
 				return "callback argument given to " + registerName + " must be a function"
 			}
 		case "flags":

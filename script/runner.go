@@ -202,7 +202,8 @@ func (r *Runner) run(name string, w *resp.Writer, f lua.Value, args ...lua.Value
 	}
 	start := len(w.B)
 	r.replied, r.stopped = 0, nil
-	if r.reply(w, v, 0); r.stopped != nil {
+	r.reply(w, v, 0)
+	if r.stopped != nil {
 		w.Rewind(start)
 		w.Err("-" + r.describe(r.stopped))
 		return Failed

@@ -149,7 +149,8 @@ func (p *pace) note(works bool) (rests bool) {
 		p.step = cronPerSec / restPerSec
 		rests = true
 	}
-	if p.idleTicks++; works {
+	p.idleTicks++
+	if works {
 		p.idleTicks = 0
 	}
 	return rests
@@ -166,7 +167,8 @@ func (s *Server) retireTracking() {
 		s.untracked = 0
 		return
 	}
-	if s.untracked++; s.untracked == trackingRetireTicks {
+	s.untracked++
+	if s.untracked == trackingRetireTicks {
 		s.eng.RetireTracking()
 		s.untracked = 0
 	}

@@ -28,7 +28,8 @@ func (s *Server) thaw(why uint32) {
 		s.cluster.recovered()
 	}
 	s.eng.Exclusive(func() {
-		if s.frozen &^= why; s.frozen == 0 {
+		s.frozen &^= why
+		if s.frozen == 0 {
 			s.eng.Thaw()
 		}
 	})

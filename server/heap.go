@@ -231,7 +231,8 @@ const (
 // found reports whether there is spare memory. needed is the size of what is in use. cron calls it
 // in each round.
 func (h *spareHeap) found(f goFigures, needed int64) bool {
-	if h.ticks++; h.ticks%spareTicks != 0 {
+	h.ticks++
+	if h.ticks%spareTicks != 0 {
 		return false
 	}
 	spare, grown := f.heldBytes-needed, int64(f.allocated-h.allocated)

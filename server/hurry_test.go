@@ -35,7 +35,8 @@ func TestNewRoleDoesNotWaitForMigrate(t *testing.T) {
 			for seen := ""; err == nil; {
 				var n int
 				n, err = conn.Read(buf)
-				if seen += string(buf[:n]); strings.Contains(seen, "waits") {
+				seen += string(buf[:n])
+				if strings.Contains(seen, "waits") {
 					asked <- struct{}{}
 					seen = ""
 				}

@@ -81,7 +81,8 @@ func (f *dbFigures) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
 			}
 		}
 	}
-	if f.looked = n; n > 0 {
+	f.looked = n
+	if n > 0 {
 		f.averageTTL = sum / n
 	}
 }

@@ -106,7 +106,8 @@ func TestHotKeysStopAfterTheirDuration(t *testing.T) {
 	c := servertest.Start(t).Dial()
 	c.Do("HOTKEYS", "START", "METRICS", "1", "NET", "DURATION", "1")
 	wait.For(t, "the counting ends", func() bool { return hotField(t, c, "tracking-active").Int == 0 })
-	if c.Do("GET", "late"); len(hotBytes(t, c)) > 0 {
+	c.Do("GET", "late")
+	if len(hotBytes(t, c)) > 0 {
 		t.Errorf("a key was counted after the end: %v", hotBytes(t, c))
 	}
 }

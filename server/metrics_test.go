@@ -45,7 +45,8 @@ func readMetrics(port, times int) error {
 			return err
 		}
 		page, err := io.ReadAll(reply.Body)
-		if reply.Body.Close(); err != nil {
+		reply.Body.Close()
+		if err != nil {
 			return err
 		}
 		if !strings.Contains(string(page), "\nredis_up 1\n") {

@@ -53,7 +53,8 @@ func TestObserverIsNoReplica(t *testing.T) {
 	c.Want("+OK", "SET", "k0", "v0")
 	r.wantValues(1, "v")
 	wantInfo(t, c, map[string]string{"connected_observers": "1", "connected_slaves": "0", "slave0": ""})
-	if c.Send("ROLE"); len(c.Read().Elems[2].Elems) > 0 {
+	c.Send("ROLE")
+	if len(c.Read().Elems[2].Elems) > 0 {
 		t.Error("ROLE lists the observer")
 	}
 	c.Want(":0", "WAIT", "1", "1")
@@ -166,7 +167,8 @@ func TestObserverBringsNoMessagesIntoTheStream(t *testing.T) {
 	if relays() {
 		t.Error("the stream has a message although there is no replica")
 	}
-	if askFull(t, in, true); !relays() {
+	askFull(t, in, true)
+	if !relays() {
 		t.Error("the stream lacks a message although there is a replica")
 	}
 }

@@ -106,7 +106,8 @@ func (p *plainPort) configure() error {
 	if address == "" {
 		return errors.New("cluster-plain-port needs the port for clients that the other nodes use: port, or tls-port with tls-cluster")
 	}
-	if access.Password = cmp.Or(cfg.String("masterauth"), cfg.String("requirepass")); cfg.String("masterauth") != "" {
+	access.Password = cmp.Or(cfg.String("masterauth"), cfg.String("requirepass"))
+	if cfg.String("masterauth") != "" {
 		access.User = cfg.String("masteruser")
 	}
 	nodeTimeoutMs := min(cfg.Int("cluster-node-timeout"), plainTimeoutMaxMs)

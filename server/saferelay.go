@@ -34,7 +34,8 @@ func (c *clustering) Publish(m cluster.Message) {
 	r := &c.relay
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.bytes += len(m.Channel) + len(m.Text); r.bytes <= relayBytesMax {
+	r.bytes += len(m.Channel) + len(m.Text)
+	if r.bytes <= relayBytesMax {
 		m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
 		r.waiting = append(r.waiting, relayed{m, c.s.front.Safety().Generation()})
 	}

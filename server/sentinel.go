@@ -58,7 +58,8 @@ func (b *boot) machine(env environment) (*sentinel.Machine, error) {
 	}
 	file, what := b.file, "config"
 	if state := sentinel.StateFile(b.extra.sentinel); state != "" {
-		if file, what = state, "state"; !exists(state) {
+		file, what = state, "state"
+		if !exists(state) {
 			file = filepath.Dir(state)
 		}
 	}

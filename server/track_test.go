@@ -140,7 +140,8 @@ func (c *cacher) read(key string) int64 {
 	c.Send("GET", key)
 	v := c.reply(c.Conn)
 	n, _ := strconv.ParseInt(string(v.Str), 10, 64)
-	if delete(c.cache, key); n > 0 {
+	delete(c.cache, key)
+	if n > 0 {
 		c.cache[key] = n
 	}
 	return n
@@ -151,7 +152,8 @@ func (c *cacher) read(key string) int64 {
 func (c *cacher) check(p *pairs) {
 	var acked [cachePairs]int64
 	for i := range acked {
-		if acked[i] = p.acked[i].Load(); slices.Contains(cacherModes[c.mode].words, "BCAST") {
+		acked[i] = p.acked[i].Load()
+		if slices.Contains(cacherModes[c.mode].words, "BCAST") {
 			acked[i] = p.ackedOwn[i].Load()
 		}
 	}
@@ -265,7 +267,8 @@ func TestCachesAreNeverStale(t *testing.T) {
 	close(stop)
 	all.Wait()
 	for n, c := range cachers {
-		if c.check(p); c.told == 0 {
+		c.check(p)
+		if c.told == 0 {
 			t.Errorf("%s was told nothing", cacherModes[n%len(cacherModes)].name)
 		}
 	}

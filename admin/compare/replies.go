@@ -159,7 +159,8 @@ func (r *replies) digestOfString(size int64) digest {
 
 // value reads a whole reply that is small.
 func (r *replies) value() (v resp.Value) {
-	switch v.Type = r.peek()[0]; v.Type {
+	v.Type = r.peek()[0]
+	switch v.Type {
 	case '*':
 		for count := r.array(); count > 0 && r.err == nil; count-- {
 			v.Elems = append(v.Elems, r.value())

@@ -296,7 +296,8 @@ func (r *Reader) takeWholePart(w *walk) step {
 	} else {
 		w.state.value = w.state.value.then(r.in.digest())
 	}
-	if w.at++; int(w.at) == len(t.Whole) {
+	w.at++
+	if int(w.at) == len(t.Whole) {
 		return ended
 	}
 	return wholePart

@@ -133,7 +133,8 @@ func (p *Pool) Inspect(j *Job) (*Census, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.Origin.ID = p.past.ID; p.past.ID == "" || p.past.rolledBack || c.total() == 0 {
+	p.Origin.ID = p.past.ID
+	if p.past.ID == "" || p.past.rolledBack || c.total() == 0 {
 		p.Origin.ID = rand.Text() // older journals say nothing about the keys from now on
 	}
 	p.Origin.Shared = c.shared || c.Foreign() > 0
@@ -212,7 +213,8 @@ func (p *Pool) census(j *Job, masters []*reader, sweep bool) (*Census, error) {
 				if o == leftover && sweep && !p.mayDelete(n) {
 					o = clashing
 				}
-				if c.add(n, o); o == leftover && sweep {
+				c.add(n, o)
+				if o == leftover && sweep {
 					m.requests = resp.AppendCommandStrings(m.requests, "UNLINK", key)
 					unlinks++
 				}
@@ -414,7 +416,8 @@ func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
 				}
 				store := p.Store.OfPool(pool)
 				e, err := store.Look()
-				if store.Close(); err != nil && !strings.Contains(err.Error(), "WRONGTYPE") { // a key that is no hash is a client's
+				store.Close()
+				if err != nil && !strings.Contains(err.Error(), "WRONGTYPE") { // a key that is no hash is a client's
 					return wire.Failf("The migration record of the pool %s cannot be read: %w", pool, err)
 				}
 				if e.Step != "" {

@@ -247,7 +247,8 @@ func (p *Pool) Settings() (map[string]move.Settings, error) {
 		if all[s.Name], err = move.ReadSettings(c.Do, mark); err == nil {
 			err = move.Disconnect(c.Do, func(map[string]string) bool { return false })
 		}
-		if c.Close(); err != nil {
+		c.Close()
+		if err != nil {
 			return nil, about(c.Address, "cannot be made to refuse clients, which takes CONFIG, CLIENT and SLAVEOF", err)
 		}
 	}

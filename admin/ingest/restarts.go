@@ -67,7 +67,8 @@ func (p *Pool) save(out Messages, holders []*Server, runIDs map[*Server]string) 
 		unsaved = append(unsaved, strings.ReplaceAll(listed(address, err).Error(), "\n", " "))
 		return nil
 	})
-	if slices.Sort(unsaved); len(unsaved) > 0 {
+	slices.Sort(unsaved)
+	if len(unsaved) > 0 {
 		out.Warn("*** These servers have not saved the pool's keys or the migration record, and lose them in a restart:\n%s\n", strings.Join(unsaved, "\n"))
 	}
 	if err != nil {

@@ -82,7 +82,8 @@ func newSink(m *Server, j *Journal) (*sink, error) {
 			} else {
 				k.unwritten = append(k.unwritten, b.created...)
 			}
-			if b.requests = b.requests[:0]; cap(b.requests) > keepBytes {
+			b.requests = b.requests[:0]
+			if cap(b.requests) > keepBytes {
 				b.requests = nil
 			}
 			b.keys, b.created = b.keys[:0], b.created[:0]

@@ -223,7 +223,8 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	})
 	frozen, err := m.complete(attempt, time.Now().Add(m.Hold))
 	if inTime := alarm.Stop(); err != nil || !inTime {
-		if lift(); err == nil || errors.Is(err, move.ErrLifted) {
+		lift()
+		if err == nil || errors.Is(err, move.ErrLifted) {
 			err = errTooSlow
 		}
 		if again = errors.Is(err, errTooSlow) && !frozen; again {

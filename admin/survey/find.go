@@ -223,7 +223,8 @@ func (s *Survey) mergeAliases() {
 	})
 	rank := func(m *member) (n int) {
 		for _, counts := range []bool{m.managed, m.named, !slices.Contains(s.options.Seeds, m.address)} {
-			if n *= 2; counts {
+			n *= 2
+			if counts {
 				n++
 			}
 		}

@@ -220,7 +220,8 @@ func (s *Survey) take(r *report) (news bool) {
 		}
 		m.state, m.since = state, time.Now()
 	}
-	if m.reason = text.Line(text.Head(reason, 300)); r.err != nil {
+	m.reason = text.Line(text.Head(reason, 300))
+	if r.err != nil {
 		return news
 	}
 	cluster := *cmp.Or(r.cluster, new(nodeinfo.ClusterStatus))

@@ -126,7 +126,8 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 			w.hurry()
 		}
 
-		switch s.note(&states, verdict, now, w.link.replicated); {
+		s.note(&states, verdict, now, w.link.replicated)
+		switch {
 		case s.outlasted >= outlastedMin, s.readings >= readingsMin && now.Sub(s.stillSince) >= w.holdTime():
 			if !w.differs(Difference{s.Name, verdict, states[0], states[1]}) {
 				return nil, errEnough

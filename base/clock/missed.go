@@ -68,7 +68,8 @@ func (m *missed) note(r reading) {
 	awake := r
 	awake.mono += slept // the counter may go on during a suspension, too
 	paused := awake.paused(last)
-	if m.pauses++; paused == 0 {
+	m.pauses++
+	if paused == 0 {
 		m.pauses = 0
 	}
 	r.counter = last.counter && m.pauses < pausesMax

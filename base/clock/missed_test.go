@@ -24,7 +24,8 @@ func TestMissedTimeCounts(t *testing.T) {
 		if c.missed != 0 && !m.outdated(&c.now) {
 			t.Errorf("%s: the clocks are not compared", name)
 		}
-		if m.note(c.now); m.ns.Load() != c.missed {
+		m.note(c.now)
+		if m.ns.Load() != c.missed {
 			t.Errorf("%s: %d ns were missed, want %d", name, m.ns.Load(), c.missed)
 		}
 	}

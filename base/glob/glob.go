@@ -66,7 +66,8 @@ func match(p, s []byte, fold bool) bool {
 			if len(p) == 0 {
 				return true
 			}
-			if stars++; stars > starsMax {
+			stars++
+			if stars > starsMax {
 				return false
 			}
 			afterStar, starText = p, s

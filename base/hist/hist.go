@@ -113,7 +113,8 @@ func (h *Of[C]) Percentile(p float64) int64 {
 	want := max(uint64(float64(h.total)*p/100+0.5), 1)
 	seen := uint64(0)
 	for i := range len(h.counts) {
-		if seen += h.counts[i]; seen >= want {
+		seen += h.counts[i]
+		if seen >= want {
 			return min(top(i, h.stepBits()), h.max)
 		}
 	}

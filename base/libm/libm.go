@@ -152,7 +152,8 @@ func Log10(x float64) float64 {
 	}
 	const high, low, inverseLn10 = 3.01029995663611771306e-01, 3.69423907715893078616e-13, 4.34294481903251816668e-01 // log10(2) is high + low
 	m, e := math.Frexp(x)
-	if m, e = m*2, e-1; e < 0 {
+	m, e = m*2, e-1
+	if e < 0 {
 		m, e = m/2, e+1
 	}
 	y := float64(e)

@@ -249,7 +249,8 @@ func (l *Logger) Logged(text string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	reason := l.cause
-	if l.cause = ""; reason == "" {
+	l.cause = ""
+	if reason == "" {
 		reason = l.last
 	}
 	return &LoggedError{Text: text, Reason: reason}

@@ -61,7 +61,8 @@ func ScanFloat(b []byte) (f float64, size int) {
 	case literalNone:
 		return 0, 0
 	case literalNaN:
-		if f = math.NaN(); l.negative {
+		f = math.NaN()
+		if l.negative {
 			f = math.Copysign(f, -1)
 		}
 	default:

@@ -10,7 +10,8 @@ func HumanBytes(n int64) string {
 		return strconv.FormatInt(n, 10) + "B"
 	}
 	for _, suffix := range []string{"K", "M", "G"} {
-		if f /= unit; f < unit {
+		f /= unit
+		if f < unit {
 			return strconv.FormatFloat(f, 'f', 2, 64) + suffix
 		}
 	}

@@ -175,7 +175,8 @@ func (m *meter) ask(now *measurement, s *source, answered func(s nodeinfo.Status
 	now.open++
 	ask(s, askStatus, func(answer nodeinfo.Status, err error) {
 		answered(answer, s.note(err))
-		if now.open--; now.open == 0 {
+		now.open--
+		if now.open == 0 {
 			m.end(now)
 		}
 	})

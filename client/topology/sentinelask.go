@@ -64,7 +64,8 @@ type peer struct{ address, id string }
 func (q question) put(c *client.Conn) (answer, error) {
 	names := make([]string, len(q.wanted))
 	for i, w := range q.wanted {
-		if names[i] = w.name; !q.thorough && q.before[i].master != "" {
+		names[i] = w.name
+		if !q.thorough && q.before[i].master != "" {
 			names[i] = q.before[i].name
 		}
 	}

@@ -143,8 +143,11 @@ func (all *sentinels) ask(s *sentinel) {
 		}
 		if s.note(err) {
 			all.accept(s, a, thorough)
-		} else if s.reports = nil; s.unsubscribe != nil { // the connection of the subscription may be dead, too
-			s.unsubscribe()
+		} else {
+			s.reports = nil
+			if s.unsubscribe != nil { // the connection of the subscription may be dead, too
+				s.unsubscribe()
+			}
 		}
 		all.waited = all.waited || !slices.ContainsFunc(all.list, func(s *sentinel) bool { return s.isSeed && s.problem == "" && s.answeredAt.IsZero() })
 		all.decide()
@@ -189,7 +192,8 @@ func (all *sentinels) subscribe(s *sentinel) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.unsubscribe = cancel
 	announced := func() {
-		if s.again = true; !s.busy && s.ctx.Err() == nil {
+		s.again = true
+		if !s.busy && s.ctx.Err() == nil {
 			all.ask(s)
 		}
 	}
@@ -314,7 +318,8 @@ func (all *sentinels) checkRole(w *watch, address string) {
 		switch {
 		case w.foreign:
 		case w.chosen == address:
-			if w.isReplica = role == "slave"; !w.isReplica {
+			w.isReplica = role == "slave"
+			if !w.isReplica {
 				all.setMaster(w, address)
 			}
 		case w.chosen == "" && address == w.recalled.Address && role == "slave":

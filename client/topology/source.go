@@ -56,7 +56,8 @@ func ask[T any](s *source, question func(*client.Conn) (T, error), answered func
 			err = s.use(exchange)
 		}
 		s.f.post(func() {
-			if s.busy = false; s.ctx.Err() == nil {
+			s.busy = false
+			if s.ctx.Err() == nil {
 				answered(answer, err)
 			}
 		})

@@ -218,7 +218,8 @@ func TestSketchWritesPublishTheirName(t *testing.T) {
 			t.Errorf("%s publishes %q", line, events)
 		}
 	}
-	if s.Do("BF.ADD", "b", "a"); len(s.Events()) > 0 {
+	s.Do("BF.ADD", "b", "a")
+	if len(s.Events()) > 0 {
 		t.Error("an item that is there already publishes an event")
 	}
 }

@@ -126,7 +126,8 @@ func (q *slotQuery) readOrder(c *command.Ctx, metrics []string) bool {
 		case c.Is(i, "limit") && i+1 < len(c.Args):
 			i++
 			n, ok := num.ParseInt64(c.Args[i])
-			if q.limit, limits = int(n), limits+1; !ok || n < 1 || n > slot.Count {
+			q.limit, limits = int(n), limits+1
+			if !ok || n < 1 || n > slot.Count {
 				problem = errStatsLimit
 			}
 		case c.Is(i, "asc"), c.Is(i, "desc"):

@@ -86,7 +86,8 @@ func ParseTracking(args [][]byte, exists func(id uint64) bool) (m tracking.Mode,
 			if !ok {
 				return m, command.ErrNotInt
 			}
-			if m.Redirect = uint64(id); !exists(m.Redirect) {
+			m.Redirect = uint64(id)
+			if !exists(m.Redirect) {
 				return m, errNoRedirect
 			}
 		case ascii.EqualFold(option, "bcast"):

@@ -48,7 +48,8 @@ func openHash(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
 }
 
 func openTimed(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
-	if c.DueFields(c.Keys[0], e); e.OK() {
+	c.DueFields(c.Keys[0], e)
+	if e.OK() {
 		open(c, h, e.Rec, c.FieldsNow())
 	}
 	return true

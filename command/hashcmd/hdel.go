@@ -30,7 +30,8 @@ func hdel(c *command.Ctx) {
 	for _, f := range c.Args[2:] {
 		if h.Delete(f) {
 			c.NoteField(f)
-			if deleted++; h.Stored() == 0 {
+			deleted++
+			if h.Stored() == 0 {
 				break
 			}
 		}

@@ -211,7 +211,8 @@ func (m *migration) isSmall(c *command.Ctx) bool {
 	total := 0
 	for _, k := range m.keys {
 		size, known := object.PlainFootprint(c.DB.Find(k).Rec)
-		if total += size; !known || total > migrateBatch {
+		total += size
+		if !known || total > migrateBatch {
 			return false
 		}
 	}
@@ -337,7 +338,8 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 		return failure, again
 	}
 	m.unsure = m.unsure || m.target != nil
-	if m.taken = nil; failure != "" {
+	m.taken = nil
+	if failure != "" {
 		return failure, false
 	}
 	if !last {
@@ -364,7 +366,8 @@ func (m *migration) opening() (out []byte) {
 	if m.login != nil {
 		out = resp.AppendCommand(out, m.login...)
 	}
-	if m.selects = m.target.DB() != m.db; m.selects {
+	m.selects = m.target.DB() != m.db
+	if m.selects {
 		out = resp.AppendCommand(out, selectName, num.AppendInt(nil, m.db))
 	}
 	return out

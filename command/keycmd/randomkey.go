@@ -86,7 +86,8 @@ func (s *survivor) visit(e keyspace.Entry) {
 	if e.Expired(s.now) || s.db.IsReserved(object.Key(e.Rec)) {
 		return
 	}
-	if s.live++; s.rng.Intn(s.live) == 0 {
+	s.live++
+	if s.rng.Intn(s.live) == 0 {
 		s.chosen = append(s.chosen[:0], object.Key(e.Rec)...)
 	}
 }

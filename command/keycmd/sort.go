@@ -161,7 +161,8 @@ func sortable(e keyspace.Entry) bool {
 // unpack turns a packed sorted set into a table, as Redis does before it sorts one.
 func unpack(e keyspace.Entry) {
 	var z zset.Set
-	if z.Open(e.Rec); z.Packed() {
+	z.Open(e.Rec)
+	if z.Packed() {
 		z.Unpack()
 	}
 }

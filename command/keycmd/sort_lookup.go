@@ -158,7 +158,8 @@ func (t *sortTask) run(w *resp.Writer) {
 // shareProcessor lets other goroutines run now and then, and ends the sorter if the client has left.
 // During look-ups their slices let others run.
 func (t *sortTask) shareProcessor() {
-	if t.steps++; t.steps%restSteps != 0 {
+	t.steps++
+	if t.steps%restSteps != 0 {
 		return
 	}
 	t.ended = !t.out.AskWanted()
@@ -253,7 +254,8 @@ func (t *sortTask) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	t.views.Release(t.ks, 0)
 	t.sess.Unfinished.Looked(e.OK())
 	t.ks.Unlock(shard)
-	if t.left--; t.left == 0 {
+	t.left--
+	if t.left == 0 {
 		t.pass.Leave()
 	}
 	return t.copied, ok

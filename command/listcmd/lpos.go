@@ -130,7 +130,8 @@ func (o *posOptions) all(c *command.Ctx, l *list.List, v listpack.Value) {
 			continue
 		}
 		c.W.Int(int64(s.index))
-		if n++; int64(n) == o.count {
+		n++
+		if int64(n) == o.count {
 			break
 		}
 	}

@@ -44,7 +44,8 @@ func lrem(c *command.Ctx) {
 	n := 0
 	switch {
 	case l.Len() >= c.LongFrom && !l.Packed():
-		if e, n = removeLong(c, l, v, limit); c.Leaving() {
+		e, n = removeLong(c, l, v, limit)
+		if c.Leaving() {
 			return
 		}
 	case limit >= 0:
@@ -67,7 +68,8 @@ func removeForward(l *list.List, v listpack.Value, limit int64) (n int) {
 	at.Hold()
 	for l.At(0, &at); at.Find(v); {
 		at.Delete()
-		if n++; int64(n) == limit {
+		n++
+		if int64(n) == limit {
 			break
 		}
 	}
@@ -83,7 +85,8 @@ func removeBackward(l *list.List, v listpack.Value, limit int64) (n int) {
 	at.Hold()
 	for l.At(l.Len(), &at); at.FindBack(v); {
 		at.Delete()
-		if n++; int64(n) == limit {
+		n++
+		if int64(n) == limit {
 			break
 		}
 	}
@@ -108,7 +111,8 @@ func removeLong(c *command.Ctx, l *list.List, v listpack.Value, limit int64) (e 
 		if n < placesMax {
 			places = append(places, s.index)
 		}
-		if n++; int64(n) == max(limit, -limit) {
+		n++
+		if int64(n) == max(limit, -limit) {
 			break
 		}
 	}

@@ -218,7 +218,8 @@ func listAll(c *command.Ctx) {
 		case !withCode && c.Is(i, "withcode"):
 			withCode = true
 		case !filtered && c.Is(i, "libraryname"):
-			if i++; i >= len(c.Args) {
+			i++
+			if i >= len(c.Args) {
 				c.Err("-ERR library name argument was not given")
 				return
 			}

@@ -133,7 +133,8 @@ func (r *hotRequest) fail(problem string) {
 // number takes an argument that must be from least to most. It returns 0 after an error.
 func (r *hotRequest) number(least, most int64, problem string) int64 {
 	n, ok := num.ParseInt64(r.c.Args[r.at])
-	if r.at++; !ok || n < least || n > most {
+	r.at++
+	if !ok || n < least || n > most {
 		r.fail(problem)
 		return 0
 	}
@@ -142,7 +143,8 @@ func (r *hotRequest) number(least, most int64, problem string) int64 {
 
 func (r *hotRequest) readMetrics() {
 	end := int(r.number(1, 2, errHotMetricsCount))
-	if end += r.at; end > len(r.c.Args) {
+	end += r.at
+	if end > len(r.c.Args) {
 		r.fail(errHotMetricsFewer)
 	}
 	unknown := false

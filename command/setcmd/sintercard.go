@@ -55,7 +55,8 @@ func sintercard(c *command.Ctx) {
 		var it set.Iter
 		for it.Start(&list[0].Set); it.Next() && c.Step(); {
 			if inAll(list, &it) {
-				if n++; n == limit {
+				n++
+				if n == limit {
 					break
 				}
 			}

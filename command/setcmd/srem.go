@@ -31,7 +31,8 @@ func srem(c *command.Ctx) {
 	deleted := 0
 	for _, m := range c.Args[2:] {
 		if s.Delete(m) {
-			if deleted++; s.Len() == 0 {
+			deleted++
+			if s.Len() == 0 {
 				break
 			}
 		}

@@ -195,7 +195,8 @@ func (a *adding) put(c *command.Ctx, s *zset.Set, member []byte, score float64) 
 	if a.flags&^addCH != 0 {
 		old, exists := s.Score(member)
 		if exists && a.flags&addIncr != 0 {
-			if score += old; math.IsNaN(score) && a.flags&addNX == 0 {
+			score += old
+			if math.IsNaN(score) && a.flags&addNX == 0 {
 				return false
 			}
 		}

@@ -296,7 +296,8 @@ func (o *combination) parse(c *command.Ctx) (ok bool) {
 		if !e.OK() {
 			continue
 		}
-		switch in.rec = e.Rec; e.Type() {
+		in.rec = e.Rec
+		switch e.Type() {
 		case object.Set:
 			var s set.Set
 			s.Open(e.Rec)

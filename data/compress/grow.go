@@ -102,12 +102,14 @@ func (s *Sample) addRelated(keyHash uint64, value []byte) {
 		}
 	}
 	if 2*known < len(anchors) {
-		if s.strangers++; s.strangers%strangerShare != 1 {
+		s.strangers++
+		if s.strangers%strangerShare != 1 {
 			return
 		}
 	}
 	before := s.Len()
-	if s.Add(keyHash, value); s.Len() == before {
+	s.Add(keyHash, value)
+	if s.Len() == before {
 		return
 	}
 	if s.anchors == nil {

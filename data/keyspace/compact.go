@@ -189,7 +189,8 @@ func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
 	a := ks.arenaOf(c.table)
 	n, stopped := 0, false
 	t.Walk(c.bucket, func(s table.Slot) {
-		if n++; n <= c.record || stopped {
+		n++
+		if n <= c.record || stopped {
 			return
 		}
 		h, before := s.Handle(), c.moved
@@ -210,7 +211,8 @@ func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
 			c.keptKeys++
 		}
 		budget -= looked
-		if c.part = next; next != 0 {
+		c.part = next
+		if next != 0 {
 			c.record, stopped = n-1, true
 		}
 	})
@@ -224,11 +226,13 @@ func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
 // advance goes to the next table, database or group, or the end of the pass.
 func (c *compactor) advance(ks *Keyspace) {
 	c.bucket, c.record, c.part = 0, 0, 0
-	if c.table += GroupCount; c.table < ks.tableCount() {
+	c.table += GroupCount
+	if c.table < ks.tableCount() {
 		return
 	}
 	c.table = c.left.first()
-	if c.db++; c.db < len(ks.dbs) {
+	c.db++
+	if c.db < len(ks.dbs) {
 		return
 	}
 	c.left = c.left.rest()

@@ -124,7 +124,8 @@ func TestCompactionMovesCollections(t *testing.T) {
 	db := c.ks.DB(0)
 	steps := 0
 	c.compact(func() {
-		if steps++; steps > stepsMixed {
+		steps++
+		if steps > stepsMixed {
 			return
 		}
 		i := r.IntN(len(c.sizes))

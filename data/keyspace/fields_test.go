@@ -83,13 +83,15 @@ func TestCompactionMovesTimedHashes(t *testing.T) {
 	c.verify()
 	steps := 0
 	c.compact(func() {
-		if steps++; steps > stepsMixed {
+		steps++
+		if steps > stepsMixed {
 			return
 		}
 		i := r.IntN(len(c.due))
 		for range 5 {
 			n := r.IntN(c.sizes[i] * 2)
-			if c.remove(i, n); r.IntN(3) > 0 {
+			c.remove(i, n)
+			if r.IntN(3) > 0 {
 				c.set(i, n, int64(r.IntN(1000)))
 			}
 		}

@@ -444,7 +444,8 @@ func testCompactionKeepsTheData(t *testing.T) {
 	for w.ks.CompactBegin(1) {
 		for w.ks.CompactStep(50) {
 		}
-		if passes++; passes > 2*GroupCount {
+		passes++
+		if passes > 2*GroupCount {
 			break
 		}
 	}

@@ -233,7 +233,8 @@ type reader struct {
 func (r *reader) gave(size int, kept bool) bool {
 	r.p.left--
 	r.w.inTurn.bytes += int64(size)
-	if r.bytes += size; kept {
+	r.bytes += size
+	if kept {
 		r.w.preserved.Add(int64(size))
 	}
 	return r.bytes < r.budget
@@ -244,7 +245,8 @@ func (r *reader) text(cut mem.Handle) (more bool) {
 	return object.ReadText(cut, func(page []byte, kept bool) {
 		n := r.w.keeper.Bytes(page)
 		r.w.inTurn.bytes += int64(n)
-		if r.bytes += n; kept {
+		r.bytes += n
+		if kept {
 			r.w.preserved.Add(int64(n))
 		}
 	})
@@ -289,7 +291,8 @@ func (r *reader) pieces() (more bool) {
 func (r *reader) nodes() (more bool) {
 	return object.ReadNodes(r.p.cut, func(node mem.Handle, kept bool) (done, again bool) {
 		size, next := r.w.keeper.Node(r.p.typ, node, r.p.node)
-		if r.p.node = next; next > 0 {
+		r.p.node = next
+		if next > 0 {
 			r.bytes += size
 			return false, r.bytes < r.budget
 		}
@@ -312,7 +315,8 @@ func (r *reader) table() (more bool) {
 			continue
 		}
 		more = object.ReadCut(p.cut, r.w.index, func(e, value mem.Handle, kept bool) bool {
-			if p.value = value; value != 0 {
+			p.value = value
+			if value != 0 {
 				r.gave(r.w.keeper.Field(p.timed, e), kept)
 				return false
 			}
@@ -362,7 +366,8 @@ func (w *Walk) endPart(p *part) {
 	ks.partMu.Unlock()
 	w.reading = nil
 	for _, o := range p.owners {
-		if o.uses--; o.uses == 0 {
+		o.uses--
+		if o.uses == 0 {
 			object.Uncut(o.rec)
 			ks.release(o.rec)
 		}

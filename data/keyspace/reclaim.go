@@ -132,7 +132,8 @@ func (ks *Keyspace) freeFlushed(d *detached, budget int) bool {
 		if !t.Clear(ks.arenaOf(d.table), budget, drop) {
 			return false
 		}
-		if budget -= b; budget <= 0 {
+		budget -= b
+		if budget <= 0 {
 			d.table++
 			return false
 		}

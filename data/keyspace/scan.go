@@ -110,7 +110,8 @@ const partShift = 40
 func (db *DB) ScanPart(shard int, at uint64, fn func(Entry)) (next uint64) {
 	i := shard + int(at>>partShift)*ShardCount
 	if at = db.ScanSlotPart(i, at&(1<<partShift-1), fn); at == 0 {
-		if i += ShardCount; i >= len(db.tables) {
+		i += ShardCount
+		if i >= len(db.tables) {
 			return 0
 		}
 	}

@@ -282,7 +282,8 @@ func (st *step) finish(c *candidate, d *compress.Dictionary) {
 			return
 		}
 		value := c.old.Decompress(&st.decoded, content, c.size)
-		if data = content; c.old != d {
+		data = content
+		if c.old != d {
 			data = d.Compress(&st.buffer, value)
 		}
 		if st.growing {

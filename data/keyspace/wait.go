@@ -193,7 +193,8 @@ func (ks *Keyspace) Ready(shard int) (r Ready, ok bool) {
 	for len(s.ready) > 0 {
 		q := s.ready[0]
 		s.ready[0] = nil
-		if s.ready = s.ready[1:]; len(s.ready) == 0 {
+		s.ready = s.ready[1:]
+		if len(s.ready) == 0 {
 			s.ready = nil
 		}
 		q.ready = false

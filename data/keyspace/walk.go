@@ -118,7 +118,8 @@ func (ks *Keyspace) BeginWalk(k Keeper) (*Walk, error) { return ks.BeginWalkOf(n
 func (ks *Keyspace) BeginWalkOf(slots *slot.Set, k Keeper) (*Walk, error) {
 	i := 0
 	for ks.walks[i].Load() != nil {
-		if i++; i == WalksMax {
+		i++
+		if i == WalksMax {
 			return nil, ErrWalks
 		}
 	}

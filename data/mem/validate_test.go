@@ -189,7 +189,8 @@ func settle(t testing.TB) {
 		Housekeep(now)
 	}
 	for range 1000 {
-		if now += 100; heap.dirtyFree > 0 {
+		now += 100
+		if heap.dirtyFree > 0 {
 			Housekeep(now)
 		}
 	}

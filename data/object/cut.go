@@ -135,7 +135,8 @@ func manyElements(root mem.Handle) bool {
 func manyNodes(t *btree.Tree, enc Encoding) bool {
 	n := 0
 	for c := t.First(); c.Valid(); c.Next() {
-		if n++; n > bigNodes || mem.BlockSize(nodeOf(c.Entry(), enc)) > bigText {
+		n++
+		if n > bigNodes || mem.BlockSize(nodeOf(c.Entry(), enc)) > bigText {
 			return true
 		}
 	}

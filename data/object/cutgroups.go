@@ -174,7 +174,8 @@ func ReadClaims(cut mem.Handle, walk int, fn func(c Claim, kept bool) bool) (mor
 		n := int(mem.Load64(one, groupFill)) - 1
 		at := 8 + n*claimSize
 		c := claimAt(mem.Load64(b, at), b, at+8)
-		if mem.Store64(one, groupFill, uint64(n)); n == 0 {
+		mem.Store64(one, groupFill, uint64(n))
+		if n == 0 {
 			dropClaims(one, b)
 		}
 		if !fn(c, true) {
@@ -216,7 +217,8 @@ func readTree(g, one mem.Handle, flag uint64, fn func(c Claim, kept bool) bool) 
 		} else {
 			goOn = fn(c, false) && goOn
 		}
-		if at.Next(); at.Valid() && !goOn {
+		at.Next()
+		if at.Valid() && !goOn {
 			next := mem.Handle(at.Entry().B)
 			setPassed(one, at.Entry().A, claimAt(0, next, 0).Seq)
 			return true

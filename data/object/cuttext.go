@@ -164,7 +164,8 @@ func freeBlob(b mem.Handle) {
 func dropText(cut mem.Handle, budget int) (more bool) {
 	at := int(mem.Load64(cut, cutPassed))
 	for ; at < CutText(cut); at += pageBytes {
-		if budget--; budget < 0 {
+		budget--
+		if budget < 0 {
 			break
 		}
 		if page := takePage(cut, at/pageBytes); page != 0 {

@@ -82,7 +82,8 @@ func (w *world) wantPortable(long string, payload []byte, rec mem.Handle) {
 	var have, want Digest
 	of := codecs[object.Load(rec).Type()]
 	of.digest(&have, back)
-	if of.digest(&want, rec); have != want {
+	of.digest(&want, rec)
+	if have != want {
 		w.t.Errorf("type %d has another value", payload[0])
 	}
 }

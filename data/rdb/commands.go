@@ -199,7 +199,8 @@ func (c *Commander) word(b []byte) {
 
 // item ends an element of the next command, which may consist of several words.
 func (c *Commander) item() {
-	if c.count++; c.count == itemsMax || len(c.items) >= itemBytesMax {
+	c.count++
+	if c.count == itemsMax || len(c.items) >= itemBytesMax {
 		c.flush()
 	}
 }
@@ -220,7 +221,8 @@ func (c *Commander) flush() {
 func (c *Commander) resume() {
 	b := c.in.upTo(c.missing)
 	c.partial = append(c.partial, b...)
-	if c.missing -= len(b); c.missing > 0 {
+	c.missing -= len(b)
+	if c.missing > 0 {
 		return
 	}
 	rest := c.in
@@ -232,13 +234,15 @@ func (c *Commander) resume() {
 
 // element reads an element or a node of the open key.
 func (c *Commander) element() {
-	if c.missing = c.in.missing(c.how.frames); c.missing > 0 {
+	c.missing = c.in.missing(c.how.frames)
+	if c.missing > 0 {
 		c.partial = append(make([]byte, 0, len(c.in.b)+c.missing), c.in.b...)
 		c.in.b = nil
 		return
 	}
 	c.how.element(c)
-	switch c.left--; {
+	c.left--
+	switch {
 	case c.left > 0:
 	case c.valueType == typeStream3, c.valueType == typeStream5:
 		c.at = atCounters
@@ -332,7 +336,8 @@ func (c *Commander) beginGroup() {
 	g := &c.group
 	g.readHead(&c.in)
 	c.command([]string{"XGROUP", "CREATE"}, g.name, g.last.Append(nil), []byte("ENTRIESREAD"), c.int(g.read))
-	if c.at = atPending; g.left == 0 {
+	c.at = atPending
+	if g.left == 0 {
 		c.endGroup()
 	}
 }

@@ -67,7 +67,8 @@ func (f *Form) StageField(dst []byte, timed bool, elem mem.Handle) (out, behind 
 // beginHash reads the number of fields and makes an empty hash with the encoding for this number.
 // rec and n are 0 after an error.
 func (b *Builder) beginHash(in *input, to target) (rec mem.Handle, h hash.Hash, n uint64) {
-	if n = in.count(); in.err != nil {
+	n = in.count()
+	if in.err != nil {
 		return 0, h, 0
 	}
 	rec = hash.New(to.arena, to.key, to.access)

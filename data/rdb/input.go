@@ -109,7 +109,8 @@ func (in *input) fill(n int) {
 		if err == nil || n <= len(in.buf)-in.r {
 			continue
 		}
-		if in.err = err; errors.Is(err, io.EOF) {
+		in.err = err
+		if errors.Is(err, io.EOF) {
 			in.err = ErrTruncated
 		}
 		return

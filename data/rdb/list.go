@@ -114,7 +114,8 @@ func (b *Builder) buildList(in *input, to target, _ byte) mem.Handle {
 		if in.err != nil {
 			return rec
 		}
-		if b.pack.add(listpack.Of(s)); len(b.pack.b) >= listBatch {
+		b.pack.add(listpack.Of(s))
+		if len(b.pack.b) >= listBatch {
 			b.views.list.AppendPacked(b.pack.done())
 			b.pack.reset()
 		}

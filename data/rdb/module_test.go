@@ -23,7 +23,8 @@ func TestModulePartsAreReadAsWritten(t *testing.T) {
 		in.moduleDouble() != -2 || string(in.moduleString()) != "{}" || in.err != nil {
 		t.Fatalf("a part differs before byte %d: %v", in.at(), in.err)
 	}
-	if in.moduleUint(); !errors.Is(in.err, ErrCorrupt) {
+	in.moduleUint()
+	if !errors.Is(in.err, ErrCorrupt) {
 		t.Errorf("a number in place of the end: %v", in.err)
 	}
 }

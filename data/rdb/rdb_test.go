@@ -231,7 +231,8 @@ func TestLongStringsTakeManySteps(t *testing.T) {
 		}
 		steps, w.b.Pause = 0, step
 		back, err := w.b.BuildPayload(w.a, []byte("key"), payload, 0, false)
-		if w.b.Pause = nil; err != nil || steps < stepsMin {
+		w.b.Pause = nil
+		if err != nil || steps < stepsMin {
 			t.Fatalf("%v after %d steps", err, steps)
 		}
 		if !bytes.Equal(object.StringView(back, nil), text) {

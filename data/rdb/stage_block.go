@@ -47,7 +47,8 @@ func (f *Form) StageNode(dst []byte, t object.Type, node mem.Handle, from int) (
 		dst = appendLongFrame(dst, len(content))
 	}
 	to := min(from+nodePage, len(content))
-	if dst = append(dst, content[from:to]...); to == len(content) {
+	dst = append(dst, content[from:to]...)
+	if to == len(content) {
 		return dst, 0
 	}
 	return dst, to

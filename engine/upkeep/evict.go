@@ -141,7 +141,8 @@ func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
 		return false // a log or a master decides for itself
 	}
 	ev := &k.evictor
-	if ev.take(args); ev.room < 0 {
+	ev.take(args)
+	if ev.room < 0 {
 		ev.makeRoom()
 	}
 	return ev.full
@@ -429,7 +430,8 @@ func (ev *evictor) drawFromShard(db *keyspace.DB, group, first int) (found int) 
 // is locked.
 func (ev *evictor) offer(db *keyspace.DB, rec mem.Handle, visited bool) {
 	rank, access := ev.rank(rec)
-	if rank *= 2; visited {
+	rank *= 2
+	if visited {
 		rank++ // among keys of the same rank, one that was used again goes last
 	}
 	if ev.n == poolSize && rank >= ev.pool[0].rank {

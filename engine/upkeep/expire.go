@@ -125,7 +125,8 @@ func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
 		}
 		lag, more := x.expireGroup(ks.DB(x.wheel/keyspace.GroupCount), x.wheel%keyspace.GroupCount, end)
 		lagMs = max(lagMs, lag)
-		if x.busy = more; more {
+		x.busy = more
+		if more {
 			x.overtime.pause()
 			x.s.expiry.lagMs.Store(lagMs)
 			return lagMs

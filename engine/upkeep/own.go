@@ -95,7 +95,8 @@ func (x *expirer) sampleOwn() (forgotten int) {
 	own.mu.Lock()
 	for k := range own.keys {
 		list[n] = k
-		if n++; n == ownLook {
+		n++
+		if n == ownLook {
 			break
 		}
 	}

@@ -43,7 +43,8 @@ func (ev *evictor) fillPool() {
 	ev.tagged = max(ev.tagged-1, 0)
 	draws, i := 0, ev.k.ctx.Rng.Intn(len(ev.counts)) // among keys of one rank the pool prefers the first
 	for range ev.counts {
-		if i++; i == len(ev.counts) {
+		i++
+		if i == len(ev.counts) {
 			i = 0
 		}
 		keys := ev.counts[i]
@@ -80,7 +81,8 @@ func (ev *evictor) firstShard(db *keyspace.DB, group int) int {
 		s.groups = new([keyspace.GroupCount]shardSizes)
 	}
 	sizes := &s.groups[group]
-	if sizes.drawsLeft--; sizes.drawsLeft < 0 {
+	sizes.drawsLeft--
+	if sizes.drawsLeft < 0 {
 		sizes.count(ks, db, group)
 	}
 	n, first := int64(rng.Uint64n(uint64(sizes.upTo[keyspace.GroupShards-1]))), 0

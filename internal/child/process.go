@@ -98,7 +98,8 @@ func (p *Process) Await(ctx context.Context, limit time.Duration, ready func() e
 		if err == nil {
 			return nil
 		}
-		if err = errors.Join(err, ctx.Err()); ctx.Err() != nil || time.Since(began) > limit || !p.Alive() {
+		err = errors.Join(err, ctx.Err())
+		if ctx.Err() != nil || time.Since(began) > limit || !p.Alive() {
 			return fmt.Errorf("%s does not start: %w\n%s", p.cmd.Path, err, p.log.Tail())
 		}
 		time.Sleep(PollGap(time.Since(began)))

@@ -30,7 +30,8 @@ func TestFlagOverridesVariableOverridesDefault(t *testing.T) {
 func TestMistypedSeedFails(t *testing.T) {
 	t.Setenv(variable, "7x")
 	r := &recorder{TB: t}
-	if Of(r); !r.failed {
+	Of(r)
+	if !r.failed {
 		t.Error("the test goes on with another seed")
 	}
 }

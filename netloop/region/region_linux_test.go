@@ -53,7 +53,8 @@ func TestRegionsAreUsedAgain(t *testing.T) {
 		r.Trim()
 	}
 	r.Put(r.Take(keepMax + 1))
-	if r.Trim(); len(r.used)+len(r.free) > 0 {
+	r.Trim()
+	if len(r.used)+len(r.free) > 0 {
 		t.Errorf("%d regions in use and %d unused ones are left", len(r.used), len(r.free))
 	}
 }

@@ -98,13 +98,15 @@ func TestEventLoopsNeverWaitForTheDisk(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if change(5); d.SettleNow() {
+		change(5)
+		if d.SettleNow() {
 			t.Error("an event loop writes to the file while the disk is busy with it")
 		}
 		d.Settle()
 		close(disk)
 		synctest.Wait()
-		if change(7); !d.SettleNow() || !bytes.Contains(saved, []byte("connected 5 7\n")) {
+		change(7)
+		if !d.SettleNow() || !bytes.Contains(saved, []byte("connected 5 7\n")) {
 			t.Errorf("nodes.conf has %q", saved)
 		}
 		err := d.Change(func(m *rules.Machine) error {
@@ -115,7 +117,8 @@ func TestEventLoopsNeverWaitForTheDisk(t *testing.T) {
 			t.Error(err)
 		}
 		d.Settle()
-		if change(11); d.SettleNow() {
+		change(11)
+		if d.SettleNow() {
 			t.Errorf("an event loop writes %d bytes", len(saved))
 		}
 		d.Settle()

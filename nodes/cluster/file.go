@@ -119,7 +119,8 @@ func (f *File) change(text []byte) error {
 	if _, err := f.file.WriteAt(page, 0); err != nil {
 		return err
 	}
-	if f.size, f.sum = len(text), checksum(text); len(page) == len(text) {
+	f.size, f.sum = len(text), checksum(text)
+	if len(page) == len(text) {
 		return nil
 	}
 	return f.file.Truncate(int64(len(text)))

@@ -23,7 +23,8 @@ func (j *jobs) add(job func(), wake bool) {
 	if j.ended {
 		return
 	}
-	if j.list = append(j.list, job); wake {
+	j.list = append(j.list, job)
+	if wake {
 		j.more.Broadcast()
 	}
 }

@@ -30,7 +30,8 @@ func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
 		s.Position = position(m, end)
 	}
 	since := link.DownSince
-	if s.Linked = link.State == repl.LinkConnected; s.Linked {
+	s.Linked = link.State == repl.LinkConnected
+	if s.Linked {
 		since = link.HeardMs
 	}
 	if since != 0 {

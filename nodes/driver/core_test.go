@@ -190,7 +190,8 @@ func TestEarlierTickIsAnnounced(t *testing.T) {
 	c.Step(2, nil)
 	w.expect(t, "hasten")
 	m.due = 200
-	if c.Step(3, nil); c.Due() != 50 {
+	c.Step(3, nil)
+	if c.Due() != 50 {
 		t.Errorf("due at %d, want 50", c.Due())
 	}
 	w.expect(t)

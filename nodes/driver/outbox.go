@@ -113,7 +113,8 @@ func (o *outbox[A]) endWrite(nowMs int64, err error) {
 		o.written, o.retryAt = o.writing, 0
 		o.reached(o.written)
 	default:
-		if o.written, o.retryAt = o.writing, 0; o.syncAt == 0 {
+		o.written, o.retryAt = o.writing, 0
+		if o.syncAt == 0 {
 			o.syncAt = nowMs + syncMs
 		}
 		o.release()
@@ -127,7 +128,8 @@ func (o *outbox[A]) endSync(nowMs int64, err error) {
 	if err != nil {
 		o.retryAt = nowMs + retryMs
 	} else {
-		if o.retryAt, o.syncAt = 0, 0; o.syncing < o.written {
+		o.retryAt, o.syncAt = 0, 0
+		if o.syncing < o.written {
 			o.syncAt = nowMs + syncMs
 		}
 		o.reached(o.syncing)

@@ -138,7 +138,8 @@ func (w *world) Do(a rules.Action) {
 	case rules.Log:
 		w.Master.Log(a.Text)
 	case rules.Done:
-		if w.over = true; a.Reason != "" {
+		w.over = true
+		if a.Reason != "" {
 			w.err = errors.New(a.Reason)
 		}
 	case rules.HangUp:

@@ -333,7 +333,8 @@ func (g *Group) Run() {
 				g.handle(func(nowMs int64) { g.core.Step(nowMs, e) })
 			}
 		}
-		if timer.Stop(); g.machine.Due() != math.MaxInt64 {
+		timer.Stop()
+		if g.machine.Due() != math.MaxInt64 {
 			timer.Reset(time.Duration(g.machine.Due()-g.nowMs()) * time.Millisecond)
 		}
 	}

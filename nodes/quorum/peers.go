@@ -80,7 +80,8 @@ func (p *peers) take(to rules.Address) *client.Conn {
 func (p *peers) keep(to rules.Address, conn *client.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.idle = append(p.idle, idleConn{to, conn}); len(p.idle) > idleMax {
+	p.idle = append(p.idle, idleConn{to, conn})
+	if len(p.idle) > idleMax {
 		p.idle[0].conn.Close()
 		p.idle = p.idle[1:]
 	}

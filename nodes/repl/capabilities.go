@@ -46,7 +46,8 @@ func (r *Node) AskVersions() {
 		if n <= rc.checked || rc.software.Has(n) {
 			continue
 		}
-		if rc.askIn--; rc.askIn < 0 {
+		rc.askIn--
+		if rc.askIn < 0 {
 			rc.askPause = min(max(2, 2*rc.askPause), askPauseMax)
 			rc.askIn = rc.askPause
 			go r.guard(func() { r.askVersion(rc, n) })

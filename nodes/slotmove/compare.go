@@ -90,7 +90,8 @@ func (cl *cleaner) compareWith(id bus.ID, slots *slot.Set) (kept int, err error)
 		if errors.Is(err, errNotLost) {
 			return 0, nil
 		}
-		if kept += lacks; err != nil {
+		kept += lacks
+		if err != nil {
 			return kept, err
 		}
 	}

@@ -19,7 +19,8 @@ func TestFilterPassesChangesOfSlots(t *testing.T) {
 	var stream, want []byte
 	add := func(wanted bool, words ...string) {
 		b := resp.AppendCommandStrings(nil, words...)
-		if stream = append(stream, b...); wanted {
+		stream = append(stream, b...)
+		if wanted {
 			want = append(want, b...)
 		}
 	}

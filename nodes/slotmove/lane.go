@@ -13,7 +13,8 @@ type lane struct {
 func (l *lane) add(guard func(run func()), job func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.list = append(l.list, job); !l.busy {
+	l.list = append(l.list, job)
+	if !l.busy {
 		l.busy = true
 		go guard(l.run)
 	}

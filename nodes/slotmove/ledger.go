@@ -89,7 +89,8 @@ func (l *ledger) run() {
 		case <-l.wake:
 		case <-again:
 		}
-		if again = nil; !l.look() {
+		again = nil
+		if !l.look() {
 			again = time.After(ledgerLook)
 		}
 	}

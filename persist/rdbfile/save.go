@@ -62,7 +62,8 @@ func (d *Dumps) walkPlain(form *rdb.Form, to Sink) error {
 					return
 				}
 				staged = form.StageKey(staged, e.Rec)
-				if keys++; len(staged) >= stagedMax {
+				keys++
+				if len(staged) >= stagedMax {
 					err = to.Frames(staged, keys)
 					staged, keys = staged[:0], 0
 				}

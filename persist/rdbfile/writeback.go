@@ -32,7 +32,8 @@ type BackWriter struct {
 
 // Wrote records that n more bytes have been written to the file.
 func (b *BackWriter) Wrote(f Target, n int) error {
-	if b.written += int64(n); b.written-b.begun < writeBackStep {
+	b.written += int64(n)
+	if b.written-b.begun < writeBackStep {
 		return nil
 	}
 	if err := f.WriteBack(b.begun, b.written-b.begun, false); err != nil {

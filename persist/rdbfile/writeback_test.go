@@ -51,7 +51,8 @@ func TestBackWriterWaitsForWhatIsFarBehind(t *testing.T) {
 	if !slices.Equal(f.calls, want) {
 		t.Errorf("calls\n%q\nwant\n%q", f.calls, want)
 	}
-	if b.end(f); !slices.Equal(f.forgotten, []string{"0-4", "0-8", "0-72"}) {
+	b.end(f)
+	if !slices.Equal(f.forgotten, []string{"0-4", "0-8", "0-72"}) {
 		t.Errorf("forgotten %q", f.forgotten)
 	}
 	f.fail = true

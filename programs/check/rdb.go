@@ -172,7 +172,8 @@ func (c *rdbCheck) run(name string, src *io.SectionReader) (right bool) {
 		if err = c.item(&builder, arena, it); err == nil {
 			continue
 		}
-		if c.damage(it, err); it.Value != nil {
+		c.damage(it, err)
+		if it.Value != nil {
 			continue
 		}
 		if err := c.scan.PassLarge(it); err != nil {

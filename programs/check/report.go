@@ -41,7 +41,8 @@ func rdbOptions(args []string) (o options, file string, ok bool) {
 		case "--json":
 			o.json = true
 		case "--top":
-			if i++; i == len(args) {
+			i++
+			if i == len(args) {
 				return o, "", false
 			}
 			if n, err := fmt.Sscanf(args[i], "%d", &o.top); n != 1 || err != nil || o.top < 1 || o.top > topMax {

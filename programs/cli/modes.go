@@ -128,7 +128,8 @@ var dataRows = []row{
 
 // snapshot makes the program save the data in a file.
 func (o *options) snapshot(file string, functions bool) error {
-	if o.snapshots = append(o.snapshots, functions); len(o.snapshots) > 1 && o.snapshots[0] != functions {
+	o.snapshots = append(o.snapshots, functions)
+	if len(o.snapshots) > 1 && o.snapshots[0] != functions {
 		return errors.New("Option --functions-rdb and --rdb are mutually exclusive.")
 	}
 	o.mode = func(_ *program, t *tool.Tool) error { return transfer.RDB(t, file, functions) }

@@ -170,7 +170,8 @@ func (s *session) run(words []string, count int64) error {
 			return s.watch()
 		}
 		s.remember(words, &v)
-		if count--; count != 0 && s.interval > 0 {
+		count--
+		if count != 0 && s.interval > 0 {
 			if err := s.rest(s.interval); err != nil {
 				return err
 			}
@@ -249,7 +250,8 @@ func (s *session) exchange(words []string) (resp.Value, error) {
 		}
 		switch {
 		case confirmations > 0 && s.isMessage(&v) && strings.EqualFold(string(v.Elems[0].Str), words[0]):
-			if confirmations--; confirmations == 0 {
+			confirmations--
+			if confirmations == 0 {
 				return v, nil
 			}
 			s.out.Write(s.style.Append(nil, &v))
@@ -379,7 +381,8 @@ func (s *session) remember(words []string, v *resp.Value) {
 		}
 	case "script":
 		if len(words) == 3 && strings.EqualFold(words[1], "debug") {
-			if s.armed = strings.ToLower(words[2]); !ok || s.armed == "no" {
+			s.armed = strings.ToLower(words[2])
+			if !ok || s.armed == "no" {
 				s.armed = ""
 			}
 		}
@@ -393,7 +396,8 @@ func (s *session) remember(words []string, v *resp.Value) {
 		}
 	case "exec", "discard":
 		if s.inMulti && alone {
-			if s.inMulti = false; !ok || v.Null || strings.EqualFold(words[0], "discard") {
+			s.inMulti = false
+			if !ok || v.Null || strings.EqualFold(words[0], "discard") {
 				s.db, s.wanted = s.dbBefore, s.dbBefore
 			}
 		}

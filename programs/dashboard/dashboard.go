@@ -163,7 +163,8 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if err != nil && c.loaded == nil {
 			return nil, err
 		}
-		if c.readAt = time.Now(); err == nil {
+		c.readAt = time.Now()
+		if err == nil {
 			c.loaded = &loaded
 		}
 	}

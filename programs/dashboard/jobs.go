@@ -164,7 +164,8 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 		d.survey.Hurry()
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		if j.err = err; err != nil {
+		j.err = err
+		if err != nil {
 			_ = d.record(who, "action failed", "action", j.Action, "error", text.Of(err).Error()) // the page shows the result
 		} else {
 			_ = d.record(who, "action done", "action", j.Action) // the page shows the result

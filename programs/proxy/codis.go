@@ -77,7 +77,8 @@ var codisSection = usage.Group[options]{Title: codisTitle, Rows: []usage.Setting
 func codisRow(names, value, help string, set func(o *options, v string) error) usage.Setting[options] {
 	option := usage.Option{Names: strings.Fields(names), Value: value, Help: help, File: value == "FILE" || value == "DIR"}
 	return usage.Setting[options]{Option: option, Set: func(o *options, v string) error {
-		if o.codis.newest = option.Names[len(option.Names)-1]; v == "" {
+		o.codis.newest = option.Names[len(option.Names)-1]
+		if v == "" {
 			return &usage.BadValue{Problem: "the value is empty"}
 		}
 		return set(o, v)

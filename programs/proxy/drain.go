@@ -59,7 +59,8 @@ func (r *running) drain(successor *process.Successor) {
 			r.log.Noticef("Process %d closes its last %d connections: --takeover-wait has expired", os.Getpid(), remaining)
 			end()
 		case s := <-r.signals:
-			if r.passOn(s); s == syscall.SIGINT {
+			r.passOn(s)
+			if s == syscall.SIGINT {
 				return
 			} else if s == syscall.SIGTERM {
 				end()

@@ -80,7 +80,8 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 	if p.Listen.Path != "" {
 		listen = netloop.ListenOptions{Network: "unix", Addr: p.Listen.Path, Backlog: p.Backlog, Mode: os.FileMode(p.Listen.Mode)}
 	}
-	if listen.ReusePort = p.ReusePort; p.TCPKeepalive {
+	listen.ReusePort = p.ReusePort
+	if p.TCPKeepalive {
 		listen.KeepAlive = keepAliveSec
 	}
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -52,7 +52,8 @@ func TestFilesOfDebian(t *testing.T) {
 		{file: file, pidFile: "own"}: {file: file, pidFile: "own"},
 		{file: "own.yml"}:            {file: "own.yml"},
 	} {
-		if have.useDebianFiles(root); have != want {
+		have.useDebianFiles(root)
+		if have != want {
 			t.Errorf("have %+v\nwant %+v", have, want)
 		}
 	}

@@ -207,7 +207,8 @@ func spread(args []string) (words []string) {
 		case len(arg) > 2 && arg[0] == '-' && arg[1] != '-':
 			for j := 1; j < len(arg); j++ {
 				letter := "-" + arg[j:j+1]
-				if words = append(words, letter); takesValue(letter) && j+1 < len(arg) {
+				words = append(words, letter)
+				if takesValue(letter) && j+1 < len(arg) {
 					words = append(words, arg[j+1:])
 					break
 				}

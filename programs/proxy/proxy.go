@@ -189,14 +189,16 @@ func (r *running) start() (err error) {
 	if err := r.lineage.Claim(r.pidFile, r.log); err != nil {
 		return err
 	}
-	if r.proxy.Start(); r.member != nil {
+	r.proxy.Start()
+	if r.member != nil {
 		r.member.Start()
 	}
 	if r.stats != nil {
 		r.statsServed.Go(func() { serveStats(netloop.KeepReserve(r.stats, sideReserve), r.proxy) })
 	}
 	r.serveMetrics()
-	if r.lineage.Ready(); predecessor != nil {
+	r.lineage.Ready()
+	if predecessor != nil {
 		go r.receiveClients(predecessor)
 	} else {
 		close(r.received)
@@ -208,7 +210,8 @@ func (r *running) start() (err error) {
 func (r *running) serve() error {
 	for {
 		s := <-r.signals
-		switch noteSignal(s, r.log); s {
+		noteSignal(s, r.log)
+		switch s {
 		case syscall.SIGHUP:
 		case syscall.SIGUSR1:
 			r.reload()

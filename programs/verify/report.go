@@ -158,7 +158,8 @@ func (r *report) addNotes() {
 	if pending > 0 {
 		r.printf("Compared in part: %d streams with other pending entries on the replica. It drops those of deleted entries, unlike Redis before 7.0.", pending)
 	}
-	if slices.Sort(touched); len(touched) > 0 {
+	slices.Sort(touched)
+	if len(touched) > 0 {
 		r.printf("The reads have updated the LRU or LFU data of servers without CLIENT NO-TOUCH: %s.", strings.Join(slices.Compact(touched), ", "))
 	}
 }

@@ -305,7 +305,8 @@ func (k *Conn) TimeOut(since int64) {
 		p.Counts.Timeouts++
 	}
 	why := "no reply within " + time.Duration(p.Group.Settings.ReplyTimeout).String() + " (Connection timed out)" // programs look for twemproxy's words
-	if p.NoteFailure(since); p.Group.Settings.Follows && k.state == ready {
+	p.NoteFailure(since)
+	if p.Group.Settings.Follows && k.state == ready {
 		p.away.reply = wire.Error(wire.NoConnection + p.Server.Title + ": " + why)
 	}
 	k.timedOut = true

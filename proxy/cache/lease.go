@@ -103,7 +103,8 @@ func (c *Cache) renew(e *backend.Subscriber) {
 	l := c.leases[e.Conn.Backend.Address()]
 	l.askedAt = c.group.Loop.Now()
 	e.Ping(func(complaint []byte, heard bool) {
-		if e.Refused = complaint != nil; e.Refused {
+		e.Refused = complaint != nil
+		if e.Refused {
 			c.warn(e.Conn.Backend, complaint)
 		} else if heard {
 			l.until = l.askedAt + int64(leaseTime)

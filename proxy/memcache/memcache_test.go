@@ -91,7 +91,8 @@ func cut(in []byte, kind Kind, piece int) int {
 	for at, have := 0, 0; have < len(in); {
 		have = min(have+piece, len(in))
 		n, ended, err := c.Next(in[at:have], uint16(kind))
-		if at += n; err != nil {
+		at += n
+		if err != nil {
 			return -1
 		} else if ended {
 			return at

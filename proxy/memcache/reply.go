@@ -27,7 +27,8 @@ func (c *Cutter) Next(in []byte, kind uint16) (consumed int, ended bool, err err
 		if c.inValue {
 			n := min(c.left, len(in)-consumed)
 			c.left -= n
-			if consumed += n; len(in)-consumed < len("\r\n") {
+			consumed += n
+			if len(in)-consumed < len("\r\n") {
 				return consumed, false, nil
 			}
 			if string(in[consumed:consumed+2]) != "\r\n" {
@@ -45,7 +46,8 @@ func (c *Cutter) Next(in []byte, kind uint16) (consumed int, ended bool, err err
 		case endsReply(line[:len(line)-2], Kind(kind)):
 			return consumed + len(line), true, nil
 		}
-		if c.left, c.inValue = dataSize(line); !c.inValue || Kind(kind) > GetAndTouch {
+		c.left, c.inValue = dataSize(line)
+		if !c.inValue || Kind(kind) > GetAndTouch {
 			return consumed, false, fmt.Errorf("the server has sent the unexpected reply %.80q", line[:len(line)-2])
 		}
 		consumed += len(line)

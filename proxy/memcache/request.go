@@ -73,7 +73,8 @@ func (p *Parser) Next(in []byte, r *Request) (size, need int, refusal *Refusal) 
 	}
 	end := bytes.IndexByte(in[p.searched:], '\n')
 	whole := end >= 0
-	if end += p.searched; !whole {
+	end += p.searched
+	if !whole {
 		end = len(in)
 	}
 	if end >= keysLineMax || end >= LineMax && !hasManyKeys(in[:LineMax]) {
@@ -87,8 +88,10 @@ func (p *Parser) Next(in []byte, r *Request) (size, need int, refusal *Refusal) 
 	start := len(in) - len(bytes.TrimLeft(in, " "))
 	line := bytes.TrimSuffix(in[start:end], []byte("\r"))
 	data, problem := r.read(line)
-	if size = end + 1; problem == "" && r.Kind == Store {
-		if size += data + len("\r\n"); len(in) < size {
+	size = end + 1
+	if problem == "" && r.Kind == Store {
+		size += data + len("\r\n")
+		if len(in) < size {
 			return 0, size, nil
 		}
 		if string(in[size-2:size]) != "\r\n" {
@@ -165,7 +168,8 @@ func (r *Request) read(line []byte) (data int, problem string) {
 		r.Kind = Change
 		return 0, checkChange(words, errExpiry)
 	case "version", "quit":
-		if r.Kind = Version; string(name) == "quit" {
+		r.Kind = Version
+		if string(name) == "quit" {
 			r.Kind = Quit
 		}
 		if len(words) == 0 && !r.NoReply {

@@ -101,7 +101,8 @@ func (e Entry) Encode() (text string, origin []byte) {
 
 // DecodeEntry reads the fields entry and origin of a record.
 func DecodeEntry(text string, origin []byte) (e Entry, err error) {
-	if e.text = text; text == "" {
+	e.text = text
+	if text == "" {
 		return e, nil
 	}
 	if err := json.Unmarshal([]byte(text), &e); err != nil || !slices.Contains([]Step{Copying, Closing, Moved, GivenUp, Final}, e.Step) {

@@ -332,7 +332,8 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 			continue
 		}
 		words := strings.Fields(err.Error())
-		if hops++; len(words) != 3 || words[0] != "MOVED" || hops > hopsMost {
+		hops++
+		if len(words) != 3 || words[0] != "MOVED" || hops > hopsMost {
 			break
 		}
 		queue = slices.Insert(queue, 0, s.redirected(words[2]))

@@ -171,7 +171,8 @@ func (w *Watcher) run() {
 			for _, a := range askers {
 				close(a)
 			}
-			if askers, least = nil, failedEvery; w.entry.Step == Closing || !w.known {
+			askers, least = nil, failedEvery
+			if w.entry.Step == Closing || !w.known {
 				pause = 0
 			}
 		case w.entry.Step == Closing:
@@ -180,7 +181,8 @@ func (w *Watcher) run() {
 			for _, a := range askers {
 				a <- w.entry
 			}
-			if askers = nil; w.entry.Step == Copying {
+			askers = nil
+			if w.entry.Step == Copying {
 				pause = copyingEvery
 			}
 		}

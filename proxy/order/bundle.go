@@ -50,7 +50,8 @@ const (
 type bundles struct{ oldest, newest *bundle }
 
 func (l *bundles) add(b *bundle) {
-	if b.older, b.newer = l.newest, nil; b.older == nil {
+	b.older, b.newer = l.newest, nil
+	if b.older == nil {
 		l.oldest = b
 	} else {
 		b.older.newer = b
@@ -164,7 +165,8 @@ func (k *Link) takeShare(in []byte) (consumed int) {
 	case c.left == 0:
 		k.calls.put(k.remove())
 		sh.entry = nil
-		if b.left--; b.left == 0 {
+		b.left--
+		if b.left == 0 {
 			k.calls.waiting.remove(b)
 			cl.release()
 		}
@@ -200,7 +202,8 @@ func (cl *Client) sendBundle(c *call) {
 		}
 		q.merged = replies
 	}
-	if cl.Held -= len(replies); c.next == nil {
+	cl.Held -= len(replies)
+	if c.next == nil {
 		cl.sendLast(replies)
 	} else {
 		cl.send(replies)
@@ -232,7 +235,8 @@ func (q *Calls) dissolve(b *bundle) {
 		c.request = append(c.request, b.requests[it.from:it.to]...)
 		before.next, before.piece, before = c, true, c
 	}
-	if before.next = behind; behind == nil {
+	before.next = behind
+	if behind == nil {
 		cl.last = before
 	}
 	if b.left > 0 {
@@ -252,7 +256,8 @@ func (q *Calls) dissolveShare(b *bundle, sh share, entries *[bundleItems]*call) 
 		c.after = q.take()
 		c, entries[at] = c.after, c.after
 	}
-	if c.after = behind; behind == nil {
+	c.after = behind
+	if behind == nil {
 		sh.link.last = c
 	}
 }

@@ -133,7 +133,8 @@ func emptied(b []byte) []byte {
 
 // abandon forgets an entry whose client is gone. An entry in the queue of a link stays there until its reply has come.
 func (q *Calls) abandon(c *call) {
-	if c.client, c.next, c.whole = nil, nil, nil; c.state != sent {
+	c.client, c.next, c.whole = nil, nil, nil
+	if c.state != sent {
 		q.put(c)
 	}
 }

@@ -125,7 +125,8 @@ func (cl *Client) Gone() {
 
 // holds counts bytes of replies that are held back.
 func (cl *Client) holds(n int) {
-	if cl.Held += n; cl.Held > cl.calls.HeldMax {
+	cl.Held += n
+	if cl.Held > cl.calls.HeldMax {
 		cl.Out.Close()
 	}
 }
@@ -198,7 +199,8 @@ func (cl *Client) answered(c *call) {
 
 // waitsLess notes that requests of size bytes have their replies.
 func (cl *Client) waitsLess(size int) {
-	if cl.Waiting -= size; cl.Waiting <= cl.ResumeAt {
+	cl.Waiting -= size
+	if cl.Waiting <= cl.ResumeAt {
 		cl.ResumeAt = -1
 		cl.Out.Resume()
 	}
@@ -206,7 +208,8 @@ func (cl *Client) waitsLess(size int) {
 
 // left notes that an entry has left the queue of its link.
 func (cl *Client) left() {
-	if cl.owed--; cl.owed == 0 && (cl.TellSettled || cl.Aside > 0) {
+	cl.owed--
+	if cl.owed == 0 && (cl.TellSettled || cl.Aside > 0) {
 		cl.TellSettled = false
 		cl.Owner.Settled()
 	}
@@ -218,7 +221,8 @@ func (cl *Client) remove() {
 	if !c.piece {
 		cl.removed++
 	}
-	if cl.first = c.next; cl.first == nil {
+	cl.first = c.next
+	if cl.first == nil {
 		cl.last = nil
 	}
 	cl.calls.put(c)
@@ -235,7 +239,8 @@ func (cl *Client) release() {
 		case c.split != nil:
 			cl.sendMerged(c)
 		default:
-			if cl.sendHeld(c); c.state == sent {
+			cl.sendHeld(c)
+			if c.state == sent {
 				return
 			}
 		}

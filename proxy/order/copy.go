@@ -28,7 +28,8 @@ func (c *call) addToCopy(b []byte, done bool) {
 		c.dropCopy()
 		return
 	}
-	if to.Reply = append(to.Reply, b...); done {
+	to.Reply = append(to.Reply, b...)
+	if done {
 		c.copy = nil
 		to.Receiver.Copied()
 	}

@@ -18,13 +18,15 @@ func (k *Link) TakeBy(cutter Cutter, in []byte) (consumed int, err error) {
 		if err = problem; err != nil {
 			break
 		}
-		if at += n; !ended {
+		at += n
+		if !ended {
 			k.partial += n
 			break
 		}
 		k.partial = 0
 		k.Replies++
-		if k.first.left--; k.first.left == 0 {
+		k.first.left--
+		if k.first.left == 0 {
 			k.finish(in[from:at], false)
 			from = at
 		}

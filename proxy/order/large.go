@@ -72,7 +72,8 @@ func (cl *Client) sendLargeElements(s *Split) bool {
 			}
 			piece, n := rest[part][0], 0
 			n, ended, _ = cutter.Next(piece) // the link has found the end of the array, so there is no error
-			if rest[part][0] = piece[n:]; len(short) > 0 && (n >= giveMin || len(short)+n > pieceBytes) {
+			rest[part][0] = piece[n:]
+			if len(short) > 0 && (n >= giveMin || len(short)+n > pieceBytes) {
 				cl.give(short)
 				short = nil
 			}

@@ -95,7 +95,8 @@ func (k *Link) append(c *call) {
 // remove takes the oldest entry out of the queue.
 func (k *Link) remove() *call {
 	c := k.first
-	if k.first = c.after; k.first == nil {
+	k.first = c.after
+	if k.first == nil {
 		k.last = nil
 	}
 	c.after = nil
@@ -141,7 +142,8 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 		at += n
 		k.partial = 0
 		k.Replies++
-		if k.first.left--; k.first.left == 0 {
+		k.first.left--
+		if k.first.left == 0 {
 			k.finish(in[from:at], refused)
 			from = at
 		}
@@ -223,7 +225,8 @@ func (k *Link) fail(reply []byte, unsent bool, requests int64) {
 // uncut forgets the n bytes of a reply whose rest will not come. If the client has got some of them already, it is
 // disconnected, and uncut returns false.
 func (c *call) uncut(n int) bool {
-	if c.join(); len(c.held) < n {
+	c.join()
+	if len(c.held) < n {
 		c.client.Out.Close()
 		return false
 	}

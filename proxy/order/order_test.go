@@ -226,7 +226,8 @@ func (p *player) check(t *testing.T, whole bool) {
 			if err != nil {
 				t.Fatalf("the client got no reply: %v in %.100q", err, got)
 			}
-			if size += n; !end && size == len(got) || n == 0 {
+			size += n
+			if !end && size == len(got) || n == 0 {
 				if whole && !p.out.closed {
 					t.Fatalf("the client got a part of a reply: %.100q", got)
 				}
@@ -322,11 +323,13 @@ func TestBundleIsWrittenAtOnceUnlessAServerIsLate(t *testing.T) {
 			t.Fatalf("Hurry returns %d, %v, and the client has %q", since, waits, p.out.got)
 		}
 		if late {
-			if w.calls.Hurry(7); string(p.out.got) != ":1\r\n" {
+			w.calls.Hurry(7)
+			if string(p.out.got) != ":1\r\n" {
 				t.Fatalf("after Hurry the client has %q", p.out.got)
 			}
 		}
-		if w.arrive(t, slow, 100); string(p.out.got) != ":1\r\n:2\r\n:3\r\n" || !late && p.out.writes != 1 {
+		w.arrive(t, slow, 100)
+		if string(p.out.got) != ":1\r\n:2\r\n:3\r\n" || !late && p.out.writes != 1 {
 			t.Fatalf("late: %v: the client has %q from %d writes", late, p.out.got, p.out.writes)
 		}
 	}
@@ -345,7 +348,8 @@ func TestMarkBehindADissolvedBundle(t *testing.T) {
 	w.calls.Hurry(0)
 	for replies := 1; replies <= 4; replies++ {
 		k.coming = ok
-		if w.arrive(t, k, len(ok)); p.Passed(mark) != (replies == 4) {
+		w.arrive(t, k, len(ok))
+		if p.Passed(mark) != (replies == 4) {
 			t.Fatalf("after %d replies Passed is %v", replies, p.Passed(mark))
 		}
 	}

@@ -91,7 +91,8 @@ func (cl *Client) sendByMerge(s *Split, last bool) {
 		s.answers = append(s.answers, part.held)
 		cl.Held -= len(part.held)
 	}
-	switch q.merged = s.merge(q.merged[:0], s.answers, s.Order); {
+	q.merged = s.merge(q.merged[:0], s.answers, s.Order)
+	switch {
 	case cap(q.merged) > mergedKept:
 		cl.give(q.merged)
 		q.merged = nil

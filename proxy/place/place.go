@@ -85,7 +85,8 @@ func New(o Options) (*Map, error) {
 		return nil, fmt.Errorf("unknown distribution %q: choose one of %s", o.Distribution, strings.Join(Distributions(), ", "))
 	}
 	if m.distribution == "random" {
-		if m.random = o.Random; m.random == nil {
+		m.random = o.Random
+		if m.random == nil {
 			return nil, errors.New("the distribution random needs a source of random numbers")
 		}
 	}

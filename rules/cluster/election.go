@@ -406,7 +406,8 @@ func (m *Machine) judge(r *request) {
 		m.correct(from, r.configEpoch, &r.claims)
 		return
 	}
-	if r.due = m.freeFrom(r); r.due > m.now {
+	r.due = m.freeFrom(r)
+	if r.due > m.now {
 		m.voting.keep(r)
 		return
 	}

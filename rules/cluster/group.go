@@ -261,7 +261,8 @@ func (m *Machine) ServedByShardOf(s int, id []byte) bool {
 func (m *Machine) forgetEndedMoves() {
 	o := &m.slots
 	if open := len(o.migrating) + len(o.importing); open > 0 && m.sight.Group.InGroup && m.sight.Group.Epoch == 0 && m.self.master != nil {
-		if o.keepMoves(m.self.master); len(o.migrating)+len(o.importing) < open {
+		o.keepMoves(m.self.master)
+		if len(o.migrating)+len(o.importing) < open {
 			m.changed(doState)
 		}
 	}

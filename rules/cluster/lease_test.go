@@ -14,7 +14,8 @@ func TestReplacedMasterGetsNoNewLease(t *testing.T) {
 	slots := *m.self.slots
 	const now = 60_000
 	m.Tick(200, Sight{})
-	if m.Take(); m.lease.told <= 200 || m.lease.told >= now {
+	m.Take()
+	if m.lease.told <= 200 || m.lease.told >= now {
 		t.Fatalf("the master has a lease until %d", m.lease.told)
 	}
 

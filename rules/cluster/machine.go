@@ -83,7 +83,8 @@ func (m *Machine) look(now int64, s Sight) {
 	if filled := s.Offset != 0; filled != m.data.filled {
 		m.data.filled, m.dirty = filled, true // the View has replicas with data only
 	}
-	if m.now, m.sight = now, s; s.Group.Epoch != 0 && m.self.master == nil {
+	m.now, m.sight = now, s
+	if s.Group.Epoch != 0 && m.self.master == nil {
 		m.group.servedIn, m.group.served = s.Group.Epoch, s.Group.Name
 	}
 	m.noteAge()

@@ -80,7 +80,8 @@ func (m *Machine) Cede(slots *slot.Set, to []byte, epoch uint64) error {
 	m.epoch = max(m.epoch, epoch)
 	claims := *n.slots
 	for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
-		if claims.Add(s); m.slots.owner[s] == m.self {
+		claims.Add(s)
+		if m.slots.owner[s] == m.self {
 			m.slots.released.Add(s) // the claim counts even if the epoch of this node has grown meanwhile
 		}
 	}
@@ -132,7 +133,8 @@ func (v *View) Hold(slots *slot.Set, number uint64) *View {
 		return v // nothing was ever held
 	}
 	held := *v
-	if held.Holds = number; slots == nil {
+	held.Holds = number
+	if slots == nil {
 		return &held
 	}
 	held.Held = slots

@@ -26,7 +26,8 @@ func TestReclaimedSlotsStayWithTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if source.Reclaim(); source.self.ConfigEpoch <= epoch {
+	source.Reclaim()
+	if source.self.ConfigEpoch <= epoch {
 		t.Errorf("the source has epoch %d, the claim of the target %d", source.self.ConfigEpoch, epoch)
 	}
 }

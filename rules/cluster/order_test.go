@@ -40,7 +40,8 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 			if err := m.ObeyOrder(a); err != nil {
 				t.Fatal(err)
 			}
-			if m.Tick(200, Sight{UnixMs: 2_000_000, Offset: end}); m.manual.isReady() != obeys {
+			m.Tick(200, Sight{UnixMs: 2_000_000, Offset: end})
+			if m.manual.isReady() != obeys {
 				t.Errorf("the link has ended at %d, and a failover has begun: %t", end, m.manual.isReady())
 			}
 		}
@@ -49,7 +50,8 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 		if err := m.ObeyOrder(a); err != nil {
 			t.Fatal(err)
 		}
-		if m.Tick(60_000, Sight{UnixMs: 2_060_000, Offset: 604}); m.manual.isReady() {
+		m.Tick(60_000, Sight{UnixMs: 2_060_000, Offset: 604})
+		if m.manual.isReady() {
 			t.Error("the link has ended a minute after the order, and a failover has begun")
 		}
 		m.Tick(60_100, sight)
@@ -58,7 +60,8 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 		}
 		m.Step(60_200, sight, Accepted{Link: Inbound})
 		tell(60_200, 700)
-		if m.Tick(60_300, Sight{UnixMs: 2_060_300, Offset: 700}); m.manual.isReady() {
+		m.Tick(60_300, Sight{UnixMs: 2_060_300, Offset: 700})
+		if m.manual.isReady() {
 			t.Error("the master has sent a packet after the order, and a failover has begun")
 		}
 	}

@@ -25,7 +25,8 @@ type ownership struct {
 func (o *ownership) assign(s int, n *Node) {
 	if was := o.owner[s]; was != nil {
 		was.slots.Remove(s)
-		if was.slotCount--; was.slotCount == 0 {
+		was.slotCount--
+		if was.slotCount == 0 {
 			was.slots = &noSlots
 		}
 	}

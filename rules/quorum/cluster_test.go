@@ -54,7 +54,8 @@ func runMoves(t *testing.T, number uint64, omitted rules, wrong mistake) *cluste
 		}
 	}()
 	for i := range c.shards {
-		if c.shards[i] = (&world{timeline: c.timeline, cluster: c}); !c.shards[i].form() {
+		c.shards[i] = (&world{timeline: c.timeline, cluster: c})
+		if !c.shards[i].form() {
 			c.fail("the group does not form")
 			return c
 		}
@@ -222,7 +223,8 @@ func TestSlotsMoveInTheSimulation(t *testing.T) {
 	for number := range uint64(worlds) {
 		moved += runMoves(t, number+1, 0, 0).moved
 	}
-	if t.Logf("%d moves in %d worlds", moved, worlds); moved < movesMin {
+	t.Logf("%d moves in %d worlds", moved, worlds)
+	if moved < movesMin {
 		t.Fail()
 	}
 }

@@ -224,7 +224,8 @@ func (c *campaign) take(m *Machine, e *Answered) {
 		return
 	}
 	if v.reason != "" {
-		if v.askAt = m.now + retryMs; c.stage == preVoting {
+		v.askAt = m.now + retryMs
+		if c.stage == preVoting {
 			v.answer = nil
 		}
 		return

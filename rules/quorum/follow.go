@@ -86,7 +86,8 @@ func (m *Machine) stop(next func()) {
 		m.then(Replicate{From: from, Any: true}, func() { m.serve(Rule{}, next) })
 		return
 	}
-	if rule.Awaited = from == (Address{}); rule.Awaited {
+	rule.Awaited = from == (Address{})
+	if rule.Awaited {
 		from = m.ownAddress()
 	}
 	m.following.joined, m.data.catchUp = false, -1
@@ -96,7 +97,8 @@ func (m *Machine) stop(next func()) {
 			m.serve(rule, next)
 		})
 	}
-	if m.endLead("this server is no longer the master"); m.rule.Mode == Master {
+	m.endLead("this server is no longer the master")
+	if m.rule.Mode == Master {
 		m.serve(Rule{Mode: Closed}, demote)
 	} else {
 		demote()
@@ -252,7 +254,8 @@ func (m *Machine) pollAnswered(e *Answered) {
 // cannotJoin notes why the server cannot join the term of its master, and polls again after some milliseconds.
 func (m *Machine) cannotJoin(pauseMs int64, format string, args ...any) {
 	f, text := &m.following, fmt.Sprintf(format, args...)
-	if f.pollAt = m.now + pauseMs; text != f.trouble && m.bound() {
+	f.pollAt = m.now + pauseMs
+	if text != f.trouble && m.bound() {
 		m.warn("This server refuses to resync with its master: %s.", text)
 	}
 	f.trouble = text

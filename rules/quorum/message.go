@@ -92,7 +92,8 @@ func (msg *Message) mayVote() bool { return msg.Complete && msg.Unsaved == "" }
 func compareData(a, b *Term) int {
 	whole := 0
 	if a.Whole != b.Whole {
-		if whole = 1; b.Whole {
+		whole = 1
+		if b.Whole {
 			whole = -1
 		}
 	}

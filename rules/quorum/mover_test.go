@@ -160,7 +160,8 @@ func (v *mover) closeAll() {
 
 // add has a routine call a function after the earlier ones of this connection.
 func (e *end) add(job func()) {
-	if e.jobs = append(e.jobs, job); len(e.jobs) == 1 {
+	e.jobs = append(e.jobs, job)
+	if len(e.jobs) == 1 {
 		e.n.spawn(func() {
 			for ; len(e.jobs) > 0; e.jobs = e.jobs[1:] {
 				e.jobs[0]()
@@ -171,7 +172,8 @@ func (e *end) add(job func()) {
 
 // connect makes a connection to a node, and reports whether that has worked.
 func (e *end) connect(to *node) bool {
-	if e.n.sleep(e.n.c.delay()); !to.s.up || !e.n.c.reaches(e.n, to) {
+	e.n.sleep(e.n.c.delay())
+	if !to.s.up || !e.n.c.reaches(e.n, to) {
 		return false
 	}
 	to.accepted++
@@ -182,7 +184,8 @@ func (e *end) connect(to *node) bool {
 
 // send has a function called at the other end, behind all that was sent before.
 func (e *end) send(arrive func()) {
-	if e.sending = append(e.sending, arrive); len(e.sending) == 1 {
+	e.sending = append(e.sending, arrive)
+	if len(e.sending) == 1 {
 		e.carry(e.n.c.now)
 	}
 }
@@ -200,7 +203,8 @@ func (e *end) carry(since int64) {
 			c.after(50, func() { e.carry(since) })
 		default:
 			e.sending[0]()
-			if e.sending = e.sending[1:]; len(e.sending) > 0 {
+			e.sending = e.sending[1:]
+			if len(e.sending) > 0 {
 				e.carry(c.now)
 			}
 		}
@@ -221,7 +225,8 @@ func (e *end) lose() {
 		if e.closed {
 			return
 		}
-		if e.closed = true; e.link&slotmove.Inbound != 0 {
+		e.closed = true
+		if e.link&slotmove.Inbound != 0 {
 			e.n.step(slotmove.LinkDown{Link: e.link})
 		} else if e.replied != nil {
 			e.replied("")
@@ -313,7 +318,8 @@ func (e *end) sendKey() {
 func (e *end) ask(a slotmove.Ask) {
 	n := e.n
 	if j := a.Grants; j != nil {
-		if n.c.strike(n); n.c.mistake != givesUnnoted {
+		n.c.strike(n)
+		if n.c.mistake != givesUnnoted {
 			if reason := n.keeper().Give(slotmove.Grant{Name: j.Name.String(), Shard: strconv.Itoa(1 - n.shard), Slots: j.Slots}); reason != "" {
 				n.step(e.broken(reason))
 				return
@@ -328,7 +334,8 @@ func (e *end) ask(a slotmove.Ask) {
 // offered is CLUSTER SYNCSLOTS ESTABLISH.
 func (e *end) offered(o slotmove.Offer) {
 	n, err := e.n, errors.New("this node takes no slots of the source")
-	if e.slot = o.Slots[0].First; n.isMaster && n.owner[e.slot] != n.shard {
+	e.slot = o.Slots[0].First
+	if n.isMaster && n.owner[e.slot] != n.shard {
 		n.change(func(now int64, s slotmove.Sight) { n.m.Change(now, s, func() { err = n.m.Offer(e.link, n.id(), o) }) })
 	}
 	if err != nil {
@@ -393,7 +400,8 @@ func (e *end) take(a slotmove.Claim) {
 		n.c.strike(n)
 	}
 	var err error
-	switch n.c.strike(n); {
+	n.c.strike(n)
+	switch {
 	case n.s.clock() > a.Until || !n.isMaster || n.owner[e.slot] == n.shard:
 		err = errors.New("too late, or not the source's slot")
 	case n.c.mistake == takesUnnoted:

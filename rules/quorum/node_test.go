@@ -124,7 +124,8 @@ func (n *node) see(status *Status) {
 			done(o.Reason)
 		}
 	}
-	if n.outcomes = nil; changed {
+	n.outcomes = nil
+	if changed {
 		n.kick()
 	}
 }
@@ -139,13 +140,15 @@ func (n *node) keeper() slotmove.Keeper { return slotmove.Keeper{Member: n} }
 
 // kick has the ledger looked at soon.
 func (n *node) kick() {
-	if n.again = true; n.looks {
+	n.again = true
+	if n.looks {
 		return
 	}
 	n.looks = true
 	n.spawn(func() {
 		for n.again {
-			if n.again = false; !n.look() {
+			n.again = false
+			if !n.look() {
 				n.again = true
 				n.sleep(50)
 			}
@@ -226,7 +229,8 @@ func (n *node) hear(from *node, said *chart) {
 	if epoch < n.epochs[shard] || shard == n.shard && n.isMaster && epoch == n.epochs[shard] {
 		return
 	}
-	if n.epochs[shard] = epoch; shard == n.shard && n.isMaster {
+	n.epochs[shard] = epoch
+	if shard == n.shard && n.isMaster {
 		n.isMaster = false
 		n.demote()
 		n.s.master = from.s.address()
@@ -241,7 +245,8 @@ func (n *node) hear(from *node, said *chart) {
 		}
 	}
 	if n.owner != before.owner {
-		if n.kick(); n.c.trace != nil {
+		n.kick()
+		if n.c.trace != nil {
 			n.c.trace("%v hears of epoch %d; owners %v", n.s, epoch, n.owner)
 		}
 	}
@@ -276,7 +281,8 @@ func (n *node) request(write bool) bool {
 		list = append(slices.Clip(list), c.count)
 	}
 	if n.s.request(write, func() {
-		if c.show(n, at, list, least); write {
+		c.show(n, at, list, least)
+		if write {
 			c.confirmed[at] = max(c.confirmed[at], len(list))
 		}
 	}) && write {
@@ -300,7 +306,8 @@ func (n *node) clean() {
 }
 
 func (n *node) Term() (on bool, epoch uint64, note string) {
-	if note = n.status.Group.Note; n.c.mistake == forgetsGone {
+	note = n.status.Group.Note
+	if n.c.mistake == forgetsGone {
 		book := slotmove.ParseLedger(note)
 		book.Gone = nil
 		note = book.Text()
@@ -406,7 +413,8 @@ func (n *node) AskShard(shard string, words []string) (answer string) {
 }
 
 func (n *node) Restore(claim *slotmove.Slots, book *slotmove.Ledger) error {
-	if n.least = book.Epoch; n.c.mistake == forgetsEpoch {
+	n.least = book.Epoch
+	if n.c.mistake == forgetsEpoch {
 		n.least = 0
 	}
 	if claim.Len() > 0 && n.c.mistake != forgetsTaken || n.epochs[n.shard] < n.least {

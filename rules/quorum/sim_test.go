@@ -258,7 +258,8 @@ func (w *world) heal() {
 	clear(w.cut)
 	w.slow = false
 	w.runUntil(4000, nil)
-	if w.runUntil(4000, func() bool { return w.leaders() <= 1 }); w.leaders() > 1 {
+	w.runUntil(4000, func() bool { return w.leaders() <= 1 })
+	if w.leaders() > 1 {
 		w.fail("a master that was replaced does not find that out by itself")
 	}
 	for range 10 {

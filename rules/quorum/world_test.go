@@ -112,7 +112,8 @@ func (w *timeline) runUntil(ms int64, done func() bool) bool {
 	for end := w.now + ms; w.fault == "" && w.agenda[0].at <= end; {
 		h := heap.Pop(&w.agenda).(happening)
 		w.now = h.at
-		if h.do(); done != nil && done() {
+		h.do()
+		if done != nil && done() {
 			return true
 		}
 	}
@@ -269,7 +270,8 @@ func (s *server) start() {
 // crash ends the process. What it keeps of its data depends on the world.
 func (s *server) crash(losesDisk bool) {
 	w := s.w
-	if s.up = false; s.node != nil {
+	s.up = false
+	if s.node != nil {
 		s.node.end()
 	}
 	s.hangUp()
@@ -347,7 +349,8 @@ func (s *server) post(e Event) {
 func (s *server) work() {
 	for !s.busy && len(s.queue) > 0 {
 		e := s.queue[0]
-		if s.queue = s.queue[1:]; e == nil {
+		s.queue = s.queue[1:]
+		if e == nil {
 			s.m.Tick(s.clock(), s.view())
 		} else {
 			s.m.Step(s.clock(), s.view(), e)
@@ -474,7 +477,8 @@ func (s *server) rename() {
 func (s *server) ask(a Ask) {
 	w, over := s.w, false
 	end := func(e Answered) {
-		if e.Call = a.Call; !over {
+		e.Call = a.Call
+		if !over {
 			over = true
 			s.post(e)
 		}
@@ -699,8 +703,11 @@ func (s *server) release() {
 			if tally := s.tracker.Tally(); tally != nil {
 				s.owe(tally.SafeEnd)
 			}
-		} else if w.show(s, r.stream); len(r.stream) < r.least {
-			w.fail("server %d answers a read without a write that was confirmed before", s.number)
+		} else {
+			w.show(s, r.stream)
+			if len(r.stream) < r.least {
+				w.fail("server %d answers a read without a write that was confirmed before", s.number)
+			}
 		}
 		if r.wait.Wrote {
 			w.confirmed, w.writes = max(w.confirmed, len(r.stream)), w.writes+1

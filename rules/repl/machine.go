@@ -252,7 +252,8 @@ func (m *Machine) Tick(nowMs int64, view View) {
 	m.see(nowMs, view)
 	m.ticked = nowMs
 	m.expectEnd(nil)
-	if m.tickRecovery(); m.next != nil {
+	m.tickRecovery()
+	if m.next != nil {
 		return // the link ends first
 	}
 	m.tickLink()

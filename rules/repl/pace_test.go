@@ -164,7 +164,8 @@ func TestIdleMasterHasNoLagAndAsksNothing(t *testing.T) {
 	f.run(1000)
 	asked := len(f.getAcks)
 	r.rate = 0
-	if f.run(60_000); len(f.getAcks) != asked {
+	f.run(60_000)
+	if len(f.getAcks) != asked {
 		t.Errorf("%d GETACKs without a write", len(f.getAcks)-asked)
 	}
 	f.queue = append(f.queue, f.now)

@@ -255,7 +255,8 @@ func TestOnlyTheStreamOfTheLastRunIsRecovered(t *testing.T) {
 		{name: "a complete AOF without a position", replica: span(otherID, 700), run: repl.LastRun{Complete: true}},
 	} {
 		b := newBench(t, config())
-		if b.view.End = c.files.To; c.files.ID != "" {
+		b.view.End = c.files.To
+		if c.files.ID != "" {
 			b.m.Restore(b.now, c.files.ID, c.files.To, last)
 		}
 		c.run.Position, c.run.Replicas = last, []string{second}

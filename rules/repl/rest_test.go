@@ -66,7 +66,8 @@ func TestReplicaRestsWhenItsStreamIsLost(t *testing.T) {
 	if have := attempt(8, false); have != 0 {
 		t.Errorf("another replica waits for %d seconds", have)
 	}
-	if attempt(7, true); !strings.Contains(b.log.String(), "Delaying the full resync of replica 1.2.3.4:7 by 60 seconds") {
+	attempt(7, true)
+	if !strings.Contains(b.log.String(), "Delaying the full resync of replica 1.2.3.4:7 by 60 seconds") {
 		t.Error(b.log.String())
 	}
 	if have := attempt(7, false); have != 0 {

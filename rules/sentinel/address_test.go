@@ -60,10 +60,12 @@ func TestSecondNameOfAServer(t *testing.T) {
 		t.Errorf("the servers are %s", have)
 	}
 	is := func(host string) bool { return s.m.isAt(s.m.watch("names").replicas[1].Addr, host, 6379) }
-	if s.ips["alias"] = "10.0.1.2"; is("alias") {
+	s.ips["alias"] = "10.0.1.2"
+	if is("alias") {
 		t.Error("the second name of n1 means n2")
 	}
-	if s.run(2 * renewNameMs); !is("alias") {
+	s.run(2 * renewNameMs)
+	if !is("alias") {
 		t.Error("the second name of n2 still means n1")
 	}
 }

@@ -324,7 +324,8 @@ func TestMasterThatFailedUnwatchedIsReplaced(t *testing.T) {
 		s.up["10.0.0.2"].says = lost(9000, 70)
 		s.seen = nil
 		away(s)
-		if s.run(60_000); chosen(s) != "10.0.0.2" {
+		s.run(60_000)
+		if chosen(s) != "10.0.0.2" {
 			t.Errorf("%s: nobody replaces the master\n%s", name, strings.Join(s.seen, "\n"))
 		}
 	}
@@ -341,7 +342,8 @@ func TestHangingMasterIsReplacedByHandAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := s.asks["SLAVEOF"]
-		if s.run(2500 + 3*tickMs - hangs/2); s.asks["SLAVEOF"] == before {
+		s.run(2500 + 3*tickMs - hangs/2)
+		if s.asks["SLAVEOF"] == before {
 			t.Errorf("the master has hung for %d ms, and no replica is promoted\n%s", s.now-10_000, strings.Join(s.seen, "\n"))
 		}
 	}
@@ -423,7 +425,8 @@ func TestReplicaWithoutDataIsTheLastChoice(t *testing.T) {
 		if lines, _ := s.m.Explain(s.now, "m2"); !test.atOnce && !strings.Contains(strings.Join(lines, "\n"), "A replica without data is promoted in 1") {
 			t.Errorf("%s: EXPLAIN says\n%s", test.name, strings.Join(lines, "\n"))
 		}
-		if s.run(20_000); !chosen() {
+		s.run(20_000)
+		if !chosen() {
 			t.Errorf("%s: nobody replaces the master in the end\n%s", test.name, strings.Join(s.seen, "\n"))
 		}
 	}

@@ -368,7 +368,8 @@ func (m *Machine) release(x *exportJob) {
 
 // holdAgain tries again to send the last changes after the target was too slow, but not for ever.
 func (m *Machine) holdAgain(x *exportJob) {
-	if x.holds++; x.holds == holdsMost {
+	x.holds++
+	if x.holds == holdsMost {
 		m.end(x, reasonSlow)
 		return
 	}

@@ -296,7 +296,8 @@ func (m *Machine) claimed(i *importJob, e *Claimed) {
 		m.do(i.link, Show{i.link, e.Own})
 	case !e.Counts && i.stage == claiming:
 		i.stage = receiving
-		if m.hold(i.link, nil); e.Doubt {
+		m.hold(i.link, nil)
+		if e.Doubt {
 			m.answer(i, "+WAIT") // the source asks the next master
 		}
 		m.giveUp(i, e.Reason)

@@ -174,7 +174,8 @@ func TestTargetsKeepTheirWord(t *testing.T) {
 					script, more = script[1:], true
 				}
 			}
-			if disturbs--; disturbs == 0 {
+			disturbs--
+			if disturbs == 0 {
 				more = true
 				switch r.rnd.Intn(4) {
 				case 0:
@@ -249,7 +250,8 @@ func TestEachMoveEndsItsOwnHoldOnly(t *testing.T) {
 	if outs := m.Take(); len(outs) > 0 {
 		t.Error("the second end of a hold changes something")
 	}
-	if m.hold(2, nil); held() != nil {
+	m.hold(2, nil)
+	if held() != nil {
 		t.Error("slots are held although all moves have ended")
 	}
 }

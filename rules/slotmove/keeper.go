@@ -68,7 +68,8 @@ func (k Keeper) change(epoch uint64, edit func(*Ledger)) (reason string) {
 	defer k.Member.Unlock()
 	book := k.book()
 	before := book.Text()
-	if edit(&book); book.Text() == before {
+	edit(&book)
+	if book.Text() == before {
 		return ""
 	}
 	return k.Member.Note(epoch, book.Text())

@@ -55,7 +55,8 @@ func TestReplacedMasterDoesNotClaimWhatItHasNoted(t *testing.T) {
 func TestOldKnowledgeOfASlotIsNoOutcome(t *testing.T) {
 	for _, book := range []Ledger{{Gone: slotOne}, {Grants: []Grant{{Slots: slotOne}}}} {
 		e := Looked{Owned: true}
-		if (Keeper{&leader{note: book.Text()}}).Outcome(&Look{Slots: Set(slotOne)}, &e); e.Owned {
+		(Keeper{&leader{note: book.Text()}}).Outcome(&Look{Slots: Set(slotOne)}, &e)
+		if e.Owned {
 			t.Errorf("with the ledger %s the move counts as done", book.Text())
 		}
 	}
@@ -64,7 +65,8 @@ func TestOldKnowledgeOfASlotIsNoOutcome(t *testing.T) {
 func TestSlotThatComesBackEndsItsGrant(t *testing.T) {
 	book := Ledger{Grants: []Grant{{Name: "out", Slots: slotOne}}}
 	book.Take("back", Set(slotOne))
-	if book.Decide("out", true); len(book.Gone) > 0 || len(book.Taken) == 0 {
+	book.Decide("out", true)
+	if len(book.Gone) > 0 || len(book.Taken) == 0 {
 		t.Errorf("the ledger is %s", book.Text())
 	}
 }

@@ -16,7 +16,8 @@ func TestLedgerFollowsMovesAndOperators(t *testing.T) {
 	if l = ParseLedger(l.Text()); len(l.Grants) != 1 || !slices.Equal(l.Gone, span(10, 11)) || !slices.Equal(l.Taken, span(12, 18)) {
 		t.Fatalf("the ledger is %s", l.Text())
 	}
-	if l.Take("back", Set(span(11, 11))); !slices.Equal(l.Gone, span(10, 10)) || !slices.Equal(l.Spent, l.Gone) || !slices.Equal(l.Taken, span(11, 18)) {
+	l.Take("back", Set(span(11, 11)))
+	if !slices.Equal(l.Gone, span(10, 10)) || !slices.Equal(l.Spent, l.Gone) || !slices.Equal(l.Taken, span(11, 18)) {
 		t.Fatalf("the ledger is %s", l.Text())
 	}
 	for _, text := range []string{`{"gone":[{"First":0,"Last":99999}]}`, `{"coming":{"a":[{"First":-1,"Last":0}]}}`} {

@@ -41,7 +41,8 @@ func TestKeysStayUntilTheNewOwnerHasThem(t *testing.T) {
 	if !c.MustBeSaved() || !c.Hide.Has(22) || !c.Delete.Has(22) || !c.Compare.Has(24) || !c.Later.Has(25) {
 		t.Errorf("the chores are %+v", c)
 	}
-	if c.Postpone(&lost.Slots); c.MustBeSaved() || c.Delete.Has(22) || c.Later != lost.Slots {
+	c.Postpone(&lost.Slots)
+	if c.MustBeSaved() || c.Delete.Has(22) || c.Later != lost.Slots {
 		t.Errorf("the chores are %+v while nothing can be saved", c)
 	}
 }

@@ -181,7 +181,8 @@ func ParseOffer(m *cluster.Machine, args [][]byte) (o Offer, err error) {
 			if source = m.Find(args[1]); source == nil {
 				return o, errors.New("Target node does not know the source node")
 			}
-			if o.Source = source.ID; source == m.Self() {
+			o.Source = source.ID
+			if source == m.Self() {
 				return o, errors.New("Source node is target node itself")
 			}
 		case "name":
@@ -241,7 +242,8 @@ func ParseMessage(args [][]byte) (m Message, err error) {
 	case len(args) >= 4 && is(args[0], "outcome"):
 		m.Kind = Outcome
 		name, ok := bus.ParseID(args[1])
-		if m.Name = name; !ok || len(args)%2 != 0 {
+		m.Name = name
+		if !ok || len(args)%2 != 0 {
 			return m, errSyntax
 		}
 		for i := 2; i < len(args); i += 2 {

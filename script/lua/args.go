@@ -34,7 +34,8 @@ func (t *Thread) complete(e *argumentError, kind, name string) error {
 		name = "?"
 	}
 	if kind == "method" {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return t.Errorf("calling '" + name + "' on bad self (" + e.text + ")")
 		}
 	}

@@ -433,7 +433,8 @@ func (f *builder) constructorTo(e constructor, to uint8) {
 			pending = 0
 		default:
 			f.exprTo(it.value, f.reserve(1))
-			if pending++; pending == setListMax {
+			pending++
+			if pending == setListMax {
 				f.emitAt(it.line, instruction{op: opSetList, a: t, b: uint8(pending + 1), d: int32(array)})
 				array += pending
 				pending, f.free = 0, int(t)+1

@@ -287,7 +287,8 @@ func (l *lexer) word(c byte) lexeme {
 			l.fail("invalid long string delimiter", l.src[from:from+1+signs])
 		}
 	case c == '.' && l.byteAt(l.at+1) == '.':
-		if l.at += 2; l.byteAt(l.at) == '.' {
+		l.at += 2
+		if l.byteAt(l.at) == '.' {
 			l.at++
 			return lexeme{tok: tokDots}
 		}
@@ -319,7 +320,8 @@ func (l *lexer) number() lexeme {
 		l.at++
 	}
 	if c := l.byteAt(l.at); c|0x20 == 'e' {
-		if l.at++; l.byteAt(l.at) == '+' || l.byteAt(l.at) == '-' {
+		l.at++
+		if l.byteAt(l.at) == '+' || l.byteAt(l.at) == '-' {
 			l.at++
 		}
 	}

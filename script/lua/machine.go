@@ -159,7 +159,8 @@ func (t *Thread) forget() {
 // run for long calls it.
 func (t *Thread) Step(n int) error {
 	m := t.m
-	if m.steps -= n; m.steps > 0 {
+	m.steps -= n
+	if m.steps > 0 {
 		return nil
 	}
 	return t.Pause()
@@ -237,7 +238,8 @@ func (t *Thread) Call(f Value, args ...Value) error {
 	}
 	t.stack[at] = f
 	copy(t.stack[at+1:], args)
-	if t.goCalls++; t.goCalls >= goCallsMax {
+	t.goCalls++
+	if t.goCalls >= goCallsMax {
 		t.goCalls--
 		return t.Fault("C stack overflow")
 	}

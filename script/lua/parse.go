@@ -93,7 +93,8 @@ func (p *parser) takeName() string {
 }
 
 func (p *parser) enter() {
-	if p.levels++; p.levels > levelsMax {
+	p.levels++
+	if p.levels > levelsMax {
 		p.fail("chunk has too many syntax levels", "")
 	}
 }

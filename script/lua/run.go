@@ -7,6 +7,17 @@ import (
 	"kvorum/base/libm"
 )
 
+// setNumber stores a number. tag is &numberHead, which run keeps in a register. Most values are numbers already, and skipping
+// the store of the pointer saves its write barrier.
+//
+//kvorum:inline
+func (v *Value) setNumber(n float64, tag unsafe.Pointer) {
+	v.n = n
+	if v.p != tag {
+		v.p = tag
+	}
+}
+
 // run executes the topmost function until only depth calls are left. It leaves the results in t.Ret.
 //
 // r is a window of 256 registers of the stack, so an instruction needs no check of bounds. The stack
@@ -134,37 +145,25 @@ enter:
 			r[i.a] = NewTable(int(i.d), others).Value()
 		case opAdd:
 			if x, y := &r[i.b], &r[i.c]; x.p == number && y.p == number {
-				to, n := &r[i.a], x.n+y.n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n+y.n, number)
 				continue
 			}
 			goto arithmetic
 		case opSub:
 			if x, y := &r[i.b], &r[i.c]; x.p == number && y.p == number {
-				to, n := &r[i.a], x.n-y.n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n-y.n, number)
 				continue
 			}
 			goto arithmetic
 		case opMul:
 			if x, y := &r[i.b], &r[i.c]; x.p == number && y.p == number {
-				to, n := &r[i.a], x.n*y.n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n*y.n, number)
 				continue
 			}
 			goto arithmetic
 		case opDiv:
 			if x, y := &r[i.b], &r[i.c]; x.p == number && y.p == number {
-				to, n := &r[i.a], x.n/y.n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n/y.n, number)
 				continue
 			}
 			goto arithmetic
@@ -172,37 +171,25 @@ enter:
 			goto arithmetic
 		case opAddK:
 			if x := &r[i.b]; x.p == number {
-				to, n := &r[i.a], x.n+k[i.d].n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n+k[i.d].n, number)
 				continue
 			}
 			goto arithmetic
 		case opSubK:
 			if x := &r[i.b]; x.p == number {
-				to, n := &r[i.a], x.n-k[i.d].n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n-k[i.d].n, number)
 				continue
 			}
 			goto arithmetic
 		case opMulK:
 			if x := &r[i.b]; x.p == number {
-				to, n := &r[i.a], x.n*k[i.d].n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n*k[i.d].n, number)
 				continue
 			}
 			goto arithmetic
 		case opDivK:
 			if x := &r[i.b]; x.p == number {
-				to, n := &r[i.a], x.n/k[i.d].n
-				if to.n = n; to.p != number {
-					to.p = number
-				}
+				r[i.a].setNumber(x.n/k[i.d].n, number)
 				continue
 			}
 			goto arithmetic
@@ -230,7 +217,8 @@ enter:
 			fr, r = &t.frames[len(t.frames)-1], (*[frameSize]Value)(t.stack[base:])
 		case opJump:
 			if int(i.d) < pc {
-				if m.steps--; m.steps <= 0 {
+				m.steps--
+				if m.steps <= 0 {
 					goto pause
 				}
 			}
@@ -300,7 +288,8 @@ enter:
 				pc = int(i.d)
 			}
 		case opCall, opTailCall:
-			if m.steps--; m.steps <= 0 {
+			m.steps--
+			if m.steps <= 0 {
 				goto pause
 			}
 			at, n := base+int(i.a), int(i.b)-1
@@ -373,12 +362,10 @@ enter:
 			n := x.n + step
 			if step > 0 && n <= limit || step <= 0 && n >= limit {
 				x.n = n
-				v := &r[a+3]
-				if v.n = n; v.p != number {
-					v.p = number
-				}
+				r[a+3].setNumber(n, number)
 				pc = int(i.d)
-				if m.steps--; m.steps <= 0 {
+				m.steps--
+				if m.steps <= 0 {
 					goto pause
 				}
 			}

@@ -308,7 +308,8 @@ func (t *Table) grow(extra Value) {
 	size, used, sum := 0, 0, 0
 	for i, limit := 0, 1; limit/2 < inArray; i, limit = i+1, limit*2 {
 		if counts[i] > 0 {
-			if sum += counts[i]; sum > limit/2 {
+			sum += counts[i]
+			if sum > limit/2 {
 				size, used = limit, sum
 			}
 		}
@@ -378,7 +379,8 @@ func (t *Table) Len() int {
 	low, high := n, n+1
 	for t.GetNumber(float64(high)).p != nil {
 		low = high
-		if high *= 2; high > math.MaxInt32 {
+		high *= 2
+		if high > math.MaxInt32 {
 			for low = 1; t.GetNumber(float64(low)).p != nil; low++ { // somebody made this table to confuse
 			}
 			return low - 1

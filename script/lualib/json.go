@@ -209,7 +209,8 @@ func (e *jsonEncoder) value(v lua.Value, depth int) error {
 	case lua.KindNil:
 		e.out = append(e.out, "null"...)
 	case lua.KindTable:
-		if depth++; depth > e.s.encodeDepth {
+		depth++
+		if depth > e.s.encodeDepth {
 			return e.t.Errorf("Cannot serialise, excessive nesting (" + strconv.Itoa(depth) + ")")
 		}
 		if err := e.t.Step(1); err != nil {
@@ -424,7 +425,8 @@ func (d *jsonDecoder) document() (lua.Value, error) {
 	if err != nil {
 		return v, err
 	}
-	if d.next(); d.token != jsonEnd {
+	d.next()
+	if d.token != jsonEnd {
 		return v, d.wrong("the end")
 	}
 	return v, nil
@@ -437,7 +439,8 @@ func (d *jsonDecoder) next() {
 	}
 	d.start = d.at
 	if d.at >= len(d.in) || d.in[d.at] == 0 {
-		if d.token = jsonEnd; d.at < len(d.in) {
+		d.token = jsonEnd
+		if d.at < len(d.in) {
 			d.token = badToken
 		}
 		return
@@ -533,7 +536,8 @@ func plainNumber(s string) (n float64, size int) {
 	if i < len(s) && s[i] == '.' {
 		for i++; i < len(s) && isDigit(s[i]); i++ {
 			whole = whole*10 + int64(s[i]-'0')
-			if scale *= 10; i-first > digitsMax {
+			scale *= 10
+			if i-first > digitsMax {
 				return 0, 0
 			}
 		}
@@ -541,7 +545,8 @@ func plainNumber(s string) (n float64, size int) {
 	if i < len(s) && (s[i] == '.' || s[i]|0x20 == 'e' || s[i]|0x20 == 'x') {
 		return 0, 0
 	}
-	if n = float64(whole) / scale; first > 0 {
+	n = float64(whole) / scale
+	if first > 0 {
 		n = -n
 	}
 	return n, i
@@ -563,7 +568,8 @@ func (d *jsonDecoder) string() {
 	for d.at < len(d.in) && d.in[d.at] != 0 {
 		switch c := d.in[d.at]; c {
 		case '"':
-			if d.token = jsonString; out == nil {
+			d.token = jsonString
+			if out == nil {
 				d.text = d.in[from:d.at]
 			} else {
 				d.text = string(append(out, d.in[from:d.at]...))
@@ -632,7 +638,8 @@ func (d *jsonDecoder) codepoint() (r rune, size int) {
 }
 
 func (d *jsonDecoder) descend() error {
-	if d.depth++; d.depth > d.s.decodeDepth {
+	d.depth++
+	if d.depth > d.s.decodeDepth {
 		return d.t.Errorf("Found too many nested data structures (" + strconv.Itoa(d.depth) + ") at character " + strconv.Itoa(d.at))
 	}
 	return d.t.Step(1)
@@ -671,7 +678,8 @@ func (d *jsonDecoder) array() (lua.Value, error) {
 	if d.s.markArrays {
 		tab.SetMetatable(d.arrayMetatable())
 	}
-	if d.next(); d.token == jsonArrayEnd {
+	d.next()
+	if d.token == jsonArrayEnd {
 		d.depth--
 		return tab.Value(), nil
 	}
@@ -681,7 +689,8 @@ func (d *jsonDecoder) array() (lua.Value, error) {
 			return v, err
 		}
 		tab.SetIndex(i, v)
-		if d.next(); d.token == jsonArrayEnd {
+		d.next()
+		if d.token == jsonArrayEnd {
 			d.depth--
 			return tab.Value(), nil
 		}
@@ -697,7 +706,8 @@ func (d *jsonDecoder) object() (lua.Value, error) {
 		return lua.Value{}, err
 	}
 	tab := lua.NewTable(0, 0)
-	if d.next(); d.token == jsonObjectEnd {
+	d.next()
+	if d.token == jsonObjectEnd {
 		d.depth--
 		return tab.Value(), nil
 	}
@@ -706,7 +716,8 @@ func (d *jsonDecoder) object() (lua.Value, error) {
 			return lua.Value{}, d.wrong("object key string")
 		}
 		key := d.key()
-		if d.next(); d.token != jsonColon {
+		d.next()
+		if d.token != jsonColon {
 			return lua.Value{}, d.wrong("colon")
 		}
 		d.next()
@@ -715,7 +726,8 @@ func (d *jsonDecoder) object() (lua.Value, error) {
 			return v, err
 		}
 		tab.Set(key, v)
-		if d.next(); d.token == jsonObjectEnd {
+		d.next()
+		if d.token == jsonObjectEnd {
 			d.depth--
 			return tab.Value(), nil
 		}

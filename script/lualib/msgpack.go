@@ -185,7 +185,8 @@ func unpackMany(t *lua.Thread, args []lua.Value, limit, offset int) error {
 	if all {
 		return t.Give(values[1:]...)
 	}
-	if values[0] = lua.Number(float64(u.at)); u.at == len(s) {
+	values[0] = lua.Number(float64(u.at))
+	if u.at == len(s) {
 		values[0] = lua.Number(-1)
 	}
 	return t.Give(values...)

@@ -32,7 +32,8 @@ func (m *matcher) fail(text string) int {
 
 // match tries the pattern from p on at position s, and returns the end of the match, or -1.
 func (m *matcher) match(s, p int) int {
-	if m.depth++; m.depth > matchDepth {
+	m.depth++
+	if m.depth > matchDepth {
 		m.depth--
 		return m.fail("pattern too complex")
 	}
@@ -64,7 +65,8 @@ func (m *matcher) matchOne(s, p int) int {
 		case '%':
 			if p+1 < len(m.p) {
 				if next, rest, special := m.special(s, p+1); special {
-					if s, p = next, rest; s < 0 {
+					s, p = next, rest
+					if s < 0 {
 						return -1
 					}
 					continue
@@ -119,7 +121,8 @@ func (m *matcher) special(s, p int) (end, rest int, special bool) {
 	case c == 'b':
 		return m.balanced(s, p+1), p + 3, true
 	case c == 'f':
-		if p++; p >= len(m.p) || m.p[p] != '[' {
+		p++
+		if p >= len(m.p) || m.p[p] != '[' {
 			return m.fail("missing '[' after '%f' in pattern"), p, true
 		}
 		rest = m.classEnd(p)
@@ -229,7 +232,8 @@ func (m *matcher) balanced(s, p int) int {
 	for i := s + 1; i < len(m.s); i++ {
 		switch m.s[i] {
 		case shut:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		case open:
@@ -286,14 +290,16 @@ func (m *matcher) single(c byte, p, end int) bool {
 // inSet reports whether c belongs to the set from '[' at p to ']' at end.
 func (m *matcher) inSet(c byte, p, end int) bool {
 	yes := true
-	if p++; m.p[p] == '^' {
+	p++
+	if m.p[p] == '^' {
 		yes = false
 		p++
 	}
 	for ; p < end; p++ {
 		switch {
 		case m.p[p] == '%':
-			if p++; inClass(c, m.p[p]) {
+			p++
+			if inClass(c, m.p[p]) {
 				return yes
 			}
 		case p+2 < end && m.p[p+1] == '-':
@@ -448,7 +454,8 @@ func stringGmatch(t *lua.Thread, args []lua.Value) error {
 			}
 			if e >= 0 {
 				from := at
-				if at = e; e == from {
+				at = e
+				if e == from {
 					at++
 				}
 				return m.Give(from, e, true)
@@ -558,7 +565,8 @@ func (m *matcher) expand(out []byte, text string, s, e int) ([]byte, error) {
 			continue
 		}
 		c := byte(0) // what Lua 5.1 finds behind the end
-		if i++; i < len(text) {
+		i++
+		if i < len(text) {
 			c = text[i]
 		}
 		switch {

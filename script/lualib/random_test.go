@@ -225,7 +225,8 @@ func comparePrograms(t *testing.T, seed uint64, programs []string, compileOnly b
 		if sameOutput(ourLua(programs[i], compileOnly), want) {
 			continue
 		}
-		if failures++; failures > 5 {
+		failures++
+		if failures > 5 {
 			return
 		}
 		small := shrink(t, programs[i], compileOnly)

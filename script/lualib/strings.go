@@ -219,7 +219,8 @@ func parseFormat(t *lua.Thread, s string) (f format, rest string, err error) {
 		case '0':
 			f.zero = true
 		}
-		if flags++; flags > 5 {
+		flags++
+		if flags > 5 {
 			return f, s, t.Errorf("invalid format (repeated flags)")
 		}
 	}
@@ -286,11 +287,13 @@ func (f *format) integer(dst []byte, n int64) []byte {
 	case 'u':
 		text = strconv.FormatUint(uint64(n), 10)
 	case 'o':
-		if text = strconv.FormatUint(uint64(n), 8); f.alt && n != 0 {
+		text = strconv.FormatUint(uint64(n), 8)
+		if f.alt && n != 0 {
 			text = "0" + text
 		}
 	default:
-		if text = strconv.FormatUint(uint64(n), 16); f.alt && n != 0 {
+		text = strconv.FormatUint(uint64(n), 16)
+		if f.alt && n != 0 {
 			sign = "0x"
 		}
 		if f.verb == 'X' {
@@ -368,7 +371,8 @@ func stringFormat(t *lua.Thread, args []lua.Value) error {
 			out, s = append(out, '%'), s[1:]
 			continue
 		}
-		if n++; n > len(args) {
+		n++
+		if n > len(args) {
 			return lua.BadArgument(n, "no value")
 		}
 		var f format

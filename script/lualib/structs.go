@@ -65,7 +65,8 @@ func (l *layout) next(offset int) (opt byte, size, skip int, err error) {
 			l.big = opt == '>'
 			continue
 		case '!':
-			if l.align = l.number(nativeAlign); l.align&(l.align-1) != 0 || l.align == 0 {
+			l.align = l.number(nativeAlign)
+			if l.align&(l.align-1) != 0 || l.align == 0 {
 				return 0, 0, 0, l.t.Errorf("alignment " + strconv.Itoa(l.align) + " is not a power of 2")
 			}
 			continue
@@ -141,7 +142,8 @@ func structPack(t *lua.Thread, args []lua.Value) error {
 			if err := t.Room(len(out) + size); err != nil {
 				return err
 			}
-			if out = append(out, s[:size]...); opt == 's' {
+			out = append(out, s[:size]...)
+			if opt == 's' {
 				out = append(out, 0)
 			}
 		default:
@@ -238,7 +240,8 @@ func structUnpack(t *lua.Thread, args []lua.Value) error {
 		default:
 			t.Ret = append(t.Ret, lua.Number(float64(int64(l.get(part, true)))))
 		}
-		if at += size; len(t.Ret) > resultsMax {
+		at += size
+		if len(t.Ret) > resultsMax {
 			return t.Errorf("too many results")
 		}
 	}

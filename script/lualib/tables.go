@@ -237,7 +237,8 @@ func (s *sorter) before(x, y lua.Value) bool {
 
 func (s *sorter) sort(low, high int) {
 	for low < high && s.err == nil {
-		if s.err = s.t.Step(high - low); s.err != nil {
+		s.err = s.t.Step(high - low)
+		if s.err != nil {
 			return
 		}
 		if s.before(s.at(high), s.at(low)) {

@@ -42,7 +42,8 @@ func TestClusterscanLeadsToAllKeys(t *testing.T) {
 		for _, key := range reply[1].([]any) {
 			have[key.(string)]++
 		}
-		if calls++; calls > 1000 {
+		calls++
+		if calls > 1000 {
 			t.Fatalf("no end after %d calls; the cursor is %s", calls, cursor)
 		}
 	}

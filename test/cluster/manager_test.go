@@ -192,7 +192,8 @@ func created(t *testing.T, run func(args ...string) string, start func() *Node) 
 	args := []string{"create"}
 	for i := range 6 {
 		n := start()
-		if args = append(args, n.address()); i < 3 {
+		args = append(args, n.address())
+		if i < 3 {
 			c.Masters = append(c.Masters, n)
 		} else {
 			c.Replicas = append(c.Replicas, n)

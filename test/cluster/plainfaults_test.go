@@ -156,7 +156,8 @@ func TestPlainPortWithClientsThatDoNotRead(t *testing.T) {
 	idler.want("SUBSCRIBE news => *3")
 	message := "PUBLISH news " + strings.Repeat("x", 64<<10)
 	for range 400 { // less than the default limit
-		if p.ask(message); !strings.Contains(p.ask("CLIENT LIST"), "flags=P") {
+		p.ask(message)
+		if !strings.Contains(p.ask("CLIENT LIST"), "flags=P") {
 			return
 		}
 	}

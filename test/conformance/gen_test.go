@@ -193,7 +193,8 @@ func (g *generator) pick(w *words) *command.Spec {
 	for {
 		n := w.IntN(g.total)
 		for i, weight := range g.weights {
-			if n -= weight; n < 0 {
+			n -= weight
+			if n < 0 {
 				return g.rows[i]
 			}
 		}
@@ -488,7 +489,8 @@ func (w *words) safe(args []string) []string {
 		case hugeSize:
 			args[i] = "77"
 		case shortTime:
-			if args[i] = w.newTTL(); isAbsolute(args, i) {
+			args[i] = w.newTTL()
+			if isAbsolute(args, i) {
 				args[i] = strconv.FormatInt(farMillis+60_000*w.Int64N(20), 10)
 			}
 		}

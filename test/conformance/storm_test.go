@@ -348,7 +348,8 @@ func differ(t *testing.T, want, have []entry, whose string) {
 		delete(theirs, place{e.db, e.key})
 	}
 	for _, e := range theirs {
-		if told++; told > 5 {
+		told++
+		if told > 5 {
 			return
 		}
 		t.Errorf("%s also has\n%s", whose, e)

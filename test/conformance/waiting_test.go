@@ -139,7 +139,8 @@ func (p *pair) awaitWaiting(want int) *mismatch {
 // served reads the replies to requests that no longer wait on the other server, and awaits the same on ours.
 func (p *pair) served() (*mismatch, error) {
 	before := p.waiting()
-	if p.hadWaiters = before > 0; !p.hadWaiters {
+	p.hadWaiters = before > 0
+	if !p.hadWaiters {
 		return nil, nil
 	}
 	left, err := p.theirs.waitingClients()

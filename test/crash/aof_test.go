@@ -237,7 +237,8 @@ func (w *tally) story(c *client) error {
 		c.rewritten,
 		func() error {
 			info, err := c.info()
-			if w.on = strings.Contains(info, "\naof_enabled:1\r"); w.on {
+			w.on = strings.Contains(info, "\naof_enabled:1\r")
+			if w.on {
 				w.durable = w.acked
 			}
 			return err

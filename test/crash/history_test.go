@@ -188,7 +188,8 @@ func TestHistoryAfterCrash(t *testing.T) {
 					break
 				}
 			}
-			if t.Logf("%d claims", claims); claims < 4 {
+			t.Logf("%d claims", claims)
+			if claims < 4 {
 				t.Errorf("%d claims show little", claims)
 			}
 		})

@@ -419,7 +419,8 @@ func TestBrowserFirstViewOf200Nodes(t *testing.T) {
 	files := b.wireBytes
 	b.mu.Unlock()
 	loaded := files + len(packed(string(picture))) // the first event of the stream
-	if t.Logf("the first view took %s ms and %d bytes", took, loaded); loaded > 100_000 || files == 0 {
+	t.Logf("the first view took %s ms and %d bytes", took, loaded)
+	if loaded > 100_000 || files == 0 {
 		t.Errorf("the first view took %d bytes", loaded)
 	}
 	b.review("first-200-nodes")

@@ -72,7 +72,8 @@ func TestMasterWithReplicas(t *testing.T) {
 		t.Errorf("no event says that %s: %v", want, now.Events)
 	}
 	var chart survey.Chart
-	if p.must("history", fields{"seconds": 900}, &chart); !slices.ContainsFunc(chart.Points, func(v *survey.Point) bool { return v != nil && v[survey.SeriesMemory] > 0 }) {
+	p.must("history", fields{"seconds": 900}, &chart)
+	if !slices.ContainsFunc(chart.Points, func(v *survey.Point) bool { return v != nil && v[survey.SeriesMemory] > 0 }) {
 		t.Error("the history has no memory")
 	}
 }
@@ -145,12 +146,14 @@ func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	p.await("the deployment has the name of its master", func(now *survey.Picture) bool { return now.Name == ring.Name(0) })
 	p.logIn("default", "all")
 	var plan shownPlan
-	if p.must("plan", act.Request{Action: "setting", Name: "requirepass", Value: "new"}, &plan); !strings.Contains(sentences(plan.Risks), "auth-pass") {
+	p.must("plan", act.Request{Action: "setting", Name: "requirepass", Value: "new"}, &plan)
+	if !strings.Contains(sentences(plan.Risks), "auth-pass") {
 		t.Errorf("a new password has the risks %v", plan.Risks)
 	}
 	for i, want := range []string{"3 Sentinels know this master", "usable Sentinels"} {
 		var tables []inspect.Table
-		if p.must("details", fields{"node": address(r.Sentinels[i]), "part": "explain"}, &tables); !strings.Contains(fmt.Sprint(tables), want) {
+		p.must("details", fields{"node": address(r.Sentinels[i]), "part": "explain"}, &tables)
+		if !strings.Contains(fmt.Sprint(tables), want) {
 			t.Errorf("Sentinel %d says %q", i, tables)
 		}
 	}
@@ -178,28 +181,33 @@ func TestCluster(t *testing.T) {
 	}
 
 	var answers []keys.Answer
-	if p.must("console", fields{"text": "SET a 1"}, &answers); len(answers) != 1 || answers[0].Node != address(c.Masters[2]) || answers[0].Text != "OK" {
+	p.must("console", fields{"text": "SET a 1"}, &answers)
+	if len(answers) != 1 || answers[0].Node != address(c.Masters[2]) || answers[0].Text != "OK" {
 		t.Errorf("SET gives %v", answers)
 	}
-	if p.must("console", fields{"text": "GET a", "node": address(c.Masters[0])}, &answers); !strings.Contains(answers[0].Text, "MOVED 15495") {
+	p.must("console", fields{"text": "GET a", "node": address(c.Masters[0])}, &answers)
+	if !strings.Contains(answers[0].Text, "MOVED 15495") {
 		t.Errorf("GET at another node gives %v", answers)
 	}
 	p.refuses("can lose data", "console", fields{"text": "flushall"})
 	p.refuses("needs a persistent connection", "console", fields{"text": "MULTI"})
-	if p.must("console", fields{"text": "DBSIZE"}, &answers); len(answers) != 3 || answers[2].Text != "(integer) 1" {
+	p.must("console", fields{"text": "DBSIZE"}, &answers)
+	if len(answers) != 3 || answers[2].Text != "(integer) 1" {
 		t.Errorf("DBSIZE gives %v", answers)
 	}
 
 	before := slotsOf(p.awaitWell(lines...), c.Masters[1])
 	move := act.Request{Action: "move", Node: address(c.Masters[0]), To: address(c.Masters[1]), Slots: "10"}
 	var plan shownPlan
-	if p.must("plan", move, &plan); !strings.Contains(plan.DryRun, "and 9 more slots") {
+	p.must("plan", move, &plan)
+	if !strings.Contains(plan.DryRun, "and 9 more slots") {
 		t.Errorf("the dry run is\n%s", plan.DryRun)
 	}
 	if want := move.Node + " → " + move.To + ": slots 0–9 (10 in total)"; sentences(plan.Changes) != want {
 		t.Errorf("the plan has the changes %q, want %q", sentences(plan.Changes), want)
 	}
-	if p.must("plan", act.Request{Action: "drain", Node: move.Node}, &plan); len(plan.Changes) != 2 || keysOf(plan.Risks) != "risk.emptied risk.few.masters" {
+	p.must("plan", act.Request{Action: "drain", Node: move.Node}, &plan)
+	if len(plan.Changes) != 2 || keysOf(plan.Risks) != "risk.emptied risk.few.masters" {
 		t.Errorf("draining has the changes %v and the risks %v", plan.Changes, plan.Risks)
 	}
 	p.act(move)

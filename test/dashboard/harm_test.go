@@ -30,7 +30,8 @@ func (s *server) startReplica(args ...string) *server {
 func (p *page) wantRisks(want string, r act.Request) {
 	p.t.Helper()
 	var plan shownPlan
-	if p.must("plan", r, &plan); keysOf(plan.Risks) != want {
+	p.must("plan", r, &plan)
+	if keysOf(plan.Risks) != want {
 		p.t.Errorf("%+v has the risks %q, want %q", r, keysOf(plan.Risks), want)
 	}
 }

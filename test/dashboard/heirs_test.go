@@ -122,7 +122,8 @@ func TestMasterWithTwoNamesGetsACommandOnce(t *testing.T) {
 	p.awaitRisk(act.Request{Action: "purge", Prefix: "a"}, "risk.purge", "1")
 	p.must("console", fields{"text": "SWAPDB 0 1", "confirmed": true}, nil)
 	var answers []keys.Answer
-	if p.must("console", fields{"text": "EXISTS a"}, &answers); len(answers) != 1 || answers[0].Text != "(integer) 0" {
+	p.must("console", fields{"text": "EXISTS a"}, &answers)
+	if len(answers) != 1 || answers[0].Text != "(integer) 0" {
 		t.Errorf("EXISTS gives %v", answers)
 	}
 }

@@ -149,7 +149,8 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 			now := p.read(kind, "")
 			at := slices.IndexFunc(now.Elements, func(e keys.Element) bool { return e.Value.Text == "new" })
 			p.must("change", keys.Change{Place: place, Do: "remove", Type: kind, Name: set.Name, Old: now.Elements[at].Value, Value: datum("new")}, nil)
-			if s.want(c.after, c.show...); now.TTLMs <= 0 {
+			s.want(c.after, c.show...)
+			if now.TTLMs <= 0 {
 				t.Errorf("the %s has lost its TTL", kind)
 			}
 		}
@@ -158,7 +159,8 @@ func TestEveryTypeCanBeChanged(t *testing.T) {
 		p.must("change", keys.Change{Place: stream, Do: "create", Type: "stream", Name: datum("f"), Value: datum("one")}, nil)
 		entry := p.read("stream", "").Elements[0]
 		p.must("change", keys.Change{Place: stream, Do: "remove", Type: "stream", Name: *entry.Name}, nil)
-		if s.want("0", "XLEN", "stream"); entry.Value.Text != "f: one\n" {
+		s.want("0", "XLEN", "stream")
+		if entry.Value.Text != "f: one\n" {
 			t.Errorf("the entry is %q", entry.Value.Text)
 		}
 

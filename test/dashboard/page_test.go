@@ -133,7 +133,8 @@ func (p *page) request(method, path string, body any, headers ...string) *http.R
 		p.t.Fatal(err)
 	}
 	for headers = append([]string{"Origin", p.origin, "Kvorum-Session", p.token}, headers...); len(headers) > 1; headers = headers[2:] {
-		if r.Header.Set(headers[0], headers[1]); headers[1] == "" {
+		r.Header.Set(headers[0], headers[1])
+		if headers[1] == "" {
 			r.Header.Del(headers[0])
 		}
 	}

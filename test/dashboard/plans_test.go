@@ -122,7 +122,8 @@ func TestPlansNameTheirRisks(t *testing.T) {
 		{Action: "remove", Node: replica.address()}:    "risk.last.replica",
 	} {
 		var plan shownPlan
-		if p.must("plan", r, &plan); keysOf(plan.Risks) != want {
+		p.must("plan", r, &plan)
+		if keysOf(plan.Risks) != want {
 			t.Errorf("%+v has the risks %q, want %q", r, keysOf(plan.Risks), want)
 		}
 	}
@@ -139,11 +140,13 @@ func TestPlanOfARepair(t *testing.T) {
 	p := startPage(t, "--connect", address)
 	p.awaitWell(group(address))
 	var plan shownPlan
-	if p.must("plan", act.Request{Action: "repair"}, &plan); keysOf(plan.Changes) != "change.none" {
+	p.must("plan", act.Request{Action: "repair"}, &plan)
+	if keysOf(plan.Changes) != "change.none" {
 		t.Errorf("a sound cluster gets the changes %v", plan.Changes)
 	}
 	n.Must("CLUSTER", "DELSLOTS", "5", "6", "9")
-	if p.must("plan", act.Request{Action: "repair"}, &plan); sentences(plan.Changes) != address+" becomes the owner of slots 5–6, 9 (3 in total)" {
+	p.must("plan", act.Request{Action: "repair"}, &plan)
+	if sentences(plan.Changes) != address+" becomes the owner of slots 5–6, 9 (3 in total)" {
 		t.Errorf("the changes are %q", sentences(plan.Changes))
 	}
 }

@@ -144,7 +144,8 @@ func TestServersDecideWhatAPersonMayDo(t *testing.T) {
 
 	p.logIn("reader", "reads")
 	var found keys.Slice
-	if p.must("search", fields{"mode": "list"}, &found); len(found.Keys) != 1 || found.Keys[0].Name != "shop:1" {
+	p.must("search", fields{"mode": "list"}, &found)
+	if len(found.Keys) != 1 || found.Keys[0].Name != "shop:1" {
 		t.Errorf("the reader finds %v", found.Keys)
 	}
 	p.must("read", fields{"key": "shop:1"}, nil)

@@ -67,7 +67,8 @@ func TestDashboardFollowsAChangeOfSites(t *testing.T) {
 	p.awaitSites("west:active east:fenced problem.site.fenced")
 	awaitStatus(t, east[0].address(), 1, "Site west: active", "kvorum cluster site rejoin")
 	var answers []keys.Answer
-	if p.must("console", fields{"text": "GET b"}, &answers); len(answers) != 1 || answers[0].Text != `"kept"` {
+	p.must("console", fields{"text": "GET b"}, &answers)
+	if len(answers) != 1 || answers[0].Text != `"kept"` {
 		t.Errorf("GET gives %v", answers)
 	}
 

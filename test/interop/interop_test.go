@@ -122,7 +122,8 @@ func compare(t *testing.T, theirs, ours *peer.Server, want, got []line) {
 			continue
 		}
 		t.Errorf("%s, line %d\n  %-12s %s\n  %-12s %s", w.scenario, i, theirs.Name, w.text, ours.Name, g.text)
-		if different++; different == most || w.scenario != g.scenario {
+		different++
+		if different == most || w.scenario != g.scenario {
 			t.Fatalf("%s differs from %s; its log:\n%s", ours, theirs, ours.Log())
 		}
 	}
@@ -196,7 +197,8 @@ func (r *recorder) read(out io.Reader, in io.Writer) error {
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
 			return fmt.Errorf("%q: %w", lines.Bytes(), err)
 		}
-		switch r.scenario = l[0]; r.scenario {
+		r.scenario = l[0]
+		switch r.scenario {
 		case "!restart":
 			if err := r.restartServers(); err != nil {
 				return err

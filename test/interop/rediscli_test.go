@@ -69,7 +69,8 @@ func TestRedisCliShowsTheStream(t *testing.T) {
 		for lines := bufio.NewScanner(out); !strings.Contains(shown, `"SET","k","v"`) && lines.Scan(); {
 			shown += lines.Text() + "\n"
 		}
-		if late.Stop(); !strings.Contains(shown, `"SET","k","v"`) || strings.Contains(shown, "before") {
+		late.Stop()
+		if !strings.Contains(shown, `"SET","k","v"`) || strings.Contains(shown, "before") {
 			t.Errorf("diskless %s: it shows\n%s\n%s", diskless, shown, m.Log())
 		}
 	}

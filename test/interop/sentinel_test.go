@@ -147,7 +147,8 @@ func counted(t *testing.T, r *ring.Ring, keys []string) {
 		before := ""
 		r.Until("that "+key+" writes to the master", func() bool {
 			if now := r.Master(r.Sentinels[0], 0); now != master {
-				if master = now; now != nil {
+				master = now
+				if now != nil {
 					before = now.Ask("GET", key)
 				}
 				return false

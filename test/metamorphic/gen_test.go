@@ -240,7 +240,8 @@ func stream(seed uint64, size int) []op {
 func (g *generator) pick() *template {
 	n := g.IntN(g.total)
 	for i := range templates {
-		if n -= templates[i].share; n < 0 {
+		n -= templates[i].share
+		if n < 0 {
 			return &templates[i]
 		}
 	}

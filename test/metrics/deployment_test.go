@@ -127,7 +127,8 @@ func run(t *testing.T, url, name string, args ...string) *child.Process {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if p.End(patience, false); t.Failed() {
+		p.End(patience, false)
+		if t.Failed() {
 			t.Logf("log of %s:\n%s", name, log.Tail())
 		}
 	})

@@ -103,7 +103,8 @@ func TestProxyCountsRequestsAndSeesItsServerEnd(t *testing.T) {
 	p.want(t, `kvorum_proxy_connections_received_total{pool="shop"}`, 3)
 	p.want(t, "kvorum_proxy_server_up"+server, 1)
 	until(t, func() string {
-		if proxy.ask(t, "GET hot"); proxy.page(t).values[`kvorum_proxy_cache_requests_total{pool="shop",result="hit"}`] == 0 {
+		proxy.ask(t, "GET hot")
+		if proxy.page(t).values[`kvorum_proxy_cache_requests_total{pool="shop",result="hit"}`] == 0 {
 			return "no read counts as answered from the cache"
 		}
 		return ""
@@ -112,7 +113,8 @@ func TestProxyCountsRequestsAndSeesItsServerEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, func() string {
-		if proxy.ask(t, "INCR a"); proxy.page(t).values["kvorum_proxy_server_up"+server] != 0 {
+		proxy.ask(t, "INCR a")
+		if proxy.page(t).values["kvorum_proxy_server_up"+server] != 0 {
 			return "the server that has ended counts as up"
 		}
 		return ""

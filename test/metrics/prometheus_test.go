@@ -117,7 +117,8 @@ func TestPrometheusReadsADeployment(t *testing.T) {
 	awaitData := func(t *testing.T, expression string) {
 		until(t, func() string {
 			d.work(t)
-			if proxy.ask(t, "GET a"); len(p.query(t, expression)) == 0 {
+			proxy.ask(t, "GET a")
+			if len(p.query(t, expression)) == 0 {
 				return "no data: " + expression
 			}
 			return ""

@@ -76,8 +76,11 @@ func (cs *clients) run(client int, sock string) {
 		}
 		if err == nil {
 			cs.rounds[client].Add(1)
-		} else if c = nil; !cs.mayFail.Load() && !cs.stop.Load() {
-			cs.t.Errorf("client %d: %v", client, err)
+		} else {
+			c = nil
+			if !cs.mayFail.Load() && !cs.stop.Load() {
+				cs.t.Errorf("client %d: %v", client, err)
+			}
 		}
 	}
 	if c != nil {

@@ -180,7 +180,8 @@ func TestProxyKeepsTheRulesOfCodis(t *testing.T) {
 	}
 	c.must(c.put(p, "stats/reset", nil))
 	a.Want("STRLEN c", "0")
-	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); fmt.Sprint(stats.Ops.Cmd) != "[{STRLEN 1}]" {
+	c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats))
+	if fmt.Sprint(stats.Ops.Cmd) != "[{STRLEN 1}]" {
 		t.Errorf("the statistics have %v", stats.Ops.Cmd)
 	}
 	for problem, err := range map[string]error{
@@ -337,7 +338,8 @@ func TestProxyOfCodisFollowsSentinels(t *testing.T) {
 	c.must(c.put(p, "sentinels", object{"servers": []string{fmt.Sprintf("%s:%d", sentinel.Host, sentinel.Port)}}))
 	c.connect(p.sock).AwaitIs("SLOTSMAPPING 0", "[0 "+c.servers[1]+"  nil]")
 	var stats struct{ Sentinels object }
-	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); stats.Sentinels["switched"] != true {
+	c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats))
+	if stats.Sentinels["switched"] != true {
 		t.Errorf("the statistics have %v", stats.Sentinels)
 	}
 }
@@ -376,7 +378,8 @@ func TestProxyOfCodisReports(t *testing.T) {
 	for _, text := range []string{`"backend_recv_timeout":"120s"`, "/write?db=db&precision=ns codis_usage,admin_addr=", ",sessions_alive=0i,", "pre.shop.127_0_0_1_", ".ops_qps:0|g"} {
 		wait.For(t, "a report has "+text, func() bool { mu.Lock(); defer mu.Unlock(); return strings.Contains(heard, text) })
 	}
-	if mu.Lock(); strings.Contains(heard, productAuth) {
+	mu.Lock()
+	if strings.Contains(heard, productAuth) {
 		t.Error("a report has the password")
 	}
 	mu.Unlock()
@@ -418,7 +421,8 @@ func TestCodisMovesToTheClusterAndBack(t *testing.T) {
 			Action struct{ Disabled bool } `json:"slot_action"`
 		}
 	}
-	if c.must(rest("GET", c.dashboard+"/topom", nil, &overview)); !overview.Stats.Action.Disabled {
+	c.must(rest("GET", c.dashboard+"/topom", nil, &overview))
+	if !overview.Stats.Action.Disabled {
 		t.Error("the dashboard may still move slots")
 	}
 	cs.awaitProgress()

@@ -65,7 +65,8 @@ func TestCommandLineOfCodisProxy(t *testing.T) {
 			Procs int `json:"num_procs"`
 		}
 	}
-	if c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats)); stats.Runtime.Procs != 1 {
+	c.must(rest("GET", c.admins[p]+"/proxy/stats", nil, &stats))
+	if stats.Runtime.Procs != 1 {
 		t.Errorf("the proxy uses %d processors", stats.Runtime.Procs)
 	}
 	if pid, _ := os.ReadFile(pidFile); strings.TrimSpace(string(pid)) != fmt.Sprint(p.Pid()) {

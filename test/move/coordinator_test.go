@@ -146,7 +146,8 @@ func TestEntryForJodis(t *testing.T) {
 			c.awaitLog(p, "has the entry")
 			await(entry)
 			c.signal(p.program, syscall.SIGTERM)
-			if p.end(t); !strings.Contains(store.read(path), "no entry") {
+			p.end(t)
+			if !strings.Contains(store.read(path), "no entry") {
 				t.Error("the entry is still there when the proxy has ended")
 			}
 		})

@@ -188,8 +188,10 @@ func (w *world) loseNode(cs *clients, lost *cluster.Node, how loss, unnoticed bo
 	}
 	setNodeTimeout(others, "120000")
 	w.must(how.begin(lost.Server))
-	if w.trap.release(); unnoticed {
-		if cs.awaitProgress(); strings.Contains(others[0].Ask("CLUSTER", "NODES"), "fail") {
+	w.trap.release()
+	if unnoticed {
+		cs.awaitProgress()
+		if strings.Contains(others[0].Ask("CLUSTER", "NODES"), "fail") {
 			w.t.Fatal("clients have waited until the cluster has missed the node")
 		}
 		cs.mayFail.Store(true)
@@ -219,7 +221,8 @@ func newDurableWorld(t *testing.T, replicas string, nodeArgs ...string) *world {
 // startAndHoldUp starts the import, and returns when it is held up at a step. For a step of the way back, the keys move to the cluster first.
 func (w *world) startAndHoldUp(at step, hold string) program {
 	options := []string{"--hold", hold}
-	if w.movesBack = at.back; at.back {
+	w.movesBack = at.back
+	if at.back {
 		w.imports("", 0)
 		options = append(options, "--back", "--yes")
 	}
@@ -313,7 +316,8 @@ func (cs *clients) wantShortWaits() {
 	cs.t.Helper()
 	cs.awaitProgress()
 	longest := time.Duration(cs.longest.Swap(0))
-	if cs.t.Logf("the longest wait was %s", longest); longest >= 500*time.Millisecond {
+	cs.t.Logf("the longest wait was %s", longest)
+	if longest >= 500*time.Millisecond {
 		cs.t.Fail()
 	}
 }
@@ -329,7 +333,8 @@ func TestClientsWaitLessThanHalfASecond(t *testing.T) {
 	w.signal(p, syscall.SIGKILL)
 	w.trap.release()
 	for _, options := range []string{"--resume", "--back --yes", ""} {
-		if cs.wantShortWaits(); options != "" {
+		cs.wantShortWaits()
+		if options != "" {
 			p := w.startImport(strings.Fields(options + " --hold 300")...)
 			if p.end(t) != 0 {
 				t.FailNow()

@@ -85,7 +85,8 @@ func translate(to, from net.Conn) {
 		var out []byte
 		for in = append(in, piece[:n]...); len(in) > 0; {
 			n, whole, _, _ := parser.Next(in, &request, &limits)
-			if in = in[n:]; !whole {
+			in = in[n:]
+			if !whole {
 				break
 			}
 			var words []string
@@ -188,7 +189,8 @@ func (d *playedDashboard) serve(r *http.Request) (any, error) {
 		return "OK", d.add(args[0])
 	case "proxy/remove":
 		err := d.call(d.proxies[args[0]], "shutdown", nil)
-		if delete(d.proxies, args[0]); number(1) != 0 {
+		delete(d.proxies, args[0])
+		if number(1) != 0 {
 			err = nil
 		}
 		return "OK", err
@@ -278,7 +280,8 @@ func (d *playedDashboard) migrate(slot, to int) error {
 			_, err = ask(from, "SLOTSMGRTTAGONE", host, port, "3000", string(key.Str))
 		}
 	}
-	if delete(s, "migrate_from"); err == nil {
+	delete(s, "migrate_from")
+	if err == nil {
 		err = d.fill(s)
 	}
 	return err

@@ -200,7 +200,8 @@ func span(b []byte, depth int) (int, error) {
 		if n < 0 {
 			return size, nil
 		}
-		if size += n + 2; len(b) < size {
+		size += n + 2
+		if len(b) < size {
 			return 0, errShort
 		}
 		return size, nil

@@ -334,7 +334,8 @@ func (s *Server) Exchange(t testing.TB) error {
 	if s.ours {
 		args = args[1:] // without the name of the program
 	}
-	switch s.ours = !s.ours; {
+	s.ours = !s.ours
+	switch {
 	case s.file != "" && s.ours:
 		s.bin, s.words = Binary(t), []string{"sentinel", s.file}
 	case s.file != "":

@@ -278,10 +278,12 @@ func mixedPipeline(c *peer.Conn, r *rand.Rand, confirmed []atomic.Int64) (proble
 		}
 		k, _ := strconv.Atoi(words[1][len("hot:"):])
 		n, err := strconv.ParseInt("0"+string(v.Str), 10, 64)
-		if n += v.Int; words[0] == "ECHO" || err != nil || n < least[k] || words[0] == "INCR" && n == least[k] {
+		n += v.Int
+		if words[0] == "ECHO" || err != nil || n < least[k] || words[0] == "INCR" && n == least[k] {
 			return fmt.Sprintf("request %d of %q has the reply %q; the counters are at least %d", i, sent, raw, least)
 		}
-		if least[k] = n; words[0] == "INCR" {
+		least[k] = n
+		if words[0] == "INCR" {
 			for seen := confirmed[k].Load(); seen < n && !confirmed[k].CompareAndSwap(seen, n); seen = confirmed[k].Load() {
 			}
 		}

@@ -69,7 +69,8 @@ func (cs *counters) round(c *peer.Conn, client int, values []acked.Counter) bool
 	for k := range values {
 		key := fmt.Sprint("counter:", client, ":", k)
 		values[k].Send()
-		switch mget = append(mget, key); k % 4 {
+		mget = append(mget, key)
+		switch k % 4 {
 		case 0:
 			out.Write(slices.Concat(request("MULTI"), request("INCR", key), request("EXEC")))
 		case 1:
@@ -221,7 +222,8 @@ func TestClusterChanges(t *testing.T) {
 	}
 	steps := 0
 	found := scanAll(t, reader.Conn, func() {
-		if steps++; steps == 10 {
+		steps++
+		if steps == 10 {
 			move(c.Masters[1], c.Masters[0], 2000)
 		}
 	})

@@ -50,7 +50,8 @@ func TestScriptThatAMasterLacksKeepsItsPlaceInAPipeline(t *testing.T) {
 		must(t, c.Conn.Send(append(request("EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(script))), "1", last), request("SET", last, "new")...)))
 		for range 2 {
 			reply, err := c.Conn.Reply()
-			if must(t, err); string(reply) != "+OK\r\n" {
+			must(t, err)
+			if string(reply) != "+OK\r\n" {
 				t.Fatalf("the reply is %q", reply)
 			}
 		}
@@ -75,7 +76,8 @@ func TestScriptIsLoadedOnlyWhereItMayBeMissing(t *testing.T) {
 	c.Want("EVAL return(2) 2 k", "-ERR Number of keys") // refused before the server keeps the script
 	must(t, c.Conn.Send(append(request(strings.Fields(call("return(2)"))...), request("SET", "k", "v")...)))
 	reply, err := c.Conn.Reply()
-	if must(t, err); string(reply) != ":2\r\n" {
+	must(t, err)
+	if string(reply) != ":2\r\n" {
 		t.Errorf("the reply is %q", reply)
 	}
 }

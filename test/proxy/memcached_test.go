@@ -127,7 +127,8 @@ func (c *textClient) reply() (string, error) {
 	var text strings.Builder
 	for {
 		line, err := c.in.ReadString('\n')
-		if text.WriteString(line); err != nil || !strings.HasPrefix(line, "VALUE ") {
+		text.WriteString(line)
+		if err != nil || !strings.HasPrefix(line, "VALUE ") {
 			return text.String(), err
 		}
 		size, _ := strconv.Atoi(strings.Fields(line)[3]) // a wrong size shows in the comparison
@@ -164,7 +165,8 @@ func (c *textClient) keyAt(server *daemon) string {
 	direct := dialText(c.t, server.sock)
 	for i := range 1000 {
 		key := fmt.Sprint("key", i)
-		if c.expect(storing("set", key, "x"), "STORED"); direct.do("get "+key) != "END\r\n" {
+		c.expect(storing("set", key, "x"), "STORED")
+		if direct.do("get "+key) != "END\r\n" {
 			return key
 		}
 	}

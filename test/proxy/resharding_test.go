@@ -145,7 +145,8 @@ func TestErrorOfAScriptThatResemblesARedirectionIsNotRetried(t *testing.T) {
 	c := behindCluster(t, cluster.Start(t, "k", ""), patient).client(t)
 	for i, text := range []string{"ASK price is below the bid", "MOVED 3 items to 10:30 today"} {
 		v, err := c.Do("EVAL", "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])", "1", "runs", text)
-		if must(t, err); !strings.HasPrefix(string(v.Str), text) {
+		must(t, err)
+		if !strings.HasPrefix(string(v.Str), text) {
 			t.Errorf("%s: the reply is %s", text, v.Str)
 		}
 		c.Want("GET runs", fmt.Sprint(i+1))

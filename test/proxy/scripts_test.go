@@ -183,11 +183,13 @@ func (s *shards) help(conn string, proto int, args [][]byte, reply []byte) []byt
 	case t == nil && name == "multi" && reply[0] == '+':
 		s.txns[conn] = &txn{commands: [][]string{words}}
 	case t != nil && (name == "exec" || name == "discard" || name == "reset"):
-		if delete(s.txns, conn); t.refused && name == "exec" {
+		delete(s.txns, conn)
+		if t.refused && name == "exec" {
 			return s.atSpare(db, func() []byte { return there(s.spare, append(t.commands, words)...) })
 		}
 	case t != nil:
-		if t.commands = append(t.commands, words); administers || apart {
+		t.commands = append(t.commands, words)
+		if administers || apart {
 			t.refused = true
 			return []byte("+QUEUED\r\n")
 		}

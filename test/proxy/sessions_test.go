@@ -222,7 +222,8 @@ func eachElementLeavesOnce(t *testing.T, d *deployment) {
 	left := strings.Fields(strings.NewReplacer("[", " ", "]", " ").Replace(c.Ask("LRANGE "+one+" 0 -1") + c.Ask("LRANGE "+other+" 0 -1")))
 	found := append(slices.Concat(taken...), left...)
 	slices.Sort(found)
-	if slices.Sort(pushed); len(left) != more || !slices.Equal(found, pushed) {
+	slices.Sort(pushed)
+	if len(left) != more || !slices.Equal(found, pushed) {
 		t.Errorf("%d elements are left; taken and left together:\n%v", len(left), found)
 	}
 }

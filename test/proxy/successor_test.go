@@ -134,7 +134,8 @@ func (r *replaceable) replace(through signaler) {
 	old := r.newest().Pid
 	r.signal(through, syscall.SIGUSR2)
 	r.awaitLog(fmt.Sprintf("has taken over from process %d\n", old), 1)
-	if r.note(r.pid()); r.newest().Pid == old {
+	r.note(r.pid())
+	if r.newest().Pid == old {
 		r.t.Fatal("the pid file names the old process")
 	}
 }
@@ -514,7 +515,8 @@ func TestTakeoverThatFails(t *testing.T) {
 		r.configure(c.pools)
 		r.signal(r.first, syscall.SIGUSR2)
 		const goesOn = "The proxy keeps running, because"
-		if r.awaitLog(goesOn, i+1); !strings.Contains(strings.Split(r.log(), goesOn)[i+1], c.why) {
+		r.awaitLog(goesOn, i+1)
+		if !strings.Contains(strings.Split(r.log(), goesOn)[i+1], c.why) {
 			t.Errorf("the log does not say %q", c.why)
 		}
 		stays.must(t, "PING\r\n", "PONG")
@@ -537,7 +539,8 @@ func TestTakeoverThatFails(t *testing.T) {
 
 	// The first process tells its supervisor that the one that served the clients has failed.
 	r.signal(r.newest(), syscall.SIGKILL)
-	if r.awaitEnd(); r.first.ExitCode() != 1 || !strings.Contains(r.out.Text(), "was killed by a signal: killed") {
+	r.awaitEnd()
+	if r.first.ExitCode() != 1 || !strings.Contains(r.out.Text(), "was killed by a signal: killed") {
 		t.Errorf("the first process has ended with status %d", r.first.ExitCode())
 	}
 }
@@ -617,7 +620,8 @@ func TestEndWithRequestsUnderWay(t *testing.T) {
 		}
 		busy.mustEnd(t)
 		waiting.mustEnd(t)
-		if r.awaitEnd(); r.first.ExitCode() != 0 {
+		r.awaitEnd()
+		if r.first.ExitCode() != 0 {
 			t.Errorf("%v: status %d", s, r.first.ExitCode())
 		}
 		wait.For(t, "the server has only one client", func() bool { return strings.Count(do(t, direct, "CLIENT LIST"), " addr=") == 1 })

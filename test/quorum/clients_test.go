@@ -228,7 +228,8 @@ func (r *reader) try(o operation, asking bool) bool {
 	for i := 0; i < len(all) && err == nil; i++ {
 		var v resp.Value
 		if v, err = r.conn.Read(); err == nil {
-			if outcome = text(v); v.IsError() && refusal == "" {
+			outcome = text(v)
+			if v.IsError() && refusal == "" {
 				refusal = outcome
 			}
 		}

@@ -220,7 +220,8 @@ func TestSuccessorDeletesKeysThatHaveMoved(t *testing.T) {
 		from.want("CLUSTER MIGRATESLOTS SLOTSRANGE "+movedSlot+" "+movedSlot+" NODE "+to.id(), "OK")
 		awaitState(to, "failover-granted")
 		from.must(from.Pause())
-		if to.want("DEBUG SLOTMIGRATION PREVENT-FAILOVER 0", "OK"); awaitState(to, "success", "failed") == "success" {
+		to.want("DEBUG SLOTMIGRATION PREVENT-FAILOVER 0", "OK")
+		if awaitState(to, "success", "failed") == "success" {
 			break
 		}
 		from.must(from.Resume())

@@ -91,7 +91,8 @@ func TestMasterThatStartsEmpty(t *testing.T) {
 	g := startGroup(t, 3)
 	for i, losesDisk := range []bool{false, true} {
 		g[0].want("INCR x", strconv.Itoa(i+1))
-		if g[0].must(g[0].Kill()); losesDisk {
+		g[0].must(g[0].Kill())
+		if losesDisk {
 			g[0].loseDisk()
 		}
 		g[0].must(g[0].StartAgain())
@@ -217,7 +218,8 @@ func TestRollingRestart(t *testing.T) {
 	g := startGroup(t, 3)
 	for i, m := range []*member{g[1], g[2], g[0]} {
 		master := g.awaitWhole()
-		if master.want("INCR x", strconv.Itoa(i+1)); m == master {
+		master.want("INCR x", strconv.Itoa(i+1))
+		if m == master {
 			m.want("FAILOVER", "OK")
 			m.await("ROLE", "slave")
 			g.awaitWhole()

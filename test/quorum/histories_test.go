@@ -200,13 +200,15 @@ func (d *deployment) disturb(fault int) {
 	switch fault {
 	case isolate, mute:
 		outvoted := d.mastersAt(host) > 1 // the other hosts lack a majority of the cluster's masters
-		if d.net.Isolate(host, true, fault == isolate); outvoted {
+		d.net.Isolate(host, true, fault == isolate)
+		if outvoted {
 			wait.For(d.t, "the server says that the promise is broken", func() bool { return victim.info()["sync_promise"] == "broken" }, d.explain)
 		} else {
 			goOn()
 		}
 	case kill, killWithDisk:
-		if victim.must(victim.Kill()); fault == killWithDisk {
+		victim.must(victim.Kill())
+		if fault == killWithDisk {
 			victim.loseDisk()
 		}
 		if d.random.IntN(2) == 0 { // else it is back before anybody misses it

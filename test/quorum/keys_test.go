@@ -94,7 +94,8 @@ func TestAskWaitsUntilItIsSafe(t *testing.T) {
 	from.want("CLUSTER SETSLOT "+movedSlot+" MIGRATING nobody", "-ERR I don't know about node nobody")
 	from.must(source[1].Pause())
 	operator := from.send("CLUSTER SETSLOT " + movedSlot + " MIGRATING " + to.id())
-	if from.want("PING", "PONG"); operator.Arrived() || strings.Contains(from.ask("CLUSTER NODES"), "->-") {
+	from.want("PING", "PONG")
+	if operator.Arrived() || strings.Contains(from.ask("CLUSTER NODES"), "->-") {
 		t.Fatal("the slot moves, although no replica knows of it")
 	}
 	from.must(source[1].Resume())
@@ -107,7 +108,8 @@ func TestAskWaitsUntilItIsSafe(t *testing.T) {
 	from.awaitCalls("del", "1")
 	plain, queued := from.send("SET {b}deleted 2"), from.send("MULTI", "SET {b}deleted 2").want("OK", "QUEUED").send("EXEC")
 	from.await("INFO errorstats", "# Errorstats\r\nerrorstat_ASK:count=2")
-	if from.want("PING", "PONG"); plain.Arrived() || queued.Arrived() {
+	from.want("PING", "PONG")
+	if plain.Arrived() || queued.Arrived() {
 		t.Fatal("a client is sent to the target, although the next master may have the key")
 	}
 	from.must(source[1].Resume())

@@ -84,7 +84,8 @@ func TestClusterWithNodesOfRedis(t *testing.T) {
 	ours[0].must(ours[1].Pause())
 	ours[0].must(ours[2].Pause())
 	writer := ours[0].send("SET {b}x confirmed")
-	if replica.awaitCopy("confirmed"); writer.Arrived() {
+	replica.awaitCopy("confirmed")
+	if writer.Arrived() {
 		t.Fatal("a write was confirmed that only a replica of Redis has")
 	}
 	ours[0].must(ours[2].Resume())

@@ -84,7 +84,8 @@ func TestReplicaShowsOnlyWhatIsSafe(t *testing.T) {
 	g[1].awaitCalls("set", "2")
 	reader := g[1].send("GET x")
 	g[1].awaitCalls("get", "2")
-	if g[1].want("PING", "PONG"); reader.Arrived() || writer.Arrived() {
+	g[1].want("PING", "PONG")
+	if reader.Arrived() || writer.Arrived() {
 		t.Fatal("a value has been shown that only one replica has")
 	}
 	g[0].must(g[2].Resume())
@@ -107,7 +108,8 @@ func TestMasterWithoutReplicasRefusesInWords(t *testing.T) {
 	m.awaitCalls("exec", "1")
 	m.want("CONFIG SET min-sync-timeout 100", "OK")
 	// Each executed request gets an error. A busy machine may have cut the pipeline after SET, and then STRLEN has never run.
-	if writer.want("-UNCONFIRMED "); m.hasCalls("strlen", "1") {
+	writer.want("-UNCONFIRMED ")
+	if m.hasCalls("strlen", "1") {
 		writer.want("-UNCONFIRMED ")
 	}
 	writer.want("EOF")
@@ -133,7 +135,8 @@ func TestReadsWithoutLease(t *testing.T) {
 	g[0].send("SET x 1").want("OK").send("GET x").want("1")
 	g[0].must(g[1].Pause())
 	reader := g[0].send("GET x")
-	if g[0].awaitCalls("get", "2"); reader.Arrived() {
+	g[0].awaitCalls("get", "2")
+	if reader.Arrived() {
 		t.Fatal("a read was answered that no replica has heard of")
 	}
 	g[0].must(g[1].Resume())
@@ -154,7 +157,8 @@ func TestTurningItOnAndOff(t *testing.T) {
 	m.send("SET x 1").want("OK").send("CONFIG SET min-sync-replicas 1").want("OK").send("PING").want("PONG")
 	writer := m.send("SET x 2")
 	redis.await("GET x", "2")
-	if ours.await("GET x", "2"); writer.Arrived() {
+	ours.await("GET x", "2")
+	if writer.Arrived() {
 		t.Fatal("a write was confirmed although no replica has the setting")
 	}
 	ours.want("CONFIG SET min-sync-replicas 1 min-sync-timeout 600000", "OK")

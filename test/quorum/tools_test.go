@@ -16,7 +16,8 @@ import (
 func manage(t *testing.T, args ...string) {
 	t.Helper()
 	out, err := exec.Command(peer.Binary(t), append([]string{"cluster"}, args...)...).CombinedOutput()
-	if t.Logf("kvorum cluster %s:\n%s", args[0], out); err != nil {
+	t.Logf("kvorum cluster %s:\n%s", args[0], out)
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -66,7 +67,8 @@ func TestManagerAndMessagesInACluster(t *testing.T) {
 	to.must(shards[1][1].Pause())
 	writer := to.send("MULTI", "PUBLISH news hello", "SET "+key+" new", "EXEC")
 	to.awaitCalls("publish", "1")
-	if from.want("PUBLISH news first", "1"); listener.want("message news first").Arrived() {
+	from.want("PUBLISH news first", "1")
+	if listener.want("message news first").Arrived() {
 		t.Fatal("another node has heard of a transaction that is not safe")
 	}
 	to.must(shards[1][1].Resume())

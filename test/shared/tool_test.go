@@ -211,7 +211,8 @@ func TestSecretsAreInNoLog(t *testing.T) {
 		v := n.Must("COMMANDLOG", "GET", "-1", kind)
 		seen += v.Text()
 	}
-	if seen += n.Log(); strings.Contains(seen, "s3cret") {
+	seen += n.Log()
+	if strings.Contains(seen, "s3cret") {
 		t.Error(seen)
 	}
 	if file, err := os.Stat(stateFile(n)); err != nil || file.Mode().Perm() != 0o600 || setting(n, "masterauth") != "s3cret" || !accepts(n, "shop", "s3cret") {

@@ -37,7 +37,8 @@ func (n *member) checkAlone() {
 	masters, reached := map[int]bool{}, 0
 	for _, part := range n.view.Served() {
 		if port := part.Master.Port; !masters[port] {
-			if masters[port] = true; n.r.now-n.reached[port-n.r.ports] <= limit {
+			masters[port] = true
+			if n.r.now-n.reached[port-n.r.ports] <= limit {
 				reached++
 			}
 		}

@@ -19,7 +19,8 @@ func (v *mover) reveal(view *cluster.View) {
 // look deals with lost and hidden slots after a change of who serves which slot.
 func (v *mover) look() {
 	was := v.follows
-	if v.follows = v.n.view.Replica; was && !v.follows {
+	v.follows = v.n.view.Replica
+	if was && !v.follows {
 		v.lose(&allSlots, false)
 	} else if v.follows != was || v.owes(&allSlots) {
 		v.clean()

@@ -150,7 +150,8 @@ func (c *coming) claim(a slotmove.Claim, end func()) {
 	var err error
 	e := slotmove.Claimed{Link: c.link}
 	take := func() {
-		if err = errors.New(slotmove.ReasonTooLate); n.r.now <= a.Until {
+		err = errors.New(slotmove.ReasonTooLate)
+		if n.r.now <= a.Until {
 			e.Epoch, err = n.m.TakeSlots(a.Slots, a.Source[:], a.Epoch)
 		}
 	}
@@ -159,7 +160,8 @@ func (c *coming) claim(a slotmove.Claim, end func()) {
 			if n.starts != start {
 				return
 			}
-			if e.Counts = err == nil; err != nil {
+			e.Counts = err == nil
+			if err != nil {
 				e.Reason = err.Error()
 			} else if c.copied != nil {
 				c.lastChanges(a.Slots)

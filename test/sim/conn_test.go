@@ -40,7 +40,8 @@ func (n *node) dial(a repl.Dial) {
 			return
 		}
 		to := w.server(a.Port)
-		if c.master = to; !w.reaches(n, to) || to.ip != a.Host || w.rejects(n.id, to.id) {
+		c.master = to
+		if !w.reaches(n, to) || to.ip != a.Host || w.rejects(n.id, to.id) {
 			n.up = nil
 			n.step(repl.LinkDown{Reason: "Connection refused"})
 			return

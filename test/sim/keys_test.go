@@ -35,7 +35,8 @@ func (c command) encode() []byte {
 
 // next returns the first command of a stream and its length.
 func next(stream []byte) (c command, size int) {
-	switch c.op = stream[0]; c.op {
+	c.op = stream[0]
+	switch c.op {
 	case '+', '-', 'H', 'S':
 		size = 2
 	case '=':

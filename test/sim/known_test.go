@@ -12,7 +12,8 @@ func TestNodesMove(t *testing.T) {
 		r := newCluster(t, seed+1, 3, 1)
 		all := seed%2 == 0
 		for _, n := range r.members {
-			if n.name = ""; all {
+			n.name = ""
+			if all {
 				n.name = fmt.Sprint("node-", n.id, ".example")
 				n.change(func() error { n.m.Configure(n.settings()); return nil })
 			}

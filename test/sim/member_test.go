@@ -266,13 +266,15 @@ func (n field) Do(a cluster.Action) {
 
 // do has something done after earlier jobs.
 func (n *member) do(job func(end func())) {
-	if n.jobs = append(n.jobs, job); !n.busy {
+	n.jobs = append(n.jobs, job)
+	if !n.busy {
 		n.nextJob()
 	}
 }
 
 func (n *member) nextJob() {
-	if n.busy = len(n.jobs) > 0; n.busy {
+	n.busy = len(n.jobs) > 0
+	if n.busy {
 		job := n.jobs[0]
 		n.jobs = n.jobs[1:]
 		job(n.nextJob)

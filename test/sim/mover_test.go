@@ -124,13 +124,15 @@ func (v *mover) add(link slotmove.LinkID, job func(end func())) {
 		l = &lane{}
 		v.lanes[link] = l
 	}
-	if l.jobs = append(l.jobs, job); !l.busy {
+	l.jobs = append(l.jobs, job)
+	if !l.busy {
 		v.next(l)
 	}
 }
 
 func (v *mover) next(l *lane) {
-	if l.busy = len(l.jobs) > 0; !l.busy {
+	l.busy = len(l.jobs) > 0
+	if !l.busy {
 		return
 	}
 	job := l.jobs[0]

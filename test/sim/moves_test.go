@@ -117,7 +117,8 @@ func (x *exchange) order() {
 func (x *exchange) lurk() {
 	steps := 1 + x.rnd.Intn(40)
 	x.acts = func(id int) {
-		if steps--; steps == 0 {
+		steps--
+		if steps == 0 {
 			if x.rnd.Intn(3) == 0 {
 				id = x.rnd.Intn(len(x.members)) // perhaps the other side
 			}

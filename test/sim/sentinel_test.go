@@ -425,7 +425,8 @@ func TestStarvedSentinelsAgreeSoon(t *testing.T) {
 			}
 		}
 		elections := w.epoch()
-		if total += elections; elections > 10 {
+		total += elections
+		if elections > 10 {
 			w.fail("%d elections were needed", elections)
 		}
 	}

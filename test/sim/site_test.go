@@ -241,7 +241,8 @@ func loseSite(t *testing.T, seed uint64, fencing bool) []string {
 		promoted[last].stop()
 		old, promoted = append(slices.Clone(old), promoted[last]), promoted[:last]
 	}
-	if s.noFence = !fencing; s.noFence {
+	s.noFence = !fencing
+	if s.noFence {
 		for _, n := range s.members {
 			n.m.IgnoreGenerations()
 		}

@@ -52,7 +52,8 @@ const (
 
 // Set implements flag.Value.
 func (k *kinds) Set(s string) error {
-	switch *k = kinds(s); *k {
+	*k = kinds(s)
+	switch *k {
 	case kindsOurs, kindsPeer, kindsMixed:
 		return nil
 	}

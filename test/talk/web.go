@@ -29,7 +29,8 @@ func statusOf(t testing.TB, method, url, origin string, unsentBytes int) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if request.Close = true; origin != "" {
+	request.Close = true
+	if origin != "" {
 		request.Header.Set("Origin", origin)
 	}
 	var wire bytes.Buffer

@@ -43,7 +43,8 @@ func (s *screen) put(r rune) {
 	row := &s.rows[len(s.rows)-1]
 	switch {
 	case s.escape != "":
-		if s.escape += string(r); r >= '@' && r <= '~' && r != '[' {
+		s.escape += string(r)
+		if r >= '@' && r <= '~' && r != '[' {
 			s.sequence(r, s.escape[2:len(s.escape)-1])
 			s.escape = ""
 		}

@@ -244,7 +244,8 @@ func TestCutTrees(t *testing.T) {
 				e := Entry{model[len(model)-1].A + 1, 3}
 				c := tree.End()
 				c.Insert(a, e)
-				if model = append(model, e); r.IntN(3) == 0 {
+				model = append(model, e)
+				if r.IntN(3) == 0 {
 					break
 				}
 			}

@@ -85,7 +85,8 @@ func (c *Cursor) Next() bool {
 	if l.n == 0 {
 		return false
 	}
-	if l.i++; l.i < l.n.len() {
+	l.i++
+	if l.i < l.n.len() {
 		return true
 	}
 	for d := c.t.height - 1; d >= 0; d-- {

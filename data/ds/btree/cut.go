@@ -18,7 +18,8 @@ func (c *Cursor) Cut(a *mem.Arena) (tail Tree) {
 	if right != 0 {
 		tail.root, tail.height, tail.weight = mem.Handle(right), t.height, t.weigh(right)
 	}
-	if t.weight -= tail.weight; !left {
+	t.weight -= tail.weight
+	if !left {
 		t.root, t.height = 0, 0
 	}
 	t.flatten(a)

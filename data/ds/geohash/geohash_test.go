@@ -46,7 +46,8 @@ func TestRangesCoverTheShape(t *testing.T) {
 	for range 20_000 {
 		s := Shape{Center: Point{-90 + 180*r.Float64(), -60 + 120*r.Float64()}, Unit: 1}
 		size := math.Pow(10, 6*r.Float64())
-		if s.Radius = size; r.IntN(2) == 0 {
+		s.Radius = size
+		if r.IntN(2) == 0 {
 			s.Box, s.Width, s.Height = true, 2*size*r.Float64(), 2*size*r.Float64()
 		}
 		degrees := 2 * size / earth / degree

@@ -107,7 +107,8 @@ func (p *Path) Compile(text []byte) error {
 
 	c := compiler{path: p, text: p.source, at: 1}
 	p.segments = c.segments(p.segments)
-	if c.peek(); c.at < len(c.text) {
+	c.peek()
+	if c.at < len(c.text) {
 		c.fail("'.', '..' or '['")
 	}
 	return c.err

@@ -31,7 +31,8 @@ func Widen(dst, b []byte) (lp []byte, found bool) {
 	for p := nextAmbiguous(b, HeaderSize); p != 0; p = nextAmbiguous(b, p) {
 		found = true
 		n := bodySize(b[p:])
-		if p += n; b[p] == backMask {
+		p += n
+		if b[p] == backMask {
 			dst = append(append(dst, b[copied:p]...), 0, backMask|backMore)
 			copied = p + 1
 			p--

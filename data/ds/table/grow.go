@@ -125,7 +125,8 @@ func (t *Table) grow(a *mem.Arena, hasher Hasher) {
 	if to != t.buckets-1 {
 		invariants.Fail("table: split of %d makes %d, not the last of %d", from, to, t.buckets)
 	}
-	if t.split++; t.split == bit {
+	t.split++
+	if t.split == bit {
 		t.mask = t.mask<<1 | 1
 		t.split = 0
 	}

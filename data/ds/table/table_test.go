@@ -173,7 +173,8 @@ func scanAll(t *testing.T, ct *checkedTable, r *rand.Rand, stay map[uint64]bool,
 		if cursor == 0 {
 			break
 		}
-		if calls++; calls > 1_000_000 {
+		calls++
+		if calls > 1_000_000 {
 			t.Fatal("the scan does not end")
 		}
 		if calls < 400 {

@@ -18,7 +18,8 @@ func (t *Table) Next(w *Walker) (h mem.Handle, ok bool) {
 				return 0, false
 			}
 			w.bucket, w.slot = t.at(w.primary), 0
-			if w.primary++; t.count >= prefetchMin && w.primary < t.buckets {
+			w.primary++
+			if t.count >= prefetchMin && w.primary < t.buckets {
 				t.prefetchFirstLines(w.primary)
 			}
 		}

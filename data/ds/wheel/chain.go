@@ -119,7 +119,8 @@ func (w *Wheel) pop(p *blockRef) Ticket {
 	e := *p
 	room := e.room() + 1
 	t := Ticket(mem.Load64(e.handle(), room*ticketSize))
-	if e += roomOne; room == e.capacity() {
+	e += roomOne
+	if room == e.capacity() {
 		e = w.release(e)
 	}
 	*p = e

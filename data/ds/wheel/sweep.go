@@ -85,9 +85,11 @@ func (w *Wheel) seek() *blockRef {
 			}
 		}
 		s.prev = 0
-		if s.slot++; s.slot >= slotCount || s.r.used[s.half].next(s.slot) == slotCount {
+		s.slot++
+		if s.slot >= slotCount || s.r.used[s.half].next(s.slot) == slotCount {
 			s.slot = 0
-			if s.half--; s.half < 0 && s.r != w.main {
+			s.half--
+			if s.half < 0 && s.r != w.main {
 				s.enter(w.after(s.r))
 			}
 		}
@@ -136,7 +138,8 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (vis
 	}
 	w.count -= visited - kept
 	mem.Store64(h, 0, uint64(next))
-	if e = e.withRoom(room); kept == 0 {
+	e = e.withRoom(room)
+	if kept == 0 {
 		e = w.release(e)
 	} else {
 		if class := classOf(kept); next == 0 && class < e.class() {

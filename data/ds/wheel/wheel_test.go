@@ -163,7 +163,8 @@ func TestLeapCostsPerTicketNotPerTick(t *testing.T) {
 	}
 	m.setNow(m.now + 1<<45)
 	for calls := 0; len(m.held) > 0; calls++ {
-		if m.due(100); calls > 60 {
+		m.due(100)
+		if calls > 60 {
 			t.Fatalf("%d tickets left after %d calls", len(m.held), calls)
 		}
 	}
@@ -193,7 +194,8 @@ func TestLeapIsHandledInPieces(t *testing.T) {
 	got, calls := 0, 0
 	for ; got < due; calls++ {
 		n := m.due(32)
-		if got += n; n == 0 && m.w.Backlog(m.now) == 0 {
+		got += n
+		if n == 0 && m.w.Backlog(m.now) == 0 {
 			break
 		}
 	}

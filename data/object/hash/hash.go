@@ -73,7 +73,8 @@ func (h *Hash) Open(rec mem.Handle, nowMs int64) {
 		return
 	case d.Timed():
 		h.timed, h.now = true, nowMs
-		if h.pack = d.Encoding() == object.EncListpackEx; h.pack {
+		h.pack = d.Encoding() == object.EncListpackEx
+		if h.pack {
 			return
 		}
 	}

@@ -435,7 +435,8 @@ func (it *Iter) nextTimed() bool {
 			it.packed[1], it.p = listpack.At(it.lp, it.p)
 			var due listpack.Value
 			due, it.p = listpack.At(it.lp, it.p)
-			if it.due = due.Int; !it.h.isGone(it.due) {
+			it.due = due.Int
+			if !it.h.isGone(it.due) {
 				return true
 			}
 		}

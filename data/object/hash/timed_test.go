@@ -167,7 +167,8 @@ func (m *timedModel) draws(r *rng.Rand) {
 	var p Picker
 	p.Start(&h)
 	for range 10 {
-		if p.Pick(r); !h.Has(p.Field) {
+		p.Pick(r)
+		if !h.Has(p.Field) {
 			m.t.Fatalf("%q picked", p.Field)
 		}
 	}

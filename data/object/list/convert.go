@@ -69,7 +69,8 @@ func (l *List) Shrink() {
 	}
 	size := listpack.EmptySize
 	for c := l.nodes.First(); c.Valid(); c.Next() {
-		if size += NodeSize(blockOf(c.Entry())) - listpack.EmptySize; size > sizeMax {
+		size += NodeSize(blockOf(c.Entry())) - listpack.EmptySize
+		if size > sizeMax {
 			return
 		}
 	}
@@ -129,7 +130,8 @@ func (l *List) DeleteRange(i, count int) (rest mem.Handle) {
 		if c.step == 0 && have <= count {
 			for ; have > 0 && have <= count; have = int(c.c.Entry().B) {
 				l.freeNode(c.c.Delete(l.arena))
-				if count -= have; !c.c.Valid() {
+				count -= have
+				if !c.c.Valid() {
 					break
 				}
 			}

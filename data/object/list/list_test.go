@@ -152,7 +152,8 @@ func compare(t *testing.T, l *List, model []string) {
 	}
 	l.At(len(model), &c)
 	for c.Prev() {
-		if i--; text(&c) != model[i] {
+		i--
+		if text(&c) != model[i] {
 			t.Fatalf("backwards: entry %d is %q, want %q", i, text(&c), model[i])
 		}
 	}

@@ -63,7 +63,8 @@ func (l *List) appendRun(lp []byte, p int) (next int) {
 	c.c = l.nodes.End()
 	c.c.Insert(l.arena, btree.Entry{A: uint64(h), B: uint64(n)})
 	c.lp = nil // nobody uses this cursor to read the node
-	if c.nodesChanged(1); c.dirty {
+	c.nodesChanged(1)
+	if c.dirty {
 		c.applyDepth()
 	}
 	return p

@@ -138,7 +138,8 @@ func TestRemoveRandomLeavesTheRest(t *testing.T) {
 			}
 			rest := names(&s)
 			both := slices.Concat(rest, gone)
-			if slices.Sort(both); !slices.Equal(both, all) || s.Len() != len(rest) {
+			slices.Sort(both)
+			if !slices.Equal(both, all) || s.Len() != len(rest) {
 				t.Fatalf("%d of %d members of encoding %d went, %d are left: %q", count, c.size, c.enc, s.Len(), both)
 			}
 			if count > 0 {
@@ -176,7 +177,8 @@ func TestRemovalInTwoSteps(t *testing.T) {
 			}
 			object.Free(s.FinishRemoval(&d))
 			both := slices.Concat(names(&s), gone)
-			if slices.Sort(both); !slices.Equal(both, all) || s.Len() != size-count {
+			slices.Sort(both)
+			if !slices.Equal(both, all) || s.Len() != size-count {
 				t.Fatalf("%d of %d: %d are left", count, size, s.Len())
 			}
 			if s.enc == object.EncHashtable {
@@ -234,7 +236,8 @@ func TestPackIntegers(t *testing.T) {
 			if limit == 30 {
 				want = object.EncIntset
 			}
-			if s.PackIntegers(Limits{Integers: limit}); s.enc != want || !slices.Equal(names(&s), before) {
+			s.PackIntegers(Limits{Integers: limit})
+			if s.enc != want || !slices.Equal(names(&s), before) {
 				t.Errorf("encoding %d, limit %d: %d %q", enc, limit, s.enc, names(&s))
 			}
 			object.Free(s.rec)

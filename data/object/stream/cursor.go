@@ -52,7 +52,8 @@ func (s *Stream) SeekBack(to ID) Cursor {
 	}
 	// Entries with ids up to the one sought are in this node or in nodes before it.
 	for c.p < listpack.End(c.node.lp) {
-		if c.read(); to.Less(c.id) {
+		c.read()
+		if to.Less(c.id) {
 			break
 		}
 		c.p = c.end()
@@ -71,7 +72,8 @@ func (s *Stream) seekNode(id ID) (c Cursor) {
 	if !c.c.Valid() || !c.startsAt(id) {
 		c.c.Prev()
 	}
-	if c.on = c.c.Valid(); c.on {
+	c.on = c.c.Valid()
+	if c.on {
 		c.open()
 	}
 	return c
@@ -119,7 +121,8 @@ func (c *Cursor) forward() {
 		c.p = c.end()
 	}
 	if c.p >= listpack.End(c.node.lp) {
-		if c.on = c.c.Next(); !c.on {
+		c.on = c.c.Next()
+		if !c.on {
 			return
 		}
 		c.open()
@@ -130,7 +133,8 @@ func (c *Cursor) forward() {
 // back moves to the entry before, which may be deleted.
 func (c *Cursor) back() {
 	if c.p <= c.node.first {
-		if c.on = c.c.Prev(); !c.on {
+		c.on = c.c.Prev()
+		if !c.on {
 			return
 		}
 		c.open()

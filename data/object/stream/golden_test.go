@@ -117,7 +117,8 @@ func pairsOf(words []string) (pairs [][]byte) {
 
 func trimmingOf(w []string) (t Trimming) {
 	t.ByID = w[0] == "minid"
-	if t.Approx = w[1] == "~"; t.Approx {
+	t.Approx = w[1] == "~"
+	if t.Approx {
 		w = w[1:]
 	}
 	if t.ByID {
@@ -199,7 +200,8 @@ func FuzzValidNode(f *testing.F) {
 		}
 		back := len(ids)
 		for c := s.SeekBack(MaxID); c.Valid(); c.Prev() {
-			if back--; c.ID() != ids[back] {
+			back--
+			if c.ID() != ids[back] {
 				t.Fatalf("backwards: %v, want %v", c.ID(), ids[back])
 			}
 		}

@@ -238,14 +238,16 @@ type nodeReader struct {
 }
 
 func (r *nodeReader) skip() {
-	if r.bad = r.bad || r.p >= listpack.End(r.lp); !r.bad {
+	r.bad = r.bad || r.p >= listpack.End(r.lp)
+	if !r.bad {
 		r.p = listpack.Next(r.lp, r.p)
 	}
 }
 
 func (r *nodeReader) number() int {
 	at := r.p
-	if r.skip(); r.bad {
+	r.skip()
+	if r.bad {
 		return -1
 	}
 	v, _ := listpack.At(r.lp, at)

@@ -87,7 +87,8 @@ func (s *Stream) trimNode(t Trimming, at *btree.Cursor, n *node, chosen func(ID)
 	c := Cursor{c: *at}
 	c.open()
 	for c.p < listpack.End(c.node.lp) {
-		if c.read(); t.ByID && !c.id.Less(t.MinID) || !t.ByID && s.Len() <= t.MaxLen {
+		c.read()
+		if t.ByID && !c.id.Less(t.MinID) || !t.ByID && s.Len() <= t.MaxLen {
 			break
 		}
 		if c.flags&flagDeleted == 0 && (chosen == nil || chosen(c.id)) {

@@ -145,7 +145,8 @@ func compare(t *testing.T, s *Set, model []pair) {
 		i++
 	}
 	for i = len(model); c.Prev(); {
-		if i--; string(c.Member()) != model[i].member {
+		i--
+		if string(c.Member()) != model[i].member {
 			t.Fatalf("backwards: rank %d is %q, want %q", i, c.Member(), model[i].member)
 		}
 	}
@@ -171,7 +172,8 @@ func TestMembersOfOneScoreAreFoundByName(t *testing.T) {
 			want   int
 		}{{"", false, 0}, {"000", true, 1}, {"001", false, 1}, {"100", false, 50}, {"100", true, 51}, {"101", true, 51}, {"598", true, 300}, {"x", false, 300}} {
 			var at Cursor
-			if s.SeekMember([]byte(c.member), c.beyond, &at); at.Rank() != c.want {
+			s.SeekMember([]byte(c.member), c.beyond, &at)
+			if at.Rank() != c.want {
 				t.Errorf("%q beyond %v: rank %d, want %d", c.member, c.beyond, at.Rank(), c.want)
 			}
 		}

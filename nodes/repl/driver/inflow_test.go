@@ -64,7 +64,8 @@ func TestInflowKeepsTheStream(t *testing.T) {
 		f.executed(execute)
 	}
 	f.executed(len(f.waiting()))
-	if f.room(0); len(f.buf) != readSize {
+	f.room(0)
+	if len(f.buf) != readSize {
 		t.Errorf("an empty buffer of %d bytes is kept", len(f.buf))
 	}
 }

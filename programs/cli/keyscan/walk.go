@@ -86,7 +86,8 @@ func (w *walk) one(every int, fn func(keys [][]byte) error) error {
 		if err := fn(keys); err != nil {
 			return err
 		}
-		if w.cursor = string(v.Elems[0].Str); w.cursor == "0" || w.Stopped() {
+		w.cursor = string(v.Elems[0].Str)
+		if w.cursor == "0" || w.Stopped() {
 			return nil
 		}
 		if w.Interval > 0 && batches%every == 0 {
@@ -110,7 +111,8 @@ func share(part, all int64) float64 {
 
 // sample counts a key.
 func (w *walk) sample() {
-	if w.sampled++; w.sampled%reportKeys == 0 {
+	w.sampled++
+	if w.sampled%reportKeys == 0 {
 		w.Printf("[%05.2f%%] Sampled %d keys so far\n", w.percent(), w.sampled)
 	}
 }

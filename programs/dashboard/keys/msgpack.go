@@ -31,7 +31,8 @@ func appendMessagePack(out *bytes.Buffer, raw []byte, most int) bool {
 		return false
 	}
 	r := &packReader{rest: raw, out: out, most: most}
-	if r.item(0); r.broken || len(r.rest) > 0 {
+	r.item(0)
+	if r.broken || len(r.rest) > 0 {
 		out.Reset()
 		return false
 	}
@@ -113,7 +114,8 @@ func (r *packReader) items(count uint64, isMap bool, depth int) {
 	indent := "\n" + strings.Repeat("  ", depth)
 	for i := uint64(0); i < count && !r.broken; i++ {
 		r.print("%s  ", indent)
-		if r.item(depth + 1); isMap {
+		r.item(depth + 1)
+		if isMap {
 			r.print(": ")
 			r.item(depth + 1)
 		}

@@ -41,7 +41,8 @@ func readable(raw []byte, most int) (format, shown string) {
 	case formats == nil:
 		return "", ""
 	}
-	if shown = text.Lines(text.Head(string(raw), most)); cut || len(raw) > most {
+	shown = text.Lines(text.Head(string(raw), most))
+	if cut || len(raw) > most {
 		shown += "\n…"
 	}
 	return strings.Join(formats, ", "), shown

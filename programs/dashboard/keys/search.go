@@ -263,7 +263,8 @@ func patternOf(typed string) string {
 		} else if c, ok := text.HexByte(typed[i+1:]); ok {
 			b.WriteByte(c)
 			i += len("xHH")
-		} else if i++; i < len(typed) {
+		} else if i+1 < len(typed) {
+			i++
 			b.WriteByte(typed[i])
 		} else {
 			b.WriteByte('\\')

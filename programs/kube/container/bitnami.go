@@ -86,7 +86,8 @@ func (s *Setup) follow() {
 	host, port := s.Variable("MASTER_HOST"), strconv.Itoa(s.number("MASTER_PORT_NUMBER", defaultPort))
 	if sentinel := s.Variable("SENTINEL_HOST"); sentinel != "" {
 		a, name := s.Access(), s.Variable("SENTINEL_MASTER_NAME")
-		if a.Port = s.number("SENTINEL_PORT_NUMBER", defaultSentinelPort); name == "" {
+		a.Port = s.number("SENTINEL_PORT_NUMBER", defaultSentinelPort)
+		if name == "" {
 			s.Fail(errors.New("REDIS_SENTINEL_HOST needs REDIS_SENTINEL_MASTER_NAME"))
 		}
 		if password := s.Variable("SENTINEL_PASSWORD"); password != "" {

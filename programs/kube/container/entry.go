@@ -127,7 +127,8 @@ func Completing(fill func(*Setup) error) func(*config.Config, func(string) error
 	return func(cfg *config.Config, load func(string) error) error {
 		s := &Setup{Config: cfg, Log: logx.New(logx.Options{Role: logx.RoleChild, Level: logx.LevelNotice}), load: load}
 		s.Log.SetFormat(cfg.Enum("log-format"), cfg.Enum("log-timestamp-format"))
-		if s.Fail(fill(s)); s.err != nil {
+		s.Fail(fill(s))
+		if s.err != nil {
 			return s.err
 		}
 		if s.note == nil {

@@ -163,7 +163,8 @@ func (r *resizing) fits(m *bootstrap.Member) bool {
 	}
 	for i := range nodes {
 		if n := &nodes[i]; !n.IsReplica() {
-			if masters++; n.Slots.Len() == 0 || followers[n.ID] < r.Replicas {
+			masters++
+			if n.Slots.Len() == 0 || followers[n.ID] < r.Replicas {
 				return false
 			}
 		}

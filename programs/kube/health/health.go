@@ -88,7 +88,8 @@ func Main(args []string, out io.Writer) int {
 func parse(args []string) (question string, n Note, err error) {
 	o := &options{}
 	rest, err := usage.Take(o, sections(), args)
-	if question = "ready"; err == nil && len(rest) > 0 && (rest[0] == "live" || rest[0] == "ready") {
+	question = "ready"
+	if err == nil && len(rest) > 0 && (rest[0] == "live" || rest[0] == "ready") {
 		question = rest[0]
 		rest, err = usage.Take(o, sections(), rest[1:])
 	}

@@ -92,7 +92,8 @@ func (p *set) proxy(options []string, version string) (status int, err error) {
 	text, note := p.pool(a), health.Note{Host: "localhost", Access: a}
 	// The folder of the note is in memory, so the password reaches no disk.
 	file := filepath.Join(filepath.Dir(p.text(health.NoteVariable)), "kvorum-proxy.yml")
-	if note.Port = p.number("KVORUM_PROXY_PORT"); p.err != nil {
+	note.Port = p.number("KVORUM_PROXY_PORT")
+	if p.err != nil {
 		return 1, p.err
 	}
 	if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), note.Leave()); err != nil {

@@ -69,7 +69,8 @@ func (r *relay) run(ending context.Context, l net.Listener) {
 func (r *relay) count(change int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.open += change; change != 0 {
+	r.open += change
+	if change != 0 {
 		r.lastUsed = time.Now()
 	}
 	return r.open

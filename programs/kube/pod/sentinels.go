@@ -178,7 +178,8 @@ func (p *set) chooseRole(s *container.Setup) error {
 	others := slices.DeleteFunc(p.hosts(), func(host string) bool { return host == p.own() })
 	now := sight{own: p.own(), pods: len(p.hosts()), hasData: hasData(s), emptyWait: w.emptyWait}
 	for p.err == nil {
-		if now.opinions = p.askSentinels(a); len(now.opinions) > 0 && now.opinions[0].master == now.own {
+		now.opinions = p.askSentinels(a)
+		if len(now.opinions) > 0 && now.opinions[0].master == now.own {
 			now.servers = askServers(a, others)
 		}
 		now.waited = time.Since(w.began)

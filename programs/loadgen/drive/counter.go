@@ -83,7 +83,8 @@ func (c *ReplyCounter) header(line []byte) (done int, err error) {
 	case '+', ':', '_', '#', ',', '(':
 		return c.leaf(), nil
 	case '-':
-		if c.Errors++; c.Errors == 1 {
+		c.Errors++
+		if c.Errors == 1 {
 			c.FirstError = string(body)
 		}
 		return c.leaf(), nil

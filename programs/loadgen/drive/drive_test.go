@@ -64,7 +64,8 @@ func TestExtendedTemplatesRepeatNumbersAndHaveTimes(t *testing.T) {
 		"\r\n000000000007\r\n$13\r\na000000000008\r\n$13\r\nb000000000008\r\n$13\r\n1700000000000\r\n",
 		"\r\n000000000009\r\n$13\r\na000000000007\r\n$13\r\nb000000000007\r\n$13\r\n1700000000000\r\n",
 	} {
-		if template.fill(template.wire, &keys, ""); !strings.HasSuffix(string(template.wire), want) {
+		template.fill(template.wire, &keys, "")
+		if !strings.HasSuffix(string(template.wire), want) {
 			t.Errorf("%q, want %q at the end", template.wire, want)
 		}
 	}

@@ -39,7 +39,8 @@ func (w *worker) pace() error {
 			}
 			due += gap
 			waiting += w.Sequence
-			if turn++; turn-first == len(w.conns)*8 {
+			turn++
+			if turn-first == len(w.conns)*8 {
 				break // send these before the next ones are made
 			}
 		}

@@ -114,7 +114,8 @@ type Keys struct {
 
 // prepare makes keys for one worker. given belongs to all workers of the run. Cost: O(Count) if there is a skew.
 func (k Keys) prepare(worker int, given *Counters) Keys {
-	if k.Count, k.given = max(k.Count, 1), given; k.Among != nil {
+	k.Count, k.given = max(k.Count, 1), given
+	if k.Among != nil {
 		k.Count = uint64(len(k.Among))
 	}
 	k.state = (k.Seed+1)*0x9e3779b97f4a7c15 ^ uint64(worker+1)*0xbf58476d1ce4e5b9

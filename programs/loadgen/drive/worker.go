@@ -63,7 +63,8 @@ func (w *worker) dial(c *conn, id int) error {
 		return err
 	}
 	c.tag, c.replies = w.tag(c.node, &w.keys), ReplyCounter{}
-	if c.blocks = w.alone; c.blocks {
+	c.blocks = w.alone
+	if c.blocks {
 		return unix.SetNonblock(c.fd, false)
 	}
 	return w.poll.add(c.fd, id)
@@ -199,7 +200,8 @@ func (w *worker) handle(id int) error {
 	b := &c.batch
 	now := w.now()
 	w.record(now, now-b.sent, done)
-	if b.waiting -= done; b.waiting > 0 {
+	b.waiting -= done
+	if b.waiting > 0 {
 		return nil
 	}
 	if w.Renew {

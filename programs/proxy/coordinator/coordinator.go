@@ -90,12 +90,16 @@ func Keep(ctx context.Context, o Options, path string, data []byte, log *logx.Lo
 	for at, failures, kept := 0, 0, false; ; {
 		address, pause := addresses[at%len(addresses)], retryAfter
 		if err := s.renew(address); err != nil {
-			if at, failures, kept = at+1, failures+1, false; failures <= len(addresses) {
+			at, failures, kept = at+1, failures+1, false
+			if failures <= len(addresses) {
 				log.Warningf("Jodis: %s at %s does not take the entry %s: %s", o.Kind, address, path, logx.Reason(err))
 			}
-		} else if pause, failures = s.every(), 0; !kept {
-			kept = true
-			log.Noticef("Jodis: %s at %s has the entry %s", o.Kind, address, path)
+		} else {
+			pause, failures = s.every(), 0
+			if !kept {
+				kept = true
+				log.Noticef("Jodis: %s at %s has the entry %s", o.Kind, address, path)
+			}
 		}
 		select {
 		case <-time.After(pause):

@@ -130,7 +130,8 @@ func (z *zooKeeper) connect(address string) (err error) {
 	if len(reply) < passwordAt || int(binary.BigEndian.Uint32(reply[16:])) > len(reply)-passwordAt {
 		return errors.New("it does not speak ZooKeeper's protocol")
 	}
-	if z.granted = time.Duration(int32(binary.BigEndian.Uint32(reply[4:]))) * time.Millisecond; z.granted <= 0 {
+	z.granted = time.Duration(int32(binary.BigEndian.Uint32(reply[4:]))) * time.Millisecond
+	if z.granted <= 0 {
 		z.session, z.made = 0, false
 		return errors.New("the session has expired")
 	}

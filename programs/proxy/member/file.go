@@ -137,7 +137,8 @@ func (o *Overrides) Read(text []byte) (*File, error) {
 		f.unused = append(f.unused, key.String())
 	}
 	if f.MovesTo != "" && !f.PrimaryOnly { // the old replicas would go on serving old values
-		if f.PrimaryOnly = true; found.IsDefined("backend_primary_only") {
+		f.PrimaryOnly = true
+		if found.IsDefined("backend_primary_only") {
 			f.unused = append(f.unused, "backend_primary_only")
 		}
 	}

@@ -92,7 +92,8 @@ func Listen(f *File, p *proxy.Proxy, o Options) (m *Member, err error) {
 		return nil, errors.Join(err, m.listener.Close())
 	}
 	if f.JodisAddress != "" {
-		if m.model.JodisPath = "/jodis/" + f.Product + "/proxy-" + m.model.Token; f.JodisCompatible {
+		m.model.JodisPath = "/jodis/" + f.Product + "/proxy-" + m.model.Token
+		if f.JodisCompatible {
 			m.model.JodisPath = "/zk/codis/db_" + f.Product + "/proxy/" + m.model.Token
 		}
 	}

@@ -111,14 +111,16 @@ func (m *Member) post(to, kind string, body []byte, user, password string) error
 	if err != nil {
 		return err
 	}
-	if request.Header.Set("Content-Type", kind); user != "" {
+	request.Header.Set("Content-Type", kind)
+	if user != "" {
 		request.SetBasicAuth(user, password)
 	}
 	reply, err := codis.Client().Do(request)
 	if err != nil {
 		return err
 	}
-	if reply.Body.Close(); reply.StatusCode >= http.StatusMultipleChoices {
+	reply.Body.Close()
+	if reply.StatusCode >= http.StatusMultipleChoices {
 		return errors.New(reply.Status)
 	}
 	return nil

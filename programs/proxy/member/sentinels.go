@@ -67,7 +67,8 @@ func (m *Member) watchSentinels(anew bool) {
 	if groups = slices.DeleteFunc(slices.Compact(groups), func(g int) bool { return g == 0 }); !anew && slices.Equal(groups, s.groups) {
 		return
 	}
-	if s.groups = groups; s.stop != nil {
+	s.groups = groups
+	if s.stop != nil {
 		s.stop()
 	}
 	if anew {

@@ -66,7 +66,8 @@ func (m *Member) stats(flags uint64) object {
 	var commands []object
 	for _, name := range slices.Sorted(maps.Keys(u.Commands)) {
 		calls, micros := u.Commands[name].Calls-zero.Commands[name].Calls, u.Commands[name].Micros-zero.Commands[name].Micros
-		if total += calls; calls > 0 {
+		total += calls
+		if calls > 0 {
 			commands = append(commands, object{"opstr": name, "calls": calls, "usecs": micros, "usecs_percall": micros / calls})
 		}
 	}

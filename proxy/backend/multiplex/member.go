@@ -92,7 +92,8 @@ func (m *Member) Leave() {
 	t := m.socket
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.members = slices.DeleteFunc(t.members, func(other *Member) bool { return other == m }); len(t.members) == 0 {
+	t.members = slices.DeleteFunc(t.members, func(other *Member) bool { return other == m })
+	if len(t.members) == 0 {
 		t.endLocked(nil)
 	}
 }

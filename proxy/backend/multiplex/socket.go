@@ -68,7 +68,8 @@ func (t *socket) run(dial func() (net.Conn, error)) {
 		return
 	}
 	t.mu.Lock()
-	if t.conn = conn; t.ended {
+	t.conn = conn
+	if t.ended {
 		_ = conn.Close() // nothing was sent
 	}
 	for _, m := range t.members {
@@ -92,7 +93,8 @@ func (t *socket) endLocked(err error) {
 	if t.ended {
 		return
 	}
-	if t.ended = true; t.conn != nil {
+	t.ended = true
+	if t.conn != nil {
 		go t.conn.Close() // with TLS, Close waits until the server takes a last record
 	}
 	for _, m := range t.members {
@@ -203,7 +205,8 @@ func (t *socket) selectDB(conn net.Conn, db int) (reply []byte, err error) {
 	for len(t.owed) > 0 && !t.ended {
 		t.changed.Wait()
 	}
-	if reply, t.selectReply = t.selectReply, nil; t.ended {
+	reply, t.selectReply = t.selectReply, nil
+	if t.ended {
 		return nil, net.ErrClosed
 	}
 	return reply, nil
@@ -233,7 +236,8 @@ func (t *socket) read(conn net.Conn) error {
 		n, err := conn.Read(in[len(in):cap(in)])
 		in = in[:len(in)+n]
 		used, problem := t.divide(&cutter, in)
-		switch in = append(in[:0], in[used:]...); {
+		in = append(in[:0], in[used:]...)
+		switch {
 		case problem != nil:
 			return problem
 		case errors.Is(err, io.EOF):
@@ -266,7 +270,8 @@ func (t *socket) divide(cutter *resp.ReplyCutter, in []byte) (consumed int, err 
 			}
 		}
 		t.deliver(d.to, bytes.Clone(in[from:consumed]))
-		if t.settle(d); !ended {
+		t.settle(d)
+		if !ended {
 			break
 		}
 	}

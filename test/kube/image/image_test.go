@@ -99,7 +99,8 @@ func (e *engine) start(name string, s box.Spec) *container {
 	e.must(err)
 	e.Cleanup(func() {
 		c.Kill()
-		if s.Host.Remove(); e.Failed() {
+		s.Host.Remove()
+		if e.Failed() {
 			e.Logf("log of %s:\n%s", name, c.log.Tail())
 		}
 	})
@@ -138,7 +139,8 @@ func (c *container) want(want, line string) {
 
 func (c *container) stop() {
 	c.e.Helper()
-	if c.Signal(syscall.SIGTERM); c.Status() != 0 {
+	c.Signal(syscall.SIGTERM)
+	if c.Status() != 0 {
 		c.e.Fatalf("status %d after SIGTERM", c.Status())
 	}
 }

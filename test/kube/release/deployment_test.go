@@ -140,7 +140,8 @@ func (d *deployment) shards(count int) (pods [][]string) {
 		}
 		pods = nil
 		for _, shard := range byMaster {
-			if pods = append(pods, shard); len(shard) != len(names)/count {
+			pods = append(pods, shard)
+			if len(shard) != len(names)/count {
 				return fmt.Sprint("masters and replicas: ", byMaster)
 			}
 		}

@@ -89,7 +89,8 @@ func TestSingleServerAddsLessThanASecondToItsRestart(t *testing.T) {
 	}
 	d.check()
 	slices.Sort(delays)
-	if t.Logf("start and exit take %v", delays); delays[2] > time.Second {
+	t.Logf("start and exit take %v", delays)
+	if delays[2] > time.Second {
 		t.Error("the median is above one second")
 	}
 }
