@@ -65,7 +65,7 @@ func TestReport(t *testing.T) {
 		Keys     int64
 		Types    []share
 		Prefixes []share
-		Due      []share
+		Due      []share `json:"due"`
 		Biggest  []bigKey
 	}
 	if err := json.Unmarshal([]byte(out), &r); err != nil || status != 0 {
