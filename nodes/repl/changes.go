@@ -41,6 +41,7 @@ func changesOf(piece []byte, from, last int, lost func(db int, args [][]byte) bo
 		case isSelect(args):
 			db, _ = strconv.Atoi(string(args[1])) // the master has executed the command, so the number is valid
 		case begin+end <= from, slices.Contains(noChanges, strings.ToLower(string(args[0]))):
+			// The command is in front of from, or changes no data.
 		case db < 0:
 			c.skipped += int64(len(raw))
 		case lost(db, args):

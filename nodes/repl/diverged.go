@@ -77,6 +77,7 @@ func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bo
 	case l.isEmptyClusterNode(): // its stream may end with the FLUSHALL of a reset, which nobody must replay
 		return true
 	case d.Writable:
+		// The payload has changes that are in no stream, so only a comparison of the keys shows what gets lost.
 	case relation == lineage.Equal, relation == lineage.Behind:
 		return true
 	case relation.Related() && l.lastWrite.endsBy(l.node.eng, d.common):
@@ -112,6 +113,7 @@ func (l *lostChanges) saveTail(ctx context.Context, d resync) (whole bool) {
 	whole = d.common >= from && tail.skipped == 0
 	switch {
 	case tail.count == 0, l.lastWrite.endsBy(l.node.eng, from+int64(tail.first)):
+		// No write of the tail gets lost, so there is nothing to save.
 	case ctx.Err() != nil:
 		l.atAdopt = func() { l.writeTail(d, tail, from, end) }
 	default:

@@ -656,6 +656,7 @@ func (r *Node) Failover(f command.FailoverRequest) (text string) {
 	})
 	switch {
 	case text != "":
+		// The request is refused, and text says why.
 	case f.Abort:
 		r.driver.Call(rules.AbortFailover{})
 		if !f.NoWait {

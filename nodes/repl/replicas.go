@@ -332,6 +332,7 @@ func (r *Node) KeepMoves() bool {
 	for _, rc := range r.peers {
 		switch {
 		case rc.snapshotOnly, rc.observer:
+			// These followers never take over, so they do not count.
 		case !rc.keepsMoves:
 			return false
 		default:
@@ -490,6 +491,7 @@ func (r *Node) checkLimits(nowMs, end int64) {
 		rc.loop.Post(func() {
 			switch {
 			case rc.ended:
+				// The connection has ended since the Post.
 			case rc.streaming && rc.cursor != nil && rc.streamHold == nil:
 				rc.limitMemory()
 			case rc.stuckSinceMs > 0:

@@ -178,6 +178,7 @@ func (p *syncSnapshot) addReader(rc *replicaConn) (h *streamHold, err error) {
 	defer p.mu.Unlock()
 	switch {
 	case rc.snapshotOnly:
+		// The replica wants no stream, so it needs no hold.
 	case p.stream == nil:
 		return nil, feed.ErrGone
 	default:

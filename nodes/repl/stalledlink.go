@@ -61,6 +61,7 @@ func (r *Node) checkStalledLink() {
 		resumable := info.Backlog.Active && info.Backlog.FirstByte <= own.Offset+1
 		switch {
 		case err != nil || !a.Position.Known() || r.link.Load() != link:
+			// The question has shown nothing, or the link has been replaced meanwhile.
 		case !a.Position.SameStream(own):
 			r.log.Noticef("The link to the master is stalled, and the server at %s has a new replication ID. Reconnecting.", master)
 			link.CloseLink()

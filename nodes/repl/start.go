@@ -160,6 +160,7 @@ func (r *Node) logDecision(d rules.Decision) {
 	}
 	switch d.Verdict {
 	case rules.AsConfigured:
+		// An ordinary start is not worth a line in the log.
 	case rules.Remembered:
 		r.log.Warningf("This server has been %s since a failover, and keeps that role although its configuration says otherwise. "+
 			"To change it, use FAILOVER, REPLICAOF or REPLICAOF NO ONE.", role)

@@ -188,6 +188,7 @@ func (a *applier) applySettings(entries []rules.Entry) {
 		var err error
 		switch name, _ := rules.SettingName(e.Name); {
 		case e.Deleted:
+			// The setting keeps its value.
 		case name != e.Name:
 			err = errors.New("this release cannot share the setting")
 		case isHeld:
@@ -250,6 +251,7 @@ func (a *applier) loadLibraries(set rules.Set, retry bool) {
 		var err error
 		switch {
 		case a.hasLibrary(e):
+			// The server is already as the entry says.
 		case e.Deleted:
 			err = a.execute("FUNCTION", "DELETE", e.Name)
 		default:
@@ -303,6 +305,7 @@ func (a *applier) whyDrifted(e rules.Entry) string {
 	differs := false
 	switch {
 	case e.Kind == rules.Library && !a.isMaster():
+		// A replica gets its libraries from its master.
 	case a.rejected[e.Key] != "":
 		return "rejected: " + a.rejected[e.Key]
 	case e.Kind == rules.Library && !a.settled[e.Name] && !a.hasLibrary(e):

@@ -191,6 +191,7 @@ func (m *Machine) reachable(n *Node) {
 	kind := "replica"
 	switch {
 	case n.is(bus.Replica):
+		// A replica has no slots to lose, so it counts as working at once.
 	case n.slotCount == 0:
 		kind = "master without slots"
 	case m.now-n.failedAt > undoTimeouts*m.settings.Timeout:

@@ -62,6 +62,7 @@ func (m *Machine) passesFence(l *busLink) bool {
 	case newest > own && sender != nil:
 		m.fence(newest, sender)
 	case m.isFenced():
+		// A fenced node neither admits nor corrects others.
 	case newest > own:
 		m.logStranger(l, newest)
 	case inHandshake: // an empty node has adopted the generation by the next attempt

@@ -133,6 +133,7 @@ func (m *Machine) renewLease() {
 	}
 	switch {
 	case !m.health.ok:
+		// The node takes no writes, so the end of the lease changes nothing.
 	case m.now >= l.until:
 		m.todo |= doState
 	default:

@@ -66,6 +66,7 @@ func (m *Machine) awaitSuccessor() {
 		l.suspected = false
 		m.changed(doState)
 	case l.fetches, !saved && m.awaitsStandby():
+		// The data may still come from a replica or a standby, so the master goes on waiting.
 	case len(m.self.replicas) == 0 || !saved && waited > m.settings.Timeout:
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")

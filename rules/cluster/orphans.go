@@ -28,6 +28,7 @@ func (m *Machine) adoptOrphan() {
 	for _, r := range own.replicas {
 		switch {
 		case r.is(bus.Down | bus.MaybeDown), r.isStandby():
+			// The replica could not take over, so it is no spare.
 		case r.placement.Is(bus.Unsynced):
 			return // it is no copy yet, and may be the first half of a swap of replicas
 		default:

@@ -123,6 +123,7 @@ func (m *Machine) watchOutage() {
 	o := &m.site.outage
 	switch {
 	case !o.restarted || !o.loaded:
+		// The node has had current data since its start, or has not loaded its files yet.
 	case m.hasCurrentData():
 		m.endOutage()
 	case m.sight.Crashed && !o.crashed && m.self.hasSite():

@@ -56,6 +56,7 @@ func (m *Machine) receive(e *Received) {
 			m.receiveUpdate()
 		}
 	case bus.Module:
+		// kvorum has no modules that could receive the message.
 	default:
 		m.log(logx.LevelWarning, "Received unknown packet type: %d", p.Type)
 	}

@@ -27,6 +27,7 @@ func (m *Machine) noteCatchUp() {
 	c, master := &m.data.catchUp, m.self.master
 	switch {
 	case c.done:
+		// The node has caught up once, which holds until its next start.
 	case master == nil:
 		c.done = m.health.ok && m.self.slotCount > 0 // a master that has just started may have been replaced meanwhile
 	case m.sight.SilentMs < 0 || m.data.foreign:

@@ -305,6 +305,7 @@ func (m *Machine) endSpreadAttempt() {
 func (m *Machine) spreadTimedOut() {
 	switch {
 	case !m.spread.attempting:
+		// The failover was no step of the plan.
 	case m.manual.ready:
 		m.backOff("the election was not won in time")
 	case m.manual.offset < 0:

@@ -113,6 +113,7 @@ func (s shard) members(level Level, domain string) (inside, outside int) {
 	for _, n := range s {
 		switch {
 		case n.Down || !n.Member:
+			// Only running members count.
 		case n.Domain(level) == domain:
 			inside++
 		default:

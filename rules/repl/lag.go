@@ -167,6 +167,7 @@ func (side *masterSide) logLag() {
 		lag, known := side.m.LagMs(p, side.m.now)
 		switch g := &p.progress; {
 		case !known:
+			// Without a measurement, the last line in the log stands.
 		case !g.warned && lag > limit+ackMs:
 			g.warned = true
 			side.m.warn("Replica %s has a replication lag of %d seconds (%d bytes).", p.Name(), lag/clock.MsPerSec, side.m.view.End-g.offset)

@@ -642,6 +642,7 @@ func (m *Machine) tickLink() {
 	silent := m.now-l.heard > m.cfg.Timeout
 	switch {
 	case l.state == LinkNone, l.state == LinkConnect && (m.atRest || m.bound.waits()):
+		// There is no master, or no connecting now: the server is about to stop, or its group has not allowed it.
 	case l.state == LinkConnect:
 		if m.now >= l.nextAttempt(&m.cfg) {
 			m.connect()

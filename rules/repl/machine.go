@@ -242,6 +242,7 @@ func (m *Machine) expectEnd(e Event) {
 	}
 	switch e.(type) {
 	case LinkEnded, Adopted:
+		// The closing link causes these events itself.
 	default:
 		invariants.Fail("repl: event %T while the link to the master ends", e)
 	}

@@ -558,6 +558,7 @@ const AckAfterFsync = "F"
 func (side *masterSide) askAcks(e AskAcks) {
 	switch {
 	case !side.mayAdd() || len(side.replicas) == 0:
+		// The stream must not grow now, or nobody would answer.
 	case e.Fsync:
 		side.control("REPLCONF", "GETACK", AckAfterFsync)
 	default:

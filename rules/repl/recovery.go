@@ -233,6 +233,7 @@ func (m *Machine) tickRecovery() {
 	r := &m.recovery
 	switch {
 	case !m.Recovering() || m.atRest:
+		// There is no recovery, or the server is about to stop.
 	case r.state == recoverySeeking:
 		if r.begun == 0 {
 			r.begun = m.now
@@ -285,6 +286,7 @@ func (m *Machine) told(e Told) {
 	s.writable = s.writable || e.Writable
 	switch {
 	case s.final, s.loading, s.taken:
+		// The replica's end is settled, cannot be known yet, or belongs to another master.
 	case e.Self:
 		// A successor finds itself among the replicas of the master that has resigned. Any other server has been restarted at
 		// its replica's former address. That replica is elsewhere now, and must get the time to connect.
@@ -364,14 +366,19 @@ func (m *Machine) seek() {
 		m.endRecovery("a client's write")
 		m.cancelRecovery()
 	case awaitsStandbys:
+		// A standby may still report more of the stream.
 	case !known && early, loading && m.now < r.begun+m.cfg.Timeout:
+		// A replica whose end is not final, or that still loads, may have more.
 	case best == nil && early && slices.ContainsFunc(r.sources, source.mustConnect):
+		// A replica may still connect, and only that would show what it has.
 	case best == nil && m.awaitsPromotion():
+		// Sentinels may still promote a replica that withholds what it has.
 	case best == nil:
 		m.endRecovery("")
 	case best.linked || slices.ContainsFunc(r.held, func(q heldRequest) bool { return q.name() == best.name }):
 		m.fetch(best)
 	case early:
+		// The best replica may still connect before a warning is warranted.
 	case r.from != best.name:
 		r.from, r.deadline = best.name, m.now+m.cfg.Timeout
 		m.warn("Replica %s has %s that the data files lack, but has not connected to this server yet. Writes are paused "+
@@ -509,6 +516,7 @@ func (m *Machine) watchFetch() {
 	}
 	switch s := r.source(r.from); {
 	case r.end >= r.target && !m.dropped:
+		// The replica has given everything.
 	case r.target == unknownEnd && l.state == LinkConnected && m.now-max(r.moved, l.upSince) >= quietMs:
 		s.end = r.end
 	case m.now-r.moved < recoverMs && !m.hasHadItsChance(s):

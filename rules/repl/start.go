@@ -108,6 +108,7 @@ func (s *Start) Questions() []string {
 	addresses := slices.Clone(s.Vacated)
 	switch {
 	case !s.claimsRole():
+		// No remembered role counts, so no peer has to confirm one.
 	case s.Role.Master == "":
 		addresses = append(append(addresses, s.Configured), s.Replicas...)
 	case s.isDisposable():
@@ -138,6 +139,7 @@ func (s *Start) Decide(answers []Answer) Decision {
 		// All its peers may have new addresses, and the operator may have promoted one of them.
 		d.Verdict = Managed
 	case !s.claimsRole():
+		// No remembered role counts, so the server starts as configured.
 	case s.Role.Master == "":
 		d.Verdict, d.Witness = s.judgeMaster(answers)
 		d.Resigns = d.Verdict == Moved || d.Verdict == Unconfirmed

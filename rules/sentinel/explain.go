@@ -165,6 +165,7 @@ func (e *explanation) failover() {
 	e.say("A failover began %s ago (epoch %d): %s.", e.ago(f.startedAt), f.epoch, steps[f.state])
 	switch {
 	case f.promoted == nil:
+		// No replica has been chosen yet.
 	case f.state >= failoverReconfReplicas:
 		e.say("The new master is %s. Clients are sent there.", e.at(f.promoted.Addr))
 	default:

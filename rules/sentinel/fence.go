@@ -95,6 +95,7 @@ func (n *Node) fenceAnswered(epoch uint64, v *resp.Value) {
 	w := n.watch
 	switch f := &w.failover; {
 	case f.epoch != epoch || f.state != failoverSendPromotion:
+		// The reply is late: its failover has ended, or is past the fence.
 	case !v.IsError():
 		f.fence.holds = true
 		n.askForInfo()
@@ -160,6 +161,7 @@ func (w *Watch) liftFence() {
 	w.cancelSwap()
 	switch f := &w.failover.fence; {
 	case f.since == 0:
+		// The master was not fenced.
 	case f.refusal == "":
 		w.master.order("CLIENT", "UNPAUSE")
 	case !w.master.wouldRollBack():

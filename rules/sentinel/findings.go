@@ -11,6 +11,7 @@ func (w *Watch) findings() (list []nodeinfo.Finding) {
 	for _, n := range w.nodes() {
 		switch essential := n.essentialRefusal(); {
 		case !n.isTrusted():
+			// Nothing that the server has said may be believed.
 		case n.isAliasOf(w.master):
 			add(nodeinfo.MasterAlias, n, "")
 		case essential != "":

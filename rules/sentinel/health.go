@@ -92,6 +92,7 @@ func (l *instanceLink) pong(v *resp.Value) {
 	excused := n != nil && n.noteDiskError(text)
 	switch {
 	case v.Type != '+' && v.Type != '-':
+		// Only a status or an error can be a valid reply to PING.
 	case excused, strings.HasPrefix(text, "PONG"), strings.HasPrefix(text, "LOADING"), strings.HasPrefix(text, "MASTERDOWN"):
 		wasSilent := h.silentSince != 0 && m.now-h.silentSince > tickMs
 		h.silentSince, h.pingSent = 0, 0
@@ -142,11 +143,17 @@ func (n *Node) failsAsMaster(p *plan) bool {
 	w := n.watch
 	switch {
 	case n.lostData, n.isLeftByGroup(), n.yields(p):
+		// It has lost data, its group has gone on without it, or it cannot serve.
 	case n.isReplaceableWhileLoading() && (w.FastFailover || n.health.downSince != 0 || p.due(n.foundAt+w.DownAfter)):
+		// It still loads its files, and its replicas have all committed writes.
 	case n.recoveringAt != 0 && p.due(n.recoveringAt+recoveryMs):
+		// Its recovery takes too long.
 	case n.followsItself() && p.due(n.saysSince+w.DownAfter):
+		// The server at its address is a replica of that very address.
 	case n.saysReplica && p.due(n.saysSince+w.DownAfter+2*w.machine.timing.InfoPeriod):
+		// It has called itself a replica for too long.
 	case n.rebooting && p.due(n.rebootedAt+w.RebootDownAfter):
+		// It has restarted, and has not answered with PONG in time.
 	default:
 		return false
 	}

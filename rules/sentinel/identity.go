@@ -69,6 +69,7 @@ func (n *Node) admit(s *nodeinfo.Status) bool {
 	n.admitted = verifiable && !n.undecided
 	switch {
 	case n.undecided:
+		// The server still loads, so only a later INFO can identify it.
 	case n == w.master || witness:
 		w.own.learn(s, n == w.master)
 	case !s.Identity.Established: // a new server, which may restart before its first sync
@@ -194,6 +195,7 @@ func (n *Node) setUnrelated(why string) {
 	w, m := n.watch, n.watch.machine
 	switch {
 	case why == n.unrelated:
+		// Only a change is an event.
 	case why == "":
 		m.noticeOf(w, logx.LevelWarning, "-unrelated", m.describe(n), "")
 	default:

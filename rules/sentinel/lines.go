@@ -133,9 +133,13 @@ func (m *Machine) Configure(words []string) error {
 	set := ofMasters[name]
 	switch {
 	case set != nil && len(args) == 2:
+		// A setting of a master. This switch only checks the form of the line.
 	case name == "rename-command" && len(args) == 3:
+		// The master's name, a command and its new name.
 	case (name == "known-replica" || name == "known-slave") && len(args) == 3:
+		// The master's name, and the replica's host and port.
 	case name == "known-sentinel" && len(args) == 4:
+		// The master's name, and the Sentinel's host, port and run ID.
 	default:
 		return errLineUnknown
 	}

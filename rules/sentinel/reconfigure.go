@@ -56,6 +56,7 @@ func (n *Node) transactionEnded(discarded bool) {
 	n.orderRefused = false
 	switch {
 	case !repeat:
+		// The transaction has run, or no new refusal has discarded it.
 	case n.promoted && f.state == failoverWaitPromotion && !f.handover:
 		n.sendReplicaOf(nil)
 	case !n.promoted && f.state == failoverReconfReplicas:

@@ -27,6 +27,7 @@ func (n *Node) noteReplicated() {
 	w := n.watch
 	switch {
 	case n.replicated, n.loading:
+		// The answer is already yes, or the server's data are not loaded yet.
 	case !n.saysReplica:
 		n.replicated = n == w.master
 	case n.masterDownFor >= 0:

@@ -134,6 +134,7 @@ func (n *Node) essentialRefusal() string {
 	for _, command := range [...]string{"PING", "INFO", "SLAVEOF", "EXEC"} {
 		switch {
 		case !n.refuses(command):
+			// The server accepts the command.
 		case strings.Contains(n.refused[command], "NOAUTH"):
 			return "AUTH"
 		case command == "EXEC" && n.refuses("MULTI"): // the commands run one by one

@@ -227,6 +227,7 @@ func (m *Machine) Due(nowMs int64) (calls []Call) {
 		case p.busy:
 			room--
 		case nowMs < p.dueMs:
+			// It is too early to call this peer again.
 		case p.Relation == Former || p.agreed != m.digest:
 			due = append(due, p)
 		case quietest == nil || p.calledMs < quietest.calledMs:

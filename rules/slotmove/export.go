@@ -461,6 +461,7 @@ func (m *Machine) cede(x *exportJob, epoch uint64, known bool) {
 func (m *Machine) exportFailed(x *exportJob, e *Broken) {
 	switch {
 	case x.stage >= ceding:
+		// The outcome no longer depends on the connection.
 	case x.stage < granted, e.Refused:
 		m.end(x, m.explain(x, e))
 	case x.stage == granted:

@@ -58,6 +58,7 @@ func (l *Lost) Chores(filled func(s int) bool) (c Chores) {
 		case fate == Await:
 			c.Later.Add(s)
 		case fate == Keep, !filled(s):
+			// The keys stay, or there are none.
 		case fate == Delete:
 			c.Hide.Add(s)
 			c.Delete.Add(s)

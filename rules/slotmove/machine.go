@@ -178,6 +178,7 @@ func (m *Machine) Conflict() error {
 	for _, j := range m.jobs {
 		switch {
 		case j.State.Ended():
+			// A move that has ended is in nobody's way.
 		case j.Import:
 			return errImports
 		default:
@@ -252,6 +253,7 @@ func (m *Machine) Pending() (p Pending) {
 	for _, j := range m.jobs {
 		switch {
 		case j.State.Ended(), j.State == WaitingForAck, !j.Import && j.State != Granted:
+			// The move has ended, has brought no keys yet, or is an export whose slots are not granted.
 		case j.State == CleaningUp:
 			p.Failed = append(p.Failed, j.imported.link)
 		default:
@@ -271,6 +273,7 @@ func (m *Machine) interrupt(reason string) {
 	for _, j := range m.jobs {
 		switch {
 		case j.State.Ended():
+			// Nothing is left to give up.
 		case j.imported != nil:
 			m.giveUp(j.imported, reason)
 		case j.exported.stage < granted:
@@ -284,6 +287,7 @@ func (m *Machine) CancelJobs(match func(*Job) bool) (count int) {
 	for _, j := range m.jobs {
 		switch i, x := j.imported, j.exported; {
 		case j.State.Ended() || !match(j):
+			// The move has ended, or is not meant.
 		case i != nil && i.why == "" && i.stage < claiming:
 			m.giveUp(i, reasonCancelled)
 			count++

@@ -143,6 +143,7 @@ func reason(err error) string {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "connection lost"
 	case errors.As(err, &number):
+		// errors.As has set number.
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		number = syscall.ETIMEDOUT
 	default:
