@@ -121,7 +121,7 @@ func TestNobodyIsExcludedFromAWitnessGroup(t *testing.T) {
 func TestVolunteerDoesNotGiveWayToAWitness(t *testing.T) {
 	for standing, want := range map[Standing]bool{Idle: true, Witnesses: false} {
 		c := campaign{voters: []voter{{answer: &Message{Standing: standing}}}}
-		if have := c.givesWay(New(Config{K: 1}, State{}, 1)); have != want {
+		if have := c.hasOtherCandidate(); have != want {
 			t.Errorf("%s: the volunteer gives way: %t", standing, have)
 		}
 	}

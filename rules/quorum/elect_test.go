@@ -27,7 +27,7 @@ func TestLateRequestForAPromiseNamesNoDataOfAFollower(t *testing.T) {
 	for _, joined := range []bool{false, true} {
 		m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
 		m.following.joined = joined
-		m.fenced(Asked{Call: 1, Message: Message{ID: "winner", Promise: saved.Promise}})
+		m.handlePrepare(Asked{Call: 1, Message: Message{ID: "winner", Promise: saved.Promise}})
 		if _, named := m.out[0].Do.(AssignReplID); named == joined {
 			t.Errorf("follows a master: %v; action %#v", joined, m.out[0].Do)
 		}
@@ -48,7 +48,7 @@ func TestCandidateGivesUpAStalledFetch(t *testing.T) {
 		}
 
 		m.campaign = c
-		m.beginFence(Epoch{})
+		m.beginPrepare(Epoch{})
 		if last := c.voters[0].askAt > c.voters[1].askAt; last == resyncs {
 			t.Errorf("full resync: %v; the source is asked last: %v", resyncs, last)
 		}

@@ -174,7 +174,7 @@ func (m *Machine) beginExclusion(x *exclusion, number uint64) {
 		c.orders = append(c.orders, e.Call)
 	}
 	l.forgets = nil
-	m.beginFence(Epoch{number + salvageJump + 1, m.state.ID})
+	m.beginPrepare(Epoch{number + salvageJump + 1, m.state.ID})
 }
 
 // orderForget handles Forget.

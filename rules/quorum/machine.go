@@ -435,7 +435,7 @@ func (m *Machine) asked(e Asked) {
 		m.polledAt = m.now
 		m.polled(e)
 	case msg.Kind == Prepare && ours:
-		m.fenced(e)
+		m.handlePrepare(e)
 	case msg.Kind == Query && m.standsIn(msg):
 		m.answer(e.Call)
 		m.takePlace(msg)

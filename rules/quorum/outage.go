@@ -30,7 +30,7 @@ func (m *Machine) awaitsStandbys() bool {
 
 	// If no member has data, the cluster keeps the winner from serving, without a time limit.
 	own := m.message("")
-	return c.judge(m, &own) == doubtful && !c.newest(m, &own).Empty
+	return c.quorumResult(m, &own) == doubtful && !c.newest(m, &own).Empty
 }
 
 // rankOf returns the rank of a standby's data, in the form of Message.Data. Its epoch is zero if their stream is unknown to the group.
@@ -92,13 +92,9 @@ func (m *Machine) copyStandbyOrWin() {
 	m.beginFetch(rank)
 }
 
-// watchStandbyFetch ends the election if the copy of a standby makes no progress.
-func (m *Machine) watchStandbyFetch() {
+// giveUpStandby ends the election, because the copy of a standby makes no progress.
+func (m *Machine) giveUpStandby() {
 	c := m.campaign
-	if c.progress.idleMs <= fetchMs {
-		return
-	}
-
 	if m.standbyFailures == nil {
 		m.standbyFailures = make(map[Address]int)
 	}

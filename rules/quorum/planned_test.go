@@ -22,7 +22,7 @@ func TestPlannedElectionOutlastsAMasterThatIsGone(t *testing.T) {
 	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
 	w.isolate(w.servers[0])
 	w.order(w.servers[1], Lead{Planned: true})
-	if !w.serves(fenceMs + holdMs) {
+	if !w.serves(prepareMs + holdMs) {
 		t.Error(w.servers[1].m.Status().Trouble, w.fault)
 	}
 }

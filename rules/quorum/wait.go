@@ -189,8 +189,8 @@ func (c *campaign) outlastWait(m *Machine) {
 	}
 	c.orders = nil
 
-	if w.LeftMs > 0 && w.awaited != c.toldWait {
-		c.toldWait = w.awaited
+	if w.LeftMs > 0 && w.awaited != c.warnedOfWait {
+		c.warnedOfWait = w.awaited
 		m.warn("The group has no master: %s.", reason)
 	}
 }
