@@ -168,6 +168,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 	case Plain:
 		t.wasMaster = false
 	case Closed:
+		// The next rule says whether the server has stopped being the master.
 	case Replica:
 		if t.wasMaster {
 			t.demote(s.NextClientID)
@@ -322,6 +323,7 @@ func (t *CommitTracker) needsProbe(now int64, wanted bool) bool {
 func (t *CommitTracker) QuorumState(now int64, status *Status) (s QuorumState) {
 	switch t.rule.Mode {
 	case Plain:
+		// Without a group no command waits.
 	case Closed:
 		s.Waits = true
 	case Replica:

@@ -153,6 +153,7 @@ func (m *Machine) follow() {
 	}
 	switch {
 	case !m.bound() || m.campaign != nil || m.now-f.heardAt <= silenceMs:
+		// There is no group to search, the election searches it, or the master is there.
 	case m.mayCampaign() && m.now >= f.electAt:
 		m.beginCampaign(campaign{defersToLeader: true})
 		m.elect()
@@ -184,6 +185,7 @@ func (m *Machine) searchAnswered(e *Answered) {
 func (m *Machine) masterOf(a *Message, at Address) (master Address, ok bool) {
 	switch {
 	case a.Group.Name != m.state.Group.Name || a.Term.Epoch.By == m.state.ID:
+		// The sender belongs to another group, or takes this server for the master.
 	case a.Standing == Leads:
 		return at, true
 	case a.Standing == Follows:
@@ -212,6 +214,7 @@ func (m *Machine) pollAnswered(e *Answered) {
 	case e.Reason == "" && f.wrongNode:
 		m.cannotJoin(searchMs, "%s", m.impostorTrouble(a))
 	case m.notePlain(e):
+		// notePlain has handled the answer.
 	case m.mustLeaveFor(e):
 		m.notice("The master %s does not belong to the group of this server. This server leaves the group.", f.master)
 		m.renew()

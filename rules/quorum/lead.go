@@ -192,6 +192,7 @@ func (m *Machine) polledAsMaster(e *Asked) (answered bool) {
 		m.do(Answer{e.Call, answer})
 		return true
 	case p.last.Run:
+		// The same process has polled last time.
 	case p.olderRun:
 		if m.now-p.changedAt < twinMs { // the poll may be late, and its process gone
 			return false
@@ -370,6 +371,7 @@ func (m *Machine) wantedList() List {
 		}
 		switch {
 		case slices.Contains(ids, mb.ID), m.isGone(&mb):
+			// The member is in the list already, or will not come back.
 		case away > m.cfg.RemoveMs && there > m.cfg.K+1: // the others go on even after one more failure
 		default:
 			ids = append(ids, mb.ID)

@@ -103,6 +103,7 @@ func (m *Machine) vetted(e *Answered) {
 	m.vetting, order.Vet = vetting{}, false
 	switch {
 	case m.leading == nil:
+		// This server has lost its role meanwhile, and only a master refuses the order.
 	case e.Message.Standing == Witnesses:
 		m.outcome(order.Call, order.Master.String()+" is a witness, and has no data")
 		return

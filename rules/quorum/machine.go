@@ -464,6 +464,7 @@ func (m *Machine) answered(e *Answered) {
 	case e.Call == m.vetting.call:
 		m.vetted(e)
 	case m.witnessAnswered(e):
+		// witnessAnswered has handled the answer.
 	case m.probeAnswered(e):
 		m.noteDeparture(&e.Message)
 	case e.Call == f.poll:

@@ -40,6 +40,7 @@ func (m *Machine) start(master Address) {
 		m.warn("This server was in a group with min-sync-replicas, and has started with min-sync-replicas 0. It leaves the group.")
 		m.quit(func(Address) {})
 	case !m.on():
+		// The server has neither the setting nor a group.
 	case !m.bound():
 		m.begin(master, true)
 	case m.state.Group.member(m.state.ID) != nil && m.isAnotherNode(&m.state.Group):

@@ -66,6 +66,7 @@ func (m *Machine) Status() Status {
 	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
+		// Without the setting there is nothing more to report.
 	case l != nil:
 		st.Settled, st.Established, st.QuorumLost = l.settled, l.established, m.isQuorumLost()
 		st.CatchingUp = m.catchingUp()
@@ -338,6 +339,7 @@ func (m *Machine) masterReadiness() FailoverReadiness {
 	for _, mb := range g.Members {
 		switch p := l.follower(mb.ID); {
 		case p == nil:
+			// The member has not polled this master, so its settings are unknown.
 		case p.last.Alters != "":
 			return FailoverReadiness{Warning: fmt.Sprintf("%s has %s, so a failover may lose acknowledged writes", mb.At, p.last.Alters)}
 		case p.last.K != 0 && p.last.K < m.cfg.K:

@@ -157,6 +157,7 @@ func (m *Machine) restartWait() RestartWait {
 		mb := &g.Members[i]
 		switch c, recent := m.contactWith(mb.ID); {
 		case g.isWitness(mb.ID):
+			// A witness has no writes to bring.
 		case !recent:
 			absent = append(absent, m.addressOf(mb).String())
 		case c.loading:

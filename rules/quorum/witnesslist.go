@@ -119,6 +119,7 @@ func (m *Machine) naming(list *List) (with, without int) {
 	for _, id := range list.dataMembers() {
 		switch {
 		case !m.isPresent(id):
+			// The setting of an absent member is unknown.
 		case id == m.state.ID && m.cfg.Witness != Address{}, id != m.state.ID && m.leading.follower(id).last.NamesWitness:
 			with++
 		default:
@@ -153,6 +154,7 @@ func (m *Machine) nextList() List {
 	data := now.dataMembers()
 	switch {
 	case !m.canSettle(now):
+		// Too few members are there to settle a change, so the list stays.
 	case !slices.Contains(data, m.state.ID):
 		return witnessList(m.state.ID, now.inSync()[0], now.Witness)
 	case witness != "" && witness != now.Witness:
