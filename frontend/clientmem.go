@@ -199,6 +199,7 @@ func (f *Frontend) kept(l *netloop.Loop, c *netloop.Conn) {
 	cl, ok := c.Data.(*Client)
 	switch {
 	case !ok:
+		// The connection is not that of a client, so its memory is not counted here.
 	case f.Memory.limit.Load() != 0:
 		cl.overMemory()
 	case c.InputBuffered() >= urgentMin: // large requests arrive faster than cron looks

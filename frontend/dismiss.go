@@ -69,11 +69,16 @@ func (cl *Client) dismissIfMisdirected() {
 	}
 	since := time.Duration(f.Clock.MonoNs() - r.atMono)
 	age := time.Duration(f.Clock.NowMs()-cl.Created) * time.Millisecond
+	connectedAfter := since - age // time from the failover to the connection; negative for an older client
 	switch {
 	case since <= grace:
-	case cl.ID < f.safety.formerBelow.Load():
-		cl.Ran |= command.Shows // as for a read, which a group refuses to such a client with or without Sentinels
-	case since-age < late && f.hasSentinels():
+		// Pipelined requests may still be on their way, and must get their errors.
+	case f.safety.predatesDemotion(cl.ID):
+		// A group with min-sync-replicas shows such a client no data, with or without Sentinels. command.Shows makes these replies
+		// count as those of a read: they get a quorum.CommitWait, which is aborted at once, and refuseHeld ends the connection.
+		cl.Ran |= command.Shows
+	case connectedAfter < late && f.hasSentinels():
+		// The client probably takes this server for the master, and asks the Sentinels again when its connection ends.
 		cl.Flags |= command.CloseAfterReply
 	}
 }

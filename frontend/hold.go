@@ -240,6 +240,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	}
 	switch {
 	case h.number == 0:
+		// The output waits for no effect, so the AOF need not hear of it.
 	case netloop.Blocks:
 		state.loop.Blocking = state.holders.log
 	default:

@@ -126,6 +126,7 @@ func (m *monitors) deliver(mon *monitor) {
 	m.mu.Unlock()
 	switch {
 	case cl.closed || cl.Conn.Closing():
+		// The monitor is gone, so its lines are dropped.
 	case lost:
 		cl.CloseOverLimit()
 	case !cl.Muted():

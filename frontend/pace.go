@@ -151,6 +151,7 @@ func (state *loopState) resumePaced() {
 		end += w.size
 		switch {
 		case w.owner != state:
+			// Only the client's own loop may touch it. Its size still counts for the clients behind it.
 		case w.cl.closed:
 			state.dequeuePaced(w)
 		case admitted:

@@ -77,6 +77,7 @@ func (f *Frontend) ownedByProxy(c *netloop.Conn) bool { return f.proxy != nil &&
 func (f *Frontend) proxyRefusal(c *netloop.Conn) string {
 	switch _, plain := c.Data.(plainPort); {
 	case !plain:
+		// Clients of the other ports do not depend on the proxy.
 	case !f.proxy.Ready():
 		return "-LOADING Redis is loading the dataset in memory\r\n"
 	case f.eng.View().Fenced:

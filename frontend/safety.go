@@ -41,6 +41,9 @@ func (f *Frontend) Safety() *Safety { return &f.safety }
 
 func (s *Safety) on() bool { return s.mode.Load() != uint32(quorum.Plain) }
 
+// predatesDemotion reports whether a client connected while this member of a group, now a replica, was the master.
+func (s *Safety) predatesDemotion(clientID uint64) bool { return clientID < s.formerBelow.Load() }
+
 // Publish puts a Watermark in force, and sends what it releases. One goroutine at a time.
 func (s *Safety) Publish(m *quorum.Watermark) {
 	// quorum.Watermark prescribes the order of the stores. The first three fields seldom change, and a store costs more than a load.

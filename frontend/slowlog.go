@@ -182,6 +182,7 @@ func hidePasswords(args [][]byte, hidden map[int]bool) {
 	for i := options; i < len(args); i++ {
 		switch strings.ToLower(string(args[i])) {
 		case "copy", "replace":
+			// These options have no argument to hide.
 		case "auth":
 			i++
 			hidden[i] = true

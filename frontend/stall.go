@@ -33,6 +33,7 @@ func (s *stallState) get() Stall { return Stall(s.Load()) }
 func (f *Frontend) SetStall(s Stall) {
 	switch before := Stall(f.stall.Swap(uint32(s))); {
 	case before == s:
+		// The state has not changed.
 	case before == NoStall:
 		for _, state := range f.loops {
 			state.loop.Post(state.noteOffsets)
@@ -95,6 +96,7 @@ func (f *Frontend) SettleStall(inherited int64) (answered, dropped int) {
 			for _, cl := range slices.Clone(state.holders.list) {
 				switch {
 				case !cl.holdsWrite():
+					// Without a held write there is nothing for the successor to confirm.
 				case cl.settle(inherited):
 					answered++
 				default:

@@ -125,6 +125,7 @@ func (p *logHistory) resume(w *logWriter, past *aof.FileHistory, offset, size in
 func (p *logHistory) settle() {
 	switch {
 	case !p.log.positioned.Load():
+		// This AOF gets no position annotations that an old history file could contradict.
 	case p.file != nil:
 		_ = p.file.Sync()
 	default:

@@ -616,6 +616,7 @@ func (p *replay) ofConnection(spec *command.Spec, args [][]byte) bool {
 	case "transactions":
 		return spec.Name == "watch" || spec.Name == "unwatch"
 	case "connection":
+		// Handled below: RESET and SELECT change the database.
 	default:
 		return false
 	}

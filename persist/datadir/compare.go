@@ -107,6 +107,7 @@ func (c *comparison) compareEnd(f *finding, known *File) {
 	case closed && (!known.End.matches(f.End) || historyDeleted):
 		f.verdict = changed
 	case closed:
+		// The file ends as it did when the server closed it, so it is unchanged.
 	case !c.hostSurvived(): // the history file and the AOF may each have lost any part of their ends
 		f.short = tail.Shorter
 	case tail.Longer || (tail.Described && !tail.Recorded):

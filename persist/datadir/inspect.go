@@ -295,6 +295,7 @@ func (in *inspection) choose() {
 
 	switch {
 	case in.AOF == Absent:
+		// Without an AOF, the RDB file is the only source.
 	case in.appendOnly && in.AOF == Outdated:
 		in.notef("The AOF in %s is outdated: the server has run with appendonly no, and has saved later writes. Loading %s instead.", aof, rdb)
 	case in.appendOnly:

@@ -53,6 +53,7 @@ func AppendHidden(b []byte, slots *slot.Set) []byte {
 func (l *loader) hide() {
 	switch {
 	case l.hidden == nil:
+		// The file names no hidden slots.
 	case l.o.Exclusive:
 		l.d.ks.SetHidden(l.hidden)
 	default:
