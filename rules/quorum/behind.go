@@ -136,7 +136,7 @@ func (m *Machine) updateMarks() {
 	case wanted.Fsync != m.rule.Fsync || !slices.EqualFunc(wanted.Lists, m.rule.Lists, sameQuorum):
 		m.count(m.state.Group.Lists, false, nothing)
 	case m.now < l.retryAt:
-		// The last version could not be saved, and is tried again after a pause.
+		// Changes of the group pause, as after a version that could not be saved.
 	case k.pending && (m.view.Acks.OnDisk >= k.fsyncEnd || !m.keeps(fsyncFirst)):
 		m.mark(toMark)
 	case toClear != "":
