@@ -20,7 +20,10 @@ func largeValue(c *servertest.Conn) (value string) {
 // waitingFor returns a function that returns how many bytes of output wait for reader.
 func waitingFor(t *testing.T, c, reader *servertest.Conn) func() int64 {
 	id := strings.TrimPrefix(reader.Do("CLIENT", "ID"), ":")
-	return func() int64 { return atoi(t, clientField(c.Str("CLIENT", "LIST", "ID", id), "omem")) }
+	waiting := func() int64 { return atoi(t, clientField(c.Str("CLIENT", "LIST", "ID", id), "omem")) }
+	// The portable event loop counts a reply until its write has returned, which may be after the client has read it.
+	wait.For(t, "the reply to CLIENT ID no longer counts", func() bool { return waiting() == 0 })
+	return waiting
 }
 
 // A reply of one large value must not lie in memory as a whole while its client reads it.
@@ -55,7 +58,7 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 		reader.Send("GET", "k")
 		wait.For(t, "a part of the reply waits", func() bool { return waiting() > 0 })
 		c.Do(change...)
-		wait.For(t, "the rest of the reply waits", func() bool { return waiting() > 8<<20 })
+		wait.For(t, "the rest of the reply waits after "+change[0], func() bool { return waiting() > 8<<20 })
 		if got := string(reader.Read().Str); got != value {
 			t.Errorf("%s: the reply of %d bytes differs", change[0], len(got))
 		}
