@@ -111,7 +111,7 @@ type ClusterHost interface {
 	// Change calls fn, which may change the machine, and returns the error of fn. Without one the caller
 	// calls Settle in a Task, or SettleSoon. alone says that no other command runs: then commands use the
 	// new state at once. Handlers only.
-	Change(fn func(m *cluster.Machine) error, alone bool) error
+	Change(fn func(m *cluster.Machine) error, exclusive bool) error
 	// Settle returns when commands use the present state, and nodes.conf has it. In a Task.
 	Settle()
 	// SettleNow is Settle in a Task that an event loop runs. It reports false if that would take long: then Settle
@@ -283,7 +283,7 @@ type ReportHost interface {
 	// which may be a brief one (Spec.BriefTask). alone tells that the Task is a script's, and that no
 	// other command runs. If a script of another client runs for long, refusal is the error for the
 	// client.
-	Info(want InfoFilter, alone bool) (text, refusal string)
+	Info(want InfoFilter, exclusive bool) (text, refusal string)
 	// Memory returns what the memory of the process is used for. In a Task only.
 	Memory() Memory
 	// CompressionSaving estimates from a sample how many bytes value-compression would save; 0 if it is on. In a Task only.

@@ -180,7 +180,7 @@ func (sc *scripting) Pause() error {
 			sc.restart.needed = true
 		}
 		if sc.restart.needed {
-			return errRunAlone
+			return errRunExclusively
 		}
 	case now >= sc.restAt:
 		sc.rest()

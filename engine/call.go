@@ -12,7 +12,7 @@ import (
 //	lockKeys or lockAll ─► call, once for each command ─► settle ─► unlockKeys or unlockAll ─► account
 //
 // A request on a loop, a request of a master's stream and one of a log go this way in runLocked
-// or runAlone, a transaction in transaction.run, with one call for each queued command. A client
+// or runExclusively, a transaction in transaction.run, with one call for each queued command. A client
 // that waited (serveOne) is served under the locks of another command, which settles for both.
 // A long command (offLoop.run) takes its locks slice by slice. For these two the session's loop
 // counts the command, in Finish, once it has the reply.
@@ -151,9 +151,9 @@ func (w *Worker) runLocked(s *command.Session, spec *command.Spec, args [][]byte
 	return failed, true
 }
 
-// runAlone runs one command while no other goroutine executes any. ran is false when it has to
+// runExclusively runs one command while no other goroutine executes any. ran is false when it has to
 // wait for long commands.
-func (w *Worker) runAlone(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
+func (w *Worker) runExclusively(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key) (failed, ran bool) {
 	admittedIn := w.unusual
 	if !w.lockAll(s, spec, keys) {
 		if w.unusual&slowScript != 0 && spec.Flags&command.AllowBusy != 0 {
@@ -208,7 +208,7 @@ func (w *Worker) lockAll(s *command.Session, spec *command.Spec, keys []keyspace
 	}
 	w.locks.all = true
 	if w.unusual&tracked != 0 {
-		w.tracker.beginAlone(s)
+		w.tracker.beginExclusive(s)
 	}
 	return true
 }
@@ -216,7 +216,7 @@ func (w *Worker) lockAll(s *command.Session, spec *command.Spec, keys []keyspace
 // unlockAll lets the others go on.
 func (w *Worker) unlockAll() {
 	if w.unusual&tracked != 0 {
-		w.tracker.endAlone()
+		w.tracker.endExclusive()
 	}
 	w.locks.all = false
 	w.start()

@@ -92,7 +92,7 @@ func (ks *knownScripts) cached(spec *command.Spec, arg []byte) (*script.Script, 
 // confinedNs is how long a script may hold the locks of its keys if it could as well run alone.
 const confinedNs = 10_000_000
 
-var errRunAlone = errors.New("engine: the script has to run alone")
+var errRunExclusively = errors.New("engine: the script has to run alone")
 
 // hasLocksFor reports whether a command can run under the locks that its script has.
 func (sc *scripting) hasLocksFor(spec *command.Spec, keys []keyspace.Key) bool {
@@ -117,7 +117,7 @@ const errNeedsMore = "-ERR The script needs more than the keys that it has decla
 // of the command, or "" if the script has all locks that it needs. The script begins again if restart.needed is set.
 func (sc *scripting) lockMore(spec *command.Spec, keys []keyspace.Key) (refusal string) {
 	w := sc.w
-	sc.restart.script.SetAlone()
+	sc.restart.script.SetExclusive()
 	if sc.restart.possible && !sc.acted {
 		sc.restart.needed = true
 		return errNeedsMore
@@ -164,7 +164,7 @@ func (sc *scripting) runConfined(s *command.Session, spec *command.Spec, args []
 		sc.restart.needed = false
 		w.out.B = w.out.B[:start]
 		sc.restart.again = true
-		failed, ran = w.runAlone(s, spec, args, keys)
+		failed, ran = w.runExclusively(s, spec, args, keys)
 		sc.restart.again = false
 		return failed, ran
 	}

@@ -152,23 +152,23 @@ type Engine struct {
 	settings atomic.Pointer[Settings]
 	gate     gate.Gate
 
-	mu          sync.Mutex
-	workers     []*Worker
-	nextID      atomic.Uint64
-	unusual     atomic.Uint32                // bits of unusual.go
-	hot         atomic.Pointer[load.HotKeys] // counters of HOTKEYS; nil unless keys are being counted
-	pauseEnd    atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
-	noWrite     atomic.Pointer[string]
-	scriptsRead atomic.Bool                  // see CountScriptsAsReads
-	refusal     atomic.Pointer[string]       // error reply for refused commands: QuorumState.Refusal
-	view        atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
-	viewAlone   atomic.Pointer[cluster.View] // the last View of SetViewAlone
-	lease       atomic.Pointer[lease]        // see ServeUntil
-	observer    keyspace.Observer            // told of changes that no worker makes
-	long        longCommands
-	working     workingMemory
-	noUpkeep    atomic.Bool // no background work is done
-	streamed    streamed
+	mu            sync.Mutex
+	workers       []*Worker
+	nextID        atomic.Uint64
+	unusual       atomic.Uint32                // bits of unusual.go
+	hot           atomic.Pointer[load.HotKeys] // counters of HOTKEYS; nil unless keys are being counted
+	pauseEnd      atomic.Int64                 // Unix ms until which CLIENT PAUSE lasts
+	noWrite       atomic.Pointer[string]
+	scriptsRead   atomic.Bool                  // see CountScriptsAsReads
+	refusal       atomic.Pointer[string]       // error reply for refused commands: QuorumState.Refusal
+	view          atomic.Pointer[cluster.View] // state of the cluster for commands; nil: the server is no node of a cluster
+	exclusiveView atomic.Pointer[cluster.View] // the last View of SetViewExclusive
+	lease         atomic.Pointer[lease]        // see ServeUntil
+	observer      keyspace.Observer            // told of changes that no worker makes
+	long          longCommands
+	working       workingMemory
+	noUpkeep      atomic.Bool // no background work is done
+	streamed      streamed
 
 	masterScripts atomic.Bool // a master has sent scripts in its stream
 

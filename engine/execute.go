@@ -67,7 +67,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		if spec.Script != command.NoScriptArg && !w.master.scripted && s.Debugger == nil && w.scripting.known.isConfined(spec, args) {
 			failed, ran = w.scripting.runConfined(s, spec, args, keys)
 		} else {
-			failed, ran = w.runAlone(s, spec, args, keys)
+			failed, ran = w.runExclusively(s, spec, args, keys)
 		}
 	case command.Transaction:
 		s.Ran |= dataFlags(s, spec, flags)

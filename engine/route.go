@@ -19,7 +19,7 @@ func (e *Engine) SetView(v *cluster.View) {
 		case old != nil && !isNewer(v, old):
 			return
 		case old != nil && !route.Contains(&v.Own, &old.Own):
-			e.Undisturbed(func() { e.SetViewAlone(v) })
+			e.Undisturbed(func() { e.SetViewExclusive(v) })
 			return
 		case e.view.CompareAndSwap(old, v):
 			e.viewChanged(old, v)
@@ -28,11 +28,11 @@ func (e *Engine) SetView(v *cluster.View) {
 	}
 }
 
-// SetViewAlone is SetView for a caller that is alone.
-func (e *Engine) SetViewAlone(v *cluster.View) {
+// SetViewExclusive is SetView for a caller that is alone.
+func (e *Engine) SetViewExclusive(v *cluster.View) {
 	if old := e.view.Load(); old == nil || isNewer(v, old) {
 		e.view.Store(v)
-		e.viewAlone.Store(v)
+		e.exclusiveView.Store(v)
 		e.viewChanged(old, v)
 	}
 }
@@ -208,7 +208,7 @@ func (r *routing) beginScript(s *command.Session, db *keyspace.DB, keys []keyspa
 // A script keeps its View, as a transaction does: an error here would leave half of its writes, which replicas would apply, too.
 // If the lease ends meanwhile, disown keeps the reply from the client.
 func (r *routing) inScript(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, oneSlot bool) string {
-	if v := r.e.viewAlone.Load(); v != nil && isNewer(v, r.View) { // so it is from an earlier command of this script or transaction
+	if v := r.e.exclusiveView.Load(); v != nil && isNewer(v, r.View) { // so it is from an earlier command of this script or transaction
 		r.View = r.present()
 	}
 	if spec.NamesChannels() {

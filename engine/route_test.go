@@ -232,7 +232,7 @@ func TestClaimedSlotThatStillMoves(t *testing.T) {
 
 // A request that has to be alone waits until other commands have ended. If its slot goes to another node meanwhile,
 // the request goes there, too.
-func TestSlotThatIsLostWhileARequestWaitsToBeAlone(t *testing.T) {
+func TestSlotThatIsLostWhileARequestWaitsForTheGate(t *testing.T) {
 	const write = "redis.call('SET', '{c}' .. '1', 'new')"
 	for name, requests := range map[string][][]string{
 		"script":      {{"EVAL", write, "1", "{c}1"}},

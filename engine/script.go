@@ -109,7 +109,7 @@ func (sc *scripting) run(c *command.Ctx, name string, declared script.Flags, rea
 	sc.restAt = sc.began + sc.patience
 	w.route.beginScript(s, db, c.Keys)
 	s.Flags |= command.InExec | command.InScript
-	c.World = aloneInWorld{sc.e}
+	c.World = scriptWorld{sc.e}
 	readAt := w.time.stop()
 	// The reply of the script follows those of its commands in the buffer, and takes their place.
 	start := len(w.out.B)
@@ -178,12 +178,12 @@ const (
 	toBoth = toLog | toReplicas
 )
 
-// aloneInWorld is the World of commands that a script calls. Their Tasks run at once, in the batch of the
+// scriptWorld is the World of commands that a script calls. Their Tasks run at once, in the batch of the
 // script, and need no pass.
-type aloneInWorld struct{ *Engine }
+type scriptWorld struct{ *Engine }
 
 // Pass implements command.World.
-func (aloneInWorld) Pass() command.Pass { return command.NoPass{} }
+func (scriptWorld) Pass() command.Pass { return command.NoPass{} }
 
 // Call implements script.Host.
 func (sc *scripting) Call(args [][]byte, proto uint8) (reply []byte) {

@@ -158,13 +158,13 @@ func (ct *cacheTracker) end() {
 	ct.locks.returnObservers()
 }
 
-// beginAlone and endAlone are begin and end for who is alone.
-func (ct *cacheTracker) beginAlone(s *command.Session) {
+// beginExclusive and endExclusive are begin and end for who is alone.
+func (ct *cacheTracker) beginExclusive(s *command.Session) {
 	ct.actor.Client = s.Track
 	ct.e.KS.LendObservers(&ct.observer)
 }
 
-func (ct *cacheTracker) endAlone() {
+func (ct *cacheTracker) endExclusive() {
 	ct.actor.Client = nil
 	ct.e.KS.ReturnObservers()
 }

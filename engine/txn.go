@@ -138,7 +138,7 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 // client watches, or alone if one of its commands has to be. It reports whether it did: not, when
 // the transaction has to wait, or was refused.
 func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.Txn) bool {
-	alone := false
+	exclusive := false
 	tx.keys, tx.ends = slices.Grow(tx.keys[:0], max(len(txn.Queue), txn.Args-2*len(txn.Queue))), slices.Grow(tx.ends[:0], len(txn.Queue))
 	known := &tx.w.scripting.known
 	if txn.Scripts {
@@ -146,11 +146,11 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	}
 	for i := range txn.Queue {
 		q := &txn.Queue[i]
-		alone = alone || mustBeAlone(q) && !known.isConfined(q.Spec, q.Args)
+		exclusive = exclusive || needsExclusive(q) && !known.isConfined(q.Spec, q.Args)
 		tx.keys = tx.w.finder.append(tx.keys, q.Spec, q.Args)
 		tx.ends = append(tx.ends, len(tx.keys))
 	}
-	if alone { // only the transaction itself can flush scripts
+	if exclusive { // only the transaction itself can flush scripts
 		known.kept = nil
 	}
 	defer tx.forget()
@@ -160,7 +160,7 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 	}
 	var held []keyspace.Key
 	admittedIn, ok := tx.w.unusual, false
-	if alone {
+	if exclusive {
 		ok = tx.w.lockAll(s, exec, tx.keys)
 	} else {
 		held, ok = tx.w.lockKeys(s, txn.Flags&command.Write != 0 || txn.Scripts, tx.keys)
@@ -169,17 +169,17 @@ func (tx *transaction) run(s *command.Session, exec *command.Spec, txn *command.
 		return false
 	}
 	if tx.w.route.gone(s, exec, nil, tx.keys[:named]) {
-		tx.unlock(alone)
+		tx.unlock(exclusive)
 		return s.Flags&command.Postponed == 0
 	}
-	if alone && (tx.w.admission.revokes(admittedIn, s, exec, nil) || tx.w.lostMemory(s, exec)) {
-		tx.unlock(alone)
+	if exclusive && (tx.w.admission.revokes(admittedIn, s, exec, nil) || tx.w.lostMemory(s, exec)) {
+		tx.unlock(exclusive)
 		return false
 	}
 	s.Txn = nil
 	tx.runCommands(s, txn)
 	tx.w.settle(s, nil, held)
-	tx.unlock(alone)
+	tx.unlock(exclusive)
 	clear(tx.keys)
 	return true
 }
@@ -193,17 +193,17 @@ func (tx *transaction) forget() {
 	}
 }
 
-func (tx *transaction) unlock(alone bool) {
-	if alone {
+func (tx *transaction) unlock(exclusive bool) {
+	if exclusive {
 		tx.w.unlockAll()
 	} else {
 		tx.w.unlockKeys()
 	}
 }
 
-// mustBeAlone reports whether a command of a transaction cannot run under the locks
+// needsExclusive reports whether a command of a transaction cannot run under the locks
 // of the keys that the transaction names.
-func mustBeAlone(q *command.Queued) bool {
+func needsExclusive(q *command.Queued) bool {
 	switch q.Spec.Mode {
 	case command.LocksKeys:
 		return false

@@ -39,7 +39,7 @@ type Script struct {
 
 	code        *lua.Code
 	main        lua.Value    // the function that the code is
-	keepsToKeys atomic.Int32 // keeps, runsAlone, or 0 as long as nobody has asked
+	keepsToKeys atomic.Int32 // keeps, runsExclusively, or 0 as long as nobody has asked
 
 	loaded bool          // the script came by SCRIPT LOAD and is never evicted
 	used   atomic.Uint64 // number of the last use, for eviction
@@ -48,8 +48,8 @@ type Script struct {
 
 // What the engine knows about how a script can run.
 const (
-	keeps     = 1 + iota // under the locks of its keys
-	runsAlone            // only while no other command runs
+	keeps           = 1 + iota // under the locks of its keys
+	runsExclusively            // only while no other command runs
 )
 
 // KeepsToKeys reports whether the script calls only commands that the engine accepts, as accepts says
@@ -61,19 +61,19 @@ func (s *Script) KeepsToKeys(accepts func(lua.CommandUse) bool) bool {
 	u := s.code.Uses()
 	answer := int32(keeps)
 	if u.Unknown || u.Long {
-		answer = runsAlone
+		answer = runsExclusively
 	}
 	for _, c := range u.Calls {
 		if answer == keeps && !accepts(c) {
-			answer = runsAlone
+			answer = runsExclusively
 		}
 	}
 	s.keepsToKeys.CompareAndSwap(0, answer)
 	return s.keepsToKeys.Load() == keeps
 }
 
-// SetAlone has KeepsToKeys return false from now on: the script has asked for more than its keys.
-func (s *Script) SetAlone() { s.keepsToKeys.Store(runsAlone) }
+// SetExclusive has KeepsToKeys return false from now on: the script has asked for more than its keys.
+func (s *Script) SetExclusive() { s.keepsToKeys.Store(runsExclusively) }
 
 // evalMax is how many scripts that came with EVAL are kept.
 //

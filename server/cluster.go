@@ -109,7 +109,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	c.startFile = text
 	c.Driver = clusternode.New(clusternode.Options{
 		Resolver: s.front.Resolver,
-		Machine:  c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showAlone, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
+		Machine:  c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showExclusively, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
 		Publish: c.publish, Guard: func(run func()) { s.guard(nil, run) },
 		Encrypt: s.front.EncryptBus, EncryptAccepted: s.front.EncryptAccepted,
 		Source:        func() string { return c.settings.Load().source },
@@ -119,7 +119,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	})
 	v := c.machine.View() // the cluster is down in this View, so nobody is served before the node knows the present one
 	c.latest.Store(v)
-	s.eng.SetViewAlone(v)
+	s.eng.SetViewExclusive(v)
 	if m := v.Master; m != nil && m.IP != "" && m.PortFor(s.cfg.Bool("tls-replication")) != 0 {
 		follow := cluster.DataAction{IP: m.IP, Port: m.PortFor(s.cfg.Bool("tls-replication")), Node: m.ID}
 		c.master.Store(&follow)
@@ -392,14 +392,14 @@ func (c *clustering) sight() (s cluster.Sight) {
 	return clusternode.WithGroup(s, status, epoch, taken)
 }
 
-// showAlone has commands use a View while none runs, and reports whether no client has to be told anything.
-func (c *clustering) showAlone(v *cluster.View) bool {
+// showExclusively has commands use a View while none runs, and reports whether no client has to be told anything.
+func (c *clustering) showExclusively(v *cluster.View) bool {
 	if c.moves.Veils(v) || c.s.eng.IsReplica() && !v.Replica {
 		return false // something comes first that may wait
 	}
 	c.keep(v)
 	c.tellMoves(false)
-	c.s.eng.SetViewAlone(c.newest())
+	c.s.eng.SetViewExclusive(c.newest())
 	c.deletePeerCopies()
 	c.moves.Look()
 	return !c.s.group.On() && !c.s.ks.Waits() && c.s.eng.Bus.Count(pubsub.Shard) == 0

@@ -12,7 +12,7 @@ func (c *clustering) isolateCopy() {
 	s.log.Warningf("%s.", c.machine.Isolate(original, c.startFile))
 	v := c.machine.View()
 	c.latest.Store(v)
-	s.eng.SetViewAlone(v)
+	s.eng.SetViewExclusive(v)
 	c.beginSite()
 	s.group.Disown()
 }

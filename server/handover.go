@@ -37,7 +37,7 @@ func (c *clustering) isBeingPromoted() (under bool) {
 // handOver lets a replica take over before the server ends, until deadline at most. It returns
 // false if the server must continue: the shutdown was aborted, or nobody takes over and the server
 // may not end alone.
-func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
+func (sh *shutdown) handOver(force bool, deadline time.Time) bool {
 	if sh.s.eng.IsReplica() {
 		return true
 	}
@@ -74,7 +74,7 @@ func (sh *shutdown) handOver(alone bool, deadline time.Time) bool {
 	case err == nil:
 		sh.s.log.Noticef("Another server is the master now.")
 		return true
-	case alone:
+	case force:
 		sh.s.log.Warningf("No replica was promoted: %s. Exiting anyway.", err)
 		return true
 	}

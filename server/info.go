@@ -79,8 +79,8 @@ func (s *Server) sections() []section {
 type reports struct{ s *Server }
 
 // Info implements command.ReportHost.
-func (r *reports) Info(want command.InfoFilter, alone bool) (text, refusal string) {
-	now := &report{s: r.s, nowMs: r.s.clock.NowMs(), alone: alone}
+func (r *reports) Info(want command.InfoFilter, exclusive bool) (text, refusal string) {
+	now := &report{s: r.s, nowMs: r.s.clock.NowMs(), isExclusive: exclusive}
 	text = now.write(want)
 	return text, now.refusal
 }
@@ -158,10 +158,10 @@ func (r *report) printf(format string, values ...any) {
 // report is one INFO while it is written. Figures that take time are read when the first row
 // needs them, and only once.
 type report struct {
-	s     *Server
-	nowMs int64
-	alone bool // no other command runs until the report is written
-	text  []byte
+	s           *Server
+	nowMs       int64
+	isExclusive bool // no other command runs until the report is written
+	text        []byte
 	// refusal is the error for the client if a script runs for long. Then the report lacks figures.
 	refusal string
 
@@ -184,7 +184,7 @@ type report struct {
 // exclusive runs fn while no command executes, unless a script runs for long.
 func (r *report) exclusive(fn func()) {
 	switch {
-	case r.alone:
+	case r.isExclusive:
 		fn()
 	case r.refusal == "":
 		r.refusal = r.s.eng.ExclusiveUnlessBusy(fn)

@@ -102,7 +102,7 @@ func (sh *shutdown) begin() (mine, ended bool) {
 
 // shutDown ends the server, and returns false if the server continues instead.
 func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
-	alone := bySignal || flags&config.ShutdownForce != 0 // the server ends even if no replica takes over
+	force := bySignal || flags&config.ShutdownForce != 0 // the server ends even if no replica takes over
 	if flags&config.ShutdownFailover == 0 && sh.unsafe(flags) {
 		return false
 	}
@@ -132,9 +132,9 @@ func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
 	}
 	if promoted && flags&config.ShutdownFailover == 0 { // it was told to stop as a replica, which costs the shard nothing
 		flags |= config.ShutdownFailover
-		alone = true
+		force = true
 	}
-	if flags&config.ShutdownFailover != 0 && (!sh.handOver(alone, timer.deadline().Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
+	if flags&config.ShutdownFailover != 0 && (!sh.handOver(force, timer.deadline().Add(-timeout/catchUpShare)) || sh.unsafe(flags)) {
 		sh.callOff()
 		return false
 	}

@@ -24,9 +24,9 @@ var infoSpec = &command.Spec{
 
 func info(c *command.Ctx) {
 	want := sections(c.Args[1:])
-	host, alone := c.Host, c.Sess.Flags&command.InScript != 0
+	host, exclusive := c.Host, c.Sess.Flags&command.InScript != 0
 	c.Sess.Task = func(w *resp.Writer) {
-		text, refusal := host.Report.Info(want, alone)
+		text, refusal := host.Report.Info(want, exclusive)
 		if refusal != "" {
 			w.Err(refusal)
 			return
