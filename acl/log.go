@@ -123,9 +123,9 @@ func (l *Log) Add(e Entry, nowMs int64) {
 }
 
 func (e *Entry) isLike(o *Entry) bool {
-	apart := e.UpdatedMs - o.UpdatedMs
+	gapMs := e.UpdatedMs - o.UpdatedMs
 	return e.Reason == o.Reason && e.Context == o.Context && e.Object == o.Object && e.User == o.User &&
-		max(apart, -apart) <= mergeMs
+		max(gapMs, -gapMs) <= mergeMs
 }
 
 // Entries returns up to count entries, the newest first.

@@ -53,7 +53,7 @@ func (op Import) run(s *session) error {
 			return err
 		}
 		if len(missing) == 0 {
-			job.Layout = ingest.Apart
+			job.Layout = ingest.Separate
 		}
 		job.Masters = append(job.Masters, &ingest.Server{Host: m.Host, Port: m.Port, Login: s.Dialer, ID: m.ID, Slots: m.Slots})
 	}

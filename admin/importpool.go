@@ -263,9 +263,9 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	case p.DB != 0:
 		s.source.Databases, job.Layout = []int{p.DB}, ingest.Merged
 	case !s.source.DatabasesGiven:
-		s.source.Databases, job.Layout = nil, ingest.Apart
+		s.source.Databases, job.Layout = nil, ingest.Separate
 	default:
-		job.Layout = ingest.Apart
+		job.Layout = ingest.Separate
 	}
 	job.Databases, job.Sources = s.source.Databases, p.Servers
 	if err := p.CheckMasters(); err != nil {

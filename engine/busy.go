@@ -220,7 +220,7 @@ func (sc *scripting) rest() {
 		sc.Log(logWarning, fmt.Sprintf("Slow script detected: still in execution after %d milliseconds. "+
 			"You can try killing the script using the SCRIPT KILL command. Script name is: %s.", ms, sc.name))
 	}
-	sc.restFor(sc.w.apart.rest)
+	sc.restFor(sc.w.coroutine.rest)
 	sc.restAt = e.clock.Ticks() + e.clock.NsToTicks(sliceOfScriptNs)
 	// TIME advances from now on, as in Redis, or a script that waits for it would never end. Keys still expire by Ctx.Now.
 	sc.w.ctx.ReadUs = e.clock.NowUs()
@@ -278,8 +278,8 @@ func (e *Engine) patience(s *Settings) int64 {
 	return e.clock.NsToTicks(min(s.BusyMs, math.MaxInt64/4/clock.NsPerMs) * clock.NsPerMs)
 }
 
-// apart is the coroutine that executes the batches of a worker that run scripts.
-type apart struct {
+// scriptCoroutine is the coroutine that executes the batches of a worker that run scripts.
+type scriptCoroutine struct {
 	w     *Worker
 	guard func(run func())          // runs the coroutine; nil: the worker has none
 	next  func() (over, alive bool) // lets the coroutine run; over tells that the batch is
@@ -303,17 +303,17 @@ type apart struct {
 // the reply. In between it serves other clients. guard runs the function of the goroutine on which
 // scripts run. To be called before the first Serve.
 func (w *Worker) SuspendScripts(guard func(run func())) {
-	w.apart.guard, w.place.flag.Loop = guard, true
+	w.coroutine.guard, w.place.flag.Loop = guard, true
 }
 
 // suspendable reports whether a batch, which has been parsed, may run scripts and be suspended.
-func (a *apart) suspendable(s *command.Session) bool {
+func (a *scriptCoroutine) suspendable(s *command.Session) bool {
 	w := a.w
-	return (w.batch.scripts || s.Txn != nil && s.Txn.Scripts) && w.apart.guard != nil
+	return (w.batch.scripts || s.Txn != nil && s.Txn.Scripts) && w.coroutine.guard != nil
 }
 
 // run is Worker.run on the coroutine. If away is set afterwards, the batch has been suspended.
-func (a *apart) run(s *command.Session, n int) (ran int) {
+func (a *scriptCoroutine) run(s *command.Session, n int) (ran int) {
 	if a.next == nil {
 		a.next, a.end = iter.Pull(a.serve)
 	}
@@ -328,7 +328,7 @@ func (a *apart) run(s *command.Session, n int) (ran int) {
 }
 
 // serve is the coroutine.
-func (a *apart) serve(yield func(bool) bool) {
+func (a *scriptCoroutine) serve(yield func(bool) bool) {
 	a.yield = yield
 	a.guard(func() {
 		for more := true; more; more = yield(true) {
@@ -340,7 +340,7 @@ func (a *apart) serve(yield func(bool) bool) {
 }
 
 // rest has the loop go on for a moment, if the coroutine executes a batch.
-func (a *apart) rest() {
+func (a *scriptCoroutine) rest() {
 	if a.runs {
 		a.yield(false)
 	}
@@ -348,7 +348,7 @@ func (a *apart) rest() {
 
 // leave ends a call of Serve whose batch has been suspended: it returns what Serve does. Requests before
 // the suspended one have been executed; consumed are the bytes of earlier batches.
-func (a *apart) leave(s *command.Session, consumed int, pinWait *keyspace.PinWait) (int, int, []byte) {
+func (a *scriptCoroutine) leave(s *command.Session, consumed int, pinWait *keyspace.PinWait) (int, int, []byte) {
 	w := a.w
 	consumed += w.batch.size(w.batch.running + 1)
 	s.Parser.Reset()
@@ -370,7 +370,7 @@ func (a *apart) leave(s *command.Session, consumed int, pinWait *keyspace.PinWai
 }
 
 // newStandIn returns a worker for the same goroutine.
-func (a *apart) newStandIn() *Worker {
+func (a *scriptCoroutine) newStandIn() *Worker {
 	w := a.w
 	other := &Worker{e: w.e, place: w.place}
 	other.init() // before others see it
@@ -383,7 +383,7 @@ func (a *apart) newStandIn() *Worker {
 // Resume lets the suspended script run for about a millisecond. over tells that its request has ended:
 // then the session is not Suspended any more, but may be Halted otherwise. reply is the caller's.
 func (w *Worker) Resume() (reply []byte, over bool) {
-	a := &w.apart
+	a := &w.coroutine
 	if over, _ = a.next(); !over {
 		return nil, false
 	}
@@ -401,7 +401,7 @@ func (w *Worker) Resume() (reply []byte, over bool) {
 }
 
 // close ends the coroutine. A suspended script must have ended before: EndScripts.
-func (a *apart) close() {
+func (a *scriptCoroutine) close() {
 	if a.next != nil {
 		a.end()
 	}

@@ -14,14 +14,14 @@ func BenchmarkEval(b *testing.B) {
 	for range 16 {
 		many = append(many, one...)
 	}
-	for _, apart := range []bool{false, true} {
+	for _, onCoroutine := range []bool{false, true} {
 		for name, in := range map[string][]byte{"one": one, "sixteen": many} {
-			if apart {
+			if onCoroutine {
 				name += " apart"
 			}
 			b.Run(name, func(b *testing.B) {
 				bed := newBed(b)
-				if apart {
+				if onCoroutine {
 					bed.w.SuspendScripts(func(run func()) { run() })
 				}
 				out := make([]byte, 0, 1<<16)

@@ -257,8 +257,8 @@ func TestExemptMemoryEvictsNothing(t *testing.T) {
 	c.limit(upkeep.AllKeysLRU, 10<<10)
 	const stream = 8 << 20
 	c.NoteMemory(stream, 0, stream)
-	if c.Apart() != stream || c.UsedMemory() < stream {
-		t.Errorf("%d bytes used, %d of them exempt", c.UsedMemory(), c.Apart())
+	if c.NotCounted() != stream || c.UsedMemory() < stream {
+		t.Errorf("%d bytes used, %d of them exempt", c.UsedMemory(), c.NotCounted())
 	}
 	c.want("+OK", "SET new v")
 	if n := c.exists("k", 0, 100); n != 100 {

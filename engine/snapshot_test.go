@@ -675,14 +675,14 @@ func TestSnapshotOfWhatFallsApart(t *testing.T) {
 			steps = steps[i%len(steps):][:1]
 		}
 		for _, steps := range steps {
-			fallsApart(t, c.make, c.change, steps)
+			collapses(t, c.make, c.change, steps)
 		}
 	}
 }
 
-// fallsApart makes five keys, changes one of them after so many steps of two snapshots,
+// collapses makes five keys, changes one of them after so many steps of two snapshots,
 // then deletes the others.
-func fallsApart(t *testing.T, before, change string, steps int) {
+func collapses(t *testing.T, before, change string, steps int) {
 	name := fmt.Sprintf("%.20q then %.20q after %d steps", before, change, steps)
 	e := newEngine(t, clock.New())
 	press(e, min(steps, 1))

@@ -41,8 +41,8 @@ func (w *Worker) Finish(s *command.Session, ns int64, pieces [][]byte) {
 	if u == nil {
 		return
 	}
-	if w.apart.away {
-		w = w.apart.standIn
+	if w.coroutine.away {
+		w = w.coroutine.standIn
 	}
 	s.Unfinished = nil
 	w.begin()

@@ -171,10 +171,10 @@ func (ct *cacheTracker) endExclusive() {
 
 // beginLong and endLong are for a long command of a session: its client gets messages about its own changes as others do.
 func (ct *cacheTracker) beginLong(s *command.Session) {
-	ct.actor.Client, ct.actor.Apart = s.Track, true
+	ct.actor.Client, ct.actor.OffLoop = s.Track, true
 }
 
-func (ct *cacheTracker) endLong() { ct.actor.Client, ct.actor.Apart = nil, false }
+func (ct *cacheTracker) endLong() { ct.actor.Client, ct.actor.OffLoop = nil, false }
 
 // beginWaiter has the changes told as those of a client that has waited for keys, until endWaiter gets the result.
 func (ct *cacheTracker) beginWaiter(s *command.Session) (running tracking.Actor) {
@@ -206,7 +206,7 @@ func isClient(spec *command.Spec) bool {
 
 // Broadcasts reports whether changes wait for Broadcast. By the worker's goroutine, as
 // Broadcast.
-func (w *Worker) Broadcasts() bool { return !w.tracker.batch.Empty() && !w.apart.away }
+func (w *Worker) Broadcasts() bool { return !w.tracker.batch.Empty() && !w.coroutine.away }
 
 // Broadcast tells the clients that listen to prefixes what has changed since the last
 // call, in one message for each prefix. Called before the replies to the commands that
@@ -214,7 +214,7 @@ func (w *Worker) Broadcasts() bool { return !w.tracker.batch.Empty() && !w.apart
 //
 // COMPAT: tracking-bcast: loops tell of their own changes.
 func (w *Worker) Broadcast() {
-	if !w.apart.away {
+	if !w.coroutine.away {
 		w.e.Tracking.Broadcast(&w.tracker.batch)
 	}
 }

@@ -53,19 +53,19 @@ type Worker struct {
 	awaitsEviction bool // the running request has just been postponed for eviction
 
 	// What some commands use. Parts that run commands themselves have the worker; others have only what they need of it.
-	admission   admission      // whether a command may run
-	route       routing        // requests that other nodes of a cluster serve
-	reporter    reporter       // slow and large commands, and the load of keys
-	events      eventPublisher // keyspace events
-	tracker     cacheTracker   // clients that cache
-	waiters     waiterQueue    // clients that wait for keys
-	transaction transaction    // EXEC
-	scripting   scripting      // EVAL
-	apart       apart          // batches that run scripts
-	master      masterStream   // requests of a master
-	ticker      ticker         // times of background work
-	keeper      upkeep.Keeper  // expiry, eviction, compaction
-	host        keeperHost     // what keeper uses of the worker
+	admission   admission       // whether a command may run
+	route       routing         // requests that other nodes of a cluster serve
+	reporter    reporter        // slow and large commands, and the load of keys
+	events      eventPublisher  // keyspace events
+	tracker     cacheTracker    // clients that cache
+	waiters     waiterQueue     // clients that wait for keys
+	transaction transaction     // EXEC
+	scripting   scripting       // EVAL
+	coroutine   scriptCoroutine // batches that run scripts
+	master      masterStream    // requests of a master
+	ticker      ticker          // times of background work
+	keeper      upkeep.Keeper   // expiry, eviction, compaction
+	host        keeperHost      // what keeper uses of the worker
 }
 
 // conditions are what all commands of a batch run under.
@@ -130,7 +130,7 @@ func (w *Worker) init() {
 	w.master = masterStream{w: w, e: e}
 	w.ticker = ticker{e: e, calls: &w.calls}
 	w.scripting = scripting{w: w, e: e, known: knownScripts{conditions: &w.conditions, e: e}}
-	w.apart = apart{w: w}
+	w.coroutine = scriptCoroutine{w: w}
 	w.tracker.init()
 	w.ctx.Held, w.ctx.ServeLater = w.locks.holds, w.waiters.serveLater
 	w.ctx.Feed, w.ctx.ReplyLarge = e.hooks.Feed, w.replyLarge
@@ -142,7 +142,7 @@ func (w *Worker) init() {
 
 // Close ends the worker; its counts stay in the engine's totals.
 func (w *Worker) Close() {
-	w.apart.close()
+	w.coroutine.close()
 	w.e.gate.Unregister(w.place.flag)
 	w.keeper.Leave()
 	w.quit()
@@ -234,8 +234,8 @@ func (w *Worker) adopt(s *Settings) {
 // request waits for keys, when a script is suspended, or when CLIENT PAUSE or eviction postpones a
 // request, which is then not consumed.
 func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, replies []byte) {
-	if w.apart.away {
-		return w.apart.standIn.Serve(s, in, out)
+	if w.coroutine.away {
+		return w.coroutine.standIn.Serve(s, in, out)
 	}
 	w.out.begin(out, s.Proto)
 	w.out.fullAt = len(out) + outMax
@@ -260,10 +260,10 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		w.reporter.expect(used)
 		ran := 0
 		switch {
-		case w.apart.suspendable(s):
-			ran = w.apart.run(s, n)
-			if w.apart.away {
-				return w.apart.leave(s, consumed, pinWait)
+		case w.coroutine.suspendable(s):
+			ran = w.coroutine.run(s, n)
+			if w.coroutine.away {
+				return w.coroutine.leave(s, consumed, pinWait)
 			}
 		case used < mem.SingleUseMin:
 			ran = w.run(s, n)

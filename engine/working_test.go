@@ -60,8 +60,8 @@ func TestDraftsEvictNothingAndRefuseNoWrite(t *testing.T) {
 				runtime.Gosched()
 			}
 			b.end(s, pieces)
-			if evicted := b.e.Totals().EvictedKeys; evicted != 0 || b.e.Apart() != 0 || t.Failed() {
-				t.Fatalf("%s: %d keys are evicted, %d bytes are still exempt", line, evicted, b.e.Apart())
+			if evicted := b.e.Totals().EvictedKeys; evicted != 0 || b.e.NotCounted() != 0 || t.Failed() {
+				t.Fatalf("%s: %d keys are evicted, %d bytes are still exempt", line, evicted, b.e.NotCounted())
 			}
 		}
 	}

@@ -113,7 +113,7 @@ func blockOption(args [][]byte) (at int) {
 
 // readsAtOnce reports whether a request of XREAD or XREADGROUP is an ordinary one: it does not wait, and its streams are at one place.
 func readsAtOnce(s *session, r *rule, args [][]byte) bool {
-	return blockOption(args) == 0 && !s.loop.apart(s.layout, r, args, s.layout.placeOf(s.loop.firstKey(r, args)))
+	return blockOption(args) == 0 && !s.loop.isCrossPlace(s.layout, r, args, s.layout.placeOf(s.loop.firstKey(r, args)))
 }
 
 // waitForKeys serves a command that may wait for keys.
@@ -132,22 +132,22 @@ func (j *job) waitForKeys(r *rule, args [][]byte) []byte {
 // waitUntil does what waitForKeys does, with the timeout of the request.
 func (j *job) waitUntil(r *rule, args [][]byte, t *timeout) []byte {
 	l, key := j.loopPool.layout, j.loop.firstKey(r, args)
-	apart := j.loop.apart(l, r, args, l.placeOf(key))
+	crossPlace := j.loop.isCrossPlace(l, r, args, l.placeOf(key))
 	if l.options.Move != nil && j.sourcesOf(r, args, t.at) == nil {
 		j.noteSlots("", r, args, key)
 		j.noteSplitTag(r, args, key)
 	}
 	w := &waiter{group: r.spec.Group}
 	if r.spec.Name == "xread" && t.at != 0 {
-		if reply := j.fixLastIDs(r, args, apart || l.options.follows(), w, t); reply != nil || j.final {
+		if reply := j.fixLastIDs(r, args, crossPlace || l.options.follows(), w, t); reply != nil || j.final {
 			return reply
 		}
 	}
-	if apart {
-		if sources := j.sourcesOf(r, args, t.at); sources == nil && !j.toleratesApart(r) {
-			return errApart(l)
+	if crossPlace {
+		if sources := j.sourcesOf(r, args, t.at); sources == nil && !j.toleratesCrossPlace(r) {
+			return errCrossPlace(l)
 		} else if sources != nil && !t.broken {
-			return j.waitApart(r, sources, w, t)
+			return j.waitCrossPlace(r, sources, w, t)
 		} else if sources != nil {
 			args = sources[0].alone // the server says what is wrong with the timeout
 		}
@@ -213,9 +213,9 @@ func (j *job) waitAtServer(r *rule, key []byte, args [][]byte, w *waiter, t *tim
 		return q
 	}
 	for {
-		if l := j.loopPool.layout; t.blocks() && j.loop.apart(l, r, args, l.placeOf(key)) { // a migration or a reload has parted the keys
+		if l := j.loopPool.layout; t.blocks() && j.loop.isCrossPlace(l, r, args, l.placeOf(key)) { // a migration or a reload has parted the keys
 			if sources := j.sourcesOf(r, args, t.at); sources != nil {
-				return j.waitApart(r, sources, w, t)
+				return j.waitCrossPlace(r, sources, w, t)
 			}
 		}
 		w.moved = false

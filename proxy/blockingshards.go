@@ -59,9 +59,9 @@ const (
 	lookOften  = 100 * time.Millisecond
 )
 
-// waitApart serves a request that waits for keys of several places. Keys whose master is unavailable are left out until it is back. It
+// waitCrossPlace serves a request that waits for keys of several places. Keys whose master is unavailable are left out until it is back. It
 // returns nil if the client is disconnected instead.
-func (j *job) waitApart(r *rule, sources []source, w *waiter, t *timeout) []byte {
+func (j *job) waitCrossPlace(r *rule, sources []source, w *waiter, t *timeout) []byte {
 	if r.spec.Name == "xreadgroup" {
 		if reply := j.checkGroups(sources[1:], w, t); reply != nil || j.final && t.blocks() {
 			return reply

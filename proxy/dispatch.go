@@ -116,8 +116,8 @@ func (s *session) toKeys(r *rule, in []byte, from, to int) {
 			s.noteSlots("", r, args, key)
 			s.noteSplitTag(r, args, key)
 		}
-		if lp.apart(s.layout, r, args, place) && !s.toleratesApart(r) {
-			s.Answer(errApart(s.layout))
+		if lp.isCrossPlace(s.layout, r, args, place) && !s.toleratesCrossPlace(r) {
+			s.Answer(errCrossPlace(s.layout))
 			return
 		}
 	}
@@ -286,8 +286,8 @@ func (lp *loop) keysOf(r *rule, args [][]byte) [][]byte {
 	return keys
 }
 
-// apart reports whether a request needs a key that is not at a place.
-func (lp *loop) apart(l *layout, r *rule, args [][]byte, place int) bool {
+// isCrossPlace reports whether a request needs a key that is not at a place.
+func (lp *loop) isCrossPlace(l *layout, r *rule, args [][]byte, place int) bool {
 	if l.placeCount() == 1 || l.options.Place.Distribution == "random" {
 		return false
 	}
@@ -296,12 +296,12 @@ func (lp *loop) apart(l *layout, r *rule, args [][]byte, place int) bool {
 			return true
 		}
 	}
-	return r.spec.Finds != nil && l.places != nil && r.spec.Finds(args) && patternsApart(l, args, place)
+	return r.spec.Finds != nil && l.places != nil && r.spec.Finds(args) && hasCrossPlacePattern(l, args, place)
 }
 
-// patternsApart reports whether a pattern of SORT may name a key that is not at a place. A pattern whose star is outside of its hash tag
+// hasCrossPlacePattern reports whether a pattern of SORT may name a key that is not at a place. A pattern whose star is outside of its hash tag
 // always names keys of one place.
-func patternsApart(l *layout, args [][]byte, place int) bool {
+func hasCrossPlacePattern(l *layout, args [][]byte, place int) bool {
 	for i := 2; i+1 < len(args); i++ {
 		if !ascii.EqualFold(args[i], "by") && !ascii.EqualFold(args[i], "get") {
 			continue
@@ -321,8 +321,8 @@ func patternsApart(l *layout, args [][]byte, place int) bool {
 	return false
 }
 
-// errApart returns the error for a request that needs keys of several servers at one moment.
-func errApart(l *layout) []byte {
+// errCrossPlace returns the error for a request that needs keys of several servers at one moment.
+func errCrossPlace(l *layout) []byte {
 	const otherServers = "-CROSSSLOT Keys in request are on different servers: keys that are used together need the same hash tag"
 	switch o := l.options; {
 	case o.Kind == Cluster:
@@ -334,30 +334,30 @@ func errApart(l *layout) []byte {
 	return []byte(otherServers + "\r\n")
 }
 
-// apartEvery is the shortest time between two lines about commands that name keys of several servers.
-const apartEvery = time.Minute
+// crossPlaceLogInterval is the shortest time between two lines about commands that name keys of several servers.
+const crossPlaceLogInterval = time.Minute
 
-// toleratesApart reports whether a command that names keys of several servers goes to the server of the first one. It counts
+// toleratesCrossPlace reports whether a command that names keys of several servers goes to the server of the first one. It counts
 // the command then, and now and then writes to the log how many there were.
-func (s *session) toleratesApart(r *rule) bool {
+func (s *session) toleratesCrossPlace(r *rule) bool {
 	return s.tolerates(r, "names keys of several servers and went to the server of the first one, as with twemproxy",
 		"With a hash_tag, keys that belong together are on one server")
 }
 
-// toleratesKeyless does what toleratesApart does for a script that uses keys and is called without any.
+// toleratesKeyless does what toleratesCrossPlace does for a script that uses keys and is called without any.
 func (s *session) toleratesKeyless(r *rule) bool {
 	return s.tolerates(r, "names no keys although its script uses some, and went to a server that may not have them",
 		"Pass keys as keys, not as arguments")
 }
 
-// tolerates is toleratesApart with the words of the log line.
+// tolerates is toleratesCrossPlace with the words of the log line.
 func (s *session) tolerates(r *rule, what, advice string) bool {
 	pool, o, now := s.loopPool.pool, s.layout.options, s.loop.net.Now
-	if o.RefuseApart || o.Kind == Cluster {
+	if o.RefuseCrossPlace || o.Kind == Cluster {
 		return false
 	}
-	count, last := pool.apart.Add(1), pool.apartAt.Load()
-	if !o.Dialect.QuietCrossShard && (last == 0 || now-last >= int64(apartEvery)) && pool.apartAt.CompareAndSwap(last, now) {
+	count, last := pool.crossPlace.Add(1), pool.crossPlaceLoggedAt.Load()
+	if !o.Dialect.QuietCrossShard && (last == 0 || now-last >= int64(crossPlaceLogInterval)) && pool.crossPlaceLoggedAt.CompareAndSwap(last, now) {
 		pool.proxy.log.Warningf("Pool %s: %s %s (%d such commands so far). %s", pool.name, nameOf(r.spec), what, count, advice)
 	}
 	return true

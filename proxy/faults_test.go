@@ -224,7 +224,7 @@ func TestSessionsUnderFaults(t *testing.T) {
 func underFaults(t *testing.T, seed uint64, sharedConnections int) {
 	var faulty atomic.Bool
 	var faults atomic.Int64
-	o := proxy.PoolOptions{Timeout: faultTimeout, RefuseApart: true, Place: place.Options{Hash: "murmur"}}
+	o := proxy.PoolOptions{Timeout: faultTimeout, RefuseCrossPlace: true, Place: place.Options{Hash: "murmur"}}
 	for i := range uint64(3) {
 		port := cable{servertest.Start(t).Socket, &faulty, &faults}.lay(t, seed<<2+i)
 		o.Place.Servers = append(o.Place.Servers, place.Server{Name: fmt.Sprint("m", i), Host: "127.0.0.1", Port: port, Weight: 1})

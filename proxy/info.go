@@ -244,7 +244,7 @@ func (j *job) ownSections() []*section {
 func (b *loopPool) proxySection(c *census) *section {
 	l := b.layout
 	s := newSection("Proxy", "pool", b.pool.name, "pool_kind", l.options.Kind.String(), "event_loops", strconv.Itoa(len(b.pool.loopPools)),
-		"shards", strconv.Itoa(len(l.shards)), "commands_with_keys_apart", strconv.FormatInt(b.pool.apart.Load(), 10))
+		"shards", strconv.Itoa(len(l.shards)), "commands_with_keys_apart", strconv.FormatInt(b.pool.crossPlace.Load(), 10))
 	s.set("proxy_connected_clients", strconv.Itoa(c.clients))
 	s.set("abandoned_requests", strconv.FormatInt(b.pool.abandoned.Load(), 10))
 	s.set("stalled_connections", strconv.Itoa(c.stalled))

@@ -28,7 +28,7 @@ import (
 func (s *setup) clusterSetup() *setup {
 	o := *s.options
 	o.movedDB = o.DB != 0
-	o.Kind, o.Place, o.Access, o.DB, o.RefuseApart = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
+	o.Kind, o.Place, o.Access, o.DB, o.RefuseCrossPlace = Cluster, place.Options{Servers: o.Move.Nodes}, o.Move.Access, 0, true
 	return &setup{options: &o, settings: o.backendSettings(), users: s.users, oldPlaces: s.oldPlaces}
 }
 

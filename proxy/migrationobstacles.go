@@ -46,11 +46,11 @@ func (s *session) noteSlots(name string, r *rule, args [][]byte, first []byte) {
 	if l := s.layout; l.options.Move == nil || l.options.Kind == Cluster {
 		return
 	}
-	number, apart := slot.Of(first), sortsByOtherKeys(r, args)
+	number, crossSlot := slot.Of(first), sortsByOtherKeys(r, args)
 	for _, key := range s.loop.keysOf(r, args) {
-		apart = apart || slot.Of(key) != number
+		crossSlot = crossSlot || slot.Of(key) != number
 	}
-	if !apart {
+	if !crossSlot {
 		return
 	}
 	if name == "" {

@@ -72,7 +72,7 @@ func NewNode(o NodeOptions) *Node {
 
 func nodeSetup(set *NodeSettings) *setup {
 	o := &PoolOptions{
-		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseApart: true, CloseOnLoss: true, Clients: ClientOptions{ServerUsers: true},
+		Name: nodePool, Kind: Cluster, Access: set.Access, RefuseCrossPlace: true, CloseOnLoss: true, Clients: ClientOptions{ServerUsers: true},
 		Timeout: set.Timeout, SlowerThan: set.SlowerThan, SlowlogMax: set.SlowlogMax,
 	}
 	return &setup{options: o, settings: o.backendSettings()}

@@ -89,8 +89,8 @@ type PoolOptions struct {
 	// again, also those that healthy servers have executed.
 	CloseOnLoss bool
 
-	// RefuseApart refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.
-	RefuseApart bool
+	// RefuseCrossPlace refuses commands that need keys of several servers at one moment. Otherwise the server of the first key gets them.
+	RefuseCrossPlace bool
 
 	ReadReplicas bool          // replicas answer commands that only read
 	LagMax       time.Duration // a replica whose data may be older gets no requests

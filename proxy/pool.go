@@ -75,8 +75,8 @@ type Pool struct {
 	abandoned   atomic.Int64 // held requests that were dropped, one for each client at most
 	abandonedAt atomic.Int64 // netloop.Server.Mono of the newest one; 0: there is none
 
-	apart   atomic.Int64 // commands that named keys of several servers and went to one of them
-	apartAt atomic.Int64 // netloop.Server.Mono of the newest line in the log about them; 0: there is none
+	crossPlace         atomic.Int64 // commands that named keys of several servers and went to one of them
+	crossPlaceLoggedAt atomic.Int64 // netloop.Server.Mono of the newest line in the log about them; 0: there is none
 }
 
 // setup is the options of a pool, checked, and what follows from them. It never changes.
@@ -100,7 +100,7 @@ func prepare(given *PoolOptions, commands *command.Table) (s *setup, err error) 
 	if o.Kind == Fixed || o.Kind == Sentinels {
 		s.places, err = place.New(o.Place)
 	}
-	if o.Move != nil && !o.RefuseApart && o.Place.Distribution != "random" {
+	if o.Move != nil && !o.RefuseCrossPlace && o.Place.Distribution != "random" {
 		s.oldPlaces = s.places
 	}
 	if c := &o.Clients; err == nil && c.Users != nil {

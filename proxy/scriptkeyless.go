@@ -146,7 +146,7 @@ func (s *session) refuseKeyless(r *rule, args [][]byte, calls *reach, placed boo
 func (s *session) warnOfKeyless(r *rule, args [][]byte) {
 	pool, now := s.loopPool.pool, s.loop.net.Now
 	last := pool.scripts.warnedAt.Load()
-	if (last == 0 || now-last >= int64(apartEvery)) && pool.scripts.warnedAt.CompareAndSwap(last, now) {
+	if (last == 0 || now-last >= int64(crossPlaceLogInterval)) && pool.scripts.warnedAt.CompareAndSwap(last, now) {
 		pool.proxy.log.Warningf("Pool %s: %s %.60q names no keys, and the proxy cannot tell which commands it calls. It sees the keys of one "+
 			"master only: if it uses any, pass them as keys", pool.name, nameOf(r.spec), args[1])
 	}

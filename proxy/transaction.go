@@ -119,8 +119,8 @@ func (s *session) unfitForTxn(r *rule, args [][]byte) string {
 		first = s.loop.firstKey(r, args)
 	}
 	s.noteSlots("MULTI", r, args, first)
-	if s.loop.apart(l, r, args, l.placeOf(first)) {
-		return string(errApart(l))
+	if s.loop.isCrossPlace(l, r, args, l.placeOf(first)) {
+		return string(errCrossPlace(l))
 	}
 	return ""
 }
@@ -257,7 +257,7 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 		if w.conn != nil && j.loopPool.masterOf(t.key) == w.conn.Backend { // the watched key has moved away
 			return aborted.B
 		}
-		return append([]byte(wire.ExecRefused), errApart(l)[1:]...)
+		return append([]byte(wire.ExecRefused), errCrossPlace(l)[1:]...)
 	case !j.updateWatchConn():
 		return aborted.B
 	case (l.options.Kind != Cluster || !w.conn.Backend.Server.InCluster) && j.loopPool.masterOf(w.key) != w.conn.Backend && l.options.Place.Distribution != "random":
@@ -335,10 +335,10 @@ func (j *job) watchKeys(r *rule, args [][]byte) []byte {
 	if j.watch != nil {
 		j.noteWatched(args[1])
 	}
-	if j.loop.apart(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watch.conn != nil && j.watchesElsewhere(args[1]) {
+	if j.loop.isCrossPlace(l, r, args, l.placeOf(args[1])) || j.watch != nil && j.watch.conn != nil && j.watchesElsewhere(args[1]) {
 		j.unwatch()
 		j.watch = &watch{key: args[1]} // a client that goes on must not get its transaction without the check
-		return errApart(l)
+		return errCrossPlace(l)
 	}
 	e := newSubrequest(args[1], true, args...)
 	if j.watch != nil {

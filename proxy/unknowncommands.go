@@ -146,8 +146,8 @@ func (j *job) serveForeign(r *rule, args [][]byte) []byte {
 	if len(keys) > 0 { // otherwise any server executes the request, or says what is wrong with it
 		key = wire.Text(keys[0])
 	}
-	if slices.ContainsFunc(keys, func(other []byte) bool { return l.placeOf(wire.Text(other)) != l.placeOf(key) }) && !j.toleratesApart(r) {
-		return errApart(l)
+	if slices.ContainsFunc(keys, func(other []byte) bool { return l.placeOf(wire.Text(other)) != l.placeOf(key) }) && !j.toleratesCrossPlace(r) {
+		return errCrossPlace(l)
 	}
 	return j.waitAtServer(r, key, args, &waiter{}, &timeout{until: never})
 }

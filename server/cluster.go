@@ -386,7 +386,7 @@ func (c *clustering) sight() (s cluster.Sight) {
 	s.Serving = c.s.Serving()
 	s.Migrating = c.moves.Running()
 	if s.Linked {
-		s.MemoryBytes = c.s.eng.UsedMemory() - c.s.eng.Apart()
+		s.MemoryBytes = c.s.eng.UsedMemory() - c.s.eng.NotCounted()
 	}
 	s.Recovering = s.Recovering || c.startSlots.Load() != nil
 	return clusternode.WithGroup(s, status, epoch, taken)

@@ -156,7 +156,7 @@ var memoryFields = []field{
 	{"rss_overhead_bytes", func(r *report) any { return r.ifRSS(r.resident() - r.memory().Resident) }},
 	{"mem_fragmentation_ratio", func(r *report) any { return r.ifRSS(ratio(r.resident(), r.used())) }},
 	{"mem_fragmentation_bytes", func(r *report) any { return r.ifRSS(r.resident() - r.used()) }},
-	{"mem_not_counted_for_evict", func(r *report) any { return r.s.eng.Apart() + r.s.front.Memory.ReplyBytes() }},
+	{"mem_not_counted_for_evict", func(r *report) any { return r.s.eng.NotCounted() + r.s.front.Memory.ReplyBytes() }},
 	{"mem_replication_backlog", func(r *report) any { _, backlog, _ := r.s.repl.Memory(); return backlog }},
 	{"mem_total_replication_buffers", func(r *report) any { stream, _, _ := r.s.repl.Memory(); return stream }},
 	{"mem_clients_slaves", func(r *report) any {

@@ -62,7 +62,7 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{cmd: cmd}
-	started, err := child.StartApart(cmd, &p.stdout, &p.stderr)
+	started, err := child.StartWithErrorLog(cmd, &p.stdout, &p.stderr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -223,7 +223,7 @@ func (s *Server) noteMemory(f goFigures) {
 	s.shareMemory(st.Resident + st.Metadata)
 	used := s.eng.UsedMemory()
 	s.stats.notePeak(s.usedMemory())
-	over, since := used-s.eng.Apart()-limit, s.clock.NowMs()-s.goMem.collectedMs
+	over, since := used-s.eng.NotCounted()-limit, s.clock.NowMs()-s.goMem.collectedMs
 	if limit > 0 && (over > collectOver && since > collectEveryMs || over > -s.goMem.grown() && s.goMem.grown() > 0 && since > collectGrownMs) {
 		s.goMem.collectedMs += since
 		runtime.GC() // garbage of clients must not cause the eviction of keys

@@ -15,10 +15,10 @@ type Actor struct {
 	// Client is the client whose command runs, nil if no client's does. It gets messages about its
 	// own changes behind the reply: see Own.
 	Client *Client
-	// Apart tells that the reply is made on another goroutine. Messages about the client's own
+	// OffLoop tells that the reply is made on another goroutine. Messages about the client's own
 	// changes are then sent as those about the changes of others; they arrive behind the reply,
 	// too.
-	Apart bool
+	OffLoop bool
 	// Batch collects the changes to broadcast; with nil each change is broadcast at once.
 	Batch *Batch
 	own   []ownMessage
@@ -151,7 +151,7 @@ func (r *Registry) invalidate(h mem.Handle, a *Actor) {
 		}
 		switch mode := c.Mode(); {
 		case mode == nil || mode.Bcast:
-		case c != a.Client || a.Apart && !mode.NoLoop:
+		case c != a.Client || a.OffLoop && !mode.NoLoop:
 			r.send(c, mode.Redirect, &m)
 		case !mode.NoLoop:
 			a.own = append(a.own, ownMessage{m.payload, mode.Redirect})

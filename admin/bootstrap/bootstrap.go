@@ -36,10 +36,10 @@ type Cluster struct {
 	Port     int      // of the nodes that are listed without one
 	Replicas int      // of each master
 
-	Create    bool // empty nodes may form a new cluster
-	Repair    bool // nodes whose places others have taken are failed over and forgotten
-	Apart     bool // a node stays without a shard rather than join one that has a node on its host
-	Announced bool // Nodes are all that there should be, and each node of kvorum has its host as cluster-announce-hostname
+	Create        bool // empty nodes may form a new cluster
+	Repair        bool // nodes whose places others have taken are failed over and forgotten
+	DistinctHosts bool // a node stays without a shard rather than join one that has a node on its host
+	Announced     bool // Nodes are all that there should be, and each node of kvorum has its host as cluster-announce-hostname
 
 	// FirstIP, if set, is where the others meet the first node. Then the other addresses need not be valid between the nodes.
 	FirstIP string

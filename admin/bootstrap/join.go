@@ -179,7 +179,7 @@ func (c *Cluster) needed(s *Survey, members []*Member) map[*Member]*Member {
 	for _, m := range members {
 		master, own := chosen[m.ID], sites.ByID(m.ID)
 		isNeighbor := func(n placement.Node) bool { return n.Host == own.Host && cmp.Or(n.MasterID, n.ID) == master }
-		if master == "" || c.Apart && slices.ContainsFunc(sites, isNeighbor) {
+		if master == "" || c.DistinctHosts && slices.ContainsFunc(sites, isNeighbor) {
 			continue
 		}
 		masters[m] = s.ByID(master)

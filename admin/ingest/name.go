@@ -54,8 +54,8 @@ type Layout uint8
 
 // The layouts.
 const (
-	Merged Layout = iota // the cluster has one database, which gets the keys of all
-	Apart                // the cluster has several databases, and each key keeps the number of its database
+	Merged   Layout = iota // the cluster has one database, which gets the keys of all
+	Separate               // the cluster has several databases, and each key keeps the number of its database
 )
 
 // into returns the database of the cluster that gets the keys of a database of the source.

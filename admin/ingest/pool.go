@@ -132,7 +132,7 @@ func (p *Pool) serves(r move.Report) bool {
 			return true
 		}
 	}
-	return r.Apart == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
+	return r.Rejected == "" && move.Overlap(r.Names, p.Identity.Names) && move.Overlap(r.Addresses, p.Identity.Addresses)
 }
 
 // Recognize adds to Origin the addresses under which the running proxies know the old servers, and whether Sentinels monitor them.
@@ -284,7 +284,7 @@ func (p *Pool) Move(j *Job, settings map[string]move.Settings) error {
 // found no objection.
 func (p *Pool) MoveBack(j *Job) error {
 	j.inPool, j.Move, j.Replace, j.home = true, false, true, p.Home
-	j.Databases, j.Layout, j.Sources = p.databasesBack(), Apart, nil
+	j.Databases, j.Layout, j.Sources = p.databasesBack(), Separate, nil
 	for _, m := range j.Masters {
 		if source := *m; m.Slots.Len() > 0 {
 			source.has = func(key []byte) bool { return !isRecord(string(key)) }

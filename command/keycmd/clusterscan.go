@@ -80,9 +80,9 @@ func clusterscan(c *command.Ctx) {
 	}
 	only := onlySlot(c.KS, s.pattern)
 	s.only = only
-	apart := r.chosen != noSlot && only != noSlot && r.chosen != only // no key is in both slots
+	disjoint := r.chosen != noSlot && only != noSlot && r.chosen != only // no key is in both slots
 	if string(c.Args[1]) == "0" {
-		r.replyStart(c, max(r.chosen, only, 0), apart)
+		r.replyStart(c, max(r.chosen, only, 0), disjoint)
 		return
 	}
 	at, ok := s.parseCursor(c.Args[1])
@@ -92,7 +92,7 @@ func clusterscan(c *command.Ctx) {
 	case r.chosen != noSlot && at != r.chosen:
 		c.Err("-ERR Cursor slot mismatch with SLOT argument")
 	case only != noSlot && at != only:
-		r.replyStart(c, only, apart || only < at)
+		r.replyStart(c, only, disjoint || only < at)
 	default:
 		r.last = at
 		if r.chosen == noSlot && only == noSlot {

@@ -20,15 +20,15 @@ import (
 
 // The forms in which the names of a hash precede its values.
 const (
-	namesPacked = 0
-	namesApart  = 1
+	namesPacked   = 0
+	namesSeparate = 1
 )
 
 // template reads the names of fields that hashes further on refer to.
 func (s *Scanner) template() {
 	in := s.in
 	id, n := in.length(), in.length()
-	names := appendLen([]byte{namesApart}, n)
+	names := appendLen([]byte{namesSeparate}, n)
 	for ; n > 0 && in.err == nil; n-- {
 		name := in.element()
 		names = append(appendLen(names, uint64(len(name))), name...)
@@ -141,7 +141,7 @@ func (b *Builder) readNames(in *input) {
 		if !b.fields.fromListpack(in.element()) {
 			in.corrupt("Hash listpack integrity check failed.")
 		}
-	case namesApart:
+	case namesSeparate:
 		b.fields.reset()
 		for n := in.length(); n > 0 && in.err == nil; n-- {
 			b.fields.add(listpack.Of(in.element()))

@@ -68,7 +68,7 @@ func (s *Shared) NoteCapacity(bytes int64) { s.compression.spare.Store(bytes) }
 func (s *Shared) capacity(l *Limit) int64 {
 	capacity := int64(math.MaxInt64 / 2)
 	if l.Max > 0 {
-		capacity = min(capacity, l.Max) + s.pressure.apart.Load()
+		capacity = min(capacity, l.Max) + s.pressure.notCounted.Load()
 	}
 	if spare := s.compression.spare.Load(); spare > 0 {
 		capacity = min(capacity, spare)

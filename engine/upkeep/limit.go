@@ -92,11 +92,11 @@ func slack(limit int64) int64 { return max(limit/slackShare, slackMin) }
 
 // pressure is what the workers share about memory.
 type pressure struct {
-	outside  atomic.Int64 // bytes in use outside the keyspace
-	resident atomic.Int64 // bytes resident besides the keyspace's spans; may be negative
-	apart    atomic.Int64 // bytes of outside for which no key is to go
-	drafts   atomic.Int64 // bytes of the keyspace that are working memory of commands
-	baseline atomic.Int64 // bytes in use that no writer waits for: backpressure.go
+	outside    atomic.Int64 // bytes in use outside the keyspace
+	resident   atomic.Int64 // bytes resident besides the keyspace's spans; may be negative
+	notCounted atomic.Int64 // bytes of outside for which no key is to go
+	drafts     atomic.Int64 // bytes of the keyspace that are working memory of commands
+	baseline   atomic.Int64 // bytes in use that no writer waits for: backpressure.go
 
 	exceededAt atomic.Int64 // tick since which the limit is exceeded, 0: it is not
 	exceededNs atomic.Int64 // time in which it was, until then
@@ -108,17 +108,17 @@ type pressure struct {
 // may be negative. apart is what the limit is not about: the stream that waits for
 // replicas, for evictions would only make it longer. Any goroutine may call it; a few
 // times per second will do.
-func (s *Shared) NoteMemory(outside, resident, apart int64) {
+func (s *Shared) NoteMemory(outside, resident, notCounted int64) {
 	s.pressure.outside.Store(outside)
 	s.pressure.resident.Store(resident)
-	s.pressure.apart.Store(apart)
+	s.pressure.notCounted.Store(notCounted)
 }
 
 // AddDrafts changes by how many bytes of the keyspace the limit is not about, because they are working memory. Any goroutine.
 func (s *Shared) AddDrafts(bytes int64) { s.pressure.drafts.Add(bytes) }
 
-// Apart returns the bytes in use that the limit is not about, as last told.
-func (s *Shared) Apart() int64 { return s.pressure.apart.Load() + s.pressure.drafts.Load() }
+// NotCounted returns the bytes in use that the limit is not about, as last told.
+func (s *Shared) NotCounted() int64 { return s.pressure.notCounted.Load() + s.pressure.drafts.Load() }
 
 // UsedMemory returns used_memory: bytes of live blocks, those of clients, and those in
 // use besides as last told. Cost: a load per arena. Any goroutine may call it.
@@ -138,7 +138,7 @@ func (s *Shared) UsedMemory() int64 {
 // Nor do they under a small limit, where what an empty process takes is more.
 func (s *Shared) over(l *Limit) (missing, holes int64) {
 	used := s.UsedMemory() // first, because a draft is declared before it grows
-	limit := l.Max + s.Apart()
+	limit := l.Max + s.NotCounted()
 	missing = used - limit
 	if missing > 0 && s.hooks.ClientExcess != nil {
 		missing -= s.hooks.ClientExcess() // no key goes for what is on its way

@@ -23,11 +23,11 @@ type Process struct {
 
 // Start starts a server. log gets what it prints; it may hold the output of earlier processes.
 func Start(cmd *exec.Cmd, log *Log) (*Process, error) {
-	return StartApart(cmd, log, log)
+	return StartWithErrorLog(cmd, log, log)
 }
 
-// StartApart does what Start does, with one log for standard output and one for standard error.
-func StartApart(cmd *exec.Cmd, log, errorLog *Log) (*Process, error) {
+// StartWithErrorLog does what Start does, with one log for standard output and one for standard error.
+func StartWithErrorLog(cmd *exec.Cmd, log, errorLog *Log) (*Process, error) {
 	out, outEnded, err := log.openPipe()
 	if err != nil {
 		return nil, err

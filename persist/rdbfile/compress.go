@@ -83,7 +83,7 @@ func (d *Dumps) FitLoaded(exclusive bool) error {
 
 // excess reports whether the data exceed maxmemory, and returns both for the log.
 func (d *Dumps) excess() (used, limit string, above bool) {
-	most, now := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.Apart()
+	most, now := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.NotCounted()
 	return num.HumanBytes(now), num.HumanBytes(most), most > 0 && now > most
 }
 

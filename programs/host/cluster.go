@@ -17,7 +17,7 @@ func (s *session) activeSite() *deployment { return s.site(s.secondActive) }
 
 func (s *session) cluster() *bootstrap.Cluster {
 	c := &bootstrap.Cluster{
-		Replicas: s.copies() - 1, Create: !s.secondActive && !s.promoted, Repair: true, Apart: true, Logf: s.say,
+		Replicas: s.copies() - 1, Create: !s.secondActive && !s.promoted, Repair: true, DistinctHosts: true, Logf: s.say,
 		Dialer: func() (client.Dialer, error) { return s.toolDialer(), nil },
 	}
 	for _, node := range s.activeSite().all(dataServer) {

@@ -87,7 +87,7 @@ func poolOf(p *pools.Pool) proxy.PoolOptions {
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	o := proxy.PoolOptions{
 		Name: p.Name, Listen: listen, Place: p.Options(rand.IntN), Access: proxy.Access{User: p.RedisUser, Password: p.RedisAuth}, DB: p.RedisDB,
-		Dialect: dialectOf(p), Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseApart: p.RefuseApart,
+		Dialect: dialectOf(p), Timeout: ms(p.TimeoutMs), Preconnect: p.Preconnect, SharedConnections: p.SharedConnections, RefuseCrossPlace: p.RefuseCrossPlace,
 		Sentinels: p.Sentinels, SentinelAccess: proxy.Access{User: p.SentinelUser, Password: p.SentinelAuth},
 		Eject: p.AutoEjectHosts, FailureLimit: p.ServerFailureLimit, RetryAfter: ms(p.ServerRetryTimeoutMs), ShareEjections: p.ShareEjections,
 		ReadReplicas: p.ReadReplicas, LagMax: ms(p.ReplicaLagMaxMs), Zone: p.Zone,

@@ -126,7 +126,7 @@ type Report struct {
 	Addresses []string `json:"addresses,omitempty"` // Identity.Addresses
 	RunID     string   `json:"run_id,omitempty"`    // of one of the old servers; "" until one has answered
 	MasterID  string   `json:"master_id,omitempty"` // replication ID of that server, if it is a replica
-	Apart     string   `json:"apart,omitempty"`     // Entry.apartMark of a record that the proxy does not follow
+	Rejected  string   `json:"apart,omitempty"`     // Entry.rejectionMark of a record that the proxy does not follow
 	Unsure    bool     `json:"unsure,omitempty"`    // the reason for Apart is the verdict Unsure, not Other
 
 	// SplitTags counts, by command, the requests whose keys share a hash tag but not an old server.

@@ -165,13 +165,13 @@ func (s *Store) Identify(e Entry, id Identity, probe func() []Process) (Verdict,
 
 // history is what a record and the reports in it say about a pool.
 type history struct {
-	names     []string // server names of the record, of its replicas, and of the proxies that follow it
-	followed  bool     // a proxy of the pool has followed the record
-	unchanged bool     // it had the pool's present addresses then
-	joined    bool     // any proxy with these addresses has followed the record
-	apart     bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
-	disputed  bool     // as apart, for the verdict Unsure
-	ownApart  bool     // one of these two findings is the proxy's own
+	names      []string // server names of the record, of its replicas, and of the proxies that follow it
+	followed   bool     // a proxy of the pool has followed the record
+	unchanged  bool     // it had the pool's present addresses then
+	joined     bool     // any proxy with these addresses has followed the record
+	rejected   bool     // a proxy with these addresses has found the record to be another pool's; any proxy, if the addresses are not known yet
+	disputed   bool     // as apart, for the verdict Unsure
+	ownFinding bool     // one of these two findings is the proxy's own
 }
 
 func recall(e Entry, id Identity, reports map[string]Report) history {
@@ -187,10 +187,10 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 		}
 		// An address such as 127.0.0.1:6379 may mean the recorded server here, and another one at the proxy of the report.
 		sameServers := sameAddresses && (own || !Overlap(id.Addresses, e.Origin.Addresses))
-		if e.InCluster && r.Apart == e.apartMark() && (sameServers || len(id.Addresses) == 0) {
-			h.apart = h.apart || !r.Unsure
+		if e.InCluster && r.Rejected == e.rejectionMark() && (sameServers || len(id.Addresses) == 0) {
+			h.rejected = h.rejected || !r.Unsure
 			h.disputed = h.disputed || r.Unsure
-			h.ownApart = h.ownApart || own
+			h.ownFinding = h.ownFinding || own
 		}
 	}
 	return h
@@ -199,10 +199,10 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 // withoutServers returns the verdict of a proxy for Codis that has no slots. It waits for them if the record may be another pool's: for a
 // while, or without a limit if it has found that out itself before a restart.
 func (h history) withoutServers(e Entry, id Identity, isEmpty func() bool) Verdict {
-	if !e.InCluster && !h.followed || h.ownApart {
+	if !e.InCluster && !h.followed || h.ownFinding {
 		return Pending
 	}
-	inDoubt := e.InCluster && (h.apart || h.disputed || !h.followed && isEmpty())
+	inDoubt := e.InCluster && (h.rejected || h.disputed || !h.followed && isEmpty())
 	switch {
 	case !inDoubt:
 		return Same
@@ -237,7 +237,7 @@ func (h history) verdict(e Entry, id Identity, running []Process, now time.Time,
 	}
 	unrelated := otherNames && areConfigured(id.Names) && areConfigured(e.Names()) && !Overlap(id.Addresses, e.Origin.Addresses)
 	switch {
-	case h.apart, unrelated && (hasKeys || id.Served), older && !h.followed && !h.joined && !h.disputed && isEmpty():
+	case h.rejected, unrelated && (hasKeys || id.Served), older && !h.followed && !h.joined && !h.disputed && isEmpty():
 		return Other
 	case id.Served && (misfit && hasKeys || h.disputed):
 		return Unsure
@@ -322,5 +322,5 @@ func (e Entry) subject() string {
 	return fmt.Sprintf("%s-%08x", e.Origin.Import, crc32.ChecksumIEEE(fmt.Append(nil, e.Origin.RunIDs, e.Names())))
 }
 
-// apartMark returns Report.Apart for an entry. It changes at the cutover: an earlier verdict may be about this very pool before a restart.
-func (e Entry) apartMark() string { return fmt.Sprint(e.subject(), "-", e.InCluster) }
+// rejectionMark returns Report.Rejected for an entry. It changes at the cutover: an earlier verdict may be about this very pool before a restart.
+func (e Entry) rejectionMark() string { return fmt.Sprint(e.subject(), "-", e.InCluster) }

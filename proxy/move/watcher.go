@@ -230,7 +230,7 @@ func (w *Watcher) look() error {
 	refused := w.refused.Swap(false)
 	began := time.Now()
 	e, err := w.Store.Look()
-	verdict, apart := Same, ""
+	verdict, rejected := Same, ""
 	if about := e.newest(); err == nil && about.Step != "" {
 		verdict, err = w.identify(about)
 	}
@@ -243,7 +243,7 @@ func (w *Watcher) look() error {
 		}
 		w.Hold()
 	case !verdict.follows(): // for this pool, no migration has begun
-		apart = e.newest().apartMark()
+		rejected = e.newest().rejectionMark()
 		e = Entry{}
 	case w.wasFlushed(e):
 		e, _, err = w.Store.Change(e, w.entry)
@@ -280,7 +280,7 @@ func (w *Watcher) look() error {
 	}
 	r := w.Report()
 	id := w.Identity()
-	r.Seen, r.Names, r.Addresses, r.Apart, r.Unsure = e.Attempt, id.Names, id.Addresses, apart, verdict == Unsure
+	r.Seen, r.Names, r.Addresses, r.Rejected, r.Unsure = e.Attempt, id.Names, id.Addresses, rejected, verdict == Unsure
 	r.Backends = w.backends.report()
 	if server := w.server.Load(); server != nil {
 		r.RunID, r.MasterID = server.RunID, server.masterID()

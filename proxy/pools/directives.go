@@ -46,7 +46,7 @@ var directives = map[string]func(p *Pool, value string) (problem string){
 	"sentinel_user": func(p *Pool, v string) string { p.SentinelUser = v; return "" },
 	"sentinel_auth": func(p *Pool, v string) string { p.SentinelAuth = v; return "" },
 	"cluster":       func(p *Pool, v string) string { return boolean(&p.Cluster, v) },
-	"keys_apart":    func(p *Pool, v string) string { return either(&p.RefuseApart, v, "first_server", "refuse") },
+	"keys_apart":    func(p *Pool, v string) string { return either(&p.RefuseCrossPlace, v, "first_server", "refuse") },
 
 	"moves_to":      (*Pool).addMovesTo,
 	"moves_to_user": func(p *Pool, v string) string { p.MovesToUser = v; return "" },

@@ -29,7 +29,7 @@ func mustRead(t *testing.T, lines string) Pool {
 
 func TestEachDirectiveSetsItsField(t *testing.T) {
 	want := mustRead(t, "redis: true"+oneServer)
-	if want.RefuseApart || want.ReadReplicas || want.ReplicaLagMaxMs != 1000 || want.SlowerThanUs != 10000 || want.SlowlogMax != 128 {
+	if want.RefuseCrossPlace || want.ReadReplicas || want.ReplicaLagMaxMs != 1000 || want.SlowerThanUs != 10000 || want.SlowlogMax != 128 {
 		t.Errorf("the defaults are %+v", want)
 	}
 	if have := mustRead(t, "redis: true\ncluster: false\nkeys_apart: first_server\nread_from: master"+oneServer); !reflect.DeepEqual(have, want) {
@@ -51,7 +51,7 @@ cache_memory: 2mb
 slowlog_max_len: 7`+oneServer)
 	want.CachePrefixes, want.CacheTTLMs, want.CacheBytes = []string{"product:", ""}, 50, 2<<20
 	want.Sentinels, want.SentinelUser, want.SentinelAuth = []string{"s:26379"}, "watcher", "one"
-	want.RedisUser, want.RedisAuth, want.RefuseApart = "app", "two", true
+	want.RedisUser, want.RedisAuth, want.RefuseCrossPlace = "app", "two", true
 	want.ReadReplicas, want.ReplicaLagMaxMs, want.Zone = true, 250, "eu-1a"
 	want.SlowerThanUs, want.SlowlogMax = -1, 7
 	if !reflect.DeepEqual(have, want) {
@@ -98,7 +98,7 @@ func TestNodesOfAClusterNeedNoWeight(t *testing.T) {
 	} {
 		want.Weight = 1
 		p := mustRead(t, "servers:"+form+"\ncluster: true")
-		if !slices.Equal(p.Servers, []place.Server{want}) || !p.Cluster || !p.Redis || !p.RefuseApart {
+		if !slices.Equal(p.Servers, []place.Server{want}) || !p.Cluster || !p.Redis || !p.RefuseCrossPlace {
 			t.Errorf("%q: have %+v", form, p)
 		}
 	}

@@ -83,9 +83,9 @@ type Pool struct {
 	MovesToAuth string         // password of the nodes in MovesTo; or empty
 	MovesToTLS  bool           // connections to the nodes in MovesTo are encrypted, with the certificates of ServerTLS
 
-	// RefuseApart: a command that needs keys of several servers at one moment gets an error. Otherwise it goes to the
+	// RefuseCrossPlace: a command that needs keys of several servers at one moment gets an error. Otherwise it goes to the
 	// server of its first key. Always true in a cluster.
-	RefuseApart bool
+	RefuseCrossPlace bool
 
 	ReadReplicas    bool   // commands that only read may go to replicas
 	ReplicaLagMaxMs int    // a replica whose data may be older is not read from
@@ -238,7 +238,7 @@ func newPool(e *entry) (Pool, error) {
 		return p, &Error{e.line, fmt.Sprintf("the pool %s has no servers: add a list like servers:", p.Name)}
 	}
 	p.Redis = p.Redis || follows && lines["redis"] == 0
-	p.RefuseApart = p.RefuseApart || p.Cluster && lines["keys_apart"] == 0
+	p.RefuseCrossPlace = p.RefuseCrossPlace || p.Cluster && lines["keys_apart"] == 0
 	if err := p.checkCombinations(lines); err != nil {
 		return p, err
 	}
@@ -295,7 +295,7 @@ func (p *Pool) checkCombinations(lines map[string]int) error {
 		{"hash_tag", p.Cluster, bySlots},
 		{"auto_eject_hosts", p.Cluster, bySlots},
 		{"redis_db", p.Cluster && p.RedisDB != 0, "must be 0 with cluster: true, since a cluster has one database"},
-		{"keys_apart", p.Cluster && !p.RefuseApart, "must be refuse with cluster: true, since a node serves only the keys of its own slots"},
+		{"keys_apart", p.Cluster && !p.RefuseCrossPlace, "must be refuse with cluster: true, since a node serves only the keys of its own slots"},
 		{"moves_to", p.Cluster, "cannot be used with cluster: true, since the keys are in a cluster already: remove the line"},
 		{"moves_to_auth", !moves, needsMove},
 		{"moves_to_tls", !moves, needsMove},

@@ -28,13 +28,13 @@ type change struct {
 
 type cluster struct {
 	*timeline
-	shards  [2]*world
-	nodes   []*node
-	changes map[uint64]change // by the entry of the stream
-	apart   map[*node]bool    // nodes that do not reach the other shard
-	silent  bool              // the bus loses all packets
-	voted   uint64            // newest epoch for which the masters have voted
-	calm    bool              // no move begins, and no step of a move causes a fault
+	shards      [2]*world
+	nodes       []*node
+	changes     map[uint64]change // by the entry of the stream
+	partitioned map[*node]bool    // nodes that do not reach the other shard
+	silent      bool              // the bus loses all packets
+	voted       uint64            // newest epoch for which the masters have voted
+	calm        bool              // no move begins, and no step of a move causes a fault
 
 	shown     [slots][]uint64 // longest list that a client has seen
 	confirmed [slots]int      // length of the list with the newest confirmed write
@@ -47,7 +47,7 @@ func simulateMoves(t *testing.T, number uint64, omitted rules, wrong mistake) st
 }
 
 func runMoves(t *testing.T, number uint64, omitted rules, wrong mistake) *cluster {
-	c := &cluster{timeline: newTimeline(t, number, omitted, wrong), changes: make(map[uint64]change), apart: make(map[*node]bool), calm: true}
+	c := &cluster{timeline: newTimeline(t, number, omitted, wrong), changes: make(map[uint64]change), partitioned: make(map[*node]bool), calm: true}
 	defer func() {
 		for _, n := range c.nodes {
 			n.end()
@@ -113,11 +113,11 @@ func (c *cluster) anyMaster(shard int) *node {
 func (c *cluster) disturb() {
 	switch w := c.shards[c.random.Intn(2)]; c.random.Intn(8) {
 	case 0:
-		c.apart[w.anyServer().node] = true
+		c.partitioned[w.anyServer().node] = true
 	case 1:
 		c.silent = !c.silent
 	case 2, 3:
-		clear(c.apart)
+		clear(c.partitioned)
 		clear(w.cut)
 		if w.leader() == nil {
 			w.order(w.anyServer(), Lead{})
@@ -148,7 +148,7 @@ func (c *cluster) strike(n *node) {
 			s.paused = c.now + c.upTo(3000)
 		default:
 			w.isolate(s)
-			c.apart[n] = c.oneIn(2)
+			c.partitioned[n] = c.oneIn(2)
 		}
 		w.order(w.servers[(s.number+1+c.random.Intn(len(w.servers)-1))%len(w.servers)], Lead{})
 	})
@@ -157,7 +157,7 @@ func (c *cluster) strike(n *node) {
 // heal repairs everything. Afterwards all slots must confirm writes.
 func (c *cluster) heal() {
 	c.calm, c.silent = true, false
-	clear(c.apart)
+	clear(c.partitioned)
 	for _, w := range c.shards {
 		clear(w.cut)
 	}
@@ -199,7 +199,7 @@ func (c *cluster) reaches(from, to *node) bool {
 	if from.shard == to.shard {
 		return !from.s.w.cut[[2]int{from.s.number, to.s.number}]
 	}
-	return !c.apart[from] && !c.apart[to]
+	return !c.partitioned[from] && !c.partitioned[to]
 }
 
 // oneSlot returns the set that has one slot.

@@ -21,17 +21,17 @@ var (
 // partitions and failovers come between any two. Outside of clusters, replicas are also detached, changed, and attached again.
 
 type simNode struct {
-	address string
-	m       *Machine // nil while the node is down
-	file    string
-	peers   []Member // in the file
-	digest  string   // of the set in the file
-	full    bool     // the disk takes nothing
-	side    int      // of the partition
-	skewMs  int64
-	apart   bool         // the node is detached: a master of its own
-	tainted bool         // it is, or was and may not have taken its master's branch yet
-	stored  map[Key]bool // users whose tombstones have reached the disk
+	address  string
+	m        *Machine // nil while the node is down
+	file     string
+	peers    []Member // in the file
+	digest   string   // of the set in the file
+	full     bool     // the disk takes nothing
+	side     int      // of the partition
+	skewMs   int64
+	detached bool         // the node is detached: a master of its own
+	tainted  bool         // it is, or was and may not have taken its master's branch yet
+	stored   map[Key]bool // users whose tombstones have reached the disk
 }
 
 // exchange is a call under way.
@@ -66,7 +66,7 @@ func (w *world) links(n *simNode) (links []Link) {
 	for i, other := range w.nodes {
 		link := Link{Address: other.address, Relation: Cluster, Up: other.m != nil && other.side == n.side}
 		switch {
-		case other == n, other.apart, n.apart:
+		case other == n, other.detached, n.detached:
 			continue
 		case w.cluster:
 		case i == w.master:
@@ -82,7 +82,7 @@ func (w *world) links(n *simNode) (links []Link) {
 }
 
 func (w *world) history(n *simNode) string {
-	if n.apart {
+	if n.detached {
 		return n.address
 	}
 	return "production"
@@ -93,7 +93,7 @@ func (w *world) relink(n *simNode) { n.m.SetLinks(w.nowMs, w.links(n), w.history
 func (w *world) summary(n *simNode) Summary {
 	s, master := n.m.Summary(), w.nodes[w.master]
 	s.Role, s.History = IsReplica, w.history(n)
-	if n.apart || n == master {
+	if n.detached || n == master {
 		s.Role = IsMaster
 	} else if master.m == nil || master.side != n.side {
 		s.Role = IsConnecting
@@ -119,7 +119,7 @@ func (w *world) save(n *simNode) {
 	}
 	n.file, n.peers, n.digest = n.m.State().Text(), n.m.State().Peers, n.m.Summary().Digest
 	for _, e := range n.m.Set().Entries {
-		if e.Value == staging || e.Branch != "" && (n.apart || n.tainted) {
+		if e.Value == staging || e.Branch != "" && (n.detached || n.tainted) {
 			continue
 		}
 		e.Branch = ""
@@ -152,7 +152,7 @@ func (w *world) inOrder() bool {
 
 // newBranch returns an ID that begins with s on a detached node.
 func (w *world) newBranch(n *simNode) string {
-	if n.apart {
+	if n.detached {
 		return fmt.Sprint("s", w.rng.Int())
 	}
 	return fmt.Sprint("p", w.rng.Int())
@@ -287,7 +287,7 @@ func (w *world) disturb() {
 		if next := w.rng.IntN(len(w.nodes)); w.nodes[next].file != "" && !w.branches {
 			w.master = next
 		}
-	case event < 10 && n.apart:
+	case event < 10 && n.detached:
 		w.stage(n)
 	case event < 10 && !n.m.Set().Empty() && (!w.branches || n == w.nodes[w.master]):
 		w.change(n)
@@ -324,11 +324,11 @@ func (w *world) detachAndReturn() {
 	w.master = w.rng.IntN(len(w.nodes))
 	w.run(10, false)
 	n := w.nodes[(w.master+1)%len(w.nodes)]
-	n.apart, n.tainted = true, true
+	n.detached, n.tainted = true, true
 	w.run(2, false)
 	w.stage(n)
 	w.run(w.rng.IntN(60), true)
-	n.apart = false
+	n.detached = false
 	w.run(10, true)
 	w.heal()
 	n.tainted = false

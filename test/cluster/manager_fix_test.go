@@ -206,15 +206,15 @@ func TestBackupSavesMisplacedKeysApart(t *testing.T) {
 	plant(t, other, owner, key)
 	other.Must("CLUSTER", "SETSLOT", "7", "STABLE")
 	wantManager(t, 0, "saved apart", "backup", owner.address(), dir)
-	apart, _ := filepath.Glob(dir + "/*.misplaced")
-	if len(apart) != 1 {
-		t.Fatalf("files with misplaced keys: %q", apart)
+	misplaced, _ := filepath.Glob(dir + "/*.misplaced")
+	if len(misplaced) != 1 {
+		t.Fatalf("files with misplaced keys: %q", misplaced)
 	}
 	other.Must("FLUSHALL")
 	mustManage(t, true, "import", owner.address(), "--from-file", dir)
 	says(t, owner, "0", "DBSIZE")
 	says(t, other, "1", "DBSIZE")
-	mustManage(t, true, "import", owner.address(), "--from-file", apart[0])
+	mustManage(t, true, "import", owner.address(), "--from-file", misplaced[0])
 	says(t, owner, "planted", "GET", key)
 }
 

@@ -28,18 +28,18 @@ const (
 // clients write to the masters.
 var troubles = []struct {
 	name    string
-	timeout string         // repl-timeout, in seconds
-	from    func(a *apart) // a fault that lasts from the first synchronization on, or nil
-	round   func(*testing.T, *apart)
+	timeout string               // repl-timeout, in seconds
+	from    func(a *twoNetworks) // a fault that lasts from the first synchronization on, or nil
+	round   func(*testing.T, *twoNetworks)
 }{
 	{"partition", "2", nil, partition},
 	{"half-open", "2", nil, halfOpen},
-	{"loss", "30", (*apart).lossy, throughLoss},
-	{"delay", "30", (*apart).late, throughDelay},
+	{"loss", "30", (*twoNetworks).lossy, throughLoss},
+	{"delay", "30", (*twoNetworks).late, throughDelay},
 }
 
-// apart are masters in one network and their replicas in another.
-type apart struct {
+// twoNetworks are masters in one network and their replicas in another.
+type twoNetworks struct {
 	*netns.Network // the masters are on host 0, the replicas on host 1
 	pairs          []*pair
 }
@@ -58,7 +58,7 @@ func TestChaos(t *testing.T) {
 		t.Run(trouble.name, func(t *testing.T) {
 			t.Parallel() // mostly waiting
 			seed := seed.Of(t)
-			a := &apart{Network: netns.New(t, seed, 2)}
+			a := &twoNetworks{Network: netns.New(t, seed, 2)}
 			for _, ours := range [][2]bool{{true, true}, {false, true}, {true, false}} {
 				p := &pair{m: a.start(t, 0, ours[0], trouble.timeout), r: a.start(t, 1, ours[1], trouble.timeout)}
 				before := load(t, p.m, seed, 1)
@@ -105,7 +105,7 @@ func chaosRounds(t *testing.T) int {
 }
 
 // start runs a server in a network.
-func (a *apart) start(t *testing.T, i int, ours bool, timeout string) *server {
+func (a *twoNetworks) start(t *testing.T, i int, ours bool, timeout string) *server {
 	t.Helper()
 	under := func(t testing.TB, args ...string) *peer.Server {
 		return peer.StartUnder(t, a.Enter(i), ours, args...)
@@ -114,7 +114,7 @@ func (a *apart) start(t *testing.T, i int, ours bool, timeout string) *server {
 }
 
 // up waits until all links work.
-func (a *apart) up(t *testing.T) {
+func (a *twoNetworks) up(t *testing.T) {
 	t.Helper()
 	for _, p := range a.pairs {
 		p.r.await(t, "master_link_status", "up")
@@ -122,7 +122,7 @@ func (a *apart) up(t *testing.T) {
 }
 
 // down waits until both ends of all links have noticed the fault.
-func (a *apart) down(t *testing.T) {
+func (a *twoNetworks) down(t *testing.T) {
 	t.Helper()
 	for _, p := range a.pairs {
 		p.m.await(t, "connected_slaves", "0")
@@ -131,7 +131,7 @@ func (a *apart) down(t *testing.T) {
 }
 
 // more waits until each master has got more writes.
-func (a *apart) more(t *testing.T) {
+func (a *twoNetworks) more(t *testing.T) {
 	t.Helper()
 	for _, p := range a.pairs {
 		p.l.more(t, writesEach)
@@ -140,7 +140,7 @@ func (a *apart) more(t *testing.T) {
 
 // healed ends the trouble and checks the result: the links work, the data are equal, no replica
 // is behind, dead connections are closed, and there was no second full synchronization.
-func (a *apart) healed(t *testing.T) {
+func (a *twoNetworks) healed(t *testing.T) {
 	t.Helper()
 	a.Each(func(w *netns.Way) {
 		w.Permil.Store(0)
@@ -162,7 +162,7 @@ func (a *apart) healed(t *testing.T) {
 }
 
 // unplug takes the devices of both hosts down or up.
-func (a *apart) unplug(t *testing.T, down bool) {
+func (a *twoNetworks) unplug(t *testing.T, down bool) {
 	t.Helper()
 	for host := range 2 {
 		a.Unplug(t, host, down)
@@ -170,7 +170,7 @@ func (a *apart) unplug(t *testing.T, down bool) {
 }
 
 // partition cuts the network for longer than the timeout of both sides.
-func partition(t *testing.T, a *apart) {
+func partition(t *testing.T, a *twoNetworks) {
 	a.more(t)
 	a.unplug(t, true)
 	a.down(t)
@@ -182,7 +182,7 @@ func partition(t *testing.T, a *apart) {
 
 // halfOpen lets packets pass in one direction only, first from the masters and then to them,
 // until both sides have noticed. Neither side is told that a connection has ended.
-func halfOpen(t *testing.T, a *apart) {
+func halfOpen(t *testing.T, a *twoNetworks) {
 	for _, from := range []int{1, 0} {
 		a.more(t)
 		a.Way(from, 1-from).Blocked.Store(true)
@@ -209,9 +209,9 @@ func halfOpen(t *testing.T, a *apart) {
 }
 
 // lossy loses one of twenty packets in each direction.
-func (a *apart) lossy() { a.Each(func(w *netns.Way) { w.Permil.Store(lossPermil) }) }
+func (a *twoNetworks) lossy() { a.Each(func(w *netns.Way) { w.Permil.Store(lossPermil) }) }
 
-func throughLoss(t *testing.T, a *apart) {
+func throughLoss(t *testing.T, a *twoNetworks) {
 	a.lossy()
 	for from := range 2 {
 		w := a.Way(from, 1-from)
@@ -226,9 +226,9 @@ func throughLoss(t *testing.T, a *apart) {
 }
 
 // late delays the packets in both directions.
-func (a *apart) late() { a.Each(func(w *netns.Way) { w.Delay.Store(int64(lateBy)) }) }
+func (a *twoNetworks) late() { a.Each(func(w *netns.Way) { w.Delay.Store(int64(lateBy)) }) }
 
-func throughDelay(t *testing.T, a *apart) {
+func throughDelay(t *testing.T, a *twoNetworks) {
 	a.late()
 	a.more(t)
 	for _, p := range a.pairs {

@@ -69,7 +69,7 @@ func TestBlockedClientsSurviveAFailover(t *testing.T) {
 
 			must(t, fail(old.Server))
 			observer.Want(fill("GET @key"), "-ERR ") // the pool's timeout is over
-			empty, emptyApart := block("BLPOP @none 0.01"), block("BLPOP @none #none 0.01")
+			empty, emptyCrossPlace := block("BLPOP @none 0.01"), block("BLPOP @none #none 0.01")
 			brief := block("BLPOP @ready 0.01") // only a master can say whether the list is empty
 			late, both, other := block("BLPOP @late 0"), block("BLPOP @both #both 0"), block("BLPOP @other #other 0")
 			c.Masters[1].Must("RPUSH", fill("#other"), "x")
@@ -92,7 +92,7 @@ func TestBlockedClientsSurviveAFailover(t *testing.T) {
 				feed("RPUSH " + key + " x")
 			}
 			empty.WantNext("nil")
-			emptyApart.WantNext("nil")
+			emptyCrossPlace.WantNext("nil")
 			brief.WantNext(fill("[@ready x]"))
 			late.WantNext(fill("[@late x]"))
 			both.WantNext(fill("[@both x]"))
@@ -136,7 +136,7 @@ func TestBlockingCommandWithAWrongPassword(t *testing.T) {
 	sock, _ := start(t, pool{all, []string{"redis_auth: old", "hash: murmur"}})
 	c := clientOn(t, connect(t, sock))
 	c.Want("AUTH old", "OK")
-	one, other := c.apart("l")
+	one, other := c.crossPlaceKeys("l")
 	for _, keys := range []string{one, fmt.Sprint(one, " ", other)} {
 		c.Want("BLPOP "+keys+" 0", "-ERR no connection to server")
 	}

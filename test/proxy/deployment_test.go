@@ -63,8 +63,8 @@ func clientOn(t testing.TB, c *peer.Conn) client { return client{talk.Client{Con
 
 func (d *deployment) client(t testing.TB) client { return clientOn(t, connect(t, d.sock)) }
 
-// apart returns two keys with a prefix that lie on different masters.
-func (c client) apart(prefix string) (one, other string) {
+// crossPlaceKeys returns two keys with a prefix that lie on different masters.
+func (c client) crossPlaceKeys(prefix string) (one, other string) {
 	c.T.Helper()
 	one = prefix + "0"
 	for i := 1; i < 1000; i++ {

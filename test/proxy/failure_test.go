@@ -80,7 +80,7 @@ func TestHangingServer(t *testing.T) {
 	c := connect(t, sock)
 	// On a busy machine any request may take longer than the timeout, so only reads are sent to servers that work.
 	through := clientOn(t, c)
-	slow, fast := through.apart("key")
+	slow, fast := through.crossPlaceKeys("key")
 	if through.Ask("PROXY WHERE "+slow) != all[0].Sock() {
 		slow, fast = fast, slow
 	}

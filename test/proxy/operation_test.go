@@ -389,7 +389,7 @@ func TestCommandsThatKvorumLacks(t *testing.T) {
 	}
 	sock, _ := start(t, pool{all, []string{"keys_apart: refuse", "hash: murmur", patient}})
 	c, waiter := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	for _, key := range []string{one, other} {
 		c.Want("X.Add "+key+" abc", "3")
 		c.Want("GETDEL "+key, "abc")

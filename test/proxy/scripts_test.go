@@ -178,7 +178,7 @@ func (s *shards) help(conn string, proto int, args [][]byte, reply []byte) []byt
 		s.raw(c, "HELLO", "2")
 		return last
 	}
-	administers, apart := bytes.Contains(reply, []byte("it administers one server")), bytes.HasPrefix(reply, []byte("-CROSSSLOT"))
+	administers, crossSlot := bytes.Contains(reply, []byte("it administers one server")), bytes.HasPrefix(reply, []byte("-CROSSSLOT"))
 	switch t, name := s.txns[conn], strings.ToLower(words[0]); {
 	case t == nil && name == "multi" && reply[0] == '+':
 		s.txns[conn] = &txn{commands: [][]string{words}}
@@ -189,7 +189,7 @@ func (s *shards) help(conn string, proto int, args [][]byte, reply []byte) []byt
 		}
 	case t != nil:
 		t.commands = append(t.commands, words)
-		if administers || apart {
+		if administers || crossSlot {
 			t.refused = true
 			return []byte("+QUEUED\r\n")
 		}
@@ -199,7 +199,7 @@ func (s *shards) help(conn string, proto int, args [][]byte, reply []byte) []byt
 			replies = append(replies, there(c, words))
 		}
 		return replies[max(slices.IndexFunc(replies, func(r []byte) bool { return r[0] != '-' }), 0)] // only one server has a key
-	case apart:
+	case crossSlot:
 		return s.atSpare(db, func() []byte { return there(s.spare, words) })
 	}
 	return reply

@@ -34,7 +34,7 @@ func TestSessions(t *testing.T) {
 			t.Parallel()
 			d := deploy(t)
 			for name, use := range map[string]func(*testing.T, *deployment){
-				"transactions": transactions, "watch": watchedKeys, "waiting": waitingAtOneServer, "waiting apart": waitingApart,
+				"transactions": transactions, "watch": watchedKeys, "waiting": waitingAtOneServer, "waiting apart": blockingCrossPlace,
 				"one element": eachElementLeavesOnce, "streams": streams, "messages": messages, "events": keyspaceEvents, "scripts": scriptsAndFunctions,
 				"all keys": allKeys, "caching": clientSideCaching, "wait": waitForReplicas,
 			} {
@@ -51,7 +51,7 @@ func TestSessions(t *testing.T) {
 
 func transactions(t *testing.T, d *deployment) {
 	c := d.client(t)
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	for _, line := range []string{"MULTI", "SET " + one + " 1", "PING", "INCR " + one, "CLIENT SETNAME x", "LPUSH " + one + " a", "BLPOP {" + one + "}l 0", "EXEC", "GET " + one} {
 		c.Say(line)
 	}
@@ -88,7 +88,7 @@ func transactions(t *testing.T, d *deployment) {
 
 func watchedKeys(t *testing.T, d *deployment) {
 	c, writer := d.client(t), d.client(t)
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	exec := func(want string) {
 		t.Helper()
 		c.Want("MULTI", "OK")
@@ -160,9 +160,9 @@ func waitingAtOneServer(t *testing.T, d *deployment) {
 	waiter.WantNext("-UNBLOCKED")
 }
 
-func waitingApart(t *testing.T, d *deployment) {
+func blockingCrossPlace(t *testing.T, d *deployment) {
 	c, waiter, leaver := d.client(t), d.client(t), d.client(t)
-	one, other := c.apart("l")
+	one, other := c.crossPlaceKeys("l")
 	both := one + " " + other
 	c.Want("RPUSH "+other+" b", "1")
 	c.Want("RPUSH "+one+" a", "1")
@@ -193,7 +193,7 @@ func waitingApart(t *testing.T, d *deployment) {
 func eachElementLeavesOnce(t *testing.T, d *deployment) {
 	const waiters, each = 6, 50
 	c := d.client(t)
-	one, other := c.apart("l")
+	one, other := c.crossPlaceKeys("l")
 	var all sync.WaitGroup
 	taken := make([][]string, waiters)
 	for i := range waiters {
@@ -230,7 +230,7 @@ func eachElementLeavesOnce(t *testing.T, d *deployment) {
 
 func streams(t *testing.T, d *deployment) {
 	c, reader := d.client(t), d.client(t)
-	one, other := c.apart("s")
+	one, other := c.crossPlaceKeys("s")
 	both := one + " " + other
 	c.Want("XADD "+one+" 1-1 f a", "1-1")
 	c.Want("XADD "+other+" 1-2 f b", "1-2")
@@ -249,7 +249,7 @@ func streams(t *testing.T, d *deployment) {
 func messages(t *testing.T, d *deployment) {
 	c, old, newer := d.client(t), d.client(t), d.client(t)
 	newer.Ask("HELLO 3")
-	one, other := c.apart("channel")
+	one, other := c.crossPlaceKeys("channel")
 	old.Want("SUBSCRIBE "+one, "[subscribe "+one+" 1]")
 	old.Want("GET k", "-ERR Can't execute 'get'")
 	newer.Want("SUBSCRIBE "+one, "[subscribe "+one+" 1]")
@@ -292,7 +292,7 @@ func keyspaceEvents(t *testing.T, d *deployment) {
 
 func scriptsAndFunctions(t *testing.T, d *deployment) {
 	c := d.client(t)
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	const script = "return(KEYS[1])"
 	sha := c.Ask("EVAL return(redis.sha1hex(ARGV[1])) 0 " + script)
 	run := "EVALSHA " + sha + " 1 "
@@ -364,7 +364,7 @@ func allKeys(t *testing.T, d *deployment) {
 
 func clientSideCaching(t *testing.T, d *deployment) {
 	c, reader, prefixes, old, ear := d.client(t), d.client(t), d.client(t), d.client(t), d.client(t)
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	reader.Ask("HELLO 3")
 	reader.Want("CLIENT TRACKING on", "OK")
 	prefixes.Ask("HELLO 3")
@@ -395,7 +395,7 @@ func clientSideCaching(t *testing.T, d *deployment) {
 
 func waitForReplicas(t *testing.T, d *deployment) {
 	c := d.client(t)
-	one, other := c.apart("k")
+	one, other := c.crossPlaceKeys("k")
 	c.Want("MSET "+one+" 1 "+other+" 2", "OK")
 	if !d.replicas {
 		c.Want("WAIT 1 10", "0")

@@ -33,11 +33,11 @@ const copiedBytesMax = 16 << 20
 // rename gives the key of an edit its new name, and returns its new place.
 func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 	to := Place{Key: text.Escape(e.name), Group: e.Group}
-	group, apart, err := s.destination(ctx, e)
+	group, elsewhere, err := s.destination(ctx, e)
 	if err != nil {
 		return to, err
 	}
-	if !apart {
+	if !elsewhere {
 		return to, e.wantOne("error.exists", "RENAMENX", e.name)
 	}
 	to.Group = group
@@ -65,7 +65,7 @@ func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 
 // destination reports whether the new name of a key belongs to another slot, or to another backend of a proxy. group is then the master
 // that gets the copy, or "" if the cluster or the proxy takes it there.
-func (s Store) destination(ctx context.Context, e *edit) (group string, apart bool, err error) {
+func (s Store) destination(ctx context.Context, e *edit) (group string, elsewhere bool, err error) {
 	if s.Picture.Cluster {
 		return "", slot.Of([]byte(e.key)) != slot.Of([]byte(e.name)), nil
 	}
@@ -88,8 +88,8 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 		if !proxy.Works() {
 			continue
 		}
-		group, apart, err = s.destinationInPool(ctx, e, proxy.Address)
-		if err == nil && apart {
+		group, elsewhere, err = s.destinationInPool(ctx, e, proxy.Address)
+		if err == nil && elsewhere {
 			return group, true, nil
 		}
 		answered = answered || err == nil
@@ -101,7 +101,7 @@ func (s Store) destination(ctx context.Context, e *edit) (group string, apart bo
 }
 
 // destinationInPool is destination as a proxy sees it. A key that the proxy would not find is not the proxy's to place.
-func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (group string, apart bool, err error) {
+func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (group string, elsewhere bool, err error) {
 	c, err := reach.Dial(ctx, proxy, s.Login)
 	if err != nil {
 		return "", false, err
