@@ -4,11 +4,11 @@ import "math"
 
 // The AOF's part in the record that a member of a group is intact (rules/quorum/intact.go).
 
-// Custody returns datadir.Record.Custody. It is final when the data are loaded. Any goroutine.
-func (s *Store) Custody() string {
+// OwnerToken returns datadir.Record.OwnerToken. It is final when the data are loaded. Any goroutine.
+func (s *Store) OwnerToken() string {
 	s.recorder.mu.Lock()
 	defer s.recorder.mu.Unlock()
-	return s.recorder.record.Custody
+	return s.recorder.record.OwnerToken
 }
 
 // LogCurrent reports whether every write that the server acknowledges goes to the AOF that a start would load. That holds for a master

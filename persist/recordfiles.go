@@ -29,8 +29,8 @@ func (r *recorder) begin(changes uint64) (generation int64) {
 		rec.Replication.Replicas = nil // a crash right after a restore must not undo it
 	}
 	rec.Restored, rec.Boot = false, boot
-	if rec.Custody == "" {
-		rec.Custody = rand.Text()
+	if rec.OwnerToken == "" {
+		rec.OwnerToken = rand.Text()
 	}
 	for i := range rec.Files {
 		f := &rec.Files[i]
@@ -56,7 +56,7 @@ func (r *recorder) disown() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.origin.Own, r.origin.Complete, r.record.Restored = false, false, true
-	r.record.Custody = ""
+	r.record.OwnerToken = ""
 }
 
 // nextGeneration begins a generation, and returns it.

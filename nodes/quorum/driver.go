@@ -228,7 +228,7 @@ func (w world) Sight() rules.View {
 	v.History = w.Repl.History()
 	v.End = w.Engine.Feed.Settle()
 	v.Logged = w.Files.LogWanted()
-	v.AOF = rules.AOF{Custody: w.Files.Custody(), Current: w.Files.LogCurrent(), Synced: w.Files.SyncedAsPromised()}
+	v.AOF = rules.AOF{OwnerToken: w.Files.OwnerToken(), Current: w.Files.LogCurrent(), Synced: w.Files.SyncedAsPromised()}
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing

@@ -296,7 +296,7 @@ func (f *stateFile) revokeIntact() error {
 	if err != nil {
 		return err
 	}
-	custody := []byte(stored.Intact) // random, so it stands nowhere else
-	_, err = file.WriteAt(bytes.Repeat([]byte("#"), len(custody)), int64(bytes.LastIndex(text, custody)))
+	token := []byte(stored.Intact) // random, so it stands nowhere else
+	_, err = file.WriteAt(bytes.Repeat([]byte("#"), len(token)), int64(bytes.LastIndex(text, token)))
 	return errors.Join(err, file.Sync(), file.Close(), f.fs.SyncDir(f.dir))
 }

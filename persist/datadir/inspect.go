@@ -360,7 +360,7 @@ func (in *inspection) carryOver() {
 	r.Files, r.Restored, r.WorkDir = nil, !in.Own, in.Layout.Record.Dir
 	truncated := in.aof.short && in.hostSurvived() // a power loss takes only what was not fsynced
 	if !in.Own || !in.Source.IsAOF() || truncated {
-		r.Custody = ""
+		r.OwnerToken = ""
 	}
 	in.rdb.Adopted = in.rdb.Adopted || in.rdb.verdict != unchanged
 	if in.aof.edited {

@@ -100,9 +100,9 @@ type Record struct {
 	Always    bool   `json:"always,omitempty"`    // every write was fsynced before its reply
 	Restored  bool   `json:"restored,omitempty"`  // the files are an operator's, and no server has finished loading them
 
-	// Custody is a random name that stays as long as each start loads the undamaged AOF of the run before. Versions up to 0.3.0 drop it
+	// OwnerToken is a random name that stays as long as each start loads the undamaged AOF of the run before. Versions up to 0.3.0 drop it
 	// when they start. The group file of an intact member refers to it.
-	Custody string `json:"custody,omitempty"`
+	OwnerToken string `json:"custody,omitempty"`
 
 	Files       []File      `json:"files,omitempty"` // a place without an entry has no file
 	Replication Replication `json:"replication,omitzero"`

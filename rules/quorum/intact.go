@@ -16,11 +16,11 @@ package quorum
 
 // AOF is what the machine sees of the server's AOF.
 type AOF struct {
-	// Custody names an unbroken series of runs, each of which has loaded the undamaged AOF of the one before. A version of kvorum that does
+	// OwnerToken names an unbroken series of runs, each of which has loaded the undamaged AOF of the one before. A version of kvorum that does
 	// not keep Q11 breaks the series, even if it leaves the group file as it is.
-	Custody string
-	Current bool  // every write that the server acknowledges goes to the AOF that a start would load
-	Synced  int64 // offset up to which the stream is fsynced; the largest number with appendfsync no
+	OwnerToken string
+	Current    bool  // every write that the server acknowledges goes to the AOF that a start would load
+	Synced     int64 // offset up to which the stream is fsynced; the largest number with appendfsync no
 }
 
 // intactness is a member's place in the diagram above.
@@ -32,7 +32,7 @@ type intactness struct {
 
 // startsIntact reports whether the files that the server has loaded are those for which its group file vouches.
 func (m *Machine) startsIntact() bool {
-	ownAOF := m.state.Intact == m.view.AOF.Custody || !m.keeps(checkCustody)
+	ownAOF := m.state.Intact == m.view.AOF.OwnerToken || !m.keeps(checkOwnerToken)
 	ranked := m.data.reached.Epoch != Epoch{}
 	return m.state.Intact != "" && ownAOF && ranked
 }
@@ -62,5 +62,5 @@ func (m *Machine) intactRecord() string {
 	if !m.data.intact.holds {
 		return ""
 	}
-	return m.view.AOF.Custody
+	return m.view.AOF.OwnerToken
 }

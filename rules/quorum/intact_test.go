@@ -20,12 +20,12 @@ const (
 
 // simAOF is the AOF of a server, beside server.outdated.
 type simAOF struct {
-	fsynced stored
-	off     bool // off or failing
-	custody int
-	vouched bool // the driver's part of Q11
-	loading bool // the server has started, and its machine has not
-	owed    acknowledgement
+	fsynced    stored
+	off        bool // off or failing
+	ownerToken int
+	vouched    bool // the driver's part of Q11
+	loading    bool // the server has started, and its machine has not
+	owed       acknowledgement
 }
 
 // acknowledgement is a stream that a server has acknowledged in an epoch.
@@ -43,7 +43,7 @@ type durability struct {
 }
 
 func (s *server) aofView() AOF {
-	v := AOF{Custody: fmt.Sprint(s.aof.custody), Synced: math.MaxInt64}
+	v := AOF{OwnerToken: fmt.Sprint(s.aof.ownerToken), Synced: math.MaxInt64}
 	v.Current = (s.w.always || s.w.everysec != nil) && !s.aof.off && s.outdated == nil
 	switch {
 	case s.w.everysec == nil:
@@ -146,7 +146,7 @@ func (w *world) losePower(s *server) {
 	}
 	s.crash(false)
 	if w.oneIn(8) {
-		s.aof.custody++
+		s.aof.ownerToken++
 		s.stream = s.stream[:max(len(s.stream)-w.random.Intn(100), 0)]
 	}
 	w.after(w.upTo([]int{50, 50, 6 * restartWaitMs}[w.random.Intn(3)]), s.start)
@@ -222,7 +222,7 @@ func simulateRelapse(t *testing.T, number uint64, omitted rules, wrong mistake) 
 	c.crash(false)
 	w.runUntil(5000, nil)
 	b.crash(false)
-	b.aof.custody++
+	b.aof.ownerToken++
 	b.stream = b.stream[:len(b.stream)-w.random.Intn(60)]
 	b.start()
 	w.runUntil(w.upTo(2500), nil)
@@ -256,7 +256,7 @@ func TestEachPartOfTheRestartWaitIsNeeded(t *testing.T) {
 	t.Parallel()
 	findViolations(t, simulatePowerLosses, []omission{
 		{"Q11 intact", requireIntact, 0, 5}, {"Q11 record", recordGaps, acksUnrecorded, 15}, {"Q11 record first", 0, acksUnrecorded, 22},
-		{"Q11 custody", checkCustody, 0, 14},
+		{"Q11 custody", checkOwnerToken, 0, 14},
 	})
 	findViolations(t, simulateRelapse, []omission{{"Q11 catch up", awaitCatchUp, 0, 1}, {"Q11 fsync", awaitFsync, 0, 1}})
 	findViolations(t, simulateLateMaster, []omission{{"Q12 wait", awaitAbsent, 0, 1}, {"Q12 loading", awaitLoading, 0, 1}})

@@ -75,29 +75,29 @@ type Machine struct {
 type rules uint32
 
 const (
-	countReplicas  rules = 1 << iota // rule Q1
-	keepPromise                      // rule Q3
-	compareEpochs                    // rule Q4
-	awaitStart                       // rule Q4
-	keepBothLists                    // rule Q6
-	awaitLeases                      // rule Q7
-	doubtRestart                     // rule Q8
-	settleNotes                      // rule Q9
-	requireIntact                    // rule Q11
-	recordGaps                       // rule Q11
-	checkCustody                     // rule Q11
-	awaitCatchUp                     // rule Q11
-	awaitFsync                       // rule Q11
-	awaitAbsent                      // rule Q12
-	awaitLoading                     // rule Q12
-	awaitWitness                     // rule W1
-	witnessPromise                   // rule W2
-	heedMark                         // rule W3
-	inheritMark                      // rule W4
-	awaitRejoin                      // rule W5
-	fsyncFirst                       // rule W6
-	fsyncAlone                       // rule W6
-	doubtMarked                      // rule W7
+	countReplicas   rules = 1 << iota // rule Q1
+	keepPromise                       // rule Q3
+	compareEpochs                     // rule Q4
+	awaitStart                        // rule Q4
+	keepBothLists                     // rule Q6
+	awaitLeases                       // rule Q7
+	doubtRestart                      // rule Q8
+	settleNotes                       // rule Q9
+	requireIntact                     // rule Q11
+	recordGaps                        // rule Q11
+	checkOwnerToken                   // rule Q11
+	awaitCatchUp                      // rule Q11
+	awaitFsync                        // rule Q11
+	awaitAbsent                       // rule Q12
+	awaitLoading                      // rule Q12
+	awaitWitness                      // rule W1
+	witnessPromise                    // rule W2
+	heedMark                          // rule W3
+	inheritMark                       // rule W4
+	awaitRejoin                       // rule W5
+	fsyncFirst                        // rule W6
+	fsyncAlone                        // rule W6
+	doubtMarked                       // rule W7
 )
 
 // keeps reports whether a rule is in force.

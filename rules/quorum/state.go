@@ -149,7 +149,7 @@ type State struct {
 	Origin      string    `json:"origin,omitempty"`   // with FounderOnly: replication ID of the data with which the server has started and founded the group
 	Plain       string    `json:"plain,omitempty"`    // ID of the node that this replica in a cluster has last followed, if that had no group
 	AOF         string    `json:"aof,omitempty"`      // name of the server's AOF, by which a server with another port finds this file
-	Intact      string    `json:"intact,omitempty"`   // AOF.Custody if the member is intact: see intact.go
+	Intact      string    `json:"intact,omitempty"`   // AOF.OwnerToken if the member is intact: see intact.go
 
 	Records []Record `json:"records,omitempty"` // of a witness, the last changed one at the end
 

@@ -254,7 +254,7 @@ func (s *server) start() {
 		s.before = s.history
 		s.rename()
 	}
-	s.aof, s.diskFull = simAOF{custody: s.aof.custody, vouched: s.disk.Intact != ""}, false
+	s.aof, s.diskFull = simAOF{ownerToken: s.aof.ownerToken, vouched: s.disk.Intact != ""}, false
 	if s.w.everysec != nil {
 		s.fsyncRegularly()
 	}

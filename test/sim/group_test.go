@@ -123,7 +123,7 @@ func (g *group) Sight() (v quorum.View) {
 		v = groupnode.ViewOf(replnode.ProgressOf(n.m, g.acknowledged))
 		v.History, v.End, v.Empty = n.m.Saved(), n.end(), !hasKeys(n.log)
 		v.Logged, v.GrantedAt = true, g.grantedAt
-		v.AOF = quorum.AOF{Custody: fmt.Sprint(g.host.damages), Current: true, Synced: math.MaxInt64}
+		v.AOF = quorum.AOF{OwnerToken: fmt.Sprint(g.host.damages), Current: true, Synced: math.MaxInt64}
 		v.Acks = g.tracker.Acks(g.nowNs())
 	}
 	if mb := g.host.member; mb != nil {
