@@ -107,14 +107,14 @@ func (r *run) whileUsed(ring *launch.Ring, keys []string, work func()) *hist.Fin
 	r.parallel(users, func(i int) {
 		conns := [2]*load.Client{r.dial(ring.Nodes[0]), r.dial(ring.Nodes[1])}
 		end := time.Now().Add(time.Hour)
-		for due := time.Now(); due.Before(end); due = due.Add(interval) {
-			r.pause(time.Until(due))
+		for nextAt := time.Now(); nextAt.Before(end); nextAt = nextAt.Add(interval) {
+			r.pause(time.Until(nextAt))
 			words := []string{"GET", keys[rand.IntN(len(keys))]}
 			if rand.IntN(2) == 0 {
 				words = []string{"SET", words[1], value}
 			}
 			r.followRedirects(conns, &owners[slot.Of([]byte(words[1]))], words)
-			seen[i].Record(int64(time.Since(due)))
+			seen[i].Record(int64(time.Since(nextAt)))
 			if load.IsClosed(done) && time.Now().Before(end) {
 				end = time.Now() // requests that a stall has held back still count
 			}

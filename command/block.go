@@ -22,8 +22,8 @@ type Waiter struct {
 	UntilMs int64 // Unix ms; 0: for ever
 	AgainMs int64 // Unix ms at which the handler is called again though no key has changed; 0: never. Only its loop uses it
 	Refused bool  // the user has lost the right to the request while it waited
-	// Overdue writes the reply when the time is over; nil: the reply is a null array.
-	Overdue func(w *resp.Writer)
+	// TimeoutReply writes the reply when the time is over; nil: the reply is a null array.
+	TimeoutReply func(w *resp.Writer)
 }
 
 // NextMs returns the earlier one of UntilMs and AgainMs, 0 if there is neither.

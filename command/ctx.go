@@ -365,8 +365,8 @@ func (c *Ctx) KeysNow() int64 {
 // DeletesAtOnce reports whether an expiry time that a command sets has passed, so that the key or field is to be deleted
 // instead. A log, a master or the source of an import deletes it with a command of its own: until then it stays, since a later
 // command may take the TTL away again.
-func (c *Ctx) DeletesAtOnce(due int64) bool {
-	return due <= c.Now && c.Sess.Flags&Internal == 0 && !c.ImportMode
+func (c *Ctx) DeletesAtOnce(expiry int64) bool {
+	return expiry <= c.Now && c.Sess.Flags&Internal == 0 && !c.ImportMode
 }
 
 // Expire removes a key that is past its due time. While writes are paused, or while a long command

@@ -7,10 +7,10 @@ import (
 	"kvorum/data/object/stream"
 )
 
-// dueFieldsMax is the number of expired fields that a command removes from a hash that it uses. If
+// expiredFieldsMax is the number of expired fields that a command removes from a hash that it uses. If
 // more have expired, as when all got one TTL, the command treats the rest as absent; later commands
 // and the background expiry remove them.
-const dueFieldsMax = 64
+const expiredFieldsMax = 64
 
 var hdelName = []byte("HDEL")
 
@@ -23,30 +23,30 @@ func (c *Ctx) FieldsNow() int64 {
 	return c.Now
 }
 
-// DueFields removes expired fields from the hash of key k, which has fields with TTLs. If no field
+// PurgeExpiredFields removes expired fields from the hash of key k, which has fields with TTLs. If no field
 // is left, e becomes the entry of an absent key. A session that may not decide that keys have
 // expired removes no fields either.
 //
 // COMPAT: due-fields: Redis removes an expired field when a command names the field; other commands
 // may still see it.
-func (c *Ctx) DueFields(k keyspace.Key, e *keyspace.Entry) {
-	due := object.NextFieldDue(e.Rec)
-	if due < 0 || due >= c.Now || !c.mayExpire() || c.Kept(k) {
+func (c *Ctx) PurgeExpiredFields(k keyspace.Key, e *keyspace.Entry) {
+	expiry := object.NextFieldExpiry(e.Rec)
+	if expiry < 0 || expiry >= c.Now || !c.mayExpire() || c.Kept(k) {
 		return
 	}
-	if c.expireFields(c.DB, k, *e, dueFieldsMax) {
+	if c.expireFields(c.DB, k, *e, expiredFieldsMax) {
 		*e = keyspace.Entry{}
 		return
 	}
 	c.DB.FieldsPersisted(k, e.Rec)
 }
 
-// DueField is DueFields for a command that looks at one field of a key of any type, and that is fed
+// PurgeExpiredField is PurgeExpiredFields for a command that looks at one field of a key of any type, and that is fed
 // as it stands: if the field counts as absent for the command, it must be absent, too, where the
 // command is replayed. So its removal is fed even if the field is kept here.
-func (c *Ctx) DueField(k keyspace.Key, e *keyspace.Entry, field []byte) {
+func (c *Ctx) PurgeExpiredField(k keyspace.Key, e *keyspace.Entry, field []byte) {
 	if object.Load(e.Rec).Timed() {
-		c.DueFields(k, e)
+		c.PurgeExpiredFields(k, e)
 		FeedGone(c, k, *e, field)
 	}
 }
@@ -58,7 +58,7 @@ func FeedGone(c *Ctx, k keyspace.Key, e keyspace.Entry, field []byte) {
 		return
 	}
 	h := hash.Open(e.Rec)
-	if due, ok := h.Due(field); ok && due != 0 && due < c.Now {
+	if expiry, ok := h.Expiry(field); ok && expiry != 0 && expiry < c.Now {
 		c.words = append(c.words[:0], hdelName, k.Bytes, field)
 		c.Feed.Append(c.DB.Index(), c.words...)
 	}

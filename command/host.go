@@ -333,7 +333,7 @@ type ReplicationHost interface {
 	// ReplicaIsMember notes which ID a replica has in the group of min-sync-replicas. By the handler of the session.
 	ReplicaIsMember(s *Session, member string)
 	// BackupAck notes the age of a continuous backup's newest recovery point (-1 if it has none), and whether the next one is overdue.
-	BackupAck(s *Session, ageMs int64, overdue bool)
+	BackupAck(s *Session, ageMs int64, late bool)
 	// ExpectBackup makes the server miss a continuous backup, as if one had followed it.
 	ExpectBackup()
 	// ReplicaOf makes the server a replica, or a master when host is empty, and returns the reply:

@@ -15,8 +15,8 @@ func TestTimeDoesNotLagBehindTheClients(t *testing.T) {
 	e := newEngine(t, clock.New())
 	w, s := e.NewWorker(), e.NewSession(nil)
 	for range 20_000 {
-		due := time.Now().UnixMilli() + 10_000
-		do(w, s, "SET k v PXAT "+strconv.FormatInt(due, 10))
+		expiry := time.Now().UnixMilli() + 10_000
+		do(w, s, "SET k v PXAT "+strconv.FormatInt(expiry, 10))
 		reply := strings.TrimSpace(strings.TrimPrefix(do(w, s, "PTTL k"), ":"))
 		if left, err := strconv.ParseInt(reply, 10, 64); err != nil || left > 10_000 {
 			t.Fatalf("PTTL %s for a key due in 10000 ms", reply)
@@ -30,11 +30,11 @@ func TestLagIsVisibleDuringAStorm(t *testing.T) {
 	e := newEngine(t, clock.New())
 	w, s := e.NewWorker(), e.NewSession(nil)
 	const keys = 50_000
-	due := time.Now().UnixMilli() + 1500
+	expiry := time.Now().UnixMilli() + 1500
 	for i := range keys {
-		do(w, s, "SET k"+strconv.Itoa(i)+" v PXAT "+strconv.FormatInt(due, 10))
+		do(w, s, "SET k"+strconv.Itoa(i)+" v PXAT "+strconv.FormatInt(expiry, 10))
 	}
-	for time.Now().UnixMilli() < due+300 {
+	for time.Now().UnixMilli() < expiry+300 {
 		time.Sleep(time.Millisecond) // nothing but time has to happen
 	}
 	for ns := int64(1); e.KS.DB(0).Len() == keys; {
@@ -80,7 +80,7 @@ func TestIdleWorkerExpiresKeysInTime(t *testing.T) {
 	ticks := 0
 	untilGone := func(seconds int64) {
 		t.Helper()
-		due := clk.NowMs() + seconds*1000
+		expiry := clk.NowMs() + seconds*1000
 		do(w, s, "SET k v PX "+strconv.FormatInt(seconds*1000, 10))
 		for ticks = 0; ; ticks++ {
 			rest := w.Tick(clk.MonoNs())
@@ -89,7 +89,7 @@ func TestIdleWorkerExpiresKeysInTime(t *testing.T) {
 			}
 			hand.Advance(max(1, rest/1e6))
 		}
-		if late := clk.NowMs() - due; late > slackMs {
+		if late := clk.NowMs() - expiry; late > slackMs {
 			t.Errorf("a key with a TTL of %d s went %d ms late", seconds, late)
 		}
 	}

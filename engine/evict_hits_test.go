@@ -106,7 +106,7 @@ func newSampler() *sampler {
 func trace(perMs int, advance func(), get func(key int) bool, set func(key int)) (rate float64) {
 	draw := rand.NewZipf(rand.New(rand.NewSource(hitsSeed)), 1.01, 1, hitsRoom*hitsKeys-1)
 	hits, asked := 0, 0
-	for done, due := 0, 0; done < hitsRoom*hitsTurns; done += hitsDepth {
+	for done, pending := 0, 0; done < hitsRoom*hitsTurns; done += hitsDepth {
 		var missing []int
 		for range hitsDepth {
 			key := int(draw.Uint64())
@@ -124,7 +124,7 @@ func trace(perMs int, advance func(), get func(key int) bool, set func(key int))
 		for _, key := range missing {
 			set(key)
 		}
-		for ; due < done; due += perMs {
+		for ; pending < done; pending += perMs {
 			advance()
 		}
 	}

@@ -455,7 +455,7 @@ func TestEvictionIsTold(t *testing.T) {
 }
 
 // Keys that are due go first, as expired ones.
-func TestEvictionExpiresWhatIsDue(t *testing.T) {
+func TestEvictionRemovesExpiredKeys(t *testing.T) {
 	c := newCache(t)
 	c.fillAged(upkeep.AllKeysLRU, "k", 500, "")
 	c.fill("due", 0, 500, " PX 10")

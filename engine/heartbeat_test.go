@@ -107,12 +107,12 @@ func TestLoopsOfAReplicaRest(t *testing.T) {
 
 // A replica whose clients may write deletes the keys in time that expire by their wish.
 func TestRestingReplicaExpiresItsOwnKeysInTime(t *testing.T) {
-	const dueMs, lateMs = 20_300, 200
+	const expiryMs, lateMs = 20_300, 200
 	l := newIdleLoop(t)
 	l.e.Exclusive(func() { l.e.SetRole(engine.Role{Replica: true}) })
 	do(l.w, l.e.NewSession(nil), "SET own v PX 20300")
-	l.sleep(dueMs/clock.MsPerSec, func() {})
-	for range dueMs%clock.MsPerSec + lateMs {
+	l.sleep(expiryMs/clock.MsPerSec, func() {})
+	for range expiryMs%clock.MsPerSec + lateMs {
 		l.hand.Advance(1)
 		l.w.Tick(l.clk.MonoNs())
 	}

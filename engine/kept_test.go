@@ -28,7 +28,7 @@ func (e *effects) AppendControl(db int, args ...[]byte) { e.Append(db, args...) 
 
 // A key that is due stays while a long command reads it, and counts as gone for others.
 // Whoever carries out what a command made of that must not see it either, so SORT feeds its result.
-func TestDueKeyThatStaysIsGoneInTheStream(t *testing.T) {
+func TestExpiredKeyThatStaysIsGoneInTheStream(t *testing.T) {
 	table, err := command.NewTable(all.Families()...)
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestDueKeyThatStaysIsGoneInTheStream(t *testing.T) {
 
 // A master, or a log, restores a key that is due by the time that it is restored here: it is
 // there until they say that it is gone, as what they say next may need it.
-func TestADueKeyIsRestoredForTheMaster(t *testing.T) {
+func TestAnExpiredKeyIsRestoredForTheMaster(t *testing.T) {
 	hand := clock.NewManual(1_000_000)
 	e := newEngine(t, hand.Clock())
 	w, s, master := e.NewWorker(), e.NewSession(nil), e.NewInternal()

@@ -131,11 +131,11 @@ func timedContent(f []string) string {
 	base := int64(binary.LittleEndian.Uint64([]byte(f[2])))
 	var elements []string
 	for i := 4; i < len(f); i += 3 {
-		due := length(f[i])
-		if due != 0 {
-			due += base - 1
+		expiry := length(f[i])
+		if expiry != 0 {
+			expiry += base - 1
 		}
-		elements = append(elements, fmt.Sprintf("%s=%s until %d", f[i+1], f[i+2], due))
+		elements = append(elements, fmt.Sprintf("%s=%s until %d", f[i+1], f[i+2], expiry))
 	}
 	slices.Sort(elements)
 	return fmt.Sprintf("%x %x %q", f[0], f[3], elements)

@@ -36,8 +36,8 @@ func (e *Engine) PauseBackground(on bool) { e.noUpkeep.Store(on) }
 // Hasten has the next Tick do its work, whenever it was due.
 func (w *Worker) Hasten() { w.ticker.nextNs = 0 }
 
-// untilDue returns how long until the next slice may begin at nowNs, 0 if it may begin now.
-func (tk *ticker) untilDue(nowNs int64) (waitNs int64) {
+// untilNextSlice returns how long until the next slice may begin at nowNs, 0 if it may begin now.
+func (tk *ticker) untilNextSlice(nowNs int64) (waitNs int64) {
 	if tk.quiet && tk.requests() != tk.seen {
 		tk.nextNs = 0 // what clients begin, such as keys that expire soon, does not wait for the long pause
 	}
@@ -85,7 +85,7 @@ func (w *Worker) Tick(nowNs int64) (waitNs int64) {
 	if w.e.KS.Freeing() {
 		tk.noteRequests(nowNs)
 	}
-	if wait := tk.untilDue(nowNs); wait > 0 {
+	if wait := tk.untilNextSlice(nowNs); wait > 0 {
 		return wait
 	}
 	if w.e.noUpkeep.Load() {

@@ -100,7 +100,7 @@ func (cl *Client) removeWait() {
 		heap.Remove(&state.deadlines, int(cl.deadlineIndex))
 		f.timed.Add(-1)
 	}
-	if w := cl.Session.Wait; w.Overdue != nil {
+	if w := cl.Session.Wait; w.TimeoutReply != nil {
 		f.replicas.ForgetAcks(w)
 	}
 	state.worker.Released(cl.Session)
@@ -170,8 +170,8 @@ func (cl *Client) unblockWith(text string) bool {
 	case text != "":
 		cl.Ran, cl.ReadKeys = 0, nil // the error shows no data
 		out.Err(text)
-	case w.Overdue != nil:
-		w.Overdue(&out)
+	case w.TimeoutReply != nil:
+		w.TimeoutReply(&out)
 	default:
 		out.NullArray()
 	}

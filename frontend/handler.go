@@ -144,7 +144,7 @@ func (h handler) Tick(l *netloop.Loop, nowMono int64) time.Duration {
 	if state.worker.Broadcasts() {
 		state.worker.Broadcast()
 	}
-	if nowMono >= state.roster.due {
+	if nowMono >= state.roster.nextAt {
 		state.sweep(nowMono)
 	}
 	wait = state.untilSweep(nowMono, wait)

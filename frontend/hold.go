@@ -332,8 +332,8 @@ func (cl *Client) release(before int64) bool {
 		if cl.awaitsSuccessor(aborted) {
 			return false
 		}
-		overdue := !send && w.Overdue(before) && !cl.awaitsYield()
-		if aborted || overdue {
+		timedOut := !send && w.TimedOut(before) && !cl.awaitsYield()
+		if aborted || timedOut {
 			if !cl.retryHeld() {
 				cl.refuseHeld()
 			}

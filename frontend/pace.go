@@ -52,8 +52,8 @@ type pacedClient struct {
 
 // loopPacing is one event loop's part of the Pacer.
 type loopPacing struct {
-	waiting int   // its clients in the queue
-	dueMono int64 // time of its next look at the queue
+	waiting      int   // its clients in the queue
+	nextPollMono int64 // time of its next look at the queue
 }
 
 // Set puts a limit in force.
@@ -128,12 +128,12 @@ func (p *Pacer) measure(w *pacedClient) {
 // paceTick resumes the loop's clients whose turn has come. It returns the time until the next look, at most wait; a negative wait
 // means no limit.
 func (state *loopState) paceTick(nowMono int64, wait time.Duration) time.Duration {
-	if nowMono >= state.pacing.dueMono {
-		state.pacing.dueMono = nowMono + int64(paceLook)
+	if nowMono >= state.pacing.nextPollMono {
+		state.pacing.nextPollMono = nowMono + int64(paceLook)
 		state.resumePaced()
 		return 0
 	}
-	if left := time.Duration(state.pacing.dueMono - nowMono); wait < 0 || left < wait {
+	if left := time.Duration(state.pacing.nextPollMono - nowMono); wait < 0 || left < wait {
 		return left
 	}
 	return wait

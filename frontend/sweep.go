@@ -22,11 +22,11 @@ const (
 // roster is the list of the clients of a loop, in an order that lets the sweep continue where it
 // stopped.
 type roster struct {
-	list []*Client
-	next int   // index in list of the client to maintain next
-	due  int64 // netloop.Server.Mono at which the next step begins
-	last int64 // Unix ms of the last step
-	calm int   // clients visited since the last one with output that its socket had not taken
+	list   []*Client
+	next   int   // index in list of the client to maintain next
+	nextAt int64 // netloop.Server.Mono at which the next step begins
+	last   int64 // Unix ms of the last step
+	calm   int   // clients visited since the last one with output that its socket had not taken
 }
 
 func (r *roster) add(cl *Client) {
@@ -42,7 +42,7 @@ func (state *loopState) untilSweep(nowMono int64, wait time.Duration) time.Durat
 		return wait
 	}
 	second := (r.last/clock.MsPerSec+1)*clock.MsPerSec - f.Clock.NowMs()
-	return min(wait, time.Duration(max(second*clock.NsPerMs, r.due-nowMono)))
+	return min(wait, time.Duration(max(second*clock.NsPerMs, r.nextAt-nowMono)))
 }
 
 func (r *roster) remove(cl *Client) {
@@ -57,8 +57,8 @@ func (r *roster) remove(cl *Client) {
 func (state *loopState) sweep(nowMono int64) {
 	f := state.f
 	r := &state.roster
-	steps := int(min((nowMono-r.due)/sweepEveryNs+1, sweepRounds))
-	r.due = nowMono + sweepEveryNs
+	steps := int(min((nowMono-r.nextAt)/sweepEveryNs+1, sweepRounds))
+	r.nextAt = nowMono + sweepEveryNs
 	now := f.Clock.NowMs()
 	r.last = now
 	f.recent.advance(now / clock.MsPerSec)

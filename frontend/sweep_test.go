@@ -17,7 +17,7 @@ func TestRestingLoopWakesForLimitsInSeconds(t *testing.T) {
 	f := &Frontend{Options: Options{Clock: clk}}
 	state := &loopState{f: f}
 	state.roster.add(&Client{})
-	state.roster.last, state.roster.due = clk.NowMs(), clk.MonoNs()+sweepEveryNs
+	state.roster.last, state.roster.nextAt = clk.NowMs(), clk.MonoNs()+sweepEveryNs
 	want := func(ms int64, when string) {
 		t.Helper()
 		if have := state.untilSweep(clk.MonoNs(), rest); have != time.Duration(ms)*time.Millisecond {
@@ -30,7 +30,7 @@ func TestRestingLoopWakesForLimitsInSeconds(t *testing.T) {
 	f.idleSec.Store(1)
 	want(700, "with a timeout")
 	hand.Advance(650)
-	state.roster.last, state.roster.due = clk.NowMs(), clk.MonoNs()+sweepEveryNs
+	state.roster.last, state.roster.nextAt = clk.NowMs(), clk.MonoNs()+sweepEveryNs
 	want(100, "50 ms before the second, and 100 ms before the next step")
 	hand.Advance(70)
 	want(30, "in the new second, without a step")

@@ -161,8 +161,8 @@ func (s *Saves) SaveCron(lastCount *time.Time) (soon bool) {
 		return scheduled
 	}
 	if !scheduled && !advised {
-		changes, seconds, due := s.pointReached(set, now, lastCount)
-		if !due {
+		changes, seconds, reached := s.pointReached(set, now, lastCount)
+		if !reached {
 			return false
 		}
 		s.log.Noticef("%d changes in %d seconds. Saving...", changes, seconds)
@@ -184,7 +184,7 @@ const countEvery = 900 * time.Millisecond
 
 // pointReached returns a save point that is reached; due is false if there is none. It counts the
 // changes about once a second, and only if enough time has passed for one of the save points.
-func (s *Saves) pointReached(set *saveSettings, now int64, lastCount *time.Time) (changes, seconds int64, due bool) {
+func (s *Saves) pointReached(set *saveSettings, now int64, lastCount *time.Time) (changes, seconds int64, reached bool) {
 	since := now - s.lastSave.Load()
 	waited := false
 	for _, pt := range set.points {

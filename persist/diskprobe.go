@@ -18,11 +18,11 @@ const (
 )
 
 // diskProbe has monotonic times in ns. It belongs to whoever has the writer's turn.
-type diskProbe struct{ due, until int64 }
+type diskProbe struct{ nextAt, until int64 }
 
 // noteWrite postpones the next probe, because the stream has just tried the disk.
 func (p *diskProbe) noteWrite(now int64) {
-	p.due, p.until = now+int64(probeEvery), now+int64(probeFor)
+	p.nextAt, p.until = now+int64(probeEvery), now+int64(probeFor)
 }
 
 // probeDisk tries a replica's disk if that is due, and returns the time after which it must be called again.
@@ -31,8 +31,8 @@ func (w *logWriter) probeDisk() time.Duration {
 	if now >= p.until || !w.log.eng.IsReplica() {
 		return time.Hour
 	}
-	if now < p.due {
-		return time.Duration(p.due - now)
+	if now < p.nextAt {
+		return time.Duration(p.nextAt - now)
 	}
 
 	if file := w.log.claim.lockFile(); file != nil {
@@ -45,7 +45,7 @@ func (w *logWriter) probeDisk() time.Duration {
 		_ = file.Truncate(0)
 		w.progress.at.Store(0)
 	}
-	p.due = w.log.clock.MonoNs() + int64(probeEvery)
+	p.nextAt = w.log.clock.MonoNs() + int64(probeEvery)
 	return probeEvery
 }
 

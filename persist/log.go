@@ -479,7 +479,7 @@ func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size 
 		w.reopenWith(db) // a crash has cut the file before the SELECT of its opening, or amid the replica's own changes
 	}
 	w.history.resume(w, past, offset, size)
-	w.positions.last, w.positions.due = aof.Position{Kind: a.tail}, a.tail != aof.PositionEnd
+	w.positions.last, w.positions.needed = aof.Position{Kind: a.tail}, a.tail != aof.PositionEnd
 	a.tail, a.tailDB = aof.PositionEnd, -1
 	a.writer.Store(w)
 	a.replies.HoldReplies(a.replyHeld)

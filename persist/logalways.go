@@ -28,9 +28,9 @@ const (
 
 // alwaysState is the part of a logWriter for appendfsync always.
 type alwaysState struct {
-	synced  uint64 // newest effect that is synced
-	awaited uint64 // effect that the next sync waits for
-	due     int64  // monotonic time at which the next sync begins in any case, in nanoseconds
+	synced   uint64 // newest effect that is synced
+	awaited  uint64 // effect that the next sync waits for
+	deadline int64  // monotonic time at which the next sync begins in any case, in nanoseconds
 }
 
 // planSync decides when the next sync begins. It is called after a sync that covers the effects up to
@@ -40,22 +40,22 @@ func (w *logWriter) planSync(number uint64) {
 	now := w.log.clock.MonoNs()
 	took := now - w.roundBegan
 	merged, _ := w.feed.Merged()
-	a.awaited, a.due = merged+number-a.synced, now+min(took, int64(syncDelayMax))
+	a.awaited, a.deadline = merged+number-a.synced, now+min(took, int64(syncDelayMax))
 	clients := merged - a.synced // the sync lets some of them go on, the others wait for the next one
 	a.synced, w.loops.short = number, took < int64(loopWriteMax)
 	if w.loops.short || w.loops.wrote || int64(clients)*clientNs < took*int64(w.log.replies.LoopCount()) {
 		return
 	}
-	a.due = now
+	a.deadline = now
 	if merged-number < clients/4 {
-		a.awaited, a.due = number+clients/2, now+int64(syncDelayMax)
+		a.awaited, a.deadline = number+clients/2, now+int64(syncDelayMax)
 	}
 }
 
 // delaySync returns for how long the next sync still has to wait.
 func (w *logWriter) delaySync() time.Duration {
 	a := &w.always
-	left := time.Duration(a.due - w.log.clock.MonoNs())
+	left := time.Duration(a.deadline - w.log.clock.MonoNs())
 	if left <= 0 || w.log.fsyncPolicy() != fsyncAlways {
 		return 0
 	}

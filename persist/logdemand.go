@@ -30,8 +30,8 @@ func (a *Log) RequestFsync(offset int64) {
 	}
 }
 
-// fsyncIsDue reports whether the next background fsync should begin. After an error, requests do not hasten the retry.
-func (w *logWriter) fsyncIsDue() bool {
+// shouldFsync reports whether the next background fsync should begin. After an error, requests do not hasten the retry.
+func (w *logWriter) shouldFsync() bool {
 	requested := w.demand.wantedTo.Load() > max(w.demand.begunTo, w.syncedTo.Load())
 	return (requested && !w.syncsAgain) || w.roundBegan-w.syncedAt >= int64(time.Second)
 }

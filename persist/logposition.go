@@ -24,9 +24,9 @@ import (
 
 // logPositions writes the annotations for a writer. Only who has the writer's turn uses the fields that are not atomic.
 type logPositions struct {
-	last aof.Position // newest annotation in the file; Offset moves on with the stream that is written behind it
-	due  bool         // last is not reliable: the next commands need an annotation in any case
-	buf  []byte
+	last   aof.Position // newest annotation in the file; Offset moves on with the stream that is written behind it
+	needed bool         // last is not reliable: the next commands need an annotation in any case
+	buf    []byte
 
 	storedID atomic.Pointer[string] // replication ID that the disk claims
 	storedAt atomic.Int64           // offset that the disk claims
@@ -39,7 +39,7 @@ func (p *logPositions) before(w *logWriter) error {
 		return nil // in the middle of a command
 	}
 	want := w.log.positionAt(offset)
-	if want == p.last && !p.due {
+	if want == p.last && !p.needed {
 		return nil
 	}
 	return p.write(w, want)
@@ -49,7 +49,7 @@ func (p *logPositions) before(w *logWriter) error {
 func (p *logPositions) rest(w *logWriter) error {
 	want, least := w.log.positionAt(w.cursor.Offset()), w.log.leastPosition.Load()
 	passesLeast := p.last.Offset < least && want.Offset >= least
-	if want.Kind == p.last.Kind && want.ID == p.last.ID && !passesLeast && !p.due {
+	if want.Kind == p.last.Kind && want.ID == p.last.ID && !passesLeast && !p.needed {
 		return nil
 	}
 	return p.before(w)
@@ -57,7 +57,7 @@ func (p *logPositions) rest(w *logWriter) error {
 
 // local is called before commands are written that are in no stream.
 func (p *logPositions) local(w *logWriter) error {
-	if p.last.Kind == aof.PositionLocal && !p.due || p.last.Kind == aof.PositionEnd && !w.log.positioned.Load() && !p.due {
+	if p.last.Kind == aof.PositionLocal && !p.needed || p.last.Kind == aof.PositionEnd && !w.log.positioned.Load() && !p.needed {
 		return nil
 	}
 	return p.write(w, aof.Position{Kind: aof.PositionLocal})
@@ -65,7 +65,7 @@ func (p *logPositions) local(w *logWriter) error {
 
 // end is called when the writer ends, so that commands that another server appends do not pass for the stream.
 func (p *logPositions) end(w *logWriter) error {
-	if p.last.Kind == aof.PositionEnd && !p.due {
+	if p.last.Kind == aof.PositionEnd && !p.needed {
 		return nil
 	}
 	return p.write(w, aof.Position{Kind: aof.PositionEnd})
@@ -80,7 +80,7 @@ func (p *logPositions) write(w *logWriter, pos aof.Position) error {
 	if err := w.put(p.buf); err != nil {
 		return err
 	}
-	p.last, p.due = pos, false
+	p.last, p.needed = pos, false
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (p *logPositions) wrote(size int) {
 
 // restart says that the writer continues at the beginning of a file, or, with cut, where the last fsync has ended.
 func (p *logPositions) restart(w *logWriter, cut bool) {
-	p.due = cut && (p.due || p.last.Kind != aof.PositionEnd || w.log.positioned.Load())
+	p.needed = cut && (p.needed || p.last.Kind != aof.PositionEnd || w.log.positioned.Load())
 	p.last = aof.Position{}
 }
 

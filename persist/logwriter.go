@@ -533,7 +533,7 @@ func (w *logWriter) sync(number uint64) error {
 		if !w.unsynced && idle {
 			w.tellSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the log leaves out
 		}
-		if idle && w.fsyncIsDue() {
+		if idle && w.shouldFsync() {
 			w.syncBeside()
 		}
 	default:

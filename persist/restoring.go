@@ -30,7 +30,7 @@ func (s *Store) loadRestoring() error {
 	t := &restoring{s: s, replica: s.eng.IsReplica()}
 	last := s.Recalled()
 	mayRecover := len(last.Replicas) > 0 && !last.Stopped // a replica's stream can continue only the data as they were saved
-	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepDue: t.replica || mayRecover, History: t.begin, Expired: t.noteExpired})
+	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepExpired: t.replica || mayRecover, History: t.begin, Expired: t.noteExpired})
 	if err != nil {
 		return err
 	}

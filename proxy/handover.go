@@ -24,14 +24,14 @@ type Carried struct {
 	Memcached bool   `json:"memcached,omitempty"` // the client speaks memcached's protocol
 	Input     []byte `json:"input,omitempty"`     // what the client has sent and was not served
 
-	ID         uint64 `json:"id"`
-	AgeNs      int64  `json:"age_ns"`
-	IdleNs     int64  `json:"idle_ns"`
-	HeaderDue  bool   `json:"header_due,omitempty"` // the header of the PROXY protocol is still to come
-	Address    string `json:"address,omitempty"`    // the client's address according to the PROXY protocol
-	Name       []byte `json:"name,omitempty"`
-	Lib        []byte `json:"lib,omitempty"`
-	LibVersion []byte `json:"lib_version,omitempty"`
+	ID            uint64 `json:"id"`
+	AgeNs         int64  `json:"age_ns"`
+	IdleNs        int64  `json:"idle_ns"`
+	HeaderPending bool   `json:"header_due,omitempty"` // the header of the PROXY protocol is still to come
+	Address       string `json:"address,omitempty"`    // the client's address according to the PROXY protocol
+	Name          []byte `json:"name,omitempty"`
+	Lib           []byte `json:"lib,omitempty"`
+	LibVersion    []byte `json:"lib_version,omitempty"`
 
 	LoggedIn bool          `json:"logged_in,omitempty"` // also true if the client need not log in
 	User     []byte        `json:"user,omitempty"`
@@ -78,7 +78,7 @@ func (s *session) pack(socket int, input []byte) *Carried {
 	now := s.loop.now()
 	c := &Carried{
 		Socket: socket, Pool: s.loopPool.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
-		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderDue: s.header, Address: s.address,
+		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderPending: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
 		LoggedIn: s.known, User: []byte(s.userName), HadRules: s.user != nil, Counted: s.quota != nil && s.quota.counted,
 		DB: s.kind.DB, Proto: s.kind.Proto, NoTouch: s.kind.NoTouch, NoEvict: s.noEvict,
@@ -220,7 +220,7 @@ func (a *arrival) opened(l *netloop.Loop, c *netloop.Conn) bool {
 	s.id, s.created, s.seen, s.address = a.ID, l.Now-a.AgeNs, l.Now-a.IdleNs, a.Address
 	s.name, s.lib, s.version = string(a.Name), string(a.Lib), string(a.LibVersion)
 	b.loop.proxy.clients.Store(s.id, s)
-	s.header, s.noEvict = a.HeaderDue, a.NoEvict
+	s.header, s.noEvict = a.HeaderPending, a.NoEvict
 	s.kind.DB, s.kind.Proto, s.kind.NoTouch = a.DB, max(a.Proto, 2), a.NoTouch
 	s.restoreLogin(a.Carried)
 	if b.layout.options.Cache != nil { // the new process may not have heard of the client's last write yet

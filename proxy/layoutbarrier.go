@@ -33,21 +33,21 @@ func (pool *Pool) awaitReplies(ctx context.Context, concerns func(address string
 
 // afterReplies does the part of awaitReplies that belongs to one event loop, and then sends to done.
 func (b *loopPool) afterReplies(ctx context.Context, concerns func(address string) bool, done chan<- struct{}) {
-	due := map[*backend.Conn]int64{} // value of Replies at which a connection has answered everything
+	drainedAt := map[*backend.Conn]int64{} // value of Replies at which a connection has answered everything
 	for s, p := range b.group.Backends {
 		for k := range p.Open {
 			if b.layout.held && !k.Ready() { // the connection sends nothing before the move is decided
 				continue
 			}
 			if open, _ := k.Unanswered(); open > 0 && k.Kind.Use != backend.Private && concerns(s.Address) {
-				due[k] = k.Replies + open
+				drainedAt[k] = k.Replies + open
 			}
 		}
 	}
 	t := &timer.Timer{}
 	t.Fn = func() {
-		maps.DeleteFunc(due, func(k *backend.Conn, replies int64) bool { return k.Broken() || k.Replies >= replies })
-		if len(due) == 0 {
+		maps.DeleteFunc(drainedAt, func(k *backend.Conn, replies int64) bool { return k.Broken() || k.Replies >= replies })
+		if len(drainedAt) == 0 {
 			done <- struct{}{}
 		} else if ctx.Err() == nil {
 			b.loop.timers.Soon(t, time.Millisecond)

@@ -90,9 +90,9 @@ func commandsCalled(word string, commands *command.Table) (names []string, err e
 
 // throttle is what a client has of the pool's rates.
 type throttle struct {
-	paid  uint64 // 1 + the number of the newest request that the rates have counted
-	dueAt int64  // when that request may go on
-	alarm timer.Timer
+	paid    uint64 // 1 + the number of the newest request that the rates have counted
+	readyAt int64  // when that request may go on
+	alarm   timer.Timer
 }
 
 // withinPolicy refuses a request that the pool does not allow, and lets a request wait until its rates allow it.
@@ -113,10 +113,10 @@ func (s *session) withinPolicy(p *policy, r *rule, args [][]byte) verdict {
 			return dealtWith
 		}
 	}
-	if now >= s.throttle.dueAt {
+	if now >= s.throttle.readyAt {
 		return admitted
 	}
-	s.loop.timers.Set(&s.throttle.alarm, s.throttle.dueAt)
+	s.loop.timers.Set(&s.throttle.alarm, s.throttle.readyAt)
 	return deferred
 }
 
@@ -157,9 +157,9 @@ func (s *session) book(rates []*rate, now int64) (full *rate) {
 		}}}
 	}
 	t := s.throttle
-	t.paid, t.dueAt = s.requests+1, now
+	t.paid, t.readyAt = s.requests+1, now
 	for _, limit := range rates {
-		t.dueAt = max(t.dueAt, limit.book(now, limit.perSec))
+		t.readyAt = max(t.readyAt, limit.book(now, limit.perSec))
 	}
 	return nil
 }

@@ -28,11 +28,11 @@ type bucket struct {
 }
 
 // book counts a request, and returns when the request may go on.
-func (b *bucket) book(now int64, perSec int) (dueAt int64) {
+func (b *bucket) book(now int64, perSec int) (readyAt int64) {
 	for cost := int64(time.Second) / int64(perSec); ; {
 		booked := b.booked.Load()
-		if dueAt = max(booked, now-int64(burst)); b.booked.CompareAndSwap(booked, dueAt+cost) {
-			return dueAt
+		if readyAt = max(booked, now-int64(burst)); b.booked.CompareAndSwap(booked, readyAt+cost) {
+			return readyAt
 		}
 	}
 }
@@ -43,7 +43,7 @@ type quota struct {
 	usage   *usage
 	counted bool   // usage.clients includes the client
 	paid    uint64 // 1 + the number of the newest request that usage.booked includes
-	dueAt   int64  // when that request may go on
+	readyAt int64  // when that request may go on
 	alarm   timer.Timer
 }
 
@@ -103,12 +103,12 @@ func (s *session) withinQuota() verdict {
 		return admitted
 	}
 	if q.paid != s.requests+1 {
-		q.paid, q.dueAt = s.requests+1, q.usage.book(now, q.RequestsPerSec)
+		q.paid, q.readyAt = s.requests+1, q.usage.book(now, q.RequestsPerSec)
 	}
-	if now >= q.dueAt {
+	if now >= q.readyAt {
 		return admitted
 	}
 	q.alarm.Fn = s.conn.Resume
-	s.loop.timers.Set(&q.alarm, q.dueAt)
+	s.loop.timers.Set(&q.alarm, q.readyAt)
 	return deferred
 }

@@ -99,7 +99,7 @@ func TestBlockedClientsSeeTheEndOfATransaction(t *testing.T) {
 
 // An element that is pushed and has expired by the end of the same transaction is not given to a
 // waiting client.
-func TestBlockedClientsGetNothingThatIsDue(t *testing.T) {
+func TestBlockedClientsGetNothingThatHasExpired(t *testing.T) {
 	s := servertest.Start(t, "enable-debug-command yes")
 	admin, client := s.Dial(), s.Dial()
 	admin.Want("+OK", "DEBUG", "SET-ACTIVE-EXPIRE", "0")

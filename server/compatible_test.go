@@ -16,7 +16,7 @@ func TestCompatibleWith(t *testing.T) {
 	c := dial(t, dir)
 	c.Want(":2", "HSET", "timed", "a", "1", "b", "2")
 	c.Want("*1\n  :1", "HEXPIRE", "timed", "1000", "FIELDS", "1", "a")
-	due := c.Do("HEXPIRETIME", "timed", "FIELDS", "2", "a", "b")
+	expiry := c.Do("HEXPIRETIME", "timed", "FIELDS", "2", "a", "b")
 	payload := c.Str("DUMP", "timed")
 	c.Want("+OK", "CONFIG", "SET", "compatible-with", "7.0")
 	const refusal = "-ERR HEXPIRE came with Redis 7.4, and compatible-with is 7.0"
@@ -37,7 +37,7 @@ func TestCompatibleWith(t *testing.T) {
 
 	launch(t, dir, "--appendonly", "yes", "--compatible-with", "7.0")
 	c = dial(t, dir)
-	c.Want(due, "HEXPIRETIME", "timed", "FIELDS", "2", "a", "b")
+	c.Want(expiry, "HEXPIRETIME", "timed", "FIELDS", "2", "a", "b")
 	c.Want("+OK", "CONFIG", "SET", "compatible-with", "newest")
 	c.Want("*1\n  :1", "HEXPIRE", "timed", "1000", "FIELDS", "1", "b")
 }

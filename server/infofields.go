@@ -446,7 +446,7 @@ var kvorumFields = []field{
 	{"cluster_copy_of", (*report).copyOf},
 	{"backup_link", func(r *report) any { return string(r.s.repl.Backup()) }},
 	{"backup_point_age_ms", func(r *report) any { return r.s.repl.BackupPointAgeMs() }},
-	{"backup_overdue", func(r *report) any { return oneIf(r.s.repl.BackupOverdue()) }},
+	{"backup_overdue", func(r *report) any { return oneIf(r.s.repl.BackupLate()) }},
 	{"slaves_unsynced", func(r *report) any { return strings.Join(r.s.repl.Unsynced(), ",") }},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
 	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.

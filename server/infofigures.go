@@ -57,10 +57,10 @@ func (r *report) databases() []dbFigures {
 func (f *dbFigures) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
 	sum, n := int64(0), int64(0)
 	add := func(e keyspace.Entry) {
-		if e.Due() >= 0 && n < ttlSamples {
-			sum += max(e.Due()-nowMs, 0)
+		if e.Expiry() >= 0 && n < ttlSamples {
+			sum += max(e.Expiry()-nowMs, 0)
 			n++
-			if e.Due() <= nowMs {
+			if e.Expiry() <= nowMs {
 				f.stale++
 			}
 		}

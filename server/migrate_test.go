@@ -37,8 +37,8 @@ func TestMigrate(t *testing.T) {
 	host, port, cut := relayTo(t, target)
 	c, other := s.Dial(), target.Dial()
 	c.Want("+OK", "MSET", "a", "1", "b", "2", "c", "3", "d", "4", "e", "5")
-	const due = 33177117420000
-	c.Want(":1", "PEXPIREAT", "a", strconv.Itoa(due))
+	const expiry = 33177117420000
+	c.Want(":1", "PEXPIREAT", "a", strconv.Itoa(expiry))
 	c.Want("+OK", "MIGRATE", "127.1", port, "a", "3", "5000", "COPY") // getaddrinfo reads it as 127.0.0.1
 	c.Want("+OK", "MIGRATE", host, port, "", "3", "5000", "REPLACE", "KEYS", "a", "none", "b")
 	if n := c.Info("migrate_cached_sockets"); n != "1" {
@@ -50,8 +50,8 @@ func TestMigrate(t *testing.T) {
 	c.Want("-ERR Target instance replied with error: BUSYKEY Target key name already exists.", "MIGRATE", host, port, "", "3", "5000", "KEYS", "c", "d", "e")
 	c.Want("*1\n  \"d\"", "KEYS", "*")
 	other.Want("*5\n  \"1\"\n  \"2\"\n  \"3\"\n  \"busy\"\n  \"5\"", "MGET", "a", "b", "c", "d", "e")
-	if at := atoi(t, other.Do("PEXPIRETIME", "a")[1:]); at < due || at > due+60_000 { // the servers tell each other how long a key has to live
-		t.Errorf("a is due at %d, not %d", at, due)
+	if at := atoi(t, other.Do("PEXPIRETIME", "a")[1:]); at < expiry || at > expiry+60_000 { // the servers tell each other how long a key has to live
+		t.Errorf("a is due at %d, not %d", at, expiry)
 	}
 	other.Want(":-1", "TTL", "b")
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(s.Socket), "appendonlydir", "*.incr.aof"))

@@ -32,8 +32,8 @@ func TestScriptsChooseWhoGetsTheirChanges(t *testing.T) {
 				t.Helper()
 				c.Do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
 				c.Want("+OK", "SET", "due", "1", "PX", "1")
-				due := time.Now().Add(2 * time.Millisecond)
-				await(t, func() bool { return time.Now().After(due) })
+				expiry := time.Now().Add(2 * time.Millisecond)
+				await(t, func() bool { return time.Now().After(expiry) })
 				c.Want("$-1", "EVAL", script, "0", id)
 				for _, to := range []string{"REPL_AOF", "REPL_REPLICA", "REPL_NONE", "REPL_ALL"} {
 					c.Do("EVAL", only, "1", "only-"+to, to)

@@ -106,7 +106,7 @@ func (c *copier) copyShard(s *replayed, slots slot.Set, imports bool) error {
 		if !c.selects(it) || !c.takes(it, &slots) {
 			continue
 		}
-		if it.Due >= 0 && it.Due <= now {
+		if it.Expiry >= 0 && it.Expiry <= now {
 			c.Expired++
 			continue
 		}

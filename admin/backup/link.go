@@ -202,8 +202,8 @@ func (l *link) acknowledge(offset int64, report []string) error {
 	return replica.Ack(l.Conn, offset)
 }
 
-// overdueAfter is how long a failover or a slow store may delay the recovery points, beyond two uploads.
-const overdueAfter = 15 * time.Second
+// lateAfter is how long a failover or a slow store may delay the recovery points, beyond two uploads.
+const lateAfter = 15 * time.Second
 
 // firstBaseMax bounds the time for which progress of a base excuses the points. It may be starting over again and again.
 const firstBaseMax = time.Hour
@@ -221,7 +221,7 @@ func (r *runner) report() []string {
 	if part := r.stats.basePartMs.Load(); part != 0 && waited < firstBaseMax { // a point needs a base, which takes minutes for gigabytes
 		waited = min(waited, time.Since(time.UnixMilli(part)))
 	}
-	if waited > 2*r.UploadEvery+overdueAfter {
+	if waited > 2*r.UploadEvery+lateAfter {
 		word = "OVERDUE"
 	}
 	return []string{word, strconv.FormatInt(ageMs, 10)}

@@ -318,7 +318,7 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 		if r.awaitsFirstCut() && time.Since(r.began) < waitsTold {
 			r.cutAll()
 		}
-		for due := false; !due; {
+		for ready := false; !ready; {
 			select {
 			case <-ctx.Done():
 				return nil
@@ -327,7 +327,7 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 			case <-uploads.C:
 				r.cutAll()
 			case <-points.C:
-				due = true
+				ready = true
 			}
 		}
 	}

@@ -217,7 +217,7 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 					what = map[bool]string{true: "only the cluster has it", false: "only the source has it"}[theirs.value == nil]
 				}
 			case !theirs.expiry().Same(ours.expiry(), 0):
-				what = fmt.Sprintf("it expires at %s in the source, at %s in the cluster", dueText(theirs.due), dueText(ours.due))
+				what = fmt.Sprintf("it expires at %s in the source, at %s in the cluster", expiryText(theirs.expiresAt), expiryText(ours.expiresAt))
 			case !e.src.comparer.Same(theirs.value, ours.value):
 				unsure = append(unsure, pair{k, theirs.db, to})
 			}
@@ -276,9 +276,9 @@ func (p *part) compareContents(src *reader, pairs []pair) (differ []difference, 
 	return differ, nil
 }
 
-func dueText(due int64) string {
-	if due < 0 {
+func expiryText(expiresAt int64) string {
+	if expiresAt < 0 {
 		return "no time"
 	}
-	return time.UnixMilli(due).UTC().Format("2006-01-02 15:04:05.000 UTC")
+	return time.UnixMilli(expiresAt).UTC().Format("2006-01-02 15:04:05.000 UTC")
 }

@@ -459,9 +459,9 @@ func (p *part) wants(key []byte) bool {
 }
 
 // restore writes a key, in the form that sink.restore takes.
-func (p *part) restore(n name, value []byte, due int64, replace bool) error {
+func (p *part) restore(n name, value []byte, expiresAt int64, replace bool) error {
 	p.journal.brings(n)
-	return p.ownerOf([]byte(n.key)).restore(n, value, due, replace)
+	return p.ownerOf([]byte(n.key)).restore(n, value, expiresAt, replace)
 }
 
 // again copies keys as they are now, also those that are gone.
@@ -478,7 +478,7 @@ func (p *part) againIn(db int, keys []string) error {
 		for i, k := range some {
 			switch n := (name{db, k}); {
 			case values[i].value != nil:
-				err = p.restore(n, values[i].value, values[i].due, p.mayReplace(n))
+				err = p.restore(n, values[i].value, values[i].expiresAt, p.mayReplace(n))
 				p.noteSent(n, true)
 			case p.mayReplace(n):
 				err = p.ownerOf([]byte(k)).unlink(n)

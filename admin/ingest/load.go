@@ -111,11 +111,13 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	if p.src != nil && !p.Replace {
 		p.sent.snapshot = append(p.sent.snapshot, n.hash())
 	}
-	return p.restore(n, p.value, it.Due, record || p.Replace || p.journal.hasBrought(n))
+	return p.restore(n, p.value, it.Expiry, record || p.Replace || p.journal.hasBrought(n))
 }
 
 // absent reports whether a key of a snapshot is due, or was a copy of a key that another server had.
-func absent(it *rdb.Item) bool { return it.Moving || it.Due >= 0 && it.Due <= time.Now().UnixMilli() }
+func absent(it *rdb.Item) bool {
+	return it.Moving || it.Expiry >= 0 && it.Expiry <= time.Now().UnixMilli()
+}
 
 // isRecordOfFile reports whether a key is a migration record that comes from an RDB file or an AOF, not from a live server.
 func (p *part) isRecordOfFile(key []byte) bool {

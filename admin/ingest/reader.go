@@ -48,10 +48,10 @@ type reader struct {
 	busy sync.Mutex         // held from a request until its replies have been read
 	stop context.CancelFunc // ends attend
 
-	due  string // command that tells when a key expires; "" if this is not known yet
-	db   int    // selected database
-	base int    // number that the server has for database 0: Server.DB
-	fit  int    // keys whose values can be dumped at once; follows from the newest values
+	expiryCommand string // command that tells when a key expires; "" if this is not known yet
+	db            int    // selected database
+	base          int    // number that the server has for database 0: Server.DB
+	fit           int    // keys whose values can be dumped at once; follows from the newest values
 
 	requests []byte // memory of the newest requests
 	piece    []byte // memory for replies, of which the first bytes are used
@@ -132,25 +132,27 @@ func (r *reader) use(db int) error {
 
 // dumped is a key as a server has it now.
 type dumped struct {
-	value []byte // nil if there is no such key
-	due   int64  // Unix time in milliseconds, -1 without one
-	exact bool   // false if due was computed from the time that is left
-	db    int    // database that has the key
+	value     []byte // nil if there is no such key
+	expiresAt int64  // Unix time in milliseconds, -1 without one
+	exact     bool   // false if due was computed from the time that is left
+	db        int    // database that has the key
 }
 
 const (
-	bulkMost  = 1 << 32     // no string has so many bytes
-	dumpBytes = 16 << 20    // about so many bytes of values are dumped at once
-	dumpFirst = 64          // keys that are dumped first, when the size of values is not known yet
-	dueSlack  = time.Second // by how much a due time may be off that was computed from the time that is left
+	bulkMost    = 1 << 32     // no string has so many bytes
+	dumpBytes   = 16 << 20    // about so many bytes of values are dumped at once
+	dumpFirst   = 64          // keys that are dumped first, when the size of values is not known yet
+	expirySlack = time.Second // by how much a due time may be off that was computed from the time that is left
 )
 
 // expires reports whether a key is due just now.
 func (d *dumped) expires() bool {
-	return d.value != nil && d.due >= 0 && d.due <= time.Now().Add(dueSlack).UnixMilli()
+	return d.value != nil && d.expiresAt >= 0 && d.expiresAt <= time.Now().Add(expirySlack).UnixMilli()
 }
 
-func (d *dumped) expiry() compare.Expiry { return compare.Expiry{AtMs: max(d.due, 0), Exact: d.exact} }
+func (d *dumped) expiry() compare.Expiry {
+	return compare.Expiry{AtMs: max(d.expiresAt, 0), Exact: d.exact}
+}
 
 // portions divides keys into portions that can be dumped at once: at most most keys, and fewer if values are large.
 func (r *reader) portions(keys []string, most int) iter.Seq[[]string] {
@@ -167,14 +169,14 @@ func (r *reader) portions(keys []string, most int) iter.Seq[[]string] {
 
 // dump reads keys of the selected database.
 func (r *reader) dump(keys []string) ([]dumped, error) {
-	if r.due == "" { // Redis before 7.0 does not know PEXPIRETIME
-		r.due = "PEXPIRETIME"
-		_, err := r.Do(r.due, "")
+	if r.expiryCommand == "" { // Redis before 7.0 does not know PEXPIRETIME
+		r.expiryCommand = "PEXPIRETIME"
+		_, err := r.Do(r.expiryCommand, "")
 		var reply *client.ReplyError
 		switch {
 		case errors.As(err, &reply):
 			if strings.Contains(reply.Text, "unknown command") { // else a cluster has the key elsewhere
-				r.due = "PTTL"
+				r.expiryCommand = "PTTL"
 			}
 		case err != nil:
 			return nil, err
@@ -183,7 +185,7 @@ func (r *reader) dump(keys []string) ([]dumped, error) {
 	r.requests = r.requests[:0]
 	for _, k := range keys {
 		r.requests = resp.AppendCommandStrings(r.requests, "DUMP", k)
-		r.requests = resp.AppendCommandStrings(r.requests, r.due, k)
+		r.requests = resp.AppendCommandStrings(r.requests, r.expiryCommand, k)
 	}
 	now := time.Now().UnixMilli()
 	list, size := make([]dumped, len(keys)), 0
@@ -193,16 +195,16 @@ func (r *reader) dump(keys []string) ([]dumped, error) {
 			if err != nil {
 				return err
 			}
-			due, err := r.number()
+			expiresAt, err := r.number()
 			if err != nil {
 				return err
 			}
 			if value == nil {
 				continue
 			}
-			d := dumped{value: value, due: due, exact: r.due != "PTTL", db: r.db}
-			if due >= 0 && !d.exact {
-				d.due += now
+			d := dumped{value: value, expiresAt: expiresAt, exact: r.expiryCommand != "PTTL", db: r.db}
+			if expiresAt >= 0 && !d.exact {
+				d.expiresAt += now
 			}
 			list[i] = d
 			size += len(value)

@@ -158,7 +158,7 @@ func (k *sink) reply() ([]byte, error) {
 
 // restore adds a request that writes a key. value is its type and its bytes, as an RDB file has them, and the end of a
 // payload. due is a Unix time in milliseconds, or negative.
-func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
+func (k *sink) restore(n name, value []byte, expiresAt int64, replace bool) error {
 	if err := k.turnTo(n.db); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 			return wire.Failf("The value of the key %q cannot be read: %w", n.key, err)
 		}
 		if stream == nil {
-			return k.rebuild(n.key, value, due)
+			return k.rebuild(n.key, value, expiresAt)
 		}
 		value = stream
 	} else if k.peer.Product != nodeinfo.Kvorum { // kvorum reads the payloads of all servers
@@ -183,7 +183,7 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 			n.key, len(value), k.to.Address, k.bulkMax)
 	}
 	words := 4
-	if due >= 0 {
+	if expiresAt >= 0 {
 		words++
 	}
 	if replace {
@@ -193,9 +193,9 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 	b = append(b, "$7\r\nRESTORE\r\n"...)
 	b = resp.AppendBulk(b, []byte(n.key))
 	var digits [20]byte
-	b = resp.AppendBulk(b, strconv.AppendInt(digits[:0], max(due, 0), 10))
+	b = resp.AppendBulk(b, strconv.AppendInt(digits[:0], max(expiresAt, 0), 10))
 	b = resp.AppendBulk(b, value)
-	if due >= 0 {
+	if expiresAt >= 0 {
 		b = append(b, "$6\r\nABSTTL\r\n"...)
 	}
 	if replace {
@@ -207,15 +207,15 @@ func (k *sink) restore(n name, value []byte, due int64, replace bool) error {
 }
 
 // rebuild does what restore does, by commands that make the value anew.
-func (k *sink) rebuild(key string, value []byte, due int64) error {
+func (k *sink) rebuild(key string, value []byte, expiresAt int64) error {
 	b := resp.AppendCommandStrings(k.next.requests, "DEL", key)
 	from := len(b)
 	b, err := k.recoder.AppendCommands(b, []byte(key), value)
 	if err != nil {
 		return wire.Failf("The value of the key %q cannot be read: %w", key, err)
 	}
-	if due >= 0 {
-		b = resp.AppendCommandStrings(b, "PEXPIREAT", key, strconv.FormatInt(due, 10))
+	if expiresAt >= 0 {
+		b = resp.AppendCommandStrings(b, "PEXPIREAT", key, strconv.FormatInt(expiresAt, 10))
 	}
 	for from < len(b) { // each command has a reply
 		var c resp.ReplyCutter

@@ -112,8 +112,8 @@ func (p *Pool) BringHome(strays []Stray) error {
 			continue
 		}
 		ttl := int64(0)
-		if found[0].due >= 0 {
-			ttl = max(found[0].due-time.Now().UnixMilli(), 1)
+		if found[0].expiresAt >= 0 {
+			ttl = max(found[0].expiresAt-time.Now().UnixMilli(), 1)
 		}
 		_, err = home.Do("RESTORE", s.Key, strconv.FormatInt(ttl, 10), string(found[0].value))
 		if client.IsReply(err, "BUSYKEY") {

@@ -47,7 +47,7 @@ func (w *Writer) Write(it *rdb.Item, value []byte) error {
 		turn = 0
 	}
 	k := w.sinks[master*writerConns+turn]
-	err := k.restore(name{it.DB, string(it.Key)}, w.payload, it.Due, w.replace)
+	err := k.restore(name{it.DB, string(it.Key)}, w.payload, it.Expiry, w.replace)
 	if len(k.next.keys) == 0 { // the batch has been handed over
 		w.turns[master] = (turn + 1) % writerConns
 	}

@@ -110,11 +110,11 @@ func askBackup(ctx context.Context, web *http.Client, address string) (newestMs 
 // backup reports a backup that is yet to be restored, does not answer, or stores no recovery points.
 func (d *diagnosis) backup() {
 	awaitsRestore := func(n *Node) bool { return n.audited() && n.member.audit.accounts[client.RestoreUser].Exists }
-	isOverdue := func(n *Node) bool { return n.answers() && n.Status.BackupPoint.Overdue }
+	isLate := func(n *Node) bool { return n.answers() && n.Status.BackupPoint.Overdue }
 	switch b := d.Backup; {
 	case slices.ContainsFunc(d.Nodes, awaitsRestore):
 		d.add(Bad, nil, text.Say("problem.backup.unrestored"), "")
-	case slices.ContainsFunc(d.Nodes, isOverdue):
+	case slices.ContainsFunc(d.Nodes, isLate):
 		d.add(Warning, nil, text.Say("problem.backup.overdue"), "")
 	case b == nil || b.address == "":
 		d.stoppedBackup()

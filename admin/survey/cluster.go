@@ -47,7 +47,7 @@ func (p *probe) askCluster(r *report) error {
 	}
 	state := *r.cluster
 	state.Group = nodeinfo.Group{} // CLUSTER NODES does not show it
-	if !p.listsDue(fmt.Sprintln(r.info.Role, r.info.Link.Host, r.info.Link.Port, r.info.Site.Role, r.info.Site.Standbys, state)) {
+	if !p.shouldAskLists(fmt.Sprintln(r.info.Role, r.info.Link.Host, r.info.Link.Port, r.info.Site.Role, r.info.Site.Standbys, state)) {
 		return nil
 	}
 	v, err := p.conn.Do("CLUSTER", "NODES")

@@ -221,8 +221,8 @@ func (p *probe) askFigures(r *report) error {
 	return nil
 }
 
-// listsDue reports whether the long replies are to be asked for, and notes that they are.
-func (p *probe) listsDue(summary string) bool {
+// shouldAskLists reports whether the long replies are to be asked for, and notes that they are.
+func (p *probe) shouldAskLists(summary string) bool {
 	if summary != p.summary && p.summary != "" {
 		p.s.Hurry()
 	}

@@ -64,7 +64,7 @@ func (p *probe) askSentinel(r *report) error {
 			questions = append(questions, []string{"SENTINEL", "REPLICAS", w.name}, []string{"SENTINEL", "SENTINELS", w.name})
 		}
 	}
-	if p.listsDue("masters\n" + summary.String()) {
+	if p.shouldAskLists("masters\n" + summary.String()) {
 		replies, err := p.conn.Batch(questions...)
 		if err != nil {
 			return err

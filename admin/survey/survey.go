@@ -166,8 +166,8 @@ func (s *Survey) deliver(ctx context.Context, r *report) {
 
 // own is the owner's goroutine.
 func (s *Survey) own() {
-	due := time.NewTimer(publishEvery)
-	defer due.Stop()
+	publishTimer := time.NewTimer(publishEvery)
+	defer publishTimer.Stop()
 	for soon := false; ; {
 		news := false
 		select {
@@ -180,14 +180,14 @@ func (s *Survey) own() {
 				s.drop(address)
 			}
 			s.forgotAt, news = time.Now(), true
-		case <-due.C:
+		case <-publishTimer.C:
 			s.publish()
 			soon = false
-			due.Reset(publishEvery)
+			publishTimer.Reset(publishEvery)
 		}
 		if news && !soon {
 			soon = true
-			due.Reset(newsDelay)
+			publishTimer.Reset(newsDelay)
 		}
 	}
 }

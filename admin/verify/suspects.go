@@ -54,16 +54,16 @@ func (w *worker) holdTime() time.Duration {
 
 // attendToSuspects is called between two steps of a scan.
 func (w *worker) attendToSuspects() error {
-	for due := len(w.suspects) > 0 && !time.Now().Before(w.nextRead); due || len(w.suspects) >= suspectsMax; due = false {
-		if err := w.rereadWhenDue(); err != nil {
+	for ready := len(w.suspects) > 0 && !time.Now().Before(w.nextRead); ready || len(w.suspects) >= suspectsMax; ready = false {
+		if err := w.awaitAndReread(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rereadWhenDue reads all suspects once, and removes those that it can decide.
-func (w *worker) rereadWhenDue() error {
+// awaitAndReread reads all suspects once, and removes those that it can decide.
+func (w *worker) awaitAndReread() error {
 	if err := w.sleep(time.Until(w.nextRead)); err != nil {
 		return err
 	}

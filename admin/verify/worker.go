@@ -52,7 +52,7 @@ func (w *worker) work(slots slot.Set) (left slot.Set, err error) {
 	left, err = w.scanSlots(slots)
 	w.scanning = false
 	for err == nil && len(w.suspects) > 0 {
-		err = w.rereadWhenDue()
+		err = w.awaitAndReread()
 	}
 	return left, err
 }

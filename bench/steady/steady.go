@@ -89,8 +89,8 @@ func Start(ctx context.Context, d *Deployment, o Options) (*Load, error) {
 func (l *Load) repeat(part part, p *pipeline) {
 	began := time.Now()
 	for round := 0; l.ctx.Err() == nil; {
-		due := 1 + int(time.Since(began)/roundTime)
-		for end := min(due, round+roundsPerPipelineMax); round < end; round++ {
+		scheduled := 1 + int(time.Since(began)/roundTime)
+		for end := min(scheduled, round+roundsPerPipelineMax); round < end; round++ {
 			part.round(p, round)
 		}
 		l.count(p.flush())

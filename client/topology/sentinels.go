@@ -78,10 +78,10 @@ type sentinel struct {
 	listedAt time.Time // when another Sentinel has last listed this one
 	reports  []report  // what the Sentinel has said last, one report for each watch
 
-	due         bool               // a regular round has begun since the newest question, so the next one is thorough
-	again       bool               // the Sentinel has announced something since the open question was sent
-	unsubscribe context.CancelFunc // ends the subscription; nil without one
-	refused     bool               // the Sentinel has refused a subscription, which is in the log
+	thoroughPending bool               // a regular round has begun since the newest question, so the next one is thorough
+	again           bool               // the Sentinel has announced something since the open question was sent
+	unsubscribe     context.CancelFunc // ends the subscription; nil without one
+	refused         bool               // the Sentinel has refused a subscription, which is in the log
 }
 
 // watch is one master that is followed.
@@ -106,7 +106,7 @@ type watch struct {
 func (all *sentinels) round(hurried bool) {
 	all.forget()
 	for _, s := range all.list {
-		s.due = s.due || !hurried
+		s.thoroughPending = s.thoroughPending || !hurried
 		if s.mayAsk(hurried) {
 			all.ask(s)
 		}
@@ -130,13 +130,13 @@ func (all *sentinels) forget() {
 
 // ask asks a Sentinel about all masters. A thorough question is also about replicas and other Sentinels.
 func (all *sentinels) ask(s *sentinel) {
-	thorough := s.due || s.reports == nil
+	thorough := s.thoroughPending || s.reports == nil
 	q := question{ctx: s.ctx, resolver: all.f.options.Resolver, thorough: thorough, replicas: all.f.options.Replicas || all.f.options.Candidates}
 	for _, w := range all.watches {
 		q.wanted = append(q.wanted, w.wanted)
 	}
 	q.before = s.reports
-	s.again, s.due = false, false
+	s.again, s.thoroughPending = false, false
 	ask(s.source, q.put, func(a answer, err error) {
 		if err == nil && !s.isSeed && a.id != "" && a.id != s.listedID {
 			err = errForeignSentinel

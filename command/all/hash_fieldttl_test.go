@@ -32,9 +32,9 @@ func memCheck(t *testing.T, s *enginetest.Server) {
 	}
 }
 
-// TestDueFieldIsAbsent: the first command that meets the hash treats an expired field as absent,
+// TestExpiredFieldIsAbsent: the first command that meets the hash treats an expired field as absent,
 // removes it, and publishes one event, as with keys (due-fields in COMPAT.md).
-func TestDueFieldIsAbsent(t *testing.T) {
+func TestExpiredFieldIsAbsent(t *testing.T) {
 	for _, form := range []string{"packed", "table"} {
 		for _, tc := range []struct{ command, reply string }{
 			{"HGET h f", "$-1"}, {"HMGET h f g", "*2 $-1 $1 5"}, {"HEXISTS h f", ":0"}, {"HSTRLEN h f", ":0"}, {"HLEN h", ":1"},
@@ -74,8 +74,8 @@ func TestDueFieldIsAbsent(t *testing.T) {
 	}
 }
 
-// TestLastDueFieldTakesTheHash: if all fields of a hash have expired, a command finds no key.
-func TestLastDueFieldTakesTheHash(t *testing.T) {
+// TestLastExpiredFieldTakesTheHash: if all fields of a hash have expired, a command finds no key.
+func TestLastExpiredFieldTakesTheHash(t *testing.T) {
 	for _, tc := range []struct{ command, reply string }{
 		{"HGETALL h", "*0"}, {"HLEN h", ":0"}, {"HRANDFIELD h", "$-1"}, {"HRANDFIELD h 3", "*0"}, {"HSCAN h 0", "*2 $1 0 *0"},
 		{"HDEL h f", ":0"}, {"HSET h f 2", ":1"}, {"HINCRBY h f 1", ":1"}, {"HTTL h FIELDS 1 f", "*1 :-2"},
@@ -98,9 +98,9 @@ func TestLastDueFieldTakesTheHash(t *testing.T) {
 	}
 }
 
-// TestManyDueFieldsAreGone: more fields have expired than one command removes. None may be seen or
+// TestManyExpiredFieldsAreGone: more fields have expired than one command removes. None may be seen or
 // counted, though the command leaves some of them in memory.
-func TestManyDueFieldsAreGone(t *testing.T) {
+func TestManyExpiredFieldsAreGone(t *testing.T) {
 	const fields, most = 5000, 64
 	hand, s := eventful(t)
 	for i := range fields {
@@ -138,18 +138,18 @@ func TestManyDueFieldsAreGone(t *testing.T) {
 	memCheck(t, s)
 }
 
-// TestTickRemovesDueFields: no command touches the fields. Each must be removed within a tick of
+// TestTickRemovesExpiredFields: no command touches the fields. Each must be removed within a tick of
 // the wheel and a pause between looks after its due time, and not before, even if its hash was
 // renamed, copied or moved meanwhile.
-func TestTickRemovesDueFields(t *testing.T) {
+func TestTickRemovesExpiredFields(t *testing.T) {
 	const (
 		hashes   = 200
 		boundMs  = keyspace.TickMs + 50 + 1
 		spreadMs = 7
 	)
 	hand, s := eventful(t)
-	due := map[string]int64{}
-	want := func(key string, ms int) { due["0 HDEL "+key+" f"] = int64(ms) }
+	expiry := map[string]int64{}
+	want := func(key string, ms int) { expiry["0 HDEL "+key+" f"] = int64(ms) }
 	for i := range hashes {
 		key := fmt.Sprint("key:", i)
 		ms := 1 + i*spreadMs
@@ -178,22 +178,22 @@ func TestTickRemovesDueFields(t *testing.T) {
 	run(s, "HSET set f v\nHPEXPIRE set 10 FIELDS 1 f\nHSET set f v")
 	run(s, "HSET gone f v\nHPEXPIRE gone 10 FIELDS 1 f\nDEL gone\nHSET over f v\nHPEXPIRE over 10 FIELDS 1 f\nSET over v")
 	run(s, "HSET moved f v stays w\nHPEXPIRE moved 50 FIELDS 1 f\nMOVE moved 1")
-	due["1 HDEL moved f"] = 50
+	expiry["1 HDEL moved f"] = 50
 	s.Effects()
 	before := s.Dirty()
 	for now := int64(1); now <= hashes*spreadMs+90+boundMs; now++ {
 		hand.Advance(1)
 		s.Worker.Tick(now * 1e6)
 		for _, effect := range s.Effects() {
-			at, ok := due[effect]
+			at, ok := expiry[effect]
 			if !ok || now <= at || now > at+boundMs {
 				t.Errorf("%s at %d ms, due at %d", effect, now, at)
 			}
-			delete(due, effect)
+			delete(expiry, effect)
 		}
 	}
-	if len(due) > 0 {
-		t.Errorf("still there: %v", due)
+	if len(expiry) > 0 {
+		t.Errorf("still there: %v", expiry)
 	}
 	if n := s.Dirty() - before; n != 0 {
 		t.Errorf("expiry counted as %d changes", n)
@@ -211,13 +211,13 @@ func TestTickRemovesDueFields(t *testing.T) {
 // TestStormOfFieldsIsSliced: very many fields of one hash expire at once. They are removed in short
 // slices that follow each other quickly, and the key goes with the last field.
 func TestStormOfFieldsIsSliced(t *testing.T) {
-	const fields, perSlice, dueMs = 10000, 32 * 64, 100_000_000
-	slices := enginetest.Storm(t, dueMs, fields, perSlice, func(do func(words ...[]byte)) {
-		due := fmt.Append(nil, enginetest.StartMs+dueMs)
+	const fields, perSlice, expiryMs = 10000, 32 * 64, 100_000_000
+	slices := enginetest.Storm(t, expiryMs, fields, perSlice, func(do func(words ...[]byte)) {
+		expiry := fmt.Append(nil, enginetest.StartMs+expiryMs)
 		for i := range fields {
 			f := fmt.Append(nil, i)
 			do([]byte("HSET"), []byte("h"), f, []byte("v"))
-			do([]byte("HPEXPIREAT"), []byte("h"), due, []byte("FIELDS"), []byte("1"), f)
+			do([]byte("HPEXPIREAT"), []byte("h"), expiry, []byte("FIELDS"), []byte("1"), f)
 		}
 	}, all.Families()...)
 	if slices < fields/perSlice {
@@ -225,9 +225,9 @@ func TestStormOfFieldsIsSliced(t *testing.T) {
 	}
 }
 
-// TestReplayKeepsDueFields: a command in a log may name a field that has expired since. It means
+// TestReplayKeepsExpiredFields: a command in a log may name a field that has expired since. It means
 // that field: only the log itself removes it.
-func TestReplayKeepsDueFields(t *testing.T) {
+func TestReplayKeepsExpiredFields(t *testing.T) {
 	hand, s := eventful(t)
 	hand.Advance(1000)
 	replay := s.Session("replay", 2)
@@ -266,8 +266,8 @@ func TestIncrbyfloatFeedsTTL(t *testing.T) {
 	}
 }
 
-// TestSortMissesDueFields: a pattern of SORT that names a field does not see an expired one.
-func TestSortMissesDueFields(t *testing.T) {
+// TestSortMissesExpiredFields: a pattern of SORT that names a field does not see an expired one.
+func TestSortMissesExpiredFields(t *testing.T) {
 	hand, s := eventful(t)
 	run(s, "RPUSH l 1\nHSET h1 f v\nHPEXPIRE h1 100 FIELDS 1 f")
 	hand.Advance(100)
@@ -282,7 +282,7 @@ func TestSortMissesDueFields(t *testing.T) {
 
 // A command removes only some fields if many are due at once. The others must count as absent also where the command
 // is replayed.
-func TestFieldsThatAreKeptThoughDueAreAbsentWhereTheCommandIsReplayed(t *testing.T) {
+func TestFieldsThatAreKeptThoughExpiredAreAbsentWhereTheCommandIsReplayed(t *testing.T) {
 	const fields = 200
 	for _, request := range []string{"HINCRBY h f150 3", "HSETNX h f150 new", "HSETEX h KEEPTTL FIELDS 1 f150 new", "HSETEX h FNX FIELDS 1 f150 new"} {
 		hand, s := eventful(t)

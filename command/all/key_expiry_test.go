@@ -59,21 +59,21 @@ func TestExpiredKeyIsAbsent(t *testing.T) {
 	}
 }
 
-// TestTickRemovesDueKeys: no command touches the keys. Each must be removed within a tick of the
+// TestTickRemovesExpiredKeys: no command touches the keys. Each must be removed within a tick of the
 // wheel and a pause between looks after its due time, and not before.
-func TestTickRemovesDueKeys(t *testing.T) {
+func TestTickRemovesExpiredKeys(t *testing.T) {
 	const (
 		keys     = 200
 		boundMs  = keyspace.TickMs + 50 + 1
 		spreadMs = 7
 	)
 	hand, s := expiring(t)
-	due := map[string]int64{}
+	expiry := map[string]int64{}
 	for i := range keys {
 		key := fmt.Sprint("key:", i)
 		ms := int64(1 + i*spreadMs)
 		s.Do("SET", key, "v", "PX", fmt.Sprint(ms))
-		due["expired "+key] = ms
+		expiry["expired "+key] = ms
 	}
 	s.Do("SET", "stays", "v", "PX", "100000")
 	s.Do("SET", "kept", "v", "PX", "10")
@@ -86,15 +86,15 @@ func TestTickRemovesDueKeys(t *testing.T) {
 		hand.Advance(1)
 		s.Worker.Tick(now * 1e6)
 		for _, event := range s.Events() {
-			at, ok := due[event]
+			at, ok := expiry[event]
 			if !ok || now <= at || now > at+boundMs {
 				t.Errorf("%s at %d ms, due at %d", event, now, at)
 			}
-			delete(due, event)
+			delete(expiry, event)
 		}
 	}
-	if len(due) > 0 {
-		t.Errorf("still there: %v", due)
+	if len(expiry) > 0 {
+		t.Errorf("still there: %v", expiry)
 	}
 	if effects := s.Effects(); len(effects) != keys || !strings.HasPrefix(effects[0], "0 DEL key:") {
 		t.Errorf("%d effects", len(effects))
@@ -114,11 +114,11 @@ func TestTickRemovesDueKeys(t *testing.T) {
 // TestStormIsSliced: very many keys expire at once. They are removed in short slices that follow
 // each other quickly.
 func TestStormIsSliced(t *testing.T) {
-	const keys, perSlice, dueMs = 3000, 32, 100_000
-	enginetest.Storm(t, dueMs, keys, perSlice, func(do func(words ...[]byte)) {
-		due := fmt.Append(nil, enginetest.StartMs+dueMs)
+	const keys, perSlice, expiryMs = 3000, 32, 100_000
+	enginetest.Storm(t, expiryMs, keys, perSlice, func(do func(words ...[]byte)) {
+		expiry := fmt.Append(nil, enginetest.StartMs+expiryMs)
 		for i := range keys {
-			do([]byte("SET"), fmt.Append(nil, i), []byte("v"), []byte("PXAT"), due)
+			do([]byte("SET"), fmt.Append(nil, i), []byte("v"), []byte("PXAT"), expiry)
 		}
 	}, all.Families()...)
 }

@@ -330,9 +330,9 @@ func TestReplayKeepsExpiredKeys(t *testing.T) {
 	s := enginetest.NewAt(t, clock.NewManual(1_000_000).Clock(), all.Families()...)
 	s.Session("main", 2).Flags |= command.Internal
 	s.Do("SET", "k", "v")
-	for _, due := range []string{"5000", "0", "-7"} {
-		if got := s.Do("PEXPIREAT", "k", due); got != ":1\r\n" {
-			t.Fatalf("PEXPIREAT %s: %q", due, got)
+	for _, expiry := range []string{"5000", "0", "-7"} {
+		if got := s.Do("PEXPIREAT", "k", expiry); got != ":1\r\n" {
+			t.Fatalf("PEXPIREAT %s: %q", expiry, got)
 		}
 	}
 	s.Do("APPEND", "k", "w")

@@ -32,7 +32,7 @@ type fieldOptions struct {
 	setting bool // the command is HSETEX: fields come with values
 
 	ttl       ttlChange
-	due       int64 // new due time in Unix milliseconds, if ttl is ttlSet
+	expiry    int64 // new due time in Unix milliseconds, if ttl is ttlSet
 	condition fieldCondition
 	onKey     fieldCondition
 	list      [][]byte // fields; in HSETEX fields and values in turns
@@ -118,7 +118,7 @@ func (o *fieldOptions) parseTTL(c *command.Ctx, i int, base, unit int64) (last i
 		c.Err("-ERR missing expire time")
 		return i, false
 	}
-	o.due, ok = parseDue(c, i+1, base, unit)
+	o.expiry, ok = parseExpiry(c, i+1, base, unit)
 	return i + 1, ok
 }
 

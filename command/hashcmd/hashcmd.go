@@ -48,7 +48,7 @@ func openHash(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
 }
 
 func openTimed(c *command.Ctx, e *keyspace.Entry, h *hash.Hash) (ok bool) {
-	c.DueFields(c.Keys[0], e)
+	c.PurgeExpiredFields(c.Keys[0], e)
 	if e.OK() {
 		open(c, h, e.Rec, c.FieldsNow())
 	}

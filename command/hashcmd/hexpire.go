@@ -119,7 +119,7 @@ func expireFields(c *command.Ctx, base, unit int64) {
 	if !openHash(c, &e, &h) {
 		return
 	}
-	due, ok := parseDue(c, 2, base, unit)
+	expiry, ok := parseExpiry(c, 2, base, unit)
 	if !ok {
 		return
 	}
@@ -133,20 +133,20 @@ func expireFields(c *command.Ctx, base, unit int64) {
 		return
 	}
 	h.MakeTimed() // Redis changes the encoding even if no field gets a TTL
-	if c.DeletesAtOnce(due) {
-		deleted := deleteFields(c, &h, fields, cond, due)
+	if c.DeletesAtOnce(expiry) {
+		deleted := deleteFields(c, &h, fields, cond, expiry)
 		fieldsGone(c, e, &h, deleted)
 		return
 	}
-	if n := setFieldsDue(c, &h, fields, cond, max(due, 1)); n > 0 {
+	if n := setFieldsExpiry(c, &h, fields, cond, max(expiry, 1)); n > 0 {
 		c.DB.ScheduleFields(c.Keys[0], e.Rec)
 		changed(c, "hexpire", n)
 	}
 }
 
-// parseDue turns argument at, which counts units of unit milliseconds from base, into a due time in
+// parseExpiry turns argument at, which counts units of unit milliseconds from base, into a due time in
 // Unix milliseconds; ok is false after the error reply.
-func parseDue(c *command.Ctx, at int, base, unit int64) (due int64, ok bool) {
+func parseExpiry(c *command.Ctx, at int, base, unit int64) (expiry int64, ok bool) {
 	n, ok := c.Int(at)
 	if !ok {
 		return 0, false
@@ -155,9 +155,9 @@ func parseDue(c *command.Ctx, at int, base, unit int64) (due int64, ok bool) {
 		c.Err("-ERR invalid expire time, must be >= 0")
 		return 0, false
 	}
-	if n > hash.DueMax/unit || n*unit > hash.DueMax-base {
+	if n > hash.ExpiryMax/unit || n*unit > hash.ExpiryMax-base {
 		if c.Sess.Flags&command.Internal != 0 { // COMPAT: late-fields: Valkey has accepted the time, and the write must not get lost
-			return hash.DueMax, true
+			return hash.ExpiryMax, true
 		}
 		c.Err("-ERR invalid expire time in '" + c.Spec.FullName() + "' command")
 		return 0, false
@@ -265,13 +265,13 @@ var hdelName = []byte("HDEL")
 
 // deleteFields removes the fields whose condition holds for a due time that is past. It replies for
 // each field, and returns how many it has removed.
-func deleteFields(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, due int64) (deleted int) {
+func deleteFields(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, expiry int64) (deleted int) {
 	for _, f := range fields {
-		have, ok := h.Due(f)
+		have, ok := h.Expiry(f)
 		switch {
 		case !ok:
 			c.W.Int(fieldAbsent)
-		case !cond.met(have, due):
+		case !cond.met(have, expiry):
 			c.W.Int(fieldUnmet)
 		default:
 			h.Delete(f)
@@ -289,24 +289,24 @@ var (
 	fieldsName     = []byte("FIELDS")
 )
 
-// setFieldsDue gives the due time to the fields whose condition holds. It replies for each field,
+// setFieldsExpiry gives the due time to the fields whose condition holds. It replies for each field,
 // feeds the change, and returns how many fields it has changed.
-func setFieldsDue(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, due int64) (set int) {
-	words := append(c.Words[:0], hpexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], due))
+func setFieldsExpiry(c *command.Ctx, h *hash.Hash, fields [][]byte, cond condition, expiry int64) (set int) {
+	words := append(c.Words[:0], hpexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], expiry))
 	if cond != always {
 		words = append(words, conditionTokens[cond])
 	}
 	words = append(words, fieldsName, nil)
 	head := len(words)
 	for _, f := range fields {
-		have, ok := h.Due(f)
+		have, ok := h.Expiry(f)
 		switch {
 		case !ok:
 			c.W.Int(fieldAbsent)
-		case !cond.met(have, due):
+		case !cond.met(have, expiry):
 			c.W.Int(fieldUnmet)
 		default:
-			h.SetDue(f, due, &c.Buf)
+			h.SetExpiry(f, expiry, &c.Buf)
 			c.NoteField(f)
 			words = append(words, f)
 			c.W.Int(fieldChanged)

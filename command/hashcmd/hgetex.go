@@ -45,7 +45,7 @@ func hgetex(c *command.Ctx) {
 		for _, f := range o.list {
 			replyField(c, &h, f)
 		}
-	case o.ttl == ttlSet && c.DeletesAtOnce(o.due):
+	case o.ttl == ttlSet && c.DeletesAtOnce(o.expiry):
 		takeFields(c, e, &h, o.list) // the fields are due already
 	default:
 		o.readAndChange(c, e, &h)
@@ -76,29 +76,29 @@ var hpersistName = []byte("HPERSIST")
 // their TTL. It feeds the change.
 func (o *fieldOptions) readAndChange(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 	k := c.Keys[0]
-	words, event, due := append(c.Words[:0], hpersistName, k.Bytes), "hpersist", int64(0)
+	words, event, expiry := append(c.Words[:0], hpersistName, k.Bytes), "hpersist", int64(0)
 	if o.ttl == ttlSet {
-		event, due = "hexpire", max(o.due, 1)
-		c.Buf2 = num.AppendInt(c.Buf2[:0], due)
+		event, expiry = "hexpire", max(o.expiry, 1)
+		c.Buf2 = num.AppendInt(c.Buf2[:0], expiry)
 		words = append(words[:0], hpexpireatName, k.Bytes, c.Buf2)
 	}
 	words = append(words, fieldsName, nil)
 	head := len(words)
 	for _, f := range o.list {
-		value, have, ok := h.GetWithDue(f, c.Scratch[:])
+		value, have, ok := h.GetWithExpiry(f, c.Scratch[:])
 		if !ok {
 			c.W.Null()
 			continue
 		}
 		c.W.Bulk(value)
-		if have != 0 || due != 0 {
-			h.SetDue(f, due, &c.Buf)
+		if have != 0 || expiry != 0 {
+			h.SetExpiry(f, expiry, &c.Buf)
 			c.NoteField(f)
 			words = append(words, f)
 		}
 	}
 	if n := len(words) - head; n > 0 {
-		if due != 0 {
+		if expiry != 0 {
 			c.DB.ScheduleFields(k, e.Rec)
 		} else {
 			c.DB.FieldsPersisted(k, e.Rec)

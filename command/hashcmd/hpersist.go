@@ -28,14 +28,14 @@ func hpersist(c *command.Ctx) {
 	}
 	persisted := false
 	for _, f := range fields {
-		due, ok := h.Due(f)
+		expiry, ok := h.Expiry(f)
 		switch {
 		case !ok:
 			c.W.Int(fieldAbsent)
-		case due == 0:
+		case expiry == 0:
 			c.W.Int(fieldNoTTL)
 		default:
-			h.SetDue(f, 0, &c.Buf)
+			h.SetExpiry(f, 0, &c.Buf)
 			c.NoteField(f)
 			persisted = true
 			c.W.Int(fieldChanged)

@@ -61,7 +61,7 @@ func hsetex(c *command.Ctx) {
 		h.MakeTimed() // Redis changes the encoding even if the fields are due already
 	}
 	// A log or a master removes expired fields with a command of its own: until then they stay.
-	if o.ttl == ttlSet && c.DeletesAtOnce(o.due) {
+	if o.ttl == ttlSet && c.DeletesAtOnce(o.expiry) {
 		o.drop(c, e, &h)
 	} else {
 		o.finish(c, e, &h)
@@ -110,11 +110,11 @@ func (o *fieldOptions) finish(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 	c.Effect(c.Words...)
 	switch o.ttl {
 	case ttlSet:
-		due := max(o.due, 1)
-		c.Words = append(c.Words[:0], hpexpireatName, k.Bytes, num.AppendInt(c.Scratch[:0], due),
+		expiry := max(o.expiry, 1)
+		c.Words = append(c.Words[:0], hpexpireatName, k.Bytes, num.AppendInt(c.Scratch[:0], expiry),
 			fieldsName, num.AppendInt(c.Scratch[32:32], int64(len(o.list)/2)))
 		for i := 0; i < len(o.list); i += 2 {
-			h.SetDue(o.list[i], due, &c.Buf)
+			h.SetExpiry(o.list[i], expiry, &c.Buf)
 			c.Words = append(c.Words, o.list[i])
 		}
 		c.Effect(c.Words...)
@@ -131,7 +131,7 @@ func (o *fieldOptions) finish(c *command.Ctx, e keyspace.Entry, h *hash.Hash) {
 // keptEffect feeds the TTL that a field has kept, if the field has one. The HSET that was fed before removes this
 // TTL on replicas.
 func keptEffect(c *command.Ctx, h *hash.Hash, field []byte) {
-	if due, _ := h.Due(field); due != 0 {
-		c.Effect(hpexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], due), fieldsName, one, field)
+	if expiry, _ := h.Expiry(field); expiry != 0 {
+		c.Effect(hpexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], expiry), fieldsName, one, field)
 	}
 }

@@ -48,14 +48,14 @@ func tellDue(c *command.Ctx, base, unit int64) {
 		return
 	}
 	for _, f := range fields {
-		due, ok := h.Due(f)
+		expiry, ok := h.Expiry(f)
 		switch {
 		case !ok:
 			c.W.Int(fieldAbsent)
-		case due == 0:
+		case expiry == 0:
 			c.W.Int(fieldNoTTL)
 		default:
-			c.W.Int((max(due-base, 0) + unit - 1) / unit)
+			c.W.Int((max(expiry-base, 0) + unit - 1) / unit)
 		}
 	}
 }

@@ -114,11 +114,11 @@ func (x *call) store(doc jsondoc.Doc) {
 		mem.Free(root, mem.KindNode)
 	default:
 		// The keyspace frees a tree in slices, or leaves it to the snapshots that still read it.
-		due, access := object.Due(old), object.Load(old).Access()
+		expiry, access := object.Expiry(old), object.Load(old).Access()
 		x.DB.Delete(x.key, x.entry)
 		x.entry = x.DB.Add(x.key, object.NewJSON(arena, x.key.Bytes, doc, access))
-		if due >= 0 {
-			x.entry = x.DB.SetExpire(x.key, x.entry, due)
+		if expiry >= 0 {
+			x.entry = x.DB.SetExpire(x.key, x.entry, expiry)
 		}
 	}
 }

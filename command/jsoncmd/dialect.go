@@ -106,8 +106,8 @@ func (x *call) feedDocument(i int) {
 	key, entry := x.Keys[i].Bytes, x.DB.Find(x.Keys[i])
 	x.out = object.JSONOf(entry.Rec).Value().Append(x.out[:0])
 	x.Effect([]byte("JSON.SET"), key, []byte("$"), x.out)
-	if due := object.Due(entry.Rec); due >= 0 {
-		x.Effect([]byte("PEXPIREAT"), key, strconv.AppendInt(x.Scratch[:0], due, 10))
+	if expiry := object.Expiry(entry.Rec); expiry >= 0 {
+		x.Effect([]byte("PEXPIREAT"), key, strconv.AppendInt(x.Scratch[:0], expiry, 10))
 	}
 }
 
@@ -135,7 +135,7 @@ func (x *call) deletesEmptied() bool {
 // replaceDocument is store for JSON.SET and JSON.MSET at the root, after which a key has no TTL in Valkey.
 func (x *call) replaceDocument(doc jsondoc.Doc) {
 	x.store(doc)
-	if x.dialect == command.DialectValkey && object.Due(x.entry.Rec) >= 0 && x.differs() {
+	if x.dialect == command.DialectValkey && object.Expiry(x.entry.Rec) >= 0 && x.differs() {
 		x.DB.Persist(x.key, x.entry)
 	}
 }

@@ -45,7 +45,7 @@ func copyKey(c *command.Ctx) {
 	if c.Long(object.FreeCost(e.Rec)) {
 		return
 	}
-	due := e.Due()
+	expiry := e.Expiry()
 	rec := to.CopyOf(e, dst, c.Pause())
 	var payload []byte
 	if c.Feed != nil && object.Load(rec).Encoding() == object.EncSketch { // without a feed no step follows in which one could begin
@@ -56,13 +56,13 @@ func copyKey(c *command.Ctx) {
 	if old.OK() {
 		to.Delete(dst, old)
 	}
-	to.Place(dst, rec, due, c.Access)
+	to.Place(dst, rec, expiry, c.Access)
 	c.Dirty++
 	c.NotifyIn(to.Index(), command.NotifyNew, "new", dst.Bytes)
 	c.NotifyIn(to.Index(), command.NotifyGeneric, "copy_to", dst.Bytes)
 	c.NotifyReplaced(to.Index(), dst.Bytes, was, kind)
 	if payload != nil { // COMPAT: sketch-details: RedisBloom cannot copy its values.
-		c.EffectIn(to, restoreName, dst.Bytes, num.AppendInt(c.Scratch[:0], max(due, 0)), payload, replaceName, absttlName)
+		c.EffectIn(to, restoreName, dst.Bytes, num.AppendInt(c.Scratch[:0], max(expiry, 0)), payload, replaceName, absttlName)
 	}
 	c.W.Int(1)
 }

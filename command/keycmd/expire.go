@@ -63,34 +63,34 @@ func expireFrom(c *command.Ctx, base, unit int64) {
 	if !ok {
 		return
 	}
-	due, ok := parseDue(c, base, unit)
+	expiry, ok := parseExpiry(c, base, unit)
 	if !ok {
 		return
 	}
 	e := c.WriteKey(0)
-	if !e.OK() || !cond.met(e.Due(), due) {
+	if !e.OK() || !cond.met(e.Expiry(), expiry) {
 		c.W.Int(0)
 		return
 	}
 	k := c.Keys[0]
 	c.Dirty++
 	c.W.Int(1)
-	if c.DeletesAtOnce(due) {
+	if c.DeletesAtOnce(expiry) {
 		c.DB.Delete(k, e)
 		c.Effect(command.Removal(c.LazyExpire), k.Bytes)
 		c.Notify(command.NotifyGeneric, "del", k.Bytes)
 		return
 	}
-	c.DB.SetExpire(k, e, max(due, 1))
-	feedDue(c, due, cond)
+	c.DB.SetExpire(k, e, max(expiry, 1))
+	feedExpiry(c, expiry, cond)
 	c.Notify(command.NotifyGeneric, "expire", k.Bytes)
 }
 
-// feedDue feeds a due time. The conditions are fed as well: they hold wherever the effect is
+// feedExpiry feeds a due time. The conditions are fed as well: they hold wherever the effect is
 // replayed, since the data are the same there.
-func feedDue(c *command.Ctx, due int64, cond condition) {
+func feedExpiry(c *command.Ctx, expiry int64, cond condition) {
 	var words [5][]byte
-	words[0], words[1], words[2] = pexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], due)
+	words[0], words[1], words[2] = pexpireatName, c.Keys[0].Bytes, num.AppendInt(c.Scratch[:0], expiry)
 	n := 3
 	for bit, token := range conditionTokens {
 		if cond>>uint(bit)&1 != 0 {
@@ -148,9 +148,9 @@ func parseCondition(c *command.Ctx) (cond condition, ok bool) {
 	return cond, true
 }
 
-// parseDue turns argument 2 into a due time in Unix milliseconds, which may be
+// parseExpiry turns argument 2 into a due time in Unix milliseconds, which may be
 // negative; ok is false after the error reply.
-func parseDue(c *command.Ctx, base, unit int64) (due int64, ok bool) {
+func parseExpiry(c *command.Ctx, base, unit int64) (expiry int64, ok bool) {
 	n, ok := c.Int(2)
 	if !ok {
 		return 0, false
@@ -160,5 +160,5 @@ func parseDue(c *command.Ctx, base, unit int64) (due int64, ok bool) {
 		return 0, false
 	}
 	// COMPAT: due-max: a record has 56 bits for the due time.
-	return min(n*unit+base, object.DueMax), true
+	return min(n*unit+base, object.ExpiryMax), true
 }

@@ -270,7 +270,7 @@ func (m *migration) try(c *command.Ctx) (failure string, again bool) {
 	m.target, m.sent, m.timed = nil, m.sent[:0], m.timed[:0]
 	for _, k := range m.keys {
 		e := c.DB.Find(k)
-		if due := e.Due(); due >= 0 && due < c.Now {
+		if expiry := e.Expiry(); expiry >= 0 && expiry < c.Now {
 			continue
 		}
 		m.sent = append(m.sent, k)
@@ -377,8 +377,8 @@ func (m *migration) opening() (out []byte) {
 func (m *migration) restore(c *command.Ctx, out *resp.Writer, k keyspace.Key, e keyspace.Entry) {
 	const least = 4 // arguments
 	ttl := int64(0)
-	if due := e.Due(); due >= 0 {
-		ttl = max(due-c.Now, 1)
+	if expiry := e.Expiry(); expiry >= 0 {
+		ttl = max(expiry-c.Now, 1)
 	}
 	if m.replace {
 		out.Array(least + 1)

@@ -88,9 +88,9 @@ func restore(c *command.Ctx) {
 		c.Err(errPayload)
 		return
 	}
-	due := ttl
+	expiry := ttl
 	if ttl > 0 && !o.absolute {
-		due += c.Now
+		expiry += c.Now
 	}
 	item := rdb.Item{Freq: int(o.freq), Idle: o.idle}
 	access := rdb.Access{Fresh: c.Access, LFU: c.LFU != nil, NowMs: c.Now}
@@ -106,7 +106,7 @@ func restore(c *command.Ctx) {
 		return
 	}
 	var portable []byte
-	dead := ttl > 0 && c.DeletesAtOnce(due)
+	dead := ttl > 0 && c.DeletesAtOnce(expiry)
 	if dead {
 		c.FreeDraft(rec)
 	} else if c.Feed != nil { // else no step follows in which a feed could begin
@@ -123,7 +123,7 @@ func restore(c *command.Ctx) {
 	}
 	e := c.DB.Add(k, rec)
 	if ttl > 0 {
-		e = c.DB.SetExpire(k, e, due)
+		e = c.DB.SetExpire(k, e, expiry)
 	}
 	c.DB.ScheduleFields(k, e.Rec)
 	c.Notify(command.NotifyNew, "new", k.Bytes)
@@ -131,7 +131,7 @@ func restore(c *command.Ctx) {
 	c.NotifyReplaced(c.DB.Index(), k.Bytes, was, e.Type())
 	c.Dirty++
 	if relative := ttl > 0 && !o.absolute; relative || portable != nil {
-		feedRestore(c, relative, due, portable)
+		feedRestore(c, relative, expiry, portable)
 		feedFieldTTLs(c, k, e.Rec)
 	}
 	c.W.OK()
@@ -205,13 +205,13 @@ var absttlName, hpexpireatName, fieldsName = []byte("ABSTTL"), []byte("HPEXPIREA
 // feedRestore feeds the request: with the expiry time due in place of a relative TTL, and with another payload unless that is nil.
 //
 // COMPAT: restore-effect: Redis and Valkey propagate the payload as it came.
-func feedRestore(c *command.Ctx, relative bool, due int64, payload []byte) {
+func feedRestore(c *command.Ctx, relative bool, expiry int64, payload []byte) {
 	args := append(make([][]byte, 0, len(c.Args)+1), c.Args...)
 	if payload != nil {
 		args[3] = payload
 	}
 	if relative {
-		args[2] = num.AppendInt(nil, due)
+		args[2] = num.AppendInt(nil, expiry)
 		args = append(args, absttlName)
 	}
 	c.Effect(args...)
@@ -227,10 +227,10 @@ func feedFieldTTLs(c *command.Ctx, k keyspace.Key, rec mem.Handle) {
 		return
 	}
 	const head = 5 // HPEXPIREAT key time FIELDS count
-	words, text, due := append(c.Words[:0], hpexpireatName, k.Bytes, nil, fieldsName, nil), c.Buf[:0], int64(0)
+	words, text, expiry := append(c.Words[:0], hpexpireatName, k.Bytes, nil, fieldsName, nil), c.Buf[:0], int64(0)
 	flush := func() {
 		if len(words) > head {
-			words[2] = num.AppendInt(c.Scratch[:0], due)
+			words[2] = num.AppendInt(c.Scratch[:0], expiry)
 			words[4] = num.AppendInt(words[2][len(words[2]):], int64(len(words)-head))
 			c.Effect(words...)
 		}
@@ -239,12 +239,12 @@ func feedFieldTTLs(c *command.Ctx, k keyspace.Key, rec mem.Handle) {
 	h := hash.Open(rec)
 	var it hash.Iter
 	for it.Start(&h); it.Next(); {
-		if it.Due() == 0 {
+		if it.Expiry() == 0 {
 			continue
 		}
-		if it.Due() != due || len(words) == head+fedFieldsMax {
+		if it.Expiry() != expiry || len(words) == head+fedFieldsMax {
 			flush()
-			due = it.Due()
+			expiry = it.Expiry()
 		}
 		from := len(text)
 		text = append(text, it.Field()...) // a word stays valid if text grows: it keeps the former array

@@ -31,7 +31,7 @@ func (l *lookupHere) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	}
 	e := l.c.ReadKey(k)
 	if p.field != nil && e.OK() {
-		l.c.DueField(k, &e, p.field)
+		l.c.PurgeExpiredField(k, &e, p.field)
 	}
 	l.c.Feed = feed
 	value, ok = p.valueOf(e, l.c.FieldsNow(), l.c.Scratch[:])

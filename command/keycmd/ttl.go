@@ -36,7 +36,7 @@ const (
 )
 
 func ttl(c *command.Ctx) {
-	left := dueOf(c)
+	left := expiryOf(c)
 	if left >= 0 {
 		left = seconds(max(left-c.Now, 0))
 	}
@@ -44,7 +44,7 @@ func ttl(c *command.Ctx) {
 }
 
 func pttl(c *command.Ctx) {
-	left := dueOf(c)
+	left := expiryOf(c)
 	if left >= 0 {
 		left = max(left-c.Now, 0)
 	}
@@ -52,24 +52,24 @@ func pttl(c *command.Ctx) {
 }
 
 func expiretime(c *command.Ctx) {
-	due := dueOf(c)
-	if due >= 0 {
-		due = seconds(due)
+	expiry := expiryOf(c)
+	if expiry >= 0 {
+		expiry = seconds(expiry)
 	}
-	c.W.Int(due)
+	c.W.Int(expiry)
 }
 
-func pexpiretime(c *command.Ctx) { c.W.Int(dueOf(c)) }
+func pexpiretime(c *command.Ctx) { c.W.Int(expiryOf(c)) }
 
-// dueOf returns the due time of the key in Unix milliseconds, or one of the replies for keys
+// expiryOf returns the due time of the key in Unix milliseconds, or one of the replies for keys
 // without one.
-func dueOf(c *command.Ctx) int64 {
+func expiryOf(c *command.Ctx) int64 {
 	e := c.ReadNoTouch(0)
 	if !e.OK() {
 		return ttlNoKey
 	}
-	if due := e.Due(); due >= 0 {
-		return due
+	if expiry := e.Expiry(); expiry >= 0 {
+		return expiry
 	}
 	return ttlNone
 }

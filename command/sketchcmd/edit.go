@@ -67,9 +67,9 @@ func (e *edit) end(c *command.Ctx, modified bool) {
 		c.Effect(e.loader, k.Bytes, headerIterator, e.header)
 	case e.draft && modified:
 		old := c.DB.Find(k)
-		due, access := old.Due(), object.Load(old.Rec).Access()
+		expiry, access := old.Expiry(), object.Load(old.Rec).Access()
 		c.DB.Delete(k, old)
-		c.DB.Place(k, e.rec, due, access)
+		c.DB.Place(k, e.rec, expiry, access)
 	case e.draft:
 		c.Free(e.rec)
 	}

@@ -34,31 +34,31 @@ func getex(c *command.Ctx) {
 	if !isString(c, e) {
 		return
 	}
-	var due int64
+	var expiry int64
 	if o.flags&setExpire != 0 {
 		var ok bool
-		if due, ok = o.due(c); !ok {
+		if expiry, ok = o.expiry(c); !ok {
 			return
 		}
 	}
 	c.W.Bulk(c.StringOf(e))
-	o.apply(c, e, due)
+	o.apply(c, e, expiry)
 }
 
 // apply changes the TTL as the options of GETEX say. A due time that has passed deletes the key at
 // once.
-func (o *setOptions) apply(c *command.Ctx, e keyspace.Entry, due int64) {
+func (o *setOptions) apply(c *command.Ctx, e keyspace.Entry, expiry int64) {
 	k := c.Keys[0]
 	switch {
-	case o.flags&setExpire != 0 && o.unit.absolute() && c.DeletesAtOnce(due):
+	case o.flags&setExpire != 0 && o.unit.absolute() && c.DeletesAtOnce(expiry):
 		c.DB.Delete(k, e)
 		c.Dirty++
 		c.Effect(command.Removal(c.LazyExpire), k.Bytes)
 		c.Notify(command.NotifyGeneric, "del", k.Bytes)
 	case o.flags&setExpire != 0:
-		c.DB.SetExpire(k, e, due)
+		c.DB.SetExpire(k, e, expiry)
 		c.Dirty++
-		c.Effect(pexpireatName, k.Bytes, num.AppendInt(c.Scratch[:0], due))
+		c.Effect(pexpireatName, k.Bytes, num.AppendInt(c.Scratch[:0], expiry))
 		c.Notify(command.NotifyGeneric, "expire", k.Bytes)
 	case o.flags&setPersist != 0 && c.DB.Persist(k, e):
 		c.Dirty++

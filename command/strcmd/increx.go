@@ -44,7 +44,7 @@ type increxOptions struct {
 
 	given   bool // BYINT or BYFLOAT was given
 	byFloat bool
-	due     int64 // new due time in Unix milliseconds, 0 for none
+	expiry  int64 // new due time in Unix milliseconds, 0 for none
 }
 
 // sumRange is an increment, and the least and the greatest sum.
@@ -52,7 +52,7 @@ type sumRange[T any] struct{ by, low, high T }
 
 func increx(c *command.Ctx) {
 	var o increxOptions
-	if !o.parse(c) || !o.parseBounds(c) || !o.parseDue(c) {
+	if !o.parse(c) || !o.parseBounds(c) || !o.parseExpiry(c) {
 		return
 	}
 	e := c.Write(0)
@@ -165,14 +165,14 @@ func bound[T any](c *command.Ctx, text []byte, to *T, parse func([]byte) (T, boo
 	return true
 }
 
-func (o *increxOptions) parseDue(c *command.Ctx) (ok bool) {
+func (o *increxOptions) parseExpiry(c *command.Ctx) (ok bool) {
 	if o.time.unit == unitNone {
 		if o.onlyNew {
 			c.Err("-ERR ENX flag requires an expiration")
 		}
 		return !o.onlyNew
 	}
-	o.due, ok = o.time.due(c)
+	o.expiry, ok = o.time.expiry(c)
 	return ok
 }
 
@@ -265,14 +265,14 @@ func (o *increxOptions) addFloat(c *command.Ctx, e keyspace.Entry) {
 func (o *increxOptions) store(c *command.Ctx, e keyspace.Entry, sum []byte, event string) {
 	k := c.Keys[0]
 	ttl := keyspace.KeepTTL
-	hadTTL := e.OK() && e.Due() >= 0
+	hadTTL := e.OK() && e.Expiry() >= 0
 	switch {
 	case o.persist:
 		ttl = keyspace.NoTTL
-	case o.due != 0 && !(o.onlyNew && hadTTL):
-		ttl = keyspace.TTL(o.due)
+	case o.expiry != 0 && !(o.onlyNew && hadTTL):
+		ttl = keyspace.TTL(o.expiry)
 	}
-	if ttl >= 0 && c.DeletesAtOnce(o.due) {
+	if ttl >= 0 && c.DeletesAtOnce(o.expiry) {
 		if e.OK() {
 			c.Remove(k, e)
 			c.Dirty++
@@ -297,6 +297,6 @@ func (o *increxOptions) store(c *command.Ctx, e keyspace.Entry, sum []byte, even
 		c.Effect(setName, k.Bytes, sum, keepttlName)
 	default:
 		c.Notify(command.NotifyGeneric, "expire", k.Bytes)
-		c.Effect(setName, k.Bytes, sum, pxatName, num.AppendInt(c.Scratch[:0], o.due))
+		c.Effect(setName, k.Bytes, sum, pxatName, num.AppendInt(c.Scratch[:0], o.expiry))
 	}
 }

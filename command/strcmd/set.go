@@ -173,35 +173,35 @@ func (o *setOptions) timeOption(c *command.Ctx, i int) bool {
 	return true
 }
 
-// due returns the due time in Unix milliseconds; ok is false after the error
+// expiry returns the due time in Unix milliseconds; ok is false after the error
 // reply.
-func (o *setOptions) due(c *command.Ctx) (due int64, ok bool) {
-	due, ok = c.Int(o.at)
+func (o *setOptions) expiry(c *command.Ctx) (expiry int64, ok bool) {
+	expiry, ok = c.Int(o.at)
 	if !ok {
 		return 0, false
 	}
-	invalid := due <= 0
+	invalid := expiry <= 0
 	if o.unit.seconds() {
-		invalid = invalid || due > math.MaxInt64/clock.MsPerSec
-		due *= clock.MsPerSec
+		invalid = invalid || expiry > math.MaxInt64/clock.MsPerSec
+		expiry *= clock.MsPerSec
 	}
 	if !o.unit.absolute() {
-		invalid = invalid || due > math.MaxInt64-c.Now
-		due += c.Now
+		invalid = invalid || expiry > math.MaxInt64-c.Now
+		expiry += c.Now
 	}
 	if invalid {
 		c.Err("-ERR invalid expire time in '" + c.Spec.FullName() + "' command")
 		return 0, false
 	}
-	return due, true
+	return expiry, true
 }
 
 // ttl returns the TTL of what is stored with these options; ok is false after the error reply.
 func (o *setOptions) ttl(c *command.Ctx) (ttl keyspace.TTL, ok bool) {
 	switch {
 	case o.flags&setExpire != 0:
-		due, ok := o.due(c)
-		return keyspace.TTL(due), ok
+		expiry, ok := o.expiry(c)
+		return keyspace.TTL(expiry), ok
 	case o.flags&setKeepTTL != 0:
 		return keyspace.KeepTTL, true
 	}
@@ -298,11 +298,11 @@ func (o *setOptions) met(c *command.Ctx, e keyspace.Entry) (met, ok bool) {
 // effect feeds a SET with an absolute due time in place of any other form, and without GET. NX and
 // XX may stay: they held here, and will hold where the effect is replayed. IFEQ and the like are left
 // out, since older servers do not know them.
-func (o *setOptions) effect(c *command.Ctx, value []byte, due int64) {
+func (o *setOptions) effect(c *command.Ctx, value []byte, expiry int64) {
 	switch {
 	case o.unit == unitPXAT && o.match == noMatch:
 	case o.unit != unitNone:
-		c.Effect(setName, c.Args[1], value, pxatName, num.AppendInt(c.Scratch[:0], due))
+		c.Effect(setName, c.Args[1], value, pxatName, num.AppendInt(c.Scratch[:0], expiry))
 	case o.match != noMatch && o.flags&setKeepTTL != 0:
 		c.Effect(setName, c.Args[1], value, keepttlName)
 	case o.match != noMatch:

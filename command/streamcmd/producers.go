@@ -81,7 +81,7 @@ func expireOnReplica(c *command.Ctx, e keyspace.Entry, s *stream.Stream) {
 	if !ok || !c.KeepExpired || c.KS.Pins.Has(c.Keys[0]) {
 		return
 	}
-	for p.Requests() > 0 && object.NextFieldDue(e.Rec) < c.Now {
+	for p.Requests() > 0 && object.NextFieldExpiry(e.Rec) < c.Now {
 		c.DB.Preserve(c.Keys[0], e)
 		p.Expire(c.Now)
 		recount(c, c.Keys[0], s)

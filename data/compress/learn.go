@@ -101,13 +101,13 @@ func (s *Store) Stress() {
 	s.mu.Lock()
 	l := &s.learner
 	l.watching = false
-	due := l.sample.Full() || l.sample.Len() >= min(max(stressValuesMin, 2*l.lastValues), stressValuesMax)
-	if due {
+	ready := l.sample.Full() || l.sample.Len() >= min(max(stressValuesMin, 2*l.lastValues), stressValuesMax)
+	if ready {
 		l.stress = true
 		s.ready.Store(true)
 	}
 	s.mu.Unlock()
-	if due {
+	if ready {
 		s.Train()
 	}
 }

@@ -132,7 +132,7 @@ func (db *DB) check() error {
 				if object.StrayFlag(h) {
 					err = fmt.Errorf("keyspace: an element of %q has the flag of a walk, which there is not", object.Key(h))
 				}
-				if object.Due(h) >= 0 {
+				if object.Expiry(h) >= 0 {
 					volatile[i&groupMask]++
 				}
 				newer += newerStreams(h)

@@ -95,27 +95,27 @@ func (l *ticketLookup) next() bool {
 }
 
 // tickOf returns the first tick at which a key with this due time has expired.
-func tickOf(dueMs int64) uint64 { return uint64(dueMs)/TickMs + 1 }
+func tickOf(expiryMs int64) uint64 { return uint64(expiryMs)/TickMs + 1 }
 
-// setDue gives the record h a TTL. The record has an expiry field. A ticket is added unless the
+// setExpiry gives the record h a TTL. The record has an expiry field. A ticket is added unless the
 // record has one that fires early enough: such a ticket is renewed when it fires (refreshing a TTL
 // costs no memory).
-func (db *DB) setDue(k Key, h mem.Handle, due int64) {
-	due = min(due, object.DueMax)
+func (db *DB) setExpiry(k Key, h mem.Handle, expiry int64) {
+	expiry = min(expiry, object.ExpiryMax)
 	g := &db.groups[ShardOf(k.Hash)&groupMask]
 	if object.Load(h)&object.FlagVolatile == 0 {
 		g.volatile.Add(1)
 	}
-	if last := object.LastDue(h); last != 0 && due >= last {
-		object.SetDue(h, due, object.TicketStamp(h), true)
+	if last := object.LastExpiry(h); last != 0 && expiry >= last {
+		object.SetExpiry(h, expiry, object.TicketStamp(h), true)
 		return
 	}
-	db.addTicket(k, h, KeyDue, due, tickOf(due))
+	db.addTicket(k, h, KeyExpired, expiry, tickOf(expiry))
 }
 
 // addTicket gives the record h of key k a new valid ticket that fires at tick: for the key, or for its fields. It stores due as
 // their due time.
-func (db *DB) addTicket(k Key, h mem.Handle, what Due, due int64, tick uint64) {
+func (db *DB) addTicket(k Key, h mem.Handle, what Expired, expiry int64, tick uint64) {
 	shard := ShardOf(k.Hash)
 	g := &db.groups[shard&groupMask]
 	g.mu.Lock()
@@ -123,20 +123,20 @@ func (db *DB) addTicket(k Key, h mem.Handle, what Due, due int64, tick uint64) {
 		g.wheel = wheel.New(db.ks.tickets, db.ks.tick.Load())
 	}
 	generation := g.generation()
-	setTicket(h, what, due, stamp(generation, tick))
+	setTicket(h, what, expiry, stamp(generation, tick))
 	g.wheel.Add(tick, generation<<generationShift|db.ks.ticketHash(k.Hash))
-	if g.assistIsDue() {
+	if g.needsAssist() {
 		db.assistSweep(g, shard)
 	}
 	g.mu.Unlock()
 }
 
 // setTicket stores the due time of a key or of its fields, and the stamp of their valid ticket.
-func setTicket(h mem.Handle, what Due, due int64, stamp uint8) {
-	if what == KeyDue {
-		object.SetDue(h, due, stamp, true)
+func setTicket(h mem.Handle, what Expired, expiry int64, stamp uint8) {
+	if what == KeyExpired {
+		object.SetExpiry(h, expiry, stamp, true)
 	} else {
-		object.SetFieldTicket(h, due, stamp)
+		object.SetFieldTicket(h, expiry, stamp)
 	}
 }
 
@@ -145,7 +145,7 @@ func setTicket(h mem.Handle, what Due, due int64, stamp uint8) {
 func (db *DB) applyTTL(k Key, h mem.Handle, ttl TTL) {
 	switch {
 	case ttl >= 0:
-		db.setDue(k, h, int64(ttl))
+		db.setExpiry(k, h, int64(ttl))
 	case ttl == NoTTL:
 		db.dropTTL(k, h)
 	}
@@ -161,9 +161,9 @@ func (db *DB) dropTTL(k Key, h mem.Handle) {
 	db.groups[ShardOf(k.Hash)&groupMask].volatile.Add(-1)
 }
 
-// SetExpire gives the key of e a due time in Unix milliseconds, at most object.DueMax, and returns
+// SetExpire gives the key of e a due time in Unix milliseconds, at most object.ExpiryMax, and returns
 // the key's new entry.
-func (db *DB) SetExpire(k Key, e Entry, due int64) Entry {
+func (db *DB) SetExpire(k Key, e Entry, expiry int64) Entry {
 	e = e.Stored()
 	db.Preserve(k, e)
 	if object.Load(e.Rec)&object.FlagExpiry == 0 {
@@ -173,7 +173,7 @@ func (db *DB) SetExpire(k Key, e Entry, due int64) Entry {
 		mem.Free(e.Rec, mem.KindRecord)
 		e.Rec = h
 	}
-	db.setDue(k, e.Rec, due)
+	db.setExpiry(k, e.Rec, expiry)
 	db.modified(k)
 	return e
 }
@@ -193,16 +193,16 @@ func (db *DB) Persist(k Key, e Entry) bool {
 // AdvanceClock tells the keyspace the present time, at which new wheels start.
 func (ks *Keyspace) AdvanceClock(nowMs int64) { ks.tick.Store(uint64(nowMs) / TickMs) }
 
-// Due takes tickets that are due at nowMs out of the wheel of one group (0 .. GroupCount-1) of the
+// TakeExpired takes tickets that are due at nowMs out of the wheel of one group (0 .. GroupCount-1) of the
 // database, at most len(dst). It returns their number, and for how many milliseconds the oldest
 // ticket of the wheel has been due. Each ticket must be handed to Fire.
-func (db *DB) Due(i int, nowMs int64, dst []wheel.Ticket) (n int, lagMs int64) {
+func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Ticket) (n int, lagMs int64) {
 	g := &db.groups[i]
 	g.mu.Lock()
 	if g.wheel != nil {
 		now := uint64(nowMs) / TickMs
 		lagMs = int64(g.wheel.Backlog(now)) * TickMs
-		n = g.wheel.Due(now, dst)
+		n = g.wheel.TakeExpired(now, dst)
 	}
 	g.mu.Unlock()
 	return n, lagMs
@@ -229,11 +229,11 @@ func TicketShard(t wheel.Ticket) int { return ShardOf(unpackHash(keyBits(t))) }
 // TicketHash returns the part of the key's hash that a ticket carries: enough for Hint.
 func TicketHash(t wheel.Ticket) uint64 { return unpackHash(keyBits(t)) }
 
-// Fire looks up the key of a due ticket and says what is due at nowMs. After KeyDue the caller
-// deletes the key. After FieldsDue it removes fields that are due from the key's hash, and calls
-// RescheduleFields unless no field is left. After NothingDue there is nothing to do: Fire has
+// Fire looks up the key of a due ticket and says what is due at nowMs. After KeyExpired the caller
+// deletes the key. After FieldsExpired it removes fields that are due from the key's hash, and calls
+// RescheduleFields unless no field is left. After NothingExpired there is nothing to do: Fire has
 // renewed the ticket if the key still needs one.
-func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, due Due) {
+func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, expired Expired) {
 	for l, more := db.lookupTicket(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
 			h := p.Handle()
@@ -248,25 +248,25 @@ func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, due Due) {
 			}
 			k = Key{key, full}
 			if ofKey && db.fireKey(k, h, nowMs) {
-				return Entry{h, p.Slot()}, k, KeyDue
+				return Entry{h, p.Slot()}, k, KeyExpired
 			}
 			if ofFields && db.fireFields(k, h, nowMs) {
-				return Entry{h, p.Slot()}, k, FieldsDue
+				return Entry{h, p.Slot()}, k, FieldsExpired
 			}
-			return Entry{}, Key{}, NothingDue
+			return Entry{}, Key{}, NothingExpired
 		}
 	}
-	return Entry{}, Key{}, NothingDue
+	return Entry{}, Key{}, NothingExpired
 }
 
-// Due says what Fire found to be due.
-type Due uint8
+// Expired says what Fire found to be due.
+type Expired uint8
 
 // What can be due.
 const (
-	NothingDue Due = iota
-	KeyDue
-	FieldsDue
+	NothingExpired Expired = iota
+	KeyExpired
+	FieldsExpired
 )
 
 // countsOn reports whether the record h needs the ticket t for its key (ofKey), or for the fields
@@ -275,8 +275,8 @@ func countsOn(h mem.Handle, t wheel.Ticket) (ofKey, ofFields bool) {
 	d, want := object.Load(h), stamp(generationOf(t), t.Tick())
 	ofKey = d&object.FlagExpiry != 0 && object.TicketStamp(h) == want
 	if d.Ticketed() {
-		due, have := object.FieldTicket(h)
-		ofFields = due != 0 && have == want
+		expiry, have := object.FieldTicket(h)
+		ofFields = expiry != 0 && have == want
 	}
 	return ofKey, ofFields
 }
@@ -285,18 +285,18 @@ func countsOn(h mem.Handle, t wheel.Ticket) (ofKey, ofFields bool) {
 // out of the wheel, is renewed or forgotten.
 func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 	if object.Load(h)&object.FlagVolatile == 0 {
-		object.SetDue(h, 0, 0, false) // the record has no ticket any more
+		object.SetExpiry(h, 0, 0, false) // the record has no ticket any more
 		return false
 	}
-	due := object.Due(h)
-	tick := tickOf(due)
-	if nowMs > due {
+	expiry := object.Expiry(h)
+	tick := tickOf(expiry)
+	if nowMs > expiry {
 		if !db.ks.Pins.Has(k) && !db.ks.Hides(k.Hash) {
 			return true
 		}
 		tick = tickOf(nowMs) + pinnedTicks
 	}
-	db.addTicket(k, h, KeyDue, due, tick)
+	db.addTicket(k, h, KeyExpired, expiry, tick)
 	return false
 }
 

@@ -26,21 +26,21 @@ func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
 	if d.Type() == object.Stream {
 		db.CountStream(k, rec)
 	}
-	due := object.NextFieldDue(rec)
+	expiry := object.NextFieldExpiry(rec)
 	last, _ := object.FieldTicket(rec)
-	if due < 0 || last != 0 && due >= last {
+	if expiry < 0 || last != 0 && expiry >= last {
 		return
 	}
 	if last == 0 {
 		db.groups[ShardOf(k.Hash)&groupMask].countTicket(rec, 1)
 	}
-	db.addTicket(k, rec, FieldsDue, due, tickOf(due))
+	db.addTicket(k, rec, FieldsExpired, expiry, tickOf(expiry))
 }
 
 // RescheduleFields is ScheduleFields for a hash whose field ticket has fired.
 func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
-	if due := object.NextFieldDue(rec); due >= 0 {
-		db.addTicket(k, rec, FieldsDue, due, tickOf(due))
+	if expiry := object.NextFieldExpiry(rec); expiry >= 0 {
+		db.addTicket(k, rec, FieldsExpired, expiry, tickOf(expiry))
 		return
 	}
 	db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
@@ -50,7 +50,7 @@ func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
 // FieldsPersisted is called when a command has taken TTLs of fields away: a hash without any no longer counts as timed, so
 // that files without TTLs can be read by older servers. The ticket of the hash stays in the wheel and fires for nothing.
 func (db *DB) FieldsPersisted(k Key, rec mem.Handle) {
-	if object.NextFieldDue(rec) < 0 {
+	if object.NextFieldExpiry(rec) < 0 {
 		db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
 		object.SetFieldTicket(rec, 0, 0)
 	}
@@ -59,12 +59,12 @@ func (db *DB) FieldsPersisted(k Key, rec mem.Handle) {
 // fireFields reports whether fields of the hash of record h are due. If none is, the field ticket,
 // which is out of the wheel, is renewed or forgotten.
 func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
-	due := object.NextFieldDue(h)
+	expiry := object.NextFieldExpiry(h)
 	switch {
-	case due < 0 || nowMs <= due:
+	case expiry < 0 || nowMs <= expiry:
 		db.RescheduleFields(k, h)
 	case db.ks.Pins.Has(k), db.ks.Hides(k.Hash):
-		db.addTicket(k, h, FieldsDue, due, tickOf(nowMs)+pinnedTicks)
+		db.addTicket(k, h, FieldsExpired, expiry, tickOf(nowMs)+pinnedTicks)
 	default:
 		return true
 	}
@@ -112,7 +112,7 @@ func (db *DB) NewerStreams() int64 {
 
 // forgetFields takes a record that has no field ticket any more out of the count of these.
 func (g *dbGroup) forgetFields(rec mem.Handle) {
-	if due, _ := object.FieldTicket(rec); due != 0 {
+	if expiry, _ := object.FieldTicket(rec); expiry != 0 {
 		g.countTicket(rec, -1)
 	}
 }
@@ -155,8 +155,8 @@ func checkFields(h mem.Handle) (timed int64, err error) {
 		return 0, nil
 	}
 	last, _ := object.FieldTicket(h)
-	if due := object.NextFieldDue(h); due >= 0 && (last == 0 || due < last) {
-		return 0, fmt.Errorf("keyspace: a field of %q is due at %d, its ticket at %d", object.Key(h), due, last)
+	if expiry := object.NextFieldExpiry(h); expiry >= 0 && (last == 0 || expiry < last) {
+		return 0, fmt.Errorf("keyspace: a field of %q is due at %d, its ticket at %d", object.Key(h), expiry, last)
 	}
 	if last != 0 {
 		timed = 1

@@ -16,24 +16,24 @@ import (
 // timedHashes are hashes, some of whose fields have a TTL, by key and field.
 type timedHashes struct {
 	collections
-	t   *testing.T
-	due []map[int]int64
+	t        *testing.T
+	expiries []map[int]int64
 }
 
-func (c *timedHashes) set(i, n int, due int64) {
+func (c *timedHashes) set(i, n int, expiry int64) {
 	db := c.ks.DB(0)
 	h, _ := c.open(db, i)
 	h.Set(name(i, n), content(i, n), c.limits, &c.buf)
-	h.SetDue(name(i, n), due, &c.buf)
+	h.SetExpiry(name(i, n), expiry, &c.buf)
 	k := c.ks.Key(fmt.Appendf(nil, "hash%d", i))
 	db.ScheduleFields(k, db.Find(k).Rec)
-	c.due[i][n] = due
+	c.expiries[i][n] = expiry
 }
 
 func (c *timedHashes) remove(i, n int) {
 	h, _ := c.open(c.ks.DB(0), i)
 	h.Delete(name(i, n))
-	delete(c.due[i], n)
+	delete(c.expiries[i], n)
 }
 
 func (c *timedHashes) verify() {
@@ -42,7 +42,7 @@ func (c *timedHashes) verify() {
 		c.t.Fatal(err)
 	}
 	var scratch [24]byte
-	for i, fields := range c.due {
+	for i, fields := range c.expiries {
 		h, _ := c.open(c.ks.DB(0), i)
 		if err := h.Validate(); err != nil {
 			c.t.Fatal(err)
@@ -50,10 +50,10 @@ func (c *timedHashes) verify() {
 		if h.Len() != len(fields) {
 			c.t.Fatalf("%d fields, want %d", h.Len(), len(fields))
 		}
-		for n, due := range fields {
+		for n, expiry := range fields {
 			v, ok := h.Get(name(i, n), scratch[:])
-			if have, _ := h.Due(name(i, n)); !ok || have != due || !bytes.Equal(v, content(i, n)) {
-				c.t.Fatalf("field %d of %d: %q due %d, want %d", n, i, v, have, due)
+			if have, _ := h.Expiry(name(i, n)); !ok || have != expiry || !bytes.Equal(v, content(i, n)) {
+				c.t.Fatalf("field %d of %d: %q due %d, want %d", n, i, v, have, expiry)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func TestCompactionMovesTimedHashes(t *testing.T) {
 		if i == hashes {
 			size = largeValue
 		}
-		c.sizes, c.due = append(c.sizes, size), append(c.due, map[int]int64{})
+		c.sizes, c.expiries = append(c.sizes, size), append(c.expiries, map[int]int64{})
 		for n := range size * grownSize {
 			c.set(i, n, int64(r.IntN(2))*int64(1+r.IntN(1000)))
 		}
@@ -87,7 +87,7 @@ func TestCompactionMovesTimedHashes(t *testing.T) {
 		if steps > stepsMixed {
 			return
 		}
-		i := r.IntN(len(c.due))
+		i := r.IntN(len(c.expiries))
 		for range 5 {
 			n := r.IntN(c.sizes[i] * 2)
 			c.remove(i, n)
@@ -115,7 +115,7 @@ func TestRefreshedFieldsNeedNoTickets(t *testing.T) {
 		h := hash.Open(e.Rec)
 		h.Set([]byte("field"), []byte("value"), hash.Limits{Entries: 10, Value: 10}, &buf)
 		if i%3 > 0 {
-			h.SetDue([]byte("field"), int64(100_000+i), &buf)
+			h.SetExpiry([]byte("field"), int64(100_000+i), &buf)
 			db.ScheduleFields(k, e.Rec)
 		}
 	}
@@ -147,7 +147,7 @@ func TestSweepSparesFieldTickets(t *testing.T) {
 		rec := hash.New(db.ArenaOf(k), k.Bytes, 0)
 		h := hash.Open(rec)
 		h.Set([]byte("field"), []byte("value"), hash.Limits{Entries: 10, Value: 10}, &buf)
-		h.SetDue([]byte("field"), 1_000_000, &buf)
+		h.SetExpiry([]byte("field"), 1_000_000, &buf)
 		if e := db.Add(k, rec); i%10 > 0 {
 			db.Delete(k, e)
 		}
@@ -163,8 +163,8 @@ func TestSweepSparesFieldTickets(t *testing.T) {
 		t.Errorf("%d tickets, %d hashes", n, db.TimedLen())
 	}
 	fired := 0
-	db.fireAll(2_000_000, func(k Key, e Entry, due Due) {
-		if due == FieldsDue && object.Load(e.Rec).Timed() {
+	db.fireAll(2_000_000, func(k Key, e Entry, expired Expired) {
+		if expired == FieldsExpired && object.Load(e.Rec).Timed() {
 			fired++
 			db.Delete(k, e)
 		}
@@ -178,13 +178,13 @@ func TestSweepSparesFieldTickets(t *testing.T) {
 }
 
 // fireAll fires all tickets that are due.
-func (db *DB) fireAll(nowMs int64, fn func(Key, Entry, Due)) {
+func (db *DB) fireAll(nowMs int64, fn func(Key, Entry, Expired)) {
 	var tickets [32]wheel.Ticket
 	for g := range GroupCount {
-		for n, lag := db.Due(g, nowMs, tickets[:]); n > 0 || lag > 0; n, lag = db.Due(g, nowMs, tickets[:]) {
+		for n, lag := db.TakeExpired(g, nowMs, tickets[:]); n > 0 || lag > 0; n, lag = db.TakeExpired(g, nowMs, tickets[:]) {
 			for _, ticket := range tickets[:n] {
-				e, k, due := db.Fire(ticket, nowMs)
-				fn(k, e, due)
+				e, k, expired := db.Fire(ticket, nowMs)
+				fn(k, e, expired)
 			}
 		}
 	}

@@ -295,15 +295,15 @@ func (e Entry) OK() bool { return e.Rec != 0 }
 // Type returns the type of the value.
 func (e Entry) Type() object.Type { return object.Load(e.Rec).Type() }
 
-// Due returns when the key expires in Unix milliseconds, -1 without TTL.
-func (e Entry) Due() int64 { return object.Due(e.Rec) }
+// Expiry returns when the key expires in Unix milliseconds, -1 without TTL.
+func (e Entry) Expiry() int64 { return object.Expiry(e.Rec) }
 
 // Expired reports whether the key is past its due time.
 func (e Entry) Expired(nowMs int64) bool {
 	if object.Load(e.Rec)&object.FlagVolatile == 0 {
 		return false
 	}
-	return nowMs > object.Due(e.Rec)
+	return nowMs > object.Expiry(e.Rec)
 }
 
 // Find returns the entry of a key, expired or not. O(1).

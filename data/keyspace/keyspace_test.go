@@ -22,8 +22,8 @@ import (
 // compares memory both ways.
 
 type modelKey struct {
-	value string
-	due   int64 // -1: none
+	value  string
+	expiry int64 // -1: none
 }
 
 type world struct {
@@ -70,15 +70,15 @@ func (w *world) locked(keys []Key, fn func()) {
 func (w *world) set(db int, name, value string, ttl TTL) {
 	d, k := w.ks.DB(db), w.ks.Key([]byte(name))
 	w.locked([]Key{k}, func() { d.SetString(k, d.Find(k), []byte(value), ttl, 1) })
-	due := int64(-1)
+	expiry := int64(-1)
 	if ttl == KeepTTL {
 		if old, ok := w.model[db][name]; ok {
-			due = old.due
+			expiry = old.expiry
 		}
 	} else if ttl >= 0 {
-		due = int64(ttl)
+		expiry = int64(ttl)
 	}
-	w.model[db][name] = modelKey{value, due}
+	w.model[db][name] = modelKey{value, expiry}
 }
 
 func (w *world) delete(db int, name string) {
@@ -99,31 +99,31 @@ func (w *world) resize(db int, name string, size int) {
 			d.Resize(k, e, size)
 		} else {
 			d.Create(k, size, 1)
-			m.due = -1
+			m.expiry = -1
 		}
 	})
 	if !ok {
-		m.due = -1
+		m.expiry = -1
 	}
 	b := make([]byte, size)
 	copy(b, m.value)
-	w.model[db][name] = modelKey{string(b), m.due}
+	w.model[db][name] = modelKey{string(b), m.expiry}
 }
 
-func (w *world) expire(db int, name string, due int64) {
+func (w *world) expire(db int, name string, expiry int64) {
 	d, k := w.ks.DB(db), w.ks.Key([]byte(name))
 	m, ok := w.model[db][name]
 	if !ok {
 		return
 	}
 	w.locked([]Key{k}, func() {
-		if e := d.Find(k); due < 0 {
+		if e := d.Find(k); expiry < 0 {
 			d.Persist(k, e)
 		} else {
-			d.SetExpire(k, e, due)
+			d.SetExpire(k, e, expiry)
 		}
 	})
-	w.model[db][name] = modelKey{m.value, due}
+	w.model[db][name] = modelKey{m.value, expiry}
 }
 
 func (w *world) transfer(from int, src string, to int, dst string, move bool) {
@@ -137,7 +137,7 @@ func (w *world) transfer(from int, src string, to int, dst string, move bool) {
 		if move {
 			w.ks.DB(from).Rename(a, e, w.ks.DB(to), b, 1)
 		} else {
-			w.ks.DB(to).Place(b, w.ks.DB(to).CopyOf(e, b, func() {}), e.Due(), 1)
+			w.ks.DB(to).Place(b, w.ks.DB(to).CopyOf(e, b, func() {}), e.Expiry(), 1)
 		}
 	})
 	if move {
@@ -155,10 +155,10 @@ func (w *world) pass(ms int64) {
 		db := w.ks.DB(i)
 		for g := range GroupCount {
 			for {
-				n, _ := db.Due(g, w.now, tickets[:])
+				n, _ := db.TakeExpired(g, w.now, tickets[:])
 				for _, ticket := range tickets[:n] {
 					w.ks.Lock(TicketShard(ticket))
-					if e, k, due := db.Fire(ticket, w.now); due == KeyDue {
+					if e, k, expired := db.Fire(ticket, w.now); expired == KeyExpired {
 						delete(w.model[i], string(k.Bytes))
 						db.Delete(k, e)
 					}
@@ -184,19 +184,19 @@ func (w *world) check() {
 			k := w.ks.Key([]byte(name))
 			e := db.Find(k)
 			if !e.OK() {
-				w.t.Fatalf("db %d: key %q is lost (due %d, now %d)", i, name, m.due, w.now)
+				w.t.Fatalf("db %d: key %q is lost (due %d, now %d)", i, name, m.expiry, w.now)
 			}
 			if got := string(object.StringView(e.Rec, scratch[:])); got != m.value {
 				w.t.Fatalf("db %d: key %q is %q, want %q", i, name, got, m.value)
 			}
-			if e.Due() != m.due {
-				w.t.Fatalf("db %d: key %q is due at %d, want %d", i, name, e.Due(), m.due)
+			if e.Expiry() != m.expiry {
+				w.t.Fatalf("db %d: key %q is due at %d, want %d", i, name, e.Expiry(), m.expiry)
 			}
 			// A tick rounds up and the wheel may hold a piece back for one call.
-			if m.due >= 0 && w.now > m.due+2*TickMs {
-				w.t.Fatalf("db %d: key %q outlived its TTL by %d ms", i, name, w.now-m.due)
+			if m.expiry >= 0 && w.now > m.expiry+2*TickMs {
+				w.t.Fatalf("db %d: key %q outlived its TTL by %d ms", i, name, w.now-m.expiry)
 			}
-			if m.due >= 0 {
+			if m.expiry >= 0 {
 				volatile++
 			}
 		}
@@ -386,10 +386,10 @@ func TestExpiryTellsWatchers(t *testing.T) {
 	db.Watch(k, &w, 0)
 	ks.Unlock(shard)
 	var tickets [4]wheel.Ticket
-	n, _ := db.Due(shard&groupMask, 1000+3*TickMs, tickets[:])
+	n, _ := db.TakeExpired(shard&groupMask, 1000+3*TickMs, tickets[:])
 	for _, ticket := range tickets[:n] {
 		ks.Lock(shard)
-		if e, found, due := db.Fire(ticket, 1000+3*TickMs); due == KeyDue {
+		if e, found, expired := db.Fire(ticket, 1000+3*TickMs); expired == KeyExpired {
 			db.Delete(found, e)
 		}
 		ks.Unlock(shard)
@@ -488,10 +488,10 @@ func TestWorkersOnSharedShards(t *testing.T) {
 		var tickets [16]wheel.Ticket
 		for i := range 300 {
 			db := ks.DB(i % 2)
-			n, _ := db.Due(i%GroupCount, now+1000, tickets[:])
+			n, _ := db.TakeExpired(i%GroupCount, now+1000, tickets[:])
 			for _, ticket := range tickets[:n] {
 				ks.Lock(TicketShard(ticket))
-				if e, k, due := db.Fire(ticket, now+1000); due == KeyDue {
+				if e, k, expired := db.Fire(ticket, now+1000); expired == KeyExpired {
 					db.Delete(k, e)
 				}
 				ks.Unlock(TicketShard(ticket))

@@ -52,7 +52,7 @@ type keylessRecord struct {
 func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 	d := object.Load(rec)
 	p := &part{walk: w, db: db, typ: d.Type(), cut: object.BeginCut(rec, w.index)}
-	p.timed = d.Timed() && object.NextFieldDue(rec) >= 0
+	p.timed = d.Timed() && object.NextFieldExpiry(rec) >= 0
 	p.shard.Store(int32(shard))
 	unit := 1
 	switch p.typ.Parts() {

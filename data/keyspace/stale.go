@@ -45,8 +45,8 @@ func (g *dbGroup) hasMoreTickets(factor, extra int64) bool {
 	return int64(g.wheel.Count()) > factor*(g.volatile.Load()+g.tickets())+extra
 }
 
-// assistIsDue reports whether the caller, who has just added a ticket, must call assistSweep.
-func (g *dbGroup) assistIsDue() bool {
+// needsAssist reports whether the caller, who has just added a ticket, must call assistSweep.
+func (g *dbGroup) needsAssist() bool {
 	return g.wheel.Count()%assistEvery == 0 && g.hasMoreTickets(assistFactor, assistMin)
 }
 
@@ -141,14 +141,14 @@ func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
 			if s.renewed+2 > renewalsMax {
 				return false
 			}
-			if due := object.Due(h); ofKey && due >= 0 {
-				s.renew(t, h, KeyDue, due)
+			if expiry := object.Expiry(h); ofKey && expiry >= 0 {
+				s.renew(t, h, KeyExpired, expiry)
 			} else if ofKey {
-				object.SetDue(h, 0, 0, false) // the key has lost its TTL, and now its ticket
+				object.SetExpiry(h, 0, 0, false) // the key has lost its TTL, and now its ticket
 			}
 			if ofFields {
-				due, _ := object.FieldTicket(h)
-				s.renew(t, h, FieldsDue, due)
+				expiry, _ := object.FieldTicket(h)
+				s.renew(t, h, FieldsExpired, expiry)
 			}
 		}
 	}
@@ -157,9 +157,9 @@ func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
 
 // renew gives the record h a new ticket in place of old. Its tick comes from the record, since old may be a stale ticket with the
 // same stamp and a later tick.
-func (s *ticketSweep) renew(old wheel.Ticket, h mem.Handle, what Due, due int64) {
+func (s *ticketSweep) renew(old wheel.Ticket, h mem.Handle, what Expired, expiry int64) {
 	r := &s.renewals[s.renewed]
 	s.renewed++
-	r.tick, r.hash = tickOf(due), s.generation<<generationShift|keyBits(old)
-	setTicket(h, what, due, stamp(s.generation, r.tick))
+	r.tick, r.hash = tickOf(expiry), s.generation<<generationShift|keyBits(old)
+	setTicket(h, what, expiry, stamp(s.generation, r.tick))
 }

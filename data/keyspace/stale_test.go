@@ -47,9 +47,9 @@ func TestWritersBoundTheTickets(t *testing.T) { inBothForms(t, testWritersBoundT
 
 func testWritersBoundTheTickets(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
-	recreate := func(w *world, name string, due int64) {
+	recreate := func(w *world, name string, expiry int64) {
 		w.delete(0, name)
-		w.set(0, name, "v", TTL(due))
+		w.set(0, name, "v", TTL(expiry))
 	}
 	patterns := map[string]func(w *world, name string, i int){
 		"same deadline": func(w *world, name string, _ int) { recreate(w, name, w.now+dayMs) },
@@ -100,7 +100,7 @@ func TestFieldTicketsStayFewInATransaction(t *testing.T) {
 		rec := hash.New(db.ArenaOf(k), k.Bytes, 0)
 		h := hash.Open(rec)
 		h.Set([]byte("field"), []byte("value"), hash.Limits{Entries: 10, Value: 10}, &buf)
-		h.SetDue([]byte("field"), w.now+dayMs, &buf)
+		h.SetExpiry([]byte("field"), w.now+dayMs, &buf)
 		db.Add(k, rec)
 	}
 	for i := range ShardCount {
@@ -110,8 +110,8 @@ func TestFieldTicketsStayFewInATransaction(t *testing.T) {
 		t.Errorf("%d tickets for %d hashes", n, keys)
 	}
 	w.sweepAll()
-	db.fireAll(w.now+2*dayMs, func(k Key, e Entry, due Due) {
-		if due == FieldsDue {
+	db.fireAll(w.now+2*dayMs, func(k Key, e Entry, expired Expired) {
+		if expired == FieldsExpired {
 			db.Delete(k, e)
 		}
 	})

@@ -51,7 +51,7 @@ func (db *DB) setString(k Key, e Entry, value []byte, enc object.Encoding, n int
 		object.WriteString(a, h, k.Bytes, value, enc, n, access, ttl >= 0)
 		slot := db.insert(k, h)
 		if ttl >= 0 {
-			db.setDue(k, h, int64(ttl))
+			db.setExpiry(k, h, int64(ttl))
 		}
 		db.modified(k)
 		return Entry{h, slot}
@@ -108,7 +108,7 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 func copyExpiry(h, old mem.Handle) {
 	d := object.Load(old)
 	if d&object.FlagExpiry != 0 {
-		object.SetDue(h, object.LastDue(old), object.TicketStamp(old), d&object.FlagVolatile != 0)
+		object.SetExpiry(h, object.LastExpiry(old), object.TicketStamp(old), d&object.FlagVolatile != 0)
 	}
 }
 
@@ -205,32 +205,32 @@ func (db *DB) Publish(k Key, e Entry, draft mem.Handle) Entry {
 func (db *DB) Rename(k Key, e Entry, to *DB, dst Key, access uint32) {
 	e = e.Stored()
 	db.Preserve(k, e) // walks must get the value under its old key, before the new key takes it over
-	due := object.Due(e.Rec)
-	h := db.ks.clone(db.ks.arenaOf(ShardOf(dst.Hash)), e.Rec, dst.Bytes, due >= 0)
+	expiry := object.Expiry(e.Rec)
+	h := db.ks.clone(db.ks.arenaOf(ShardOf(dst.Hash)), e.Rec, dst.Bytes, expiry >= 0)
 	if object.Load(h)&object.FlagCut != 0 {
 		db.ks.moveParts(h, ShardOf(dst.Hash))
 	}
 	db.unlink(k, e)
 	db.modified(k)
 	mem.Free(e.Rec, mem.KindRecord)
-	to.Place(dst, h, due, access)
+	to.Place(dst, h, expiry, access)
 }
 
 // CopyOf makes a copy of the record of e, of any database, for the key dst. The copy is in no table
 // until the caller calls Place. CopyOf calls pause between the elements of a collection; if pause
 // lets other commands run, the key of e must be pinned. O(size of the value).
 func (db *DB) CopyOf(e Entry, dst Key, pause func()) mem.Handle {
-	return object.Copy(db.ArenaOf(dst), e.Rec, dst.Bytes, e.Due() >= 0, pause)
+	return object.Copy(db.ArenaOf(dst), e.Rec, dst.Bytes, e.Expiry() >= 0, pause)
 }
 
 // Place stores a record under the absent key k. The record was that of another key, or is a copy of
 // one. due is its due time, -1 without a TTL.
-func (db *DB) Place(k Key, h mem.Handle, due int64, access uint32) {
+func (db *DB) Place(k Key, h mem.Handle, expiry int64, access uint32) {
 	Touch(h, access)
 	db.ks.noteGuest(k, h)
 	db.insert(k, h)
-	if due >= 0 {
-		db.setDue(k, h, due)
+	if expiry >= 0 {
+		db.setExpiry(k, h, expiry)
 	}
 	if object.Load(h).Ticketed() {
 		object.SetFieldTicket(h, 0, 0) // the old field ticket carries the hash of another key

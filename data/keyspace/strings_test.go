@@ -98,8 +98,8 @@ func TestDraftsTakeThePlaceOfTheirKey(t *testing.T) {
 		if got := object.StringView(e.Rec, nil); !bytes.Equal(got, want) {
 			t.Fatalf("%d bytes: %q", size, got)
 		}
-		if db.Find(k) != e || e.Due() != -1 || db.VolatileLen() != 0 || db.Len() != 1 {
-			t.Fatalf("%d bytes: due %d, %d of %d keys with a TTL", size, e.Due(), db.VolatileLen(), db.Len())
+		if db.Find(k) != e || e.Expiry() != -1 || db.VolatileLen() != 0 || db.Len() != 1 {
+			t.Fatalf("%d bytes: due %d, %d of %d keys with a TTL", size, e.Expiry(), db.VolatileLen(), db.Len())
 		}
 		if d := object.Load(e.Rec); d.Access() != 77 || d.Encoding() != object.EncRaw {
 			t.Fatalf("%d bytes: header %#x", size, uint64(d))

@@ -24,16 +24,16 @@ type taken struct {
 	keys map[string]string
 	err  error
 
-	name, due string // name and due time of the key that comes in parts
-	text      []byte
-	order     []string // names of the keys that came in parts
+	name, expiry string // name and due time of the key that comes in parts
+	text         []byte
+	order        []string // names of the keys that came in parts
 }
 
 func newTaken() *taken { return &taken{keys: make(map[string]string)} }
 
 func describe(db int, rec mem.Handle) (name, value string) {
 	var digits [24]byte
-	return fmt.Sprintf("%d/%s", db, object.Key(rec)), fmt.Sprintf("%d %q", object.Due(rec), object.StringView(rec, digits[:]))
+	return fmt.Sprintf("%d/%s", db, object.Key(rec)), fmt.Sprintf("%d %q", object.Expiry(rec), object.StringView(rec, digits[:]))
 }
 
 // Key implements Keeper.
@@ -56,12 +56,12 @@ func (k *taken) take(name, value string) {
 // Head implements Keeper.
 func (k *taken) Head(db int, rec mem.Handle, _ int) (head []byte, follow [][]byte) {
 	name, _ := describe(db, rec)
-	return fmt.Appendf(nil, "%s %d", name, object.Due(rec)), nil
+	return fmt.Appendf(nil, "%s %d", name, object.Expiry(rec)), nil
 }
 
 // Open implements Keeper.
 func (k *taken) Open(_ int, head []byte) {
-	k.name, k.due, _ = strings.Cut(string(head), " ")
+	k.name, k.expiry, _ = strings.Cut(string(head), " ")
 	k.text = nil
 }
 
@@ -74,7 +74,7 @@ func (k *taken) Bytes(b []byte) int {
 // Close implements Keeper.
 func (k *taken) Close() {
 	k.order = append(k.order, k.name)
-	k.take(k.name, fmt.Sprintf("%s %q", k.due, k.text))
+	k.take(k.name, fmt.Sprintf("%s %q", k.expiry, k.text))
 }
 
 // Element implements Keeper.
@@ -149,10 +149,10 @@ func (s *scribe) step() {
 	db := s.ks.DB(s.r.IntN(len(s.ks.dbs)))
 	k := s.key()
 	e := db.Find(k)
-	due := TTL(1000 + s.r.Int64N(1000))
+	expiry := TTL(1000 + s.r.Int64N(1000))
 	switch n := s.r.IntN(20); {
 	case n < 6:
-		ttl := []TTL{NoTTL, KeepTTL, due}[s.r.IntN(3)]
+		ttl := []TTL{NoTTL, KeepTTL, expiry}[s.r.IntN(3)]
 		db.SetString(k, e, s.value(), ttl, 0)
 	case n == 6:
 		db.SetInt(k, e, int64(s.r.IntN(100)), KeepTTL, 0)
@@ -161,7 +161,7 @@ func (s *scribe) step() {
 	case n < 10:
 		db.Delete(k, e)
 	case n == 10:
-		db.SetExpire(k, e, int64(due))
+		db.SetExpire(k, e, int64(expiry))
 	case n == 11:
 		db.Persist(k, e)
 	case n == 12:
@@ -183,7 +183,7 @@ func (s *scribe) step() {
 		if s.r.IntN(2) == 0 {
 			db.Rename(k, e, to, dst, 0)
 		} else {
-			to.Place(dst, to.CopyOf(e, dst, func() {}), e.Due(), 0)
+			to.Place(dst, to.CopyOf(e, dst, func() {}), e.Expiry(), 0)
 		}
 	}
 }

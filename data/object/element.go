@@ -21,7 +21,7 @@ import (
 // The bits of the head of an element.
 const (
 	elemScore     = 1 << iota // the score is present
-	elemDue                   // the due time is present
+	elemExpiry                // the due time is present
 	elemLongName              // the length of the name takes 4 bytes
 	elemValue                 // there is a value
 	elemLongValue             // the length of the value takes 4 bytes
@@ -37,8 +37,8 @@ const (
 
 // elemLayout tells where the parts of an element are.
 type elemLayout struct {
-	due, name, nameLen, value, valueLen int // offsets and lengths; due and value 0 if absent
-	blob                                bool
+	expiry, name, nameLen, value, valueLen int // offsets and lengths; due and value 0 if absent
+	blob                                   bool
 }
 
 func layoutOf(h mem.Handle) (l elemLayout) {
@@ -47,8 +47,8 @@ func layoutOf(h mem.Handle) (l elemLayout) {
 	if head&elemScore != 0 {
 		at += elemWord
 	}
-	if head&elemDue != 0 {
-		l.due = at
+	if head&elemExpiry != 0 {
+		l.expiry = at
 		at += elemWord
 	}
 	l.nameLen, at = elemLen(h, at, head&elemLongName != 0)
@@ -88,7 +88,7 @@ func ElementName(h mem.Handle) []byte {
 	if head&elemScore != 0 {
 		at += elemWord
 	}
-	if head&elemDue != 0 {
+	if head&elemExpiry != 0 {
 		at += elemWord
 	}
 	n, at := elemLen(h, at, head&elemLongName != 0)
@@ -212,13 +212,13 @@ func newElement(a *mem.Arena, head uint8, name []byte, valueLen, inline int) (h 
 			size += elemLenLong - 1
 		}
 	}
-	if head&(elemScore|elemDue) != 0 { // never both
+	if head&(elemScore|elemExpiry) != 0 { // never both
 		size += elemWord
 	}
 	h = a.Alloc(size, mem.KindNode)
 	mem.Store8(h, 0, head)
 	at = elemHead
-	if head&(elemScore|elemDue) != 0 {
+	if head&(elemScore|elemExpiry) != 0 {
 		at += elemWord
 	}
 	at = putLen(h, at, len(name))

@@ -63,10 +63,10 @@ const (
 	AccessMask = 1<<27 - 1
 	shortKey   = 1<<8 - 1 // longest key whose length fits in the header
 
-	dueBits = 56
-	// DueMax is the latest due time that a record can hold, in Unix
+	expiryBits = 56
+	// ExpiryMax is the latest due time that a record can hold, in Unix
 	// milliseconds: the year 2 285 000 or so.
-	DueMax = 1<<dueBits - 1
+	ExpiryMax = 1<<expiryBits - 1
 )
 
 // newHeader returns a header without flags and lengths.
@@ -141,36 +141,36 @@ func KeyEqual(h mem.Handle, key []byte) bool {
 	return n == len(key) && string(mem.View(h, at+n)[at:]) == string(key)
 }
 
-// Due returns when the record expires, in Unix milliseconds, or -1 when it has
+// Expiry returns when the record expires, in Unix milliseconds, or -1 when it has
 // no TTL.
-func Due(h mem.Handle) int64 {
+func Expiry(h mem.Handle) int64 {
 	if Load(h)&FlagVolatile == 0 {
 		return -1
 	}
-	return int64(mem.Load64(h, headerSize) & DueMax)
+	return int64(mem.Load64(h, headerSize) & ExpiryMax)
 }
 
-// LastDue returns the last due time that the record had, whether or not the key still has a
+// LastExpiry returns the last due time that the record had, whether or not the key still has a
 // TTL: its ticket in the wheel is due then or earlier. It returns 0 if there is no ticket.
-func LastDue(h mem.Handle) int64 {
+func LastExpiry(h mem.Handle) int64 {
 	if Load(h)&FlagExpiry == 0 {
 		return 0
 	}
-	return int64(mem.Load64(h, headerSize) & DueMax)
+	return int64(mem.Load64(h, headerSize) & ExpiryMax)
 }
 
 // TicketStamp returns the 8 bits by which the record knows its valid ticket. The record must
 // have an expiry field.
-func TicketStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> dueBits) }
+func TicketStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> expiryBits) }
 
-// SetDue writes the expiry field, which must be present. volatile is true if the key has a
+// SetExpiry writes the expiry field, which must be present. volatile is true if the key has a
 // TTL, false if it only has a ticket in the wheel.
-func SetDue(h mem.Handle, due int64, stamp uint8, volatile bool) {
+func SetExpiry(h mem.Handle, expiry int64, stamp uint8, volatile bool) {
 	d := Load(h)
-	if d&FlagExpiry == 0 || due < 0 || due > DueMax {
-		invariants.Fail("object: due %d for header %#x", due, uint64(d))
+	if d&FlagExpiry == 0 || expiry < 0 || expiry > ExpiryMax {
+		invariants.Fail("object: due %d for header %#x", expiry, uint64(d))
 	}
-	mem.Store64(h, headerSize, uint64(due)|uint64(stamp)<<dueBits)
+	mem.Store64(h, headerSize, uint64(expiry)|uint64(stamp)<<expiryBits)
 	if volatile {
 		d |= FlagVolatile
 	} else {

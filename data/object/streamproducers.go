@@ -22,8 +22,8 @@ const (
 	ProducersAddedAt      = ProducersMostAt + 8
 	ProducersDuplicatesAt = ProducersAddedAt + 8
 	ProducersRequestsAt   = ProducersDuplicatesAt + 8
-	ProducersDueAt        = ProducersRequestsAt + 8
-	ProducersTreeAt       = ProducersDueAt + 8
+	ProducersExpiryAt     = ProducersRequestsAt + 8
+	ProducersTreeAt       = ProducersExpiryAt + 8
 	producersSize         = ProducersTreeAt + btree.StateSize
 
 	ProducerOldestAt   = 8
@@ -50,12 +50,12 @@ func requestCount(root mem.Handle) int {
 	return 0
 }
 
-// nextRequestDue is NextFieldDue for a stream.
-func nextRequestDue(root mem.Handle) int64 {
+// nextRequestExpiry is NextFieldExpiry for a stream.
+func nextRequestExpiry(root mem.Handle) int64 {
 	if requestCount(root) == 0 {
 		return -1
 	}
-	return int64(mem.Load64(producersOf(root), ProducersDueAt))
+	return int64(mem.Load64(producersOf(root), ProducersExpiryAt))
 }
 
 // NewProducers gives a stream a block producers that is all zero.

@@ -83,21 +83,21 @@ func ticketAt(enc Encoding) int {
 
 // FieldTicket returns the due time that the ticket of a Ticketed record stands for, in Unix
 // milliseconds, and the stamp of this ticket. due is 0 if there is no ticket.
-func FieldTicket(h mem.Handle) (due int64, stamp uint8) {
+func FieldTicket(h mem.Handle) (expiry int64, stamp uint8) {
 	w := mem.Load64(Root(h), ticketAt(Load(h).Encoding()))
-	return int64(w & DueMax), uint8(w >> dueBits)
+	return int64(w & ExpiryMax), uint8(w >> expiryBits)
 }
 
 // SetFieldTicket stores what FieldTicket returns. due is 0 if there is no ticket.
-func SetFieldTicket(h mem.Handle, due int64, stamp uint8) {
-	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(due)|uint64(stamp)<<dueBits)
+func SetFieldTicket(h mem.Handle, expiry int64, stamp uint8) {
+	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(expiry)|uint64(stamp)<<expiryBits)
 }
 
-// NextFieldDue returns the earliest due time of a field of a Ticketed record, in Unix
+// NextFieldExpiry returns the earliest due time of a field of a Ticketed record, in Unix
 // milliseconds, or -1 if no field has a TTL. O(log n).
-func NextFieldDue(h mem.Handle) int64 {
+func NextFieldExpiry(h mem.Handle) int64 {
 	if Load(h).Encoding() == EncStream {
-		return nextRequestDue(Root(h))
+		return nextRequestExpiry(Root(h))
 	}
 	if Load(h).Encoding() == EncListpackEx {
 		lp := PackedTimed(h)
@@ -120,22 +120,22 @@ func NextFieldDue(h mem.Handle) int64 {
 }
 
 // NewTimedField makes an element of a hash with a due time, in Unix milliseconds.
-func NewTimedField(a *mem.Arena, name, value []byte, due int64) mem.Handle {
-	h := newField(a, elemDue, name, value)
-	mem.Store64(h, elemHead, uint64(due))
+func NewTimedField(a *mem.Arena, name, value []byte, expiry int64) mem.Handle {
+	h := newField(a, elemExpiry, name, value)
+	mem.Store64(h, elemHead, uint64(expiry))
 	return h
 }
 
-// ElementDue returns the due time of an element of a hash, 0 if it has none.
-func ElementDue(h mem.Handle) int64 {
-	if mem.Load8(h, 0)&elemDue == 0 {
+// ElementExpiry returns the due time of an element of a hash, 0 if it has none.
+func ElementExpiry(h mem.Handle) int64 {
+	if mem.Load8(h, 0)&elemExpiry == 0 {
 		return 0
 	}
 	return int64(mem.Load64(h, elemHead))
 }
 
-// SetElementDue changes the due time of an element, which must have one.
-func SetElementDue(h mem.Handle, due int64) { mem.Store64(h, elemHead, uint64(due)) }
+// SetElementExpiry changes the due time of an element, which must have one.
+func SetElementExpiry(h mem.Handle, expiry int64) { mem.Store64(h, elemHead, uint64(expiry)) }
 
 // orderWord returns the first word that the entry of an element has in a tree: it follows from the
 // score or is the due time. ok is false for an element that has neither and so is in no tree.
@@ -143,7 +143,7 @@ func orderWord(h mem.Handle) (word uint64, ok bool) {
 	switch head := mem.Load8(h, 0); {
 	case head&elemScore != 0:
 		return ScoreWord(ElementScore(h)), true
-	case head&elemDue != 0:
+	case head&elemExpiry != 0:
 		return mem.Load64(h, elemHead), true
 	}
 	return 0, false

@@ -109,14 +109,14 @@ type target struct {
 func (b *Builder) Build(a *mem.Arena, it *Item, access uint32) (mem.Handle, error) {
 	b.in.setBytes(it.Value, it.start)
 	b.from = it.from
-	return b.record(&b.in, target{a, it.Key, access, it.Due >= 0}, it.Type, false)
+	return b.record(&b.in, target{a, it.Key, access, it.Expiry >= 0}, it.Type, false)
 }
 
 // BuildLarge is Build for a large item (Item.Large), whose value it reads from the scanner s.
 func (b *Builder) BuildLarge(s *Scanner, a *mem.Arena, it *Item, access uint32) (mem.Handle, error) {
 	s.pending = false
 	b.from = it.from
-	return b.record(s.in, target{a, it.Key, access, it.Due >= 0}, it.Type, false)
+	return b.record(s.in, target{a, it.Key, access, it.Expiry >= 0}, it.Type, false)
 }
 
 // PassLarge skips the value of a large item; it does nothing for another one. It also works after

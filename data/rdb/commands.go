@@ -22,7 +22,7 @@ type Commander struct {
 	valueType byte      // RDB type of its value
 	how       *rewriter // that of valueType
 	module    uint64    // id of the type, if it is that of a module
-	due       int64     // Unix milliseconds at which the key expires, -1: never
+	expiry    int64     // Unix milliseconds at which the key expires, -1: never
 	left      int       // how many bytes of a long string, elements, nodes or groups are still to come
 	base      int64     // due times of fields are relative to it (timed.go)
 	empty     bool      // the stream has had no entries so far
@@ -122,9 +122,9 @@ func (c *Commander) command(name []string, args ...[]byte) {
 // begin begins the next key.
 func (c *Commander) begin() {
 	start := c.in.bytes()
-	c.valueType, c.due = start[len(start)-1], -1
+	c.valueType, c.expiry = start[len(start)-1], -1
 	if start[0] == opExpireMs && len(start) > wordSize {
-		c.due = int64(binary.LittleEndian.Uint64(start[1:]))
+		c.expiry = int64(binary.LittleEndian.Uint64(start[1:]))
 	}
 	c.key = append(c.key[:0], c.in.bytes()...)
 	c.at, c.base = atElement, 1
@@ -185,8 +185,8 @@ func (c *Commander) text(b []byte) {
 // end ends the open key.
 func (c *Commander) end() {
 	c.flush()
-	if c.due >= 0 {
-		c.command([]string{"PEXPIREAT"}, c.int(c.due))
+	if c.expiry >= 0 {
+		c.command([]string{"PEXPIREAT"}, c.int(c.expiry))
 	}
 	c.at = atKey
 }
@@ -252,11 +252,11 @@ func (c *Commander) element() {
 }
 
 // field adds a field with its value. due is its time of expiry, 0 if it has no TTL.
-func (c *Commander) field(name, value []byte, due int64) {
+func (c *Commander) field(name, value []byte, expiry int64) {
 	c.word(name)
 	c.word(value)
-	if due != 0 {
-		c.after = resp.AppendCommand(c.after, []byte("HPEXPIREAT"), c.key, c.int(due), []byte("FIELDS"), []byte("1"), name)
+	if expiry != 0 {
+		c.after = resp.AppendCommand(c.after, []byte("HPEXPIREAT"), c.key, c.int(expiry), []byte("FIELDS"), []byte("1"), name)
 	}
 	c.item()
 }
@@ -264,7 +264,7 @@ func (c *Commander) field(name, value []byte, due int64) {
 // packed adds the elements in a listpack.
 func (c *Commander) packed(lp []byte) {
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
-		var v, w, due listpack.Value
+		var v, w, expiry listpack.Value
 		v, p = listpack.At(lp, p)
 		first := v.Bytes(c.digits[0][:])
 		switch c.valueType {
@@ -272,10 +272,10 @@ func (c *Commander) packed(lp []byte) {
 			w, p = listpack.At(lp, p)
 			c.field(first, w.Bytes(c.digits[1][:]), 0)
 			continue
-		case typeHashPackDue:
+		case typeHashPackExpiry:
 			w, p = listpack.At(lp, p)
-			due, p = listpack.At(lp, p)
-			c.field(first, w.Bytes(c.digits[1][:]), due.Int)
+			expiry, p = listpack.At(lp, p)
+			c.field(first, w.Bytes(c.digits[1][:]), expiry.Int)
 			continue
 		case typeZSetListpack:
 			w, p = listpack.At(lp, p)

@@ -58,7 +58,7 @@ func (d *Digest) MixValue(rec mem.Handle) {
 	row := &codecs[object.Load(rec).Type()]
 	d.MixNumber(row.redisType)
 	row.digest(d, rec)
-	if object.Due(rec) >= 0 {
+	if object.Expiry(rec) >= 0 {
 		d.Add(expireMark)
 	}
 }

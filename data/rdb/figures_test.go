@@ -23,14 +23,14 @@ func TestTraitsBelongToNextKey(t *testing.T) {
 			said string
 			want Item
 		}{
-			{"\xfc" + word(4e12) + op, Item{Due: 4e12, Freq: -1, Idle: -1}},
-			{"\xfb\x01\x01\xfc" + word(4e12) + op + "\xf9\x07" + op, Item{Due: 4e12, Freq: 7, Idle: -1}},
-			{"\xf8\x05" + op + "\xfb\x01\x00" + op, Item{Due: -1, Freq: -1, Idle: 5}},
-			{"\xfc" + word(5) + op + "\xfc" + word(4e12) + op, Item{Due: 4e12, Freq: -1, Idle: -1}},
-			{"\xfb\x00\x00\xfc" + word(-1) + op, Item{Due: -1, Freq: -1, Idle: -1}},
-			{"\xfd\xff\xff\xff\xff" + op, Item{Due: 0, Freq: -1, Idle: -1}},
-			{"\xfc" + word(-2) + op, Item{Due: 0, Freq: -1, Idle: -1}},
-			{"\xfc" + word(-1<<63) + op, Item{Due: 0, Freq: -1, Idle: -1}},
+			{"\xfc" + word(4e12) + op, Item{Expiry: 4e12, Freq: -1, Idle: -1}},
+			{"\xfb\x01\x01\xfc" + word(4e12) + op + "\xf9\x07" + op, Item{Expiry: 4e12, Freq: 7, Idle: -1}},
+			{"\xf8\x05" + op + "\xfb\x01\x00" + op, Item{Expiry: -1, Freq: -1, Idle: 5}},
+			{"\xfc" + word(5) + op + "\xfc" + word(4e12) + op, Item{Expiry: 4e12, Freq: -1, Idle: -1}},
+			{"\xfb\x00\x00\xfc" + word(-1) + op, Item{Expiry: -1, Freq: -1, Idle: -1}},
+			{"\xfd\xff\xff\xff\xff" + op, Item{Expiry: 0, Freq: -1, Idle: -1}},
+			{"\xfc" + word(-2) + op, Item{Expiry: 0, Freq: -1, Idle: -1}},
+			{"\xfc" + word(-1<<63) + op, Item{Expiry: 0, Freq: -1, Idle: -1}},
 		} {
 			s := NewScanner(strings.NewReader("REDIS0011"+c.said+"\x00\x01x\x01v\x00\x01y\x01v\xff"+word(0)), false)
 			var keys []Item
@@ -43,12 +43,12 @@ func TestTraitsBelongToNextKey(t *testing.T) {
 					break
 				}
 				if it.Kind == KindKey {
-					keys = append(keys, Item{Due: it.Due, Freq: it.Freq, Idle: it.Idle})
+					keys = append(keys, Item{Expiry: it.Expiry, Freq: it.Freq, Idle: it.Idle})
 				}
 			}
-			if len(keys) != 2 || keys[0].Due != c.want.Due || keys[0].Freq != c.want.Freq || keys[0].Idle != c.want.Idle {
+			if len(keys) != 2 || keys[0].Expiry != c.want.Expiry || keys[0].Freq != c.want.Freq || keys[0].Idle != c.want.Idle {
 				t.Errorf("%d %q: %+v, want %+v", i, c.said, keys, c.want)
-			} else if keys[1].Due != -1 || keys[1].Freq != -1 || keys[1].Idle != -1 {
+			} else if keys[1].Expiry != -1 || keys[1].Freq != -1 || keys[1].Idle != -1 {
 				t.Errorf("%d %q: the key behind it has %+v", i, c.said, keys[1])
 			}
 		}

@@ -41,8 +41,8 @@ func AppendSum(dst []byte, sum uint64) []byte { return binary.LittleEndian.Appen
 // AppendKey appends a key that was read from a file, with its TTL. value is as for AppendPayload. The file that is written must have at
 // least the version of that one, and both must be of Redis or both of Valkey.
 func AppendKey(dst []byte, it *Item, value []byte) []byte {
-	if it.Due >= 0 {
-		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMs), uint64(it.Due))
+	if it.Expiry >= 0 {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMs), uint64(it.Expiry))
 	}
 	dst = appendLen(append(dst, TypeNumber(it.Type)), uint64(len(it.Key)))
 	return append(append(dst, it.Key...), value...)

@@ -231,7 +231,7 @@ func (fin *Finisher) DumpParts(rec mem.Handle, f Form, o Options, emit func(part
 // type, and without the due time in front of a hash with TTLs on fields.
 func (fin *Finisher) ValueLength(rec mem.Handle, f *Form, o Options) int {
 	n := len(fin.Finish(nil, f.StageValue(nil, rec), o))
-	if t := f.typeOf(rec); t == typeHashDue || t == typeHashPackDue || t == typeHashDueLast {
+	if t := f.typeOf(rec); t == typeHashExpiry || t == typeHashPackExpiry || t == typeHashExpiryLast {
 		n -= wordSize
 	}
 	return n

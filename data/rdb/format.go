@@ -78,29 +78,29 @@ const (
 
 	// Hashes with TTLs on fields, as Redis 7.4 writes them. The "old" types are from its release
 	// candidates.
-	typeHashDueOld     = 22
-	typeHashPackDueOld = 23
-	typeHashDue        = 24
-	typeHashPackDue    = 25
+	typeHashExpiryOld     = 22
+	typeHashPackExpiryOld = 23
+	typeHashExpiry        = 24
+	typeHashPackExpiry    = 25
 
 	// Types of Redis 8.
-	typeStream4      = 26 // with the ids of idempotent producers
-	typeStream5      = 27 // with pending entries that no consumer has
-	typeArray        = 28
-	typeNamedPack    = 29 // hash: names of all fields, then a listpack of their values
-	typeNamedPackRef = 30 // hash: listpack of the number of a template, which has the names, and the values
-	typeNamed        = 31 // hash: names of all fields, then their values
-	typeNamedRef     = 32 // hash: number of a template, which has the names, then the values
-	typeBitmap       = 33
-	typeSetPackDue   = 34 // set with TTLs on members
-	typeSetDue       = 35 // set with TTLs on members
-	typeRate         = 36 // state of a rate limiter
+	typeStream4       = 26 // with the ids of idempotent producers
+	typeStream5       = 27 // with pending entries that no consumer has
+	typeArray         = 28
+	typeNamedPack     = 29 // hash: names of all fields, then a listpack of their values
+	typeNamedPackRef  = 30 // hash: listpack of the number of a template, which has the names, and the values
+	typeNamed         = 31 // hash: names of all fields, then their values
+	typeNamedRef      = 32 // hash: number of a template, which has the names, then the values
+	typeBitmap        = 33
+	typeSetPackExpiry = 34 // set with TTLs on members
+	typeSetExpiry     = 35 // set with TTLs on members
+	typeRate          = 36 // state of a rate limiter
 
 	// ofValkey marks the types that Valkey numbers in its own way, from ownTypes on.
-	ofValkey        = 1 << 7
-	ownTypes        = typeHashDueOld
-	typeHashDueLast = ofValkey | 22 // hash whose fields have their due times behind their values
-	typePathHash    = ofValkey | 23
+	ofValkey           = 1 << 7
+	ownTypes           = typeHashExpiryOld
+	typeHashExpiryLast = ofValkey | 22 // hash whose fields have their due times behind their values
+	typePathHash       = ofValkey | 23
 )
 
 // typeOf returns the type that a number stands for in a file or payload of Redis or Valkey. ok is

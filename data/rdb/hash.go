@@ -27,7 +27,7 @@ func (hashCodec) digest(d *Digest, rec mem.Handle) {
 		var e Digest
 		e.Mix(it.Field())
 		e.Mix(it.Value())
-		if it.Due() != 0 {
+		if it.Expiry() != 0 {
 			e.Add(fieldExpireMark)
 		}
 		d.Add(e[:])
@@ -38,9 +38,9 @@ func (hashCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 	switch f.typeOf(rec) {
 	case typeHashListpack:
 		return appendString(dst, object.PackedBytes(rec))
-	case typeHashPackDue:
+	case typeHashPackExpiry:
 		return stageTimedPack(dst, rec)
-	case typeHashDue, typeHashDueLast:
+	case typeHashExpiry, typeHashExpiryLast:
 		return f.stageTimedTable(dst, rec)
 	}
 	h := hash.Open(rec)
@@ -56,10 +56,10 @@ func (hashCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 // StageField appends the frames of a field, except for the bytes of its value, which follow without
 // frames, and then the frames behind. timed has the meaning it has for StageElement.
 func (f *Form) StageField(dst []byte, timed bool, elem mem.Handle) (out, behind []byte) {
-	if timed && f.dueLast() {
-		behind = appendDueLast(nil, object.ElementDue(elem))
+	if timed && f.expiryLast() {
+		behind = appendExpiryLast(nil, object.ElementExpiry(elem))
 	} else if timed {
-		dst = appendLenFrame(dst, int(object.ElementDue(elem)))
+		dst = appendLenFrame(dst, int(object.ElementExpiry(elem)))
 	}
 	return appendLongFrame(appendString(dst, object.ElementName(elem)), object.ElementValueLen(elem)), behind
 }
@@ -120,11 +120,11 @@ func (c *Commander) beginTimed() {
 }
 
 func (c *Commander) timedField() {
-	due := int64(c.length())
-	if due != 0 {
-		due += c.base - 1
+	expiry := int64(c.length())
+	if expiry != 0 {
+		expiry += c.base - 1
 	}
-	c.field(c.in.bytes(), c.in.bytes(), due)
+	c.field(c.in.bytes(), c.in.bytes(), expiry)
 }
 
 func (c *Commander) wholePackedTimed() {

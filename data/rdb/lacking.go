@@ -62,7 +62,7 @@ func (it *Item) Lacks() error {
 	switch {
 	case it.Type == typeModule && moduleOf(it.module) == nil:
 		return it.from.lacksModule(it.module)
-	case it.Type == typeSetDue, it.Type == typeSetPackDue, lacking[it.Type] != "":
+	case it.Type == typeSetExpiry, it.Type == typeSetPackExpiry, lacking[it.Type] != "":
 	default:
 		return nil
 	}
@@ -134,23 +134,23 @@ func (in *input) skipArray(limit int64) (whole bool) {
 	return true
 }
 
-// refuseDue refuses the due time of a member of a set; 0 is none.
-func (b *Builder) refuseDue(in *input, due uint64) {
-	if due != 0 && in.err == nil {
+// refuseExpiry refuses the due time of a member of a set; 0 is none.
+func (b *Builder) refuseExpiry(in *input, expiry uint64) {
+	if expiry != 0 && in.err == nil {
 		in.err = b.from.lacksType("TTLs of members of sets")
 	}
 }
 
-// packedDueless makes a set of a listpack of pairs: member, due time.
-func (b *Builder) packedDueless(in *input, lp []byte, to target) mem.Handle {
+// packedWithoutExpiry makes a set of a listpack of pairs: member, due time.
+func (b *Builder) packedWithoutExpiry(in *input, lp []byte, to target) mem.Handle {
 	rec := set.NewAs(to.arena, to.key, object.EncIntset, to.access)
 	s := &b.views.set
 	s.Open(rec)
 	var digits [24]byte
 	for p := listpack.HeaderSize; p < listpack.End(lp) && in.err == nil; {
 		member, at := listpack.At(lp, p)
-		due, next := listpack.At(lp, at)
-		b.refuseDue(in, uint64(due.Int)|uint64(len(due.Str)))
+		expiry, next := listpack.At(lp, at)
+		b.refuseExpiry(in, uint64(expiry.Int)|uint64(len(expiry.Str)))
 		s.Add(member.Bytes(digits[:]), b.Limits.Set, &b.buf)
 		p = next
 	}

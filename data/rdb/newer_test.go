@@ -166,7 +166,7 @@ func (w *world) keysOf(file []byte) (out []string, err error) {
 		case KindFunction:
 			out = append(out, "function "+string(it.Text))
 		case KindKey:
-			text := fmt.Sprintf("%d %s %d %d %d %s", it.DB, it.Key, it.Due, it.Freq, it.Idle, it.TypeName())
+			text := fmt.Sprintf("%d %s %d %d %d %s", it.DB, it.Key, it.Expiry, it.Freq, it.Idle, it.TypeName())
 			if it.Moving {
 				text += " moving"
 			}
@@ -198,14 +198,14 @@ type scan struct {
 // newerScans returns files with the opcodes of Redis 8 and Valkey 9.
 func newerScans() []scan {
 	const plain = "\x00\x01k\x01v"
-	due := "\xfc" + le(5000) + "\xf9\x07"
+	expiry := "\xfc" + le(5000) + "\xf9\x07"
 	module := "\x07\x01m\x81" + string(binary.BigEndian.AppendUint64(nil, moduleID("TSDB-TYPE", 3))) + "\x05\x02{}\x00"
 	return []scan{
-		{"templates", "REDIS0015\xf5\x03lib\xf2\x05\x02\x01a\x01b\xf2\x06\x01\x01c\xfe\x02" + due + "\x20\x01x\x05\x011\x012" + "\x1e\x01y" + sized(triples("6", "3")) + plain,
+		{"templates", "REDIS0015\xf5\x03lib\xf2\x05\x02\x01a\x01b\xf2\x06\x01\x01c\xfe\x02" + expiry + "\x20\x01x\x05\x011\x012" + "\x1e\x01y" + sized(triples("6", "3")) + plain,
 			[]string{"function lib", `2 x 5000 7 -1 hash-template-array "a"="1" "b"="2"`, `2 y -1 -1 -1 hash-template-listpack "c"="3"`, `2 k -1 -1 -1 string "v"`}},
 		{"no such template", "REDIS0015\xf2\x05\x01\x01a\x20\x01x\x06\x011", []string{"!template 6"}},
 		{"template without number", "REDIS0015\x1e\x01x" + sized(triples("a", "3")), []string{"!template"}},
-		{"what keys have", "REDIS0017" + due + "\xf1\xf3\x01\xa0\x00\x00\x00\x02\x05\x00" + plain + "\xf3\x01\xa0\x00\x00\x00\x02\x05\x00" + plain,
+		{"what keys have", "REDIS0017" + expiry + "\xf1\xf3\x01\xa0\x00\x00\x00\x02\x05\x00" + plain + "\xf3\x01\xa0\x00\x00\x00\x02\x05\x00" + plain,
 			[]string{"module META-AAAA", `0 k 5000 7 -1 string "v"`, `0 k -1 -1 -1 string "v"`}},
 		{"types that are not here", "REDIS0017\x1c\x01a\x03\x01\x09\x01\x00\x01x\x02\x01" + le(4) + "\x03\x02" + le(4) + "\x21\x01b\x05\x03abc\x24\x01c\x09" + module + plain,
 			[]string{"0 a -1 -1 -1 array kvorum has no arrays (RDB version 17)", "0 b -1 -1 -1 bitmap kvorum has no native bitmaps (RDB version 17)",
@@ -213,7 +213,7 @@ func newerScans() []scan {
 				"0 m -1 -1 -1 module-value The RDB file contains module data I can't load: no matching module type 'TSDB-TYPE' (time series, version 3 of its form; RDB version 17)",
 				`0 k -1 -1 -1 string "v"`}},
 		{"Redis Enterprise", "REDIS0012\x79\x05\x6b\x40\x43" + plain, []string{`0 k -1 -1 -1 string "v"`}},
-		{"Valkey", "VALKEY080\xf4\x05\x01\x01" + due + "\x16\x01h\x01\x01f\x01v" + le(9) + plain,
+		{"Valkey", "VALKEY080\xf4\x05\x01\x01" + expiry + "\x16\x01h\x01\x01f\x01v" + le(9) + plain,
 			[]string{`0 h 5000 7 -1 hash-volatile-items "f"="v" until 9`, `0 k -1 -1 -1 string "v"`}},
 		{"moving slots", "VALKEY080\xf3\x02id\x01\x7f\x9f\x7f\x9f" + plain + "\x00\x01x\x01v", []string{`0 k -1 -1 -1 string "v"`, `0 x -1 -1 -1 string moving "v"`}},
 		{"path hash", "VALKEY081\x17\x01p\x02\x01a\x01\x01f\x01v\x01b\x00" + plain, []string{"0 p -1 -1 -1 path-hash kvorum has no path hashes (RDB version 81)", `0 k -1 -1 -1 string "v"`}},

@@ -112,15 +112,15 @@ func (b *Builder) buildPacked(in *input, to target, t byte) mem.Handle {
 	case form.of == object.Hash:
 		return b.packedHash(lp, to, t)
 	case form.of == object.Set && form.step > 1:
-		return b.packedDueless(in, lp, to)
+		return b.packedWithoutExpiry(in, lp, to)
 	case form.of == object.Set:
 		return b.packedSet(lp, to)
 	}
 	return b.packedZSet(in, lp, to)
 }
 
-// buildPackedDue is buildPacked for a listpack with due times.
-func (b *Builder) buildPackedDue(in *input, to target, t byte) mem.Handle {
+// buildPackedExpiry is buildPacked for a listpack with due times.
+func (b *Builder) buildPackedExpiry(in *input, to target, t byte) mem.Handle {
 	in.uint64() // when the next element expires; the listpack contains this too
 	return b.buildPacked(in, to, t)
 }
@@ -147,9 +147,9 @@ var packedForms = [...]struct {
 	typeZSetListpack: {object.ZSet, 2, (*packed).fromListpack, "Zset listpack integrity check failed."},
 	typeSetListpack:  {object.Set, 1, (*packed).fromListpack, "Set listpack integrity check failed."},
 
-	typeHashPackDueOld: {object.Hash, object.TimedStride, (*packed).fromListpack, "Hash listpack integrity check failed."},
-	typeHashPackDue:    {object.Hash, object.TimedStride, (*packed).fromListpack, "Hash listpack integrity check failed."},
-	typeSetPackDue:     {object.Set, 2, (*packed).fromListpack, "Set listpack integrity check failed."},
+	typeHashPackExpiryOld: {object.Hash, object.TimedStride, (*packed).fromListpack, "Hash listpack integrity check failed."},
+	typeHashPackExpiry:    {object.Hash, object.TimedStride, (*packed).fromListpack, "Hash listpack integrity check failed."},
+	typeSetPackExpiry:     {object.Set, 2, (*packed).fromListpack, "Set listpack integrity check failed."},
 }
 
 func (b *Builder) packedHash(lp []byte, to target, t byte) mem.Handle {

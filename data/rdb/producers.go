@@ -63,7 +63,7 @@ func (r *streamReader) producers() {
 	retention := r.readRetention()
 	r.readRequests(func(producer, request []byte, id stream.ID) {
 		r.b.pause()
-		if retention.Due(id) > r.now {
+		if retention.Expiry(id) > r.now {
 			r.s.StartProducers(retention).Record(producer, request, id, r.now)
 		}
 	})

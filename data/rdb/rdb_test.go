@@ -71,8 +71,8 @@ func (w *world) text(rec mem.Handle) string {
 		var it hash.Iter
 		for it.Start(&h); it.Next(); {
 			add("%q=%q", it.Field(), it.Value())
-			if it.Due() != 0 {
-				out[len(out)-1] += fmt.Sprint(" until ", it.Due())
+			if it.Expiry() != 0 {
+				out[len(out)-1] += fmt.Sprint(" until ", it.Expiry())
 			}
 		}
 		return sortedText(out)
@@ -148,9 +148,9 @@ func (w *world) values() (recs []mem.Handle) {
 		str(s)
 	}
 	for _, n := range []int{1, 7, 9, 300} {
-		due := hash.New(w.a, key, 0)
-		recs = append(recs, due)
-		dv := hash.Open(due)
+		timed := hash.New(w.a, key, 0)
+		recs = append(recs, timed)
+		dv := hash.Open(timed)
 		h, s, ints, z, l, st := hash.New(w.a, key, 0), set.NewAs(w.a, key, object.EncListpack, 0), set.NewAs(w.a, key, object.EncIntset, 0),
 			zset.New(w.a, key, 0), list.New(w.a, key, 0), stream.New(w.a, key, 0)
 		recs = append(recs, h, s, ints, z, l, st)
@@ -168,9 +168,9 @@ func (w *world) values() (recs []mem.Handle) {
 			name := fmt.Appendf(nil, "name %d", i)
 			hv.Set(name, fmt.Appendf(nil, "%d", i*i*i), testLimits.Hash, &w.buf)
 			dv.Set(name, fmt.Appendf(nil, "%d", i*i*i), testLimits.Hash, &w.buf)
-			dv.SetDue(name, max(0, testNow+int64(i%5-1)*40_000_000_000*int64(i%3)), &w.buf)
+			dv.SetExpiry(name, max(0, testNow+int64(i%5-1)*40_000_000_000*int64(i%3)), &w.buf)
 			if i%4 == 3 {
-				dv.SetDue(name, 0, &w.buf)
+				dv.SetExpiry(name, 0, &w.buf)
 			}
 			sv.Add(name, testLimits.Set, &w.buf)
 			iv.Add(fmt.Appendf(nil, "%d", i*i*i), testLimits.Set, &w.buf)
@@ -529,16 +529,16 @@ func (w *world) sameValue(form *Form, rec mem.Handle, key []byte) {
 
 // elements stages fields and members one by one, through the iterators.
 func (w *world) elements(form *Form, staged []byte, rec mem.Handle) []byte {
-	timed := object.Load(rec).Timed() && object.NextFieldDue(rec) >= 0
+	timed := object.Load(rec).Timed() && object.NextFieldExpiry(rec) >= 0
 	switch object.Load(rec).Type() {
 	case object.Hash:
 		h := hash.Open(rec)
 		var it hash.Iter
 		for it.Start(&h); it.Next(); {
 			e := object.NewField(w.a, it.Field(), it.Value())
-			if it.Due() != 0 {
+			if it.Expiry() != 0 {
 				object.FreeElement(e)
-				e = object.NewTimedField(w.a, it.Field(), it.Value(), it.Due())
+				e = object.NewTimedField(w.a, it.Field(), it.Value(), it.Expiry())
 			}
 			staged = form.StageElement(staged, object.Hash, timed, e)
 			object.FreeElement(e)

@@ -41,7 +41,7 @@ type Item struct {
 	// Moving is set if the key's slot was on its way to the server when the file was written: the key
 	// is a copy of one that another node of the cluster served.
 	Moving bool
-	Due    int64   // Unix milliseconds at which the key expires; 0 for all times before 1970; -1 if it has no TTL
+	Expiry int64   // Unix milliseconds at which the key expires; 0 for all times before 1970; -1 if it has no TTL
 	Freq   int     // access counter, -1 if the file has none
 	Idle   int64   // seconds since the last access, -1 if the file has none
 	start  int64   // offset of the value in the file
@@ -57,13 +57,13 @@ type Item struct {
 // fields of the same names. Other opcodes may stand between a trait and its key: KeyDB writes such
 // files.
 type traits struct {
-	due  int64
-	freq int
-	idle int64
+	expiry int64
+	freq   int
+	idle   int64
 }
 
 // noTraits are the traits of a key if the file says nothing in front of it.
-var noTraits = traits{due: -1, freq: -1, idle: -1}
+var noTraits = traits{expiry: -1, freq: -1, idle: -1}
 
 // Large reports whether the value is still in the file. [Builder.BuildLarge] or PassLarge must then read it from the
 // scanner before the next item. A file that is compressed as a whole has no large items.
@@ -194,7 +194,7 @@ func (s *Scanner) Next() (*Item, error) {
 		}
 	}
 	s.hasKey = false
-	s.item = Item{DB: s.db, Due: -1, Freq: -1, Idle: -1, At: s.in.at()}
+	s.item = Item{DB: s.db, Expiry: -1, Freq: -1, Idle: -1, At: s.in.at()}
 	for {
 		s.doing = DoingType
 		op := s.in.byte()
@@ -270,12 +270,12 @@ func (s *Scanner) operation(op byte) (done bool) {
 	case opExpire:
 		s.doing = DoingExpire
 		if b := in.next(4); b != nil {
-			s.next.setDue(int64(int32(binary.LittleEndian.Uint32(b))) * clock.MsPerSec)
+			s.next.setExpiry(int64(int32(binary.LittleEndian.Uint32(b))) * clock.MsPerSec)
 		}
 		return false
 	case opExpireMs:
 		s.doing = DoingExpire
-		s.next.setDue(int64(in.uint64()))
+		s.next.setExpiry(int64(in.uint64()))
 		return false
 	case opFreq:
 		s.next.freq = int(in.byte())
@@ -377,14 +377,14 @@ func (s *Scanner) slotImport() {
 	}
 }
 
-// setDue stores when the next key expires, in Unix milliseconds. In Redis 6.0 and older, EXPIRE and
+// setExpiry stores when the next key expires, in Unix milliseconds. In Redis 6.0 and older, EXPIRE and
 // the options of SET could overflow, so a file may have a negative time: such a key expired long
 // ago. Only -1 means that the key has no TTL, as in Redis.
-func (t *traits) setDue(ms int64) {
+func (t *traits) setExpiry(ms int64) {
 	if ms < -1 {
 		ms = 0
 	}
-	t.due = ms
+	t.expiry = ms
 }
 
 // dbMax is the largest number that a database can have.
@@ -424,7 +424,7 @@ func (s *Scanner) value(number byte) {
 	in, it := s.in, &s.item
 	t, ok := typeOf(number, s.valkey)
 	it.Kind, it.Type, it.At, it.from = KindKey, t, in.at()-1, s.from
-	it.Due, it.Freq, it.Idle = s.next.due, s.next.freq, s.next.idle
+	it.Expiry, it.Freq, it.Idle = s.next.expiry, s.next.freq, s.next.idle
 	s.next = noTraits
 	if !ok {
 		in.err = newProblem(ErrType, "%v, of the key %q; the file has version %d and was written by version %q",
@@ -488,8 +488,8 @@ func (in *input) skipSingle(byte, int64) (whole bool) {
 	return true
 }
 
-// skipPackedDue skips a listpack and the due time in front of it.
-func (in *input) skipPackedDue(byte, int64) (whole bool) {
+// skipPackedExpiry skips a listpack and the due time in front of it.
+func (in *input) skipPackedExpiry(byte, int64) (whole bool) {
 	in.next(wordSize)
 	in.skipString()
 	return true
@@ -497,7 +497,7 @@ func (in *input) skipPackedDue(byte, int64) (whole bool) {
 
 // skipElements skips a value that is a count and so many elements.
 func (in *input) skipElements(t byte, limit int64) (whole bool) {
-	if t == typeHashDue || t == typeSetDue {
+	if t == typeHashExpiry || t == typeSetExpiry {
 		in.next(wordSize)
 	}
 	for n := in.length(); n > 0 && in.err == nil; n-- {
@@ -532,15 +532,15 @@ func (in *input) skipElement(t byte) {
 	case typeQuicklist2:
 		in.length()
 		in.skipString()
-	case typeHashDueOld, typeHashDue:
+	case typeHashExpiryOld, typeHashExpiry:
 		in.length()
 		in.skipString()
 		in.skipString()
-	case typeHashDueLast:
+	case typeHashExpiryLast:
 		in.skipString()
 		in.skipString()
 		in.next(wordSize)
-	case typeSetDue:
+	case typeSetExpiry:
 		in.length()
 		in.skipString()
 	case typeList, typeSet, typeQuicklist:

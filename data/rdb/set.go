@@ -45,7 +45,7 @@ func (setCodec) stage(f Form, dst []byte, rec mem.Handle) []byte {
 }
 
 func (b *Builder) buildSet(in *input, to target, t byte) mem.Handle {
-	if t == typeSetDue {
+	if t == typeSetExpiry {
 		in.uint64() // when the next member expires
 	}
 	n := in.count()
@@ -61,8 +61,8 @@ func (b *Builder) buildSet(in *input, to target, t byte) mem.Handle {
 	s.Open(rec)
 	for ; n > 0; n-- {
 		b.pause()
-		if t == typeSetDue {
-			b.refuseDue(in, in.length())
+		if t == typeSetExpiry {
+			b.refuseExpiry(in, in.length())
 		}
 		m := in.element()
 		if in.err != nil {

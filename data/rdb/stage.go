@@ -68,7 +68,7 @@ func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 	switch {
 	case d.Type() == object.JSON:
 		return appendLongFrame(appendJSONStart(dst), items)
-	case t == typeHashDue:
+	case t == typeHashExpiry:
 		dst = appendWordFrame(dst, baseParted)
 	case d.Type() == object.Stream:
 		items = nodes - emptiedNodes(rec)
@@ -81,8 +81,8 @@ func (f *Form) StageHead(dst []byte, rec mem.Handle, items, nodes int) []byte {
 // stageStart appends what precedes the name of a key whose value has type t.
 func (f *Form) stageStart(dst []byte, rec mem.Handle, t byte) []byte {
 	dst, start := openRaw(dst)
-	if due := object.Due(rec); due >= 0 {
-		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMs), uint64(due))
+	if expiry := object.Expiry(rec); expiry >= 0 {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMs), uint64(expiry))
 	}
 	access := object.Load(rec).Access()
 	switch f.Track {
@@ -136,7 +136,7 @@ func (f *Form) StageElement(dst []byte, t object.Type, timed bool, elem mem.Hand
 	case object.Hash:
 		name, value := object.ElementPair(elem)
 		if timed {
-			return f.appendTimed(dst, name, value, object.ElementDue(elem), baseParted)
+			return f.appendTimed(dst, name, value, object.ElementExpiry(elem), baseParted)
 		}
 		return appendString(appendString(dst, name), value)
 	case object.ZSet:

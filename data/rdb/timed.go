@@ -26,78 +26,78 @@ const baseParted = 1
 // typeOfTimed is typeOf for a hash with room for TTLs on fields. If no field has a TTL, the hash is
 // written as a plain hash that older servers can read, unless version 12 is asked for.
 func (f *Form) typeOfTimed(rec mem.Handle) byte {
-	packed, due := object.Load(rec).Encoding() == object.EncListpackEx, object.NextFieldDue(rec) >= 0
+	packed, expiry := object.Load(rec).Encoding() == object.EncListpackEx, object.NextFieldExpiry(rec) >= 0
 	switch {
 	case f.noFieldTTLs:
 		return typeHash
-	case f.dueLast() && due:
-		return typeHashDueLast
-	case f.dueLast():
+	case f.expiryLast() && expiry:
+		return typeHashExpiryLast
+	case f.expiryLast():
 		return typeHash
-	case packed && (due || f.Version >= VersionTimed) && !ambiguous(rec):
-		return typeHashPackDue
-	case due:
-		return typeHashDue
+	case packed && (expiry || f.Version >= VersionTimed) && !ambiguous(rec):
+		return typeHashPackExpiry
+	case expiry:
+		return typeHashExpiry
 	}
 	return typeHash
 }
 
-// dueLast reports whether due times of fields are written in the form of Valkey.
-func (f *Form) dueLast() bool { return f.Version >= VersionValkeyMin }
+// expiryLast reports whether due times of fields are written in the form of Valkey.
+func (f *Form) expiryLast() bool { return f.Version >= VersionValkeyMin }
 
 // versionOf returns the version of a DUMP payload whose value has type t.
 func versionOf(t byte, version int) int {
 	if t == typeStream5 {
 		return VersionStreams
 	}
-	if t >= typeHashDueOld {
+	if t >= typeHashExpiryOld {
 		return max(version, VersionTimed)
 	}
 	return version
 }
 
 func stageTimedPack(dst []byte, rec mem.Handle) []byte {
-	dst = appendWordFrame(dst, uint64(max(object.NextFieldDue(rec), 0)))
+	dst = appendWordFrame(dst, uint64(max(object.NextFieldExpiry(rec), 0)))
 	return appendString(dst, object.PackedBytes(rec))
 }
 
 func (f *Form) stageTimedTable(dst []byte, rec mem.Handle) []byte {
 	h := hash.Open(rec)
-	base := object.NextFieldDue(rec)
-	if !f.dueLast() {
+	base := object.NextFieldExpiry(rec)
+	if !f.expiryLast() {
 		dst = appendWordFrame(dst, uint64(base))
 	}
 	dst = appendLenFrame(dst, h.Len())
 	var it hash.Iter
 	for it.Start(&h); it.Next(); dst = f.part(dst) {
-		dst = f.appendTimed(dst, it.Field(), it.Value(), it.Due(), base)
+		dst = f.appendTimed(dst, it.Field(), it.Value(), it.Expiry(), base)
 	}
 	return dst
 }
 
-func (f *Form) appendTimed(dst, field, value []byte, due, base int64) []byte {
-	if f.dueLast() {
-		return appendDueLast(appendString(appendString(dst, field), value), due)
+func (f *Form) appendTimed(dst, field, value []byte, expiry, base int64) []byte {
+	if f.expiryLast() {
+		return appendExpiryLast(appendString(appendString(dst, field), value), expiry)
 	}
-	if due != 0 {
-		due -= base - 1
+	if expiry != 0 {
+		expiry -= base - 1
 	}
-	dst = appendLenFrame(dst, int(due))
+	dst = appendLenFrame(dst, int(expiry))
 	return appendString(appendString(dst, field), value)
 }
 
-// appendDueLast appends the due time behind a field in the form of Valkey.
-func appendDueLast(dst []byte, due int64) []byte {
-	if due == 0 {
-		due = -1
+// appendExpiryLast appends the due time behind a field in the form of Valkey.
+func appendExpiryLast(dst []byte, expiry int64) []byte {
+	if expiry == 0 {
+		expiry = -1
 	}
-	return appendWordFrame(dst, uint64(due))
+	return appendWordFrame(dst, uint64(expiry))
 }
 
 // buildTimed is buildHash for a hash with due times of fields.
 func (b *Builder) buildTimed(in *input, to target, t byte) mem.Handle {
 	base := uint64(1)
-	if t == typeHashDue {
+	if t == typeHashExpiry {
 		base = in.uint64()
 	}
 	rec, h, n := b.beginHash(in, to)
@@ -107,27 +107,27 @@ func (b *Builder) buildTimed(in *input, to target, t byte) mem.Handle {
 	h.MakeTimed()
 	for ; n > 0; n-- {
 		b.pause()
-		due := in.length()
-		if due != 0 {
-			due += base - 1
+		expiry := in.length()
+		if expiry != 0 {
+			expiry += base - 1
 		}
-		if due > hash.DueMax {
-			in.corrupt("invalid expireAt time: %d", due)
+		if expiry > hash.ExpiryMax {
+			in.corrupt("invalid expireAt time: %d", expiry)
 		}
 		if !b.addField(in, &h) {
 			return rec
 		}
-		h.SetDue(b.name, int64(due), &b.buf)
+		h.SetExpiry(b.name, int64(expiry), &b.buf)
 	}
 	return rec
 }
 
-// buildDueLast is buildTimed for the form of Valkey 9: a field, its value, its due time in 8 bytes,
+// buildExpiryLast is buildTimed for the form of Valkey 9: a field, its value, its due time in 8 bytes,
 // which is -1 if the field has none.
 //
 // COMPAT: late-fields: Valkey allows due times until the year 292278994, kvorum until 4199. A later
 // one becomes the latest one.
-func (b *Builder) buildDueLast(in *input, to target, _ byte) mem.Handle {
+func (b *Builder) buildExpiryLast(in *input, to target, _ byte) mem.Handle {
 	rec, h, n := b.beginHash(in, to)
 	if rec == 0 {
 		return 0
@@ -138,17 +138,17 @@ func (b *Builder) buildDueLast(in *input, to target, _ byte) mem.Handle {
 		if !b.addField(in, &h) {
 			return rec
 		}
-		due := int64(in.uint64())
+		expiry := int64(in.uint64())
 		switch {
 		case in.err != nil:
 			return rec
-		case due == -1:
+		case expiry == -1:
 			continue
-		case due < -1:
-			in.corrupt("invalid expireAt time: %d", due)
+		case expiry < -1:
+			in.corrupt("invalid expireAt time: %d", expiry)
 			return rec
 		}
-		h.SetDue(b.name, min(max(due, 1), hash.DueMax), &b.buf) // 0 would be no TTL
+		h.SetExpiry(b.name, min(max(expiry, 1), hash.ExpiryMax), &b.buf) // 0 would be no TTL
 	}
 	return rec
 }
@@ -159,16 +159,16 @@ func (b *Builder) packedTimed(in *input, lp []byte, to target) mem.Handle {
 	ordered, before := true, int64(1)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
 		v, next := listpack.At(lp, skipEntries(lp, p, object.TimedStride-1))
-		if v.Str != nil || v.Int < 0 || v.Int > hash.DueMax {
+		if v.Str != nil || v.Int < 0 || v.Int > hash.ExpiryMax {
 			in.corrupt("Hash listpack with an invalid field expiry time")
 			return 0
 		}
-		due := v.Int
-		if due == 0 {
-			due = hash.DueMax + 1
+		expiry := v.Int
+		if expiry == 0 {
+			expiry = hash.ExpiryMax + 1
 		}
-		ordered = ordered && before <= due
-		before, p = due, next
+		ordered = ordered && before <= expiry
+		before, p = expiry, next
 	}
 	if !ordered {
 		return b.sortedTimed(lp, to)
@@ -189,10 +189,10 @@ func (b *Builder) sortedTimed(lp []byte, to target) mem.Handle {
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
 		field, p1 := listpack.At(lp, p)
 		value, p2 := listpack.At(lp, p1)
-		due, end := listpack.At(lp, p2)
+		expiry, end := listpack.At(lp, p2)
 		f := field.Bytes(name[:])
 		h.Set(f, value.Bytes(text[:]), b.Limits.Hash, &b.buf)
-		h.SetDue(f, due.Int, &b.buf)
+		h.SetExpiry(f, expiry.Int, &b.buf)
 		p = end
 	}
 	return rec

@@ -41,10 +41,10 @@ func (f *slowFeed) Append(int, ...[]byte) {
 }
 
 // Storm has fill make things under a database's keys of which total are due after
-// dueMs, all at once, with every effect taking a millisecond. No slice of background
+// expiryMs, all at once, with every effect taking a millisecond. No slice of background
 // work may remove more than perSlice, the next one must be soon, and in the end no key
 // may be left. It returns the number of slices.
-func Storm(t testing.TB, dueMs int64, total, perSlice int, fill func(do func(words ...[]byte)), families ...[]*command.Spec) (slices int) {
+func Storm(t testing.TB, expiryMs int64, total, perSlice int, fill func(do func(words ...[]byte)), families ...[]*command.Spec) (slices int) {
 	t.Helper()
 	hand := clock.NewManual(StartMs)
 	table, err := command.NewTable(families...)
@@ -57,7 +57,7 @@ func Storm(t testing.TB, dueMs int64, total, perSlice int, fill func(do func(wor
 	defer e.KS.Close()
 	defer w.Close()
 	fill(func(words ...[]byte) { w.Do(session, words...) })
-	hand.Advance(dueMs + 2*keyspace.TickMs)
+	hand.Advance(expiryMs + 2*keyspace.TickMs)
 	clk := hand.Clock()
 	for ; e.KS.DB(0).Len() > 0; slices++ {
 		if slices > total {

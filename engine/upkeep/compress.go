@@ -165,7 +165,7 @@ func (k *Keeper) compress(end int64) (more bool) {
 		}
 		mode = keyspace.SweepExpand
 	}
-	if !s.passDue(co.limit.Compression) {
+	if !s.needsPass(co.limit.Compression) {
 		return false
 	}
 	for {
@@ -188,8 +188,8 @@ func (k *Keeper) noteChanges() {
 	}
 }
 
-// passDue reports whether slices should sweep now. A server whose data do not change stops sweeping after two passes.
-func (s *Shared) passDue(mode Compression) bool {
+// needsPass reports whether slices should sweep now. A server whose data do not change stops sweeping after two passes.
+func (s *Shared) needsPass(mode Compression) bool {
 	c := &s.compression
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -462,12 +462,12 @@ func (ev *evictor) offer(db *keyspace.DB, rec mem.Handle, visited bool) {
 func (ev *evictor) rank(rec mem.Handle) (rank int64, access uint64) {
 	d := object.Load(rec)
 	if d&object.FlagVolatile != 0 {
-		due := object.Due(rec)
-		if ev.k.ctx.Now > due {
-			return expiredRank, uint64(due)
+		expiry := object.Expiry(rec)
+		if ev.k.ctx.Now > expiry {
+			return expiredRank, uint64(expiry)
 		}
 		if ev.limit.Policy == VolatileTTL {
-			return due, uint64(due)
+			return expiry, uint64(expiry)
 		}
 	}
 	if lfu := ev.k.ctx.LFU; lfu != nil {

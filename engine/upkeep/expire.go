@@ -15,10 +15,10 @@ import (
 // also when keepers come and go.
 
 const (
-	lagBusyMs = 500 // lag of expiry that counts as backlog
-	dueMax    = 32  // tickets taken at a time
-	hintMax   = 16  // tickets whose memory accesses overlap
-	fieldsMax = 64  // fields of a hash removed at a time: its ticket comes again
+	lagBusyMs  = 500 // lag of expiry that counts as backlog
+	expiredMax = 32  // tickets taken at a time
+	hintMax    = 16  // tickets whose memory accesses overlap
+	fieldsMax  = 64  // fields of a hash removed at a time: its ticket comes again
 )
 
 // expiry is the state of expiry that keepers share.
@@ -45,7 +45,7 @@ type expirer struct {
 	wheel   int   // number of the wheel that is looked at
 	left    int   // wheels to look at after this one
 	busy    bool  // the last look left due tickets behind
-	tickets [dueMax]wheel.Ticket
+	tickets [expiredMax]wheel.Ticket
 
 	overtime    overtime
 	ownOvertime overtime // of expireOwn
@@ -87,17 +87,17 @@ func (x *expirer) quietNs(own bool) int64 {
 // expires reports whether keys that are due are deleted now.
 func (x *expirer) expires() bool { return x.s.expiry.on.Load() && !x.k.ctx.KeepExpired }
 
-// expire does expireDue if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale tickets
+// expire does removeExpired if it is time, measures it, and returns its lag. Where no keys are deleted, as on a replica, stale tickets
 // are still swept.
 func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
 	if nowNs < x.nextNs && !x.busy {
 		return 0
 	}
 	if !x.expires() {
-		return x.expireDue(nowNs, end) // no time of expiry, for INFO and the latency monitor
+		return x.removeExpired(nowNs, end) // no time of expiry, for INFO and the latency monitor
 	}
 	start := x.s.clock.Ticks()
-	lagMs = x.expireDue(nowNs, end)
+	lagMs = x.removeExpired(nowNs, end)
 	spent := max(x.s.clock.Ticks()-start, 0)
 	x.k.counts.ExpireTicks += uint64(spent)
 	if x.busy {
@@ -107,9 +107,9 @@ func (x *expirer) expire(nowNs, end int64) (lagMs int64) {
 	return lagMs
 }
 
-// expireDue removes keys that are due in the keeper's share of the wheels until
+// removeExpired removes keys that are due in the keeper's share of the wheels until
 // the slice ends, and returns the lag in milliseconds.
-func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
+func (x *expirer) removeExpired(nowNs, end int64) (lagMs int64) {
 	x.k.host.BeginInternal()
 	x.overtime.begin(end, x.busy)
 	ks := x.s.ks
@@ -141,7 +141,7 @@ func (x *expirer) expireDue(nowNs, end int64) (lagMs int64) {
 // was done.
 func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int64, more bool) {
 	for x.expires() {
-		n, lag := db.Due(group, x.k.ctx.Now, x.tickets[:])
+		n, lag := db.TakeExpired(group, x.k.ctx.Now, x.tickets[:])
 		lagMs = max(lagMs, lag)
 		if n == 0 && lag == 0 {
 			break // 0 tickets with a lag: the wheel is still sorting, ask again
@@ -166,10 +166,10 @@ func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int6
 func (x *expirer) fire(db *keyspace.DB, t wheel.Ticket) {
 	shard := keyspace.TicketShard(t)
 	x.k.host.LockShard(shard)
-	switch e, k, due := db.Fire(t, x.k.ctx.Now); due {
-	case keyspace.KeyDue:
+	switch e, k, expired := db.Fire(t, x.k.ctx.Now); expired {
+	case keyspace.KeyExpired:
 		x.k.ctx.Expire(db, k, e)
-	case keyspace.FieldsDue:
+	case keyspace.FieldsExpired:
 		x.k.ctx.ExpireFields(db, k, e, fieldsMax)
 	}
 	x.k.host.UnlockShard(shard)

@@ -54,7 +54,7 @@ func (k *Keeper) NoteOwn() {
 	}
 	for _, key := range c.Keys {
 		e := c.DB.Find(key)
-		if !e.OK() || e.Due() < 0 {
+		if !e.OK() || e.Expiry() < 0 {
 			continue
 		}
 		own := &k.s.own
@@ -125,7 +125,7 @@ func (x *expirer) expireOne(o *ownKey) (done bool) {
 	defer x.k.host.UnlockShard(shard)
 	e := db.Find(k)
 	switch {
-	case !e.OK(), e.Due() < 0:
+	case !e.OK(), e.Expiry() < 0:
 		return true
 	case !e.Expired(x.k.ctx.Now), x.s.ks.Pins.Has(k):
 		return false

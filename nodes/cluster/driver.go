@@ -163,11 +163,11 @@ func (d *Driver) tick(stop <-chan struct{}) {
 		}
 		d.mu.Lock()
 		now := d.o.NowMs()
-		if now >= d.core.Due() {
+		if now >= d.core.Deadline() {
 			d.dropFull(now)
 			d.core.Tick(now)
 		}
-		wait := d.core.Due() - now
+		wait := d.core.Deadline() - now
 		d.mu.Unlock()
 		timer.Reset(time.Duration(max(wait, 1)) * time.Millisecond)
 	}

@@ -22,17 +22,17 @@ type World[S, A any] interface {
 	// Sync begins to bring to the disk what has been written. One call of Core.Synced follows, and no other Sync comes
 	// before it.
 	Sync()
-	// Hasten says that Core.Due has become earlier.
+	// Hasten says that Core.Deadline has become earlier.
 	Hasten()
 }
 
 // Core lets a machine act on a World.
 type Core[S, E, A any] struct {
-	machine machine.Machine[S, E, A]
-	world   World[S, A]
-	box     *outbox[A]
-	version uint64 // version of the machine's state that the outbox knows
-	due     int64
+	machine  machine.Machine[S, E, A]
+	world    World[S, A]
+	box      *outbox[A]
+	version  uint64 // version of the machine's state that the outbox knows
+	deadline int64
 }
 
 // New returns a Core. writesSync says that World.Write returns only when the state is on the disk, so that World.Sync is
@@ -53,12 +53,12 @@ func (c *Core[S, E, A]) Step(nowMs int64, e E) {
 // Tick lets the machine do what is due.
 func (c *Core[S, E, A]) Tick(nowMs int64) {
 	c.machine.Tick(nowMs, c.world.Sight())
-	c.due = c.machine.Due()
+	c.deadline = c.machine.Deadline()
 	c.carryOut(nowMs)
 }
 
-// Due returns the time at which Tick must be called.
-func (c *Core[S, E, A]) Due() int64 { return c.due }
+// Deadline returns the time at which Tick must be called.
+func (c *Core[S, E, A]) Deadline() int64 { return c.deadline }
 
 // Change calls fn, which may change the machine, and carries out what follows. It calls done, if done is not nil, when
 // the machine's state is on disk, or with the reason why it cannot be saved. This may happen before Change returns.
@@ -121,8 +121,8 @@ func (c *Core[S, E, A]) carryOut(nowMs int64) {
 		c.box.put(&outputs[i])
 	}
 	c.save(nowMs)
-	if due := c.machine.Due(); due < c.due {
-		c.due = due
+	if deadline := c.machine.Deadline(); deadline < c.deadline {
+		c.deadline = deadline
 		c.world.Hasten()
 	}
 }

@@ -15,14 +15,14 @@ type out = machine.Output[string]
 
 // puppet is a machine whose outputs the test writes.
 type puppet struct {
-	outs  []out
-	state uint64
-	due   int64
+	outs     []out
+	state    uint64
+	deadline int64
 }
 
 func (p *puppet) Step(int64, machine.Nothing, any) {}
 func (p *puppet) Tick(int64, machine.Nothing)      {}
-func (p *puppet) Due() int64                       { return p.due }
+func (p *puppet) Deadline() int64                  { return p.deadline }
 func (p *puppet) Version() uint64                  { return p.state }
 func (p *puppet) Take() (outs []out) {
 	outs, p.outs = p.outs, nil
@@ -183,16 +183,16 @@ func TestFailedWriteIsTriedAgain(t *testing.T) {
 // The World learns when the machine wants to be called earlier than it said after the last Tick.
 func TestEarlierTickIsAnnounced(t *testing.T) {
 	c, m, w := start(false)
-	m.due = 100
+	m.deadline = 100
 	c.Tick(1)
 	w.expect(t)
-	m.due = 50
+	m.deadline = 50
 	c.Step(2, nil)
 	w.expect(t, "hasten")
-	m.due = 200
+	m.deadline = 200
 	c.Step(3, nil)
-	if c.Due() != 50 {
-		t.Errorf("due at %d, want 50", c.Due())
+	if c.Deadline() != 50 {
+		t.Errorf("due at %d, want 50", c.Deadline())
 	}
 	w.expect(t)
 }

@@ -102,7 +102,7 @@ func Run(ctx context.Context, o Options) error {
 			core.Step(nowMs(), rules.Stopped{})
 		case <-w.news:
 			core.Tick(nowMs())
-		case <-time.After(time.Duration(m.Due()-nowMs()) * time.Millisecond):
+		case <-time.After(time.Duration(m.Deadline()-nowMs()) * time.Millisecond):
 			core.Tick(nowMs())
 		}
 	}

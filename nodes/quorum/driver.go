@@ -334,8 +334,8 @@ func (g *Group) Run() {
 			}
 		}
 		timer.Stop()
-		if g.machine.Due() != math.MaxInt64 {
-			timer.Reset(time.Duration(g.machine.Due()-g.nowMs()) * time.Millisecond)
+		if g.machine.Deadline() != math.MaxInt64 {
+			timer.Reset(time.Duration(g.machine.Deadline()-g.nowMs()) * time.Millisecond)
 		}
 	}
 }

@@ -273,18 +273,18 @@ func (t *gate) await(most time.Duration, leased bool) bool {
 
 // AwaitShown implements command.GroupHost.
 func (t *gate) AwaitShown() bool {
-	return (t.counts.Load() || !t.gated.Load()) && t.awaitUnlessOverdue(true)
+	return (t.counts.Load() || !t.gated.Load()) && t.awaitUnlessTimedOut(true)
 }
 
 // AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
 // suspends. Not to be called by a command.
 func (t *gate) AwaitSafe() bool {
 	t.g.Engine.Exclusive(func() {})
-	return t.awaitUnlessOverdue(false)
+	return t.awaitUnlessTimedOut(false)
 }
 
-// awaitUnlessOverdue is await for as long as a held reply would wait.
-func (t *gate) awaitUnlessOverdue(leased bool) bool {
+// awaitUnlessTimedOut is await for as long as a held reply would wait.
+func (t *gate) awaitUnlessTimedOut(leased bool) bool {
 	for generation := t.safety.Generation(); generation == t.safety.Generation(); {
 		if t.await(t.g.settings.Load().timeout, leased) {
 			return generation == t.safety.Generation()

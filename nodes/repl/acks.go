@@ -35,7 +35,7 @@ type ackWaiter struct {
 func (aw *ackWaits) AwaitAcks(cl *frontend.Client) {
 	a := &ackWaiter{cl.Session.Wait, cl.Session.Acks, cl.Proto}
 	cl.Session.Acks = nil
-	a.wait.Overdue = func(w *resp.Writer) {
+	a.wait.TimeoutReply = func(w *resp.Writer) {
 		local, replicas := aw.Acked(a.acks.Offset, a.acks.OnDisk)
 		a.acks.Reply(w, local, replicas)
 	}

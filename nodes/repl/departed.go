@@ -75,14 +75,14 @@ func (r *Node) Backup() nodeinfo.BackupLink {
 func (r *Node) ExpectBackup() { r.departed.setHadBackup(true) }
 
 // BackupAck implements command.ReplicationHost.
-func (r *Node) BackupAck(sess *command.Session, ageMs int64, overdue bool) {
+func (r *Node) BackupAck(sess *command.Session, ageMs int64, late bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rc := r.peers[rules.PeerID(sess.ID)]
 	if rc == nil || !rc.backup {
 		return
 	}
-	rc.backupOverdue = overdue
+	rc.backupLate = late
 	at, known := r.NowMs()-ageMs, r.departed.pointMs.Load()
 	if ageMs >= 0 && (known == nil || at > *known) {
 		r.departed.pointMs.Store(&at)
@@ -97,12 +97,12 @@ func (r *Node) BackupPointAgeMs() int64 {
 	return -1
 }
 
-// BackupOverdue reports whether a backup that follows this server stores no recovery points. Any goroutine.
-func (r *Node) BackupOverdue() bool {
+// BackupLate reports whether a backup that follows this server stores no recovery points. Any goroutine.
+func (r *Node) BackupLate() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rc := range r.peers {
-		if rc.backupOverdue {
+		if rc.backupLate {
 			return true
 		}
 	}

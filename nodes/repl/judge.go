@@ -125,7 +125,7 @@ func (j *judge) compare(db int, key []byte) bool {
 
 // equal reports whether two entries have the same value and the same due time.
 func (j *judge) equal(a, b keyspace.Entry) bool {
-	if a.Type() != b.Type() || a.Due() != b.Due() {
+	if a.Type() != b.Type() || a.Expiry() != b.Expiry() {
 		return false
 	}
 	for _, e := range []keyspace.Entry{a, b} {

@@ -64,7 +64,7 @@ type replicaConn struct {
 	warnedOfJSON     bool  // see capabilities.go
 	askPromotableAt  int64 // see pace.go
 
-	backupOverdue bool // see BackupAck; guarded by the mutex of the Node
+	backupLate bool // see BackupAck; guarded by the mutex of the Node
 
 	// The following fields belong to the event loop.
 	streamHold     *streamHold  // keeps the stream for the replica, in files or in memory

@@ -302,12 +302,12 @@ func (d *Driver) rest() time.Duration {
 // Tick lets the machine do what is due, and carries out what waits for the loop.
 func (h handler) Tick(*netloop.Loop, int64) time.Duration {
 	h.mu.Lock()
-	if now := h.now(); now >= h.core.Due() {
+	if now := h.now(); now >= h.core.Deadline() {
 		h.core.Tick(now)
 		h.startScripts(now)
 	}
 	h.checkDeliveries()
-	wait := (h.core.Due()-1)*clock.NsPerMs - h.o.Clock.MonoNs()
+	wait := (h.core.Deadline()-1)*clock.NsPerMs - h.o.Clock.MonoNs()
 	hungUp, full := h.links.hungUp, h.links.full
 	h.links.hungUp, h.links.full = nil, h.links.taken[:0]
 	for _, l := range full {

@@ -10,12 +10,12 @@ import (
 
 // puppet is a machine whose output the test writes.
 type puppet struct {
-	out    []rules.Output
-	state  uint64 // number of the state, which Lines shows
-	due    int64
-	timing rules.Timing
-	ticks  []int64
-	step   func(nowMs int64, e rules.Event)
+	out      []rules.Output
+	state    uint64 // number of the state, which Lines shows
+	deadline int64
+	timing   rules.Timing
+	ticks    []int64
+	step     func(nowMs int64, e rules.Event)
 }
 
 // wants has the puppet want actions that are about no connection.
@@ -40,9 +40,9 @@ func (p *puppet) Step(nowMs int64, _ machine.Nothing, e rules.Event) {
 }
 func (p *puppet) Tick(nowMs int64, _ machine.Nothing) {
 	p.ticks = append(p.ticks, nowMs)
-	p.due = nowMs + 100
+	p.deadline = nowMs + 100
 }
-func (p *puppet) Due() int64           { return p.due }
+func (p *puppet) Deadline() int64      { return p.deadline }
 func (p *puppet) Timing() rules.Timing { return p.timing }
 func (p *puppet) Version() uint64      { return p.state }
 func (p *puppet) Take() (out []rules.Output) {

@@ -171,8 +171,8 @@ func (n *Node) Run(stop <-chan struct{}) {
 	defer calls.Wait()
 	defer cancel()
 	for ticks := 0; ; ticks++ {
-		machine, due := n.tick(ticks%slowTicks == 0)
-		for _, call := range due {
+		machine, ready := n.tick(ticks%slowTicks == 0)
+		for _, call := range ready {
 			calls.Go(func() { n.o.Guard(func() { n.call(ctx, machine, call) }) })
 		}
 		var next <-chan time.Time
@@ -208,7 +208,7 @@ func (n *Node) tick(slow bool) (*rules.Machine, []rules.Call) {
 		n.drift = len(n.findDrift())
 	}
 	n.publish()
-	return n.machine, n.machine.Due(n.nowMs())
+	return n.machine, n.machine.BeginCalls(n.nowMs())
 }
 
 // lock takes mu, and carries out ResetSoon.

@@ -126,7 +126,7 @@ func (w world) Sync() {}
 
 // Hasten implements driver.World: it sets the timer.
 func (w world) Hasten() {
-	if due := w.core.Due(); w.timer != nil && due != rules.Never {
-		w.timer.Reset(time.Duration(max(due-w.nowMs(), 0)) * time.Millisecond)
+	if deadline := w.core.Deadline(); w.timer != nil && deadline != rules.Never {
+		w.timer.Reset(time.Duration(max(deadline-w.nowMs(), 0)) * time.Millisecond)
 	}
 }

@@ -47,10 +47,10 @@ const (
 
 // LoadOptions say how a file is loaded.
 type LoadOptions struct {
-	Exclusive bool // no command runs meanwhile
-	Merge     bool // keys of the file replace existing keys
-	Optional  bool // a missing file is not an error
-	KeepDue   bool // also load keys that have expired
+	Exclusive   bool // no command runs meanwhile
+	Merge       bool // keys of the file replace existing keys
+	Optional    bool // a missing file is not an error
+	KeepExpired bool // also load keys that have expired
 
 	// History is called with the replication history that the file names, before the first key. nil:
 	// the caller does not want to know.
@@ -147,7 +147,7 @@ func (d *Dumps) LoadBase(f vfs.File, path string, exclusive, tail bool, progress
 	if err != nil {
 		return 0, false, err
 	}
-	o := LoadOptions{Exclusive: exclusive, KeepDue: true, tail: tail, skip: d.Settings.Load().SkipUnreadable}
+	o := LoadOptions{Exclusive: exclusive, KeepExpired: true, tail: tail, skip: d.Settings.Load().SkipUnreadable}
 	l := d.newLoader(io.NewSectionReader(f, 0, size), filepath.Base(path), o, progress)
 	l.scan.SetSize(size)
 	l.scan.LeaveLongStrings()
@@ -299,7 +299,7 @@ func (l *loader) endAt(err error) error {
 
 // key passes a key on to its worker. It makes a large key at once.
 func (l *loader) key(it *rdb.Item) error {
-	if it.Moving && !l.o.KeepDue { // the commands of a log or a master end the move themselves
+	if it.Moving && !l.o.KeepExpired { // the commands of a log or a master end the move themselves
 		l.moving++
 		return l.scan.PassLarge(it)
 	}
@@ -445,7 +445,7 @@ func (l *loader) make(b *rdb.Builder, c *loadCompressor, k keyspace.Key, it *rdb
 		return false, nil
 	case err != nil:
 		return false, err
-	case it.Due >= 0 && it.Due < l.access.NowMs && !l.o.KeepDue:
+	case it.Expiry >= 0 && it.Expiry < l.access.NowMs && !l.o.KeepExpired:
 		ks.Discard(rec)
 		l.expired.Add(1)
 		if l.o.Expired != nil {
@@ -473,8 +473,8 @@ func (l *loader) insert(db *keyspace.DB, k keyspace.Key, rec mem.Handle, it *rdb
 		db.Delete(k, old)
 	}
 	e := db.Add(k, rec)
-	if it.Due >= 0 {
-		e = db.SetExpire(k, e, it.Due)
+	if it.Expiry >= 0 {
+		e = db.SetExpire(k, e, it.Expiry)
 	}
 	db.ScheduleFields(k, e.Rec)
 	return nil

@@ -85,7 +85,7 @@ type Payload struct {
 // server. It calls alive from time to time, and begin before the first key, with the memory in bytes that
 // the master uses, 0 if unknown. Errors are written to the server's log.
 func (d *Dumps) LoadPayload(in io.Reader, dbs []*keyspace.DB, alive func(), begin func(usedMem int64)) (Payload, error) {
-	l := d.newLoader(in, "of the master", LoadOptions{dbs: dbs, KeepDue: true, alive: alive, begin: begin}, &Progress{StartMs: d.clock.NowMs()})
+	l := d.newLoader(in, "of the master", LoadOptions{dbs: dbs, KeepExpired: true, alive: alive, begin: begin}, &Progress{StartMs: d.clock.NowMs()})
 	d.log.Noticef("MASTER <-> REPLICA sync: Loading DB in memory")
 	err := l.run()
 	if err == nil {

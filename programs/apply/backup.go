@@ -40,7 +40,7 @@ func (r *run) keepBackups() error {
 // stopsBackupRegardless reports whether an installation is due on a host of version 0.4.0, which has no --keep-backup, and stops its backup.
 func (t *target) stopsBackupRegardless() bool {
 	warns := slices.ContainsFunc(t.Warnings, func(line string) bool { return strings.HasPrefix(line, host.BackupStopsWarning) })
-	return warns && !t.StopsBackup && (t.needsFiles() || t.isDue(install))
+	return warns && !t.StopsBackup && (t.needsFiles() || t.isPending(install))
 }
 
 const emptyStartHarm = "This would create an empty deployment, although the repository may have a backup to restore with kvorum init --lost-site."

@@ -20,8 +20,8 @@ type Host interface {
 	Run(out io.Writer, args ...string) error
 	// InstallPackage installs what State.Package describes.
 	InstallPackage() error
-	// Record adds an action to State.Due, or removes it.
-	Record(a Action, due bool) error
+	// Record adds an action to State.Pending, or removes it.
+	Record(a Action, pending bool) error
 	Close()
 }
 
@@ -38,7 +38,7 @@ type State struct {
 	host.Report
 	Package string   // the version that --package brings; "" if the host has it
 	TooOld  bool     // the version that the host will have is from before kvorum apply, and may ignore parts of the files
-	Due     []Action // what earlier runs have left undone
+	Pending []Action // what earlier runs have left undone
 }
 
 // Action is a kind of step. Its value names a record on the hosts, and never changes.
@@ -63,12 +63,12 @@ type target struct {
 	keepsBackup bool // see keepBackups
 }
 
-func (t *target) isDue(a Action) bool { return slices.Contains(t.Due, a) }
+func (t *target) isPending(a Action) bool { return slices.Contains(t.Pending, a) }
 
 func (t *target) needsFiles() bool { return !t.Installed || len(t.Files)+len(t.Start) > 0 }
 
 func (t *target) needsRestart() bool {
-	return t.Installed && (t.Package != "" || len(t.Restart) > 0 || t.isDue(restart))
+	return t.Installed && (t.Package != "" || len(t.Restart) > 0 || t.isPending(restart))
 }
 
-func (t *target) needsRebalance() bool { return t.AddsShards || t.isDue(rebalance) }
+func (t *target) needsRebalance() bool { return t.AddsShards || t.isPending(rebalance) }

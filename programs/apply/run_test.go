@@ -51,10 +51,10 @@ func (h *recorder) Source() string                   { return h.name }
 func (h *recorder) InstallPackage() error            { return h.Run(nil, "dpkg", "package") }
 func (h *recorder) Close()                           {}
 
-func (h *recorder) Record(a Action, due bool) error {
-	h.Due = slices.DeleteFunc(slices.Clone(h.Due), func(other Action) bool { return other == a })
-	if due {
-		h.Due = append(h.Due, a)
+func (h *recorder) Record(a Action, pending bool) error {
+	h.Pending = slices.DeleteFunc(slices.Clone(h.Pending), func(other Action) bool { return other == a })
+	if pending {
+		h.Pending = append(h.Pending, a)
 	}
 	return nil
 }

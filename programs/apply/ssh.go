@@ -99,7 +99,7 @@ func (h *sshHost) findBinary() (string, error) {
 }
 
 // prepare copies the host's directory, and the package if the host needs it.
-func (h *sshHost) prepare(due []Action) (err error) {
+func (h *sshHost) prepare(pending []Action) (err error) {
 	cleanUp := command("rm", "-rf", h.source, h.scratch) + "; rmdir " + command(h.path(stateDir)) + " 2>/dev/null"
 	if err := h.do(command("trap", cleanUp, "EXIT"), "trap exit TERM", command("mkdir", "-m", "700", h.source)); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (h *sshHost) prepare(due []Action) (err error) {
 		return err
 	}
 	sum, _ := h.output(command("sha256sum", h.binary)) // empty without a binary
-	if strings.HasPrefix(sum, p.sha256) && !slices.Contains(due, installPackage) {
+	if strings.HasPrefix(sum, p.sha256) && !slices.Contains(pending, installPackage) {
 		return nil
 	}
 	return h.unpack(p)
@@ -206,10 +206,10 @@ func (h *sshHost) Examine(options ...string) (State, error) {
 func (h *sshHost) examine(options []string) (s State, err error) {
 	names, err := h.output(`for f in ` + command(h.records) + `*; do if [ -e "$f" ]; then echo "${f##*.}"; fi; done`)
 	for name := range strings.FieldsSeq(names) {
-		s.Due = append(s.Due, Action(name))
+		s.Pending = append(s.Pending, Action(name))
 	}
 	if err == nil && !h.prepared {
-		h.prepared, err = true, h.prepare(s.Due)
+		h.prepared, err = true, h.prepare(s.Pending)
 	}
 	if err != nil {
 		return s, err
@@ -280,9 +280,9 @@ func (h *sshHost) InstallPackage() error {
 		command("install", "-D", h.unpacked(), staged), command("sync", staged), command("mv", "-f", staged, h.binary))
 }
 
-func (h *sshHost) Record(a Action, due bool) error {
+func (h *sshHost) Record(a Action, pending bool) error {
 	record := h.records + string(a)
-	if !due {
+	if !pending {
 		return h.do(command("rm", "-f", record))
 	}
 	return h.do(command("mkdir", "-p", h.path(stateDir)), command("touch", record), command("sync", h.path(stateDir)))

@@ -151,8 +151,8 @@ func TestRecordsOutliveARunAndItsLockDoesNot(t *testing.T) {
 	r.awaitLine("Waiting for another kvorum apply")
 	first.Close()
 	must(t, <-locked)
-	if s, err := second.Examine(); err != nil || len(s.Due) != 1 || s.Due[0] != restart {
-		t.Errorf("due are %v, %v", s.Due, err)
+	if s, err := second.Examine(); err != nil || len(s.Pending) != 1 || s.Pending[0] != restart {
+		t.Errorf("due are %v, %v", s.Pending, err)
 	}
 }
 

@@ -245,9 +245,9 @@ func (c *rdbCheck) item(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		if c.hidden.Hides(it.Key) {
 			c.copies++
 		}
-		if it.Due >= 0 {
+		if it.Expiry >= 0 {
 			c.expires++
-			if it.Due < c.nowMs {
+			if it.Expiry < c.nowMs {
 				c.expired++
 			}
 		}
@@ -272,7 +272,7 @@ func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 		rec, err = b.Build(arena, it, 0)
 	}
 	if c.see != nil && !c.hidden.Hides(it.Key) {
-		if it.Due < 0 || it.Due >= c.nowMs {
+		if it.Expiry < 0 || it.Expiry >= c.nowMs {
 			c.bytes += arena.UsedBytes() - before
 		}
 		c.see(it.Key, func(ms int64) bool {
@@ -281,7 +281,7 @@ func (c *rdbCheck) value(b *rdb.Builder, arena *mem.Arena, it *rdb.Item) error {
 					return false
 				}
 			}
-			return !errors.Is(err, rdb.ErrEmpty) && (it.Due < 0 || it.Due >= ms)
+			return !errors.Is(err, rdb.ErrEmpty) && (it.Expiry < 0 || it.Expiry >= ms)
 		})
 	}
 	switch {

@@ -65,14 +65,14 @@ func TestReport(t *testing.T) {
 		Keys     int64
 		Types    []share
 		Prefixes []share
-		Due      []share `json:"due"`
+		ByTTL    []share `json:"due"`
 		Biggest  []bigKey
 	}
 	if err := json.Unmarshal([]byte(out), &r); err != nil || status != 0 {
 		t.Fatal(status, err, out)
 	}
 	if r.Keys != 3 || len(r.Types) != 2 || len(r.Prefixes) != 1 || r.Prefixes[0].Name != "user:" || r.Prefixes[0].Keys != 2 ||
-		r.Due[0].Keys != 1 || r.Due[len(r.Due)-1].Keys != 2 || len(r.Biggest) != 1 || r.Biggest[0].Key != "user:1" {
+		r.ByTTL[0].Keys != 1 || r.ByTTL[len(r.ByTTL)-1].Keys != 2 || len(r.Biggest) != 1 || r.Biggest[0].Key != "user:1" {
 		t.Errorf("%+v", r)
 	}
 	status, out, _ = run("--report", name)

@@ -81,12 +81,12 @@ type report struct {
 	types    map[string]*share
 	modules  map[string]*share // the keys of the type module-value, by their reply to TYPE
 	prefixes map[string]*share
-	due      []share  // by time to live, as in dueSpans
+	byTTL    []share  // by time to live, as in ttlSpans
 	biggest  []bigKey // the largest first
 }
 
-// dueSpans are the ranges of times to live for which keys are counted separately.
-var dueSpans = []struct {
+// ttlSpans are the ranges of times to live for which keys are counted separately.
+var ttlSpans = []struct {
 	name   string
 	withMs int64 // keys with a shorter time to live belong to this range; -1 for keys that never expire
 }{
@@ -96,8 +96,8 @@ var dueSpans = []struct {
 
 func newReport(top int) *report {
 	r := &report{top: top, types: map[string]*share{}, modules: map[string]*share{}, prefixes: map[string]*share{}}
-	for _, s := range dueSpans {
-		r.due = append(r.due, share{Name: s.name})
+	for _, s := range ttlSpans {
+		r.byTTL = append(r.byTTL, share{Name: s.name})
 	}
 	return r
 }
@@ -117,7 +117,7 @@ func (r *report) add(it *rdb.Item, size, nowMs int64) {
 		shareOf(r.modules, module).count(size)
 	}
 	r.prefix(it.Key).count(size)
-	r.due[spanOf(it.Due, nowMs)].count(size)
+	r.byTTL[spanOf(it.Expiry, nowMs)].count(size)
 	if len(r.biggest) == r.top && size <= r.biggest[r.top-1].Bytes {
 		return
 	}
@@ -148,16 +148,16 @@ func shareOf(shares map[string]*share, name string) *share {
 	return shares[name]
 }
 
-func spanOf(due, nowMs int64) int {
-	if due < 0 {
-		return len(dueSpans) - 1
+func spanOf(expiresAt, nowMs int64) int {
+	if expiresAt < 0 {
+		return len(ttlSpans) - 1
 	}
-	for i, s := range dueSpans {
-		if due-nowMs < s.withMs {
+	for i, s := range ttlSpans {
+		if expiresAt-nowMs < s.withMs {
 			return i
 		}
 	}
-	return len(dueSpans) - 2
+	return len(ttlSpans) - 2
 }
 
 // sorted returns the shares, the largest first.
@@ -179,7 +179,7 @@ func (r *report) write(out io.Writer, asJSON bool) error {
 		e := json.NewEncoder(out)
 		e.SetIndent("", "  ")
 		fields := map[string]any{
-			"keys": r.keys, "bytes": r.bytes, "types": sorted(r.types), "prefixes": prefixes, "due": r.due, "biggest": r.biggest,
+			"keys": r.keys, "bytes": r.bytes, "types": sorted(r.types), "prefixes": prefixes, "due": r.byTTL, "biggest": r.biggest,
 		}
 		if len(r.modules) > 0 {
 			fields["modules"] = sorted(r.modules)
@@ -192,7 +192,7 @@ func (r *report) write(out io.Writer, asJSON bool) error {
 		title    string
 		rows     []share
 		optional bool
-	}{{"type", sorted(r.types), false}, {"module type", sorted(r.modules), true}, {"prefix", prefixes, false}, {"TTL", r.due, false}} {
+	}{{"type", sorted(r.types), false}, {"module type", sorted(r.modules), true}, {"prefix", prefixes, false}, {"TTL", r.byTTL, false}} {
 		if t.optional && len(t.rows) == 0 {
 			continue
 		}

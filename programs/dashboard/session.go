@@ -70,17 +70,17 @@ func (s *sessions) begin(login client.Dialer) (token string) {
 }
 
 // find returns the login of a token. Once in verifyEvery, due tells one caller to ask a server about the login.
-func (s *sessions) find(token string) (login client.Dialer, due, ok bool) {
+func (s *sessions) find(token string) (login client.Dialer, shouldVerify, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := s.all[sha256.Sum256([]byte(token))]
 	if found == nil || time.Since(found.began) > sessionAge {
 		return client.Dialer{}, false, false
 	}
-	if due = time.Since(found.verifiedAt) > verifyEvery; due {
+	if shouldVerify = time.Since(found.verifiedAt) > verifyEvery; shouldVerify {
 		found.verifiedAt = time.Now()
 	}
-	return found.login, due, true
+	return found.login, shouldVerify, true
 }
 
 func (s *sessions) end(token string) {
@@ -110,8 +110,8 @@ func (d *Dashboard) identify(r *http.Request) (*person, error) {
 	if p.token == "" && !d.requiresLogin() {
 		return p, nil
 	}
-	login, due, ok := d.sessions.find(p.token)
-	if !ok || due && isWrongPassword(d.verify(d.ctx, login)) { // the user may have been deleted
+	login, shouldVerify, ok := d.sessions.find(p.token)
+	if !ok || shouldVerify && isWrongPassword(d.verify(d.ctx, login)) { // the user may have been deleted
 		d.sessions.end(p.token)
 		return nil, errLogin
 	}

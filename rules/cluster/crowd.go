@@ -86,8 +86,8 @@ func (m *Machine) tellJudges(doubted []*Node) {
 
 // delayedFail is a FAIL message that waits for this node's turn.
 type delayedFail struct {
-	about *Node
-	due   int64
+	about  *Node
+	sendAt int64
 }
 
 // announceFail broadcasts that a node is down, now or when it is this node's turn.
@@ -103,9 +103,9 @@ func (m *Machine) announceFail(n *Node) {
 	if turn < 0 {
 		turn = judges + m.random.Intn(judges)
 	}
-	due := m.now + int64(turn)*judgeTurnMs
-	m.detection.delayed = append(m.detection.delayed, delayedFail{n, due})
-	m.wakeAt = min(m.wakeAt, due)
+	sendAt := m.now + int64(turn)*judgeTurnMs
+	m.detection.delayed = append(m.detection.delayed, delayedFail{n, sendAt})
+	m.wakeAt = min(m.wakeAt, sendAt)
 }
 
 // cancelFail drops the delayed FAIL about a node: another node has sent it, or the node has answered or been removed.
@@ -117,12 +117,12 @@ func (d *detection) cancelFail(n *Node) {
 func (m *Machine) sendDelayedFails() {
 	waiting := m.detection.delayed[:0]
 	for _, f := range m.detection.delayed {
-		if m.now >= f.due {
+		if m.now >= f.sendAt {
 			m.callDown(f.about)
 			continue
 		}
 		waiting = append(waiting, f)
-		m.wakeAt = min(m.wakeAt, f.due)
+		m.wakeAt = min(m.wakeAt, f.sendAt)
 	}
 	m.detection.delayed = waiting
 }

@@ -349,7 +349,7 @@ type request struct {
 	configEpoch uint64
 	claims      slot.Set
 	forced      bool  // the replica is to take over although its master may work
-	due         int64 // time at which the request is judged again
+	retryAt     int64 // time at which the request is judged again
 }
 
 // voting is what this master has to remember as a voter.
@@ -365,10 +365,10 @@ func (v *voting) keep(r *request) {
 	}
 }
 
-// takeDue returns the request that came too early if its time has come, and forgets it; nil: there is none.
-func (v *voting) takeDue(now int64) *request {
+// takeReady returns the request that came too early if its time has come, and forgets it; nil: there is none.
+func (v *voting) takeReady(now int64) *request {
 	r := v.later
-	if r == nil || now < r.due {
+	if r == nil || now < r.retryAt {
 		return nil
 	}
 	v.later = nil
@@ -390,7 +390,7 @@ func (m *Machine) judgeRequest(from *Node) {
 
 // judgeLate judges a request again that came too early.
 func (m *Machine) judgeLate() {
-	if r := m.voting.takeDue(m.now); r != nil {
+	if r := m.voting.takeReady(m.now); r != nil {
 		m.judge(r)
 	}
 }
@@ -406,8 +406,8 @@ func (m *Machine) judge(r *request) {
 		m.correct(from, r.configEpoch, &r.claims)
 		return
 	}
-	r.due = m.freeFrom(r)
-	if r.due > m.now {
+	r.retryAt = m.freeFrom(r)
+	if r.retryAt > m.now {
 		m.voting.keep(r)
 		return
 	}

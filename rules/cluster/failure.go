@@ -86,9 +86,9 @@ func (m *Machine) watchNodes() {
 		}
 		// The node's own packets, on the other connection, neither clear its flags nor renew the lease.
 		needsAnswer := n.unreachable() || (m.self.votes() && m.now >= m.lease.until)
-		overdue := n.pingSent != 0 && (silent > timeout/2 || (needsAnswer && m.now-n.pingSent > timeout/2))
+		late := n.pingSent != 0 && (silent > timeout/2 || (needsAnswer && m.now-n.pingSent > timeout/2))
 		established := n.out != nil && n.out.open && m.now-n.out.since > timeout
-		if overdue && established {
+		if late && established {
 			m.hangUp(n.out) // the connection may be broken although the node lives
 		}
 		connected := n.out != nil && n.out.open

@@ -65,7 +65,7 @@ type grouping struct {
 func (m *Machine) GroupChanged() {
 	m.todo |= doElection
 	m.tellMembership()
-	m.yieldIfDue()
+	m.yieldAfterGrace()
 }
 
 // tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
@@ -193,8 +193,8 @@ func (m *Machine) followGroup() {
 func (m *Machine) askGroup() {
 	m.explain("Waiting for the election in the group of min-sync-replicas.")
 	ordered := m.manual.isReady() && !m.manual.unasked
-	due := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
-	if due && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
+	ready := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
+	if ready && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
 		m.group.askedAt = m.now
 		m.act(DataAction{Kind: LeadGroup, Planned: m.manual.isPlanned()})
 	}

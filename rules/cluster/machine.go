@@ -133,7 +133,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.sendDelayedFails()
 	m.renewLease()
 	m.awaitSuccessor()
-	m.yieldIfDue()
+	m.yieldAfterGrace()
 	m.resign()
 	m.tellMembership()
 	m.watchStrangers()
@@ -160,8 +160,8 @@ func (m *Machine) Tick(now int64, s Sight) {
 	}
 }
 
-// Due returns the time at which Tick must be called.
-func (m *Machine) Due() int64 {
+// Deadline returns the time at which Tick must be called.
+func (m *Machine) Deadline() int64 {
 	master := m.self.master
 	if !m.health.ok || m.gaps || m.detection.suspects > 0 || m.manual.until != 0 || m.voting.later != nil || len(m.newcomers) > 0 || m.sight.MasterEmpty ||
 		master != nil && (!m.following || m.leadsGroup() || master.is(bus.Down)) {

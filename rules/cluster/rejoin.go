@@ -14,22 +14,22 @@ import (
 // Each silence is excused only once, so a link that keeps flapping cannot prevent the failover of a dead master. The flag FAIL stays,
 // because a majority has agreed on it. Leases do not depend on any of this.
 
-// isOverdue reports whether a node's answer is so late that the path to it seems broken. That is long before it is suspected, because
+// isLate reports whether a node's answer is so late that the path to it seems broken. That is long before it is suspected, because
 // the timeouts of nodes that fell silent together do not end together.
-func (m *Machine) isOverdue(n *Node) bool {
+func (m *Machine) isLate(n *Node) bool {
 	timeout := m.settings.Timeout
 	return n.pingSent != 0 && m.now-n.pingSent > timeout/4 && m.now-n.heardAt > timeout/2
 }
 
 // restoresMajority reports whether this node hears a majority of the masters with the sender of the present packet, and did not without it.
 func (m *Machine) restoresMajority(sender *Node) bool {
-	return sender.votes() && m.isOverdue(sender) && m.mastersHeard()+1 == m.majority()
+	return sender.votes() && m.isLate(sender) && m.mastersHeard()+1 == m.majority()
 }
 
 // mastersHeard counts the masters with slots that are not overdue. This node may be one of them.
 func (m *Machine) mastersHeard() (heard int) {
 	for _, n := range m.list {
-		if n.votes() && !m.isOverdue(n) {
+		if n.votes() && !m.isLate(n) {
 			heard++
 		}
 	}

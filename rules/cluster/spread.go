@@ -220,8 +220,8 @@ func (m *Machine) spreadMasters() {
 	if m.settings.SpreadDelay == 0 || m.self.master == nil {
 		return
 	}
-	due := m.now-max(s.changedAt, s.plannedAt) >= m.spreadDelay()
-	if !due || !m.maySpread() {
+	ready := m.now-max(s.changedAt, s.plannedAt) >= m.spreadDelay()
+	if !ready || !m.maySpread() {
 		return
 	}
 	layout := m.Layout()

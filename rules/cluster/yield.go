@@ -34,8 +34,8 @@ func (m *Machine) standsAside() bool {
 	return m.loss.suspected || (m.yield.resignedAt != 0 && m.self.votes())
 }
 
-// yieldIfDue has this master replaced if it has been unable to serve for long enough.
-func (m *Machine) yieldIfDue() {
+// yieldAfterGrace has this master replaced if it has been unable to serve for long enough.
+func (m *Machine) yieldAfterGrace() {
 	y, reason := &m.yield, m.sight.Serving.Reason
 	if !m.self.votes() {
 		*y = yielding{askedAt: y.askedAt}

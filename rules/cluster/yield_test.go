@@ -63,7 +63,7 @@ func TestWhichMasterYields(t *testing.T) {
 		if test.change != nil {
 			test.change(m, replica)
 		}
-		m.yieldIfDue()
+		m.yieldAfterGrace()
 		if names := m.yield.successor == replica.ID; names != test.names || m.standsAside() != test.resigns {
 			t.Errorf("%s: it names the replica: %t; it resigns: %t", name, names, m.standsAside())
 		}
@@ -74,9 +74,9 @@ func TestWhichMasterYields(t *testing.T) {
 func TestMasterWhoseFinalSaveFailsNeedsANewLease(t *testing.T) {
 	m, _ := impairedMaster(t, serving.FinalSave)
 	voter := m.slots.owner[10000]
-	m.yieldIfDue()
+	m.yieldAfterGrace()
 	m.sight.Serving = serving.State{Reason: serving.OK}
-	m.yieldIfDue()
+	m.yieldAfterGrace()
 
 	m.confirmBy(voter, m.now, 5000)
 	if m.standsAside() || m.leaseEnd() != 0 {

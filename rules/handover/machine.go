@@ -158,8 +158,8 @@ func (m *Machine) Tick(nowMs int64, s Sight) {
 	}
 }
 
-// Due implements machine.Machine.
-func (m *Machine) Due() int64 {
+// Deadline implements machine.Machine.
+func (m *Machine) Deadline() int64 {
 	if m.stage == over {
 		return math.MaxInt64
 	}

@@ -45,8 +45,8 @@ type Machine[S, E, A any] interface {
 	Step(nowMs int64, sight S, event E)
 	// Tick does what is due.
 	Tick(nowMs int64, sight S)
-	// Due returns the time at which Tick must be called. Each call of another method may make it earlier.
-	Due() int64
+	// Deadline returns the time at which Tick must be called. Each call of another method may make it earlier.
+	Deadline() int64
 	// Take returns what is to be done since the last call of Take. The slice is valid until the next call of a method.
 	Take() []Output[A]
 	// Version returns a number that grows whenever the state changes that must outlive the process.

@@ -47,7 +47,7 @@ func TestLoneMasterStopsAtTheNewsOfASalvage(t *testing.T) {
 	replica := w.servers[1]
 	w.cut[[2]int{0, 1}], w.cut[[2]int{1, 0}] = true, true
 	w.everysec.strict = false
-	clear(w.everysec.due)
+	clear(w.everysec.mustBeOnDisk)
 	replica.start()
 	w.runUntil(3000, nil)
 	w.order(replica, Salvage{Accepted: true})

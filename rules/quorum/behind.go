@@ -77,7 +77,7 @@ type marking struct {
 	pending   bool                 // a mark waits for the fsync
 	fsyncEnd  int64                // end of the stream when the present Rule came into force, which the disk must have before a mark
 	reach     reach
-	dueAt     int64 // when the acknowledgements must be looked at again; 0: at the usual time
+	checkAt   int64 // when the acknowledgements must be looked at again; 0: at the usual time
 }
 
 // withMarks returns a master's rule with the waivers and the fsync that the marks call for.
@@ -106,7 +106,7 @@ func (m *Machine) withMarks(r Rule) Rule {
 // updateMarks takes the next step in the diagram above, if one is due.
 func (m *Machine) updateMarks() {
 	l, k := m.leading, &m.leading.marking
-	k.dueAt = 0
+	k.checkAt = 0
 	if !m.state.Group.HasWitness() && !m.rule.Fsync {
 		return
 	}
@@ -128,7 +128,7 @@ func (m *Machine) updateMarks() {
 	}
 	k.states = states
 	k.pending = toMark != "" && m.view.AOF.Current && !m.isOvertaken()
-	k.dueAt = m.marksDue()
+	k.checkAt = m.marksDeadline()
 
 	wanted := m.withMarks(Rule{Self: m.state.ID, Lists: m.state.Group.Lists})
 	sameQuorum := func(a, b List) bool { return slices.Equal(a.IDs, b.IDs) }
@@ -144,8 +144,8 @@ func (m *Machine) updateMarks() {
 	}
 }
 
-// marksDue returns marking.dueAt.
-func (m *Machine) marksDue() int64 {
+// marksDeadline returns marking.checkAt.
+func (m *Machine) marksDeadline() int64 {
 	k, wait := &m.leading.marking, int64(restMs)
 	for id, s := range k.states {
 		if left := behindMs - m.view.Acks.Members[id].OwedMs; left > 0 {

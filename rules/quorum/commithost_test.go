@@ -228,11 +228,11 @@ func (h *trackerHost) release() {
 			m.Generation = o.wait.Generation
 		}
 		ok, aborted := o.wait.Releasable(&m)
-		overdue := o.wait.Overdue(h.nowNs()-hostTimeoutMs*int64(time.Millisecond)) && !h.tracker.Busy(h.nowNs()) && h.flaw != neverGivesUp
+		timedOut := o.wait.TimedOut(h.nowNs()-hostTimeoutMs*int64(time.Millisecond)) && !h.tracker.Busy(h.nowNs()) && h.flaw != neverGivesUp
 		switch {
 		case ok:
 			o.result = "sent"
-		case aborted || overdue:
+		case aborted || timedOut:
 			o.result = o.wait.Refusal()
 		default:
 			return false

@@ -36,10 +36,10 @@ type acknowledgement struct {
 
 // durability is what such a world must not lose.
 type durability struct {
-	due     map[Epoch]map[*server][]uint64 // the acknowledged streams whose fsync was due
-	excused Epoch                          // in this election all members answered, and more than k had no intact AOF
-	newest  Epoch                          // newest epoch whose master has sent a reply
-	strict  bool                           // no acknowledged write may be lost
+	mustBeOnDisk map[Epoch]map[*server][]uint64 // the acknowledged streams whose fsync was due
+	excused      Epoch                          // in this election all members answered, and more than k had no intact AOF
+	newest       Epoch                          // newest epoch whose master has sent a reply
+	strict       bool                           // no acknowledged write may be lost
 }
 
 func (s *server) aofView() AOF {
@@ -84,11 +84,11 @@ func (s *server) fsync() {
 func (s *server) fsyncRegularly() {
 	s.later(fsyncEveryMs, s.fsyncRegularly)
 	s.fsync()
-	due, owed := s.w.everysec.due, s.aof.owed
-	if due[owed.epoch] == nil {
-		due[owed.epoch] = make(map[*server][]uint64)
+	mustBeOnDisk, owed := s.w.everysec.mustBeOnDisk, s.aof.owed
+	if mustBeOnDisk[owed.epoch] == nil {
+		mustBeOnDisk[owed.epoch] = make(map[*server][]uint64)
 	}
-	due[owed.epoch][s] = owed.stream
+	mustBeOnDisk[owed.epoch][s] = owed.stream
 }
 
 // checkReply checks a reply that leaves its master.
@@ -99,7 +99,7 @@ func (d *durability) checkReply(s *server, r *reply) {
 	if r.epoch.compare(d.newest) > 0 {
 		d.newest = r.epoch
 	}
-	for epoch, byServer := range d.due {
+	for epoch, byServer := range d.mustBeOnDisk {
 		if len(byServer) <= s.w.k || epoch.compare(d.excused) < 0 || epoch.compare(r.epoch) >= 0 {
 			continue
 		}
@@ -124,7 +124,7 @@ func (d *durability) noteDoubt(m *Machine) {
 // everysecWorld returns a group of n intact members.
 func everysecWorld(line *timeline, n, k int) *world {
 	w := &world{timeline: line, k: k, waitMs: restartWaitMs, cut: make(map[[2]int]bool)}
-	w.everysec = &durability{due: make(map[Epoch]map[*server][]uint64)}
+	w.everysec = &durability{mustBeOnDisk: make(map[Epoch]map[*server][]uint64)}
 	for range n {
 		w.addServer(0)
 	}

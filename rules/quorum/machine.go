@@ -198,15 +198,15 @@ func (m *Machine) Tick(nowMs int64, view View) {
 	m.advance()
 }
 
-// Due implements machine.Machine.
-func (m *Machine) Due() int64 {
+// Deadline implements machine.Machine.
+func (m *Machine) Deadline() int64 {
 	switch {
 	case !m.on() && len(m.held) == 0:
 		return math.MaxInt64
 	case m.campaign != nil && m.campaign.hurries(m.now), m.leading != nil && len(m.held) > 0 && !m.leading.isSettled(m):
 		return m.ticked + hurryMs
-	case m.leading != nil && m.leading.marking.dueAt != 0:
-		return min(m.ticked+restMs, m.leading.marking.dueAt)
+	case m.leading != nil && m.leading.marking.checkAt != 0:
+		return min(m.ticked+restMs, m.leading.marking.checkAt)
 	case m.on() && m.leading == nil && m.following.master != Address{} && m.following.poll == 0:
 		return min(m.ticked+restMs, max(m.following.pollAt, m.ticked+hurryMs))
 	case m.data.catchUp >= 0 && (!m.data.complete || m.view.Acknowledged < m.state.Term.Start):

@@ -55,8 +55,8 @@ func (v *mover) change(fn func(now int64, s slotmove.Sight)) {
 		v.do(o.Do)
 	}
 	v.timer++
-	if timer, due := v.timer, v.m.Due(); due != slotmove.Never {
-		s.later(max(due-s.clock(), 1), func() {
+	if timer, deadline := v.timer, v.m.Deadline(); deadline != slotmove.Never {
+		s.later(max(deadline-s.clock(), 1), func() {
 			if timer == v.timer {
 				v.change(v.m.Tick)
 			}

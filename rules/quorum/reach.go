@@ -31,8 +31,8 @@ func (r *reach) provenMs(nowMs, owedMs int64) int64 {
 
 // lacksProof reports whether a member has been silent for long enough to be marked, but no other one has been heard since then.
 func (m *Machine) lacksProof(id string) bool {
-	overdueMs := m.view.Acks.Members[id].OwedMs - behindMs
-	return overdueMs >= 0 && m.leading.marking.reach.heardAt < m.now-overdueMs
+	lateByMs := m.view.Acks.Members[id].OwedMs - behindMs
+	return lateByMs >= 0 && m.leading.marking.reach.heardAt < m.now-lateByMs
 }
 
 // callWitnessesNow spares a mark the wait for the next regular request to the witness.

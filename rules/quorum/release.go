@@ -80,8 +80,8 @@ func (w *CommitWait) Releasable(m *Watermark) (ok, aborted bool) {
 	return committed && leased, false
 }
 
-// Overdue reports whether the output has waited for a commit since before a time. Such output is aborted unless it is releasable (Q5).
-func (w *CommitWait) Overdue(before int64) bool { return w.Since != 0 && w.Since < before }
+// TimedOut reports whether the output has waited for a commit since before a time. Such output is aborted unless it is releasable (Q5).
+func (w *CommitWait) TimedOut(before int64) bool { return w.Since != 0 && w.Since < before }
 
 // Errors in place of aborted replies.
 const (

@@ -22,7 +22,7 @@ func (s *server) fsyncSoon() {
 // witnessWorld returns a whole group, in which server 0 is the master and server 2 the witness.
 func witnessWorld(line *timeline, waitMs int64) *world {
 	w := &world{timeline: line, k: 1, waitMs: waitMs, cut: make(map[[2]int]bool)}
-	w.everysec = &durability{due: make(map[Epoch]map[*server][]uint64), strict: true}
+	w.everysec = &durability{mustBeOnDisk: make(map[Epoch]map[*server][]uint64), strict: true}
 	w.addServer(0)
 	w.addServer(0)
 	w.addWitness()

@@ -369,10 +369,10 @@ func (s *server) work() {
 	if st.Settled && st.Group.Name == s.w.group && st.Group.Epoch.compare(s.w.noteEpoch) > 0 && st.Group.Note < s.w.note {
 		s.w.fail("server %d is master of a later epoch, and does not know the settled note %s", s.number, s.w.note)
 	}
-	if due := s.m.Due(); s.tickAt == 0 || due < s.tickAt {
-		s.tickAt = due
-		s.later(min(max(due-s.clock(), 1), 1000), func() {
-			if s.tickAt == due {
+	if deadline := s.m.Deadline(); s.tickAt == 0 || deadline < s.tickAt {
+		s.tickAt = deadline
+		s.later(min(max(deadline-s.clock(), 1), 1000), func() {
+			if s.tickAt == deadline {
 				s.tickAt = 0
 				s.post(nil)
 			}
@@ -696,7 +696,7 @@ func (s *server) release() {
 	s.replies = slices.DeleteFunc(s.replies, func(r reply) bool {
 		ok, aborted := r.wait.Releasable(&m)
 		if !ok || m.Mode == Plain {
-			return ok || aborted || r.wait.Overdue(s.clockNs()-int64(s.tracker.settings.Timeout))
+			return ok || aborted || r.wait.TimedOut(s.clockNs()-int64(s.tracker.settings.Timeout))
 		}
 		if d := w.everysec; d != nil && !d.strict {
 			d.checkReply(s, &r)

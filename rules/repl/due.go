@@ -14,18 +14,18 @@ const (
 // Begin tells the machine when it starts to work. The first Tick is due a little later, so that the server is ready by then.
 func (m *Machine) Begin(nowMs int64) { m.ticked, m.sentinelsAt = nowMs, nowMs }
 
-// Due returns the time at which Tick must be called. Events make it earlier or later.
-func (m *Machine) Due() int64 {
+// Deadline returns the time at which Tick must be called. Events make it earlier or later.
+func (m *Machine) Deadline() int64 {
 	soon := m.ticked + tickMs
 	if m.view.Watch || m.Recovering() || m.failover.state != FailoverNone || m.master.busy() {
 		return soon
 	}
-	due := min((m.now+restMs)/ackMs*ackMs, m.link.due(&m.cfg), m.master.due())
-	return max(due, soon)
+	deadline := min((m.now+restMs)/ackMs*ackMs, m.link.deadline(&m.cfg), m.master.deadline())
+	return max(deadline, soon)
 }
 
-// due returns the time at which tickLink must be called.
-func (l *masterLink) due(cfg *Config) int64 {
+// deadline returns the time at which tickLink must be called.
+func (l *masterLink) deadline(cfg *Config) int64 {
 	switch l.state {
 	case LinkNone:
 		return never
@@ -71,18 +71,18 @@ func (side *masterSide) busy() bool {
 	return side.snap != nil || len(side.peers) > 0 && (side.streamMoves || end != side.tickedEnd) || !side.m.KeepUp(end)
 }
 
-// due returns the time at which tick must be called if replicas are not busy. A replica acknowledges once a second. From
+// deadline returns the time at which tick must be called if replicas are not busy. A replica acknowledges once a second. From
 // the time on at which an acknowledgement is late, the replica is looked at ten times a second.
-func (side *masterSide) due() int64 {
-	due, isReplica := int64(never), side.m.IsReplica()
+func (side *masterSide) deadline() int64 {
+	deadline, isReplica := int64(never), side.m.IsReplica()
 	for _, p := range side.peers {
-		due = min(due, p.AckMs+ackMs+tickMs)
+		deadline = min(deadline, p.AckMs+ackMs+tickMs)
 	}
 	if len(side.peers) > 0 && !isReplica {
-		due = min(due, side.pinged+side.m.cfg.PingPeriod)
+		deadline = min(deadline, side.pinged+side.m.cfg.PingPeriod)
 	}
 	if ttl := side.m.cfg.BacklogTTL; !isReplica && !side.m.bound.on && side.m.kept && side.idleSince >= 0 && ttl > 0 {
-		due = min(due, side.idleSince+ttl)
+		deadline = min(deadline, side.idleSince+ttl)
 	}
-	return due
+	return deadline
 }

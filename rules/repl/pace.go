@@ -54,8 +54,8 @@ func (p Pace) limit(nowMs int64) int64 { return p.Offset + p.BytesPerSec*(nowMs-
 // Admits reports whether a write that has arrived at sinceMs may run. end is where the stream will end after the writes that
 // have arrived before it.
 func (p Pace) Admits(nowMs, sinceMs, end int64) bool {
-	overdue := !p.Strict && nowMs-sinceMs >= paceWaitMaxMs
-	return nowMs >= p.UntilMs || overdue || end < p.limit(nowMs)
+	waitedOut := !p.Strict && nowMs-sinceMs >= paceWaitMaxMs
+	return nowMs >= p.UntilMs || waitedOut || end < p.limit(nowMs)
 }
 
 // pacing is the master's state of flow control.

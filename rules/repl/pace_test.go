@@ -121,7 +121,7 @@ func (f *flow) replicate() {
 			f.m.Step(f.now, f.view, repl.Ack{Peer: repl.PeerID(i), Offset: r.offset})
 		}
 	}
-	if f.now >= f.m.Due() {
+	if f.now >= f.m.Deadline() {
 		f.m.Tick(f.now, f.view)
 	}
 	for _, out := range f.m.Take() {

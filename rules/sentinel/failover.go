@@ -100,7 +100,7 @@ func (w *Watch) run(p *plan) {
 func (w *Watch) shouldBegin(p *plan) bool {
 	m := w.machine
 	e := &w.election
-	if w.master.votedDownSince == 0 || w.failover.state != failoverNone || !p.due(e.notBefore) || !w.mayBegin(p) {
+	if w.master.votedDownSince == 0 || w.failover.state != failoverNone || !p.reached(e.notBefore) || !w.mayBegin(p) {
 		return false
 	}
 	if e.failed == 0 {
@@ -115,7 +115,7 @@ func (w *Watch) shouldBegin(p *plan) bool {
 	}
 	if reachable < w.needed() || e.noReplica && w.choose(false) == nil {
 		e.notBefore = m.now + reviseMs
-		p.due(e.notBefore)
+		p.reached(e.notBefore)
 		return false
 	}
 	return true
@@ -150,7 +150,7 @@ func (w *Watch) maybeAdopt(p *plan) {
 	}
 
 	tooFew := w.beganAtReplica() && len(w.peers)+1 < w.needed()
-	if tooFew || !p.due(max(w.master.saysSince+w.turn(), w.election.notBefore)) {
+	if tooFew || !p.reached(max(w.master.saysSince+w.turn(), w.election.notBefore)) {
 		return
 	}
 	m.logLine(logx.LevelNotice, m.describe(w.master)+" has failed over to "+m.describe(n))
@@ -192,7 +192,7 @@ func (w *Watch) runFailover(p *plan) {
 	case failoverWaitStart:
 		w.countVotes(p)
 	case failoverSelectReplica:
-		if w.hasFreshInfo() || p.due(f.since+freshInfoMs) {
+		if w.hasFreshInfo() || p.reached(f.since+freshInfoMs) {
 			w.selectReplica()
 		}
 	case failoverSendPromotion:
@@ -200,13 +200,13 @@ func (w *Watch) runFailover(p *plan) {
 			w.awaitCatchUp(p)
 		} else if n := f.promoted; n.isTrusted() && n.infoAt >= n.commands.openedAt {
 			w.promote()
-		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) {
+		} else if f.promoted.health.downSince != 0 || p.reached(f.since+w.FailoverTimeout) {
 			w.abort("-failover-abort-slave-timeout")
 		}
 	case failoverWaitPromotion:
 		if f.handover && w.handoverFails(p) {
 			w.endSwap()
-		} else if f.promoted.health.downSince != 0 || p.due(f.since+w.FailoverTimeout) || w.fenceExpires(p) {
+		} else if f.promoted.health.downSince != 0 || p.reached(f.since+w.FailoverTimeout) || w.fenceExpires(p) {
 			w.abort("-failover-abort-slave-timeout")
 		} else {
 			w.reviewPromotion()
@@ -242,7 +242,7 @@ func (w *Watch) countVotes(p *plan) {
 		if v.refused > 0 { // Sentinels that refuse may know another master by now, and tell it soon
 			wait = forcedMs + m.timing.PublishPeriod
 		}
-		if !p.due(f.since + wait) {
+		if !p.reached(f.since + wait) {
 			return
 		}
 		// Sentinels out of reach may elect a leader for the same master meanwhile. If both sides used one epoch for two
@@ -267,7 +267,7 @@ func (w *Watch) countVotes(p *plan) {
 	if v.others > 0 { // with another epoch the one who asks first may get all votes
 		limit = w.splitVoteWait(min(limit, int64(1000)<<min(e.failed, 10)))
 	}
-	if v.mine+v.missing >= w.needed() && !p.due(f.since+limit) {
+	if v.mine+v.missing >= w.needed() && !p.reached(f.since+limit) {
 		return
 	}
 	w.abort("-failover-abort-not-elected")
@@ -388,12 +388,12 @@ func (w *Watch) awaitPromotion() {
 func (w *Watch) handoverFails(p *plan) bool {
 	f, silent := &w.failover, w.master.health.silentSince
 	if f.coordinated { // there is no hurry, and a master that has paused writes may be silent
-		return p.due(f.since+handoverMs+2*tickMs) || w.master.health.downSince != 0
+		return p.reached(f.since+handoverMs+2*tickMs) || w.master.health.downSince != 0
 	}
 	if !f.agreed && (silent == 0 || silent > f.since) {
 		silent = f.since
 	}
-	return p.due(f.since+handoverMs+2*tickMs) || silent != 0 && p.due(max(silent+silenceMs, f.since+tickMs))
+	return p.reached(f.since+handoverMs+2*tickMs) || silent != 0 && p.reached(max(silent+silenceMs, f.since+tickMs))
 }
 
 // endSwap goes on without the master's FAILOVER, unless the failover is coordinated.

@@ -82,10 +82,10 @@ func (n *Node) probe(p *plan) {
 		return
 	}
 	m, period := w.machine, max(w.DownAfter/probesPerWait, redialMin)
-	if p.due(max(h.silentSince, h.lastReply, n.busyAt)+w.DownAfter/2) && p.due(n.probedAt+period) {
+	if p.reached(max(h.silentSince, h.lastReply, n.busyAt)+w.DownAfter/2) && p.reached(n.probedAt+period) {
 		n.probedAt = m.now
 		m.do(Probe{n.Addr.Host, n.Addr.Port, dialMax})
-		p.due(m.now + period)
+		p.reached(m.now + period)
 	}
 }
 
@@ -121,7 +121,7 @@ func (m *Machine) delivered(e Delivered) {
 func (n *Node) needsLinkAsProbe(p *plan) bool {
 	h := &n.health
 	reached := n.deliveredAt >= h.pingSent && h.downSince == 0
-	return reached && !p.due(h.silentSince+busyMs-n.watch.DownAfter/pingsMin)
+	return reached && !p.reached(h.silentSince+busyMs-n.watch.DownAfter/pingsMin)
 }
 
 // pingsPerTimeout returns how many PINGs the master gets within down-after-milliseconds, at least.

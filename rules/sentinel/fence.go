@@ -116,9 +116,9 @@ func (w *Watch) awaitCatchUp(p *plan) {
 	if f.promoted.masterUp {
 		limit = catchUpMs
 	}
-	late := p.due(f.fence.since + limit)
+	late := p.reached(f.fence.since + limit)
 	gone := old.isSilent() || old.unrelated != ""
-	p.due(w.machine.now + tickMs)
+	p.reached(w.machine.now + tickMs)
 
 	switch {
 	case old.RunID != f.fence.runID || w.fenceExpires(p):
@@ -136,7 +136,7 @@ func (w *Watch) awaitCatchUp(p *plan) {
 // fenceExpires reports whether there is a fence, and it ends too soon for a promotion.
 func (w *Watch) fenceExpires(p *plan) bool {
 	since := w.failover.fence.since
-	return since != 0 && p.due(since+promotionMs)
+	return since != 0 && p.reached(since+promotionMs)
 }
 
 // hasCaughtUp reports whether the chosen replica has all that it should get from the fenced master.

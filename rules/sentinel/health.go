@@ -33,16 +33,16 @@ func (m *Machine) Tick(nowMs int64, _ machine.Nothing) {
 }
 
 // expectTick notes when Tick must be called. If it is called later, this process has stood still.
-func (m *Machine) expectTick() { m.expected = min(m.expected, max(m.Due(), m.lastTick+tickMs)) }
+func (m *Machine) expectTick() { m.expected = min(m.expected, max(m.Deadline(), m.lastTick+tickMs)) }
 
-// Due returns the time at which Tick wants to be called, a second after the last call at most. Every call of the
+// Deadline returns the time at which Tick wants to be called, a second after the last call at most. Every call of the
 // machine may make it earlier.
-func (m *Machine) Due() int64 {
-	due := m.lastTick + restMs
+func (m *Machine) Deadline() int64 {
+	deadline := m.lastTick + restMs
 	if len(m.timers) > 0 {
-		due = min(due, m.timers[0].at)
+		deadline = min(deadline, m.timers[0].at)
 	}
-	return due
+	return deadline
 }
 
 // excuse takes a time during which this process stood still out of the silence of all others: their answers may
@@ -118,7 +118,7 @@ func (l *instanceLink) pong(v *resp.Value) {
 func (n *Node) check(p *plan) {
 	w, h := n.watch, &n.health
 	m := w.machine
-	silent := h.silentSince != 0 && (p.due(n.silenceEnd()) || n.hasCrashed())
+	silent := h.silentSince != 0 && (p.reached(n.silenceEnd()) || n.hasCrashed())
 	unidentified := h.downSince != 0 && n.commands.open && !n.greeted // a PONG may be that of any server
 	absent := silent || unidentified || n.unrelated != ""
 	down := absent || (n == w.master && n.failsAsMaster(p))
@@ -144,15 +144,15 @@ func (n *Node) failsAsMaster(p *plan) bool {
 	switch {
 	case n.lostData, n.isLeftByGroup(), n.yields(p):
 		// It has lost data, its group has gone on without it, or it cannot serve.
-	case n.isReplaceableWhileLoading() && (w.FastFailover || n.health.downSince != 0 || p.due(n.foundAt+w.DownAfter)):
+	case n.isReplaceableWhileLoading() && (w.FastFailover || n.health.downSince != 0 || p.reached(n.foundAt+w.DownAfter)):
 		// It still loads its files, and its replicas have all committed writes.
-	case n.recoveringAt != 0 && p.due(n.recoveringAt+recoveryMs):
+	case n.recoveringAt != 0 && p.reached(n.recoveringAt+recoveryMs):
 		// Its recovery takes too long.
-	case n.followsItself() && p.due(n.saysSince+w.DownAfter):
+	case n.followsItself() && p.reached(n.saysSince+w.DownAfter):
 		// The server at its address is a replica of that very address.
-	case n.saysReplica && p.due(n.saysSince+w.DownAfter+2*w.machine.timing.InfoPeriod):
+	case n.saysReplica && p.reached(n.saysSince+w.DownAfter+2*w.machine.timing.InfoPeriod):
 		// It has called itself a replica for too long.
-	case n.rebooting && p.due(n.rebootedAt+w.RebootDownAfter):
+	case n.rebooting && p.reached(n.rebootedAt+w.RebootDownAfter):
 		// It has restarted, and has not answered with PONG in time.
 	default:
 		return false
@@ -165,7 +165,7 @@ func (l *instanceLink) checkPeers(p *plan) {
 	m := l.machine
 	for _, peer := range l.peers {
 		w := peer.watch
-		down := l.health.silentSince != 0 && p.due(l.health.silentSince+w.DownAfter)
+		down := l.health.silentSince != 0 && p.reached(l.health.silentSince+w.DownAfter)
 		switch {
 		case down && peer.downSince == 0:
 			peer.downSince = m.now

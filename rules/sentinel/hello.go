@@ -252,7 +252,7 @@ func (w *Watch) current() *Node {
 // tellPeers sends the hello message to the other Sentinels.
 func (w *Watch) tellPeers(p *plan) {
 	m, period := w.machine, w.helloPeriod()
-	if len(w.peers) == 0 || !p.due(nextPing(w.toldAt, period)) {
+	if len(w.peers) == 0 || !p.reached(nextPing(w.toldAt, period)) {
 		return
 	}
 	for _, peer := range w.peers {
@@ -261,7 +261,7 @@ func (w *Watch) tellPeers(p *plan) {
 		}
 	}
 	w.toldAt = m.now
-	p.due(nextPing(m.now, period))
+	p.reached(nextPing(m.now, period))
 }
 
 // helloPeriod is short when the replaced master of a pair has just returned. Its demotion waits for the next hello messages (correct).

@@ -481,36 +481,36 @@ func (n *Node) run(p *plan) {
 	m := w.machine
 	n.recycle(p)
 	for _, l := range [...]*instanceLink{n.commands, n.messages} {
-		if l.id == 0 && n.Addr.Port != 0 && p.due(l.redialAt()) { // port 0: nobody can be there
+		if l.id == 0 && n.Addr.Port != 0 && p.reached(l.redialAt()) { // port 0: nobody can be there
 			l.dial(n.Addr, w.DownAfter)
 		}
 	}
 	if n.commands.open && len(n.commands.waiting) < waitingMax {
 		period := n.pingPeriod()
 		early, late := int64(0), period/10 // what is due soon goes out together with the PING, and waits a little for it
-		if p.due(nextPing(h.lastPing, period)) {
+		if p.reached(nextPing(h.lastPing, period)) {
 			n.checkDelivery()
 			n.commands.ping(h, w)
-			p.due(nextPing(m.now, period))
+			p.reached(nextPing(m.now, period))
 			early = period / 2
 		}
-		if n == w.master && !n.noRole && p.dueAbout(n.roleSent+n.rolePeriod(), early, late) {
+		if n == w.master && !n.noRole && p.reachedAbout(n.roleSent+n.rolePeriod(), early, late) {
 			n.commands.send(request{kind: askRole}, w.words("ROLE"))
 			n.roleSent = m.now
-			p.due(m.now + n.rolePeriod())
+			p.reached(m.now + n.rolePeriod())
 		}
 		every, wait := n.infoPeriod(), late
 		if every < period { // somebody waits for a change that only INFO shows
 			wait = 0
 		}
-		if !n.infoWaits && p.dueAbout(n.infoSent+every, early, wait) {
+		if !n.infoWaits && p.reachedAbout(n.infoSent+every, early, wait) {
 			n.askForInfo()
-			p.due(m.now + n.infoPeriod())
+			p.reached(m.now + n.infoPeriod())
 		}
-		if n.isTrusted() && !n.holdsWrites() && p.dueAbout(n.publishedAt+m.timing.PublishPeriod, early, late) {
+		if n.isTrusted() && !n.holdsWrites() && p.reachedAbout(n.publishedAt+m.timing.PublishPeriod, early, late) {
 			n.commands.sendHello(w)
 			n.publishedAt = m.now
-			p.due(m.now + m.timing.PublishPeriod)
+			p.reached(m.now + m.timing.PublishPeriod)
 		}
 	}
 	if m.tiltedAt != 0 {
@@ -532,15 +532,15 @@ func (n *Node) recycle(p *plan) {
 		m.hangUp(n.commands)
 	}
 	l := n.messages
-	if l.open && p.due(max(l.openedAt+m.timing.MinReconnect, l.heardAt+3*m.timing.PublishPeriod)+1) {
+	if l.open && p.reached(max(l.openedAt+m.timing.MinReconnect, l.heardAt+3*m.timing.PublishPeriod)+1) {
 		m.hangUp(l)
 	}
 
 	// Somebody may have corrected the permissions, which the link for messages checks, or the password, which both links need.
-	if len(n.refused) > 0 && l.open && p.due(l.openedAt+recheckMs) {
+	if len(n.refused) > 0 && l.open && p.reached(l.openedAt+recheckMs) {
 		m.hangUp(l)
 	}
-	if n.loginRefusal() != "" && n.commands.open && p.due(n.commands.openedAt+recheckMs) {
+	if n.loginRefusal() != "" && n.commands.open && p.reached(n.commands.openedAt+recheckMs) {
 		m.hangUp(n.commands)
 	}
 }
@@ -550,7 +550,7 @@ func (n *Node) recycle(p *plan) {
 func (l *instanceLink) isStuck(h *health, downAfter int64, p *plan) bool {
 	m := l.machine
 	return l.open && h.pingSent != 0 &&
-		p.due(max(l.openedAt+m.timing.MinReconnect, h.pingSent+downAfter/2, h.lastReply+downAfter/2)+1)
+		p.reached(max(l.openedAt+m.timing.MinReconnect, h.pingSent+downAfter/2, h.lastReply+downAfter/2)+1)
 }
 
 // pingPeriod returns the time between two PINGs. The silence of a server that keeps its connections open begins with
@@ -576,15 +576,15 @@ func (l *instanceLink) run(p *plan) {
 	for _, peer := range l.peers {
 		downAfter = min(downAfter, peer.watch.DownAfter)
 	}
-	if l.isStuck(h, downAfter, p) || l.lacksRights() && l.open && p.due(l.openedAt+recheckMs) {
+	if l.isStuck(h, downAfter, p) || l.lacksRights() && l.open && p.reached(l.openedAt+recheckMs) {
 		m.hangUp(l)
 	}
-	if l.id == 0 && p.due(l.redialAt()) {
+	if l.id == 0 && p.reached(l.redialAt()) {
 		l.dial(l.addr, downAfter)
 	}
-	if period := max(1, min(m.timing.PingPeriod, downAfter)); l.open && len(l.waiting) < waitingMax*len(l.peers) && p.due(nextPing(h.lastPing, period)) {
+	if period := max(1, min(m.timing.PingPeriod, downAfter)); l.open && len(l.waiting) < waitingMax*len(l.peers) && p.reached(nextPing(h.lastPing, period)) {
 		l.ping(h, nil)
-		p.due(nextPing(m.now, period))
+		p.reached(nextPing(m.now, period))
 	}
 	if m.tiltedAt == 0 {
 		l.checkPeers(p)

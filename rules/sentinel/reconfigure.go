@@ -74,7 +74,7 @@ func (w *Watch) reconfigure(p *plan) {
 	}
 	busy := 0
 	for _, n := range w.replicas {
-		if n.reconf == reconfSent && p.due(n.reconfAt+m.timing.ReconfTimeout) {
+		if n.reconf == reconfSent && p.reached(n.reconfAt+m.timing.ReconfTimeout) {
 			m.noticeOf(w, logx.LevelNotice, "-slave-reconf-sent-timeout", m.describe(n), "")
 			n.reconf = reconfDone // later INFO replies show that it follows the wrong master
 		}
@@ -89,7 +89,7 @@ func (w *Watch) reconfigure(p *plan) {
 		}
 		if n.reconf == reconfNone && busy < w.ParallelSyncs && n.isTrusted() {
 			n.reconfigureOne("+slave-reconf-sent")
-			p.due(m.now + m.timing.ReconfTimeout)
+			p.reached(m.now + m.timing.ReconfTimeout)
 			busy++
 		}
 		if n.health.downSince == 0 {
@@ -98,7 +98,7 @@ func (w *Watch) reconfigure(p *plan) {
 	}
 	if left == 0 {
 		w.endFailover()
-	} else if p.due(f.since + w.FailoverTimeout) {
+	} else if p.reached(f.since + w.FailoverTimeout) {
 		m.noticeOf(w, logx.LevelWarning, "+failover-end-for-timeout", m.describe(w.master), "")
 		w.endFailover()
 		w.reconfigureRest()
@@ -228,7 +228,7 @@ func (n *Node) correct(p *plan) {
 	case !n.stray && !w.hearsMajority(since):
 		return // the others may have promoted it; INFO brings this Sentinel here again within a second
 	}
-	if n.infoAt < since || !p.due(max(since+wait, n.correctedAt+m.timing.PublishPeriod)+1) {
+	if n.infoAt < since || !p.reached(max(since+wait, n.correctedAt+m.timing.PublishPeriod)+1) {
 		return
 	}
 	n.correctedAt = m.now
@@ -259,19 +259,19 @@ func (w *Watch) deadEnd(p *plan) string {
 	case n.health.downSince != 0 && (moved == nil || w.choose(false) != nil): // a failover is due
 	case n.isParked():
 		replaced := slices.ContainsFunc(w.replicas, func(other *Node) bool { return !other.saysReplica })
-		if p.due(since+fenceMs) && !replaced && !n.wouldRollBack() {
+		if p.reached(since+fenceMs) && !replaced && !n.wouldRollBack() {
 			return "was fenced for a failover that has not ended"
 		}
 	case moved != nil:
 		best := moved.restartedBehind(n) && w.knowsReplicasSince(n.foundAt) && !n.wouldRollBack()
-		if best && !n.syncEnabled && p.due(n.correctedAt+m.timing.PublishPeriod) {
+		if best && !n.syncEnabled && p.reached(n.correctedAt+m.timing.PublishPeriod) {
 			return "has swapped addresses with a master that has older data"
 		}
 	default:
 		follows := w.replicaAt(m, m.address(n.masterHost, n.masterPort))
 		circle := follows != nil && follows.saysReplica && follows.infoAt >= since
-		due := circle && p.due(since+4*m.timing.PublishPeriod+1)
-		if due && w.isCurrent(since) && n.inferiority() == "" {
+		timedOut := circle && p.reached(since+4*m.timing.PublishPeriod+1)
+		if timedOut && w.isCurrent(since) && n.inferiority() == "" {
 			return "follows its own replica"
 		}
 	}

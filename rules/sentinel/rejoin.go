@@ -5,28 +5,28 @@ package sentinel
 // once for each silence, so that a flapping link cannot prevent a failover.
 
 const (
-	overdueMinMs = 500  // however short down-after-milliseconds is, a quicker reply shows no broken path
-	rejoinMaxMs  = 5000 // however long it is, the master gets no more time
+	lateMinMs   = 500  // however short down-after-milliseconds is, a quicker reply shows no broken path
+	rejoinMaxMs = 5000 // however long it is, the master gets no more time
 )
 
-// isOverdue reports whether a Sentinel's reply to PING is so late that the path to it seems broken.
-func (p *Peer) isOverdue() bool {
+// isLate reports whether a Sentinel's reply to PING is so late that the path to it seems broken.
+func (p *Peer) isLate() bool {
 	if p.link == nil {
 		return true
 	}
 	w, since := p.watch, p.link.health.silentSince
-	return since != 0 && w.machine.now-since > max(w.DownAfter/4, overdueMinMs)
+	return since != 0 && w.machine.now-since > max(w.DownAfter/4, lateMinMs)
 }
 
 // noteRejoin postpones a failover if a Sentinel whose reply has just come restores the quorum or the majority.
 func (w *Watch) noteRejoin(back *Peer) {
 	e, silentSince := &w.election, w.master.health.silentSince
-	if silentSince == 0 || silentSince == e.excused || !back.isOverdue() || w.master.hasCrashed() {
+	if silentSince == 0 || silentSince == e.excused || !back.isLate() || w.master.hasCrashed() {
 		return
 	}
 	heard := 1 // this Sentinel
 	for _, p := range w.peers {
-		if p == back || !p.isOverdue() {
+		if p == back || !p.isLate() {
 			heard++
 		}
 	}

@@ -80,8 +80,8 @@ func (h timerHeap) down(i int) {
 // plan collects the times at which an instance has something to do, while it does what is due.
 type plan struct{ now, next int64 }
 
-// due reports whether a time has come. If not, the instance is called again at that time.
-func (p *plan) due(at int64) bool {
+// reached reports whether a time has come. If not, the instance is called again at that time.
+func (p *plan) reached(at int64) bool {
 	if at <= p.now {
 		return true
 	}
@@ -89,8 +89,10 @@ func (p *plan) due(at int64) bool {
 	return false
 }
 
-// dueAbout is due for what may happen up to early ms before its time, and is done late ms after it at the latest.
-func (p *plan) dueAbout(at, early, late int64) bool { return at-early <= p.now || p.due(at+late) }
+// reachedAbout is due for what may happen up to early ms before its time, and is done late ms after it at the latest.
+func (p *plan) reachedAbout(at, early, late int64) bool {
+	return at-early <= p.now || p.reached(at+late)
+}
 
 // wake calls t before the present call of the machine returns.
 func (m *Machine) wake(t *timer) {

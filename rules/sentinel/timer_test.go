@@ -80,7 +80,7 @@ func TestIdleSentinelWakesOnceASecond(t *testing.T) {
 	const seconds = 60
 	wakes := 0
 	for end := s.now + seconds*1000; s.now < end; wakes++ {
-		s.now = max(s.m.Due(), s.now+1)
+		s.now = max(s.m.Deadline(), s.now+1)
 		s.m.Tick(s.now, machine.Nothing{})
 		for s.carryOut() {
 		}

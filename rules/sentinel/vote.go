@@ -122,7 +122,7 @@ func (w *Watch) askPeers(p *plan) {
 		runID, epoch, since = w.VotedFor, w.VotedEpoch, w.election.votedAt
 	}
 	for _, peer := range w.peers {
-		if peer.saidAt != 0 && p.due(peer.saidAt+5*m.timing.AskPeriod) {
+		if peer.saidAt != 0 && p.reached(peer.saidAt+5*m.timing.AskPeriod) {
 			peer.saidAt, peer.saysDown = 0, false
 		}
 		if since == 0 || peer.link == nil || !peer.link.open {
@@ -133,12 +133,12 @@ func (w *Watch) askPeers(p *plan) {
 		if !answered {
 			period = min(period, max(askMin, (m.now-since)/4))
 		}
-		if epoch == peer.askedFor && (peer.asking && m.now < peer.askedAt+m.timing.AskPeriod || !p.due(peer.askedAt+period)) {
-			p.due(peer.askedAt + m.timing.AskPeriod)
+		if epoch == peer.askedFor && (peer.asking && m.now < peer.askedAt+m.timing.AskPeriod || !p.reached(peer.askedAt+period)) {
+			p.reached(peer.askedAt + m.timing.AskPeriod)
 			continue
 		}
 		w.ask(peer, epoch, runID)
-		p.due(m.now + period)
+		p.reached(m.now + period)
 	}
 }
 
@@ -240,7 +240,7 @@ func (w *Watch) mayBegin(p *plan) bool {
 	case v.others+v.missing >= w.needed():
 		wait = w.splitVoteWait(min(doubtMs, 2*w.FailoverTimeout))
 	}
-	if p.due(e.votedAt + wait) {
+	if p.reached(e.votedAt + wait) {
 		return true
 	}
 	e.asks = w.VotedFor != m.id

@@ -110,7 +110,7 @@ func (n *Node) awaitsYield() bool {
 func (n *Node) yields(p *plan) bool {
 	w := n.watch
 	after, _ := w.policy().YieldsAfter(n.serving.Reason)
-	if !n.awaitsYield() || !p.due(n.impairedSince()+after) {
+	if !n.awaitsYield() || !p.reached(n.impairedSince()+after) {
 		return false
 	}
 	beingReplaced := n.health.downSince != 0 && w.failover.state >= failoverSendPromotion

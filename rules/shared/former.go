@@ -35,7 +35,7 @@ func (m *Machine) retire(nowMs int64, gone map[string]*peer) {
 		if p.Relation != Former {
 			p.followed = p.Relation == Master && p.synced
 			p.Relation, p.Up, p.Err, p.agreed = Former, false, nil, ""
-			p.formerMs, p.dueMs, p.retryMs = nowMs, nowMs+probeMinMs, probeMinMs
+			p.formerMs, p.nextCallMs, p.retryMs = nowMs, nowMs+probeMinMs, probeMinMs
 		}
 		if !p.member && (!p.followed || follows) || nowMs-p.formerMs > formerKeptMs || p.Separate && follows {
 			return true
@@ -80,9 +80,9 @@ func (m *Machine) probed(nowMs int64, p *peer, theirs Summary, err error) {
 	case !p.Separate:
 		p.Separate, p.separateMs = true, nowMs
 	}
-	p.dueMs, p.answeredMs = nowMs+p.retryMs, nowMs
+	p.nextCallMs, p.answeredMs = nowMs+p.retryMs, nowMs
 	if p.Separate {
-		p.dueMs = nowMs + probeSeparateMs
+		p.nextCallMs = nowMs + probeSeparateMs
 	}
 }
 

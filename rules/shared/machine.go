@@ -102,7 +102,7 @@ type peer struct {
 	busy       bool
 	agreed     string // digest that both had after the last call
 	calledMs   int64
-	dueMs      int64 // no call before
+	nextCallMs int64 // no call before
 	retryMs    int64
 	formerMs   int64 // since when the peer is Former
 	separateMs int64 // since when it is Separate
@@ -125,7 +125,7 @@ type Machine struct {
 func New(state State, nowMs int64) *Machine {
 	m := &Machine{set: state.Set, digest: state.Set.Digest(), node: state.Node}
 	for _, p := range state.Peers {
-		m.peers = append(m.peers, &peer{Peer: Peer{Link: Link{Address: p.Address}, Node: p.Node}, member: true, formerMs: nowMs, dueMs: nowMs + probeMinMs})
+		m.peers = append(m.peers, &peer{Peer: Peer{Link: Link{Address: p.Address}, Node: p.Node}, member: true, formerMs: nowMs, nextCallMs: nowMs + probeMinMs})
 	}
 	return m
 }
@@ -173,7 +173,7 @@ func (m *Machine) use(next Set) {
 	for _, p := range m.peers {
 		p.member = p.member || m.set.Empty() && p.Relation != Cluster
 		if p.Relation != Former && !errors.Is(p.Err, ErrUnsupported) {
-			p.dueMs = 0 // the change may bring the credentials that were missing
+			p.nextCallMs = 0 // the change may bring the credentials that were missing
 		}
 	}
 	m.set, m.digest = next, next.Digest()
@@ -200,7 +200,7 @@ func (m *Machine) SetLinks(nowMs int64, links []Link, history string) {
 		}
 		delete(gone, link.Address)
 		if p.Relation != link.Relation || link.Up && !p.Up { // it may be another process than before
-			p.agreed, p.dueMs, p.retryMs, p.Err, p.supported = "", 0, 0, nil, false
+			p.agreed, p.nextCallMs, p.retryMs, p.Err, p.supported = "", 0, 0, nil, false
 		}
 		p.Link, p.Separate, p.synced = link, false, link.Up || p.synced && p.Relation == link.Relation
 	}
@@ -214,32 +214,32 @@ func (m *Machine) find(address string) *peer {
 	return nil
 }
 
-// Due returns the calls that begin now.
-func (m *Machine) Due(nowMs int64) (calls []Call) {
+// BeginCalls returns the calls that begin now.
+func (m *Machine) BeginCalls(nowMs int64) (calls []Call) {
 	if m.set.Empty() {
 		return nil
 	}
-	var due []*peer
+	var ready []*peer
 	var quietest *peer
 	room := callsMax
 	for _, p := range m.peers {
 		switch {
 		case p.busy:
 			room--
-		case nowMs < p.dueMs:
+		case nowMs < p.nextCallMs:
 			// It is too early to call this peer again.
 		case p.Relation == Former || p.agreed != m.digest:
-			due = append(due, p)
+			ready = append(ready, p)
 		case quietest == nil || p.calledMs < quietest.calledMs:
 			quietest = p
 		}
 	}
 	if quietest != nil && nowMs >= m.refreshMs {
 		m.refreshMs = nowMs + refreshMs
-		due = append(due, quietest)
+		ready = append(ready, quietest)
 	}
-	slices.SortStableFunc(due, func(a, b *peer) int { return cmp.Compare(a.calledMs, b.calledMs) })
-	for _, p := range due[:min(len(due), max(room, 0))] {
+	slices.SortStableFunc(ready, func(a, b *peer) int { return cmp.Compare(a.calledMs, b.calledMs) })
+	for _, p := range ready[:min(len(ready), max(room, 0))] {
 		p.busy, p.calledMs = true, nowMs
 		calls = append(calls, Call{Address: p.Address, Relation: p.Relation, Supported: p.supported})
 	}
@@ -333,7 +333,7 @@ func (m *Machine) Done(nowMs int64, call Call, theirs Summary, err error) {
 		p.agreed, p.Node, p.retryMs = theirs.Digest, theirs.Node, 0
 		p.supported, p.member = true, p.Relation != Cluster
 	case errors.Is(err, ErrUnsupported): // a member stays one: it may be upgraded
-		p.supported, p.dueMs = false, nowMs+unsupportedMs
+		p.supported, p.nextCallMs = false, nowMs+unsupportedMs
 	default:
 		p.member = p.member && !errors.Is(err, ErrOtherDeployment) && !errors.Is(err, ErrStranger)
 		limitMs := int64(retryMaxMs)
@@ -341,6 +341,6 @@ func (m *Machine) Done(nowMs int64, call Call, theirs Summary, err error) {
 			limitMs = refusedMaxMs
 		}
 		p.retryMs = min(max(2*p.retryMs, retryMinMs), limitMs)
-		p.dueMs = nowMs + p.retryMs
+		p.nextCallMs = nowMs + p.retryMs
 	}
 }

@@ -52,7 +52,7 @@ func TestRedisIsAskedOnceAMinute(t *testing.T) {
 	m, calls := machineWithEntry(t, Link{"redis", Cluster, true}), 0
 	for nowMs := int64(0); nowMs < 600_000; nowMs += 1000 {
 		_, _, _ = m.Take(put(t, m.Set(), "a", nowMs, Entry{Key: shop}), Keep)
-		for _, call := range m.Due(nowMs) {
+		for _, call := range m.BeginCalls(nowMs) {
 			m.Done(nowMs, call, Summary{}, ErrUnsupported)
 			calls++
 		}
@@ -79,7 +79,7 @@ func TestWhatBecomesOfAFormerPeer(t *testing.T) {
 	} {
 		m := machineWithEntry(t, Link{"replica", Replica, true})
 		m.SetLinks(0, nil, "ours")
-		m.Done(probeMinMs, m.Due(probeMinMs)[0], c.theirs, c.err)
+		m.Done(probeMinMs, m.BeginCalls(probeMinMs)[0], c.theirs, c.err)
 		if remembered := len(m.State().Peers) == 1; remembered != c.remembered || m.Left() != nil {
 			t.Errorf("%s: %+v", name, m.Peers())
 		}

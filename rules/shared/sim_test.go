@@ -249,7 +249,7 @@ func (w *world) tick() {
 		if !n.tainted && slices.ContainsFunc(n.m.Set().Entries, func(e Entry) bool { return e.Value == staging }) {
 			w.t.Fatalf("a change of a detached node has reached node %s", n.address)
 		}
-		for _, call := range n.m.Due(w.nowMs) {
+		for _, call := range n.m.BeginCalls(w.nowMs) {
 			w.under = append(w.under, &exchange{from: n, m: n.m, call: call})
 			w.calls++
 		}

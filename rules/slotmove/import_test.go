@@ -116,7 +116,7 @@ func (r *receiver) failDisk(e *Claimed) {
 // work does one random thing that is to be done, and reports false if there is nothing.
 func (r *receiver) work() bool {
 	r.now += int64(r.rnd.Intn(3))
-	if r.m.Due() <= r.now {
+	if r.m.Deadline() <= r.now {
 		r.m.Tick(r.now, Sight{JobsMax: 10})
 		r.take()
 	}
@@ -137,7 +137,7 @@ func (r *receiver) work() bool {
 			return true
 		}
 	}
-	return r.cleans || len(r.lanes[0])+len(r.lanes[1])+len(r.lanes[2]) > 0 || r.m.Due() != Never
+	return r.cleans || len(r.lanes[0])+len(r.lanes[1])+len(r.lanes[2]) > 0 || r.m.Deadline() != Never
 }
 
 // A node that gets slots keeps its word, whatever happens to the source, the connection, its role and its disk: it claims no

@@ -111,18 +111,18 @@ func (m *Machine) Tick(nowMs int64, s Sight) {
 	}
 }
 
-// Due implements machine.Machine.
-func (m *Machine) Due() int64 {
-	due := int64(Never)
+// Deadline implements machine.Machine.
+func (m *Machine) Deadline() int64 {
+	deadline := int64(Never)
 	for _, j := range m.jobs {
 		if i := j.imported; i != nil && i.wakeAt != 0 {
-			due = min(due, i.wakeAt)
+			deadline = min(deadline, i.wakeAt)
 		}
 		if x := j.exported; x != nil && x.wakeAt != 0 {
-			due = min(due, x.wakeAt)
+			deadline = min(deadline, x.wakeAt)
 		}
 	}
-	return due
+	return deadline
 }
 
 // Take implements machine.Machine.

@@ -539,9 +539,9 @@ func hazardOf(args []string, i int, past bool) hazard {
 			return hugeSize
 		}
 	}
-	tooLate := n > dueMaxMillis/10_000 && n < math.MaxInt64-dueMaxMillis
+	tooLate := n > expiryMaxMillis/10_000 && n < math.MaxInt64-expiryMaxMillis
 	if i >= from && isAbsolute(args, i) {
-		tooLate = n > dueMaxMillis // above this a sum could overflow
+		tooLate = n > expiryMaxMillis // above this a sum could overflow
 	}
 	tooEarly := n > 0 && n < shortTTLMax && !(past && isAbsolute(args, i))
 	if i >= from && (tooEarly || tooLate) {

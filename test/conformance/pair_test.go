@@ -337,13 +337,13 @@ func (s *side) digest() (string, error) {
 type entry struct {
 	db                        int
 	key, typ, encoding, value string
-	due                       int64 // Unix ms at which the key expires; -1 if it does not
+	expiry                    int64 // Unix ms at which the key expires; -1 if it does not
 }
 
 func (e entry) same(o entry) bool {
-	due := e.due == o.due || e.due >= 0 && o.due >= 0 && e.due < farMillis && max(e.due-o.due, o.due-e.due) <= 20_000
-	e.due, o.due = 0, 0
-	return due && e == o
+	sameExpiry := e.expiry == o.expiry || e.expiry >= 0 && o.expiry >= 0 && e.expiry < farMillis && max(e.expiry-o.expiry, o.expiry-e.expiry) <= 20_000
+	e.expiry, o.expiry = 0, 0
+	return sameExpiry && e == o
 }
 
 // unpackSet hides the encoding of a set that is not an intset: before 7.2 there were no packed
@@ -367,7 +367,7 @@ func (e entry) String() string {
 	if e.typ == "" {
 		return "the key is missing"
 	}
-	return fmt.Sprintf("db %d key %q type %s encoding %s due %d value %.300q", e.db, e.key, e.typ, e.encoding, e.due, e.value)
+	return fmt.Sprintf("db %d key %q type %s encoding %s due %d value %.300q", e.db, e.key, e.typ, e.encoding, e.expiry, e.value)
 }
 
 // dbCount is the number of databases that streams use. Higher numbers appear only in wrong
@@ -415,11 +415,11 @@ func (s *side) describe(e *entry) error {
 	if err != nil {
 		return err
 	}
-	due, err := s.admin.Must("PEXPIRETIME", e.key)
+	expiry, err := s.admin.Must("PEXPIRETIME", e.key)
 	if err != nil {
 		return err
 	}
-	e.typ, e.encoding, e.value, e.due = string(typ.Str), string(encoding.Str), string(value.Str), due.Int
+	e.typ, e.encoding, e.value, e.expiry = string(typ.Str), string(encoding.Str), string(value.Str), expiry.Int
 	switch e.typ {
 	case "set":
 		e.value = strings.Join(sortedWires(value.Elems), "")

@@ -91,9 +91,9 @@ const (
 const (
 	// shortTTLMax is the largest number that could become a short time to live.
 	shortTTLMax = 100_000_000
-	// dueMaxMillis is the latest expiry time that kvorum keeps exactly. Later times are in
+	// expiryMaxMillis is the latest expiry time that kvorum keeps exactly. Later times are in
 	// streams only if they are errors.
-	dueMaxMillis = 1<<56 - 1
+	expiryMaxMillis = 1<<56 - 1
 )
 
 // words makes the random words of requests.

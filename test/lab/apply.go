@@ -36,7 +36,7 @@ func (login) InstallPackage() error { return errors.ErrUnsupported }
 func (login) Close()                {}
 
 func (h login) Examine(options ...string) (apply.State, error) {
-	s := apply.State{Due: h.due}
+	s := apply.State{Pending: h.pending}
 	var report bytes.Buffer
 	if err := h.runTo(&report, append([]string{"examine", h.Source()}, options...)); err != nil {
 		return s, err
@@ -53,10 +53,10 @@ func (h login) Run(_ io.Writer, args ...string) error {
 	return err
 }
 
-func (h login) Record(a apply.Action, due bool) error {
-	h.due = filter(h.due, func(other apply.Action) bool { return other != a })
-	if due {
-		h.due = append(h.due, a)
+func (h login) Record(a apply.Action, pending bool) error {
+	h.pending = filter(h.pending, func(other apply.Action) bool { return other != a })
+	if pending {
+		h.pending = append(h.pending, a)
 	}
 	return nil
 }

@@ -27,11 +27,11 @@ type Host struct {
 	Name     string
 	Provoked string // the user whose ACL denials on this host the test causes on purpose
 
-	lab   *Lab
-	root  string
-	disk  disk
-	due   []apply.Action
-	shell *resolve.Resolver // the network of the test's own connections from this host
+	lab     *Lab
+	root    string
+	disk    disk
+	pending []apply.Action
+	shell   *resolve.Resolver // the network of the test's own connections from this host
 
 	mu       sync.Mutex
 	services []*Service

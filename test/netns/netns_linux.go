@@ -53,8 +53,8 @@ type Way struct {
 
 // frame is an Ethernet frame on its way.
 type frame struct {
-	bytes []byte
-	due   time.Time
+	bytes     []byte
+	deliverAt time.Time
 }
 
 // networks counts the networks of this process.
@@ -206,7 +206,7 @@ func (w *Way) send(b []byte) {
 		w.Lost.Add(1)
 		return
 	}
-	f := frame{bytes: append([]byte(nil), b...), due: time.Now().Add(time.Duration(w.Delay.Load()))}
+	f := frame{bytes: append([]byte(nil), b...), deliverAt: time.Now().Add(time.Duration(w.Delay.Load()))}
 	select {
 	case w.queue <- f:
 		w.Passed.Add(1)
@@ -218,8 +218,8 @@ func (w *Way) send(b []byte) {
 // deliver writes frames to a device when their time has come.
 func deliver(queue <-chan frame, to *os.File) {
 	for f := range queue {
-		time.Sleep(time.Until(f.due)) // the delay of the simulated network
-		_, _ = to.Write(f.bytes)      // a device that is down refuses the frame: it is lost
+		time.Sleep(time.Until(f.deliverAt)) // the delay of the simulated network
+		_, _ = to.Write(f.bytes)            // a device that is down refuses the frame: it is lost
 	}
 }
 

@@ -41,8 +41,8 @@ type event struct {
 	early func() bool // reports whether the event comes before its time; may be nil
 }
 
-// due reports whether the time of an event has come. since is that of the event before.
-func (e *event) due(since time.Time) bool {
+// ready reports whether the time of an event has come. since is that of the event before.
+func (e *event) ready(since time.Time) bool {
 	return time.Since(since) >= e.after || e.early != nil && e.early()
 }
 
@@ -92,7 +92,7 @@ func (o *operator) advanceFault() {
 	o.inEvent = true
 	defer func() { o.inEvent = false }()
 
-	for len(o.events) > 0 && o.events[0].due(o.eventAt) {
+	for len(o.events) > 0 && o.events[0].ready(o.eventAt) {
 		e := o.events[0]
 		o.events = o.events[1:]
 		e.do()

@@ -22,9 +22,9 @@ func carry(t *testing.T, from, to *client) {
 	from.values(7)
 	for _, k := range from.keys() {
 		payload := from.text("DUMP", k)
-		due := from.Must("PEXPIRETIME", k).Int
-		if due > 0 {
-			to.Must("RESTORE", k, itoa(due), payload, "ABSTTL")
+		expiry := from.Must("PEXPIRETIME", k).Int
+		if expiry > 0 {
+			to.Must("RESTORE", k, itoa(expiry), payload, "ABSTTL")
 		} else {
 			to.Must("RESTORE", k, "0", payload)
 		}
@@ -33,8 +33,8 @@ func carry(t *testing.T, from, to *client) {
 			t.Errorf("%q of %s\n%s: %s\n%s: %s", k, from.Server, from.Server, want, to.Server, got)
 		}
 		from.Must("RESTORE", k, "0", to.text("DUMP", k), "REPLACE")
-		if due > 0 {
-			from.Must("PEXPIREAT", k, itoa(due))
+		if expiry > 0 {
+			from.Must("PEXPIREAT", k, itoa(expiry))
 		}
 		if got := from.describe(k); got != want {
 			t.Errorf("%q back at %s\nwas %s\nis %s", k, from.Server, want, got)

@@ -325,7 +325,7 @@ func TestNewerPayloads(t *testing.T) {
 			if foreign != (v.Type == '-') {
 				t.Errorf("%s: %s: %s", f.name, d[1], v.Str)
 			}
-			if due, _ := strings.CutPrefix(d[1], "due"); due == "" {
+			if suffix, _ := strings.CutPrefix(d[1], "due"); suffix == "" {
 				c.Must("PEXPIREAT", d[1], "33177117420123")
 			}
 		}

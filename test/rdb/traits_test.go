@@ -32,8 +32,8 @@ func TestOperationsInAnyOrder(t *testing.T) {
 			c.Must("SELECT", itoa(int64(db)))
 			for k := range keys {
 				name := itoa(int64(k))
-				due := c.Must("PEXPIRETIME", name).Int
-				have[i] = append(have[i], fmt.Sprintf("db %d key %s due %d freq %v", db, name, due, c.Try("OBJECT", "FREQ", name)))
+				expiry := c.Must("PEXPIRETIME", name).Int
+				have[i] = append(have[i], fmt.Sprintf("db %d key %s due %d freq %v", db, name, expiry, c.Try("OBJECT", "FREQ", name)))
 			}
 		}
 	}
@@ -50,12 +50,12 @@ func shuffledFile(r *rand.Rand, keys int) []byte {
 	out, libraries := []byte("REDIS0010"), 0
 	operations := []func(){
 		func() { // the expiry time in milliseconds: none, passed, or far in the future
-			due := []int64{-1, -2, -1 << 63, 0, 1, 4e12, 4e12 + r.Int64N(1e12)}[r.IntN(7)]
-			out = binary.LittleEndian.AppendUint64(append(out, 0xfc), uint64(due))
+			expiry := []int64{-1, -2, -1 << 63, 0, 1, 4e12, 4e12 + r.Int64N(1e12)}[r.IntN(7)]
+			out = binary.LittleEndian.AppendUint64(append(out, 0xfc), uint64(expiry))
 		},
 		func() { // the expiry time in seconds
-			due := []int32{-1, -1 << 31, 0, 1, 1<<31 - 1}[r.IntN(5)]
-			out = binary.LittleEndian.AppendUint32(append(out, 0xfd), uint32(due))
+			expiry := []int32{-1, -1 << 31, 0, 1, 1<<31 - 1}[r.IntN(5)]
+			out = binary.LittleEndian.AppendUint32(append(out, 0xfd), uint32(expiry))
 		},
 		func() { out = append(out, 0xf9, byte(r.IntN(256))) },
 		func() { out = append(out, 0xf8, byte(r.IntN(64))) },

@@ -122,7 +122,7 @@ func (g *group) release() {
 		if ok {
 			h.shard.acknowledge(g, h.log)
 		}
-		return ok || aborted || h.wait.Overdue(g.nowNs()-syncTimeoutMs*clock.NsPerMs)
+		return ok || aborted || h.wait.TimedOut(g.nowNs()-syncTimeoutMs*clock.NsPerMs)
 	})
 }
 

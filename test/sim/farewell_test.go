@@ -46,7 +46,7 @@ func (n *member) retire(alone bool) {
 
 func (f *farewell) rest() {
 	if !f.over {
-		f.n.data.later(max(f.m.Due()-f.n.r.now, 0), func() {
+		f.n.data.later(max(f.m.Deadline()-f.n.r.now, 0), func() {
 			if !f.over {
 				f.core.Tick(f.n.r.now)
 				f.rest()

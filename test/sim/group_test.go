@@ -172,20 +172,20 @@ func (g *group) changeMaster(master quorum.Address, sender groupnode.Sender, for
 
 // next gives the machine the next event or Tick, or sets the timer.
 func (g *group) next() {
-	now, due := g.n.w.now, g.m.Due()
-	g.busy = len(g.queue) > 0 || due <= now
+	now, deadline := g.n.w.now, g.m.Deadline()
+	g.busy = len(g.queue) > 0 || deadline <= now
 	switch {
 	case len(g.queue) > 0:
 		e := g.queue[0]
 		g.queue = g.queue[1:]
 		g.core.Step(now, e)
 		g.carryOut()
-	case due <= now:
+	case deadline <= now:
 		g.core.Tick(now)
 		g.carryOut()
-	case due != g.tickAt && due != math.MaxInt64:
-		g.tickAt = due
-		g.n.later(due-now, func() {
+	case deadline != g.tickAt && deadline != math.MaxInt64:
+		g.tickAt = deadline
+		g.n.later(deadline-now, func() {
 			if !g.busy {
 				g.next()
 			}

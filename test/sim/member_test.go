@@ -172,7 +172,7 @@ func (n *member) restart() {
 func (n *member) rest() {
 	n.timer++
 	timer := n.timer
-	n.r.after(max(n.core.Due()-n.now(), 0), func() { n.tick(timer) })
+	n.r.after(max(n.core.Deadline()-n.now(), 0), func() { n.tick(timer) })
 }
 
 func (n *member) tick(timer int64) {

@@ -97,11 +97,11 @@ func (v *mover) change(fn func()) {
 // rest sets the timer for the next Tick.
 func (v *mover) rest() {
 	v.timer++
-	timer, due := v.timer, v.m.Due()
-	if due == slotmove.Never {
+	timer, deadline := v.timer, v.m.Deadline()
+	if deadline == slotmove.Never {
 		return
 	}
-	v.later(max(due-v.n.r.now, 0), func() {
+	v.later(max(deadline-v.n.r.now, 0), func() {
 		if v.timer == timer {
 			v.core.Tick(v.n.r.now)
 			v.rest()

@@ -161,7 +161,7 @@ func (n *node) settle() {
 func (n *node) rest() {
 	n.timer++
 	timer := n.timer
-	n.later(max(n.m.Due()-n.w.now, 0), func() {
+	n.later(max(n.m.Deadline()-n.w.now, 0), func() {
 		if n.timer == timer {
 			n.ticks++
 			n.core.Tick(n.w.now)
@@ -173,7 +173,7 @@ func (n *node) rest() {
 // streamMoves tells the machine soon that replicas are sent new parts of the stream, unless a Tick is due soon.
 func (n *node) streamMoves() {
 	const soon = 100
-	if n.moves || n.m.Due() <= n.w.now+soon {
+	if n.moves || n.m.Deadline() <= n.w.now+soon {
 		return
 	}
 	n.moves = true

@@ -129,7 +129,7 @@ func (g *guard) stop() {
 func (g *guard) rest() {
 	g.timer++
 	timer := g.timer
-	g.w.after(max(g.core.Due()-g.w.now, 0), func() { g.tick(timer) })
+	g.w.after(max(g.core.Deadline()-g.w.now, 0), func() { g.tick(timer) })
 }
 
 func (g *guard) tick(timer int64) {

@@ -14,9 +14,9 @@ const hourTicks = 56_250
 func BenchmarkAdd(b *testing.B) {
 	w := New(mem.NewArena(), 1_000_000)
 	r := rand.New(rand.NewPCG(1, 1))
-	var dues [1 << 12]uint64
-	for i := range dues {
-		dues[i] = 1_000_000 + r.Uint64N(hourTicks)
+	var deadlines [1 << 12]uint64
+	for i := range deadlines {
+		deadlines[i] = 1_000_000 + r.Uint64N(hourTicks)
 	}
 	b.ResetTimer()
 	for i := range b.N {
@@ -26,7 +26,7 @@ func BenchmarkAdd(b *testing.B) {
 			}
 			b.StartTimer()
 		}
-		w.Add(dues[i&(len(dues)-1)], uint64(i))
+		w.Add(deadlines[i&(len(deadlines)-1)], uint64(i))
 	}
 	b.StopTimer()
 	for !w.Free(1 << 20) {
@@ -44,7 +44,7 @@ func BenchmarkTake(b *testing.B) {
 		}
 		b.StartTimer()
 		for n := 1; n > 0; i += n {
-			n = w.Due(1, dst[:])
+			n = w.TakeExpired(1, dst[:])
 		}
 	}
 }
@@ -55,7 +55,7 @@ func BenchmarkIdle(b *testing.B) {
 	var dst [64]Ticket
 	for i := range uint64(b.N) {
 		w.Backlog(i)
-		w.Due(i, dst[:])
+		w.TakeExpired(i, dst[:])
 	}
 }
 
@@ -95,7 +95,7 @@ func BenchmarkHour(b *testing.B) {
 			now++
 			for n := 1; n > 0; out += n {
 				start := time.Now()
-				n = w.Due(now, dst[:])
+				n = w.TakeExpired(now, dst[:])
 				costs = append(costs, time.Since(start))
 			}
 		}

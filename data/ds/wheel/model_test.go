@@ -13,10 +13,10 @@ import (
 
 // held is what the model knows of one ticket.
 type held struct {
-	due   uint64
-	early bool // may come before it is due: too far ahead, or the clock went back
-	old   bool // was in the wheel when the pass of Sweep began
-	seen  bool // was visited by the pass
+	deadline uint64
+	early    bool // may come before it is due: too far ahead, or the clock went back
+	old      bool // was in the wheel when the pass of Sweep began
+	seen     bool // was visited by the pass
 }
 
 // checkedWheel is a wheel and its model: a map of the tickets that the wheel should hold. The
@@ -48,16 +48,16 @@ func newCheckedWheel(t testing.TB, now uint64) *checkedWheel {
 	return m
 }
 
-func (m *checkedWheel) add(due uint64) {
+func (m *checkedWheel) add(deadline uint64) {
 	m.number++
-	h := &held{due: due}
+	h := &held{deadline: deadline}
 	m.held[m.number] = h
 	m.file(m.number, h)
 }
 
 func (m *checkedWheel) file(number uint64, h *held) {
-	h.early = int64(h.due>>eraBits-m.w.main.base>>(eraBits-levelBits)) > farthestEra
-	m.w.Add(h.due, number)
+	h.early = int64(h.deadline>>eraBits-m.w.main.base>>(eraBits-levelBits)) > farthestEra
+	m.w.Add(h.deadline, number)
 }
 
 // setNow sets the clock. If the clock goes back, tickets that were due before may come early.
@@ -65,7 +65,7 @@ func (m *checkedWheel) setNow(now uint64) {
 	parks := now>>levelBits < m.w.main.base
 	if now < m.now {
 		for _, h := range m.held {
-			if parks || h.due <= m.latest {
+			if parks || h.deadline <= m.latest {
 				h.early = true
 			}
 		}
@@ -74,26 +74,26 @@ func (m *checkedWheel) setNow(now uint64) {
 	m.latest = max(m.latest, now)
 }
 
-// due calls Due once, with room for n tickets, and checks each ticket that it returns.
-func (m *checkedWheel) due(n int) int {
+// takeExpired calls Due once, with room for n tickets, and checks each ticket that it returns.
+func (m *checkedWheel) takeExpired(n int) int {
 	if len(m.buf) < n {
 		m.buf = make([]Ticket, n)
 	}
-	n = m.w.Due(m.now, m.buf[:n])
+	n = m.w.TakeExpired(m.now, m.buf[:n])
 	for _, t := range m.buf[:n] {
 		h := m.held[t.Hash()]
 		if h == nil {
 			m.t.Fatalf("ticket %d at %d: not held", t.Hash(), m.now)
 		}
-		if t.Tick() != h.due&(1<<TickBits-1) {
-			m.t.Fatalf("ticket %d: tick %#x of due %#x", t.Hash(), t.Tick(), h.due)
+		if t.Tick() != h.deadline&(1<<TickBits-1) {
+			m.t.Fatalf("ticket %d: tick %#x of due %#x", t.Hash(), t.Tick(), h.deadline)
 		}
-		if h.due <= m.now {
+		if h.deadline <= m.now {
 			delete(m.held, t.Hash())
 			continue
 		}
 		if !h.early {
-			m.t.Fatalf("ticket %d due at %d came at %d", t.Hash(), h.due, m.now)
+			m.t.Fatalf("ticket %d due at %d came at %d", t.Hash(), h.deadline, m.now)
 		}
 		h.old = false
 		m.renewed++
@@ -106,14 +106,14 @@ func (m *checkedWheel) due(n int) int {
 // has no due ticket left. Tickets that are due at this very tick are a backlog only one tick
 // later, and may still be in a slot that Due goes through.
 func (m *checkedWheel) drain(n int) {
-	for calls := 0; m.due(n) > 0 || m.w.Backlog(m.now+1) > 0; calls++ {
+	for calls := 0; m.takeExpired(n) > 0 || m.w.Backlog(m.now+1) > 0; calls++ {
 		if calls > 20*(len(m.held)+1000) {
 			m.t.Fatalf("no end at %d: %d held, backlog %d", m.now, len(m.held), m.w.Backlog(m.now))
 		}
 	}
 	for number, h := range m.held {
-		if h.due <= m.now {
-			m.t.Fatalf("ticket %d due at %d still held at %d", number, h.due, m.now)
+		if h.deadline <= m.now {
+			m.t.Fatalf("ticket %d due at %d still held at %d", number, h.deadline, m.now)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (m *checkedWheel) sweep(budget int, keep func(number uint64) bool) (done bo
 	m.inPass = false
 	for number, h := range m.held {
 		if h.old && !h.seen {
-			m.t.Fatalf("ticket %d due at %d was not swept", number, h.due)
+			m.t.Fatalf("ticket %d due at %d was not swept", number, h.deadline)
 		}
 	}
 	return true
@@ -209,20 +209,20 @@ func (m *checkedWheel) run(script []byte, back bool) {
 			m.add(m.now - min(m.now, b.distance()))
 		case 5, 6:
 			m.setNow(m.now + 1)
-			m.due(int(b.next() % 64))
+			m.takeExpired(int(b.next() % 64))
 		case 7, 8:
 			m.setNow(m.now + b.next())
-			m.due(int(b.next()%64) + 1)
+			m.takeExpired(int(b.next()%64) + 1)
 		case 9:
 			m.setNow(m.now + b.distance())
-			m.due(int(b.next()%64) + 1)
+			m.takeExpired(int(b.next()%64) + 1)
 		case 10:
 			m.drain(int(b.next()) + 1)
 		case 11: // many single ticks
 			n := b.next()
 			for range n {
 				m.setNow(m.now + 1)
-				m.due(16)
+				m.takeExpired(16)
 			}
 		case 12, 13:
 			mod := b.next()%7 + 1
@@ -230,12 +230,12 @@ func (m *checkedWheel) run(script []byte, back bool) {
 		case 14:
 			if back {
 				m.setNow(m.now - min(m.now, b.distance()))
-				m.due(int(b.next() % 64))
+				m.takeExpired(int(b.next() % 64))
 			}
 		case 15:
 			if back {
 				m.setNow(m.now - min(m.now, b.next()*2))
-				m.due(int(b.next() % 64))
+				m.takeExpired(int(b.next() % 64))
 			}
 			m.check()
 		}
@@ -246,17 +246,17 @@ func (m *checkedWheel) run(script []byte, back bool) {
 	for !m.sweep(1000, func(uint64) bool { return true }) {
 	}
 	// All tickets must come in the end, each at its due tick and not before.
-	var dues []uint64
+	var deadlines []uint64
 	for _, h := range m.held {
-		dues = append(dues, h.due)
+		deadlines = append(deadlines, h.deadline)
 	}
-	slices.Sort(dues)
-	for _, due := range slices.Compact(dues) {
-		if due > m.now+1 {
-			m.setNow(due - 1)
+	slices.Sort(deadlines)
+	for _, deadline := range slices.Compact(deadlines) {
+		if deadline > m.now+1 {
+			m.setNow(deadline - 1)
 			m.drain(64)
 		}
-		m.setNow(max(due, m.now))
+		m.setNow(max(deadline, m.now))
 		m.drain(64)
 		if at := m.w.main.earliest(); at <= m.now {
 			m.t.Fatalf("something of tick %d left at %d", at, m.now)

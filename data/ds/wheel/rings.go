@@ -94,8 +94,8 @@ func (r *rings) info(half, slot int) slotInfo {
 	return slotInfo{half, slot, high << (levelBits * level), 1<<(levelBits*level) - 1}
 }
 
-// overdue tells whether the cursor has reached a slot of a higher level that is not empty.
-func (r *rings) overdue() bool {
+// lagsCascade tells whether the cursor has reached a slot of a higher level that is not empty.
+func (r *rings) lagsCascade() bool {
 	if r.pos>>levelBits == r.base {
 		return false
 	}
@@ -164,7 +164,7 @@ func (r *rings) nextEra() (era uint64, ok bool) {
 // this ticket is in level 0, else the first tick of its slot. Without tickets it returns the
 // largest number.
 func (r *rings) earliest() uint64 {
-	if r.overdue() {
+	if r.lagsCascade() {
 		return r.pos
 	}
 	if tick, ok := r.next(); ok {

@@ -116,20 +116,20 @@ func New(a *mem.Arena, nowTick uint64) *Wheel {
 // Count returns the number of tickets in the wheel.
 func (w *Wheel) Count() int { return w.count }
 
-// Add adds a ticket that is due at dueTick. Ticket.Hash will return the low 40 bits of
-// hash40. If the wheel has passed dueTick already, the ticket is due at once. O(1).
-func (w *Wheel) Add(dueTick, hash40 uint64) {
+// Add adds a ticket that is due at deadline. Ticket.Hash will return the low 40 bits of
+// hash40. If the wheel has passed deadline already, the ticket is due at once. O(1).
+func (w *Wheel) Add(deadline, hash40 uint64) {
 	w.count++
-	w.put(w.main, dueTick, Ticket(hash40<<TickBits|dueTick&(1<<TickBits-1)))
+	w.put(w.main, deadline, Ticket(hash40<<TickBits|deadline&(1<<TickBits-1)))
 }
 
-// Due takes tickets that are due at nowTick out of the wheel and writes them to dst, about
+// TakeExpired takes tickets that are due at nowTick out of the wheel and writes them to dst, about
 // in the order of their ticks. It returns their number, at most len(dst). Each call also
 // does a bounded piece of the wheel's own work: call Due at least every few ticks, even if
 // nothing is due. Tickets may come early, see the package comment. If Due returns 0 but
 // Backlog is not 0, it has more tickets to look through, and the next call goes on. This
 // can also be so for tickets that are due at nowTick itself; these are no backlog yet.
-func (w *Wheel) Due(nowTick uint64, dst []Ticket) (n int) {
+func (w *Wheel) TakeExpired(nowTick uint64, dst []Ticket) (n int) {
 	if nowTick < w.main.pos {
 		w.rewind(nowTick)
 	}
@@ -168,7 +168,7 @@ func (w *Wheel) Backlog(nowTick uint64) uint64 {
 // wheel has work of its own to do.
 func (w *Wheel) Rest(nowTick uint64) uint64 {
 	r := w.main
-	if w.late != 0 || len(w.parked) > 0 || r.pos < nowTick && r.overdue() {
+	if w.late != 0 || len(w.parked) > 0 || r.pos < nowTick && r.lagsCascade() {
 		return 0
 	}
 	for level := 1; level <= levelTop; level++ {
@@ -185,8 +185,8 @@ func (w *Wheel) Rest(nowTick uint64) uint64 {
 func (w *Wheel) collect(r *rings, now uint64, dst []Ticket, n, budget int) (int, int) {
 	for n < len(dst) {
 		if r.pos>>levelBits != r.base {
-			n, budget = w.takeOverdue(r, now, dst, n, budget)
-			if r.overdue() {
+			n, budget = w.takeUncascaded(r, now, dst, n, budget)
+			if r.lagsCascade() {
 				break
 			}
 			r.advanceBase()
@@ -213,10 +213,10 @@ func (w *Wheel) collect(r *rings, now uint64, dst []Ticket, n, budget int) (int,
 	return n, budget
 }
 
-// takeOverdue goes through slots of higher levels that the cursor has reached before they
+// takeUncascaded goes through slots of higher levels that the cursor has reached before they
 // were cascaded, until they are empty, dst is full or the budget is used up. Due tickets go
 // to dst[n:], others to lower levels.
-func (w *Wheel) takeOverdue(r *rings, now uint64, dst []Ticket, n, budget int) (int, int) {
+func (w *Wheel) takeUncascaded(r *rings, now uint64, dst []Ticket, n, budget int) (int, int) {
 	for level := 1; level <= levelTop; level++ {
 		s := r.cascading(level)
 		if r.pos < s.first || !r.used[s.half].has(s.slot) {

@@ -21,22 +21,22 @@ func TestTicketsComeAtTheirTick(t *testing.T) {
 	for _, now := range []uint64{0, 63, 64, 255, 65535, 1<<24 - 1, 27_343_750_000, 1<<32 + 12345} {
 		t.Run(fmt.Sprint(now), func(t *testing.T) {
 			m := newCheckedWheel(t, now)
-			var dues []uint64
+			var deadlines []uint64
 			for shift := range 36 {
 				for _, d := range []uint64{0, 1, 3} {
-					dues = append(dues, now+1<<shift-1+d)
+					deadlines = append(deadlines, now+1<<shift-1+d)
 				}
 			}
-			for _, due := range dues {
-				m.add(due)
+			for _, deadline := range deadlines {
+				m.add(deadline)
 				m.check()
 			}
-			slices.Sort(dues)
-			for _, due := range dues {
-				if due > m.now {
-					m.setNow(due - 1)
+			slices.Sort(deadlines)
+			for _, deadline := range deadlines {
+				if deadline > m.now {
+					m.setNow(deadline - 1)
 					m.drain(10)
-					m.setNow(due)
+					m.setNow(deadline)
 				}
 				m.drain(10)
 				m.check()
@@ -45,19 +45,19 @@ func TestTicketsComeAtTheirTick(t *testing.T) {
 	}
 }
 
-func TestPastTicksAreDueAtOnce(t *testing.T) {
+func TestPastTicksAreExpiredAtOnce(t *testing.T) {
 	m := newCheckedWheel(t, 1000)
 	m.add(7)
 	m.add(1000)
-	if n := m.due(10); n != 2 {
+	if n := m.takeExpired(10); n != 2 {
 		t.Fatalf("%d tickets, want 2", n)
 	}
 	m.setNow(1300)
-	m.due(10)
+	m.takeExpired(10)
 	m.add(0)
 	m.add(1299)
 	m.add(1300)
-	if n := m.due(10); n != 3 {
+	if n := m.takeExpired(10); n != 3 {
 		t.Fatalf("%d tickets, want 3", n)
 	}
 }
@@ -73,19 +73,19 @@ func TestDueTicketsNeverWaitForCascades(t *testing.T) {
 	seed := seed.Of(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	m := newCheckedWheel(t, 1<<32-ticks/2) // crosses rounds of all levels
-	dueAt := map[uint64]int{}
+	countAt := map[uint64]int{}
 	add := func() {
-		due := m.now + 1 + r.Uint64N(hour)
-		m.add(due)
-		dueAt[due]++
+		deadline := m.now + 1 + r.Uint64N(hour)
+		m.add(deadline)
+		countAt[deadline]++
 	}
 	for range perTick * hour {
 		add()
 	}
 	for range ticks {
 		m.setNow(m.now + 1)
-		want := dueAt[m.now]
-		if n := m.due(want + 10); n != want {
+		want := countAt[m.now]
+		if n := m.takeExpired(want + 10); n != want {
 			t.Fatalf("seed %d: %d tickets at %d, want %d", seed, n, m.now, want)
 		}
 		if b := m.w.Backlog(m.now + 5); b > 5 {
@@ -111,7 +111,7 @@ func TestFullWindowIsCascadedAhead(t *testing.T) {
 	}
 	for m.now < first-1 {
 		m.setNow(m.now + 1)
-		if n := m.due(1); n != 0 {
+		if n := m.takeExpired(1); n != 0 {
 			t.Fatalf("%d tickets at %d", n, m.now)
 		}
 	}
@@ -124,8 +124,8 @@ func TestFullWindowIsCascadedAhead(t *testing.T) {
 // While Due keeps up with the clock, Backlog must be the exact age of the oldest due ticket.
 func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 	m := newCheckedWheel(t, 1000)
-	for _, due := range []uint64{1010, 1020, 1300} {
-		m.add(due)
+	for _, deadline := range []uint64{1010, 1020, 1300} {
+		m.add(deadline)
 	}
 	var dst [1]Ticket
 	for _, step := range []struct{ now, backlog uint64 }{{1009, 0}, {1010, 0}, {1011, 1}, {1030, 20}} {
@@ -134,7 +134,7 @@ func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 		}
 	}
 	for _, want := range []uint64{10, 0} {
-		if n := m.w.Due(1030, dst[:]); n != 1 {
+		if n := m.w.TakeExpired(1030, dst[:]); n != 1 {
 			t.Fatal("no ticket")
 		}
 		delete(m.held, dst[0].Hash())
@@ -163,7 +163,7 @@ func TestLeapCostsPerTicketNotPerTick(t *testing.T) {
 	}
 	m.setNow(m.now + 1<<45)
 	for calls := 0; len(m.held) > 0; calls++ {
-		m.due(100)
+		m.takeExpired(100)
 		if calls > 60 {
 			t.Fatalf("%d tickets left after %d calls", len(m.held), calls)
 		}
@@ -173,7 +173,7 @@ func TestLeapCostsPerTicketNotPerTick(t *testing.T) {
 	m.setNow(m.now + 9)
 	m.drain(10)
 	m.setNow(m.now + 1)
-	if n := m.due(10); n != 1 {
+	if n := m.takeExpired(10); n != 1 {
 		t.Fatalf("%d tickets, want 1", n)
 	}
 }
@@ -190,17 +190,17 @@ func TestLeapIsHandledInPieces(t *testing.T) {
 		m.add(1<<18 + i*65536/crowd)
 	}
 	m.setNow(1<<18 + 30_000)
-	due := int(crowd * 30_000 / 65536)
+	expired := int(crowd * 30_000 / 65536)
 	got, calls := 0, 0
-	for ; got < due; calls++ {
-		n := m.due(32)
+	for ; got < expired; calls++ {
+		n := m.takeExpired(32)
 		got += n
 		if n == 0 && m.w.Backlog(m.now) == 0 {
 			break
 		}
 	}
-	if got < due || calls > int(crowd)/16 {
-		t.Fatalf("%d of %d in %d calls", got, due, calls)
+	if got < expired || calls > int(crowd)/16 {
+		t.Fatalf("%d of %d in %d calls", got, expired, calls)
 	}
 	m.drain(32)
 	m.check()
@@ -216,7 +216,7 @@ func TestSmallStepBackIsExact(t *testing.T) {
 		for d := range uint64(200) {
 			m.add(at - graceTicks + d)
 		}
-		m.w.Due(at, nil)
+		m.w.TakeExpired(at, nil)
 		fresh := m.now - graceTicks
 		m.setNow(fresh)
 		m.drain(1000) // tickets that were due when they were added come at once
@@ -243,13 +243,13 @@ func TestLongStepBackDelaysNothing(t *testing.T) {
 	}
 	for _, step := range []int64{-3_000_000, 50, -700, 40, -90_000, 1 << 20, -(1 << 20), -1000, -1000, -1000, -1000, 5_000_000} {
 		m.setNow(m.now + uint64(step))
-		m.due(10)
+		m.takeExpired(10)
 		m.check()
 		for i := range uint64(100) {
 			m.add(m.now + i*i)
 		}
 		m.setNow(m.now + 1)
-		m.due(10)
+		m.takeExpired(10)
 		m.check()
 	}
 	m.renewed = 0
@@ -296,7 +296,7 @@ func TestFreeInSlices(t *testing.T) {
 		m.add(m.now - 100 + i*1000)
 	}
 	m.setNow(10_000)
-	m.due(10)
+	m.takeExpired(10)
 	m.sweep(777, keepAll)
 	slices := 0
 	for ; !m.w.Free(10); slices++ {
@@ -312,7 +312,7 @@ func TestFreeInSlices(t *testing.T) {
 	m.check()
 	m.add(m.now + 5)
 	m.setNow(m.now + 5)
-	if n := m.due(1); n != 1 {
+	if n := m.takeExpired(1); n != 1 {
 		t.Fatal("an empty wheel is usable again")
 	}
 }
@@ -331,7 +331,7 @@ func TestSteadyStateDoesNotAllocate(t *testing.T) {
 			w.Add(now+i*i, i)
 		}
 		now += 20
-		for w.Due(now, dst[:]) > 0 {
+		for w.TakeExpired(now, dst[:]) > 0 {
 		}
 		w.Backlog(now)
 		w.Sweep(10, keep)

@@ -121,7 +121,7 @@ func (h *Hash) Stored() int {
 // have a capacity of 20 bytes. O(1), O(n) if the hash is packed.
 func (h *Hash) Get(field, scratch []byte) (value []byte, ok bool) {
 	if h.timed {
-		value, _, ok = h.GetWithDue(field, scratch)
+		value, _, ok = h.GetWithExpiry(field, scratch)
 		return value, ok
 	}
 	if h.pack {
@@ -143,7 +143,7 @@ func (h *Hash) Get(field, scratch []byte) (value []byte, ok bool) {
 // Has reports whether the hash has a field. O(1), O(n) if the hash is packed.
 func (h *Hash) Has(field []byte) bool {
 	if h.timed {
-		_, ok := h.Due(field)
+		_, ok := h.Expiry(field)
 		return ok
 	}
 	if h.pack {
@@ -340,7 +340,7 @@ type Iter struct {
 	place  table.Walker      // place in the table of a hash that is not packed
 	elem   mem.Handle        // element of the present field in a table, else 0
 	packed [2]listpack.Value // present field and its value, if the hash is packed
-	due    int64             // due time of the present field, if the hash is packed
+	expiry int64             // due time of the present field, if the hash is packed
 	digits [2][20]byte       // text of packed, where it is an integer
 }
 

@@ -24,7 +24,7 @@ func TestIndexChangesNothing(t *testing.T) {
 		indexed.UseIndex(new(listpack.Index).For(lim.Entries))
 		for step := range 400 {
 			field, value := fmt.Appendf(nil, "%x", r.Intn(60)), make([]byte, r.Intn(lim.Value+1))
-			op, due := r.Intn(min(1+step/10, 7)), int64(r.Intn(20))
+			op, expiry := r.Intn(min(1+step/10, 7)), int64(r.Intn(20))
 			for _, h := range []*Hash{&indexed, &plain} {
 				switch op {
 				case 0, 1:
@@ -32,10 +32,10 @@ func TestIndexChangesNothing(t *testing.T) {
 				case 2:
 					h.Delete(field)
 				case 3:
-					h.Expire(due/3, 2, func([]byte) {})
+					h.Expire(expiry/3, 2, func([]byte) {})
 				default:
 					if h.Has(field) {
-						h.SetDue(field, due, &buf)
+						h.SetExpiry(field, expiry, &buf)
 					}
 				}
 			}

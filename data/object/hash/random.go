@@ -60,7 +60,7 @@ func (p *Picker) Pick(r *rng.Rand) {
 func (h *Hash) sample(r *rng.Rand) mem.Handle {
 	for {
 		if s, ok := h.table.Sample(r.Uint32(), r.Uint32()); ok {
-			if e := s.Handle(); !h.timed || !h.isGone(object.ElementDue(e)) {
+			if e := s.Handle(); !h.timed || !h.isGone(object.ElementExpiry(e)) {
 				return e
 			}
 		}
@@ -121,7 +121,7 @@ func (h *Hash) Scan(cursor uint64, fn func(field, value []byte)) (next uint64) {
 	if !h.pack {
 		return h.table.Scan(cursor, func(s table.Slot) {
 			e := s.Handle()
-			if h.timed && h.isGone(object.ElementDue(e)) {
+			if h.timed && h.isGone(object.ElementExpiry(e)) {
 				return
 			}
 			fn(object.ElementName(e), object.ElementValue(e))

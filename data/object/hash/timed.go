@@ -11,12 +11,12 @@ import (
 // Operations on timed hashes: those in which some field has, or once had, a TTL. See
 // data/object/timed.go for their layout.
 
-// DueMax is the latest due time that a field can have, in Unix milliseconds.
+// ExpiryMax is the latest due time that a field can have, in Unix milliseconds.
 // Source: errors of HPEXPIREAT, checked on 7.4.1.
-const DueMax = 1<<46 - 1
+const ExpiryMax = 1<<46 - 1
 
 // isGone reports whether a field with this due time is gone; due is 0 if it has no TTL.
-func (h *Hash) isGone(due int64) bool { return due != 0 && due < h.now }
+func (h *Hash) isGone(expiry int64) bool { return expiry != 0 && expiry < h.now }
 
 // gone returns the number of fields that are gone but still stored. O(log n), or O(result) if
 // the hash is packed.
@@ -32,7 +32,7 @@ func (h *Hash) gone() (n int) {
 	lp := h.packed()
 	for p := listpack.HeaderSize; p < listpack.End(lp); n++ {
 		t := tripleAt(lp, p)
-		if !h.isGone(t.due) {
+		if !h.isGone(t.expiry) {
 			break
 		}
 		p = t.end
@@ -43,7 +43,7 @@ func (h *Hash) gone() (n int) {
 // triple is a field of a packed timed hash: three entries of the listpack.
 type triple struct {
 	at, value, ttl, end int   // positions of the field, its value and its due time, and after them
-	due                 int64 // due time in Unix milliseconds, 0 if the field has no TTL
+	expiry              int64 // due time in Unix milliseconds, 0 if the field has no TTL
 }
 
 // tripleAt returns the triple whose field is at position p.
@@ -51,12 +51,12 @@ func tripleAt(lp []byte, p int) (t triple) {
 	t.at, t.value = p, listpack.Next(lp, p)
 	t.ttl = listpack.Next(lp, t.value)
 	v, end := listpack.At(lp, t.ttl)
-	t.due, t.end = v.Int, end
+	t.expiry, t.end = v.Int, end
 	return t
 }
 
-// dueAt returns only the due time of the triple at position p.
-func dueAt(lp []byte, p int) int64 {
+// expiryAt returns only the due time of the triple at position p.
+func expiryAt(lp []byte, p int) int64 {
 	v, _ := listpack.At(lp, listpack.Skip(lp, p, 2))
 	return v.Int
 }
@@ -70,8 +70,8 @@ func (h *Hash) findTriple(lp []byte, field []byte) (t triple, ok bool) {
 	return tripleAt(lp, p), true
 }
 
-// GetWithDue is Get and Due with one lookup, for a timed hash.
-func (h *Hash) GetWithDue(field, scratch []byte) (value []byte, due int64, ok bool) {
+// GetWithExpiry is Get and Due with one lookup, for a timed hash.
+func (h *Hash) GetWithExpiry(field, scratch []byte) (value []byte, expiry int64, ok bool) {
 	if h.pack {
 		lp := h.packed()
 		p, ok := h.index.Find(lp, listpack.Of(field), object.TimedStride)
@@ -80,23 +80,23 @@ func (h *Hash) GetWithDue(field, scratch []byte) (value []byte, due int64, ok bo
 		}
 		v, p := listpack.At(lp, listpack.Next(lp, p))
 		ttl, _ := listpack.At(lp, p)
-		value, due = v.Bytes(scratch), ttl.Int
+		value, expiry = v.Bytes(scratch), ttl.Int
 	} else {
 		s := h.find(field, object.NameHash(field))
 		if !s.OK() {
 			return nil, 0, false
 		}
-		value, due = object.ElementValue(s.Handle()), object.ElementDue(s.Handle())
+		value, expiry = object.ElementValue(s.Handle()), object.ElementExpiry(s.Handle())
 	}
-	if h.isGone(due) {
+	if h.isGone(expiry) {
 		return nil, 0, false
 	}
-	return value, due, true
+	return value, expiry, true
 }
 
-// Due returns the due time of a field in Unix milliseconds, 0 if it has no TTL. ok is false if
+// Expiry returns the due time of a field in Unix milliseconds, 0 if it has no TTL. ok is false if
 // the hash does not have the field or the field is gone. O(1), O(n) if the hash is packed.
-func (h *Hash) Due(field []byte) (due int64, ok bool) {
+func (h *Hash) Expiry(field []byte) (expiry int64, ok bool) {
 	switch {
 	case !h.timed:
 		return 0, h.Has(field)
@@ -106,32 +106,32 @@ func (h *Hash) Due(field []byte) (due int64, ok bool) {
 		if !ok {
 			return 0, false
 		}
-		due = dueAt(lp, p)
-		return due, !h.isGone(due)
+		expiry = expiryAt(lp, p)
+		return expiry, !h.isGone(expiry)
 	}
 	s := h.find(field, object.NameHash(field))
 	if !s.OK() {
 		return 0, false
 	}
-	due = object.ElementDue(s.Handle())
-	return due, !h.isGone(due)
+	expiry = object.ElementExpiry(s.Handle())
+	return expiry, !h.isGone(expiry)
 }
 
-// SetDue sets the due time of a field (1 .. DueMax), or removes its TTL if due is 0. The hash
+// SetExpiry sets the due time of a field (1 .. ExpiryMax), or removes its TTL if due is 0. The hash
 // must have the field. The caller must make sure that the hash has a ticket in the expiry
 // wheel. buf is scratch memory, which grows when needed. O(log n), O(n) if the hash is packed.
-func (h *Hash) SetDue(field []byte, due int64, buf *[]byte) {
+func (h *Hash) SetExpiry(field []byte, expiry int64, buf *[]byte) {
 	if !h.timed {
-		if due == 0 {
+		if expiry == 0 {
 			return
 		}
 		h.MakeTimed()
 	}
 	if h.pack {
 		lp := h.packed()
-		if t, ok := h.findTriple(lp, field); ok && t.due != due {
+		if t, ok := h.findTriple(lp, field); ok && t.expiry != expiry {
 			*buf = append((*buf)[:0], lp[t.at:t.ttl]...)
-			h.moveTriple(lp, t, due, buf)
+			h.moveTriple(lp, t, expiry, buf)
 		}
 		return
 	}
@@ -141,8 +141,8 @@ func (h *Hash) SetDue(field []byte, due int64, buf *[]byte) {
 		return
 	}
 	e := s.Handle()
-	old := object.ElementDue(e)
-	if old == due {
+	old := object.ElementExpiry(e)
+	if old == expiry {
 		return
 	}
 	if h.cut.On() {
@@ -152,51 +152,51 @@ func (h *Hash) SetDue(field []byte, due int64, buf *[]byte) {
 	if old != 0 {
 		h.removeFromOrder(&order, e)
 	}
-	if old == 0 || due == 0 {
-		fresh := h.newElement(object.ElementName(e), object.ElementValue(e), due)
+	if old == 0 || expiry == 0 {
+		fresh := h.newElement(object.ElementName(e), object.ElementValue(e), expiry)
 		s.Replace(fresh)
 		object.FreeElement(e)
 		e = fresh
 	}
-	if due != 0 {
-		object.SetElementDue(e, due)
+	if expiry != 0 {
+		object.SetElementExpiry(e, expiry)
 		h.addToOrder(&order, e)
 	}
 	object.SaveOrder(&order, h.root)
 }
 
 // newElement makes the element of a field; due is 0 if the field has no TTL.
-func (h *Hash) newElement(field, value []byte, due int64) mem.Handle {
-	if due == 0 {
+func (h *Hash) newElement(field, value []byte, expiry int64) mem.Handle {
+	if expiry == 0 {
 		return object.NewField(h.arena, field, value)
 	}
-	return object.NewTimedField(h.arena, field, value, due)
+	return object.NewTimedField(h.arena, field, value, expiry)
 }
 
 // addToOrder inserts an element, which must have a due time, into the tree.
 func (h *Hash) addToOrder(t *btree.Tree, e mem.Handle) {
-	due := uint64(object.ElementDue(e))
-	c := t.Seek(btree.Key{A: due, Name: object.ElementName(e)})
-	c.Insert(h.arena, btree.Entry{A: due, B: uint64(e)})
+	expiry := uint64(object.ElementExpiry(e))
+	c := t.Seek(btree.Key{A: expiry, Name: object.ElementName(e)})
+	c.Insert(h.arena, btree.Entry{A: expiry, B: uint64(e)})
 }
 
 // removeFromOrder removes an element, which must have a due time, from the tree.
 func (h *Hash) removeFromOrder(t *btree.Tree, e mem.Handle) {
-	c := t.Seek(btree.Key{A: uint64(object.ElementDue(e)), Name: object.ElementName(e)})
+	c := t.Seek(btree.Key{A: uint64(object.ElementExpiry(e)), Name: object.ElementName(e)})
 	c.Delete(h.arena)
 }
 
 // moveTriple gives a field of a packed hash another due time: it removes the triple t from the
 // listpack and inserts a new one where due belongs. buf must hold the encoded field and value;
 // the due time is appended to it.
-func (h *Hash) moveTriple(lp []byte, t triple, due int64, buf *[]byte) {
-	*buf = listpack.AppendEntry(*buf, listpack.Value{Int: due})
+func (h *Hash) moveTriple(lp []byte, t triple, expiry int64, buf *[]byte) {
+	*buf = listpack.AppendEntry(*buf, listpack.Value{Int: expiry})
 	lp = h.splice(lp, t.at, t.end, nil, -object.TimedStride)
 	p := listpack.End(lp)
-	if due != 0 {
+	if expiry != 0 {
 		p = h.index.Search(lp, object.TimedStride, func(p int) bool {
-			other := dueAt(lp, p)
-			return other == 0 || other >= due
+			other := expiryAt(lp, p)
+			return other == 0 || other >= expiry
 		})
 	}
 	h.splice(lp, p, p, *buf, object.TimedStride)
@@ -215,7 +215,7 @@ func (h *Hash) setTimedPacked(field, value []byte, keepTTL bool, buf *[]byte) (c
 		*buf = listpack.AppendEntry(*buf, listpack.Value{})
 		end := listpack.End(lp)
 		h.splice(lp, end, end, *buf, object.TimedStride)
-	case t.due == 0 || keepTTL && !h.isGone(t.due):
+	case t.expiry == 0 || keepTTL && !h.isGone(t.expiry):
 		*buf = listpack.AppendEntry((*buf)[:0], v)
 		h.splice(lp, t.value, t.ttl, *buf, 0)
 	default:
@@ -224,7 +224,7 @@ func (h *Hash) setTimedPacked(field, value []byte, keepTTL bool, buf *[]byte) (c
 		h.moveTriple(lp, t, 0, buf)
 	}
 	h.root = object.Root(h.rec)
-	return !ok || h.isGone(t.due)
+	return !ok || h.isGone(t.expiry)
 }
 
 // setTimedTable is setTable for a timed hash.
@@ -243,9 +243,9 @@ func (h *Hash) setTimedTable(field, value []byte, keepTTL bool) (created bool) {
 		h.cut.Keep(h.arena, s, hash)
 	}
 	old := s.Handle()
-	due := object.ElementDue(old)
-	gone := h.isGone(due)
-	keep := due == 0 || keepTTL && !gone
+	expiry := object.ElementExpiry(old)
+	gone := h.isGone(expiry)
+	keep := expiry == 0 || keepTTL && !gone
 	if keep && object.SetFieldInPlace(old, value) {
 		return false
 	}
@@ -253,14 +253,14 @@ func (h *Hash) setTimedTable(field, value []byte, keepTTL bool) (created bool) {
 		order := object.LoadOrder(h.root)
 		h.removeFromOrder(&order, old)
 		object.SaveOrder(&order, h.root)
-		due = 0
+		expiry = 0
 	}
-	e := h.newElement(field, value, due)
+	e := h.newElement(field, value, expiry)
 	s.Replace(e)
-	if due != 0 {
+	if expiry != 0 {
 		order := object.LoadOrder(h.root)
-		c := order.Seek(btree.Key{A: uint64(due), Name: field})
-		c.Replace(btree.Entry{A: uint64(due), B: uint64(e)})
+		c := order.Seek(btree.Key{A: uint64(expiry), Name: field})
+		c.Replace(btree.Entry{A: uint64(expiry), B: uint64(e)})
 	}
 	object.FreeElement(old)
 	return gone
@@ -271,7 +271,7 @@ func (h *Hash) deleteTimed(field []byte) bool {
 	if h.pack {
 		lp := h.packed()
 		t, ok := h.findTriple(lp, field)
-		if !ok || h.isGone(t.due) {
+		if !ok || h.isGone(t.expiry) {
 			return false
 		}
 		h.splice(lp, t.at, t.end, nil, -object.TimedStride)
@@ -280,14 +280,14 @@ func (h *Hash) deleteTimed(field []byte) bool {
 	}
 	hash := object.NameHash(field)
 	s := h.find(field, hash)
-	if !s.OK() || h.isGone(object.ElementDue(s.Handle())) {
+	if !s.OK() || h.isGone(object.ElementExpiry(s.Handle())) {
 		return false
 	}
 	if h.cut.On() {
 		h.cut.Keep(h.arena, s, hash)
 	}
 	e := s.Handle()
-	if object.ElementDue(e) != 0 {
+	if object.ElementExpiry(e) != 0 {
 		order := object.LoadOrder(h.root)
 		h.removeFromOrder(&order, e)
 		object.SaveOrder(&order, h.root)
@@ -338,7 +338,7 @@ func (h *Hash) expirePacked(nowMs int64, limit int, gone func(field []byte)) (n 
 	p := listpack.HeaderSize
 	for ; n < limit && p < listpack.End(lp); n++ {
 		t := tripleAt(lp, p)
-		if t.due == 0 || t.due >= nowMs {
+		if t.expiry == 0 || t.expiry >= nowMs {
 			break
 		}
 		f, _ := listpack.At(lp, p)
@@ -352,7 +352,7 @@ func (h *Hash) expirePacked(nowMs int64, limit int, gone func(field []byte)) (n 
 	return n
 }
 
-// MakeTimed turns a hash into a timed hash, so that fields can have a TTL. SetDue calls it when
+// MakeTimed turns a hash into a timed hash, so that fields can have a TTL. SetExpiry calls it when
 // needed. O(1), O(n) if the hash is packed.
 func (h *Hash) MakeTimed() {
 	if h.timed {
@@ -403,7 +403,7 @@ func timedPack(a *mem.Arena, lp []byte) mem.Handle {
 func (h *Hash) unpackTimed() {
 	lp := h.packed()
 	old := object.Root(h.rec)
-	due, tick := object.FieldTicket(h.rec)
+	expiry, tick := object.FieldTicket(h.rec)
 	var f, v [20]byte
 	order := btree.New(object.ElementName)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
@@ -411,9 +411,9 @@ func (h *Hash) unpackTimed() {
 		field, _ := listpack.At(lp, t.at)
 		value, _ := listpack.At(lp, t.value)
 		name := field.Bytes(f[:])
-		e := h.newElement(name, value.Bytes(v[:]), t.due)
+		e := h.newElement(name, value.Bytes(v[:]), t.expiry)
 		h.table.Insert(h.arena, object.NameHash(name), e, object.ByName)
-		if t.due != 0 {
+		if t.expiry != 0 {
 			h.addToOrder(&order, e)
 		}
 		p = t.end
@@ -422,7 +422,7 @@ func (h *Hash) unpackTimed() {
 	h.table.Save(h.root)
 	object.SaveOrder(&order, h.root)
 	object.SetRoot(h.rec, h.root, object.EncHashtableEx)
-	object.SetFieldTicket(h.rec, due, tick)
+	object.SetFieldTicket(h.rec, expiry, tick)
 	h.pack = false
 	mem.Free(old, mem.KindNode)
 }
@@ -433,10 +433,10 @@ func (it *Iter) nextTimed() bool {
 		for it.p < listpack.End(it.lp) {
 			it.packed[0], it.p = listpack.At(it.lp, it.p)
 			it.packed[1], it.p = listpack.At(it.lp, it.p)
-			var due listpack.Value
-			due, it.p = listpack.At(it.lp, it.p)
-			it.due = due.Int
-			if !it.h.isGone(it.due) {
+			var expiry listpack.Value
+			expiry, it.p = listpack.At(it.lp, it.p)
+			it.expiry = expiry.Int
+			if !it.h.isGone(it.expiry) {
 				return true
 			}
 		}
@@ -447,19 +447,19 @@ func (it *Iter) nextTimed() bool {
 		if !ok {
 			return false
 		}
-		if !it.h.isGone(object.ElementDue(e)) {
+		if !it.h.isGone(object.ElementExpiry(e)) {
 			it.elem = e
 			return true
 		}
 	}
 }
 
-// Due returns the due time of the present field in Unix milliseconds, 0 if the field has no TTL.
-func (it *Iter) Due() int64 {
+// Expiry returns the due time of the present field in Unix milliseconds, 0 if the field has no TTL.
+func (it *Iter) Expiry() int64 {
 	if it.elem != 0 {
-		return object.ElementDue(it.elem)
+		return object.ElementExpiry(it.elem)
 	}
-	return it.due
+	return it.expiry
 }
 
 // randomTimed is Random for a timed hash.

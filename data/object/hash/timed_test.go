@@ -23,11 +23,11 @@ type timedModel struct {
 }
 
 type timedField struct {
-	value string
-	due   int64
+	value  string
+	expiry int64
 }
 
-func (m *timedModel) gone(f timedField) bool { return f.due != 0 && f.due < m.now }
+func (m *timedModel) gone(f timedField) bool { return f.expiry != 0 && f.expiry < m.now }
 
 // has returns a field of the model; ok is false if the field does not exist or is gone.
 func (m *timedModel) has(name string) (timedField, bool) {
@@ -46,7 +46,7 @@ func (m *timedModel) live() (n int) {
 
 // step does one operation, which op chooses, on the hash and on the model. The fuzzer or a
 // random generator supplies the arguments.
-func (m *timedModel) step(op byte, name, value string, due int64) {
+func (m *timedModel) step(op byte, name, value string, expiry int64) {
 	h := OpenAt(m.rec, m.now)
 	old, had := m.has(name)
 	switch op % 8 {
@@ -60,9 +60,9 @@ func (m *timedModel) step(op byte, name, value string, due int64) {
 			m.t.Fatalf("updating %q", name)
 		}
 		if !had {
-			old.due = 0
+			old.expiry = 0
 		}
-		m.fields[name] = timedField{value, old.due}
+		m.fields[name] = timedField{value, old.expiry}
 	case 3:
 		if h.Delete([]byte(name)) != had {
 			m.t.Fatalf("deleting %q", name)
@@ -72,12 +72,12 @@ func (m *timedModel) step(op byte, name, value string, due int64) {
 		}
 	case 4, 5:
 		if had {
-			h.SetDue([]byte(name), due, &m.buf)
-			m.fields[name] = timedField{old.value, due}
+			h.SetExpiry([]byte(name), expiry, &m.buf)
+			m.fields[name] = timedField{old.value, expiry}
 		}
 	case 6:
-		m.now += due % 64
-		m.expire(&h, int(due%5))
+		m.now += expiry % 64
+		m.expire(&h, int(expiry%5))
 	case 7:
 		m.copied()
 	}
@@ -89,10 +89,10 @@ func (m *timedModel) expire(h *Hash, limit int) {
 	latest := int64(0)
 	n := h.Expire(m.now, limit, func(field []byte) {
 		f, ok := m.fields[string(field)]
-		if !ok || !m.gone(f) || f.due < latest {
+		if !ok || !m.gone(f) || f.expiry < latest {
 			m.t.Fatalf("%q expired, %+v at %d", field, f, m.now)
 		}
-		latest = f.due
+		latest = f.expiry
 		delete(m.fields, string(field))
 	})
 	if n < limit && m.live() != len(m.fields) {
@@ -104,8 +104,8 @@ func (m *timedModel) expire(h *Hash, limit int) {
 func (m *timedModel) copied() {
 	rec := object.Copy(m.a, m.rec, []byte("another key"), false, func() {})
 	if d := object.Load(rec); d.Timed() {
-		if due, _ := object.FieldTicket(rec); due != 0 {
-			m.t.Fatalf("a copy has a ticket for %d", due)
+		if expiry, _ := object.FieldTicket(rec); expiry != 0 {
+			m.t.Fatalf("a copy has a ticket for %d", expiry)
 		}
 	}
 	object.Free(m.rec)
@@ -122,20 +122,20 @@ func (m *timedModel) compare() {
 	}
 	next := int64(-1)
 	for name, f := range m.fields {
-		if f.due != 0 && (next < 0 || f.due < next) {
-			next = f.due
+		if f.expiry != 0 && (next < 0 || f.expiry < next) {
+			next = f.expiry
 		}
 		var scratch [20]byte
 		v, ok := h.Get([]byte(name), scratch[:])
 		if ok == m.gone(f) || ok && string(v) != f.value || ok != h.Has([]byte(name)) {
 			m.t.Fatalf("%q is %q %v, want %+v at %d", name, v, ok, f, m.now)
 		}
-		if due, ok := h.Due([]byte(name)); ok == m.gone(f) || ok && due != f.due {
-			m.t.Fatalf("%q is due at %d %v, want %d", name, due, ok, f.due)
+		if expiry, ok := h.Expiry([]byte(name)); ok == m.gone(f) || ok && expiry != f.expiry {
+			m.t.Fatalf("%q is due at %d %v, want %d", name, expiry, ok, f.expiry)
 		}
 	}
 	if h.timed {
-		if got := object.NextFieldDue(m.rec); got != next {
+		if got := object.NextFieldExpiry(m.rec); got != next {
 			m.t.Fatalf("next due at %d, want %d", got, next)
 		}
 	}
@@ -143,8 +143,8 @@ func (m *timedModel) compare() {
 	var it Iter
 	for it.Start(&h); it.Next(); seen++ {
 		f, ok := m.has(string(it.Field()))
-		if !ok || f.value != string(it.Value()) || f.due != it.Due() {
-			m.t.Fatalf("%q = %q due %d, want %+v", it.Field(), it.Value(), it.Due(), f)
+		if !ok || f.value != string(it.Value()) || f.expiry != it.Expiry() {
+			m.t.Fatalf("%q = %q due %d, want %+v", it.Field(), it.Value(), it.Expiry(), f)
 		}
 	}
 	if seen != m.live() {
@@ -201,11 +201,11 @@ func TestTimedHashEqualsModel(t *testing.T) {
 		m.rec = New(a, []byte("key"), 0)
 		names := 1 + r.IntN(80)
 		for range 300 {
-			due := int64(0)
+			expiry := int64(0)
 			if r.IntN(4) > 0 {
-				due = m.now + int64(r.IntN(200))
+				expiry = m.now + int64(r.IntN(200))
 			}
-			m.step(byte(r.IntN(7)+r.IntN(20)/19), fmt.Sprint("f", r.IntN(names)), word(r), due)
+			m.step(byte(r.IntN(7)+r.IntN(20)/19), fmt.Sprint("f", r.IntN(names)), word(r), expiry)
 			if r.IntN(20) == 0 {
 				m.draws(draw)
 			}
@@ -228,11 +228,11 @@ func FuzzTimedHash(f *testing.F) {
 		m := timedModel{t: t, a: a, lim: Limits{Entries: int(entries % 8), Value: 40}, now: 1000, fields: map[string]timedField{}}
 		m.rec = New(a, []byte("key"), 0)
 		for ; len(ops) >= 4; ops = ops[4:] {
-			due := int64(ops[3])
-			if due != 0 {
-				due += m.now
+			expiry := int64(ops[3])
+			if expiry != 0 {
+				expiry += m.now
 			}
-			m.step(ops[0], fmt.Sprint(ops[1]%32), string(make([]byte, ops[2]%64)), due)
+			m.step(ops[0], fmt.Sprint(ops[1]%32), string(make([]byte, ops[2]%64)), expiry)
 		}
 		object.Free(m.rec)
 		if n := a.UsedBytes(); n != 0 {

@@ -21,7 +21,7 @@ func (h *Hash) Validate() error {
 	timed := 0
 	for i := range h.table.Buckets() {
 		h.table.Walk(i, func(s table.Slot) {
-			if object.ElementDue(s.Handle()) != 0 {
+			if object.ElementExpiry(s.Handle()) != 0 {
 				timed++
 			}
 		})
@@ -39,8 +39,8 @@ func (h *Hash) Validate() error {
 		if s := h.find(name, object.NameHash(name)); !s.OK() || s.Handle() != mem.Handle(e.B) {
 			return fmt.Errorf("hash: the element of %q in the tree is not that of the table", name)
 		}
-		if due := object.ElementDue(mem.Handle(e.B)); due != int64(e.A) {
-			return fmt.Errorf("hash: %q is due at %d, by the tree at %d", name, due, e.A)
+		if expiry := object.ElementExpiry(mem.Handle(e.B)); expiry != int64(e.A) {
+			return fmt.Errorf("hash: %q is due at %d, by the tree at %d", name, expiry, e.A)
 		}
 	}
 	return nil
@@ -57,10 +57,10 @@ func (h *Hash) validatePacked() error {
 	last := int64(1)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
 		t := tripleAt(lp, p)
-		if last == 0 && t.due != 0 || t.due != 0 && t.due < last {
-			return fmt.Errorf("hash: the field at %d is due at %d, the one before it at %d", p, t.due, last)
+		if last == 0 && t.expiry != 0 || t.expiry != 0 && t.expiry < last {
+			return fmt.Errorf("hash: the field at %d is due at %d, the one before it at %d", p, t.expiry, last)
 		}
-		last, p = t.due, t.end
+		last, p = t.expiry, t.end
 	}
 	return nil
 }

@@ -123,9 +123,9 @@ const expirePauseMs = 1000
 // master has forgotten it earlier than this server: it is forgotten here, too, with those before it.
 // O(log n) for each request that is added or forgotten.
 func (p Producers) Record(producer, request []byte, id ID, nowMs int64) {
-	due := max(p.Retention().Due(id), nowMs+expirePauseMs)
-	if p.Requests() == 0 || due < p.word(object.ProducersDueAt) {
-		p.set(object.ProducersDueAt, due)
+	expiry := max(p.Retention().Expiry(id), nowMs+expirePauseMs)
+	if p.Requests() == 0 || expiry < p.word(object.ProducersExpiryAt) {
+		p.set(object.ProducersExpiryAt, expiry)
 	}
 	all := p.tree()
 	at, h := find(&all, producer)
@@ -146,10 +146,10 @@ func (p Producers) Record(producer, request []byte, id ID, nowMs int64) {
 	p.add(object.ProducersAddedAt, 1)
 }
 
-// Due returns from when on the request of an entry may be forgotten, in Unix milliseconds.
-func (r Retention) Due(id ID) int64 {
+// Expiry returns from when on the request of an entry may be forgotten, in Unix milliseconds.
+func (r Retention) Expiry(id ID) int64 {
 	const msPerSecond = 1000
-	return min(int64(min(id.Ms, object.DueMax))+r.Seconds*msPerSecond, object.DueMax)
+	return min(int64(min(id.Ms, object.ExpiryMax))+r.Seconds*msPerSecond, object.ExpiryMax)
 }
 
 // forgetOldest removes the oldest request of the producer h.
@@ -166,20 +166,20 @@ func (p Producers) forgetOldest(h mem.Handle) {
 // expireMax is the number of requests after which a call of Expire ends.
 const expireMax = 4096
 
-// Expire forgets requests that are due, once object.NextFieldDue has come: that is at most a second
+// Expire forgets requests that are due, once object.NextFieldExpiry has come: that is at most a second
 // after the first of them. Then it costs O(producers), else O(1).
 func (p Producers) Expire(nowMs int64) {
-	if p.Requests() == 0 || nowMs < p.word(object.ProducersDueAt) {
+	if p.Requests() == 0 || nowMs < p.word(object.ProducersExpiryAt) {
 		return
 	}
-	retention, all, next := p.Retention(), p.tree(), int64(object.DueMax)
+	retention, all, next := p.Retention(), p.tree(), int64(object.ExpiryMax)
 	for c, left := all.First(), expireMax; c.Valid(); left-- {
 		if left == 0 {
 			return // the rest is still due
 		}
 		h := mem.Handle(c.Entry().B)
-		if due := retention.Due(loadID(oldestOf(h), object.RequestIDAt)); due > nowMs {
-			next = min(next, due)
+		if expiry := retention.Expiry(loadID(oldestOf(h), object.RequestIDAt)); expiry > nowMs {
+			next = min(next, expiry)
 			left++
 			c.Next()
 			continue
@@ -191,7 +191,7 @@ func (p Producers) Expire(nowMs int64) {
 			mem.Free(h, mem.KindNode)
 		}
 	}
-	p.set(object.ProducersDueAt, max(next, nowMs+expirePauseMs))
+	p.set(object.ProducersExpiryAt, max(next, nowMs+expirePauseMs))
 }
 
 // Each calls producer for each producer, in the order of their names, and after each call request

@@ -258,7 +258,7 @@ const soon = 100 * time.Millisecond
 // acknowledgements also make the Tick later.
 func (d *Driver) untilTick() time.Duration {
 	d.mu.Lock()
-	left := time.Duration(max(d.machine.Due()-d.node.NowMs(), 0)) * time.Millisecond
+	left := time.Duration(max(d.machine.Deadline()-d.node.NowMs(), 0)) * time.Millisecond
 	d.mu.Unlock()
 	if left <= soon {
 		d.rests.Store(false)

@@ -41,7 +41,7 @@ func TestLargeCommandIsMovedSeldom(t *testing.T) {
 // leaves no large buffer behind.
 func TestInflowKeepsTheStream(t *testing.T) {
 	var f inflow
-	next, due := byte(0), byte(0)
+	next, expected := byte(0), byte(0)
 	for i, execute := range []int{0, 10, 900 << 10, 1 << 20, 0, 0, 3 << 20, 5, 1 << 30, 0} {
 		for range 3 {
 			room := f.room(0)
@@ -55,12 +55,12 @@ func TestInflowKeepsTheStream(t *testing.T) {
 		execute = min(execute, len(f.waiting()))
 		want := make([]byte, len(f.waiting()))
 		for j := range want {
-			want[j] = due + byte(j)
+			want[j] = expected + byte(j)
 		}
 		if !bytes.Equal(f.waiting(), want) {
 			t.Fatalf("step %d: the stream has changed", i)
 		}
-		due += byte(execute)
+		expected += byte(execute)
 		f.executed(execute)
 	}
 	f.executed(len(f.waiting()))

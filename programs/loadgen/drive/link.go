@@ -16,15 +16,15 @@ import (
 
 // conn is one connection of a worker. The worker reads and writes its socket without Go's runtime.
 type conn struct {
-	fd      int
-	tls     *encryption // nil without TLS
-	blocks  bool        // the socket blocks: see worker.alone
-	node    int         // index of its server
-	tag     string      // hash tag of its requests
-	rest    []byte      // bytes that the socket has not taken yet; they belong to buf or to the connection
-	replies ReplyCounter
-	batch   batch
-	due     queue // times at which requests were due, in a run with a fixed rate
+	fd        int
+	tls       *encryption // nil without TLS
+	blocks    bool        // the socket blocks: see worker.alone
+	node      int         // index of its server
+	tag       string      // hash tag of its requests
+	rest      []byte      // bytes that the socket has not taken yet; they belong to buf or to the connection
+	replies   ReplyCounter
+	batch     batch
+	scheduled queue // times at which requests were due, in a run with a fixed rate
 }
 
 // batch is what a connection of a run without a fixed rate has sent last.

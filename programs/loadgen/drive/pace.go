@@ -22,22 +22,22 @@ func (w *worker) pace() error {
 	if gap <= 0 {
 		return fmt.Errorf("a rate of %.0f requests per second is too high", w.Rate)
 	}
-	due, turn, waiting, over := gap*time.Duration(w.index)/time.Duration(threads), 0, 0, false
+	nextAt, turn, waiting, over := gap*time.Duration(w.index)/time.Duration(threads), 0, 0, false
 	ended := time.Duration(0)
 	for !over || waiting > 0 {
 		now := w.now()
 		if !over && w.ended.Load() {
 			over, ended = true, now
 		}
-		for first := turn; !over && due <= now; {
-			if over = w.take(1, max(due, now-lateMax)) == 0; over {
+		for first := turn; !over && nextAt <= now; {
+			if over = w.take(1, max(nextAt, now-lateMax)) == 0; over {
 				ended = now
 				break
 			}
-			if err := w.issue(turn%len(w.conns), due); err != nil {
+			if err := w.issue(turn%len(w.conns), nextAt); err != nil {
 				return err
 			}
-			due += gap
+			nextAt += gap
 			waiting += w.Sequence
 			turn++
 			if turn-first == len(w.conns)*8 {
@@ -54,14 +54,14 @@ func (w *worker) pace() error {
 		}
 		limit := paceStep
 		if !over {
-			limit = max(w.Beat, min(limit, due-w.now()))
+			limit = max(w.Beat, min(limit, nextAt-w.now()))
 		}
 		err := w.poll.wait(limit, func(id int) error {
 			c := w.conns[id]
 			done, err := w.receive(c, id)
 			now := w.now()
 			for range done {
-				w.record(now, now-c.due.pop(), 1)
+				w.record(now, now-c.scheduled.pop(), 1)
 			}
 			waiting -= done
 			return err
@@ -87,7 +87,7 @@ func (w *worker) sendAll() error {
 }
 
 // issue adds a request to what a connection has to send, and with a Beat writes it at once.
-func (w *worker) issue(id int, due time.Duration) error {
+func (w *worker) issue(id int, scheduledAt time.Duration) error {
 	c := w.conns[id]
 	if len(c.rest) == 0 {
 		c.rest = c.batch.buf[:0]
@@ -97,10 +97,10 @@ func (w *worker) issue(id int, due time.Duration) error {
 		c.batch.buf = c.rest
 	}
 	if w.Beat > 0 {
-		due = w.now()
+		scheduledAt = w.now()
 	}
 	for range w.Sequence {
-		c.due.push(due)
+		c.scheduled.push(scheduledAt)
 	}
 	if w.Beat == 0 {
 		return nil
