@@ -56,7 +56,7 @@ func (m *checkedWheel) add(deadline uint64) {
 }
 
 func (m *checkedWheel) file(number uint64, h *held) {
-	h.early = int64(h.deadline>>eraBits-m.w.main.base>>(eraBits-levelBits)) > farthestEra
+	h.early = int64(h.deadline>>periodBits-m.w.main.base>>(periodBits-levelBits)) > farthestPeriod
 	m.w.Add(h.deadline, number)
 }
 

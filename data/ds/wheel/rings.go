@@ -50,11 +50,11 @@ func (r *rings) locate(tick uint64) (half, slot int) {
 	if round-r.base>>levelBits <= 1 {
 		return 2 + int(round&1), int(window & slotMask)
 	}
-	era, first := round>>levelBits, r.base>>(2*levelBits)
-	if era-first <= 1 {
-		return 4 + int(era&1), int(round & slotMask)
+	period, first := round>>levelBits, r.base>>(2*levelBits)
+	if period-first <= 1 {
+		return 4 + int(period&1), int(round & slotMask)
 	}
-	return halfCount - 1, int(min(era, first+farthestEra) & slotMask)
+	return halfCount - 1, int(min(period, first+farthestPeriod) & slotMask)
 }
 
 // slotInfo names a slot and the ticks that it stands for.
@@ -140,24 +140,24 @@ func (r *rings) nextWindow() uint64 {
 			}
 		}
 	}
-	if era, ok := r.nextEra(); ok {
-		window = min(window, era<<(levelBits*(levelTop-1)))
+	if period, ok := r.nextPeriod(); ok {
+		window = min(window, period<<(levelBits*(levelTop-1)))
 	}
 	return window
 }
 
-// nextEra returns the first era, a period of 2^24 ticks, that has tickets in level 3.
-func (r *rings) nextEra() (era uint64, ok bool) {
+// nextPeriod returns the first era, a period of 2^24 ticks, that has tickets in level 3.
+func (r *rings) nextPeriod() (period uint64, ok bool) {
 	b := &r.used[halfCount-1]
 	if b.empty() {
 		return 0, false
 	}
-	era = r.base>>(levelBits*(levelTop-1)) + 1
-	slot := b.next(int(era & slotMask))
+	period = r.base>>(levelBits*(levelTop-1)) + 1
+	slot := b.next(int(period & slotMask))
 	if slot == slotCount {
 		slot = b.next(0)
 	}
-	return era + (uint64(slot)-era)&slotMask, true
+	return period + (uint64(slot)-period)&slotMask, true
 }
 
 // earliest returns a lower bound of all due ticks: the due tick of the earliest ticket if

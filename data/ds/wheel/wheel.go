@@ -64,13 +64,13 @@ const (
 	// TickBits is the number of low bits of its due tick that a ticket keeps.
 	TickBits = 24
 
-	levelBits   = 8              // bits of a tick that choose a slot within a round
-	slotCount   = 1 << levelBits // slots of a round
-	slotMask    = slotCount - 1
-	levelTop    = 3                    // highest level
-	halfCount   = 2*levelTop + 1       // rounds held by all levels: two each, one in level 3
-	eraBits     = levelTop * levelBits // an era, a slot of level 3, has 1<<eraBits ticks
-	farthestEra = slotCount - 1        // eras from the present one to the last one that has a slot
+	levelBits      = 8              // bits of a tick that choose a slot within a round
+	slotCount      = 1 << levelBits // slots of a round
+	slotMask       = slotCount - 1
+	levelTop       = 3                    // highest level
+	halfCount      = 2*levelTop + 1       // rounds held by all levels: two each, one in level 3
+	periodBits     = levelTop * levelBits // an era, a slot of level 3, has 1<<periodBits ticks
+	farthestPeriod = slotCount - 1        // eras from the present one to the last one that has a slot
 
 	// pieceMax bounds the tickets that one call of Due moves, which takes about 15 µs.
 	pieceMax = 768
