@@ -42,8 +42,8 @@ func continuousBackup(r *run) {
 	writes := func(s *side) *load.Load {
 		return &load.Load{Addr: s.srv.Addr, Conns: 5, Rate: r.size(5000), Request: setOf(100), Keys: r.randomKeys(keys), Duration: probeTime}
 	}
-	r.compare("the source", longBursts, sides, func(s *side) figures { return r.rateAndCPU([]*launch.Server{s.srv}, writes(s))[1:] })
-	r.compareAtOnce("`backup run`", longRuns, backedUp, func(s *side) figures {
+	r.compare("the source", longBursts, sides, func(s *side) metrics { return r.rateAndCPU([]*launch.Server{s.srv}, writes(s))[1:] })
+	r.compareAtOnce("`backup run`", longRuns, backedUp, func(s *side) metrics {
 		var oldest time.Duration
 		stop := r.every(200*time.Millisecond, func() {
 			point, err := r.newestPoint(repository(s))
@@ -52,7 +52,7 @@ func continuousBackup(r *run) {
 		})
 		r.during(func() { r.pause(r.span(uploadPeriod)) }, writes(s))
 		stop()
-		return figures{cost("greatest age of the newest recovery point", oldest.Seconds(), "s"), cost("peak memory", r.peakMB(processes[s]), "MB")}
+		return metrics{cost("greatest age of the newest recovery point", oldest.Seconds(), "s"), cost("peak memory", r.peakMB(processes[s]), "MB")}
 	})
 	for _, p := range processes {
 		r.require(!p.End(time.Minute, false), "backup run does not stop")
@@ -71,17 +71,17 @@ func continuousBackup(r *run) {
 	r.send(tail)
 	_, dir, _ := strings.Cut(r.do(aof.srv, "CONFIG", "GET", "dir"), "\n")
 	aof.srv.End(time.Minute, false)
-	r.compare("restore of that backup into a running server", longRuns, against(sides, aof), func(s *side) figures {
+	r.compare("restore of that backup into a running server", longRuns, against(sides, aof), func(s *side) metrics {
 		if s == aof {
 			srv, seconds := r.timeStart(s.Program, r.size(keys), append(aofFlags, dir)...)
-			return figures{cost("", seconds, "s"), cost("CPU of all processes", r.cpuAfterLoad(srv), "s")}
+			return metrics{cost("", seconds, "s"), cost("CPU of all processes", r.cpuAfterLoad(srv), "s")}
 		}
 		target := r.start(s.Program)
 		cmd := r.command(s.Binary, "backup", "restore", repository(s), "--to", target.Addr)
 		seconds := timed(func() { r.output(cmd) })
 		r.requireKeys(r.size(keys), target)
 		used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-		return figures{cost("", seconds, "s"), cost("CPU of all processes", used.Seconds()+r.cpuAfterLoad(target), "s")}
+		return metrics{cost("", seconds, "s"), cost("CPU of all processes", used.Seconds()+r.cpuAfterLoad(target), "s")}
 	})
 }
 

@@ -60,7 +60,7 @@ func backupHistory(r *run) {
 		cmd.Env = append(bucket.Env(), "TMPDIR="+r.tempDir(""))
 		return cmd
 	}
-	r.compare("14 days of 3 shards", once, sides, func(s *side) figures {
+	r.compare("14 days of 3 shards", once, sides, func(s *side) metrics {
 		restore := timed(func() { r.output(command("restore", "--to", s.srv.Addr, "--match", counters[0]+"*")) })
 		r.require(r.number(s.srv, "GET", counters[0]) == uploadsPerDay, "the restored key has a wrong value")
 		r.startCluster(s, len(counters))
@@ -69,7 +69,7 @@ func backupHistory(r *run) {
 			r.await(func() bool { return points.Load() > 0 || !p.Alive() })
 			r.require(p.Alive(), "backup run has exited")
 		})
-		return figures{cost("restore of one key", restore, "s"), cost("`backup run` until its first recovery point", resume, "s")}
+		return metrics{cost("restore of one key", restore, "s"), cost("`backup run` until its first recovery point", resume, "s")}
 	})
 }
 

@@ -17,10 +17,10 @@ import (
 
 func TestParseStandardCSV(t *testing.T) {
 	out := "WARNING: Could not fetch server CONFIG\n\"test\",\"rps\",\"avg_latency_ms\"\n\"SETEX key:__rand_int__ 1, x\",\"697674.38\",\"1.065\"\n"
-	if rps, err := load.BenchmarkFigure(out, "rps"); err != nil || rps != 697674.38 {
+	if rps, err := load.CSVColumn(out, "rps"); err != nil || rps != 697674.38 {
 		t.Errorf("rps = %v, %v", rps, err)
 	}
-	if _, err := load.BenchmarkFigure("nothing", "rps"); err == nil {
+	if _, err := load.CSVColumn("nothing", "rps"); err == nil {
 		t.Error("no table: no error")
 	}
 }
@@ -34,10 +34,10 @@ func TestEachRowHasItsBetterPeer(t *testing.T) {
 	values := map[string][2]float64{"kvorum": {100, 10}, "earlier": {900, 1}, "Redis": {80, 40}, "Valkey": {50, 5}, "Redis, I/O": {10, 90}, "Valkey, I/O": {79, 90}}
 	calls := map[string]int{}
 	rows, err := rowsOf(t, options{earlier: "old"}, func(r *run) {
-		r.compare("GET", bursts, r.withAllPeers(), func(s *side) figures {
+		r.compare("GET", bursts, r.withAllPeers(), func(s *side) metrics {
 			calls[s.Name]++
 			drift := float64(calls[s.Name]) // the same for all sides of a round
-			return figures{requestRate(values[s.Name][0] * drift), cost("CPU", values[s.Name][1]*drift, "µs")}
+			return metrics{requestRate(values[s.Name][0] * drift), cost("CPU", values[s.Name][1]*drift, "µs")}
 		})
 	})
 	if err != nil {
@@ -55,7 +55,7 @@ func TestEachRowHasItsBetterPeer(t *testing.T) {
 
 func TestSpreadOmitsTheOuterQuarters(t *testing.T) {
 	for want, values := range map[string][]float64{"1 230 000 (one run)": {1_234_567}, "2 (0.123–9000)": {9000, 0.1234, 2}, "5 (3–7)": {9, 8, 7, 6, 5, 4, 3, 2, 1}} {
-		if got := summarize(len(values), func(i int) float64 { return values[i] }).format(figureText); got != want {
+		if got := summarize(len(values), func(i int) float64 { return values[i] }).format(numberText); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

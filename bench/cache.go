@@ -22,7 +22,7 @@ func largeValues(r *run) {
 				r.fill(s.srv, setOf(v.size), v.keys)
 			}
 			for _, test := range []string{"SET", "GET"} {
-				r.compare(test+" of "+v.name, longBursts, sides, func(s *side) figures {
+				r.compare(test+" of "+v.name, longBursts, sides, func(s *side) metrics {
 					return r.redisBenchmark(s.srv, v.requests, "-t %s -d %d -r %d", test, v.size, r.size(v.keys))
 				})
 			}
@@ -37,7 +37,7 @@ func eviction(r *run) {
 	for _, s := range sides {
 		r.fill(s.srv, setOf(cachedSize), 150_000)
 	}
-	r.compare("SET of 1 KB into a full cache, P=16", longBursts, sides, func(s *side) figures {
+	r.compare("SET of 1 KB into a full cache, P=16", longBursts, sides, func(s *side) metrics {
 		return r.redisBenchmark(s.srv, 100_000, "-t set -d %d -r 100000000 -P 16", cachedSize)
 	})
 
@@ -47,8 +47,8 @@ func eviction(r *run) {
 		traces[s] = rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.01, 1, 1_000_000)
 	}
 	r.prepare(sides, func(s *side) { r.cacheAside(s.srv, traces[s], 400_000) })
-	r.compareAtOnce("GET, and SET after a miss, Zipf distribution over 1 M keys", longRuns, sides, func(s *side) figures {
-		return figures{gain("hit rate", r.cacheAside(s.srv, traces[s], 100_000), "%")}
+	r.compareAtOnce("GET, and SET after a miss, Zipf distribution over 1 M keys", longRuns, sides, func(s *side) metrics {
+		return metrics{gain("hit rate", r.cacheAside(s.srv, traces[s], 100_000), "%")}
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 func catchUp(r *run) {
 	const writes, depth = 1_000_000, 16
 	for _, words := range [][]string{setRequest, request("HSET key:# field DATA"), request("INCR key:#")} {
-		r.compare(words[0], longRuns, r.withDefaultPeers(), func(s *side) figures {
+		r.compare(words[0], longRuns, r.withDefaultPeers(), func(s *side) metrics {
 			master, replica := r.start(s.Program), r.start(s.Program)
 			r.do(master, "CONFIG", "SET", "client-output-buffer-limit", "replica 0 0 0")
 			r.follow(replica, master)
@@ -34,7 +34,7 @@ func catchUp(r *run) {
 			})
 			masterCPU, replicaCPU = r.cpuAfterLoad(master)-masterCPU, r.cpuAfterLoad(replica)-replicaCPU
 			r.require(r.info(master, "stats").Number("sync_full") == 1, "the replica of %s has needed another full resync", s.Name)
-			return figures{gain("catching up", count/seconds, "writes/s"), cost("CPU of the replica", 100*replicaCPU/masterCPU, "% of the master's")}
+			return metrics{gain("catching up", count/seconds, "writes/s"), cost("CPU of the replica", 100*replicaCPU/masterCPU, "% of the master's")}
 		})
 	}
 }

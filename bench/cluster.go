@@ -55,17 +55,17 @@ func clusterSpeed(r *run) {
 	})
 	for _, depth := range []int{1, 16} {
 		for _, words := range setAndGet {
-			r.compare(withDepth(words[0]+" on 3 masters", depth), longBursts, sides, func(s *side) figures {
+			r.compare(withDepth(words[0]+" on 3 masters", depth), longBursts, sides, func(s *side) metrics {
 				return r.rateAndCPU(s.ring.Nodes, r.divided(s.ring.Nodes, keys, words, depth)...)
 			})
 		}
 	}
-	r.compare("5000 clients each send CLUSTER SLOTS once a second", longRuns, sides, func(s *side) (seen figures) {
+	r.compare("5000 clients each send CLUSTER SLOTS once a second", longRuns, sides, func(s *side) (seen metrics) {
 		asking, gets := r.size(5000), r.probe(s.srv, getRequest)
 		gets.Rate, gets.Keys.Among, gets.Duration = asking, keys[0], 500*time.Millisecond
 		r.during(func() {
 			r.await(func() bool { return int(r.info(s.srv, "clients").Number("connected_clients")) > asking })
-			seen = figures{percentile("GET p99", &r.send(gets).Hist, 99)}
+			seen = metrics{percentile("GET p99", &r.send(gets).Hist, 99)}
 		}, &load.Load{Addr: s.srv.Addr, Conns: asking, Rate: asking, Request: request("CLUSTER SLOTS")})
 		return seen
 	})
@@ -103,7 +103,7 @@ func plainPort(r *run) {
 	sides = against(sides, sides[0].asBaseline("a cluster client"))
 	for _, ports := range []int{1, masters} {
 		for _, words := range setAndGet {
-			r.compare(fmt.Sprintf("%s of any keys on %d of 3 proxy ports, P=16", words[0], ports), bursts, sides, func(s *side) figures {
+			r.compare(fmt.Sprintf("%s of any keys on %d of 3 proxy ports, P=16", words[0], ports), bursts, sides, func(s *side) metrics {
 				if s.role == baseline {
 					return r.rate(r.divided(s.ring.Nodes, keys, words, 16)...)
 				}

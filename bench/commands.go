@@ -41,13 +41,13 @@ func pipelines(r *run)  { r.commands(16) }
 func (r *run) commands(depth int) {
 	sides := r.startFilled(r.withAllPeers())
 	for _, test := range []string{"SET", "GET"} {
-		r.compare(withDepth(test+" by redis-benchmark", depth), longBursts, sides, func(s *side) figures { return r.usualBenchmark(s.srv, test, depth) })
+		r.compare(withDepth(test+" by redis-benchmark", depth), longBursts, sides, func(s *side) metrics { return r.usualBenchmark(s.srv, test, depth) })
 	}
 	for _, c := range usualCommands {
 		if depth == 1 && !c.unpipelined {
 			continue
 		}
-		r.compare(withDepth(c.title, depth), bursts, sides, func(s *side) figures {
+		r.compare(withDepth(c.title, depth), bursts, sides, func(s *side) metrics {
 			l := r.burst(s.srv, request(c.command), depth, usualKeys)
 			if c.refill != "" {
 				r.fill(s.srv, request(c.refill), usualKeys)
@@ -66,7 +66,7 @@ func luaScripts(r *run) {
 	}
 	for _, script := range scripts.All() {
 		r.check(script.Check(r.ctx, addrs))
-		r.compare(script.Title, longBursts, sides, func(s *side) figures {
+		r.compare(script.Title, longBursts, sides, func(s *side) metrics {
 			l, err := script.Burst(r.ctx, s.srv.Addr, r.span(burstTime))
 			r.check(err)
 			return r.rate(l)
@@ -77,23 +77,23 @@ func luaScripts(r *run) {
 func latency(r *run) {
 	sides := r.startFilled(r.withAllPeers())
 	for _, words := range setAndGet {
-		r.compare(words[0]+", one client", bursts, sides, func(s *side) figures {
+		r.compare(words[0]+", one client", bursts, sides, func(s *side) metrics {
 			l := r.burst(s.srv, words, 1, usualKeys)
 			l.Conns = 1
 			seen := &r.send(l).Hist
-			return figures{cost("p50", load.Usec(seen, 50), "µs"), cost("p99", load.Usec(seen, 99), "µs")}
+			return metrics{cost("p50", load.Usec(seen, 50), "µs"), cost("p99", load.Usec(seen, 99), "µs")}
 		})
 	}
 	r.pause(r.span(3 * time.Second))
-	r.compareAtOnce("an idle server", longRuns, sides, func(s *side) figures { return figures{r.cpuShare(s.srv, 2*time.Second)} })
-	r.compare("INFO with 10 000 idle clients", longRuns, r.withDefaultPeers(), func(s *side) figures {
+	r.compareAtOnce("an idle server", longRuns, sides, func(s *side) metrics { return metrics{r.cpuShare(s.srv, 2*time.Second)} })
+	r.compare("INFO with 10 000 idle clients", longRuns, r.withDefaultPeers(), func(s *side) metrics {
 		srv := r.start(s.Program)
 		r.idleClients(load.DialPlain, srv, 10_000)
 		ms := summarize(bursts, func(int) float64 {
 			r.pause(20 * time.Millisecond)
 			return r.replyTime("", srv, "INFO").value
 		})
-		return figures{cost("p50", ms.median, "ms")}
+		return metrics{cost("p50", ms.median, "ms")}
 	})
 }
 
@@ -117,7 +117,7 @@ func appendOnly(r *run) {
 			r.do(s.srv, "CONFIG", "SET", "appendfsync", c.policy)
 			r.do(s.srv, "DEBUG", "AOF-FLUSH-SLEEP", c.delayUsec)
 		}
-		r.compare(withDepth("`"+c.policy+"`, "+c.title, c.depth), longBursts, sides, func(s *side) figures {
+		r.compare(withDepth("`"+c.policy+"`, "+c.title, c.depth), longBursts, sides, func(s *side) metrics {
 			l := r.burst(s.srv, setRequest, c.depth, usualKeys)
 			l.Conns = c.clients
 			return r.rate(l)
@@ -142,21 +142,21 @@ func encrypted(r *run) {
 	sides := r.startTLS(r.withAllPeers(), load.ECDSA)
 	for _, words := range setAndGet {
 		for _, depth := range []int{1, 16} {
-			r.compare(withDepth(words[0], depth), bursts, sides, func(s *side) figures {
+			r.compare(withDepth(words[0], depth), bursts, sides, func(s *side) metrics {
 				l := r.burst(r.otherPort(s.srv, "tls-port"), words, depth, usualKeys)
 				l.TLS = true
 				return r.rateAndCPU([]*launch.Server{s.srv}, l)
 			})
 		}
 	}
-	r.compare("GET by redis-benchmark, P=16", longRuns, sides, func(s *side) figures {
+	r.compare("GET by redis-benchmark, P=16", longRuns, sides, func(s *side) metrics {
 		const options = "-t get -P 16 -r %d --tls --insecure --tls-ciphersuites TLS_AES_128_GCM_SHA256"
 		return r.redisBenchmark(r.otherPort(s.srv, "tls-port"), 400_000, options, r.size(usualKeys))[:1]
 	})
 	r.storm("ECDSA", sides)
 	sides = r.startTLS(r.withAllPeers(), load.RSA)
 	r.storm("RSA 2048", sides)
-	r.compare("200 new TLS connections per second, RSA 2048", longRuns, sides, func(s *side) figures {
+	r.compare("200 new TLS connections per second, RSA 2048", longRuns, sides, func(s *side) metrics {
 		addr := r.otherPort(s.srv, "tls-port").Addr
 		defer r.every(time.Second/200, func() {
 			closeAll, err := load.Rest(load.DialTLS, addr, 1)
@@ -169,7 +169,7 @@ func encrypted(r *run) {
 
 // storm lets many TLS clients connect at once, as after a failover.
 func (r *run) storm(key string, sides []*side) {
-	r.compare("600 TLS clients connect at once, "+key, longRuns, sides, func(s *side) figures {
+	r.compare("600 TLS clients connect at once, "+key, longRuns, sides, func(s *side) metrics {
 		addr, served := r.otherPort(s.srv, "tls-port").Addr, 0
 		probe := r.probe(s.srv, getRequest)
 		probe.Rate = 1000
@@ -177,6 +177,6 @@ func (r *run) storm(key string, sides []*side) {
 		closeAll, err := load.Rest(load.DialTLS, addr, 1) // waits for the handshakes that are left
 		closeAll()
 		r.check(err)
-		return figures{gain("served within 0.5 s", float64(served), "clients"), percentile("GET p99 of other clients", seen, 99)}
+		return metrics{gain("served within 0.5 s", float64(served), "clients"), percentile("GET p99 of other clients", seen, 99)}
 	})
 }

@@ -80,27 +80,27 @@ func against(sides []*side, other *side) []*side {
 	return append(slices.DeleteFunc(slices.Clone(sides), func(s *side) bool { return s.role == baseline }), other)
 }
 
-// figure is a measured value, and declares its row.
-type figure struct {
+// metric is a measured value, and declares its row.
+type metric struct {
 	what           string // follows the title of the measurement; may be empty
 	value          float64
 	unit           string
 	higherIsBetter bool
 }
 
-// figures are the results of one side in one round. All sides and rounds of a measurement return the same kinds.
-type figures []figure
+// metrics are the results of one side in one round. All sides and rounds of a measurement return the same kinds.
+type metrics []metric
 
 // gain is a figure that should be high.
-func gain(what string, value float64, unit string) figure { return figure{what, value, unit, true} }
+func gain(what string, value float64, unit string) metric { return metric{what, value, unit, true} }
 
 // cost is a figure that should be low.
-func cost(what string, value float64, unit string) figure { return figure{what, value, unit, false} }
+func cost(what string, value float64, unit string) metric { return metric{what, value, unit, false} }
 
-func requestRate(perSecond float64) figure { return gain("", perSecond, "requests/s") }
+func requestRate(perSecond float64) metric { return gain("", perSecond, "requests/s") }
 
 // beats reports whether the figure is better than another by more than a factor.
-func (f figure) beats(other figure, factor float64) bool {
+func (f metric) beats(other metric, factor float64) bool {
 	if f.higherIsBetter {
 		return f.value > other.value*factor
 	}
@@ -108,10 +108,10 @@ func (f figure) beats(other figure, factor float64) bool {
 }
 
 // series has the figures of one side in each round.
-type series []figures
+type series []metrics
 
 // compare measures the sides in turn, and adds a row for each figure. What measure starts ends when it returns.
-func (r *run) compare(title string, rounds int, sides []*side, measure func(*side) figures) {
+func (r *run) compare(title string, rounds int, sides []*side, measure func(*side) metrics) {
 	results, out := make([]series, len(sides)), make([]bool, len(sides))
 	for round := range r.repeats(rounds) {
 		if round == qualifyingRounds {
@@ -130,7 +130,7 @@ func (r *run) compare(title string, rounds int, sides []*side, measure func(*sid
 }
 
 // compareAtOnce is compare for measurements that mostly wait: in each round, all sides run at the same time.
-func (r *run) compareAtOnce(title string, rounds int, sides []*side, measure func(*side) figures) {
+func (r *run) compareAtOnce(title string, rounds int, sides []*side, measure func(*side) metrics) {
 	results := make([]series, len(sides))
 	for range r.repeats(rounds) {
 		r.scope(func() {

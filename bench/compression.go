@@ -43,7 +43,7 @@ func compressionMemory(r *run) {
 		r.parallel(len(sides), func(i int) {
 			srv := r.start(sides[i].Program)
 			empty := r.resident(srv)
-			perKey := func(what string) figure { return cost(what, (r.resident(srv)-empty)/float64(r.size(set.keys)), "B") }
+			perKey := func(what string) metric { return cost(what, (r.resident(srv)-empty)/float64(r.size(set.keys)), "B") }
 			r.storeDataset(srv, data, set.keys)
 			r.pause(r.span(time.Second))
 			results[n][i] = series{{perKey(""), perKey("without compression")}}
@@ -110,10 +110,10 @@ func compressionSpeed(r *run) {
 
 	r.do(own[0].srv, "CONFIG", "SET", "value-compression", "yes")
 	r.await(func() bool { return r.compressedKeys(own[0].srv) > 0 })
-	r.compare("while values are being compressed", longRuns, []*side{own[0], plain}, func(s *side) figures {
+	r.compare("while values are being compressed", longRuns, []*side{own[0], plain}, func(s *side) metrics {
 		l := r.probe(s.srv, getRequest)
 		l.Keys = r.randomKeys(hotKeys)
-		return figures{percentile("GET p99", &r.send(l).Hist, 99)}
+		return metrics{percentile("GET p99", &r.send(l).Hist, 99)}
 	})
 	r.prepare(compressing, func(s *side) {
 		// A low limit hurries the server, which evicts nothing.
@@ -136,11 +136,11 @@ func compressionSpeed(r *run) {
 	for _, depth := range []int{1, 16} {
 		r.compareRate("GET of idle keys at random", sides, getRequest, depth, keys)
 	}
-	r.compare("all keys", longRuns, sides[:len(r.withDefaultPeers())], func(s *side) figures {
+	r.compare("all keys", longRuns, sides[:len(r.withDefaultPeers())], func(s *side) metrics {
 		saved := r.timeSave(s.srv)
 		srv, seconds := r.timeStart(s.Program, r.size(keys), "--dir", s.srv.Dir)
 		peak := r.peakMB(srv.Process)
 		r.check(srv.Kill())
-		return figures{saved, cost("start from the RDB file", seconds, "s"), cost("peak memory of that start", peak, "MB"), r.timeResync(r.start(s.Program), s.srv, r.size(keys))}
+		return metrics{saved, cost("start from the RDB file", seconds, "s"), cost("peak memory of that start", peak, "MB"), r.timeResync(r.start(s.Program), s.srv, r.size(keys))}
 	})
 }

@@ -54,7 +54,7 @@ func (r *run) hasValuesToFree(srv *launch.Server) bool {
 }
 
 // cpuShare watches a server for some time.
-func (r *run) cpuShare(srv *launch.Server, d time.Duration) figure {
+func (r *run) cpuShare(srv *launch.Server, d time.Duration) metric {
 	before := r.cpu(srv)
 	seconds := timed(func() { r.pause(r.span(d)) })
 	return cost("CPU", 100*(r.cpu(srv)-before)/seconds, "% of a core")

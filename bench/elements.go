@@ -66,7 +66,7 @@ func manyElements(r *run) {
 		{"SORT of 1000 numbers", "SORT numbers"},
 		{"XREADGROUP of 100 pending entries", "XREADGROUP GROUP group consumer STREAMS stream 0"},
 	} {
-		r.compare(c.title, bursts, sides, func(s *side) figures {
+		r.compare(c.title, bursts, sides, func(s *side) metrics {
 			const depth, keys = 10, 1_000_000_000
 			l := r.burst(s.srv, request(c.command), depth, keys)
 			l.Conns = 8

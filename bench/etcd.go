@@ -28,7 +28,7 @@ func againstEtcd(r *run) {
 	} {
 		r.scope(func() {
 			leader := r.startEtcd(r.tempDir(c.place))
-			r.compare(c.title, bursts, against(r.startGroups(r.withSyncReplicas(), strings.Fields(c.flags)...), etcd), func(s *side) figures {
+			r.compare(c.title, bursts, against(r.startGroups(r.withSyncReplicas(), strings.Fields(c.flags)...), etcd), func(s *side) metrics {
 				if s == etcd {
 					return r.goroutineRate(func(_ int, key string) error { return put(r.ctx, grpc, leader, key) })
 				}

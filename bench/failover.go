@@ -129,7 +129,7 @@ func (r *run) recordPauses(title string, cells ...*cell) {
 	for i, c := range cells {
 		sides[i] = &side{Program: c.Program}
 		for _, o := range c.outcomes {
-			results[i] = append(results[i], figures{cost("", o.Pauses[0], "s")})
+			results[i] = append(results[i], metrics{cost("", o.Pauses[0], "s")})
 		}
 	}
 	sides[0].role = subject

@@ -59,9 +59,9 @@ func agedFailovers(kind string) func(*run) {
 			r.scope(func() { r.check(r.isolate(t, &o)) })
 			for _, c := range o.Crashes {
 				perGB := c.OpenSec / (float64(c.Resident) / (1 << 30))
-				crashes = append(crashes, append(c.figures(), cost("until the port closes", c.OpenSec, "s"), cost("the same per GB of RSS", perGB, "s")))
+				crashes = append(crashes, append(c.metrics(), cost("until the port closes", c.OpenSec, "s"), cost("the same per GB of RSS", perGB, "s")))
 			}
-			reboots = append(reboots, o.Reboot.figures())
+			reboots = append(reboots, o.Reboot.metrics())
 		}
 		sides := []*side{{Program: t.Program, role: subject}}
 		r.record(kind+", `kill -9`, restarted", sides, []series{crashes})
@@ -69,7 +69,7 @@ func agedFailovers(kind string) func(*run) {
 	}
 }
 
-func (o outcome) figures() (all figures) {
+func (o outcome) metrics() (all metrics) {
 	for i, seconds := range o.Pauses {
 		all = append(all, cost(agedRoutes[i], seconds, "s"))
 	}

@@ -24,7 +24,7 @@ func goTests(r *run) {
 		for _, match := range regexp.MustCompile(`Benchmark`+b.name+`\S*\s+\d+\s+(\d+) ns/op`).FindAllStringSubmatch(out, -1) {
 			ns, err := strconv.ParseFloat(match[1], 64)
 			r.check(err)
-			results = append(results, figures{cost("", ns/1e6, "ms")})
+			results = append(results, metrics{cost("", ns/1e6, "ms")})
 		}
 		r.require(len(results) == rounds, "no results of %s in:\n%s", b.name, out)
 		r.record(b.title, r.kvorumAnd()[:1], []series{results})

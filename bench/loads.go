@@ -86,10 +86,10 @@ func (r *run) probe(srv *launch.Server, words []string) *load.Load {
 }
 
 // rate sends loads at the same time, and returns their throughput.
-func (r *run) rate(loads ...*load.Load) figures { return r.rateAndCPU(nil, loads...)[:1] }
+func (r *run) rate(loads ...*load.Load) metrics { return r.rateAndCPU(nil, loads...)[:1] }
 
 // rateAndCPU also returns the CPU time that some servers use per request.
-func (r *run) rateAndCPU(servers []*launch.Server, loads ...*load.Load) figures {
+func (r *run) rateAndCPU(servers []*launch.Server, loads ...*load.Load) metrics {
 	results, before := make([]*load.Result, len(loads)), 0.0
 	var first sync.Once
 	r.parallel(len(loads), func(i int) {
@@ -103,33 +103,33 @@ func (r *run) rateAndCPU(servers []*launch.Server, loads ...*load.Load) figures 
 		requests += float64(res.Requests)
 		seconds = max(seconds, (res.Began.Sub(began) + res.Elapsed).Seconds())
 	}
-	return figures{requestRate(requests / seconds), cpuPerRequest(r.cpuAfterLoad(servers...)-before, requests)}
+	return metrics{requestRate(requests / seconds), cpuPerRequest(r.cpuAfterLoad(servers...)-before, requests)}
 }
 
-func cpuPerRequest(seconds, requests float64) figure {
+func cpuPerRequest(seconds, requests float64) metric {
 	return cost("CPU per request", 1e6*seconds/requests, "µs")
 }
 
 // compareRate adds a row with the throughput of one request.
 func (r *run) compareRate(title string, sides []*side, words []string, depth, keys int) {
-	r.compare(withDepth(title, depth), bursts, sides, func(s *side) figures { return r.rate(r.burst(s.srv, words, depth, keys)) })
+	r.compare(withDepth(title, depth), bursts, sides, func(s *side) metrics { return r.rate(r.burst(s.srv, words, depth, keys)) })
 }
 
 // redisBenchmark runs one test, and returns its throughput and the server's CPU time per request. The options must not have
 // --threads or --cluster: with them, redis-benchmark notices the end of a test only on a timer of 250 ms.
-func (r *run) redisBenchmark(srv *launch.Server, requests int, format string, args ...any) figures {
+func (r *run) redisBenchmark(srv *launch.Server, requests int, format string, args ...any) metrics {
 	requests = r.size(requests)
 	line := fmt.Sprintf("-h 127.0.0.1 -p %s -n %d --csv ", srv.Port, requests) + fmt.Sprintf(format, args...)
 	cmd := r.command("redis-benchmark", strings.Fields(line)...)
 	cmd.Env = append(os.Environ(), "OPENSSL_CONF=/dev/null") // the same key exchange on every machine
 	before := r.cpu(srv)
-	perSecond, err := load.BenchmarkFigure(r.output(cmd), "rps")
+	perSecond, err := load.CSVColumn(r.output(cmd), "rps")
 	r.check(err)
-	return figures{requestRate(perSecond), cpuPerRequest(r.cpuAfterLoad(srv)-before, float64(requests))}
+	return metrics{requestRate(perSecond), cpuPerRequest(r.cpuAfterLoad(srv)-before, float64(requests))}
 }
 
 // usualBenchmark is redisBenchmark with the usual keys and values.
-func (r *run) usualBenchmark(srv *launch.Server, test string, depth int) figures {
+func (r *run) usualBenchmark(srv *launch.Server, test string, depth int) metrics {
 	return r.redisBenchmark(srv, 5000+15_000*depth, "-t %s -P %d -r %d -d %d", test, depth, r.size(usualKeys), len(usualValue))
 }
 
@@ -155,17 +155,17 @@ func (r *run) during(work func(), loads ...*load.Load) *hist.Fine {
 	return seen
 }
 
-func percentile(what string, h *hist.Fine, percent float64) figure {
+func percentile(what string, h *hist.Fine, percent float64) metric {
 	return cost(what, load.Usec(h, percent)/1e3, "ms")
 }
 
 // probeP99 returns the p99 of GET in a short open loop.
-func (r *run) probeP99(srv *launch.Server) figures {
-	return figures{percentile("GET p99", &r.send(r.probe(srv, getRequest)).Hist, 99)}
+func (r *run) probeP99(srv *launch.Server) metrics {
+	return metrics{percentile("GET p99", &r.send(r.probe(srv, getRequest)).Hist, 99)}
 }
 
 // replyTime measures one command on an established connection.
-func (r *run) replyTime(what string, srv *launch.Server, args ...string) figure {
+func (r *run) replyTime(what string, srv *launch.Server, args ...string) metric {
 	c := r.dial(srv)
 	r.check(c.Pipeline([]string{"PING"}))
 	return cost(what, 1e3*timed(func() { r.check(c.Pipeline(args)) }), "ms")

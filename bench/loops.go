@@ -77,8 +77,8 @@ func secondLoop(r *run) {
 			prepared.Add(row.pipeline())
 		}
 		r.scope(func() {
-			r.compare(row.title, loopsRounds, r.startLoops(&row, 2), func(s *side) figures {
-				return figures{requestRate(r.sendPrepared(s, &prepared, 150*time.Millisecond))}
+			r.compare(row.title, loopsRounds, r.startLoops(&row, 2), func(s *side) metrics {
+				return metrics{requestRate(r.sendPrepared(s, &prepared, 150*time.Millisecond))}
 			})
 		})
 		if row.hotSpot {
@@ -90,11 +90,11 @@ func secondLoop(r *run) {
 
 // compareBystander adds the latency of clients that send single GETs of other keys meanwhile.
 func (r *run) compareBystander(row *loopsRow, prepared *load.Prepared, loops int) {
-	r.compare(fmt.Sprintf("%s, %d loops", row.title, loops), bursts, r.startLoops(row, loops), func(s *side) figures {
+	r.compare(fmt.Sprintf("%s, %d loops", row.title, loops), bursts, r.startLoops(row, loops), func(s *side) metrics {
 		bystanders := r.probe(s.srv, getRequest)
 		bystanders.Rate = bystanderRate
 		seen := r.during(func() { r.sendPrepared(s, prepared, 400*time.Millisecond) }, bystanders)
-		return figures{percentile("a bystander's p99", seen, 99)}
+		return metrics{percentile("a bystander's p99", seen, 99)}
 	})
 }
 

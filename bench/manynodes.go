@@ -29,13 +29,13 @@ func manyNodes(r *run) {
 	if r.quick {
 		size, killed = 20, 3
 	}
-	r.compare(fmt.Sprintf("%d nodes", size), longRuns, r.kvorumAnd(r.peer("Valkey")), func(s *side) figures {
+	r.compare(fmt.Sprintf("%d nodes", size), longRuns, r.kvorumAnd(r.peer("Valkey")), func(s *side) metrics {
 		nodes := make([]clusterNode, size)
 		for i := range nodes {
 			srv := r.start(s.Program, "--cluster-enabled", "yes", "--cluster-port", r.freePort(), "--cluster-node-timeout", "5000")
 			nodes[i] = clusterNode{srv, r.dial(srv)}
 		}
-		seen := figures{cost("create", timed(func() { r.createCluster(s, nodes) }), "s")}
+		seen := metrics{cost("create", timed(func() { r.createCluster(s, nodes) }), "s")}
 		replicaOf := r.awaitReplicas(nodes)
 		r.pause(5 * time.Second) // within a node timeout, all know the offsets of the replicas
 		seen = append(seen, r.idleCost(nodes)...)
@@ -90,7 +90,7 @@ func (r *run) awaitReplicas(nodes []clusterNode) map[string]clusterNode {
 	return replicaOf
 }
 
-func (r *run) idleCost(nodes []clusterNode) figures {
+func (r *run) idleCost(nodes []clusterNode) metrics {
 	var cpu, packets float64 // per second, of all nodes
 	type sample struct {
 		at           time.Time
@@ -112,10 +112,10 @@ func (r *run) idleCost(nodes []clusterNode) figures {
 		packets += (now.packets - before[i].packets) / seconds
 	}
 	count := float64(len(nodes))
-	return figures{cost("CPU of an idle node", 100*cpu/count, "% of a core"), cost("packets sent by an idle node", packets/count, "per second")}
+	return metrics{cost("CPU of an idle node", 100*cpu/count, "% of a core"), cost("packets sent by an idle node", packets/count, "per second")}
 }
 
-func (r *run) clusterInfoCost(n clusterNode) figure {
+func (r *run) clusterInfoCost(n clusterNode) metric {
 	const calls, depth = 5000, 50
 	before := r.cpu(n.Server)
 	for range calls / depth {
@@ -127,7 +127,7 @@ func (r *run) clusterInfoCost(n clusterNode) figure {
 var markedAsFailing = regexp.MustCompile(`Marking node (\w+)`)
 
 // killMasters measures the time until all survivors serve again. It fails if kvorum has marked a healthy node as failed since its start.
-func (r *run) killMasters(s *side, nodes []clusterNode, replicaOf map[string]clusterNode, count int) figure {
+func (r *run) killMasters(s *side, nodes []clusterNode, replicaOf map[string]clusterNode, count int) metric {
 	var victims, heirs, survivors []clusterNode
 	dead := map[string]bool{}
 	for _, n := range nodes {

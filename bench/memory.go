@@ -41,7 +41,7 @@ func memory(r *run) {
 // compareMemory adds a row with the growth of a new server's RSS per request.
 func (r *run) compareMemory(title string, sides []*side, words []string, count int) {
 	const hourMs, keysPerLookup = 3_600_000, 16
-	r.compareAtOnce(title, once, sides, func(s *side) figures {
+	r.compareAtOnce(title, once, sides, func(s *side) metrics {
 		srv := r.start(s.Program)
 		r.pause(r.span(time.Second))
 		empty := r.resident(srv)
@@ -53,20 +53,20 @@ func (r *run) compareMemory(title string, sides []*side, words []string, count i
 			r.send(l)
 		}
 		r.pause(r.span(time.Second))
-		return figures{cost("", (r.resident(srv)-empty)/float64(r.size(count)), "B")}
+		return metrics{cost("", (r.resident(srv)-empty)/float64(r.size(count)), "B")}
 	})
 }
 
 func connectionsMemory(r *run) {
-	weigh := func(dial func(string) (net.Conn, error), srv *launch.Server, count int) figures {
+	weigh := func(dial func(string) (net.Conn, error), srv *launch.Server, count int) metrics {
 		before := r.resident(srv)
 		r.idleClients(dial, srv, count)
 		r.pause(r.span(4 * time.Second)) // servers free the buffers of a client that has been idle for two seconds
-		return figures{cost("", (r.resident(srv)-before)/1e6, "MB")}
+		return metrics{cost("", (r.resident(srv)-before)/1e6, "MB")}
 	}
-	plain := func(s *side) figures { return weigh(load.DialPlain, s.srv, 10_000) }
+	plain := func(s *side) metrics { return weigh(load.DialPlain, s.srv, 10_000) }
 	r.compare("10 000 idle connections", once, r.startFilled(r.withDefaultPeers()), plain)
-	r.compareAtOnce("1000 idle TLS connections", once, r.startTLS(r.withAllPeers(), load.RSA), func(s *side) figures {
+	r.compareAtOnce("1000 idle TLS connections", once, r.startTLS(r.withAllPeers(), load.RSA), func(s *side) metrics {
 		return weigh(load.DialTLS, r.otherPort(s.srv, "tls-port"), 1000)
 	})
 	r.compare("10 000 idle connections to `kvorum proxy`", once, r.startProxies(r.startBackends(r.peer("Redis"), 1)), plain)

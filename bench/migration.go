@@ -66,13 +66,13 @@ func slotMigration(r *run) {
 	} {
 		sides := r.withDefaultPeers()
 		next := r.clustersForRounds(sides, 2, false)
-		r.compare(c.title, longRuns, sides, func(s *side) figures {
+		r.compare(c.title, longRuns, sides, func(s *side) metrics {
 			next(s)
 			keys := r.fillSlots(s.srv, 0, c.slots, c.keys)
 			var seconds float64
 			seen := r.whileUsed(s.ring, keys, func() { seconds = timed(func() { c.move(s.ring, c.slots) }) })
 			r.requireKeys(len(keys), s.ring.Nodes[1])
-			return figures{gain("", float64(len(keys))/seconds, "keys/s"), percentile("p99 of clients", seen, 99)}
+			return metrics{gain("", float64(len(keys))/seconds, "keys/s"), percentile("p99 of clients", seen, 99)}
 		})
 	}
 }
@@ -158,7 +158,7 @@ func clusterManager(r *run) {
 		return timed(func() { r.output(r.command(program, append([]string{first}, args...)...)) })
 	}
 	next := r.clustersForRounds(sides, masters, false)
-	r.compare("import of 500 000 keys (`redis-cli`: 25 000) that receive 10 000 writes/s", longRuns, sides, func(s *side) figures {
+	r.compare("import of 500 000 keys (`redis-cli`: 25 000) that receive 10 000 writes/s", longRuns, sides, func(s *side) metrics {
 		next(s)
 		source, keys := r.start(s.Program), 500_000
 		if s.IsRedis() {
@@ -170,16 +170,16 @@ func clusterManager(r *run) {
 			seconds = manage(s, "import", s.srv.Addr, "--cluster-from", source.Addr, "--cluster-copy", "--cluster-replace")
 		}, &load.Load{Addr: source.Addr, Conns: 8, Rate: r.size(10_000), Request: setOf(movedSize), Keys: r.randomKeys(keys)})
 		r.requireKeys(r.size(keys), s.ring.Nodes...)
-		return figures{gain("", float64(r.size(keys))/seconds, "keys/s")}
+		return metrics{gain("", float64(r.size(keys))/seconds, "keys/s")}
 	})
 	next = r.clustersForRounds(sides, masters, true)
-	r.compare("rebalance after a fourth master joins three with 600 000 keys", longRuns, sides, func(s *side) figures {
+	r.compare("rebalance after a fourth master joins three with 600 000 keys", longRuns, sides, func(s *side) metrics {
 		const keysEach = 200_000
 		next(s)
 		r.parallel(masters, func(i int) { r.fillSlots(s.ring.Nodes[i], i*slot.Count/masters, (i+1)*slot.Count/masters, keysEach) })
 		seconds := manage(s, "rebalance", s.srv.Addr, "--cluster-use-empty-masters")
 		moved := r.number(s.ring.Nodes[masters], "DBSIZE")
 		r.require(moved > r.size(keysEach)/2, "the new master has only %d keys", moved)
-		return figures{gain("", float64(moved)/seconds, "keys/s")}
+		return metrics{gain("", float64(moved)/seconds, "keys/s")}
 	})
 }

@@ -61,7 +61,7 @@ func bloomFilters(r *run) {
 	})
 	r.compareRate("BF.ADD", sides, request("BF.ADD filter new:#"), 16, items)
 	r.compareRate("BF.EXISTS", sides, request("BF.EXISTS filter item:#"), 16, items)
-	r.compare("MEMORY USAGE of that filter, for 2 M items", once, sides, func(s *side) figures {
-		return figures{cost("", float64(r.number(s.srv, "MEMORY", "USAGE", "filter"))/1e6, "MB")}
+	r.compare("MEMORY USAGE of that filter, for 2 M items", once, sides, func(s *side) metrics {
+		return metrics{cost("", float64(r.number(s.srv, "MEMORY", "USAGE", "filter"))/1e6, "MB")}
 	})
 }

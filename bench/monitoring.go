@@ -22,8 +22,8 @@ func monitoring(r *run) {
 		r.fill(s.srv, setRequest, usualKeys)
 	})
 	sides = against(sides, sides[0].asBaseline("without it"))
-	gets := func(s *side) figures { return r.rate(r.burst(s.srv, getRequest, 16, usualKeys)) }
-	r.compare("GET, P=16, with `/metrics` scraped ten times a second", longBursts, sides, func(s *side) figures {
+	gets := func(s *side) metrics { return r.rate(r.burst(s.srv, getRequest, 16, usualKeys)) }
+	r.compare("GET, P=16, with `/metrics` scraped ten times a second", longBursts, sides, func(s *side) metrics {
 		if s.role != baseline {
 			url := "http://" + r.otherPort(s.srv, "metrics-port").Addr + "/metrics"
 			defer r.every(100*time.Millisecond, func() { r.check(r.readUntil(url, "# TYPE")) })()
@@ -37,7 +37,7 @@ func monitoring(r *run) {
 		{"HOTKEYS", "HOTKEYS START METRICS 2 CPU NET", "HOTKEYS STOP"},
 		{"HOTKEYS and `SAMPLE 100`", "HOTKEYS START METRICS 2 CPU NET SAMPLE 100", "HOTKEYS STOP"},
 	} {
-		r.compare("GET, P=16, with "+c.title, longBursts, sides, func(s *side) figures {
+		r.compare("GET, P=16, with "+c.title, longBursts, sides, func(s *side) metrics {
 			if s.role != baseline {
 				r.do(s.srv, request(c.on)...)
 				defer r.do(s.srv, request(c.off)...)
@@ -107,10 +107,10 @@ func (r *run) dashboardSearch(sides []*side) {
 		r.fill(s.srv, setRequest, 2_000_000)
 		origins[s] = r.startDashboard(s)
 	}
-	r.compare(title, longRuns, searched, func(s *side) figures {
-		return figures{cost("first results if one in 10 000 matches", timed(func() { r.await(r.searcher(origins[s], "key:*0000")) }), "s")}
+	r.compare(title, longRuns, searched, func(s *side) metrics {
+		return metrics{cost("first results if one in 10 000 matches", timed(func() { r.await(r.searcher(origins[s], "key:*0000")) }), "s")}
 	})
-	r.compare(title, longRuns, sides, func(s *side) figures {
+	r.compare(title, longRuns, sides, func(s *side) metrics {
 		if s.role != baseline {
 			next := r.searcher(origins[s], "*no key has this*")
 			defer r.every(time.Millisecond, func() { next() })()
@@ -127,7 +127,7 @@ func (r *run) dashboardOfCluster() {
 		}
 		r.pause(r.span(3 * time.Second))
 	})
-	r.compareAtOnce("an idle cluster node that the dashboard monitors", longRuns, sides, func(s *side) figures { return figures{r.cpuShare(s.srv, 3*time.Second)} })
+	r.compareAtOnce("an idle cluster node that the dashboard monitors", longRuns, sides, func(s *side) metrics { return metrics{r.cpuShare(s.srv, 3*time.Second)} })
 }
 
 // introspection measures the commands that monitoring sends.
@@ -139,7 +139,7 @@ func introspection(r *run) {
 		}
 	}
 	for _, command := range []string{"INFO", "INFO everything", "CLIENT LIST", "CONFIG GET maxmemory", "CONFIG SET hz 10"} {
-		r.compare(command, longBursts, sides, func(s *side) figures {
+		r.compare(command, longBursts, sides, func(s *side) metrics {
 			l := r.burst(s.srv, request(command), 10, usualKeys)
 			l.Conns = 8
 			return r.rateAndCPU([]*launch.Server{s.srv}, l)[1:]

@@ -32,9 +32,9 @@ func (l row) markdown() string {
 	if l.higherIsBetter {
 		better = "higher"
 	}
-	own, ratio := figureText(l.own.median)+" "+l.unit, l.ratio.format(ratioText)
+	own, ratio := numberText(l.own.median)+" "+l.unit, l.ratio.format(ratioText)
 	if l.baseline == "" {
-		own, ratio = own+l.own.spread(figureText), ""
+		own, ratio = own+l.own.spread(numberText), ""
 	}
 	return fmt.Sprintf("| %s | %s | %s | %s | %s |", l.title, own, l.baseline, ratio, better)
 }
@@ -58,8 +58,8 @@ func ratioText(v float64) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
-// figureText rounds to three significant digits, and groups the digits of long numbers.
-func figureText(v float64) string {
+// numberText rounds to three significant digits, and groups the digits of long numbers.
+func numberText(v float64) string {
 	v, _ = strconv.ParseFloat(fmt.Sprintf("%.3g", v), 64) // any formatted number parses
 	text := strconv.FormatFloat(v, 'f', -1, 64)
 	for i := len(text) - 3; i > 0 && v >= 10_000; i -= 3 {

@@ -26,13 +26,13 @@ func restart(r *run) {
 	}{{"500 000 strings", "SET", 500_000}, {"250 000 hashes", "HSET", 250_000}, {"250 000 sorted sets", "ZADD", 250_000}} {
 		keys := r.size(kind.keys)
 		commands := restartCommands(kind.command, keys)
-		r.compare(kind.title, longRuns, r.withDefaultPeers(), func(s *side) figures {
+		r.compare(kind.title, longRuns, r.withDefaultPeers(), func(s *side) metrics {
 			dir := r.writeAOF(commands)
 			srv, fromAOF := r.timeStart(s.Program, keys, "--dir", dir, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 			saved := r.timeSave(srv)
 			r.check(srv.Kill())
 			srv, fromRDB := r.timeStart(s.Program, keys, "--dir", dir)
-			all := figures{saved, cost("start from an RDB file", fromRDB, "s"), cost("start from an AOF", fromAOF, "s"), r.timeResync(r.start(s.Program), srv, keys)}
+			all := metrics{saved, cost("start from an RDB file", fromRDB, "s"), cost("start from an AOF", fromAOF, "s"), r.timeResync(r.start(s.Program), srv, keys)}
 			if kind.command == "HSET" {
 				all = append(all, r.timeStartWithClient(s.Program, dir))
 			}
@@ -48,7 +48,7 @@ func (r *run) timeStart(p launch.Program, keys int, flags ...string) (srv *launc
 	return srv, seconds
 }
 
-func (r *run) timeStartWithClient(p launch.Program, dir string) figure {
+func (r *run) timeStartWithClient(p launch.Program, dir string) metric {
 	var stop func()
 	seconds := timed(func() {
 		r.own(launch.StartProcess(r.ctx, p, func(port, _ string) ([]string, error) {
@@ -61,11 +61,11 @@ func (r *run) timeStartWithClient(p launch.Program, dir string) figure {
 	return cost("start from an RDB file while a client reconnects 200 times a second", seconds, "s")
 }
 
-func (r *run) timeSave(srv *launch.Server) figure {
+func (r *run) timeSave(srv *launch.Server) metric {
 	return cost("SAVE", timed(func() { r.do(srv, "SAVE") }), "s")
 }
 
-func (r *run) timeResync(replica, master *launch.Server, keys int) figure {
+func (r *run) timeResync(replica, master *launch.Server, keys int) metric {
 	seconds := timed(func() { r.follow(replica, master) })
 	r.requireKeys(keys, replica)
 	return cost("full resync", seconds, "s")
@@ -108,12 +108,12 @@ const savedStrings = "500 000 keys of 1 KB under overwrites"
 func backgroundSaves(r *run) {
 	const keys, fields, members = 500_000, 1_000_000, 200_000
 	// Each round has a new server: a second save would reuse the extra memory of the first.
-	r.compare(savedStrings, longRuns, r.withDefaultPeers(), func(s *side) figures {
+	r.compare(savedStrings, longRuns, r.withDefaultPeers(), func(s *side) metrics {
 		s.srv = r.start(s.Program, "--rdbcompression", "no")
 		r.fill(s.srv, setOf(1024), keys)
 		return r.backgroundSave(s, r.burst(s.srv, request("SET key:# "+strings.Repeat("y", 1024)), 1, keys))
 	})
-	r.compare("a hash of 1 M fields and a sorted set of 200 000 under updates, P=16", longRuns, r.withDefaultPeers(), func(s *side) figures {
+	r.compare("a hash of 1 M fields and a sorted set of 200 000 under updates, P=16", longRuns, r.withDefaultPeers(), func(s *side) metrics {
 		s.srv = r.start(s.Program, "--rdbcompression", "no")
 		r.fill(s.srv, request("HSET hash # DATA"), fields)
 		r.fill(s.srv, request("ZADD board # element:="), members)
@@ -125,7 +125,7 @@ func backgroundSaves(r *run) {
 	})
 }
 
-func (r *run) backgroundSave(s *side, writers ...*load.Load) figures {
+func (r *run) backgroundSave(s *side, writers ...*load.Load) metrics {
 	var seconds, extra float64
 	save := func() {
 		r.do(s.srv, "BGSAVE")
@@ -140,7 +140,7 @@ func (r *run) backgroundSave(s *side, writers ...*load.Load) figures {
 	if s.IsRedis() {
 		extra += float64(info.Number("rdb_last_cow_size"))
 	}
-	return figures{
+	return metrics{
 		cost("duration", seconds, "s"), gain("throughput of clients", float64(seen.Count())/seconds, "requests/s"),
 		percentile("p99.9", seen, 99.9), percentile("slowest request", seen, 100), cost("extra memory", 100*extra/before, "%"),
 	}

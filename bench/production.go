@@ -46,7 +46,7 @@ func production(r *run) {
 		}
 		for _, words := range setAndGet {
 			for _, depth := range []int{1, 16} {
-				r.compare(withDepth(words[0], depth), longBursts, sides, func(s *side) figures {
+				r.compare(withDepth(words[0], depth), longBursts, sides, func(s *side) metrics {
 					return r.rateAndCPU([]*launch.Server{s.srv}, r.appBurst(s.srv, generated, words, depth))
 				})
 			}
@@ -54,7 +54,7 @@ func production(r *run) {
 	})
 	keys := r.size(bulkKeys)
 	megabytes := float64(keys) * bulkValueSize / 1e6
-	r.compare("2 GB", once, r.withDefaultPeers(), func(s *side) figures {
+	r.compare("2 GB", once, r.withDefaultPeers(), func(s *side) metrics {
 		master, replica := r.startAsInit(s.Program, generated), r.startAsInit(s.Program, generated)
 		tlsPort := r.otherPort(master, "tls-port")
 		r.follow(replica, tlsPort) // a master has a backlog only once it has had a replica
@@ -63,7 +63,7 @@ func production(r *run) {
 		r.do(master, "CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
 		r.await(func() bool { return r.info(master, "persistence")["aof_rewrite_in_progress"] == "0" })
 		resync := r.timeResync(r.startAsInit(s.Program, generated), tlsPort, keys)
-		return figures{gain("bulk load", megabytes/loading, "MB/s"), gain(resync.what, megabytes/resync.value, "MB/s")}
+		return metrics{gain("bulk load", megabytes/loading, "MB/s"), gain(resync.what, megabytes/resync.value, "MB/s")}
 	})
 }
 
@@ -86,7 +86,7 @@ func productionSync(r *run) {
 		r.fill(s.srv, setRequest, usualKeys)
 	}
 	for _, words := range setAndGet {
-		r.compare(words[0]+", with asynchronous peers", bursts, sides, func(s *side) figures {
+		r.compare(words[0]+", with asynchronous peers", bursts, sides, func(s *side) metrics {
 			return r.rate(r.appBurst(s.srv, generated, words, 1))
 		})
 	}

@@ -46,7 +46,7 @@ func (r *run) startProxy(s *side, backends []*launch.Server, directive string) {
 
 func proxySpeed(r *run) {
 	compare := func(title string, sides []*side, words []string, depth int) {
-		r.compare(withDepth(title, depth), bursts, sides, func(s *side) figures {
+		r.compare(withDepth(title, depth), bursts, sides, func(s *side) metrics {
 			return r.rateAndCPU([]*launch.Server{s.srv}, r.burst(s.srv, words, depth, usualKeys))
 		})
 	}
@@ -58,10 +58,10 @@ func proxySpeed(r *run) {
 		}
 	}
 	compare("MGET of 100 keys over four backends", r.startProxies(backends[1:]), request("MGET"+strings.Repeat(" key:#", 100)), 1)
-	r.compare("20 000 requests/s", longBursts, sides, func(s *side) figures {
+	r.compare("20 000 requests/s", longBursts, sides, func(s *side) metrics {
 		l := r.probe(s.srv, getRequest)
 		l.Duration = r.span(1500 * time.Millisecond) // requests come in one burst per millisecond, so three bursts would decide the usual p99
-		return figures{percentile("GET p99", &r.send(l).Hist, 99)}
+		return metrics{percentile("GET p99", &r.send(l).Hist, 99)}
 	})
 	r.unreadReply(sides[:len(sides)-1], backends[0]) // without twemproxy
 
@@ -83,7 +83,7 @@ func (r *run) unreadReply(sides []*side, backend *launch.Server) {
 	const title = "a client leaves a 100 MB reply unread"
 	size := r.size(100_000_000)
 	r.do(backend, "SETRANGE", "large", fmt.Sprint(size-1), "x")
-	measure := func(s *side) figures {
+	measure := func(s *side) metrics {
 		conn := r.dial(s.srv).Conn
 		r.check(conn.Send(resp.AppendCommandStrings(nil, "GET", "large")))
 		head, err := conn.Line()
@@ -94,8 +94,8 @@ func (r *run) unreadReply(sides []*side, backend *launch.Server) {
 		r.check(err)
 		return seen
 	}
-	r.compare(title, once, sides, func(s *side) figures {
-		return figures{cost("extra memory", r.peakGrowth(s.srv, func() { measure(s) })/1e6, "MB")}
+	r.compare(title, once, sides, func(s *side) metrics {
+		return metrics{cost("extra memory", r.peakGrowth(s.srv, func() { measure(s) })/1e6, "MB")}
 	})
 	r.compare(title, bursts, sides, measure) // one hiccup of the machine decides the p99 of a round
 }

@@ -29,7 +29,7 @@ func busySentinel(r *run) {
 		}
 	}
 	r.pause(r.span(3 * time.Second))
-	r.compareAtOnce("one Sentinel that monitors 250 simulated masters with 2 replicas each", longRuns, sides, func(s *side) figures {
-		return figures{r.cpuShare(s.srv, infoPeriod), cost("RSS", r.resident(s.srv)/1e6, "MB")}
+	r.compareAtOnce("one Sentinel that monitors 250 simulated masters with 2 replicas each", longRuns, sides, func(s *side) metrics {
+		return metrics{r.cpuShare(s.srv, infoPeriod), cost("RSS", r.resident(s.srv)/1e6, "MB")}
 	})
 }

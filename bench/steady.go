@@ -19,7 +19,7 @@ func steadyLoad(r *run) {
 	redis := r.peer("Redis")
 	redis.Name, redis.Flags = "Redis, activedefrag", []string{"--activedefrag", "yes", "--active-defrag-ignore-bytes", "10mb"}
 
-	r.compareAtOnce("mixed load", once, r.kvorumAnd(redis), func(s *side) figures {
+	r.compareAtOnce("mixed load", once, r.kvorumAnd(redis), func(s *side) metrics {
 		srv, d := r.start(s.Program), &steady.Deployment{}
 		r.check(d.Discover(r.ctx, srv.Addr))
 		load, err := steady.Start(r.ctx, d, steady.Options{Period: period, Rankings: rankings, Seed: seed})
@@ -32,6 +32,6 @@ func steadyLoad(r *run) {
 			rss += r.resident(srv) / samplesPerPeriod
 		}
 		r.check(load.Stop())
-		return figures{cost("RSS", rss/1e6, "MB"), cpuPerRequest(r.cpuAfterLoad(srv)-cpuBefore, float64(load.Requests()-requestsBefore))}
+		return metrics{cost("RSS", rss/1e6, "MB"), cpuPerRequest(r.cpuAfterLoad(srv)-cpuBefore, float64(load.Requests()-requestsBefore))}
 	})
 }

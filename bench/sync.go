@@ -35,26 +35,26 @@ func (r *run) startGroups(sides []*side, flags ...string) []*side {
 
 func synchronous(r *run) {
 	sides := r.startGroups(r.withSyncReplicas(r.kvorum("asynchronous")))
-	r.compare("SET by redis-benchmark, P=16", bursts, sides, func(s *side) figures { return r.usualBenchmark(s.srv, "SET", 16)[:1] })
+	r.compare("SET by redis-benchmark, P=16", bursts, sides, func(s *side) metrics { return r.usualBenchmark(s.srv, "SET", 16)[:1] })
 	r.compareRate("SET", sides, setRequest, 16, usualKeys)
 	r.compareRate("GET", sides, getRequest, 16, usualKeys)
-	r.compare("SET and GET mixed, P=16", bursts, sides, func(s *side) figures {
+	r.compare("SET and GET mixed, P=16", bursts, sides, func(s *side) metrics {
 		sets, gets := r.burst(s.srv, setRequest, 16, usualKeys), r.burst(s.srv, getRequest, 16, usualKeys)
 		sets.Conns, gets.Conns = clients/2, clients/2
 		return r.rate(sets, gets)
 	})
 	r.compareRate("SET", sides, setRequest, 1, usualKeys)
-	r.compare("SET, one client", bursts, sides, func(s *side) figures {
+	r.compare("SET, one client", bursts, sides, func(s *side) metrics {
 		l := r.burst(s.srv, setRequest, 1, usualKeys)
 		l.Conns = 1
-		return figures{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
+		return metrics{cost("p50", load.Usec(&r.send(l).Hist, 50), "µs")}
 	})
 	r.compareWithWait(r.startGroups(r.withSyncReplicas(r.peer("Redis"), r.peer("Valkey"))), r.dial)
 }
 
 // compareWithWait adds the row in which the peers' clients wait for a replica after each write.
 func (r *run) compareWithWait(sides []*side, dial func(*launch.Server) *load.Client) {
-	r.compare("SET, which on the peers is followed by `WAIT 1 0`", bursts, sides, func(s *side) figures {
+	r.compare("SET, which on the peers is followed by `WAIT 1 0`", bursts, sides, func(s *side) metrics {
 		var wait []string
 		if s.IsRedis() {
 			wait = request("WAIT 1 0")
@@ -68,7 +68,7 @@ func (r *run) compareWithWait(sides []*side, dial func(*launch.Server) *load.Cli
 }
 
 // goroutineRate returns the throughput of a burst in which each client is a goroutine.
-func (r *run) goroutineRate(write func(index int, key string) error) figures {
+func (r *run) goroutineRate(write func(index int, key string) error) metrics {
 	defer runtime.GC() // otherwise the next side pays for the garbage
 	var count atomic.Int64
 	began := time.Now()
@@ -78,5 +78,5 @@ func (r *run) goroutineRate(write func(index int, key string) error) figures {
 			count.Add(1)
 		}
 	})
-	return figures{requestRate(float64(count.Load()) / time.Since(began).Seconds())}
+	return metrics{requestRate(float64(count.Load()) / time.Since(began).Seconds())}
 }

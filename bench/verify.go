@@ -41,19 +41,19 @@ func (r *run) compareVerify(title string, sides []*side, source *launch.Server, 
 	}
 	importer := sides[0].asBaseline("`cluster import`")
 	next := r.clustersForRounds([]*side{importer}, masters, false)
-	r.compare(title, longRuns, against(sides, importer), func(s *side) figures {
+	r.compare(title, longRuns, against(sides, importer), func(s *side) metrics {
 		if s == importer {
 			next(s)
-			return figures{cost("", r.importAll(s, source), "s")}
+			return metrics{cost("", r.importAll(s, source), "s")}
 		}
-		return figures{cost("", timed(func() { verify(s) }), "s")}
+		return metrics{cost("", timed(func() { verify(s) }), "s")}
 	})
-	r.compare(title, longRuns, against(sides, sides[0].asBaseline("without it")), func(s *side) figures {
+	r.compare(title, longRuns, against(sides, sides[0].asBaseline("without it")), func(s *side) metrics {
 		work := func() { verify(s) }
 		if s.role == baseline {
 			work = func() { r.pause(r.span(2 * time.Second)) }
 		}
-		return figures{percentile("GET p99", r.during(work, r.probe(source, getRequest)), 99)}
+		return metrics{percentile("GET p99", r.during(work, r.probe(source, getRequest)), 99)}
 	})
 }
 

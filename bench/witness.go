@@ -38,5 +38,5 @@ func witnessed(r *run) {
 	r.await(func() bool { return r.info(pair.srv, "replication")["sync_alone"] == "1" })
 	r.compareRate("SET at a lone master", sides, setRequest, 16, usualKeys)
 	r.compareRate("SET at a lone master", sides, setRequest, 1, usualKeys)
-	r.compare("The witness", once, sides[:1], func(*side) figures { return figures{cost("peak RSS", r.peakMB(witness.Process), "MB")} })
+	r.compare("The witness", once, sides[:1], func(*side) metrics { return metrics{cost("peak RSS", r.peakMB(witness.Process), "MB")} })
 }

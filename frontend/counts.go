@@ -147,8 +147,8 @@ func (f *Frontend) ResetStats() {
 	}
 }
 
-// Figures are the numbers of INFO about clients.
-type Figures struct {
+// Stats are the numbers of INFO about clients.
+type Stats struct {
 	Clients, ClientsMax    int64 // connections, replicas included; maxclients
 	Blocked, Timed         int64 // clients that wait; clients that wait for keys until a certain time
 	InputMax, OutputMax    int64 // bytes of the largest buffers in the last seconds
@@ -159,11 +159,11 @@ type Figures struct {
 	RoomShrinks, RoomGrows uint64 // changes of Session.ReplyRoom
 }
 
-// Figures returns the numbers of INFO about clients. Any goroutine.
-func (f *Frontend) Figures() Figures {
+// Stats returns the numbers of INFO about clients. Any goroutine.
+func (f *Frontend) Stats() Stats {
 	in, out := f.recent.max()
 	st := &f.stats
-	return Figures{
+	return Stats{
 		Clients: f.clients.Load(), ClientsMax: f.maxClients.Load(), Blocked: f.blocked.Load(), Timed: f.timed.Load(),
 		InputMax: in, OutputMax: out,
 		Accepted: st.accepted.Load(), Rejected: st.rejected.Load(), Evicted: st.evicted.Load(),

@@ -4,9 +4,9 @@ import (
 	"kvorum/base/clock"
 )
 
-// Figures is what INFO reports about files, read at one moment.
-type Figures struct {
-	Load            LoadFigures
+// Stats is what INFO reports about files, read at one moment.
+type Stats struct {
+	Load            LoadStats
 	Saving          bool    // a background save is running
 	SavedPercent    float64 // percentage of the keys that it has written
 	SavedKeys       int64   // keys that it has written
@@ -25,8 +25,8 @@ type Figures struct {
 	Log             LogFigures
 }
 
-// LoadFigures describe a load that is running.
-type LoadFigures struct {
+// LoadStats describe a load that is running.
+type LoadStats struct {
 	Running bool
 	StartMs int64 // Unix time
 	Total   int64 // bytes
@@ -35,7 +35,7 @@ type LoadFigures struct {
 }
 
 // Percent returns how much of the file has been read, in percent.
-func (f *LoadFigures) Percent() float64 {
+func (f *LoadStats) Percent() float64 {
 	if f.Total <= 0 {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (f *LoadFigures) Percent() float64 {
 }
 
 // LeftSec estimates how many seconds the load will still take; 1 as long as that is unknown.
-func (f *LoadFigures) LeftSec(nowMs int64) int64 {
+func (f *LoadStats) LeftSec(nowMs int64) int64 {
 	spent := max(nowMs-f.StartMs, 0)
 	if f.Done == 0 || spent < clock.MsPerSec {
 		return 1
@@ -69,16 +69,16 @@ type LogFigures struct {
 	SlowSyncs        int64
 }
 
-// Figures returns the present figures. Any goroutine.
-func (s *Store) Figures() Figures {
+// Stats returns the present figures. Any goroutine.
+func (s *Store) Stats() Stats {
 	p, now := s.Saves, s.clock.NowMs()
-	f := Figures{
+	f := Stats{
 		SavingSec: -1, ChangesSaved: p.savedChanges.Load(), LastSaveSec: p.lastSave.Load(), SaveFailures: p.failures.Load(),
 		LastSaveTookSec: p.lastTook.Load(), Saves: p.saves.Load(), LastPreserved: p.lastPreserved.Load(),
 		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), SkippedWrites: s.skippedWrites.Load(), Log: s.Log.read(now),
 	}
 	if load := s.dumps.Loading.Load(); load != nil {
-		f.Load = LoadFigures{Running: true, StartMs: load.StartMs, Total: load.Total, Done: load.Done.Load(), UsedMem: load.UsedMem.Load()}
+		f.Load = LoadStats{Running: true, StartMs: load.StartMs, Total: load.Total, Done: load.Done.Load(), UsedMem: load.UsedMem.Load()}
 	}
 	if job := p.running(); job != nil {
 		f.Saving, f.SavedKeys, f.KeysToSave = true, s.dumps.KeysWritten.Load(), p.keysTotal.Load()

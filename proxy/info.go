@@ -170,7 +170,7 @@ type census struct {
 	clients, waiting, subscribers, caching int
 	stalled                                int                      // backend connections
 	servers                                map[string]*serverCensus // by address
-	cache                                  cache.Figures
+	cache                                  cache.Stats
 }
 
 // serverCensus is what all event loops have of a server.

@@ -11,8 +11,8 @@ import (
 	"kvorum/proxy/stats"
 )
 
-// PoolFigures are the figures of a pool, summed over all event loops.
-type PoolFigures struct {
+// PoolStats are the figures of a pool, summed over all event loops.
+type PoolStats struct {
 	Name                          string
 	Clients, Waiting, Subscribers int   // all clients now; clients that wait for keys or replicas; clients with subscriptions
 	ClosedClients                 int64 // connections of clients that have ended
@@ -20,26 +20,26 @@ type PoolFigures struct {
 	Abandoned                     int64 // held requests that were dropped because their clients had disconnected
 	Ejects                        int64
 	ShardsWithoutMaster           int
-	Servers                       []*ServerFigures           // the servers that the pool has now, by address in ascending order
+	Servers                       []*ServerStats             // the servers that the pool has now, by address in ascending order
 	Latency                       map[string]*hist.Histogram // microseconds until the reply, by command
-	Cache                         *cache.Figures             // nil if the pool has no cache of replies
+	Cache                         *cache.Stats               // nil if the pool has no cache of replies
 }
 
-// ServerFigures are the figures of a server of a pool.
-type ServerFigures struct {
+// ServerStats are the figures of a server of a pool.
+type ServerStats struct {
 	Address      string
 	Replica      bool
 	Up           bool // the server is not ejected, and the newest attempt to connect has not failed
 	stats.Server      // counters; Name is empty
 }
 
-// Figures returns the figures of all pools, as of now. Any goroutine may call it after Start; it waits for the event loops.
-func (p *Proxy) Figures() (all []*PoolFigures) {
+// Stats returns the figures of all pools, as of now. Any goroutine may call it after Start; it waits for the event loops.
+func (p *Proxy) Stats() (all []*PoolStats) {
 	for _, pool := range p.allPools() {
-		f := pool.figures()
+		f := pool.sharedStats()
 		done := make(chan struct{})
 		for _, lp := range p.loops {
-			if lp.net.Post(func() { pool.loopPools[lp.net.ID].addFigures(f); done <- struct{}{} }) {
+			if lp.net.Post(func() { pool.loopPools[lp.net.ID].addStats(f); done <- struct{}{} }) {
 				<-done
 			}
 		}
@@ -48,31 +48,31 @@ func (p *Proxy) Figures() (all []*PoolFigures) {
 	return all
 }
 
-// figures returns what all event loops share.
-func (pool *Pool) figures() *PoolFigures {
+// sharedStats returns what all event loops share.
+func (pool *Pool) sharedStats() *PoolStats {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	f := &PoolFigures{Name: pool.name, Ejects: pool.ejects, Abandoned: pool.abandoned.Load(), Latency: map[string]*hist.Histogram{}}
+	f := &PoolStats{Name: pool.name, Ejects: pool.ejects, Abandoned: pool.abandoned.Load(), Latency: map[string]*hist.Histogram{}}
 	if pool.setup.options.Cache != nil {
-		f.Cache = &cache.Figures{}
+		f.Cache = &cache.Stats{}
 	}
-	servers := map[string]*ServerFigures{}
+	servers := map[string]*ServerStats{}
 	for _, sh := range pool.layout.shards {
 		for _, r := range sh.readers {
-			servers[r.Address] = &ServerFigures{Address: r.Address, Replica: true, Up: true}
+			servers[r.Address] = &ServerStats{Address: r.Address, Replica: true, Up: true}
 		}
 		if sh.master == nil {
 			f.ShardsWithoutMaster++
 		} else {
-			servers[sh.master.Address] = &ServerFigures{Address: sh.master.Address, Up: !sh.ejected}
+			servers[sh.master.Address] = &ServerStats{Address: sh.master.Address, Up: !sh.ejected}
 		}
 	}
-	f.Servers = slices.SortedFunc(maps.Values(servers), func(a, b *ServerFigures) int { return cmp.Compare(a.Address, b.Address) })
+	f.Servers = slices.SortedFunc(maps.Values(servers), func(a, b *ServerStats) int { return cmp.Compare(a.Address, b.Address) })
 	return f
 }
 
-// addFigures adds the figures of the event loop, which calls it.
-func (b *loopPool) addFigures(f *PoolFigures) {
+// addStats adds the figures of the event loop, which calls it.
+func (b *loopPool) addStats(f *PoolStats) {
 	b.eachClient(func(s *session) {
 		f.Clients++
 		if s.waits() {
@@ -89,7 +89,7 @@ func (b *loopPool) addFigures(f *PoolFigures) {
 	f.ForwardErrors += b.counts.ForwardErrors
 	b.eachLatency(func(command string, h *hist.Histogram) { merge(f.Latency, command, h) })
 	for s, p := range b.group.Backends {
-		at, ok := slices.BinarySearchFunc(f.Servers, s.Address, func(s *ServerFigures, address string) int { return cmp.Compare(s.Address, address) })
+		at, ok := slices.BinarySearchFunc(f.Servers, s.Address, func(s *ServerStats, address string) int { return cmp.Compare(s.Address, address) })
 		if ok {
 			f.Servers[at].Up = f.Servers[at].Up && !p.Down()
 			p.AddCounts(&f.Servers[at].Server)

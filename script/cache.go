@@ -210,8 +210,8 @@ func (c *Cache) Flush() {
 	c.scripts, c.evals, c.bytes = nil, nil, 0
 }
 
-// Figures returns the number of scripts, the bytes of their texts, and how many were evicted.
-func (c *Cache) Figures() (scripts, bytes int, evicted uint64) {
+// Stats returns the number of scripts, the bytes of their texts, and how many were evicted.
+func (c *Cache) Stats() (scripts, bytes int, evicted uint64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return len(c.scripts), c.bytes, c.evicted

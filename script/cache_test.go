@@ -30,7 +30,7 @@ func TestEvictionLooksOnlyAtScriptsOfEval(t *testing.T) {
 	if promoted.gone.Load() || used.gone.Load() || c.Find([]byte(oldest.SHA)) != nil {
 		t.Error("the wrong script was evicted")
 	}
-	if scripts, _, evicted := c.Figures(); scripts != loaded+1+evalMax || evicted != 1 || len(c.evals) != evalMax {
+	if scripts, _, evicted := c.Stats(); scripts != loaded+1+evalMax || evicted != 1 || len(c.evals) != evalMax {
 		t.Errorf("%d scripts, %d evicted, %d candidates", scripts, evicted, len(c.evals))
 	}
 }

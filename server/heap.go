@@ -128,7 +128,7 @@ func spaceForLargeValues() int64 {
 
 // heapCeiling returns the size that the Go heap should not exceed, and the size that it must not exceed
 // because there is no more memory.
-func (s *Server) heapCeiling(f goFigures) (want, most int64) {
+func (s *Server) heapCeiling(f goStats) (want, most int64) {
 	others := max(s.stats.sampled.Load().residentBytes-f.heldBytes, 0)
 	want, most = heapCeiling(f.liveBytes, s.eng.Settings().Memory.Max, s.available.Load(), others)
 	if space := s.heapSpace.Load(); space > 0 {
@@ -158,7 +158,7 @@ type heapLimit struct {
 	now        int64
 	percent    int    // GOGC at present
 	percentMax int    // GOGC of a small heap
-	gcCycles   uint64 // goFigures.gcCycles when percent was chosen
+	gcCycles   uint64 // goStats.gcCycles when percent was chosen
 }
 
 func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
@@ -170,8 +170,8 @@ func newHeapLimit(ownsProcess bool, percent int) *heapLimit {
 	return l
 }
 
-// adjustPercent chooses GOGC once after each collection. Later, goFigures.scanBytes would count the new garbage as well.
-func (l *heapLimit) adjustPercent(f goFigures, backlogBytes int64) {
+// adjustPercent chooses GOGC once after each collection. Later, goStats.scanBytes would count the new garbage as well.
+func (l *heapLimit) adjustPercent(f goStats, backlogBytes int64) {
 	if l.off || f.gcCycles == l.gcCycles {
 		return
 	}
@@ -189,7 +189,7 @@ func (l *heapLimit) adjustPercent(f goFigures, backlogBytes int64) {
 // percentMax, and a heap of buffers may double. Otherwise a collection that meets the buffers of an AOF rewrite or of a few large
 // requests would let the heap grow by five times their size. The replication backlog reuses its pages, so it earns nothing: a server
 // with a backlog has as much room as one without.
-func gcPercentFor(f goFigures, backlogBytes int64, percentMax int) int {
+func gcPercentFor(f goStats, backlogBytes int64, percentMax int) int {
 	live := max(f.liveBytes-backlogBytes, 0)
 	garbage := max(f.scanBytes*int64(percentMax)/100, live, heapGoalMin-live)
 	percent := 100 * garbage / max(f.liveBytes, 1)
@@ -219,7 +219,7 @@ func (l *heapLimit) adjust(want, most int64) {
 // ask for none.
 type spareHeap struct {
 	ticks     int
-	allocated uint64 // goFigures.allocated at the last look
+	allocated uint64 // goStats.allocated at the last look
 }
 
 const (
@@ -230,7 +230,7 @@ const (
 
 // found reports whether there is spare memory. needed is the size of what is in use. cron calls it
 // in each round.
-func (h *spareHeap) found(f goFigures, needed int64) bool {
+func (h *spareHeap) found(f goStats, needed int64) bool {
 	h.ticks++
 	if h.ticks%spareTicks != 0 {
 		return false

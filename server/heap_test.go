@@ -33,7 +33,7 @@ func TestRoomForGarbageFollowsTheWorkOfTheCollector(t *testing.T) {
 		{"Sentinel", sentinelGCPercent, 10, 1, 0, 15},
 		{"before the first collection", gcPercent, 0, 0, 0, 0},
 	} {
-		percent := gcPercentFor(goFigures{liveBytes: c.liveMB << 20, scanBytes: c.scanMB << 20}, c.backlogMB<<20, c.percentMax)
+		percent := gcPercentFor(goStats{liveBytes: c.liveMB << 20, scanBytes: c.scanMB << 20}, c.backlogMB<<20, c.percentMax)
 		if goal := c.liveMB * int64(100+percent) / 100; goal != c.wantGoal {
 			t.Errorf("%s: the heap may grow to %d MB, want %d", c.name, goal, c.wantGoal)
 		}
@@ -55,7 +55,7 @@ func TestSpareHeapIsFound(t *testing.T) {
 		{"small server", 20 << 20, 2 << 20, 0, false},
 	} {
 		var spare spareHeap
-		found, f := false, goFigures{heldBytes: c.held}
+		found, f := false, goStats{heldBytes: c.held}
 		for range 2 * spareTicks {
 			f.allocated += c.allocatedPerRound
 			found = spare.found(f, c.needed)
@@ -83,7 +83,7 @@ func TestOwnMemoryIsNotUsedMemory(t *testing.T) {
 		{"scripts at the next collection", start + ownGrowth + 30<<20, startShown + 30<<20},
 		{"scripts are gone", start, startShown},
 	} {
-		if have := g.note(goFigures{liveBytes: step.live, gcCycles: uint64(cycle + 1)}, 0); have != step.want {
+		if have := g.note(goStats{liveBytes: step.live, gcCycles: uint64(cycle + 1)}, 0); have != step.want {
 			t.Errorf("%s: %d bytes, want %d", step.name, have, step.want)
 		}
 	}
@@ -108,7 +108,7 @@ func TestHeapThatCommandsHaveGrownIsWorkingMemory(t *testing.T) {
 	} {
 		var live, resident int64
 		for range recentBuffers {
-			live, resident = h.note(step.declared*mb, goFigures{gcCycles: step.cycles, heldBytes: step.resident * mb}, step.live*mb, step.resident*mb)
+			live, resident = h.note(step.declared*mb, goStats{gcCycles: step.cycles, heldBytes: step.resident * mb}, step.live*mb, step.resident*mb)
 		}
 		if live != step.wantLive*mb || resident != step.wantResident*mb {
 			t.Errorf("%s: %d MB live, %d MB resident", step.name, live/mb, resident/mb)

@@ -169,16 +169,16 @@ type report struct {
 	summed     tally.Totals
 	memRead    bool
 	mem        mem.Stats
-	sampled    *sampledFigures
+	sampled    *sampledStats
 	usedBytes  int64
 	usage      process.Usage
 	cpuRead    bool
-	dbs        []dbFigures
+	dbs        []dbStats
 	loops      frontend.LoopSums
 	loopsRead  bool
 
 	filesRead bool
-	filesNow  persist.Figures
+	filesNow  persist.Stats
 }
 
 // exclusive runs fn while no command executes, unless a script runs for long.

@@ -26,9 +26,9 @@ var serverFields = []field{
 	{"redis_version", func(r *report) any { return r.s.eng.Settings().Config.String("announce-version") }},
 	constant("server_name", "kvorum"),
 	{"kvorum_version", func(*report) any { return Version }},
-	{"redis_git_sha1", func(*report) any { return buildFigures().revision }},
-	{"redis_git_dirty", func(*report) any { return buildFigures().dirty }},
-	{"redis_build_id", func(*report) any { return buildFigures().id }},
+	{"redis_git_sha1", func(*report) any { return buildInfo().revision }},
+	{"redis_git_dirty", func(*report) any { return buildInfo().dirty }},
+	{"redis_build_id", func(*report) any { return buildInfo().id }},
 	{"redis_mode", func(r *report) any { return r.s.mode() }},
 	{"os", func(*report) any { return process.SystemName() }},
 	constant("arch_bits", 64),
@@ -74,12 +74,12 @@ func (r *report) uptime() int64 { return max(r.nowMs-r.s.startMs, 0) / clock.MsP
 var clientFields = []field{
 	{"connected_clients", func(r *report) any { return r.connectedClients() }},
 	{"cluster_connections", func(r *report) any { return r.s.clusterLinks() }},
-	{"maxclients", func(r *report) any { return r.s.front.Figures().ClientsMax }},
-	{"client_recent_max_input_buffer", func(r *report) any { return r.s.front.Figures().InputMax }},
-	{"client_recent_max_output_buffer", func(r *report) any { return r.s.front.Figures().OutputMax }},
-	{"blocked_clients", func(r *report) any { return r.s.front.Figures().Blocked }},
+	{"maxclients", func(r *report) any { return r.s.front.Stats().ClientsMax }},
+	{"client_recent_max_input_buffer", func(r *report) any { return r.s.front.Stats().InputMax }},
+	{"client_recent_max_output_buffer", func(r *report) any { return r.s.front.Stats().OutputMax }},
+	{"blocked_clients", func(r *report) any { return r.s.front.Stats().Blocked }},
 	{"tracking_clients", func(r *report) any { return r.s.eng.Tracking.Counts().Clients }},
-	{"clients_in_timeout_table", func(r *report) any { return r.s.front.Figures().Timed }},
+	{"clients_in_timeout_table", func(r *report) any { return r.s.front.Stats().Timed }},
 	{"total_blocking_keys", func(r *report) any { return r.blockingKeys() }},
 	{"total_blocking_keys_on_nokey", func(r *report) any { return r.blockingKeysGone() }},
 }
@@ -89,7 +89,7 @@ var clientFields = []field{
 // COMPAT: script-memory: the memory of compiled scripts and of running ones belongs to Go and is not
 // counted here, but in used_memory.
 func (r *report) scriptBytes() int64 {
-	_, bytes, _ := r.s.eng.Scripts.Figures()
+	_, bytes, _ := r.s.eng.Scripts.Stats()
 	return int64(bytes)
 }
 
@@ -130,7 +130,7 @@ var memoryFields = []field{
 	constant("used_memory_lua_human", "0B"),
 	{"used_memory_scripts_eval", func(r *report) any { return r.scriptBytes() }},
 	{"number_of_cached_scripts", func(r *report) any {
-		n, _, _ := r.s.eng.Scripts.Figures()
+		n, _, _ := r.s.eng.Scripts.Stats()
 		return n
 	}},
 	{"number_of_functions", func(r *report) any { return r.s.eng.Functions.Count() }},
@@ -236,18 +236,18 @@ var persistenceFields = []field{
 	logField("aof_buffer_length", func(l *persist.LogFigures) any { return l.WaitingBytes }),
 	logField("aof_pending_bio_fsync", func(l *persist.LogFigures) any { return oneIf(l.Syncing) }),
 	logField("aof_delayed_fsync", func(l *persist.LogFigures) any { return l.SlowSyncs }),
-	loadingField("loading_start_time", func(l *persist.LoadFigures, _ int64) any { return l.StartMs / clock.MsPerSec }),
-	loadingField("loading_total_bytes", func(l *persist.LoadFigures, _ int64) any { return l.Total }),
-	loadingField("loading_rdb_used_mem", func(l *persist.LoadFigures, _ int64) any { return l.UsedMem }),
-	loadingField("loading_loaded_bytes", func(l *persist.LoadFigures, _ int64) any { return l.Done }),
-	loadingField("loading_loaded_perc", func(l *persist.LoadFigures, _ int64) any { return fixed2(l.Percent()) }),
-	loadingField("loading_eta_seconds", func(l *persist.LoadFigures, nowMs int64) any { return l.LeftSec(nowMs) }),
+	loadingField("loading_start_time", func(l *persist.LoadStats, _ int64) any { return l.StartMs / clock.MsPerSec }),
+	loadingField("loading_total_bytes", func(l *persist.LoadStats, _ int64) any { return l.Total }),
+	loadingField("loading_rdb_used_mem", func(l *persist.LoadStats, _ int64) any { return l.UsedMem }),
+	loadingField("loading_loaded_bytes", func(l *persist.LoadStats, _ int64) any { return l.Done }),
+	loadingField("loading_loaded_perc", func(l *persist.LoadStats, _ int64) any { return fixed2(l.Percent()) }),
+	loadingField("loading_eta_seconds", func(l *persist.LoadStats, nowMs int64) any { return l.LeftSec(nowMs) }),
 }
 
 // files returns the figures about files, which are read only once.
-func (r *report) files() *persist.Figures {
+func (r *report) files() *persist.Stats {
 	if !r.filesRead {
-		r.filesNow, r.filesRead = r.s.files.Figures(), true
+		r.filesNow, r.filesRead = r.s.files.Stats(), true
 	}
 	return &r.filesNow
 }
@@ -263,7 +263,7 @@ func logField(name string, value func(*persist.LogFigures) any) field {
 }
 
 // loadingField is a row that is shown only while data are being loaded.
-func loadingField(name string, value func(l *persist.LoadFigures, nowMs int64) any) field {
+func loadingField(name string, value func(l *persist.LoadStats, nowMs int64) any) field {
 	return field{name, func(r *report) any {
 		if !r.files().Load.Running {
 			return nil
@@ -280,7 +280,7 @@ func okUnless(failed bool) string {
 }
 
 var statsFields = []field{
-	{"total_connections_received", func(r *report) any { return r.s.front.Figures().Accepted }},
+	{"total_connections_received", func(r *report) any { return r.s.front.Stats().Accepted }},
 	{"total_commands_processed", func(r *report) any { return r.counts().Commands }},
 	{"instantaneous_ops_per_sec", func(r *report) any { return r.s.stats.ops.get() }},
 	{"total_net_input_bytes", func(r *report) any { return r.counts().NetIn + r.s.repl.Traffic().Received }},
@@ -291,7 +291,7 @@ var statsFields = []field{
 	{"instantaneous_output_kbps", func(r *report) any { return kbps(&r.s.stats.outBytes) }},
 	{"instantaneous_input_repl_kbps", func(r *report) any { return kbps(&r.s.stats.replIn) }},
 	{"instantaneous_output_repl_kbps", func(r *report) any { return kbps(&r.s.stats.replOut) }},
-	{"rejected_connections", func(r *report) any { return r.s.front.Figures().Rejected }},
+	{"rejected_connections", func(r *report) any { return r.s.front.Stats().Rejected }},
 	{"sync_full", func(r *report) any { return r.syncs(0) }},
 	{"sync_partial_ok", func(r *report) any { return r.syncs(1) }},
 	{"sync_partial_err", func(r *report) any { return r.syncs(2) }},
@@ -300,7 +300,7 @@ var statsFields = []field{
 	{"expired_time_cap_reached_count", func(r *report) any { return r.counts().ExpireCapped }},
 	{"expire_cycle_cpu_milliseconds", func(r *report) any { return r.ticksMs(r.counts().ExpireTicks) }},
 	{"evicted_keys", func(r *report) any { return r.counts().EvictedKeys }},
-	{"evicted_clients", func(r *report) any { return r.s.front.Figures().Evicted }},
+	{"evicted_clients", func(r *report) any { return r.s.front.Stats().Evicted }},
 	{"total_eviction_exceeded_time", func(r *report) any { return r.exceeded(0) }},
 	{"current_eviction_exceeded_time", func(r *report) any { return r.exceeded(1) }},
 	{"keyspace_hits", func(r *report) any { return r.counts().Hits }},
@@ -328,8 +328,8 @@ var statsFields = []field{
 	{"total_writes_processed", func(r *report) any { return r.sums().Writes }},
 	{"io_threaded_reads_processed", func(r *report) any { return r.ifThreaded(r.sums().Reads) }},
 	{"io_threaded_writes_processed", func(r *report) any { return r.ifThreaded(r.sums().Writes) }},
-	{"reply_buffer_shrinks", func(r *report) any { return r.s.front.Figures().RoomShrinks }},
-	{"reply_buffer_expands", func(r *report) any { return r.s.front.Figures().RoomGrows }},
+	{"reply_buffer_shrinks", func(r *report) any { return r.s.front.Stats().RoomShrinks }},
+	{"reply_buffer_expands", func(r *report) any { return r.s.front.Stats().RoomGrows }},
 	{"eventloop_cycles", func(r *report) any { return r.sums().Cycles }},
 	{"eventloop_duration_sum", func(r *report) any { return (r.sums().BusyNs + r.sums().SliceNs) / clock.NsPerUs }},
 	{"eventloop_duration_cmd_sum", func(r *report) any { return r.commandUs() }},
@@ -371,17 +371,17 @@ var kvorumFields = []field{
 	{"spread_avoided_seconds", (*report).avoidedSec},
 	{"loops", func(r *report) any { return len(r.s.front.Loops()) }},
 	{"loops_with_io_uring", func(r *report) any { return r.s.front.Rings() }},
-	{"tls_handshakes_failed", func(r *report) any { return r.s.front.Figures().BadHandshakes }},
+	{"tls_handshakes_failed", func(r *report) any { return r.s.front.Stats().BadHandshakes }},
 	// COMPAT: info-certificates: figures of a newer Valkey are here, not in a section of their own.
 	certificateField("server", "serial"), certificateField("server", "expires_in_seconds"), certificateField("server", "lifetime_seconds"),
 	certificateField("client", "serial"), certificateField("client", "expires_in_seconds"), certificateField("client", "lifetime_seconds"),
 	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"), certificateField("ca", "lifetime_seconds"),
 	{"tls_client_auth_missing", (*report).unfitCertificate},
 	{"dns_slow", (*report).slowDNS},
-	{"shared_entries", func(r *report) any { return r.ifShared(r.s.shared.Figures().Entries) }},
-	{"shared_digest", func(r *report) any { return r.ifShared(r.s.shared.Figures().Digest) }},
-	{"shared_drift", func(r *report) any { return r.ifShared(r.s.shared.Figures().Drift) }},
-	{"shared_unsaved", func(r *report) any { return r.ifShared(oneIf(r.s.shared.Figures().Unsaved)) }},
+	{"shared_entries", func(r *report) any { return r.ifShared(r.s.shared.Stats().Entries) }},
+	{"shared_digest", func(r *report) any { return r.ifShared(r.s.shared.Stats().Digest) }},
+	{"shared_drift", func(r *report) any { return r.ifShared(r.s.shared.Stats().Drift) }},
+	{"shared_unsaved", func(r *report) any { return r.ifShared(oneIf(r.s.shared.Stats().Unsaved)) }},
 	{"go_version", func(*report) any { return runtime.Version() }},
 	{"goroutines", func(*report) any { return runtime.NumGoroutine() }},
 	{"go_heap_bytes", func(r *report) any { r.memory(); return r.sampled.goHeap.heapBytes }},
@@ -426,12 +426,12 @@ var kvorumFields = []field{
 		return strconv.FormatFloat(float64(r.sums().BusyNs+r.sums().SliceNs)/clock.NsPerSec, 'f', 6, 64)
 	}},
 	// COMPAT: info-cut-off: a figure of a newer Redis is here, not in its section.
-	{"client_query_buffer_limit_disconnections", func(r *report) any { return r.s.front.Figures().Greedy }},
+	{"client_query_buffer_limit_disconnections", func(r *report) any { return r.s.front.Stats().Greedy }},
 	{"evicted_scripts", func(r *report) any {
-		_, _, evicted := r.s.eng.Scripts.Figures()
+		_, _, evicted := r.s.eng.Scripts.Stats()
 		return evicted
 	}},
-	{"client_output_buffer_limit_disconnections", func(r *report) any { return r.s.front.Figures().Slow }},
+	{"client_output_buffer_limit_disconnections", func(r *report) any { return r.s.front.Stats().Slow }},
 	{"disk_available_bytes", (*report).diskAvailable},
 	servingField("serving_state", func(s *Server) any { return s.Serving().Reason.String() }),
 	servingField("serving_state_ms", func(s *Server) any { return s.Serving().ForMs }),

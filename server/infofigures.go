@@ -20,8 +20,8 @@ const (
 	ttlDraws   = 512 // most buckets that are drawn for these: with hash tags, many are empty
 )
 
-// dbFigures are the figures of one database.
-type dbFigures struct {
+// dbStats are the figures of one database.
+type dbStats struct {
 	keys, volatile, tickets int64
 	timed                   int64 // hashes with TTLs of fields
 	averageTTL              int64 // ms
@@ -30,17 +30,17 @@ type dbFigures struct {
 
 // databases reads the figures of all databases. All loops stop for a microsecond, and again for
 // each database with volatile keys.
-func (r *report) databases() []dbFigures {
+func (r *report) databases() []dbStats {
 	if r.dbs != nil {
 		return r.dbs
 	}
 	ks := r.s.ks
-	r.dbs = make([]dbFigures, ks.DBCount())
+	r.dbs = make([]dbStats, ks.DBCount())
 	random := rng.New(uint64(r.nowMs))
 	r.exclusive(func() {
 		for i := range r.dbs {
 			db := ks.DB(i)
-			r.dbs[i] = dbFigures{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets(), timed: db.TimedLen()}
+			r.dbs[i] = dbStats{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets(), timed: db.TimedLen()}
 		}
 	})
 	for i := range r.dbs {
@@ -54,7 +54,7 @@ func (r *report) databases() []dbFigures {
 // sample estimates the average time to live of a database's volatile keys, and counts how many of
 // the keys that it looks at have expired. If volatile keys are rare among many others it may find
 // none. All loops must be stopped.
-func (f *dbFigures) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
+func (f *dbStats) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
 	sum, n := int64(0), int64(0)
 	add := func(e keyspace.Entry) {
 		if e.Expiry() >= 0 && n < ttlSamples {
@@ -198,8 +198,8 @@ type build struct {
 	id       string // 16 digits
 }
 
-// buildFigures reads what the Go compiler recorded about the source.
-var buildFigures = sync.OnceValue(func() build {
+// buildInfo reads what the Go compiler recorded about the source.
+var buildInfo = sync.OnceValue(func() build {
 	b := build{revision: "00000000"}
 	hash := sha256.New()
 	hash.Write([]byte(Version + runtime.Version() + runtime.GOOS + runtime.GOARCH))

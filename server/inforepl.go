@@ -15,7 +15,7 @@ import (
 // connectedClients returns the number of clients that are not replicas. As in Redis, the link to
 // the master counts as a client. So does an observer.
 func (r *report) connectedClients() int64 {
-	n := r.s.front.Figures().Clients
+	n := r.s.front.Stats().Clients
 	r.s.repl.Ask(func(m *repl.Machine) { n -= int64(len(m.Peers())) })
 	if r.s.repl.MasterLink() != nil {
 		n++

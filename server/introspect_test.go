@@ -116,8 +116,8 @@ func TestErrorstatsCountByCode(t *testing.T) {
 	}
 }
 
-// figure returns a figure of INFO.
-func figure(t *testing.T, info, name string) int64 {
+// infoNumber returns a figure of INFO.
+func infoNumber(t *testing.T, info, name string) int64 {
 	t.Helper()
 	m := regexp.MustCompile(`(?m)^` + name + `:(-?\d+)\r$`).FindStringSubmatch(info)
 	if m == nil {
@@ -141,18 +141,18 @@ func TestInfoCountsTurnsReadsAndWrites(t *testing.T) {
 	}
 	wait.For(t, "that INFO counts the requests", func() bool {
 		info := c.Str("INFO", "stats", "debug")
-		return figure(t, info, "total_reads_processed") > requests && figure(t, info, "total_writes_processed") > requests &&
-			figure(t, info, "eventloop_cycles") > requests && figure(t, info, "eventloop_duration_sum") > 0 &&
-			figure(t, info, "eventloop_cmd_per_cycle_max") > 0 && figure(t, info, "eventloop_duration_max") > 0
+		return infoNumber(t, info, "total_reads_processed") > requests && infoNumber(t, info, "total_writes_processed") > requests &&
+			infoNumber(t, info, "eventloop_cycles") > requests && infoNumber(t, info, "eventloop_duration_sum") > 0 &&
+			infoNumber(t, info, "eventloop_cmd_per_cycle_max") > 0 && infoNumber(t, info, "eventloop_duration_max") > 0
 	}, func() { t.Log(c.Str("INFO", "stats", "debug")) })
 	c.Want("+OK", "CONFIG", "RESETSTAT")
 	info := c.Str("INFO", "stats")
 	for _, name := range []string{"total_reads_processed", "total_writes_processed", "eventloop_cycles"} {
-		if n := figure(t, info, name); n > requests {
+		if n := infoNumber(t, info, name); n > requests {
 			t.Errorf("after RESETSTAT %s is %d", name, n)
 		}
 	}
-	if n := figure(t, info, "total_commands_processed"); n != 1 { // only CONFIG RESETSTAT itself
+	if n := infoNumber(t, info, "total_commands_processed"); n != 1 { // only CONFIG RESETSTAT itself
 		t.Errorf("after RESETSTAT %d commands", n)
 	}
 }
@@ -233,10 +233,10 @@ func TestInfoFindsClientBuffers(t *testing.T) {
 	c.Want("+PONG", "PING")
 	for _, name := range []string{"mem_clients_normal", "client_recent_max_input_buffer"} {
 		wait.For(t, "that "+name+" counts the input of a client", func() bool {
-			return figure(t, c.Str("INFO", "memory", "clients"), name) >= 4000
+			return infoNumber(t, c.Str("INFO", "memory", "clients"), name) >= 4000
 		})
 	}
-	if n := figure(t, c.Str("INFO", "clients"), "connected_clients"); n != clients+1 {
+	if n := infoNumber(t, c.Str("INFO", "clients"), "connected_clients"); n != clients+1 {
 		t.Errorf("%d clients, want %d", n, clients+1)
 	}
 }

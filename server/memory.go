@@ -114,7 +114,7 @@ const (
 // note takes the figures of the Go runtime and the sum of the clients' buffers, and returns the
 // bytes of the Go heap in use without these buffers and without what the server needs for itself. Only one
 // goroutine may call it.
-func (g *goMemory) note(f goFigures, buffers int64) int64 {
+func (g *goMemory) note(f goStats, buffers int64) int64 {
 	g.recent[g.next] = buffers
 	g.next = (g.next + 1) % recentBuffers
 	if f.gcCycles != g.cycles || g.start == 0 {
@@ -146,7 +146,7 @@ const workingTimes = 8
 
 // note takes what commands have declared since the last call, the growth of the live heap, and the resident bytes besides the data. It
 // returns how many bytes of the last two are working memory.
-func (h *workingHeap) note(declared int64, f goFigures, live, resident int64) (ofLive, ofResident int64) {
+func (h *workingHeap) note(declared int64, f goStats, live, resident int64) (ofLive, ofResident int64) {
 	h.recent[h.next] = declared
 	h.next = (h.next + 1) % len(h.recent)
 	most := workingTimes * slices.Max(h.recent[:])
@@ -197,9 +197,9 @@ const (
 
 // noteMemory keeps a sample for INFO, and tells the engine how much memory the process takes. If
 // this is more than the limit, it returns free pages to the system at once.
-func (s *Server) noteMemory(f goFigures) {
+func (s *Server) noteMemory(f goStats) {
 	rss := process.ResidentBytes()
-	s.stats.sampled.Store(&sampledFigures{goHeap: f, residentBytes: rss})
+	s.stats.sampled.Store(&sampledStats{goHeap: f, residentBytes: rss})
 	limit := s.eng.Settings().Memory.Max
 	stream, backlog, conns := s.repl.Memory()
 	st := mem.ReadStats()
@@ -249,7 +249,7 @@ func (s *Server) settleHeap() {
 func (r *reports) Memory() command.Memory {
 	st := mem.ReadStats()
 	m := command.Memory{
-		Used: r.s.usedMemory(), Startup: r.s.stats.startBytes, ClientCount: r.s.front.Figures().Clients,
+		Used: r.s.usedMemory(), Startup: r.s.stats.startBytes, ClientCount: r.s.front.Stats().Clients,
 		Allocated: st.Total, Active: st.Spans, Resident: st.Resident, Process: process.ResidentBytes(),
 	}
 	r.s.stats.notePeak(m.Used)

@@ -22,7 +22,7 @@ func (s *Server) openShared() error {
 
 // ifShared returns v, or nil if the server has no shared entries.
 func (r *report) ifShared(v any) any {
-	if r.s.shared.Figures().Digest == "" {
+	if r.s.shared.Stats().Digest == "" {
 		return nil
 	}
 	return v

@@ -16,8 +16,8 @@ func (r *reports) logState() {
 	if !r.s.log.Enabled(logx.LevelVerbose) {
 		return
 	}
-	type figures struct{ keys, volatile, slots int64 }
-	dbs := make([]figures, r.s.ks.DBCount())
+	type counts struct{ keys, volatile, slots int64 }
+	dbs := make([]counts, r.s.ks.DBCount())
 	r.s.eng.Exclusive(func() {
 		for i := range dbs {
 			db := r.s.ks.DB(i)
@@ -36,5 +36,5 @@ func (r *reports) logState() {
 	var replicas int64
 	r.s.repl.Ask(func(m *repl.Machine) { replicas = int64(len(m.Peers())) })
 	r.s.log.Debugf("%d clients connected (%d replicas), %d bytes in use",
-		max(r.s.front.Figures().Clients-replicas, 0), replicas, r.s.usedMemory())
+		max(r.s.front.Stats().Clients-replicas, 0), replicas, r.s.usedMemory())
 }

@@ -18,7 +18,7 @@ type stats struct {
 	peakBytes              atomic.Int64
 	startBytes             int64 // used memory at the start
 
-	sampled atomic.Pointer[sampledFigures] // newest sample by cron
+	sampled atomic.Pointer[sampledStats] // newest sample by cron
 
 	turns, turnNs rate
 	forgetRates   atomic.Bool // the next sample forgets all earlier ones
@@ -66,15 +66,15 @@ const (
 	metricScan     = "/gc/scan/total:bytes"
 )
 
-// sampledFigures are figures that take long to read. INFO shows the newest sample,
+// sampledStats are figures that take long to read. INFO shows the newest sample,
 // as in Redis.
-type sampledFigures struct {
-	goHeap        goFigures
+type sampledStats struct {
+	goHeap        goStats
 	residentBytes int64 // 0 if it is not known
 }
 
-// goFigures are figures of the Go runtime. Pages of package mem do not count.
-type goFigures struct {
+// goStats are figures of the Go runtime. Pages of package mem do not count.
+type goStats struct {
 	heapBytes int64 // live objects and garbage that has not been swept
 	liveBytes int64 // live bytes at the last garbage collection
 	scanBytes int64 // objects with pointers, stacks and globals: what the last collection has read, and what was allocated since
@@ -84,7 +84,7 @@ type goFigures struct {
 	allocated uint64 // bytes of all objects that were ever made
 }
 
-func readGo() (f goFigures) {
+func readGo() (f goStats) {
 	list := []metrics.Sample{{Name: metricHeapLive}, {Name: metricGCTotal}, {Name: metricGCIdle}, {Name: metricGCCycles}, {Name: metricLive},
 		{Name: metricMapped}, {Name: metricReleased}, {Name: metricAllocs}, {Name: metricScan}}
 	metrics.Read(list)

@@ -61,7 +61,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 			n.member.waitedFor = nil
 		}
 		if n.HasData() {
-			p.Total.addLoad(&n.Figures)
+			p.Total.addLoad(&n.Stats)
 		}
 	}
 	for _, g := range p.DistinctGroups() { // the data count once, and are not gone when only their master is
@@ -69,7 +69,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 		if n.State != Answers {
 			n = cmp.Or(p.Successor(g), n)
 		}
-		p.Total.addData(&n.Figures)
+		p.Total.addData(&n.Stats)
 	}
 	p.Replication = p.replication()
 	p.Name, p.Unsure = s.nameOf(p), len(p.Unknown()) > 0
@@ -175,7 +175,7 @@ func (m *member) node() *Node {
 	default:
 		n.Link = "down"
 	}
-	n.Figures = m.figures()
+	n.Stats = m.stats()
 	if reason := m.impairment(); reason.Impaired() && n.HasData() {
 		n.Impaired = reason.String()
 	}

@@ -107,8 +107,8 @@ func failedSaves(info client.Info) (failed []string) {
 	return failed
 }
 
-// figures returns the figures of a member that answers.
-func (m *member) figures() Figures {
+// stats returns the figures of a member that answers.
+func (m *member) stats() Stats {
 	info, f := m.fields, m.rates()
 	if isProxy(m.info) {
 		f.Clients, f.Memory = info.Number("proxy_connected_clients"), info.Number("proxy_used_memory_rss")
@@ -123,14 +123,14 @@ func (m *member) figures() Figures {
 }
 
 // rates returns the figures that follow from the growth of counters. A counter that CONFIG RESETSTAT has cleared counts as unchanged.
-func (m *member) rates() Figures {
+func (m *member) rates() Stats {
 	if len(m.loads) < 2 {
-		return Figures{}
+		return Stats{}
 	}
 	first, last := m.loads[0], m.loads[len(m.loads)-1]
 	seconds := max(last.at.Sub(first.at).Seconds(), 0.1)
 	rate := func(before, now int64) float64 { return rounded(float64(max(now-before, 0)) / seconds) }
-	f := Figures{
+	f := Stats{
 		CPUPercent: int64(max(last.cpuSeconds-first.cpuSeconds, 0)/seconds*100 + 0.5),
 		Requests:   int64(rate(first.requests, last.requests)), Errors: rate(first.faults, last.faults),
 		Hits: rate(first.hits, last.hits), Misses: rate(first.misses, last.misses),
@@ -179,7 +179,7 @@ func behind(replica, master *member) (bytes, ms int64, known bool) {
 }
 
 // addLoad counts the load of a master or a replica into a total.
-func (f *Figures) addLoad(n *Figures) {
+func (f *Stats) addLoad(n *Stats) {
 	f.Requests += n.Requests
 	f.Clients += n.Clients
 	f.CPUPercent += n.CPUPercent
@@ -198,7 +198,7 @@ func (f *Figures) addLoad(n *Figures) {
 }
 
 // addData counts what replicas only repeat into a total. It is called for one node of each group.
-func (f *Figures) addData(n *Figures) {
+func (f *Stats) addData(n *Stats) {
 	f.Keys += n.Keys
 	f.Memory += n.Memory
 	f.Evictions += n.Evictions

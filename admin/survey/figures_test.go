@@ -45,7 +45,7 @@ func TestRatesAndLatency(t *testing.T) {
 	} {
 		f := &p.Total
 		if address != "" {
-			f = &p.Node(address).Figures
+			f = &p.Node(address).Stats
 		}
 		if have, _ := json.Marshal(pointOf(f)); string(have) != want {
 			t.Errorf("%q has the point %s, want %s", address, have, want)

@@ -57,7 +57,7 @@ func (v Value) MarshalJSON() ([]byte, error) {
 // Point has the highest value of each series within one step of time.
 type Point [seriesCount]Value
 
-func pointOf(f *Figures) Point {
+func pointOf(f *Stats) Point {
 	p := Point{
 		SeriesRequests: Value(f.Requests), SeriesMemory: Value(f.Memory), SeriesKeys: Value(f.Keys), SeriesClients: Value(f.Clients),
 		SeriesCPU: Value(f.CPUPercent), SeriesEvictions: Value(f.Evictions), SeriesExpirations: Value(f.Expirations),
@@ -111,7 +111,7 @@ func (h *history) add(p *Picture) {
 		h.tracks = map[string]*track{}
 	}
 	maps.DeleteFunc(h.tracks, func(address string, _ *track) bool { return address != "" && p.Node(address) == nil })
-	note := func(address string, f *Figures) {
+	note := func(address string, f *Stats) {
 		if h.tracks[address] == nil {
 			h.tracks[address] = new(track)
 		}
@@ -119,7 +119,7 @@ func (h *history) add(p *Picture) {
 	}
 	answering := p.Where(func(n *Node) bool { return n.State == Answers })
 	for _, n := range answering {
-		note(n.Address, &n.Figures)
+		note(n.Address, &n.Stats)
 	}
 	if len(answering) > 0 {
 		note("", &p.Total)

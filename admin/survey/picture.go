@@ -43,7 +43,7 @@ type Picture struct {
 	Notes    []Problem `json:"notes,omitempty"` // see notesOf
 	Moves    []Move    `json:"moves"`
 	Events   []Event   `json:"events"` // the newest first
-	Total    Figures   `json:"total"`
+	Total    Stats     `json:"total"`
 	Backup   *Backup   `json:"backup,omitempty"`
 	Sites    []*Site   `json:"sites,omitempty"`
 
@@ -66,8 +66,8 @@ type Picture struct {
 	suspicions, formerSuspicions map[string]time.Time // of this picture and the one before: see suspect
 }
 
-// Figures are the numbers of a server, or of all servers together. Rates are per second.
-type Figures struct {
+// Stats are the numbers of a server, or of all servers together. Rates are per second.
+type Stats struct {
 	Requests   int64 `json:"requests"` // rate of requests
 	Memory     int64 `json:"memory"`   // bytes of memory; of a proxy its resident set
 	MemoryMost int64 `json:"memoryMost,omitempty"`
@@ -104,7 +104,7 @@ type Node struct {
 	Version string `json:"version,omitempty"`
 	Master  string `json:"master,omitempty"` // address that a replica follows
 	Link    string `json:"link,omitempty"`   // state of a replica's link to its master: up, sync or down
-	Figures
+	Stats
 	BehindBytes int64           `json:"behindBytes,omitempty"`
 	Slots       [][2]int        `json:"slots,omitempty"` // first and last slot of each range
 	SlotCount   int             `json:"slotCount,omitempty"`

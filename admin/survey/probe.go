@@ -116,7 +116,7 @@ func (p *probe) ask(ctx context.Context, r *report) (err error) {
 		p.summary, p.proxy, p.inCluster, p.sections = "", false, false, false // another program may have the address now
 		p.remote, p.dialedAt = reach.IsRemote(ctx, p.address), time.Now()
 	}
-	if err = p.askFigures(r); err == nil {
+	if err = p.askStats(r); err == nil {
 		switch {
 		case p.sentinel:
 			err = p.askSentinel(r)
@@ -171,8 +171,8 @@ func (p *probe) dial(ctx context.Context, sentinel bool) (*reach.Conn, error) {
 	return c, err
 }
 
-// askFigures asks the questions of every round.
-func (p *probe) askFigures(r *report) error {
+// askStats asks the questions of every round.
+func (p *probe) askStats(r *report) error {
 	var questions [][]string
 	switch {
 	case p.proxy:
@@ -205,7 +205,7 @@ func (p *probe) askFigures(r *report) error {
 	p.sentinel, p.proxy = r.info.Mode == nodeinfo.Sentinel, isProxy(r.info)
 	if !p.inCluster && r.info.Clustered {
 		p.inCluster = true
-		return p.askFigures(r)
+		return p.askStats(r)
 	}
 	if _, stats, found := strings.Cut(string(replies[infos-1].Str), "# Commandstats\r\n"); found {
 		stats, _, _ = strings.Cut(stats, "#")

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// BenchmarkFigure returns a column, such as rps, of the table that redis-benchmark or kvorum benchmark prints with --csv for one test.
-func BenchmarkFigure(out, column string) (float64, error) {
+// CSVColumn returns a column, such as rps, of the table that redis-benchmark or kvorum benchmark prints with --csv for one test.
+func CSVColumn(out, column string) (float64, error) {
 	// Warnings precede the table on the same stream.
 	i := strings.Index(out, `"test",`)
 	if i < 0 {

@@ -36,7 +36,7 @@ var errAged = errors.New("more than a tenth higher in the last window than in th
 
 // row is one figure of one process in each window.
 type row struct {
-	process, figure string
+	process, metric string
 	values          [windowCount]float64
 	slack           float64 // growth that is allowed beside growthMax
 	notJudged       string  // why not; "" if the row is judged
@@ -94,7 +94,7 @@ func requestRate(window []sample) float64 {
 }
 
 const (
-	cpuFigure   = "CPU per request, µs"
+	cpuMetric   = "CPU per request, µs"
 	forContext  = "for information"
 	tooFewTeeth = "not judged: too few rewrites"
 )
@@ -102,22 +102,22 @@ const (
 // generatorRows describe the load. If its own CPU per request has changed, so has the speed of the machine.
 func generatorRows(samples []sample) []row {
 	return []row{
-		{process: "the load", figure: "requests/s", values: perWindow(samples, requestRate), notJudged: forContext},
-		{process: "the load", figure: cpuFigure, values: perWindow(samples, cpuMicroseconds), notJudged: forContext},
+		{process: "the load", metric: "requests/s", values: perWindow(samples, requestRate), notJudged: forContext},
+		{process: "the load", metric: cpuMetric, values: perWindow(samples, cpuMicroseconds), notJudged: forContext},
 	}
 }
 
 // processRows returns the rows of the figures that are known of a process. isLocal says that this program has started it.
 func processRows(process string, samples []sample, isLocal bool) []row {
-	rows := []row{{process: process, figure: cpuFigure, values: perWindow(samples, cpuMicroseconds)}}
+	rows := []row{{process: process, metric: cpuMetric, values: perWindow(samples, cpuMicroseconds)}}
 	last := samples[len(samples)-1]
 	if last.rssBytes > 0 {
-		rows = append(rows, row{process: process, figure: "RSS, MB", values: perWindow(samples, rssMB)})
+		rows = append(rows, row{process: process, metric: "RSS, MB", values: perWindow(samples, rssMB)})
 	}
-	disk := row{process: process, figure: "disk use, MB", values: perWindow(samples, diskMB), slack: diskSlackMB}
+	disk := row{process: process, metric: "disk use, MB", values: perWindow(samples, diskMB), slack: diskSlackMB}
 	switch {
 	case last.hasAOF:
-		teeth := row{process: process, figure: "AOF rewrites", values: perWindow(samples, rewrites), notJudged: forContext}
+		teeth := row{process: process, metric: "AOF rewrites", values: perWindow(samples, rewrites), notJudged: forContext}
 		mustRewrite := isLocal && len(samples) > windowCount*int(fullWindow/sampleGap)
 		if !mustRewrite && teeth.values[baseWindow] < rewritesMin {
 			disk.notJudged = tooFewTeeth
@@ -135,7 +135,7 @@ func report(out io.Writer, rows []row) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "process\tfigure\twindow 1\twindow 2\twindow 3\twindow 4\t2 to 4\t")
 	for _, r := range rows {
-		fmt.Fprintf(table, "%s\t%s\t", r.process, r.figure)
+		fmt.Fprintf(table, "%s\t%s\t", r.process, r.metric)
 		for _, value := range r.values {
 			fmt.Fprintf(table, "%.4g\t", value)
 		}
@@ -145,7 +145,7 @@ func report(out io.Writer, rows []row) error {
 		verdict := r.notJudged
 		if r.hasAged() {
 			verdict = "FAILED"
-			aged = append(aged, r.process+": "+r.figure)
+			aged = append(aged, r.process+": "+r.metric)
 		}
 		fmt.Fprintf(table, "\t%s\n", verdict)
 	}

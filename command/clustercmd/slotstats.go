@@ -50,7 +50,7 @@ var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "netw
 // slotRow is a slot with its figures, in the order of slotMetrics.
 type slotRow struct {
 	slot    int
-	figures [len(slotMetrics)]uint64
+	metrics [len(slotMetrics)]uint64
 }
 
 // slotQuery is a request of CLUSTER SLOT-STATS.
@@ -90,9 +90,9 @@ func slotStats(c *command.Ctx) {
 		row := slotRow{slot: s}
 		if counted != nil {
 			cost := counted.Of(s)
-			row.figures = [...]uint64{0, cost.Ns / clock.NsPerUs, cost.In, cost.Out}
+			row.metrics = [...]uint64{0, cost.Ns / clock.NsPerUs, cost.In, cost.Out}
 		}
-		row.figures[0] = uint64(slotLen(c, s, c.KS.SlotLen))
+		row.metrics[0] = uint64(slotLen(c, s, c.KS.SlotLen))
 		rows = append(rows, row)
 	}
 	c.Sess.Task = func(w *resp.Writer) { q.reply(w, rows, metrics) } // sorting and writing all slots takes milliseconds
@@ -149,7 +149,7 @@ func (q *slotQuery) readOrder(c *command.Ctx, metrics []string) bool {
 func (q *slotQuery) reply(w *resp.Writer, rows []slotRow, metrics []string) {
 	if q.orderBy >= 0 {
 		slices.SortFunc(rows, func(a, b slotRow) int {
-			order := cmp.Compare(b.figures[q.orderBy], a.figures[q.orderBy])
+			order := cmp.Compare(b.metrics[q.orderBy], a.metrics[q.orderBy])
 			if q.ascending {
 				order = -order
 			}
@@ -164,7 +164,7 @@ func (q *slotQuery) reply(w *resp.Writer, rows []slotRow, metrics []string) {
 		w.Map(len(metrics))
 		for _, name := range metrics {
 			w.BulkString(name)
-			w.Int(int64(row.figures[slices.Index(slotMetrics[:], name)]))
+			w.Int(int64(row.metrics[slices.Index(slotMetrics[:], name)]))
 		}
 	}
 }

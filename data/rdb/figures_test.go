@@ -58,8 +58,8 @@ func TestTraitsBelongToNextKey(t *testing.T) {
 // entries makes a listpack; words that are integers become integers.
 func entries(words ...string) []byte { return []byte(triples(words...)) }
 
-// TestWrongFigures reads values with correct elements but wrong counts.
-func TestWrongFigures(t *testing.T) {
+// TestWrongCounts reads values with correct elements but wrong counts.
+func TestWrongCounts(t *testing.T) {
 	w := newWorld(t)
 	id := strings.Repeat("\x00", 7) + "\x01" + strings.Repeat("\x00", 8)
 	node := func(live, dead string) string {

@@ -55,8 +55,8 @@ type Options struct {
 	Guard    func(run func()) // runs a goroutine of the server
 }
 
-// Figures are the fields of INFO.
-type Figures struct {
+// Stats are the fields of INFO.
+type Stats struct {
 	Digest  string // "" if the node has no entries
 	Entries int    // without tombstones
 	Drift   int    // entries that are not in force, as of a second ago at most
@@ -68,7 +68,7 @@ type published struct {
 	set     rules.Set
 	summary rules.Summary
 	peers   []rules.Member
-	figures Figures
+	stats   Stats
 }
 
 // Node is the shared entries of a data server.
@@ -230,11 +230,11 @@ func (n *Node) signal() {
 
 func (n *Node) publish() {
 	set, summary := n.machine.Set(), n.machine.Summary()
-	n.published.Store(&published{set, summary, n.machine.State().Peers, Figures{Digest: summary.Digest, Entries: set.Live(), Drift: n.drift, Unsaved: n.file.err != nil}})
+	n.published.Store(&published{set, summary, n.machine.State().Peers, Stats{Digest: summary.Digest, Entries: set.Live(), Drift: n.drift, Unsaved: n.file.err != nil}})
 }
 
-// Figures returns the fields of INFO. Anywhere.
-func (n *Node) Figures() Figures { return n.published.Load().figures }
+// Stats returns the fields of INFO. Anywhere.
+func (n *Node) Stats() Stats { return n.published.Load().stats }
 
 // Summary implements command.SharedHost.
 func (n *Node) Summary(asker string) rules.Summary {

@@ -59,9 +59,9 @@ func (h *sshHost) lackOfRoom() string {
 	}
 	dir := filepath.Dir(h.destination())
 	// Free blocks include those that are reserved for root.
-	figures, err := h.output(command("stat", "-f", "-c", "%b %f %S", dir) + " && " + command("du", "-sk", written))
+	sizes, err := h.output(command("stat", "-f", "-c", "%b %f %S", dir) + " && " + command("du", "-sk", written))
 	var total, free, blockBytes, neededKiB int64
-	if _, scanErr := fmt.Sscan(figures, &total, &free, &blockBytes, &neededKiB); err != nil || scanErr != nil {
+	if _, scanErr := fmt.Sscan(sizes, &total, &free, &blockBytes, &neededKiB); err != nil || scanErr != nil {
 		return ""
 	}
 	if total == 0 || free*blockBytes >= neededKiB<<10 { // some file systems report no size

@@ -175,11 +175,11 @@ func TestAPackageNeedsRoom(t *testing.T) {
 	r := newRemote(t)
 	r.offer("1", true)
 	r.script("du", "echo 50000 usr")
-	for figures, refused := range map[string]bool{"90000 12499 4096": true, "90000 12500 4096": false, "0 0 4096": false, "unknown": false} {
-		r.script("stat", "echo "+figures)
+	for sizes, refused := range map[string]bool{"90000 12499 4096": true, "90000 12500 4096": false, "0 0 4096": false, "unknown": false} {
+		r.script("stat", "echo "+sizes)
 		_, s := r.examined()
 		if (len(s.Refusals) == 1 && s.Refusals[0].Check == host.CheckDiskSpace) != refused {
-			t.Errorf("%s: %v", figures, s.Refusals)
+			t.Errorf("%s: %v", sizes, s.Refusals)
 		}
 	}
 }

@@ -309,7 +309,7 @@ func (c *rdbCheck) end() {
 		c.say("RDB file was saved with checksum disabled: no check performed.")
 	}
 	c.say(`\o/ RDB looks OK! \o/`)
-	c.figures()
+	c.printStats()
 	if c.copies > 0 {
 		fmt.Fprintf(c.out, "[info] %d keys are copies from a slot migration\n", c.copies)
 	}
@@ -321,7 +321,7 @@ func (c *rdbCheck) end() {
 	}
 }
 
-func (c *rdbCheck) figures() {
+func (c *rdbCheck) printStats() {
 	fmt.Fprintf(c.out, "[info] %d keys read\n[info] %d expires\n[info] %d already expired\n", c.keys, c.expires, c.expired)
 }
 
@@ -341,7 +341,7 @@ func (c *rdbCheck) explain() {
 	case c.keys == 0: // Redis's tool prints this before the first key
 		fmt.Fprintf(c.out, "[additional info] Reading type 0 (%s)\n", rdb.TypeName(0))
 	}
-	c.figures()
+	c.printStats()
 }
 
 // problem returns Redis's message for an error, or kvorum's own if Redis has none.

@@ -382,7 +382,7 @@ func (p *program) one(j *job) error {
 	run.Counters = &p.used
 	shown := !p.csv && edit.IsTerminal(os.Stdout) // COMPAT: benchmark-progress: no progress in a pipe
 	var rates []float64
-	run.Tick = func(now, whole drive.Figures) {
+	run.Tick = func(now, whole drive.Counts) {
 		if shown {
 			p.progress(j.title, now, whole)
 		}

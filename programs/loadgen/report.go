@@ -11,7 +11,7 @@ import (
 )
 
 // progress rewrites the line that shows how a test goes.
-func (p *program) progress(title string, now, whole drive.Figures) {
+func (p *program) progress(title string, now, whole drive.Counts) {
 	line := fmt.Sprintf("%s: rps=%.1f (overall: %.1f) avg_msec=%.3f (overall: %.3f)", title, perSecond(now), perSecond(whole), average(now), average(whole))
 	p.clear()
 	p.printf("%s\r", line)
@@ -19,10 +19,10 @@ func (p *program) progress(title string, now, whole drive.Figures) {
 	_ = p.out.Flush() // the report returns the error
 }
 
-func perSecond(f drive.Figures) float64 { return float64(f.Requests) / f.Elapsed.Seconds() }
+func perSecond(f drive.Counts) float64 { return float64(f.Requests) / f.Elapsed.Seconds() }
 
 // average returns the mean duration in milliseconds.
-func average(f drive.Figures) float64 {
+func average(f drive.Counts) float64 {
 	if f.Requests == 0 {
 		return 0
 	}
@@ -40,8 +40,8 @@ func (p *program) clear() {
 // msec returns nanoseconds as milliseconds with the decimals of --precision.
 func (p *program) msec(ns int64) string { return fmt.Sprintf("%.*f", p.decimals, float64(ns)/1e6) }
 
-// figures returns the average, least, median, 95 %, 99 % and longest duration.
-func (p *program) figures(r *drive.Result) []string {
+// latencyStats returns the average, least, median, 95 %, 99 % and longest duration.
+func (p *program) latencyStats(r *drive.Result) []string {
 	h := &r.Hist
 	mean := int64(h.Sum() / max(h.Count(), 1))
 	var list []string
@@ -55,7 +55,7 @@ func (p *program) figures(r *drive.Result) []string {
 func (p *program) report(j *job, r *drive.Result, rates []float64) {
 	switch {
 	case p.csv:
-		p.printf("\"%s\",\"%.2f\",\"%s\"\n", j.title, r.Rate(), strings.Join(p.figures(r), "\",\""))
+		p.printf("\"%s\",\"%.2f\",\"%s\"\n", j.title, r.Rate(), strings.Join(p.latencyStats(r), "\",\""))
 	case p.quiet:
 		p.clear()
 		p.printf("%s: %.2f requests per second, p50=%s msec\n", j.title, r.Rate(), p.msec(r.Hist.Percentile(50)))
@@ -95,7 +95,7 @@ func (p *program) full(j *job, r *drive.Result, rates []float64) {
 	p.cumulative(r)
 	p.printf("\nSummary:\n  throughput summary: %.2f requests per second\n  latency summary (msec):\n", r.Rate())
 	p.printf("    %9s %9s %9s %9s %9s %9s\n    ", "avg", "min", "p50", "p95", "p99", "max")
-	for i, f := range p.figures(r) {
+	for i, f := range p.latencyStats(r) {
 		if i > 0 {
 			p.printf(" ")
 		}

@@ -31,7 +31,7 @@ func (r *running) serveMetrics() {
 	r.metrics = metrics.NewService(func(p *metrics.Page) {
 		p.AddProgram("proxy", r.version, started.Unix(), true)
 		addProcess(p, started)
-		for _, pool := range r.proxy.Figures() {
+		for _, pool := range r.proxy.Stats() {
 			addPool(p, pool)
 		}
 	})
@@ -74,7 +74,7 @@ func addProcess(p *metrics.Page, started time.Time) {
 }
 
 // addPool adds the figures of a pool. Their names differ from those of servers, or sums over a deployment would have each request twice.
-func addPool(p *metrics.Page, f *proxy.PoolFigures) {
+func addPool(p *metrics.Page, f *proxy.PoolStats) {
 	add := func(kind metrics.Kind, name, help string, value int64, labels ...string) {
 		p.Add(kind, "kvorum_proxy_"+name, help, float64(value), append([]string{"pool", f.Name}, labels...)...)
 	}

@@ -52,7 +52,7 @@ type node struct {
 	Site     string            `json:"site,omitempty"`
 	SiteRole nodeinfo.SiteRole `json:"siteRole,omitempty"`
 
-	hasFigures       bool
+	hasStats         bool
 	name, masterName string // as the operator knows them
 }
 
@@ -109,7 +109,7 @@ func (r *report) addNode(p *survey.Picture, n *survey.Node) {
 	}
 	r.Nodes = append(r.Nodes, node{
 		Address: n.Address, Role: cmp.Or(n.Role, "unknown"), State: stateOf(n), Version: n.Version, Master: n.Master,
-		Slots: n.SlotCount, Keys: n.Keys, Memory: n.Memory, hasFigures: (n.HasData() || n.SiteRole != "") && n.State == survey.Answers,
+		Slots: n.SlotCount, Keys: n.Keys, Memory: n.Memory, hasStats: (n.HasData() || n.SiteRole != "") && n.State == survey.Answers,
 		Site: n.Site, SiteRole: n.SiteRole, Host: n.Host, Zone: n.Zone, name: n.Name(), masterName: p.Named(n.Master),
 	})
 }
@@ -230,7 +230,7 @@ func (r *report) writeNodes(b *strings.Builder) {
 	writeSite("SITE")
 	fmt.Fprintln(table, "NODE\tROLE\tSTATE\tVERSION\tKEYS\tMEMORY")
 	for _, n := range r.Nodes {
-		role, figures := n.Role, "-\t-"
+		role, stats := n.Role, "-\t-"
 		if n.SiteRole == nodeinfo.SiteStandby {
 			role = string(n.SiteRole)
 		}
@@ -239,11 +239,11 @@ func (r *report) writeNodes(b *strings.Builder) {
 		} else if n.Slots > 0 {
 			role += fmt.Sprintf(", %d slots", n.Slots)
 		}
-		if n.hasFigures {
-			figures = fmt.Sprintf("%d\t%s", n.Keys, num.HumanBytes(n.Memory))
+		if n.hasStats {
+			stats = fmt.Sprintf("%d\t%s", n.Keys, num.HumanBytes(n.Memory))
 		}
 		writeSite(n.Site)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.name, role, n.State, cmp.Or(n.Version, "-"), figures)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.name, role, n.State, cmp.Or(n.Version, "-"), stats)
 	}
 	_ = table.Flush() // a Builder does not fail
 }

@@ -25,11 +25,11 @@ type Cache struct {
 	bytesMax int64
 	serial   uint64 // entry.serial of the next reply
 	id       []byte // memory for the result of idOf
-	counts   Figures
+	counts   Stats
 }
 
-// Figures are the figures of a pool's cache of replies.
-type Figures struct {
+// Stats are the figures of a pool's cache of replies.
+type Stats struct {
 	Hits           int64 // requests that were answered from the cache
 	Coalesced      int64 // requests that got the reply to an equal request that was under way
 	Misses         int64 // requests that the cache could answer in principle, and that went to a server
@@ -206,7 +206,7 @@ func (c *Cache) dropExpired(now int64) {
 }
 
 // AddTo adds the figures of the event loop.
-func (c *Cache) AddTo(f *Figures) {
+func (c *Cache) AddTo(f *Stats) {
 	f.Hits += c.counts.Hits
 	f.Coalesced += c.counts.Coalesced
 	f.Misses += c.counts.Misses

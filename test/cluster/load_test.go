@@ -68,8 +68,8 @@ func TestSlotStatsAreThoseOfValkey(t *testing.T) {
 	}
 }
 
-// slotFigures returns the keys, the bytes in and the bytes out of the slot with the most bytes out, behind its number.
-func slotFigures(n *Node) string {
+// slotStats returns the keys, the bytes in and the bytes out of the slot with the most bytes out, behind its number.
+func slotStats(n *Node) string {
 	row := n.Must("CLUSTER", "SLOT-STATS", "ORDERBY", "network-bytes-out", "LIMIT", "1").Elems[0]
 	text := strconv.FormatInt(row.Elems[0].Int, 10)
 	for _, i := range []int{1, 5, 7} {
@@ -89,7 +89,7 @@ func TestSlotStatsCountUntilTheSlotLeaves(t *testing.T) {
 		{"CLUSTER DELSLOTS 15495\nCLUSTER ADDSLOTS 15495", "0 0 0 0"},
 	} {
 		askAll(t, n, step.requests)
-		if have := slotFigures(n); have != step.want {
+		if have := slotStats(n); have != step.want {
 			t.Errorf("after %q: slot, keys, bytes in and out are %s, want %s", step.requests, have, step.want)
 		}
 	}

@@ -104,12 +104,12 @@ func TestSketchShowsItsFigures(t *testing.T) {
 	p := startPage(t, "--connect", s.address())
 	p.awaitWell(group(s.address()))
 	s.want("OK", "TOPK.RESERVE", "top", "3")
-	figures := ""
+	counts := ""
 	for _, e := range p.read("top", "").Elements {
-		figures += e.Name.Text + "=" + e.Value.Text + " "
+		counts += e.Name.Text + "=" + e.Value.Text + " "
 	}
-	if figures != "k=3 width=8 depth=7 decay=0.9 " {
-		t.Errorf("the figures are %q", figures)
+	if counts != "k=3 width=8 depth=7 decay=0.9 " {
+		t.Errorf("the figures are %q", counts)
 	}
 }
 

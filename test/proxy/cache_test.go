@@ -118,8 +118,8 @@ func startCaching(t *testing.T, lines ...string) *cachingProxy {
 	return p
 }
 
-// figure returns a number of INFO, or a count in one of its lists.
-func (c client) figure(section, name string) int {
+// infoNumber returns a number of INFO, or a count in one of its lists.
+func (c client) infoNumber(section, name string) int {
 	c.T.Helper()
 	found := regexp.MustCompile(`(?m)^` + name + `[:=](\d+)`).FindStringSubmatch(c.Ask("INFO " + section))
 	if found == nil {
@@ -133,8 +133,8 @@ func (c client) figure(section, name string) int {
 func (c client) cache(line, want string) {
 	c.T.Helper()
 	wait.For(c.T, "the cache answers "+line+" with "+want, func() bool {
-		before := c.figure("proxy", "cache_hits")
-		return c.Ask(line) == want && c.figure("proxy", "cache_hits") > before
+		before := c.infoNumber("proxy", "cache_hits")
+		return c.Ask(line) == want && c.infoNumber("proxy", "cache_hits") > before
 	})
 }
 
@@ -161,7 +161,7 @@ func TestCacheFollowsTheServer(t *testing.T) {
 		for range 3 {
 			c.Ask(line)
 		}
-		if calls := p.direct.figure("commandstats", "cmdstat_"+name+":calls"); calls != 3 {
+		if calls := p.direct.infoNumber("commandstats", "cmdstat_"+name+":calls"); calls != 3 {
 			t.Errorf("%s has reached the server %d times of 3", line, calls)
 		}
 	}
@@ -233,7 +233,7 @@ func TestCacheKeepsTheOrderOfRequests(t *testing.T) {
 	defer all.Wait()
 	defer enough.Store(true)
 	wait.For(t, "many hits and invalidations", func() bool {
-		return watcher.figure("proxy", "cache_hits") > 20_000 && watcher.figure("proxy", "cache_invalidations") > 200 || t.Failed()
+		return watcher.infoNumber("proxy", "cache_hits") > 20_000 && watcher.infoNumber("proxy", "cache_invalidations") > 200 || t.Failed()
 	})
 }
 
@@ -313,12 +313,12 @@ func TestCacheJoinsEqualReads(t *testing.T) {
 	p := startCaching(t, caching...)
 	watcher := p.client(t)
 	var clients []client
-	for range 4 * watcher.figure("proxy", "event_loops") {
+	for range 4 * watcher.infoNumber("proxy", "event_loops") {
 		c := p.client(t)
 		c.cache("GET hot:other", "nil")
 		clients = append(clients, c)
 	}
-	gets := func() int { return p.direct.figure("commandstats", "cmdstat_get:calls") }
+	gets := func() int { return p.direct.infoNumber("commandstats", "cmdstat_get:calls") }
 	round := 0
 	wait.For(t, "one read of each event loop reaches the server", func() bool { // a machine that stands still makes the cache pause
 		round++
@@ -328,7 +328,7 @@ func TestCacheJoinsEqualReads(t *testing.T) {
 		for _, c := range clients {
 			c.cache("GET hot:other", fmt.Sprint(round)) // the invalidation for the key has come, too
 		}
-		before, joined := gets(), watcher.figure("proxy", "cache_coalesced")
+		before, joined := gets(), watcher.infoNumber("proxy", "cache_coalesced")
 		p.replies.Lock()
 		for _, c := range clients {
 			c.Say("GET " + key)
@@ -339,7 +339,7 @@ func TestCacheJoinsEqualReads(t *testing.T) {
 		for _, c := range clients {
 			c.WantNext("old")
 		}
-		return gets()-before <= len(clients)/4 && watcher.figure("proxy", "cache_coalesced")-joined >= len(clients)/2
+		return gets()-before <= len(clients)/4 && watcher.infoNumber("proxy", "cache_coalesced")-joined >= len(clients)/2
 	})
 
 	c, before := clients[0], gets()
@@ -349,9 +349,9 @@ func TestCacheJoinsEqualReads(t *testing.T) {
 	c.Say("GET hot:overtaken")
 	wait.For(t, "the read reaches the server", func() bool { return gets() > before })
 	p.direct.Want("SET hot:overtaken new", "OK")
-	pings := p.direct.figure("commandstats", "cmdstat_ping:calls")
+	pings := p.direct.infoNumber("commandstats", "cmdstat_ping:calls")
 	wait.For(t, "the proxy has read the invalidation", func() bool { // an event loop sends PING when it has the answer to the one before
-		return p.direct.figure("commandstats", "cmdstat_ping:calls") > pings+3*len(clients)/4
+		return p.direct.infoNumber("commandstats", "cmdstat_ping:calls") > pings+3*len(clients)/4
 	})
 	p.replies.Unlock()
 	c.WantNext("old")
@@ -427,10 +427,10 @@ func TestCacheLimits(t *testing.T) {
 		if size := len(c.Ask("GET big")); size != 2000001 {
 			t.Fatalf("a reply that is too large for the cache has %d bytes", size)
 		}
-		if size := c.figure("proxy", "cache_bytes"); size > 1<<20 {
+		if size := c.infoNumber("proxy", "cache_bytes"); size > 1<<20 {
 			t.Fatalf("the cache has %d bytes", size)
 		}
-		return c.figure("proxy", "cache_evictions") > 0
+		return c.infoNumber("proxy", "cache_evictions") > 0
 	})
 	c.Await("INFO proxy", "cache_replies:0\r\ncache_bytes:0\r\n")
 }

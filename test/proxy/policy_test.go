@@ -206,7 +206,7 @@ func TestEjectionWithoutRehashing(t *testing.T) {
 				ofReplica.Await("CLIENT LIST", "cmd=info") // the proxy has found the replica
 			}
 			c.Want("GET "+lost, "x")
-			if n := ofReplica.figure("commandstats", "cmdstat_get:calls"); n > 0 {
+			if n := ofReplica.infoNumber("commandstats", "cmdstat_get:calls"); n > 0 {
 				t.Error("the replica of a master that works has got a read")
 			}
 			if err := master.Kill(); err != nil {
@@ -214,10 +214,10 @@ func TestEjectionWithoutRehashing(t *testing.T) {
 			}
 			c.Await("SET "+lost+" y", "is ejected until it answers again: server0")
 			ofReplica.Await("INFO replication", "master_link_status:down")
-			if asked := ofReplica.figure("commandstats", "cmdstat_info:calls"); policy == "replica" {
+			if asked := ofReplica.infoNumber("commandstats", "cmdstat_info:calls"); policy == "replica" {
 				wait.For(t, "the proxy looks at the replica again", func() bool {
 					asked++ // the test's own question
-					return ofReplica.figure("commandstats", "cmdstat_info:calls") >= asked+4
+					return ofReplica.infoNumber("commandstats", "cmdstat_info:calls") >= asked+4
 				})
 				c.AwaitIs("GET "+lost, read)
 			}

@@ -18,7 +18,7 @@ const fullRate = 5000 // writes per second
 func seconds(count int) int { return count * fullRate / len(tags) }
 
 func TestFigures(t *testing.T) {
-	if !*figures {
+	if !*measuring {
 		t.Skip("needs -figures")
 	}
 	for _, m := range []mode{asynchronous, synchronous} {

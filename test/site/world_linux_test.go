@@ -23,7 +23,7 @@ import (
 
 var (
 	all       = flag.Bool("all", false, "run all disasters")
-	figures   = flag.Bool("figures", false, "measure, and check the limits")
+	measuring = flag.Bool("figures", false, "measure, and check the limits")
 	roundTrip = flag.Duration("round-trip", 50*time.Millisecond, "between the sites")
 	outage    = flag.Int("outage", 2, "with -figures: seconds for which the partition outlasts the promotion")
 )
@@ -213,7 +213,7 @@ func (w *world) run(host int, args ...string) string {
 	if err != nil {
 		w.Fatalf("kvorum %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
-	if !*figures {
+	if !*measuring {
 		w.Logf("%s kvorum %s (%.1f s)\n%s", began.Format(time.TimeOnly), strings.Join(args, " "), time.Since(began).Seconds(), out)
 	}
 	return out

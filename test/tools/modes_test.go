@@ -39,15 +39,15 @@ const modeCalls = `
 
 var (
 	progress = regexp.MustCompile(`(?m)^\[\d+\.\d+%\] .*\n`)
-	figures  = regexp.MustCompile(`writing \d+ bytes|after \d+ bytes|^\d+,\d+,\d+\.\d+,\d+`)
+	numbers  = regexp.MustCompile(`writing \d+ bytes|after \d+ bytes|^\d+,\d+,\d+\.\d+,\d+`)
 )
 
 // settled removes what differs between two runs: progress, sizes of files, times, and the order of
 // keys.
 func settled(r result) result {
-	lines := strings.Split(figures.ReplaceAllString(progress.ReplaceAllString(r.out, ""), "N"), "\n")
+	lines := strings.Split(numbers.ReplaceAllString(progress.ReplaceAllString(r.out, ""), "N"), "\n")
 	slices.Sort(lines)
-	r.out, r.err = strings.Join(lines, "\n"), figures.ReplaceAllString(r.err, "N")
+	r.out, r.err = strings.Join(lines, "\n"), numbers.ReplaceAllString(r.err, "N")
 	return r
 }
 

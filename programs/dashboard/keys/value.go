@@ -176,7 +176,7 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 			return nil // the type of a module: its TTL can be changed, and the key deleted
 		}
 		if t.Sketch {
-			return page.readFigures(c, t)
+			return page.readStats(c, t)
 		}
 		if v, err = c.send(t.LengthFor(c.key)...); err != nil {
 			return err
@@ -193,15 +193,15 @@ func (s Store) Read(ctx context.Context, p Place, from, match string) (page *Pag
 	return page, err
 }
 
-// readFigures reads the parameters and counts of a probabilistic value, as elements.
-func (p *Page) readFigures(c keyConn, t client.KeyType) error {
+// readStats reads the parameters and counts of a probabilistic value, as elements.
+func (p *Page) readStats(c keyConn, t client.KeyType) error {
 	v, err := c.send(t.Sample.For(c.key)...)
 	for i := 0; i+1 < len(v.Elems); i += 2 {
-		figure := v.Elems[i+1]
-		if figure.Type == ':' {
-			figure = resp.Value{Str: strconv.AppendInt(nil, figure.Int, 10)}
+		stat := v.Elems[i+1]
+		if stat.Type == ':' {
+			stat = resp.Value{Str: strconv.AppendInt(nil, stat.Int, 10)}
 		}
-		p.Elements = append(p.Elements, Element{Name: nameDatum(&v.Elems[i]), Value: plainDatum(&figure, elementBytesMax)})
+		p.Elements = append(p.Elements, Element{Name: nameDatum(&v.Elems[i]), Value: plainDatum(&stat, elementBytesMax)})
 	}
 	return err
 }

@@ -44,7 +44,7 @@ type Run struct {
 	// be nil. sinceBegin counts from Result.Began.
 	Answered func(sinceBegin, took time.Duration, count int)
 	// Tick is called with what has happened since the last call, four times a second; may be nil.
-	Tick func(now, whole Figures)
+	Tick func(now, whole Counts)
 
 	left  atomic.Int64 // templates that have not been given to a worker
 	turn  atomic.Int64 // time.Duration: the newest turn that a connection has got, with a Limit
@@ -55,8 +55,8 @@ type Run struct {
 	mu    sync.Mutex // guards Servers, when the slots of the cluster have changed
 }
 
-// Figures are counts that can be read while a load runs.
-type Figures struct {
+// Counts are counts that can be read while a load runs.
+type Counts struct {
 	Requests int64
 	SumNs    int64 // sum of all durations
 	Elapsed  time.Duration
@@ -132,7 +132,7 @@ func (r *Run) End() { r.ended.Store(true) }
 func (r *Run) watch(workers []*worker, done <-chan struct{}) {
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
-	var before Figures
+	var before Counts
 	for {
 		select {
 		case <-done:
@@ -142,12 +142,12 @@ func (r *Run) watch(workers []*worker, done <-chan struct{}) {
 		if r.Tick == nil {
 			continue
 		}
-		whole := Figures{Elapsed: time.Since(r.clock)}
+		whole := Counts{Elapsed: time.Since(r.clock)}
 		for _, w := range workers {
 			whole.Requests += w.answered.Load()
 			whole.SumNs += w.sumNs.Load()
 		}
-		r.Tick(Figures{whole.Requests - before.Requests, whole.SumNs - before.SumNs, whole.Elapsed - before.Elapsed}, whole)
+		r.Tick(Counts{whole.Requests - before.Requests, whole.SumNs - before.SumNs, whole.Elapsed - before.Elapsed}, whole)
 		before = whole
 	}
 }
