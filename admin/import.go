@@ -122,12 +122,12 @@ func (s *session) checkImport() error {
 
 // journalPath returns where the notes about an import are, by which it can be continued.
 func journalPath(what, cluster string) (string, error) {
-	folder, err := os.UserCacheDir()
+	dir, err := os.UserCacheDir()
 	if err != nil { // there is no home folder
-		folder = os.TempDir()
+		dir = os.TempDir()
 	}
 	sum := checksum.CRC64(0, []byte(what+"\n"+cluster))
-	return filepath.Join(folder, "kvorum", "import-"+strconv.FormatUint(sum, 16)), nil
+	return filepath.Join(dir, "kvorum", "import-"+strconv.FormatUint(sum, 16)), nil
 }
 
 // importFile imports an RDB file or a log.

@@ -78,7 +78,7 @@ func TestProtocols(t *testing.T) {
 
 // In a folder of authorities only the names count that "openssl rehash" gives; the folder may be
 // missing.
-func TestFolderOfAuthorities(t *testing.T) {
+func TestDirectoryOfAuthorities(t *testing.T) {
 	s := settings(t)
 	file := s.CAFile
 	s.CAFile, s.CADir = "", filepath.Join(t.TempDir(), "d")

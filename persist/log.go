@@ -152,8 +152,8 @@ func (a *Log) applyEnabled() error {
 		return nil
 	}
 	if on {
-		folder := path.Join(a.folder(), a.cfg.String("appenddirname"))
-		if err := a.dumps.FS.Mkdir(folder); err != nil {
+		dir := path.Join(a.dataDir(), a.cfg.String("appenddirname"))
+		if err := a.dumps.FS.Mkdir(dir); err != nil {
 			a.wanted.Store(false)
 			a.log.Warningf("Can't open or create append-only dir %s: %s", a.cfg.String("appenddirname"), logx.Reason(err))
 			return errNoAOF
@@ -607,7 +607,7 @@ func (a *Log) logAofDir() {
 		return
 	}
 	name := a.cfg.String("appenddirname")
-	if _, err := os.Stat(filepath.Join(a.folder(), name)); os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(a.dataDir(), name)); os.IsNotExist(err) {
 		a.log.Debugf("The AOF directory %s doesn't exist", name)
 	}
 }
@@ -657,7 +657,7 @@ func tempBaseOf(dir *aof.Dir) string { return "temp-rewriteaof-" + dir.Filename 
 // configured returns where the log is according to the configuration. The caller holds the lock of
 // the configuration.
 func (a *Log) configured() aof.Dir {
-	return aof.Dir{FS: a.dumps.FS, Root: a.folder(), Name: a.cfg.String("appenddirname"), Filename: a.cfg.String("appendfilename")}
+	return aof.Dir{FS: a.dumps.FS, Root: a.dataDir(), Name: a.cfg.String("appenddirname"), Filename: a.cfg.String("appendfilename")}
 }
 
 // locate sets the place of the files from the configuration and reads the manifest there. It logs

@@ -30,8 +30,8 @@ func TestNewLogBeginsWithTheData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, fsys := newSaver(t), vfs.NewMem()
-			for _, folder := range []string{saverDir, saverDir + "/appendonlydir", saverDir + "/old"} {
-				if err := fsys.Mkdir(folder); err != nil {
+			for _, dir := range []string{saverDir, saverDir + "/appendonlydir", saverDir + "/old"} {
+				if err := fsys.Mkdir(dir); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -65,7 +65,7 @@ func (s *Saves) initSaves() {
 // applySaveSettings is a hook of the configuration.
 func (s *Saves) applySaveSettings() error {
 	s.dumps.Settings.Store(&rdbfile.Settings{
-		File: s.cfg.String("dbfilename"), Dir: s.folder(), Version: s.cfg.RDBVersion(),
+		File: s.cfg.String("dbfilename"), Dir: s.dataDir(), Version: s.cfg.RDBVersion(),
 		Compress: s.cfg.Bool("rdbcompression"), Checksum: s.cfg.Bool("rdbchecksum"), SkipUnreadable: s.cfg.Bool("rdb-skip-unreadable-keys"),
 		DropSearchIndexes: s.cfg.Bool("rdb-drop-search-indexes"),
 		SyncOften:         s.cfg.Bool("rdb-save-incremental-fsync"), SaveDelay: s.cfg.Int("rdb-key-save-delay"), LoadDelay: s.cfg.Int("key-load-delay"),

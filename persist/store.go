@@ -149,8 +149,8 @@ func New(o Options) *Store {
 	return s
 }
 
-// folder returns the folder of the server's files. The caller holds the lock of the configuration.
-func (c *common) folder() string {
+// dataDir returns the folder of the server's files. The caller holds the lock of the configuration.
+func (c *common) dataDir() string {
 	dir, ok := c.cfg.Text("dir")
 	if !ok || dir == "" {
 		return "."

@@ -82,7 +82,7 @@ var (
 // server. It is called when the server starts.
 func (s *Store) sweepTemps() {
 	dir := s.dumps.Settings.Load().Dir
-	s.sweepFolder(s.dumps.FS, dir, func(name string) bool {
+	s.sweepDir(s.dumps.FS, dir, func(name string) bool {
 		m := dirTemps.FindStringSubmatch(name)
 		return m != nil && abandoned(s.dumps.FS, filepath.Join(dir, name), m[1])
 	})
@@ -96,14 +96,14 @@ func (s *Store) SweepConfigTemps() {
 		return
 	}
 	dir, conf := filepath.Split(s.file)
-	s.sweepFolder(vfs.OS{}, dir, func(name string) bool {
+	s.sweepDir(vfs.OS{}, dir, func(name string) bool {
 		m := confTemps.FindStringSubmatch(name)
 		return m != nil && name == conf+m[0] && abandoned(vfs.OS{}, filepath.Join(dir, name), m[1])
 	})
 }
 
-// sweepFolder removes the files of a folder whose names garbage accepts.
-func (s *Store) sweepFolder(fsys vfs.FS, dir string, garbage func(name string) bool) {
+// sweepDir removes the files of a folder whose names garbage accepts.
+func (s *Store) sweepDir(fsys vfs.FS, dir string, garbage func(name string) bool) {
 	names, err := fsys.List(dir)
 	if err != nil {
 		return // whoever needs the folder will report the error

@@ -40,13 +40,13 @@ func groupMemory(root string) (limit, free int64) {
 		b, _ := os.ReadFile(filepath.Join(append([]string{root}, names...)...)) // a file that is missing sets no limit
 		return string(b)
 	}
-	look := func(folder string, files *groupFiles) {
+	look := func(dir string, files *groupFiles) {
 		for _, name := range files.limits {
-			size, err := strconv.ParseInt(strings.TrimSpace(read(folder, name)), 10, 64)
+			size, err := strconv.ParseInt(strings.TrimSpace(read(dir, name)), 10, 64)
 			if err != nil || size <= 0 || size > math.MaxInt64/2 { // version 1 writes a very large number for no limit
 				continue
 			}
-			used := numberAfter(read(folder, files.used), "") - numberAfter("\n"+read(folder, "memory.stat"), files.inactive)
+			used := numberAfter(read(dir, files.used), "") - numberAfter("\n"+read(dir, "memory.stat"), files.inactive)
 			limit, free = min(limit, size), min(free, size-used)
 		}
 	}
@@ -63,12 +63,12 @@ func groupMemory(root string) (limit, free int64) {
 		case kind[0] != "cgroup2":
 			continue
 		}
-		top, folder := at[4], at[4]
+		top, dir := at[4], at[4]
 		if inside, ok := strings.CutPrefix(group, strings.TrimSuffix(at[3], "/")+"/"); ok && !strings.HasPrefix(inside, "..") {
-			folder = filepath.Join(top, inside)
+			dir = filepath.Join(top, inside)
 		}
-		for ; len(folder) > len(top); folder = filepath.Dir(folder) {
-			look(folder, files)
+		for ; len(dir) > len(top); dir = filepath.Dir(dir) {
+			look(dir, files)
 		}
 		look(top, files)
 	}

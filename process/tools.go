@@ -16,10 +16,10 @@ func ToolCommand(tool string) string {
 
 // ToolBeside does what ToolCommand does, for a server that was started as program.
 func ToolBeside(program, tool string) string {
-	folder, name := filepath.Split(program)
+	dir, name := filepath.Split(program)
 	if prefix, ok := strings.CutSuffix(name, "-server"); ok {
 		link := prefix + "-" + tool
-		if _, err := exec.LookPath(folder + link); err == nil {
+		if _, err := exec.LookPath(dir + link); err == nil {
 			return link
 		}
 	}

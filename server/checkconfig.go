@@ -59,7 +59,7 @@ func (b *boot) check() error {
 	}
 	s.logIneffective()
 	if !s.watches() {
-		s.warnOfFolder()
+		s.warnOfDir()
 	}
 	if err := s.AdoptUsers(b.extra.users); err != nil {
 		return err

@@ -363,7 +363,7 @@ func TestDaemonize(t *testing.T) {
 }
 
 // A server starts in a folder that its user may not enter, as after sudo -u, also in the background.
-func TestStartInClosedFolder(t *testing.T) {
+func TestStartInClosedDirectory(t *testing.T) {
 	linuxOnly(t)
 	need.Root(t, "start a server as another user")
 	need.Program(t, "setpriv")

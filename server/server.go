@@ -284,7 +284,7 @@ func (s *Server) Run() error {
 		s.runSentinel()
 		return s.end()
 	}
-	s.warnOfFolder()
+	s.warnOfDir()
 	s.group.Prepare()
 	s.repl.RefreshRole()
 	origin := s.files.Origin()

@@ -365,9 +365,9 @@ func (sh *shutdown) finalSave() bool {
 	return sh.s.files.Save() == nil
 }
 
-// warnOfFolder says at once if the folder of the data cannot be written. Otherwise the first save would tell, or a server that
+// warnOfDir says at once if the folder of the data cannot be written. Otherwise the first save would tell, or a server that
 // does not end because it cannot save.
-func (s *Server) warnOfFolder() {
+func (s *Server) warnOfDir() {
 	if len(s.cfg.SavePoints()) == 0 && !s.cfg.Bool("appendonly") {
 		return
 	}

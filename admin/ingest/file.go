@@ -41,7 +41,7 @@ type Log struct {
 }
 
 const (
-	logFolder     = "appendonlydir"
+	aofDir        = "appendonlydir"
 	manifestEnd   = ".manifest"
 	manifestBegin = "file "
 )
@@ -79,7 +79,7 @@ func openAny(path string, openRDB func(f *os.File, size int64) (*File, error)) (
 		return nil, unreadable(path, err)
 	}
 	if info.IsDir() {
-		return openFolder(path)
+		return openDir(path)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -108,8 +108,8 @@ func unreadable(path string, err error) error {
 	return wire.Failf("The file %s cannot be read: %s", path, logx.Reason(err))
 }
 
-// openFolder finds the manifest of the log in a folder, or in the folder of this name that servers make.
-func openFolder(path string) (*File, error) {
+// openDir finds the manifest of the log in a folder, or in the folder of this name that servers make.
+func openDir(path string) (*File, error) {
 	switch names := manifests(path); {
 	case len(names) > 1:
 		return nil, wire.Failf("The directory %s has the manifests of several AOFs: name one of them.", filepath.Dir(names[0]))
@@ -122,8 +122,8 @@ func openFolder(path string) (*File, error) {
 
 // manifests returns the manifests in a folder, or else those in its appendonlydir.
 func manifests(path string) []string {
-	for _, folder := range []string{path, filepath.Join(path, logFolder)} {
-		names, _ := filepath.Glob(filepath.Join(escape(folder), "*"+manifestEnd)) // the pattern is valid
+	for _, dir := range []string{path, filepath.Join(path, aofDir)} {
+		names, _ := filepath.Glob(filepath.Join(escape(dir), "*"+manifestEnd)) // the pattern is valid
 		if len(names) > 0 {
 			return names
 		}

@@ -83,12 +83,12 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 		return nil, err
 	}
 	p.Host = filepath.Join(p.dir, "s")
-	if err := l.link(filepath.Join(p.dir, logFolder)); err != nil {
+	if err := l.link(filepath.Join(p.dir, aofDir)); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(p.dir))
 	}
 	p.cmd = &exec.Cmd{Path: program, SysProcAttr: child.EndsWithParent(), Stdout: &p.log, Stderr: &p.log, Dir: p.dir, Args: []string{
 		"kvorum", "server", "--port", "0", "--unixsocket", p.Host, "--dir", p.dir, "--databases", privateDatabases, "--save", "",
-		"--appendonly", "yes", "--appenddirname", logFolder, "--appendfilename", logName, "--appendfsync", "no",
+		"--appendonly", "yes", "--appenddirname", aofDir, "--appendfilename", logName, "--appendfsync", "no",
 		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
 	}}
 	p.cmd.Args = slices.Concat(p.cmd.Args, args, l.Arguments)
@@ -109,8 +109,8 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 }
 
 // link makes a folder with a manifest and links to the files of the log.
-func (l *Log) link(folder string) error {
-	if err := os.Mkdir(folder, 0o700); err != nil {
+func (l *Log) link(dir string) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
 	var text []byte
@@ -123,14 +123,14 @@ func (l *Log) link(folder string) error {
 		if i == 0 {
 			name, kind = logName, aof.Base
 		}
-		if err := os.Symlink(path, filepath.Join(folder, name)); err != nil {
+		if err := os.Symlink(path, filepath.Join(dir, name)); err != nil {
 			return err
 		}
 		text = fmt.Appendf(text, "file %s seq %d type %c\n", name, i+1, kind)
 	}
 	last := fmt.Sprintf("%d.aof", len(l.Files)+1)
 	text = fmt.Appendf(text, "file %s seq %d type %c\n", last, len(l.Files)+1, aof.Incr)
-	return errors.Join(os.WriteFile(filepath.Join(folder, last), nil, 0o600), os.WriteFile(filepath.Join(folder, logName+manifestEnd), text, 0o600))
+	return errors.Join(os.WriteFile(filepath.Join(dir, last), nil, 0o600), os.WriteFile(filepath.Join(dir, logName+manifestEnd), text, 0o600))
 }
 
 // errNotLoaded begins the error about a log that the server has refused.

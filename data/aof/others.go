@@ -16,15 +16,15 @@ type Other struct {
 // Others returns the logs beside d: those in its folder, and in the other folders of Root. What cannot be read is left
 // out.
 func (d *Dir) Others() (list []Other) {
-	folders, _ := d.FS.List(d.Root) // an error leaves the list empty
-	for _, folder := range folders {
-		if info, err := d.FS.Stat(path.Join(d.Root, folder)); err != nil || !info.Dir {
+	dirs, _ := d.FS.List(d.Root) // an error leaves the list empty
+	for _, dir := range dirs {
+		if info, err := d.FS.Stat(path.Join(d.Root, dir)); err != nil || !info.Dir {
 			continue
 		}
-		names, _ := d.FS.List(path.Join(d.Root, folder)) // an error leaves the list empty
+		names, _ := d.FS.List(path.Join(d.Root, dir)) // an error leaves the list empty
 		for _, name := range names {
 			prefix, ok := strings.CutSuffix(name, manifestSuffix)
-			other := Other{Dir: Dir{FS: d.FS, Root: d.Root, Name: folder, Filename: prefix}}
+			other := Other{Dir: Dir{FS: d.FS, Root: d.Root, Name: dir, Filename: prefix}}
 			if !ok || other.Dir == *d || strings.HasPrefix(name, tempPrefix) {
 				continue
 			}

@@ -137,11 +137,11 @@ func TestTablesNameWhatExists(t *testing.T) {
 	}
 	for i, r := range layout {
 		if !used[i] {
-			t.Errorf("the layout has a row for %s, where no package is", r.folder)
+			t.Errorf("the layout has a row for %s, where no package is", r.dir)
 		}
 		for _, s := range r.sees {
-			if j := slices.IndexFunc(layout, func(r room) bool { return r.folder == s }); j < 0 || j >= i {
-				t.Errorf("%s may see %s, which is no lower room", r.folder, s)
+			if j := slices.IndexFunc(layout, func(r room) bool { return r.dir == s }); j < 0 || j >= i {
+				t.Errorf("%s may see %s, which is no lower room", r.dir, s)
 			}
 		}
 	}

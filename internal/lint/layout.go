@@ -20,83 +20,83 @@ const (
 
 // room is a folder with all packages below it, except those that have a row of their own.
 type room struct {
-	folder string
-	zone   zone
-	sees   []string // if not nil, the only other rooms of this module that the room may import
+	dir  string
+	zone zone
+	sees []string // if not nil, the only other rooms of this module that the room may import
 }
 
 // layout lists the rooms from the lowest up. A package may import its own room and all rooms above
 // its row. A folder without a room fails CheckArrows.
 var layout = []room{
-	{folder: "internal/invariants", zone: pure},
-	{folder: "internal/lockorder", zone: pure},
-	{folder: "base", zone: pure},
-	{folder: "resp", zone: pure},
-	{folder: "config", zone: pure},
+	{dir: "internal/invariants", zone: pure},
+	{dir: "internal/lockorder", zone: pure},
+	{dir: "base", zone: pure},
+	{dir: "resp", zone: pure},
+	{dir: "config", zone: pure},
 	// Machines see only bytes and time: no data.
-	{folder: "rules", zone: pure, sees: []string{"internal/invariants", "base", "resp", "config"}},
-	{folder: "proxy/place", zone: pure, sees: []string{"base"}},
-	{folder: "proxy/pools", zone: pure, sees: []string{"base", "config", "proxy/place"}},
-	{folder: "proxy/memcache", zone: pure, sees: []string{"base"}},
-	{folder: "proxy/stats", zone: pure, sees: []string{"proxy/place"}},
-	{folder: "proxy/wire", zone: pure, sees: []string{"base", "resp"}},
-	{folder: "proxy/order", zone: pure, sees: []string{"base", "resp"}},
-	{folder: "proxy/dialect", zone: pure, sees: []string{"proxy/memcache", "proxy/wire", "proxy/order"}},
-	{folder: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
-	{folder: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
-	{folder: "acl", zone: pure},
-	{folder: "pubsub", zone: pure},
-	{folder: "tracking", zone: pure},
-	{folder: "script", zone: pure},
-	{folder: "feed", zone: pure},
-	{folder: "command", zone: pure},
-	{folder: "engine", zone: pure},
+	{dir: "rules", zone: pure, sees: []string{"internal/invariants", "base", "resp", "config"}},
+	{dir: "proxy/place", zone: pure, sees: []string{"base"}},
+	{dir: "proxy/pools", zone: pure, sees: []string{"base", "config", "proxy/place"}},
+	{dir: "proxy/memcache", zone: pure, sees: []string{"base"}},
+	{dir: "proxy/stats", zone: pure, sees: []string{"proxy/place"}},
+	{dir: "proxy/wire", zone: pure, sees: []string{"base", "resp"}},
+	{dir: "proxy/order", zone: pure, sees: []string{"base", "resp"}},
+	{dir: "proxy/dialect", zone: pure, sees: []string{"proxy/memcache", "proxy/wire", "proxy/order"}},
+	{dir: "client/topology/nodetable", zone: pure, sees: []string{"base"}},
+	{dir: "data", zone: pure, sees: []string{"internal/invariants", "internal/lockorder", "base", "resp"}},
+	{dir: "acl", zone: pure},
+	{dir: "pubsub", zone: pure},
+	{dir: "tracking", zone: pure},
+	{dir: "script", zone: pure},
+	{dir: "feed", zone: pure},
+	{dir: "command", zone: pure},
+	{dir: "engine", zone: pure},
 
-	{folder: "certs", zone: shell},
-	{folder: "client", zone: shell},
-	{folder: "client/topology", zone: shell, sees: []string{"base", "resp", "client/topology/nodetable", "client"}},
-	{folder: "metrics", zone: shell, sees: []string{"base"}},
-	{folder: "netloop", zone: shell},
-	{folder: "process", zone: shell},
-	{folder: "remote", zone: shell},
+	{dir: "certs", zone: shell},
+	{dir: "client", zone: shell},
+	{dir: "client/topology", zone: shell, sees: []string{"base", "resp", "client/topology/nodetable", "client"}},
+	{dir: "metrics", zone: shell, sees: []string{"base"}},
+	{dir: "netloop", zone: shell},
+	{dir: "process", zone: shell},
+	{dir: "remote", zone: shell},
 	// Programs that prepare a start ask the same code as the server what it will load.
-	{folder: "persist/datadir", zone: shell, sees: []string{"base", "config", "data", "client"}},
-	{folder: "persist", zone: shell},
-	{folder: "frontend", zone: shell},
-	{folder: "nodes", zone: shell},
+	{dir: "persist/datadir", zone: shell, sees: []string{"base", "config", "data", "client"}},
+	{dir: "persist", zone: shell},
+	{dir: "frontend", zone: shell},
+	{dir: "nodes", zone: shell},
 	// Of the data server only package server knows the proxy: frontend has the interface ProxyPort.
-	{folder: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client", "client/topology"}},
-	{folder: "proxy/backend/multiplex", zone: shell, sees: []string{"resp"}},
-	{folder: "proxy/codis", zone: shell, sees: []string{"base", "client"}},
-	{folder: "proxy/timer", zone: shell, sees: []string{"netloop"}},
+	{dir: "proxy/move", zone: shell, sees: []string{"base", "resp", "proxy/place", "client/topology/nodetable", "client", "client/topology"}},
+	{dir: "proxy/backend/multiplex", zone: shell, sees: []string{"resp"}},
+	{dir: "proxy/codis", zone: shell, sees: []string{"base", "client"}},
+	{dir: "proxy/timer", zone: shell, sees: []string{"netloop"}},
 	// Backend connections and the cache know no sessions.
-	{folder: "proxy/backend", zone: shell, sees: []string{
+	{dir: "proxy/backend", zone: shell, sees: []string{
 		"base", "resp", "proxy/stats", "proxy/wire", "proxy/order", "proxy/dialect", "acl", "client", "netloop", "proxy/backend/multiplex", "proxy/timer"}},
-	{folder: "proxy/cache", zone: shell, sees: []string{"base", "resp", "proxy/wire", "proxy/order", "netloop", "proxy/timer", "proxy/backend"}},
+	{dir: "proxy/cache", zone: shell, sees: []string{"base", "resp", "proxy/wire", "proxy/order", "netloop", "proxy/timer", "proxy/backend"}},
 	// The proxy, without its program. It must not execute commands.
-	{folder: "proxy", zone: shell, sees: []string{
+	{dir: "proxy", zone: shell, sees: []string{
 		"internal/invariants", "base", "resp", "config", "proxy/place", "proxy/memcache", "proxy/stats", "client/topology", "proxy/move", "proxy/codis",
 		"client/topology/nodetable",
 		"proxy/wire", "proxy/order", "proxy/dialect", "proxy/timer", "proxy/backend", "proxy/cache", "acl", "tracking", "command", "client", "netloop"}},
-	{folder: "server", zone: shell},
+	{dir: "server", zone: shell},
 	// Nothing that runs a server depends on the operations that change a cluster from outside.
-	{folder: "admin/text", zone: shell, sees: []string{}},
-	{folder: "admin/plan", zone: pure, sees: []string{"base", "rules", "admin/text", "client/topology/nodetable"}},
-	{folder: "admin", zone: shell, sees: []string{
+	{dir: "admin/text", zone: shell, sees: []string{}},
+	{dir: "admin/plan", zone: pure, sees: []string{"base", "rules", "admin/text", "client/topology/nodetable"}},
+	{dir: "admin", zone: shell, sees: []string{
 		"base", "resp", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "data", "command", "certs", "client", "client/topology", "metrics", "process",
 		"proxy/place", "proxy/pools", "proxy/move", "proxy/codis"}},
 	// Programs talk to servers over connections, so they need nothing that runs one.
-	{folder: "programs", zone: shell, sees: []string{
+	{dir: "programs", zone: shell, sees: []string{
 		"base", "resp", "config", "rules", "client/topology/nodetable", "admin/text", "admin/plan", "admin", "data", "command", "certs", "client", "metrics", "netloop", "process", "persist/datadir", "proxy", "proxy/place", "proxy/pools", "client/topology", "proxy/move", "proxy/codis", "proxy/dialect", "proxy/cache"}},
-	{folder: "cmd", zone: shell},
+	{dir: "cmd", zone: shell},
 
-	{folder: "internal", zone: tool},
-	{folder: "certs/certstest", zone: tool},
-	{folder: "engine/enginetest", zone: tool},
-	{folder: "server/servertest", zone: tool},
-	{folder: "kvorumtest", zone: tool},
-	{folder: "test", zone: outside},
-	{folder: "bench", zone: outside},
+	{dir: "internal", zone: tool},
+	{dir: "certs/certstest", zone: tool},
+	{dir: "engine/enginetest", zone: tool},
+	{dir: "server/servertest", zone: tool},
+	{dir: "kvorumtest", zone: tool},
+	{dir: "test", zone: outside},
+	{dir: "bench", zone: outside},
 }
 
 // dependencies are the modules that code outside of test/ and bench/ may import, each with the
@@ -118,9 +118,9 @@ var dependencies = map[string]string{
 func find(dir string) int {
 	best, length := -1, 0
 	for i := range layout {
-		folder := layout[i].folder
-		if len(folder) > length && strings.HasPrefix(dir+"/", folder+"/") {
-			best, length = i, len(folder)
+		layerDir := layout[i].dir
+		if len(layerDir) > length && strings.HasPrefix(dir+"/", layerDir+"/") {
+			best, length = i, len(layerDir)
 		}
 	}
 	return best
@@ -202,9 +202,9 @@ func arrow(importer string, inTest bool, imp string) string {
 	case b.zone == tool && a.zone != tool:
 		return fmt.Sprintf("%s is for tests only", dir)
 	case to > from:
-		return fmt.Sprintf("%s imports %s, whose room %s is higher: arrows point down", a.folder, dir, b.folder)
-	case a.sees != nil && !slices.Contains(a.sees, b.folder):
-		return fmt.Sprintf("%s must not see %s, only %s", a.folder, dir, strings.Join(a.sees, ", "))
+		return fmt.Sprintf("%s imports %s, whose room %s is higher: arrows point down", a.dir, dir, b.dir)
+	case a.sees != nil && !slices.Contains(a.sees, b.dir):
+		return fmt.Sprintf("%s must not see %s, only %s", a.dir, dir, strings.Join(a.sees, ", "))
 	}
 	return ""
 }

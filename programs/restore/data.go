@@ -27,7 +27,7 @@ var disk vfs.OS
 
 // data are the files of a server.
 type data struct {
-	folder string     // absolute path
+	dir    string     // absolute path
 	names  []string   // RDB file, folder of the append-only log, and the one file that the log was before Redis 7
 	owner  owner      // owner of the folder, who also gets the new files
 	group  *groupFile // nil: the server is no member of a group
@@ -42,12 +42,12 @@ type data struct {
 }
 
 func newData(cfg *config.Config) (*data, error) {
-	folder, err := filepath.Abs(cfg.String("dir"))
+	dir, err := filepath.Abs(cfg.String("dir"))
 	if err != nil {
 		return nil, err
 	}
-	d := &data{folder: folder, names: []string{cfg.String("dbfilename"), cfg.String("appenddirname"), cfg.String("appendfilename")}}
-	info, err := os.Stat(folder)
+	d := &data{dir: dir, names: []string{cfg.String("dbfilename"), cfg.String("appenddirname"), cfg.String("appendfilename")}}
+	info, err := os.Stat(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -59,19 +59,19 @@ func newData(cfg *config.Config) (*data, error) {
 
 // refuseSharedAOF returns an error if the folder of the AOF, which is moved aside as a whole, also has the AOF of another server.
 func (d *data) refuseSharedAOF() error {
-	folder, own := filepath.Join(d.folder, d.names[1]), d.names[2]+".manifest"
-	entries, _ := os.ReadDir(folder) // the server may have no AOF
+	dir, own := filepath.Join(d.dir, d.names[1]), d.names[2]+".manifest"
+	entries, _ := os.ReadDir(dir) // the server may have no AOF
 	for _, e := range entries {
 		if name := e.Name(); strings.HasSuffix(name, ".manifest") && name != own && name != "temp-"+own {
 			return fmt.Errorf("%s also has the AOF of another appendfilename (%s), whose server would lose it; nothing was changed. "+
-				"Give each server its own appenddirname, or move that AOF away if it is unused", folder, name)
+				"Give each server its own appenddirname, or move that AOF away if it is unused", dir, name)
 		}
 	}
 	return nil
 }
 
 // guard returns the path of the guard file.
-func (d *data) guard() string { return filepath.Join(d.folder, config.RestoreGuard(d.names[0])) }
+func (d *data) guard() string { return filepath.Join(d.dir, config.RestoreGuard(d.names[0])) }
 
 // take copies the backup into the data folder, under a name of its own.
 func (d *data) take(backup string) (err error) {
@@ -80,13 +80,13 @@ func (d *data) take(backup string) (err error) {
 		return err
 	}
 	defer from.Close()
-	d.copied, err = writeTemp(d.folder, "restore-*.rdb", from, d.owner)
+	d.copied, err = writeTemp(d.dir, "restore-*.rdb", from, d.owner)
 	return err
 }
 
 // writeTemp makes a new file that is readable for its owner only, fsyncs it, and returns its path. After an error there is no file.
-func writeTemp(folder, pattern string, from io.Reader, o owner) (path string, err error) {
-	return vfs.WriteTemp(folder, pattern, 0o600, func(to *os.File) error {
+func writeTemp(dir, pattern string, from io.Reader, o owner) (path string, err error) {
+	return vfs.WriteTemp(dir, pattern, 0o600, func(to *os.File) error {
 		if _, err := io.Copy(to, from); err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func (d *data) dropCopy() {
 func (d *data) exchange(now time.Time) error {
 	return d.guarded(func() error {
 		for _, name := range d.names {
-			old := filepath.Join(d.folder, name)
+			old := filepath.Join(d.dir, name)
 			if _, err := os.Lstat(old); err != nil {
 				continue // the server had no such file
 			}
@@ -117,7 +117,7 @@ func (d *data) exchange(now time.Time) error {
 				return err
 			}
 		}
-		if err := d.step(os.Rename(d.copied, filepath.Join(d.folder, d.names[0]))); err != nil {
+		if err := d.step(os.Rename(d.copied, filepath.Join(d.dir, d.names[0]))); err != nil {
 			return err
 		}
 		d.copied, d.placed = "", true
@@ -138,7 +138,7 @@ func (d *data) makeAside(now time.Time) error {
 	if d.aside != "" {
 		return nil
 	}
-	first := filepath.Join(d.folder, "before-restore-"+now.Format("20060102-150405"))
+	first := filepath.Join(d.dir, "before-restore-"+now.Format("20060102-150405"))
 	aside := first
 	err := os.Mkdir(aside, 0o700)
 	for n := 2; errors.Is(err, os.ErrExist); n++ { // another backup was restored in the same second
@@ -149,7 +149,7 @@ func (d *data) makeAside(now time.Time) error {
 		return err
 	}
 	d.aside = aside
-	return errors.Join(d.owner.ownPath(aside), disk.SyncDir(d.folder))
+	return errors.Join(d.owner.ownPath(aside), disk.SyncDir(d.dir))
 }
 
 // back gives the server its old data and its old group file again. The backup, and a log that a server has begun with it, are removed.
@@ -162,7 +162,7 @@ func (d *data) back() error {
 	}
 	err := d.guarded(func() error {
 		for _, name := range d.names {
-			path := filepath.Join(d.folder, name)
+			path := filepath.Join(d.dir, name)
 			if d.placed {
 				if err := d.step(os.RemoveAll(path)); err != nil {
 					return err
@@ -202,7 +202,7 @@ func (d *data) guarded(change func() error) error {
 			return err
 		}
 	}
-	if err := disk.SyncDir(d.folder); err != nil {
+	if err := disk.SyncDir(d.dir); err != nil {
 		return err
 	}
 	return d.step(d.dropGuard())
@@ -210,7 +210,7 @@ func (d *data) guarded(change func() error) error {
 
 // raiseGuard durably creates the guard.
 func (d *data) raiseGuard() error {
-	temp, err := writeTemp(d.folder, "restore-*.guard", strings.NewReader(""), d.owner)
+	temp, err := writeTemp(d.dir, "restore-*.guard", strings.NewReader(""), d.owner)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (d *data) dropGuard() error {
 	if err := os.Remove(d.guard()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return disk.SyncDir(d.folder)
+	return disk.SyncDir(d.dir)
 }
 
 // step returns the error of a step that has just been made.

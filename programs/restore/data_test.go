@@ -12,7 +12,7 @@ import (
 )
 
 // Backups that are restored in the same second leave a folder with old data each.
-func TestOldDataHaveFoldersOfTheirOwn(t *testing.T) {
+func TestOldDataHaveDirectoriesOfTheirOwn(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	for i := range 3 {
 		for _, name := range []string{"dump.rdb", "copy.rdb"} {
@@ -20,7 +20,7 @@ func TestOldDataHaveFoldersOfTheirOwn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		d := &data{folder: dir, names: []string{"dump.rdb"}, copied: filepath.Join(dir, "copy.rdb"), owner: owner{os.Getuid(), os.Getgid()}}
+		d := &data{dir: dir, names: []string{"dump.rdb"}, copied: filepath.Join(dir, "copy.rdb"), owner: owner{os.Getuid(), os.Getgid()}}
 		if err := d.exchange(now); err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ const (
 // memberData returns the files of a member with a backup that is ready to be put in place. markErr is what the marking ends with.
 func memberData(t *testing.T, markErr error) *data {
 	dir := t.TempDir()
-	d := &data{folder: dir, names: []string{"dump.rdb", "appendonly.aof"}, copied: dir + "/copy", owner: owner{os.Getuid(), os.Getgid()}}
+	d := &data{dir: dir, names: []string{"dump.rdb", "appendonly.aof"}, copied: dir + "/copy", owner: owner{os.Getuid(), os.Getgid()}}
 	for name, text := range map[string]string{"dump.rdb": "old RDB", "appendonly.aof": "old AOF", "group.json": "group", "copy": "backup"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o640); err != nil {
 			t.Fatal(err)
@@ -58,7 +58,7 @@ func startsWith(d *data) string {
 	}
 	var contents []string
 	for _, name := range []string{"dump.rdb", "appendonly.aof", "group.json"} {
-		text, err := os.ReadFile(filepath.Join(d.folder, name))
+		text, err := os.ReadFile(filepath.Join(d.dir, name))
 		if err != nil {
 			text = []byte("-")
 		}
@@ -85,7 +85,7 @@ func TestNoServerStartsBetweenTheSteps(t *testing.T) {
 		if have := slices.Compact(seen); !slices.Equal(have, want) {
 			t.Errorf("marking ends with %v: a server would start with %q, want %q", markErr, have, want)
 		}
-		if left, _ := filepath.Glob(d.folder + "/*restore-*"); len(left) > 0 {
+		if left, _ := filepath.Glob(d.dir + "/*restore-*"); len(left) > 0 {
 			t.Errorf("left are %v", left)
 		}
 	}

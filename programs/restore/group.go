@@ -31,8 +31,8 @@ type groupFile struct {
 }
 
 // findGroupFile returns the group file of the server, or nil if the server is no member of a group.
-func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile, error) {
-	path := filepath.Join(folder, server.GroupFile(cfg))
+func findGroupFile(server Server, cfg *config.Config, dir string) (*groupFile, error) {
+	path := filepath.Join(dir, server.GroupFile(cfg))
 	text, err := os.ReadFile(path)
 	var state quorum.State
 	if err == nil {
@@ -45,7 +45,7 @@ func findGroupFile(server Server, cfg *config.Config, folder string) (*groupFile
 	case err != nil && off:
 		return nil, nil
 	case errors.Is(err, os.ErrNotExist):
-		return nil, refuseFileOfOtherPort(server.FileOfOtherPort(cfg, folder), path)
+		return nil, refuseFileOfOtherPort(server.FileOfOtherPort(cfg, dir), path)
 	case err != nil:
 		return nil, fmt.Errorf("the group file %s cannot be used (%w); nothing was changed. Restore on another member", path, err)
 	case state.Setting() == 0:

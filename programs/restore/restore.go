@@ -155,7 +155,7 @@ const restoreTime = time.Minute
 func (r *request) run(server Server, out io.Writer) error {
 	s := &service{name: cmp.Or(r.service, "kvorum"), named: r.service != "", config: r.config, backup: r.backup, out: out,
 		sharedDir: r.sharedDir, force: r.force, login: r.link.Connection}
-	if err := os.Chdir(s.workingFolder()); err != nil { // dir may be missing in the configuration, or begin there
+	if err := os.Chdir(s.workingDir()); err != nil { // dir may be missing in the configuration, or begin there
 		return err
 	}
 	s.begunIn, _ = os.Getwd() // without it, the server starts in this process's directory
@@ -177,7 +177,7 @@ func (r *request) run(server Server, out io.Writer) error {
 	if err := cmp.Or(d.refuseSharedAOF(), s.checkNames()); err != nil {
 		return err
 	}
-	d.group, err = findGroupFile(server, cfg, d.folder)
+	d.group, err = findGroupFile(server, cfg, d.dir)
 	if err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (r *request) install(s *service, d *data, state *datadir.State, empty bool)
 		}
 	}
 
-	fmt.Fprintf(out, "The backup becomes %s.\n", filepath.Join(d.folder, d.names[0]))
+	fmt.Fprintf(out, "The backup becomes %s.\n", filepath.Join(d.dir, d.names[0]))
 	if err := d.take(r.backup); err != nil {
 		return err
 	}
@@ -354,7 +354,7 @@ func replace(s *service, d *data, out io.Writer) error {
 // rollBack starts a stopped server with its old data.
 func rollBack(s *service, d *data) error {
 	if err := d.back(); err != nil {
-		return fmt.Errorf("%w. The server stays down. Run kvorum restore again; the old data are in %s/before-restore-*", err, d.folder)
+		return fmt.Errorf("%w. The server stays down. Run kvorum restore again; the old data are in %s/before-restore-*", err, d.dir)
 	}
 	return s.start()
 }

@@ -99,7 +99,7 @@ func (s *service) saveOldData() error {
 // checkLoaded returns an error if the server has started with other data files than its configuration file names.
 func (s *service) checkLoaded(d *data) error {
 	now := s.settings("dir", "dbfilename")
-	if dir, name := cmp.Or(now[0], "."), now[1]; name != d.names[0] || !sameFile(dir, d.folder) {
+	if dir, name := cmp.Or(now[0], "."), now[1]; name != d.names[0] || !sameFile(dir, d.dir) {
 		return s.refuse(fmt.Sprintf("It runs with dir %s and dbfilename %s, unlike %s.", dir, name, s.config), rewriteOptions)
 	}
 	return nil

@@ -19,8 +19,8 @@ const (
 
 // otherDump returns the name of an RDB file in a folder that has none of the known names, or "". It may be that of another server: several
 // can share a folder.
-func otherDump(folder string, known ...string) string {
-	entries, _ := os.ReadDir(folder) // the restore reports a folder that it cannot read
+func otherDump(dir string, known ...string) string {
+	entries, _ := os.ReadDir(dir) // the restore reports a folder that it cannot read
 	for _, e := range entries {
 		if name := e.Name(); !slices.Contains(known, name) && strings.HasSuffix(name, ".rdb") && !strings.HasPrefix(name, "temp-") && !strings.HasPrefix(name, "restore-") {
 			return name
@@ -30,9 +30,9 @@ func otherDump(folder string, known ...string) string {
 }
 
 // serverStayingIn returns the process ID and the title of a server that works in a folder and does not end soon, or 0.
-func serverStayingIn(folder string) (pid int, title string) {
+func serverStayingIn(dir string) (pid int, title string) {
 	for end := time.Now().Add(exitMost); ; time.Sleep(exitEvery) {
-		pid, title = serverIn(folder)
+		pid, title = serverIn(dir)
 		if pid == 0 || time.Now().After(end) {
 			return pid, title
 		}
@@ -40,8 +40,8 @@ func serverStayingIn(folder string) (pid int, title string) {
 }
 
 // serverIn returns the process ID and the title of a server that works in a folder, or 0. Only root sees those of other users.
-func serverIn(folder string) (pid int, title string) {
-	wanted, err := os.Stat(folder)
+func serverIn(dir string) (pid int, title string) {
+	wanted, err := os.Stat(dir)
 	if err != nil {
 		return 0, ""
 	}

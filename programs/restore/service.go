@@ -127,14 +127,14 @@ func sameFile(a, b string) bool {
 	return os.SameFile(first, second)
 }
 
-// workingFolder returns the folder in which the server starts.
-func (s *service) workingFolder() string {
+// workingDir returns the folder in which the server starts.
+func (s *service) workingDir() string {
 	if !s.managed() {
 		return "."
 	}
 	text, err := exec.Command("systemctl", "show", "--property=WorkingDirectory", "--value", s.name+".service").Output()
-	if folder := strings.TrimLeft(strings.TrimSpace(string(text)), "!-"); err == nil && folder != "" { // "!": the folder may be missing
-		return folder
+	if dir := strings.TrimLeft(strings.TrimSpace(string(text)), "!-"); err == nil && dir != "" { // "!": the folder may be missing
+		return dir
 	}
 	return "/"
 }
@@ -163,17 +163,17 @@ func (s *service) stop() error {
 	if s.sharedDir {
 		return nil
 	}
-	folder := s.cfg.String("dir")
-	if other := otherDump(folder, s.cfg.String("dbfilename"), filepath.Base(s.backup)); other != "" {
-		if pid, name := serverIn(folder); pid != 0 {
+	dir := s.cfg.String("dir")
+	if other := otherDump(dir, s.cfg.String("dbfilename"), filepath.Base(s.backup)); other != "" {
+		if pid, name := serverIn(dir); pid != 0 {
 			fmt.Fprintf(s.out, "Warning: a server runs in %s (%s, process %d), and is taken for the owner of %s. "+
-				"If it uses %s instead, stop it and repeat the restore.\n", folder, name, pid, other, s.cfg.String("dbfilename"))
+				"If it uses %s instead, stop it and repeat the restore.\n", dir, name, pid, other, s.cfg.String("dbfilename"))
 		}
 		return nil
 	}
-	if pid, name := serverStayingIn(folder); pid != 0 {
+	if pid, name := serverStayingIn(dir); pid != 0 {
 		return fmt.Errorf("a server still runs in %s (%s, process %d), and no file was changed. Stop it first. "+
-			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", folder, name, pid)
+			"If it is another server, with its own dbfilename and appenddirname, add --shared-dir", dir, name, pid)
 	}
 	return nil
 }

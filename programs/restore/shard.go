@@ -16,7 +16,7 @@ import (
 // that is empty, or whose keys have expired, for a master with replicas and without a group, which would wait for a replica to take over.
 func refuseMisfit(server Server, d *data, path string, slots *slot.Set, empty bool) error {
 	if !filepath.IsAbs(path) {
-		path = filepath.Join(d.folder, path)
+		path = filepath.Join(d.dir, path)
 	}
 	text, err := server.ReadNodes(path)
 	if err != nil {

@@ -26,11 +26,11 @@ func TestBackupOfAnotherShardIsRefused(t *testing.T) {
 	var slots slot.Set
 	slots.Add(99)  // of the node's master
 	slots.Add(200) // of nobody
-	if err := refuseMisfit(server, &data{folder: dir}, "nodes.conf", &slots, false); err != nil {
+	if err := refuseMisfit(server, &data{dir: dir}, "nodes.conf", &slots, false); err != nil {
 		t.Error(err)
 	}
 	slots.Add(100)
-	if err := refuseMisfit(server, &data{folder: dir}, "nodes.conf", &slots, false); err == nil || !strings.Contains(err.Error(), "slot 100, which the shard of 127.0.0.1:7001") {
+	if err := refuseMisfit(server, &data{dir: dir}, "nodes.conf", &slots, false); err == nil || !strings.Contains(err.Error(), "slot 100, which the shard of 127.0.0.1:7001") {
 		t.Errorf("a key of another shard: %v", err)
 	}
 
@@ -43,7 +43,7 @@ func TestBackupOfAnotherShardIsRefused(t *testing.T) {
 	if err := f.Write([]byte(strings.NewReplacer("0-99", "0-100", "100-199", "101-199").Replace(nodes) + strings.Repeat("\n", 5000))); err != nil {
 		t.Fatal(err)
 	}
-	if err := refuseMisfit(server, &data{folder: dir}, "nodes.conf", &slots, false); err != nil {
+	if err := refuseMisfit(server, &data{dir: dir}, "nodes.conf", &slots, false); err != nil {
 		t.Errorf("a slot that the shard has just got: %v", err)
 	}
 }

@@ -78,18 +78,18 @@ func makeNodes(dir string, d *deployment) error {
 		}
 	}
 	if d.TLS {
-		if err := certs.Create(filepath.Join(dir, tlsFolder)); err != nil {
+		if err := certs.Create(filepath.Join(dir, tlsDir)); err != nil {
 			return err
 		}
 	}
 	for i := range all {
-		folder := filepath.Join(dir, all[i].name())
-		if err := os.MkdirAll(folder, 0o755); err != nil {
+		nodeDir := filepath.Join(dir, all[i].name())
+		if err := os.MkdirAll(nodeDir, 0o755); err != nil {
 			return err
 		}
 		files := d.files(&all[i], all)
 		for _, name := range slices.Sorted(maps.Keys(files)) { // the configuration first: it shows who has written nodes.conf
-			if err := os.WriteFile(filepath.Join(folder, name), []byte(files[name]), secretMode); err != nil {
+			if err := os.WriteFile(filepath.Join(nodeDir, name), []byte(files[name]), secretMode); err != nil {
 				return err
 			}
 		}
@@ -103,9 +103,9 @@ func makeNodes(dir string, d *deployment) error {
 
 // endangered returns a file in a node's folder that a new node would overwrite or whose keys it would lose; "" if there is none. What an
 // interrupted makeNodes has left may be overwritten, and a master outside of a cluster keeps the data that it finds.
-func (d *deployment) endangered(folder string, s *spec) string {
+func (d *deployment) endangered(nodeDir string, s *spec) string {
 	var names []string
-	config, _ := os.ReadFile(filepath.Join(folder, configFile)) // usually there is none
+	config, _ := os.ReadFile(filepath.Join(nodeDir, configFile)) // usually there is none
 	if !strings.HasPrefix(string(config), writtenOnce) {
 		names = append(names, configFile, "nodes.conf")
 	}
@@ -113,8 +113,8 @@ func (d *deployment) endangered(folder string, s *spec) string {
 		names = append(names, "dump.rdb", "appendonlydir", "appendonly.aof")
 	}
 	for _, name := range names {
-		if info, err := os.Stat(filepath.Join(folder, name)); err == nil && (info.IsDir() || info.Size() > 0) {
-			return filepath.Join(folder, name)
+		if info, err := os.Stat(filepath.Join(nodeDir, name)); err == nil && (info.IsDir() || info.Size() > 0) {
+			return filepath.Join(nodeDir, name)
 		}
 	}
 	return ""
@@ -172,9 +172,9 @@ func checkIdle(dir string) error {
 // locks are held by a running deployment.
 type locks struct{ program, nodes *os.File }
 
-// lockFolder makes sure that no other program runs this deployment, and that no node of an earlier one
+// lockDir makes sure that no other program runs this deployment, and that no node of an earlier one
 // is left. say tells the user why it takes long.
-func lockFolder(dir string, say func(string, ...any)) (*locks, error) {
+func lockDir(dir string, say func(string, ...any)) (*locks, error) {
 	program, err := tryLock(filepath.Join(dir, pidFile))
 	if err != nil {
 		return nil, err

@@ -22,9 +22,9 @@ const (
 	noPage     = "off"
 
 	// Files of the dashboard in the folder of a deployment.
-	pageFile     = "dashboard.url" // the file has the address of the page while the dashboard runs
-	pageLog      = "dashboard.log"
-	backupFolder = "backups"
+	pageFile  = "dashboard.url" // the file has the address of the page while the dashboard runs
+	pageLog   = "dashboard.log"
+	backupDir = "backups"
 )
 
 // checkPagePort says what is wrong with the value of --dashboard.
@@ -65,7 +65,7 @@ func (r *run) startPage(port string) error {
 	if err != nil {
 		return err
 	}
-	o := dashboard.Options{Listen: client.Address(host, r.d.Port+pageOffset), BackupDir: filepath.Join(r.dir, backupFolder), Log: log}
+	o := dashboard.Options{Listen: client.Address(host, r.d.Port+pageOffset), BackupDir: filepath.Join(r.dir, backupDir), Log: log}
 	o.Supervisor = r.supervisor()
 	if port != "" {
 		o.Listen = host + ":" + port
@@ -104,7 +104,7 @@ func (r *run) startPage(port string) error {
 func (r *run) dashboardCommand() string {
 	line := fmt.Sprintf("%s dashboard --connect %s --user NAME", os.Args[0], client.Address(host, r.d.Port))
 	if r.d.TLS {
-		line += " --tls --cacert " + quote.Shell(filepath.Join(r.dir, tlsFolder, certs.CreatedCA))
+		line += " --tls --cacert " + quote.Shell(filepath.Join(r.dir, tlsDir, certs.CreatedCA))
 	}
 	return line
 }

@@ -12,9 +12,9 @@ import (
 	"kvorum/base/quote"
 )
 
-// folder returns the folder of the deployment that the user wants. Without --dir it has the name of the kind. If another port
+// chosenDir returns the folder of the deployment that the user wants. Without --dir it has the name of the kind. If another port
 // is given than the deployment in this folder has, the folder KIND-PORT is for a deployment of its own.
-func (r *request) folder() (string, error) {
+func (r *request) chosenDir() (string, error) {
 	if r.dir != "" {
 		return filepath.Abs(r.dir)
 	}
@@ -42,8 +42,8 @@ func (r *request) folder() (string, error) {
 // beside returns the name of a folder for another deployment than the one in dir.
 func beside(dir string, number int) string { return dir + "-" + strconv.Itoa(number) }
 
-// folders returns the folders that a status or down is about.
-func (r *request) folders() ([]string, error) {
+// chosenDirs returns the folders that a status or down is about.
+func (r *request) chosenDirs() ([]string, error) {
 	if r.dir != "" {
 		dir, err := filepath.Abs(r.dir)
 		return []string{dir}, err

@@ -104,8 +104,8 @@ func (r *run) proxyPool(port, master int) (proxy.PoolOptions, error) {
 	if !r.d.TLS {
 		return o, nil
 	}
-	folder := filepath.Join(r.dir, tlsFolder)
-	loaded, err := certs.Load(&certs.Settings{CertFile: filepath.Join(folder, certs.CreatedCert), KeyFile: filepath.Join(folder, certs.CreatedKey)})
+	certDir := filepath.Join(r.dir, tlsDir)
+	loaded, err := certs.Load(&certs.Settings{CertFile: filepath.Join(certDir, certs.CreatedCert), KeyFile: filepath.Join(certDir, certs.CreatedKey)})
 	if err == nil {
 		o.Clients.TLS = loaded.Server
 	}

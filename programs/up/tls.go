@@ -14,12 +14,12 @@ import (
 // With --tls a deployment has an authority of its own and one certificate for all nodes, in a folder
 // beside those of the nodes. Nodes ask each other for it; clients need none.
 
-const tlsFolder = "tls"
+const tlsDir = "tls"
 
 // tlsArgs returns the directives by which a node uses nothing but TLS. Paths are arguments, so that a
 // deployment still works after somebody has moved it.
 func tlsArgs(dir string, s *spec) []string {
-	file := func(name string) string { return filepath.Join(dir, tlsFolder, name) }
+	file := func(name string) string { return filepath.Join(dir, tlsDir, name) }
 	return []string{
 		"--port", "0", "--tls-port", s.name(), "--tls-ca-cert-file", file(certs.CreatedCA), "--tls-cert-file", file(certs.CreatedCert),
 		"--tls-key-file", file(certs.CreatedKey), "--tls-auth-clients", "optional", "--tls-replication", "yes", "--tls-cluster", "yes",
@@ -28,7 +28,7 @@ func tlsArgs(dir string, s *spec) []string {
 
 // proxyTLS returns the lines by which the proxy uses nothing but TLS. Paths begin in the proxy's folder, in which it runs.
 func proxyTLS() []string {
-	file := func(name string) string { return filepath.Join("..", tlsFolder, name) }
+	file := func(name string) string { return filepath.Join("..", tlsDir, name) }
 	return []string{
 		"  tls_cert_file: " + file(certs.CreatedCert), "  tls_key_file: " + file(certs.CreatedKey),
 		"  server_tls: true", "  server_tls_ca_cert_file: " + file(certs.CreatedCA),
@@ -40,7 +40,7 @@ func (d *deployment) trust(dir string) (*tls.Config, error) {
 	if !d.TLS {
 		return nil, nil
 	}
-	path := filepath.Join(dir, tlsFolder, certs.CreatedCA)
+	path := filepath.Join(dir, tlsDir, certs.CreatedCA)
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (d *deployment) trust(dir string) (*tls.Config, error) {
 
 // connectTLS says how programs reach an encrypted deployment.
 func (d *deployment) connectTLS(dir, auth string) string {
-	ca, port, option, tail := filepath.Join(dir, tlsFolder, certs.CreatedCA), d.Port, "", ""
+	ca, port, option, tail := filepath.Join(dir, tlsDir, certs.CreatedCA), d.Port, "", ""
 	python, node := fmt.Sprintf("redis.Redis(host=%q, port=%d", host, port), fmt.Sprintf("new Redis({ host: '%s', port: %d, ", host, port)
 	switch d.Kind {
 	case clustered:

@@ -137,7 +137,7 @@ func Main(args []string, out, errOut io.Writer) int {
 
 // up starts the deployment, and returns when it has ended or, in the background, when it is healthy.
 func (r *request) up(out io.Writer) (err error) {
-	dir, err := r.folder()
+	dir, err := r.chosenDir()
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (r *request) up(out io.Writer) (err error) {
 			ready(false)
 		}()
 	}
-	locks, err := lockFolder(dir, run.say)
+	locks, err := lockDir(dir, run.say)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (r *request) up(out io.Writer) (err error) {
 
 // status shows all nodes. The exit status is 1 if one is not healthy, or nothing runs.
 func (r *request) status(out io.Writer) (int, error) {
-	dirs, err := r.folders()
+	dirs, err := r.chosenDirs()
 	if err != nil {
 		return 1, err
 	}
@@ -330,7 +330,7 @@ const (
 
 // down ends deployments and waits until their nodes have ended.
 func (r *request) down(out io.Writer) error {
-	dirs, err := r.folders()
+	dirs, err := r.chosenDirs()
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ type Proxy struct {
 	JodisPath  string `json:"jodis_path,omitempty"`
 	Product    string `json:"product_name"`
 	Pid        int    `json:"pid"`
-	Folder     string `json:"pwd"`
+	Dir        string `json:"pwd"`
 	System     string `json:"sys"` // operating system; the text begins with OurSystem if the proxy is kvorum's
 	Hostname   string `json:"hostname"`
 	Datacenter string `json:"datacenter"`

@@ -17,13 +17,13 @@ import (
 	"kvorum/test/peer"
 )
 
-// cacheFolders has a folder for each test: the imports of the test keep their notes there.
-var cacheFolders sync.Map
+// cacheDirs has a folder for each test: the imports of the test keep their notes there.
+var cacheDirs sync.Map
 
 // environment returns the variables for a command that manages a cluster.
 func environment(t *testing.T) []string {
-	folder, _ := cacheFolders.LoadOrStore(t, t.TempDir())
-	return append(os.Environ(), "TERM=dumb", "XDG_CACHE_HOME="+folder.(string))
+	dir, _ := cacheDirs.LoadOrStore(t, t.TempDir())
+	return append(os.Environ(), "TERM=dumb", "XDG_CACHE_HOME="+dir.(string))
 }
 
 // manage runs a command of redis-cli --cluster, or of kvorum cluster if ours is set. It returns what the

@@ -15,21 +15,21 @@ import (
 )
 
 // search goes through all slices of a search.
-func (p *page) search(q keys.Query) (found []keys.Found, folders map[string]int) {
+func (p *page) search(q keys.Query) (found []keys.Found, prefixes map[string]int) {
 	p.t.Helper()
-	folders = map[string]int{}
+	prefixes = map[string]int{}
 	for {
 		var slice keys.Slice
 		p.must("search", q, &slice)
 		found, q.Cursors = append(found, slice.Keys...), slice.Cursors
-		for name, count := range slice.Folders {
-			folders[name] += count
+		for name, count := range slice.Prefixes {
+			prefixes[name] += count
 		}
 		if slice.Missed != nil {
 			p.t.Fatal(slice.Missed)
 		}
 		if slice.Done {
-			return found, folders
+			return found, prefixes
 		}
 	}
 }
@@ -79,8 +79,8 @@ func TestSearch(t *testing.T) {
 		if have := p.read(odd, "").Elements[0].Value.Text; have != "odd" {
 			t.Errorf("the key with odd bytes has the value %q", have)
 		}
-		if found, folders := p.search(keys.Query{Mode: "tree", Folder: "user:"}); len(found) != 1 || !slices.Equal(slices.Sorted(maps.Keys(folders)), []string{"user:*:", "user:a:"}) {
-			t.Errorf("the tree has %v and %v", found, folders)
+		if found, prefixes := p.search(keys.Query{Mode: "tree", Prefix: "user:"}); len(found) != 1 || !slices.Equal(slices.Sorted(maps.Keys(prefixes)), []string{"user:*:", "user:a:"}) {
+			t.Errorf("the tree has %v and %v", found, prefixes)
 		}
 		found, _ := p.search(keys.Query{Mode: "largest"})
 		if largest := slices.MaxFunc(found, func(a, b keys.Found) int { return int(a.Size - b.Size) }); largest.Name != "user:big" {

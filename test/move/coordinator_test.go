@@ -116,14 +116,14 @@ func TestProxyFindsTheDashboardInTheCoordinator(t *testing.T) {
 // A proxy has an entry for Jodis while it serves, also after a deletion, a restart of the store or a hang, and none when it has ended or died.
 func TestEntryForJodis(t *testing.T) {
 	needsAll(t)
-	for folder, kind := range map[string]func(*world) coordinator{"/jodis/shop/proxy-": zooKeeper, "/zk/codis/db_shop/proxy/": etcd} {
-		t.Run(strings.Split(folder, "/")[1], func(t *testing.T) {
+	for prefix, kind := range map[string]func(*world) coordinator{"/jodis/shop/proxy-": zooKeeper, "/zk/codis/db_shop/proxy/": etcd} {
+		t.Run(strings.Split(prefix, "/")[1], func(t *testing.T) {
 			t.Parallel()
 			c := newPlace(t).startCodis("sync", 0)
 			store := kind(c.world)
 			server := c.run(store.command())
 			p := c.startMember(store.lines+"jodis_timeout = '3s'", "--dashboard", c.dashboard)
-			path, entry := folder+c.tokenOf(p), `"addr": "`+p.sock+`"`
+			path, entry := prefix+c.tokenOf(p), `"addr": "`+p.sock+`"`
 			await := func(text string) {
 				t.Helper()
 				got := ""

@@ -61,8 +61,8 @@ func TestScriptsOfAllCommands(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..", "command")
 	var files []string
-	for _, folder := range []string{"", "wire"} {
-		found, err := filepath.Glob(filepath.Join(root, "*cmd", "testdata", folder, "*.txt"))
+	for _, dir := range []string{"", "wire"} {
+		found, err := filepath.Glob(filepath.Join(root, "*cmd", "testdata", dir, "*.txt"))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("no scripts in %s (%v)", root, err)
 		}

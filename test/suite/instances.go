@@ -28,15 +28,15 @@ import (
 
 // ownRunner splits the name of a unit with a runner of its own into folder and name. For other units
 // ok is false.
-func ownRunner(unit string) (folder, name string, ok bool) {
-	folder, name, _ = strings.Cut(unit, "/")
-	return folder, name, folder == "sentinel"
+func ownRunner(unit string) (subdir, name string, ok bool) {
+	subdir, name, _ = strings.Cut(unit, "/")
+	return subdir, name, subdir == "sentinel"
 }
 
 // unitFile returns the path of a unit below the folder tests.
 func unitFile(unit string) string {
-	if folder, name, ok := ownRunner(unit); ok {
-		return filepath.Join(folder, "tests", name+".tcl")
+	if subdir, name, ok := ownRunner(unit); ok {
+		return filepath.Join(subdir, "tests", name+".tcl")
 	}
 	return unit + ".tcl"
 }
@@ -77,9 +77,9 @@ func (k kinds) starter(src, program string) string {
 
 // addInstances changes the temporary tree dir for a unit with a runner of its own, whose tests are in
 // folder.
-func addInstances(dir, folder string, o options, unit string, skips []skipLine) error {
+func addInstances(dir, subdir string, o options, unit string, skips []skipLine) error {
 	tests, src := filepath.Join(dir, "tests"), filepath.Join(dir, "src")
-	for _, path := range []string{filepath.Join(tests, folder), filepath.Join(tests, "instances.tcl")} {
+	for _, path := range []string{filepath.Join(tests, subdir), filepath.Join(tests, "instances.tcl")} {
 		if err := os.Remove(path); err != nil { // a link to the checkout
 			return fmt.Errorf("suite: checkout: %w", err)
 		}
@@ -91,13 +91,13 @@ func addInstances(dir, folder string, o options, unit string, skips []skipLine) 
 	if err := os.WriteFile(filepath.Join(tests, "instances.tcl"), []byte(adaptInstances(string(text), o.basePort)), 0o644); err != nil {
 		return fmt.Errorf("suite: scratch tree: %w", err)
 	}
-	if err := os.MkdirAll(filepath.Join(tests, folder, "tmp"), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(tests, subdir, "tmp"), 0o755); err != nil {
 		return fmt.Errorf("suite: scratch tree: %w", err)
 	}
-	if err := linkEntries(filepath.Join(tests, folder), filepath.Join(o.src, "tests", folder), func(name string) bool { return name != "tmp" && name != "tests" }); err != nil {
+	if err := linkEntries(filepath.Join(tests, subdir), filepath.Join(o.src, "tests", subdir), func(name string) bool { return name != "tmp" && name != "tests" }); err != nil {
 		return err
 	}
-	if err := copyTests(tests, filepath.Join(o.src, "tests"), filepath.Join(folder, "tests"), unit, skips); err != nil {
+	if err := copyTests(tests, filepath.Join(o.src, "tests"), filepath.Join(subdir, "tests"), unit, skips); err != nil {
 		return err
 	}
 	for who, binary := range map[string]string{"ours": o.server, "peer": o.peer} {
@@ -124,8 +124,8 @@ func addInstances(dir, folder string, o options, unit string, skips []skipLine) 
 
 // copyTests copies a folder of tests. Its path is below to and from, which are the folders tests of
 // the temporary tree and of the checkout.
-func copyTests(to, from, folder, unit string, skips []skipLine) error {
-	return filepath.WalkDir(filepath.Join(from, folder), func(path string, e fs.DirEntry, err error) error {
+func copyTests(to, from, subdir, unit string, skips []skipLine) error {
+	return filepath.WalkDir(filepath.Join(from, subdir), func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return fmt.Errorf("suite: checkout: %w", err)
 		}

@@ -51,7 +51,7 @@ func buildOverlay(dir, src, server, unit string, skips []skipLine) error {
 		return fmt.Errorf("suite: scratch tree: %w", err)
 	}
 	if err := linkEntries(testsDir, filepath.Join(src, "tests"), func(name string) bool {
-		return name != "tmp" && name != "tls" && name != "assets" && name != firstFolder(unit)
+		return name != "tmp" && name != "tls" && name != "assets" && name != firstDir(unit)
 	}); err != nil {
 		return err
 	}
@@ -126,17 +126,17 @@ func copyAssets(to, from string) error {
 	return nil
 }
 
-// firstFolder returns the folder below tests that a unit is in.
-func firstFolder(unit string) string {
-	folder, _, _ := strings.Cut(unit, "/")
-	return folder
+// firstDir returns the folder below tests that a unit is in.
+func firstDir(unit string) string {
+	dir, _, _ := strings.Cut(unit, "/")
+	return dir
 }
 
 // copyUnit makes the folders of the unit's file below the directory to, with links to all entries of
 // the same folders below from, and a copy of the file, changed by adapt.
 func copyUnit(to, from, unit string, skips []skipLine) error {
 	if _, _, ok := ownRunner(unit); ok {
-		return linkEntries(to, from, func(name string) bool { return name == firstFolder(unit) })
+		return linkEntries(to, from, func(name string) bool { return name == firstDir(unit) })
 	}
 	b, err := os.ReadFile(filepath.Join(from, unitFile(unit)))
 	if err != nil {
@@ -146,17 +146,17 @@ func copyUnit(to, from, unit string, skips []skipLine) error {
 	if err != nil {
 		return err
 	}
-	folder := ""
+	subdir := ""
 	for _, name := range strings.Split(unitFile(unit), "/") {
-		if folder != "" {
-			if err := os.Mkdir(filepath.Join(to, folder), 0o755); err != nil {
+		if subdir != "" {
+			if err := os.Mkdir(filepath.Join(to, subdir), 0o755); err != nil {
 				return fmt.Errorf("suite: scratch tree: %w", err)
 			}
-			if err := linkEntries(filepath.Join(to, folder), filepath.Join(from, folder), func(entry string) bool { return entry != name }); err != nil {
+			if err := linkEntries(filepath.Join(to, subdir), filepath.Join(from, subdir), func(entry string) bool { return entry != name }); err != nil {
 				return err
 			}
 		}
-		folder = filepath.Join(folder, name)
+		subdir = filepath.Join(subdir, name)
 	}
 	if err := os.WriteFile(filepath.Join(to, unitFile(unit)), []byte(text), 0o644); err != nil {
 		return fmt.Errorf("suite: scratch tree: %w", err)

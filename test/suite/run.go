@@ -56,11 +56,11 @@ func runUnit(ctx context.Context, o options, unit string, skips []skipLine, w io
 	res = &result{unit: unit, skips: skips}
 	program, logs := "runtest", filepath.Join("tests", "tmp", "server*", "stderr")
 	var args []string
-	if folder, name, ok := ownRunner(unit); ok {
-		if err := addInstances(dir, folder, o, unit, skips); err != nil {
+	if subdir, name, ok := ownRunner(unit); ok {
+		if err := addInstances(dir, subdir, o, unit, skips); err != nil {
 			return nil, err
 		}
-		program, logs = "runtest-"+folder, filepath.Join("tests", folder, "tmp", "*", "err.txt")
+		program, logs = "runtest-"+subdir, filepath.Join("tests", subdir, "tmp", "*", "err.txt")
 		args = []string{"--single", name, "--dont-clean"}
 	} else if args, err = unitArgs(o, dir, unit, skips); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ const (
 	scanCount     = 100 // keys that one SCAN looks at: other clients wait for a SCAN no longer than for a few requests
 	sliceTime     = 250 * time.Millisecond
 	namesMax      = 200  // a slice ends when it has found so many keys
-	foldersMax    = 2000 // a slice ends when it has found so many prefixes
+	prefixesMax   = 2000 // a slice ends when it has found so many prefixes
 	largestMax    = 50
 	nameBytesMax  = 64 << 10 // the page shows only so many of the first bytes of a key's name
 	sliceBytesMax = 4 << 20  // a slice ends when its names have so many bytes
@@ -41,7 +41,7 @@ type Query struct {
 	Mode    string `json:"mode"`    // list, tree or largest
 	Pattern string `json:"pattern"` // pattern of SCAN, with \xHH for any byte; a pattern without * ? [ is a prefix
 	Type    string `json:"type"`    // "" for all types
-	Folder  string `json:"folder"`  // tree: the escaped prefix whose parts are wanted
+	Prefix  string `json:"folder"`  // tree: the escaped prefix whose parts are wanted
 	// Cursors has the places from the slice before, by group; nil begins a search.
 	Cursors map[string]Cursor `json:"cursors"`
 }
@@ -65,19 +65,19 @@ type Found struct {
 
 // Slice is what a part of a search has found.
 type Slice struct {
-	Keys    []Found           `json:"keys"`
-	Folders map[string]int    `json:"folders"` // number of keys by escaped prefix
-	Cursors map[string]Cursor `json:"cursors"`
-	Done    bool              `json:"done"`
-	Percent int               `json:"percent"`
-	Missed  []text.Phrase     `json:"missed,omitempty"` // masters that are left out, and why
+	Keys     []Found           `json:"keys"`
+	Prefixes map[string]int    `json:"folders"` // number of keys by escaped prefix
+	Cursors  map[string]Cursor `json:"cursors"`
+	Done     bool              `json:"done"`
+	Percent  int               `json:"percent"`
+	Missed   []text.Phrase     `json:"missed,omitempty"` // masters that are left out, and why
 }
 
 // search is a slice that is being made.
 type search struct {
 	Store
 	Query
-	folder string
+	parent string
 	match  []string // the options of SCAN
 	end    time.Time
 
@@ -91,17 +91,17 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 	if s.Picture.Misled() != nil {
 		return nil, s.Picture.MustBeOne()
 	}
-	folder, err := text.Unescape(q.Folder)
+	parent, err := text.Unescape(q.Prefix)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.Contains([]string{"list", "tree", "largest"}, q.Mode) {
 		return nil, text.Say("error.unknown", q.Mode)
 	}
-	w := &search{Store: s, Query: q, folder: folder, end: time.Now().Add(sliceTime), slice: Slice{Folders: map[string]int{}, Cursors: map[string]Cursor{}}}
+	w := &search{Store: s, Query: q, parent: parent, end: time.Now().Add(sliceTime), slice: Slice{Prefixes: map[string]int{}, Cursors: map[string]Cursor{}}}
 	w.match = []string{"MATCH", patternOf(q.Pattern)}
 	if q.Pattern == "" {
-		w.match[1] = startingWith(folder)
+		w.match[1] = startingWith(parent)
 	}
 	if q.Type != "" {
 		w.match = append(w.match, "TYPE", q.Type)
@@ -162,7 +162,7 @@ func (w *search) walk(ctx context.Context, group, address string, cursor Cursor)
 func (w *search) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.slice.Keys) >= namesMax || len(w.slice.Folders) >= foldersMax || w.bytes >= sliceBytesMax || time.Now().After(w.end)
+	return len(w.slice.Keys) >= namesMax || len(w.slice.Prefixes) >= prefixesMax || w.bytes >= sliceBytesMax || time.Now().After(w.end)
 }
 
 // take adds the names of one SCAN to the slice.
@@ -216,18 +216,18 @@ func largest(list []Found) []Found {
 func (w *search) fold(names []string) (direct []string) {
 	counts := map[string]int{}
 	for _, name := range names {
-		rest, inside := strings.CutPrefix(name, w.folder)
+		rest, inside := strings.CutPrefix(name, w.parent)
 		if part, _, deeper := strings.Cut(text.Head(rest, nameBytesMax), separator); inside && deeper {
-			counts[w.folder+part+separator]++
+			counts[w.parent+part+separator]++
 		} else if inside {
 			direct = append(direct, name)
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for folder, count := range counts {
-		w.slice.Folders[text.Escape(folder)] += count
-		w.bytes += len(folder)
+	for child, count := range counts {
+		w.slice.Prefixes[text.Escape(child)] += count
+		w.bytes += len(child)
 	}
 	return direct
 }

@@ -42,7 +42,7 @@ func (s *Setup) bitnami() error {
 			s.Add("appendonly", "yes")
 			s.Log.Noticef("The container has a variable, a volume or a file of Bitnami's images, so appendonly is yes, as in them.")
 		}
-		if cfg.Bool("appendonly") && !s.isOfficialFolder() { // the official images load only the RDB file
+		if cfg.Bool("appendonly") && !s.isOfficialDir() { // the official images load only the RDB file
 			s.Default("save", "")
 		} else if !cfg.Bool("appendonly") && !cfg.IsSet("save") {
 			s.Log.Warningf("Unlike Bitnami's image, this server takes snapshots, so a crash brings back the keys that were deleted since the " +
@@ -52,7 +52,7 @@ func (s *Setup) bitnami() error {
 			s.Log.Warningf("%s is not read, so the server may not find its data. Mount the file in mounted-etc instead.", file)
 		}
 	}
-	s.logFolder()
+	s.logDir()
 	s.keepNewerSnapshot()
 	s.warnOfVariablesBesideFile()
 	s.Defaults()

@@ -112,7 +112,7 @@ func TestDataDirectoryIsTheOneWithTheData(t *testing.T) {
 		t.Setenv("REDIS_DATA_DIR", row.variable)
 		t.Setenv("REDIS_PASSWORD", row.password)
 		enterVolume(t, row.files...)
-		have, err := chooseFolder(pathsOf([]string{"--dir", "db", "--dbfilename", "redis.db"}, false), row.password != "", []string{"redis", "valkey"})
+		have, err := chooseDir(pathsOf([]string{"--dir", "db", "--dbfilename", "redis.db"}, false), row.password != "", []string{"redis", "valkey"})
 		if have != row.want || (err != nil) != (row.want == refused) {
 			t.Errorf("%+v: the directory is %q: %v", row, have, err)
 		}
@@ -122,7 +122,7 @@ func TestDataDirectoryIsTheOneWithTheData(t *testing.T) {
 func TestAbsolutePathCountsOnlyForItsOwnDirectory(t *testing.T) {
 	enterVolume(t, "nodes.conf")
 	p := pathsOf([]string{"--cluster-config-file", absolute("nodes.conf")}, false)
-	if have, err := chooseFolder(p, false, []string{"redis", "valkey"}); have != "." {
+	if have, err := chooseDir(p, false, []string{"redis", "valkey"}); have != "." {
 		t.Errorf("the directory is %q: %v", have, err)
 	}
 }

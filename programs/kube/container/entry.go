@@ -63,7 +63,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 		return 1, err
 	}
 	watches = watches || slices.Contains(args, "--sentinel")
-	if err := enterFolder(pathsOf(args, watches), bitnami); err != nil {
+	if err := enterDir(pathsOf(args, watches), bitnami); err != nil {
 		return 1, err
 	}
 	used := pathsOf(args, watches) // relative paths begin at the data folder
@@ -102,7 +102,7 @@ func Serve(args []string, watches bool, start Starter) int {
 		if watches {
 			return nil
 		}
-		s.logFolder()
+		s.logDir()
 		if name := firstBitnamiVariable(); name != "" {
 			s.Log.Noticef("The variable %s has no effect, as in the official image. Bitnami's variables apply if the container has no command, or /run.sh.", name)
 		}

@@ -15,43 +15,43 @@ import (
 	"kvorum/persist/datadir"
 )
 
-// bitnamiFolders are the data folders of Bitnami's images. The official images have /data, the working directory.
-var bitnamiFolders = []string{"/bitnami/redis/data", "/bitnami/valkey/data"}
+// bitnamiDirs are the data folders of Bitnami's images. The official images have /data, the working directory.
+var bitnamiDirs = []string{"/bitnami/redis/data", "/bitnami/valkey/data"}
 
-// bitnamiFolder returns the data folder of Bitnami's images if a volume is there, else "".
-func bitnamiFolder() string {
+// bitnamiDir returns the data folder of Bitnami's images if a volume is there, else "".
+func bitnamiDir() string {
 	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without /proc the files in the folder decide
-	for _, folder := range bitnamiFolders {
-		if entries, _ := os.ReadDir(folder); len(entries) > 0 { // a folder that cannot be read has no data
-			return folder
+	for _, dir := range bitnamiDirs {
+		if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read has no data
+			return dir
 		}
 	}
-	for _, folder := range bitnamiFolders {
+	for _, dir := range bitnamiDirs {
 		for line := range strings.Lines(string(mounts)) {
 			const mountPoint = 4
-			if f := strings.Fields(line); len(f) > mountPoint && f[mountPoint] != "/" && strings.HasPrefix(folder+"/", f[mountPoint]+"/") {
-				return folder
+			if f := strings.Fields(line); len(f) > mountPoint && f[mountPoint] != "/" && strings.HasPrefix(dir+"/", f[mountPoint]+"/") {
+				return dir
 			}
 		}
 	}
 	return ""
 }
 
-// enterFolder makes the data folder the working directory. p has the names of the data files.
-func enterFolder(p *paths, bitnami bool) error {
-	folder, err := chooseFolder(p, bitnami, bitnamiFolders)
-	if err != nil || folder == "." {
+// enterDir makes the data folder the working directory. p has the names of the data files.
+func enterDir(p *paths, bitnami bool) error {
+	dir, err := chooseDir(p, bitnami, bitnamiDirs)
+	if err != nil || dir == "." {
 		return err
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("the data directory cannot be created: %w", err)
 	}
-	return os.Chdir(folder)
+	return os.Chdir(dir)
 }
 
-// chooseFolder returns DATA_DIR, or else the one that has data of the working directory and Bitnami's directories. Volumes of earlier images
+// chooseDir returns DATA_DIR, or else the one that has data of the working directory and Bitnami's directories. Volumes of earlier images
 // often stay mounted, and Compose files often use the name DATA_DIR for the path on the host. So it refuses to guess, and to leave data behind.
-func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
+func chooseDir(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 	named, err := Variable("DATA_DIR")
 	if err != nil || named != "" && p.hasData(named) {
 		return named, err
@@ -64,7 +64,7 @@ func chooseFolder(p *paths, bitnami bool, ofBitnami []string) (string, error) {
 	filled = slices.CompactFunc(filled, datadir.SameDir) // one volume may be mounted twice
 	switch {
 	case len(filled) == 0:
-		return cmp.Or(named, bitnamiFolder(), "."), nil
+		return cmp.Or(named, bitnamiDir(), "."), nil
 	case len(filled) > 1:
 		return "", fmt.Errorf("both %s and %s have data. Name the right one in REDIS_DATA_DIR, or unmount the other", absolute(filled[0]), absolute(filled[1]))
 	case named != "" && bitnami:
@@ -89,17 +89,17 @@ func (p *paths) hasData(start string) bool {
 	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(absolute(file), below) })
 }
 
-// isOfficialFolder reports whether the data folder is that of the official images, whose volume may go back to one of them.
-func (s *Setup) isOfficialFolder() bool {
+// isOfficialDir reports whether the data folder is that of the official images, whose volume may go back to one of them.
+func (s *Setup) isOfficialDir() bool {
 	dir := absolute(".")
 	return dir == "/data" || s.Variable("DATA_DIR") == "" && !strings.HasPrefix(dir, "/bitnami/")
 }
 
-// logFolder names the data folder if it might be another one.
-func (s *Setup) logFolder() {
+// logDir names the data folder if it might be another one.
+func (s *Setup) logDir() {
 	if name, _ := lookUp("DATA_DIR"); name != "" {
 		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, absolute("."))
-	} else if bitnamiFolder() != "" {
+	} else if bitnamiDir() != "" {
 		s.Log.Noticef("The data directory is %s. REDIS_DATA_DIR names another.", absolute("."))
 	}
 }
@@ -142,7 +142,7 @@ func (s *Setup) checkDefaultLog() error {
 	state := s.inspect()
 	older := state.RDBNewer && state.AOF != datadir.Outdated // the server itself passes over an outdated one
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
-	if wasOurs := err == nil; older && !wasOurs && s.isOfficialFolder() {
+	if wasOurs := err == nil; older && !wasOurs && s.isOfficialDir() {
 		return errWhichFile
 	}
 	return nil

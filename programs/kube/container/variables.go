@@ -108,7 +108,7 @@ func mounted(names ...string) string {
 // looksLikeBitnami reports whether the container has a variable, a volume or a file of Bitnami's images.
 func looksLikeBitnami() bool {
 	dataDir, _ := lookUp("DATA_DIR")
-	return firstBitnamiVariable() != "" || dataDir != "" || bitnamiFolder() != "" || mounted("redis.conf", "valkey.conf", "overrides.conf") != ""
+	return firstBitnamiVariable() != "" || dataDir != "" || bitnamiDir() != "" || mounted("redis.conf", "valkey.conf", "overrides.conf") != ""
 }
 
 // bitnamiArgs returns the arguments of the server: the mounted files, the words of EXTRA_FLAGS, and those of the command.

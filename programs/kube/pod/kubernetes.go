@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	accountFolder = "/var/run/secrets/kubernetes.io/serviceaccount/" // token of the pod, and authority of the API server
+	accountDir    = "/var/run/secrets/kubernetes.io/serviceaccount/" // token of the pod, and authority of the API server
 	replyBytesMax = 4 << 20                                          // an object has 1.5 MiB at most
 	mergePatch    = "application/merge-patch+json"
 )
@@ -32,7 +32,7 @@ type kubernetes struct {
 func (p *set) kubernetes(timeout time.Duration) *kubernetes {
 	return &kubernetes{
 		address:   net.JoinHostPort(p.text("KUBERNETES_SERVICE_HOST"), p.text("KUBERNETES_SERVICE_PORT")),
-		namespace: p.text("KVORUM_NAMESPACE"), account: accountFolder, timeout: timeout,
+		namespace: p.text("KVORUM_NAMESPACE"), account: accountDir, timeout: timeout,
 	}
 }
 

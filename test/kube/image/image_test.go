@@ -386,7 +386,7 @@ func TestImageWithBashRunsScriptsOfCharts(t *testing.T) {
 }
 
 // A container that begins as root enters its data folder, and starts anew as another user.
-func TestRelativeDataFolderIsEnteredOnce(t *testing.T) {
+func TestRelativeDataDirIsEnteredOnce(t *testing.T) {
 	e := newEngine(t)
 	dir := e.volume(0, 0o777)
 	e.start("a", box.Spec{Env: []string{"ALLOW_EMPTY_PASSWORD=yes", "REDIS_DATA_DIR=sub"}, Mounts: []box.Mount{{From: dir, To: "/data"}}}).ready()
