@@ -9,7 +9,7 @@ const reportMin = 10 * time.Millisecond
 
 // reportExecution is the goroutine that reports while one piece of the master's stream takes long. The keeper cannot, because it may
 // have to wait for that piece.
-func (t *gate) reportExecution() {
+func (t *sharedTracker) reportExecution() {
 	for {
 		select {
 		case <-t.g.Stop:
@@ -24,14 +24,14 @@ func (t *gate) reportExecution() {
 }
 
 // noteExecution tells the tracker of a replica that a slow command is why its clients wait.
-func (t *gate) noteExecution() {
+func (t *sharedTracker) noteExecution() {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	t.tracker.Executing(t.g.Clock.MonoNs())
 }
 
 // outlastsInterval waits until the next report is due, and reports whether a piece is still being executed.
-func (t *gate) outlastsInterval(piece uint64) bool {
+func (t *sharedTracker) outlastsInterval(piece uint64) bool {
 	select {
 	case <-t.g.Stop:
 		return false
@@ -41,9 +41,9 @@ func (t *gate) outlastsInterval(piece uint64) bool {
 }
 
 // watchLoops tells the tracker when a master awaits acknowledgements that its event loops are too busy to read.
-func (t *gate) watchLoops() {
+func (t *sharedTracker) watchLoops() {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	if tally := t.tracker.Tally(); tally != nil {
 		if _, pending := tally.Oldest(); pending {
 			now := t.g.Clock.MonoNs()
@@ -53,8 +53,8 @@ func (t *gate) watchLoops() {
 }
 
 // isBusy reports whether a slow command suspends min-sync-timeout.
-func (t *gate) isBusy() bool {
+func (t *sharedTracker) isBusy() bool {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	return t.tracker.Busy(t.g.Clock.MonoNs())
 }

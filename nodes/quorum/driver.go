@@ -60,7 +60,7 @@ type Options struct {
 // Group is a server as a member of its group. It implements command.GroupHost and repl.Group.
 type Group struct {
 	Options
-	gate
+	sharedTracker
 	files     stateFiles
 	loaded    rules.State // what ReadFile has found
 	obsolete  []stateFile // files that the server has written under other ports
@@ -95,7 +95,7 @@ func New(o Options) *Group {
 	g := &Group{Options: o, waiting: make(map[rules.Call]chan rules.Action), wake: make(chan struct{}, 1)}
 	g.status.Store(&rules.Status{Standing: rules.Off})
 	g.settings.Store(&settings{})
-	g.gate.init(g)
+	g.sharedTracker.init(g)
 	g.peers.g = g
 	return g
 }

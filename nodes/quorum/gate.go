@@ -14,15 +14,15 @@ import (
 // drainMost is how long a master that is replaced lets its last replies be committed. A planned change then fails no request.
 const drainMost = 200 * time.Millisecond
 
-// gate shares a rules.CommitTracker between goroutines, gives it the state of the server, and publishes what it decides to the frontend
+// sharedTracker shares a rules.CommitTracker between goroutines, gives it the state of the server, and publishes what it decides to the frontend
 // and the engine. It decides nothing itself.
-type gate struct {
-	g      *Group
-	safety *frontend.Safety
-	gated  atomic.Bool // the mode is not Plain
-	counts atomic.Bool // the tracker has a Tally
-	source atomic.Pointer[rules.Address]
-	asks   chan struct{} // tells askMaster that something is not known to be committed
+type sharedTracker struct {
+	g       *Group
+	safety  *frontend.Safety
+	inGroup atomic.Bool // the mode is not Plain
+	counts  atomic.Bool // the tracker has a Tally
+	source  atomic.Pointer[rules.Address]
+	asks    chan struct{} // tells askMaster that something is not known to be committed
 
 	// applying is held while a piece of the master's stream is executed. appliedFrom is the position before the piece.
 	applying    sync.Mutex
@@ -30,7 +30,7 @@ type gate struct {
 	piece       atomic.Uint64 // position of that piece in a group; 0: none is executed
 	pieceBegun  chan struct{} // wakes reportExecution
 
-	gateMu      sync.Mutex // guards the following fields; taken by lock
+	trackerMu   sync.Mutex // guards the following fields; taken by lock
 	tracker     rules.CommitTracker
 	watermark   rules.Watermark   // what was published last
 	quorumState rules.QuorumState // what the engine was told last
@@ -43,34 +43,34 @@ type awaiting struct {
 	done chan bool // gets whether the wait has ended with a commit
 }
 
-func (t *gate) init(g *Group) {
+func (t *sharedTracker) init(g *Group) {
 	t.g, t.safety, t.asks = g, g.Frontend.Safety(), make(chan struct{}, 1)
 	t.pieceBegun = make(chan struct{}, 1)
 }
 
 // lock takes the mutex, and gives the tracker the present settings.
-func (t *gate) lock() {
-	t.gateMu.Lock()
+func (t *sharedTracker) lock() {
+	t.trackerMu.Lock()
 	set := t.g.settings.Load()
 	t.tracker.Configure(rules.CommitSettings{Lease: time.Duration(set.LeaseMs) * time.Millisecond, Timeout: set.timeout, Cluster: set.Cluster})
 }
 
 // closeIfPlain lets a server that shows everything show nothing.
-func (t *gate) closeIfPlain() {
+func (t *sharedTracker) closeIfPlain() {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	if t.tracker.Mode() == rules.Plain {
 		t.apply(rules.Rule{Mode: rules.Closed})
 	}
 }
 
 // serve carries out the action Serve.
-func (t *gate) serve(r rules.Rule) {
+func (t *sharedTracker) serve(r rules.Rule) {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	if t.tracker.Drain(t.g.Clock.MonoNs(), r) {
 		t.publishQuorumState()
-		t.gateMu.Unlock()
+		t.trackerMu.Unlock()
 		t.g.Engine.Exclusive(func() {})
 		t.await(drainMost, false)
 		t.g.Frontend.AwaitLoops()
@@ -80,7 +80,7 @@ func (t *gate) serve(r rules.Rule) {
 }
 
 // apply puts a rule in force. The mutex is held.
-func (t *gate) apply(r rules.Rule) {
+func (t *sharedTracker) apply(r rules.Rule) {
 	now := t.g.Clock.MonoNs()
 	if t.tracker.NeedsPosition(r) {
 		t.safety.Advance()
@@ -97,13 +97,13 @@ func (t *gate) apply(r rules.Rule) {
 	effects := t.tracker.SetRule(now, r, state)
 	t.counts.Store(t.tracker.Tally() != nil)
 	t.publish()
-	t.gated.Store(r.Mode != rules.Plain) // not before the frontend holds replies
+	t.inGroup.Store(r.Mode != rules.Plain) // not before the frontend holds replies
 	t.carryOut(effects)
 	t.safety.Want()
 }
 
 // carryOut does all that the tracker has decided. The mutex is held.
-func (t *gate) carryOut(e rules.Effects) {
+func (t *sharedTracker) carryOut(e rules.Effects) {
 	if e.Probe {
 		t.g.Engine.Feed.AppendControl(probe)
 		t.mark()
@@ -122,7 +122,7 @@ func (t *gate) carryOut(e rules.Effects) {
 }
 
 // publish gives the Watermark to the frontend and to the goroutines that wait. The mutex is held.
-func (t *gate) publish() {
+func (t *sharedTracker) publish() {
 	m := t.tracker.Watermark()
 	if m != t.watermark {
 		t.watermark = m
@@ -141,7 +141,7 @@ func (t *gate) publish() {
 }
 
 // publishQuorumState tells the engine whether commands with data may run. The mutex is held.
-func (t *gate) publishQuorumState() {
+func (t *sharedTracker) publishQuorumState() {
 	s := t.tracker.QuorumState(t.g.Clock.MonoNs(), t.g.Status())
 	if s == t.quorumState {
 		return
@@ -155,13 +155,13 @@ func (t *gate) publishQuorumState() {
 }
 
 // mark tells the tracker how far the stream is. The mutex is held.
-func (t *gate) mark() {
+func (t *sharedTracker) mark() {
 	number, end := t.g.Engine.Feed.Merged()
 	t.tracker.Mark(t.g.Clock.MonoNs(), t.safety.PositionOf(number), end)
 }
 
 // Sending implements repl.Group.
-func (t *gate) Sending(end int64) {
+func (t *sharedTracker) Sending(end int64) {
 	if !t.counts.Load() {
 		return
 	}
@@ -170,13 +170,13 @@ func (t *gate) Sending(end int64) {
 		t.mark()
 		t.safety.SetRenewAt(t.tracker.RenewAt())
 	}
-	t.gateMu.Unlock()
+	t.trackerMu.Unlock()
 }
 
 // Have implements command.GroupHost.
-func (t *gate) Have(member []byte, epoch uint64, offset int64) {
+func (t *sharedTracker) Have(member []byte, epoch uint64, offset int64) {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	if offset == rules.StillExecuting {
 		t.tracker.MemberExecuting(t.g.Clock.MonoNs(), string(member), epoch)
 		return
@@ -191,12 +191,12 @@ func (t *gate) Have(member []byte, epoch uint64, offset int64) {
 }
 
 // Synced implements repl.Group.
-func (t *gate) Synced() {
+func (t *sharedTracker) Synced() {
 	if !t.counts.Load() {
 		return
 	}
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	if t.tracker.Alone() { // without a replica nobody calls Sending
 		t.mark()
 	}
@@ -205,9 +205,9 @@ func (t *gate) Synced() {
 }
 
 // Applying implements repl.Group.
-func (t *gate) Applying() {
+func (t *sharedTracker) Applying() {
 	t.applying.Lock()
-	gated := t.gated.Load() // first, so that the position includes the change that apply has counted
+	gated := t.inGroup.Load() // first, so that the position includes the change that apply has counted
 	t.appliedFrom = t.safety.Position()
 	t.safety.Advance()
 	if !gated {
@@ -223,22 +223,22 @@ func (t *gate) Applying() {
 }
 
 // Applied implements repl.Group.
-func (t *gate) Applied(changes bool) {
+func (t *sharedTracker) Applied(changes bool) {
 	t.piece.Store(0)
 	t.g.Engine.KeyPositions.EndPiece()
 	if !changes && t.appliedFrom <= t.safety.Committed() { // the second test only spares the mutex
 		t.lock()
 		t.tracker.Skipped(t.appliedFrom, t.safety.Position())
 		t.publish()
-		t.gateMu.Unlock()
+		t.trackerMu.Unlock()
 	}
 	t.applying.Unlock()
 }
 
 // Replacing implements repl.Group.
-func (t *gate) Replacing() {
+func (t *sharedTracker) Replacing() {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	t.safety.Advance()
 	t.g.Engine.KeyPositions.Invalidate()
 	t.tracker.Replaced()
@@ -246,7 +246,7 @@ func (t *gate) Replacing() {
 }
 
 // await reports whether all changes so far are committed within some time, and with leased whether a lease covers the present, too.
-func (t *gate) await(most time.Duration, leased bool) bool {
+func (t *sharedTracker) await(most time.Duration, leased bool) bool {
 	a := &awaiting{done: make(chan bool, 1)}
 	t.lock()
 	a.wait = rules.CommitWait{Since: t.g.Clock.MonoNs(), Position: t.safety.Position(), Generation: t.safety.Generation()}
@@ -255,7 +255,7 @@ func (t *gate) await(most time.Duration, leased bool) bool {
 	}
 	t.awaiting = append(t.awaiting, a)
 	t.publish()
-	t.gateMu.Unlock()
+	t.trackerMu.Unlock()
 	t.safety.Want()
 	timer := time.NewTimer(most)
 	defer timer.Stop()
@@ -266,25 +266,25 @@ func (t *gate) await(most time.Duration, leased bool) bool {
 	case <-t.g.Stop:
 	}
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	t.awaiting = slices.DeleteFunc(t.awaiting, func(other *awaiting) bool { return other == a })
 	return false
 }
 
 // AwaitShown implements command.GroupHost.
-func (t *gate) AwaitShown() bool {
-	return (t.counts.Load() || !t.gated.Load()) && t.awaitUnlessTimedOut(true)
+func (t *sharedTracker) AwaitShown() bool {
+	return (t.counts.Load() || !t.inGroup.Load()) && t.awaitUnlessTimedOut(true)
 }
 
 // AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
 // suspends. Not to be called by a command.
-func (t *gate) AwaitSafe() bool {
+func (t *sharedTracker) AwaitSafe() bool {
 	t.g.Engine.Exclusive(func() {})
 	return t.awaitUnlessTimedOut(false)
 }
 
 // awaitUnlessTimedOut is await for as long as a held reply would wait.
-func (t *gate) awaitUnlessTimedOut(leased bool) bool {
+func (t *sharedTracker) awaitUnlessTimedOut(leased bool) bool {
 	for generation := t.safety.Generation(); generation == t.safety.Generation(); {
 		if t.await(t.g.settings.Load().timeout, leased) {
 			return generation == t.safety.Generation()
@@ -302,22 +302,22 @@ func (t *gate) awaitUnlessTimedOut(leased bool) bool {
 }
 
 // Open lets a master of a cluster serve its slots in an epoch, or with epoch 0 says why it may not yet.
-func (t *gate) Open(epoch uint64, reason string) {
+func (t *sharedTracker) Open(epoch uint64, reason string) {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	t.tracker.Open(epoch, reason)
 	t.publishQuorumState()
 }
 
 // IsSafe implements command.GroupHost.
-func (t *gate) IsSafe(history string, offset int64) (safe, busy bool) {
+func (t *sharedTracker) IsSafe(history string, offset int64) (safe, busy bool) {
 	generation := t.safety.Generation()
 	if t.g.Repl.History() != history || t.g.Engine.Feed.Offset() < offset {
 		return false, false
 	}
 	t.lock()
 	known := t.tracker.HasCommitted(offset)
-	t.gateMu.Unlock()
+	t.trackerMu.Unlock()
 	patience := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
 	return (known || t.await(patience, false)) && generation == t.safety.Generation(), t.isBusy()
 }

@@ -17,7 +17,7 @@ const (
 var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 
 // keep is the keeper's goroutine.
-func (t *gate) keep() {
+func (t *sharedTracker) keep() {
 	timer := time.NewTimer(lookEvery)
 	defer timer.Stop()
 	var told promiseLog
@@ -46,11 +46,11 @@ func (t *gate) keep() {
 }
 
 // assign finds the position of the sequence numbers that the frontend has given out.
-func (t *gate) assign() {
+func (t *sharedTracker) assign() {
 	sequence := t.safety.LastSequence()
 	t.lock()
 	assigned := t.tracker.Assigned(sequence)
-	t.gateMu.Unlock()
+	t.trackerMu.Unlock()
 	if assigned {
 		return
 	}
@@ -58,16 +58,16 @@ func (t *gate) assign() {
 	t.g.Engine.Exclusive(func() {}) // the commands that have caused the output have their positions afterwards
 	position := t.safety.Position()
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	t.tracker.Stalled(t.g.Clock.MonoNs(), began)
 	t.tracker.Assign(sequence, position)
 	t.publish()
 }
 
 // tick lets the tracker decide what depends on the time. wanted says that somebody waits.
-func (t *gate) tick(wanted bool) {
+func (t *sharedTracker) tick(wanted bool) {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	now := t.g.Clock.MonoNs() // before the mark: bytes that are marked now renew the lease, so that no probe is needed
 	if t.tracker.Tally() != nil {
 		t.g.Engine.Feed.Merge()
@@ -79,7 +79,7 @@ func (t *gate) tick(wanted bool) {
 
 // askMaster is the goroutine by which a replica asks its master whether its data are safe. It asks only when a client waits, and
 // from time to time, so that the data can be read while the master is away.
-func (t *gate) askMaster() {
+func (t *sharedTracker) askMaster() {
 	for {
 		select {
 		case <-t.g.Stop:
@@ -98,7 +98,7 @@ func (t *gate) askMaster() {
 			t.lock()
 			t.tracker.Confirmed(position, generation)
 			t.publish()
-			t.gateMu.Unlock()
+			t.trackerMu.Unlock()
 			continue
 		}
 		if err == nil && reply.Int == rules.StillExecuting {

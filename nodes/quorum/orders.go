@@ -74,7 +74,7 @@ func (g *Group) Elect(planned bool) { g.post(rules.Lead{Planned: planned}) }
 
 // Promoted implements repl.Group.
 func (g *Group) Promoted() {
-	if g.On() && !g.gated.Load() {
+	if g.On() && !g.inGroup.Load() {
 		g.closeIfPlain()
 		g.Elect(false)
 	}

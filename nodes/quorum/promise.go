@@ -22,7 +22,7 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	status, state := g.Status(), g.Serving()
 	p := Promise{Trouble: status.Trouble, SafeEnd: -1}
 	g.lock()
-	defer g.gateMu.Unlock()
+	defer g.trackerMu.Unlock()
 	tally := g.tracker.Tally()
 	if tally == nil {
 		if status.Standing == rules.Off || status.Standing == rules.Leads {

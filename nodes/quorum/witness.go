@@ -64,8 +64,8 @@ func (g *Group) Stopping(on bool) {
 }
 
 // acks returns rules.View.Acks.
-func (t *gate) acks() rules.Acks {
+func (t *sharedTracker) acks() rules.Acks {
 	t.lock()
-	defer t.gateMu.Unlock()
+	defer t.trackerMu.Unlock()
 	return t.tracker.Acks(t.g.Clock.MonoNs())
 }
