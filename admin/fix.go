@@ -231,7 +231,7 @@ func (s *session) fixOpen(number int) error {
 	case len(b.migrating) == 1 && len(b.importing) == 1:
 		return s.moveOn(b)
 	case len(b.migrating) == 0 && len(b.importing) > 0:
-		return s.gather(b)
+		return s.moveKeysToOwner(b)
 	case len(b.migrating) == 1 && len(b.importing) > 1:
 		return s.finish(b)
 	case len(b.migrating) == 1:
@@ -309,7 +309,7 @@ func (s *session) complete(b *broken) error {
 	if err := from.setSlots([]int{b.slot}, "STABLE", ""); err != nil {
 		return err
 	}
-	err = s.gather(b)
+	err = s.moveKeysToOwner(b)
 	if err != nil { // clients find the remaining keys again
 		return errors.Join(err, to.setSlots([]int{b.slot}, "IMPORTING", from.ID), from.setSlots([]int{b.slot}, "MIGRATING", to.ID))
 	}
@@ -421,8 +421,8 @@ func (n *node) hold(slot int, owner *node) error {
 	return n.setSlots([]int{slot}, "IMPORTING", owner.ID)
 }
 
-// gather moves the keys of all importing nodes to the owner.
-func (s *session) gather(b *broken) error {
+// moveKeysToOwner moves the keys of all importing nodes to the owner.
+func (s *session) moveKeysToOwner(b *broken) error {
 	s.step(">>> Case 2: Moving all the %d slot keys to its owner %s\n", b.slot, b.owner.address())
 	for _, n := range b.importing {
 		if n == b.owner {

@@ -10,7 +10,7 @@ import (
 	"kvorum/internal/seed"
 )
 
-func queuedBytes(q *outQueue) []byte { return bytes.Join(q.gather(nil), nil) }
+func queuedBytes(q *outQueue) []byte { return bytes.Join(q.collect(nil), nil) }
 
 func TestRestsOfOneReplyShareTheirBlocks(t *testing.T) {
 	var l Loop

@@ -106,7 +106,7 @@ type sysLoop struct {
 	events    []syscall.EpollEvent
 	rbuf      []byte // read buffer
 	iov       [batchMax]syscall.Iovec
-	gather    [][]byte
+	pieces    [][]byte
 	idle      bool     // the last sleep was longer than idleNs, or the loop is crowded
 	pauser    pauser   // decides about pauses before the loop sleeps
 	linger    lingerer // decides whether the loop polls for an answer before it sleeps
@@ -680,9 +680,9 @@ func (c *Conn) sysFlush() {
 			c.emptied()
 			return
 		}
-		l.gather = c.out.gather(l.gather[:0])
+		l.pieces = c.out.collect(l.pieces[:0])
 		total, pieces := 0, 0
-		for i, chunk := range l.gather {
+		for i, chunk := range l.pieces {
 			chunk = chunk[:min(len(chunk), flushMax-written-total)]
 			if len(chunk) == 0 {
 				break
@@ -695,7 +695,7 @@ func (c *Conn) sysFlush() {
 		l.Writes++
 		n := sendAll(c.fd, l.iov[:pieces])
 		clear(l.iov[:pieces])
-		clear(l.gather)
+		clear(l.pieces)
 		if n < 0 {
 			switch e := syscall.Errno(-n); {
 			case e == syscall.EAGAIN || e == syscall.EINTR:

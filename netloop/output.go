@@ -171,9 +171,9 @@ func (q *outQueue) share(b []byte, owners int) {
 	q.capacity += int(mem)
 }
 
-// gather appends the unwritten parts of the oldest batchMax chunks to dst. The slices are
+// collect appends the unwritten parts of the oldest batchMax chunks to dst. The slices are
 // borrowed, but later Sends do not change their bytes.
-func (q *outQueue) gather(dst [][]byte) [][]byte {
+func (q *outQueue) collect(dst [][]byte) [][]byte {
 	offset := q.offset
 	for _, c := range q.chunks[q.head:min(len(q.chunks), q.head+batchMax)] {
 		dst = append(dst, c.b[offset:])

@@ -296,7 +296,7 @@ func (c *Conn) writeLoop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c.out != nil && c.flags&flagClosing == 0 && !c.silenced() {
-		pieces := net.Buffers(c.out.gather(nil))
+		pieces := net.Buffers(c.out.collect(nil))
 		for _, piece := range pieces {
 			c.inWrite += len(piece)
 		}

@@ -353,9 +353,9 @@ func (c *Conn) flushTLS() {
 			c.tellPending()
 			return
 		}
-		l.gather = c.out.gather(l.gather[:0])
+		l.pieces = c.out.collect(l.pieces[:0])
 		total := 0
-		for _, chunk := range l.gather {
+		for _, chunk := range l.pieces {
 			chunk = chunk[:min(len(chunk), sealMax-total)]
 			if len(chunk) == 0 {
 				break
@@ -366,7 +366,7 @@ func (c *Conn) flushTLS() {
 			}
 			total += len(chunk)
 		}
-		clear(l.gather)
+		clear(l.pieces)
 		c.wrote(total)
 		t.plain = total
 		written += total

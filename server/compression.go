@@ -76,7 +76,7 @@ func (r *reports) CompressionSaving() int64 {
 	pass := s.eng.Pass()
 	for shard, more := 0, true; more && shard < keyspace.ShardCount; shard++ {
 		pass.Enter()
-		more = estimate.Gather(s.ks, shard)
+		more = estimate.Collect(s.ks, shard)
 		pass.Leave()
 	}
 	pass.Close()

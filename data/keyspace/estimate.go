@@ -32,9 +32,9 @@ type estimated struct {
 	overhead  int // bytes of a compressed record besides the data, about
 }
 
-// Gather adds some keys of a shard, and reports whether the sample needs more. The caller is in a batch or holds a pass, and
+// Collect adds some keys of a shard, and reports whether the sample needs more. The caller is in a batch or holds a pass, and
 // holds no lock.
-func (est *Estimate) Gather(ks *Keyspace, shard int) (more bool) {
+func (est *Estimate) Collect(ks *Keyspace, shard int) (more bool) {
 	const keysPerTable = 32 // so that the sample is spread over many slots
 	if est.looked == nil {
 		est.looked, est.total = map[*DB]int{}, map[*DB]int64{}

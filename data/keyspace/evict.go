@@ -44,13 +44,13 @@ func (ks *Keyspace) SpanBytes() int64 {
 	return sum
 }
 
-// gatherMax is the largest number of records that a draw can be asked for.
-const gatherMax = 16
+// collectMax is the largest number of records that a draw can be asked for.
+const collectMax = 16
 
-// Draw is a set of records that GatherNext, GatherRandom or SampleBucket has found: up to gatherMax that were asked for, and the rest
+// Draw is a set of records that CollectNext, CollectRandom or SampleBucket has found: up to collectMax that were asked for, and the rest
 // of the last record's bucket.
 type Draw struct {
-	handles [gatherMax + table.SlotCount]mem.Handle
+	handles [collectMax + table.SlotCount]mem.Handle
 	n       int
 	visits  uint32 // bit n: record n was visited since it was last drawn
 }
@@ -88,11 +88,11 @@ type clockHand struct {
 	bucket uint32
 }
 
-// GatherNext draws the next want (at most 16) or more records of one shard, whose lock the caller holds, and
+// CollectNext draws the next want (at most 16) or more records of one shard, whose lock the caller holds, and
 // starts fetching them. It finds fewer records only when the shard has fewer. It clears their
 // visited marks.
-func (db *DB) GatherNext(shard, want int, d *Draw) {
-	want = min(want, gatherMax)
+func (db *DB) CollectNext(shard, want int, d *Draw) {
+	want = min(want, collectMax)
 	if db.hands.Load() == nil && db.ShardLen(shard) > want {
 		db.hands.CompareAndSwap(nil, new([ShardCount]clockHand))
 	}
@@ -100,13 +100,13 @@ func (db *DB) GatherNext(shard, want int, d *Draw) {
 	if hands := db.hands.Load(); hands != nil {
 		hand = &hands[shard]
 	}
-	db.gather(shard, hand, want, d)
+	db.collect(shard, hand, want, d)
 	d.prefetch()
 }
 
-// GatherRandom draws the records of one bucket of a shard, whose lock the caller holds. The random
+// CollectRandom draws the records of one bucket of a shard, whose lock the caller holds. The random
 // number r chooses the bucket. It finds no record only when the shard has none.
-func (db *DB) GatherRandom(shard int, r uint32, d *Draw) {
+func (db *DB) CollectRandom(shard int, r uint32, d *Draw) {
 	d.n, d.visits = 0, 0
 	tables := uint32(len(db.tables) / ShardCount)
 	for i := range tables {
@@ -114,15 +114,15 @@ func (db *DB) GatherRandom(shard int, r uint32, d *Draw) {
 		hand := clockHand{table: (r + i) % tables}
 		if t := &db.tables[shard+int(hand.table)*ShardCount]; t.Len() > 0 {
 			hand.bucket = uint32(uint64(r) * uint64(t.Buckets()) >> 32)
-			db.gather(shard, &hand, 1, d)
+			db.collect(shard, &hand, 1, d)
 			return
 		}
 	}
 }
 
-// gather advances a hand through the buckets of a shard until it has drawn want records, or is back
+// collect advances a hand through the buckets of a shard until it has drawn want records, or is back
 // where it began.
-func (db *DB) gather(shard int, hand *clockHand, want int, d *Draw) {
+func (db *DB) collect(shard int, hand *clockHand, want int, d *Draw) {
 	d.n, d.visits = 0, 0
 	tables := uint32(len(db.tables) / ShardCount)
 	first := hand.bucket
@@ -134,7 +134,7 @@ func (db *DB) gather(shard int, hand *clockHand, want int, d *Draw) {
 		}
 		for ; hand.bucket < end && d.n < want; hand.bucket++ {
 			var recs []mem.Handle
-			recs, d.visits = t.GatherVisits(int(hand.bucket), d.handles[:d.n], d.visits)
+			recs, d.visits = t.CollectVisits(int(hand.bucket), d.handles[:d.n], d.visits)
 			d.n = len(recs)
 		}
 		if d.n >= want || passed == tables {
@@ -159,7 +159,7 @@ func (d *Draw) prefetch() {
 
 // fetch starts fetching the records of bucket i of a table.
 func (d *Draw) fetch(t *table.Table, i int) {
-	d.n = len(t.Gather(i, d.handles[:0]))
+	d.n = len(t.Collect(i, d.handles[:0]))
 	d.prefetch()
 }
 

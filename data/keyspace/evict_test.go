@@ -27,8 +27,8 @@ func TestDrawsSampleWithoutReplacement(t *testing.T) {
 		var d Draw
 		seen := make(map[mem.Handle]bool)
 		for len(seen) < keys*2/3 {
-			w.ks.DB(0).GatherNext(0, gatherMax, &d)
-			if len(d.Records()) < gatherMax {
+			w.ks.DB(0).CollectNext(0, collectMax, &d)
+			if len(d.Records()) < collectMax {
 				t.Fatalf("a draw has %d of %d keys", len(d.Records()), keys)
 			}
 			for _, rec := range d.Records() {
@@ -44,7 +44,7 @@ func TestDrawsSampleWithoutReplacement(t *testing.T) {
 // The hand may be anywhere, also beyond the end of a table that has shrunk or was flushed.
 func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 	inBothForms(t, func(t *testing.T) {
-		for _, keys := range []int{0, 1, gatherMax - 1} {
+		for _, keys := range []int{0, 1, collectMax - 1} {
 			w := newWorld(t, 1)
 			fillShard(w, keys)
 			db := w.ks.DB(0)
@@ -53,7 +53,7 @@ func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 			for table := range uint32(len(db.tables) / ShardCount) {
 				for bucket := range uint32(6) {
 					db.hands.Store(&[ShardCount]clockHand{{table, bucket}})
-					db.GatherNext(0, gatherMax, &d)
+					db.CollectNext(0, collectMax, &d)
 					if len(d.Records()) != keys {
 						t.Errorf("from table %d, bucket %d: %d of %d keys", table, bucket, len(d.Records()), keys)
 					}
@@ -68,14 +68,14 @@ func TestDrawFindsEachKeyOfASmallShardOnce(t *testing.T) {
 func TestSmallDatabaseHasNoHands(t *testing.T) {
 	inBothForms(t, func(t *testing.T) {
 		w := newWorld(t, 1)
-		fillShard(w, gatherMax)
+		fillShard(w, collectMax)
 		db := w.ks.DB(0)
 		var d Draw
 		w.ks.Lock(0)
 		defer w.ks.Unlock(0)
-		db.GatherNext(0, gatherMax, &d)
-		if len(d.Records()) != gatherMax || db.hands.Load() != nil {
-			t.Errorf("%d of %d keys drawn; hands allocated: %t", len(d.Records()), gatherMax, db.hands.Load() != nil)
+		db.CollectNext(0, collectMax, &d)
+		if len(d.Records()) != collectMax || db.hands.Load() != nil {
+			t.Errorf("%d of %d keys drawn; hands allocated: %t", len(d.Records()), collectMax, db.hands.Load() != nil)
 		}
 	})
 }

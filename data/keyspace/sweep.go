@@ -93,7 +93,7 @@ func (c *Compressor) SweepStep(ks *Keyspace, mode SweepMode) Swept {
 	store := &ks.compression.store
 	st := step{Compressor: c, ks: ks, mode: mode, untrained: store.Untrained(), growing: store.Growing()}
 	c.batch, c.copies = c.batch[:0], c.copies[:0]
-	ks.compression.sweep.gather(&st)
+	ks.compression.sweep.collect(&st)
 	if len(c.batch) > 0 {
 		d := store.Acquire()
 		for i := range c.batch {
@@ -108,8 +108,8 @@ func (c *Compressor) SweepStep(ks *Keyspace, mode SweepMode) Swept {
 	return st.Swept
 }
 
-// gather moves the cursor until the step is full or the pass ends.
-func (s *sweep) gather(st *step) {
+// collect moves the cursor until the step is full or the pass ends.
+func (s *sweep) collect(st *step) {
 	if lockorder.Enabled {
 		lockorder.Here().Wait(lockorder.Compactor, 0)
 	}

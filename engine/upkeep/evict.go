@@ -410,7 +410,7 @@ func (ev *evictor) drawFromShard(db *keyspace.DB, group, first int) (found int) 
 	for i := 0; i < keyspace.GroupShards && found == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ks.Lock(shard)
-		ev.gather(db, shard)
+		ev.collect(db, shard)
 		for n, rec := range ev.draw.Records() {
 			if volatile && object.Load(rec)&object.FlagVolatile == 0 || db.Protects(rec) {
 				continue
@@ -516,7 +516,7 @@ func (ev *evictor) evictRandom() (freed int64) {
 	for i := 0; i < keyspace.GroupShards && freed == 0; i++ {
 		shard := group + (first+i)%keyspace.GroupShards*keyspace.GroupCount
 		ev.k.host.LockShard(shard)
-		db.GatherRandom(shard, ev.k.ctx.Rng.Uint32(), &ev.draw)
+		db.CollectRandom(shard, ev.k.ctx.Rng.Uint32(), &ev.draw)
 		recs := ev.draw.Records()
 		for n, from := 0, ev.k.ctx.Rng.Intn(max(len(recs), 1)); n < len(recs); n++ {
 			rec := recs[(from+n)%len(recs)]

@@ -104,13 +104,13 @@ func (s *shardSizes) count(ks *keyspace.Keyspace, db *keyspace.DB, group int) {
 	s.drawsLeft = recountDraws
 }
 
-// gather draws from a locked shard.
-func (ev *evictor) gather(db *keyspace.DB, shard int) {
+// collect draws from a locked shard.
+func (ev *evictor) collect(db *keyspace.DB, shard int) {
 	want := math.MaxInt
 	if ev.tagged > 0 {
 		want = ev.limit.Samples
 	}
-	db.GatherNext(shard, want, &ev.draw)
+	db.CollectNext(shard, want, &ev.draw)
 	if recs := ev.draw.Records(); ev.s.ks.BySlot() && len(recs) > 0 && bytes.IndexByte(object.Key(recs[0]), '{') >= 0 {
 		ev.tagged = taggedEvictions
 	}

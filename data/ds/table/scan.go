@@ -45,9 +45,9 @@ func (t *Table) scanChain(i uint32, fn func(Slot)) {
 // overflow chain. fn may Replace the handle of the slot.
 func (t *Table) Walk(i int, fn func(Slot)) { t.scanChain(uint32(i), fn) }
 
-// Gather appends the handles of the records of primary bucket i and of its overflow buckets
+// Collect appends the handles of the records of primary bucket i and of its overflow buckets
 // to dst, up to the capacity of dst, and returns dst.
-func (t *Table) Gather(i int, dst []mem.Handle) []mem.Handle {
+func (t *Table) Collect(i int, dst []mem.Handle) []mem.Handle {
 	for b := t.at(uint32(i)); b != 0; b = next(b) {
 		for n := range SlotCount {
 			if mem.Load8(b, n) != 0 && len(dst) < cap(dst) {
@@ -58,10 +58,10 @@ func (t *Table) Gather(i int, dst []mem.Handle) []mem.Handle {
 	return dst
 }
 
-// GatherVisits is Gather, and it also clears the flag Visited of the gathered records: for
+// CollectVisits is Gather, and it also clears the flag Visited of the gathered records: for
 // each record whose flag was set it sets a bit in bits, bit n for record n of dst. The
 // capacity of dst must be at most 32.
-func (t *Table) GatherVisits(i int, dst []mem.Handle, bits uint32) ([]mem.Handle, uint32) {
+func (t *Table) CollectVisits(i int, dst []mem.Handle, bits uint32) ([]mem.Handle, uint32) {
 	for b := t.at(uint32(i)); b != 0; b = next(b) {
 		meta := mem.Load32(b, metaOffset)
 		taken := meta

@@ -25,9 +25,9 @@ type Removal struct {
 }
 
 const (
-	placeMax   = 16 << 10 // members deleted from the table, at most: about a millisecond
-	placeShare = 16       // members are deleted from the table if the set has at least so many times more
-	gather     = 16       // buckets that are prefetched together
+	placeMax      = 16 << 10 // members deleted from the table, at most: about a millisecond
+	placeShare    = 16       // members are deleted from the table if the set has at least so many times more
+	prefetchBatch = 16       // buckets that are prefetched together
 )
 
 // PrepareRemoval begins to remove count random members, 0 < count < Len. The set must not be
@@ -101,11 +101,11 @@ func (s *Set) FinishRemoval(d *Removal) (old mem.Handle) {
 func (s *Set) deleteAll(gone *btree.Tree) {
 	ahead := gone.First()
 	for at := ahead; at.Valid(); {
-		for i := 0; i < gather && ahead.Valid(); i++ {
+		for i := 0; i < prefetchBatch && ahead.Valid(); i++ {
 			s.table.PrefetchProbe(ahead.Entry().A)
 			ahead.Next()
 		}
-		for i := 0; i < gather && at.Valid(); i++ {
+		for i := 0; i < prefetchBatch && at.Valid(); i++ {
 			deleteElement(&s.table, s.arena, at.Entry().A, mem.Handle(at.Entry().B))
 			at.Next()
 		}

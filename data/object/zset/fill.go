@@ -19,8 +19,8 @@ type Filler struct {
 
 	// The newest elements enter the table later, when their buckets have been prefetched.
 	pending int
-	elems   [gather]mem.Handle
-	hashes  [gather]uint64
+	elems   [prefetchBatch]mem.Handle
+	hashes  [prefetchBatch]uint64
 }
 
 // Start begins to fill s, which must be empty and packed. f must be zero.
@@ -59,7 +59,7 @@ func (f *Filler) Add(member []byte, score float64, lim Limits, buf *[]byte) {
 
 	f.elems[f.pending], f.hashes[f.pending] = e, s.PrefetchBucket(member)
 	f.pending++
-	if f.pending == gather {
+	if f.pending == prefetchBatch {
 		f.flush()
 	}
 }

@@ -18,9 +18,9 @@ import (
 //	DeleteRangeFor  cuts the range out of the tree and puts the new table in place: O(log n).
 //	object.FreeSome frees the old table and the removed members in slices.
 const (
-	rangeMin  = 256 // a range of fewer members is deleted one by one
-	trimShare = 8   // DeleteRange makes a new table if at least so many times more members go than stay
-	gather    = 16  // members that are prefetched together
+	rangeMin      = 256 // a range of fewer members is deleted one by one
+	trimShare     = 8   // DeleteRange makes a new table if at least so many times more members go than stay
+	prefetchBatch = 16  // members that are prefetched together
 )
 
 // Without returns a table of the set's elements without count members from a rank on, for
@@ -48,10 +48,10 @@ func (s *Set) members(from, to int, t *table.Table, pause func(), fn func(e mem.
 // walkElements does the work of members, for count entries from the cursor c on. It prefetches the
 // elements and the buckets of t for several members at once, so that it waits less for memory.
 func walkElements(c *btree.Cursor, count int, t *table.Table, pause func(), fn func(e mem.Handle, hash uint64)) {
-	var elems [gather]mem.Handle
-	var hashes [gather]uint64
+	var elems [prefetchBatch]mem.Handle
+	var hashes [prefetchBatch]uint64
 	for count > 0 {
-		n := min(count, gather)
+		n := min(count, prefetchBatch)
 		for i := range n {
 			elems[i] = mem.Handle(c.Entry().B)
 			mem.Prefetch(mem.Ptr(elems[i]))
