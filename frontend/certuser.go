@@ -14,7 +14,7 @@ import (
 //
 // COMPAT: tls-user: a client of cluster-plain-port is left out, because other nodes need its password.
 func (cl *Client) authenticateByCertificate() {
-	if cl.guest != nil {
+	if cl.local != nil {
 		return
 	}
 	f := cl.state.f

@@ -59,7 +59,7 @@ const clientLimitMin = 128 << 10
 // transaction grows faster than cron looks. On its loop.
 func (cl *Client) queuesTooMuch() bool {
 	const replyBytes = 150 // for each command: a node's QUEUED or error, its result, and the growth of their buffer
-	bytes, commands := cl.guest.Queued()
+	bytes, commands := cl.local.Queued()
 	if bytes < urgentMin {
 		return false
 	}

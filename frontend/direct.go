@@ -17,7 +17,7 @@ func (state *loopState) MayWriteDirect(s *command.Session, size int) bool {
 	if cl == nil || cl.Session != s || !cl.Conn.CanWriteDirect() {
 		return false
 	}
-	if cl.guest != nil || state.worker.Broadcasts() { // the proxy's replies and invalidations come first
+	if cl.local != nil || state.worker.Broadcasts() { // the proxy's replies and invalidations come first
 		return false
 	}
 	if cl.held.size > 0 || f.safety.on() || cl.awaitsAOF() {

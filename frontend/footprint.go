@@ -28,8 +28,8 @@ type footprints struct{ base, replies, blocks atomic.Int64 }
 func (cl *Client) footprint() footprint {
 	own, blocks := cl.Conn.OutputBytes()
 	base := conncmd.ClientBytes + cl.Conn.BufferBytes() - own - blocks + cl.Session.Bytes()
-	if cl.guest != nil {
-		queued, _ := cl.guest.Queued()
+	if cl.local != nil {
+		queued, _ := cl.local.Queued()
 		base += queued
 	}
 	own += cl.held.bytes()

@@ -165,8 +165,8 @@ type loopState struct {
 type Client struct {
 	*command.Session
 	Conn   *netloop.Conn
-	state  *loopState // state of the loop that serves the connection
-	guest  Guest      // nil unless the client has come through cluster-plain-port
+	state  *loopState  // state of the loop that serves the connection
+	local  LocalClient // nil unless the client has come through cluster-plain-port
 	closed bool
 	// closedByServer is true if the server has ended the connection, not the client.
 	closedByServer bool

@@ -57,7 +57,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	_, plain := c.Data.(plainPort)
 	c.Data = cl
 	if plain {
-		cl.guest = f.proxy.Welcome(c)
+		cl.local = f.proxy.Welcome(c)
 	}
 	cl.ReplyRoom, cl.peakSince = replyRoomMax, cl.Created
 	cl.Inbox = state.inbox
@@ -81,8 +81,8 @@ func (h handler) Closed(l *netloop.Loop, c *netloop.Conn) {
 	case !ok:
 		c.Data.(Outgoing).Ended()
 		return
-	case cl.guest != nil:
-		cl.guest.Closed()
+	case cl.local != nil:
+		cl.local.Closed()
 	}
 	cl.closed = true
 	cl.gone.Store(true)

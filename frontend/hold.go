@@ -189,7 +189,7 @@ const slicedHeldMax = 1 << 20
 // commit or an fsync each. It stops before the replies could reach an output limit. The Guest of a client of the plain port needs all
 // replies of a run before the next one: see Client.direct.
 func (cl *Client) goesOnHeld() bool {
-	if !cl.sliced || cl.guest != nil {
+	if !cl.sliced || cl.local != nil {
 		return false
 	}
 	room := uint64(slicedHeldMax)

@@ -104,7 +104,7 @@ func (h handler) finish(l *netloop.Loop, cl *Client, pieces [][]byte, tookNs int
 	if u := cl.Unfinished; u != nil && u.ShowsNoData {
 		cl.Ran, cl.ReadKeys = 0, nil
 	}
-	if cl.guest != nil {
+	if cl.local != nil {
 		cl.recoverLate(pieces)
 	}
 	l.User.(*loopState).worker.Finish(cl.Session, tookNs, pieces)

@@ -28,14 +28,14 @@ type ProxyPort interface {
 	// Ready reports whether the proxy takes clients.
 	Ready() bool
 	// Welcome returns the Guest for a new connection, whose Data is its Client.
-	Welcome(c *netloop.Conn) Guest
+	Welcome(c *netloop.Conn) LocalClient
 	// Stop is called before the event loops end, and Close afterwards.
 	Stop()
 	Close()
 }
 
-// Guest is the proxy's side of one client of the ProxyPort. Only the client's event loop uses it. proxy.Guest describes the methods.
-type Guest interface {
+// LocalClient is the proxy's side of one client of the ProxyPort. Only the client's event loop uses it. proxy.LocalClient describes the methods.
+type LocalClient interface {
 	// The client's state at the proxy.
 	Busy() bool
 	Alone() bool
@@ -92,7 +92,7 @@ func (f *Frontend) CloseUnaware() {
 	for _, state := range f.loops {
 		state.run(func() {
 			for _, cl := range state.sessions {
-				if cl.guest != nil || cl.Flags&(command.Subscribed|command.Tracking) != 0 {
+				if cl.local != nil || cl.Flags&(command.Subscribed|command.Tracking) != 0 {
 					cl.Conn.CloseAfterWrite()
 				}
 			}
@@ -158,8 +158,8 @@ func (s *Sockets) NodeAccess() (address string, config *tls.Config) {
 	return address, config
 }
 
-// Guest implements proxy.Host.
-func (cl *Client) Guest() any { return cl.guest }
+// LocalClient implements proxy.Host.
+func (cl *Client) LocalClient() any { return cl.local }
 
 // Permissions implements proxy.Host.
 func (cl *Client) Permissions() *acl.Rules { return cl.User.Limits() }
@@ -208,7 +208,7 @@ func (cl *Client) LogOut() (known bool) {
 // direct returns the requests at the front of the input that the engine executes now, and prepares the session for them. waits says
 // that the client must not be served at all now.
 func (cl *Client) direct(in []byte) (run directRun, waits bool) {
-	g, eng := cl.guest, cl.state.f.eng
+	g, eng := cl.local, cl.state.f.eng
 	switch {
 	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after Guest.Recover
 		cl.Conn.Pause()
@@ -242,7 +242,7 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 // route gives the input to the client's Guest.
 func (cl *Client) route(in []byte) (consumed, need int) {
 	cl.LastSeen = cl.state.f.Clock.NowMs()
-	return cl.guest.Serve(in)
+	return cl.local.Serve(in)
 }
 
 // ran is called when the engine has consumed requests of a run, has executed count of them, and has appended their replies to the loop's
@@ -250,10 +250,10 @@ func (cl *Client) route(in []byte) (consumed, need int) {
 // log has the writes among the requests.
 func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held bool) {
 	state, l := cl.state, cl.state.loop
-	cl.guest.Ran(count)
-	if count == run.requests || !cl.guest.Recover(requests, l.Out[from:]) {
+	cl.local.Ran(count)
+	if count == run.requests || !cl.local.Recover(requests, l.Out[from:]) {
 		if state.f.safety.on() && cl.Task == nil {
-			cl.guest.Keep(requests)
+			cl.local.Keep(requests)
 		}
 		return false
 	}
@@ -267,7 +267,7 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 // That is not possible behind replies that are still held: they would go there, too.
 func (cl *Client) recoverLate(reply [][]byte) {
 	if u := cl.Unfinished; u != nil && u.Refused && !cl.closed && !cl.recovers() && cl.held.size == 0 {
-		cl.guest.Recover(resp.AppendCommand(nil, u.Args...), reply[0])
+		cl.local.Recover(resp.AppendCommand(nil, u.Args...), reply[0])
 	}
 }
 
@@ -275,7 +275,7 @@ func (cl *Client) recoverLate(reply [][]byte) {
 // its Guest sends the requests again, to whichever node is the master then, and retryHeld returns true. On the client's loop.
 func (cl *Client) retryHeld() bool {
 	h := cl.held.more()
-	if cl.guest == nil || h.wait.Wrote || h.next != nil || !cl.guest.Retry() {
+	if cl.local == nil || h.wait.Wrote || h.next != nil || !cl.local.Retry() {
 		return false
 	}
 	count := countReplies(slices.Concat(cl.held.replies, slices.Concat(h.long...)))
@@ -286,12 +286,12 @@ func (cl *Client) retryHeld() bool {
 }
 
 // recovers reports whether the replies of the engine go to the client's Guest.
-func (cl *Client) recovers() bool { return cl.guest != nil && cl.guest.Recovers() }
+func (cl *Client) recovers() bool { return cl.local != nil && cl.local.Recovers() }
 
 // give sends a reply that was not made by Serve. The reply belongs to the connection from now on.
 func (cl *Client) give(reply []byte) {
 	if cl.recovers() {
-		cl.guest.Take(reply)
+		cl.local.Take(reply)
 	} else {
 		cl.Conn.Give(reply)
 	}
@@ -299,7 +299,7 @@ func (cl *Client) give(reply []byte) {
 
 // subscribed reports whether the client has subscriptions.
 func (cl *Client) subscribed() bool {
-	return cl.Flags&command.Subscribed != 0 || cl.guest != nil && cl.guest.Subscribed()
+	return cl.Flags&command.Subscribed != 0 || cl.local != nil && cl.local.Subscribed()
 }
 
 // tickLinks lets the proxy behind the plain port do its work. It returns the time until it has more, at most wait; a negative time

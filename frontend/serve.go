@@ -27,7 +27,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	}
 	var run directRun // the requests that the engine gets of a client of the plain port
 	whole := len(in)
-	if cl.guest != nil {
+	if cl.local != nil {
 		var waits bool
 		if run, waits = cl.direct(in); waits {
 			return 0, 0
@@ -50,7 +50,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	cl.throttle()
 	consumed, need = state.execute(cl, in)
 	held := false
-	if cl.guest != nil {
+	if cl.local != nil {
 		held = cl.ran(run, int(cl.Commands-commands), in[:consumed], from)
 		if consumed < whole {
 			need = engine.More
@@ -116,7 +116,7 @@ func (cl *Client) closeOverMemory() bool {
 	if f.Memory.limit.Load() != 0 && cl.overMemory() {
 		return true
 	}
-	if cl.guest != nil && cl.queuesTooMuch() {
+	if cl.local != nil && cl.queuesTooMuch() {
 		return true
 	}
 	if cl.Conn.PendingOut() > replyFree && f.eng.Settings().Memory.Max > 0 { // maxmemory counts the memory of clients too

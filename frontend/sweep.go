@@ -86,7 +86,7 @@ func (cl *Client) maintain(now int64) {
 		return
 	}
 	in, out := cl.Conn.InputBuffered(), cl.Conn.PendingOut()
-	if uint32(in) != cl.seenIn || uint32(out) != cl.seenOut || cl.guest != nil && cl.guest.Busy() {
+	if uint32(in) != cl.seenIn || uint32(out) != cl.seenOut || cl.local != nil && cl.local.Busy() {
 		// Part of a request has arrived, part of a reply was sent, or a node is to answer. No command
 		// has ended, but the client is not idle.
 		cl.seenIn, cl.seenOut = uint32(in), uint32(out)

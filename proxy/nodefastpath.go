@@ -25,8 +25,8 @@ import (
 
 // Host is the server's record of a client of the plain port. It is the Data of the client's connection.
 type Host interface {
-	// Guest returns what Welcome has returned; nil for a client of another port.
-	Guest() any
+	// LocalClient returns what Welcome has returned; nil for a client of another port.
+	LocalClient() any
 	// LogIn makes the client a user of the node, or returns the error. user is "" for AUTH with a password alone.
 	LogIn(user, password string) (refusal string)
 	// LogOut makes the client the user default, and reports whether this user needs no password.
@@ -37,8 +37,8 @@ type Host interface {
 	Traffic() (in, out uint64)
 }
 
-// Guest is a client of the plain port. Only its event loop may use it.
-type Guest struct {
+// LocalClient is a client of the plain port. Only its event loop may use it.
+type LocalClient struct {
 	session *session
 	late    *order.Link // not nil while the server owes replies to requests that Recover has taken
 	kept    []byte      // copy of the requests of the newest run, if Keep has been called for it
@@ -46,10 +46,10 @@ type Guest struct {
 }
 
 // Welcome returns the Guest for a new connection, whose Data is its Host.
-func (n *Node) Welcome(c *netloop.Conn) *Guest {
+func (n *Node) Welcome(c *netloop.Conn) *LocalClient {
 	s := newSession(n.pool.loopPools[c.Loop().ID], c)
 	s.welcome()
-	return &Guest{session: s}
+	return &LocalClient{session: s}
 }
 
 // sessionOf returns the session of a connection, nil if the connection is not that of a client of the proxy.
@@ -58,7 +58,7 @@ func sessionOf(c *netloop.Conn) *session {
 	case *session:
 		return d
 	case Host:
-		if g, ok := d.Guest().(*Guest); ok {
+		if g, ok := d.LocalClient().(*LocalClient); ok {
 			return g.session
 		}
 	}
@@ -106,19 +106,19 @@ func (s *session) deniedAtNode(r *rule, args [][]byte) bool {
 }
 
 // Serve does what netloop.Handler.Serve does: the session gets the requests.
-func (g *Guest) Serve(in []byte) (consumed, need int) { return g.session.serve(in) }
+func (g *LocalClient) Serve(in []byte) (consumed, need int) { return g.session.serve(in) }
 
 // Closed must be called when the connection has ended.
-func (g *Guest) Closed() {
+func (g *LocalClient) Closed() {
 	g.session.closed()
 	g.session.loop.runJobsSoon()
 }
 
 // Subscribed reports whether the client has subscriptions.
-func (g *Guest) Subscribed() bool { return g.session.topics != nil }
+func (g *LocalClient) Subscribed() bool { return g.session.topics != nil }
 
 // Queued returns the memory of the client's transaction in the proxy, and the number of its commands.
-func (g *Guest) Queued() (bytes, commands int) {
+func (g *LocalClient) Queued() (bytes, commands int) {
 	t := cmp.Or(g.session.txn, g.session.executing)
 	if t == nil {
 		return 0, 0
@@ -127,13 +127,13 @@ func (g *Guest) Queued() (bytes, commands int) {
 }
 
 // Busy reports whether a request of the client has no reply yet.
-func (g *Guest) Busy() bool { return !g.session.Idle() || g.session.job != nil }
+func (g *LocalClient) Busy() bool { return !g.session.Idle() || g.session.job != nil }
 
 // Alone reports whether all requests of the client have their replies. If not, the client is served again when they have.
-func (g *Guest) Alone() bool { return g.session.alone() }
+func (g *LocalClient) Alone() bool { return g.session.alone() }
 
 // Choices returns what the client has chosen by SELECT, HELLO and CLIENT NO-TOUCH.
-func (g *Guest) Choices() (db int, proto uint8, noTouch bool) {
+func (g *LocalClient) Choices() (db int, proto uint8, noTouch bool) {
 	kind := &g.session.kind
 	return int(kind.DB), kind.Proto, kind.NoTouch
 }
@@ -149,7 +149,7 @@ const (
 
 // Direct returns the number and the size of the requests of the next run; there may be none. own has the slots that
 // the node serves and that are not moving.
-func (g *Guest) Direct(in []byte, own *slot.Set) (requests, bytes int) {
+func (g *LocalClient) Direct(in []byte, own *slot.Set) (requests, bytes int) {
 	s := g.session
 	lp := s.loop
 	if s.special || g.Busy() || s.Ending() || s.parser.Pending() && !s.completes(in) || lp.proxy.node.selfConn(s.loopPool) == nil {
@@ -211,7 +211,7 @@ func (lp *loop) hasOwnKeys(r *rule, args [][]byte, own *slot.Set) bool {
 
 // First makes the first request of the input a run, whatever its keys are, and returns its size. It is for a request of an earlier run
 // that the server has begun and wants to get once more.
-func (g *Guest) First(in []byte) (bytes int) {
+func (g *LocalClient) First(in []byte) (bytes int) {
 	var parser resp.Parser
 	lp := g.session.loop
 	n, _, _, _ := parser.Next(in, &lp.request, &lp.limits) // after an error the server gets all input, and finds the error too
@@ -223,7 +223,7 @@ func (g *Guest) First(in []byte) (bytes int) {
 }
 
 // Ran is told that the server has executed count requests of the newest run.
-func (g *Guest) Ran(count int) {
+func (g *LocalClient) Ran(count int) {
 	s := g.session
 	g.kept = g.kept[:0]
 	s.requests, s.seen = s.requests+uint64(count), s.loop.net.Now
@@ -238,7 +238,7 @@ func (g *Guest) Ran(count int) {
 // Recover looks at the replies to the requests of a run that the server has consumed; the last reply may be missing. It reports whether
 // the node has refused a request that may succeed later or elsewhere. The client must not get these replies then: they have to go to
 // Take, and so has the missing one.
-func (g *Guest) Recover(requests, replies []byte) bool {
+func (g *LocalClient) Recover(requests, replies []byte) bool {
 	refused := false
 	for _, reply := range wire.Cut(replies) {
 		refused = refused || g.Refuses(reply)
@@ -250,7 +250,7 @@ func (g *Guest) Recover(requests, replies []byte) bool {
 }
 
 // Keep copies the requests of the newest run if it only reads, for Retry. The server has executed them, and has made all their replies.
-func (g *Guest) Keep(requests []byte) {
+func (g *LocalClient) Keep(requests []byte) {
 	if !g.writes && len(requests) <= runBytesMax {
 		g.kept = append(g.kept, requests...)
 	}
@@ -258,7 +258,7 @@ func (g *Guest) Keep(requests []byte) {
 
 // Retry is told that the server withholds all replies to the newest run, which has changed nothing. It reports whether the Guest has the
 // requests. The errors in place of the replies have to go to Take then, and the requests are sent again.
-func (g *Guest) Retry() bool {
+func (g *LocalClient) Retry() bool {
 	if g.late == nil && len(g.kept) > 0 {
 		g.expect(g.kept)
 	}
@@ -266,7 +266,7 @@ func (g *Guest) Retry() bool {
 }
 
 // expect puts requests that the server has consumed into the session's queue. Their replies come through Take.
-func (g *Guest) expect(requests []byte) {
+func (g *LocalClient) expect(requests []byte) {
 	s := g.session
 	lp := s.loop
 	g.late = &order.Link{}
@@ -281,10 +281,10 @@ func (g *Guest) expect(requests []byte) {
 }
 
 // Recovers reports whether the server's replies have to go to Take.
-func (g *Guest) Recovers() bool { return g.late != nil }
+func (g *LocalClient) Recovers() bool { return g.late != nil }
 
 // Take gets replies, or a piece of one, after Recover or Retry.
-func (g *Guest) Take(replies []byte) {
+func (g *LocalClient) Take(replies []byte) {
 	if len(replies) == 0 {
 		return
 	}
@@ -297,9 +297,9 @@ func (g *Guest) Take(replies []byte) {
 }
 
 // Refuses implements order.Observer.
-func (g *Guest) Refuses(reply []byte) bool {
+func (g *LocalClient) Refuses(reply []byte) bool {
 	return backend.RefusalOf(reply, g.session.loopPool.layout.settings) != backend.NotRefused
 }
 
 // Answered implements order.Observer.
-func (*Guest) Answered(*order.Client, uint16, int, int64, []byte) {}
+func (*LocalClient) Answered(*order.Client, uint16, int, int64, []byte) {}

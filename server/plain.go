@@ -66,7 +66,7 @@ type proxyPort struct {
 func (p proxyPort) Ready() bool { return p.s.files.Loaded() }
 
 // Welcome implements frontend.ProxyPort.
-func (p proxyPort) Welcome(c *netloop.Conn) frontend.Guest { return p.Node.Welcome(c) }
+func (p proxyPort) Welcome(c *netloop.Conn) frontend.LocalClient { return p.Node.Welcome(c) }
 
 var _ proxy.Host = (*frontend.Client)(nil) // the proxy finds its Host by a type assertion, which would fail silently
 

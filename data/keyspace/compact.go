@@ -30,28 +30,28 @@ func (s groupSet) first() int { return bits.TrailingZeros32(uint32(s)) }
 // rest returns the set without its lowest group.
 func (s groupSet) rest() groupSet { return s & (s - 1) }
 
-// noteGuest is called when the record h comes to key k from another key. RENAME does not copy a value, so its blocks may lie in the arena
+// noteForeignValue is called when the record h comes to key k from another key. RENAME does not copy a value, so its blocks may lie in the arena
 // of another group. A pass over that arena must then walk the tables of k's group too. The note is never taken back: that would cost
 // every deletion a look at the value's arena.
-func (ks *Keyspace) noteGuest(k Key, h mem.Handle) {
-	a, guest := object.ValueArena(h), ShardOf(k.Hash)&groupMask
-	if a == nil || a == ks.groups[guest].arena {
+func (ks *Keyspace) noteForeignValue(k Key, h mem.Handle) {
+	a, keyGroup := object.ValueArena(h), ShardOf(k.Hash)&groupMask
+	if a == nil || a == ks.groups[keyGroup].arena {
 		return
 	}
 	for i := range ks.groups {
 		// Loading first keeps the cache line, which every allocation reads, shared between the cores.
-		if host := &ks.groups[i]; host.arena == a && host.guests.Load()&(1<<guest) == 0 {
-			host.guests.Or(1 << guest)
+		if host := &ks.groups[i]; host.arena == a && host.foreignGroups.Load()&(1<<keyGroup) == 0 {
+			host.foreignGroups.Or(1 << keyGroup)
 		}
 	}
 }
 
-// withGuests returns a group, its guests, their guests and so on. The keys of these groups lead to all values in their arenas.
-func (ks *Keyspace) withGuests(group int) (all groupSet) {
+// withForeignGroups returns a group, its guests, their guests and so on. The keys of these groups lead to all values in their arenas.
+func (ks *Keyspace) withForeignGroups(group int) (all groupSet) {
 	for todo := groupSet(1) << group; todo != 0; todo &^= all {
 		i := todo.first()
 		all |= 1 << i
-		todo |= groupSet(ks.groups[i].guests.Load())
+		todo |= groupSet(ks.groups[i].foreignGroups.Load())
 	}
 	return all
 }
@@ -124,7 +124,7 @@ func (ks *Keyspace) compactBegin(minBytes int, aim compactAim) bool {
 	}
 	for range GroupCount {
 		c.origin = (c.origin + 1) & groupMask
-		groups := ks.withGuests(c.origin)
+		groups := ks.withForeignGroups(c.origin)
 		count := bits.OnesCount32(uint32(groups))
 		if !markSparse(ks.groups[c.origin].arena, count, minBytes, aim) {
 			continue

@@ -66,9 +66,9 @@ type Shard struct {
 
 // group is what the shards of a group, a sixteenth of all, have in common.
 type group struct {
-	arena  *mem.Arena
-	guests atomic.Uint32 // a groupSet: other groups whose keys have had values in the arena; see noteGuest
-	_      [cacheLine - 12]byte
+	arena         *mem.Arena
+	foreignGroups atomic.Uint32 // a groupSet: other groups whose keys have had values in the arena; see noteForeignValue
+	_             [cacheLine - 12]byte
 }
 
 // dbGroup is a group's part of one database.

@@ -227,7 +227,7 @@ func (db *DB) CopyOf(e Entry, dst Key, pause func()) mem.Handle {
 // one. due is its due time, -1 without a TTL.
 func (db *DB) Place(k Key, h mem.Handle, expiry int64, access uint32) {
 	Touch(h, access)
-	db.ks.noteGuest(k, h)
+	db.ks.noteForeignValue(k, h)
 	db.insert(k, h)
 	if expiry >= 0 {
 		db.setExpiry(k, h, expiry)

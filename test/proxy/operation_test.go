@@ -106,16 +106,16 @@ func TestReload(t *testing.T) {
 	direct.AwaitIs("PUBLISH news hello", "1")
 	subscriber.WantNext("[message news hello]")
 
-	guest := clientOn(t, connect(t, second))
-	guest.Want("SET k 5", "OK")
+	newcomer := clientOn(t, connect(t, second))
+	newcomer.Want("SET k 5", "OK")
 	c.Want("SET k 0", "OK")
-	guest.Want("SELECT 1", "-ERR DB index is out of range")
-	guest.Want("FLUSHALL", "OK")
+	newcomer.Want("SELECT 1", "-ERR DB index is out of range")
+	newcomer.Want("FLUSHALL", "OK")
 	c.Want("GET k", "0")
 	waiter.Say("BLPOP l 0")
 	c.awaitWaiting(1)
 	r.reload(three, reloaded)
-	if _, err := guest.Reply(); err == nil {
+	if _, err := newcomer.Reply(); err == nil {
 		t.Error("the client of a pool that has ended is still connected")
 	}
 	c.Want("RPUSH l a", "1")

@@ -87,21 +87,21 @@ func TestReplicaWithoutThePermissionIsNoPeer(t *testing.T) {
 
 func TestTemporaryReplicaKeepsItsEntriesToItself(t *testing.T) {
 	t.Parallel()
-	guest, host := ours.Server(t), ours.Server(t)
-	at(t, guest).must("set", "user", "guest", "on")
-	guest.Must("REPLICAOF", host.Host, strconv.Itoa(host.Port))
-	deploy.AwaitSettled(t, host, guest)
+	temporary, host := ours.Server(t), ours.Server(t)
+	at(t, temporary).must("set", "user", "guest", "on")
+	temporary.Must("REPLICAOF", host.Host, strconv.Itoa(host.Port))
+	deploy.AwaitSettled(t, host, temporary)
 	at(t, host).awaitProblem("the master has no shared entries")
 	at(t, host).fails("SHARED RESET on the replica", "set", "user", "host", "on")
 
 	host.Must("SHARED", "MERGE", host.Ask("SHARED", "PREPARE", "USER", "host", "on"))
 	at(t, host).awaitProblem("belong to different deployments")
-	at(t, host).fails(address(guest)+": has the shared entries of another deployment", "set", "user", "host", ">pw")
-	if hasUser(host, "guest") || hasUser(guest, "host") {
+	at(t, host).fails(address(temporary)+": has the shared entries of another deployment", "set", "user", "host", ">pw")
+	if hasUser(host, "guest") || hasUser(temporary, "host") {
 		t.Error("the entries have mixed")
 	}
-	guest.Must("SHARED", "RESET")
-	awaitUser(guest, "host")
+	temporary.Must("SHARED", "RESET")
+	awaitUser(temporary, "host")
 }
 
 func TestNodesWithoutEntriesSendNothingAndRedisIsLeftAlone(t *testing.T) {
