@@ -19,10 +19,10 @@ import (
 // Failover replaces a master at an operator's request: Check, Order, then Await. A caller that waits for more asks Done in its own
 // loop. It uses only the caller's connections.
 type Failover struct {
-	Way    plan.Way
-	Master topology.Process // for AskSentinel, Name is the address that the Sentinel gives to clients
-	Heir   topology.Process // for Handover, Name is the address by which the master knows it; without Do, only the master is watched
-	Seen   *plan.Server     // if set, the server that gets the order must still be this one
+	Way       plan.Way
+	Master    topology.Process // for AskSentinel, Name is the address that the Sentinel gives to clients
+	Successor topology.Process // for Handover, Name is the address by which the master knows it; without Do, only the master is watched
+	Seen      *plan.Server     // if set, the server that gets the order must still be this one
 
 	CatchUp time.Duration // for Handover: the master pauses writes until the heir has caught up, and aborts after this time
 
@@ -39,9 +39,9 @@ const failoverPoll = 20 * time.Millisecond
 // Check returns the risks of the way Coordinate or AskSentinel, or why it cannot succeed. replicas are all that answer, at least one.
 func (f Failover) Check(replicas []topology.Process) (plan.Findings, error) {
 	master := examineShard(f.Master, replicas)
-	heir := max(0, slices.IndexFunc(replicas, func(p topology.Process) bool { return p.Name == f.Heir.Name })) // Sentinels choose their own
+	successor := max(0, slices.IndexFunc(replicas, func(p topology.Process) bool { return p.Name == f.Successor.Name })) // Sentinels choose their own
 	p, err := plan.Failover{
-		Master: master, Replicas: master.Followers, Heir: master.Followers[heir],
+		Master: master, Replicas: master.Followers, Successor: master.Followers[successor],
 		Sentinels: f.Way == plan.AskSentinel, Coordinated: f.Coordinated, Cluster: f.Way == plan.Coordinate, Majority: true,
 	}.Plan()
 	if err != nil {
@@ -82,16 +82,16 @@ func (f Failover) command() (to client.Sender, words []string) {
 		}
 		return f.Sentinel, []string{"SENTINEL", "FAILOVER", f.MasterName}
 	case plan.Handover:
-		host, port := reach.Split(f.Heir.Name)
+		host, port := reach.Split(f.Successor.Name)
 		return f.Master.Do, []string{"FAILOVER", "TO", host, port, "TIMEOUT", strconv.FormatInt(f.CatchUp.Milliseconds(), 10)}
 	case plan.Coordinate:
-		return f.Heir.Do, []string{"CLUSTER", "FAILOVER"}
+		return f.Successor.Do, []string{"CLUSTER", "FAILOVER"}
 	case plan.Force:
-		return f.Heir.Do, []string{"CLUSTER", "FAILOVER", "FORCE"}
+		return f.Successor.Do, []string{"CLUSTER", "FAILOVER", "FORCE"}
 	case plan.Takeover:
-		return f.Heir.Do, []string{"CLUSTER", "FAILOVER", "TAKEOVER"}
+		return f.Successor.Do, []string{"CLUSTER", "FAILOVER", "TAKEOVER"}
 	}
-	return f.Heir.Do, []string{"REPLICAOF", "NO", "ONE"}
+	return f.Successor.Do, []string{"REPLICAOF", "NO", "ONE"}
 }
 
 // Done reports whether the failover has ended, with success or with ErrAborted. Any other error is that of a question.
@@ -100,18 +100,18 @@ func (f Failover) Done() (done bool, err error) {
 		host, port, err := topology.AskMaster(f.Sentinel, f.MasterName)
 		return host != "" && net.JoinHostPort(host, port) != f.Master.Name, err
 	}
-	var heir nodeinfo.Status
-	if f.Heir.Do != nil {
-		heir, err = client.AskStatus(f.Heir.Do)
+	var successor nodeinfo.Status
+	if f.Successor.Do != nil {
+		successor, err = client.AskStatus(f.Successor.Do)
 	}
-	if heir.IsMaster() || f.Way != plan.Handover {
-		return heir.IsMaster(), err
+	if successor.IsMaster() || f.Way != plan.Handover {
+		return successor.IsMaster(), err
 	}
 	master, _ := client.AskStatus(f.Master.Do) // one that does not answer may be failing over
 	if master.IsMaster() && !master.MayBeFailingOver() {
 		return true, ErrAborted
 	}
-	return f.Heir.Do == nil && !master.MayBeFailingOver(), err
+	return f.Successor.Do == nil && !master.MayBeFailingOver(), err
 }
 
 // Await returns the result of Done, or the cause of ctx if that ends first.

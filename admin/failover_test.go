@@ -28,7 +28,7 @@ func TestHandoverEndsWhenTheMasterSaysSo(t *testing.T) {
 			}
 			return resp.Value{Str: []byte("role:" + role + "\r\nmaster_failover_state:" + state + "\r\n")}, nil
 		}
-		f := Failover{Way: plan.Handover, Master: topology.Process{Do: master}, Heir: topology.Process{Name: "[::1]:7"}, CatchUp: time.Second}
+		f := Failover{Way: plan.Handover, Master: topology.Process{Do: master}, Successor: topology.Process{Name: "[::1]:7"}, CatchUp: time.Second}
 		if err := f.Order(); err != nil || ordered != "FAILOVER TO ::1 7 TIMEOUT 1000" {
 			t.Errorf("the order is %q: %v", ordered, err)
 		}

@@ -16,7 +16,7 @@ type Reshape struct {
 	Entry string       // the node from which operations start
 
 	// Promote replaces a leaving master. Only an Exact goal needs it: a host is vacated by Spread.
-	Promote func(heir, master *bootstrap.Member) error
+	Promote func(successor, master *bootstrap.Member) error
 }
 
 // Next takes the next step and returns bootstrap.ErrChanged, or returns the step as an operation, for the caller to run with its own
@@ -55,11 +55,11 @@ func (r Reshape) Next(s *bootstrap.Survey) (Operation, error) {
 		return Spread{Node: r.Entry, Avoid: step.Vacate}, nil
 	}
 	master := s.ByID(step.Vacate)
-	heir := master.Successor(slices.DeleteFunc(s.ReplicasOf(step.Vacate), r.leaves))
-	if heir == nil {
+	successor := master.Successor(slices.DeleteFunc(s.ReplicasOf(step.Vacate), r.leaves))
+	if successor == nil {
 		return nil, fmt.Errorf("no replica can take the place of %s", master.Name)
 	}
-	return nil, cmp.Or(r.Promote(heir, master), bootstrap.ErrChanged)
+	return nil, cmp.Or(r.Promote(successor, master), bootstrap.ErrChanged)
 }
 
 func (r Reshape) leaves(m *bootstrap.Member) bool { return slices.Contains(r.Goal.Leaving, m.ID) }

@@ -134,11 +134,11 @@ func (sp *spreader) review(steps []spreadStep) error {
 			sp.reviewReplica(move.Replica, move.To)
 		}
 		servers := sp.examine(step.failover.Master)
-		master, heir := servers[step.failover.Master], servers[step.failover.Replica]
-		if master == nil || !slices.Contains(master.Followers, heir) { // an earlier step makes it its replica
+		master, successor := servers[step.failover.Master], servers[step.failover.Replica]
+		if master == nil || !slices.Contains(master.Followers, successor) { // an earlier step makes it its replica
 			continue
 		}
-		switch decided, err := (plan.Failover{Master: master, Replicas: master.Followers, Heir: heir, Cluster: true, Majority: true}).Plan(); {
+		switch decided, err := (plan.Failover{Master: master, Replicas: master.Followers, Successor: successor, Cluster: true, Majority: true}).Plan(); {
 		case err == nil:
 			sp.showFindings(decided.Findings, "%s")
 		case sp.Yes:

@@ -149,7 +149,7 @@ func (p *promoter) review() (short []*plan.SiteNode, err error) {
 	promotion, servers := p.sites.Promotion(p.site), p.examineAll()
 	findings := promotion.Findings
 	for _, shard := range p.sites.Shards {
-		p.printf("%s: %s\n", slotsOf(shard), lossText(promotion.Heirs[shard]))
+		p.printf("%s: %s\n", slotsOf(shard), lossText(promotion.Successors[shard]))
 		if few := shard.TooFewAt(p.site, servers); few != nil {
 			findings, short = append(findings, few...), append(short, shard.At(p.site)...)
 		}
@@ -194,20 +194,20 @@ func (p *promoter) isReplaced() bool {
 	return p.sites.Find(func(n *plan.SiteNode) bool { return n.Info.Site.FencedBy > p.sites.Generation }) != nil
 }
 
-func lossText(heir *plan.SiteNode) string {
-	if heir == nil {
+func lossText(successor *plan.SiteNode) string {
+	if successor == nil {
 		return "no node of this site is reachable"
 	}
-	switch site := heir.Info.Site; {
+	switch site := successor.Info.Site; {
 	case !site.HasData:
-		return heir.Address() + " has no data"
-	case !heir.IsReplica():
-		return heir.Address() + " is the master already"
+		return successor.Address() + " has no data"
+	case !successor.IsReplica():
+		return successor.Address() + " is the master already"
 	case site.CaughtUpMs == 0:
-		return heir.Address() + " has data of unknown age"
+		return successor.Address() + " has data of unknown age"
 	default:
 		at, age := time.UnixMilli(site.CaughtUpMs).UTC(), time.Duration(site.LagMs)*time.Millisecond
-		return heir.Address() + " last caught up at " + at.Format("2006-01-02T15:04:05.000Z") + ", " + age.Round(time.Second).String() + " ago"
+		return successor.Address() + " last caught up at " + at.Format("2006-01-02T15:04:05.000Z") + ", " + age.Round(time.Second).String() + " ago"
 	}
 }
 
@@ -220,17 +220,17 @@ func (p *promoter) takeOver() error {
 	if !p.op.AcceptMissing && p.judge(promotion.Findings) != nil {
 		return wire.Failf("This has shown only now, and the site serves nothing yet. Run the command again with --accept-missing-slots.")
 	}
-	heirs := map[*node]*node{}
+	successors := map[*node]*node{}
 	for _, shard := range p.sites.Shards {
-		heir := promotion.Heirs[shard]
-		if heir == nil {
+		successor := promotion.Successors[shard]
+		if successor == nil {
 			continue
 		}
-		if err := p.tell(p.byID(heir.ID), "SITE", "TAKEOVER"); err != nil {
+		if err := p.tell(p.byID(successor.ID), "SITE", "TAKEOVER"); err != nil {
 			return err
 		}
 		for _, n := range shard.At(p.site) {
-			heirs[p.byID(n.ID)] = p.byID(heir.ID)
+			successors[p.byID(n.ID)] = p.byID(successor.ID)
 		}
 	}
 
@@ -241,10 +241,10 @@ func (p *promoter) takeOver() error {
 			}
 			waiting = pendingf("%s does not follow its new master", n.address())
 			var err error
-			if heir := heirs[n]; heir == nil { // it was being added
+			if successor := successors[n]; successor == nil { // it was being added
 				err = p.tell(n, "SITE", "TAKEOVER")
-			} else if seen := n.report.View.ByID(heir.ID); seen != nil && !seen.IsReplica() && n.MasterID != heir.ID {
-				err = p.replicate(n, heir.ID)
+			} else if seen := n.report.View.ByID(successor.ID); seen != nil && !seen.IsReplica() && n.MasterID != successor.ID {
+				err = p.replicate(n, successor.ID)
 			}
 			if err != nil {
 				return err

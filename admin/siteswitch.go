@@ -42,14 +42,14 @@ func (op SiteSwitchover) run(s *session) error {
 		return err
 	}
 
-	heirs, findings := r.sites.Switchover(r.site, r.examineAll())
+	successors, findings := r.sites.Switchover(r.site, r.examineAll())
 	s.step(">>> Switchover to site %s, one shard at a time\n", r.site)
-	for _, heir := range heirs {
-		shard := r.sites.ShardOf(heir.ID)
-		if heir == shard.Master {
-			s.printf("%s: %s stays the master, and its replicas change roles\n", slotsOf(shard), heir.Address())
+	for _, successor := range successors {
+		shard := r.sites.ShardOf(successor.ID)
+		if successor == shard.Master {
+			s.printf("%s: %s stays the master, and its replicas change roles\n", slotsOf(shard), successor.Address())
 		} else {
-			s.printf("%s: failover from %s to %s\n", slotsOf(shard), shard.Master.Address(), heir.Address())
+			s.printf("%s: failover from %s to %s\n", slotsOf(shard), shard.Master.Address(), successor.Address())
 		}
 	}
 	r.warnOfLogin()
@@ -60,8 +60,8 @@ func (op SiteSwitchover) run(s *session) error {
 		return err
 	}
 
-	for _, heir := range heirs {
-		if err := r.until((&shardSwitch{siteSession: r, heirID: heir.ID, offset: -1}).advance); err != nil {
+	for _, successor := range successors {
+		if err := r.until((&shardSwitch{siteSession: r, successorID: successor.ID, offset: -1}).advance); err != nil {
 			return err
 		}
 	}
@@ -88,13 +88,13 @@ func (r *siteSession) mustNotMigrate() error {
 // Each step waits until all active nodes follow the master and their group is stable, so the group never lacks its quorum.
 type shardSwitch struct {
 	*siteSession
-	heirID  string
-	offset  int64     // of the master at the last look; -1 before the first
-	askedAt time.Time // of the last CLUSTER FAILOVER
+	successorID string
+	offset      int64     // of the master at the last look; -1 before the first
+	askedAt     time.Time // of the last CLUSTER FAILOVER
 }
 
 func (w *shardSwitch) advance() error {
-	shard := w.sites.ShardOf(w.heirID)
+	shard := w.sites.ShardOf(w.successorID)
 	if shard == nil {
 		return pending("the shard has no master")
 	}
@@ -110,7 +110,7 @@ func (w *shardSwitch) advance() error {
 		return err
 	}
 	if shard.Master.Site != w.site {
-		return w.failOver(w.sites.ByID(w.heirID), shard.Master)
+		return w.failOver(w.sites.ByID(w.successorID), shard.Master)
 	}
 	for _, n := range shard.Nodes {
 		if !n.Up() || !n.Misfit(w.site) {
@@ -152,11 +152,11 @@ func (w *shardSwitch) stable(shard *plan.SiteShard) error {
 }
 
 // failOver asks for the failover once the heir keeps up with its master, whose clients wait while it catches up.
-func (w *shardSwitch) failOver(heir, master *plan.SiteNode) error {
-	keepsUp := w.offset >= 0 && heir.Info.Position.Offset >= w.offset
+func (w *shardSwitch) failOver(successor, master *plan.SiteNode) error {
+	keepsUp := w.offset >= 0 && successor.Info.Position.Offset >= w.offset
 	w.offset = master.Info.Position.Offset
 	if !keepsUp {
-		return pendingf("%s lags behind %s", heir.Address(), master.Address())
+		return pendingf("%s lags behind %s", successor.Address(), master.Address())
 	}
 	if time.Since(w.askedAt) > failoverAgain {
 		if err := w.mustNotMigrate(); err != nil {
@@ -166,11 +166,11 @@ func (w *shardSwitch) failOver(heir, master *plan.SiteNode) error {
 			return errSiteInterrupted
 		}
 		w.askedAt = time.Now()
-		n := w.byID(heir.ID)
+		n := w.byID(successor.ID)
 		w.step(">>> %s: CLUSTER FAILOVER\n", n.address())
-		if err := (Failover{Way: plan.Coordinate, Heir: topology.Process{Do: n.do}}).Order(); err != nil {
+		if err := (Failover{Way: plan.Coordinate, Successor: topology.Process{Do: n.do}}).Order(); err != nil {
 			return err
 		}
 	}
-	return pendingf("%s has not been promoted yet; its log file tells more", heir.Address())
+	return pendingf("%s has not been promoted yet; its log file tells more", successor.Address())
 }

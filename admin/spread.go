@@ -176,8 +176,8 @@ func (sp *spreader) checkRoom(f placement.Failover) error {
 	if sp.op.Restart == nil {
 		return nil
 	}
-	heir := plan.Seen(sp.now.ByID(f.Replica).Name, sp.now.infos[f.Replica])
-	return sp.op.Restart.CheckSuccessor(sp.now.table.ByID(f.Master).Port, sp.now.infos[f.Master].Memory, heir)
+	successor := plan.Seen(sp.now.ByID(f.Replica).Name, sp.now.infos[f.Replica])
+	return sp.op.Restart.CheckSuccessor(sp.now.table.ByID(f.Master).Port, sp.now.infos[f.Master].Memory, successor)
 }
 
 func (sp *spreader) dryRun(steps []spreadStep, after placement.Cluster) error {

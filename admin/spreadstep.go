@@ -49,7 +49,7 @@ func (sp *spreader) failOver(f placement.Failover) error {
 		return err
 	}
 	sp.step(">>> %s\n", sp.failoverText(f))
-	failover := Failover{Way: plan.Coordinate, Heir: topology.Process{Do: sp.at(replica.address())}}
+	failover := Failover{Way: plan.Coordinate, Successor: topology.Process{Do: sp.at(replica.address())}}
 	if err := failover.Order(); err != nil {
 		return err
 	}

@@ -128,11 +128,11 @@ var markedAsFailing = regexp.MustCompile(`Marking node (\w+)`)
 
 // killMasters measures the time until all survivors serve again. It fails if kvorum has marked a healthy node as failed since its start.
 func (r *run) killMasters(s *side, nodes []clusterNode, replicaOf map[string]clusterNode, count int) metric {
-	var victims, heirs, survivors []clusterNode
+	var victims, successors, survivors []clusterNode
 	dead := map[string]bool{}
 	for _, n := range nodes {
-		if heir, isMaster := replicaOf[n.Port]; isMaster && len(victims) < count {
-			victims, heirs = append(victims, n), append(heirs, heir)
+		if successor, isMaster := replicaOf[n.Port]; isMaster && len(victims) < count {
+			victims, successors = append(victims, n), append(successors, successor)
 			dead[r.do(n.Server, "CLUSTER", "MYID")] = true
 		} else {
 			survivors = append(survivors, n)
@@ -140,7 +140,7 @@ func (r *run) killMasters(s *side, nodes []clusterNode, replicaOf map[string]clu
 	}
 	seconds := timed(func() {
 		r.parallel(count, func(i int) { r.check(victims[i].Stop()) })
-		r.awaitField(heirs, "INFO replication", "role", "master")
+		r.awaitField(successors, "INFO replication", "role", "master")
 		r.awaitField(survivors, "CLUSTER INFO", "cluster_state", "ok")
 	})
 	for _, n := range nodes {

@@ -10,12 +10,12 @@ import (
 
 // Failover is a request to replace a master.
 type Failover struct {
-	Master   *Server   // examined before its replicas, so that writes in between do not count as lag
-	Replicas []*Server // those of replicas, too
-	Heir     *Server   // Sentinels make their own choice
-	Former   []string  // masters that have been its replicas
-	Proxies  []string  // those that send writes to the master whatever its role is
-	TLS      bool      // the addresses are TLS ports
+	Master    *Server   // examined before its replicas, so that writes in between do not count as lag
+	Replicas  []*Server // those of replicas, too
+	Successor *Server   // Sentinels make their own choice
+	Former    []string  // masters that have been its replicas
+	Proxies   []string  // those that send writes to the master whatever its role is
+	TLS       bool      // the addresses are TLS ports
 
 	Sentinels   bool
 	Coordinated bool  // the Sentinel is asked to swap the roles, or else to abort
@@ -51,24 +51,24 @@ type FailoverPlan struct {
 // Plan returns the plan, or a text.Phrase that says why the failover cannot succeed.
 func (f Failover) Plan() (*FailoverPlan, error) {
 	p := &FailoverPlan{Failover: f, Way: f.way()}
-	heirs := []*Server{f.Heir}
+	candidates := []*Server{f.Successor}
 	if f.Sentinels {
-		heirs = p.sentinelHeirs()
+		candidates = p.sentinelCandidates()
 	}
-	if len(heirs) == 0 || heirs[0].Site.IsStandby() {
+	if len(candidates) == 0 || candidates[0].Site.IsStandby() {
 		return nil, text.Say("error.heir", f.Master.Address)
 	}
-	if err := p.checkHeirs(heirs); err != nil {
+	if err := p.checkCandidates(candidates); err != nil {
 		return nil, err
 	}
 	if !f.Cluster {
 		p.lastCopies()
 	}
-	if err := p.checkWay(heirs); err != nil {
+	if err := p.checkWay(candidates); err != nil {
 		return nil, err
 	}
 	if !f.Cluster && !f.Sentinels {
-		p.followHeir()
+		p.followSuccessor()
 	}
 	return p, nil
 }
@@ -83,36 +83,36 @@ func (f Failover) way() Way {
 		return Coordinate
 	case f.Cluster:
 		return Force
-	case alive && HasLastCopy(f.Master, f.Heir):
+	case alive && HasLastCopy(f.Master, f.Successor):
 		return Revive
 	case alive:
 		return Handover
-	case f.Master.hasMember(f.Heir):
+	case f.Master.hasMember(f.Successor):
 		return Elect
 	}
 	return Promote
 }
 
-// sentinelHeirs returns the replicas among which Sentinels choose, and makes the one that they prefer the Heir. They have their own
+// sentinelCandidates returns the replicas among which Sentinels choose, and makes the one that they prefer the Heir. They have their own
 // login, so a replica that has refused ours counts, too.
-func (p *FailoverPlan) sentinelHeirs() []*Server {
-	heirs := where(p.Master.Followers, func(s *Server) bool { return !s.Silent && s.HasRole() && BySentinels.admits(s.Status) })
-	known := where(heirs, func(s *Server) bool { return s.Answered && s.IsReplica() })
+func (p *FailoverPlan) sentinelCandidates() []*Server {
+	candidates := where(p.Master.Followers, func(s *Server) bool { return !s.Silent && s.HasRole() && BySentinels.admits(s.Status) })
+	known := where(candidates, func(s *Server) bool { return s.Answered && s.IsReplica() })
 	status := func(s *Server) nodeinfo.Status { return s.Status }
 	first, _ := ChooseReplica(BySentinels, known, status)
 	if p.Master.alive() {
 		first, _ = ChooseSuccessor(BySentinels, p.Master.Memory, known, status)
 	}
-	p.Heir = cmp.Or(first, p.Heir)
-	return heirs
+	p.Successor = cmp.Or(first, p.Successor)
+	return candidates
 }
 
-// checkHeirs finds what a failover can do in any kind of deployment. It returns an error if the heir would stop the writes of a master
+// checkCandidates finds what a failover can do in any kind of deployment. It returns an error if the heir would stop the writes of a master
 // that is up.
-func (p *FailoverPlan) checkHeirs(heirs []*Server) error {
+func (p *FailoverPlan) checkCandidates(candidates []*Server) error {
 	old := p.Master
 	handsOver := old.alive() && p.Way != Revive
-	for _, s := range where(heirs, func(s *Server) bool { return s.DiskFails }) {
+	for _, s := range where(candidates, func(s *Server) bool { return s.DiskFails }) {
 		if handsOver && !p.Sentinels { // outside of a cluster the old master would wait for it as a replica, too
 			return text.Say("error.disk", s.Address)
 		}
@@ -120,7 +120,7 @@ func (p *FailoverPlan) checkHeirs(heirs []*Server) error {
 	}
 
 	// A member of the master's min-sync-replicas group first gets every acknowledged write.
-	switch outsiders := slices.DeleteFunc(slices.Clone(heirs), old.hasMember); {
+	switch outsiders := slices.DeleteFunc(slices.Clone(candidates), old.hasMember); {
 	case len(outsiders) == 0:
 	case !handsOver:
 		p.add("risk.writes", old.Address)
@@ -132,13 +132,13 @@ func (p *FailoverPlan) checkHeirs(heirs []*Server) error {
 		p.lostKeys(outsiders...)
 	}
 
-	for _, s := range heirs {
+	for _, s := range candidates {
 		if handsOver || !old.hasMember(s) {
-			p.olderData(s, !handsOver && s == p.Heir)
+			p.olderData(s, !handsOver && s == p.Successor)
 		}
 		p.promotion(s)
 	}
-	p.missingUsers(old, heirs)
+	p.missingUsers(old, candidates)
 	for _, proxy := range p.Proxies {
 		p.add("risk.proxy.failover", proxy, old.Address)
 	}
@@ -146,34 +146,34 @@ func (p *FailoverPlan) checkHeirs(heirs []*Server) error {
 }
 
 // checkWay finds what is particular to the way of the promotion.
-func (p *FailoverPlan) checkWay(heirs []*Server) error {
-	old, heir := p.Master, p.Heir
+func (p *FailoverPlan) checkWay(candidates []*Server) error {
+	old, successor := p.Master, p.Successor
 	switch p.Way {
 	case AskSentinel:
 		isRecent := func(s *Server) bool { return !s.Answered || s.Link.DownSec*1000 <= p.DownMostMs }
-		if p.DownMostMs > 0 && !slices.ContainsFunc(heirs, isRecent) {
+		if p.DownMostMs > 0 && !slices.ContainsFunc(candidates, isRecent) {
 			p.add("risk.sentinel.refusal", old.Address)
 		}
 	case Takeover:
 		p.add("risk.takeover")
-		if old.alive() && !old.hasMember(heir) { // checkHeirs has named the loss for a master that is down
+		if old.alive() && !old.hasMember(successor) { // checkCandidates has named the loss for a master that is down
 			p.add("risk.takeover.writes", old.Address)
-			p.lostKeys(heir)
+			p.lostKeys(successor)
 		}
 	case Coordinate:
 		return p.checkCatchUp()
 	case Handover:
 		// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
-		if !synchronous(old) && slices.Contains(old.RejectedBy, heir) {
-			return text.Say("error.heir.auth", old.Address, heir.Address)
+		if !synchronous(old) && slices.Contains(old.RejectedBy, successor) {
+			return text.Say("error.heir.auth", old.Address, successor.Address)
 		}
-		if p.TLS && old.Settings.TLSReplication == "no" && heir.Settings.TLSReplication == "yes" {
-			return text.Say("error.heir.tls", old.Address, heir.Address)
+		if p.TLS && old.Settings.TLSReplication == "no" && successor.Settings.TLSReplication == "yes" {
+			return text.Say("error.heir.tls", old.Address, successor.Address)
 		}
 		return p.checkCatchUp()
 	case Revive:
-		if synchronous(old) || synchronous(heir) { // REPLICAOF NO ONE may begin an election, which another member wins
-			return text.Say("error.heir.last", old.Address, heir.Address)
+		if synchronous(old) || synchronous(successor) { // REPLICAOF NO ONE may begin an election, which another member wins
+			return text.Say("error.heir.last", old.Address, successor.Address)
 		}
 	case Promote:
 		p.add("risk.two", old.Address)
@@ -184,26 +184,26 @@ func (p *FailoverPlan) checkWay(heirs []*Server) error {
 // checkCatchUp is for a master that pauses until the heir has its offset. It returns an error if the heir cannot catch up. Equal offsets
 // do not prove equal data: a replica may be writable, or evict keys.
 func (p *FailoverPlan) checkCatchUp() error {
-	switch old, heir := p.Master, p.Heir; {
-	case !heir.Answered || old.hasMember(heir): // the steps report the error; a member fetches what it lacks
-	case !heir.Link.Up:
-		return text.Say("error.heir.link", heir.Address, old.Address)
-	case lacksKeys(heir, old):
-		p.lostKeys(heir)
+	switch old, successor := p.Master, p.Successor; {
+	case !successor.Answered || old.hasMember(successor): // the steps report the error; a member fetches what it lacks
+	case !successor.Link.Up:
+		return text.Say("error.heir.link", successor.Address, old.Address)
+	case lacksKeys(successor, old):
+		p.lostKeys(successor)
 	}
 	return nil
 }
 
-// followHeir plans what Sentinels or a cluster would do after the promotion.
-func (p *FailoverPlan) followHeir() {
-	for _, s := range without(p.Master.Followers, p.Heir) {
+// followSuccessor plans what Sentinels or a cluster would do after the promotion.
+func (p *FailoverPlan) followSuccessor() {
+	for _, s := range without(p.Master.Followers, p.Successor) {
 		if !s.Silent {
 			p.Save = append(p.Save, s)
 		}
 		switch {
 		case synchronous(s): // members of a group follow the winner by themselves
 		case s.Silent:
-			p.add("risk.stranded", s.Address, p.Master.Address, p.Heir.Address)
+			p.add("risk.stranded", s.Address, p.Master.Address, p.Successor.Address)
 		default:
 			p.Repoint = append(p.Repoint, s)
 		}
@@ -213,5 +213,5 @@ func (p *FailoverPlan) followHeir() {
 	} else {
 		p.add("risk.leftover", p.Master.Address)
 	}
-	p.add("risk.clients", p.Heir.Address)
+	p.add("risk.clients", p.Successor.Address)
 }

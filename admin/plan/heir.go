@@ -18,96 +18,96 @@ const lagFar = 1 << 20
 func lacksKeys(replica, master *Server) bool { return replica.Keys() < master.Keys()-master.Keys()/10 }
 
 // lostKeys compares the master with the replicas that may replace it without catching up first.
-func (p *FailoverPlan) lostKeys(heirs ...*Server) {
+func (p *FailoverPlan) lostKeys(candidates ...*Server) {
 	old := p.Master
-	for _, heir := range heirs {
-		f := Finding{Kind: "risk.keys", Args: []any{old.Address, old.Keys(), heir.Address, heir.Keys()}}
-		had, has := Count{Owner: old.Address, Keys: old.Keys()}, Count{Owner: heir.Address, Keys: heir.Keys()}
+	for _, candidate := range candidates {
+		f := Finding{Kind: "risk.keys", Args: []any{old.Address, old.Keys(), candidate.Address, candidate.Keys()}}
+		had, has := Count{Owner: old.Address, Keys: old.Keys()}, Count{Owner: candidate.Address, Keys: candidate.Keys()}
 		switch {
 		case !old.HasRole():
-			f.Kind, f.Args = "risk.keys.unknown", []any{old.Address, heir.Address, heir.Keys()}
+			f.Kind, f.Args = "risk.keys.unknown", []any{old.Address, candidate.Address, candidate.Keys()}
 			has.Remain = true
-		case lacksKeys(heir, old):
+		case lacksKeys(candidate, old):
 			had.Lost, has.Remain = true, true
 		}
 		f.Counts = []Count{had, has}
 		p.Findings = append(p.Findings, f)
-		p.otherData(heir)
+		p.otherData(candidate)
 	}
 }
 
-func (p *FailoverPlan) otherData(heir *Server) {
+func (p *FailoverPlan) otherData(successor *Server) {
 	old, at := p.Master, p.Master.Position
-	switch lag := at.Offset - heir.Link.Offset; {
-	case !heir.Answered: // see olderData
-	case at.Known() && !heir.Position.Continues(at.ID): // a common former ID is not enough: the master may have been restored
-		p.add("risk.heir.history", heir.Address, old.Address)
-	case !at.Known() && heir.Link.DownSec < 0:
-		p.add("risk.heir.unsynced", heir.Address, old.Address)
-	case lag >= lagFar || (lag > 0 && !heir.Link.Up):
-		p.add("risk.heir.lag", heir.Address, old.Address, num.HumanBytes(lag))
-	case !heir.Link.Up && old.alive():
-		p.add("risk.heir.link", heir.Address, old.Address)
+	switch lag := at.Offset - successor.Link.Offset; {
+	case !successor.Answered: // see olderData
+	case at.Known() && !successor.Position.Continues(at.ID): // a common former ID is not enough: the master may have been restored
+		p.add("risk.heir.history", successor.Address, old.Address)
+	case !at.Known() && successor.Link.DownSec < 0:
+		p.add("risk.heir.unsynced", successor.Address, old.Address)
+	case lag >= lagFar || (lag > 0 && !successor.Link.Up):
+		p.add("risk.heir.lag", successor.Address, old.Address, num.HumanBytes(lag))
+	case !successor.Link.Up && old.alive():
+		p.add("risk.heir.link", successor.Address, old.Address)
 	}
 }
 
 // olderData finds the replicas that have more data than heir, and lose it when they follow heir. Without byOffset it names only replicas
 // with data from another history, such as the one that their master had before it came back empty.
-func (p *FailoverPlan) olderData(heir *Server, byOffset bool) {
-	if !heir.Answered {
-		p.add("risk.heir.unread", heir.Address)
+func (p *FailoverPlan) olderData(successor *Server, byOffset bool) {
+	if !successor.Answered {
+		p.add("risk.heir.unread", successor.Address)
 		return
 	}
-	for _, other := range without(where(p.Replicas, reachable), heir) {
+	for _, other := range without(where(p.Replicas, reachable), successor) {
 		// With the same replication ID the offset tells all: fewer keys at a higher offset are deletions.
-		moreKeys := other.Position.OtherStream(heir.Position) && other.Keys() > heir.Keys()
-		unrelated := lineage.Compare(other.Position, heir.Position) == lineage.Unrelated // where that is unknown, offsets count
-		ahead := other.Link.Offset > heir.Link.Offset && (other.Keys() > 0 || !unrelated)
+		moreKeys := other.Position.OtherStream(successor.Position) && other.Keys() > successor.Keys()
+		unrelated := lineage.Compare(other.Position, successor.Position) == lineage.Unrelated // where that is unknown, offsets count
+		ahead := other.Link.Offset > successor.Link.Offset && (other.Keys() > 0 || !unrelated)
 		if !other.Answered {
-			p.add("risk.heir.unknown", other.Address, heir.Address)
+			p.add("risk.heir.unknown", other.Address, successor.Address)
 		} else if (byOffset && ahead) || moreKeys {
-			p.add("risk.heir.behind", other.Address, other.Keys(), heir.Address, heir.Keys())
+			p.add("risk.heir.behind", other.Address, other.Keys(), successor.Address, successor.Keys())
 		}
 	}
 }
 
 // promotion finds the settings that do no harm while heir is a replica, and will when it is the master.
-func (p *FailoverPlan) promotion(heir *Server) {
+func (p *FailoverPlan) promotion(successor *Server) {
 	old := p.Master
-	followers := where(append([]*Server{old}, without(old.Followers, heir)...), reachable)
+	followers := where(append([]*Server{old}, without(old.Followers, successor)...), reachable)
 	for _, s := range followers {
-		if slices.Contains(s.RejectedBy, heir) {
-			p.add("risk.heir.auth", s.Address, heir.Address)
+		if slices.Contains(s.RejectedBy, successor) {
+			p.add("risk.heir.auth", s.Address, successor.Address)
 		}
 	}
 	hasGroup := synchronous(old) || (!old.HasRole() && slices.ContainsFunc(p.Replicas, synchronous))
-	if hasGroup && !synchronous(heir) {
-		p.add("risk.heir.outsider", heir.Address, old.Address)
+	if hasGroup && !synchronous(successor) {
+		p.add("risk.heir.outsider", successor.Address, old.Address)
 	}
 
 	// The last INFO of a master that is down tells of an AOF, but not of save points. Its other replicas show what is meant.
-	switch own := heir.Settings.Durability; {
+	switch own := successor.Settings.Durability; {
 	case !old.Silent:
-		p.weakerPersistence(heir, old)
+		p.weakerPersistence(successor, old)
 	case old.Persistence.AOF && (own == NoPersistence || own == Snapshots):
-		p.add("risk.persistence.weaker", heir.Address, old.Address)
+		p.add("risk.persistence.weaker", successor.Address, old.Address)
 	case len(followers) == 0 && own == NoPersistence:
-		p.add("risk.persistence.none", heir.Address, old.Address)
+		p.add("risk.persistence.none", successor.Address, old.Address)
 	default:
-		p.weakerPersistence(heir, followers...)
+		p.weakerPersistence(successor, followers...)
 	}
-	if heir.TooOld {
-		p.add("risk.heir.old", heir.Address, old.Address)
+	if successor.TooOld {
+		p.add("risk.heir.old", successor.Address, old.Address)
 	}
 
 	keptUpTo := old.Memory.Max
-	if old.Memory.Policy == "noeviction" && heir.Memory.Policy != "noeviction" {
+	if old.Memory.Policy == "noeviction" && successor.Memory.Policy != "noeviction" {
 		keptUpTo = 0 // the master keeps its keys at any size
 	}
-	if heir.Memory.TooSmall(keptUpTo) {
-		p.add("risk.maxmemory.replica", heir.Address, num.HumanBytes(heir.Memory.Used), num.HumanBytes(heir.Memory.Max))
+	if successor.Memory.TooSmall(keptUpTo) {
+		p.add("risk.maxmemory.replica", successor.Address, num.HumanBytes(successor.Memory.Used), num.HumanBytes(successor.Memory.Max))
 	}
-	p.fewReplicas(heir, where(followers, counts))
+	p.fewReplicas(successor, where(followers, counts))
 }
 
 // HasLastCopy reports whether a replica keeps its data, and does not replicate, because its master has come back empty.

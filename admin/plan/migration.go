@@ -95,12 +95,12 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 }
 
 // OpenSlots finds that a cluster node is the source or the target of a key-by-key migration, which its heir does not know of: Redis 7
-// does not replicate this state. heirID is "" if the node is removed. own has the lines of the masters and of the heir about themselves.
-func OpenSlots(address, id, heirID string, own []nodetable.Node) (fs Findings) {
+// does not replicate this state. successorID is "" if the node is removed. own has the lines of the masters and of the heir about themselves.
+func OpenSlots(address, id, successorID string, own []nodetable.Node) (fs Findings) {
 	var involved, known slot.Set
 	for _, n := range own {
 		for _, s := range slices.Concat(n.Migrating, n.Importing) {
-			if n.ID == heirID {
+			if n.ID == successorID {
 				known.Add(s.Slot)
 			} else if n.ID == id || s.Peer == id {
 				involved.Add(s.Slot)

@@ -132,9 +132,9 @@ func carryOutExact(r *Reshape) error {
 		case step.Delete != "":
 			r.Nodes = slices.DeleteFunc(r.Nodes, func(n placement.Node) bool { return n.ID == step.Delete })
 		default:
-			heir := slices.DeleteFunc(r.members(step.Vacate), func(n placement.Node) bool { return slices.Contains(r.Leaving, n.ID) })[0].ID
-			repoint(step.Vacate, heir)
-			r.Nodes.ByID(heir).MasterID, r.Slots[heir] = "", 100
+			successor := slices.DeleteFunc(r.members(step.Vacate), func(n placement.Node) bool { return slices.Contains(r.Leaving, n.ID) })[0].ID
+			repoint(step.Vacate, successor)
+			r.Nodes.ByID(successor).MasterID, r.Slots[successor] = "", 100
 			delete(r.Slots, step.Vacate)
 		}
 	}

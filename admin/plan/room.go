@@ -32,11 +32,11 @@ type Restart map[int]int64
 
 // CheckSuccessor returns an error if a master that restarts would leave its data to a replica that is too small. If the master is about
 // to get that limit too, the operator is lowering it on purpose.
-func (r Restart) CheckSuccessor(port int, master nodeinfo.Memory, heir *Server) error {
+func (r Restart) CheckSuccessor(port int, master nodeinfo.Memory, successor *Server) error {
 	next, restarts := r[port]
-	if !restarts || !heir.Memory.TooSmall(master.Max) || !heir.Memory.TooSmall(next) {
+	if !restarts || !successor.Memory.TooSmall(master.Max) || !successor.Memory.TooSmall(next) {
 		return nil
 	}
 	return fmt.Errorf("%s would be promoted, and evict keys or reject writes: it has %s of data, and a maxmemory of %s. Raise its limit first",
-		heir.Address, num.HumanBytes(heir.Memory.Counted()), num.HumanBytes(heir.Memory.Max))
+		successor.Address, num.HumanBytes(successor.Memory.Counted()), num.HumanBytes(successor.Memory.Max))
 }

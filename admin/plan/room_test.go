@@ -8,8 +8,8 @@ import (
 
 func TestRestartNeedsASuccessorWithRoom(t *testing.T) {
 	for name, c := range map[string]struct {
-		running, next, heir int64
-		refused             bool
+		running, next, successor int64
+		refused                  bool
 	}{
 		"too small":               {200, 200, 50, true},
 		"a master without limit":  {0, 0, 50, true},
@@ -20,8 +20,8 @@ func TestRestartNeedsASuccessorWithRoom(t *testing.T) {
 		"smaller, with room":      {200, 200, 110, false},
 		"an heir without limit":   {100, 100, 0, false},
 	} {
-		heir := Seen("b:1", nodeinfo.Status{Memory: nodeinfo.Memory{Used: 120, NotCounted: 19, Max: c.heir}})
-		if err := (Restart{1: c.next}).CheckSuccessor(1, nodeinfo.Memory{Max: c.running}, heir); (err != nil) != c.refused {
+		successor := Seen("b:1", nodeinfo.Status{Memory: nodeinfo.Memory{Used: 120, NotCounted: 19, Max: c.successor}})
+		if err := (Restart{1: c.next}).CheckSuccessor(1, nodeinfo.Memory{Max: c.running}, successor); (err != nil) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

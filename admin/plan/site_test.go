@@ -30,8 +30,8 @@ func TestPromotionChoosesTheNewestData(t *testing.T) {
 	} {
 		for better, worse := range map[string]string{"x": "y", "y": "x"} {
 			s := AssessSites(table, listed, map[string]SiteReport{better: {Info: c.better, ShardID: "s"}, worse: {Info: c.worse, ShardID: "s"}})
-			if heir := s.Promotion("b").Heirs[s.Shards[0]]; len(s.Shards) != 1 || heir.ID != better || !s.Promotable() {
-				t.Errorf("%s: %d shards, heir %s, want %s", name, len(s.Shards), heir.ID, better)
+			if successor := s.Promotion("b").Successors[s.Shards[0]]; len(s.Shards) != 1 || successor.ID != better || !s.Promotable() {
+				t.Errorf("%s: %d shards, heir %s, want %s", name, len(s.Shards), successor.ID, better)
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func TestFailoverNeverChoosesAStandby(t *testing.T) {
 	if _, found := ChooseReplica(Forced, []*Server{standby}, func(s *Server) nodeinfo.Status { return s.Status }); found {
 		t.Error("a standby was chosen")
 	}
-	if _, err := (Failover{Master: &Server{Silent: true}, Heir: standby, Cluster: true}).Plan(); err == nil {
+	if _, err := (Failover{Master: &Server{Silent: true}, Successor: standby, Cluster: true}).Plan(); err == nil {
 		t.Error("a failover to a standby was planned")
 	}
 }

@@ -19,38 +19,38 @@ const (
 
 // Promotion is what a site would serve without the other one.
 type Promotion struct {
-	Heirs    map[*SiteShard]*SiteNode // the future masters; none for a shard without a reachable node at the site
-	Missing  slot.Set                 // no heir has all their keys
-	Doubtful slot.Set                 // they were migrating, or the heirs disagree on their shard
-	Findings                          // about these two sets
+	Successors map[*SiteShard]*SiteNode // the future masters; none for a shard without a reachable node at the site
+	Missing    slot.Set                 // no heir has all their keys
+	Doubtful   slot.Set                 // they were migrating, or the heirs disagree on their shard
+	Findings                            // about these two sets
 }
 
 // Promotion chooses the node with the newest data in each shard. Among equals it spreads the masters.
 func (s *Sites) Promotion(site string) *Promotion {
-	p := &Promotion{Heirs: s.chooseHeirs(site, compareCopies)}
+	p := &Promotion{Successors: s.chooseSuccessors(site, compareCopies)}
 	var complete slot.Set
 	var owners [slot.Count]*SiteShard
-	for shard, heir := range p.Heirs {
-		claimed := cmp.Or(heir.View.ByID(cmp.Or(heir.MasterID, heir.ID)), &shard.Master.Node).Slots
-		for _, r := range heir.Info.Site.Missing {
+	for shard, successor := range p.Successors {
+		claimed := cmp.Or(successor.View.ByID(cmp.Or(successor.MasterID, successor.ID)), &shard.Master.Node).Slots
+		for _, r := range successor.Info.Site.Missing {
 			for number := r.First; number <= r.Last; number++ {
 				claimed.Remove(number)
 			}
 		}
-		if heir.Info.Site.HasData {
+		if successor.Info.Site.HasData {
 			complete.AddAll(&claimed)
 		}
 
 		// The source's standby may have deleted keys that the target's has not received.
-		for _, open := range slices.Concat(heir.Migrating, heir.Importing) {
+		for _, open := range slices.Concat(successor.Migrating, successor.Importing) {
 			p.Doubtful.Add(open.Slot)
 		}
-		for _, line := range heir.View {
+		for _, line := range successor.View {
 			if line.Slots.Len() == 0 {
 				continue
 			}
 			owner := s.ShardOf(line.ID)
-			for number := line.Slots.Next(0); number < slot.Count && p.Heirs[owner] != nil; number = line.Slots.Next(number + 1) {
+			for number := line.Slots.Next(0); number < slot.Count && p.Successors[owner] != nil; number = line.Slots.Next(number + 1) {
 				owners[number] = cmp.Or(owners[number], owner)
 				if owners[number] != owner {
 					p.Doubtful.Add(number)
@@ -94,8 +94,8 @@ func compareBools(a, b bool) int {
 	return -1
 }
 
-// chooseHeirs returns one of the best nodes of each shard at a site, so that the fullest host or zone has as few as possible.
-func (s *Sites) chooseHeirs(site string, compare func(a, b *SiteNode) int) map[*SiteShard]*SiteNode {
+// chooseSuccessors returns one of the best nodes of each shard at a site, so that the fullest host or zone has as few as possible.
+func (s *Sites) chooseSuccessors(site string, compare func(a, b *SiteNode) int) map[*SiteShard]*SiteNode {
 	var c placement.Cluster
 	for _, shard := range s.Shards {
 		nodes := shard.At(site)
@@ -109,13 +109,13 @@ func (s *Sites) chooseHeirs(site string, compare func(a, b *SiteNode) int) map[*
 			c = append(c, placed)
 		}
 	}
-	heirs := map[*SiteShard]*SiteNode{}
+	successors := map[*SiteShard]*SiteNode{}
 	for _, n := range c.Balanced(c.Level()) {
 		if n.HasSlots {
-			heirs[s.ShardOf(n.ID)] = s.ByID(n.ID)
+			successors[s.ShardOf(n.ID)] = s.ByID(n.ID)
 		}
 	}
-	return heirs
+	return successors
 }
 
 // placedUnder describes the node for package placement. master may be the node itself.
@@ -205,7 +205,7 @@ func (n *SiteNode) Misfit(active string) bool {
 
 // Switchover returns the future master of each shard that has to change for a site to become the active one. Grave findings prevent
 // the switchover. servers has all nodes by ID.
-func (s *Sites) Switchover(site string, servers map[string]*Server) (heirs []*SiteNode, fs Findings) {
+func (s *Sites) Switchover(site string, servers map[string]*Server) (successors []*SiteNode, fs Findings) {
 	for _, n := range s.Nodes {
 		switch {
 		case !n.Up() && n.Misfit(site):
@@ -219,16 +219,16 @@ func (s *Sites) Switchover(site string, servers map[string]*Server) (heirs []*Si
 		}
 	}
 
-	chosen := s.chooseHeirs(site, masterFirst)
+	chosen := s.chooseSuccessors(site, masterFirst)
 	for _, shard := range s.Shards {
-		heir, master := chosen[shard], shard.Master
+		successor, master := chosen[shard], shard.Master
 		switch {
 		case !slices.ContainsFunc(shard.Nodes, func(n *SiteNode) bool { return n.Misfit(site) }):
 			continue
-		case heir == nil:
+		case successor == nil:
 			fs.addGrave(NoStandby, master.Address())
 			continue
-		case heir == master, !master.Up():
+		case successor == master, !master.Up():
 		case master.Slots.Len() == 0:
 			fs.addGrave("risk.site.slotless", master.Address())
 		default:
@@ -238,7 +238,7 @@ func (s *Sites) Switchover(site string, servers map[string]*Server) (heirs []*Si
 			}
 		}
 		fs = append(fs, shard.TooFewAt(site, servers)...)
-		heirs = append(heirs, heir)
+		successors = append(successors, successor)
 	}
-	return heirs, fs
+	return successors, fs
 }

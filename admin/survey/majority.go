@@ -16,21 +16,21 @@ func (d *diagnosis) lostMajority() {
 		return
 	}
 
-	var masters, heirs []*Node
+	var masters, successors []*Node
 	var fix Fix
 	for _, g := range orphaned {
-		master, heir := d.Node(g.Master), d.Successor(g)
+		master, successor := d.Node(g.Master), d.Successor(g)
 		masters = append(masters, master)
-		if heir != nil && !heir.IsStandby() && len(d.stranded(g)) == 0 { // the other shards have problems of their own
-			heirs, fix = append(heirs, heir), d.failover(master)
+		if successor != nil && !successor.IsStandby() && len(d.stranded(g)) == 0 { // the other shards have problems of their own
+			successors, fix = append(successors, successor), d.failover(master)
 		}
 	}
-	if heirs == nil {
+	if successors == nil {
 		return
 	}
 	p := d.add(Bad, nil, text.Say("problem.minority", len(masters), len(shards), list(addressesOf(masters))), "", fix)
 	p.concerns(masters)
-	for _, heir := range heirs {
-		p.send(heir, "CLUSTER FAILOVER TAKEOVER")
+	for _, successor := range successors {
+		p.send(successor, "CLUSTER FAILOVER TAKEOVER")
 	}
 }

@@ -52,19 +52,19 @@ func (d *diagnosis) failoverPasswords(g *Group, level string) {
 		return
 	}
 	servers := only(d.serversOf(g), (*Node).audited)
-	heirs := only(servers[1:], func(n *Node) bool { return n.Master == g.Master && n.promotable() })
+	candidates := only(servers[1:], func(n *Node) bool { return n.Master == g.Master && n.promotable() })
 
 	var open, different []*Node
 	var users []string
-	for _, heir := range heirs {
-		if heir.isOpen() && !master.isOpen() {
-			open = append(open, heir)
-		} else if lost := lostUsers(master, heir); lost != nil {
-			different, users = append(different, heir), append(users, lost...)
+	for _, candidate := range candidates {
+		if candidate.isOpen() && !master.isOpen() {
+			open = append(open, candidate)
+		} else if lost := lostUsers(master, candidate); lost != nil {
+			different, users = append(different, candidate), append(users, lost...)
 		}
 	}
 	rejected := only(servers, func(n *Node) bool {
-		return !master.rejects(n) && slices.ContainsFunc(heirs, func(heir *Node) bool { return heir.rejects(n) })
+		return !master.rejects(n) && slices.ContainsFunc(candidates, func(candidate *Node) bool { return candidate.rejects(n) })
 	})
 
 	switch {
@@ -79,9 +79,9 @@ func (d *diagnosis) failoverPasswords(g *Group, level string) {
 }
 
 // lostUsers returns the users with a password that works at a master, and not at its replica.
-func lostUsers(master, heir *Node) (users []string) {
+func lostUsers(master, successor *Node) (users []string) {
 	for name, account := range master.member.audit.accounts {
-		if some, _ := account.Loses(heir.member.audit.accounts[name]); some {
+		if some, _ := account.Loses(successor.member.audit.accounts[name]); some {
 			users = append(users, name)
 		}
 	}

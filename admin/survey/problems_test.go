@@ -121,8 +121,8 @@ func TestSuccessor(t *testing.T) {
 	p := pictureOf(map[string][]string{
 		"a:1": nil, "b:1": replica("slave_repl_offset:1"), "c:1": replica("slave_repl_offset:80;db0:keys=7,expires=0"), "d:1": replica("slave_repl_offset:90;slave_priority:0"),
 	})
-	if heir := p.Successor(p.Groups[0]); heir.Address != "c:1" || p.Total.Keys != 7 {
-		t.Errorf("the successor is %s, and the deployment has %d keys", heir.Address, p.Total.Keys)
+	if successor := p.Successor(p.Groups[0]); successor.Address != "c:1" || p.Total.Keys != 7 {
+		t.Errorf("the successor is %s, and the deployment has %d keys", successor.Address, p.Total.Keys)
 	}
 }
 
@@ -170,8 +170,8 @@ func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 		p := pictureOf(map[string][]string{
 			"a:1": strings.Fields(master), "b:1": {replica + "slave_repl_offset:9"}, "c:1": {replica + "slave_repl_offset:5;sync_promise:holds"},
 		})
-		if heir := p.Successor(p.Groups[0]); heir.Address != want {
-			t.Errorf("the master says %q, and its successor is %s", master, heir.Address)
+		if successor := p.Successor(p.Groups[0]); successor.Address != want {
+			t.Errorf("the master says %q, and its successor is %s", master, successor.Address)
 		}
 	}
 }

@@ -61,26 +61,26 @@ func (d *diagnosis) restartWaits() {
 
 // elections reports the other stranded groups as one problem. A salvage fetches the newest data of the members that answer, wherever it runs.
 func (d *diagnosis) elections() {
-	var servers, heirs []*Node
+	var servers, successors []*Node
 	for _, g := range d.DistinctGroups() {
 		members := d.stranded(g)
 		if len(members) == 0 || slices.ContainsFunc(members, (*Node).waitsAfterRestart) {
 			continue
 		}
-		heir := members[0] // the former master, if it runs: it has the slots, and the Sentinels name it
-		if heir.Address != g.Master {
-			heir = slices.MaxFunc(members, func(a, b *Node) int { return cmp.Compare(a.Status.Position.Offset, b.Status.Position.Offset) })
+		successor := members[0] // the former master, if it runs: it has the slots, and the Sentinels name it
+		if successor.Address != g.Master {
+			successor = slices.MaxFunc(members, func(a, b *Node) int { return cmp.Compare(a.Status.Position.Offset, b.Status.Position.Offset) })
 		}
-		servers, heirs = append(servers, d.serversOf(g)...), append(heirs, heir)
+		servers, successors = append(servers, d.serversOf(g)...), append(successors, successor)
 	}
-	if heirs == nil {
+	if successors == nil {
 		return
 	}
 	missing := only(servers, func(n *Node) bool { return d.isMissing(n) && !n.IsStandby() })
 	p := d.add(Bad, nil, text.Say("problem.election", list(addressesOf(missing))), "")
 	p.concerns(servers)
-	for _, heir := range heirs {
-		p.send(heir, "SYNCGROUP SALVAGE ACCEPT-LOSS")
+	for _, successor := range successors {
+		p.send(successor, "SYNCGROUP SALVAGE ACCEPT-LOSS")
 	}
 }
 

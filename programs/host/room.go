@@ -27,6 +27,6 @@ func (s *session) checkRoom(master answer) error {
 			replicas = append(replicas, a)
 		}
 	}
-	heir, _ := plan.ChooseSuccessor(plan.BySentinels, master.Memory, replicas, func(a answer) nodeinfo.Status { return a.Status })
-	return s.restartLimits.CheckSuccessor(master.port, master.Memory, plan.Seen(heir.address(), heir.Status))
+	successor, _ := plan.ChooseSuccessor(plan.BySentinels, master.Memory, replicas, func(a answer) nodeinfo.Status { return a.Status })
+	return s.restartLimits.CheckSuccessor(master.port, master.Memory, plan.Seen(successor.address(), successor.Status))
 }

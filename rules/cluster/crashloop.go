@@ -45,7 +45,7 @@ func (m *Machine) crashLoopDeadline(n *Node) int64 {
 	if !restartedAgain || !n.votes() || !m.allFailOverFast() {
 		return forever
 	}
-	if !n.hasHeir() { // the flag FAIL would only delay its return
+	if !n.hasSuccessor() { // the flag FAIL would only delay its return
 		return forever
 	}
 	return max(n.startup.since, n.excusedAt) + max(m.settings.Timeout, n.timeout)

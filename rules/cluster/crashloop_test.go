@@ -11,7 +11,7 @@ func TestWhichRestartingMasterIsSuspected(t *testing.T) {
 	const crashAt, timeout = 1000, 5000
 	for name, test := range map[string]struct {
 		from, to, servesAt int64 // it answers between the first two times after its crash, and waives except at the third
-		slow, noHeir       bool
+		slow, noSuccessor  bool
 		suspected          bool
 	}{
 		"crash loop":            {from: 100, to: timeout + 500, suspected: true},
@@ -20,12 +20,12 @@ func TestWhichRestartingMasterIsSuspected(t *testing.T) {
 		"serves in between":     {from: 100, to: timeout + 500, servesAt: 3000},
 		"serves in the end":     {from: 100, to: timeout + 500, servesAt: timeout + 500},
 		"without fast failover": {from: 100, to: timeout + 500, slow: true},
-		"nobody to promote":     {from: 100, to: timeout + 500, noHeir: true},
+		"nobody to promote":     {from: 100, to: timeout + 500, noSuccessor: true},
 	} {
 		m, replica := impairedMaster(t, serving.OK)
 		m.settings.FastFailover = !test.slow
 		master := m.slots.owner[10000]
-		if !test.noHeir {
+		if !test.noSuccessor {
 			m.join(replica, master)
 		}
 		for _, n := range m.list {

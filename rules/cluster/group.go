@@ -268,21 +268,21 @@ func (m *Machine) forgetEndedMoves() {
 	}
 }
 
-// heirInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
+// successorInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
 // last slot may go to another shard, if it has moved just before the failover. The heir may have joined the group while this node was
 // down. But if a member serves slots, a master outside of the group is of another shard with the same ID. Where the members are not
 // known as nodes, claimant comes first: the master that has just taken the last slots.
-func (m *Machine) heirInGroup(claimant *Node) (heir *Node) {
+func (m *Machine) successorInGroup(claimant *Node) (successor *Node) {
 	if !m.sight.Group.InGroup || m.self.leader().slotCount > 0 {
 		return nil
 	}
 	anyMember := m.memberServes()
 	for _, n := range m.list {
-		if n != m.self && n.Shard == m.self.Shard && n.votes() && m.isMember(n) == anyMember && heir != claimant {
-			heir = n
+		if n != m.self && n.Shard == m.self.Shard && n.votes() && m.isMember(n) == anyMember && successor != claimant {
+			successor = n
 		}
 	}
-	return heir
+	return successor
 }
 
 // NewestEpoch returns the largest epoch that this node knows.

@@ -71,7 +71,7 @@ func (m *Machine) awaitSuccessor() {
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")
 		m.changed(doState)
-	case m.sight.Recovering && !m.self.hasHeir() && waited <= lossWait: // fetchesAll needs a packet of each replica
+	case m.sight.Recovering && !m.self.hasSuccessor() && waited <= lossWait: // fetchesAll needs a packet of each replica
 	case saved && (waited > lossWait || m.connected()) && (l.toldAt == 0 || m.now-l.toldAt >= lossRepeat):
 		if l.toldAt == 0 {
 			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica that has the data is promoted.")

@@ -159,10 +159,10 @@ func (m *Machine) claim(n *Node, epoch uint64, claims *slot.Set) {
 	if *lost == noSlots {
 		return
 	}
-	switch heir := m.heirInGroup(n); {
-	case heir != nil:
-		m.log(logx.LevelNotice, "Configuration change detected. Reconfiguring myself as a replica of %s", heir.describe())
-		m.follow(heir)
+	switch successor := m.successorInGroup(n); {
+	case successor != nil:
+		m.log(logx.LevelNotice, "Configuration change detected. Reconfiguring myself as a replica of %s", successor.describe())
+		m.follow(successor)
 	case leader.slotCount == 0 && (m.settings.MovesReplicas || claimed == lost.Len()) && !m.hasOnlyCopies(n):
 		m.log(logx.LevelNotice, "Configuration change detected. Reconfiguring myself as a replica of %s", n.describe())
 		m.follow(n)

@@ -89,15 +89,15 @@ func (m *Machine) answer(l *busLink) {
 // withholds reports whether the answer to the present packet must not let its sender take writes for longer: this node
 // has voted for a replica of the sender or is about to do so, or knows who serves its slots instead.
 func (m *Machine) withholds(n *Node) bool {
-	if n.successor != nil && m.now-n.votedAt < m.electionOf(n.successor) || n.is(bus.Down) && m.now-n.failedAt < m.electionMs() && n.hasHeir() {
+	if n.successor != nil && m.now-n.votedAt < m.electionOf(n.successor) || n.is(bus.Down) && m.now-n.failedAt < m.electionMs() && n.hasSuccessor() {
 		return true
 	}
 	p := &m.packet
 	return p.Master == (bus.ID{}) && string(n.slots[:]) != string(p.Claims) && m.slots.outdated(n, p.ConfigEpoch, (*slot.Set)(p.Claims)) < slot.Count
 }
 
-// hasHeir reports whether a replica may be about to replace the node.
-func (n *Node) hasHeir() bool {
+// hasSuccessor reports whether a replica may be about to replace the node.
+func (n *Node) hasSuccessor() bool {
 	for _, r := range n.replicas {
 		if r.Offset != 0 && !r.is(bus.Down|bus.MaybeDown|bus.NoFailover) {
 			return true
@@ -116,8 +116,8 @@ func (m *Machine) freeFrom(r *request) int64 {
 	if !r.forced && !master.resigned && master != m.self {
 		from = max(master.promised, m.health.firstAt+m.promises.former) // before its start this node may have let it, too
 	}
-	if heir := master.successor; heir != nil && heir != r.from {
-		from = max(from, master.votedAt+m.electionOf(heir))
+	if successor := master.successor; successor != nil && successor != r.from {
+		from = max(from, master.votedAt+m.electionOf(successor))
 	}
 	return from
 }

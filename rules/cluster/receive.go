@@ -359,18 +359,18 @@ func (m *Machine) learnRole(n *Node) {
 // the claim of the new one, and the cluster would be down in between. It has the new master's epoch and slots, as an Update does.
 func (m *Machine) learnSuccessor(old *Node, slots *slot.Set) {
 	p := &m.packet
-	heir := m.nodes[p.Master]
-	wasItsReplica := heir != nil && heir != m.self && heir.master == old
-	if !wasItsReplica || p.ConfigEpoch <= heir.ConfigEpoch {
+	successor := m.nodes[p.Master]
+	wasItsReplica := successor != nil && successor != m.self && successor.master == old
+	if !wasItsReplica || p.ConfigEpoch <= successor.ConfigEpoch {
 		return
 	}
 	for i := range slots {
 		slots[i] &= p.Claims[i]
 	}
 	if *slots != noSlots {
-		m.setMaster(heir)
-		heir.ConfigEpoch = p.ConfigEpoch
-		m.claim(heir, p.ConfigEpoch, slots)
+		m.setMaster(successor)
+		successor.ConfigEpoch = p.ConfigEpoch
+		m.claim(successor, p.ConfigEpoch, slots)
 	}
 }
 

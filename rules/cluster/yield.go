@@ -45,17 +45,17 @@ func (m *Machine) yieldAfterGrace() {
 		y.reason, y.offset = reason, m.sight.Offset
 	}
 
-	named, heir := y.successor, m.yieldsTo()
+	named, successor := y.successor, m.yieldsTo()
 	y.successor = bus.ID{}
 	switch {
-	case heir != nil && reason.IsDisk():
-		y.successor = heir.ID
-		if named != heir.ID {
-			m.log(logx.LevelWarning, "This master cannot serve (%s for %d ms). It asks replica %s to take over.", reason, m.sight.Serving.ForMs, heir.describe())
+	case successor != nil && reason.IsDisk():
+		y.successor = successor.ID
+		if named != successor.ID {
+			m.log(logx.LevelWarning, "This master cannot serve (%s for %d ms). It asks replica %s to take over.", reason, m.sight.Serving.ForMs, successor.describe())
 		}
-	case heir != nil:
+	case successor != nil:
 		m.resignBecause("cannot serve (" + reason.String() + ")")
-	case m.sight.Group.Resigned && !m.health.mixed && m.self.hasHeir():
+	case m.sight.Group.Resigned && !m.health.mixed && m.self.hasSuccessor():
 		m.resignBecause("has restarted, and its group can elect another")
 	default:
 		m.withdrawResignation()
@@ -83,16 +83,16 @@ func (m *Machine) yieldsTo() *Node {
 		return nil
 	}
 
-	heir, obstacle := m.findHeir(state.Reason)
+	successor, obstacle := m.findSuccessor(state.Reason)
 	if obstacle != "" && obstacle != m.yield.obstacle {
 		m.log(logx.LevelWarning, "This master cannot serve (%s), but keeps its slots: %s.", state.Reason, obstacle)
 	}
 	m.yield.obstacle = obstacle
-	return heir
+	return successor
 }
 
-// findHeir returns a replica that can serve and has this master's writes, or why no failover would help.
-func (m *Machine) findHeir(reason serving.Reason) (heir *Node, obstacle string) {
+// findSuccessor returns a replica that can serve and has this master's writes, or why no failover would help.
+func (m *Machine) findSuccessor(reason serving.Reason) (successor *Node, obstacle string) {
 	y, g := &m.yield, &m.sight.Group
 	needed, able := y.offset, 0
 	if reason == serving.Recovering {
@@ -105,8 +105,8 @@ func (m *Machine) findHeir(reason serving.Reason) (heir *Node, obstacle string) 
 		}
 		able++
 		hasWrites := r.Offset != 0 && r.Offset >= needed
-		if hasWrites && !r.is(bus.NoFailover) && (heir == nil || r.ID == y.successor) { // a successor stays one, so that two never compete
-			heir = r
+		if hasWrites && !r.is(bus.NoFailover) && (successor == nil || r.ID == y.successor) { // a successor stays one, so that two never compete
+			successor = r
 		}
 	}
 
@@ -118,14 +118,14 @@ func (m *Machine) findHeir(reason serving.Reason) (heir *Node, obstacle string) 
 		return nil, "no replica is known to be able to serve"
 	case able <= g.Shape.Needed, g.InGroup && g.NoFailover:
 		return nil, "its min-sync-replicas group cannot continue without it"
-	case heir == nil:
+	case successor == nil:
 		return nil, fmt.Sprintf("no promotable replica has reached offset %d", needed)
 	case reason.IsDisk() && justPromoted:
 		return nil, "the disk of the previous master failed less than a minute ago"
 	case reason.IsDisk() && m.otherVoters() < m.majority():
 		return nil, "it cannot save a vote, and the other masters that it reaches are no majority"
 	}
-	return heir, ""
+	return successor, ""
 }
 
 // otherVoters counts the other masters with slots that this node reaches.
@@ -161,8 +161,8 @@ func (m *Machine) resignBecause(why string) {
 // withdrawResignation lets a master that nobody has replaced ask for a lease again, as after a final save that has failed. If it has
 // voted for its replica itself, it first waits for the end of that election.
 func (m *Machine) withdrawResignation() {
-	heir := m.self.successor
-	electing := heir != nil && m.now-m.self.votedAt < m.electionOf(heir)
+	successor := m.self.successor
+	electing := successor != nil && m.now-m.self.votedAt < m.electionOf(successor)
 	if m.yield.resignedAt != 0 && !electing {
 		m.yield.resignedAt = 0
 		m.todo |= doState

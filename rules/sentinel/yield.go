@@ -119,30 +119,30 @@ func (n *Node) yields(p *plan) bool {
 
 // yieldObstacle returns why a master that cannot serve stays, "" if a replica may replace it.
 func (w *Watch) yieldObstacle() string {
-	master, heir := w.master, w.choose(false)
+	master, successor := w.master, w.choose(false)
 	reason := master.serving.Reason
 	justReplaced := w.diskFailoverAt != 0 && w.machine.now-w.diskFailoverAt < serving.DiskFailoverGapMs
 	switch {
-	case heir == nil:
+	case successor == nil:
 		return "no replica can be promoted"
-	case w.policy().SharesDiskFault(reason, heir.diskFailedAt, w.machine.now):
+	case w.policy().SharesDiskFault(reason, successor.diskFailedAt, w.machine.now):
 		return "the disk of the replica that would be promoted has only just recovered"
 	case reason.IsDisk() && justReplaced:
 		return "the disk of the previous master failed less than a minute ago"
 	case master.syncEnabled:
-		if heir.noElection || w.ableReplicas() < master.copiesNeeded() {
+		if successor.noElection || w.ableReplicas() < master.copiesNeeded() {
 			return "its min-sync-replicas group cannot continue without it"
 		}
 	case reason == serving.Loading:
-		if !heir.replicated || !heir.hasReached(master.writes.before) {
+		if !successor.replicated || !successor.hasReached(master.writes.before) {
 			return "no replica is known to have kept running, and to have been at most a second behind"
 		}
 	case reason == serving.Recovering:
 		source := w.replicaAt(w.machine, w.machine.address(master.masterHost, master.masterPort))
-		if source == nil || !heir.hasReached(source.position) {
+		if source == nil || !successor.hasReached(source.position) {
 			return "the replica that would be promoted has less than the one from which it recovers"
 		}
-	case !heir.hasReached(master.writes.impaired):
+	case !successor.hasReached(master.writes.impaired):
 		return "the replica that would be promoted lacks some of its writes"
 	}
 	return ""

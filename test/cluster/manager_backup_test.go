@@ -54,17 +54,17 @@ func TestRestoreWarnsOfEvictions(t *testing.T) {
 func TestBackupIsCompleteAfterAFailoverOfATargetOfRedis(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "rr", "rr", "--repl-diskless-sync-delay", "0")
-	target, heir, source := c.Masters[0], c.Replicas[0], c.Masters[1]
+	target, successor, source := c.Masters[0], c.Replicas[0], c.Masters[1]
 	number := strconv.Itoa(slot.Of([]byte("a")))
 	source.Must("SET", "a", "1")
 	target.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
 	source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
 	source.Must("MIGRATE", target.Host, strconv.Itoa(target.Port), "a", "0", "60000")
-	c.Until("that the replica has the key", func() bool { return heir.Must("DBSIZE").Int == 1 })
+	c.Until("that the replica has the key", func() bool { return successor.Must("DBSIZE").Int == 1 })
 	must(t, target.Kill())
-	heir.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+	successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
 	c.Until("that the other nodes know of the failover", func() bool {
-		promoted := regexp.MustCompile(heir.ID + ` \S+ master .* 0-`)
+		promoted := regexp.MustCompile(successor.ID + ` \S+ master .* 0-`)
 		return promoted.MatchString(source.Ask("CLUSTER", "NODES")) && promoted.MatchString(c.Replicas[1].Ask("CLUSTER", "NODES"))
 	})
 	wantManager(t, 0, "[OK] Backup created", "backup", source.address(), t.TempDir())

@@ -221,20 +221,20 @@ func TestBackupSavesMisplacedKeysApart(t *testing.T) {
 func TestBackupIsWholeAfterAFailoverMeanwhile(t *testing.T) {
 	t.Parallel()
 	c, dir := Start(t, "kk", "kk"), t.TempDir()
-	old, heir := c.Masters[0], c.Replicas[0]
+	old, successor := c.Masters[0], c.Replicas[0]
 	old.Must("SET", c.keyOf(0), "v")
 	reports := 0 // standard error tells of the beginning and the end of each snapshot
 	failOver := func() {
 		reports++
 		if reports == 2 {
-			c.Promote(heir, old)
+			c.Promote(successor, old)
 		}
 	}
 	var out bytes.Buffer
 	if status := manager.Main([]string{"backup", old.address(), dir}, nil, &out, onWrite(failOver)); status != 0 {
 		t.Fatalf("status %d\n%s", status, &out)
 	}
-	heir.Must("FLUSHALL")
-	mustManage(t, true, "import", heir.address(), "--from-file", dir)
-	says(t, heir, "1", "DBSIZE")
+	successor.Must("FLUSHALL")
+	mustManage(t, true, "import", successor.address(), "--from-file", dir)
+	says(t, successor, "1", "DBSIZE")
 }

@@ -267,7 +267,7 @@ func TestReplicasTakeOverDuringMoves(t *testing.T) {
 			moveSlots(t, from, to)
 			awaitMove(t, c, from, "waiting-to-pause")
 			from.Must("WAIT", "1", "10000")
-			dead, heir := c.Masters[victim], c.Replicas[victim]
+			dead, successor := c.Masters[victim], c.Replicas[victim]
 			if size := c.Replicas[1].Ask("DBSIZE"); size != "0" {
 				t.Errorf("the target's replica shows %s keys during the move", size)
 			}
@@ -275,11 +275,11 @@ func TestReplicasTakeOverDuringMoves(t *testing.T) {
 			if err := dead.Kill(); err != nil {
 				t.Fatal(err)
 			}
-			c.Until("that the replica takes over", heir.IsMaster)
+			c.Until("that the replica takes over", successor.IsMaster)
 			if victim == 0 {
-				from = heir
+				from = successor
 			} else {
-				to = heir
+				to = successor
 				from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "0")
 			}
 			c.AwaitHealthy()
@@ -296,11 +296,11 @@ func TestMovedKeysAreOnReplicasFirst(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkk", "kkk")
 	w := StartWriters(t, c, 2, 100, func(s int) bool { return s < movedSlots })
-	from, to, heir := c.Masters[0], c.Masters[1], c.Replicas[1]
+	from, to, successor := c.Masters[0], c.Masters[1], c.Replicas[1]
 	c.Until("that there are keys", func() bool { return from.Ask("DBSIZE") == "400" })
 	w.End()
 	c.MissSoon()
-	if err := heir.Pause(); err != nil {
+	if err := successor.Pause(); err != nil {
 		t.Fatal(err)
 	}
 	moveSlots(t, from, to)
@@ -310,13 +310,13 @@ func TestMovedKeysAreOnReplicasFirst(t *testing.T) {
 			t.Fatalf("the target is %s while its replica has no keys", state)
 		}
 	}
-	if err := errors.Join(to.Kill(), heir.Resume()); err != nil {
+	if err := errors.Join(to.Kill(), successor.Resume()); err != nil {
 		t.Fatal(err)
 	}
-	c.Until("that the replica takes over", heir.IsMaster)
+	c.Until("that the replica takes over", successor.IsMaster)
 	c.AwaitHealthy()
 	awaitMove(t, c, from, "failed")
-	moveSlots(t, from, heir)
+	moveSlots(t, from, successor)
 	awaitMove(t, c, from, "success")
 	checkMoved(t, c, w)
 }
@@ -326,17 +326,17 @@ func TestMoveEndsWhenTheTargetBecomesReplica(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kkk", "kkk", "--enable-debug-command", "yes")
 	w := StartWriters(t, c, 2, 100, func(s int) bool { return s < movedSlots })
-	from, to, heir := c.Masters[0], c.Masters[1], c.Replicas[1]
+	from, to, successor := c.Masters[0], c.Masters[1], c.Replicas[1]
 	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "1")
 	moveSlots(t, from, to)
 	awaitMove(t, c, from, "waiting-to-pause")
-	heir.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+	successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
 	awaitMove(t, c, to, "failed")
 	awaitMove(t, c, from, "failed")
 	c.Until("that the node follows the new master", to.IsReplica)
 	c.AwaitHealthy()
 	c.Until("that the replica has no keys of the move", func() bool { return to.Ask("DBSIZE") == "0" })
-	c.Promote(to, heir)
+	c.Promote(to, successor)
 	c.AwaitHealthy()
 	from.Must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", "0")
 	moveSlots(t, from, to)

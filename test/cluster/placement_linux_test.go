@@ -99,23 +99,23 @@ func TestSpreadRepairsAClusterWithoutLosingWrites(t *testing.T) {
 func TestSpreadChecksTheReplicaThatItPromotes(t *testing.T) {
 	t.Parallel()
 	c := startOnHosts(t, true, "AB AC BC")
-	heir := c.Replicas[1]
-	heir.Must("CONFIG", "SET", "maxmemory", "1kb", "save", "3600 1")
+	successor := c.Replicas[1]
+	successor.Must("CONFIG", "SET", "maxmemory", "1kb", "save", "3600 1")
 	expect(t, c, "spread --dry-run", 0, "stays a replica: its maxmemory is too small")
 	expect(t, c, "spread --dry-run --avoid 127.0.0.2", 0, "Once promoted, it will evict keys")
-	heir.Must("CONFIG", "SET", "maxmemory", "0")
+	successor.Must("CONFIG", "SET", "maxmemory", "0")
 
-	file := string(heir.Must("CONFIG", "GET", "dir").Elems[1].Str) + "/dump.rdb"
+	file := string(successor.Must("CONFIG", "GET", "dir").Elems[1].Str) + "/dump.rdb"
 	if err := errors.Join(os.RemoveAll(file), os.MkdirAll(file+"/in-the-way", 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	c.Until("that a save has failed", func() bool {
-		heir.Ask("BGSAVE")
-		return strings.Contains(heir.Ask("PING"), "MISCONF")
+		successor.Ask("BGSAVE")
+		return strings.Contains(successor.Ask("PING"), "MISCONF")
 	})
 	expect(t, c, "spread", 1, "--yes fails over")
 	expectMasters(t, c, "AAB")
-	heir.Must("CONFIG", "SET", "save", "")
+	successor.Must("CONFIG", "SET", "save", "")
 }
 
 func TestSpreadKeepsReplicasThatWritesNeed(t *testing.T) {

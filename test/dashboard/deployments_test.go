@@ -82,9 +82,9 @@ func TestMasterWithReplicas(t *testing.T) {
 func TestWritesThatSurvive(t *testing.T) {
 	t.Parallel()
 	old := startServer(t, here, true, "--min-sync-timeout", "600000")
-	heir, third := startServer(t, here, true, "--replicaof", old.host, old.port), startServer(t, here, true, "--replicaof", old.host, old.port)
+	successor, third := startServer(t, here, true, "--replicaof", old.host, old.port), startServer(t, here, true, "--replicaof", old.host, old.port)
 	p := startPage(t, "--connect", old.address())
-	p.awaitWell(group(old.address(), heir.address(), third.address()))
+	p.awaitWell(group(old.address(), successor.address(), third.address()))
 	p.act(act.Request{Action: "setting", Name: "min-sync-replicas", Value: "1"})
 	wait.For(t, "the group has three members, and confirms a write", func() bool {
 		info := old.ask("INFO", "replication")
@@ -101,18 +101,18 @@ func TestWritesThatSurvive(t *testing.T) {
 	old.kill()
 	p.awaitProblem("Master " + old.address() + " is unreachable")
 	wait.For(t, "an election ends", func() bool {
-		_, failure := p.attempt(act.Request{Action: "failover", Group: old.address(), To: heir.address()})
+		_, failure := p.attempt(act.Request{Action: "failover", Group: old.address(), To: successor.address()})
 		return failure == ""
 	})
-	wait.For(t, "the new master has the write", func() bool { return third.follows(heir) && heir.ask("GET", "a") == "kept" })
+	wait.For(t, "the new master has the write", func() bool { return third.follows(successor) && successor.ask("GET", "a") == "kept" })
 	p.await("the page knows the new master", func(now *survey.Picture) bool {
-		return strings.Contains(layout(now), group(heir.address(), third.address()))
+		return strings.Contains(layout(now), group(successor.address(), third.address()))
 	})
 	wait.For(t, "the old master is removed", func() bool {
 		_, failure := p.attempt(act.Request{Action: "remove", Node: old.address()})
 		return failure == ""
 	})
-	if info := heir.ask("INFO", "replication"); strings.Contains(info, "port="+old.port+",") {
+	if info := successor.ask("INFO", "replication"); strings.Contains(info, "port="+old.port+",") {
 		t.Errorf("the old master is still a member:\n%s", info)
 	}
 

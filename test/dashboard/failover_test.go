@@ -19,27 +19,27 @@ import (
 func TestFailoverIsRefusedIfTheMasterCannotAuthenticate(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true, "--masterauth", "wrong")
-	heir := master.startReplica()
+	successor := master.startReplica()
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	failover := act.Request{Action: "failover", Group: master.address()}
 	p.refuses("the failover cannot succeed", "plan", failover)
 
 	master.want("OK", "CONFIG", "SET", "masterauth", "")
-	heir.awaitOnlineAt(master)
+	successor.awaitOnlineAt(master)
 	p.act(failover)
-	wait.For(t, "the old master follows the new one", func() bool { return master.follows(heir) })
+	wait.For(t, "the old master follows the new one", func() bool { return master.follows(successor) })
 }
 
 // The action could not see whether the replica has become the master.
 func TestFailoverIsRefusedIfTheReplicaRefusesTheLogin(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir := master.startReplica()
+	successor := master.startReplica()
 	master.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
-	heir.awaitOnlineAt(master)
+	successor.awaitOnlineAt(master)
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	p.logIn("ops", "rules")
 	p.refuses("WRONGPASS", "plan", act.Request{Action: "failover", Group: master.address()})
 }
@@ -51,11 +51,11 @@ func (s *server) awaitOnlineAt(master *server) { deploy.AwaitSettled(s.t, master
 func TestFailoverEndsWhenTheMasterAbortsIt(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true, "--masteruser", "limited", "--masterauth", "sesame")
-	heir := master.startReplica()
-	heir.want("OK", "ACL", "SETUSER", "limited", "on", ">sesame", "+ping", "+replconf")
-	heir.awaitOnlineAt(master)
+	successor := master.startReplica()
+	successor.want("OK", "ACL", "SETUSER", "limited", "on", ">sesame", "+ping", "+replconf")
+	successor.awaitOnlineAt(master)
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	_, failure := p.attempt(act.Request{Action: "failover", Group: master.address()})
 	if !strings.Contains(failure, master.address()+" aborted the failover") {
 		t.Errorf("the action ends with %q", failure)
@@ -98,21 +98,21 @@ func (s *server) startSentinel(ours bool, lines ...string) *server {
 func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 	t.Parallel()
 	old := startServer(t, here, true, "--replica-priority", "0")
-	heir, stuck := old.startReplica(), old.startReplica("--replica-priority", "0")
+	successor, stuck := old.startReplica(), old.startReplica("--replica-priority", "0")
 	stuck.want("OK", "ACL", "SETUSER", "default", "-slaveof", "-replicaof")
 	sentinel := old.startSentinel(false)
 	backups := t.TempDir()
 	p := startPage(t, "--connect", sentinel.address(), "--backup-dir", backups)
 	p.await("the replicas are known", func(now *survey.Picture) bool {
-		return strings.Contains(layout(now), group(old.address(), heir.address(), stuck.address())) && len(now.Where((*survey.Node).Works)) == 4
+		return strings.Contains(layout(now), group(old.address(), successor.address(), stuck.address())) && len(now.Where((*survey.Node).Works)) == 4
 	})
 	var stale shownPlan
 	p.must("plan", act.Request{Action: "backup"}, &stale)
 	wait.For(t, "the Sentinel names the new master", func() bool {
 		sentinel.ask("SENTINEL", "FAILOVER", masterName) // the priorities allow only one
-		return sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName) == here+" "+heir.port
+		return sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName) == here+" "+successor.port
 	})
-	heir.want("OK", "SET", "later", "1")
+	successor.want("OK", "SET", "later", "1")
 
 	// The earlier plan fails at Apply if the picture has changed by now, else in its step.
 	failure := p.try("run", fields{"id": stale.ID}, nil)
@@ -143,15 +143,15 @@ func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 func TestFailoverNamesWhatTheNewMasterDoesNotKeep(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir, other := master.startReplica(), master.startReplica()
-	for _, s := range []*server{master, heir} {
+	successor, other := master.startReplica(), master.startReplica()
+	for _, s := range []*server{master, successor} {
 		s.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
 	}
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address(), other.address()))
-	failover := act.Request{Action: "failover", Group: master.address(), To: heir.address()}
+	p.awaitWell(group(master.address(), successor.address(), other.address()))
+	failover := act.Request{Action: "failover", Group: master.address(), To: successor.address()}
 	master.want("OK", "CONFIG", "SET", "save", "100000 1", "maxmemory", "1kb")
-	heir.want("OK", "CONFIG", "SET", "save", "", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")
+	successor.want("OK", "CONFIG", "SET", "save", "", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")
 	p.logIn("ops", "rules")
 	var plan shownPlan
 	p.must("plan", failover, &plan)

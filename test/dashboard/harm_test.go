@@ -266,12 +266,12 @@ func TestPasswordReachesAllNodesThoughAFileIsLost(t *testing.T) {
 func TestFailoverNamesSettingsThatWillDoHarm(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir := master.startReplica()
+	successor := master.startReplica()
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	failover := act.Request{Action: "failover", Group: master.address()}
 	p.wantRisks("risk.clients", failover)
-	heir.want("OK", "CONFIG", "SET", "maxmemory", "1kb", "min-replicas-to-write", "2")
+	successor.want("OK", "CONFIG", "SET", "maxmemory", "1kb", "min-replicas-to-write", "2")
 	p.wantRisks("risk.maxmemory.replica risk.replicas risk.clients", failover) // without waiting for a poll
 	master.want("OK", "CONFIG", "SET", "maxmemory", "1kb")
 	p.wantRisks("risk.replicas risk.clients", failover)
@@ -281,16 +281,16 @@ func TestFailoverNamesSettingsThatWillDoHarm(t *testing.T) {
 func TestFailoverNamesAMissingMasterauth(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "k", "k")
-	master, heir := c.Masters[0], c.Replicas[0]
+	master, successor := c.Masters[0], c.Replicas[0]
 	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
-	for _, n := range []*cluster.Node{master, heir} {
+	for _, n := range []*cluster.Node{master, successor} {
 		n.Must("ACL", "SETUSER", "admin", "on", ">rules", "~*", "&*", "+@all")
 	}
 	p := startPage(t, "--connect", address(master), "--user", "admin", "--pass", "rules")
-	failover := act.Request{Action: "failover", Group: p.awaitWell(group(address(master), address(heir))).Groups[0].Name}
+	failover := act.Request{Action: "failover", Group: p.awaitWell(group(address(master), address(successor))).Groups[0].Name}
 	p.logIn("admin", "rules")
 	p.wantRisks("", failover)
-	heir.Must("CONFIG", "SET", "requirepass", "sesame")
+	successor.Must("CONFIG", "SET", "requirepass", "sesame")
 	p.wantRisks("risk.heir.auth risk.users", failover)
 	master.Must("CONFIG", "SET", "masterauth", "wrong")
 	p.wantRisks("risk.heir.auth risk.users", failover)

@@ -33,13 +33,13 @@ func TestFailoverComparesTheDataOfMasterAndReplica(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true, "--appendonly", "yes")
 	master.want("OK", "SET", "a", "1")
-	heir := master.startReplica("--replica-read-only", "no")
-	p := startPage(t, "--connect", master.address()+","+heir.address())
+	successor := master.startReplica("--replica-read-only", "no")
+	p := startPage(t, "--connect", master.address()+","+successor.address())
 	failover := act.Request{Action: "failover", Group: master.address()}
-	heir.want("OK", "FLUSHALL")
-	p.awaitRisk(failover, "risk.keys", master.address(), "1", heir.address(), "0")
+	successor.want("OK", "FLUSHALL")
+	p.awaitRisk(failover, "risk.keys", master.address(), "1", successor.address(), "0")
 
-	heir.breakLink()
+	successor.breakLink()
 	p.awaitRefusal(failover, "error.heir.link")
 	master.want("OK", "SET", "b", "1")
 	p.await("the master's write", func(now *survey.Picture) bool {
@@ -47,18 +47,18 @@ func TestFailoverComparesTheDataOfMasterAndReplica(t *testing.T) {
 	})
 	master.kill()
 	p.awaitRiskOfKind(failover, "risk.heir.lag")
-	p.awaitRisk(failover, "risk.persistence.weaker", heir.address(), master.address())
+	p.awaitRisk(failover, "risk.persistence.weaker", successor.address(), master.address())
 }
 
 func TestFailoverOfAnUnknownMasterNamesAReplicaThatHasNeverSynced(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
 	master.kill()
-	heir := startServer(t, here, true, "--replicaof", master.host, master.port, "--save", "")
-	p := startPage(t, "--connect", heir.address())
+	successor := startServer(t, here, true, "--replicaof", master.host, master.port, "--save", "")
+	p := startPage(t, "--connect", successor.address())
 	failover := act.Request{Action: "failover", Group: master.address()}
-	p.awaitRisk(failover, "risk.heir.unsynced", heir.address(), master.address())
-	p.awaitRisk(failover, "risk.persistence.none", heir.address(), master.address())
+	p.awaitRisk(failover, "risk.heir.unsynced", successor.address(), master.address())
+	p.awaitRisk(failover, "risk.persistence.none", successor.address(), master.address())
 }
 
 // The Sentinel prefers the replica with the older data. It has a quorum that it cannot reach, so it promotes none by itself.
@@ -82,13 +82,13 @@ func TestSentinelFailoverFollowsThePriorities(t *testing.T) {
 func TestSentinelFailoverNamesLinksThatAreDownForTooLong(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir := master.startReplica()
+	successor := master.startReplica()
 	sentinel := master.startSentinel(false)
 	p := startPage(t, "--connect", sentinel.address())
 	failover := act.Request{Action: "failover", Group: masterName}
 	p.awaitNoRisk(failover, "risk.sentinel.refusal")
 	wait.For(t, "the Sentinel knows the replica", func() bool { return strings.Contains(sentinel.ask("INFO", "sentinel"), "slaves=1") })
-	heir.breakLink()
+	successor.breakLink()
 	sentinel.want("OK", "SENTINEL", "SET", masterName, "quorum", "2", "down-after-milliseconds", "200")
 	p.awaitRisk(failover, "risk.sentinel.refusal", master.address())
 }
@@ -132,13 +132,13 @@ func TestMasterWithTwoNamesGetsACommandOnce(t *testing.T) {
 func TestPlansNameAnOpenSlot(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "rr", "r", "--repl-diskless-sync-delay", "0")
-	source, target, heir := c.Masters[0], c.Masters[1], c.Replicas[0]
+	source, target, successor := c.Masters[0], c.Masters[1], c.Replicas[0]
 	const number = "3300" // of the tag b
 	target.Must("CLUSTER", "SETSLOT", number, "IMPORTING", source.ID)
 	source.Must("CLUSTER", "SETSLOT", number, "MIGRATING", target.ID)
 	p := startPage(t, "--connect", addressOfNode(target))
 	failover := act.Request{Action: "failover", Group: addressOfNode(source)}
-	if !strings.Contains(heir.Ask("INFO", "server"), "valkey_version") { // Valkey does replicate it
+	if !strings.Contains(successor.Ask("INFO", "server"), "valkey_version") { // Valkey does replicate it
 		p.awaitRisk(failover, "risk.slots.open", addressOfNode(source), number)
 	}
 	p.awaitRiskOfKind(act.Request{Action: "purge", Prefix: "{b}"}, "risk.purge.open")
@@ -146,7 +146,7 @@ func TestPlansNameAnOpenSlot(t *testing.T) {
 	if err := source.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	p.awaitRisk(act.Request{Action: "remove", Node: addressOfNode(heir)}, "risk.reset.last", addressOfNode(heir), addressOfNode(source))
+	p.awaitRisk(act.Request{Action: "remove", Node: addressOfNode(successor)}, "risk.reset.last", addressOfNode(successor), addressOfNode(source))
 }
 
 func TestAddingAClusterReplicaNamesItsLimits(t *testing.T) {

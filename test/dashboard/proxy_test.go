@@ -251,15 +251,15 @@ func TestServerThatIsTakenOutOfAPoolIsNoLongerShown(t *testing.T) {
 func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {
 	t.Parallel()
 	old, other := startServer(t, here, true), startServer(t, here, true)
-	heir := old.startReplica()
+	successor := old.startReplica()
 	proxy, _ := startProxy(t, old, other)
 	p := startPage(t, "--connect", proxy)
-	p.awaitWell("proxy "+proxy, group(old.address(), heir.address()), group(other.address()))
-	p.awaitNoRisk(act.Request{Action: "remove", Node: heir.address()}, "risk.proxy.remove")
+	p.awaitWell("proxy "+proxy, group(old.address(), successor.address()), group(other.address()))
+	p.awaitNoRisk(act.Request{Action: "remove", Node: successor.address()}, "risk.proxy.remove")
 	p.awaitRisk(act.Request{Action: "failover", Group: old.address()}, "risk.proxy.failover", proxy, old.address())
-	old.swapWith(heir)
+	old.swapWith(successor)
 	p.await("the proxy routes to a replica of the new master", func(now *survey.Picture) bool {
-		return strings.Contains(layout(now), group(heir.address(), old.address())) && len(now.Problems) == 1 && now.Problems[0].Says.Key == "problem.proxy.replica"
+		return strings.Contains(layout(now), group(successor.address(), old.address())) && len(now.Problems) == 1 && now.Problems[0].Says.Key == "problem.proxy.replica"
 	})
 	p.awaitRisk(act.Request{Action: "remove", Node: old.address()}, "risk.proxy.remove", proxy, old.address())
 }

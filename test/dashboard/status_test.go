@@ -37,9 +37,9 @@ func TestStatusAndDashboardShowUnsafePlacement(t *testing.T) {
 	awaitStatus(t, seed, 0, "any node: yes", "any host: yes", "kvorum ", "[OK]")
 
 	master := s.writer()
-	heir := s.replicaOf(master)
-	heir.want("OK", "CLUSTER", "FAILOVER")
-	problem := "would not survive the loss of host " + heir.host
+	successor := s.replicaOf(master)
+	successor.want("OK", "CLUSTER", "FAILOVER")
+	problem := "would not survive the loss of host " + successor.host
 	awaitStatus(t, seed, 1, "any node: yes", "any host: no", problem, "2 of 3 masters", "kvorum cluster spread")
 	p := startPage(t, "--connect", seed)
 	p.act(act.Request{Action: p.awaitProblem(problem).Fixes[0]["action"]})

@@ -39,11 +39,11 @@ func (p *page) awaitNoRisk(r act.Request, key string) {
 }
 
 // swapWith makes a master the replica of its replica.
-func (s *server) swapWith(heir *server) {
+func (s *server) swapWith(successor *server) {
 	s.t.Helper()
-	heir.awaitOnlineAt(s)
-	s.want("OK", "FAILOVER", "TO", heir.host, heir.port)
-	wait.For(s.t, "the roles are swapped", func() bool { return s.follows(heir) })
+	successor.awaitOnlineAt(s)
+	s.want("OK", "FAILOVER", "TO", successor.host, successor.port)
+	wait.For(s.t, "the roles are swapped", func() bool { return s.follows(successor) })
 }
 
 // breakLink disconnects a replica from its master for good.
@@ -78,9 +78,9 @@ func TestSentinelUserOfTheManualMaySwapRoles(t *testing.T) {
 	}
 	user := strings.Fields(regexp.MustCompile(`(?m)^user sentinel .*`).FindString(string(manual)))
 	master := startServer(t, here, true)
-	heir := master.startReplica()
-	heir.awaitOnlineAt(master)
-	for _, s := range []*server{master, heir} {
+	successor := master.startReplica()
+	successor.awaitOnlineAt(master)
+	for _, s := range []*server{master, successor} {
 		s.want("OK", append([]string{"ACL", "SETUSER"}, user[1:]...)...)
 	}
 	sentinel := master.startSentinel(true, "sentinel auth-user "+masterName+" sentinel", "sentinel auth-pass "+masterName+" PASSWORD")
@@ -99,23 +99,23 @@ func TestFailoverOfADeadMaster(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
 	master.want("OK", "MSET", "a", "1", "b", "1")
-	heir, down := master.startReplica(), master.startReplica()
+	successor, down := master.startReplica(), master.startReplica()
 	p := startPage(t, "--connect", master.address())
 	p.await("all nodes have the keys", func(now *survey.Picture) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.Keys == 2 })) == 3
 	})
 	down.kill()
 	master.kill()
-	failover := act.Request{Action: "failover", Group: master.address(), To: heir.address()}
-	p.awaitRisk(failover, "risk.stranded", down.address(), master.address(), heir.address())
+	failover := act.Request{Action: "failover", Group: master.address(), To: successor.address()}
+	p.awaitRisk(failover, "risk.stranded", down.address(), master.address(), successor.address())
 	p.awaitRisk(failover, "risk.leftover", master.address())
-	p.awaitRisk(failover, "risk.file.role", heir.address())
-	p.awaitRisk(failover, "risk.users.unknown", master.address(), heir.address())
+	p.awaitRisk(failover, "risk.file.role", successor.address())
+	p.awaitRisk(failover, "risk.users.unknown", master.address(), successor.address())
 
 	// The replica loses its data between the plan and Apply. Its role and its connections stay, so that only the key count differs.
-	plan := p.awaitRisk(failover, "risk.keys", master.address(), "2", heir.address(), "2")
-	heir.want("OK", "CONFIG", "SET", "replica-read-only", "no")
-	heir.want("OK", "FLUSHALL")
+	plan := p.awaitRisk(failover, "risk.keys", master.address(), "2", successor.address(), "2")
+	successor.want("OK", "CONFIG", "SET", "replica-read-only", "no")
+	successor.want("OK", "FLUSHALL")
 	var refusal text.Phrase
 	wait.For(t, "Apply is refused for the key count, or accepted", func() bool {
 		refusal = p.try("run", fields{"id": plan.ID}, nil)
@@ -124,17 +124,17 @@ func TestFailoverOfADeadMaster(t *testing.T) {
 	if refusal.Key == "" {
 		t.Fatal("an empty replica is promoted under the plan for a full one")
 	}
-	p.awaitRisk(failover, "risk.keys", master.address(), "2", heir.address(), "0")
+	p.awaitRisk(failover, "risk.keys", master.address(), "2", successor.address(), "0")
 }
 
 func TestReplacedMasterCanBeRemovedFromItsProblem(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir := master.startReplica()
+	successor := master.startReplica()
 	p := startPage(t, "--connect", master.address())
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	master.kill()
-	heir.want("OK", "REPLICAOF", "NO", "ONE")
+	successor.want("OK", "REPLICAOF", "NO", "ONE")
 	p.await("the problem offers to remove the old master", func(now *survey.Picture) bool {
 		return slices.ContainsFunc(now.Problems, func(problem survey.Problem) bool {
 			return len(problem.Fixes) == 1 && problem.Fixes[0]["action"] == "remove" && problem.Fixes[0]["node"] == master.address()
@@ -158,18 +158,18 @@ func TestKeyOfARemovedMasterIsNotThatOfAnother(t *testing.T) {
 	t.Parallel()
 	master, stale := startServer(t, here, true), startServer(t, here, true)
 	master.want("OK", "SET", "cart", "real")
-	heir := master.startReplica()
+	successor := master.startReplica()
 	p := startPage(t, "--connect", master.address()+","+stale.address())
-	p.awaitWell(group(master.address(), heir.address()), group(stale.address()))
+	p.awaitWell(group(master.address(), successor.address()), group(stale.address()))
 	p.act(act.Request{Action: "remove", Node: stale.address()})
-	p.awaitWell(group(master.address(), heir.address()))
+	p.awaitWell(group(master.address(), successor.address()))
 	p.refuses("not part of the deployment", "change", fields{"do": "delete", "key": "cart", "group": stale.address()})
 	master.want("real", "GET", "cart")
 
-	master.swapWith(heir)
-	p.awaitWell(group(heir.address(), master.address()))
+	master.swapWith(successor)
+	p.awaitWell(group(successor.address(), master.address()))
 	p.must("change", fields{"do": "delete", "key": "cart", "group": master.address()}, nil)
-	heir.want("0", "EXISTS", "cart")
+	successor.want("0", "EXISTS", "cart")
 }
 
 func TestLimitsCountOnlyReplicasThatCount(t *testing.T) {
@@ -255,12 +255,12 @@ func TestStopEndsTheTransferOfABackup(t *testing.T) {
 func TestFailoverToAReplicaWhoseMasterHasNoSyncGroup(t *testing.T) {
 	t.Parallel()
 	master := startServer(t, here, true)
-	heir := master.startReplica()
-	heir.want("OK", "CONFIG", "SET", "min-sync-replicas", "1")
-	wait.For(t, "the replica reports the setting", func() bool { return strings.Contains(heir.ask("INFO", "replication"), "sync_promise:") })
-	p := startPage(t, "--connect", master.address()+","+heir.address())
+	successor := master.startReplica()
+	successor.want("OK", "CONFIG", "SET", "min-sync-replicas", "1")
+	wait.For(t, "the replica reports the setting", func() bool { return strings.Contains(successor.ask("INFO", "replication"), "sync_promise:") })
+	p := startPage(t, "--connect", master.address()+","+successor.address())
 	failover := act.Request{Action: "failover", Group: master.address()}
-	p.awaitRisk(failover, "risk.replicas", heir.address(), "0")
+	p.awaitRisk(failover, "risk.replicas", successor.address(), "0")
 	master.kill()
 	p.awaitRisk(failover, "risk.writes", master.address())
 	p.awaitRisk(failover, "risk.two", master.address())
@@ -270,13 +270,13 @@ func TestFailoverReliesOnASyncGroupWhileTheMasterLeadsIt(t *testing.T) {
 	t.Parallel()
 	for _, turnedOff := range []bool{false, true} {
 		master := startServer(t, here, true, "--min-sync-replicas", "1", "--min-sync-timeout", "600000")
-		heir := master.startReplica("--min-sync-replicas", "1")
+		successor := master.startReplica("--min-sync-replicas", "1")
 		wait.For(t, "the replica is a member", func() bool { return strings.Contains(master.ask("INFO", "replication"), "sync_member1:") })
 		if turnedOff {
 			master.want("OK", "CONFIG", "SET", "min-sync-replicas", "0")
 			wait.For(t, "the master has left", func() bool { return !strings.Contains(master.ask("INFO", "replication"), "sync_promise:") })
 		}
-		p := startPage(t, "--connect", master.address()+","+heir.address())
+		p := startPage(t, "--connect", master.address()+","+successor.address())
 		p.await("the master has answered", func(now *survey.Picture) bool {
 			return slices.ContainsFunc(now.Nodes, func(n *survey.Node) bool { return n.Address == master.address() && n.State == survey.Answers })
 		})

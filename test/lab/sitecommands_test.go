@@ -398,10 +398,10 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 		s.tool(0, "Forgetting the standby "+formerID, "site add", a, b)
 		s.tool(0, "nothing was changed", "site switchover --dry-run", b)
 
-		heir := s.standbyOf(a)
+		successor := s.standbyOf(a)
 		a.Must("SET", "b", "kept")
-		s.until("the standby has the key", func() bool { return heir.keyCount() == 1 })
-		for _, n := range []*Service{a, heir} {
+		s.until("the standby has the key", func() bool { return successor.keyCount() == 1 })
+		for _, n := range []*Service{a, successor} {
 			n.Must("CONFIG", "SET", "save", "3600 1")
 		}
 		setAllPaused(s.a, true)
@@ -410,7 +410,7 @@ func TestSiteCommandsRefuseMistakes(t *testing.T) {
 		for _, n := range s.a {
 			s.until("the old site is fenced", func() bool { return n.Info().Site.Role == nodeinfo.SiteFenced })
 		}
-		for _, n := range []*Service{a, heir} {
+		for _, n := range []*Service{a, successor} {
 			s.until("fenced and promoted nodes save", func() bool { return !strings.Contains(n.ask("INFO persistence"), "rdb_saves:0") })
 		}
 		Kill(s.b...)

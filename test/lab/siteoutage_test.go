@@ -151,15 +151,15 @@ func TestCrashedSiteRecoversWithoutItsMaster(t *testing.T) {
 		w.setPartitioned(false)
 		startAll(w.Services()[1:]...)
 
-		heir := w.east[1]
+		successor := w.east[1]
 		w.until("the standby has answered", func() bool {
-			status := heir.Info()
+			status := successor.Info()
 			return status.UptimeSec > 2 && len(status.Site.Awaited) == 0 // the first second of a wait is not reported
 		})
-		if heir.Info().Group.On {
-			heir.ask("SYNCGROUP SALVAGE ACCEPT-LOSS")
+		if successor.Info().Group.On {
+			successor.ask("SYNCGROUP SALVAGE ACCEPT-LOSS")
 		}
-		heir.Must("CLUSTER", "FAILOVER", "TAKEOVER")
+		successor.Must("CLUSTER", "FAILOVER", "TAKEOVER")
 		w.wantRecovered()
 	})
 }

@@ -153,7 +153,7 @@ func TestElectionsWorkAtMaxclients(t *testing.T) {
 			master := g.awaitWhole()
 			master.want("SET k 1", "OK")
 			master.must(master.Kill())
-			heir, other := g[1].fill(), g[2].fill()
+			successor, other := g[1].fill(), g[2].fill()
 			for range 50 {
 				g[1].connect()
 				g[2].connect()
@@ -161,12 +161,12 @@ func TestElectionsWorkAtMaxclients(t *testing.T) {
 
 			master.must(master.StartAgain())
 			master.await("GET k", "1")
-			heir.await("INFO replication", "sync_promise:holds", g.explain)
+			successor.await("INFO replication", "sync_promise:holds", g.explain)
 			other.await("INFO replication", "sync_promise:holds", g.explain)
 
 			former := master.fill()
-			heir.await("REPLICAOF NO ONE", "OK", g.explain)
-			heir.await("SET k 2", "OK", g.explain)
+			successor.await("REPLICAOF NO ONE", "OK", g.explain)
+			successor.await("SET k 2", "OK", g.explain)
 			other.await("GET k", "2", g.explain)
 			former.await("INFO replication", "master_link_status:up", g.explain)
 		})

@@ -223,23 +223,23 @@ func TestNewShardFailsOverDuringItsFirstMigration(t *testing.T) {
 	t.Parallel()
 	source, target := startFirstMigration(t, 3)
 	from, to := source[0], target[0]
-	heir, id := target[1], to.id()
+	successor, id := target[1], to.id()
 	from.wantNoRemoval(id, "is not empty")
 	to.must(to.Kill())
 	from.wantNoRemoval(id, "Wait for the failover")
-	heir.takeOver()
-	target[2].awaitMaster(heir)
+	successor.takeOver()
+	target[2].awaitMaster(successor)
 	to.must(to.StartAgain())
-	to.awaitMaster(heir)
-	from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
+	to.awaitMaster(successor)
+	from.await("GET {b}moved", "-ASK "+movedSlot+" "+successor.address())
 	target.awaitWhole()
 	all := slices.Concat(source, target)
 	for _, m := range all { // CLUSTER SLOTS does not show a shard without slots
-		wait.For(t, "the node knows the new roles", func() bool { return strings.Count(m.ask("CLUSTER NODES"), "slave "+heir.id()) == 2 }, m.explain)
+		wait.For(t, "the node knows the new roles", func() bool { return strings.Count(m.ask("CLUSTER NODES"), "slave "+successor.id()) == 2 }, m.explain)
 	}
 	all.awaitAgreement()
 	manage(t, "fix", from.address(), "--yes")
-	heir.await("MGET {b}moved {b}stays", "1 1")
+	successor.await("MGET {b}moved {b}stays", "1 1")
 }
 
 // The replaced master of a new shard is forgotten before the source has marked it as failed. The source must not close the slot.
@@ -254,22 +254,22 @@ func TestMigrationOutlastsTheRemovalOfItsFirstTarget(t *testing.T) {
 			to.setSlot("IMPORTING " + from.id())
 			from.setSlot("MIGRATING " + to.id())
 			from.want(migrateTo(to, "{b}moved"), "OK")
-			heir, dead := target[1], to.id()
+			successor, dead := target[1], to.id()
 			to.must(to.Kill())
-			heir.takeOver()
-			for _, m := range append(source[:2:2], heir, target[2]) {
+			successor.takeOver()
+			for _, m := range append(source[:2:2], successor, target[2]) {
 				wait.For(t, "the node knows the new roles", func() bool {
 					nodes := m.ask("CLUSTER NODES")
-					return strings.Contains(nodes, "slave "+heir.id()) && !strings.Contains(nodes, "slave "+dead)
+					return strings.Contains(nodes, "slave "+successor.id()) && !strings.Contains(nodes, "slave "+dead)
 				}, m.explain)
 			}
-			wait.For(t, "the new master imports", func() bool { return strings.Contains(heir.ask("CLUSTER NODES"), "-<-") }, heir.explain)
+			wait.For(t, "the new master imports", func() bool { return strings.Contains(successor.ask("CLUSTER NODES"), "-<-") }, successor.explain)
 			if way == "del-node" {
 				manage(t, way, from.address(), dead)
 			} else {
 				from.want(way+" "+dead, "OK")
 			}
-			from.await("GET {b}moved", "-ASK "+movedSlot+" "+heir.address())
+			from.await("GET {b}moved", "-ASK "+movedSlot+" "+successor.address())
 		})
 	}
 }

@@ -55,15 +55,15 @@ func TestImportingShardWithoutAMasterKeepsItsNodes(t *testing.T) {
 func TestReplacedTargetStaysWhileItsSourceIsDown(t *testing.T) {
 	t.Parallel()
 	source, target := startFirstMigration(t, 3)
-	replaced, heir := target[0].id(), target[1]
-	heir.must(source[0].Kill())
-	heir.must(target[0].Kill())
-	heir.takeOver()
-	target[2].awaitMaster(heir)
-	wait.For(t, "the new master imports", func() bool { return strings.Contains(heir.ask("CLUSTER NODES"), "-<-") }, heir.explain)
-	heir.wantNoRemoval(replaced, "its owner does not answer")
+	replaced, successor := target[0].id(), target[1]
+	successor.must(source[0].Kill())
+	successor.must(target[0].Kill())
+	successor.takeOver()
+	target[2].awaitMaster(successor)
+	wait.For(t, "the new master imports", func() bool { return strings.Contains(successor.ask("CLUSTER NODES"), "-<-") }, successor.explain)
+	successor.wantNoRemoval(replaced, "its owner does not answer")
 	wait.For(t, "the replica knows of the migration", func() bool { return strings.Contains(target[2].ask("CLUSTER NODES"), "-<-") }, target.explain)
-	heir.must(heir.Kill())
+	successor.must(successor.Kill())
 	target[2].wantNoRemoval(replaced, "its owner does not answer")
 }
 

@@ -280,12 +280,12 @@ func TestNewReplicaWithALimitTakesTheEvictionPolicy(t *testing.T) {
 func TestOldMasterTakesALimitAboveItsData(t *testing.T) {
 	t.Parallel()
 	nodes := deploy.Group(t, "kk", noDelay...)
-	old, heir := nodes[0], nodes[1]
+	old, successor := nodes[0], nodes[1]
 	at(t, old).must("set", "user", "shop", "on", ">pw")
-	awaitRemembered(old, heir)
+	awaitRemembered(old, successor)
 	check(t, old.Kill())
-	heir.Must("REPLICAOF", "NO", "ONE")
-	at(t, heir).must("set", "config", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+	successor.Must("REPLICAOF", "NO", "ONE")
+	at(t, successor).must("set", "config", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
 	check(t, old.StartAgain())
 	wait.For(t, "the limit and its policy", func() bool {
 		return setting(old, "maxmemory") == "1073741824" && setting(old, "maxmemory-policy") == "allkeys-lru"

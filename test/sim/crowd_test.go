@@ -20,8 +20,8 @@ func TestManyMastersCrashTogether(t *testing.T) {
 	survivors, began := c.nodes[crashed:], c.now
 	c.dials, c.fails = 0, 0
 
-	heirs := c.nodes[len(c.nodes)/2:][:crashed]
-	for slices.ContainsFunc(heirs, func(n *idler) bool { return !n.m.HasSlots() }) && c.now-began < 3*idleTimeout {
+	successors := c.nodes[len(c.nodes)/2:][:crashed]
+	for slices.ContainsFunc(successors, func(n *idler) bool { return !n.m.HasSlots() }) && c.now-began < 3*idleTimeout {
 		c.run(100)
 	}
 	took, pairs := c.now-began, int64(crashed*len(survivors))

@@ -243,11 +243,11 @@ func TestClusterStaysUpThroughPlannedFailovers(t *testing.T) {
 		masters := 3 + int(seed%3)
 		r := newCluster(t, seed+1, masters, 1)
 		r.run(2 * clusterTimeout)
-		for _, heir := range slices.Concat(r.members[masters:], r.members[:masters]) {
-			heir.change(func() error { return heir.m.Failover(false, false) })
-			for end := r.now + settleMs; !heir.takesWrites() || r.trouble() != ""; r.run(1) {
+		for _, successor := range slices.Concat(r.members[masters:], r.members[:masters]) {
+			successor.change(func() error { return successor.m.Failover(false, false) })
+			for end := r.now + settleMs; !successor.takesWrites() || r.trouble() != ""; r.run(1) {
 				if r.now > end {
-					r.fail("node %d has not been promoted", heir.id)
+					r.fail("node %d has not been promoted", successor.id)
 				}
 				for _, n := range r.members {
 					if !n.view.OK {

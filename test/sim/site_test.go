@@ -79,14 +79,14 @@ func inShard(nodes []*member, of *member) []*member {
 
 // switchOver moves the first shards to the standby site. checkHandover fails if that loses a write.
 func (s *sites) switchOver(shards int) {
-	for _, heir := range s.standby[:shards] {
-		for _, n := range inShard(s.standby, heir) {
+	for _, successor := range s.standby[:shards] {
+		for _, n := range inShard(s.standby, successor) {
 			s.order(n, n.m.Activate)
 		}
 		s.run(1000)
-		heir.change(func() error { return heir.m.Failover(false, false) })
-		s.await("the shard has moved", 10_000, func() bool { return heir.takesWrites() && s.trouble() == "" })
-		for _, n := range inShard(s.active, heir) {
+		successor.change(func() error { return successor.m.Failover(false, false) })
+		s.await("the shard has moved", 10_000, func() bool { return successor.takesWrites() && s.trouble() == "" })
+		for _, n := range inShard(s.active, successor) {
 			s.order(n, n.m.Standby)
 		}
 	}

@@ -205,8 +205,8 @@ func (p *planner) repair() error {
 	}
 	p.abandoned = []string{}
 	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
-		if heir := p.picture.Successor(p.picture.GroupOf(n.Address)); heir != nil {
-			return text.Say("error.abandon", heir.Address, n.Address)
+		if successor := p.picture.Successor(p.picture.GroupOf(n.Address)); successor != nil {
+			return text.Say("error.abandon", successor.Address, n.Address)
 		}
 		if standby := p.picture.StandbyCopy(n); standby != nil {
 			return text.Say("error.abandon.standby", standby.Address, n.Address)

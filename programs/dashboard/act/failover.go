@@ -26,53 +26,53 @@ func (p *planner) failover() error {
 	if p.picture.Misled() != nil {
 		return p.picture.MustBeOne()
 	}
-	old, heir := p.picture.Node(g.Master), p.picture.Successor(g)
+	old, successor := p.picture.Node(g.Master), p.picture.Successor(g)
 	if p.To != "" {
-		if heir = p.picture.Node(p.To); !slices.Contains(g.Replicas, p.To) || !heir.Works() {
-			heir = nil
+		if successor = p.picture.Node(p.To); !slices.Contains(g.Replicas, p.To) || !successor.Works() {
+			successor = nil
 		}
 	}
-	if heir == nil {
+	if successor == nil {
 		return text.Say("error.heir", g.Master)
 	}
 	if len(g.Sentinels) == 0 {
-		p.request.To = heir.Address // Recheck must assess this replica, even if another is the best by then
+		p.request.To = successor.Address // Recheck must assess this replica, even if another is the best by then
 	}
-	decided, err := p.failoverRequest(g, heir).Plan()
+	decided, err := p.failoverRequest(g, successor).Plan()
 	if err != nil {
 		return err
 	}
-	p.riskOfEndpoint(old, p.picture.Node(decided.Heir.Address))
+	p.riskOfEndpoint(old, p.picture.Node(decided.Successor.Address))
 	if p.picture.Cluster {
-		p.found(plan.OpenSlots(old.Address, old.ID, heir.ID, p.ownLines(heir))...)
+		p.found(plan.OpenSlots(old.Address, old.ID, successor.ID, p.ownLines(successor))...)
 	}
 	p.found(decided.Findings...)
 	if decided.Way == plan.AskSentinel {
 		return p.failoverBySentinel(g)
 	}
 
-	if err := p.promote(decided.Way, old.Address, heir.Address); err != nil || p.picture.Cluster {
+	if err := p.promote(decided.Way, old.Address, successor.Address); err != nil || p.picture.Cluster {
 		return err
 	}
-	p.maybeRewrite(heir.Address, heir.HasFile, p.Login) // at once, because a later step may fail
+	p.maybeRewrite(successor.Address, successor.HasFile, p.Login) // at once, because a later step may fail
 	for _, s := range decided.Repoint {
-		if err := p.follow(s.Address, heir.Address); err != nil {
+		if err := p.follow(s.Address, successor.Address); err != nil {
 			return err
 		}
 	}
 	for _, s := range decided.Save {
 		p.maybeRewrite(s.Address, s.ConfigFile != "", p.Login)
 	}
-	p.riskOfUnknownSentinels(heir.Address, old.Address)
+	p.riskOfUnknownSentinels(successor.Address, old.Address)
 	return nil
 }
 
 // failoverRequest collects what the plan of a failover needs to know.
-func (p *planner) failoverRequest(g *survey.Group, heir *survey.Node) plan.Failover {
+func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.Failover {
 	voters := p.picture.Holders()
 	working := slices.DeleteFunc(slices.Clone(voters), func(g *survey.Group) bool { return !p.picture.Node(g.Master).Works() })
 	f := plan.Failover{
-		Master: p.server(g.Master), Heir: p.server(heir.Address), TLS: p.Login.TLS != nil,
+		Master: p.server(g.Master), Successor: p.server(successor.Address), TLS: p.Login.TLS != nil,
 		Sentinels: len(g.Sentinels) > 0, Cluster: p.picture.Cluster, Majority: len(working) > len(voters)/2,
 	}
 	for _, address := range g.Replicas {
@@ -85,43 +85,43 @@ func (p *planner) failoverRequest(g *survey.Group, heir *survey.Node) plan.Failo
 		f.Proxies = append(f.Proxies, n.Address)
 	}
 
-	heirs := []*plan.Server{f.Heir}
+	candidates := []*plan.Server{f.Successor}
 	if sentinels := p.answering(g.Sentinels); len(sentinels) > 0 {
-		heirs = f.Master.Followers
+		candidates = f.Master.Followers
 		v, _ := reach.Once(p.ctx, sentinels[0], p.Login, "SENTINEL", "MASTER", watchedName(g)) // the failover's own step reports an error
 		master := topology.ParseInstance(v)
 		f.DownMostMs = 10*master.DownAfterMs + master.DownMs
 	}
 	for _, s := range append([]*plan.Server{f.Master}, f.Master.Followers...) {
-		p.tryCredentials(s, heirs)
+		p.tryCredentials(s, candidates)
 	}
 	return f
 }
 
 // promote adds the steps after which heir is a master.
-func (p *planner) promote(way plan.Way, old, heir string) (err error) {
-	f, says := admin.Failover{Way: way, Seen: p.server(heir), CatchUp: catchUpMost}, text.Say("step.promote", heir)
+func (p *planner) promote(way plan.Way, old, successor string) (err error) {
+	f, says := admin.Failover{Way: way, Seen: p.server(successor), CatchUp: catchUpMost}, text.Say("step.promote", successor)
 	switch way {
 	case plan.Coordinate:
-		says = text.Say("step.handover", old, heir)
+		says = text.Say("step.handover", old, successor)
 	case plan.Elect:
-		says = text.Say("step.elect", heir)
+		says = text.Say("step.elect", successor)
 	case plan.Handover:
-		if _, err := p.info(p.ctx, heir); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
+		if _, err := p.info(p.ctx, successor); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
 			return err
 		}
-		says, err = text.Say("step.handover", old, heir), p.mustReach(old, heir)
-		f.Seen, f.Heir.Name = p.server(old), p.listedAs(old, heir)
+		says, err = text.Say("step.handover", old, successor), p.mustReach(old, successor)
+		f.Seen, f.Successor.Name = p.server(old), p.listedAs(old, successor)
 	}
 	within := func(ctx context.Context) admin.Failover {
-		f.Master.Do, f.Heir.Do = p.at(ctx, old), p.at(ctx, heir)
+		f.Master.Do, f.Successor.Do = p.at(ctx, old), p.at(ctx, successor)
 		return f
 	}
 	p.step(says, func(ctx context.Context, _ Progress) error { return within(ctx).Order() })
 	if way == plan.Revive {
-		err = p.follow(old, heir)
+		err = p.follow(old, successor)
 	}
-	p.await(text.Say("step.await.master", heir), func(ctx context.Context) (bool, error) {
+	p.await(text.Say("step.await.master", successor), func(ctx context.Context) (bool, error) {
 		done, err := within(ctx).Done()
 		if err == admin.ErrAborted {
 			err = text.Say("error.aborted", old)

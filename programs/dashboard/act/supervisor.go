@@ -33,9 +33,9 @@ func (p *planner) announceRemoval(addresses []string) {
 }
 
 // riskOfEndpoint warns if the master endpoint cannot follow a failover.
-func (p *planner) riskOfEndpoint(old, heir *survey.Node) {
-	if s := &p.Supervisor; s.Endpoint != "" && slices.Contains(s.Servers, old.Address) && !slices.Contains(s.Servers, heir.Address) {
-		p.risk("risk.endpoint", s.Endpoint, heir.Address)
+func (p *planner) riskOfEndpoint(old, successor *survey.Node) {
+	if s := &p.Supervisor; s.Endpoint != "" && slices.Contains(s.Servers, old.Address) && !slices.Contains(s.Servers, successor.Address) {
+		p.risk("risk.endpoint", s.Endpoint, successor.Address)
 	}
 }
 

@@ -91,8 +91,10 @@ func (r *resizing) turn(s *bootstrap.Survey) error {
 	leaving := bootstrap.IDs(s.Members[len(staying):])
 	op, err := admin.Reshape{
 		Cluster: r.Cluster, Entry: staying[0].Address(),
-		Goal:    plan.Reshape{Exact: true, Shards: r.Masters(), Copies: r.Replicas + 1, Leaving: leaving, Uneven: r.uneven},
-		Promote: func(heir, master *bootstrap.Member) error { return promote(r.Cluster, s, heir, master, false) },
+		Goal: plan.Reshape{Exact: true, Shards: r.Masters(), Copies: r.Replicas + 1, Leaving: leaving, Uneven: r.uneven},
+		Promote: func(successor, master *bootstrap.Member) error {
+			return promote(r.Cluster, s, successor, master, false)
+		},
 	}.Next(s)
 	switch op.(type) {
 	case admin.Drain:

@@ -44,9 +44,9 @@ func StepDown(c *bootstrap.Cluster, index int) {
 }
 
 // promote has heir take the place of its master. A terminating master ends in any case, so no check prevents its failover.
-func promote(c *bootstrap.Cluster, s *bootstrap.Survey, heir, master *bootstrap.Member, terminating bool) error {
+func promote(c *bootstrap.Cluster, s *bootstrap.Survey, successor, master *bootstrap.Member, terminating bool) error {
 	old, replicas := s.Shard(master)
-	f := admin.Failover{Way: plan.Coordinate, Master: old, Heir: topology.Process{Name: heir.Name, Do: heir.Conn.Do}, Seen: plan.Seen(heir.Name, heir.Info)}
+	f := admin.Failover{Way: plan.Coordinate, Master: old, Successor: topology.Process{Name: successor.Name, Do: successor.Conn.Do}, Seen: plan.Seen(successor.Name, successor.Info)}
 	risks, err := f.Check(replicas)
 	c.Warn(risks)
 	if err != nil && !terminating {
@@ -60,8 +60,8 @@ func promote(c *bootstrap.Cluster, s *bootstrap.Survey, heir, master *bootstrap.
 	if terminating {
 		old.Name += ", whose pod is terminating"
 	}
-	c.Logf("%s takes the place of %s.", heir.Name, old.Name)
-	ctx, cancel := context.WithTimeoutCause(context.Background(), takeoverMax, fmt.Errorf("%s has not taken over in time", heir.Name))
+	c.Logf("%s takes the place of %s.", successor.Name, old.Name)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), takeoverMax, fmt.Errorf("%s has not taken over in time", successor.Name))
 	defer cancel()
 	return f.Await(ctx)
 }

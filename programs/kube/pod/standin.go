@@ -356,8 +356,8 @@ func (h *standIn) checkNextPod() error {
 }
 
 // swap returns the failover from a master to the replica that it knows by an address.
-func swap(master client.Sender, heir string) admin.Failover {
-	return admin.Failover{Way: plan.Handover, Master: topology.Process{Do: master}, Heir: topology.Process{Name: heir}, CatchUp: catchUpMax}
+func swap(master client.Sender, successor string) admin.Failover {
+	return admin.Failover{Way: plan.Handover, Master: topology.Process{Do: master}, Successor: topology.Process{Name: successor}, CatchUp: catchUpMax}
 }
 
 // failOver swaps the roles of the two servers. The file handedOverFile stays unless this server is sure to be the master still.
