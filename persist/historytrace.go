@@ -6,12 +6,12 @@ import (
 	"kvorum/data/aof"
 )
 
-// historyTrace follows the replication history of the log while it is loaded: it computes which offset of which history the
+// replTrace follows the replication history of the log while it is loaded: it computes which offset of which history the
 // data have reached, and puts the stream that it reads into the backlog, so that replicas which are behind can continue.
 //
 // It has two sources, which agree where both speak. The history file covers the newest incr file, and checks its content. The
 // annotations of a member of a group (aof.Position) are also there when a power loss has left the history file behind.
-type historyTrace struct {
+type replTrace struct {
 	s      *Store
 	past   *aof.FileHistory // what the history file says; nil: nothing
 	marks  []aof.Mark       // marks of past in the present file that are not reached yet
@@ -46,8 +46,8 @@ const traceFlushBytes = 64 << 10
 // traceWaitMax is how long one wait for the disk may take.
 const traceWaitMax = time.Second
 
-// newHistoryTrace returns the trace of a log, nil if its history cannot be known.
-func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
+// newReplTrace returns the trace of a log, nil if its history cannot be known.
+func (s *Store) newReplTrace(m *aof.Manifest) *replTrace {
 	if err := s.Log.dir.CheckEarlierFiles(m); err != nil {
 		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is unknown.", err)
 		return nil
@@ -60,11 +60,11 @@ func (s *Store) newHistoryTrace(m *aof.Manifest) *historyTrace {
 		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is unknown.")
 		return nil
 	}
-	return &historyTrace{s: s, past: past}
+	return &replTrace{s: s, past: past}
 }
 
 // beginFile is called before the commands of a file.
-func (t *historyTrace) beginFile(name string) {
+func (t *replTrace) beginFile(name string) {
 	t.marks, t.marked, t.kind = nil, false, aof.PositionEnd
 	if t.past != nil && t.past.File == name {
 		t.marks = t.past.Marks
@@ -72,7 +72,7 @@ func (t *historyTrace) beginFile(name string) {
 }
 
 // pass applies the marks up to position pos in the file, where the file has selected database db.
-func (t *historyTrace) pass(pos int64, db int) {
+func (t *replTrace) pass(pos int64, db int) {
 	for len(t.marks) > 0 && t.marks[0].Pos <= pos {
 		t.reach(place{t.marks[0].ID, t.marks[0].Offset, db})
 		t.marks, t.marked = t.marks[1:], true
@@ -80,7 +80,7 @@ func (t *historyTrace) pass(pos int64, db int) {
 }
 
 // annotation takes an annotation that begins at position pos in the file.
-func (t *historyTrace) annotation(p aof.Position, pos int64, db int) {
+func (t *replTrace) annotation(p aof.Position, pos int64, db int) {
 	t.pass(pos, db)
 	switch {
 	case p.Kind == aof.PositionAt:
@@ -94,11 +94,11 @@ func (t *historyTrace) annotation(p aof.Position, pos int64, db int) {
 }
 
 // reach says that the data are at a place, and that the stream continues from there.
-func (t *historyTrace) reach(to place) {
+func (t *replTrace) reach(to place) {
 	if t.id == "" || to.offset < t.offset {
 		t.stream = t.stream[:0]
 		t.flushs++
-		t.s.beginHistoryTrace(to.offset)
+		t.s.beginReplTrace(to.offset)
 	} else {
 		t.gap(to.offset - t.offset)
 	}
@@ -108,7 +108,7 @@ func (t *historyTrace) reach(to place) {
 // gap fills the backlog for size bytes of the stream that the log does not have. It uses empty
 // lines: they have as little effect as the PINGs that they replace. A replica that has already
 // received some of these PINGs can continue in the middle of the empty lines.
-func (t *historyTrace) gap(size int64) {
+func (t *replTrace) gap(size int64) {
 	if size == 0 {
 		return
 	}
@@ -131,7 +131,7 @@ func (t *historyTrace) gap(size int64) {
 
 // command takes a command of the file. end is where it ends in the file. within says that it is
 // inside a transaction; db is the database that is selected before it.
-func (t *historyTrace) command(raw []byte, end int64, within bool, db int) {
+func (t *replTrace) command(raw []byte, end int64, within bool, db int) {
 	t.pass(end-int64(len(raw)), db)
 	if t.kind == aof.PositionEnd {
 		t.id = ""
@@ -147,17 +147,17 @@ func (t *historyTrace) command(raw []byte, end int64, within bool, db int) {
 }
 
 // follows reports whether the next commands are the stream of a known history.
-func (t *historyTrace) follows() bool { return t.id != "" && t.kind == aof.PositionAt }
+func (t *replTrace) follows() bool { return t.id != "" && t.kind == aof.PositionAt }
 
 // executed says which database is selected behind the last command.
-func (t *historyTrace) executed(db int) {
+func (t *replTrace) executed(db int) {
 	if t.follows() {
 		t.db = db
 	}
 }
 
 // hold remembers the state before multi, the MULTI command that was taken last.
-func (t *historyTrace) hold(multi []byte) {
+func (t *replTrace) hold(multi []byte) {
 	t.open.place, t.open.stream, t.open.flushs = t.place, len(t.stream), t.flushs
 	if t.follows() {
 		t.open.stream = len(t.stream) - len(multi)
@@ -166,7 +166,7 @@ func (t *historyTrace) hold(multi []byte) {
 }
 
 // revert returns to the state before the open transaction, because the file ends before its EXEC.
-func (t *historyTrace) revert() {
+func (t *replTrace) revert() {
 	if t.id == "" {
 		return
 	}
@@ -180,7 +180,7 @@ func (t *historyTrace) revert() {
 }
 
 // flush puts the collected bytes of the stream into the backlog.
-func (t *historyTrace) flush() {
+func (t *replTrace) flush() {
 	if len(t.stream) == 0 {
 		return
 	}
@@ -193,8 +193,8 @@ func (t *historyTrace) flush() {
 	}
 }
 
-// beginHistoryTrace begins the backlog at an offset of the stream.
-func (s *Store) beginHistoryTrace(offset int64) {
+// beginReplTrace begins the backlog at an offset of the stream.
+func (s *Store) beginReplTrace(offset int64) {
 	s.repl.KeepOnDisk(false)
 	s.eng.Exclusive(func() { s.eng.Feed.Reset(offset) })
 	memory, _ := s.repl.Backlog()
@@ -203,7 +203,7 @@ func (s *Store) beginHistoryTrace(offset int64) {
 }
 
 // end reports whether the loaded data are a known state of a history. It is called when everything is loaded.
-func (t *historyTrace) end(failed bool) (known bool) {
+func (t *replTrace) end(failed bool) (known bool) {
 	if t == nil || !t.begun {
 		return false
 	}
@@ -215,9 +215,9 @@ func (t *historyTrace) end(failed bool) (known bool) {
 	return true
 }
 
-// endHistoryTrace continues the history when everything is loaded. It returns what the history file
+// endReplTrace continues the history when everything is loaded. It returns what the history file
 // says if the writer can continue that file, else nil.
-func (s *Store) endHistoryTrace(p *replay) *aof.FileHistory {
+func (s *Store) endReplTrace(p *replay) *aof.FileHistory {
 	t := p.trace
 	s.Log.tail = p.tail
 	if !t.end(p.failed()) {
@@ -235,6 +235,6 @@ func (s *Store) endHistoryTrace(p *replay) *aof.FileHistory {
 	if t.past != nil {
 		replicas = t.past.Replicas
 	}
-	s.Log.resetHistory(s.repl.Restore(t.id, t.offset, replicas), t.offset)
+	s.Log.resetReplID(s.repl.Restore(t.id, t.offset, replicas), t.offset)
 	return t.past
 }

@@ -129,7 +129,7 @@ func (s *Store) loadSource(read func()) error {
 	return nil
 }
 
-// loadLog loads the AOF when the server starts, or what a new one begins with. It returns what endHistoryTrace returns.
+// loadLog loads the AOF when the server starts, or what a new one begins with. It returns what endReplTrace returns.
 func (s *Store) loadLog() (*aof.FileHistory, error) {
 	p := s.newReplay(false)
 	err := s.loadAOF(p)
@@ -140,5 +140,5 @@ func (s *Store) loadLog() (*aof.FileHistory, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.endHistoryTrace(p), nil
+	return s.endReplTrace(p), nil
 }

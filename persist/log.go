@@ -70,22 +70,22 @@ type Log struct {
 	moveAt     time.Time        // no attempt to follow dir before this time
 	generation int64            // of the files that the writer has (package datadir)
 
-	destination     atomic.Pointer[aof.Dir]         // where the configuration wants the files
-	policy          atomic.Int32                    // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
-	onlyCopy        atomic.Bool                     // see SetOnlyCopy
-	holdMax         atomic.Int64                    // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
-	incomplete      atomic.Bool                     // the log lacks changes, because the disk did not take them, and has to be written anew
-	timestamps      atomic.Bool                     // aof-timestamp-enabled
-	noSyncOnRewrite atomic.Bool                     // no-appendfsync-on-rewrite
-	flushSleepUs    atomic.Int64                    // DEBUG: sleep before writing, in microseconds
-	writer          atomic.Pointer[logWriter]       // nil while the log is off
-	state           atomic.Int32                    // logState
-	histories       atomic.Pointer[[]streamHistory] // the last replication ids of the stream, the oldest first
-	positioned      atomic.Bool                     // the incr file gets annotations with its position (logposition.go)
-	leastPosition   atomic.Int64                    // see RequirePosition
-	outdated        atomic.Bool                     // the files have other data than the server, until a rewrite has replaced them
-	failing         atomic.Bool                     // the last write or fsync has failed
-	vouched         atomic.Bool                     // see SetVouched
+	destination     atomic.Pointer[aof.Dir]      // where the configuration wants the files
+	policy          atomic.Int32                 // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
+	onlyCopy        atomic.Bool                  // see SetOnlyCopy
+	holdMax         atomic.Int64                 // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
+	incomplete      atomic.Bool                  // the log lacks changes, because the disk did not take them, and has to be written anew
+	timestamps      atomic.Bool                  // aof-timestamp-enabled
+	noSyncOnRewrite atomic.Bool                  // no-appendfsync-on-rewrite
+	flushSleepUs    atomic.Int64                 // DEBUG: sleep before writing, in microseconds
+	writer          atomic.Pointer[logWriter]    // nil while the log is off
+	state           atomic.Int32                 // logState
+	replIDs         atomic.Pointer[[]replIDSpan] // the last replication ids of the stream, the oldest first
+	positioned      atomic.Bool                  // the incr file gets annotations with its position (logposition.go)
+	leastPosition   atomic.Int64                 // see RequirePosition
+	outdated        atomic.Bool                  // the files have other data than the server, until a rewrite has replaced them
+	failing         atomic.Bool                  // the last write or fsync has failed
+	vouched         atomic.Bool                  // see SetVouched
 
 	wanted atomic.Bool // appendonly: the log is or shall be turned on
 	work   rewriteWork
@@ -120,7 +120,7 @@ func newLog(c *common) *Log {
 	a.counters.lastRewriteSec, a.tailDB = -1, -1
 	a.claim.common = c
 	a.manifest = &aof.Manifest{}
-	a.resetHistory("", 0)
+	a.resetReplID("", 0)
 	return a
 }
 
@@ -554,7 +554,7 @@ func (a *Log) restart(fn func()) {
 			a.turnOff()
 		}
 	})
-	a.resetHistory("", 0)
+	a.resetReplID("", 0)
 	fn()
 	a.recorder.nextGeneration()
 	a.work.Add(enablingOne)

@@ -12,7 +12,7 @@ import (
 
 // The log and the history of replication. The writer keeps the history file up to date
 // (aof.HistoryLog). When the log is loaded, this file tells which state of which replication
-// history the data are (historyTrace). The server then continues like one that started from an RDB
+// history the data are (replTrace). The server then continues like one that started from an RDB
 // file (restoring), and the part of the stream that it has read becomes its backlog.
 //
 //	stream   SET a 1 | PING | SET b 2 | GETACK            offsets 100, 127, 141, 168 ...
@@ -34,39 +34,39 @@ import (
 // while a replica replaces its data by those of a master, its log claims no history until it
 // contains the new data.
 
-// streamHistory names the replication history of the stream.
-type streamHistory struct {
+// replIDSpan names the replication history of the stream.
+type replIDSpan struct {
 	id   string // replication id, "" if the history is unknown
 	from int64  // offset from which on the id is valid
 }
 
-// historiesMax is how many changes of the replication id are kept for a writer that is behind.
-const historiesMax = 64
+// replIDsMax is how many changes of the replication id are kept for a writer that is behind.
+const replIDsMax = 64
 
-// MarkHistory sets the id of the stream's history from the present offset on, "" if the history is
+// MarkReplID sets the id of the stream's history from the present offset on, "" if the history is
 // unknown. Any goroutine.
-func (a *Log) MarkHistory(id string) {
+func (a *Log) MarkReplID(id string) {
 	for done := false; !done; {
-		old := a.histories.Load()
-		list := append(slices.Clone((*old)[max(len(*old)+1-historiesMax, 0):]), streamHistory{id, a.eng.Feed.Offset()})
-		done = a.histories.CompareAndSwap(old, &list)
+		old := a.replIDs.Load()
+		list := append(slices.Clone((*old)[max(len(*old)+1-replIDsMax, 0):]), replIDSpan{id, a.eng.Feed.Offset()})
+		done = a.replIDs.CompareAndSwap(old, &list)
 	}
 	a.nudgeWriter()
 }
 
-// resetHistory says that the stream begins anew, with a history that is valid from an offset on.
-func (a *Log) resetHistory(id string, from int64) { a.histories.Store(&[]streamHistory{{id, from}}) }
+// resetReplID says that the stream begins anew, with a history that is valid from an offset on.
+func (a *Log) resetReplID(id string, from int64) { a.replIDs.Store(&[]replIDSpan{{id, from}}) }
 
-// historyAt returns the history of the stream from an offset on, and the offset at which the next one begins.
-func (a *Log) historyAt(offset int64) (mark streamHistory, until int64) {
+// replIDAt returns the history of the stream from an offset on, and the offset at which the next one begins.
+func (a *Log) replIDAt(offset int64) (mark replIDSpan, until int64) {
 	until = math.MaxInt64
-	for _, h := range slices.Backward(*a.histories.Load()) {
+	for _, h := range slices.Backward(*a.replIDs.Load()) {
 		if h.from <= offset {
 			return h, until
 		}
 		until = h.from
 	}
-	return streamHistory{from: -1}, until
+	return replIDSpan{from: -1}, until
 }
 
 // nudgeWriter makes the writer look at the stream, if there is a writer.
@@ -139,7 +139,7 @@ func (p *logHistory) before(w *logWriter) {
 	if offset != w.wholeUpTo {
 		return // in the middle of a command
 	}
-	mark, _ := p.log.historyAt(offset)
+	mark, _ := p.log.replIDAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()
@@ -162,7 +162,7 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 		}
 	}
 	offset := w.cursor.Offset()
-	mark, _ := p.log.historyAt(offset)
+	mark, _ := p.log.replIDAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()

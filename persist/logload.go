@@ -98,7 +98,7 @@ func (s *Store) loadAOF(p *replay) error {
 	files := m.Files()
 	last := a.lastWritten(files)
 	if !p.exclusive {
-		p.trace = s.newHistoryTrace(m)
+		p.trace = s.newReplTrace(m)
 		if p.trace == nil {
 			s.recorder.disown()
 		}
@@ -350,7 +350,7 @@ type replay struct {
 	progress *rdbfile.Progress
 	before   int64 // bytes of the files before the present one
 
-	trace     *historyTrace    // reads the replication history; nil: it is unknown
+	trace     *replTrace       // reads the replication history; nil: it is unknown
 	tail      aof.PositionKind // newest annotation about the position in the present file
 	annotated bool             // a file has had such an annotation
 	name      string           // name of the present file, for messages

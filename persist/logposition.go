@@ -116,7 +116,7 @@ func (a *Log) positionAt(offset int64) aof.Position {
 	if !a.positioned.Load() {
 		return aof.Position{}
 	}
-	if mark, _ := a.historyAt(offset); len(mark.id) == repl.IDLen {
+	if mark, _ := a.replIDAt(offset); len(mark.id) == repl.IDLen {
 		return aof.Position{Kind: aof.PositionAt, ID: mark.id, Offset: offset}
 	}
 	return aof.Position{}

@@ -335,7 +335,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 		if err := w.writeOpening(); err != nil {
 			return wrote, err
 		}
-		mark, until := w.log.historyAt(w.cursor.Offset())
+		mark, until := w.log.replIDAt(w.cursor.Offset())
 		if mark.from == w.cursor.Offset() {
 			w.wholeUpTo = mark.from
 		}

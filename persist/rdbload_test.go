@@ -78,9 +78,9 @@ func TestDamagedFileThatCannotBeCopiedIsRefused(t *testing.T) {
 func TestIncompleteDataHaveNoReplicationID(t *testing.T) {
 	id := strings.Repeat("a", 40)
 	aux := func(name, value string) string { return "\xfa" + rdbText(name) + rdbText(value) }
-	history := aux("repl-stream-db", "0") + aux("repl-id", id) + aux("repl-offset", "100")
+	replAux := aux("repl-stream-db", "0") + aux("repl-id", id) + aux("repl-offset", "100")
 	for key, want := range map[string][]string{rdbString("a", "1"): {id}, rdbUnreadable: nil} {
-		disk, _ := diskWith(t, map[string]string{"dump.rdb": string(rdbFileOf(history, key))})
+		disk, _ := diskWith(t, map[string]string{"dump.rdb": string(rdbFileOf(replAux, key))})
 		if have := mustStart(t, disk, skipUnreadable).restored; !slices.Equal(have, want) {
 			t.Errorf("with the key %q, the server continues %q, want %q", key, have, want)
 		}

@@ -15,10 +15,10 @@ import (
 
 // restoring continues the replication history of an RDB file that is being loaded.
 type restoring struct {
-	s       *Store
-	history rdbfile.History
-	replica bool // the server is a replica
-	begun   bool // the file has named a history
+	s            *Store
+	replPosition rdbfile.ReplPosition
+	replica      bool // the server is a replica
+	begun        bool // the file has named a history
 
 	mu   sync.Mutex // guards the following fields: several goroutines make the keys of the file
 	ring *feed.Ring // takes the deletions; nil on a replica
@@ -30,7 +30,7 @@ func (s *Store) loadRestoring() error {
 	t := &restoring{s: s, replica: s.eng.IsReplica()}
 	last := s.Recalled()
 	mayRecover := len(last.Replicas) > 0 && !last.Stopped // a replica's stream can continue only the data as they were saved
-	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepExpired: t.replica || mayRecover, History: t.begin, Expired: t.noteExpired})
+	damaged, err := s.dumps.Load(rdbfile.LoadOptions{Optional: true, KeepExpired: t.replica || mayRecover, ReplPosition: t.begin, Expired: t.noteExpired})
 	if err != nil {
 		return err
 	}
@@ -39,11 +39,11 @@ func (s *Store) loadRestoring() error {
 }
 
 // begin is called with the history that the file names, before the first key.
-func (t *restoring) begin(h rdbfile.History) {
+func (t *restoring) begin(h rdbfile.ReplPosition) {
 	if t.begun || len(h.ID) != repl.IDLen || h.Offset < 0 || h.DB < 0 {
 		return
 	}
-	t.begun, t.history = true, h
+	t.begun, t.replPosition = true, h
 	s := t.s
 	s.eng.Exclusive(func() {
 		s.eng.Feed.Reset(h.Offset)
@@ -82,8 +82,8 @@ func (t *restoring) end(damaged bool) {
 		t.s.eng.Exclusive(func() { t.s.Record(ForReplicas, false) })
 		return
 	}
-	if db := t.s.ks.DB(t.history.DB); db != nil {
+	if db := t.s.ks.DB(t.replPosition.DB); db != nil {
 		t.s.repl.SelectDB(db)
 	}
-	t.s.Log.resetHistory(t.s.repl.Restore(t.history.ID, t.history.Offset, nil), t.history.Offset)
+	t.s.Log.resetReplID(t.s.repl.Restore(t.replPosition.ID, t.replPosition.Offset, nil), t.replPosition.Offset)
 }

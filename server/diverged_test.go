@@ -94,7 +94,7 @@ func TestNoFileWithoutDivergence(t *testing.T) {
 	c.Want("+OK", "SET", "a", "1")
 	common := endOfStream(t, c)
 	c.Want(":0", "PUBLISH", "news", "no change")
-	newScripted(t).replace(c, nothing, c.Info("master_replid"), common, historyID)
+	newScripted(t).replace(c, nothing, c.Info("master_replid"), common, masterReplID)
 	c.Want("+OK", "REPLICAOF", "NO", "ONE")
 	c.Want("+OK", "SET", "a", "2")
 	c.Want("+OK", "CONFIG", "SET", "replica-diverged-files", "0")

@@ -53,7 +53,7 @@ const (
 func (m *scripted) resync(payload string) {
 	m.t.Helper()
 	m.shakeHands()
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", historyID, len(payload), payload))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", masterReplID, len(payload), payload))
 }
 
 func wantInfo(t *testing.T, c *servertest.Conn, fields map[string]string) {
@@ -82,7 +82,7 @@ func TestDivergedReplicaIsRepairedByAFullResync(t *testing.T) {
 		await(t, func() bool { return c.Info("master_link_status") == "down" && sub.Info("master_link_status") == "down" })
 		wantInfo(t, c, map[string]string{"replica_diverged": "1", "replica_diverged_reason": reason, "slave_priority": "2147483647", "unexpected_error_replies": "1"})
 		c.Want(`"1"`, "GET", "a")
-		c.Want("-ERR PSYNC FAILOVER can't be sent to a replica that has diverged.", "PSYNC", historyID, "1", "FAILOVER")
+		c.Want("-ERR PSYNC FAILOVER can't be sent to a replica that has diverged.", "PSYNC", masterReplID, "1", "FAILOVER")
 		if offset, _ := strconv.Atoi(sub.Info("slave_repl_offset")); offset > len(soundStream) {
 			t.Errorf("the sub-replica is at offset %d, and the failed write begins at %d", offset, len(soundStream))
 		}
@@ -142,7 +142,7 @@ func TestFilesOfADivergedReplicaDoNotClaimTheFailedWrite(t *testing.T) {
 	t.Parallel()
 	for _, persistence := range []string{"appendonly yes", "save 3600 1"} {
 		for _, c := range []struct{ failing, psync, b string }{
-			{unknownWrite, fmt.Sprintf("PSYNC %s %d", historyID, len(soundStream)+1), ":0"},
+			{unknownWrite, fmt.Sprintf("PSYNC %s %d", masterReplID, len(soundStream)+1), ":0"},
 			{partialWrite, "PSYNC ? -1", ":1"},
 		} {
 			dir, m := t.TempDir(), newScripted(t)

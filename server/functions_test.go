@@ -49,7 +49,7 @@ func TestScriptsComeWithTheDataOfOldMasters(t *testing.T) {
 	c := s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.shakeHands()
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", historyID, len(payload), payload))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", masterReplID, len(payload), payload))
 	fmt.Fprint(m.conn, command("SELECT", "0")+command("EVALSHA", name, "0"))
 	await(t, func() bool { return c.Do("GET", "n") == `"1"` })
 	next := servertest.Start(t, "replicaof 127.0.0.1 "+port).Dial()

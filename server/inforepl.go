@@ -90,7 +90,7 @@ func (r *report) replication() {
 			r.line("slave"+strconv.Itoa(n), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", ip, port, p.Stage(), p.Ack, lag))
 		}
 		r.line("master_failover_state", m.FailoverState())
-		id, id2, id2To := m.History()
+		id, id2, id2To := m.ReplIDs()
 		r.line("master_replid", id)
 		r.line("master_replid2", id2)
 		r.line("master_repl_offset", st.End)

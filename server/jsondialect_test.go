@@ -33,7 +33,7 @@ func replicaOf(t *testing.T, master string, lines ...string) (*servertest.Instan
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port())
 	m.shakeHands()
 	payload := payloadWith(master)
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s%s", historyID, len(payload), payload, streamOf(lines...)))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s%s", masterReplID, len(payload), payload, streamOf(lines...)))
 	c := s.Dial()
 	await(t, func() bool { return c.Do("EXISTS", "end") == ":1" })
 	return s, c

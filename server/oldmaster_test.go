@@ -8,7 +8,7 @@ import (
 
 // A master restarts, another server has taken over, and a Sentinel publishes a message before it says so. The
 // message is no change: the old master asks for the rest of its stream, not for all data.
-func TestMessageKeepsTheHistoryOfAnOldMaster(t *testing.T) {
+func TestMessageKeepsTheReplIDOfAnOldMaster(t *testing.T) {
 	lines := []string{"dir " + t.TempDir(), "appendonly yes", "repl-diskless-sync-delay 0"}
 	in := servertest.Start(t, lines...)
 	c := in.Dial()
@@ -23,7 +23,7 @@ func TestMessageKeepsTheHistoryOfAnOldMaster(t *testing.T) {
 	m := newScripted(t)
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.shakeHands()
-	m.answer("PSYNC "+id+" ", "+CONTINUE "+historyID+"\r\n")
+	m.answer("PSYNC "+id+" ", "+CONTINUE "+masterReplID+"\r\n")
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
 	c.Want(`"1"`, "GET", "a")
 }

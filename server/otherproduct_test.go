@@ -32,7 +32,7 @@ func TestSubReplicaOfTheOtherProductIsLogged(t *testing.T) {
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.shakeHands()
 	payload := payloadWith("\xfa\x09redis-ver\x058.8.0")
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", historyID, len(payload), payload))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", masterReplID, len(payload), payload))
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
 	r := dialReplica(t, s, "capa psync2")
 	fmt.Fprint(r.conn, "REPLCONF version 9.1.0\r\n")

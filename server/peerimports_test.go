@@ -62,7 +62,7 @@ func TestPromotedReplicaEndsTheImportsOfItsValkeyMaster(t *testing.T) {
 	r := dialReplica(t, s, "capa psync2")
 	fmt.Fprint(r.conn, "REPLCONF version 9.1.0\r\n")
 	r.expect("-ERR") // the server notes the version, and answers as Redis does
-	fmt.Fprintf(r.conn, "PSYNC %s %d\r\n", historyID, len(sent)+1)
+	fmt.Fprintf(r.conn, "PSYNC %s %d\r\n", masterReplID, len(sent)+1)
 	r.expect("+CONTINUE")
 	stream := servertest.NewConn(t, &buffered{r.conn, r.in})
 	for {

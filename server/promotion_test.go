@@ -27,7 +27,7 @@ func TestPromotionKeepsWhatIsLoaded(t *testing.T) {
 			m := newScripted(t)
 			c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 			m.shakeHands()
-			m.answer("PSYNC ", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", historyID, len(payload), payload))
+			m.answer("PSYNC ", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", masterReplID, len(payload), payload))
 			m.accept() // the replica asks which changes the master does not have, and never gets an answer
 			if log := in.Log.String(); !strings.Contains(log, "Done loading RDB") {
 				t.Fatal(log)
@@ -47,7 +47,7 @@ func TestPromotionKeepsWhatIsLoaded(t *testing.T) {
 			if have := c.Do("GET", "key") + c.Do("DBSIZE"); have != `"of the master":1` {
 				t.Errorf("the data are %q\n%s", have, in.Log)
 			}
-			if id, to := c.Info("master_replid2"), c.Info("second_repl_offset"); event == "REPLICAOF NO ONE" && (id != historyID || to != "1001") {
+			if id, to := c.Info("master_replid2"), c.Info("second_repl_offset"); event == "REPLICAOF NO ONE" && (id != masterReplID || to != "1001") {
 				t.Errorf("the history goes on from %s up to %s", id, to)
 			}
 			c.Want("+OK", "DEBUG", "MEMCHECK")

@@ -99,14 +99,14 @@ func (m *scripted) shakeHands() {
 
 // A payload without keys, and the replication ID that belongs to it.
 var (
-	nothing   = "REDIS0010\xff" + strings.Repeat("\x00", 8)
-	historyID = strings.Repeat("a", 40)
+	nothing      = "REDIS0010\xff" + strings.Repeat("\x00", 8)
+	masterReplID = strings.Repeat("a", 40)
 )
 
 func (m *scripted) giveAll(offset int) {
 	m.t.Helper()
 	m.shakeHands()
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s %d\r\n$%d\r\n%s", historyID, offset, len(nothing), nothing))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s %d\r\n$%d\r\n%s", masterReplID, offset, len(nothing), nothing))
 }
 
 // ROLE and INFO show the state of a link that cannot be established.
@@ -148,7 +148,7 @@ func TestLogOfBrokenData(t *testing.T) {
 	m := newScripted(t)
 	s.Dial().Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.shakeHands()
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", historyID, len(nothing), nothing[:len(nothing)-9]))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", masterReplID, len(nothing), nothing[:len(nothing)-9]))
 	m.conn.Close()
 	await(t, func() bool { return strings.Contains(s.Log.String(), "Internal error in RDB") })
 }
@@ -171,7 +171,7 @@ func TestMasterThatSpeaksInline(t *testing.T) {
 
 // A master refuses a replica because of a missing password. The replica keeps its history: with
 // the right password it continues with the stream.
-func TestRefusalKeepsTheHistory(t *testing.T) {
+func TestRefusalKeepsTheReplID(t *testing.T) {
 	t.Parallel()
 	s := servertest.Start(t)
 	c, m := s.Dial(), newScripted(t)
@@ -179,13 +179,13 @@ func TestRefusalKeepsTheHistory(t *testing.T) {
 	m.giveAll(7)
 	m.conn.Close()
 	m.shakeHands()
-	m.answer("PSYNC "+historyID+" 8", "-NOAUTH Authentication required.\r\n")
+	m.answer("PSYNC "+masterReplID+" 8", "-NOAUTH Authentication required.\r\n")
 	if line, err := m.in.ReadString('\n'); err != nil || line != "SYNC\r\n" {
 		t.Fatal(line, err)
 	}
 	fmt.Fprint(m.conn, "-NOAUTH Authentication required.\r\n")
 	m.shakeHands()
-	m.answer("PSYNC "+historyID+" 8", "+CONTINUE\r\n")
+	m.answer("PSYNC "+masterReplID+" 8", "+CONTINUE\r\n")
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
 }
 
@@ -216,7 +216,7 @@ func TestReplicaThatAsks(t *testing.T) {
 }
 
 // A replica without any history shows offset 1, like Redis.
-func TestReplicaWithoutHistory(t *testing.T) {
+func TestReplicaWithoutReplID(t *testing.T) {
 	t.Parallel()
 	m := newScripted(t)
 	s := servertest.Start(t, "replicaof 127.0.0.1 "+m.port())
@@ -225,7 +225,7 @@ func TestReplicaWithoutHistory(t *testing.T) {
 	if have := c.Info("slave_repl_offset"); have != "1" {
 		t.Error(have)
 	}
-	m.answer("PSYNC ? -1", "+FULLRESYNC "+historyID+" 9\r\n")
+	m.answer("PSYNC ? -1", "+FULLRESYNC "+masterReplID+" 9\r\n")
 	await(t, func() bool { return c.Info("master_sync_in_progress") == "1" })
 	for name, want := range map[string]string{
 		"master_sync_total_bytes": "-1", "master_sync_read_bytes": "0", "master_sync_left_bytes": "-1", "master_link_status": "down",
@@ -303,7 +303,7 @@ func TestLoadingReplicaIsHeardOf(t *testing.T) {
 	}
 	payload = append(append(payload, 0xff), make([]byte, 8)...)
 	began := time.Now()
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", historyID, len(payload), payload))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", masterReplID, len(payload), payload))
 	heard := 0
 	for {
 		b, err := m.in.ReadByte()
@@ -336,7 +336,7 @@ func TestStalledLargeValueStopsNobody(t *testing.T) {
 	}
 	payload = append(append(payload, 0xff), make([]byte, 8)...)
 	half := len(payload) / 2
-	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", historyID, len(payload), payload[:half]))
+	m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", masterReplID, len(payload), payload[:half]))
 	await(t, func() bool { // the server has read nearly everything that was sent
 		left, err := strconv.Atoi(c.Info("master_sync_left_bytes"))
 		return err == nil && left > 0 && left < len(payload)-half+1<<20

@@ -67,7 +67,7 @@ func TestRoleAtExec(t *testing.T) {
 
 // While a replica has loaded its master's data and does not use them yet, its files have the old data. So they must not
 // name the history of the new ones: a server that starts from such a file would go on at the wrong place in the stream.
-func TestFileNamesTheHistoryOfItsData(t *testing.T) {
+func TestFileNamesTheReplIDOfItsData(t *testing.T) {
 	port := strconv.Itoa(freePort(t))
 	master := servertest.Start(t, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port).Dial()
 	in := servertest.Start(t, "appendonly yes")

@@ -23,7 +23,7 @@ func TestOldDataMakeRoom(t *testing.T) {
 	follow := func(conn *servertest.Conn, m *scripted) { // the replica gets nearly all data
 		conn.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 		m.shakeHands()
-		m.answer("PSYNC ", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", historyID, len(data), data[:len(data)-checksumAndEnd]))
+		m.answer("PSYNC ", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", masterReplID, len(data), data[:len(data)-checksumAndEnd]))
 	}
 
 	for _, c := range []struct {
@@ -52,7 +52,7 @@ func TestOldDataMakeRoom(t *testing.T) {
 			m.conn.Close()
 			await(t, func() bool { return conn.Do("GET", "old") == old })
 			m.shakeHands()
-			m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", historyID, len(data), data))
+			m.answer("PSYNC ? -1", fmt.Sprintf("+FULLRESYNC %s 1000\r\n$%d\r\n%s", masterReplID, len(data), data))
 			await(t, func() bool { return conn.Info("master_link_status") == "up" })
 			conn.Want(":2", "EXISTS", "a", "b", "old")
 			conn.Want("+OK", "DEBUG", "MEMCHECK")

@@ -153,7 +153,7 @@ func (a *archive) commit() time.Duration {
 // covers reports whether a point fulfills invariants 1 and 2 of the package. mu is held.
 func (a *archive) covers(p point) bool {
 	return !slices.ContainsFunc(p.Shards, func(s shard) bool {
-		return a.catalog.plan(s.position) == nil || a.catalog.histories[s.ID].newest < p.Time
+		return a.catalog.plan(s.position) == nil || a.catalog.byReplID[s.ID].newest < p.Time
 	})
 }
 

@@ -13,12 +13,12 @@ import (
 //	ID B                         ├──────────┤  gap  base ├─────────►
 //	                     the fork: B's parent is A
 type catalog struct {
-	histories   map[string]*history
+	byReplID    map[string]*replIDObjects
 	flawedBases map[flaw]bool
 }
 
-// history is what is stored of one replication ID.
-type history struct {
+// replIDObjects is what is stored of one replication ID.
+type replIDObjects struct {
 	spans   spanSet
 	flaws   spanSet
 	forks   []position
@@ -45,24 +45,24 @@ func (b *base) names() (names []string) {
 }
 
 func newCatalog() *catalog {
-	return &catalog{histories: map[string]*history{}, flawedBases: map[flaw]bool{}}
+	return &catalog{byReplID: map[string]*replIDObjects{}, flawedBases: map[flaw]bool{}}
 }
 
-func (c *catalog) history(id string) *history {
-	if c.histories[id] == nil {
-		c.histories[id] = &history{bases: map[baseID]*base{}}
+func (c *catalog) objectsOf(id string) *replIDObjects {
+	if c.byReplID[id] == nil {
+		c.byReplID[id] = &replIDObjects{bases: map[baseID]*base{}}
 	}
-	return c.histories[id]
+	return c.byReplID[id]
 }
 
 // add notes an object. It ignores other names than those of segments, flaws and parts.
 func (c *catalog) add(name string) {
 	if s, ok := parseSegment(name); ok {
-		c.history(s.id).addSegment(s)
+		c.objectsOf(s.id).addSegment(s)
 	} else if f, ok := parseFlaw(name); ok {
 		c.addFlaw(f)
 	} else if p, ok := parsePart(name); ok {
-		bases := c.history(p.ID).bases
+		bases := c.objectsOf(p.ID).bases
 		if bases[p.baseID] == nil {
 			bases[p.baseID] = &base{baseID: p.baseID, stored: map[int64]bool{}}
 		}
@@ -74,7 +74,7 @@ func (c *catalog) add(name string) {
 	}
 }
 
-func (h *history) addSegment(s segment) {
+func (h *replIDObjects) addSegment(s segment) {
 	h.newest = max(h.newest, s.time)
 	if fork := (position{s.parent, s.from}); s.parent != "" && !slices.Contains(h.forks, fork) {
 		h.forks = append(h.forks, fork)
@@ -90,7 +90,7 @@ func (c *catalog) addFlaw(f flaw) {
 	if f.from == f.to {
 		c.flawedBases[f] = true
 	} else {
-		c.history(f.id).flaws.add(f.span)
+		c.objectsOf(f.id).flaws.add(f.span)
 	}
 }
 
@@ -129,7 +129,7 @@ type piece struct {
 func (c *catalog) plan(to position) *plan { return c.planFrom(to, map[position]bool{}) }
 
 func (c *catalog) planFrom(to position, tried map[position]bool) *plan {
-	h := c.histories[to.ID]
+	h := c.byReplID[to.ID]
 	if h == nil || tried[to] {
 		return nil
 	}
@@ -165,12 +165,12 @@ func (c *catalog) restorable(at position) bool {
 	if p == nil || c.flawedBases[p.base.flaw()] {
 		return false
 	}
-	return !slices.ContainsFunc(p.pieces, func(p piece) bool { return c.histories[p.id].flaws.overlaps(p.span) })
+	return !slices.ContainsFunc(p.pieces, func(p piece) bool { return c.byReplID[p.id].flaws.overlaps(p.span) })
 }
 
 // edges returns the offsets of a stream at which restorable differs from the offset before, in ascending order.
 func (c *catalog) edges(id string) []int64 {
-	h := c.histories[id]
+	h := c.byReplID[id]
 	var offsets []int64
 	for _, s := range h.spans {
 		offsets = append(offsets, s.to+1)
@@ -190,7 +190,7 @@ func (c *catalog) edges(id string) []int64 {
 
 // hasBaseAfter reports whether a stream has a complete base beyond a position.
 func (c *catalog) hasBaseAfter(at position) bool {
-	for _, b := range c.history(at.ID).bases {
+	for _, b := range c.objectsOf(at.ID).bases {
 		if b.Offset > at.Offset && b.complete() {
 			return true
 		}
@@ -210,7 +210,7 @@ func (c *catalog) baseTime(p point) (oldest int64) {
 
 // reach returns the highest position that can be restored, of those with the ID of limit and at most its offset.
 func (c *catalog) reach(limit position) (reached position, ok bool) {
-	h := c.histories[limit.ID]
+	h := c.byReplID[limit.ID]
 	if h == nil {
 		return reached, false
 	}
@@ -242,7 +242,7 @@ func (c *catalog) precedes(a, b position) bool {
 		if a.ID == at.ID && a.Offset <= at.Offset {
 			return true
 		}
-		if h := c.histories[at.ID]; h != nil && !tried[at] {
+		if h := c.byReplID[at.ID]; h != nil && !tried[at] {
 			tried[at] = true
 			for _, fork := range h.forks {
 				open = append(open, position{fork.ID, min(fork.Offset, at.Offset)})

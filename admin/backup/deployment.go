@@ -25,7 +25,7 @@ type Deployment struct {
 	Servers    client.Dialer
 	Sentinels  client.Dialer
 
-	history string // see topology.Options.History
+	replID string // see topology.Options.ReplID
 }
 
 // askTimeout limits connecting and each reply, other than those of a replication link.
@@ -130,7 +130,7 @@ type finder struct {
 func (d *Deployment) find(ctx context.Context, m nodeinfo.Mode, log *logx.Logger) *finder {
 	f := &finder{mode: m, view: &topology.View{}, found: make(chan struct{})}
 	tell := sync.OnceFunc(func() { close(f.found) })
-	o := topology.Options{Seeds: d.Seeds, History: d.history, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
+	o := topology.Options{Seeds: d.Seeds, ReplID: d.replID, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
 		Changed: func(v *topology.View) {
 			f.mu.Lock()
 			f.view = v

@@ -94,7 +94,7 @@ func (x *index) addListed(name string) {
 		x.add(name)
 		return
 	}
-	x.history(s.id).addSegment(s)
+	x.objectsOf(s.id).addSegment(s)
 	e := extent{span: s.span, time: s.time}
 	if s.parent != "" || s.flush != "" {
 		e.full = new(s)

@@ -109,7 +109,7 @@ func (f *Flush) add(s segment) {
 // flushBursts returns the flushes since the oldest point. Those that different shards have got within flushSpreadMs are one.
 func (x *index) flushBursts() (list []Flush) {
 	var all []segment
-	for _, h := range x.histories {
+	for _, h := range x.byReplID {
 		all = append(all, h.flushes...)
 	}
 	slices.SortFunc(all, func(a, b segment) int { return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.name(), b.name())) })

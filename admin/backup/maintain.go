@@ -165,7 +165,7 @@ func (r *runner) listBases(ctx context.Context) {
 	r.log.Warningf("%d objects of a base have been deleted from the repository: run kvorum backup verify", len(missing))
 	r.look(func(c *catalog) {
 		for _, id := range missing {
-			delete(c.history(id.ID).bases, id)
+			delete(c.objectsOf(id.ID).bases, id)
 		}
 	})
 }

@@ -155,7 +155,7 @@ func (r Repository) obsoleteData(ctx context.Context, oldest, nowMs int64) (obso
 		all.add(name)
 		s, ok := parseSegment(name)
 		if ok && s.time >= since {
-			rest.history(s.id).addSegment(s)
+			rest.objectsOf(s.id).addSegment(s)
 			return
 		}
 		if ok {
@@ -201,7 +201,7 @@ type needs struct {
 // needs takes the lowest offset that a point may have, by replication ID.
 func (c *catalog) needs(since int64, floors map[string]int64) *needs {
 	n := &needs{since: since, bases: map[baseID]bool{}, known: c}
-	for id, h := range c.histories {
+	for id, h := range c.byReplID {
 		if h.newest < since {
 			continue
 		}
@@ -238,7 +238,7 @@ func (n *needs) has(name string, nowMs int64) bool {
 	if !ok || n.bases[p.baseID] || p.time >= n.since {
 		return true
 	}
-	h := n.known.histories[p.ID]
+	h := n.known.byReplID[p.ID]
 	unfinished := h == nil || h.newest == 0 || h.bases[p.baseID] == nil || !h.bases[p.baseID].complete()
 	return unfinished && nowMs-p.time < uploadAgeMax
 }

@@ -170,7 +170,7 @@ func (r *runner) start(ctx, work context.Context) error {
 		}
 	}
 	if len(r.lastPoint.Shards) > 0 {
-		r.history = r.lastPoint.Shards[0].ID
+		r.replID = r.lastPoint.Shards[0].ID
 	}
 	r.stats.BaseMs.Store(x.baseTime(r.lastPoint))
 	r.finder = r.find(work, m, r.log)

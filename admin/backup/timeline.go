@@ -33,7 +33,7 @@ type stretch struct {
 // timeline also has the points at some times.
 func (x *index) timeline(ctx context.Context, times ...int64) (timeline, error) {
 	edges := map[string][]int64{}
-	for id := range x.histories {
+	for id := range x.byReplID {
 		edges[id] = x.edges(id)
 	}
 	samples := map[int][]sample{} // by the index of their batch
@@ -102,7 +102,7 @@ func (s sample) continues(before sample, c *catalog) bool {
 	for _, old := range before.Shards {
 		for _, now := range s.Shards {
 			bridges := func(stored span) bool { return stored.has(old.Offset) && stored.has(now.Offset) }
-			if now.ID == old.ID && now.Offset > old.Offset && !slices.ContainsFunc(c.histories[now.ID].spans, bridges) {
+			if now.ID == old.ID && now.Offset > old.Offset && !slices.ContainsFunc(c.byReplID[now.ID].spans, bridges) {
 				return false
 			}
 		}

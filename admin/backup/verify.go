@@ -88,10 +88,10 @@ func (x *index) verifyData(ctx context.Context, v *Verdict, listed *catalog, nam
 	var others []string
 	for _, name := range names {
 		p, ok := parsePart(name)
-		if !ok || !listed.histories[p.ID].bases[p.baseID].complete() {
+		if !ok || !listed.byReplID[p.ID].bases[p.baseID].complete() {
 			others = append(others, name)
 		} else if p.last {
-			if err := in.base(ctx, listed.histories[p.ID].bases[p.baseID]); err != nil {
+			if err := in.base(ctx, listed.byReplID[p.ID].bases[p.baseID]); err != nil {
 				return err
 			}
 		}

@@ -168,7 +168,7 @@ func behind(replica, master *member) (bytes, ms int64, known bool) {
 		return 0, 0, false
 	}
 	for _, k := range slices.Backward(master.marks) {
-		if k.offset <= offset || k.at.Before(master.historySince) {
+		if k.offset <= offset || k.at.Before(master.replIDSince) {
 			break
 		}
 		if k.at.Before(replica.at.Add(-replica.took)) {

@@ -105,7 +105,7 @@ type member struct {
 	waitsSince time.Time // time of the answer of waitedFor at which that was first seen, or last seen while it was a master
 	refusedAt  time.Time // of a master: time of its newest answer at which a replica refused its empty dataset
 
-	historySince time.Time // time of the first answer with the current replication ID
+	replIDSince  time.Time // time of the first answer with the current replication ID
 	followsSince time.Time // time of the first answer with the current master
 
 	removedReplicas []string // see findRemovedReplicas
@@ -231,7 +231,7 @@ func (s *Survey) take(r *report) (news bool) {
 		m.marks, m.loads = nil, nil // the counters have begun anew
 	}
 	if r.info.Position.OtherStream(m.info.Position) {
-		m.historySince = r.at
+		m.replIDSince = r.at
 	}
 	if r.info.Link.Host != m.info.Link.Host || r.info.Link.Port != m.info.Link.Port {
 		m.followsSince = r.at

@@ -32,7 +32,7 @@ type KnownSentinel struct {
 // KnownReplicas are the replicas of a master, which cannot list them while it is down.
 type KnownReplicas struct {
 	Master   string   `json:"master"`
-	History  string   `json:"history"` // master_replid
+	ReplID   string   `json:"history"` // master_replid
 	Listed   []string `json:"listed"`
 	Standbys []string `json:"standbys"`
 }

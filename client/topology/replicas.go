@@ -117,7 +117,7 @@ func (m *meter) known() (all []KnownReplicas) {
 func (m *meter) recall(g *gauge) {
 	for _, k := range m.f.options.Memory.Replicas {
 		if k.Master == g.address && m.f.told == nil {
-			g.position.ID, g.listed, g.standbys = k.History, k.Listed, k.Standbys
+			g.position.ID, g.listed, g.standbys = k.ReplID, k.Listed, k.Standbys
 		}
 	}
 }

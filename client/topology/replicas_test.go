@@ -11,8 +11,8 @@ func masterAt(offset int) server {
 		"slave0:ip=c,port=1,state=online,offset=0,lag=0\r\nslave1:ip=b,port=1,state=online,offset=0,lag=0\r\n", offset)))
 }
 
-func replicaAt(offset int, history, link string) server {
-	return always(bulk(fmt.Sprintf("role:slave\r\nmaster_replid:%s\r\nslave_repl_offset:%d\r\nmaster_link_status:%s\r\n", history, offset, link)))
+func replicaAt(offset int, replID, link string) server {
+	return always(bulk(fmt.Sprintf("role:slave\r\nmaster_replid:%s\r\nslave_repl_offset:%d\r\nmaster_link_status:%s\r\n", replID, offset, link)))
 }
 
 // followServer follows the master a:1, whose replicas b:1 and c:1 have all of its data.

@@ -19,7 +19,7 @@ import (
 // replication history, or that one of its replicas follows. So it does if a foreign server has taken the address. It returns at once.
 func FollowReplication(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "no server has answered yet")
-	return f.start(&replication{f: f, found: foundMaster{position: lineage.Position{ID: o.History}}})
+	return f.start(&replication{f: f, found: foundMaster{position: lineage.Position{ID: o.ReplID}}})
 }
 
 // replication is the finder that asks the servers for their roles.

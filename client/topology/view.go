@@ -68,8 +68,8 @@ type Options struct {
 	// Memory is that of an earlier Follower, or empty. Its cluster is followed if the seeds are the same, even if they have left it. Its
 	// Sentinels and masters count while no seed answers, if a seed is in common.
 	Memory Memory
-	// History is a replication ID, or "". If several seeds of FollowReplication are masters, it prefers one that has or had this ID.
-	History string
+	// ReplID is a replication ID, or "". If several seeds of FollowReplication are masters, it prefers one that has or had this ID.
+	ReplID string
 	// SeedsMayMove says that the seeds are host names. If all lead to one other cluster than that of Memory, they were pointed to it.
 	SeedsMayMove bool
 	// Known has for each of Names the address that the file gives; it may be nil. If the Sentinels know no master of

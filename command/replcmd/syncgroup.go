@@ -99,9 +99,9 @@ func memberRequest(c *command.Ctx) bool {
 		}
 	case len(c.Args) == 5 && c.Is(1, "safe") && c.Is(3, "history"):
 		offset, ok := c.Int(2)
-		if history := string(c.Args[4]); ok {
+		if replID := string(c.Args[4]); ok {
 			s.Task = waiting(func(w *resp.Writer) {
-				switch safe, busy := g.IsSafe(history, offset); {
+				switch safe, busy := g.IsSafe(replID, offset); {
 				case safe:
 					w.Int(1)
 				case busy:

@@ -132,7 +132,7 @@ func digest(c *command.Ctx, host command.SharedHost) {
 	}
 	c.W.Map(7)
 	writeSummary(c.W, s)
-	writeStrings(c.W, "role", string(s.Role), "replid", s.History, "known", known)
+	writeStrings(c.W, "role", string(s.Role), "replid", s.ReplID, "known", known)
 }
 
 func writeSummary(w *resp.Writer, s shared.Summary) {

@@ -225,7 +225,7 @@ func (w world) Sight() rules.View {
 	}
 
 	v := ViewOf(w.Repl.Progress())
-	v.History = w.Repl.History()
+	v.ReplID = w.Repl.ReplID()
 	v.End = w.Engine.Feed.Settle()
 	v.Logged = w.Files.LogWanted()
 	v.AOF = rules.AOF{OwnerToken: w.Files.OwnerToken(), Current: w.Files.LogCurrent(), Synced: w.Files.SyncedAsPromised()}
@@ -410,7 +410,7 @@ func (g *Group) do(a rules.Action) *rules.Done {
 	case rules.AssignReplID:
 		g.Repl.NameData()
 	case rules.Promote:
-		g.Repl.Promote(a.History, a.Alone)
+		g.Repl.Promote(a.ReplID, a.Alone)
 	case rules.Serve:
 		g.Engine.SetSoleMember(isSoleMember(&a.Rule))
 		g.serve(a.Rule)

@@ -310,9 +310,9 @@ func (t *sharedTracker) Open(epoch uint64, reason string) {
 }
 
 // IsSafe implements command.GroupHost.
-func (t *sharedTracker) IsSafe(history string, offset int64) (safe, busy bool) {
+func (t *sharedTracker) IsSafe(replID string, offset int64) (safe, busy bool) {
 	generation := t.safety.Generation()
-	if t.g.Repl.History() != history || t.g.Engine.Feed.Offset() < offset {
+	if t.g.Repl.ReplID() != replID || t.g.Engine.Feed.Offset() < offset {
 		return false, false
 	}
 	t.lock()

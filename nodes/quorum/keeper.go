@@ -87,13 +87,13 @@ func (t *sharedTracker) askMaster() {
 		case <-t.asks:
 		}
 		t.applying.Lock()
-		generation, position, history, end := t.safety.Generation(), t.safety.Position(), t.g.Repl.History(), t.g.Engine.Feed.Offset()
+		generation, position, replID, end := t.safety.Generation(), t.safety.Position(), t.g.Repl.ReplID(), t.g.Engine.Feed.Offset()
 		t.applying.Unlock()
 		from := t.source.Load()
-		if from == nil || history == "" || position <= t.safety.Committed() {
+		if from == nil || replID == "" || position <= t.safety.Committed() {
 			continue
 		}
-		reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", history)
+		reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", replID)
 		if err == nil && reply.Int == 1 {
 			t.lock()
 			t.tracker.Confirmed(position, generation)

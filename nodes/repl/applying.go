@@ -37,14 +37,14 @@ type follower struct {
 	failed     atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
 
 	// The following fields are about the master's newest payload.
-	history   rdbfile.History // replication history of the data
-	dbs       []*keyspace.DB  // loaded data that are not in use yet, else nil
-	libraries library.List    // libraries of functions that belong to dbs
-	hidden    slot.Set        // slots of dbs whose keys clients do not see
-	lost      lostChanges     // changes that get lost when dbs come into use
-	dropped   bool            // the old data were dropped, and clients are told that the server is loading
-	unlogged  atomic.Bool     // the data have changed in a way that is in no stream, so the AOF does not have them
-	adopted   atomic.Bool     // the data have replaced the old ones, and the master's stream has not begun yet
+	replID    rdbfile.ReplPosition // replication history of the data
+	dbs       []*keyspace.DB       // loaded data that are not in use yet, else nil
+	libraries library.List         // libraries of functions that belong to dbs
+	hidden    slot.Set             // slots of dbs whose keys clients do not see
+	lost      lostChanges          // changes that get lost when dbs come into use
+	dropped   bool                 // the old data were dropped, and clients are told that the server is loading
+	unlogged  atomic.Bool          // the data have changed in a way that is in no stream, so the AOF does not have them
+	adopted   atomic.Bool          // the data have replaced the old ones, and the master's stream has not begun yet
 
 	stagingFailed bool // the disk has not taken the last payload (staging.go); only the link's goroutine uses it
 }
@@ -94,7 +94,7 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 		}
 		return e, err
 	}
-	f.dbs, f.history, f.libraries = fresh, loaded.History, loaded.Libraries
+	f.dbs, f.replID, f.libraries = fresh, loaded.ReplPosition, loaded.Libraries
 	f.hidden = slot.Set{}
 	if loaded.Hidden != nil {
 		f.hidden = *loaded.Hidden
@@ -166,16 +166,16 @@ func (f *follower) Adopt(offset int64, id string) {
 			f.node.files.Record(persist.ForReplicas, true)
 			f.node.eng.Feed.Reset(offset)
 			f.lost.lastWrite.reset(f.node.eng, offset)
-			f.node.history.Store(&id)
+			f.node.replID.Store(&id)
 			f.unlogged.Store(false)
-			f.node.files.MarkHistory(id) // now, so that the new AOF has its position from its first byte on
-			f.node.group.Replacing()     // again: whoever has asked the master meanwhile has named the old offset
+			f.node.files.MarkReplID(id) // now, so that the new AOF has its position from its first byte on
+			f.node.group.Replacing()    // again: whoever has asked the master meanwhile has named the old offset
 			f.node.onDisk.clear()
 			f.node.files.SaveSoon() // the new keys count as no changes
 			// If the master is a replica itself, its stream may continue without a SELECT. The
 			// snapshot then names the selected database.
 			f.apply.session.DB = f.node.ks.DB(0)
-			if db := f.node.ks.DB(f.history.DB); db != nil {
+			if db := f.node.ks.DB(f.replID.DB); db != nil {
 				f.apply.session.DB = db
 			}
 		})

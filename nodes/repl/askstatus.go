@@ -22,7 +22,7 @@ const askTimeout = time.Second
 // it up. That may be a busy original, whose silence would let its copy take its place.
 const answerTimeout = 5 * time.Second
 
-var errNoHistory = errors.New("it does not report its replication ID")
+var errNoReplID = errors.New("it does not report its replication ID")
 
 // closedError says that a server has accepted no connection.
 type closedError struct{ error }
@@ -74,14 +74,14 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 	go r.guard(func() {
 		s, err := r.askStatus(context.Background(), host, port, "default")
 		if err == nil && !s.Position.Known() {
-			err = errNoHistory
+			err = errNoReplID
 		}
 		answer := rules.Told{
 			Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading,
 			Writable: s.Role == nodeinfo.Replica && !s.Link.ReadOnly, Self: s.RunID == r.opts.RunID,
 		}
 		if err != nil {
-			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoHistory)
+			answer.Reason, answer.Refused = logx.Reason(err), client.IsReply(err) || errors.Is(err, errNoReplID)
 			answer.Closed = errors.As(err, new(closedError))
 		}
 		if answer.Linked || answer.Refused {
@@ -162,7 +162,7 @@ func (r *Node) examinePeer(ctx context.Context, address string) (a rules.Answer,
 	}
 	reply, _ := other.Do("REPLCONF", "capa", rules.CapaIdentity) // without a reply INFO counts
 	if !a.Complete("+"+string(reply.Str)) && !s.HasRole() {
-		return rules.Answer{}, s, cmp.Or(err, errNoHistory)
+		return rules.Answer{}, s, cmp.Or(err, errNoReplID)
 	}
 
 	if a.Master != "" {

@@ -150,7 +150,7 @@ func (l *lostChanges) saveKeys(ctx context.Context, d resync, alive func()) (don
 	}
 
 	id, keys := "", int64(0)
-	r.driver.Ask(func(m *rules.Machine) { id, _, _ = m.History() })
+	r.driver.Ask(func(m *rules.Machine) { id, _, _ = m.ReplIDs() })
 	r.eng.Exclusive(func() { keys = r.ks.Len() })
 	name, err := l.files.writeSnapshot(ctx, fmt.Sprintf("%s-%d", id[:8], r.eng.Feed.Offset()), alive)
 	switch {

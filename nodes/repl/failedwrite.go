@@ -31,7 +31,7 @@ func (f *follower) WriteFailed(w engine.FailedWrite) {
 func (f *follower) diverge(reason string, partial bool) {
 	r := f.node
 	if partial { // at once: the machine learns of it later, and files must not name the history meanwhile
-		r.MarkHistory("")
+		r.MarkReplID("")
 		f.unlogged.Store(true)
 	}
 	f.failed.Store(&rules.FailedWrite{Count: f.lastFailed().Count + 1, Reason: reason, Partial: partial})

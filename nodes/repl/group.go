@@ -30,7 +30,7 @@ type Group interface {
 	// Successors returns the addresses of the replicas that can hold such an election. Any goroutine.
 	Successors() []rules.Address
 	// IsSafe is that of command.GroupHost.
-	IsSafe(history string, offset int64) (safe, busy bool)
+	IsSafe(replID string, offset int64) (safe, busy bool)
 	// Sending is called before the stream up to an offset is sent to a replica. Any goroutine.
 	Sending(end int64)
 	// Synced is called when OnDisk has grown. Any goroutine.
@@ -71,13 +71,13 @@ func (r *Node) confirm() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	link := r.link.Load()
-	if link == nil || c.to.Epoch == 0 || r.History() != c.to.History {
+	if link == nil || c.to.Epoch == 0 || r.ReplID() != c.to.ReplID {
 		return
 	}
 	if link != c.link {
 		c.link, c.conn, c.told = link, client.New(link.conn, confirmTimeout), -1
 	}
-	end := min(r.eng.Feed.Offset(), r.files.Durable(c.to.History))
+	end := min(r.eng.Feed.Offset(), r.files.Durable(c.to.ReplID))
 	if end <= c.told {
 		return
 	}
@@ -117,7 +117,7 @@ func (r *Node) confirmTo(b quorum.Replicate) {
 
 // OnDisk returns the offset up to which the AOF has the stream on disk if that counts for the group, else the largest number. Any
 // goroutine.
-func (r *Node) OnDisk() int64 { return r.files.Durable(r.History()) }
+func (r *Node) OnDisk() int64 { return r.files.Durable(r.ReplID()) }
 
 // Progress returns how this member stands with its master. Any goroutine.
 func (r *Node) Progress() (p Progress) {
@@ -132,8 +132,8 @@ func (r *Node) Progress() (p Progress) {
 // GrantedAt returns the monotonic time in milliseconds at which this member has last confirmed something. Any goroutine.
 func (r *Node) GrantedAt() int64 { return r.confirmer.grantedAt.Load() }
 
-// History returns the ID of the history whose state the data are, "" if that is not known. Any goroutine.
-func (r *Node) History() string { return *r.history.Load() }
+// ReplID returns the ID of the history whose state the data are, "" if that is not known. Any goroutine.
+func (r *Node) ReplID() string { return *r.replID.Load() }
 
 // StartBound makes the server a replica from its start on that takes no data. It is called before data are loaded.
 func (r *Node) StartBound(host string, port int) {
@@ -145,7 +145,7 @@ func (r *Node) Bind(b quorum.Replicate) {
 	// Acknowledgements end first, and resume last. In between, an offset of the new master's stream could reach the old master, which would
 	// commit a write that this server does not have.
 	r.confirmTo(quorum.Replicate{})
-	r.driver.Call(rules.Bind{Host: b.From.Host, Port: b.From.Port, History: b.History, Least: b.Least, Any: b.Any})
+	r.driver.Call(rules.Bind{Host: b.From.Host, Port: b.From.Port, ReplID: b.ReplID, Least: b.Least, Any: b.Any})
 	r.files.RequirePosition(b.Least)
 	r.confirmTo(b)
 	r.confirm()
@@ -153,10 +153,10 @@ func (r *Node) Bind(b quorum.Replicate) {
 
 // Promote makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
 // alone says that it belongs to no group any more.
-func (r *Node) Promote(history string, alone bool) {
+func (r *Node) Promote(replID string, alone bool) {
 	r.confirmTo(quorum.Replicate{})
 	r.files.RequirePosition(0)
-	r.driver.Call(rules.Promote{History: history, Alone: alone})
+	r.driver.Call(rules.Promote{ReplID: replID, Alone: alone})
 	r.eng.Feed.DropMessages(false)
 }
 

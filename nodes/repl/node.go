@@ -123,7 +123,7 @@ type Node struct {
 	role      engine.Role            // present role, as the engine knows it
 
 	settings  atomic.Pointer[replSettings]
-	history   atomic.Pointer[string] // ID of the history whose state the data are, "" if that is unknown
+	replID    atomic.Pointer[string] // ID of the history whose state the data are, "" if that is unknown
 	onDisk    streamFile             // the stream on disk
 	limitsAt  int64                  // monotonic milliseconds of the last checkLimits; only the driver's goroutine uses it
 	sentBytes atomic.Uint64          // bytes sent to replicas
@@ -138,7 +138,7 @@ func New(o Options) *Node {
 		front: o.Frontend, guard: o.Guard, opts: o,
 		peers: make(map[rules.PeerID]*replicaConn), addresses: make(map[[2]netip.Addr]bool), olderTold: make(map[string]string),
 	}
-	r.history.Store(new(string))
+	r.replID.Store(new(string))
 	r.follower.node, r.follower.lost.node, r.follower.apply = r, r, newApplier(o.Engine)
 	r.snapshots.node, r.snapshots.list = r, make(map[uint64]*syncSnapshot)
 	r.ackWaits.node, r.lost.files.node = r, r
@@ -355,26 +355,26 @@ func (r *Node) KeepStream() {
 	r.KeepOnDisk(true)
 }
 
-// MarkHistory implements driver.Node.
-func (r *Node) MarkHistory(id string) {
+// MarkReplID implements driver.Node.
+func (r *Node) MarkReplID(id string) {
 	// A member that showed no history would not count in an election until it has heard its master again. After a write
 	// that all replicas have failed, this would be all of them at once.
 	advancing := false
 	r.driver.Ask(func(m *rules.Machine) { advancing = m.Advancing() })
 	if !advancing {
-		r.history.Store(&id)
+		r.replID.Store(&id)
 	}
 	if id != "" {
 		r.replaceOutdatedAOF(id)
 	}
-	r.files.MarkHistory(id)
+	r.files.MarkReplID(id)
 }
 
 // replaceOutdatedAOF begins a new AOF if the old one does not have the present data. It is called when these data get a history of
 // their own or a master's role: the changes from then on must not continue the old AOF.
-func (r *Node) replaceOutdatedAOF(history string) {
+func (r *Node) replaceOutdatedAOF(replID string) {
 	if r.unlogged.Swap(false) {
-		r.files.RestartLog(func() { r.files.MarkHistory(history) })
+		r.files.RestartLog(func() { r.files.MarkReplID(replID) })
 	}
 }
 
@@ -449,7 +449,7 @@ func (r *Node) Promoting() { r.eng.SetPromoted(true) }
 // RoleChanged implements driver.Node.
 func (r *Node) RoleChanged(isReplica bool) {
 	if !isReplica {
-		r.replaceOutdatedAOF(r.History())
+		r.replaceOutdatedAOF(r.ReplID())
 	}
 	r.RefreshRole()
 	role := logx.RoleMaster

@@ -39,7 +39,7 @@ func (r *Node) askPromotable(rc *replicaConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*askTimeout)
 	defer cancel()
 	s, err := r.askStatus(ctx, rc.host, rc.port, "replication")
-	if err != nil || s.Role != nodeinfo.Replica || s.Position.ID != r.History() {
+	if err != nil || s.Role != nodeinfo.Replica || s.Position.ID != r.ReplID() {
 		return
 	}
 	promotable := s.Link.Priority != 0

@@ -24,7 +24,7 @@ func ProgressOf(m *rules.Machine, acknowledged int64) Progress {
 		ApplyFailed:  link.BacksOff,
 		Dropped:      link.Dropped,
 	}
-	if _, before, _ := m.History(); before != rules.NoID {
+	if _, before, _ := m.ReplIDs(); before != rules.NoID {
 		p.Before = before
 	}
 	return p

@@ -121,7 +121,7 @@ func (r *Node) Restore(id string, offset int64, replicas []string) (saved string
 	r.recall(unrecorded)
 
 	r.driver.Ask(func(m *rules.Machine) { saved = m.Saved() })
-	r.history.Store(&saved)
+	r.replID.Store(&saved)
 	return saved
 }
 

@@ -59,7 +59,7 @@ func (f *follower) dropOld(ctx context.Context, alive func()) {
 	r.eng.SetLoading(true)
 	r.eng.Undisturbed(func() {
 		r.ks.Adopt(r.ks.NewDetached(), r.clock.NowMs())
-		r.history.Store(new(string))
+		r.replID.Store(new(string))
 		f.unlogged.Store(true)
 		r.eng.Tracking.Flushed(&tracking.Actor{})
 	})

@@ -131,7 +131,7 @@ func (p *syncSnapshot) Sync() error { return nil }
 // scripts that the stream may name from there on. It is called while no command runs.
 func (r *Node) Aux(offset int64) (list [][2]string) {
 	db := r.StreamDB()
-	if id := *r.history.Load(); id != "" {
+	if id := *r.replID.Load(); id != "" {
 		list = [][2]string{{"repl-stream-db", strconv.Itoa(db)}, {"repl-id", id}, {"repl-offset", strconv.FormatInt(offset, 10)}}
 	}
 	for _, text := range r.eng.MasterScripts() {

@@ -213,7 +213,7 @@ func (n *Node) summary(c *client.Conn) (rules.Summary, error) {
 	f := client.Fields(v)
 	return rules.Summary{
 		Set: f["set"], Branch: f["branch"], Digest: f["digest"], Node: f["node"],
-		Role: rules.Role(f["role"]), History: f["replid"], Remembers: f.Number("known") > 0, Twin: f.Number("known") > 1,
+		Role: rules.Role(f["role"]), ReplID: f["replid"], Remembers: f.Number("known") > 0, Twin: f.Number("known") > 1,
 	}, err
 }
 

@@ -88,9 +88,9 @@ func (l *linker) replicas(all []command.ReplicaRole) []string {
 }
 
 // standing returns the server's role and replication ID. Unlike the other methods it needs no lock.
-func (l *linker) standing() (role rules.Role, history string) {
+func (l *linker) standing() (role rules.Role, replID string) {
 	l.o.Repl.Ask(func(m *repl.Machine) {
-		history, _, _ = m.History()
+		replID, _, _ = m.ReplIDs()
 		switch {
 		case !followsMaster(m):
 			role = rules.IsMaster
@@ -100,7 +100,7 @@ func (l *linker) standing() (role rules.Role, history string) {
 			role = rules.IsConnecting
 		}
 	})
-	return role, history
+	return role, replID
 }
 
 // isUnjoined reports whether the server is a cluster node that has neither slots nor peers.

@@ -114,8 +114,8 @@ func newID() string { return process.NewID()[:idDigits] }
 
 // relink tells the machine who the peers are now. mu is held.
 func (n *Node) relink() {
-	_, history := n.links.standing()
-	n.machine.SetLinks(n.nowMs(), n.links.list(n.applier.serving), history)
+	_, replID := n.links.standing()
+	n.machine.SetLinks(n.nowMs(), n.links.list(n.applier.serving), replID)
 }
 
 func (n *Node) nowMs() int64 { return n.o.Clock.MonoNs() / clock.NsPerMs }
@@ -240,7 +240,7 @@ func (n *Node) Stats() Stats { return n.published.Load().stats }
 func (n *Node) Summary(asker string) rules.Summary {
 	now := n.published.Load()
 	s := now.summary
-	s.Role, s.History = n.links.standing()
+	s.Role, s.ReplID = n.links.standing()
 	for _, p := range now.peers {
 		if asker != "" && p.Node == asker {
 			s.Remembers, s.Twin = true, s.Remembers

@@ -52,9 +52,9 @@ type LoadOptions struct {
 	Optional    bool // a missing file is not an error
 	KeepExpired bool // also load keys that have expired
 
-	// History is called with the replication history that the file names, before the first key. nil:
+	// ReplPosition is called with the replication history that the file names, before the first key. nil:
 	// the caller does not want to know.
-	History func(History)
+	ReplPosition func(ReplPosition)
 	// Expired is called for each key that was left out because it had expired, by any goroutine. key
 	// is borrowed. nil: the caller does not want to know.
 	Expired func(db int, key []byte)
@@ -191,7 +191,7 @@ type loader struct {
 	presized       []*keyspace.DB // see presizeTables
 	presizedKeys   int64
 	failed         atomic.Pointer[error] // first error
-	history        History               // replication history that the file names
+	replPosition   ReplPosition          // replication history that the file names
 	libraries      library.List          // libraries of functions in the file
 	hidden         *slot.Set             // slots whose keys clients do not see; nil: none
 	progressLogged time.Time             // when the progress was last logged
@@ -570,13 +570,13 @@ func (l *loader) aux(name, text string) {
 		l.progress.UsedMem.Store(number)
 		l.expectMemory(number)
 	case "repl-stream-db":
-		l.history.DB = int(number)
+		l.replPosition.DB = int(number)
 	case "repl-id":
-		l.history.ID = text
+		l.replPosition.ID = text
 	case "repl-offset":
-		l.history.Offset = number
-		if l.o.History != nil {
-			l.o.History(l.history)
+		l.replPosition.Offset = number
+		if l.o.ReplPosition != nil {
+			l.o.ReplPosition(l.replPosition)
 		}
 	case hiddenAux:
 		l.hidden = parseRanges(text)

@@ -75,10 +75,10 @@ func (t *Transfer) WriteTo(to Target, stopped func() bool) error {
 
 // Payload describes the data of a master that have been loaded into databases of their own.
 type Payload struct {
-	Keys      int64
-	History   History
-	Libraries library.List
-	Hidden    *slot.Set // slots whose keys clients do not see; nil: none
+	Keys         int64
+	ReplPosition ReplPosition
+	Libraries    library.List
+	Hidden       *slot.Set // slots whose keys clients do not see; nil: none
 }
 
 // LoadPayload loads the data that a master sends into the databases dbs, beside the data of the
@@ -98,11 +98,11 @@ func (d *Dumps) LoadPayload(in io.Reader, dbs []*keyspace.DB, alive func(), begi
 		return Payload{}, err
 	}
 	d.log.Noticef("Done loading RDB, keys loaded: %d, keys expired: %d.", l.loaded.Load(), l.expired.Load())
-	return Payload{Keys: l.loaded.Load(), History: l.history, Libraries: l.libraries, Hidden: l.hidden}, nil
+	return Payload{Keys: l.loaded.Load(), ReplPosition: l.replPosition, Libraries: l.libraries, Hidden: l.hidden}, nil
 }
 
-// History is the position in a replication history that an RDB file names for its data.
-type History struct {
+// ReplPosition is the position in a replication history that an RDB file names for its data.
+type ReplPosition struct {
 	ID     string // replication id, "" if the file names none
 	Offset int64
 	DB     int // database that the stream has selected at Offset

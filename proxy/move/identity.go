@@ -163,8 +163,8 @@ func (s *Store) Identify(e Entry, id Identity, probe func() []Process) (Verdict,
 	return known.verdict(e, id, running, now, s.isEmpty), nil
 }
 
-// history is what a record and the reports in it say about a pool.
-type history struct {
+// evidence is what a record and the reports in it say about a pool.
+type evidence struct {
 	names      []string // server names of the record, of its replicas, and of the proxies that follow it
 	followed   bool     // a proxy of the pool has followed the record
 	unchanged  bool     // it had the pool's present addresses then
@@ -174,8 +174,8 @@ type history struct {
 	ownFinding bool     // one of these two findings is the proxy's own
 }
 
-func recall(e Entry, id Identity, reports map[string]Report) history {
-	h := history{names: Union(e.Names(), e.Origin.Replicas)}
+func recall(e Entry, id Identity, reports map[string]Report) evidence {
+	h := evidence{names: Union(e.Names(), e.Origin.Replicas)}
 	for proxy, r := range reports {
 		own := slices.Contains(id.Proxies, proxy)
 		sameAddresses := slices.Equal(r.Addresses, id.Addresses)
@@ -198,7 +198,7 @@ func recall(e Entry, id Identity, reports map[string]Report) history {
 
 // withoutServers returns the verdict of a proxy for Codis that has no slots. It waits for them if the record may be another pool's: for a
 // while, or without a limit if it has found that out itself before a restart.
-func (h history) withoutServers(e Entry, id Identity, isEmpty func() bool) Verdict {
+func (h evidence) withoutServers(e Entry, id Identity, isEmpty func() bool) Verdict {
 	if !e.InCluster && !h.followed || h.ownFinding {
 		return Pending
 	}
@@ -212,7 +212,7 @@ func (h history) withoutServers(e Entry, id Identity, isEmpty func() bool) Verdi
 	return Doubtful
 }
 
-func (h history) verdict(e Entry, id Identity, running []Process, now time.Time, isEmpty func() bool) Verdict {
+func (h evidence) verdict(e Entry, id Identity, running []Process, now time.Time, isEmpty func() bool) Verdict {
 	if slices.ContainsFunc(running, func(p Process) bool { return e.Origin.Has(p.RunID, p.masterID()) }) {
 		return Same
 	}

@@ -4,7 +4,7 @@ import "kvorum/base/logx"
 
 // View is what the machine sees of the data. It shows what all earlier actions have changed.
 type View struct {
-	History   string // replication ID of the history whose state the data are; "": that is not known
+	ReplID    string // replication ID of the history whose state the data are; "": that is not known
 	End       int64  // end of the stream
 	Before    string // replication ID that the data had before History; "": none
 	Empty     bool   // there are no keys; only needed in the first View, and while Status.NeedsEmpty is set
@@ -166,20 +166,20 @@ type (
 	// It takes no snapshot from before the offset Least, nor from before its own end in this history: a master that has started
 	// again may have only a beginning of its history. With Any it takes every history, as servers without a group do.
 	Replicate struct {
-		From    Address
-		History string
-		Least   int64
-		Any     bool
-		Epoch   uint64
-		ID      string
+		From   Address
+		ReplID string
+		Least  int64
+		Any    bool
+		Epoch  uint64
+		ID     string
 	}
 	// AssignReplID gives data whose history is not known a new one, so that another server can copy them.
 	AssignReplID struct{}
 	// Promote makes the server a master, whose stream gets the replication ID History unless that is "". If it is a master already,
 	// it keeps its history. Alone says that there is no group any more.
 	Promote struct {
-		History string
-		Alone   bool
+		ReplID string
+		Alone  bool
 	}
 	// Serve says what clients may be shown from now on.
 	Serve struct{ Rule Rule }

@@ -231,7 +231,7 @@ func (c *campaign) answerOutcome(m *Machine, v *voter, e *Answered) answerOutcom
 	if a.Promise != c.epoch {
 		return cannotPromise
 	}
-	if c.stage == fetching && v == c.source && (a.Run != v.answer.Run || a.Data.History != v.answer.Data.History) {
+	if c.stage == fetching && v == c.source && (a.Run != v.answer.Run || a.Data.ReplID != v.answer.Data.ReplID) {
 		return sourceRestarted
 	}
 	return answerCounts

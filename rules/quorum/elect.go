@@ -335,17 +335,17 @@ func (m *Machine) promise(epoch Epoch, saved, failed func()) {
 		s.Promise = epoch
 		m.save(s, saved, failed)
 	}
-	m.stop(func() { m.name(save) })
+	m.stop(func() { m.ensureReplID(save) })
 }
 
-// name gives the data a history if theirs is not known, so that a candidate can copy them, and calls next.
-func (m *Machine) name(next func()) {
-	if m.view.History != "" || m.view.Dropped {
+// ensureReplID gives the data a history if theirs is not known, so that a candidate can copy them, and calls next.
+func (m *Machine) ensureReplID(next func()) {
+	if m.view.ReplID != "" || m.view.Dropped {
 		next()
 		return
 	}
 	m.then(AssignReplID{}, func() {
-		m.data.reached.History, m.data.reached.Start = m.view.History, 0
+		m.data.reached.ReplID, m.data.reached.Start = m.view.ReplID, 0
 		next()
 	})
 }
@@ -374,7 +374,7 @@ func (m *Machine) handlePrepare(e Asked) {
 			answer()
 		}, answer)
 	case alreadyPromised:
-		m.name(answer) // this server may have restarted since it promised
+		m.ensureReplID(answer) // this server may have restarted since it promised
 	case alreadyJoined:
 		answer() // without a name for the data: a full resync hides the replication ID, and a new one would replace the master's
 	case staleRequest:
@@ -549,11 +549,11 @@ func (m *Machine) beginFetch(want Term) {
 	c := m.campaign
 	c.stage, c.progress = fetching, fetchProgress{end: m.view.End, lookedAt: m.now}
 	s := m.state
-	s.remember(m.continued(want.History))
+	s.remember(m.continued(want.ReplID))
 	s.remember(want)
 	m.save(s, func() {
 		m.data.accepted = want
-		m.then(Replicate{From: c.source.at, History: want.History, Least: want.Start}, nothing)
+		m.then(Replicate{From: c.source.at, ReplID: want.ReplID, Least: want.Start}, nothing)
 	}, func() { m.lose("it cannot save the state of its group") })
 }
 
@@ -595,7 +595,7 @@ func (m *Machine) fetch() {
 
 // fetchOutcome decides whether the copy is over.
 func (c *campaign) fetchOutcome(m *Machine) fetchOutcome {
-	if want := &m.data.accepted; m.view.History == want.History && m.view.End >= want.Start {
+	if want := &m.data.accepted; m.view.ReplID == want.ReplID && m.view.End >= want.Start {
 		return caughtUp
 	}
 

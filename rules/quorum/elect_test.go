@@ -7,13 +7,13 @@ import "testing"
 func TestCandidateGivesUpASourceThatHasRestarted(t *testing.T) {
 	_, saved := savedState(t)
 	m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
-	answer := Message{ID: "source", Run: "first", Promise: saved.Promise, Group: saved.Group, Data: Term{History: "h", Start: 500}}
+	answer := Message{ID: "source", Run: "first", Promise: saved.Promise, Group: saved.Group, Data: Term{ReplID: "h", Start: 500}}
 	c := &campaign{stage: fetching, epoch: saved.Promise, group: saved.Group, voters: []voter{{id: answer.ID, call: 1, answer: &answer}}}
 	m.campaign, c.source = c, &c.voters[0]
 
 	later := answer
 	later.Run, later.Data.Start = "second", 460
-	m.Step(1, View{History: "h", End: 400}, Answered{Call: 1, Message: later})
+	m.Step(1, View{ReplID: "h", End: 400}, Answered{Call: 1, Message: later})
 	if m.campaign == c {
 		t.Error("the candidate still waits for the offset 500")
 	}
@@ -39,7 +39,7 @@ func TestCandidateGivesUpAStalledFetch(t *testing.T) {
 	_, saved := savedState(t)
 	for _, resyncs := range []bool{false, true} {
 		m := New(Config{K: 1, LeaseMs: leaseMs}, saved, 1)
-		m.now, m.view, m.data.accepted = fetchMs+1, View{History: "h", Resyncs: resyncs}, Term{History: "h", Start: 500}
+		m.now, m.view, m.data.accepted = fetchMs+1, View{ReplID: "h", Resyncs: resyncs}, Term{ReplID: "h", Start: 500}
 		c := &campaign{stage: fetching, voters: []voter{{id: "source", heardAt: m.now}, {id: "other"}}}
 		m.campaign, c.source = c, &c.voters[0]
 		m.fetch()

@@ -273,7 +273,7 @@ func (m *Machine) join(a *Message) {
 	case !m.cfg.Cluster && a.Group.Shard != "":
 		m.cannotJoin(refusedMs, "%s is a cluster node and this server is not, so it cannot be a member", f.master)
 		return
-	case a.Group.Name == "" || a.Term.History == "":
+	case a.Group.Name == "" || a.Term.ReplID == "":
 		m.cannotJoin(searchMs, "%s names no group", f.master)
 		return
 	case m.mistrusts(a):
@@ -282,7 +282,7 @@ func (m *Machine) join(a *Message) {
 			f.trouble += ": " + m.view.NoAckReason
 		}
 		return
-	case foreign && (s.isFounderOnly() || a.Term.History == m.view.History):
+	case foreign && (s.isFounderOnly() || a.Term.ReplID == m.view.ReplID):
 		// A master that goes on with this server's history has founded its group anew.
 		m.renew()
 		return
@@ -308,7 +308,7 @@ func (m *Machine) join(a *Message) {
 	if s.Promise != a.Term.Epoch {
 		m.promisedTo = ""
 	}
-	s.remember(m.continued(a.Term.History))
+	s.remember(m.continued(a.Term.ReplID))
 	s.remember(a.Term)
 	s.Promise, s.Term, s.Followed = a.Term.Epoch, a.Term, f.master
 	if a.Group.compare(&s.Group) > 0 {
@@ -337,7 +337,7 @@ func (m *Machine) joinUnsaved() {
 // taken the master's data. No group vouches for the data of a sole member, and ordinary replication keeps a master that has lost them
 // from emptying its replicas.
 func (m *Machine) mistrusts(a *Message) bool {
-	return !m.bound() && !m.view.Empty && len(a.Group.Members) == 1 && m.view.History != a.Term.History && m.chosen != m.following.master
+	return !m.bound() && !m.view.Empty && len(a.Group.Members) == 1 && m.view.ReplID != a.Term.ReplID && m.chosen != m.following.master
 }
 
 // accept lets the server take the history of the term that it has joined. end is the end of the master's stream; direct says
@@ -359,7 +359,7 @@ func (m *Machine) accept(end int64, direct bool) {
 	}
 	m.notice("This server follows %s, the master of epoch %d of its group.", f.master, term.Epoch.Number)
 	f.joined, d.accepted = true, term
-	m.then(Replicate{From: f.master, History: term.History, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
+	m.then(Replicate{From: f.master, ReplID: term.ReplID, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
 }
 
 // heldPoll is a poll of another server that waits for news.

@@ -21,7 +21,7 @@ func joinFounder(master Address, saveError string) *Machine {
 
 	epoch, at := Epoch{1, "founder"}, Address{Port: master.Port}
 	group := Group{Name: "g", Epoch: epoch, Version: 1, Lists: []List{{K: 1, IDs: []string{epoch.By}}}, Members: []Member{{ID: epoch.By, At: at}}}
-	answer := Message{ID: epoch.By, At: at, Standing: Leads, Promise: epoch, Term: Term{Epoch: epoch, History: "h"}, Group: group}
+	answer := Message{ID: epoch.By, At: at, Standing: Leads, Promise: epoch, Term: Term{Epoch: epoch, ReplID: "h"}, Group: group}
 	step(Answered{Call: m.following.poll, Message: answer}, saveError)
 	return m
 }

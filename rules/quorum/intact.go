@@ -42,7 +42,7 @@ func (m *Machine) watchAOF() {
 	in, aof := &m.data.intact, &m.view.AOF
 	mayAcknowledge := m.leading != nil || m.following.joined
 	switch {
-	case m.cfg.RestartWaitMs == 0 && !m.state.Group.HasWitness(), m.view.History == "":
+	case m.cfg.RestartWaitMs == 0 && !m.state.Group.HasWitness(), m.view.ReplID == "":
 		*in = intactness{}
 	case m.state.Group.marks(m.state.ID) && m.keeps(doubtMarked): // W7
 		*in = intactness{}

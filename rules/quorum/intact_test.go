@@ -47,7 +47,7 @@ func (s *server) aofView() AOF {
 	v.Current = (s.w.always || s.w.everysec != nil) && !s.aof.off && s.outdated == nil
 	switch {
 	case s.w.everysec == nil:
-	case s.aof.fsynced.history != s.history:
+	case s.aof.fsynced.replID != s.replID:
 		v.Synced = -1
 	default:
 		v.Synced = s.aof.fsynced.base + int64(len(s.aof.fsynced.stream))
@@ -70,14 +70,14 @@ func (s *server) resumeAcks() {
 
 // owe notes that the server has acknowledged its stream up to an offset.
 func (s *server) owe(end int64) {
-	if term := s.m.state.Term; s.w.everysec != nil && end >= term.Start && s.history == term.History {
+	if term := s.m.state.Term; s.w.everysec != nil && end >= term.Start && s.replID == term.ReplID {
 		s.aof.owed = acknowledgement{term.Epoch, slices.Clone(s.stream[:end-s.base])}
 	}
 }
 
 func (s *server) fsync() {
 	if s.aofView().Current {
-		s.aof.fsynced = stored{slices.Clone(s.stream), s.base, s.history}
+		s.aof.fsynced = stored{slices.Clone(s.stream), s.base, s.replID}
 	}
 }
 

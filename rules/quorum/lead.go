@@ -72,7 +72,7 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, bootstrapping bool, began, fai
 	saveTerm := func() {
 		s := m.state
 		s.Promise, s.Followed, s.Group = epoch, Address{}, g
-		s.Term = Term{Epoch: epoch, History: m.view.History, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
+		s.Term = Term{Epoch: epoch, ReplID: m.view.ReplID, Start: m.view.End, LeaseMs: m.cfg.LeaseMs}
 		s.Group.Epoch, s.Group.Version = epoch, g.Version+1
 		m.data.accepted = Term{}
 		m.save(s, func() {
@@ -87,16 +87,16 @@ func (m *Machine) beginTerm(epoch Epoch, g Group, bootstrapping bool, began, fai
 			m.count(g.Lists, bootstrapping, began)
 		}, failed)
 	}
-	promote := func(history string) {
-		m.serve(Rule{Mode: Closed}, func() { m.then(Promote{History: history}, saveTerm) })
+	promote := func(replID string) {
+		m.serve(Rule{Mode: Closed}, func() { m.then(Promote{ReplID: replID}, saveTerm) })
 	}
 	if m.data.reached.Epoch == (Epoch{}) { // the data have no rank that a crash could lose
 		promote("")
 		return
 	}
-	s, history := m.state, m.newHistory()
-	s.remember(m.continued(history))
-	m.save(s, func() { promote(history) }, failed) // Q10
+	s, replID := m.state, m.newReplID()
+	s.remember(m.continued(replID))
+	m.save(s, func() { promote(replID) }, failed) // Q10
 }
 
 // count has the master count what the members of lists have, and calls next.
@@ -259,7 +259,7 @@ func (m *Machine) isQuorumLost() bool {
 // lead changes the group if that is needed and possible.
 func (m *Machine) lead() {
 	l, g := m.leading, m.state.Group
-	if m.view.History != m.state.Term.History { // an operator has said DEBUG CHANGE-REPL-ID
+	if m.view.ReplID != m.state.Term.ReplID { // an operator has said DEBUG CHANGE-REPL-ID
 		m.following = following{standsForElection: true}
 		m.stop(nothing)
 		return

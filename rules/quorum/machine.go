@@ -122,8 +122,8 @@ func New(cfg Config, state State, seed uint64) *Machine {
 
 func (m *Machine) newID() string { return fmt.Sprintf("%016x", m.random.Uint64()) }
 
-// newHistory returns a new replication ID.
-func (m *Machine) newHistory() string { return m.newID() + m.newID() + m.newID()[:8] }
+// newReplID returns a new replication ID.
+func (m *Machine) newReplID() string { return m.newID() + m.newID() + m.newID()[:8] }
 
 // on reports whether the server has the setting.
 func (m *Machine) on() bool { return m.cfg.K > 0 }
@@ -258,10 +258,10 @@ func (m *Machine) look(nowMs int64, view View) {
 	before, d := m.view, &m.data
 	m.now, m.view = nowMs, view
 	switch {
-	case view.History == "" && m.startedAt != 0 && (before.History != "" || d.complete || d.reached.History != ""): // the data were dropped, or are being replaced
+	case view.ReplID == "" && m.startedAt != 0 && (before.ReplID != "" || d.complete || d.reached.ReplID != ""): // the data were dropped, or are being replaced
 		d.complete, d.catchUp, d.reached = false, m.catchUpAfterDrop(&before), Term{}
 		m.following.hurry()
-	case view.History != "" && view.History == d.accepted.History && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
+	case view.ReplID != "" && view.ReplID == d.accepted.ReplID && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
 		d.reached = d.accepted
 		if !d.complete && d.catchUp >= 0 && view.End >= d.catchUp {
 			d.complete = true
@@ -279,7 +279,7 @@ func (m *Machine) catchUpAfterDrop(before *View) int64 {
 		return -1
 	}
 	end := max(d.accepted.Start, m.view.Acknowledged)
-	if before.History == d.accepted.History { // View.Acknowledged begins anew with each Replicate
+	if before.ReplID == d.accepted.ReplID { // View.Acknowledged begins anew with each Replicate
 		end = max(end, before.End)
 	}
 	return end
@@ -304,7 +304,7 @@ func (m *Machine) save(s State, saved, failed func()) {
 	if !s.FounderOnly {
 		s.Origin = ""
 	}
-	if len(s.Ranks) > 0 || m.view.History != "" || m.restored { // else a second start must come to the same conclusion as loadedWithoutPosition
+	if len(s.Ranks) > 0 || m.view.ReplID != "" || m.restored { // else a second start must come to the same conclusion as loadedWithoutPosition
 		s.remember(s.Reached)
 		s.remember(s.Term)
 	}

@@ -61,7 +61,7 @@ type Message struct {
 	Unreached         map[string]string `json:"unreached,omitempty"` // why members do not answer the sender, by their IDs
 	FailoverReadiness FailoverReadiness `json:"outlook,omitzero"`    // of a master, and as a replica has last heard it
 
-	Histories []string `json:"histories,omitempty"` // in a probe that finds another server at a member's address: earlier replication IDs of the group
+	ReplIDs []string `json:"histories,omitempty"` // in a probe that finds another server at a member's address: earlier replication IDs of the group
 
 	NamesWitness bool `json:"namesWitness,omitempty"` // the sender has min-sync-witness
 	Stopping     bool `json:"stopping,omitempty"`     // the sender is shutting down, and its group has a witness
@@ -102,7 +102,7 @@ func compareData(a, b *Term) int {
 
 // message returns what this server says about itself.
 func (m *Machine) message(kind Kind) Message {
-	msg := Message{Kind: kind, Run: m.run, Standing: m.standing(), Data: Term{History: m.view.History, Start: m.view.End}, Left: m.state.Left, Node: m.view.Node}
+	msg := Message{Kind: kind, Run: m.run, Standing: m.standing(), Data: Term{ReplID: m.view.ReplID, Start: m.view.End}, Left: m.state.Left, Node: m.view.Node}
 	if !m.on() {
 		return msg
 	}

@@ -42,9 +42,9 @@ func (m *Machine) rankOf(p lineage.Position) Term {
 		}
 	}
 
-	rank := Term{History: p.ID, Start: p.Offset}
+	rank := Term{ReplID: p.ID, Start: p.Offset}
 	for _, t := range rows {
-		if t.History == p.ID && p.Offset >= t.Start && t.Epoch.compare(rank.Epoch) > 0 {
+		if t.ReplID == p.ID && p.Offset >= t.Start && t.Epoch.compare(rank.Epoch) > 0 {
 			rank.Epoch = t.Epoch
 		}
 	}

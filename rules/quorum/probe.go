@@ -50,7 +50,7 @@ func (m *Machine) sendProbes() {
 			}
 			msg := m.message(Query)
 			if p.reason == reasonOtherServer { // it may be the member without its file (standsIn)
-				msg.Histories = s.histories()
+				msg.ReplIDs = s.replIDs()
 			}
 			p.call = m.send(mb.At, msg, fresh)
 		}

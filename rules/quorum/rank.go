@@ -21,26 +21,26 @@ const ranksMax = 64
 // remember adds a row to the table: data of t.History have reached t.Epoch from the offset t.Start on.
 func (s *State) remember(t Term) {
 	t.LeaseMs = 0
-	if t.History == "" || t.Epoch == (Epoch{}) || slices.Contains(s.Ranks, t) {
+	if t.ReplID == "" || t.Epoch == (Epoch{}) || slices.Contains(s.Ranks, t) {
 		return
 	}
 	s.Ranks = append(slices.Clone(s.Ranks[max(len(s.Ranks)+1-ranksMax, 0):]), t)
 }
 
-// histories returns the replication IDs of the table.
-func (s *State) histories() (ids []string) {
+// replIDs returns the replication IDs of the table.
+func (s *State) replIDs() (ids []string) {
 	for _, t := range s.Ranks {
-		if !slices.Contains(ids, t.History) {
-			ids = append(ids, t.History)
+		if !slices.Contains(ids, t.ReplID) {
+			ids = append(ids, t.ReplID)
 		}
 	}
 	return ids
 }
 
 // continued returns the row for this server's data once they have another replication ID.
-func (m *Machine) continued(history string) Term {
+func (m *Machine) continued(replID string) Term {
 	t := m.data.reached
-	t.History = history
+	t.ReplID = replID
 	return t
 }
 
@@ -50,15 +50,15 @@ func (m *Machine) loaded() (reached Term) {
 	if s.Restored {
 		return Term{}
 	}
-	if v.History == "" {
+	if v.ReplID == "" {
 		return m.loadedWithoutPosition()
 	}
 	rows := s.Ranks
 	if len(rows) == 0 {
-		rows = []Term{s.Term, s.Reached, {Epoch: s.Reached.Epoch, History: s.Term.History, Start: s.Reached.Start, Whole: s.Reached.Whole}}
+		rows = []Term{s.Term, s.Reached, {Epoch: s.Reached.Epoch, ReplID: s.Term.ReplID, Start: s.Reached.Start, Whole: s.Reached.Whole}}
 	}
 	for _, t := range rows {
-		if t.History == v.History && v.End >= t.Start && t.Epoch.compare(reached.Epoch) > 0 {
+		if t.ReplID == v.ReplID && v.End >= t.Start && t.Epoch.compare(reached.Epoch) > 0 {
 			reached = t
 		}
 	}
@@ -76,15 +76,15 @@ func (m *Machine) loadedWithoutPosition() Term {
 	if s.Term.Epoch.By == s.ID && s.Term.Epoch.compare(t.Epoch) > 0 {
 		t = s.Term
 	}
-	t.History, t.Whole = "", t.Whole || t.Epoch.By == s.ID
+	t.ReplID, t.Whole = "", t.Whole || t.Epoch.By == s.ID
 	return t
 }
 
 // isNewer reports whether the data of a rank above those of b.
 func (m *Machine) isNewer(a, b *Message) bool {
 	switch {
-	case a.Data.History == "" || b.Data.History == "": // the data were dropped for a full resync that has not ended
-		return b.Data.History == "" && a.Data.History != ""
+	case a.Data.ReplID == "" || b.Data.ReplID == "": // the data were dropped for a full resync that has not ended
+		return b.Data.ReplID == "" && a.Data.ReplID != ""
 	case a.Data.Epoch == (Epoch{}) && b.Data.Epoch == (Epoch{}) && a.Empty != b.Empty: // nothing else is known about either
 		return b.Empty
 	case !m.keeps(compareEpochs):

@@ -10,9 +10,9 @@ import (
 // The other members are silent, so this one may have the only copy. Only SYNCGROUP LEAVE lets other data replace it.
 func TestMemberTakesNoDataFromOutsideItsGroup(t *testing.T) {
 	for _, test := range []struct {
-		name           string
-		group, history string // "own": those of the member
-		accepted       bool
+		name          string
+		group, replID string // "own": those of the member
+		accepted      bool
 	}{
 		{"its own master", "own", "own", true},
 		{"the master of another group", "other", "other", false},
@@ -24,14 +24,14 @@ func TestMemberTakesNoDataFromOutsideItsGroup(t *testing.T) {
 		if test.group != "own" {
 			answer.Group.Name = test.group
 		}
-		if test.history != "own" {
-			answer.Term.History = test.history
+		if test.replID != "own" {
+			answer.Term.ReplID = test.replID
 		}
 
 		replica.nowMs += 2 * silenceMs
 		replica.give(Follow{Master: Address{"elsewhere", 0}})
 		copies, _ := lastOf[Replicate](replica.answerPoll(answer))
-		if accepted := copies.Any || copies.History != ""; accepted != test.accepted {
+		if accepted := copies.Any || copies.ReplID != ""; accepted != test.accepted {
 			t.Errorf("%s: the member wants %+v", test.name, copies)
 		}
 		if s := replica.state; s.ID != before.ID || s.Group.Name != before.Group.Name || s.Term != before.Term {
@@ -81,7 +81,7 @@ func TestMasterStaysUnlessItsSuccessorCanBeFollowed(t *testing.T) {
 func TestCandidateDoesNotWinWhileAStandbyHasNewerData(t *testing.T) {
 	_, candidate, _ := scriptedGroup(t)
 	ahead := func(port int, by int64) outage.Standby {
-		return outage.Standby{Host: "standby", Port: port, Position: lineage.Position{ID: candidate.sees.History, Offset: candidate.sees.End + by}}
+		return outage.Standby{Host: "standby", Port: port, Position: lineage.Position{ID: candidate.sees.ReplID, Offset: candidate.sees.End + by}}
 	}
 	candidate.sees.Standbys = outage.Standbys{Reported: []outage.Standby{ahead(1, 10), ahead(2, 20)}, MayWait: true}
 
@@ -90,7 +90,7 @@ func TestCandidateDoesNotWinWhileAStandbyHasNewerData(t *testing.T) {
 		epoch := Epoch{candidate.state.Promise.Number + 1, candidate.state.ID}
 		candidate.state.Promise = epoch
 		candidate.campaign = &campaign{stage: fetching, epoch: epoch, group: candidate.state.Group, beganAt: candidate.nowMs}
-		candidate.data.accepted = Term{History: candidate.sees.History, Start: candidate.sees.End}
+		candidate.data.accepted = Term{ReplID: candidate.sees.ReplID, Start: candidate.sees.End}
 		return candidate.give(nil)
 	}
 	for _, port := range []int{2, 1, 2} {

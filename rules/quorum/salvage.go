@@ -92,7 +92,7 @@ func (c *campaign) salvageRisk(m *Machine, own *Message) string {
 	case c.missingInSync(own) != nil:
 		return fmt.Sprintf("%s. Those after offset %d of epoch %d are lost. Make sure that it is down: it would go on serving until it reaches "+
 			"another member. %s", onlyCopy(c.missingInSync(own)), newest.Data.Start, newest.Data.Epoch.Number, goOn)
-	case newest.Data.History == "":
+	case newest.Data.ReplID == "":
 		return fmt.Sprintf("%s will be removed from the group. No member that answers has data of a known offset, so all acknowledged writes "+
 			"may be lost. If a failed full resync has emptied a member, restart it first: it loads its own files then. %s", strings.Join(absent, " and "), goOn)
 	case c.quorumResult(m, own) == certain && 2*len(absent) >= len(c.group.Members): // they may have excluded those that answer

@@ -143,7 +143,7 @@ func (m *Machine) mayHaveForgotten(a *Message) bool {
 	switch {
 	case m.leading == nil || len(s.Group.Members) > 1 || a.Group.Name == s.Group.Name || len(a.Group.Members) < 2:
 		return false
-	case a.Group.Name == s.Left.Group || a.Data.History == v.History: // an operator has made it leave that group
+	case a.Group.Name == s.Left.Group || a.Data.ReplID == v.ReplID: // an operator has made it leave that group
 		return false
 	case m.isAnotherNode(&a.Group):
 		return false
@@ -159,7 +159,7 @@ func (m *Machine) hasLostItsFile(a *Message) bool {
 
 // descendsFrom reports whether the data that this server has loaded are a state of the group of a message's sender.
 func (m *Machine) descendsFrom(a *Message) bool {
-	known := func(id string) bool { return id != "" && (id == a.Term.History || slices.Contains(a.Histories, id)) }
+	known := func(id string) bool { return id != "" && (id == a.Term.ReplID || slices.Contains(a.ReplIDs, id)) }
 	return known(m.view.Before) || known(m.state.Origin)
 }
 

@@ -123,7 +123,7 @@ func (g *Group) check() error {
 // Term is the time of one master.
 type Term struct {
 	Epoch   Epoch  `json:"epoch"`
-	History string `json:"history,omitempty"` // replication ID of the master's stream
+	ReplID  string `json:"history,omitempty"` // replication ID of the master's stream
 	Start   int64  `json:"start"`             // offset at which the master has all that it has inherited
 	LeaseMs int64  `json:"lease,omitempty"`   // length of the master's leases
 	// Whole says that the data are those of this term's master from an AOF without positions, and that their offset is not

@@ -55,7 +55,7 @@ func FuzzMessage(f *testing.F) {
 			events[0] = Started{saved.Followed}
 		}
 		for ms := int64(1); len(events) > 0 && ms < 5000; ms += 100 {
-			m.Step(ms, View{History: "h"}, events[0])
+			m.Step(ms, View{ReplID: "h"}, events[0])
 			events = events[1:]
 			for _, o := range m.Take() {
 				switch a := o.Do.(type) {

@@ -156,7 +156,7 @@ type reply struct {
 type link struct {
 	from, to *server
 	life     int
-	history  string
+	replID   string
 	sent     int
 	arrives  int64
 	closed   bool
@@ -187,7 +187,7 @@ type server struct {
 
 	stream       []uint64
 	base         int64 // offset of the beginning of stream
-	history      string
+	replID       string
 	before       string // history that the server has loaded, if it has started as a master
 	isReplica    bool
 	copy         Replicate
@@ -250,8 +250,8 @@ func (s *server) start() {
 	s.isReplica, s.copy, s.tracker, s.replies, s.grantedAt = s.master != Address{}, Replicate{}, CommitTracker{}, nil, 0
 	s.tracker.Configure(CommitSettings{Lease: leaseMs * time.Millisecond, Timeout: time.Second})
 	s.before, s.fsyncs = "", false
-	if !s.isReplica && s.disk.Group.Name == "" && s.history != "" { // a master continues its data under a new ID
-		s.before = s.history
+	if !s.isReplica && s.disk.Group.Name == "" && s.replID != "" { // a master continues its data under a new ID
+		s.before = s.replID
 		s.rename()
 	}
 	s.aof, s.diskFull = simAOF{ownerToken: s.aof.ownerToken, vouched: s.disk.Intact != ""}, false
@@ -278,14 +278,14 @@ func (s *server) crash(losesDisk bool) {
 	s.dropReplicas()
 	switch {
 	case losesDisk:
-		s.disk, s.stream, s.base, s.history = State{}, nil, 0, ""
+		s.disk, s.stream, s.base, s.replID = State{}, nil, 0, ""
 	case w.everysec != nil:
-		s.stream, s.base, s.history = s.aof.fsynced.stream, s.aof.fsynced.base, s.aof.fsynced.history
+		s.stream, s.base, s.replID = s.aof.fsynced.stream, s.aof.fsynced.base, s.aof.fsynced.replID
 	case w.always && s.outdated != nil:
-		s.stream, s.base, s.history = s.outdated.stream, s.outdated.base, s.outdated.history
+		s.stream, s.base, s.replID = s.outdated.stream, s.outdated.base, s.outdated.replID
 	case w.always:
-	case w.oneIn(2) || s.history == "":
-		s.stream, s.base, s.history = nil, 0, ""
+	case w.oneIn(2) || s.replID == "":
+		s.stream, s.base, s.replID = nil, 0, ""
 	default:
 		s.stream = slices.Clone(s.stream[:max(len(s.stream)-w.random.Intn(30), 0)])
 	}
@@ -294,16 +294,16 @@ func (s *server) crash(losesDisk bool) {
 
 func (s *server) view() View {
 	return View{
-		History: s.history, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
+		ReplID: s.replID, End: s.end(), Empty: !slices.ContainsFunc(s.stream, isWrite), Logged: s.w.always, GrantedAt: s.grantedAt,
 		Acknowledged: s.acknowledged, Before: s.before, AOF: s.aofView(), Acks: s.tracker.Acks(s.clockNs()),
 	}
 }
 
 // stored is what an AOF has.
 type stored struct {
-	stream  []uint64
-	base    int64
-	history string
+	stream []uint64
+	base   int64
+	replID string
 }
 
 // rewrite is called before a full resync replaces the data. The AOF keeps the old ones until its rewrite has ended.
@@ -312,7 +312,7 @@ func (s *server) rewrite() {
 		return
 	}
 	s.fsync()
-	old := &stored{s.stream, s.base, s.history}
+	old := &stored{s.stream, s.base, s.replID}
 	if s.outdated != nil {
 		*old = *s.outdated
 	}
@@ -444,7 +444,7 @@ func (s *server) change(a Action) {
 		if s.node != nil {
 			s.node.demote()
 		}
-		if l := s.link; l != nil && (l.from.address() != a.From || !a.Any && l.history != a.History) {
+		if l := s.link; l != nil && (l.from.address() != a.From || !a.Any && l.replID != a.ReplID) {
 			s.hangUp()
 		}
 		s.isReplica, s.copy, s.acknowledged = true, a, -1
@@ -453,9 +453,9 @@ func (s *server) change(a Action) {
 		s.rename()
 	case Promote:
 		s.hangUp()
-		if s.isReplica || s.history == "" {
+		if s.isReplica || s.replID == "" {
 			s.rename()
-			s.history = cmp.Or(a.History, s.history)
+			s.replID = cmp.Or(a.ReplID, s.replID)
 		}
 		s.isReplica = false
 	case Serve:
@@ -470,7 +470,7 @@ func (s *server) change(a Action) {
 }
 
 func (s *server) rename() {
-	s.history = fmt.Sprint("history", s.w.random.Uint64())
+	s.replID = fmt.Sprint("history", s.w.random.Uint64())
 	s.dropReplicas()
 }
 
@@ -528,20 +528,20 @@ func (s *server) dropReplicas() {
 func (s *server) connect() {
 	w := s.w
 	s.later(5+w.upTo(40), s.connect)
-	if !s.isReplica || s.link != nil || s.copy.History == "" && !s.copy.Any {
+	if !s.isReplica || s.link != nil || s.copy.ReplID == "" && !s.copy.Any {
 		return
 	}
 	from := w.servers[s.copy.From.Port]
 	if from == s || !from.up || w.now < from.paused || w.cut[[2]int{s.number, from.number}] || w.cut[[2]int{from.number, s.number}] ||
-		from.history == "" || !s.copy.Any && from.history != s.copy.History {
+		from.replID == "" || !s.copy.Any && from.replID != s.copy.ReplID {
 		return
 	}
-	if !s.copy.Any && (from.end() < s.copy.Least || s.history == from.history && from.end() < s.end()) {
+	if !s.copy.Any && (from.end() < s.copy.Least || s.replID == from.replID && from.end() < s.end()) {
 		return
 	}
-	l := &link{from: from, to: s, life: from.life, history: from.history, sent: len(s.stream)}
+	l := &link{from: from, to: s, life: from.life, replID: from.replID, sent: len(s.stream)}
 	s.link, from.outlinks = l, append(from.outlinks, l)
-	if s.history != "" && s.base == from.base && len(s.stream) <= len(from.stream) && slices.Equal(s.stream, from.stream[:len(s.stream)]) {
+	if s.replID != "" && s.base == from.base && len(s.stream) <= len(from.stream) && slices.Equal(s.stream, from.stream[:len(s.stream)]) {
 		s.take(l)
 		from.pump()
 		return
@@ -559,8 +559,8 @@ func (s *server) connect() {
 
 // take lets the data be those of the history of a link.
 func (s *server) take(l *link) {
-	if s.history != l.history {
-		s.history = l.history
+	if s.replID != l.replID {
+		s.replID = l.replID
 		s.dropReplicas()
 	}
 	s.confirm()
@@ -597,7 +597,7 @@ func (s *server) pump() {
 			l.sent = min(at+1+s.w.random.Intn(8), len(s.stream))
 			piece := s.stream[at:l.sent]
 			l.deliver(ms, func() {
-				if len(l.to.stream) != at || l.to.history != l.history { // a pause of the process has changed the order
+				if len(l.to.stream) != at || l.to.replID != l.replID { // a pause of the process has changed the order
 					l.to.hangUp()
 					return
 				}
@@ -612,7 +612,7 @@ func (s *server) pump() {
 // confirm tells the master how much of the stream this server has.
 func (s *server) confirm() {
 	l, c, end := s.link, s.copy, s.end()
-	if l == nil || c.Epoch == 0 || s.history != c.History || l.from.life != l.life || s.withholds() {
+	if l == nil || c.Epoch == 0 || s.replID != c.ReplID || l.from.life != l.life || s.withholds() {
 		return
 	}
 	s.grantedAt, s.acknowledged = s.clock(), end

@@ -68,9 +68,9 @@ type (
 	ResizeStream struct{}
 	// ForgetStream ends what KeepStream began.
 	ForgetStream struct{}
-	// MarkHistory names the history that the stream belongs to from its present end on, "" if the data are not the
+	// MarkReplID names the history that the stream belongs to from its present end on, "" if the data are not the
 	// state of a known history. It comes before everything else that follows from the change.
-	MarkHistory struct{ ID string }
+	MarkReplID struct{ ID string }
 )
 
 // Actions for the link to this server's master.
@@ -148,7 +148,7 @@ func (AskReplica) isAction()   {}
 func (KeepStream) isAction()   {}
 func (ResizeStream) isAction() {}
 func (ForgetStream) isAction() {}
-func (MarkHistory) isAction()  {}
+func (MarkReplID) isAction()   {}
 func (Dial) isAction()         {}
 func (Reverse) isAction()      {}
 func (ServeMaster) isAction()  {}

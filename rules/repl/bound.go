@@ -14,13 +14,13 @@ const electMs = 5000
 // binding is what the group allows.
 type binding struct {
 	on      bool   // the server belongs to a group
-	history string // the only history that the server may take; "": none
+	replID  string // the only history that the server may take; "": none
 	least   int64  // the server takes no snapshot from before this offset
 	retried bool   // see repeatHandshake
 }
 
 // waits reports whether the server must not connect to its master.
-func (b *binding) waits() bool { return b.on && b.history == "" }
+func (b *binding) waits() bool { return b.on && b.replID == "" }
 
 // lendsTo reports whether a member without a master link gives its data to a replica. They may be outdated, as after a start from an
 // old snapshot. A candidate of the group checks that; a backup tool or an ordinary replica would replace newer data with them.
@@ -50,11 +50,11 @@ func (m *Machine) FollowBound(host string, port int) {
 
 // bind handles Bind.
 func (m *Machine) bind(e Bind) {
-	m.bound = binding{on: !e.Any, history: e.History, least: e.Least}
+	m.bound = binding{on: !e.Any, replID: e.ReplID, least: e.Least}
 	m.endFailover()
 	l := &m.link
 	fits := e.Any || l.state <= LinkConnect ||
-		l.state <= LinkPsync && e.History != "" || l.state == LinkConnected && m.id == e.History || l.state < LinkConnected && l.state > LinkPsync && l.id == e.History
+		l.state <= LinkPsync && e.ReplID != "" || l.state == LinkConnected && m.id == e.ReplID || l.state < LinkConnected && l.state > LinkPsync && l.id == e.ReplID
 	connect := func() {
 		if l.state == LinkConnect && !m.bound.waits() && !m.atRest {
 			m.connect()
@@ -89,7 +89,7 @@ func (m *Machine) promote(e Promote) {
 	m.leave(func() {
 		m.cancelRecovery()
 		if m.IsReplica() {
-			m.becomeMasterOf(e.History)
+			m.becomeMasterOf(e.ReplID)
 		}
 		if !m.kept && !e.Alone {
 			m.freshID()
@@ -131,7 +131,7 @@ func (m *Machine) forbidden(line string) string {
 	case !full && f[0] != "+CONTINUE":
 		// The fallback to SYNC would bring data without any replication ID.
 		return line
-	case id != m.bound.history:
+	case id != m.bound.replID:
 		// The link reconnects without asking the group. If the master has restarted empty, or another server has its address, a full
 		// resync would replace writes that this member has acknowledged.
 		return "the master has a different replication ID than the group agreed on"

@@ -102,7 +102,7 @@ func TestPromotedDivergedReplicaClaimsNoWrongHistory(t *testing.T) {
 		b.step(repl.NoOne{}, "EndLink{}")
 		b.failWrite(partial)
 		b.step(repl.LinkEnded{}, "RoleChanged{Replica:false}")
-		if _, id2, _ := b.m.History(); id2 != want || !strings.Contains(b.log.String(), "although it has diverged") {
+		if _, id2, _ := b.m.ReplIDs(); id2 != want || !strings.Contains(b.log.String(), "although it has diverged") {
 			t.Errorf("partial %t: the second replication ID is %s, not %s; log:\n%s", partial, id2, want, &b.log)
 		}
 	}

@@ -198,17 +198,17 @@ type (
 	// Bind makes the server a replica that takes only one history, and none if History is "". It takes no snapshot from before
 	// the offset Least. With Any it takes every history, as a server without a group does.
 	Bind struct {
-		Host    string
-		Port    int
-		History string
-		Least   int64
-		Any     bool
+		Host   string
+		Port   int
+		ReplID string
+		Least  int64
+		Any    bool
 	}
 	// Promote makes the server a master that records its stream. Alone says that it belongs to no group any more.
 	// A replica that rises gets the replication ID History, unless that is "".
 	Promote struct {
-		History string
-		Alone   bool
+		ReplID string
+		Alone  bool
 	}
 	// NameData gives the data of a replica without a link a new history.
 	NameData struct{}

@@ -11,7 +11,7 @@ import (
 func (b *bench) online() {
 	b.t.Helper()
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
 	b.step(repl.SnapshotEnded{Snapshot: 1, OK: true}, "FreeSnapshot{Snapshot:1}")
 	b.step(repl.PayloadSent{Peer: 1})
@@ -25,7 +25,7 @@ func (b *bench) handOver() string {
 	b.m.Step(b.now, b.view, repl.Failover{Host: "1.2.3.4", Port: 1})
 	b.actions()
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:1}")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.askedToTakeOver(id)
 	return id
 }
@@ -46,7 +46,7 @@ func TestFailoverIsRefused(t *testing.T) {
 		b := newBench(t, config())
 		id := b.handOver()
 		b.step(line(reply), "Hangup{}", "RoleChanged{Replica:false}", "ResumeWrites{}")
-		if now, _, _ := b.m.History(); b.m.IsReplica() || now != id {
+		if now, _, _ := b.m.ReplIDs(); b.m.IsReplica() || now != id {
 			t.Error("no longer the master that it was")
 		}
 		for _, want := range []string{"FAILOVER requested to 1.2.3.4:1.", "FAILOVER to 1.2.3.4:1 aborted: Failover target rejected psync request"} {
@@ -127,11 +127,11 @@ func TestReplicaRefusesAFailoverThatCouldLoseWrites(t *testing.T) {
 		b := newBench(t, config())
 		b.connected(5)
 		if test.member {
-			b.step(repl.Bind{Host: "m", Port: 1, History: masterID})
+			b.step(repl.Bind{Host: "m", Port: 1, ReplID: masterID})
 		}
 		b.m.Step(b.now, b.view, repl.Psync{Peer: 1, ID: test.id, Offset: 101, Failover: true, Info: repl.PeerInfo{PSYNC2: true}})
 		actions := b.actions()
-		if id, _, _ := b.m.History(); !b.m.IsReplica() || id != masterID || !strings.HasPrefix(actions, "Refuse{") || !strings.Contains(actions, test.want) {
+		if id, _, _ := b.m.ReplIDs(); !b.m.IsReplica() || id != masterID || !strings.HasPrefix(actions, "Refuse{") || !strings.Contains(actions, test.want) {
 			t.Errorf("member: %t; the server is a replica: %t, with the ID %s, after %s", test.member, b.m.IsReplica(), id, actions)
 		}
 	}

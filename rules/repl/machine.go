@@ -78,7 +78,7 @@ type Machine struct {
 	atRest   bool   // the server is about to stop
 	pausing  bool   // the cluster has this master pause writes for a replica
 	kept     bool   // the stream is recorded for replicas
-	marked   string // ID of the last MarkHistory
+	marked   string // ID of the last MarkReplID
 	dropped  bool   // the data of this replica were deleted to make room for those of its master, which have not come yet
 
 	ancestors []lineage.Span   // IDs before id2, the oldest first (ancestors.go)
@@ -267,13 +267,13 @@ func (m *Machine) Take() []Output {
 	outs := m.out
 	if id := m.Saved(); id != m.marked {
 		m.marked = id
-		outs = slices.Insert(outs, 0, Output{Do: MarkHistory{id}})
+		outs = slices.Insert(outs, 0, Output{Do: MarkReplID{id}})
 	}
 	m.out = outs[:0]
 	return outs
 }
 
-// Version returns 0: the name of the history outlives the process together with the data, because MarkHistory and
+// Version returns 0: the name of the history outlives the process together with the data, because MarkReplID and
 // Adopt write it where it belongs in them.
 func (m *Machine) Version() uint64 { return 0 }
 

@@ -17,7 +17,7 @@ type bench struct {
 	view repl.View
 	ids  int
 	log  strings.Builder
-	id   string // ID of the last MarkHistory
+	id   string // ID of the last MarkReplID
 }
 
 func config() repl.Config {
@@ -43,7 +43,7 @@ func (b *bench) actions() string {
 		switch a := out.Do.(type) {
 		case repl.Log:
 			fmt.Fprintln(&b.log, a.Text)
-		case repl.MarkHistory:
+		case repl.MarkReplID:
 			b.id = a.ID
 			if i > 0 {
 				b.t.Errorf("the new name of the history comes after %d other actions", i)
@@ -147,12 +147,12 @@ func TestReplicaComesBack(t *testing.T) {
 	b.shakeHands(masterID, 151)
 	b.step(line("")) // the master shows that it is there
 	b.step(line("+CONTINUE "+otherID), "Apply{FromValkey:false}")
-	if id, id2, to := b.m.History(); id != otherID || id2 != masterID || to != 151 {
+	if id, id2, to := b.m.ReplIDs(); id != otherID || id2 != masterID || to != 151 {
 		t.Error(id, id2, to)
 	}
 	// After its promotion the server has a new history, and the old ID is valid up to this offset.
 	b.leaves(repl.NoOne{By: "x"}, "RoleChanged{Replica:false}")
-	if _, id2, to := b.m.History(); id2 != otherID || to != 151 {
+	if _, id2, to := b.m.ReplIDs(); id2 != otherID || to != 151 {
 		t.Error(id2, to)
 	}
 }
@@ -169,7 +169,7 @@ func TestMasterForAWhile(t *testing.T) {
 		b.connected(5)
 		b.view.End = 120
 		b.leaves(repl.NoOne{By: "x"}, "RoleChanged{Replica:false}")
-		own, _, _ := b.m.History()
+		own, _, _ := b.m.ReplIDs()
 		b.view.End += c.written
 		if c.replica {
 			b.psync(1, masterID, 121, "Reply{Peer:1 Text:+CONTINUE "+own+"\r\n}", "Stream{Peer:1 From:120}")
@@ -200,7 +200,7 @@ func TestPromotionSeesTheEndOfTheStream(t *testing.T) {
 		b.step(e, "EndLink{}")
 		b.view.End = 150
 		b.logged(repl.LinkEnded{})
-		if _, id2, to := b.m.History(); b.m.IsReplica() || id2 != masterID || to != 151 {
+		if _, id2, to := b.m.ReplIDs(); b.m.IsReplica() || id2 != masterID || to != 151 {
 			t.Errorf("%s: the old history %s is valid up to %d", name, id2, to)
 		}
 		if e, ok := e.(repl.Psync); ok && len(b.m.Peers()) == 0 {
@@ -240,7 +240,7 @@ func TestLoadedDataAreKeptWhenTheMasterIsLeft(t *testing.T) {
 		if have = strings.ReplaceAll(have, "\n", " "); have != c.want {
 			t.Errorf("%T, %d keys: %s instead of %s", c.event, c.payload.Keys, have, c.want)
 		}
-		id, id2, to := b.m.History()
+		id, id2, to := b.m.ReplIDs()
 		if !b.m.IsReplica() {
 			id = id2
 		}
@@ -268,7 +268,7 @@ func TestServerWithoutDataBeginsANewHistory(t *testing.T) {
 		if !told {
 			b.step(repl.DataDropped{})
 		}
-		id, id2, _ := b.m.History()
+		id, id2, _ := b.m.ReplIDs()
 		if id == masterID || id2 != repl.NoID || b.m.Link().Dropped {
 			t.Errorf("history %s goes on from %s", id, id2)
 		}
@@ -282,7 +282,7 @@ func TestMasterWritesToTheEnd(t *testing.T) {
 	b := newBench(t, config())
 	b.connected(5)
 	b.leaves(repl.NoOne{By: "x"}, "RoleChanged{Replica:false}")
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.step(repl.ReplicaOf{Host: "m", Port: 1}, "RoleChanged{Replica:true}", "Dial{Host:m Port:1}")
 	b.view.End++ // before RoleChanged was carried out
 	b.shakeHands(own, 102)
@@ -423,7 +423,7 @@ func TestMasterServesReplicas(t *testing.T) {
 	b.psync(2, "?", -1)
 	b.pass(500, "TakeSnapshot{Snapshot:1 Filter:}")
 	b.view.End = 10
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1, Offset: 10},
 		"Reply{Peer:1 Text:+FULLRESYNC "+id+" 10\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}",
 		"Reply{Peer:2 Text:+FULLRESYNC "+id+" 10\r\n}", "GiveSnapshot{Peer:2 Snapshot:1 EOF:true}")
@@ -448,7 +448,7 @@ func TestSnapshotIsNotDelayedWhileWritesNeedTheReplica(t *testing.T) {
 	cfg.DisklessDelay, cfg.MinReplicas = 1000, 1
 	b := newBench(t, cfg)
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
 	b.step(repl.SnapshotEnded{Snapshot: 1, OK: true}, "FreeSnapshot{Snapshot:1}")
 	b.step(repl.PayloadSent{Peer: 1})
@@ -461,7 +461,7 @@ func TestFreshReplicaWaitsForASnapshotThatIsOrderedAfterIt(t *testing.T) {
 	b := newBench(t, config())
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
 	b.step(repl.Psync{Peer: 2, ID: "?", Offset: -1, Info: repl.PeerInfo{Addr: "1.2.3.4:5", EOF: true, PSYNC2: true, Fresh: true}})
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
 	b.step(repl.PeerGone{Peer: 1}, "StopSnapshot{Snapshot:1}")
 	b.pass(100, "Reply{Peer:2 Text:\n}", "TakeSnapshot{Snapshot:2 Filter:}")
@@ -504,7 +504,7 @@ func TestSnapshotFromDisk(t *testing.T) {
 	}
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
 	stage("wait_bgsave")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}")
 	stage("wait_bgsave")
 	b.step(repl.SnapshotEnded{Snapshot: 1, OK: true}, "GiveSnapshot{Peer:1 Snapshot:1 EOF:false}", "FreeSnapshot{Snapshot:1}")
@@ -522,7 +522,7 @@ func TestSnapshotFromDisk(t *testing.T) {
 func TestFailoverByHand(t *testing.T) {
 	b := newBench(t, config())
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	if text := b.m.CheckFailover(repl.Failover{Host: "1.2.3.4", Port: 1}); text != "FAILOVER target replica is not online." {
 		t.Error(text)
 	}
@@ -568,7 +568,7 @@ func TestSilenceIsTold(t *testing.T) {
 	}
 	b = newBench(t, cfg)
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.step(repl.SnapshotBegun{Snapshot: 1}, "Reply{Peer:1 Text:+FULLRESYNC "+id+" 0\r\n}", "GiveSnapshot{Peer:1 Snapshot:1 EOF:true}")
 	b.step(repl.SnapshotEnded{Snapshot: 1, OK: true}, "FreeSnapshot{Snapshot:1}")
 	b.step(repl.PayloadSent{Peer: 1})
@@ -583,12 +583,12 @@ func TestBacklogEnds(t *testing.T) {
 	cfg.BacklogTTL = 2000
 	b := newBench(t, cfg)
 	b.psync(1, "?", -1, "KeepStream{}", "TakeSnapshot{Snapshot:1 Filter:}")
-	before, _, _ := b.m.History()
+	before, _, _ := b.m.ReplIDs()
 	b.step(repl.PeerGone{Peer: 1}, "StopSnapshot{Snapshot:1}")
 	b.step(repl.Configured{Config: cfg}, "ResizeStream{}")
 	b.pass(2000, "ForgetStream{}")
 	b.step(repl.Configured{Config: cfg})
-	if id, id2, _ := b.m.History(); id == before || id2 != repl.NoID || b.m.Kept() {
+	if id, id2, _ := b.m.ReplIDs(); id == before || id2 != repl.NoID || b.m.Kept() {
 		t.Error(id, id2)
 	}
 }

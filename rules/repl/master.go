@@ -189,7 +189,7 @@ func (side *masterSide) admit(e Psync) {
 
 // partial continues a replica's stream at its end, and reports false if that is impossible.
 func (side *masterSide) partial(p *Peer, e Psync) bool {
-	if !side.inHistory(p, e) || !side.inReach(p, e) {
+	if !side.sharesStream(p, e) || !side.inReach(p, e) {
 		if e.ID != "?" {
 			side.partialErrs++
 		}
@@ -209,8 +209,8 @@ func (side *masterSide) partial(p *Peer, e Psync) bool {
 	return true
 }
 
-// inHistory reports whether a replica's stream is the beginning of this server's stream.
-func (side *masterSide) inHistory(p *Peer, e Psync) bool {
+// sharesStream reports whether a replica's stream is the beginning of this server's stream.
+func (side *masterSide) sharesStream(p *Peer, e Psync) bool {
 	if e.ID == side.m.id || e.ID == side.m.id2 && e.Offset <= side.m.id2To {
 		return true
 	}
@@ -221,7 +221,7 @@ func (side *masterSide) inHistory(p *Peer, e Psync) bool {
 	case e.ID == "?":
 		side.m.notice("Full resync requested by replica %s", p.Name())
 	case e.ID != side.m.id2:
-		side.refused(WhyHistory)
+		side.refused(WhyReplID)
 		side.m.notice("Partial resynchronization not accepted: Replication ID mismatch (Replica asked for '%s', my replication IDs are '%s' and '%s')", e.ID, side.m.id, side.m.id2)
 	default:
 		side.refused(WhyAhead)

@@ -17,7 +17,7 @@ func observer(peer repl.PeerID, id string, offset int64) repl.Psync {
 // continues checks that an observer gets the stream from an offset on, under the present ID.
 func (b *bench) continues(e repl.Psync) {
 	b.t.Helper()
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.step(e, fmt.Sprintf("Reply{Peer:%d Text:+CONTINUE %s\r\n}", e.Peer, own), fmt.Sprintf("Stream{Peer:%d From:%d}", e.Peer, e.Offset-1))
 }
 
@@ -49,7 +49,7 @@ func TestObserverCountsForNothing(t *testing.T) {
 
 func TestFailoverPassesOverAnObserver(t *testing.T) {
 	b := observed(t, config())
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.psync(2, masterID, 401, "Reply{Peer:2 Text:+CONTINUE "+own+"\r\n}", "Stream{Peer:2 From:400}")
 	if text := b.m.CheckFailover(repl.Failover{Host: "1.2.3.4", Port: 1}); text != "FAILOVER target HOST and PORT is not a replica." {
 		t.Error(text)
@@ -85,14 +85,14 @@ func TestRecoveryPassesOverAnObserver(t *testing.T) {
 	b.step(told(third, 500, false))
 	b.pass(100)
 	b.step(told(second, 500, false))
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.pass(100, "TakeSnapshot{Snapshot:1 Filter:}", "Reply{Peer:4 Text:+CONTINUE "+own+"\r\n}", "Stream{Peer:4 From:400}", "ResumeWrites{}")
 }
 
 // A restarted master that has written nothing asks for the ID that other servers know, although an observer knows its new one.
 func TestObserverDoesNotPreventTheReturnToTheOldID(t *testing.T) {
 	b := observed(t, config())
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.step(repl.ReplicaOf{Host: "m", Port: 1}, "RoleChanged{Replica:true}", "Dial{Host:m Port:1}")
 	for _, e := range []repl.Event{repl.LinkUp{}, line("+PONG"), line("+OK"), line("+OK")} {
 		b.logged(e)

@@ -52,7 +52,7 @@ func newFlow(t *testing.T, targetMs int64) *flow {
 
 // attach adds a replica that has nothing of the stream.
 func (f *flow) attach(rate int64, info repl.PeerInfo) *slowReplica {
-	id, _, _ := f.m.History()
+	id, _, _ := f.m.ReplIDs()
 	f.m.Step(f.now, f.view, repl.Psync{Peer: repl.PeerID(len(f.replicas)), Info: info, ID: id, Offset: 1})
 	f.replicas = append(f.replicas, &slowReplica{rate: rate})
 	return f.replicas[len(f.replicas)-1]

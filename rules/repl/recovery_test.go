@@ -55,7 +55,7 @@ func TestMissingPartComesFromReplica(t *testing.T) {
 	b.view.End = 700
 	b.pass(100, "EndLink{}")
 	b.m.Step(b.now, b.view, repl.LinkEnded{})
-	own, before, to := b.m.History()
+	own, before, to := b.m.ReplIDs()
 	if before != masterID || to != 701 {
 		t.Error(own, before, to)
 	}
@@ -137,7 +137,7 @@ func (b *bench) asksAhead() {
 // over checks that the recovery is over and the server a master, which has the old history up to an offset.
 func (b *bench) over(offset int64) {
 	b.t.Helper()
-	if _, id2, to := b.m.History(); id2 != masterID || to != offset+1 || b.m.Recovering() || b.m.IsReplica() {
+	if _, id2, to := b.m.ReplIDs(); id2 != masterID || to != offset+1 || b.m.Recovering() || b.m.IsReplica() {
 		b.t.Errorf("history %s up to %d, recovering %v, replica %v\n%s", id2, to, b.m.Recovering(), b.m.IsReplica(), &b.log)
 	}
 	b.actions()
@@ -174,7 +174,7 @@ func TestMissingPartStaysAway(t *testing.T) {
 	b := failed(t) // no replica has more
 	b.step(told(second, 500, false))
 	b.psync(3, masterID, 301)
-	own, _, _ := b.m.History()
+	own, _, _ := b.m.ReplIDs()
 	b.pass(100, "Reply{Peer:3 Text:+CONTINUE "+own+"\r\n}\nStream{Peer:3 From:300}\nResumeWrites{}")
 
 	b = failed(t) // nobody is there
@@ -192,7 +192,7 @@ func TestMissingPartStaysAway(t *testing.T) {
 		b.m.Tick(b.now, b.view)
 	}
 	b.m.Step(b.now, b.view, repl.LinkEnded{})
-	if _, id2, to := b.m.History(); id2 != masterID || to != 501 || b.m.IsReplica() {
+	if _, id2, to := b.m.ReplIDs(); id2 != masterID || to != 501 || b.m.IsReplica() {
 		t.Error(id2, to)
 	}
 	b.actions()

@@ -10,9 +10,9 @@ import (
 // What INFO, ROLE and WAIT need to know. None of these methods changes the machine, except
 // ResetSyncs.
 
-// History returns the IDs of the data's history: the present one and the one before (NoID if there
+// ReplIDs returns the IDs of the data's history: the present one and the one before (NoID if there
 // is none), with the highest byte that a replica may ask for with it (-1 if there is none).
-func (m *Machine) History() (id, id2 string, id2To int64) { return m.id, m.id2, m.id2To }
+func (m *Machine) ReplIDs() (id, id2 string, id2To int64) { return m.id, m.id2, m.id2To }
 
 // Saved returns the ID of the history whose state at the end of the stream the data are, or "" if
 // that is unknown.

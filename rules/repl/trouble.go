@@ -8,7 +8,7 @@ import "fmt"
 // Reasons why a server that wanted the rest of a stream needs all data instead.
 const (
 	WhyNew      = "no_history"    // the server has no known history to continue
-	WhyHistory  = "other_history" // the master's data have another history
+	WhyReplID   = "other_history" // the master's data have another history
 	WhyAhead    = "ahead"         // the server has more of the stream than the master has, or had at its promotion
 	WhyBacklog  = "backlog"       // the master no longer has the part of the stream that the server needs
 	WhyDiverged = "diverged"      // the server could not apply a write of its master
@@ -83,7 +83,7 @@ func (side *masterSide) explainFull() {
 	case !l.cached:
 		l.why = WhyNew
 	case l.id != side.m.id:
-		l.why = WhyHistory
+		l.why = WhyReplID
 		side.m.warn("Partial resync not possible: this replica has replication ID %s up to offset %d, and master %s:%d has a different ID or "+
 			"a lower offset for it.", side.m.id, side.m.view.End, l.host, l.port)
 	case lacks < 0:

@@ -27,7 +27,7 @@ func TestReasonOfRefusal(t *testing.T) {
 	if have := b.m.Trouble(); have != (repl.Trouble{}) {
 		t.Errorf("before any: %+v", have)
 	}
-	id, _, _ := b.m.History()
+	id, _, _ := b.m.ReplIDs()
 	b.view.Start, b.view.End = 5<<20, 6<<20
 	for i, c := range []struct {
 		id     string
@@ -37,7 +37,7 @@ func TestReasonOfRefusal(t *testing.T) {
 	}{
 		{id, 1, repl.Refusal{Why: repl.WhyBacklog, Missing: 6 << 20}, "Replica 1.2.3.4:7 needs 6.0 MB of the replication stream, but the backlog has 1.0 MB: "},
 		{id, 7 << 20, repl.Refusal{Why: repl.WhyAhead}, "an offset that is greater than the master replication offset"},
-		{otherID, 5<<20 + 1, repl.Refusal{Why: repl.WhyHistory}, "Replication ID mismatch"},
+		{otherID, 5<<20 + 1, repl.Refusal{Why: repl.WhyReplID}, "Replication ID mismatch"},
 	} {
 		info := repl.PeerInfo{Addr: "1.2.3.4:5", Port: 7, EOF: true, PSYNC2: true}
 		if have := b.logged(repl.Psync{Peer: repl.PeerID(10 + i), ID: c.id, Offset: c.offset, Info: info}); !strings.Contains(have, c.line) {
@@ -86,7 +86,7 @@ func TestReasonOfFullSynchronization(t *testing.T) {
 	for _, c := range []struct{ reply, why, line string }{
 		{"+FULLRESYNC " + masterID + " 3145828", repl.WhyBacklog, "needs 3.0 MB of the replication stream, more than the backlog of master m:1 has"},
 		{"+FULLRESYNC " + masterID + " 60", repl.WhyAhead, "this replica is 40 bytes ahead of master m:1"},
-		{"+FULLRESYNC " + otherID + " 100", repl.WhyHistory, "this replica has replication ID " + masterID + " up to offset 100"},
+		{"+FULLRESYNC " + otherID + " 100", repl.WhyReplID, "this replica has replication ID " + masterID + " up to offset 100"},
 	} {
 		b := newBench(t, config())
 		b.connected(5)
@@ -199,7 +199,7 @@ func TestMemberRepeatsOneHandshakeAtOnce(t *testing.T) {
 	b := newBench(t, config())
 	b.m.FollowBound("m", 1)
 	b.actions()
-	b.step(repl.Bind{Host: "m", Port: 1, History: masterID}, dial)
+	b.step(repl.Bind{Host: "m", Port: 1, ReplID: masterID}, dial)
 	for _, want := range [][]string{{dial}, nil} {
 		b.logged(repl.LinkUp{})
 		b.step(repl.LinkDown{Reason: "closed"}, want...)

@@ -62,7 +62,7 @@ func (n *Node) namesItselfByLoopback() bool {
 // outside of a NAT.
 func (n *Node) noteLoopbackLink() {
 	w := n.watch
-	if n.masterUp && isLoopback(n.masterHost) && n.masterPort == w.master.Addr.Port && n.sharesHistory(w.master) {
+	if n.masterUp && isLoopback(n.masterHost) && n.masterPort == w.master.Addr.Port && n.sharesReplID(w.master) {
 		n.usesLoopback = true
 	}
 }

@@ -212,9 +212,9 @@ func (n *Node) emptiness() string {
 // history, 0 nothing. A server without keys has the data of a master if it has followed this master's history: then the
 // master has deleted its keys.
 func (n *Node) dataGrade() int {
-	inHistory := n.masterUp || n.offset > 1
+	hasReplicated := n.masterUp || n.offset > 1
 	switch {
-	case n.hasKeys && (inHistory || !n.saysReplica), inHistory && n.sharesHistory(n.watch.master):
+	case n.hasKeys && (hasReplicated || !n.saysReplica), hasReplicated && n.sharesReplID(n.watch.master):
 		return 2
 	case n.hasKeys:
 		return 1
@@ -222,8 +222,8 @@ func (n *Node) dataGrade() int {
 	return 0
 }
 
-// sharesHistory reports whether the data of two servers can have one origin.
-func (n *Node) sharesHistory(other *Node) bool {
+// sharesReplID reports whether the data of two servers can have one origin.
+func (n *Node) sharesReplID(other *Node) bool {
 	return lineage.Compare(n.position, other.position) != lineage.Unrelated
 }
 

@@ -32,7 +32,7 @@ func (n *Node) infoPeriod() int64 {
 		return tickMs
 	case w.failover.state == failoverNone && n.awaitsYield():
 		return min(period, yieldInfoMs)
-	case n == w.master && n.lostHistory != "": // the replicas come back as soon as the master has loaded its data
+	case n == w.master && n.lostReplID != "": // the replicas come back as soon as the master has loaded its data
 		return tickMs
 	case n == w.master && (len(w.replicas) == 0 || m.now-w.joinedAt < joiningMs): // more may be connecting
 		return min(period, urgentInfoMs)
@@ -150,7 +150,7 @@ func (n *Node) identify(runID string, before *report) {
 			m.wake(&n.timer)
 		}
 		if n == w.master && !before.saysReplica {
-			n.lostHistory = before.position.ID
+			n.lostReplID = before.position.ID
 			w.askReplicas()
 		}
 		n.stray = n != w.master && !n.saysReplica

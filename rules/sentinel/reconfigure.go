@@ -186,7 +186,7 @@ func (n *Node) expect(now int64, replica bool) {
 	n.masterHost, n.masterPort, n.masterChanged = "", 0, now
 	n.promoted, n.reconf = false, reconfNone
 	n.rebooting, n.stray, n.scriptKilled = false, false, false
-	n.lostData, n.lostHistory = false, ""
+	n.lostData, n.lostReplID = false, ""
 	n.writes = masterWrites{}
 }
 

@@ -135,7 +135,7 @@ func (n *Node) noteRecovery() {
 // down then: a replica should take its place before the replicas copy what the master has left.
 func (w *Watch) judgeRestart() {
 	n := w.master
-	if n.lostHistory == "" || n.loading || n.recovering {
+	if n.lostReplID == "" || n.loading || n.recovering {
 		return
 	}
 
@@ -146,13 +146,13 @@ func (w *Watch) judgeRestart() {
 			continue
 		}
 		awaited = awaited || other.infoAt < n.foundAt
-		if reach, ok := other.position.Reach(n.lostHistory); ok && other.hasKeys {
+		if reach, ok := other.position.Reach(n.lostReplID); ok && other.hasKeys {
 			kept = max(kept, min(reach, other.offset))
 		}
 	}
 
 	lost := kept > 1 && !n.hasKeys
-	if n.position.Continues(n.lostHistory) {
+	if n.position.Continues(n.lostReplID) {
 		// A later offset of a replica may come from new writes. A member of a group fetches the end that it has lost, unless it was
 		// restored from a backup, which a failover would undo.
 		lost, awaited = kept > n.offset && n.members <= 1, false
@@ -162,7 +162,7 @@ func (w *Watch) judgeRestart() {
 		w.machine.wake(&n.timer)
 	}
 	if !lost && (!awaited || n.hasKeys) {
-		n.lostHistory = ""
+		n.lostReplID = ""
 	}
 }
 

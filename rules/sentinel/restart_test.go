@@ -10,7 +10,7 @@ import (
 func TestEmptyMasterIsJudgedByFreshInfoOfItsReplicas(t *testing.T) {
 	explained(t, func(m *Machine, w *Watch) {
 		master, replica := w.master, w.replicas[0]
-		master.lostHistory, master.position.ID, master.foundAt, master.infoAt = "old", "new", m.now, m.now
+		master.lostReplID, master.position.ID, master.foundAt, master.infoAt = "old", "new", m.now, m.now
 		w.judgeRestart()
 		replica.position, replica.hasKeys, replica.infoAt = lineage.Position{ID: "old", Offset: replica.offset}, true, m.now
 		w.judgeRestart()
@@ -25,7 +25,7 @@ func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 	for members, wantLost := range map[int]bool{0: true, 1: true, 3: false} {
 		explained(t, func(m *Machine, w *Watch) {
 			master, replica := w.master, w.replicas[0]
-			master.lostHistory, master.foundAt, master.infoAt = "old", m.now, m.now
+			master.lostReplID, master.foundAt, master.infoAt = "old", m.now, m.now
 			master.position = lineage.Position{ID: "new", Offset: 100, Former: []lineage.Span{{ID: "old", To: 100}}}
 			master.hasKeys, master.offset, master.members = true, 100, members
 			replica.position, replica.hasKeys, replica.offset, replica.infoAt = lineage.Position{ID: "old", Offset: 200}, true, 200, m.now

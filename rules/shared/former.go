@@ -71,7 +71,7 @@ func (m *Machine) probed(nowMs int64, p *peer, theirs Summary, err error) {
 	switch {
 	case errors.Is(err, ErrUnreachable), theirs.Role == IsConnecting:
 		p.Separate = false
-	case err == nil && theirs.History == m.history && (theirs.Role == IsReplica || theirs.Node == m.node), m.follows(): // by a virtual IP, it is this node
+	case err == nil && theirs.ReplID == m.replID && (theirs.Role == IsReplica || theirs.Node == m.node), m.follows(): // by a virtual IP, it is this node
 		m.forget(p)
 	case err != nil && theirs.Role == IsReplica && (!p.followed || m.hasMaster()): // it does not tell of whom
 		m.forget(p)

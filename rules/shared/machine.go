@@ -60,7 +60,7 @@ type Summary struct {
 
 	// The Machine leaves these empty.
 	Role      Role
-	History   string // replication ID, which all nodes of a replication tree have in common
+	ReplID    string // replication ID, which all nodes of a replication tree have in common
 	Remembers bool   // the node that asks is one of its peers, or a former one
 	Twin      bool   // two of its peers have the ID of the node that asks: one has got the other's file
 }
@@ -117,7 +117,7 @@ type Machine struct {
 	digest    string
 	node      string
 	peers     []*peer
-	history   string // the node's replication ID
+	replID    string // the node's replication ID
 	refreshMs int64  // when the next peer is called although nothing has changed
 }
 
@@ -183,8 +183,8 @@ func (m *Machine) use(next Set) {
 func (m *Machine) Rename(node string) { m.node = node }
 
 // SetLinks tells the machine who the node's peers are now, and its replication ID.
-func (m *Machine) SetLinks(nowMs int64, links []Link, history string) {
-	m.history = history
+func (m *Machine) SetLinks(nowMs int64, links []Link, replID string) {
+	m.replID = replID
 	gone := make(map[string]*peer, len(m.peers))
 	for _, p := range m.peers {
 		gone[p.Address] = p
@@ -271,7 +271,7 @@ func (m *Machine) Plan(address string, theirs Summary) (Plan, error) {
 	plan.Rename = p.Relation == Master && (theirs.Twin || twins && p.member)
 	copied := twins && !p.member // this node is a clone of a single server, and no branch tells their changes apart
 	switch {
-	case p.Relation == Replica && (theirs.Role == IsMaster || theirs.History != m.history):
+	case p.Relation == Replica && (theirs.Role == IsMaster || theirs.ReplID != m.replID):
 		return Plan{}, ErrStranger
 	case theirs.Set != "" && theirs.Set != m.set.ID:
 		return Plan{}, ErrOtherDeployment

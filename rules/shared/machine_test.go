@@ -28,7 +28,7 @@ func TestOnlyAKnownEmptyMasterGetsAReplicasEntries(t *testing.T) {
 func TestServerAtTheAddressOfAReplicaMustReplicateThisOne(t *testing.T) {
 	m := machineWithEntry(t, Link{"replica", Replica, true})
 	for theirs, want := range map[Summary]error{
-		{Role: IsReplica, History: "ours"}: nil, {Role: IsReplica, History: "theirs"}: ErrStranger, {Role: IsMaster, History: "ours"}: ErrStranger,
+		{Role: IsReplica, ReplID: "ours"}: nil, {Role: IsReplica, ReplID: "theirs"}: ErrStranger, {Role: IsMaster, ReplID: "ours"}: ErrStranger,
 	} {
 		if plan, err := m.Plan("replica", theirs); !errors.Is(err, want) || plan.Send != (want == nil) {
 			t.Errorf("%+v: %+v, %v", theirs, plan, err)
@@ -70,11 +70,11 @@ func TestWhatBecomesOfAFormerPeer(t *testing.T) {
 	}{
 		"down":                      {err: ErrUnreachable, remembered: true},
 		"connecting":                {theirs: Summary{Role: IsConnecting}, remembered: true},
-		"below another replica":     {theirs: Summary{Role: IsReplica, History: "ours"}},
-		"a master":                  {theirs: Summary{Role: IsMaster, History: "ours"}, remembered: true, left: true},
-		"in another tree":           {theirs: Summary{Role: IsReplica, History: "theirs"}, remembered: true, left: true},
+		"below another replica":     {theirs: Summary{Role: IsReplica, ReplID: "ours"}},
+		"a master":                  {theirs: Summary{Role: IsMaster, ReplID: "ours"}, remembered: true, left: true},
+		"in another tree":           {theirs: Summary{Role: IsReplica, ReplID: "theirs"}, remembered: true, left: true},
 		"a replica that refuses":    {theirs: Summary{Role: IsReplica}, err: ErrUnsupported},
-		"this node by a virtual IP": {theirs: Summary{Role: IsMaster, History: "ours", Node: "a"}},
+		"this node by a virtual IP": {theirs: Summary{Role: IsMaster, ReplID: "ours", Node: "a"}},
 		"another password":          {err: errors.New("WRONGPASS"), remembered: true, left: true},
 	} {
 		m := machineWithEntry(t, Link{"replica", Replica, true})

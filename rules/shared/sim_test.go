@@ -81,18 +81,18 @@ func (w *world) links(n *simNode) (links []Link) {
 	return links
 }
 
-func (w *world) history(n *simNode) string {
+func (w *world) replID(n *simNode) string {
 	if n.detached {
 		return n.address
 	}
 	return "production"
 }
 
-func (w *world) relink(n *simNode) { n.m.SetLinks(w.nowMs, w.links(n), w.history(n)) }
+func (w *world) relink(n *simNode) { n.m.SetLinks(w.nowMs, w.links(n), w.replID(n)) }
 
 func (w *world) summary(n *simNode) Summary {
 	s, master := n.m.Summary(), w.nodes[w.master]
-	s.Role, s.History = IsReplica, w.history(n)
+	s.Role, s.ReplID = IsReplica, w.replID(n)
 	if n.detached || n == master {
 		s.Role = IsMaster
 	} else if master.m == nil || master.side != n.side {

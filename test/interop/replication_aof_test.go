@@ -44,8 +44,8 @@ func (n *server) logFile(t *testing.T) string {
 	return files[0]
 }
 
-// history returns what is in the history file of a server's log.
-func (n *server) history(t *testing.T) (text string, err error) {
+// replIDFile returns what is in the history file of a server's log.
+func (n *server) replIDFile(t *testing.T) (text string, err error) {
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(n.Sock()), "appendonlydir", "appendonly.aof.history"))
 	return string(b), err
 }
@@ -245,7 +245,7 @@ func TestMasterKilledAtRest(t *testing.T) {
 	m.do(t, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 	inStep(t, m, a, b)
 	end := string(binary.LittleEndian.AppendUint64(nil, uint64(m.offset(t)))) // the offset in the form of the history file
-	wait.For(t, "that the log knows of the gap", func() bool { now, _ := m.history(t); return strings.Contains(now, end) })
+	wait.For(t, "that the log knows of the gap", func() bool { now, _ := m.replIDFile(t); return strings.Contains(now, end) })
 	m.crash(t)
 	a.await(t, "master_link_status", "up")
 	b.await(t, "master_link_status", "up")

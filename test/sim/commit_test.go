@@ -155,7 +155,7 @@ func (g *group) acknowledgeTo(source quorum.Replicate) {
 // acknowledge tells the master how much of its stream this member has, if that is news.
 func (g *group) acknowledge() {
 	n := g.n
-	follows := g.source.Epoch != 0 && n.m.Saved() == g.source.History && n.m.Link().State == repl.LinkConnected
+	follows := g.source.Epoch != 0 && n.m.Saved() == g.source.ReplID && n.m.Link().State == repl.LinkConnected
 	if !follows || g.via == n.up && n.end() <= g.acknowledged {
 		return
 	}

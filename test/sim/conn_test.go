@@ -136,7 +136,7 @@ func (n *node) ask(a repl.AskReplica) {
 		case to.secretive:
 			answer = repl.Told{Name: a.Name, Reason: "NOPERM", Refused: true}
 		default:
-			id, _, _ := to.m.History()
+			id, _, _ := to.m.ReplIDs()
 			answer = repl.Told{Name: a.Name, ID: id, End: to.end(), Linked: to.m.Link().State == repl.LinkConnected}
 		}
 		n.later(w.delay(), func() {

@@ -121,7 +121,7 @@ func (g *group) on() bool { return g != nil && (g.cfg.K > 0 || g.status.Standing
 func (g *group) Sight() (v quorum.View) {
 	if n := g.n; g.on() {
 		v = groupnode.ViewOf(replnode.ProgressOf(n.m, g.acknowledged))
-		v.History, v.End, v.Empty = n.m.Saved(), n.end(), !hasKeys(n.log)
+		v.ReplID, v.End, v.Empty = n.m.Saved(), n.end(), !hasKeys(n.log)
 		v.Logged, v.GrantedAt = true, g.grantedAt
 		v.AOF = quorum.AOF{OwnerToken: fmt.Sprint(g.host.damages), Current: true, Synced: math.MaxInt64}
 		v.Acks = g.tracker.Acks(g.nowNs())
@@ -242,7 +242,7 @@ func (g *group) change(a quorum.Action) {
 		g.serve(a.Rule, done)
 	case quorum.Replicate:
 		g.acknowledgeTo(quorum.Replicate{})
-		n.step(repl.Bind{Host: a.From.Host, Port: a.From.Port, History: a.History, Least: a.Least, Any: a.Any})
+		n.step(repl.Bind{Host: a.From.Host, Port: a.From.Port, ReplID: a.ReplID, Least: a.Least, Any: a.Any})
 		g.acknowledgeTo(a)
 		done()
 	case quorum.AssignReplID:
@@ -250,7 +250,7 @@ func (g *group) change(a quorum.Action) {
 		done()
 	case quorum.Promote:
 		g.acknowledgeTo(quorum.Replicate{})
-		n.step(repl.Promote{History: a.History, Alone: a.Alone})
+		n.step(repl.Promote{ReplID: a.ReplID, Alone: a.Alone})
 		done()
 	default:
 		n.w.fail("unknown action %T", a)

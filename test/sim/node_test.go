@@ -225,7 +225,7 @@ func (n *node) do(a repl.Action) (result repl.Event) {
 		return repl.Adopted{}
 	case repl.Discard:
 		n.pending = nil
-	case repl.MarkHistory:
+	case repl.MarkReplID:
 		n.note(a.ID)
 	case repl.AskReplica:
 		n.ask(a)

@@ -38,7 +38,7 @@ func (n *node) serves() bool {
 }
 
 func (n *node) position() position {
-	id, _, _ := n.m.History()
+	id, _, _ := n.m.ReplIDs()
 	return position{id, n.end(), bytes.Clone(n.log)}
 }
 
@@ -50,7 +50,7 @@ func (o *observers) ask(n *node) {
 		return
 	}
 	p := o.positions[w.rnd.Intn(len(o.positions))]
-	id, id2, _ := n.m.History()
+	id, id2, _ := n.m.ReplIDs()
 	_, before, _ := n.m.Syncs()
 	w.conns++
 	peer := w.conns
@@ -74,7 +74,7 @@ func (o *observers) ask(n *node) {
 // look notes the position of a server, and checks that its observer still gets the stream that it was promised.
 func (o *observers) look(n *node) {
 	if a, ok := o.attached[n]; ok && a.m == n.m && n.m.Observers() > 0 {
-		if id, _, _ := n.m.History(); id != a.id || !bytes.HasPrefix(n.log, a.data) {
+		if id, _, _ := n.m.ReplIDs(); id != a.id || !bytes.HasPrefix(n.log, a.data) {
 			o.w.fail("node %d has the ID %s, and still serves an observer of %s", n.id, id, a.id)
 		}
 		n.step(repl.Ack{Peer: a.peer, Offset: n.end(), Synced: -1})

@@ -108,7 +108,7 @@ func (n *node) info() string {
 	var b strings.Builder
 	line := func(name string, v any) { fmt.Fprintf(&b, "%s:%v\r\n", name, v) }
 	line("run_id", fmt.Sprintf("%040x", n.number))
-	id, id2, to := n.m.History()
+	id, id2, to := n.m.ReplIDs()
 	if n.m.IsReplica() {
 		l := n.m.Link()
 		line("role", "slave")

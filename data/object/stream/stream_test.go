@@ -526,8 +526,8 @@ func TestNothingIsAllocated(t *testing.T) {
 				c.Pair()
 			}
 		}
-		history := s.Counters()
-		history.Lag(g.Last(), g.Read())
+		counters := s.Counters()
+		counters.Lag(g.Last(), g.Read())
 		all := g.AllPending()
 		for p := all.Seek(ID{}); p.Valid(); p.Next() {
 			g.Deliver(p.Pending(), now, 2)

@@ -107,9 +107,9 @@ type Node interface {
 	BeginApply(conn net.Conn, fromValkey bool)
 	EndApply()
 
-	// MarkHistory tells the node which history the stream belongs to from its present end on, "" if the
+	// MarkReplID tells the node which history the stream belongs to from its present end on, "" if the
 	// data are not the state of a known history.
-	MarkHistory(id string)
+	MarkReplID(id string)
 
 	PauseWrites()
 	ResumeWrites()
@@ -360,8 +360,8 @@ func (d *Driver) do(a repl.Action) (result repl.Event) {
 		n.ResizeStream()
 	case repl.ForgetStream:
 		n.ForgetStream()
-	case repl.MarkHistory:
-		n.MarkHistory(a.ID)
+	case repl.MarkReplID:
+		n.MarkReplID(a.ID)
 	case repl.PauseWrites:
 		n.PauseWrites()
 	case repl.ResumeWrites:

@@ -39,7 +39,7 @@ func (n *node) View() repl.View             { n.mu.Lock(); defer n.mu.Unlock(); 
 func (n *node) Refresh()                    {}
 func (n *node) NowMs() int64                { return 0 } // no time passes, so nothing times out
 func (n *node) Log(logx.Level, string)      {}
-func (n *node) MarkHistory(string)          {}
+func (n *node) MarkReplID(string)           {}
 func (n *node) Promoting()                  {}
 func (n *node) RoleChanged(bool)            {}
 func (n *node) KeepStream()                 {}
@@ -85,7 +85,7 @@ const (
 	newOffset = 1000
 )
 
-var history = strings.Repeat("a", repl.IDLen)
+var replID = strings.Repeat("a", repl.IDLen)
 
 // master plays a master up to a certain moment, and then calls frozen. From then on it sends
 // nothing, but its system still accepts what it is sent.
@@ -118,7 +118,7 @@ func master(conn net.Conn, moment string, frozen func()) {
 		frozen()
 		return
 	}
-	say(fmt.Sprintf("+FULLRESYNC %s %d\r\n", history, newOffset))
+	say(fmt.Sprintf("+FULLRESYNC %s %d\r\n", replID, newOffset))
 	if moment == "before the snapshot" {
 		frozen()
 		return
@@ -188,8 +188,8 @@ func leave(t *testing.T, moment string, event repl.Event) {
 		t.Errorf("%d payloads came into use", n.adopted)
 	}
 	d.Ask(func(m *repl.Machine) {
-		id, second, to := m.History()
-		if _, promoted := event.(repl.NoOne); promoted && loaded && (second != history || to != newOffset+1) {
+		id, second, to := m.ReplIDs()
+		if _, promoted := event.(repl.NoOne); promoted && loaded && (second != replID || to != newOffset+1) {
 			t.Errorf("the new history %s goes on from %s up to %d", id, second, to)
 		}
 	})

@@ -15,16 +15,16 @@ import (
 // masterNode is a master whose replica gets the rest of the stream.
 type masterNode struct {
 	node
-	begun   time.Time
-	offset  atomic.Int64 // end of the stream
-	looks   atomic.Int32 // calls of Refresh, of which each event and each Tick causes one
-	history atomic.Value // argument of the last MarkHistory
+	begun  time.Time
+	offset atomic.Int64 // end of the stream
+	looks  atomic.Int32 // calls of Refresh, of which each event and each Tick causes one
+	replID atomic.Value // argument of the last MarkReplID
 }
 
 func (n *masterNode) View() repl.View           { return repl.View{End: n.offset.Load(), Synced: -1} }
 func (n *masterNode) NowMs() int64              { return time.Since(n.begun).Milliseconds() }
 func (n *masterNode) Refresh()                  { n.looks.Add(1) }
-func (n *masterNode) MarkHistory(id string)     { n.history.Store(id) }
+func (n *masterNode) MarkReplID(id string)      { n.replID.Store(id) }
 func (n *masterNode) Reply(repl.PeerID, string) {}
 func (n *masterNode) Stream(repl.PeerID, int64) {}
 
@@ -39,10 +39,10 @@ func TestDriverRestsWhileTheStreamDoes(t *testing.T) {
 			return strings.Repeat(string(rune('a'+ids)), repl.IDLen)
 		})
 		d := driver.New(machine, n, nil)
-		d.Change(func(m *repl.Machine) { m.Restore(0, history, 0, lineage.Position{}) })
+		d.Change(func(m *repl.Machine) { m.Restore(0, replID, 0, lineage.Position{}) })
 		stop, ended := make(chan struct{}), make(chan struct{})
 		go func() { defer close(ended); d.Run(stop) }()
-		d.Call(repl.Psync{Peer: 1, ID: history, Offset: 1, Info: repl.PeerInfo{PSYNC2: true}})
+		d.Call(repl.Psync{Peer: 1, ID: replID, Offset: 1, Info: repl.PeerInfo{PSYNC2: true}})
 		// looks returns how often the driver looks at the server during a second at whose end the replica acknowledges.
 		looks := func(everyMs func()) int32 {
 			before := n.looks.Load()
@@ -65,9 +65,9 @@ func TestDriverRestsWhileTheStreamDoes(t *testing.T) {
 		d.Change((*repl.Machine).ChangeID)
 		synctest.Wait() // no time passes
 		id := ""
-		d.Ask(func(m *repl.Machine) { id, _, _ = m.History() })
-		if n.history.Load() != id {
-			t.Errorf("the history is called %v, not %s, after a change by hand", n.history.Load(), id)
+		d.Ask(func(m *repl.Machine) { id, _, _ = m.ReplIDs() })
+		if n.replID.Load() != id {
+			t.Errorf("the history is called %v, not %s, after a change by hand", n.replID.Load(), id)
 		}
 		close(stop)
 		<-ended
