@@ -8,7 +8,7 @@ import (
 // client takes it. So a long command that only reads sends its reply in parts:
 //
 //	handler ── Ctx.Large, Ctx.Step ──► sendAhead: gives way until the client has taken the part
-//	a command that waits for a pin ── hurryReplies ──► sendAhead: is the pin one of ours?
+//	a command that waits for a pin ── wakeReplies ──► sendAhead: is the pin one of ours?
 //	   yes, or the client is too slow ──► the rest is copied at once, and the pins go
 //
 // So a client that reads slowly never holds up a writer.
@@ -20,7 +20,7 @@ const aheadBytes = 4 << 20
 type reply struct {
 	asked bool // send is known
 	send  func(pieces [][]byte) <-chan bool
-	hurry chan struct{} // has an entry if a command has begun to wait for some pin, or waits for working memory
+	wake  chan struct{} // has an entry if a command has begun to wait for some pin, or waits for working memory
 
 	waitedNs int64 // for the client to take the earlier parts
 }
@@ -34,7 +34,7 @@ func (o *offLoop) sendAhead(whole int) {
 			o.reply.send = o.to.Ahead(whole)
 		}
 		if o.reply.send != nil {
-			o.reply.hurry = make(chan struct{}, 1)
+			o.reply.wake = make(chan struct{}, 1)
 			o.e.long.addReply(o)
 		}
 	}
@@ -52,7 +52,7 @@ func (o *offLoop) sendAhead(whole int) {
 		select {
 		case quick = <-sent:
 			waits = false
-		case <-o.reply.hurry:
+		case <-o.reply.wake:
 		}
 		o.beginSlice()
 		quick = quick && !o.holdsOthersUp() && !o.overstays(begin)
@@ -75,7 +75,7 @@ func (o *offLoop) overstays(beginNs int64) bool {
 	return slow && o.reserved != nil && o.e.working.hasQueue(o.reserved.lane)
 }
 
-// addReply has hurryReplies tell a command.
+// addReply has wakeReplies tell a command.
 func (l *longCommands) addReply(o *offLoop) {
 	l.lateMu.Lock()
 	l.replies = append(l.replies, o)
@@ -85,7 +85,7 @@ func (l *longCommands) addReply(o *offLoop) {
 
 // endReply ends addReply, if that was called.
 func (l *longCommands) endReply(o *offLoop) {
-	if o.reply.hurry == nil {
+	if o.reply.wake == nil {
 		return
 	}
 	l.lateMu.Lock()
@@ -99,9 +99,9 @@ func (l *longCommands) endReply(o *offLoop) {
 	l.lateMu.Unlock()
 }
 
-// hurryReplies tells commands that wait for their clients that another command has begun to
+// wakeReplies tells commands that wait for their clients that another command has begun to
 // wait for a pin.
-func (l *longCommands) hurryReplies() {
+func (l *longCommands) wakeReplies() {
 	if !l.sending.Load() {
 		return
 	}
@@ -109,7 +109,7 @@ func (l *longCommands) hurryReplies() {
 	defer l.lateMu.Unlock()
 	for _, o := range l.replies {
 		select {
-		case o.reply.hurry <- struct{}{}:
+		case o.reply.wake <- struct{}{}:
 		default: // a hint that waits there says the same
 		}
 	}

@@ -145,7 +145,7 @@ func (wq *waiterQueue) serveLate() {
 		if wq.e.KS.Pins.HasAny(held) {
 			wq.late = append(wq.late, l) // a long command reads one of them: after another batch
 			wq.e.long.pinned.Store(true)
-			wq.e.long.hurryReplies()
+			wq.e.long.wakeReplies()
 		} else {
 			l.db.Signal(l.key)
 			wq.serve(held)

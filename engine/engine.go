@@ -95,9 +95,9 @@ type Hooks struct {
 	// served again. On any goroutine, holding nothing. Without it, the caller of Serve
 	// tries again itself.
 	Wake func(s *command.Session)
-	// Hurry ends commands that wait for other servers, unless they are over in a moment, and those that begin before done
+	// EndRemoteWaits ends commands that wait for other servers, unless they are over in a moment, and those that begin before done
 	// is called. Any goroutine.
-	Hurry func() (done func())
+	EndRemoteWaits func() (done func())
 	// Hasten is told that the workers of event loops have background work that should not wait for its usual time:
 	// Worker.Hasten is to be called on each loop, soon. On any goroutine, also while the world stands still.
 	Hasten func()

@@ -363,7 +363,7 @@ func (o *offLoop) lockPinned(write bool) (refusal string) {
 		}
 		if !pinned && refusal == "" && write && pinWait == nil {
 			pinWait = ks.Pins.BeginWait(o.keys, nil)
-			o.e.long.hurryReplies()
+			o.e.long.wakeReplies()
 		}
 		o.w.locks.unlock()
 		if pinWait != nil && (pinned || refusal != "") {

@@ -12,8 +12,8 @@ import (
 	"kvorum/resp"
 )
 
-// hurry leaves eviction one step for each batch, as if that took all its time.
-func (c *cache) hurry() {
+// limitEvictionToOneStep leaves eviction one step for each batch, as if that took all its time.
+func (c *cache) limitEvictionToOneStep() {
 	set := *c.Settings()
 	set.Memory.Usec = 0
 	c.Apply(set)
@@ -43,7 +43,7 @@ func TestWritersWaitForEviction(t *testing.T) {
 	for form, reply := range map[string]string{"#": ":1\r\n", "MULTI\r\n#EXEC\r\n": "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"} {
 		c := newCache(t)
 		c.limit(upkeep.AllKeysLRU, 128<<10)
-		c.hurry()
+		c.limitEvictionToOneStep()
 		in := ""
 		for i := range scripts {
 			in += strings.Replace(form, "#", fillScript(strconv.Itoa(i), keys), 1)
@@ -58,7 +58,7 @@ func TestWritersWaitForEviction(t *testing.T) {
 func TestOnlyWritesOfClientsWaitForEviction(t *testing.T) {
 	c := newCache(t)
 	c.limit(upkeep.AllKeysRandom, 64<<10)
-	c.hurry()
+	c.limitEvictionToOneStep()
 	c.serveAll(fillScript("k", 400))
 	for _, request := range []string{
 		"GET k1", "DEL k1", "MULTI\r\nGET k1\r\nEXEC", "EVAL_RO return 0", `EVAL "#!lua flags=no-writes\nreturn" 0`,
@@ -82,7 +82,7 @@ func TestWaitingWriterIsRefusedWhenNothingIsLeftToEvict(t *testing.T) {
 	c := newCache(t)
 	c.fill("v", 0, 60, " EX 1000")
 	c.limit(upkeep.VolatileLRU, 1000)
-	c.hurry()
+	c.limitEvictionToOneStep()
 	c.serveAll(fillScript("k", 150))
 	if reply, turns, _ := c.serveAll("SET k v\r\n"); turns == 1 || !strings.HasPrefix(reply, "-OOM") {
 		t.Errorf("%q after %d turns", reply, turns)
@@ -93,7 +93,7 @@ func TestLoweredLimitStopsNoWriterAndIsReached(t *testing.T) {
 	c := newCache(t)
 	c.fillAged(upkeep.AllKeysRandom, "k", 250, "")
 	c.limit(upkeep.AllKeysRandom, -150<<10)
-	c.hurry()
+	c.limitEvictionToOneStep()
 	if _, turns, _ := c.serveAll("SET k v\r\n"); turns > 1 {
 		t.Errorf("a write waits for %d turns", turns)
 	}

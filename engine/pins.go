@@ -21,7 +21,7 @@ func (l *lockSet) waitsForPins(s *command.Session, keys []keyspace.Key) bool {
 	if t == nil {
 		return false
 	}
-	l.e.long.hurryReplies()
+	l.e.long.wakeReplies()
 	l.unlock()
 	s.PinWait = t
 	s.Flags |= command.Postponed
@@ -48,7 +48,7 @@ func (e *Engine) drained(s *command.Session, keys []keyspace.Key) bool {
 		pins.WatchLoans()
 		return true
 	}
-	e.long.hurryReplies()
+	e.long.wakeReplies()
 	s.PinWait = t
 	s.Flags |= command.Postponed
 	return false

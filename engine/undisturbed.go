@@ -14,8 +14,8 @@ func (e *Engine) Undisturbed(fn func()) {
 // Settled runs fn when no command that began before will change anything later. Commands that wait for another server
 // are ended, unless they are over in a moment. Not in a batch.
 func (e *Engine) Settled(fn func()) {
-	if e.hooks.Hurry != nil {
-		defer e.hooks.Hurry()()
+	if e.hooks.EndRemoteWaits != nil {
+		defer e.hooks.EndRemoteWaits()()
 	}
 	e.undisturbed(e.KS.Pins.Any, fn)
 }
@@ -30,7 +30,7 @@ func (e *Engine) undisturbed(busy func() bool, fn func()) {
 				fn()
 			} else if turn == nil {
 				turn = e.KS.Pins.BeginWaitAll(nil)
-				e.long.hurryReplies()
+				e.long.wakeReplies()
 			}
 		})
 		if !ran {

@@ -76,7 +76,7 @@ func (m *workingMemory) notePeak(bytes int64) {
 func (e *Engine) TendWorkingMemory() (peak int64) {
 	m := &e.working
 	if m.hasQueue(&m.small) || m.hasQueue(&m.large) {
-		e.long.hurryReplies()
+		e.long.wakeReplies()
 	}
 	peak = m.peak.Swap(0)
 	m.notePeak(m.declared.Load())

@@ -22,7 +22,7 @@ type replTrace struct {
 	stream []byte           // bytes of the stream that are not in the backlog yet
 	flushs int              // how often bytes were put into the backlog
 
-	hurried bool // the disk was too slow to keep the stream for replicas: do not wait for it any more
+	skipsDiskWait bool // the disk was too slow to keep the stream for replicas: do not wait for it any more
 
 	open struct { // state before the open transaction
 		place
@@ -187,9 +187,9 @@ func (t *replTrace) flush() {
 	t.s.eng.Feed.AppendRaw(t.stream, 0)
 	t.stream = t.stream[:0]
 	t.flushs++
-	for end := time.Now().Add(traceWaitMax); !t.hurried && t.s.repl.BehindDisk(t.s.eng.Feed.Offset()) > traceAheadMax; {
+	for end := time.Now().Add(traceWaitMax); !t.skipsDiskWait && t.s.repl.BehindDisk(t.s.eng.Feed.Offset()) > traceAheadMax; {
 		time.Sleep(time.Millisecond) // the log is read faster than the stream is written to disk
-		t.hurried = time.Now().After(end)
+		t.skipsDiskWait = time.Now().After(end)
 	}
 }
 

@@ -56,7 +56,7 @@ func (a *Log) newFirstBase(inRDB bool) *snapshotBase {
 
 func (b *snapshotBase) cancel() { b.snap.Cancel(errRewriteKilled) }
 
-func (b *snapshotBase) release(hurry func() bool) { awaitRelease(b.snap, hurry) }
+func (b *snapshotBase) release(urgent func() bool) { awaitRelease(b.snap, urgent) }
 
 func (b *snapshotBase) write(a *Log, job *rewriteJob, f vfs.File) error {
 	all := func(form *rdb.Form, to rdbfile.Sink) error {

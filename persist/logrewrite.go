@@ -33,7 +33,7 @@ type baseSource interface {
 	// cancel makes write end soon. Any goroutine.
 	cancel()
 	// release waits, after cancel, until another snapshot has room, or hurry returns true.
-	release(hurry func() bool)
+	release(urgent func() bool)
 }
 
 // errRewriteKilled is the error of a rewrite that was cancelled.

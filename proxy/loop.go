@@ -130,7 +130,7 @@ func (h handler) Tick(l *netloop.Loop, now int64) time.Duration {
 	if at, ok := lp.timers.Next(); ok && (next < 0 || at < next) {
 		next = at
 	}
-	if since, waits := lp.calls.Hurry(now - int64(bundleWait)); waits && (next < 0 || since+int64(bundleWait) < next) {
+	if since, waits := lp.calls.FlushBundles(now - int64(bundleWait)); waits && (next < 0 || since+int64(bundleWait) < next) {
 		next = since + int64(bundleWait)
 	}
 	if next < 0 {

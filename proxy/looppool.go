@@ -185,7 +185,7 @@ func (b *loopPool) Sweep() {
 }
 
 // Refresh implements backend.Owner.
-func (b *loopPool) Refresh() { b.pool.hurry() }
+func (b *loopPool) Refresh() { b.pool.refreshMasters() }
 
 // Expects implements backend.Owner. At an address that no master has, such as one from a redirection, any node is expected.
 func (b *loopPool) Expects(k *backend.Conn, nodeID string) bool {

@@ -235,13 +235,13 @@ func (pool *Pool) show(v *topology.View) {
 	pool.change()
 }
 
-// hurry asks at once who the masters are. Any goroutine.
-func (pool *Pool) hurry() {
+// refreshMasters asks at once who the masters are. Any goroutine.
+func (pool *Pool) refreshMasters() {
 	if f := pool.follower.Load(); f != nil {
-		f.Hurry()
+		f.PollNow()
 	}
 	if w := pool.watcher.Load(); w != nil {
-		w.Hurry()
+		w.PollNow()
 	}
 }
 

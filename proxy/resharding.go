@@ -53,7 +53,7 @@ func (j *job) awaitHolders(idle bool) holders {
 		if h.stranger == "" && h.silent == nil || j.canceled || j.loop.now() >= until {
 			return h
 		}
-		b.pool.hurry()
+		b.pool.refreshMasters()
 		j.pause(try, until, tried)
 	}
 }
@@ -275,7 +275,7 @@ func (j *job) awaitMovedSlots() {
 	}
 	until := b.group.PatientUntil(j.loop.now())
 	for try := 0; b.layout.sharedStamp == tried.sharedStamp && !j.canceled && j.loop.now() < until; try++ {
-		b.pool.hurry()
+		b.pool.refreshMasters()
 		j.pause(try, until, b.layout)
 	}
 }

@@ -102,7 +102,7 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 		until = p.PatientUntil(j.since)
 	}
 	if why == backend.Moved {
-		b.pool.hurry()
+		b.pool.refreshMasters()
 	}
 	if address := backend.Redirection(reply, p.Address()); (why == backend.Moved || why == backend.Asked) && address != "" && b.layout.options.Kind == Cluster && try%(hopsAtOnce+1) < hopsAtOnce {
 		e.to, e.asking = b.backendAt(b.locate(address)), why == backend.Asked

@@ -298,7 +298,7 @@ func (c *channels) Received(e *backend.Subscriber, v *resp.Value) {
 // shardChannelsMoved subscribes to the shard channels of a connection anew, a moment later: its node has refused one, or given one away.
 func (c *channels) shardChannelsMoved(e *backend.Subscriber) {
 	maps.DeleteFunc(stateOf(e).has, func(t topic, _ bool) bool { return t.kind == shardTopic })
-	c.loopPool.pool.hurry()
+	c.loopPool.pool.refreshMasters()
 	c.loopPool.loop.timers.Soon(&c.resync, pauseMax)
 }
 

@@ -274,7 +274,7 @@ func (j *job) execWatched(t *transaction, e *subrequest) []byte {
 	if why == backend.NotRefused {
 		return reply
 	}
-	j.loopPool.pool.hurry()
+	j.loopPool.pool.refreshMasters()
 	return aborted.B
 }
 

@@ -10,25 +10,25 @@ import (
 // that, as does CLIENT PAUSE. If the other server hangs, this would take as long as the timeout of the MIGRATE, during
 // a failover. So whoever waits for all MIGRATEs calls Hurry.
 
-// hurryAfter is how long a MIGRATE may still take.
-const hurryAfter = 100 * time.Millisecond
+// abortGrace is how long a MIGRATE may still take.
+const abortGrace = 100 * time.Millisecond
 
-var errHurried = errors.New("remote: the data of this server must not change now")
+var errAborted = errors.New("remote: the data of this server must not change now")
 
-// hurry is guarded by Pool.mu.
-type hurry struct {
+// abortState is guarded by Pool.mu.
+type abortState struct {
 	allowed context.Context // done when the running MIGRATEs must end
 	stop    context.CancelFunc
 	count   int // calls of Hurry whose time is over; while there are any, nobody connects
 }
 
-func (h *hurry) begin(ending context.Context) { h.allowed, h.stop = context.WithCancel(ending) }
+func (h *abortState) begin(ending context.Context) { h.allowed, h.stop = context.WithCancel(ending) }
 
 // allowed returns the context of a MIGRATE that begins.
 func (p *Pool) allowed() context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.hurry.allowed
+	return p.abort.allowed
 }
 
 // note adds a connection of an event loop.
@@ -38,19 +38,19 @@ func (p *Pool) note(n *near) {
 	p.nears[n] = true
 }
 
-// Hurry ends all MIGRATEs that are not over in a moment, with an error, and those that begin before done is
+// AbortSoon ends all MIGRATEs that are not over in a moment, with an error, and those that begin before done is
 // called. Any goroutine may call it.
-func (p *Pool) Hurry() (done func()) {
+func (p *Pool) AbortSoon() (done func()) {
 	fired, over := false, false // guarded by p.mu
-	timer := time.AfterFunc(hurryAfter, func() {
+	timer := time.AfterFunc(abortGrace, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if over {
 			return
 		}
 		fired = true
-		p.hurry.count++
-		p.hurry.stop()
+		p.abort.count++
+		p.abort.stop()
 		for n := range p.nears {
 			n.at.loop.Post(n.giveUp)
 		}
@@ -63,9 +63,9 @@ func (p *Pool) Hurry() (done func()) {
 		if !fired {
 			return
 		}
-		p.hurry.count--
-		if p.hurry.count == 0 {
-			p.hurry.begin(p.ending)
+		p.abort.count--
+		if p.abort.count == 0 {
+			p.abort.begin(p.ending)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (p *Pool) Hurry() (done func()) {
 // giveUp ends the wait for replies. On the loop.
 func (n *near) giveUp() {
 	if n.waits {
-		n.err = errHurried
+		n.err = errAborted
 		n.next()
 	}
 }

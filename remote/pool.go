@@ -38,7 +38,7 @@ type Pool struct {
 	mu    sync.Mutex
 	idle  map[place]kept // unused connections
 	nears map[*near]bool // connections of event loops
-	hurry hurry
+	abort abortState
 }
 
 // place says to which server a connection leads, and who has it.
@@ -57,7 +57,7 @@ type kept interface {
 func New(o Options) *Pool {
 	p := &Pool{o: o, idle: make(map[place]kept), nears: make(map[*near]bool)}
 	p.ending, p.end = context.WithCancel(context.Background())
-	p.hurry.begin(p.ending)
+	p.abort.begin(p.ending)
 	return p
 }
 

@@ -175,7 +175,7 @@ func newServer(cfg *config.Config, file string, log *logx.Logger, table *command
 	parts := &command.Host{Server: host{&s.shutdown, s}, Clients: s.front, Config: s, Report: &s.reports, Slowlog: &s.front.Slowlog, Targets: s.targets, Hellos: s, Debugger: s, Users: s}
 	parts.Load, parts.LargeRequests, parts.LargeReplies = &loadWatch{s: s}, &s.front.LargeRequests, &s.front.LargeReplies
 	s.parts = parts
-	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, Hurry: s.targets.Hurry}
+	hooks := engine.Hooks{Host: parts, OnLatency: s.latency.record, OnUnsaved: func() { s.repl.ApplyUnsaved() }, OnScriptLog: s.logScript, EndRemoteWaits: s.targets.AbortSoon}
 	hooks.HeapBytes, hooks.HeapFull, hooks.ClientShare = goHeapBytes, s.heapFull, s.front.Memory.DefaultLimit
 	hooks.OnStreamError = func(e engine.StreamError) { s.repl.StreamError(e) }
 	hooks.OnFailedWrite = func(w engine.FailedWrite) { s.repl.WriteFailed(w) }

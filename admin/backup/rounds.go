@@ -93,7 +93,7 @@ func (rs *rounds) take(ctx context.Context) (r round) {
 		r.problem = errors.New("the masters answer too slowly")
 	}
 	if r.problem != nil {
-		rs.finder.Hurry()
+		rs.finder.PollNow()
 	}
 	r.follow = append(known, rs.noteOthers(r.readings, known)...)
 	rs.closeOthers(r.follow)

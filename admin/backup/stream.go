@@ -61,7 +61,7 @@ func (s *stream) run(ctx context.Context) {
 			told = why
 			s.r.log.Warningf("The stream of master %s is interrupted; retrying: %s", s.master, why)
 		}
-		s.r.finder.Hurry()
+		s.r.finder.PollNow()
 		if !resynced || errors.As(err, new(baseError)) {
 			process.Pause(ctx, wait)
 		} else if s.pauseUnlessRestarted(ctx, wait) {

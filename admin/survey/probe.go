@@ -224,7 +224,7 @@ func (p *probe) askStats(r *report) error {
 // shouldAskLists reports whether the long replies are to be asked for, and notes that they are.
 func (p *probe) shouldAskLists(summary string) bool {
 	if summary != p.summary && p.summary != "" {
-		p.s.Hurry()
+		p.s.ExpectChange()
 	}
 	if summary == p.summary && time.Since(p.listedAt) < p.s.listEvery() {
 		return false

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	publishEvery = time.Second
-	newsDelay    = 50 * time.Millisecond // news of several servers that come within this time make one picture
-	hurryFor     = 10 * time.Second
-	marksMax     = 750 // ten minutes of reports
+	publishEvery     = time.Second
+	newsDelay        = 50 * time.Millisecond // news of several servers that come within this time make one picture
+	shortIntervalFor = 10 * time.Second
+	marksMax         = 750 // ten minutes of reports
 )
 
 // Options say what a Survey watches.
@@ -36,17 +36,17 @@ type Options struct {
 
 // Survey watches a deployment.
 type Survey struct {
-	options      Options
-	ctx          context.Context
-	running      sync.WaitGroup
-	reports      chan *report
-	forgotten    chan []string
-	memberCount  atomic.Int64
-	hurriedAtMs  atomic.Int64
-	hasSentinels atomic.Bool
-	listening    atomic.Int64 // searches for Sentinels that are under way
-	history      history
-	backup       atomic.Pointer[Backup]
+	options            Options
+	ctx                context.Context
+	running            sync.WaitGroup
+	reports            chan *report
+	forgotten          chan []string
+	memberCount        atomic.Int64
+	changeExpectedAtMs atomic.Int64
+	hasSentinels       atomic.Bool
+	listening          atomic.Int64 // searches for Sentinels that are under way
+	history            history
+	backup             atomic.Pointer[Backup]
 
 	mu      sync.Mutex
 	picture *Picture
@@ -137,8 +137,8 @@ func (s *Survey) Picture() (*Picture, <-chan struct{}) {
 	return s.picture, s.next
 }
 
-// Hurry says that the deployment is changing: for some seconds the lists of nodes and slots are asked for more often.
-func (s *Survey) Hurry() { s.hurriedAtMs.Store(time.Now().UnixMilli()) }
+// ExpectChange says that the deployment is changing: for some seconds the lists of nodes and slots are asked for more often.
+func (s *Survey) ExpectChange() { s.changeExpectedAtMs.Store(time.Now().UnixMilli()) }
 
 // Forget ends the watching of servers. One is found again if another server names it when it is next asked.
 func (s *Survey) Forget(addresses ...string) {
@@ -151,7 +151,7 @@ func (s *Survey) Forget(addresses ...string) {
 // listEvery returns the pause between two long replies of a server when its short ones do not change.
 func (s *Survey) listEvery() time.Duration {
 	count := time.Duration(s.memberCount.Load())
-	if time.Since(time.UnixMilli(s.hurriedAtMs.Load())) < hurryFor {
+	if time.Since(time.UnixMilli(s.changeExpectedAtMs.Load())) < shortIntervalFor {
 		return count * 20 * time.Millisecond
 	}
 	return max(3*time.Second, count*150*time.Millisecond)
@@ -216,7 +216,7 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	if news = state != m.state; news {
 		if m.state != Asked {
-			s.Hurry()
+			s.ExpectChange()
 		}
 		m.state, m.since = state, time.Now()
 	}

@@ -159,7 +159,7 @@ func Replicas(ctx context.Context, d Deployment, o Options) (Shards, error) {
 		if todo, err = r.pass(p, todo); err != nil {
 			return Shards{}, err
 		}
-		w.survey.Hurry()
+		w.survey.ExpectChange()
 		if todo.Len() == 0 || pass == passesMax || sleep(ctx, settlePause) != nil {
 			break
 		}

@@ -44,7 +44,7 @@ func (w *worker) scanSlots(todo slot.Set) (left slot.Set, err error) {
 		if todo.Len() == 0 || pass == passesMax || cs.server != "" && !replaced {
 			return todo, nil
 		}
-		w.hurry()
+		w.expectChange()
 		if err := w.sleep(settlePause); err != nil {
 			return todo, err
 		}

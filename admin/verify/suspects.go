@@ -123,7 +123,7 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 			continue
 		}
 		if states[0].Elsewhere || states[1].Elsewhere {
-			w.hurry()
+			w.expectChange()
 		}
 
 		s.note(&states, verdict, now, w.link.replicated)

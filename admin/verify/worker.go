@@ -76,17 +76,17 @@ func (w *worker) retry(step func() error) error {
 			return err
 		}
 		w.close()
-		w.hurry()
+		w.expectChange()
 		if err := w.sleep(retryPause); err != nil {
 			return err
 		}
 	}
 }
 
-// hurry has the surveys look for a change of the topology.
-func (w *worker) hurry() {
+// expectChange has the surveys look for a change of the topology.
+func (w *worker) expectChange() {
 	for _, s := range w.sides {
-		s.survey.Hurry()
+		s.survey.ExpectChange()
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	hurriedCount = 3               // nodes that a hurried round asks
-	seedsAfter   = 2 * time.Second // silence of all learned nodes after which the seeds are asked
+	urgentAskCount = 3               // nodes that a hurried round asks
+	seedsAfter     = 2 * time.Second // silence of all learned nodes after which the seeds are asked
 )
 
 var errForeignNode = errors.New("the server belongs to another cluster, or to none")
@@ -85,45 +85,45 @@ type nodes struct {
 	byName bool // the cluster wants clients to use host names
 }
 
-func (c *cluster) round(hurried bool) {
+func (c *cluster) round(urgent bool) {
 	c.roundAt = time.Now()
 	if c.lostAt.IsZero() {
 		c.lostAt = c.roundAt
 	}
 	count := 1
-	if hurried || !within(c.lostAt, idleEvery/2) {
-		count = hurriedCount
+	if urgent || !within(c.lostAt, idleEvery/2) {
+		count = urgentAskCount
 	}
-	disputes := hurriedCount
+	disputes := urgentAskCount
 	for _, m := range c.turns {
-		if disputes > 0 && m.disputed && m.source != nil && m.source.mayAsk(hurried) {
+		if disputes > 0 && m.disputed && m.source != nil && m.source.mayAsk(urgent) {
 			disputes--
-			c.askMember(m, hurried)
+			c.askMember(m, urgent)
 		}
 	}
 	for range count {
-		c.askNext(hurried)
+		c.askNext(urgent)
 	}
-	if !hurried {
+	if !urgent {
 		c.askStandby()
 	}
 	if c.slots.isEmpty() || c.checksSeeds || !within(c.lostAt, seedsAfter) {
-		c.askSeeds(hurried)
+		c.askSeeds(urgent)
 	}
 }
 
 // askNext asks the member whose turn it is, among those that the round has not asked yet. If all members have failed,
 // it asks the seeds.
-func (c *cluster) askNext(hurried bool) {
+func (c *cluster) askNext(urgent bool) {
 	for i, m := range c.turns {
-		if s := m.source; s != nil && s.mayAsk(hurried) && s.askedAt.Before(c.roundAt) {
+		if s := m.source; s != nil && s.mayAsk(urgent) && s.askedAt.Before(c.roundAt) {
 			c.turns = append(slices.Delete(c.turns, i, i+1), m)
-			c.askMember(m, hurried)
+			c.askMember(m, urgent)
 			return
 		}
 	}
 	if c.allMembersFail() {
-		c.askSeeds(hurried)
+		c.askSeeds(urgent)
 	}
 }
 
@@ -131,7 +131,7 @@ func (c *cluster) allMembersFail() bool {
 	return !slices.ContainsFunc(c.turns, func(m *member) bool { return m.source != nil && m.source.problem == "" })
 }
 
-func (c *cluster) askMember(m *member, hurried bool) {
+func (c *cluster) askMember(m *member, urgent bool) {
 	s := m.source
 	m.disputed = false
 	ask(s, askClusterNode, func(answer nodes, err error) {
@@ -144,15 +144,15 @@ func (c *cluster) askMember(m *member, hurried bool) {
 			c.merge(answer, s)
 			c.waited = c.waited || c.recalled // the seeds have no say
 		} else {
-			c.askNext(hurried)
+			c.askNext(urgent)
 		}
 	})
 }
 
 // askSeeds asks all seeds. Only they can bring another cluster: if it has half of them, and the old one has been silent for long.
-func (c *cluster) askSeeds(hurried bool) {
+func (c *cluster) askSeeds(urgent bool) {
 	for i, s := range c.seeds {
-		if !s.mayAsk(hurried) || !s.askedAt.Before(c.roundAt) {
+		if !s.mayAsk(urgent) || !s.askedAt.Before(c.roundAt) {
 			continue
 		}
 		ask(s, askClusterNode, func(answer nodes, err error) {

@@ -59,7 +59,7 @@ func TestFailoverIsToldSoonWhileNodesHangOrAreBehind(t *testing.T) {
 		w.followCluster()
 		w.set(hangs, "b:1", "c:1")
 		w.agree("d", after...)
-		w.hurry(hurriedEvery + time.Millisecond)
+		w.keepPolling(urgentInterval + time.Millisecond)
 		w.expect(viewAfter)
 		w.set(nil, "b:1", "c:1", "d:1") // only the old master answers
 		w.pass(5 * time.Minute)
@@ -85,7 +85,7 @@ func TestSlotThatMovesWithoutANewEpochIsFollowed(t *testing.T) {
 	play(t, func(w *world) {
 		w.followCluster()
 		w.agree("a b", "a a:1 1 0-100", "b b:1 2 101-16383", "c c:1 1 of a", "d d:1 2 of b")
-		w.hurry(2 * hurriedEvery)
+		w.keepPolling(2 * urgentInterval)
 		w.expect("a=a:1 0-100, b=b:1 101-16383")
 		w.pass(time.Minute) // c and d still say that the master with the higher epoch has the slot
 		w.expectViews(2)
@@ -102,7 +102,7 @@ func TestNodeOfAnotherClusterDoesNotTakeTheViewOver(t *testing.T) {
 		w.followCluster()
 		w.set(node("x", other...), "a:1", "seed:1")
 		w.set(node("c", append(other, "c c:1 70 of x")...), "c:1") // was reset, and has kept its ID
-		w.hurry(100 * time.Millisecond)
+		w.keepPolling(100 * time.Millisecond)
 		w.pass(time.Minute)
 		w.set(nil, "b:1", "d:1", "seed:1")
 		w.pass(5 * time.Minute)

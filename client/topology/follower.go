@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	idleEvery    = time.Second           // time between two regular rounds of questions
-	hurriedEvery = 20 * time.Millisecond // least time before a round that Hurry asks for
+	idleEvery      = time.Second           // time between two regular rounds of questions
+	urgentInterval = 20 * time.Millisecond // least time before a round that Hurry asks for
 	// startGrace is how long the first view waits for other seeds after the first answer, which may be behind.
 	startGrace = 50 * time.Millisecond
 	freshFor   = 3 * time.Second // how long an answer counts
@@ -24,11 +24,11 @@ const (
 
 // Follower keeps a View up to date until its context ends.
 type Follower struct {
-	hurried atomic.Bool   // Hurry was called since the newest round began
-	wake    chan struct{} // gets a value when hurried becomes true
-	problem atomic.Pointer[string]
-	memory  atomic.Pointer[Memory]
-	jobs    chan func() // what other goroutines hand to the owner
+	pollRequested atomic.Bool   // Hurry was called since the newest round began
+	wake          chan struct{} // gets a value when hurried becomes true
+	problem       atomic.Pointer[string]
+	memory        atomic.Pointer[Memory]
+	jobs          chan func() // what other goroutines hand to the owner
 
 	ctx     context.Context
 	options Options
@@ -42,7 +42,7 @@ type Follower struct {
 // finder is one way to find the masters. Only the owner calls its methods.
 type finder interface {
 	// round asks questions. A hurried round asks only who the masters are.
-	round(hurried bool)
+	round(urgent bool)
 	// findings returns what is known now.
 	findings() findings
 }
@@ -81,10 +81,10 @@ func (f *Follower) start(with finder) *Follower {
 	return f
 }
 
-// Hurry says that a request has failed or was redirected. The Follower asks at once, and about every 20 ms for as long
+// PollNow says that a request has failed or was redirected. The Follower asks at once, and about every 20 ms for as long
 // as calls keep coming. Hurry never blocks, and most calls cost one atomic load. Any goroutine.
-func (f *Follower) Hurry() {
-	if !f.hurried.Load() && !f.hurried.Swap(true) {
+func (f *Follower) PollNow() {
+	if !f.pollRequested.Load() && !f.pollRequested.Swap(true) {
 		select {
 		case f.wake <- struct{}{}:
 		default:
@@ -126,8 +126,8 @@ func (f *Follower) own() {
 				f.meter.round()
 			}
 		case <-wake:
-			f.hurried.Store(false)
-			wake, rested = nil, time.After(hurriedEvery)
+			f.pollRequested.Store(false)
+			wake, rested = nil, time.After(urgentInterval)
 			f.finder.round(true)
 		case <-rested:
 			wake, rested = f.wake, nil

@@ -103,11 +103,11 @@ type watch struct {
 	isReplica bool      // the newest ROLE of chosen has said replica
 }
 
-func (all *sentinels) round(hurried bool) {
+func (all *sentinels) round(urgent bool) {
 	all.forget()
 	for _, s := range all.list {
-		s.thoroughPending = s.thoroughPending || !hurried
-		if s.mayAsk(hurried) {
+		s.thoroughPending = s.thoroughPending || !urgent
+		if s.mayAsk(urgent) {
 			all.ask(s)
 		}
 	}
@@ -300,7 +300,7 @@ func (w *watch) doubt(contradicted bool) bool {
 // checkRole asks a server for its role, and makes it the master if the role allows. The word of the Sentinels, also
 // a recalled one, counts unless the server says that it is a replica. An address of the file counts only if the server says that it is a master.
 func (all *sentinels) checkRole(w *watch, address string) {
-	if w.check != nil && w.check.address == address || w.check == nil && (w.isReplica || w.chosen == "") && within(w.checkedAt, hurriedEvery) {
+	if w.check != nil && w.check.address == address || w.check == nil && (w.isReplica || w.chosen == "") && within(w.checkedAt, urgentInterval) {
 		return
 	}
 	if w.check != nil {

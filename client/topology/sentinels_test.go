@@ -88,13 +88,13 @@ func TestAnnouncedFailoverIsToldAtOnceWhileASentinelHangs(t *testing.T) {
 	})
 }
 
-func TestHurryAsksEvery20MsAndIdlenessEverySecond(t *testing.T) {
+func TestPollNowAsksEvery20MsAndIdlenessEverySecond(t *testing.T) {
 	play(t, func(w *world) {
 		w.set(asMaster, "a:1")
 		w.set(mind{master: "a:1"}.reply, "s:1")
 		w.follow(FollowSentinels, shop("s:1"))
 		w.sent("")
-		w.hurry(500 * time.Millisecond)
+		w.keepPolling(500 * time.Millisecond)
 		if count := w.sent("SENTINEL MASTER shop"); count < 25 || count > 26 {
 			t.Errorf("%d questions in half a second of hurry", count)
 		}
@@ -163,11 +163,11 @@ func TestReplicaIsNotToldAsMaster(t *testing.T) {
 		w.set(mind{master: "a:1"}.reply, "s:1")
 		w.follow(FollowSentinels, shop("s:1"))
 		w.set(mind{master: "b:1", epoch: 1}.reply, "s:1")
-		w.hurry(100 * time.Millisecond)
+		w.keepPolling(100 * time.Millisecond)
 		w.expect("shop=a:1")
 		w.expectProblem("the Sentinels name b:1 as the master of shop, but it is a replica")
 		w.set(asMaster, "b:1")
-		w.hurry(hurriedEvery + time.Millisecond)
+		w.keepPolling(urgentInterval + time.Millisecond)
 		w.expect("shop=b:1")
 		w.expectProblem("")
 	})
@@ -262,7 +262,7 @@ func TestSentinelThatRefusesSubscriptionsIsStillAsked(t *testing.T) {
 		w.follow(FollowSentinels, shop("s:1"))
 		w.pass(5 * time.Second)
 		w.set(refusing(mind{master: "b:1", epoch: 1}), "s:1")
-		w.hurry(time.Millisecond)
+		w.keepPolling(time.Millisecond)
 		w.expect("shop=b:1")
 		w.expectLoggedOnce("Sentinel s:1 refuses SUBSCRIBE")
 	})

@@ -113,8 +113,8 @@ func (s *source) note(err error) bool {
 }
 
 // mayAsk reports whether a round may ask the source.
-func (s *source) mayAsk(hurried bool) bool {
-	return !s.busy && (!hurried || !within(s.failedAt, retryAfter))
+func (s *source) mayAsk(urgent bool) bool {
+	return !s.busy && (!urgent || !within(s.failedAt, retryAfter))
 }
 
 // fresh reports whether the newest question that has ended was answered, and not long ago.

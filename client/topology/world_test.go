@@ -143,10 +143,10 @@ func (w *world) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// hurry calls Hurry ten times in each millisecond of a time.
-func (w *world) hurry(d time.Duration) {
+// keepPolling calls Hurry ten times in each millisecond of a time.
+func (w *world) keepPolling(d time.Duration) {
 	for range 10 * d.Milliseconds() {
-		w.Hurry()
+		w.PollNow()
 		w.pass(time.Millisecond / 10)
 	}
 }

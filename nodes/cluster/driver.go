@@ -221,7 +221,7 @@ func (d *Driver) AwaitWritten() {
 	d.mu.Lock()
 	d.core.AwaitWritten(d.o.NowMs(), func(error) { close(written) }) // an error has been logged
 	d.mu.Unlock()
-	d.writes.hurry()
+	d.writes.wake()
 	<-written
 }
 
@@ -244,14 +244,14 @@ func (d *Driver) SettleNow() bool {
 
 // SettleView returns when commands use the present state. nodes.conf gets it soon afterwards.
 func (d *Driver) SettleView() {
-	d.writes.hurry()
+	d.writes.wake()
 	d.jobs.flush()
 }
 
 // SettleSoon has commands use the present state, and nodes.conf get it, without waiting for that.
 func (d *Driver) SettleSoon() {
-	d.jobs.hurry()
-	d.writes.hurry()
+	d.jobs.wake()
+	d.writes.wake()
 }
 
 // ChangeSaved is Change, and returns when the disk has the new state. done says that fn has had no error: then

@@ -29,8 +29,8 @@ func (j *jobs) add(job func(), wake bool) {
 	}
 }
 
-// hurry has the functions called soon.
-func (j *jobs) hurry() {
+// wake has the functions called soon.
+func (j *jobs) wake() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.more.Broadcast()

@@ -161,7 +161,7 @@ func (d *Dashboard) run(_ context.Context, who *person, r struct{ ID string }) (
 		defer close(j.ended)
 		defer stop()
 		err := o.plan.Run(ctx, j)
-		d.survey.Hurry()
+		d.survey.ExpectChange()
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.err = err
@@ -201,7 +201,7 @@ func (d *Dashboard) job(_ context.Context, who *person, r jobRequest) (any, erro
 		Failed *text.Phrase  `json:"failed,omitempty"`
 	}{jobTitle: j.jobTitle, Runs: j.runs()}
 	if state.Runs {
-		d.survey.Hurry()
+		d.survey.ExpectChange()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

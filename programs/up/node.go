@@ -140,7 +140,7 @@ func (n *node) how() string {
 }
 
 // stop asks the process to end, and waits. A process that does not end in time is killed, and the result is true then.
-func (n *node) stop(hurry <-chan struct{}) (killed bool) {
+func (n *node) stop(killNow <-chan struct{}) (killed bool) {
 	if n.cmd == nil || n.cmd.Process == nil || n.done == nil || n.ended() {
 		return false
 	}
@@ -149,7 +149,7 @@ func (n *node) stop(hurry <-chan struct{}) (killed bool) {
 		_ = n.cmd.Process.Signal(syscall.SIGTERM) // fails if the process has ended
 		_ = n.cmd.Process.Signal(syscall.SIGCONT) // a paused process does not see other signals
 	}
-	if n.awaitExit(terminate, hurry) {
+	if n.awaitExit(terminate, killNow) {
 		return false
 	}
 	_ = n.cmd.Process.Kill() // fails if the process has ended

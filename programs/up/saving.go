@@ -45,14 +45,14 @@ func tempBytes(dir string) (sum int64) {
 
 // awaitExit calls ask repeatedly, and reports whether the process has exited. It gives up when hurry is closed, or after stopMost
 // without progress of a save.
-func (n *node) awaitExit(ask func(), hurry <-chan struct{}) bool {
+func (n *node) awaitExit(ask func(), killNow <-chan struct{}) bool {
 	save := saveProgress{dir: n.dir}
 	for deadline := time.Now().Add(stopMost); time.Now().Before(deadline); {
 		ask()
 		select {
 		case <-n.done:
 			return true
-		case <-hurry:
+		case <-killNow:
 			return false
 		case <-time.After(stopAgain):
 		}

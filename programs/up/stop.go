@@ -35,9 +35,9 @@ func (r *run) sayLastKills() {
 // end ends all nodes: the proxy and Sentinels first, which must not replace anybody now, masters last, for then no
 // replica takes over. Another signal ends them at once. It returns an error if it has killed a server.
 func (r *run) end() error {
-	hurry, finished := make(chan struct{}), make(chan struct{})
+	killNow, finished := make(chan struct{}), make(chan struct{})
 	var watching sync.WaitGroup
-	watching.Go(func() { r.watchStop(hurry, finished) })
+	watching.Go(func() { r.watchStop(killNow, finished) })
 	killed := make([]bool, len(r.nodes))
 	for _, which := range []func(n *node) bool{
 		func(n *node) bool { return !n.hasData() },
@@ -47,7 +47,7 @@ func (r *run) end() error {
 		var wg sync.WaitGroup
 		for i, n := range r.nodes {
 			if which(n) && !killed[i] {
-				wg.Go(func() { killed[i] = n.stop(hurry) })
+				wg.Go(func() { killed[i] = n.stop(killNow) })
 			}
 		}
 		wg.Wait()
@@ -58,14 +58,14 @@ func (r *run) end() error {
 }
 
 // watchStop closes hurry at a signal, and says what a slow stop waits for, until finished is closed.
-func (r *run) watchStop(hurry chan<- struct{}, finished <-chan struct{}) {
+func (r *run) watchStop(killNow chan<- struct{}, finished <-chan struct{}) {
 	slow := time.After(patience)
 	for {
 		select {
 		case <-finished:
 			return
 		case <-r.signals:
-			close(hurry)
+			close(killNow)
 			return
 		case <-slow:
 		}

@@ -16,7 +16,7 @@ import (
 const (
 	idleEvery    = time.Second // pause while no move is under way; also the time between two reports
 	copyingEvery = 20 * time.Millisecond
-	hurriedEvery = 2 * time.Millisecond  // pause at the step Closing; no pause is shorter
+	closingEvery = 2 * time.Millisecond  // pause at the step Closing; no pause is shorter
 	failedEvery  = 50 * time.Millisecond // the least pause after a look that has failed
 )
 
@@ -117,8 +117,8 @@ func Watch(ctx context.Context, p Proxy) *Watcher {
 // Cluster returns the cluster of the newest look that has succeeded, or else what the store has recalled. Any goroutine.
 func (w *Watcher) Cluster() Known { return *w.members.Load() }
 
-// Hurry says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
-func (w *Watcher) Hurry() {
+// PollNow says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
+func (w *Watcher) PollNow() {
 	if !w.refused.Load() && !w.refused.Swap(true) {
 		w.lookSoon()
 	}
@@ -165,7 +165,7 @@ func (w *Watcher) run() {
 		w.mu.Lock()
 		askers, w.askers = append(askers, w.askers...), nil
 		w.mu.Unlock()
-		least, pause := hurriedEvery, idleEvery
+		least, pause := closingEvery, idleEvery
 		switch err := w.look(); {
 		case !w.note(err):
 			for _, a := range askers {

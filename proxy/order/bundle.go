@@ -271,9 +271,9 @@ func (cl *Client) dissolveAll() {
 	}
 }
 
-// Hurry ends the wait of replies for those to later requests of their bundles, if the requests have come at a time or before it. It returns
+// FlushBundles ends the wait of replies for those to later requests of their bundles, if the requests have come at a time or before it. It returns
 // the time of the oldest bundle that still waits for a server.
-func (q *Calls) Hurry(before int64) (since int64, waits bool) {
+func (q *Calls) FlushBundles(before int64) (since int64, waits bool) {
 	for b := q.waiting.oldest; b != nil; b = q.waiting.oldest {
 		if b.since > before {
 			return b.since, true

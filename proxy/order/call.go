@@ -17,7 +17,7 @@ type Request struct {
 	Now     int64
 	Command uint16 // number of the command, for Observer
 	Again   Again
-	// Bundles says that more requests follow at once, and that the reply may wait for theirs until [Calls.Hurry].
+	// Bundles says that more requests follow at once, and that the reply may wait for theirs until [Calls.FlushBundles].
 	Bundles bool
 }
 

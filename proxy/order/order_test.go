@@ -275,7 +275,7 @@ func (w *world) run(t *testing.T) {
 			w.clients[i] = w.newPlayer()
 		case 2:
 			w.now++
-			w.calls.Hurry(w.now - int64(w.r.IntN(8)))
+			w.calls.FlushBundles(w.now - int64(w.r.IntN(8)))
 		case 3:
 			w.sendAgain(t, p)
 		case 4, 5, 6, 7, 8, 9:
@@ -301,7 +301,7 @@ func (w *world) run(t *testing.T) {
 			t.Fatalf("after the last reply: idle %v, kept open %v, %d bytes held, %d bytes waiting", p.Idle(), p.out.open, p.Held, p.Waiting)
 		}
 	}
-	if _, waits := w.calls.Hurry(-1); waits {
+	if _, waits := w.calls.FlushBundles(-1); waits {
 		t.Fatal("a bundle waits after the last reply")
 	}
 	if w.calls.Awaited != 0 {
@@ -319,11 +319,11 @@ func TestBundleIsWrittenAtOnceUnlessAServerIsLate(t *testing.T) {
 		}
 		quick.coming, slow.coming = []byte(":1\r\n:3\r\n"), []byte(":2\r\n")
 		w.arrive(t, quick, 100)
-		if since, waits := w.calls.Hurry(6); since != 7 || !waits || len(p.out.got) > 0 {
+		if since, waits := w.calls.FlushBundles(6); since != 7 || !waits || len(p.out.got) > 0 {
 			t.Fatalf("Hurry returns %d, %v, and the client has %q", since, waits, p.out.got)
 		}
 		if late {
-			w.calls.Hurry(7)
+			w.calls.FlushBundles(7)
 			if string(p.out.got) != ":1\r\n" {
 				t.Fatalf("after Hurry the client has %q", p.out.got)
 			}
@@ -345,7 +345,7 @@ func TestMarkBehindADissolvedBundle(t *testing.T) {
 	mark := p.NextMark()
 	k.Expect(&p.Client, &Request{Bytes: []byte("request"), Now: 1})
 	k.Expect(&p.Client, &Request{Bytes: []byte("request"), Now: 2})
-	w.calls.Hurry(0)
+	w.calls.FlushBundles(0)
 	for replies := 1; replies <= 4; replies++ {
 		k.coming = ok
 		w.arrive(t, k, len(ok))

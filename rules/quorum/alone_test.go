@@ -54,7 +54,7 @@ func TestLoneMasterStopsAtTheNewsOfASalvage(t *testing.T) {
 	if !w.runUntil(10_000, func() bool { return master.m.leading == nil || master.m.isOvertaken() }) {
 		t.Fatal("the master does not hear of the salvage", w.fault)
 	}
-	if !w.runUntil(hurryMs, func() bool { return !master.tracker.Alone() }) {
+	if !w.runUntil(fastTickMs, func() bool { return !master.tracker.Alone() }) {
 		t.Error("the master goes on committing alone", w.fault)
 	}
 }

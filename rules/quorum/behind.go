@@ -146,13 +146,13 @@ func (m *Machine) updateMarks() {
 
 // marksDeadline returns marking.checkAt.
 func (m *Machine) marksDeadline() int64 {
-	k, wait := &m.leading.marking, int64(restMs)
+	k, wait := &m.leading.marking, int64(idleTickMs)
 	for id, s := range k.states {
 		if left := behindMs - m.view.Acks.Members[id].OwedMs; left > 0 {
 			wait = min(wait, left)
 		}
 		if k.pending || s.phase == rejoining || m.now < k.absentAt {
-			wait = hurryMs
+			wait = fastTickMs
 		}
 	}
 	return m.now + wait
@@ -267,7 +267,7 @@ func (m *Machine) clearMark(id string) {
 func (m *Machine) orderStopping(e Stopping) {
 	m.outcome(m.stopping.Call, "")
 	m.stopping = e
-	m.following.hurry()
+	m.following.pollNow()
 }
 
 // tellStoppable ends the order Stopping when the master has marked this server, or will not.

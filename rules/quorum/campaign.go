@@ -72,8 +72,8 @@ type voter struct {
 	reason   string   // why the last request had no answer
 }
 
-// hurries reports whether the machine must look at the campaign often.
-func (c *campaign) hurries(nowMs int64) bool {
+// needsFastTicks reports whether the machine must look at the campaign often.
+func (c *campaign) needsFastTicks(nowMs int64) bool {
 	return c.stage != preVoting || nowMs-c.beganAt < orderMs
 }
 

@@ -321,7 +321,7 @@ func (m *Machine) beginPrepare(epoch Epoch) {
 			c.voters[i].askAt = m.now + silenceMs
 		}
 	}
-	m.following.hurry()
+	m.following.pollNow()
 	m.promise(epoch, func() {
 		c.beganAt = m.now
 		m.notice("This server holds an election for epoch %d of its group.", epoch.Number)
@@ -649,6 +649,6 @@ func (m *Machine) win() {
 func (m *Machine) lose(reason string) {
 	m.endCampaign(reason)
 	m.following.standsForElection = true
-	m.following.hurry()
+	m.following.pollNow()
 	m.stop(nothing)
 }

@@ -61,8 +61,8 @@ type search struct {
 	at   Address
 }
 
-// hurry has the next poll sent at once, because this server has news. The answer to an earlier one is ignored.
-func (f *following) hurry() { f.poll, f.pollAt, f.waits = 0, 0, false }
+// pollNow has the next poll sent at once, because this server has news. The answer to an earlier one is ignored.
+func (f *following) pollNow() { f.poll, f.pollAt, f.waits = 0, 0, false }
 
 // turnTo names another master.
 func (f *following) turnTo(master Address, nowMs int64) {
@@ -144,7 +144,7 @@ func (m *Machine) follow() {
 	}
 	if hindered := m.noAckReason() != ""; f.joined && hindered != f.hindered {
 		f.hindered = hindered
-		f.hurry()
+		f.pollNow()
 	}
 	if f.master != (Address{}) && f.poll == 0 && m.now >= f.pollAt {
 		msg := m.message(Poll)
@@ -387,7 +387,7 @@ func (m *Machine) polled(e Asked) {
 func (m *Machine) answerPolls() {
 	standing, wait := m.standing(), int64(holdMs)
 	if m.leading != nil && !m.leading.isSettled(m) {
-		wait = 2 * hurryMs
+		wait = 2 * fastTickMs
 	}
 	m.held = slices.DeleteFunc(m.held, func(p heldPoll) bool {
 		news := p.standing != standing || standing == Leads && p.group.compare(&m.state.Group) != 0

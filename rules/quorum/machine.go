@@ -17,11 +17,11 @@ var _ machine.Machine[View, Event, Action] = (*Machine)(nil)
 
 // Times in milliseconds.
 const (
-	hurryMs   = 10   // time between two looks at the data while something is under way
-	restMs    = 250  // time between two looks at the data while nothing is under way
-	retryMs   = 100  // time between two requests to a server that has not answered
-	holdMs    = 500  // time for which a poll waits for news
-	silenceMs = 1500 // time after which a server that has not been heard counts as away
+	fastTickMs = 10   // time between two looks at the data while something is under way
+	idleTickMs = 250  // time between two looks at the data while nothing is under way
+	retryMs    = 100  // time between two requests to a server that has not answered
+	holdMs     = 500  // time for which a poll waits for news
+	silenceMs  = 1500 // time after which a server that has not been heard counts as away
 )
 
 // Machine holds what one server knows of its group. Its driver gives it the next event when all earlier actions are done.
@@ -203,16 +203,16 @@ func (m *Machine) Deadline() int64 {
 	switch {
 	case !m.on() && len(m.held) == 0:
 		return math.MaxInt64
-	case m.campaign != nil && m.campaign.hurries(m.now), m.leading != nil && len(m.held) > 0 && !m.leading.isSettled(m):
-		return m.ticked + hurryMs
+	case m.campaign != nil && m.campaign.needsFastTicks(m.now), m.leading != nil && len(m.held) > 0 && !m.leading.isSettled(m):
+		return m.ticked + fastTickMs
 	case m.leading != nil && m.leading.marking.checkAt != 0:
-		return min(m.ticked+restMs, m.leading.marking.checkAt)
+		return min(m.ticked+idleTickMs, m.leading.marking.checkAt)
 	case m.on() && m.leading == nil && m.following.master != Address{} && m.following.poll == 0:
-		return min(m.ticked+restMs, max(m.following.pollAt, m.ticked+hurryMs))
+		return min(m.ticked+idleTickMs, max(m.following.pollAt, m.ticked+fastTickMs))
 	case m.data.catchUp >= 0 && (!m.data.complete || m.view.Acknowledged < m.state.Term.Start):
-		return m.ticked + 2*hurryMs
+		return m.ticked + 2*fastTickMs
 	}
-	return m.ticked + restMs
+	return m.ticked + idleTickMs
 }
 
 // Take implements machine.Machine.
@@ -260,12 +260,12 @@ func (m *Machine) look(nowMs int64, view View) {
 	switch {
 	case view.ReplID == "" && m.startedAt != 0 && (before.ReplID != "" || d.complete || d.reached.ReplID != ""): // the data were dropped, or are being replaced
 		d.complete, d.catchUp, d.reached = false, m.catchUpAfterDrop(&before), Term{}
-		m.following.hurry()
+		m.following.pollNow()
 	case view.ReplID != "" && view.ReplID == d.accepted.ReplID && (view.End >= d.accepted.Start || !m.keeps(awaitStart)):
 		d.reached = d.accepted
 		if !d.complete && d.catchUp >= 0 && view.End >= d.catchUp {
 			d.complete = true
-			m.following.hurry()
+			m.following.pollNow()
 		}
 	}
 	m.watchAOF()

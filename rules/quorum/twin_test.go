@@ -155,7 +155,7 @@ func TestReplicaThatPollsWithTheIDOfAnotherGivesItUp(t *testing.T) {
 
 // answerPoll has a replica poll its master, and returns what follows from an answer.
 func (s *scripted) answerPoll(answer Message) []Action {
-	s.following.hurry()
+	s.following.pollNow()
 	s.give(nil)
 	return s.give(Answered{Call: s.following.poll, Message: answer})
 }

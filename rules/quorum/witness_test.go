@@ -255,8 +255,8 @@ func TestLoneMasterRestartsWithoutAWait(t *testing.T) {
 // A master that loads its files neither answers nor refuses.
 func TestWinnerMarksASilentMasterWithoutAnotherWait(t *testing.T) {
 	w := witnessWorld(newTimeline(t, 1, 0, 0), 0)
-	w.servers[1].m.following.hurry()
-	w.runUntil(restMs, nil)
+	w.servers[1].m.following.pollNow()
+	w.runUntil(idleTickMs, nil)
 	w.isolate(w.servers[0])
 	w.order(w.servers[1], Lead{})
 	if !w.serves(leaseMs + behindMs/2) {

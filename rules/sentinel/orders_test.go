@@ -92,8 +92,8 @@ func TestRevokedPermissionIsNoticedOnAnOpenConnection(t *testing.T) {
 }
 
 // The demotion of a returned master waits for hello messages, and it accepts writes until then.
-func TestHelloMessagesHurryWhenTheMasterOfAPairReturns(t *testing.T) {
-	for fast, hurries := range map[string]bool{"yes": true, "no": false} {
+func TestHelloMessagesSpeedUpWhenTheMasterOfAPairReturns(t *testing.T) {
+	for fast, shortInterval := range map[string]bool{"yes": true, "no": false} {
 		peer := &puppetServer{runID: firstPeer, votes: "*", got: []string{}}
 		s := watchPair(t, puppetMaster("a", ourData), puppetReplica("b", ourData),
 			"sentinel fast-failover m1 "+fast, "sentinel known-sentinel m1 10.0.0.8 26379 "+firstPeer)
@@ -103,7 +103,7 @@ func TestHelloMessagesHurryWhenTheMasterOfAPairReturns(t *testing.T) {
 		peer.got = []string{}
 		s.run(s.m.timing.PublishPeriod)
 		hellos := slices.DeleteFunc(peer.got, func(request string) bool { return !strings.HasPrefix(request, "PUBLISH") })
-		if (len(hellos) > 2) != hurries {
+		if (len(hellos) > 2) != shortInterval {
 			t.Errorf("fast-failover %s: %d hello messages in one period", fast, len(hellos))
 		}
 	}

@@ -156,14 +156,14 @@ func TestWritesWaitForMinReplicasToWrite(t *testing.T) {
 	t.Parallel()
 	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kk"}})
 	master := clientOn(t, connect(t, r.Nodes[0][0].Sock()))
-	waits, hurries := behindSentinels(t, r, patient).client(t), behindSentinels(t, r, "timeout: 1000").client(t)
-	hurries.AwaitIs("SET n 0", "OK")
+	waits, timesOut := behindSentinels(t, r, patient).client(t), behindSentinels(t, r, "timeout: 1000").client(t)
+	timesOut.AwaitIs("SET n 0", "OK")
 	master.Want("CONFIG SET min-replicas-to-write 2", "OK")
 	waits.Say("INCR n")
 	master.Await("INFO errorstats", "errorstat_NOREPLICAS")
 	for range 100 { // if each write waited for its timeout, that of the patient client would end, too
-		hurries.Want("INCR n", "-")
-		hurries.AwaitIs("GET n", "0")
+		timesOut.Want("INCR n", "-")
+		timesOut.AwaitIs("GET n", "0")
 	}
 	master.Want("CONFIG SET min-replicas-to-write 0", "OK")
 	waits.WantNext("1")

@@ -149,7 +149,7 @@ func TestFailoverAndMovedSlotOfAClusterAreFollowed(t *testing.T) {
 		a.Must("CLUSTER", "SETSLOT", last, "IMPORTING", b.ID)
 		a.Must("CLUSTER", "SETSLOT", last, "NODE", a.ID)
 		f.until("the moved slot", func(v *topology.View) bool {
-			f.Hurry()
+			f.PollNow()
 			return v.Slots[0] == 1 && v.Slots[slot.Count-2] == 2 && v.Slots[slot.Count-1] == 1 && v.Shards[0].Name == a.ID
 		})
 
