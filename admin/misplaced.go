@@ -32,11 +32,11 @@ func (m *misplaced) deletes(n *node, number int) bool {
 	return slots != nil && slots.Has(number)
 }
 
-// judgeMisplaced decides, before a repair changes anything, which keys it deletes instead of moving them. Only the operator can
+// chooseMisplacedToDelete decides, before a repair changes anything, which keys it deletes instead of moving them. Only the operator can
 // know that. One at a terminal is asked; for a script the keys are moved.
 //
 // COMPAT: fix-misplaced: redis-cli moves them without a question.
-func (s *session) judgeMisplaced() error {
+func (s *session) chooseMisplacedToDelete() error {
 	if !s.repair || s.misplaced.choice == moveMisplaced {
 		return nil
 	}

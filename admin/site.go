@@ -276,8 +276,8 @@ func (r *siteSession) accepted(question string) (bool, error) {
 	return true, nil
 }
 
-// judge prints findings, and returns errFailed if one is grave.
-func (s *session) judge(findings plan.Findings) (failed error) {
+// reportFindings prints findings, and returns errFailed if one is grave.
+func (s *session) reportFindings(findings plan.Findings) (failed error) {
 	for _, f := range findings {
 		if f.Grave {
 			s.bad("[ERR] %s\n", f)

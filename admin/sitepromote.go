@@ -217,7 +217,7 @@ func (p *promoter) takeOver() error {
 		return err
 	}
 	promotion := p.sites.Promotion(p.site)
-	if !p.op.AcceptMissing && p.judge(promotion.Findings) != nil {
+	if !p.op.AcceptMissing && p.reportFindings(promotion.Findings) != nil {
 		return wire.Failf("This has shown only now, and the site serves nothing yet. Run the command again with --accept-missing-slots.")
 	}
 	successors := map[*node]*node{}

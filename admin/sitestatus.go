@@ -51,7 +51,7 @@ func (op SiteStatus) run(s *session) error {
 	if sites.Standby == "" {
 		return wire.Failf("The cluster has no standby site.")
 	}
-	if s.judge(sites.Promotion(sites.Standby).Findings) != nil {
+	if s.reportFindings(sites.Promotion(sites.Standby).Findings) != nil {
 		return wire.Failf("Site %s is not promotable without --accept-missing-slots.", sites.Standby)
 	}
 	servers := r.examineAll()
@@ -131,5 +131,5 @@ func (s *session) checkSites() error {
 	if len(r.sites.Findings) == 0 {
 		s.good("[OK] Every master has a standby at site %s.\n", r.sites.Standby)
 	}
-	return s.judge(r.sites.Findings)
+	return s.reportFindings(r.sites.Findings)
 }

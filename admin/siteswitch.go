@@ -53,7 +53,7 @@ func (op SiteSwitchover) run(s *session) error {
 		}
 	}
 	r.warnOfLogin()
-	if s.judge(findings) != nil {
+	if s.reportFindings(findings) != nil {
 		return wire.Failf("Nothing was changed.")
 	}
 	if ok, err := r.accepted("Switch over?"); !ok {

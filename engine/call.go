@@ -71,7 +71,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 	if w.unusual&monitored != 0 && !c.Serving && !c.LeftLoop() {
 		w.tell(s, spec, args)
 	}
-	return w.scripting.judge(w.totals.Errors > errors)
+	return w.scripting.hasFailed(w.totals.Errors > errors)
 }
 
 // mayBeRetry reports whether the command that has just run may acknowledge an earlier write. A script may find with a read that its

@@ -167,7 +167,7 @@ func (r *routing) misrouted(s *command.Session, spec *command.Spec, flags comman
 		r.keys = r.finder.appendSlotted(r.keys[:0], spec, args)
 		keys = r.keys
 	}
-	text := r.Judge(s, spec, flags&command.Write != 0, channels, r.settings.Route, keys)
+	text := r.Check(s, spec, flags&command.Write != 0, channels, r.settings.Route, keys)
 	if text == "" && r.View.Held != nil && r.mayUseAnySlot(s, spec, args) {
 		text = route.Wait
 	}
@@ -248,7 +248,7 @@ func (r *routing) again(s *command.Session, spec *command.Spec, args [][]byte, k
 		return ""
 	}
 	r.Begin(s, spec)
-	if text := r.Judge(s, spec, spec.Flags&command.Write != 0, false, r.settings.Route, keys); text != "" {
+	if text := r.Check(s, spec, spec.Flags&command.Write != 0, false, r.settings.Route, keys); text != "" {
 		return text
 	}
 	return r.Elsewhere(s, spec, args, r.settings.Route, keys, r.ctx.Now)
@@ -265,7 +265,7 @@ func (r *routing) ofWaiter(b *command.Waiter) string {
 	for _, k := range b.Keys {
 		if !r.locks.holds(keyspace.ShardOf(k.Hash)) {
 			r.Begin(&b.Copy, b.Spec)
-			return r.Judge(&b.Copy, b.Spec, true, false, r.settings.Route, b.Keys)
+			return r.Check(&b.Copy, b.Spec, true, false, r.settings.Route, b.Keys)
 		}
 	}
 	return r.again(&b.Copy, b.Spec, b.Args, b.Keys)

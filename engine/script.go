@@ -158,9 +158,9 @@ func replyAfterScript(s *command.Session, reply *resp.Writer) command.Task {
 	}
 }
 
-// judge returns whether the command that has just run has failed: for a script, which may have caught
+// hasFailed returns whether the command that has just run has failed: for a script, which may have caught
 // errors of its commands, the reply counts and not that there were errors.
-func (sc *scripting) judge(failed bool) bool {
+func (sc *scripting) hasFailed(failed bool) bool {
 	if !sc.ended {
 		return failed
 	}

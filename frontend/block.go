@@ -198,14 +198,14 @@ func (f *Frontend) UnblockAll() {
 
 // UnblockSome ends the wait of the clients for which judge returns an error. It calls judge on the
 // client's loop.
-func (f *Frontend) UnblockSome(judge func(s *command.Session, w *command.Waiter) (text string)) {
+func (f *Frontend) UnblockSome(errorFor func(s *command.Session, w *command.Waiter) (text string)) {
 	for _, state := range f.loops {
 		state.run(func() {
 			for _, cl := range state.sessions {
 				if cl.Flags&command.Blocked == 0 || cl.Wait == nil {
 					continue
 				}
-				if text := judge(cl.Session, cl.Wait); text != "" {
+				if text := errorFor(cl.Session, cl.Wait); text != "" {
 					cl.unblockWith(text)
 				}
 			}

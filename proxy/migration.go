@@ -257,7 +257,7 @@ func (b *loopPool) checkSide(k *backend.Conn, w *move.Watcher) {
 		return
 	}
 	q := &order.Question{}
-	judge := func() {
+	handleRunID := func() {
 		switch {
 		case !k.Handshaking():
 		case q.Lost || backend.RunIDIn(q.Reply) != k.RunID:
@@ -269,7 +269,7 @@ func (b *loopPool) checkSide(k *backend.Conn, w *move.Watcher) {
 		}
 		b.loop.runJobsSoon()
 	}
-	q.Asker = waker(func() { b.loop.net.Post(judge) })
+	q.Asker = waker(func() { b.loop.net.Post(handleRunID) })
 	older, request := k.Backend.Shared[at], resp.AppendCommandStrings(nil, backend.RunIDRequest...)
 	older.Send(request)
 	older.Ask(q, 1, len(request), b.loop.now())

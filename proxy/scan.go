@@ -46,8 +46,8 @@ func (l *layout) scanStamp(k *backend.Conn, inner uint64) uint64 {
 	return 1 + (plainStamp(l.sharedStamp)+uint64(checksum)%(stampMax-1))%stampMax
 }
 
-// judgeStamp reports whether a cursor that has been sent through k has its meaning there, and whether its stamp is a plain one.
-func (l *layout) judgeStamp(cursor, inner uint64, k *backend.Conn) (valid, plain bool) {
+// checkStamp reports whether a cursor that has been sent through k has its meaning there, and whether its stamp is a plain one.
+func (l *layout) checkStamp(cursor, inner uint64, k *backend.Conn) (valid, plain bool) {
 	stamp := cursor & stampMax
 	identified := inner == 0 || k.RunID != "" // the beginning of a server's scan needs no identity
 	if cursor == 0 || identified && cursor > stampMax && stamp == l.scanStamp(k, inner) {
@@ -89,7 +89,7 @@ func (j *job) scan(_ *rule, args [][]byte) []byte {
 		if inner != 0 || next != 0 {
 			j.askRunID(k)
 		}
-		valid, plain := l.judgeStamp(cursor, inner, k)
+		valid, plain := l.checkStamp(cursor, inner, k)
 		if !mark.holdsAt(k) || !valid {
 			cursor = 0
 			continue

@@ -28,7 +28,7 @@ func (s *State) Exists() bool { return s.Type != "" }
 func (s *State) SameValue(other *State) bool {
 	a, b := *s, *other
 	a.Expiry, a.fields = b.Expiry, b.fields
-	return Judge(&a, &b, 0) == Equal
+	return States(&a, &b, 0) == Equal
 }
 
 // Expiry is the time at which a key expires. The zero value is a key without a TTL.
@@ -79,8 +79,8 @@ const (
 	Pending // the pending entries of consumer groups
 )
 
-// Judge compares two states of a key. Times of expiry may differ by slack.
-func Judge(a, b *State, slack time.Duration) Verdict {
+// States compares two states of a key. Times of expiry may differ by slack.
+func States(a, b *State, slack time.Duration) Verdict {
 	switch {
 	case a.Changed || b.Changed || a.Elsewhere || b.Elsewhere:
 		return Unknown

@@ -268,7 +268,7 @@ func (p *part) compareContents(src *reader, pairs []pair) (differ []difference, 
 		for i := range keys {
 			// The TTLs have been compared. The dump is all that can be compared of an unknown type.
 			ours[i].Expiry = theirs[i].Expiry
-			if compare.Judge(&theirs[i], &ours[i], 0) != compare.Equal || theirs[i].Opaque {
+			if compare.States(&theirs[i], &ours[i], 0) != compare.Equal || theirs[i].Opaque {
 				differ = append(differ, difference{name{p.Layout.into(g.db), keys[i]}, "the values differ"})
 			}
 		}

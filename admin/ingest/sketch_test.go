@@ -30,7 +30,7 @@ func TestKeyThatChangesDuringAComparisonDiffers(t *testing.T) {
 				t.Fatalf("%s: %v", kind, err)
 			}
 		}
-		if compare.Judge(&states[0][0], &states[1][0], 0) == compare.Equal {
+		if compare.States(&states[0][0], &states[1][0], 0) == compare.Equal {
 			t.Errorf("%s: two errors count as equal values", kind)
 		}
 	}

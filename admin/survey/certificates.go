@@ -64,11 +64,11 @@ func (d *diagnosis) expiring(stage expiry, ofCA bool) (nodes []*Node, ends strin
 	leftSec := int64(certificateNoteSec)
 	for _, n := range d.Where((*Node).answers) {
 		all := n.member.info.Certificates
-		judged := []nodeinfo.Certificate{all.Server, all.Client}
+		checked := []nodeinfo.Certificate{all.Server, all.Client}
 		if ofCA {
-			judged = []nodeinfo.Certificate{all.CA}
+			checked = []nodeinfo.Certificate{all.CA}
 		}
-		for _, c := range judged {
+		for _, c := range checked {
 			if expiryOf(c) == stage {
 				nodes, leftSec = append(nodes, n), min(leftSec, c.LeftSec)
 			}

@@ -118,7 +118,7 @@ func (w *worker) decide(suspects, open []suspect) ([]suspect, error) {
 		if s.DB == Libraries || w.from == 1 { // no key, or one that is new or that the other worker counts
 			counted = new(Tally)
 		}
-		verdict := w.judge(&states[0], &states[1], counted)
+		verdict := w.compareAndCount(&states[0], &states[1], counted)
 		if verdict == compare.Equal {
 			continue
 		}
@@ -171,4 +171,4 @@ func differsInValue(states *[2]compare.State, verdict compare.Verdict, now time.
 }
 
 // isStill reports whether two readings of one server are the same.
-func isStill(before, now *compare.State) bool { return compare.Judge(before, now, 0) == compare.Equal }
+func isStill(before, now *compare.State) bool { return compare.States(before, now, 0) == compare.Equal }

@@ -139,16 +139,16 @@ func (w *worker) examine(db int, keys []string, tally *Tally) error {
 		return err
 	}
 	for i, key := range keys {
-		if w.judge(&w.states[0][i], &w.states[1][i], tally) != compare.Equal {
+		if w.compareAndCount(&w.states[0][i], &w.states[1][i], tally) != compare.Equal {
 			w.suspect(Name{db, key})
 		}
 	}
 	return nil
 }
 
-// judge compares two states, and counts them if they are as equal as they can be.
-func (w *worker) judge(first, second *compare.State, tally *Tally) compare.Verdict {
-	switch verdict := compare.Judge(first, second, TTLSlack); {
+// compareAndCount compares two states, and counts them if they are as equal as they can be.
+func (w *worker) compareAndCount(first, second *compare.State, tally *Tally) compare.Verdict {
+	switch verdict := compare.States(first, second, TTLSlack); {
 	case verdict == compare.NearlyEqual && w.link.replicated: // the stream has the times of fields, not durations
 		return compare.FieldTTLs
 	case verdict == compare.NearlyEqual:

@@ -125,7 +125,7 @@ func (o *options) soak(ctx context.Context, d *steady.Deployment, local map[stri
 	if err != nil {
 		return errors.Join(load.Stop(), err)
 	}
-	errVerify := v.judge(ctx, os.Stdout, d)
+	errVerify := v.compareReplicas(ctx, os.Stdout, d)
 	errLoad := load.Stop()
 
 	rows := generatorRows(generator)

@@ -39,11 +39,11 @@ type row struct {
 	process, metric string
 	values          [windowCount]float64
 	slack           float64 // growth that is allowed beside growthMax
-	notJudged       string  // why not; "" if the row is judged
+	notChecked      string  // why not; "" if the row is judged
 }
 
 func (r row) hasAged() bool {
-	return r.notJudged == "" && r.values[lastWindow] > r.values[baseWindow]*(1+growthMax)+r.slack
+	return r.notChecked == "" && r.values[lastWindow] > r.values[baseWindow]*(1+growthMax)+r.slack
 }
 
 // perWindow applies a statistic to each window. Neighbouring windows share the sample between them.
@@ -102,8 +102,8 @@ const (
 // generatorRows describe the load. If its own CPU per request has changed, so has the speed of the machine.
 func generatorRows(samples []sample) []row {
 	return []row{
-		{process: "the load", metric: "requests/s", values: perWindow(samples, requestRate), notJudged: forContext},
-		{process: "the load", metric: cpuMetric, values: perWindow(samples, cpuMicroseconds), notJudged: forContext},
+		{process: "the load", metric: "requests/s", values: perWindow(samples, requestRate), notChecked: forContext},
+		{process: "the load", metric: cpuMetric, values: perWindow(samples, cpuMicroseconds), notChecked: forContext},
 	}
 }
 
@@ -117,10 +117,10 @@ func processRows(process string, samples []sample, isLocal bool) []row {
 	disk := row{process: process, metric: "disk use, MB", values: perWindow(samples, diskMB), slack: diskSlackMB}
 	switch {
 	case last.hasAOF:
-		teeth := row{process: process, metric: "AOF rewrites", values: perWindow(samples, rewrites), notJudged: forContext}
+		teeth := row{process: process, metric: "AOF rewrites", values: perWindow(samples, rewrites), notChecked: forContext}
 		mustRewrite := isLocal && len(samples) > windowCount*int(fullWindow/sampleGap)
 		if !mustRewrite && teeth.values[baseWindow] < rewritesMin {
-			disk.notJudged = tooFewTeeth
+			disk.notChecked = tooFewTeeth
 		}
 		rows = append(rows, disk, teeth)
 	case last.diskBytes > 0:
@@ -142,7 +142,7 @@ func report(out io.Writer, rows []row) error {
 		if base := r.values[baseWindow]; base > 0 {
 			fmt.Fprintf(table, "%+.1f %%", 100*(r.values[lastWindow]/base-1))
 		}
-		verdict := r.notJudged
+		verdict := r.notChecked
 		if r.hasAged() {
 			verdict = "FAILED"
 			aged = append(aged, r.process+": "+r.metric)

@@ -65,8 +65,8 @@ func (v verifier) rehearse(ctx context.Context, d *steady.Deployment) error {
 	return nil
 }
 
-// judge compares the masters with their replicas, and prints the report.
-func (v verifier) judge(ctx context.Context, out io.Writer, d *steady.Deployment) error {
+// compareReplicas compares the masters with their replicas, and prints the report.
+func (v verifier) compareReplicas(ctx context.Context, out io.Writer, d *steady.Deployment) error {
 	if len(d.Replicas) == 0 {
 		fmt.Fprintln(out, "no replicas, so kvorum verify has nothing to compare")
 		return nil

@@ -82,9 +82,9 @@ func (r *Router) Begin(s *command.Session, spec *command.Spec) {
 // Moves reports whether keys of the request's slot are moving, so that Elsewhere has to look for the keys.
 func (r *Router) Moves() bool { return r.request.moving }
 
-// Judge returns the error of a request with these keys, or channels, "" if this node serves the request.
+// Check returns the error of a request with these keys, or channels, "" if this node serves the request.
 // The order of the checks is Redis's.
-func (r *Router) Judge(s *command.Session, spec *command.Spec, writes, channels bool, set Settings, keys []keyspace.Key) string {
+func (r *Router) Check(s *command.Session, spec *command.Spec, writes, channels bool, set Settings, keys []keyspace.Key) string {
 	r.request = request{writes: writes, channels: channels}
 	if len(keys) == 0 {
 		return ""
@@ -151,7 +151,7 @@ func redirect(host *command.Host, s *command.Session, word string, at int, to *c
 // keys have moved, or another node has got the slot since. Else it returns "". The keys are locked.
 func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, args [][]byte, set Settings, keys []keyspace.Key, nowMs int64) string {
 	if old := &r.request; old.view != nil && old.view != r.View {
-		if text := r.Judge(s, spec, old.writes, old.channels, set, keys); text != "" {
+		if text := r.Check(s, spec, old.writes, old.channels, set, keys); text != "" {
 			return text
 		}
 	}
@@ -188,7 +188,7 @@ func (r *Router) InScript(s *command.Session, spec *command.Spec, args [][]byte,
 		return ""
 	}
 	whole := r.request
-	text := r.Judge(s, spec, spec.Flags&command.Write != 0, spec.NamesChannels(), set, keys)
+	text := r.Check(s, spec, spec.Flags&command.Write != 0, spec.NamesChannels(), set, keys)
 	if text == "" {
 		text = r.Elsewhere(s, spec, args, set, keys, nowMs)
 	}

@@ -175,7 +175,7 @@ func (s *script) rewrite(tg target) []fault {
 
 // each runs the blocks in order and passes their replies to judge. If the target fails the script
 // ends: later blocks would only fail in the same way.
-func (s *script) each(tg target, judge func(*block, got) []fault) []fault {
+func (s *script) each(tg target, check func(*block, got) []fault) []fault {
 	var out []fault
 	for _, p := range s.parts {
 		if p.block == nil {
@@ -186,7 +186,7 @@ func (s *script) each(tg target, judge func(*block, got) []fault) []fault {
 			return append(out, *f)
 		}
 		if !p.block.skip {
-			out = append(out, judge(p.block, g)...)
+			out = append(out, check(p.block, g)...)
 		}
 	}
 	return out

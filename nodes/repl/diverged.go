@@ -107,9 +107,9 @@ func (l *lostChanges) saveTail(ctx context.Context, d resync) (whole bool) {
 	if err != nil {
 		return false
 	}
-	judge := l.newJudge(d.common >= 0)
-	tail := changesOf(piece, int(max(d.common-from, 0)), l.selectedLast(), judge.lost)
-	judge.close()
+	checker := l.newLossChecker(d.common >= 0)
+	tail := changesOf(piece, int(max(d.common-from, 0)), l.selectedLast(), checker.lost)
+	checker.close()
 	whole = d.common >= from && tail.skipped == 0
 	switch {
 	case tail.count == 0, l.lastWrite.endsBy(l.node.eng, from+int64(tail.first)):
@@ -142,9 +142,9 @@ func (l *lostChanges) writeTail(d resync, tail changes, from, end int64) {
 
 // saveKeys writes all data to an RDB file if any key gets lost. It reports false if ctx has ended before that was done.
 func (l *lostChanges) saveKeys(ctx context.Context, d resync, alive func()) (done bool) {
-	r, judge := l.node, l.newJudge(false)
-	lost := judge.anyKeyLost(alive)
-	judge.close()
+	r, checker := l.node, l.newLossChecker(false)
+	lost := checker.anyKeyLost(alive)
+	checker.close()
 	if !lost {
 		return true
 	}

@@ -14,13 +14,13 @@ import (
 // different.
 const comparedMax = 1 << 20
 
-// judge decides whether a change of this server gets lost when the data of its master, which are loaded
+// lossChecker decides whether a change of this server gets lost when the data of its master, which are loaded
 // already, replace its own. A change of a key is lost if the master has another value of the key, or none.
 //
 // A deletion is lost if the master still has the key. If the two servers have no known history in common,
 // deletions do not count: the keys may have been moved to the master, or have expired. If the old data make
 // room for those of the master, nothing is known of the latter, and they count as different.
-type judge struct {
+type lossChecker struct {
 	f        *follower
 	related  bool // the histories of this server and its master have a common beginning
 	pass     command.Pass
@@ -37,17 +37,17 @@ type dbKey struct {
 	key string
 }
 
-func (l *lostChanges) newJudge(related bool) *judge {
-	return &judge{
+func (l *lostChanges) newLossChecker(related bool) *lossChecker {
+	return &lossChecker{
 		f: &l.node.follower, related: related, pass: l.node.eng.LoaderPass(), nowMs: l.node.clock.NowMs(), verdicts: make(map[dbKey]bool),
 	}
 }
 
-func (j *judge) close() { j.pass.Close() }
+func (j *lossChecker) close() { j.pass.Close() }
 
 // lost reports whether the result of a command gets lost. Commands without keys, such as FLUSHALL, count
 // only if there is a common history.
-func (j *judge) lost(db int, args [][]byte) bool {
+func (j *lossChecker) lost(db int, args [][]byte) bool {
 	spec := j.f.node.table.Lookup(args[0])
 	if spec == nil {
 		return j.related
@@ -66,7 +66,7 @@ func (j *judge) lost(db int, args [][]byte) bool {
 }
 
 // keyLost reports whether the value of a key gets lost.
-func (j *judge) keyLost(db int, key []byte) bool {
+func (j *lossChecker) keyLost(db int, key []byte) bool {
 	id := dbKey{db, string(key)}
 	verdict, known := j.verdicts[id]
 	if !known {
@@ -77,7 +77,7 @@ func (j *judge) keyLost(db int, key []byte) bool {
 }
 
 // anyKeyLost reports whether this server has a key that the master lacks, or has with another value.
-func (j *judge) anyKeyLost(alive func()) bool {
+func (j *lossChecker) anyKeyLost(alive func()) bool {
 	ks := j.f.node.ks
 	var keys [][]byte
 	for db := range ks.DBCount() {
@@ -96,7 +96,7 @@ func (j *judge) anyKeyLost(alive func()) bool {
 }
 
 // compare looks at the values that this server and its master have for a key.
-func (j *judge) compare(db int, key []byte) bool {
+func (j *lossChecker) compare(db int, key []byte) bool {
 	ks := j.f.node.ks
 	if db >= ks.DBCount() {
 		return false
@@ -124,7 +124,7 @@ func (j *judge) compare(db int, key []byte) bool {
 }
 
 // equal reports whether two entries have the same value and the same due time.
-func (j *judge) equal(a, b keyspace.Entry) bool {
+func (j *lossChecker) equal(a, b keyspace.Entry) bool {
 	if a.Type() != b.Type() || a.Expiry() != b.Expiry() {
 		return false
 	}

@@ -44,10 +44,10 @@ type cleaner struct {
 
 	predecessors map[bus.ID]*predecessor // only for run
 
-	lostMu sync.Mutex
-	lost   slot.Set // slots that other nodes have claimed, or have got by a move; guarded by lostMu
-	given  slot.Set // slots of lost and judged that a move has brought to their new owner with all keys; guarded by lostMu
-	judged slot.Set // slots that the cleaner has taken from lost and deals with now; guarded by lostMu
+	lostMu     sync.Mutex
+	lost       slot.Set // slots that other nodes have claimed, or have got by a move; guarded by lostMu
+	given      slot.Set // slots of lost and judged that a move has brought to their new owner with all keys; guarded by lostMu
+	inProgress slot.Set // slots that the cleaner has taken from lost and deals with now; guarded by lostMu
 
 	mu      sync.Mutex // guards the fields below; held while the cleaner changes data
 	work    *engine.Worker
@@ -95,7 +95,7 @@ func (cl *cleaner) take() (lost, given slot.Set) {
 	cl.lostMu.Lock()
 	defer cl.lostMu.Unlock()
 	lost, given = cl.lost, cl.given
-	cl.judged = lost
+	cl.inProgress = lost
 	cl.lost, cl.given = slot.Set{}, slot.Set{}
 	return lost, given
 }
@@ -108,7 +108,7 @@ func (cl *cleaner) end(left, given *slot.Set) {
 		cl.lost[i] |= left[i]
 		cl.given[i] |= left[i] & given[i]
 	}
-	cl.judged = slot.Set{}
+	cl.inProgress = slot.Set{}
 }
 
 // owes reports whether some of the slots still have keys that are to be deleted.
@@ -118,7 +118,7 @@ func (cl *cleaner) owes(slots *slot.Set) bool {
 	}
 	cl.lostMu.Lock()
 	defer cl.lostMu.Unlock()
-	return rules.Overlap(&cl.lost, slots) || rules.Overlap(&cl.judged, slots)
+	return rules.Overlap(&cl.lost, slots) || rules.Overlap(&cl.inProgress, slots)
 }
 
 // Look deals with lost and hidden slots after a change of who serves which slot. A replica that has become a master may have

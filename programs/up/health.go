@@ -144,7 +144,7 @@ func (n *node) look(d *deployment) state {
 		n.lookAtCluster(&s)
 	}
 	if !f.Persistence.Loading && !silent(&s) {
-		s.judgeGroup(d, &f)
+		s.checkGroup(d, &f)
 		n.lookAtGoodReplicas(d, &f, &s)
 	}
 	return s

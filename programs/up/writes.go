@@ -41,8 +41,8 @@ func (d *deployment) tooFewReplicas(needed int) error {
 		needed, count(d.Replicas, "replica"), kind, 2*needed)
 }
 
-// judgeGroup adds what the INFO of a server says about min-sync-replicas.
-func (s *state) judgeGroup(d *deployment, f *nodeinfo.Status) {
+// checkGroup adds what the INFO of a server says about min-sync-replicas.
+func (s *state) checkGroup(d *deployment, f *nodeinfo.Status) {
 	isMaster := f.IsMaster()
 	s.broken = f.Group.Broken()
 	switch {

@@ -77,20 +77,20 @@ type Watcher struct {
 	problem string       // why the newest look has failed; "" if it has not
 
 	// Only the goroutine of run uses these fields.
-	entry    Entry
-	latest   Entry     // the latest decision that the proxy has followed
-	process  string    // Store.process at the newest look that has succeeded
-	known    bool      // Changed has got entry, and Hold has not been called since
-	seenAt   time.Time // when entry was seen first
-	lookedAt time.Time // start of the newest look that has succeeded
-	toldAt   time.Time // when the newest report was written
-	untold   bool      // the newest report has failed
-	began    time.Time
-	judged   Entry   // the newest entry that was identified
-	verdict  Verdict // about that entry
-	blind    bool    // no settled server answered then, so the entry is identified again when one does
-	byHand   bool    // the reason for the verdict is a server that was reopened by hand
-	warned   bool    // the log has the warning about the verdict
+	entry      Entry
+	latest     Entry     // the latest decision that the proxy has followed
+	process    string    // Store.process at the newest look that has succeeded
+	known      bool      // Changed has got entry, and Hold has not been called since
+	seenAt     time.Time // when entry was seen first
+	lookedAt   time.Time // start of the newest look that has succeeded
+	toldAt     time.Time // when the newest report was written
+	untold     bool      // the newest report has failed
+	began      time.Time
+	identified Entry   // the newest entry that was identified
+	verdict    Verdict // about that entry
+	blind      bool    // no settled server answered then, so the entry is identified again when one does
+	byHand     bool    // the reason for the verdict is a server that was reopened by hand
+	warned     bool    // the log has the warning about the verdict
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -302,13 +302,13 @@ func (w *Watcher) tell(r Report) {
 
 // identify returns the proxy's verdict about an entry.
 func (w *Watcher) identify(e Entry) (Verdict, error) {
-	if !w.verdictHolds(e) || w.byHand && !e.Is(w.judged) {
+	if !w.verdictHolds(e) || w.byHand && !e.Is(w.identified) {
 		byHand, err := w.findsReopened(e)
 		if err != nil {
 			return Other, err
 		}
 		if byHand || w.byHand { // the former verdict does not hold
-			w.judged, w.warned = Entry{}, false
+			w.identified, w.warned = Entry{}, false
 		}
 		w.byHand = byHand
 	}
@@ -335,7 +335,7 @@ func (w *Watcher) identify(e Entry) (Verdict, error) {
 		w.warned = w.warned && verdict == Pending && w.verdict == Pending
 		w.verdict, w.blind = verdict, blind && (server == nil || !server.isSettled())
 	}
-	w.judged = e
+	w.identified = e
 	if e.InCluster && !w.warned { // before a cutover, the record may be that of this pool before a restart
 		w.warned = true
 		w.warn(e)
@@ -368,7 +368,7 @@ func (w *Watcher) warn(e Entry) {
 
 // verdictHolds reports whether the newest verdict also applies to an entry.
 func (w *Watcher) verdictHolds(e Entry) bool {
-	was := w.judged
+	was := w.identified
 	if was.Step == "" || w.verdict == Pending || e.subject() != was.subject() {
 		return false
 	}

@@ -17,9 +17,9 @@ import (
 //
 // None of this changes what a FAIL or a vote requires.
 const (
-	crowdedFrom = 20
-	judges      = 8   // masters that are told at once that a node may be down. One of them has to live
-	judgeTurnMs = 200 // time between the turns of two judges
+	crowdedFrom     = 20
+	announcers      = 8   // masters that are told at once that a node may be down. One of them has to live
+	announcerTurnMs = 200 // time between the turns of two judges
 
 	redialMsPerNode = 10 // pause between two connection attempts, for each node of the cluster
 	redialsMin      = 5  // attempts per node timeout
@@ -51,13 +51,13 @@ func (m *Machine) delaysRedial(n *Node) bool {
 	return m.now-n.dialedAt < min(int64(len(m.list))*redialMsPerNode, m.settings.Timeout/redialsMin)
 }
 
-// judgesOf returns the masters that are to find out whether a node is down: the reachable ones whose IDs follow its own, so that
+// announcersOf returns the masters that are to find out whether a node is down: the reachable ones whose IDs follow its own, so that
 // all nodes tell the same ones.
-func (m *Machine) judgesOf(about *Node) (list []*Node) {
+func (m *Machine) announcersOf(about *Node) (list []*Node) {
 	m.roster.fill(m.list)
 	nodes := m.roster.nodes
 	at := slices.Index(nodes, about)
-	for i := 1; i < len(nodes) && len(list) < judges; i++ {
+	for i := 1; i < len(nodes) && len(list) < announcers; i++ {
 		if n := nodes[(at+i)%len(nodes)]; n.votes() && !n.unreachable() { // after the largest ID comes the smallest
 			list = append(list, n)
 		}
@@ -75,10 +75,10 @@ func (m *Machine) tellJudges(doubted []*Node) {
 	}
 	told := map[*Node]bool{m.self: true}
 	for _, n := range doubted {
-		for _, judge := range m.judgesOf(n) {
-			if !told[judge] {
-				told[judge] = true
-				m.ping(judge.out, bus.Pong)
+		for _, announcer := range m.announcersOf(n) {
+			if !told[announcer] {
+				told[announcer] = true
+				m.ping(announcer.out, bus.Pong)
 			}
 		}
 	}
@@ -94,16 +94,16 @@ type delayedFail struct {
 func (m *Machine) announceFail(n *Node) {
 	turn := 0
 	if m.crowded() {
-		turn = slices.Index(m.judgesOf(n), m.self)
+		turn = slices.Index(m.announcersOf(n), m.self)
 	}
 	if turn == 0 {
 		m.callDown(n)
 		return
 	}
 	if turn < 0 {
-		turn = judges + m.random.Intn(judges)
+		turn = announcers + m.random.Intn(announcers)
 	}
-	sendAt := m.now + int64(turn)*judgeTurnMs
+	sendAt := m.now + int64(turn)*announcerTurnMs
 	m.detection.delayed = append(m.detection.delayed, delayedFail{n, sendAt})
 	m.wakeAt = min(m.wakeAt, sendAt)
 }

@@ -321,7 +321,7 @@ func (m *Machine) takeOver() {
 	m.changed(doState)
 	m.election = election{}
 	m.endManual()
-	m.judgeHealth()
+	m.updateHealth()
 	m.pong(false, machine.Synced)
 }
 
@@ -382,21 +382,21 @@ func (v *voting) forget(n *Node) {
 	}
 }
 
-// judgeRequest votes for a replica that wants to replace its master, or logs why not.
-func (m *Machine) judgeRequest(from *Node) {
+// receiveVoteRequest votes for a replica that wants to replace its master, or logs why not.
+func (m *Machine) receiveVoteRequest(from *Node) {
 	p := &m.packet
-	m.judge(&request{from: from, epoch: p.Epoch, configEpoch: p.ConfigEpoch, claims: *(*slot.Set)(p.Claims), forced: p.Marks&bus.Forced != 0})
+	m.handleVoteRequest(&request{from: from, epoch: p.Epoch, configEpoch: p.ConfigEpoch, claims: *(*slot.Set)(p.Claims), forced: p.Marks&bus.Forced != 0})
 }
 
-// judgeLate judges a request again that came too early.
-func (m *Machine) judgeLate() {
+// retryVoteRequest judges a request again that came too early.
+func (m *Machine) retryVoteRequest() {
 	if r := m.voting.takeReady(m.now); r != nil {
-		m.judge(r)
+		m.handleVoteRequest(r)
 	}
 }
 
-// judge answers a request for a vote, or keeps it until this node is free to vote.
-func (m *Machine) judge(r *request) {
+// handleVoteRequest answers a request for a vote, or keeps it until this node is free to vote.
+func (m *Machine) handleVoteRequest(r *request) {
 	from := r.from
 	if !m.self.votes() {
 		return

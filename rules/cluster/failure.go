@@ -218,8 +218,8 @@ func (m *Machine) booting(now int64) bool {
 	return !m.health.founder && now-m.health.firstAt < bootDelay && !m.isConfirmedAfterBoot(now)
 }
 
-// judgeHealth looks whether the cluster works as this node sees it.
-func (m *Machine) judgeHealth() {
+// updateHealth looks whether the cluster works as this node sees it.
+func (m *Machine) updateHealth() {
 	h := &m.health
 	if h.firstAt == 0 {
 		h.firstAt, m.lease.raisedAt = m.now, m.now

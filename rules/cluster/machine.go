@@ -139,7 +139,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 	m.watchStrangers()
 	m.followLeader()
 	m.followMaster()
-	m.judgeLate()
+	m.retryVoteRequest()
 	m.forgetLongest()
 	m.keepTimes()
 	m.tellPlacement()
@@ -193,7 +193,7 @@ func (m *Machine) finish() {
 	}
 	if m.todo&doState != 0 {
 		m.todo &^= doState
-		m.judgeHealth()
+		m.updateHealth()
 	}
 	m.watchOutage()
 	m.tellSite()

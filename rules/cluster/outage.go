@@ -134,7 +134,7 @@ func (m *Machine) watchOutage() {
 	}
 
 	if o.restarted && m.sight.Recovering && m.health.ok {
-		m.judgeHealth() // a promoted replica has begun to recover, and must not serve reads of its old data
+		m.updateHealth() // a promoted replica has begun to recover, and must not serve reads of its old data
 	}
 	if now := m.outageStandbys(); !sameStandbys(now, m.site.standbys) {
 		m.site.standbys = now

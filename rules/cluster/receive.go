@@ -41,7 +41,7 @@ func (m *Machine) receive(e *Received) {
 		}
 	case bus.VoteRequest:
 		if sender != nil {
-			m.judgeRequest(sender)
+			m.receiveVoteRequest(sender)
 		}
 	case bus.Vote:
 		if sender != nil {

@@ -153,7 +153,7 @@ func (m *Machine) resignBecause(why string) {
 	m.lease.until, m.lease.since = 0, m.now+newsDelay
 	if first || m.now-y.resignedAt >= lossRepeat {
 		y.resignedAt = m.now
-		m.judgeHealth()
+		m.updateHealth()
 		m.callDown(m.self)
 	}
 }

@@ -92,7 +92,7 @@ func TestMasterCountsAsRedisOnlyUntilItTellsItsTimeout(t *testing.T) {
 	m, _ := impairedMaster(t, serving.OK)
 	met := m.slots.owner[10000]
 	met.heardAt = m.now // as after a handshake
-	m.judgeHealth()
+	m.updateHealth()
 	m.packet.Timeout = 5000
 	m.learnTimeout(met)
 	m.finish()

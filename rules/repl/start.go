@@ -141,7 +141,7 @@ func (s *Start) Decide(answers []Answer) Decision {
 	case !s.claimsRole():
 		// No remembered role counts, so the server starts as configured.
 	case s.Role.Master == "":
-		d.Verdict, d.Witness = s.judgeMaster(answers)
+		d.Verdict, d.Witness = s.masterVerdict(answers)
 		d.Resigns = d.Verdict == Moved || d.Verdict == Unconfirmed
 	case s.isDisposable() && firstAnswer(answers, s.isRememberedMaster) == nil:
 		d.Verdict = Unconfirmed
@@ -155,8 +155,8 @@ func (s *Start) Decide(answers []Answer) Decision {
 	return d
 }
 
-// judgeMaster decides about a remembered master.
-func (s *Start) judgeMaster(answers []Answer) (v Verdict, witness string) {
+// masterVerdict decides about a remembered master.
+func (s *Start) masterVerdict(answers []Answer) (v Verdict, witness string) {
 	waiting := firstAnswer(answers, func(a *Answer) bool { return a.Address == s.Configured && s.isFollower(a) })
 
 	// If the configured master still follows this server, a replica that has left may only have been detached, and yielding to it would

@@ -135,7 +135,7 @@ func (n *Node) readInfo(info string) {
 		w.forgetOne(replicas)
 		w.wakeRivals()
 	}
-	w.judgeRestart()
+	w.detectDataLoss()
 	m.wake(&w.timer)
 }
 

@@ -131,9 +131,9 @@ func (n *Node) noteRecovery() {
 	}
 }
 
-// judgeRestart decides whether the master has restarted with less data than its replicas have, and has not recovered them. It counts as
+// detectDataLoss decides whether the master has restarted with less data than its replicas have, and has not recovered them. It counts as
 // down then: a replica should take its place before the replicas copy what the master has left.
-func (w *Watch) judgeRestart() {
+func (w *Watch) detectDataLoss() {
 	n := w.master
 	if n.lostReplID == "" || n.loading || n.recovering {
 		return

@@ -11,9 +11,9 @@ func TestEmptyMasterIsJudgedByFreshInfoOfItsReplicas(t *testing.T) {
 	explained(t, func(m *Machine, w *Watch) {
 		master, replica := w.master, w.replicas[0]
 		master.lostReplID, master.position.ID, master.foundAt, master.infoAt = "old", "new", m.now, m.now
-		w.judgeRestart()
+		w.detectDataLoss()
 		replica.position, replica.hasKeys, replica.infoAt = lineage.Position{ID: "old", Offset: replica.offset}, true, m.now
-		w.judgeRestart()
+		w.detectDataLoss()
 		if !master.lostData {
 			t.Error("the master does not count as one that has lost data")
 		}
@@ -29,7 +29,7 @@ func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 			master.position = lineage.Position{ID: "new", Offset: 100, Former: []lineage.Span{{ID: "old", To: 100}}}
 			master.hasKeys, master.offset, master.members = true, 100, members
 			replica.position, replica.hasKeys, replica.offset, replica.infoAt = lineage.Position{ID: "old", Offset: 200}, true, 200, m.now
-			w.judgeRestart()
+			w.detectDataLoss()
 			if master.lostData != wantLost {
 				t.Errorf("%d members: lostData is %v", members, master.lostData)
 			}

@@ -13,7 +13,7 @@ import (
 	"kvorum/internal/acked"
 )
 
-func (t *trial) judge() {
+func (t *trial) checkAll() {
 	t.checkFailovers()
 	t.checkHealth()
 	t.Await(t.Settled)

@@ -89,7 +89,7 @@ func (r row) try(l *Lab) {
 		time.Sleep(recoveryTime)
 		stop()
 	}
-	t.judge()
+	t.checkAll()
 }
 
 // caughtUp also waits for a Sentinel that was paused, and takes no action for 30 seconds, as that of Redis.

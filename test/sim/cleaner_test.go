@@ -40,7 +40,7 @@ func (v *mover) lose(slots *slot.Set, given bool) {
 
 // owes reports whether some of the slots still have keys that are to be deleted.
 func (v *mover) owes(slots *slot.Set) bool {
-	return slotmove.Overlap(&v.keys().hidden, slots) || slotmove.Overlap(&v.lost.Slots, slots) || slotmove.Overlap(&v.judged, slots)
+	return slotmove.Overlap(&v.keys().hidden, slots) || slotmove.Overlap(&v.lost.Slots, slots) || slotmove.Overlap(&v.inProgress, slots)
 }
 
 // clean has the cleaner look at hidden and lost slots soon.
@@ -56,7 +56,7 @@ func (v *mover) clean() {
 func (v *mover) cleanNow() {
 	l := v.lost
 	l.View, l.Hidden, l.Moves = v.n.view, v.keys().hidden, v.m.Pending()
-	v.lost, v.judged, v.again = slotmove.Lost{}, l.Slots, false
+	v.lost, v.inProgress, v.again = slotmove.Lost{}, l.Slots, false
 	if l.View.Replica {
 		v.endCleaning(&l, &slotmove.Chores{}, true)
 		return
@@ -109,7 +109,7 @@ func (v *mover) endCleaning(l *slotmove.Lost, c *slotmove.Chores, done bool) {
 		v.lost.Slots[i] |= c.Later[i]
 		v.lost.Given[i] |= c.Later[i] & l.Given[i]
 	}
-	v.cleans, v.judged = false, slot.Set{}
+	v.cleans, v.inProgress = false, slot.Set{}
 	if v.again {
 		v.clean()
 	}

@@ -12,17 +12,17 @@ import (
 
 // mover is what a member of a cluster needs to move slots: the machine, connections, and the data.
 type mover struct {
-	n       *member
-	m       *slotmove.Machine
-	core    *driver.Core[slotmove.Sight, slotmove.Event, slotmove.Action]
-	held    *slot.Set     // slots whose requests wait
-	lost    slotmove.Lost // slots that other nodes have claimed, or have got by a move
-	judged  slot.Set      // slots that the cleaner has taken from lost and deals with now
-	frozen  bool          // the data must not change, because a replica takes over
-	replica bool          // the data are those of a master
-	follows bool          // the node was a replica in the last view
-	cleans  bool          // the cleaner is about to look at the slots, or does
-	again   bool          // the cleaner has to look once more afterwards
+	n          *member
+	m          *slotmove.Machine
+	core       *driver.Core[slotmove.Sight, slotmove.Event, slotmove.Action]
+	held       *slot.Set     // slots whose requests wait
+	lost       slotmove.Lost // slots that other nodes have claimed, or have got by a move
+	inProgress slot.Set      // slots that the cleaner has taken from lost and deals with now
+	frozen     bool          // the data must not change, because a replica takes over
+	replica    bool          // the data are those of a master
+	follows    bool          // the node was a replica in the last view
+	cleans     bool          // the cleaner is about to look at the slots, or does
+	again      bool          // the cleaner has to look once more afterwards
 
 	lanes    map[slotmove.LinkID]*lane
 	leaving  map[slotmove.LinkID]*leaving
@@ -42,7 +42,7 @@ type lane struct {
 func (v *mover) begin() {
 	v.m = slotmove.New()
 	v.core = driver.New[slotmove.Sight, slotmove.Event, slotmove.Action](v.m, ground{v}, false)
-	v.held, v.lost, v.judged, v.wires = nil, slotmove.Lost{}, slot.Set{}, nil
+	v.held, v.lost, v.inProgress, v.wires = nil, slotmove.Lost{}, slot.Set{}, nil
 	v.frozen, v.replica, v.follows, v.cleans, v.again = false, false, false, false, false
 	v.lanes, v.leaving, v.coming = map[slotmove.LinkID]*lane{}, map[slotmove.LinkID]*leaving{}, map[slotmove.LinkID]*coming{}
 	v.core.Tick(v.n.r.now)

@@ -55,15 +55,15 @@ func (x *exchange) count() {
 		if at.keys().hidden.Has(s) {
 			x.fail("node %d serves slot %d, whose keys nobody sees", at.n.id, s)
 		}
-		x.judge(at, s)
+		x.checkCount(at, s)
 		at.write(command{op: '+', slot: s})
 		x.last[s] = at.keys().counts[s]
 	}
 	x.after(1+int64(x.rnd.Intn(4)), x.count)
 }
 
-// judge checks V1 for the node that serves a slot.
-func (x *exchange) judge(at *mover, s int) {
+// checkCount checks V1 for the node that serves a slot.
+func (x *exchange) checkCount(at *mover, s int) {
 	have := at.keys().counts[s]
 	if have < x.safe[s] || have != x.last[s] && !x.unsure[s] {
 		x.fail("V1: node %d has counted slot %d up to %d, and not %d, of which %d were safe", at.n.id, s, have, x.last[s], x.safe[s])
