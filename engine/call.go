@@ -47,7 +47,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 	}
 	spec.Handler(c)
 	if c.Unsettled {
-		w.keeper.Settle(spec, keys)
+		w.maintainer.Settle(spec, keys)
 	}
 	if (s.Task != nil || w.out.IsCut()) && w.long == nil {
 		w.leaveReply(s, start)
@@ -252,7 +252,7 @@ func (w *Worker) feed() {
 		c.Feed.Append(c.DB.Index(), c.Args...)
 	}
 	if w.unusual&ownWrites != 0 {
-		w.keeper.NoteOwn()
+		w.maintainer.NoteOwn()
 	}
 }
 

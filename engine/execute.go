@@ -43,7 +43,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		}
 		counted = w.admission.countedFlags(s, spec, keys)
 	}
-	if (w.keeper.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
+	if (w.maintainer.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
 		return
 	}
 	if deaf(s, spec) {

@@ -97,7 +97,7 @@ func newStreamError(args [][]byte, reply []byte) StreamError {
 }
 
 // evicts reports whether this replica evicts keys that its master still has.
-func (ms *masterStream) evicts() bool { return ms.w.unusual&keepsAll == 0 && ms.w.keeper.Limited() }
+func (ms *masterStream) evicts() bool { return ms.w.unusual&keepsAll == 0 && ms.w.maintainer.Limited() }
 
 // diverge records that the running request has failed, unless the replica is writable.
 func (ms *masterStream) diverge(e StreamError) {

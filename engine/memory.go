@@ -13,20 +13,20 @@ import "kvorum/command"
 // did. Scripts find room before they take locks, too: nothing is evicted while they run.
 func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags command.Flags, args [][]byte) bool {
 	if s.Flags&command.Internal != 0 && flags&command.Write != 0 || flags&command.Loads != 0 {
-		w.keeper.MakeFit(args) // a log, a master, a migration or an import, also without maxmemory
+		w.maintainer.MakeFit(args) // a log, a master, a migration or an import, also without maxmemory
 	}
-	if !w.keeper.Limited() {
+	if !w.maintainer.Limited() {
 		return false
 	}
 	denied := deniedOOM(s, spec, flags, w.e.Settings().AsRedis8)
 	if !denied && !runsScripts(s, spec) {
 		return false
 	}
-	if w.keeper.OutOfMemory(s, args) && denied {
+	if w.maintainer.OutOfMemory(s, args) && denied {
 		w.admission.refuse(s, spec, errOOM)
 		return true
 	}
-	if w.keeper.Behind() && waitsForEviction(s, spec, flags) {
+	if w.maintainer.Behind() && waitsForEviction(s, spec, flags) {
 		w.postponeForEviction(s)
 		return true
 	}
@@ -36,10 +36,10 @@ func (w *Worker) lacksMemory(s *command.Session, spec *command.Spec, flags comma
 // lostMemory postpones a request with scripts that has waited for the gate, if those before it have put eviction behind. It
 // reports whether it did. Otherwise each event loop would add a script to the excess.
 func (w *Worker) lostMemory(s *command.Session, spec *command.Spec) bool {
-	if !w.keeper.Limited() || !runsScripts(s, spec) {
+	if !w.maintainer.Limited() || !runsScripts(s, spec) {
 		return false
 	}
-	if !waitsForEviction(s, spec, w.admission.scriptFlags) || !w.keeper.BehindNow() {
+	if !waitsForEviction(s, spec, w.admission.scriptFlags) || !w.maintainer.BehindNow() {
 		return false
 	}
 	w.postponeForEviction(s)

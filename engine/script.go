@@ -271,7 +271,7 @@ func (sc *scripting) forbidden(spec *command.Spec, args [][]byte) string {
 	if text, _ := w.admission.refusal(s, spec, args, sc.keys, sc.spec, inScript); text != "" {
 		return "-ERR ACL failure in script: " + text
 	}
-	full := spec.Flags&command.DenyOOM != 0 && w.keeper.Limited() && w.keeper.WasFull(args)
+	full := spec.Flags&command.DenyOOM != 0 && w.maintainer.Limited() && w.maintainer.WasFull(args)
 	more := breaksReadOnly.when(sc.readOnly && spec.Flags&mayPropagate != 0) |
 		scriptHasWrite.when(sc.calledWrite) |
 		outOfMemory.when(full && sc.flags&script.AllowOOM == 0)

@@ -87,7 +87,7 @@ func (sc *scripting) refusal(s *command.Session, spec *command.Spec, declared sc
 	if declared&script.Declared != 0 {
 		more = needsNoCluster.when(declared&script.NoCluster != 0 && w.route.View != nil) |
 			breaksReadOnly.when(declared&script.NoWrites == 0 && onlyReads) |
-			outOfMemory.when(declared&script.AllowOOM == 0 && w.keeper.Limited() && w.keeper.WasFull(nil))
+			outOfMemory.when(declared&script.AllowOOM == 0 && w.maintainer.Limited() && w.maintainer.WasFull(nil))
 	}
 	return w.admission.errorOf(w.admission.decide(scriptBegins, s, spec, declaredFlags(spec, declared), more), spec)
 }

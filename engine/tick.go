@@ -102,7 +102,7 @@ func (w *Worker) Tick(nowNs int64) (waitNs int64) {
 		w.tracker.trim()
 	}
 	quiet := tk.updateQuiet(nowNs, w.unusual&^roles == 0)
-	rest := w.keeper.Slice(nowNs, w.time.in(upkeep.SliceNs), w.unusual&ownWrites != 0, quiet)
+	rest := w.maintainer.Slice(nowNs, w.time.in(upkeep.SliceNs), w.unusual&ownWrites != 0, quiet)
 	if walk := tk.walk(nowNs); walk >= 0 {
 		rest = min(rest, walk)
 	}
@@ -116,29 +116,29 @@ func (w *Worker) Tick(nowNs int64) (waitNs int64) {
 // work. Called by its goroutine.
 func (w *Worker) BackgroundNs() int64 { return w.e.clock.TicksToNs(int64(w.ticker.spentTicks)) }
 
-// keeperHost is a worker as its keeper sees it: upkeep.Host.
-type keeperHost struct {
+// maintainerHost is a worker as its keeper sees it: upkeep.Host.
+type maintainerHost struct {
 	w    *Worker
 	sess command.Session // session of work that no client asked for
 }
 
 // BeginInternal implements upkeep.Host.
-func (h *keeperHost) BeginInternal() {
+func (h *maintainerHost) BeginInternal() {
 	h.w.ctx.Sess = &h.sess
 	h.sess.Flags = command.Internal | command.NoTouch | command.Authenticated
 }
 
 // LimitChanged implements upkeep.Host.
-func (h *keeperHost) LimitChanged() bool {
+func (h *maintainerHost) LimitChanged() bool {
 	latest := h.w.e.Settings()
 	return latest != h.w.settings && latest.Memory != h.w.settings.Memory
 }
 
 // Sample implements upkeep.Host.
-func (h *keeperHost) Sample(event string, ticks int64) { h.w.Sample(event, ticks) }
+func (h *maintainerHost) Sample(event string, ticks int64) { h.w.Sample(event, ticks) }
 
 // LockShard implements upkeep.Host.
-func (h *keeperHost) LockShard(shard int) {
+func (h *maintainerHost) LockShard(shard int) {
 	h.w.e.KS.Lock(shard)
 	if h.w.unusual&tracked != 0 {
 		h.w.tracker.observeShard(shard)
@@ -146,7 +146,7 @@ func (h *keeperHost) LockShard(shard int) {
 }
 
 // UnlockShard implements upkeep.Host.
-func (h *keeperHost) UnlockShard(shard int) {
+func (h *maintainerHost) UnlockShard(shard int) {
 	if h.w.unusual&tracked != 0 {
 		h.w.e.KS.ReturnObserver(shard)
 	}
@@ -154,4 +154,4 @@ func (h *keeperHost) UnlockShard(shard int) {
 }
 
 // CommandBegins implements upkeep.Host.
-func (h *keeperHost) CommandBegins(ticks int64) { h.w.time.begin(ticks) }
+func (h *maintainerHost) CommandBegins(ticks int64) { h.w.time.begin(ticks) }

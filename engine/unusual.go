@@ -170,7 +170,7 @@ func (w *Worker) look() {
 		w.unusual &^= paused
 	}
 	w.ctx.KeepExpired = w.unusual&(halted|replica|loading|slowScript|importing) != 0
-	w.keeper.SetIdle(w.unusual&(halted|loading|keepsAll|slowScript) != 0)
+	w.maintainer.SetIdle(w.unusual&(halted|loading|keepsAll|slowScript) != 0)
 	w.tracker.observeLater(w.unusual&tracked != 0)
 }
 

@@ -53,19 +53,19 @@ type Worker struct {
 	awaitsEviction bool // the running request has just been postponed for eviction
 
 	// What some commands use. Parts that run commands themselves have the worker; others have only what they need of it.
-	admission   admission       // whether a command may run
-	route       routing         // requests that other nodes of a cluster serve
-	reporter    reporter        // slow and large commands, and the load of keys
-	events      eventPublisher  // keyspace events
-	tracker     cacheTracker    // clients that cache
-	waiters     waiterQueue     // clients that wait for keys
-	transaction transaction     // EXEC
-	scripting   scripting       // EVAL
-	coroutine   scriptCoroutine // batches that run scripts
-	master      masterStream    // requests of a master
-	ticker      ticker          // times of background work
-	keeper      upkeep.Keeper   // expiry, eviction, compaction
-	host        keeperHost      // what keeper uses of the worker
+	admission   admission         // whether a command may run
+	route       routing           // requests that other nodes of a cluster serve
+	reporter    reporter          // slow and large commands, and the load of keys
+	events      eventPublisher    // keyspace events
+	tracker     cacheTracker      // clients that cache
+	waiters     waiterQueue       // clients that wait for keys
+	transaction transaction       // EXEC
+	scripting   scripting         // EVAL
+	coroutine   scriptCoroutine   // batches that run scripts
+	master      masterStream      // requests of a master
+	ticker      ticker            // times of background work
+	maintainer  upkeep.Maintainer // expiry, eviction, compaction
+	host        maintainerHost    // what keeper uses of the worker
 }
 
 // conditions are what all commands of a batch run under.
@@ -126,7 +126,7 @@ func (w *Worker) init() {
 	}
 	w.tracker = cacheTracker{conditions: &w.conditions, e: e, ctx: &w.ctx, out: &w.out, locks: &w.locks, script: &w.scripting.runningScript}
 	w.host.w = w
-	w.keeper.Init(e.Shared, &w.host, &w.ctx, &w.totals.Counts, &w.totals.Dirty)
+	w.maintainer.Init(e.Shared, &w.host, &w.ctx, &w.totals.Counts, &w.totals.Dirty)
 	w.master = masterStream{w: w, e: e}
 	w.ticker = ticker{e: e, calls: &w.calls}
 	w.scripting = scripting{w: w, e: e, known: knownScripts{conditions: &w.conditions, e: e}}
@@ -144,7 +144,7 @@ func (w *Worker) init() {
 func (w *Worker) Close() {
 	w.coroutine.close()
 	w.e.gate.Unregister(w.place.flag)
-	w.keeper.Leave()
+	w.maintainer.Leave()
 	w.quit()
 }
 
@@ -207,7 +207,7 @@ func (w *Worker) renew(s *command.Session) {
 	limits := w.settings.Limits
 	w.adoptNew()
 	w.look()
-	w.keeper.LookAgain()
+	w.maintainer.LookAgain()
 	if w.settings.Limits != limits {
 		s.Flags |= command.LookAgain // the requests behind are parsed already
 	}
@@ -220,9 +220,9 @@ func (w *Worker) adopt(s *Settings) {
 	w.scripting.patience = w.e.patience(s)
 	w.reporter.adopt()
 	if !w.loads {
-		w.keeper.Adopt(&s.Memory)
+		w.maintainer.Adopt(&s.Memory)
 	}
-	w.keeper.AdoptCompression(&s.Memory)
+	w.maintainer.AdoptCompression(&s.Memory)
 	w.time.setAccess()
 }
 
@@ -247,8 +247,8 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 	s.LastSeen = w.ctx.Now
 	pinWait := s.PinWait // the first request waited for pinned keys and is tried again
 	limits := w.limits(s)
-	if w.keeper.Limited() {
-		w.keeper.CheckMemory()
+	if w.maintainer.Limited() {
+		w.maintainer.CheckMemory()
 	}
 	for consumed < len(in) {
 		limits.Unauth = w.mustAuth(s)
@@ -439,8 +439,8 @@ func (w *Worker) do(s *command.Session, args [][]byte) []byte {
 	w.out.begin(nil, s.Proto)
 	pinWait := s.PinWait
 	w.begin()
-	if w.keeper.Limited() {
-		w.keeper.CheckMemory()
+	if w.maintainer.Limited() {
+		w.maintainer.CheckMemory()
 	}
 	w.batch.empty()
 	w.batch.prepare(0, args)

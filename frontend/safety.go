@@ -126,7 +126,7 @@ func (s *Safety) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 
 // shows returns what the replies wait for that a client has just got. Those to commands that concern no data wait for nothing, so
 // that Sentinels and operators are answered. Nor do those to the source of an atomic slot migration, which would take the wait for lag:
-// they promise nothing, because slotmove.Keeper.Take commits the keys before it takes the slots. On the client's loop.
+// they promise nothing, because slotmove.Reconciler.Take commits the keys before it takes the slots. On the client's loop.
 func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
 	s, ran, messages := &f.safety, cl.Ran, cl.showsMessages

@@ -89,7 +89,7 @@ type Log struct {
 
 	wanted atomic.Bool // appendonly: the log is or shall be turned on
 	work   rewriteWork
-	rest   logRest
+	idle   logRest
 	sizes  logSizes
 
 	mu           sync.Mutex // guards the following fields
@@ -115,8 +115,8 @@ type logCounters struct {
 // newLog returns the log of a server. It opens no file yet.
 func newLog(c *common) *Log {
 	a := &Log{common: c, retry: logRetry, lagMax: process.BufferLimit(logLagMax, logLagShare)}
-	a.requests, a.quit, a.ended = make(chan func(), keeperQueue), make(chan struct{}), make(chan struct{})
-	a.rest.over = make(chan struct{}, 1)
+	a.requests, a.quit, a.ended = make(chan func(), maintainerQueue), make(chan struct{}), make(chan struct{})
+	a.idle.over = make(chan struct{}, 1)
 	a.counters.lastRewriteSec, a.tailDB = -1, -1
 	a.claim.common = c
 	a.manifest = &aof.Manifest{}
@@ -124,8 +124,8 @@ func newLog(c *common) *Log {
 	return a
 }
 
-// keeperQueue is how many requests may wait for the keeper.
-const keeperQueue = 64
+// maintainerQueue is how many requests may wait for the keeper.
+const maintainerQueue = 64
 
 // hookAOF connects the settings of the log.
 func (a *Log) hookAOF() {
@@ -138,7 +138,7 @@ func (a *Log) hookAOF() {
 	a.cfg.OnChange(a.applyPositioned)
 	a.cfg.OnChange(func() error { a.timestamps.Store(a.cfg.Bool("aof-timestamp-enabled")); return nil })
 	a.cfg.OnChange(func() error { a.noSyncOnRewrite.Store(a.cfg.Bool("no-appendfsync-on-rewrite")); return nil })
-	a.cfg.OnChange(func() error { a.rest.stir(); return nil }, "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size")
+	a.cfg.OnChange(func() error { a.idle.wake(); return nil }, "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size")
 	a.cfg.OnChange(a.applyDir, "dir")
 	a.cfg.OnChange(a.applyEnabled)
 	a.cfg.OnChange(a.applyCollecting)
@@ -230,14 +230,14 @@ func (a *Log) ask(fn func()) bool {
 // keep is the goroutine of the keeper.
 func (a *Log) keep() {
 	defer close(a.ended)
-	t := time.NewTimer(keeperTick)
+	t := time.NewTimer(maintainerTick)
 	defer t.Stop()
 	for {
 		select {
 		case fn := <-a.requests:
 			fn()
-		case <-a.rest.over:
-			t.Reset(keeperTick)
+		case <-a.idle.over:
+			t.Reset(maintainerTick)
 			continue
 		case <-t.C:
 			a.tick()
@@ -344,7 +344,7 @@ func (a *Log) setError(err error) {
 	a.writeErrText = logx.Reason(err)
 	a.deny()
 	a.mu.Unlock()
-	a.rest.stir()
+	a.idle.wake()
 }
 
 // recovered records that writing works.

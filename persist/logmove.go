@@ -43,7 +43,7 @@ func (a *Log) applyDir() error {
 		}
 	}
 	a.destination.Store(&to)
-	a.rest.stir()
+	a.idle.wake()
 	return nil
 }
 

@@ -8,10 +8,10 @@ import (
 // The keeper of the log has little to do while nothing is written. Then it rests, and whoever gives it work ends the rest.
 
 const (
-	// keeperTick is how often the keeper checks whether it has something to do.
-	keeperTick = 100 * time.Millisecond
-	// keeperRest is the time between two checks while the keeper rests.
-	keeperRest = time.Second
+	// maintainerTick is how often the keeper checks whether it has something to do.
+	maintainerTick = 100 * time.Millisecond
+	// maintainerIdleTick is the time between two checks while the keeper rests.
+	maintainerIdleTick = time.Second
 )
 
 // logRest is the rest of the keeper.
@@ -21,8 +21,8 @@ type logRest struct {
 	end  int64         // end of the stream at the last check; only the keeper uses it
 }
 
-// stir ends the rest of the keeper. Any goroutine.
-func (r *logRest) stir() {
+// wake ends the rest of the keeper. Any goroutine.
+func (r *logRest) wake() {
 	if !r.on.Load() || !r.on.CompareAndSwap(true, false) {
 		return
 	}
@@ -35,16 +35,16 @@ func (r *logRest) stir() {
 // pause returns the time until the next check of the keeper. A rest begins before the state of the log is looked at, so
 // work that comes later ends it.
 func (a *Log) pause() time.Duration {
-	a.rest.on.Store(true)
-	if a.mayRest() {
-		return keeperRest
+	a.idle.on.Store(true)
+	if a.mayIdle() {
+		return maintainerIdleTick
 	}
-	a.rest.on.Store(false)
-	return keeperTick
+	a.idle.on.Store(false)
+	return maintainerTick
 }
 
-// mayRest reports whether nothing is written, and nothing waits to be done.
-func (a *Log) mayRest() bool {
+// mayIdle reports whether nothing is written, and nothing waits to be done.
+func (a *Log) mayIdle() bool {
 	w := a.writer.Load()
 	if a.work.Load() != 0 || a.rewriting != nil {
 		return false
@@ -53,8 +53,8 @@ func (a *Log) mayRest() bool {
 		return logState(a.state.Load()) == logOff
 	}
 	end := a.eng.Feed.Offset()
-	moved := end != a.rest.end
-	a.rest.end = end
+	moved := end != a.idle.end
+	a.idle.end = end
 	if moved || w.lag() > 0 || w.syncer.busy.Load() || a.incomplete.Load() || !a.retryAt.IsZero() || a.saving() {
 		return false
 	}

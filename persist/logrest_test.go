@@ -6,7 +6,7 @@ import (
 )
 
 // The keeper of a log rests while nothing is written, and an error of the disk ends the rest.
-func TestKeeperRestsWhileNothingIsWritten(t *testing.T) {
+func TestMaintainerIdlesWhileNothingIsWritten(t *testing.T) {
 	a := newSaver(t).Log
 	feed := a.eng.Feed
 	w := &logWriter{log: a, feed: feed}
@@ -14,7 +14,7 @@ func TestKeeperRestsWhileNothingIsWritten(t *testing.T) {
 	a.writer.Store(w)
 	want := func(rests bool, when string) {
 		t.Helper()
-		if have := a.pause() == keeperRest; have != rests {
+		if have := a.pause() == maintainerIdleTick; have != rests {
 			t.Errorf("%s the keeper rests: %v", when, have)
 		}
 	}
@@ -24,7 +24,7 @@ func TestKeeperRestsWhileNothingIsWritten(t *testing.T) {
 	w.written.Store(feed.Offset())
 	want(true, "after the change is written")
 	a.setError(errors.New("full"))
-	if len(a.rest.over) != 1 {
+	if len(a.idle.over) != 1 {
 		t.Error("an error does not end the rest")
 	}
 	want(false, "after an error")

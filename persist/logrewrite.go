@@ -428,7 +428,7 @@ func (a *Log) RewriteAOF(later bool) (reply string) {
 	const scheduled = "+Background append only file rewriting scheduled"
 	if later {
 		a.work.Or(rewriteScheduled)
-		a.rest.stir()
+		a.idle.wake()
 		return scheduled
 	}
 	ok := a.ask(func() {

@@ -40,7 +40,7 @@ func (s *syncer) init(log *Log, nudge func(), onSynced func(int64)) {
 func (s *syncer) start(f vfs.File, past *aof.HistoryLog, to int64) {
 	s.since.Store(s.log.clock.MonoNs())
 	s.busy.Store(true)
-	s.log.rest.stir()
+	s.log.idle.wake()
 	s.jobs <- syncJob{file: f, past: past, to: to}
 }
 

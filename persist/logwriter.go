@@ -484,7 +484,7 @@ func (w *logWriter) write(b []byte, first bool) error {
 
 // put appends bytes to the file. After an error it cuts the file back, if possible.
 func (w *logWriter) put(b []byte) error {
-	w.log.rest.stir() // the keeper watches how long this takes
+	w.log.idle.wake() // the keeper watches how long this takes
 	w.damaged = true  // until the write has succeeded
 	w.history.announce(b)
 	n, err := w.file.Write(b)
@@ -685,7 +685,7 @@ func (w *logWriter) failed(err error) {
 	if errors.Is(err, feed.ErrGone) || w.cursor.Gone() { // a round that fails to truncate or to rotate never gets to the cursor
 		w.lost.Store(true)
 		w.log.incomplete.Store(true)
-		w.log.rest.stir()
+		w.log.idle.wake()
 		return // the error that has led to this is recorded
 	}
 	if now := time.Now(); now.Sub(w.errorLogged) > logErrorEvery {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// Keeper is what is left of a program that was started in the foreground and has been replaced. A shell, a supervisor or a
+// Forwarder is what is left of a program that was started in the foreground and has been replaced. A shell, a supervisor or a
 // container takes the end of the first process for the end of the program, so this process stays: it passes signals on to the
 // newest successor, and ends when all successors have ended.
 //
@@ -17,7 +17,7 @@ import (
 //	                         ▲──── its process ID ────┘
 //
 // All successors share one socket to the keeper. Each writes its process ID there (4 bytes, big endian), and ends when the keeper is gone.
-type Keeper struct {
+type Forwarder struct {
 	socket *os.File
 	alone  chan struct{} // closed when no successor has the socket any more
 
@@ -26,17 +26,17 @@ type Keeper struct {
 	ending syscall.Signal // SIGTERM or SIGINT if one was passed on, else 0
 }
 
-// newKeeper returns a keeper and the socket for its successors.
-func newKeeper() (k *Keeper, theirs *os.File, err error) {
+// newForwarder returns a keeper and the socket for its successors.
+func newForwarder() (k *Forwarder, theirs *os.File, err error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, nil, err
 	}
 	ours, theirs, err := socketPair()
-	return &Keeper{socket: ours, alone: make(chan struct{})}, theirs, err
+	return &Forwarder{socket: ours, alone: make(chan struct{})}, theirs, err
 }
 
 // begin follows the successors, of which the first has the process ID pid.
-func (k *Keeper) begin(pid int) {
+func (k *Forwarder) begin(pid int) {
 	k.newest = pid
 	go func() {
 		defer close(k.alone)
@@ -53,7 +53,7 @@ func (k *Keeper) begin(pid int) {
 }
 
 // readClaims reads the process IDs that successors have sent, without waiting for more. k.mu is held.
-func (k *Keeper) readClaims() {
+func (k *Forwarder) readClaims() {
 	for {
 		var pid [4]byte
 		if n, _, _ := syscall.Recvfrom(int(k.socket.Fd()), pid[:], syscall.MSG_DONTWAIT); n != len(pid) { // nothing more has come
@@ -67,7 +67,7 @@ func (k *Keeper) readClaims() {
 }
 
 // Pass sends a signal to the newest successor.
-func (k *Keeper) Pass(s os.Signal) {
+func (k *Forwarder) Pass(s os.Signal) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.readClaims()
@@ -79,7 +79,7 @@ func (k *Keeper) Pass(s os.Signal) {
 }
 
 // Wait passes signals on until all successors have ended. It returns an error unless the newest one has ended with status 0.
-func (k *Keeper) Wait(signals <-chan os.Signal) error {
+func (k *Forwarder) Wait(signals <-chan os.Signal) error {
 	debug.FreeOSMemory()
 	go func() {
 		for s := range signals {
@@ -128,8 +128,8 @@ func (k *Keeper) Wait(signals <-chan os.Signal) error {
 	}
 }
 
-// endWithKeeper ends this process by SIGTERM when its keeper is gone: whoever has killed the keeper meant the program.
-func endWithKeeper(socket *os.File) {
+// endWithForwarder ends this process by SIGTERM when its keeper is gone: whoever has killed the keeper meant the program.
+func endWithForwarder(socket *os.File) {
 	_, _ = socket.Read(make([]byte, 1))            // the keeper sends nothing
 	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // a process may always send signals to itself
 }

@@ -27,10 +27,10 @@ import (
 // file in the environment.
 
 const (
-	successorEnv    = "KVORUM_SUCCESSOR" // in the environment of a successor: the path of the program file
-	keeperEnv       = "KVORUM_KEEPER"    // set in the environment of a successor that has a keeper
-	successorLine   = 3                  // descriptor of the Line to the predecessor
-	successorKeeper = 4                  // descriptor of the socket to the keeper
+	successorEnv       = "KVORUM_SUCCESSOR" // in the environment of a successor: the path of the program file
+	forwarderEnv       = "KVORUM_KEEPER"    // set in the environment of a successor that has a keeper
+	successorLine      = 3                  // descriptor of the Line to the predecessor
+	successorForwarder = 4                  // descriptor of the socket to the keeper
 
 	// SuccessorWait is the longest time that a successor may take until it is ready.
 	SuccessorWait = 20 * time.Second
@@ -46,17 +46,17 @@ type startReport struct {
 type Lineage struct {
 	// Predecessor is the line to the process that this one replaces; nil in the first process.
 	Predecessor *Line
-	// Keeper is not nil if this process was started in the foreground and has been replaced.
-	Keeper *Keeper
+	// Forwarder is not nil if this process was started in the foreground and has been replaced.
+	Forwarder *Forwarder
 
-	program  string   // path of the program file
-	toKeeper *os.File // nil unless another process is the keeper
+	program     string   // path of the program file
+	toForwarder *os.File // nil unless another process is the keeper
 }
 
 // NewLineage finds out how the process was started. It must be called at the start, before the program file can be replaced.
 func NewLineage() (*Lineage, error) {
-	program, kept := os.Getenv(successorEnv), os.Getenv(keeperEnv) != ""
-	if err := errors.Join(os.Unsetenv(successorEnv), os.Unsetenv(keeperEnv)); err != nil {
+	program, kept := os.Getenv(successorEnv), os.Getenv(forwarderEnv) != ""
+	if err := errors.Join(os.Unsetenv(successorEnv), os.Unsetenv(forwarderEnv)); err != nil {
 		return nil, err
 	}
 	var status syscall.Stat_t
@@ -69,9 +69,9 @@ func NewLineage() (*Lineage, error) {
 	}
 	l := &Lineage{Predecessor: line, program: program}
 	if kept {
-		syscall.CloseOnExec(successorKeeper)
-		l.toKeeper = os.NewFile(successorKeeper, "keeper")
-		go endWithKeeper(l.toKeeper)
+		syscall.CloseOnExec(successorForwarder)
+		l.toForwarder = os.NewFile(successorForwarder, "keeper")
+		go endWithForwarder(l.toForwarder)
 	}
 	return l, nil
 }
@@ -99,8 +99,8 @@ func (l *Lineage) Claim(pidFile string, log *logx.Logger) error {
 			return err
 		}
 	}
-	if l.toKeeper != nil {
-		_ = binary.Write(l.toKeeper, binary.BigEndian, uint32(os.Getpid())) // without a keeper the process is about to end
+	if l.toForwarder != nil {
+		_ = binary.Write(l.toForwarder, binary.BigEndian, uint32(os.Getpid())) // without a keeper the process is about to end
 	} else if os.Getenv(notifySocketEnv) != "" {
 		(&Supervisor{Log: log, Mode: superviseSystemd}).tell(fmt.Sprintf("MAINPID=%d\nREADY=1\n", os.Getpid()))
 	}
@@ -143,25 +143,25 @@ type Successor struct {
 // error, and when ctx ends before, the new process is gone, and the caller has to Claim again. foreground says that somebody may
 // be waiting for the end of the first process, which therefore becomes the keeper.
 func (l *Lineage) Start(ctx context.Context, foreground bool, greet func(*Line) error) (s *Successor, err error) {
-	var keeper *Keeper
-	toKeeper := l.toKeeper
-	if foreground && toKeeper == nil {
-		if keeper, toKeeper, err = newKeeper(); err != nil {
+	var forwarder *Forwarder
+	toForwarder := l.toForwarder
+	if foreground && toForwarder == nil {
+		if forwarder, toForwarder, err = newForwarder(); err != nil {
 			return nil, err
 		}
-		defer toKeeper.Close()
+		defer toForwarder.Close()
 	}
-	if s, err = l.startWith(ctx, toKeeper, greet); keeper != nil && err != nil {
-		_ = keeper.socket.Close() // err says what is wrong
-	} else if keeper != nil {
-		keeper.begin(s.Pid)
-		l.Keeper = keeper
+	if s, err = l.startWith(ctx, toForwarder, greet); forwarder != nil && err != nil {
+		_ = forwarder.socket.Close() // err says what is wrong
+	} else if forwarder != nil {
+		forwarder.begin(s.Pid)
+		l.Forwarder = forwarder
 	}
 	return s, err
 }
 
 // startWith is Start with the socket to the keeper, nil if there is no keeper.
-func (l *Lineage) startWith(ctx context.Context, toKeeper *os.File, greet func(*Line) error) (*Successor, error) {
+func (l *Lineage) startWith(ctx context.Context, toForwarder *os.File, greet func(*Line) error) (*Successor, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
@@ -171,8 +171,8 @@ func (l *Lineage) startWith(ctx context.Context, toKeeper *os.File, greet func(*
 		return nil, errors.Join(err, theirs.Close())
 	}
 	attr := &os.ProcAttr{Env: append(os.Environ(), successorEnv+"="+l.program), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr, theirs}}
-	if toKeeper != nil {
-		attr.Env, attr.Files = append(attr.Env, keeperEnv+"=yes"), append(attr.Files, toKeeper)
+	if toForwarder != nil {
+		attr.Env, attr.Files = append(attr.Env, forwarderEnv+"=yes"), append(attr.Files, toForwarder)
 	}
 	child, err := os.StartProcess(l.program, os.Args, attr)
 	_ = theirs.Close() // only the successor uses this end

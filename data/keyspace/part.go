@@ -71,7 +71,7 @@ func (w *Walk) cut(db, shard int, rec mem.Handle) (bytes int) {
 		invariants.Fail("keyspace: a walk cannot count the parts of a %s", p.typ.Name())
 	}
 	p.size = unit * p.left
-	p.head, p.follow = w.keeper.Head(db, rec, p.left)
+	p.head, p.follow = w.visitor.Head(db, rec, p.left)
 	if p.typ.Parts() == object.InNodesAndGroups {
 		p.left += object.CutClaims(p.cut)
 	}
@@ -175,7 +175,7 @@ func (p *part) lock() (shard int) {
 // stepPart reads some of a part. It returns the bytes kept, plus some for the work.
 func (w *Walk) stepPart(p *part, budget int) (bytes int) {
 	if !p.begun && !w.cancelled.Load() {
-		w.keeper.Open(p.db, p.head)
+		w.visitor.Open(p.db, p.head)
 		p.begun = true
 	}
 	shard := p.lock()
@@ -243,7 +243,7 @@ func (r *reader) gave(size int, kept bool) bool {
 // text reads a page of a string.
 func (r *reader) text(cut mem.Handle) (more bool) {
 	return object.ReadText(cut, func(page []byte, kept bool) {
-		n := r.w.keeper.Bytes(page)
+		n := r.w.visitor.Bytes(page)
 		r.w.inTurn.bytes += int64(n)
 		r.bytes += n
 		if kept {
@@ -257,7 +257,7 @@ func (r *reader) arrays() (more bool) {
 	p := r.p
 	if !r.text(object.CutArray(p.cut)) {
 		object.EndArray(p.cut)
-		r.bytes += r.w.keeper.Bytes(p.follow[0])
+		r.bytes += r.w.visitor.Bytes(p.follow[0])
 		p.follow = p.follow[1:]
 		p.left--
 	}
@@ -267,7 +267,7 @@ func (r *reader) arrays() (more bool) {
 // pieces reads a page of the text of a JSON document, and after the last one what follows the text.
 func (r *reader) pieces() (more bool) {
 	give := func(part []byte) int {
-		n := r.w.keeper.Bytes(part)
+		n := r.w.visitor.Bytes(part)
 		r.w.inTurn.bytes += int64(n)
 		r.bytes += n
 		return n
@@ -290,7 +290,7 @@ func (r *reader) pieces() (more bool) {
 // nodes reads nodes of a list or a stream, or a page of a long node.
 func (r *reader) nodes() (more bool) {
 	return object.ReadNodes(r.p.cut, func(node mem.Handle, kept bool) (done, again bool) {
-		size, next := r.w.keeper.Node(r.p.typ, node, r.p.node)
+		size, next := r.w.visitor.Node(r.p.typ, node, r.p.node)
 		r.p.node = next
 		if next > 0 {
 			r.bytes += size
@@ -317,10 +317,10 @@ func (r *reader) table() (more bool) {
 		more = object.ReadCut(p.cut, r.w.index, func(e, value mem.Handle, kept bool) bool {
 			p.value = value
 			if value != 0 {
-				r.gave(r.w.keeper.Field(p.timed, e), kept)
+				r.gave(r.w.visitor.Field(p.timed, e), kept)
 				return false
 			}
-			return r.gave(r.w.keeper.Element(p.typ, p.timed, e), kept)
+			return r.gave(r.w.visitor.Element(p.typ, p.timed, e), kept)
 		})
 	}
 	return more
@@ -335,12 +335,12 @@ func (r *reader) groups() (more bool) {
 		case p.group:
 			r.bytes += claimsCost
 			p.group = object.ReadClaims(p.cut, r.w.index, func(c object.Claim, kept bool) bool {
-				return r.gave(r.w.keeper.Claim(c), kept)
+				return r.gave(r.w.visitor.Claim(c), kept)
 			})
 		case len(p.follow) == 0:
 			return false
 		default:
-			r.bytes += r.w.keeper.Bytes(p.follow[0])
+			r.bytes += r.w.visitor.Bytes(p.follow[0])
 			p.follow = p.follow[1:]
 			p.group, p.counts = p.counts, true
 		}
@@ -354,7 +354,7 @@ func (w *Walk) endPart(p *part) {
 		if p.left != 0 && !w.cancelled.Load() {
 			invariants.Fail("keyspace: %d parts of a value are missing in a walk", p.left)
 		}
-		w.keeper.Close()
+		w.visitor.Close()
 	}
 	object.EndCut(p.cut, p.typ)
 	ks := w.ks

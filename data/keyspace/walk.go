@@ -36,10 +36,10 @@ const WalksMax = object.WalksMax
 // ErrWalks is the error of BeginWalk when WalksMax walks are under way.
 var ErrWalks = errors.New("keyspace: too many walks")
 
-// Keeper takes what a walk finds, and what is about to change before the walk gets there. Any
+// Visitor takes what a walk finds, and what is about to change before the walk gets there. Any
 // goroutine may call it, with the lock of the key's shard held: records are borrowed, and a Keeper
 // may lock nothing that is not a leaf. db is the number of the database at the cut.
-type Keeper interface {
+type Visitor interface {
 	// Key takes a whole key and returns how many bytes it has kept. inTurn tells that the walk
 	// itself calls (Step), which only one goroutine does at a time, and not a writer.
 	Key(shard, db int, rec mem.Handle, inTurn bool) (bytes int)
@@ -68,7 +68,7 @@ type Keeper interface {
 // methods.
 type Walk struct {
 	ks       *Keyspace
-	keeper   Keeper
+	visitor  Visitor
 	flag     table.Flag
 	index    int
 	sections []*section
@@ -112,10 +112,10 @@ const (
 
 // BeginWalk begins a walk that gives all keys of all databases, as they are now, to k. The caller
 // is exclusive. Cost: a look at each database. Error: ErrWalks.
-func (ks *Keyspace) BeginWalk(k Keeper) (*Walk, error) { return ks.BeginWalkOf(nil, k) }
+func (ks *Keyspace) BeginWalk(k Visitor) (*Walk, error) { return ks.BeginWalkOf(nil, k) }
 
 // BeginWalkOf is BeginWalk for the keys of some slots only, in a keyspace by slots; nil: all keys.
-func (ks *Keyspace) BeginWalkOf(slots *slot.Set, k Keeper) (*Walk, error) {
+func (ks *Keyspace) BeginWalkOf(slots *slot.Set, k Visitor) (*Walk, error) {
 	i := 0
 	for ks.walks[i].Load() != nil {
 		i++
@@ -123,7 +123,7 @@ func (ks *Keyspace) BeginWalkOf(slots *slot.Set, k Keeper) (*Walk, error) {
 			return nil, ErrWalks
 		}
 	}
-	w := &Walk{ks: ks, keeper: k, index: i, flag: table.SavedA + table.Flag(i), slots: slots}
+	w := &Walk{ks: ks, visitor: k, index: i, flag: table.SavedA + table.Flag(i), slots: slots}
 	for _, db := range ks.dbs {
 		if n := db.Len(); n > 0 {
 			s := &section{walk: w, db: db.index, tables: db.tables, passed: make([]uint64, len(db.tables))}
@@ -280,7 +280,7 @@ func (w *Walk) take(db, shard int, rec mem.Handle, inTurn bool) int {
 	if object.Big(rec) {
 		return w.cut(db, shard, rec)
 	}
-	return w.keeper.Key(shard, db, rec, inTurn)
+	return w.visitor.Key(shard, db, rec, inTurn)
 }
 
 // end ends the walk: it leaves no flag and no section behind.

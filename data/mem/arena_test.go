@@ -192,7 +192,7 @@ func TestConcurrentUse(t *testing.T) {
 		})
 	}
 	helpers.Go(func() {
-		for now := keeper.lastMs; ; now += 300 {
+		for now := housekeeping.lastMs; ; now += 300 {
 			select {
 			case <-stop:
 				return

@@ -23,8 +23,8 @@ const (
 	cleanTriesMax = 8
 )
 
-// keeper is what Housekeep remembers between calls, guarded by mu.
-var keeper struct {
+// housekeeping is what Housekeep remembers between calls, guarded by mu.
+var housekeeping struct {
 	mu        sync.Mutex
 	started   bool  // Housekeep was called before, and the times below are set
 	lastMs    int64 // time of the last call
@@ -50,26 +50,26 @@ func SetHugePages(on bool) {
 // may block for a few milliseconds; a call while another one runs does nothing. more says that free pages are left,
 // which later calls return; otherwise calls may be rare until memory is used again.
 func Housekeep(nowMs int64) (more bool) {
-	if !keeper.mu.TryLock() {
+	if !housekeeping.mu.TryLock() {
 		return true
 	}
-	defer keeper.mu.Unlock()
+	defer housekeeping.mu.Unlock()
 	rangeOnce.Do(reserveRange)
 	heap.mu.Lock()
 	heap.nowMs = uint32(nowMs)
 	pages := heap.spanPages
 	heap.mu.Unlock()
-	if !keeper.started || nowMs < keeper.lastMs {
-		keeper.started = true
-		keeper.lastMs, keeper.lastTrim, keeper.lastPages = nowMs, nowMs, pages
+	if !housekeeping.started || nowMs < housekeeping.lastMs {
+		housekeeping.started = true
+		housekeeping.lastMs, housekeeping.lastTrim, housekeeping.lastPages = nowMs, nowMs, pages
 		return true
 	}
-	if dt := nowMs - keeper.lastMs; dt > 0 {
-		heap.populateAhead((pages - keeper.lastPages) * 1000 / dt)
-		keeper.lastMs, keeper.lastPages = nowMs, pages
+	if dt := nowMs - housekeeping.lastMs; dt > 0 {
+		heap.populateAhead((pages - housekeeping.lastPages) * 1000 / dt)
+		housekeeping.lastMs, housekeeping.lastPages = nowMs, pages
 	}
-	if nowMs-keeper.lastTrim >= trimEveryMs {
-		keeper.lastTrim = nowMs
+	if nowMs-housekeeping.lastTrim >= trimEveryMs {
+		housekeeping.lastTrim = nowMs
 		for _, a := range openArenas() {
 			a.trim()
 		}
@@ -83,8 +83,8 @@ func Housekeep(nowMs int64) (more bool) {
 // CatchUp returns up to about maxBytes more of the pages that Housekeep would return in later calls. It is for a process
 // with a processor to spare: a MiB takes about 100 µs.
 func CatchUp(maxBytes int64) {
-	keeper.mu.Lock()
-	defer keeper.mu.Unlock()
+	housekeeping.mu.Lock()
+	defer housekeeping.mu.Unlock()
 	heap.returnOld(uint32(maxBytes>>pageShift), returnAfterMs)
 }
 
@@ -93,8 +93,8 @@ func CatchUp(maxBytes int64) {
 // resident memory the system got back. It is for MEMORY PURGE and for a process
 // over its memory limit. The caller must be able to wait: a MiB takes about 100 µs.
 func Purge(maxBytes int64) (returned int64) {
-	keeper.mu.Lock()
-	defer keeper.mu.Unlock()
+	housekeeping.mu.Lock()
+	defer housekeeping.mu.Unlock()
 	rangeOnce.Do(reserveRange)
 	for _, a := range openArenas() {
 		a.trim()

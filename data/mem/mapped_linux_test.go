@@ -47,7 +47,7 @@ func TestFreePagesGoBackToTheSystem(t *testing.T) {
 	if full != 100<<20/4096 {
 		t.Fatalf("%d pages resident after touching all", full)
 	}
-	now := keeper.lastMs
+	now := housekeeping.lastMs
 	for range 1 + aheadPagesMax/returnPagesMax { // pages that were faulted in ahead of use go back now
 		now += 2000
 		Housekeep(now)
@@ -125,7 +125,7 @@ func TestPopulateAheadOfFastGrowth(t *testing.T) {
 	defer SetHugePages(false)
 	a := NewArena()
 	defer a.Close()
-	now := keeper.lastMs + 1000
+	now := housekeeping.lastMs + 1000
 	Housekeep(now)
 	grow := func(mib int) {
 		for range mib << 20 / 1024 {

@@ -28,7 +28,7 @@ type model struct {
 }
 
 func newModel(t testing.TB) *model {
-	m := &model{t: t, nowMs: keeper.lastMs}
+	m := &model{t: t, nowMs: housekeeping.lastMs}
 	for i := range m.arenas {
 		m.arenas[i] = NewArena()
 	}

@@ -183,7 +183,7 @@ func validateArena(t testing.TB, a *Arena) {
 // settle calls Housekeep until all free pages went back to the system.
 func settle(t testing.TB) {
 	t.Helper()
-	now := keeper.lastMs
+	now := housekeeping.lastMs
 	for range 4 {
 		now += 5000
 		Housekeep(now)

@@ -147,7 +147,7 @@ func Begin(ks *keyspace.Keyspace, slots *slot.Set, st Stager) (*Snapshot, error)
 	return s, nil
 }
 
-// Key implements keyspace.Keeper.
+// Key implements keyspace.Visitor.
 func (s *Snapshot) Key(shard, db int, rec mem.Handle, inTurn bool) (n int) {
 	if inTurn {
 		s.stepped.b, n = s.stage(s.stepped.b, db, rec)
@@ -180,7 +180,7 @@ func (s *Snapshot) stage(b []byte, db int, rec mem.Handle) (after []byte, n int)
 	return b, n
 }
 
-// Head implements keyspace.Keeper.
+// Head implements keyspace.Visitor.
 func (s *Snapshot) Head(_ int, rec mem.Handle, left int) (before []byte, follow [][]byte) {
 	items := left
 	switch object.Load(rec).Type().Parts() {
@@ -194,7 +194,7 @@ func (s *Snapshot) Head(_ int, rec mem.Handle, left int) (before []byte, follow 
 	return s.stager.StageHead(nil, rec, items, left), follow
 }
 
-// Open implements keyspace.Keeper.
+// Open implements keyspace.Visitor.
 func (s *Snapshot) Open(db int, before []byte) {
 	s.part.open.Store(true)
 	s.part.db = db
@@ -202,7 +202,7 @@ func (s *Snapshot) Open(db int, before []byte) {
 	s.part.b = append(s.part.b, before...)
 }
 
-// Close implements keyspace.Keeper.
+// Close implements keyspace.Visitor.
 func (s *Snapshot) Close() {
 	s.endValue()
 	s.endPart()
@@ -213,7 +213,7 @@ func (s *Snapshot) Close() {
 	s.part.open.Store(false)
 }
 
-// Element implements keyspace.Keeper.
+// Element implements keyspace.Visitor.
 func (s *Snapshot) Element(t object.Type, timed bool, elem mem.Handle) int {
 	s.endValue()
 	from := len(s.part.b)
@@ -221,7 +221,7 @@ func (s *Snapshot) Element(t object.Type, timed bool, elem mem.Handle) int {
 	return s.added(from)
 }
 
-// Field implements keyspace.Keeper.
+// Field implements keyspace.Visitor.
 func (s *Snapshot) Field(timed bool, elem mem.Handle) int {
 	s.endValue()
 	from := len(s.part.b)
@@ -235,21 +235,21 @@ func (s *Snapshot) endValue() {
 	s.part.behind = nil
 }
 
-// Node implements keyspace.Keeper.
+// Node implements keyspace.Visitor.
 func (s *Snapshot) Node(t object.Type, node mem.Handle, from int) (bytes, next int) {
 	start := len(s.part.b)
 	s.part.b, next = s.stager.StageNode(s.part.b, t, node, from)
 	return s.added(start), next
 }
 
-// Claim implements keyspace.Keeper.
+// Claim implements keyspace.Visitor.
 func (s *Snapshot) Claim(c object.Claim) int {
 	from := len(s.part.b)
 	s.part.b = s.stager.StageClaim(s.part.b, c)
 	return s.added(from)
 }
 
-// Bytes implements keyspace.Keeper.
+// Bytes implements keyspace.Visitor.
 func (s *Snapshot) Bytes(b []byte) int {
 	from := len(s.part.b)
 	s.part.b = append(s.part.b, b...)

@@ -20,10 +20,10 @@ const (
 func (s *Shared) ResetBaseline() { s.pressure.baseline.Store(math.MaxInt64) }
 
 // Behind reports whether writers had to wait for eviction at the last look at the memory in use.
-func (k *Keeper) Behind() bool { return k.evictor.behind }
+func (k *Maintainer) Behind() bool { return k.evictor.behind }
 
 // BehindNow is Behind with a new look. It evicts nothing, so the caller may hold locks.
-func (k *Keeper) BehindNow() bool {
+func (k *Maintainer) BehindNow() bool {
 	ev := &k.evictor
 	ev.measure()
 	return ev.isBehind()

@@ -44,7 +44,7 @@ func (s *Shared) Compacting() (on bool, ms int64) {
 }
 
 // compact moves records out of sparse spans until the slice ends.
-func (k *Keeper) compact(nowNs, end int64) (more bool) {
+func (k *Maintainer) compact(nowNs, end int64) (more bool) {
 	s, c := k.s, &k.s.compaction
 	if s.expiry.lagMs.Load() >= lagBusyMs {
 		return false // memory is being freed anyway: what moves now may go in a moment

@@ -94,7 +94,7 @@ type compressor struct {
 }
 
 // AdoptCompression takes over the settings of value compression.
-func (k *Keeper) AdoptCompression(l *Limit) {
+func (k *Maintainer) AdoptCompression(l *Limit) {
 	if l.Max != k.compressor.limit.Max {
 		k.s.ks.SetRoom(0) // until the next slice
 	}
@@ -105,13 +105,13 @@ func (k *Keeper) AdoptCompression(l *Limit) {
 }
 
 // Crowded implements command.Room.
-func (k *Keeper) Crowded() bool {
+func (k *Maintainer) Crowded() bool {
 	limit := &k.compressor.limit
 	return (limit.Compression != CompressionOff || k.s.ks.Dictionaries().Used()) && !k.s.Roomy(limit, 0)
 }
 
 // Settle follows a handler that has left Ctx.Unsettled set. spec and keys are those of its command, whose locks are still held.
-func (k *Keeper) Settle(spec *command.Spec, keys []keyspace.Key) {
+func (k *Maintainer) Settle(spec *command.Spec, keys []keyspace.Key) {
 	c, co := k.ctx, &k.compressor
 	c.Views.Release(k.s.ks, 0)
 	expanded := c.Expanded
@@ -143,7 +143,7 @@ func (k *Keeper) Settle(spec *command.Spec, keys []keyspace.Key) {
 }
 
 // compress does the sweep until the slice ends, and reports whether a pass is under way.
-func (k *Keeper) compress(end int64) (more bool) {
+func (k *Maintainer) compress(end int64) (more bool) {
 	s, co := k.s, &k.compressor
 	store := s.ks.Dictionaries()
 	if co.limit.Compression == CompressionOff && !store.Used() {
@@ -181,7 +181,7 @@ func (k *Keeper) compress(end int64) (more bool) {
 }
 
 // noteChanges tells the sweep if the worker has changed data.
-func (k *Keeper) noteChanges() {
+func (k *Maintainer) noteChanges() {
 	if *k.dirty != k.compressor.dirty {
 		k.compressor.dirty = *k.dirty
 		k.s.compression.changed.Store(true)

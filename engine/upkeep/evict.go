@@ -76,7 +76,7 @@ const expiredRank = math.MinInt64 / 2
 
 // evictor is a worker's part of eviction.
 type evictor struct {
-	k *Keeper
+	k *Maintainer
 	s *Shared
 
 	limit    Limit
@@ -107,16 +107,16 @@ type evictor struct {
 }
 
 // Limited reports whether there is a limit.
-func (k *Keeper) Limited() bool { return k.evictor.limit.Max > 0 }
+func (k *Maintainer) Limited() bool { return k.evictor.limit.Max > 0 }
 
 // SetIdle has nothing evicted, and nothing refused for want of memory, or ends that.
-func (k *Keeper) SetIdle(on bool) { k.evictor.idle = on }
+func (k *Maintainer) SetIdle(on bool) { k.evictor.idle = on }
 
 // LookAgain has the memory in use looked at before the next command, which may find another amount.
-func (k *Keeper) LookAgain() { k.evictor.room, k.evictor.tired = 0, false }
+func (k *Maintainer) LookAgain() { k.evictor.room, k.evictor.tired = 0, false }
 
 // Adopt takes over the limit.
-func (k *Keeper) Adopt(limit *Limit) {
+func (k *Maintainer) Adopt(limit *Limit) {
 	ev := &k.evictor
 	if ev.limit.Policy != limit.Policy {
 		ev.n = 0 // ranks of another kind
@@ -129,14 +129,14 @@ func (k *Keeper) Adopt(limit *Limit) {
 
 // CheckMemory looks at the memory in use at the start of a batch and evicts if it
 // must.
-func (k *Keeper) CheckMemory() {
+func (k *Maintainer) CheckMemory() {
 	k.evictor.tired, k.evictor.squeezed = false, false
 	k.evictor.makeRoom()
 }
 
 // OutOfMemory reports whether a command that may need memory is to be refused,
 // after having evicted what it may. The caller holds no lock.
-func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
+func (k *Maintainer) OutOfMemory(s *command.Session, args [][]byte) bool {
 	if s.Replays() {
 		return false // a log or a master decides for itself
 	}
@@ -150,7 +150,7 @@ func (k *Keeper) OutOfMemory(s *command.Session, args [][]byte) bool {
 
 // WasFull reports whether a command of a script is to be refused. It evicts nothing, as the script
 // holds locks: what counts is whether OutOfMemory found room before the script took them.
-func (k *Keeper) WasFull(args [][]byte) bool {
+func (k *Maintainer) WasFull(args [][]byte) bool {
 	k.evictor.take(args)
 	return k.evictor.full
 }

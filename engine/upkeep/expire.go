@@ -38,7 +38,7 @@ func (s *Shared) ExpireLagMs() int64 { return s.expiry.lagMs.Load() }
 
 // expirer is a keeper's part of expiry.
 type expirer struct {
-	k *Keeper
+	k *Maintainer
 	s *Shared
 
 	nextNs  int64 // when the wheels are looked at next
@@ -115,8 +115,8 @@ func (x *expirer) removeExpired(nowNs, end int64) (lagMs int64) {
 	ks := x.s.ks
 	wheels := ks.DBCount() * keyspace.GroupCount
 	if !x.busy {
-		keepers := int(x.s.keepers.Load())
-		x.left = (wheels + keepers - 1) / keepers
+		maintainers := int(x.s.maintainers.Load())
+		x.left = (wheels + maintainers - 1) / maintainers
 	}
 	for x.busy || x.left > 0 {
 		if !x.busy {

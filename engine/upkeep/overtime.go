@@ -22,7 +22,7 @@ const (
 
 // overtime says when a slice of expiry ends. All times are clock ticks.
 type overtime struct {
-	k *Keeper
+	k *Maintainer
 
 	behindFrom int64  // when the pass counts as behind
 	leastBytes int64  // least memory in use at the end of a slice since then; 0 before the first

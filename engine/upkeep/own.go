@@ -47,7 +47,7 @@ func (s *Shared) OwnExpiring() int64 { return s.own.count.Load() }
 
 // NoteOwn remembers the keys of the running command that have a due time now. The locks
 // of the keys are held.
-func (k *Keeper) NoteOwn() {
+func (k *Maintainer) NoteOwn() {
 	c := k.ctx
 	if c.Sess.Flags&command.Internal != 0 {
 		return

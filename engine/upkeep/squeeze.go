@@ -59,7 +59,7 @@ type squeeze struct {
 // squeezeForClient compresses values while memory is short by missing bytes, of which holes are for fragmentation. It reports
 // whether the sweep is taking care of that, so that nothing is to be evicted or refused. The first call of a batch works for the
 // whole excess, later ones only for its growth.
-func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (helps bool) {
+func (k *Maintainer) squeezeForClient(missing, holes int64, first bool, end int64) (helps bool) {
 	s, l := k.s, &k.evictor.limit
 	s.ks.SetRoom(0)
 	k.noteChanges()
@@ -87,7 +87,7 @@ func (k *Keeper) squeezeForClient(missing, holes int64, first bool, end int64) (
 
 // MakeFit precedes RESTORE, and a write of a log or a master, which is neither refused nor makes room by eviction. It compresses values if
 // memory is getting short. The caller holds no lock.
-func (k *Keeper) MakeFit(args [][]byte) {
+func (k *Maintainer) MakeFit(args [][]byte) {
 	co := &k.compressor
 	if co.limit.Compression != CompressionOn {
 		return

@@ -66,7 +66,7 @@ type Shared struct {
 	compression compression
 	expiry      expiry
 	own         ownKeys      // keys that clients wrote on a replica with replica-read-only no
-	keepers     atomic.Int32 // keepers that do slices
+	maintainers atomic.Int32 // keepers that do slices
 	requestsNs  atomic.Int64 // see NoteRequests
 }
 
@@ -101,15 +101,15 @@ type Counts struct {
 	ExpireCapped uint64 // slices of expiry that ended with keys left
 }
 
-// Keeper is the part of one executing goroutine in the upkeep.
-type Keeper struct {
+// Maintainer is the part of one executing goroutine in the upkeep.
+type Maintainer struct {
 	s      *Shared
 	host   Host
 	ctx    *command.Ctx
 	counts *Counts
 	dirty  *uint64 // changes that the worker has made to the data
 
-	joined  bool // counted in Shared.keepers
+	joined  bool // counted in Shared.maintainers
 	evictor evictor
 	expirer expirer
 
@@ -118,18 +118,18 @@ type Keeper struct {
 
 // Init prepares a keeper. ctx is the context of its worker, counts is where it counts, and dirty is
 // where the worker counts its changes to the data.
-func (k *Keeper) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts, dirty *uint64) {
-	*k = Keeper{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
+func (k *Maintainer) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts, dirty *uint64) {
+	*k = Maintainer{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
 	k.evictor = evictor{k: k, s: s}
 	k.expirer = expirer{k: k, s: s, overtime: overtime{k: k}, ownOvertime: overtime{k: k}}
 	ctx.Room = k
 }
 
 // Leave says that the keeper does no more slices.
-func (k *Keeper) Leave() {
+func (k *Maintainer) Leave() {
 	if k.joined {
 		k.joined = false
-		k.s.keepers.Add(-1)
+		k.s.maintainers.Add(-1)
 	}
 }
 
@@ -143,10 +143,10 @@ func (s *Shared) NoteRequests(nowNs int64) {
 // Slice does background work until the tick clock shows end, and returns how long the keeper may
 // rest. nowNs is a monotonic time. own says that clients of a replica change its data, quiet that the worker has not
 // served anybody for a while.
-func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
+func (k *Maintainer) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 	if !k.joined {
 		k.joined = true
-		k.s.keepers.Add(1)
+		k.s.maintainers.Add(1)
 	}
 	frees := k.reclaim(end)
 	busy := frees
@@ -183,7 +183,7 @@ func (k *Keeper) Slice(nowNs, end int64, own, quiet bool) (idleNs int64) {
 
 // reclaim frees large values and flushed data until the slice ends and reports whether more is
 // left.
-func (k *Keeper) reclaim(end int64) (more bool) {
+func (k *Maintainer) reclaim(end int64) (more bool) {
 	for k.s.ks.Reclaim(clearBudget) {
 		if k.s.clock.Ticks() >= end {
 			return true

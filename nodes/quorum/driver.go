@@ -312,7 +312,7 @@ func (g *Group) Run() {
 	defer cancel()
 	g.peers.ctx = ctx
 	g.updateFiles()
-	g.peers.spawn(g.keep)
+	g.peers.spawn(g.tickLoop)
 	g.peers.spawn(g.askMaster)
 	g.peers.spawn(g.peers.keepAddresses)
 	g.peers.spawn(g.reportExecution)

@@ -16,8 +16,8 @@ const (
 // probe is what a master adds to its stream to have the members confirm something. Replicas of Redis know it, too.
 var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 
-// keep is the keeper's goroutine.
-func (t *sharedTracker) keep() {
+// tickLoop is the keeper's goroutine.
+func (t *sharedTracker) tickLoop() {
 	timer := time.NewTimer(lookEvery)
 	defer timer.Stop()
 	var told promiseLog

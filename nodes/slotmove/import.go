@@ -156,7 +156,7 @@ func (in *inbound) take(a rules.Claim) {
 	var err error
 	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { err = may(c) })
 	if err == nil {
-		err = m.ledger.keeper.Take(&a, func() {
+		err = m.ledger.reconciler.Take(&a, func() {
 			in.claim(func(c *cluster.Machine) (uint64, error) { return c.ClaimSlots(a.Slots, a.Epoch), nil })
 		})
 	}

@@ -35,10 +35,10 @@ const unnotedMs = 2000
 type ledger struct {
 	Group
 	sync.Mutex
-	m      *Mover
-	keeper rules.Keeper
-	wake   chan struct{}
-	open   atomic.Pointer[opening]
+	m          *Mover
+	reconciler rules.Reconciler
+	wake       chan struct{}
+	open       atomic.Pointer[opening]
 
 	// Only run uses the following fields.
 	swept     uint64   // epoch in which the cleaner was told of the spent slots
@@ -54,7 +54,7 @@ type opening struct {
 }
 
 func (l *ledger) init(m *Mover) {
-	l.Group, l.m, l.keeper, l.wake = m.Group, m, rules.Keeper{Member: l}, make(chan struct{}, 1)
+	l.Group, l.m, l.reconciler, l.wake = m.Group, m, rules.Reconciler{Member: l}, make(chan struct{}, 1)
 }
 
 // kick has the ledger looked at soon.
@@ -105,7 +105,7 @@ func (l *ledger) look() bool {
 		return !on || l.closeUnnoted(note)
 	}
 	if l.Opened() != epoch {
-		taken, reason := l.keeper.Inherit(epoch)
+		taken, reason := l.reconciler.Inherit(epoch)
 		if reason != "" {
 			l.Open(0, reason)
 			return false
@@ -163,7 +163,7 @@ func (l *ledger) sweep(epoch uint64) bool {
 // follow brings the ledger and the doubts up to date with the node's slots, and returns why the ledger is not known to be so.
 func (l *ledger) follow(epoch uint64) (reason string) {
 	l.m.doubts.keep(func() *slot.Set { return l.Standing().Leaving.Slots() })
-	return l.keeper.Follow(epoch)
+	return l.reconciler.Follow(epoch)
 }
 
 // Opened implements rules.Member.
@@ -254,7 +254,7 @@ func (l *ledger) give(j *rules.Job) (reason string) {
 	if on, _, _ := l.Term(); !on {
 		return ""
 	}
-	return l.keeper.Give(rules.Grant{Name: j.Name.String(), Shard: l.m.shardOf(j.Target).String(), Slots: j.Slots})
+	return l.reconciler.Give(rules.Grant{Name: j.Name.String(), Shard: l.m.shardOf(j.Target).String(), Slots: j.Slots})
 }
 
 // NoteFirst implements command.MoveHost.
@@ -262,9 +262,9 @@ func (m *Mover) NoteFirst(s int, to []byte, change func(*cluster.Machine) error)
 	defer m.ledger.kick() // the ledger forgets a change that was not made
 	apply := func() { err = m.Node.Change(change) }
 	if to == nil {
-		reason = m.ledger.keeper.Assign(s, apply)
+		reason = m.ledger.reconciler.Assign(s, apply)
 	} else {
-		reason = m.ledger.keeper.Open(s, string(to), apply)
+		reason = m.ledger.reconciler.Open(s, string(to), apply)
 	}
 	return reason, err
 }

@@ -74,7 +74,7 @@ func (m *Mover) look(a rules.Look) {
 		e.Lost, e.TargetDown = !rules.Overlap(self.OwnSlots(), a.Slots), target == nil || target.IsDown()
 	})
 	if on, _, _ := m.Group.Term(); on && a.Name != (bus.ID{}) {
-		m.ledger.keeper.Outcome(&a, &e)
+		m.ledger.reconciler.Outcome(&a, &e)
 	}
 	m.step(e)
 }

@@ -71,7 +71,7 @@ func (r *running) drain(successor *process.Successor) {
 
 // passOn gives a signal to the process that serves the clients, if this process stays as its keeper.
 func (r *running) passOn(s os.Signal) {
-	if k := r.lineage.Keeper; k != nil {
+	if k := r.lineage.Forwarder; k != nil {
 		k.Pass(s)
 	}
 }

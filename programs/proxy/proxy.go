@@ -263,7 +263,7 @@ func (r *running) retire(successor *process.Successor) error {
 		r.log.Warningf("Process %d: %v", os.Getpid(), err)
 	}
 	r.log.Noticef("Process %d serves no clients any more", os.Getpid())
-	if k := r.lineage.Keeper; k != nil {
+	if k := r.lineage.Forwarder; k != nil {
 		return k.Wait(r.signals)
 	}
 	return nil

@@ -131,7 +131,7 @@ func (v *mover) look(a slotmove.Look) slotmove.Looked {
 		_, epoch, note := n.Term()
 		e.Doubt, e.Owned = epoch == 0, e.Owned || slices.Contains(slotmove.ParseLedger(note).Names, a.Name.String())
 	default:
-		n.keeper().Outcome(&a, &e)
+		n.reconciler().Outcome(&a, &e)
 	}
 	return e
 }
@@ -320,7 +320,7 @@ func (e *end) ask(a slotmove.Ask) {
 	if j := a.Grants; j != nil {
 		n.c.strike(n)
 		if n.c.mistake != givesUnnoted {
-			if reason := n.keeper().Give(slotmove.Grant{Name: j.Name.String(), Shard: strconv.Itoa(1 - n.shard), Slots: j.Slots}); reason != "" {
+			if reason := n.reconciler().Give(slotmove.Grant{Name: j.Name.String(), Shard: strconv.Itoa(1 - n.shard), Slots: j.Slots}); reason != "" {
 				n.step(e.broken(reason))
 				return
 			}
@@ -407,7 +407,7 @@ func (e *end) take(a slotmove.Claim) {
 	case n.c.mistake == takesUnnoted:
 		claim()
 	default:
-		err = n.keeper().Take(&a, claim)
+		err = n.reconciler().Take(&a, claim)
 	}
 	if err != nil {
 		n.step(slotmove.Claimed{Link: e.link, Reason: err.Error(), Doubt: errors.Is(err, slotmove.ErrDoubt)})

@@ -136,7 +136,7 @@ func (n *node) demote() {
 	n.step(slotmove.Interrupted{Reason: "failover"})
 }
 
-func (n *node) keeper() slotmove.Keeper { return slotmove.Keeper{Member: n} }
+func (n *node) reconciler() slotmove.Reconciler { return slotmove.Reconciler{Member: n} }
 
 // kick has the ledger looked at soon.
 func (n *node) kick() {
@@ -164,14 +164,14 @@ func (n *node) look() bool {
 		return true
 	}
 	if n.Opened() != epoch {
-		taken, reason := n.keeper().Inherit(epoch)
+		taken, reason := n.reconciler().Inherit(epoch)
 		if reason != "" {
 			return false
 		}
 		n.opened, n.taken = epoch, taken
 		n.takeOver()
 	}
-	return n.keeper().Follow(epoch) == ""
+	return n.reconciler().Follow(epoch) == ""
 }
 
 // takeOver makes the master of a group the master of its shard.

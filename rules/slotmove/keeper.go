@@ -41,8 +41,8 @@ type Member interface {
 	Restore(claim *Slots, book *Ledger) error
 }
 
-// Keeper keeps the Ledger of a Member's group. Unlike the Machine it waits for what it asks, so each call needs a goroutine.
-type Keeper struct{ Member Member }
+// Reconciler keeps the Ledger of a Member's group. Unlike the Machine it waits for what it asks, so each call needs a goroutine.
+type Reconciler struct{ Member Member }
 
 // ErrDoubt says that the group may or may not have taken slots: its next master knows.
 var ErrDoubt = errors.New("The master failed over before its replicas knew of the slots")
@@ -56,14 +56,14 @@ var errUnprotected = errors.New(ReasonUnprotected)
 const reasonNoLease = "too few members confirm that this node is still the master"
 
 // book returns the Ledger as the node has it now.
-func (k Keeper) book() Ledger {
+func (k Reconciler) book() Ledger {
 	_, _, note := k.Member.Term()
 	return ParseLedger(note)
 }
 
 // change changes the Ledger of an epoch, and returns why it is not known to be changed. The next change may undo one that has failed,
 // so nobody builds on a failed change.
-func (k Keeper) change(epoch uint64, edit func(*Ledger)) (reason string) {
+func (k Reconciler) change(epoch uint64, edit func(*Ledger)) (reason string) {
 	k.Member.Lock()
 	defer k.Member.Unlock()
 	book := k.book()
@@ -77,7 +77,7 @@ func (k Keeper) change(epoch uint64, edit func(*Ledger)) (reason string) {
 
 // Inherit brings the new master of an epoch to know the outcome of all earlier moves. It returns the slots that the group has taken,
 // which the node claims when it takes over in the cluster, or why the node may not serve yet.
-func (k Keeper) Inherit(epoch uint64) (taken *Slots, reason string) {
+func (k Reconciler) Inherit(epoch uint64) (taken *Slots, reason string) {
 	book := k.book()
 	own := &k.Member.Standing().Own
 	for _, g := range slices.Clone(book.Grants) {
@@ -112,7 +112,7 @@ func (k Keeper) Inherit(epoch uint64) (taken *Slots, reason string) {
 }
 
 // Follow brings the Ledger up to date with the slots of the master of an epoch, and returns why that is not known to be done.
-func (k Keeper) Follow(epoch uint64) (reason string) {
+func (k Reconciler) Follow(epoch uint64) (reason string) {
 	return k.change(epoch, func(book *Ledger) {
 		underWay := k.Member.UnderWay() // before the slots: a move that has ended has changed them by then
 		if now := k.Member.Standing(); now.IsMaster {
@@ -122,7 +122,7 @@ func (k Keeper) Follow(epoch uint64) (reason string) {
 }
 
 // Give notes that slots are about to be granted. It returns why they must not be; "": they may.
-func (k Keeper) Give(g Grant) (reason string) {
+func (k Reconciler) Give(g Grant) (reason string) {
 	if !k.Member.Protects() { // a master that has lost its disk is a group of its own at first, and would give the slots without keys
 		return "The source has too few replicas (min-sync-replicas)"
 	}
@@ -134,7 +134,7 @@ func (k Keeper) Give(g Grant) (reason string) {
 
 // Take notes that the group takes the slots of a move, and calls claim when its later masters will know that. It waits for as long as
 // the node is the master: until then nobody can tell the outcome.
-func (k Keeper) Take(c *Claim, claim func()) error {
+func (k Reconciler) Take(c *Claim, claim func()) error {
 	epoch := k.Member.Opened()
 	// The keys must be safe before the note is made: a later master may inherit a note that was never settled.
 	if epoch == 0 || !k.Member.Protects() || !k.Member.AwaitShown() {
@@ -157,7 +157,7 @@ func (k Keeper) Take(c *Claim, claim func()) error {
 
 // Outcome completes what a node tells the source of a move. Only a master that shows that it still is one may say that the slots were
 // not taken.
-func (k Keeper) Outcome(a *Look, e *Looked) {
+func (k Reconciler) Outcome(a *Look, e *Looked) {
 	_, epoch, _ := k.Member.Term() // not Opened: two groups that have granted each other slots would wait for each other
 	if epoch == 0 || !k.Member.Protects() {
 		e.Doubt = true
@@ -172,20 +172,20 @@ func (k Keeper) Outcome(a *Look, e *Looked) {
 
 // Open notes that the keys of a slot are about to leave for a node one by one, and calls open when all later masters will know that.
 // Otherwise it returns the reason.
-func (k Keeper) Open(s int, to string, open func()) (reason string) {
+func (k Reconciler) Open(s int, to string, open func()) (reason string) {
 	return k.changeFirst(func(b *Ledger) { b.Leaving = b.Leaving.With(s, to) }, open)
 }
 
 // Assign notes that the group takes a slot by the word of an operator, and calls claim when all later masters will know that.
 // Otherwise it returns the reason.
-func (k Keeper) Assign(s int, claim func()) (reason string) {
+func (k Reconciler) Assign(s int, claim func()) (reason string) {
 	var slots Slots
 	slots.Add(s)
 	return k.changeFirst(func(b *Ledger) { b.take(&slots); b.Epoch = k.Member.Standing().Epoch + 1 }, claim)
 }
 
 // changeFirst changes the Ledger, and calls then when the change is settled, before any other change.
-func (k Keeper) changeFirst(edit func(*Ledger), then func()) (reason string) {
+func (k Reconciler) changeFirst(edit func(*Ledger), then func()) (reason string) {
 	epoch := k.Member.Opened()
 	k.Member.Lock()
 	defer k.Member.Unlock()

@@ -39,13 +39,13 @@ func (l *leader) AwaitShown() bool {
 var slotOne = []slot.Range{{First: 1, Last: 1}}
 
 func TestMasterWithoutReplicasGivesNoSlots(t *testing.T) {
-	if (Keeper{&leader{lonely: true}}).Give(Grant{Slots: slotOne}) == "" {
+	if (Reconciler{&leader{lonely: true}}).Give(Grant{Slots: slotOne}) == "" {
 		t.Error("a master that may have lost its disk gives slots away")
 	}
 }
 
 func TestReplacedMasterDoesNotClaimWhatItHasNoted(t *testing.T) {
-	err := Keeper{&leader{replaced: true}}.Take(&Claim{Slots: Set(slotOne)}, func() { t.Error("the slot is claimed") })
+	err := Reconciler{&leader{replaced: true}}.Take(&Claim{Slots: Set(slotOne)}, func() { t.Error("the slot is claimed") })
 	if err != ErrDoubt {
 		t.Errorf("Take returns %v", err)
 	}
@@ -55,7 +55,7 @@ func TestReplacedMasterDoesNotClaimWhatItHasNoted(t *testing.T) {
 func TestOldKnowledgeOfASlotIsNoOutcome(t *testing.T) {
 	for _, book := range []Ledger{{Gone: slotOne}, {Grants: []Grant{{Slots: slotOne}}}} {
 		e := Looked{Owned: true}
-		(Keeper{&leader{note: book.Text()}}).Outcome(&Look{Slots: Set(slotOne)}, &e)
+		(Reconciler{&leader{note: book.Text()}}).Outcome(&Look{Slots: Set(slotOne)}, &e)
 		if e.Owned {
 			t.Errorf("with the ledger %s the move counts as done", book.Text())
 		}
@@ -74,7 +74,7 @@ func TestSlotThatComesBackEndsItsGrant(t *testing.T) {
 func TestReplacedMasterDoesNotClaimAnAssignedSlot(t *testing.T) {
 	for _, replaced := range []bool{false, true} {
 		claimed := false
-		reason := Keeper{&leader{replaced: replaced}}.Assign(1, func() { claimed = true })
+		reason := Reconciler{&leader{replaced: replaced}}.Assign(1, func() { claimed = true })
 		if claimed == replaced || (reason != "") != replaced {
 			t.Errorf("replaced: %t; claimed: %t; reason: %q", replaced, claimed, reason)
 		}
@@ -93,7 +93,7 @@ func (s *successor) Restore(*Slots, *Ledger) error { return s.err }
 func TestNewMasterDoesNotServeBeforeItsClaimIsSaved(t *testing.T) {
 	book := Ledger{Taken: slotOne}
 	for _, err := range []error{nil, errors.New("disk full")} {
-		taken, reason := Keeper{&successor{leader{note: book.Text()}, err}}.Inherit(1)
+		taken, reason := Reconciler{&successor{leader{note: book.Text()}, err}}.Inherit(1)
 		if serves := reason == ""; serves != (err == nil) || serves && !taken.Has(1) {
 			t.Errorf("error %v: the reason is %q", err, reason)
 		}
