@@ -8,13 +8,13 @@ import (
 )
 
 // File descriptors are reserved for the backend connections that are not open yet, and only while their server is in the pool.
-func TestFileReserveFollowsTheLinks(t *testing.T) {
+func TestFileReserveFollowsTheConnections(t *testing.T) {
 	one, other := servertest.Start(t), servertest.Start(t)
 	r := startRig(t, proxy.PoolOptions{Place: placesOf(one, other)})
-	want := func(when string, links int) {
+	want := func(when string, conns int) {
 		t.Helper()
-		if have := r.proxy.FilesReserved(); have != 16+links {
-			t.Errorf("%s: %d descriptors are reserved, want 16 and %d for links", when, have, links)
+		if have := r.proxy.FilesReserved(); have != 16+conns {
+			t.Errorf("%s: %d descriptors are reserved, want 16 and %d for links", when, have, conns)
 		}
 	}
 	want("at the start", 4)

@@ -40,9 +40,9 @@ type Host interface {
 // LocalClient is a client of the plain port. Only its event loop may use it.
 type LocalClient struct {
 	session *session
-	late    *order.Link // not nil while the server owes replies to requests that Recover has taken
-	kept    []byte      // copy of the requests of the newest run, if Keep has been called for it
-	writes  bool        // a request of the newest run may change data
+	late    *order.ConnQueue // not nil while the server owes replies to requests that Recover has taken
+	kept    []byte           // copy of the requests of the newest run, if Keep has been called for it
+	writes  bool             // a request of the newest run may change data
 }
 
 // Welcome returns the Guest for a new connection, whose Data is its Host.
@@ -269,7 +269,7 @@ func (g *LocalClient) Retry() bool {
 func (g *LocalClient) expect(requests []byte) {
 	s := g.session
 	lp := s.loop
-	g.late = &order.Link{}
+	g.late = &order.ConnQueue{}
 	g.late.Init(&lp.calls, g)
 	var parser resp.Parser
 	for len(requests) > 0 {

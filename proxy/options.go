@@ -200,7 +200,7 @@ func (o *PoolOptions) backendSettings() *backend.Settings {
 		s.SlowerThan = -1
 	}
 	if o.Move != nil {
-		s.Migration = move.LinkName(o.Name)
+		s.Migration = move.ConnName(o.Name)
 	}
 	return s
 }

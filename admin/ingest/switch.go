@@ -313,7 +313,7 @@ func (m *mover) withdraw(attempt string, to move.Step) bool {
 // stopWriters keeps the proxies from writing to the side that has the keys.
 func (m *mover) stopWriters() error {
 	if m.back {
-		name := move.LinkName(m.Name)
+		name := move.ConnName(m.Name)
 		return eachOf(m.all, func(r *reader) error {
 			return move.Disconnect(r.Do, func(c map[string]string) bool { return c["name"] == name })
 		})

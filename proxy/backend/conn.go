@@ -26,7 +26,7 @@ const (
 // Conn is one connection of an event loop to a server. It never connects again: a new one takes its place. Its exported fields are
 // only to be read. A Conn made by a literal with Backend and Lost has no socket; it records where a client has written.
 type Conn struct {
-	order.Link
+	order.ConnQueue
 
 	Backend     *Backend
 	socket      *netloop.Conn // nil while connecting, and with a multiplexed socket

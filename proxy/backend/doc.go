@@ -4,7 +4,7 @@
 //	of one event loop           Loop         reply timeouts, write coalescing
 //	  of one pool                 Group      Settings, Owner, its backends          Subscribers   a connection to each master
 //	    of one server               Backend  its connections, counters, outage
-//	      of one Kind                 Conn   handshake, queue of requests (order.Link)
+//	      of one Kind                 Conn   handshake, queue of requests (order.ConnQueue)
 //
 // Clients that need the same [Kind] of connection (user, database, protocol) share one [Conn], so what they send in one round of the event
 // loop reaches the server in one write. A request that blocks, or changes its connection, borrows a private one.

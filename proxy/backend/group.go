@@ -23,7 +23,7 @@ type Settings struct {
 	Cluster      bool // the servers are the nodes of a cluster
 	CheckRole    bool // Sentinels name the masters, so the handshake asks for the role: see role.go
 	Eject        bool // errors that say that a server cannot work count as its failures
-	CloseOnLoss  bool // see order.Link.CloseOnLoss
+	CloseOnLoss  bool // see order.ConnQueue.CloseOnLoss
 
 	// Migration is "" unless the keys migrate to a cluster, or have migrated. Connections to that cluster have it as their name.
 	Migration string
@@ -59,7 +59,7 @@ type Owner interface {
 	FirstReply(command uint16)
 	// Slow is told of a request that has taken some nanoseconds, of which it has waited for the connection for queued.
 	Slow(cl *order.Client, request []byte, k *Conn, took, queued int64)
-	// LargeReply is order.Link.Large.
+	// LargeReply is order.ConnQueue.Large.
 	LargeReply(command uint16, request []byte, size int)
 }
 

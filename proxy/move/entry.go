@@ -15,8 +15,8 @@ import (
 // as reserved (keyspace.ReservedPrefix).
 func Key(pool string) string { return "__kvorum_move__:" + pool }
 
-// LinkName returns the name that the proxies of a pool give their connections to the cluster.
-func LinkName(pool string) string {
+// ConnName returns the name that the proxies of a pool give their connections to the cluster.
+func ConnName(pool string) string {
 	return fmt.Sprintf("kvorum-proxy-%08x", crc32.ChecksumIEEE([]byte(pool)))
 }
 

@@ -34,7 +34,7 @@ type item struct {
 
 // share is items of one command that follow each other on one link.
 type share struct {
-	link        *Link
+	conn        *ConnQueue
 	entry       *call  // stands for the share in the link's queue; nil when all replies have come
 	first, last uint16 // the oldest item without a reply, and the newest item
 }
@@ -113,7 +113,7 @@ func (q *Calls) putBundle(b *bundle) {
 }
 
 // expectIn notes that the next request of the link is the next item of a bundle.
-func (k *Link) expectIn(b *bundle, r *Request) {
+func (k *ConnQueue) expectIn(b *bundle, r *Request) {
 	n, from := uint16(len(b.items)), len(b.requests)
 	b.requests = append(b.requests, r.Bytes...)
 	b.items = append(b.items, item{})
@@ -123,7 +123,7 @@ func (k *Link) expectIn(b *bundle, r *Request) {
 	if c == nil || c.bundle != b || c.command != r.Command {
 		c = k.calls.take()
 		c.client, c.bundle, c.share, c.since, c.command = b.entry.client, b, uint16(len(b.shares)), r.Now, r.Command
-		b.shares = append(b.shares, share{link: k, entry: c, first: n, last: n})
+		b.shares = append(b.shares, share{conn: k, entry: c, first: n, last: n})
 		b.left++
 		c.client.owed++
 		k.append(c)
@@ -136,7 +136,7 @@ func (k *Link) expectIn(b *bundle, r *Request) {
 
 // takeShare takes replies to the oldest entry, a share, from the front of the input, and returns their size. If the input has
 // an unusual reply to the share, the bundle is dissolved.
-func (k *Link) takeShare(in []byte) (consumed int) {
+func (k *ConnQueue) takeShare(in []byte) (consumed int) {
 	c := k.first
 	b, cl := c.bundle, c.client
 	sh, base := &b.shares[c.share], len(b.replies)
@@ -258,7 +258,7 @@ func (q *Calls) dissolveShare(b *bundle, sh share, entries *[bundleItems]*call) 
 	}
 	c.after = behind
 	if behind == nil {
-		sh.link.last = c
+		sh.conn.last = c
 	}
 }
 

@@ -11,7 +11,7 @@ type Copy struct {
 }
 
 // ExpectCopied does what Expect does, and lets a Copy have the reply, too.
-func (k *Link) ExpectCopied(cl *Client, r *Request, to *Copy) {
+func (k *ConnQueue) ExpectCopied(cl *Client, r *Request, to *Copy) {
 	c := k.calls.takeFor(r)
 	c.copy = to
 	c.since-- // Expect adds later requests only to an entry of their own time

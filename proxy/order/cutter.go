@@ -8,7 +8,7 @@ type Cutter interface {
 }
 
 // TakeBy does what Take does for the replies that a cutter finds. None of them sets a request aside.
-func (k *Link) TakeBy(cutter Cutter, in []byte) (consumed int, err error) {
+func (k *ConnQueue) TakeBy(cutter Cutter, in []byte) (consumed int, err error) {
 	at, from := 0, 0 // in[from:at] belongs to the oldest entry
 	for at < len(in) {
 		if k.first == nil {

@@ -23,18 +23,18 @@ func TestLargePartsAreCopiedOnce(t *testing.T) {
 	calls, out := &Calls{HeldMax: 1 << 30}, &counted{}
 	var cl Client
 	cl.Init(calls, out, &player{})
-	whole, links := cl.Split(Elements, parts), make([]Link, parts)
-	for i := range links {
-		links[i].Init(calls, observer{})
-		links[i].ExpectPart(whole, &Request{Bytes: []byte("MGET k\r\n")})
+	whole, conns := cl.Split(Elements, parts), make([]ConnQueue, parts)
+	for i := range conns {
+		conns[i].Init(calls, observer{})
+		conns[i].ExpectPart(whole, &Request{Bytes: []byte("MGET k\r\n")})
 		whole.Order = append(whole.Order, uint16(i))
 	}
 	reply := fmt.Appendf(nil, "*1\r\n$%d\r\n%s\r\n", size, bytes.Repeat([]byte("x"), size))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for i := range links {
+	for i := range conns {
 		for piece := range slices.Chunk(reply, 64<<10) {
-			if _, err := links[i].Take(piece); err != nil {
+			if _, err := conns[i].Take(piece); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -24,8 +24,8 @@ type Observer interface {
 // LargeMin is the size in bytes from which on a reply is large.
 const LargeMin = 64 << 10
 
-// Link is the queue of the requests that one connection to a server carries.
-type Link struct {
+// ConnQueue is the queue of the requests that one connection to a server carries.
+type ConnQueue struct {
 	// CloseOnLoss lets Fail disconnect a client instead of giving it the error for a request that the server may have executed,
 	// unless Client.Pipelined holds.
 	CloseOnLoss bool
@@ -44,16 +44,16 @@ type Link struct {
 }
 
 // Init prepares the queue of a new connection.
-func (k *Link) Init(calls *Calls, observer Observer) { k.calls, k.observer = calls, observer }
+func (k *ConnQueue) Init(calls *Calls, observer Observer) { k.calls, k.observer = calls, observer }
 
 // Idle reports whether the server has answered every request.
-func (k *Link) Idle() bool { return k.first == nil }
+func (k *ConnQueue) Idle() bool { return k.first == nil }
 
 // Since returns the time of the oldest request without a reply. The link must not be idle.
-func (k *Link) Since() int64 { return k.first.since }
+func (k *ConnQueue) Since() int64 { return k.first.since }
 
 // Unanswered returns how many requests the server has not answered, and their bytes. It looks at all of them.
-func (k *Link) Unanswered() (requests, bytes int64) {
+func (k *ConnQueue) Unanswered() (requests, bytes int64) {
 	for c := k.first; c != nil; c = c.after {
 		requests += int64(c.left)
 		bytes += int64(c.size)
@@ -62,7 +62,7 @@ func (k *Link) Unanswered() (requests, bytes int64) {
 }
 
 // Expect notes that the next request of the link comes from a client.
-func (k *Link) Expect(cl *Client, r *Request) {
+func (k *ConnQueue) Expect(cl *Client, r *Request) {
 	cl.Waiting += len(r.Bytes)
 	if b := cl.bundleFor(r); b != nil {
 		k.expectIn(b, r)
@@ -82,7 +82,7 @@ func (k *Link) Expect(cl *Client, r *Request) {
 }
 
 // append puts an entry at the end of the queue.
-func (k *Link) append(c *call) {
+func (k *ConnQueue) append(c *call) {
 	if k.last == nil {
 		k.first = c
 	} else {
@@ -93,7 +93,7 @@ func (k *Link) append(c *call) {
 }
 
 // remove takes the oldest entry out of the queue.
-func (k *Link) remove() *call {
+func (k *ConnQueue) remove() *call {
 	c := k.first
 	k.first = c.after
 	if k.first == nil {
@@ -106,7 +106,7 @@ func (k *Link) remove() *call {
 
 // Take delivers the replies in the input and returns how many bytes it has consumed. After an error
 // the connection must be closed, and Fail be called.
-func (k *Link) Take(in []byte) (consumed int, err error) {
+func (k *ConnQueue) Take(in []byte) (consumed int, err error) {
 	at, from := 0, 0 // in[from:at] belongs to the oldest entry
 	for at < len(in) {
 		if k.first == nil {
@@ -155,7 +155,7 @@ func (k *Link) Take(in []byte) (consumed int, err error) {
 }
 
 // finish gives the oldest entry the end of its replies.
-func (k *Link) finish(b []byte, refused bool) {
+func (k *ConnQueue) finish(b []byte, refused bool) {
 	c := k.remove()
 	if cl := c.client; cl != nil {
 		if refused && c.again != Never {
@@ -169,7 +169,7 @@ func (k *Link) finish(b []byte, refused bool) {
 }
 
 // EachClient calls fn with the client and the time of each entry that has a client.
-func (k *Link) EachClient(fn func(cl *Client, since int64)) {
+func (k *ConnQueue) EachClient(fn func(cl *Client, since int64)) {
 	for c := k.first; c != nil; c = c.after {
 		if c.client != nil {
 			fn(c.client, c.since)
@@ -178,7 +178,7 @@ func (k *Link) EachClient(fn func(cl *Client, since int64)) {
 }
 
 // CloseClients disconnects the clients that have requests in the queue, and reports whether there are any. Fail has to follow.
-func (k *Link) CloseClients() (closed bool) {
+func (k *ConnQueue) CloseClients() (closed bool) {
 	k.EachClient(func(cl *Client, _ int64) {
 		cl.Out.Close()
 		closed = true
@@ -188,12 +188,12 @@ func (k *Link) CloseClients() (closed bool) {
 
 // Fail ends the link because its connection has ended. Each request is set aside or gets reply, which is an error as it is
 // sent. unsent says that the server has got none of the requests.
-func (k *Link) Fail(reply []byte, unsent bool) { k.fail(reply, unsent, math.MaxInt64) }
+func (k *ConnQueue) Fail(reply []byte, unsent bool) { k.fail(reply, unsent, math.MaxInt64) }
 
 // FailSent does what Fail does for the oldest requests, which are the only ones that the server may have got. Fail has to follow.
-func (k *Link) FailSent(reply []byte, requests int64) { k.fail(reply, false, requests) }
+func (k *ConnQueue) FailSent(reply []byte, requests int64) { k.fail(reply, false, requests) }
 
-func (k *Link) fail(reply []byte, unsent bool, requests int64) {
+func (k *ConnQueue) fail(reply []byte, unsent bool, requests int64) {
 	cut := k.partial
 	k.partial, k.cutter = 0, resp.ReplyCutter{}
 	for ; k.first != nil && requests > 0; cut = 0 {

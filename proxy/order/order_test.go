@@ -41,7 +41,7 @@ type world struct {
 	calm    bool // most replies are short and no errors
 	number  int  // number of the newest request
 	clients []*player
-	links   []*wire
+	conns   []*wire
 }
 
 // player is a client that checks its replies.
@@ -63,7 +63,7 @@ func (observer) Answered(*Client, uint16, int, int64, []byte) {}
 
 // wire is a connection with the replies that its server will send.
 type wire struct {
-	Link
+	ConnQueue
 	coming []byte // replies of the server that have not arrived
 	input  []byte // replies that have arrived and were not consumed
 }
@@ -77,7 +77,7 @@ func newWorld(seed uint64) *world {
 		w.clients = append(w.clients, w.newPlayer())
 	}
 	for range 1 + w.r.IntN(4) {
-		w.links = append(w.links, w.newWire())
+		w.conns = append(w.conns, w.newWire())
 	}
 	return w
 }
@@ -151,7 +151,7 @@ func (w *world) sendAgain(t *testing.T, p *player) {
 func (w *world) ask(p *player) {
 	w.number++
 	if w.r.IntN(4) > 0 {
-		k := w.links[w.r.IntN(len(w.links))]
+		k := w.conns[w.r.IntN(len(w.conns))]
 		if r := w.request(w.reply(w.number)); r.Again != Never && w.r.IntN(10) == 0 {
 			p.SetAside(r, []byte(lost))
 		} else {
@@ -166,14 +166,14 @@ func (w *world) ask(p *player) {
 		p.want = append(p.want, fmt.Sprint("n", w.number, ";"))
 		return
 	}
-	s := p.Split(Elements, len(w.links))
-	parts := make([]string, len(w.links))
-	counts := make([]int, len(w.links))
+	s := p.Split(Elements, len(w.conns))
+	parts := make([]string, len(w.conns))
+	counts := make([]int, len(w.conns))
 	var want strings.Builder
-	for i := range len(w.links) + w.r.IntN(20) {
+	for i := range len(w.conns) + w.r.IntN(20) {
 		part := i
-		if i >= len(w.links) {
-			part = w.r.IntN(len(w.links))
+		if i >= len(w.conns) {
+			part = w.r.IntN(len(w.conns))
 		}
 		element := bulk(fmt.Sprintf("n%d.%d;", w.number, i))
 		if w.r.IntN(300) == 0 {
@@ -185,7 +185,7 @@ func (w *world) ask(p *player) {
 		want.WriteString(element)
 	}
 	p.want = append(p.want, want.String())
-	for i, k := range w.links {
+	for i, k := range w.conns {
 		r := w.request(fmt.Sprintf("*%d\r\n%s", counts[i], parts[i]))
 		switch fate := w.r.IntN(20); {
 		case fate == 0:
@@ -263,12 +263,12 @@ func TestNoReplyReachesAnotherRequest(t *testing.T) {
 
 func (w *world) run(t *testing.T) {
 	for range 200 {
-		i, j := w.r.IntN(len(w.clients)), w.r.IntN(len(w.links))
-		p, k := w.clients[i], w.links[j]
+		i, j := w.r.IntN(len(w.clients)), w.r.IntN(len(w.conns))
+		p, k := w.clients[i], w.conns[j]
 		switch w.r.IntN(20) {
 		case 0:
 			k.Fail([]byte(lost), w.r.IntN(4) == 0)
-			w.links[j] = w.newWire()
+			w.conns[j] = w.newWire()
 		case 1:
 			p.check(t, false)
 			p.Gone()
@@ -288,7 +288,7 @@ func (w *world) run(t *testing.T) {
 			}
 		}
 	}
-	for _, k := range w.links {
+	for _, k := range w.conns {
 		w.arrive(t, k, len(k.coming))
 		if !k.Idle() {
 			t.Fatal("a server has answered everything, and its queue is not empty")
@@ -360,25 +360,25 @@ func TestRepliesAllocateNothing(t *testing.T) {
 	calls := Calls{HeldMax: 1 << 20}
 	out := &output{got: make([]byte, 0, 1<<20)}
 	var client Client
-	var links [2]Link
+	var conns [2]ConnQueue
 	client.Init(&calls, out, nil)
-	links[0].Init(&calls, observer{})
-	links[1].Init(&calls, observer{})
+	conns[0].Init(&calls, observer{})
+	conns[1].Init(&calls, observer{})
 	request := &Request{Bytes: []byte("request"), Again: IfNoAnswer}
 	part := []byte("*2\r\n$1\r\na\r\n$-1\r\n")
 	turn := func() {
 		out.got = out.got[:0]
 		request.Bundles = !request.Bundles
-		links[0].Expect(&client, request)
-		links[1].Expect(&client, request)
+		conns[0].Expect(&client, request)
+		conns[1].Expect(&client, request)
 		s := client.Split(Elements, 2)
 		s.Order = append(s.Order, 0, 1, 1, 0)
-		for i := range links {
-			links[i].ExpectPart(s, request)
+		for i := range conns {
+			conns[i].ExpectPart(s, request)
 		}
-		for i := range links {
+		for i := range conns {
 			for _, in := range [][]byte{ok, part} {
-				if _, err := links[1-i].Take(in); err != nil {
+				if _, err := conns[1-i].Take(in); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -16,7 +16,7 @@ type Question struct {
 }
 
 // Ask notes that the next count requests of the link, of size bytes in all, are those of a question.
-func (k *Link) Ask(q *Question, count, size int, now int64) {
+func (k *ConnQueue) Ask(q *Question, count, size int, now int64) {
 	c := k.calls.take()
 	c.left, c.size, c.since, c.question = int32(count), size, now, q
 	c.command = q.Command

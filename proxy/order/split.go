@@ -45,7 +45,7 @@ func (s *Split) add(c *call) *call {
 }
 
 // ExpectPart notes that the next request of the link is the next part of a split request.
-func (k *Link) ExpectPart(s *Split, r *Request) {
+func (k *ConnQueue) ExpectPart(s *Split, r *Request) {
 	s.client.owed++
 	k.append(s.add(k.calls.takeFor(r)))
 }
