@@ -136,14 +136,14 @@ func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 	if err != nil {
 		return err
 	}
-	if file.Log == nil {
+	if file.AOF == nil {
 		if err := s.announceImport(job, file.Keys); err != nil || s.DryRun {
 			return err
 		}
 		return job.RunFile(file)
 	}
 	s.step(">>> Loading the AOF %s into a server for this import\n", s.source.File)
-	server, err := job.LoadLog(ctx, file.Log)
+	server, err := job.LoadAOF(ctx, file.AOF)
 	if err != nil {
 		return err
 	}

@@ -353,8 +353,8 @@ type ReplicationHost interface {
 	IsReplica() bool
 	// ChangeReplID gives the history of the data a new replication ID. Anywhere.
 	ChangeReplID()
-	// LogsEffects reports whether effects go to an append only file. Anywhere.
-	LogsEffects() bool
+	// AOFEnabled reports whether effects go to an append only file. Anywhere.
+	AOFEnabled() bool
 	// StreamEnd returns an offset at or behind the end of all effects so far, except those of the
 	// running transaction. By a handler.
 	StreamEnd() int64
@@ -390,8 +390,8 @@ type GroupHost interface {
 // InGroup reports whether the server has min-sync-replicas. Anywhere.
 func (h *Host) InGroup() bool { return h != nil && h.Group != nil && h.Group.On() }
 
-// ErrWaitsForNoLog is the error of WAITAOF that is to wait for the log while the log is off.
-const ErrWaitsForNoLog = "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
+// ErrWaitAOFDisabled is the error of WAITAOF that is to wait for the log while the log is off.
+const ErrWaitAOFDisabled = "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 
 // AckWait holds the acknowledgements that a WAIT or WAITAOF waits for.
 type AckWait struct {

@@ -13,25 +13,25 @@ type recorder struct {
 	ctx *command.Ctx
 	on  bool // the feed takes effects; constant during a batch
 
-	noOps LogMark // of the writes that have changed nothing
+	noOps AOFMark // of the writes that have changed nothing
 }
 
-// LogMark tells what the AOF must have before the replies of a worker are sent. Two marks differ if a write has run between them.
-type LogMark struct {
+// AOFMark tells what the AOF must have before the replies of a worker are sent. Two marks differ if a write has run between them.
+type AOFMark struct {
 	Number uint64 // of the newest effect that the replies rely on
 	noOps  uint64
 }
 
-// LogMark returns the mark of all that the worker has executed. By its goroutine.
-func (w *Worker) LogMark() LogMark {
+// AOFMark returns the mark of all that the worker has executed. By its goroutine.
+func (w *Worker) AOFMark() AOFMark {
 	mark := w.recorder.noOps
-	mark.Number = max(mark.Number, w.recorder.LastLogged())
+	mark.Number = max(mark.Number, w.recorder.LastForAOF())
 	return mark
 }
 
 // noteNoOp is called for a write that has changed nothing. It may be the retry of one that is not in the AOF yet, such as XADD IDMP or
 // SADD, and its reply acknowledges that one. So it relies on all effects so far.
-func (r *recorder) noteNoOp() { r.noOps = LogMark{r.e.Feed.Taken(), r.noOps.noOps + 1} }
+func (r *recorder) noteNoOp() { r.noOps = AOFMark{r.e.Feed.Taken(), r.noOps.noOps + 1} }
 
 // set begins or ends the recording.
 func (r *recorder) set(on bool) {

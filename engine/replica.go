@@ -304,7 +304,7 @@ func (ms *masterStream) passOn(s *command.Session, args [][]byte) {
 	case ms.outcome.spec == nil && ms.e.Table.FromServers(args) == nil:
 		feed.AppendControl(raw) // for replicas only: a log with an unknown command does not load
 	case ms.scripted:
-		feed.AppendUnlogged(append(ms.heldRaw, raw...), s.DB.Index())
+		feed.AppendWithoutAOF(append(ms.heldRaw, raw...), s.DB.Index())
 		ms.heldRaw = ms.heldRaw[:0]
 	case len(ms.heldRaw) > 0:
 		feed.AppendRaw(append(ms.heldRaw, raw...), s.DB.Index())

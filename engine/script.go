@@ -173,9 +173,9 @@ const replyKept = 1 << 20
 
 // Values for Replicate: who gets the effects. Scripts begin with both.
 const (
-	toLog = 1 << iota
+	toAOF = 1 << iota
 	toReplicas
-	toBoth = toLog | toReplicas
+	toBoth = toAOF | toReplicas
 )
 
 // scriptWorld is the World of commands that a script calls. Their Tasks run at once, in the batch of the
@@ -316,8 +316,8 @@ func (f *chosenFeed) Append(db int, args ...[]byte) {
 	switch {
 	case f.c.Unasked:
 		f.all.Append(db, args...)
-	case f.to == toLog:
-		f.ring.AppendForLog(db, args...)
+	case f.to == toAOF:
+		f.ring.AppendForAOF(db, args...)
 	case f.to == toReplicas:
 		f.all.AppendControl(db, args...)
 	}

@@ -395,7 +395,7 @@ func (f *Feed) mergeRun(r *Ring, limit int64) {
 // effect, which is out of the ring already, and db and flags are those of its record. A SELECT comes
 // behind the MULTI, as in Redis 7.2.
 func (f *Feed) mergeGroup(r *Ring, first []byte, db int, flags uint32) {
-	if flags&flagForLog != 0 {
+	if flags&flagForAOF != 0 {
 		f.mergeDivided(r, first, db)
 		return
 	}
@@ -414,8 +414,8 @@ func (f *Feed) mergeGroup(r *Ring, first []byte, db int, flags uint32) {
 
 // put moves a command that ran in a database to the stream.
 func (f *Feed) put(command []byte, db int) {
-	if db&logDB != 0 {
-		f.putForLog(appendSelect(nil, db&^markedDB), command, db&^markedDB)
+	if db&aofDB != 0 {
+		f.putForAOF(appendSelect(nil, db&^markedDB), command, db&^markedDB)
 		return
 	}
 	if index := db &^ controlDB; index != f.streamDB {

@@ -7,9 +7,9 @@ import (
 	"kvorum/resp"
 )
 
-// logged reads what a log gets: the stream without control commands, and each own change behind the
+// readAOF reads what a log gets: the stream without control commands, and each own change behind the
 // offset that it follows.
-func logged(t *testing.T, f *Feed, c *reader) []string {
+func readAOF(t *testing.T, f *Feed, c *reader) []string {
 	t.Helper()
 	var text []byte
 	own := f.TakeOwn(nil)
@@ -53,35 +53,35 @@ func logged(t *testing.T, f *Feed, c *reader) []string {
 func TestEffectsForSomeReaders(t *testing.T) {
 	f := New(0, 1<<20)
 	f.Enable()
-	f.SetLogged(true)
+	f.SetAOFEnabled(true)
 	r := f.NewRing()
 	all := newReader(t, f, 0, CursorOptions{})
 	data := newReader(t, f, 0, CursorOptions{SkipControl: true})
-	r.AppendForLog(2, words("SET log 0")...)
+	r.AppendForAOF(2, words("SET log 0")...)
 	r.Append(0, words("SET all 1")...)
-	r.AppendForLog(0, words("SET log 1")...)
+	r.AppendForAOF(0, words("SET log 1")...)
 	r.AppendControl(0, words("SET replicas 1")...)
-	r.AppendForLog(3, words("SET log 2")...)
+	r.AppendForAOF(3, words("SET log 2")...)
 	r.Append(0, words("SET all 2")...)
 	r.Begin()
 	r.Append(0, words("SET all 3")...)
-	r.AppendForLog(1, words("SET log 3")...)
+	r.AppendForAOF(1, words("SET log 3")...)
 	r.AppendControl(4, words("SET replicas 3")...)
 	r.Append(4, words("SET all 4")...)
 	r.End()
 	r.Append(4, words("SET all 5")...)
 	r.Begin()
-	r.AppendForLog(4, words("SET log 6")...)
+	r.AppendForAOF(4, words("SET log 6")...)
 	r.End()
 	r.Flush()
 	wantCommands(t, all.commands(), "SELECT 0", "SET all 1", "SET replicas 1", "SET all 2",
 		"MULTI", "SET all 3", "SELECT 4", "SET replicas 3", "SET all 4", "EXEC", "SET all 5")
-	wantCommands(t, logged(t, f, data), "SELECT 2", "SET log 0", "SELECT 0",
+	wantCommands(t, readAOF(t, f, data), "SELECT 2", "SET log 0", "SELECT 0",
 		"SELECT 0", "SET all 1", "SELECT 0", "SET log 1", "SELECT 3", "SET log 2", "SELECT 0", "SET all 2",
 		"SELECT 0", "MULTI", "SET all 3", "SELECT 1", "SET log 3", "SELECT 4", "SET all 4", "EXEC",
 		"SET all 5", "SELECT 4", "SET log 6")
-	f.SetLogged(false)
-	r.AppendForLog(0, words("SET log 7")...)
+	f.SetAOFEnabled(false)
+	r.AppendForAOF(0, words("SET log 7")...)
 	r.Flush()
 	if own := f.TakeOwn(nil); own != nil || f.Offset() != all.c.Offset() {
 		t.Errorf("without a log it gets %d pieces, offset %d", len(own), f.Offset())
@@ -89,25 +89,25 @@ func TestEffectsForSomeReaders(t *testing.T) {
 }
 
 // A reply waits for the log only if its command has an effect that the log needs.
-func TestControlCommandsNeedNoLog(t *testing.T) {
+func TestControlCommandsNeedNoAOF(t *testing.T) {
 	f := New(0, 1<<20)
 	f.Enable()
 	r := f.NewRing()
 	publish := func() { r.AppendControl(0, words("PUBLISH c m")...) }
 	for _, c := range []struct {
-		run    func()
-		logged bool
+		run   func()
+		inAOF bool
 	}{
 		{publish, false},
 		{func() { r.Append(0, words("SET a 1")...) }, true},
 		{func() { r.Begin(); publish(); publish(); r.End() }, false},
 		{func() { r.Begin(); r.Append(0, words("SET a 2")...); publish(); r.End() }, true},
 		{func() { r.Begin(); r.Append(0, words("SET a 3")...); r.Drop(); publish(); r.End() }, false},
-		{func() { r.AppendForLog(0, words("SET a 4")...) }, true},
+		{func() { r.AppendForAOF(0, words("SET a 4")...) }, true},
 	} {
-		before := r.LastLogged()
+		before := r.LastForAOF()
 		c.run()
-		if got := r.LastLogged(); got != before && got != r.Last() || (got != before) != c.logged {
+		if got := r.LastForAOF(); got != before && got != r.Last() || (got != before) != c.inAOF {
 			t.Errorf("effect %d: the log needs %d, before %d", r.Last(), got, before)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // keys that the master's command has changed.
 
 // A master has such changes, too, when a script has said that only the log is to get them
-// (AppendForLog).
+// (AppendForAOF).
 
 // Own is a piece of what the stream does not have and the log needs.
 type Own struct {
@@ -31,11 +31,11 @@ type Own struct {
 
 // own is the list of own changes and what is needed to write it. Guarded by Feed.mu.
 type own struct {
-	wanted     bool   // there is a log
-	db         int    // database that the stream has selected at its end
-	logUnknown bool   // which database the log has selected is not known
-	seq        uint64 // number of the newest piece
-	list       []Own
+	wanted       bool   // there is a log
+	db           int    // database that the stream has selected at its end
+	aofDBUnknown bool   // which database the log has selected is not known
+	seq          uint64 // number of the newest piece
+	list         []Own
 }
 
 // Divert sends effects of rings to the list of own changes from now on, or to the stream
@@ -49,7 +49,7 @@ func (f *Feed) Divert(on bool, db int) {
 		f.mergedTo.Store(f.counter.Add(1))
 		f.win.wake(f.nextNumber - 1)
 	}
-	f.own.db, f.own.logUnknown = db, true
+	f.own.db, f.own.aofDBUnknown = db, true
 	f.unlock()
 }
 
@@ -58,8 +58,8 @@ func (f *Feed) Divert(on bool, db int) {
 //kvorum:inline
 func (f *Feed) Diverts() bool { return f.diverts.Load() }
 
-// SetLogged says whether there is a log, which takes the own changes. Exclusive (gate).
-func (f *Feed) SetLogged(on bool) {
+// SetAOFEnabled says whether there is a log, which takes the own changes. Exclusive (gate).
+func (f *Feed) SetAOFEnabled(on bool) {
 	f.mu.Lock()
 	f.own.wanted = on
 	f.unlock()
@@ -97,9 +97,9 @@ func (f *Feed) OwnWritten(size int) { f.ownBytes.Add(-int64(size)) }
 // OwnBytes returns the size of the own changes that are not written yet: see OwnWritten.
 func (f *Feed) OwnBytes() int64 { return f.ownBytes.Load() }
 
-// AppendUnlogged is AppendRaw of commands that the log does not get as they are: what they have changed
+// AppendWithoutAOF is AppendRaw of commands that the log does not get as they are: what they have changed
 // are own changes, appended before.
-func (f *Feed) AppendUnlogged(data []byte, selected int) {
+func (f *Feed) AppendWithoutAOF(data []byte, selected int) {
 	f.settleOwn()
 	f.mu.Lock()
 	f.win.writeControl(data)
@@ -138,14 +138,14 @@ func (f *Feed) settleOwn() {
 func (f *Feed) mergeOwn() (more bool) {
 	var b []byte
 	db := f.own.db
-	if f.own.logUnknown {
+	if f.own.aofDBUnknown {
 		db = noDB
 	}
 	put := func(command []byte, to int) {
 		if to&controlDB != 0 {
 			return // the log does not need it
 		}
-		to &^= logDB
+		to &^= aofDB
 		if to != db {
 			db = to
 			b = appendSelect(b, db)
@@ -185,7 +185,7 @@ func (f *Feed) mergeOwn() (more bool) {
 		b = appendSelect(b, f.own.db)
 	}
 	if len(b) > 0 {
-		f.own.logUnknown = false
+		f.own.aofDBUnknown = false
 		f.addOwn(b)
 	}
 	f.mergedTo.Store(f.nextNumber - 1)
@@ -200,9 +200,9 @@ func (f *Feed) addOwn(b []byte) {
 	f.ownBytes.Add(int64(len(b)))
 }
 
-// putForLog gives commands to the log of a server whose rings feed the stream. They stand in b and
+// putForAOF gives commands to the log of a server whose rings feed the stream. They stand in b and
 // more, begin with a SELECT, and leave database db selected. Under mu.
-func (f *Feed) putForLog(b, more []byte, db int) {
+func (f *Feed) putForAOF(b, more []byte, db int) {
 	if !f.own.wanted {
 		return
 	}
@@ -220,18 +220,18 @@ func (f *Feed) putForLog(b, more []byte, db int) {
 // mergeDivided is mergeGroup for a group in which the log gets other effects than the stream. The log
 // skips what the stream gets of the group, and has the group as a piece of its own behind it.
 func (f *Feed) mergeDivided(r *Ring, command []byte, db int) {
-	b, logged := appendSelect(nil, db&^markedDB), db&^markedDB
+	b, aofSelected := appendSelect(nil, db&^markedDB), db&^markedDB
 	b = append(b, multiCommand...)
 	f.win.writeControl(multiCommand)
 	for flags := uint32(flagMore); ; command, db, flags = r.record() {
 		index := db &^ markedDB
 		if db&controlDB == 0 {
-			if index != logged {
-				b, logged = appendSelect(b, index), index
+			if index != aofSelected {
+				b, aofSelected = appendSelect(b, index), index
 			}
 			b = append(b, command...)
 		}
-		if db&logDB == 0 {
+		if db&aofDB == 0 {
 			if index != f.streamDB {
 				f.streamDB, f.lastDB = index, index
 				f.win.writeControl(appendSelect(nil, index))
@@ -246,5 +246,5 @@ func (f *Feed) mergeDivided(r *Ring, command []byte, db int) {
 		}
 	}
 	f.win.writeControl(execCommand)
-	f.putForLog(b, execCommand, logged)
+	f.putForAOF(b, execCommand, aofSelected)
 }

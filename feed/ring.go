@@ -26,9 +26,9 @@ const (
 
 	flagMulti = 1 << 0 // first of several effects
 	flagMore  = 1 << 1 // another effect of the group follows
-	// flagForLog marks the first record of a group in which the log gets effects that the stream
+	// flagForAOF marks the first record of a group in which the log gets effects that the stream
 	// does not have.
-	flagForLog = 1 << 2
+	flagForAOF = 1 << 2
 
 	// chunkSize fits the second-level cache with room for the table.
 	chunkSize = 64 << 10
@@ -63,22 +63,22 @@ type Ring struct {
 	f *Feed
 
 	// Owner's side.
-	cur       *chunk // chunk being filled; nil until the first effect
-	pos       int    // bytes filled in cur
-	free      *chunk // chunks to use again
-	group     *chunk // chunk in which the open group begins; nil: no group is open, or it has no effect yet
-	groupPos  int    // position of the group's first record in that chunk
-	lastChunk *chunk // chunk of the group's newest record; nil while the group has fewer than two
-	lastPos   int    // position of the group's newest record in that chunk
-	count     int    // effects in the open group
-	depth     int    // calls of Begin without their End
-	forLog    bool   // the open group has effects for the log only
-	needed    bool   // the open group has effects that the log needs
-	last      uint64 // number of the newest effect published
-	logged    uint64 // number of the newest effect published that the log needs
-	flushed   uint64 // value of last at the last Flush
-	skipped   int    // calls of FlushLazy since the last Flush
-	appended  int64  // bytes of records published
+	cur        *chunk // chunk being filled; nil until the first effect
+	pos        int    // bytes filled in cur
+	free       *chunk // chunks to use again
+	group      *chunk // chunk in which the open group begins; nil: no group is open, or it has no effect yet
+	groupPos   int    // position of the group's first record in that chunk
+	lastChunk  *chunk // chunk of the group's newest record; nil while the group has fewer than two
+	lastPos    int    // position of the group's newest record in that chunk
+	count      int    // effects in the open group
+	depth      int    // calls of Begin without their End
+	forAOF     bool   // the open group has effects for the log only
+	needed     bool   // the open group has effects that the log needs
+	last       uint64 // number of the newest effect published
+	lastForAOF uint64 // number of the newest effect published that the log needs
+	flushed    uint64 // value of last at the last Flush
+	skipped    int    // calls of FlushLazy since the last Flush
+	appended   int64  // bytes of records published
 
 	_ [64]byte // the consumer writes below
 
@@ -112,8 +112,8 @@ func (r *Ring) Append(db int, args ...[]byte) {
 // Marks in the database number of a record.
 const (
 	controlDB = 1 << 31 // a control command
-	logDB     = 1 << 30 // a command for the log only
-	markedDB  = controlDB | logDB
+	aofDB     = 1 << 30 // a command for the log only
+	markedDB  = controlDB | aofDB
 )
 
 // AppendControl is Append of a command that the log does not need, such as PUBLISH: it has its
@@ -124,11 +124,11 @@ func (r *Ring) AppendControl(db int, args ...[]byte) {
 	}
 }
 
-// AppendForLog is Append of a command that only the log gets: it is in no stream, but in the list
+// AppendForAOF is Append of a command that only the log gets: it is in no stream, but in the list
 // that TakeOwn returns.
-func (r *Ring) AppendForLog(db int, args ...[]byte) {
-	r.forLog = r.forLog || r.depth > 0
-	r.appendMarked(db|logDB, args)
+func (r *Ring) AppendForAOF(db int, args ...[]byte) {
+	r.forAOF = r.forAOF || r.depth > 0
+	r.appendMarked(db|aofDB, args)
 }
 
 // appendMarked is Append with marks in the database number.
@@ -159,11 +159,11 @@ func (r *Ring) End() {
 	var flags uint32
 	if r.count > 1 {
 		flags = flagMulti | flagMore
-		if r.forLog {
-			flags |= flagForLog
+		if r.forAOF {
+			flags |= flagForAOF
 		}
 	}
-	r.forLog = false
+	r.forAOF = false
 	if r.lastChunk != nil {
 		binary.LittleEndian.PutUint32(r.lastChunk.buf[r.lastPos+20:], 0)
 	}
@@ -185,7 +185,7 @@ func (r *Ring) Drop() {
 	r.appended -= int64(r.pos - from)
 	r.cur, r.pos = r.group, r.groupPos
 	r.cur.link = nil
-	r.group, r.lastChunk, r.count, r.forLog, r.needed = nil, nil, 0, false, false
+	r.group, r.lastChunk, r.count, r.forAOF, r.needed = nil, nil, 0, false, false
 }
 
 // Last returns the number of the last effect published, 0 before the first.
@@ -195,9 +195,9 @@ func (r *Ring) Last() uint64 { return r.last }
 // Waiting returns the bytes of effects that are still in the ring, to within chunkSize. By the owner.
 func (r *Ring) Waiting() int64 { return r.appended - r.merged.Load() }
 
-// LastLogged returns the number of the last effect published that the log needs: all but control commands. 0 before
+// LastForAOF returns the number of the last effect published that the log needs: all but control commands. 0 before
 // the first.
-func (r *Ring) LastLogged() uint64 { return r.logged }
+func (r *Ring) LastForAOF() uint64 { return r.lastForAOF }
 
 // Flush lets the effects of a batch into the stream. The owner calls it after
 // each batch, holding no shard locks. Cheap if there are none.
@@ -271,7 +271,7 @@ func (r *Ring) add(c *chunk, db, size int) {
 	if r.depth == 0 {
 		r.last = r.f.counter.Add(1)
 		if db&controlDB == 0 {
-			r.logged = r.last
+			r.lastForAOF = r.last
 		}
 		binary.LittleEndian.PutUint64(h, r.last)
 		c.state.Store(uint64(r.pos) << 1)
@@ -290,7 +290,7 @@ func (r *Ring) add(c *chunk, db, size int) {
 func (r *Ring) publish(c *chunk, at int) {
 	r.last = r.f.counter.Add(1)
 	if r.needed {
-		r.logged, r.needed = r.last, false
+		r.lastForAOF, r.needed = r.last, false
 	}
 	binary.LittleEndian.PutUint64(c.buf[at:], r.last)
 	if c == r.cur {

@@ -7,7 +7,7 @@ import (
 
 // directReplies is a loop's state for the direct replies (engine/direct.go) of the running call of Serve.
 type directReplies struct {
-	logged engine.LogMark // the worker's mark before the first request
+	logged engine.AOFMark // the worker's mark before the first request
 	sent   int            // bytes that the connection has taken; they are not in the loop's output
 }
 
@@ -30,7 +30,7 @@ func (state *loopState) MayWriteDirect(s *command.Session, size int) bool {
 // awaitsAOF reports whether the next reply of the client that is being served acknowledges a write that may not be in the AOF yet.
 func (cl *Client) awaitsAOF() bool {
 	state, durable := cl.state, &cl.state.f.durable
-	return durable.on.Load() && (state.worker.LogMark() != state.direct.logged || cl.unanswered() > durable.logged.Load())
+	return durable.on.Load() && (state.worker.AOFMark() != state.direct.logged || cl.unanswered() > durable.logged.Load())
 }
 
 // WriteDirect implements engine.DirectWriter.

@@ -47,7 +47,7 @@ type holders struct {
 	ended   int                  // clients in list whose connections have ended
 	waiting atomic.Bool          // list is not empty
 	wake    func()               // releaseHeld of the loop; this and the following functions are made once, since a new function for each round would allocate
-	log     func() (work func()) // logHeld of the loop
+	aofWork func() (work func()) // aofWork of the loop
 	some    func()               // lets the log be written while other clients of the loop do not wait for it
 	all     func()               // lets the log be written, and synced, while all clients of the loop wait for it
 }
@@ -55,7 +55,7 @@ type holders struct {
 // initHolders makes the functions of state.holders.
 func (state *loopState) initHolders() {
 	h, durable := &state.holders, &state.f.durable
-	h.wake, h.log = state.releaseHeld, state.logHeld
+	h.wake, h.aofWork = state.releaseHeld, state.aofWork
 	h.some, h.all = func() { durable.tell(true, false) }, func() { durable.tell(true, true) }
 }
 
@@ -152,11 +152,11 @@ const heldLong = 16 << 10
 // byte from, if a write of the batch relies on something that is not in the log yet, or the batch shows something that is not safe yet.
 // before is the worker's mark before the batch, and executed says that it has completed a request. It reports whether the replies are
 // held. On the client's loop.
-func (cl *Client) hold(from int, executed bool, before engine.LogMark) bool {
+func (cl *Client) hold(from int, executed bool, before engine.AOFMark) bool {
 	f := cl.state.f
 	l, state := cl.state.loop, cl.state
 	number := cl.unanswered()
-	if mark := state.worker.LogMark(); mark != before && f.durable.on.Load() {
+	if mark := state.worker.AOFMark(); mark != before && f.durable.on.Load() {
 		number = mark.Number
 	}
 	if len(l.Out) == from {
@@ -242,7 +242,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	case h.number == 0:
 		// The output waits for no effect, so the AOF need not hear of it.
 	case netloop.Blocks:
-		state.loop.Blocking = state.holders.log
+		state.loop.Blocking = state.holders.aofWork
 	default:
 		f.durable.tell(false, state.allWait())
 	}
@@ -405,9 +405,9 @@ func (state *loopState) allWait() bool {
 	return len(h.list)-h.ended == state.loop.Len() && !slices.ContainsFunc(h.list, (*Client).goesOnHeld)
 }
 
-// logHeld returns a function that lets the log be written on the loop's goroutine. It is called at the
+// aofWork returns a function that lets the log be written on the loop's goroutine. It is called at the
 // end of a round (Loop.Blocking).
-func (state *loopState) logHeld() (work func()) {
+func (state *loopState) aofWork() (work func()) {
 	if state.allWait() {
 		return state.holders.all
 	}

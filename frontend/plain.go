@@ -258,7 +258,7 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 		return false
 	}
 	w := cl.shows()
-	state.addHeld(cl, l.Out[from:], false, state.worker.LogMark().Number, &w)
+	state.addHeld(cl, l.Out[from:], false, state.worker.AOFMark().Number, &w)
 	l.Out = l.Out[:from]
 	return true
 }

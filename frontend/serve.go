@@ -45,7 +45,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	}
 	state.inbox.Flush() // messages that were sent before these requests arrived come before the replies
 
-	from, commands, logged := len(l.Out), cl.Commands, state.worker.LogMark()
+	from, commands, logged := len(l.Out), cl.Commands, state.worker.AOFMark()
 	state.beginBatch(cl, logged)
 	cl.throttle()
 	consumed, need = state.execute(cl, in)
@@ -101,7 +101,7 @@ func serveOutgoing(c *netloop.Conn, in []byte) (consumed, need int) {
 }
 
 // beginBatch resets what tells afterwards for what the replies to a client's requests must wait.
-func (state *loopState) beginBatch(cl *Client, logged engine.LogMark) {
+func (state *loopState) beginBatch(cl *Client, logged engine.AOFMark) {
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
 	state.direct = directReplies{logged: logged}
 	if !cl.mutedWrite {

@@ -17,12 +17,12 @@ func (s *Store) FS() vfs.FS { return s.dumps.FS }
 // SetDisk moves the data to another file system, and sets how long the log waits after an error
 // before it tries again. For tests; to be called before Load.
 func (s *Store) SetDisk(fsys vfs.FS, retry time.Duration) {
-	s.dumps.FS, s.Log.retry = fsys, retry
+	s.dumps.FS, s.AOF.retry = fsys, retry
 }
 
 // SetLagMax sets how many bytes may wait for the disk before writes are refused. For tests; to be
 // called before Load.
-func (a *Log) SetLagMax(bytes int64) { a.lagMax = bytes }
+func (a *AOF) SetLagMax(bytes int64) { a.lagMax = bytes }
 
 // Dir returns the folder of the server's files. Any goroutine.
 func (s *Store) Dir() string { return s.dumps.Settings.Load().Dir }
@@ -41,36 +41,36 @@ func (s *Store) ReadsFile() bool { return s.dumps.Loading.Load() != nil }
 // DumpedAt returns the Unix time in ms of the data in the RDB file that was read last, 0 if there was none. Any goroutine.
 func (s *Store) DumpedAt() int64 { return s.dumps.MadeAt.Load() * clock.MsPerSec }
 
-// LogWanted reports whether the append-only log is on or shall be turned on. Any goroutine.
-func (a *Log) LogWanted() bool { return a.wanted.Load() }
+// AOFWanted reports whether the append-only log is on or shall be turned on. Any goroutine.
+func (a *AOF) AOFWanted() bool { return a.wanted.Load() }
 
-// LogStarts reports whether the log has been turned on but its first base file is not written yet,
+// AOFStarting reports whether the log has been turned on but its first base file is not written yet,
 // so that the log could not be loaded. Any goroutine.
-func (a *Log) LogStarts() bool { return a.startsFirst() }
+func (a *AOF) AOFStarting() bool { return a.startsFirst() }
 
-// LogWaiting returns how many bytes of the stream still have to be written to the log. Any
+// AOFPendingBytes returns how many bytes of the stream still have to be written to the log. Any
 // goroutine.
-func (a *Log) LogWaiting() int64 { return a.lag() }
+func (a *AOF) AOFPendingBytes() int64 { return a.lag() }
 
 // SyncedTo returns the offset up to which the stream is on disk, -1 if there is no log. Any
 // goroutine.
-func (a *Log) SyncedTo() int64 { return a.synced() }
+func (a *AOF) SyncedTo() int64 { return a.synced() }
 
-// FlushLog returns when the log has all changes so far on disk, at once if there is no log. Not to be called
+// FlushAOF returns when the log has all changes so far on disk, at once if there is no log. Not to be called
 // by an event loop.
-func (a *Log) FlushLog() {
+func (a *AOF) FlushAOF() {
 	if w := a.writer.Load(); w != nil {
 		w.flush()
 	}
 }
 
-// RestartLog ends the log, calls fn, which replaces all data and the history of the stream, and
+// RestartAOF ends the log, calls fn, which replaces all data and the history of the stream, and
 // begins a new log with the new data if the configuration wants one. Not to be called by an event
 // loop.
-func (a *Log) RestartLog(fn func()) { a.restart(fn) }
+func (a *AOF) RestartAOF(fn func()) { a.restart(fn) }
 
-// HoldLog blocks the keeper of the log until release is called. For tests.
-func (a *Log) HoldLog() (release func()) {
+// HoldAOF blocks the keeper of the log until release is called. For tests.
+func (a *AOF) HoldAOF() (release func()) {
 	held, done := make(chan struct{}), make(chan struct{})
 	go a.ask(func() { close(held); <-done })
 	<-held
@@ -78,4 +78,4 @@ func (a *Log) HoldLog() (release func()) {
 }
 
 // ResetStats resets the figures that CONFIG RESETSTAT resets.
-func (a *Log) ResetStats() { a.resetStats() }
+func (a *AOF) ResetStats() { a.resetStats() }

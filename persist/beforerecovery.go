@@ -40,8 +40,8 @@ var (
 func (s *Store) KeepBeforeRecovery() {
 	waiting, proceed := context.WithTimeout(context.Background(), keepWait)
 	defer proceed()
-	k := &keeping{Log: s.Log, waiting: waiting, proceed: proceed}
-	if err := s.Log.post(k.run); err != nil {
+	k := &keeping{AOF: s.AOF, waiting: waiting, proceed: proceed}
+	if err := s.AOF.post(k.run); err != nil {
 		k.report(err)
 		return
 	}
@@ -50,7 +50,7 @@ func (s *Store) KeepBeforeRecovery() {
 
 // keeping is one call of KeepBeforeRecovery.
 type keeping struct {
-	*Log
+	*AOF
 	waiting context.Context // ends when the recovery goes on
 	proceed func()          // lets it go on
 }
@@ -58,7 +58,7 @@ type keeping struct {
 func (k *keeping) run() {
 	defer k.proceed()
 	switch {
-	case logState(k.state.Load()) == logOn:
+	case aofState(k.state.Load()) == aofOn:
 		k.report(k.keepAOF())
 	case !k.recorder.state().Source.IsAOF(): // an AOF that was loaded and is off stays as it is
 		k.report(k.keepRDB())

@@ -50,7 +50,7 @@ func (s *Saves) BackgroundSave(schedule, later bool) (scheduled bool, err error)
 // SaveSoon schedules a save of keys that no save point may bring to the disk, if snapshots are all the persistence that the server has.
 // Nobody has asked for this save, so its failure stops no writes. It is called while no command runs.
 func (s *Saves) SaveSoon() {
-	if s.HasSavePoints() && !s.aof.LogWanted() && s.ks.Len() > 0 {
+	if s.HasSavePoints() && !s.aof.AOFWanted() && s.ks.Len() > 0 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.advised = true

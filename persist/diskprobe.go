@@ -26,16 +26,16 @@ func (p *diskProbe) noteWrite(now int64) {
 }
 
 // probeDisk tries a replica's disk if that is due, and returns the time after which it must be called again.
-func (w *logWriter) probeDisk() time.Duration {
-	p, now := &w.probe, w.log.clock.MonoNs()
-	if now >= p.until || !w.log.eng.IsReplica() {
+func (w *aofWriter) probeDisk() time.Duration {
+	p, now := &w.probe, w.owner.clock.MonoNs()
+	if now >= p.until || !w.owner.eng.IsReplica() {
 		return time.Hour
 	}
 	if now < p.nextAt {
 		return time.Duration(p.nextAt - now)
 	}
 
-	if file := w.log.claim.lockFile(); file != nil {
+	if file := w.owner.claim.lockFile(); file != nil {
 		// Only the duration matters. Errors count when they hit the AOF itself.
 		w.progress.at.Store(now)
 		_, _ = file.Write([]byte{'\n'})
@@ -45,12 +45,12 @@ func (w *logWriter) probeDisk() time.Duration {
 		_ = file.Truncate(0)
 		w.progress.at.Store(0)
 	}
-	p.nextAt = w.log.clock.MonoNs() + int64(probeEvery)
+	p.nextAt = w.owner.clock.MonoNs() + int64(probeEvery)
 	return probeEvery
 }
 
 // lockFile returns the locked file, or nil. It may be closed at any time.
-func (c *logClaim) lockFile() vfs.File {
+func (c *aofClaim) lockFile() vfs.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.file

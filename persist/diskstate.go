@@ -22,7 +22,7 @@ type writerProgress struct {
 // doing. Any goroutine may call DiskState, and it never waits for the disk.
 func (s *Store) DiskState(awaited bool) serving.State {
 	now := s.clock.MonoNs()
-	if w := s.Log.writer.Load(); w != nil {
+	if w := s.AOF.writer.Load(); w != nil {
 		at := w.progress.at.Load()
 		if at != 0 && !awaited && !w.progress.owes.Load() {
 			// This time must not count later: the master would yield at its next write, before a replica has tried its own disk with it.
@@ -41,12 +41,12 @@ func (s *Store) DiskState(awaited bool) serving.State {
 
 // Acknowledgeable returns the offset up to which the AOF has the stream as the reply to a write needs it: written, and with appendfsync
 // always fsynced. Without an AOF that is the largest number. Any goroutine.
-func (a *Log) Acknowledgeable() int64 {
+func (a *AOF) Acknowledgeable() int64 {
 	if !a.wanted.Load() {
 		return math.MaxInt64
 	}
 	w := a.writer.Load()
-	if w == nil || logState(a.state.Load()) != logOn || a.outdated.Load() {
+	if w == nil || aofState(a.state.Load()) != aofOn || a.outdated.Load() {
 		return -1
 	}
 	return max(w.progress.releasedTo.Load(), w.syncedTo.Load())

@@ -9,11 +9,11 @@ import (
 
 func TestStallCountsOnlyWhileItHoldsSomebodyUp(t *testing.T) {
 	const hourMs = 3_600_000
-	s, w := newSaver(t), &logWriter{}
+	s, w := newSaver(t), &aofWriter{}
 	began := s.clock.MonoNs() - hourMs*clock.NsPerMs
 	w.progress.at.Store(began)
 	w.progress.unawaitedAt.Store(began)
-	s.Log.writer.Store(w)
+	s.AOF.writer.Store(w)
 	if state := s.DiskState(true); state.Reason != serving.DiskStalled || state.ForMs < hourMs {
 		t.Errorf("with a client that has waited all the time: %+v", state)
 	}

@@ -22,7 +22,7 @@ type Stats struct {
 	KeysLoaded      int64   // by the last load
 	KeysExpired     int64
 	SkippedWrites   int64 // commands that failed when the AOF was last loaded
-	Log             LogFigures
+	AOF             AOFStats
 }
 
 // LoadStats describe a load that is running.
@@ -51,8 +51,8 @@ func (f *LoadStats) LeftSec(nowMs int64) int64 {
 	return int64(float64(spent) / clock.MsPerSec * float64(max(f.Total-f.Done, 0)) / float64(f.Done))
 }
 
-// LogFigures describe the append-only log.
-type LogFigures struct {
+// AOFStats describe the append-only log.
+type AOFStats struct {
 	Enabled          bool // the log is on or will soon be
 	Rewriting        bool // a rewrite is running or about to begin
 	RewriteScheduled bool
@@ -75,7 +75,7 @@ func (s *Store) Stats() Stats {
 	f := Stats{
 		SavingSec: -1, ChangesSaved: p.savedChanges.Load(), LastSaveSec: p.lastSave.Load(), SaveFailures: p.failures.Load(),
 		LastSaveTookSec: p.lastTook.Load(), Saves: p.saves.Load(), LastPreserved: p.lastPreserved.Load(),
-		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), SkippedWrites: s.skippedWrites.Load(), Log: s.Log.read(now),
+		KeysLoaded: s.dumps.KeysLoaded.Load(), KeysExpired: s.dumps.KeysExpired.Load(), SkippedWrites: s.skippedWrites.Load(), AOF: s.AOF.read(now),
 	}
 	if load := s.dumps.Loading.Load(); load != nil {
 		f.Load = LoadStats{Running: true, StartMs: load.StartMs, Total: load.Total, Done: load.Done.Load(), UsedMem: load.UsedMem.Load()}
@@ -100,10 +100,10 @@ func (s *Saves) running() *backgroundJob {
 }
 
 // read returns the figures of the log. nowMs is the Unix time in milliseconds.
-func (a *Log) read(nowMs int64) LogFigures {
+func (a *AOF) read(nowMs int64) AOFStats {
 	work := a.work.Load() // read once, so that a rewrite that moves from scheduled to running is not missed
 	a.mu.Lock()
-	f := LogFigures{
+	f := AOFStats{
 		LastRewriteSec: a.counters.lastRewriteSec, RewriteSec: a.counters.sinceStart(nowMs / clock.MsPerSec), RewriteFailed: a.counters.rewriteFailed,
 		Rewrites: a.counters.rewrites, Failures: a.counters.failures, BaseBytes: a.counters.baseBytes, SlowSyncs: a.counters.delayed,
 		WriteFailed: a.writeErrText != "" || a.syncErrText != "" || a.lagging || a.incomplete.Load(),

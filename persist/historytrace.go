@@ -48,15 +48,15 @@ const traceWaitMax = time.Second
 
 // newReplTrace returns the trace of a log, nil if its history cannot be known.
 func (s *Store) newReplTrace(m *aof.Manifest) *replTrace {
-	if err := s.Log.dir.CheckEarlierFiles(m); err != nil {
+	if err := s.AOF.dir.CheckEarlierFiles(m); err != nil {
 		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is unknown.", err)
 		return nil
 	}
-	past, err := s.Log.dir.ReadHistory(m)
+	past, err := s.AOF.dir.ReadHistory(m)
 	if err != nil {
-		_ = s.Log.logged(err) // the data can be loaded without their history
+		_ = s.AOF.logged(err) // the data can be loaded without their history
 	}
-	if s.recorder.state().Edited || (past == nil && s.Log.dir.Altered(m)) {
+	if s.recorder.state().Edited || (past == nil && s.AOF.dir.Altered(m)) {
 		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is unknown.")
 		return nil
 	}
@@ -219,14 +219,14 @@ func (t *replTrace) end(failed bool) (known bool) {
 // says if the writer can continue that file, else nil.
 func (s *Store) endReplTrace(p *replay) *aof.FileHistory {
 	t := p.trace
-	s.Log.tail = p.tail
+	s.AOF.tail = p.tail
 	if !t.end(p.failed()) {
 		if p.annotated {
-			s.Log.tail = aof.PositionVoid // else a later start, without the history file, would believe the annotations
+			s.AOF.tail = aof.PositionVoid // else a later start, without the history file, would believe the annotations
 		}
 		return nil
 	}
-	s.Log.tailDB = p.db
+	s.AOF.tailDB = p.db
 	if at := s.ks.DB(t.db); at != nil {
 		s.repl.SelectDB(at)
 	}
@@ -235,6 +235,6 @@ func (s *Store) endReplTrace(p *replay) *aof.FileHistory {
 	if t.past != nil {
 		replicas = t.past.Replicas
 	}
-	s.Log.resetReplID(s.repl.Restore(t.id, t.offset, replicas), t.offset)
+	s.AOF.resetReplID(s.repl.Restore(t.id, t.offset, replicas), t.offset)
 	return t.past
 }

@@ -53,7 +53,7 @@ func (s *Store) loadAtStart(read func()) error {
 	case err == nil:
 		s.repl.Loaded()
 		s.loaded.Store(true)
-		go s.guard(s.Log.keep)
+		go s.guard(s.AOF.keep)
 		s.eng.SetLoading(false)
 		return nil
 	case errors.Is(err, rdbfile.ErrStopped):
@@ -76,7 +76,7 @@ func (s *Store) checkRestoreGuard() error {
 
 // loadSource loads the file that package datadir has chosen, calls read, and opens the AOF for writing if it is on.
 func (s *Store) loadSource(read func()) error {
-	a, found := s.Log, s.recorder.state()
+	a, found := s.AOF, s.recorder.state()
 	for _, note := range found.Notes {
 		s.log.Warningf("%s", note)
 	}
@@ -104,7 +104,7 @@ func (s *Store) loadSource(read func()) error {
 			err = s.loadRestoring()
 		}
 	case on || found.Source.IsAOF():
-		past, err = s.loadLog()
+		past, err = s.loadAOFAtStart()
 	default:
 		a.sweepTemps()
 		s.logAofDir()
@@ -129,13 +129,13 @@ func (s *Store) loadSource(read func()) error {
 	return nil
 }
 
-// loadLog loads the AOF when the server starts, or what a new one begins with. It returns what endReplTrace returns.
-func (s *Store) loadLog() (*aof.FileHistory, error) {
+// loadAOFAtStart loads the AOF when the server starts, or what a new one begins with. It returns what endReplTrace returns.
+func (s *Store) loadAOFAtStart() (*aof.FileHistory, error) {
 	p := s.newReplay(false)
 	err := s.loadAOF(p)
 	p.close()
-	if err == nil && s.Log.manifest.Empty() {
-		err = s.loadForNewLog()
+	if err == nil && s.AOF.manifest.Empty() {
+		err = s.loadForNewAOF()
 	}
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 func TestNewServerOnABusyMachineIsNeverSeenLoading(t *testing.T) {
 	v := newSaver(t) // its clock is calibrated in real time
 	synctest.Test(t, func(t *testing.T) {
-		defer close(v.Log.quit)
+		defer close(v.AOF.quit)
 		v.dumps.FS = vfs.NewMem()
 		lateStart := sync.OnceFunc(func() { <-time.After(5 * loadQuiet) })
 		v.guard = func(run func()) {

@@ -25,13 +25,13 @@ import (
 //	 ▲                                    │ effects go to a temporary file      │
 //	 └──────── CONFIG SET appendonly no ──┴─────────────────────────────────────┘
 
-// logState says whether the log is on.
-type logState int32
+// aofState says whether the log is on.
+type aofState int32
 
 const (
-	logOff     logState = iota
-	logWaiting          // for the first base file
-	logOn
+	aofOff     aofState = iota
+	aofWaiting          // for the first base file
+	aofOn
 )
 
 // failAfter is how many times the writer tries again after an error until the connections of clients that wait for the log
@@ -45,8 +45,8 @@ const (
 	rewriteWaitMax = time.Hour
 )
 
-// Log is the append-only log of a server.
-type Log struct {
+// AOF is the append-only log of a server.
+type AOF struct {
 	*common
 	saves *Saves
 
@@ -59,7 +59,7 @@ type Log struct {
 
 	// The following fields belong to the keeper, and to the server before the keeper runs and after
 	// it has ended.
-	claim      logClaim // any goroutine may use it
+	claim      aofClaim // any goroutine may use it
 	manifest   *aof.Manifest
 	tail       aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
 	tailDB     int              // database that the last file of the loaded log has selected at its end, if its history is known; else -1
@@ -78,8 +78,8 @@ type Log struct {
 	timestamps      atomic.Bool                  // aof-timestamp-enabled
 	noSyncOnRewrite atomic.Bool                  // no-appendfsync-on-rewrite
 	flushSleepUs    atomic.Int64                 // DEBUG: sleep before writing, in microseconds
-	writer          atomic.Pointer[logWriter]    // nil while the log is off
-	state           atomic.Int32                 // logState
+	writer          atomic.Pointer[aofWriter]    // nil while the log is off
+	state           atomic.Int32                 // aofState
 	replIDs         atomic.Pointer[[]replIDSpan] // the last replication ids of the stream, the oldest first
 	positioned      atomic.Bool                  // the incr file gets annotations with its position (logposition.go)
 	leastPosition   atomic.Int64                 // see RequirePosition
@@ -89,21 +89,21 @@ type Log struct {
 
 	wanted atomic.Bool // appendonly: the log is or shall be turned on
 	work   rewriteWork
-	idle   logRest
-	sizes  logSizes
+	idle   maintainerIdle
+	sizes  aofSizes
 
 	mu           sync.Mutex // guards the following fields
-	counters     logCounters
+	counters     aofCounters
 	writeErrText string // last error of writing, "" if writing works
 	failingSince int64  // monotonic time of the first error since writing worked, in nanoseconds
 	syncErrText  string // last error of the syncer, "" if syncs work
 	lagging      bool   // too many bytes wait for the disk
 
-	streamUsers uint32 // which of ForLog and ForReplicas need the effect stream; changed only while no command runs
+	streamUsers uint32 // which of ForAOF and ForReplicas need the effect stream; changed only while no command runs
 }
 
-// logCounters are the figures that INFO reports.
-type logCounters struct {
+// aofCounters are the figures that INFO reports.
+type aofCounters struct {
 	rewrites, failures int64
 	lastRewriteSec     int64 // duration of the last rewrite, -1 before the first one
 	rewriteStart       int64 // Unix seconds when the running rewrite began, 0 without one
@@ -112,9 +112,9 @@ type logCounters struct {
 	delayed            int64 // slow syncs
 }
 
-// newLog returns the log of a server. It opens no file yet.
-func newLog(c *common) *Log {
-	a := &Log{common: c, retry: logRetry, lagMax: process.BufferLimit(logLagMax, logLagShare)}
+// newAOF returns the log of a server. It opens no file yet.
+func newAOF(c *common) *AOF {
+	a := &AOF{common: c, retry: aofRetry, lagMax: process.BufferLimit(aofLagMax, aofLagShare)}
 	a.requests, a.quit, a.ended = make(chan func(), maintainerQueue), make(chan struct{}), make(chan struct{})
 	a.idle.over = make(chan struct{}, 1)
 	a.counters.lastRewriteSec, a.tailDB = -1, -1
@@ -128,7 +128,7 @@ func newLog(c *common) *Log {
 const maintainerQueue = 64
 
 // hookAOF connects the settings of the log.
-func (a *Log) hookAOF() {
+func (a *AOF) hookAOF() {
 	a.cfg.OnChange(func() error {
 		policy := map[string]int32{"no": fsyncNo, "everysec": fsyncEverySec, "always": fsyncAlways}[a.cfg.Enum("appendfsync")]
 		a.policy.Store(policy)
@@ -146,7 +146,7 @@ func (a *Log) hookAOF() {
 
 // applyEnabled is a hook of the configuration: it turns the log on or off. Before the data are
 // loaded it only stores the setting.
-func (a *Log) applyEnabled() error {
+func (a *AOF) applyEnabled() error {
 	on := a.cfg.Bool("appendonly")
 	if a.wanted.Swap(on) == on || !a.loaded.Load() {
 		return nil
@@ -172,12 +172,12 @@ func (a *Log) applyEnabled() error {
 
 // applyCollecting is a hook of the configuration: when aof-disable-auto-gc is turned off, it
 // removes the old files at once, also if the log is off.
-func (a *Log) applyCollecting() error {
+func (a *AOF) applyCollecting() error {
 	if a.cfg.Bool("aof-disable-auto-gc") || !a.loaded.Load() {
 		return nil
 	}
 	return a.post(func() {
-		if logState(a.state.Load()) == logOff && a.rewriting == nil && a.locate() != nil {
+		if aofState(a.state.Load()) == aofOff && a.rewriting == nil && a.locate() != nil {
 			return // locate has logged its error
 		}
 		a.sweep()
@@ -188,7 +188,7 @@ func (a *Log) applyCollecting() error {
 var errNoAOF = errors.New("Unable to turn on AOF. Check server logs.")
 
 // postEnabled asks the keeper to turn the log on or off.
-func (a *Log) postEnabled(on bool) error {
+func (a *AOF) postEnabled(on bool) error {
 	if !on {
 		return a.post(a.disable)
 	}
@@ -201,7 +201,7 @@ func (a *Log) postEnabled(on bool) error {
 }
 
 // post gives the keeper a request and does not wait.
-func (a *Log) post(fn func()) error {
+func (a *AOF) post(fn func()) error {
 	select {
 	case a.requests <- fn:
 		return nil
@@ -212,7 +212,7 @@ func (a *Log) post(fn func()) error {
 
 // ask has the keeper call fn, and waits until fn has returned. It reports false if the server
 // stops. Event loops must not call it, but only a command's Task.
-func (a *Log) ask(fn func()) bool {
+func (a *AOF) ask(fn func()) bool {
 	done := make(chan struct{})
 	select {
 	case a.requests <- func() { fn(); close(done) }:
@@ -228,7 +228,7 @@ func (a *Log) ask(fn func()) bool {
 }
 
 // keep is the goroutine of the keeper.
-func (a *Log) keep() {
+func (a *AOF) keep() {
 	defer close(a.ended)
 	t := time.NewTimer(maintainerTick)
 	defer t.Stop()
@@ -249,10 +249,10 @@ func (a *Log) keep() {
 }
 
 // tick does what has become necessary: it watches the disk and begins rewrites.
-func (a *Log) tick() {
+func (a *AOF) tick() {
 	a.watchDisk()
 	a.followDir()
-	if a.incomplete.Load() && logState(a.state.Load()) == logOn {
+	if a.incomplete.Load() && aofState(a.state.Load()) == aofOn {
 		a.log.Warningf("AOF is incomplete after a write error or a disk stall: rewriting it.")
 		a.work.Add(enablingOne)
 		a.outdated.Store(true)
@@ -260,7 +260,7 @@ func (a *Log) tick() {
 		a.enable()
 		return
 	}
-	if logState(a.state.Load()) == logOff && !a.work.has(rewriteScheduled) || a.rewriting != nil || a.saving() {
+	if aofState(a.state.Load()) == aofOff && !a.work.has(rewriteScheduled) || a.rewriting != nil || a.saving() {
 		return
 	}
 	if a.work.has(rewriteScheduled) {
@@ -269,7 +269,7 @@ func (a *Log) tick() {
 		}
 		return
 	}
-	if logState(a.state.Load()) == logOn && a.mustRewrite() {
+	if aofState(a.state.Load()) == aofOn && a.mustRewrite() {
 		a.log.Noticef("Starting automatic rewriting of AOF on %d%% growth", a.growth())
 		_ = a.startRewrite() // startRewrite has logged its error
 	}
@@ -277,14 +277,14 @@ func (a *Log) tick() {
 
 // watchDisk counts slow syncs, and refuses writes while too many bytes wait for the disk. A replica cannot refuse its
 // master's changes: it goes on without them in the log, and writes the log anew when there is room.
-func (a *Log) watchDisk() {
+func (a *AOF) watchDisk() {
 	w := a.writer.Load()
 	if w == nil {
 		return
 	}
 	if !w.syncer.busy.Load() {
 		a.slowSyncs = 0
-	} else if n := (a.clock.MonoNs() - w.syncer.since.Load()) / int64(logSlowSync); n > a.slowSyncs {
+	} else if n := (a.clock.MonoNs() - w.syncer.since.Load()) / int64(aofSlowSync); n > a.slowSyncs {
 		a.slowSyncs = n
 		a.log.Noticef("Asynchronous AOF fsync is taking too long (disk is busy?). Writing the AOF buffer without waiting for fsync to complete, this may slow down Redis.")
 		a.mu.Lock()
@@ -307,7 +307,7 @@ func (a *Log) watchDisk() {
 }
 
 // limitHold sets how many bytes may wait for the disk, which depends on the role of the server.
-func (a *Log) limitHold() {
+func (a *AOF) limitHold() {
 	if a.eng.IsReplica() {
 		a.holdMax.Store(a.lagMax)
 	} else {
@@ -319,7 +319,7 @@ func (a *Log) limitHold() {
 // caller holds mu.
 //
 // COMPAT: aof-lag: the last reason exists only in kvorum: Redis blocks all clients instead.
-func (a *Log) deny() {
+func (a *AOF) deny() {
 	text := a.writeErrText
 	if text == "" {
 		text = a.syncErrText
@@ -336,7 +336,7 @@ func (a *Log) deny() {
 }
 
 // setError records an error of writing.
-func (a *Log) setError(err error) {
+func (a *AOF) setError(err error) {
 	a.mu.Lock()
 	if a.writeErrText == "" {
 		a.failingSince = a.clock.MonoNs()
@@ -348,7 +348,7 @@ func (a *Log) setError(err error) {
 }
 
 // recovered records that writing works.
-func (a *Log) recovered() {
+func (a *AOF) recovered() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.writeErrText == "" {
@@ -360,7 +360,7 @@ func (a *Log) recovered() {
 }
 
 // setSyncError records how the last sync of the syncer ended.
-func (a *Log) setSyncError(err error) {
+func (a *AOF) setSyncError(err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	was := a.syncErrText
@@ -375,13 +375,13 @@ func (a *Log) setSyncError(err error) {
 
 // noFsyncNow reports whether syncs are left out (no-appendfsync-on-rewrite) because a rewrite or a
 // save keeps the disk busy.
-func (a *Log) noFsyncNow() bool {
+func (a *AOF) noFsyncNow() bool {
 	return a.noSyncOnRewrite.Load() && !a.onlyCopy.Load() && (a.work.has(rewriteBusy) || a.saving())
 }
 
 // noteWrite records the duration of a write for the latency monitor. syncing says that the syncer
 // was busy meanwhile.
-func (a *Log) noteWrite(took time.Duration, syncing bool) {
+func (a *AOF) noteWrite(took time.Duration, syncing bool) {
 	if least := a.eng.Settings().LatencyMs; least <= 0 || took.Milliseconds() < least {
 		return // most writes end here: each one calls noteWrite
 	}
@@ -395,7 +395,7 @@ func (a *Log) noteWrite(took time.Duration, syncing bool) {
 	a.noteLatency("aof-write", took)
 }
 
-func (a *Log) noteLatency(event string, took time.Duration) {
+func (a *AOF) noteLatency(event string, took time.Duration) {
 	if least := a.eng.Settings().LatencyMs; least > 0 && took.Milliseconds() >= least {
 		a.latency(event, took.Milliseconds())
 	}
@@ -404,7 +404,7 @@ func (a *Log) noteLatency(event string, took time.Duration) {
 // open opens the newest file of the loaded log for writing and starts the writer. It is called
 // before the event loops run. past is what the history file says about the newest file, nil if
 // nothing. outdated says that the files were not loaded, and a new AOF replaces them.
-func (a *Log) open(past *aof.FileHistory, outdated bool) error {
+func (a *AOF) open(past *aof.FileHistory, outdated bool) error {
 	if a.manifest.Empty() || outdated {
 		if err := a.firstBase(); err != nil {
 			return err
@@ -439,18 +439,18 @@ func (a *Log) open(past *aof.FileHistory, outdated bool) error {
 	}
 	a.sweep()
 	a.eng.Exclusive(func() {
-		a.Record(ForLog, true)
+		a.Record(ForAOF, true)
 		err = a.startWriter(a.eng.Feed.Cut(), file, a.dir.Identify(a.manifest, name), size, past)
 		if err == nil {
 			a.sizes.begin(all-size, a.writer.Load().fileSize)
 		}
 	})
-	a.state.Store(int32(logOn))
+	a.state.Store(int32(aofOn))
 	return err
 }
 
 // logged writes an error of the log's files to the server's log, in Redis's words, and returns it.
-func (a *Log) logged(err error) error {
+func (a *AOF) logged(err error) error {
 	var me *aof.ManifestError
 	var op *aof.OpError
 	switch {
@@ -467,8 +467,8 @@ func (a *Log) logged(err error) error {
 }
 
 // startWriter starts a writer at an offset of the stream. No command runs meanwhile.
-func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size int64, past *aof.FileHistory) error {
-	w, err := newLogWriter(a, offset, file, ident, size)
+func (a *AOF) startWriter(offset int64, file vfs.File, ident aof.Identity, size int64, past *aof.FileHistory) error {
+	w, err := newAOFWriter(a, offset, file, ident, size)
 	if err != nil {
 		return err
 	}
@@ -489,7 +489,7 @@ func (a *Log) startWriter(offset int64, file vfs.File, ident aof.Identity, size 
 
 // stopWriter waits until everything is on disk and ends the writer, which must exist. Not to be called with exclusive
 // access to the data.
-func (a *Log) stopWriter() {
+func (a *AOF) stopWriter() {
 	w := a.writer.Load()
 	w.end()
 	a.writer.Store(nil)
@@ -503,12 +503,12 @@ func (a *Log) stopWriter() {
 }
 
 // enable turns the log on. Only the keeper calls it.
-func (a *Log) enable() {
+func (a *AOF) enable() {
 	defer a.work.Add(-enablingOne)
-	a.state.Store(int32(logWaiting))
+	a.state.Store(int32(aofWaiting))
 	switch {
 	case a.locate() != nil, a.claim.take(a.dir) != nil:
-		a.state.Store(int32(logOff))
+		a.state.Store(int32(aofOff))
 	case a.saving():
 		a.work.Or(rewriteScheduled)
 		a.log.Noticef("AOF was enabled but there is already another background operation. An AOF background was scheduled to start when possible.")
@@ -519,7 +519,7 @@ func (a *Log) enable() {
 }
 
 // disable turns the log off and unlocks it for other servers. Only the keeper calls it.
-func (a *Log) disable() {
+func (a *AOF) disable() {
 	a.repl.AcksChanged() // an intact master must stop committing before its AOF ends
 	a.turnOff()
 	a.outdated.Store(false)
@@ -527,30 +527,30 @@ func (a *Log) disable() {
 }
 
 // turnOff ends the log. Only the keeper calls it.
-func (a *Log) turnOff() {
+func (a *AOF) turnOff() {
 	a.cancelRewrite()
 	a.work.And(^rewriteScheduled)
 	if w := a.writer.Load(); w != nil {
 		a.changeAOF(func(f *datadir.File) { f.Live, f.Unconfigured = false, f.Unconfigured && a.wanted.Load() })
 		w.flush()
 		a.eng.Exclusive(func() {
-			a.Record(ForLog, false)
+			a.Record(ForAOF, false)
 			a.recorder.nextGeneration()
 		})
 		a.stopWriter()
 	}
-	if logState(a.state.Load()) == logWaiting {
+	if aofState(a.state.Load()) == aofWaiting {
 		_ = a.dir.FS.Remove(a.dir.Path(a.dir.TempIncr())) // the file may not exist
 	}
-	a.state.Store(int32(logOff))
+	a.state.Store(int32(aofOff))
 }
 
 // restart ends the log, calls fn, which replaces all data and the history of the stream, and begins
 // a new log with the new data if the configuration wants one. Not to be called by an event loop.
-func (a *Log) restart(fn func()) {
+func (a *AOF) restart(fn func()) {
 	a.ask(func() {
 		a.outdated.Store(a.wanted.Load())
-		if logState(a.state.Load()) != logOff {
+		if aofState(a.state.Load()) != aofOff {
 			a.turnOff()
 		}
 	})
@@ -571,16 +571,16 @@ func (a *Log) restart(fn func()) {
 
 // synced returns the offset up to which the stream is on disk, -1 if there is no log. The stream is of no use to a start
 // before the first base file is there.
-func (a *Log) synced() int64 {
-	if w := a.writer.Load(); w != nil && logState(a.state.Load()) == logOn {
+func (a *AOF) synced() int64 {
+	if w := a.writer.Load(); w != nil && aofState(a.state.Load()) == aofOn {
 		return w.syncedTo.Load()
 	}
 	return -1
 }
 
-// EndLog writes the rest of the log when the server stops. It is called twice: first while the
+// EndAOF writes the rest of the log when the server stops. It is called twice: first while the
 // event loops still run, so that waiting replies are sent, and with last set when they have ended.
-func (a *Log) EndLog(last bool) {
+func (a *AOF) EndAOF(last bool) {
 	if w := a.writer.Load(); w != nil && !last {
 		w.flush()
 		return
@@ -602,7 +602,7 @@ func (a *Log) EndLog(last bool) {
 }
 
 // logAofDir writes a debug line if the log has no folder yet.
-func (a *Log) logAofDir() {
+func (a *AOF) logAofDir() {
 	if !a.log.Enabled(logx.LevelDebug) {
 		return
 	}
@@ -613,7 +613,7 @@ func (a *Log) logAofDir() {
 }
 
 // sweep removes the files that the log no longer needs after a rewrite.
-func (a *Log) sweep() {
+func (a *AOF) sweep() {
 	if a.settingBool("aof-disable-auto-gc") {
 		return
 	}
@@ -650,19 +650,19 @@ func (c *common) settingMemory(name string) int64 {
 // same, so that a crash leaves at most one such file behind.
 //
 // COMPAT: aof-temp-name: in Redis the name contains the process ID.
-func (a *Log) tempBase() string { return tempBaseOf(&a.dir) }
+func (a *AOF) tempBase() string { return tempBaseOf(&a.dir) }
 
 func tempBaseOf(dir *aof.Dir) string { return "temp-rewriteaof-" + dir.Filename }
 
 // configured returns where the log is according to the configuration. The caller holds the lock of
 // the configuration.
-func (a *Log) configured() aof.Dir {
+func (a *AOF) configured() aof.Dir {
 	return aof.Dir{FS: a.dumps.FS, Root: a.dataDir(), Name: a.cfg.String("appenddirname"), Filename: a.cfg.String("appendfilename")}
 }
 
 // locate sets the place of the files from the configuration and reads the manifest there. It logs
 // its error. Files that are being written keep their place until followDir moves them.
-func (a *Log) locate() error {
+func (a *AOF) locate() error {
 	if a.writer.Load() != nil {
 		return a.locateAt(a.dir)
 	}
@@ -672,7 +672,7 @@ func (a *Log) locate() error {
 	return a.locateAt(dir)
 }
 
-func (a *Log) locateAt(dir aof.Dir) error {
+func (a *AOF) locateAt(dir aof.Dir) error {
 	was := a.dir
 	a.dir = dir
 	m, err := a.dir.Load()

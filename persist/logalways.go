@@ -26,7 +26,7 @@ const (
 	clientNs = 15_000
 )
 
-// alwaysState is the part of a logWriter for appendfsync always.
+// alwaysState is the part of a aofWriter for appendfsync always.
 type alwaysState struct {
 	synced   uint64 // newest effect that is synced
 	awaited  uint64 // effect that the next sync waits for
@@ -35,15 +35,15 @@ type alwaysState struct {
 
 // planSync decides when the next sync begins. It is called after a sync that covers the effects up to
 // number.
-func (w *logWriter) planSync(number uint64) {
+func (w *aofWriter) planSync(number uint64) {
 	a := &w.always
-	now := w.log.clock.MonoNs()
+	now := w.owner.clock.MonoNs()
 	took := now - w.roundBegan
 	merged, _ := w.feed.Merged()
 	a.awaited, a.deadline = merged+number-a.synced, now+min(took, int64(syncDelayMax))
 	clients := merged - a.synced // the sync lets some of them go on, the others wait for the next one
 	a.synced, w.loops.short = number, took < int64(loopWriteMax)
-	if w.loops.short || w.loops.wrote || int64(clients)*clientNs < took*int64(w.log.replies.LoopCount()) {
+	if w.loops.short || w.loops.wrote || int64(clients)*clientNs < took*int64(w.owner.replies.LoopCount()) {
 		return
 	}
 	a.deadline = now
@@ -53,10 +53,10 @@ func (w *logWriter) planSync(number uint64) {
 }
 
 // delaySync returns for how long the next sync still has to wait.
-func (w *logWriter) delaySync() time.Duration {
+func (w *aofWriter) delaySync() time.Duration {
 	a := &w.always
-	left := time.Duration(a.deadline - w.log.clock.MonoNs())
-	if left <= 0 || w.log.fsyncPolicy() != fsyncAlways {
+	left := time.Duration(a.deadline - w.owner.clock.MonoNs())
+	if left <= 0 || w.owner.fsyncPolicy() != fsyncAlways {
 		return 0
 	}
 	if w.loops.wrote {

@@ -17,11 +17,11 @@ import (
 // written while the server continues to work.
 
 // baseInRDB reports whether base files are written in the RDB format.
-func (a *Log) baseInRDB() bool { return a.settingBool("aof-use-rdb-preamble") }
+func (a *AOF) baseInRDB() bool { return a.settingBool("aof-use-rdb-preamble") }
 
 // newBaseSource begins a snapshot for a base file. No command runs meanwhile. Error:
 // keyspace.ErrWalks.
-func (a *Log) newBaseSource(inRDB bool) (baseSource, error) {
+func (a *AOF) newBaseSource(inRDB bool) (baseSource, error) {
 	b := a.newFirstBase(inRDB)
 	b.sizes = a.dumps.Sizes()
 	var err error
@@ -41,7 +41,7 @@ type snapshotBase struct {
 
 // newFirstBase is newBaseSource for the time before the event loops run. They would have to
 // continue a snapshot, so this base file is written as a whole while no command runs.
-func (a *Log) newFirstBase(inRDB bool) *snapshotBase {
+func (a *AOF) newFirstBase(inRDB bool) *snapshotBase {
 	set := *a.dumps.Settings.Load()
 	set.SaveDelay = 0 // delayedSink does the waiting instead, because it can be interrupted
 	b := &snapshotBase{form: a.dumps.Form(&set), set: &set, inRDB: inRDB, head: rdbfile.Head{Libraries: a.dumps.Libraries.List(), Hidden: a.ks.Hidden()}}
@@ -58,7 +58,7 @@ func (b *snapshotBase) cancel() { b.snap.Cancel(errRewriteKilled) }
 
 func (b *snapshotBase) release(urgent func() bool) { awaitRelease(b.snap, urgent) }
 
-func (b *snapshotBase) write(a *Log, job *rewriteJob, f vfs.File) error {
+func (b *snapshotBase) write(a *AOF, job *rewriteJob, f vfs.File) error {
 	all := func(form *rdb.Form, to rdbfile.Sink) error {
 		sink := &delayedSink{to, a, job}
 		if b.snap == nil {
@@ -82,7 +82,7 @@ func (b *snapshotBase) write(a *Log, job *rewriteJob, f vfs.File) error {
 // delayedSink sleeps for rdb-key-save-delay.
 type delayedSink struct {
 	rdbfile.Sink
-	a   *Log
+	a   *AOF
 	job *rewriteJob
 }
 
@@ -136,7 +136,7 @@ func (w *commandFile) flush(least int) error {
 }
 
 // content writes the whole file.
-func (w *commandFile) content(a *Log, form *rdb.Form, all rdbfile.Walk) error {
+func (w *commandFile) content(a *AOF, form *rdb.Form, all rdbfile.Walk) error {
 	if a.timestamps.Load() {
 		w.buf = aof.AppendTimestamp(w.buf, a.clock.NowMs()/clock.MsPerSec)
 	}

@@ -43,17 +43,17 @@ func TestReplicaAOFSurvivesEveryError(t *testing.T) {
 		}
 		replicate("SELECT 3")
 		r.streamDB = 3
-		r.FlushLog()
+		r.FlushAOF()
 
 		during(fsys, func() {
 			r.want(":1", "INCR own")
-			r.FlushLog()
+			r.FlushAOF()
 			r.KeepBeforeRecovery() // begins another incr file
 			r.ask(func() {})
 			replicate("INCR n")
-			r.FlushLog()
+			r.FlushAOF()
 		})
-		r.FlushLog() // a flush does not retry after an error
+		r.FlushAOF() // a flush does not retry after an error
 
 		again := mustStart(t, disk.Crash(nil), "appendonly yes", "aof-load-truncated no")
 		again.want("1", "GET own")

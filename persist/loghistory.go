@@ -11,7 +11,7 @@ import (
 )
 
 // The log and the history of replication. The writer keeps the history file up to date
-// (aof.HistoryLog). When the log is loaded, this file tells which state of which replication
+// (aof.HistoryWriter). When the log is loaded, this file tells which state of which replication
 // history the data are (replTrace). The server then continues like one that started from an RDB
 // file (restoring), and the part of the stream that it has read becomes its backlog.
 //
@@ -45,7 +45,7 @@ const replIDsMax = 64
 
 // MarkReplID sets the id of the stream's history from the present offset on, "" if the history is
 // unknown. Any goroutine.
-func (a *Log) MarkReplID(id string) {
+func (a *AOF) MarkReplID(id string) {
 	for done := false; !done; {
 		old := a.replIDs.Load()
 		list := append(slices.Clone((*old)[max(len(*old)+1-replIDsMax, 0):]), replIDSpan{id, a.eng.Feed.Offset()})
@@ -55,10 +55,10 @@ func (a *Log) MarkReplID(id string) {
 }
 
 // resetReplID says that the stream begins anew, with a history that is valid from an offset on.
-func (a *Log) resetReplID(id string, from int64) { a.replIDs.Store(&[]replIDSpan{{id, from}}) }
+func (a *AOF) resetReplID(id string, from int64) { a.replIDs.Store(&[]replIDSpan{{id, from}}) }
 
 // replIDAt returns the history of the stream from an offset on, and the offset at which the next one begins.
-func (a *Log) replIDAt(offset int64) (mark replIDSpan, until int64) {
+func (a *AOF) replIDAt(offset int64) (mark replIDSpan, until int64) {
 	until = math.MaxInt64
 	for _, h := range slices.Backward(*a.replIDs.Load()) {
 		if h.from <= offset {
@@ -70,7 +70,7 @@ func (a *Log) replIDAt(offset int64) (mark replIDSpan, until int64) {
 }
 
 // nudgeWriter makes the writer look at the stream, if there is a writer.
-func (a *Log) nudgeWriter() {
+func (a *AOF) nudgeWriter() {
 	if w := a.writer.Load(); w != nil {
 		w.nudge()
 	}
@@ -85,12 +85,12 @@ const (
 	marksMax = 1 << 18
 )
 
-// logHistory keeps the history file for a writer. Only the writer's goroutine uses it, except for
+// aofHistory keeps the history file for a writer. Only the writer's goroutine uses it, except for
 // renamed.
-type logHistory struct {
-	log        *Log
+type aofHistory struct {
+	owner      *AOF
 	dir        aof.Dir                      // copy of the log's dir, which belongs to the keeper
-	file       *aof.HistoryLog              // nil: no history is claimed
+	file       *aof.HistoryWriter           // nil: no history is claimed
 	ident      aof.Identity                 // identity of the file that is being written
 	renamed    atomic.Pointer[aof.Identity] // set by the keeper: the new value of ident
 	at         int64                        // stream offset that the marks give for the end of the log
@@ -99,13 +99,13 @@ type logHistory struct {
 	failed     bool                         // the history file could not be written: none until the next file of the log
 }
 
-func (p *logHistory) init(log *Log, ident aof.Identity) {
-	p.log, p.dir, p.ident = log, log.dir, ident
+func (p *aofHistory) init(owner *AOF, ident aof.Identity) {
+	p.owner, p.dir, p.ident = owner, owner.dir, ident
 }
 
 // resume continues the history file of a log that was loaded up to size, or removes it. It is
 // called before the writer runs.
-func (p *logHistory) resume(w *logWriter, past *aof.FileHistory, offset, size int64) {
+func (p *aofHistory) resume(w *aofWriter, past *aof.FileHistory, offset, size int64) {
 	if past != nil && past.File == p.ident.File && len(w.opening) == 0 {
 		var err error
 		if p.file, err = p.dir.ContinueHistory(past, size); err == nil {
@@ -115,16 +115,16 @@ func (p *logHistory) resume(w *logWriter, past *aof.FileHistory, offset, size in
 		}
 	}
 	if err := p.dir.DropHistory(); err != nil {
-		_ = p.log.logged(err) // the old history file does not match this log, so nobody will believe it
+		_ = p.owner.logged(err) // the old history file does not match this log, so nobody will believe it
 	}
 	p.settle()
 }
 
 // settle makes sure that no power loss brings an older history file back, after the end of the incr file may have been cut off.
 // Its checksums would make the annotations of a member look wrong. After an error they are only not believed.
-func (p *logHistory) settle() {
+func (p *aofHistory) settle() {
 	switch {
-	case !p.log.positioned.Load():
+	case !p.owner.positioned.Load():
 		// This AOF gets no position annotations that an old history file could contradict.
 	case p.file != nil:
 		_ = p.file.Sync()
@@ -134,12 +134,12 @@ func (p *logHistory) settle() {
 }
 
 // before is called before the stream is written from the cursor on.
-func (p *logHistory) before(w *logWriter) {
+func (p *aofHistory) before(w *aofWriter) {
 	offset := w.cursor.Offset()
 	if offset != w.wholeUpTo {
 		return // in the middle of a command
 	}
-	mark, _ := p.log.replIDAt(offset)
+	mark, _ := p.owner.replIDAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()
@@ -154,7 +154,7 @@ func (p *logHistory) before(w *logWriter) {
 
 // rest is called when everything is written. It returns after which time it must be called again, 0
 // if only after the next event. now says that a mark must be written at once.
-func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
+func (p *aofHistory) rest(w *aofWriter, now bool) time.Duration {
 	if ident := p.renamed.Swap(nil); ident != nil {
 		p.ident = *ident
 		if p.file != nil && p.file.Identify(p.ident) != nil {
@@ -162,7 +162,7 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 		}
 	}
 	offset := w.cursor.Offset()
-	mark, _ := p.log.replIDAt(offset)
+	mark, _ := p.owner.replIDAt(offset)
 	switch {
 	case mark.id == "":
 		p.drop()
@@ -190,7 +190,7 @@ func (p *logHistory) rest(w *logWriter, now bool) time.Duration {
 	return 0
 }
 
-func (p *logHistory) begin(size int64, id string, offset int64) {
+func (p *aofHistory) begin(size int64, id string, offset int64) {
 	if p.failed || len(id) != repl.IDLen {
 		return
 	}
@@ -203,7 +203,7 @@ func (p *logHistory) begin(size int64, id string, offset int64) {
 	p.at, p.marked = offset, time.Now()
 }
 
-func (p *logHistory) mark(w *logWriter, id string, offset int64) {
+func (p *aofHistory) mark(w *aofWriter, id string, offset int64) {
 	if p.file.Marks() >= marksMax {
 		p.drop()
 		p.begin(w.size, id, offset)
@@ -217,34 +217,34 @@ func (p *logHistory) mark(w *logWriter, id string, offset int64) {
 }
 
 // announce is called before any bytes are appended to the log.
-func (p *logHistory) announce(b []byte) {
+func (p *aofHistory) announce(b []byte) {
 	if p.file != nil && p.file.Announce(b) != nil {
 		p.fail()
 	}
 }
 
 // unannounce says that the announced bytes were not written.
-func (p *logHistory) unannounce() {
+func (p *aofHistory) unannounce() {
 	if p.file != nil {
 		p.file.Unannounce()
 	}
 }
 
 // fail gives up the history file until the log continues in another file.
-func (p *logHistory) fail() {
+func (p *aofHistory) fail() {
 	p.failed = true
 	p.drop()
 }
 
 // interrupt is called before something that is not in the stream is written to the log. A new
 // history file is begun behind it, but not more often than every pastSums.
-func (p *logHistory) interrupt() {
+func (p *aofHistory) interrupt() {
 	p.drop()
 	p.quietUntil = time.Now().Add(pastSums)
 }
 
 // drop removes the history file.
-func (p *logHistory) drop() {
+func (p *aofHistory) drop() {
 	if p.file == nil {
 		return
 	}
@@ -254,13 +254,13 @@ func (p *logHistory) drop() {
 }
 
 // rotate continues with the next file of the log, which ident describes.
-func (p *logHistory) rotate(ident aof.Identity) {
+func (p *aofHistory) rotate(ident aof.Identity) {
 	p.drop()
 	p.ident, p.failed = ident, false
 }
 
 // move continues in another directory, with a copy of the history file; if that is nil, with a new one.
-func (p *logHistory) move(dir aof.Dir, file *aof.HistoryLog) {
+func (p *aofHistory) move(dir aof.Dir, file *aof.HistoryWriter) {
 	if p.file != nil {
 		_ = p.file.Close() // it stays with the old files, and is compared with them if they are ever loaded
 	}
@@ -268,7 +268,7 @@ func (p *logHistory) move(dir aof.Dir, file *aof.HistoryLog) {
 }
 
 // close ends the history file, because the server ends in order or the log is turned off. The syncer has ended already.
-func (p *logHistory) close() {
+func (p *aofHistory) close() {
 	if p.file == nil {
 		return
 	}

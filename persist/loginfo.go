@@ -20,7 +20,7 @@ func (w *rewriteWork) has(what int32) bool { return w.Load()&what != 0 }
 func inProgress(work int32) bool { return work&^rewriteScheduled != 0 }
 
 // sinceStart returns for how many seconds the present rewrite has been running, -1 without one.
-func (f logCounters) sinceStart(nowSec int64) int64 {
+func (f aofCounters) sinceStart(nowSec int64) int64 {
 	if f.rewriteStart == 0 {
 		return -1
 	}
@@ -29,25 +29,25 @@ func (f logCounters) sinceStart(nowSec int64) int64 {
 
 // enabled reports whether the log is on or will soon be. A log that CONFIG SET has turned off counts as off at once,
 // although the keeper may still write the rest.
-func (a *Log) enabled() bool {
-	return a.wanted.Load() && (logState(a.state.Load()) != logOff || a.work.Load() >= enablingOne)
+func (a *AOF) enabled() bool {
+	return a.wanted.Load() && (aofState(a.state.Load()) != aofOff || a.work.Load() >= enablingOne)
 }
 
 // inProgress reports whether a rewrite is running or about to begin.
-func (a *Log) inProgress() bool { return inProgress(a.work.Load()) }
+func (a *AOF) inProgress() bool { return inProgress(a.work.Load()) }
 
 // startsFirst reports whether the log has been turned on and its first base file is being written or about to be,
 // so that the log could not be loaded yet.
-func (a *Log) startsFirst() bool {
+func (a *AOF) startsFirst() bool {
 	work := a.work.Load() // before the state: the keeper sets the state before it counts a request as handled
 	if work >= enablingOne && a.wanted.Load() {
 		return true
 	}
-	return logState(a.state.Load()) == logWaiting && inProgress(work)
+	return aofState(a.state.Load()) == aofWaiting && inProgress(work)
 }
 
 // lag returns how many bytes of the stream still have to be written.
-func (a *Log) lag() int64 {
+func (a *AOF) lag() int64 {
 	if w := a.writer.Load(); w != nil {
 		return w.lag()
 	}
@@ -55,26 +55,26 @@ func (a *Log) lag() int64 {
 }
 
 // syncing reports whether the syncer is syncing a file.
-func (a *Log) syncing() bool {
+func (a *AOF) syncing() bool {
 	w := a.writer.Load()
 	return w != nil && w.syncer.busy.Load()
 }
 
 // resetStats resets the figures that CONFIG RESETSTAT resets.
-func (a *Log) resetStats() {
+func (a *AOF) resetStats() {
 	a.mu.Lock()
 	a.counters.delayed, a.counters.rewrites = 0, 0
 	a.mu.Unlock()
 }
 
 // SlowAOF implements command.SaveHost.
-func (a *Log) SlowAOF(us int64) { a.flushSleepUs.Store(us) }
+func (a *AOF) SlowAOF(us int64) { a.flushSleepUs.Store(us) }
 
 // saving reports whether a background save is running.
-func (a *Log) saving() bool { return a.saves.running() != nil }
+func (a *AOF) saving() bool { return a.saves.running() != nil }
 
 // RewriteFailed reports whether the last rewrite has failed. Any goroutine.
-func (a *Log) RewriteFailed() bool {
+func (a *AOF) RewriteFailed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.counters.rewriteFailed

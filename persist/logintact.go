@@ -11,45 +11,45 @@ func (s *Store) OwnerToken() string {
 	return s.recorder.record.OwnerToken
 }
 
-// LogCurrent reports whether every write that the server acknowledges goes to the AOF that a start would load. That holds for a master
+// AOFCurrent reports whether every write that the server acknowledges goes to the AOF that a start would load. That holds for a master
 // with a failing disk: it refuses writes, and holds the replies to those that it could not append. Any goroutine.
-func (a *Log) LogCurrent() bool {
+func (a *AOF) AOFCurrent() bool {
 	return a.hasAllWrites() && !(a.failing.Load() && a.eng.IsReplica())
 }
 
 // hasAllWrites reports whether the AOF is on, and needs no rewrite to have the present data.
-func (a *Log) hasAllWrites() bool {
-	return a.wanted.Load() && logState(a.state.Load()) == logOn && !a.incomplete.Load() && !a.outdated.Load()
+func (a *AOF) hasAllWrites() bool {
+	return a.wanted.Load() && aofState(a.state.Load()) == aofOn && !a.incomplete.Load() && !a.outdated.Load()
 }
 
 // SyncedAsPromised returns the offset up to which the stream is fsynced, or the largest number with appendfsync no. Any goroutine.
-func (a *Log) SyncedAsPromised() int64 {
+func (a *AOF) SyncedAsPromised() int64 {
 	if a.fsyncPolicy() == fsyncNo {
 		return math.MaxInt64
 	}
 	return a.synced()
 }
 
-// SetVouched says whether the group file may call this member intact. If so, Durable returns no offset unless LogCurrent holds.
-func (a *Log) SetVouched(vouched bool) {
+// SetVouched says whether the group file may call this member intact. If so, Durable returns no offset unless AOFCurrent holds.
+func (a *AOF) SetVouched(vouched bool) {
 	if was := a.vouched.Swap(vouched); was && !vouched {
 		a.repl.AcksChanged()
 	}
 }
 
 // belied reports whether an acknowledgement would make the group file wrong.
-func (a *Log) belied() bool { return (a.vouched.Load() || a.onlyCopy.Load()) && !a.LogCurrent() }
+func (a *AOF) belied() bool { return (a.vouched.Load() || a.onlyCopy.Load()) && !a.AOFCurrent() }
 
 // SetOnlyCopy says whether this master may commit writes that no replica has. If so, the AOF works as with appendfsync always and
-// no-appendfsync-on-rewrite no, and Durable returns no offset unless LogCurrent holds. Any goroutine.
-func (a *Log) SetOnlyCopy(on bool) {
+// no-appendfsync-on-rewrite no, and Durable returns no offset unless AOFCurrent holds. Any goroutine.
+func (a *AOF) SetOnlyCopy(on bool) {
 	if a.onlyCopy.Swap(on) != on {
 		a.nudgeWriter()
 	}
 }
 
 // fsyncPolicy returns the appendfsync that is in force.
-func (a *Log) fsyncPolicy() int32 {
+func (a *AOF) fsyncPolicy() int32 {
 	if a.onlyCopy.Load() {
 		return fsyncAlways
 	}

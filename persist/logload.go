@@ -59,7 +59,7 @@ var (
 )
 
 // acquire locks the located AOF, and upgrades one of Redis before 7.0. It logs its error.
-func (a *Log) acquire() error {
+func (a *AOF) acquire() error {
 	if err := a.dir.Make(); err != nil {
 		return a.logged(err)
 	}
@@ -78,7 +78,7 @@ func (a *Log) acquire() error {
 
 // loadAOF loads all files of the located AOF into the empty databases. It logs its error.
 func (s *Store) loadAOF(p *replay) error {
-	a, m := s.Log, s.Log.manifest
+	a, m := s.AOF, s.AOF.manifest
 	s.skippedWrites.Store(0)
 	if err := a.acquire(); err != nil || m.Empty() {
 		return err
@@ -133,7 +133,7 @@ func (s *Store) loadAOF(p *replay) error {
 //
 // COMPAT: aof-truncated-last: Redis refuses to start if the last file is empty and the one before
 // it is cut off.
-func (a *Log) lastWritten(files []aof.File) int {
+func (a *AOF) lastWritten(files []aof.File) int {
 	last := len(files) - 1
 	for ; last > 0; last-- {
 		if info, err := a.dir.FS.Stat(a.dir.Path(files[last].Name)); err != nil || info.Size > 0 {
@@ -145,7 +145,7 @@ func (a *Log) lastWritten(files []aof.File) int {
 
 // loadOne loads one file; last says that no later file has data. It logs its error.
 func (s *Store) loadOne(p *replay, name string, oldStyle, last bool) error {
-	f, err := s.Log.dir.FS.Open(s.Log.dir.Path(name))
+	f, err := s.AOF.dir.FS.Open(s.AOF.dir.Path(name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		s.log.Warningf("The append log file %s doesn't exist: %s", name, logx.Reason(err))
@@ -219,7 +219,7 @@ func (s *Store) loadPreamble(p *replay, f vfs.File, name string, oldStyle bool) 
 	} else {
 		s.log.Noticef("Reading RDB base file on AOF loading...")
 	}
-	end, damaged, err := s.dumps.LoadBase(f, s.Log.dir.Path(name), p.exclusive, oldStyle, p.progress)
+	end, damaged, err := s.dumps.LoadBase(f, s.AOF.dir.Path(name), p.exclusive, oldStyle, p.progress)
 	if errors.Is(err, rdbfile.ErrStopped) {
 		return 0, err
 	}
@@ -251,7 +251,7 @@ func (s *Store) cutAOF(name string, offset int64, last bool) error {
 		}
 		s.log.Warningf("!!! Warning: short read while loading the AOF file %s!!!", name)
 		s.log.Warningf("!!! Truncating the AOF %s at offset %d !!!", name, offset)
-		err := s.truncate(s.Log.dir.Path(name), offset)
+		err := s.truncate(s.AOF.dir.Path(name), offset)
 		if err == nil {
 			s.log.Warningf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
 			return nil
@@ -267,11 +267,11 @@ func (s *Store) cutAOF(name string, offset int64, last bool) error {
 // cutCorruptTail cuts a file whose bytes from offset on are no commands, if aof-load-corrupt-tail-max-size allows the loss, and
 // reports whether it did. An open transaction is part of the tail.
 func (s *Store) cutCorruptTail(p *replay, name string, offset int64) bool {
-	path, from := s.Log.dir.Path(name), offset
+	path, from := s.AOF.dir.Path(name), offset
 	if p.openSince >= 0 {
 		from = p.openSince
 	}
-	info, err := s.Log.dir.FS.Stat(path)
+	info, err := s.AOF.dir.FS.Stat(path)
 	if err != nil || info.Size-from > s.settingInt("aof-load-corrupt-tail-max-size") {
 		return false
 	}
@@ -300,7 +300,7 @@ func (s *Store) truncate(name string, size int64) error {
 
 // LoadAOF implements command.SaveHost.
 func (s *Store) LoadAOF() bool {
-	a := s.Log
+	a := s.AOF
 	p := s.newReplay(true)
 	defer p.close()
 	ok := false

@@ -32,7 +32,7 @@ const (
 var errMoveCancelled = errors.New("the move was cancelled")
 
 // applyDir is a hook of the configuration. It refuses a directory into which the AOF cannot move.
-func (a *Log) applyDir() error {
+func (a *AOF) applyDir() error {
 	to := a.configured()
 	if a.loaded.Load() && a.cfg.Bool("appendonly") && !a.claim.holds(to) {
 		if err := to.FS.Mkdir(to.Path("")); err != nil {
@@ -48,12 +48,12 @@ func (a *Log) applyDir() error {
 }
 
 // followDir moves the AOF if dir has changed. Only the keeper calls it.
-func (a *Log) followDir() {
-	to, state := *a.destination.Load(), logState(a.state.Load())
-	if state == logOff || datadir.SameDir(to.Path(""), a.dir.Path("")) || time.Now().Before(a.moveAt) {
+func (a *AOF) followDir() {
+	to, state := *a.destination.Load(), aofState(a.state.Load())
+	if state == aofOff || datadir.SameDir(to.Path(""), a.dir.Path("")) || time.Now().Before(a.moveAt) {
 		return
 	}
-	if state == logWaiting { // there is nothing to copy yet, and the old disk may be too full for a base file
+	if state == aofWaiting { // there is nothing to copy yet, and the old disk may be too full for a base file
 		a.work.Add(enablingOne)
 		a.turnOff()
 		a.enable()
@@ -65,7 +65,7 @@ func (a *Log) followDir() {
 	}
 
 	from := a.dir.Path("")
-	m := &logMove{Log: a, to: to}
+	m := &aofMove{AOF: a, to: to}
 	switch err := m.run(); {
 	case err == nil:
 		a.log.Noticef("The AOF has moved to %s. Once the configuration names that dir, you can delete the outdated %s.", to.Path(""), from)
@@ -75,16 +75,16 @@ func (a *Log) followDir() {
 	}
 }
 
-// logMove is one attempt to move the AOF.
-type logMove struct {
-	*Log
+// aofMove is one attempt to move the AOF.
+type aofMove struct {
+	*AOF
 	to     aof.Dir
 	made   []string // names of the copies
 	file   vfs.File // the copy that is being written
 	copied int64    // its size
 }
 
-func (m *logMove) run() error {
+func (m *aofMove) run() error {
 	w := m.writer.Load()
 	w.flush()
 	if w.rotations.first() != nil {
@@ -93,7 +93,7 @@ func (m *logMove) run() error {
 	if err := m.to.Make(); err != nil {
 		return err
 	}
-	claim := &logClaim{common: m.common}
+	claim := &aofClaim{common: m.common}
 	if err := claim.take(m.to); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (m *logMove) run() error {
 }
 
 // clear makes room at the destination. An AOF there is kept, unless this one has continued it.
-func (m *logMove) clear() error {
+func (m *aofMove) clear() error {
 	found, superseded := datadir.Look(m.to.FS, datadir.PlaceOf(&m.to)), false
 	recorded := m.recorder.change(func(r *datadir.Record) {
 		f := r.At(found.Place)
@@ -143,7 +143,7 @@ func (m *logMove) clear() error {
 var errNotRecorded = errors.New("the record of the data directory cannot be written")
 
 // copyFiles copies the AOF, except for the last bytes of the file that the writer has. The copy of that file stays open.
-func (m *logMove) copyFiles(w *logWriter) error {
+func (m *aofMove) copyFiles(w *aofWriter) error {
 	files := m.manifest.Files()
 	for _, f := range files[:len(files)-1] {
 		info, err := m.dir.FS.Stat(m.dir.Path(f.Name))
@@ -175,14 +175,14 @@ func (m *logMove) copyFiles(w *logWriter) error {
 }
 
 // begin begins the copy of another file.
-func (m *logMove) begin(name string) (err error) {
+func (m *aofMove) begin(name string) (err error) {
 	m.closeFile()
 	m.made, m.copied = append(m.made, name), 0
 	m.file, _, err = m.to.Append(name, true)
 	return err
 }
 
-func (m *logMove) closeFile() {
+func (m *aofMove) closeFile() {
 	if m.file != nil {
 		_ = m.file.Close() // it is fsynced, or about to be removed
 		m.file = nil
@@ -190,7 +190,7 @@ func (m *logMove) closeFile() {
 }
 
 // copyUpTo continues the present copy until it has size bytes, and fsyncs it.
-func (m *logMove) copyUpTo(size int64) error {
+func (m *aofMove) copyUpTo(size int64) error {
 	from, err := m.dir.FS.Open(m.dir.Path(m.made[len(m.made)-1]))
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func (m *logMove) copyUpTo(size int64) error {
 }
 
 // switchOver completes the copy, and makes it the AOF.
-func (m *logMove) switchOver(w *logWriter) error {
+func (m *aofMove) switchOver(w *aofWriter) error {
 	w.takeTurn()
 	defer w.nudge()
 	defer w.giveTurn()
@@ -248,7 +248,7 @@ func (m *logMove) switchOver(w *logWriter) error {
 }
 
 // record has the record name the copy. A start follows the move only if the record identifies both AOFs correctly.
-func (m *logMove) record() error {
+func (m *aofMove) record() error {
 	old, err := datadir.Identify(&m.dir)
 	if err != nil {
 		return err
@@ -275,7 +275,7 @@ func (m *logMove) record() error {
 }
 
 // undo removes the copies, the manifest first.
-func (m *logMove) undo() {
+func (m *aofMove) undo() {
 	m.closeFile()
 	for _, name := range m.made {
 		_ = m.to.FS.Remove(m.to.Path(name)) // the next attempt overwrites what stays
@@ -284,7 +284,7 @@ func (m *logMove) undo() {
 
 // setAside keeps the AOF that old describes in a subdirectory of its directory. unlist replaces or removes its manifest; until then
 // the AOF is whole.
-func (a *Log) setAside(d *aof.Dir, old *aof.Manifest, unlist func() error) error {
+func (a *AOF) setAside(d *aof.Dir, old *aof.Manifest, unlist func() error) error {
 	aside := *d
 	first := path.Join(d.Name, time.Now().Format("outdated-20060102-150405"))
 	aside.Name = first

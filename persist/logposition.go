@@ -22,8 +22,8 @@ import (
 // under a replication ID before the disk has an annotation with this ID. O3: a new base file replaces the old files only when
 // the incr file behind it has its first annotation on disk.
 
-// logPositions writes the annotations for a writer. Only who has the writer's turn uses the fields that are not atomic.
-type logPositions struct {
+// aofPositions writes the annotations for a writer. Only who has the writer's turn uses the fields that are not atomic.
+type aofPositions struct {
 	last   aof.Position // newest annotation in the file; Offset moves on with the stream that is written behind it
 	needed bool         // last is not reliable: the next commands need an annotation in any case
 	buf    []byte
@@ -33,12 +33,12 @@ type logPositions struct {
 }
 
 // before is called before the stream is written from the cursor on.
-func (p *logPositions) before(w *logWriter) error {
+func (p *aofPositions) before(w *aofWriter) error {
 	offset := w.cursor.Offset()
 	if offset != w.wholeUpTo {
 		return nil // in the middle of a command
 	}
-	want := w.log.positionAt(offset)
+	want := w.owner.positionAt(offset)
 	if want == p.last && !p.needed {
 		return nil
 	}
@@ -46,8 +46,8 @@ func (p *logPositions) before(w *logWriter) error {
 }
 
 // rest is called when everything is written.
-func (p *logPositions) rest(w *logWriter) error {
-	want, least := w.log.positionAt(w.cursor.Offset()), w.log.leastPosition.Load()
+func (p *aofPositions) rest(w *aofWriter) error {
+	want, least := w.owner.positionAt(w.cursor.Offset()), w.owner.leastPosition.Load()
 	passesLeast := p.last.Offset < least && want.Offset >= least
 	if want.Kind == p.last.Kind && want.ID == p.last.ID && !passesLeast && !p.needed {
 		return nil
@@ -56,22 +56,22 @@ func (p *logPositions) rest(w *logWriter) error {
 }
 
 // local is called before commands are written that are in no stream.
-func (p *logPositions) local(w *logWriter) error {
-	if p.last.Kind == aof.PositionLocal && !p.needed || p.last.Kind == aof.PositionEnd && !w.log.positioned.Load() && !p.needed {
+func (p *aofPositions) local(w *aofWriter) error {
+	if p.last.Kind == aof.PositionLocal && !p.needed || p.last.Kind == aof.PositionEnd && !w.owner.positioned.Load() && !p.needed {
 		return nil
 	}
 	return p.write(w, aof.Position{Kind: aof.PositionLocal})
 }
 
 // end is called when the writer ends, so that commands that another server appends do not pass for the stream.
-func (p *logPositions) end(w *logWriter) error {
+func (p *aofPositions) end(w *aofWriter) error {
 	if p.last.Kind == aof.PositionEnd && !p.needed {
 		return nil
 	}
 	return p.write(w, aof.Position{Kind: aof.PositionEnd})
 }
 
-func (p *logPositions) write(w *logWriter, pos aof.Position) error {
+func (p *aofPositions) write(w *aofWriter, pos aof.Position) error {
 	if p.last.Kind == aof.PositionVoid { // the loader has found that the older annotations are wrong
 		p.buf = pos.Append(p.last.Append(p.buf[:0]))
 	} else {
@@ -85,24 +85,24 @@ func (p *logPositions) write(w *logWriter, pos aof.Position) error {
 }
 
 // wrote says that bytes of the stream were written.
-func (p *logPositions) wrote(size int) {
+func (p *aofPositions) wrote(size int) {
 	if p.last.Kind == aof.PositionAt {
 		p.last.Offset += int64(size)
 	}
 }
 
 // restart says that the writer continues at the beginning of a file, or, with cut, where the last fsync has ended.
-func (p *logPositions) restart(w *logWriter, cut bool) {
-	p.needed = cut && (p.needed || p.last.Kind != aof.PositionEnd || w.log.positioned.Load())
+func (p *aofPositions) restart(w *aofWriter, cut bool) {
+	p.needed = cut && (p.needed || p.last.Kind != aof.PositionEnd || w.owner.positioned.Load())
 	p.last = aof.Position{}
 }
 
 // synced says that the disk has all that is written. It reports whether Durable may have changed beyond the synced offset.
-func (p *logPositions) synced(w *logWriter) (news bool) {
+func (p *aofPositions) synced(w *aofWriter) (news bool) {
 	if p.last.Kind != aof.PositionAt {
 		return false
 	}
-	least := w.log.leastPosition.Load()
+	least := w.owner.leastPosition.Load()
 	news = p.storedAt.Swap(p.last.Offset) < least && p.last.Offset >= least
 	if id := p.storedID.Load(); id == nil || *id != p.last.ID {
 		p.storedID.Store(new(p.last.ID))
@@ -112,7 +112,7 @@ func (p *logPositions) synced(w *logWriter) (news bool) {
 }
 
 // positionAt returns the annotation that belongs before the stream from an offset on.
-func (a *Log) positionAt(offset int64) aof.Position {
+func (a *AOF) positionAt(offset int64) aof.Position {
 	if !a.positioned.Load() {
 		return aof.Position{}
 	}
@@ -123,7 +123,7 @@ func (a *Log) positionAt(offset int64) aof.Position {
 }
 
 // applyPositioned is a hook of the configuration.
-func (a *Log) applyPositioned() error {
+func (a *AOF) applyPositioned() error {
 	a.positioned.Store(a.cfg.Int("min-sync-replicas") > 0)
 	a.nudgeWriter()
 	return nil
@@ -131,7 +131,7 @@ func (a *Log) applyPositioned() error {
 
 // RequirePosition makes the AOF claim at least an offset as soon as the stream has reached it, even if no data lie there.
 // Durable returns nothing until then. Any goroutine.
-func (a *Log) RequirePosition(offset int64) {
+func (a *AOF) RequirePosition(offset int64) {
 	a.leastPosition.Store(offset)
 	a.nudgeWriter()
 }
@@ -139,7 +139,7 @@ func (a *Log) RequirePosition(offset int64) {
 // Durable returns the offset of a replication history up to which a member may acknowledge the stream: a start after a power
 // loss finds these data, and knows them for what they are. It returns -1 if there is no such offset, and the largest number
 // if the settings promise nothing of that kind. Any goroutine.
-func (a *Log) Durable(id string) int64 {
+func (a *AOF) Durable(id string) int64 {
 	switch {
 	case a.belied():
 		return -1
@@ -147,7 +147,7 @@ func (a *Log) Durable(id string) int64 {
 		return math.MaxInt64
 	case a.outdated.Load():
 		return -1
-	case logState(a.state.Load()) != logOn || a.noFsyncNow():
+	case aofState(a.state.Load()) != aofOn || a.noFsyncNow():
 		return math.MaxInt64 // an operator is turning the AOF on, or has asked for no fsync during a rewrite
 	}
 	w := a.writer.Load()
@@ -162,8 +162,8 @@ func (a *Log) Durable(id string) int64 {
 }
 
 // Undurable says why Durable does not follow the stream; "" if it does, or will in a moment. Any goroutine.
-func (a *Log) Undurable() (reason string) {
-	if a.onlyCopy.Load() && !a.LogCurrent() {
+func (a *AOF) Undurable() (reason string) {
+	if a.onlyCopy.Load() && !a.AOFCurrent() {
 		return "its replica is behind, and its own AOF is off or incomplete"
 	}
 	if a.belied() {

@@ -14,15 +14,15 @@ const (
 	maintainerIdleTick = time.Second
 )
 
-// logRest is the rest of the keeper.
-type logRest struct {
+// maintainerIdle is the rest of the keeper.
+type maintainerIdle struct {
 	on   atomic.Bool
 	over chan struct{} // has an element when somebody has ended the rest
 	end  int64         // end of the stream at the last check; only the keeper uses it
 }
 
 // wake ends the rest of the keeper. Any goroutine.
-func (r *logRest) wake() {
+func (r *maintainerIdle) wake() {
 	if !r.on.Load() || !r.on.CompareAndSwap(true, false) {
 		return
 	}
@@ -34,7 +34,7 @@ func (r *logRest) wake() {
 
 // pause returns the time until the next check of the keeper. A rest begins before the state of the log is looked at, so
 // work that comes later ends it.
-func (a *Log) pause() time.Duration {
+func (a *AOF) pause() time.Duration {
 	a.idle.on.Store(true)
 	if a.mayIdle() {
 		return maintainerIdleTick
@@ -44,13 +44,13 @@ func (a *Log) pause() time.Duration {
 }
 
 // mayIdle reports whether nothing is written, and nothing waits to be done.
-func (a *Log) mayIdle() bool {
+func (a *AOF) mayIdle() bool {
 	w := a.writer.Load()
 	if a.work.Load() != 0 || a.rewriting != nil {
 		return false
 	}
 	if w == nil {
-		return logState(a.state.Load()) == logOff
+		return aofState(a.state.Load()) == aofOff
 	}
 	end := a.eng.Feed.Offset()
 	moved := end != a.idle.end

@@ -7,10 +7,10 @@ import (
 
 // The keeper of a log rests while nothing is written, and an error of the disk ends the rest.
 func TestMaintainerIdlesWhileNothingIsWritten(t *testing.T) {
-	a := newSaver(t).Log
+	a := newSaver(t).AOF
 	feed := a.eng.Feed
-	w := &logWriter{log: a, feed: feed}
-	a.state.Store(int32(logOn))
+	w := &aofWriter{owner: a, feed: feed}
+	a.state.Store(int32(aofOn))
 	a.writer.Store(w)
 	want := func(rests bool, when string) {
 		t.Helper()

@@ -29,7 +29,7 @@ import (
 // baseSource is a snapshot of all data that is written to a base file.
 type baseSource interface {
 	// write writes the file. It returns errRewriteKilled when the job is killed.
-	write(a *Log, job *rewriteJob, f vfs.File) error
+	write(a *AOF, job *rewriteJob, f vfs.File) error
 	// cancel makes write end soon. Any goroutine.
 	cancel()
 	// release waits, after cancel, until another snapshot has room, or hurry returns true.
@@ -51,15 +51,15 @@ type rewriteJob struct {
 	done        chan struct{} // closed when the goroutine has ended
 }
 
-func (a *Log) newRewriteJob() *rewriteJob {
+func (a *AOF) newRewriteJob() *rewriteJob {
 	rdb := a.baseInRDB()
 	return &rewriteJob{rdb: rdb, hasChecksum: rdb && a.settingBool("rdbchecksum"), done: make(chan struct{})}
 }
 
 // startRewrite begins a rewrite. It logs its error. Only the keeper calls it.
-func (a *Log) startRewrite() error {
+func (a *AOF) startRewrite() error {
 	if a.rewriting != nil {
-		if logState(a.state.Load()) != logWaiting || a.rewriting.pendingIncr != "" {
+		if aofState(a.state.Load()) != aofWaiting || a.rewriting.pendingIncr != "" {
 			return errors.New("already in progress")
 		}
 		a.log.Noticef("AOF was enabled but there is already an AOF rewriting in background. Stopping background AOF and starting a rewrite now.")
@@ -84,8 +84,8 @@ func (a *Log) startRewrite() error {
 	return err
 }
 
-func (a *Log) beginRewrite() error {
-	if logState(a.state.Load()) == logOff {
+func (a *AOF) beginRewrite() error {
+	if aofState(a.state.Load()) == aofOff {
 		if err := a.locate(); err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (a *Log) beginRewrite() error {
 	}
 	a.eng.Exclusive(func() {
 		job.source, err = a.newBaseSource(job.rdb)
-		if logState(a.state.Load()) != logOn {
+		if aofState(a.state.Load()) != aofOn {
 			a.generation = a.recorder.nextGeneration()
 		}
 		if file == nil { // the base file gets no later writes
@@ -147,16 +147,16 @@ func (a *Log) beginRewrite() error {
 }
 
 // nextIncr makes the file for the effects after the cut. While the log is off it makes none.
-func (a *Log) nextIncr(job *rewriteJob) (file vfs.File, name string, err error) {
+func (a *AOF) nextIncr(job *rewriteJob) (file vfs.File, name string, err error) {
 	job.lastCovered = a.manifest.LastIncr()
-	switch logState(a.state.Load()) {
-	case logOn:
+	switch aofState(a.state.Load()) {
+	case aofOn:
 		var f aof.File
 		if file, f, err = a.dir.Rotate(a.manifest); err != nil {
 			return nil, "", err
 		}
 		name = f.Name
-	case logWaiting:
+	case aofWaiting:
 		name = a.dir.TempIncr()
 		if file, _, err = a.dir.Append(name, true); err != nil {
 			return nil, "", err
@@ -170,7 +170,7 @@ func (a *Log) nextIncr(job *rewriteJob) (file vfs.File, name string, err error) 
 }
 
 // cutTo directs the effects from now on to another file. No command runs meanwhile.
-func (a *Log) cutTo(file vfs.File, name string) {
+func (a *AOF) cutTo(file vfs.File, name string) {
 	stream := a.eng.Feed
 	if w := a.writer.Load(); w != nil {
 		size := new(atomic.Int64)
@@ -179,7 +179,7 @@ func (a *Log) cutTo(file vfs.File, name string) {
 		w.nudge()
 		return
 	}
-	a.Record(ForLog, true)
+	a.Record(ForAOF, true)
 	if err := a.startWriter(stream.Cut(), file, aof.Identity{}, 0, nil); err != nil {
 		a.log.Warningf("%s", err)
 		return
@@ -188,7 +188,7 @@ func (a *Log) cutTo(file vfs.File, name string) {
 }
 
 // writeBase writes the snapshot to the temporary file and syncs it.
-func (a *Log) writeBase(job *rewriteJob, source baseSource) error {
+func (a *AOF) writeBase(job *rewriteJob, source baseSource) error {
 	f, err := a.dir.FS.Create(a.dir.Path(a.tempBase()))
 	if err != nil {
 		a.log.Warningf("Opening the temp file for AOF rewrite in rewriteAppendOnlyFile(): %s", logx.Reason(err))
@@ -213,7 +213,7 @@ func (a *Log) writeBase(job *rewriteJob, source baseSource) error {
 }
 
 // delay sleeps for rdb-key-save-delay times keys, for tests.
-func (a *Log) delay(job *rewriteJob, keys int) {
+func (a *AOF) delay(job *rewriteJob, keys int) {
 	const slice = 10 * time.Millisecond
 	us := a.settingInt("rdb-key-save-delay")
 	for left := time.Duration(us) * time.Microsecond * time.Duration(keys); left > 0 && !job.killed.Load(); left -= slice {
@@ -226,7 +226,7 @@ func (a *Log) delay(job *rewriteJob, keys int) {
 
 // cancelRewrite cancels the running rewrite, if there is one, and waits for its end. Only the
 // keeper calls it.
-func (a *Log) cancelRewrite() {
+func (a *AOF) cancelRewrite() {
 	job := a.rewriting
 	if job == nil {
 		return
@@ -240,7 +240,7 @@ func (a *Log) cancelRewrite() {
 
 // endRewrite makes the new base file part of the log, or cleans up after a failure. Only the keeper
 // calls it.
-func (a *Log) endRewrite(job *rewriteJob, err error) {
+func (a *AOF) endRewrite(job *rewriteJob, err error) {
 	if a.rewriting != job {
 		return // cancelRewrite has ended this job already
 	}
@@ -284,7 +284,7 @@ func (a *Log) endRewrite(job *rewriteJob, err error) {
 const sigUser1 = 10
 
 // install adds the new base file to the log and removes the files that it replaces.
-func (a *Log) install(job *rewriteJob) error {
+func (a *AOF) install(job *rewriteJob) error {
 	if w := a.writer.Load(); w != nil && a.positioned.Load() {
 		w.flush() // O3; after an error the rewrite goes on, as it may be what makes room on the disk
 	}
@@ -301,7 +301,7 @@ func (a *Log) install(job *rewriteJob) error {
 	a.log.Noticef("Successfully renamed the temporary AOF base file %s into %s", a.tempBase(), base.Name)
 	if job.pendingIncr != "" {
 		a.log.Noticef("Successfully renamed the temporary AOF incr file %s into %s", job.pendingIncr, incr.Name)
-		a.state.Store(int32(logOn))
+		a.state.Store(int32(aofOn))
 		w := a.writer.Load()
 		lost := w != nil && w.lost.Load() // the disk has fallen behind again during this rewrite, so another one follows
 		a.incomplete.Store(lost)
@@ -331,12 +331,12 @@ func (a *Log) install(job *rewriteJob) error {
 // abandon handles the effects since the cut of a failed rewrite. If the log has a base file, they
 // are already a part of the log. If not, the log cannot use them: they are dropped, and another
 // rewrite is scheduled.
-func (a *Log) abandon(job *rewriteJob) {
+func (a *AOF) abandon(job *rewriteJob) {
 	if job.pendingIncr == "" {
 		return
 	}
 	if w := a.writer.Load(); w != nil {
-		a.eng.Exclusive(func() { a.Record(ForLog, false) })
+		a.eng.Exclusive(func() { a.Record(ForAOF, false) })
 		a.stopWriter()
 	}
 	a.log.Noticef("Removing the temp incr aof file %s in the background", job.pendingIncr)
@@ -347,7 +347,7 @@ func (a *Log) abandon(job *rewriteJob) {
 }
 
 // growth returns by how many percent the log has grown since the last rewrite.
-func (a *Log) growth() int64 {
+func (a *AOF) growth() int64 {
 	a.mu.Lock()
 	base := max(a.counters.baseBytes, 1)
 	a.mu.Unlock()
@@ -355,14 +355,14 @@ func (a *Log) growth() int64 {
 }
 
 // mustRewrite reports whether the log has grown enough for an automatic rewrite.
-func (a *Log) mustRewrite() bool {
+func (a *AOF) mustRewrite() bool {
 	percent, least := a.settingInt("auto-aof-rewrite-percentage"), a.settingMemory("auto-aof-rewrite-min-size")
 	return percent > 0 && a.sizes.total() > least && a.growth() >= percent && !a.backingOff()
 }
 
 // backingOff reports whether a rewrite has to wait because several rewrites in a row have failed:
 // first for one minute, then for two, four and so on.
-func (a *Log) backingOff() bool {
+func (a *AOF) backingOff() bool {
 	a.mu.Lock()
 	failures := a.counters.failures
 	a.mu.Unlock()
@@ -384,7 +384,7 @@ func (a *Log) backingOff() bool {
 }
 
 // replaceBase calls install with the path of the finished base file, and records the new AOF. live says that it gets the later writes.
-func (a *Log) replaceBase(live bool, install func(temp string) error) error {
+func (a *AOF) replaceBase(live bool, install func(temp string) error) error {
 	temp := a.dir.Path(a.tempBase())
 	version := datadir.File{Place: datadir.PlaceOf(&a.dir), Generation: a.generation, Live: live}
 	return a.recorder.replace(version, temp, func() error { return install(temp) })
@@ -392,7 +392,7 @@ func (a *Log) replaceBase(live bool, install func(temp string) error) error {
 
 // firstBase writes the first base file of an AOF that begins when the server starts. An outdated AOF is set aside: it may have keys that
 // the server did not load when it ran without it.
-func (a *Log) firstBase() error {
+func (a *AOF) firstBase() error {
 	job := a.newRewriteJob()
 	var err error
 	a.eng.Exclusive(func() { err = a.writeBase(job, a.newFirstBase(job.rdb)) })
@@ -424,7 +424,7 @@ func (a *Log) firstBase() error {
 }
 
 // RewriteAOF implements command.SaveHost.
-func (a *Log) RewriteAOF(later bool) (reply string) {
+func (a *AOF) RewriteAOF(later bool) (reply string) {
 	const scheduled = "+Background append only file rewriting scheduled"
 	if later {
 		a.work.Or(rewriteScheduled)

@@ -5,35 +5,35 @@ import (
 	"sync/atomic"
 )
 
-// logSizes counts the bytes of the log's files. Any goroutine.
+// aofSizes counts the bytes of the log's files. Any goroutine.
 //
 //	| base | incr 1 | incr 2 | incr 3 |
 //	 └──── complete ───┘└─ growing ──┘
 //
 // After a rewrite the log is its new base and the newest incr file, also while the writer still
 // writes the incr files before it.
-type logSizes struct {
+type aofSizes struct {
 	mu       sync.Mutex
 	complete int64           // bytes of the files that were complete when the newest base, or the log, was begun
 	growing  []*atomic.Int64 // bytes of each later file; the writer changes them
 }
 
 // begin says that the log has complete files of the given size, and perhaps a file that grows.
-func (s *logSizes) begin(complete int64, growing ...*atomic.Int64) {
+func (s *aofSizes) begin(complete int64, growing ...*atomic.Int64) {
 	s.mu.Lock()
 	s.complete, s.growing = complete, growing
 	s.mu.Unlock()
 }
 
 // add says that the log has another file, to which the writer will come.
-func (s *logSizes) add(file *atomic.Int64) {
+func (s *aofSizes) add(file *atomic.Int64) {
 	s.mu.Lock()
 	s.growing = append(s.growing, file)
 	s.mu.Unlock()
 }
 
 // rebase says that a new base file has replaced all files but the newest one.
-func (s *logSizes) rebase(base int64) {
+func (s *aofSizes) rebase(base int64) {
 	s.mu.Lock()
 	s.complete = base
 	if n := len(s.growing); n > 1 {
@@ -43,7 +43,7 @@ func (s *logSizes) rebase(base int64) {
 }
 
 // total returns the size of all files.
-func (s *logSizes) total() int64 {
+func (s *aofSizes) total() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.complete

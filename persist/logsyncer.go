@@ -10,7 +10,7 @@ import (
 
 // syncer syncs files on a goroutine of its own, one after the other.
 type syncer struct {
-	log      *Log
+	owner    *AOF
 	jobs     chan syncJob
 	nudge    func()       // wakes the writer
 	onSynced func(int64)  // called with the offset up to which the stream is on disk
@@ -23,24 +23,24 @@ type syncer struct {
 // syncJob is a file that the syncer has to sync or to close.
 type syncJob struct {
 	file vfs.File
-	past *aof.HistoryLog // history file to sync with it, or nil
-	to   int64           // offset up to which the file contains the stream
-	last bool            // the file is synced already: close it
+	past *aof.HistoryWriter // history file to sync with it, or nil
+	to   int64              // offset up to which the file contains the stream
+	last bool               // the file is synced already: close it
 }
 
 // syncJobsMax is how many files may wait: the present one, and old ones after rotations.
 const syncJobsMax = 64
 
-func (s *syncer) init(log *Log, nudge func(), onSynced func(int64)) {
+func (s *syncer) init(owner *AOF, nudge func(), onSynced func(int64)) {
 	s.nudge, s.onSynced = nudge, onSynced
-	s.log, s.jobs, s.closed = log, make(chan syncJob, syncJobsMax), make(chan struct{})
+	s.owner, s.jobs, s.closed = owner, make(chan syncJob, syncJobsMax), make(chan struct{})
 }
 
 // start makes the syncer sync the writer's present file, which contains the stream up to offset to.
-func (s *syncer) start(f vfs.File, past *aof.HistoryLog, to int64) {
-	s.since.Store(s.log.clock.MonoNs())
+func (s *syncer) start(f vfs.File, past *aof.HistoryWriter, to int64) {
+	s.since.Store(s.owner.clock.MonoNs())
 	s.busy.Store(true)
-	s.log.idle.wake()
+	s.owner.idle.wake()
 	s.jobs <- syncJob{file: f, past: past, to: to}
 }
 
@@ -52,7 +52,7 @@ func (s *syncer) run() {
 	for job := range s.jobs {
 		if job.last {
 			if err := job.file.Close(); err != nil {
-				s.log.log.Warningf("Fail to close the AOF file: %s", logx.Reason(err))
+				s.owner.log.Warningf("Fail to close the AOF file: %s", logx.Reason(err))
 			}
 			continue
 		}
@@ -60,11 +60,11 @@ func (s *syncer) run() {
 			_ = job.past.Sync() // an error is harmless: after a power failure the history file is compared with the log
 		}
 		err := job.file.Sync()
-		s.log.setSyncError(err)
+		s.owner.setSyncError(err)
 		s.failed.Store(err != nil)
 		s.busy.Store(false)
 		if err != nil {
-			s.log.log.Warningf("Fail to fsync the AOF file: %s", logx.Reason(err))
+			s.owner.log.Warningf("Fail to fsync the AOF file: %s", logx.Reason(err))
 			s.nudge()
 		} else {
 			s.onSynced(job.to)

@@ -30,7 +30,7 @@ const (
 	loopRepeats = 4
 )
 
-// loopWrites is the part of a logWriter about writes by event loops. The fields that are not atomic belong to whoever has
+// loopWrites is the part of a aofWriter about writes by event loops. The fields that are not atomic belong to whoever has
 // the turn.
 type loopWrites struct {
 	short   bool         // the last write, or sync, took less than loopWriteMax
@@ -50,17 +50,17 @@ const (
 )
 
 // rest returns for how long the writer's goroutine sleeps while event loops write.
-func (w *logWriter) rest() time.Duration {
+func (w *aofWriter) rest() time.Duration {
 	w.loops.wokenBy.Store(wokenByReplies)
 	w.loops.seenRounds = w.loops.rounds.Load()
-	if w.log.fsyncPolicy() == fsyncAlways && w.feed.Taken() > w.roundNumber {
+	if w.owner.fsyncPolicy() == fsyncAlways && w.feed.Taken() > w.roundNumber {
 		return 0 // the event loop with this effect may have looked at wokenBy before
 	}
 	return loopWatch
 }
 
 // loopsGoOn reports whether an event loop has written while the writer's goroutine rested.
-func (w *logWriter) loopsGoOn() bool {
+func (w *aofWriter) loopsGoOn() bool {
 	rounds := w.loops.rounds.Load()
 	seen := rounds == w.loops.seenRounds
 	w.loops.seenRounds = rounds
@@ -68,14 +68,14 @@ func (w *logWriter) loopsGoOn() bool {
 }
 
 // notice is called when there are new effects. Any goroutine.
-func (w *logWriter) notice() {
+func (w *aofWriter) notice() {
 	if w.loops.wokenBy.Load() == wokenByEffects {
 		w.nudge()
 	}
 }
 
 // takeTurn waits until no event loop writes. Only the writer's goroutine calls it.
-func (w *logWriter) takeTurn() {
+func (w *aofWriter) takeTurn() {
 	if w.tryTurn() {
 		return
 	}
@@ -84,13 +84,13 @@ func (w *logWriter) takeTurn() {
 	select {
 	case w.turn <- struct{}{}:
 	case <-timer.C:
-		w.log.replies.RelieveLoops()
+		w.owner.replies.RelieveLoops()
 		w.turn <- struct{}{}
 	}
 }
 
 // tryTurn takes the turn if nobody has it.
-func (w *logWriter) tryTurn() bool {
+func (w *aofWriter) tryTurn() bool {
 	select {
 	case w.turn <- struct{}{}:
 		return true
@@ -101,7 +101,7 @@ func (w *logWriter) tryTurn() bool {
 
 // giveTurn ends a turn that no event loop has. If a loop has left its replies to whoever had the turn, the writer's
 // goroutine does one more round for them.
-func (w *logWriter) giveTurn() {
+func (w *aofWriter) giveTurn() {
 	<-w.turn
 	if w.loops.skipped.Swap(false) {
 		w.nudge()
@@ -110,7 +110,7 @@ func (w *logWriter) giveTurn() {
 
 // replyHeld is called for replies that are held. mayWrite says that the caller is an event loop at the end of a round,
 // which may write the log; allWait, that all clients of the loop wait for the log, so that it may sync the log, too.
-func (a *Log) replyHeld(mayWrite, allWait bool) {
+func (a *AOF) replyHeld(mayWrite, allWait bool) {
 	w := a.writer.Load()
 	if w == nil {
 		return
@@ -135,7 +135,7 @@ func (a *Log) replyHeld(mayWrite, allWait bool) {
 
 // writeOnLoop writes the log on the goroutine of an event loop, or leaves it to another loop that is writing. It returns
 // false if the writer's goroutine has to do it.
-func (w *logWriter) writeOnLoop() bool {
+func (w *aofWriter) writeOnLoop() bool {
 	needed := w.feed.Taken()
 	for range loopRepeats {
 		if !w.tryTurn() {
@@ -160,7 +160,7 @@ func (w *logWriter) writeOnLoop() bool {
 
 // roundOnLoop does a round of the writer on the goroutine of an event loop, which has the turn. It returns false if the
 // writer's goroutine has to do the round.
-func (w *logWriter) roundOnLoop() bool {
+func (w *aofWriter) roundOnLoop() bool {
 	if !w.loops.short || w.rotations.first() != nil {
 		return false
 	}

@@ -9,7 +9,7 @@ import (
 // TestSkippedOnce checks that the writer's goroutine is woken once, and not again and again, for an event loop that
 // has found the turn taken.
 func TestSkippedOnce(t *testing.T) {
-	w := &logWriter{feed: new(feed.Feed), turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	w := &aofWriter{feed: new(feed.Feed), turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	for round, want := range []int{1, 0} {
 		w.takeTurn()
 		if round == 0 && !w.writeOnLoop() {

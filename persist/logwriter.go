@@ -29,7 +29,7 @@ import (
 // reply; the writer's goroutine does what is left: see logturn.go.
 //
 // Bytes that are not written yet wait in the window of the feed. If the disk is slow the window
-// grows up to logLagMax; then write commands are refused until half of it is written. Clients wait
+// grows up to aofLagMax; then write commands are refused until half of it is written. Clients wait
 // only for what they have changed themselves.
 //
 // W1: the bytes reach the file in the order of the stream, each byte once, whatever fails. W2: when
@@ -38,22 +38,22 @@ import (
 // error of a sync they are written again, because the system may have dropped them.
 
 const (
-	// logLagMax is how many bytes may wait for the disk before writes are refused, and 1/logLagShare is how much
+	// aofLagMax is how many bytes may wait for the disk before writes are refused, and 1/aofLagShare is how much
 	// of the memory they may take.
-	logLagMax   = 1 << 30
-	logLagShare = 4
-	// logLinger is the pause between two looks at the stream while effects come for which no reply waits, as on a
+	aofLagMax   = 1 << 30
+	aofLagShare = 4
+	// aofLinger is the pause between two looks at the stream while effects come for which no reply waits, as on a
 	// replica. Without it each of them would wake the writer's goroutine.
-	logLinger = time.Millisecond
-	// logRetry is the pause after an error of writing.
-	logRetry = time.Second
-	// logSlowSync is how long a sync may take before it is counted as slow.
-	logSlowSync = 2 * time.Second
+	aofLinger = time.Millisecond
+	// aofRetry is the pause after an error of writing.
+	aofRetry = time.Second
+	// aofSlowSync is how long a sync may take before it is counted as slow.
+	aofSlowSync = 2 * time.Second
 	// rotationWait is how long a rewrite waits at most for a sync before it begins.
 	rotationWait = time.Second
-	// logErrorEvery is the least time between two lines in the server's log about errors of
+	// errorLogInterval is the least time between two lines in the server's log about errors of
 	// writing.
-	logErrorEvery = 30 * time.Second
+	errorLogInterval = 30 * time.Second
 )
 
 // The policies of appendfsync.
@@ -71,7 +71,7 @@ type rotation struct {
 	size        *atomic.Int64 // size of file in bytes
 	ident       aof.Identity
 	db          int  // database that the stream has selected there, if it is a master's
-	ownComplete bool // all own changes of the old file are in logWriter.own
+	ownComplete bool // all own changes of the old file are in aofWriter.own
 }
 
 // rotations is the queue of rotations that the writer has not reached yet, the oldest first. It may
@@ -104,11 +104,11 @@ func (q *rotations) drop() {
 	q.list = q.list[1:]
 }
 
-// logWriter is the writer of a log. All fields that are not atomic or channels belong to whoever has
+// aofWriter is the writer of a log. All fields that are not atomic or channels belong to whoever has
 // the turn.
-type logWriter struct {
+type aofWriter struct {
 	turn   chan struct{} // has an element while the writer's goroutine or an event loop writes (logturn.go)
-	log    *Log
+	owner  *AOF
 	feed   *feed.Feed
 	cursor *feed.Cursor
 	anchor *feed.Cursor // with "always": makes the feed keep everything that is not synced yet
@@ -122,8 +122,8 @@ type logWriter struct {
 	syncedAt    int64 // monotonic time at which the last sync began, or the writer, in nanoseconds
 	stamped     int64 // Unix time in seconds of the last timestamp annotation
 	wholeUpTo   int64 // newest known offset in the stream at which a command ends
-	history     logHistory
-	positions   logPositions
+	history     aofHistory
+	positions   aofPositions
 	own         []feed.Own // changes that a replica made by itself and that are not written, or not synced yet
 	ownDone     int        // how many of them are written
 	opening     []byte     // bytes that must be written at the beginning of the file, before the stream; then empty
@@ -153,28 +153,28 @@ type logWriter struct {
 	syncer   syncer
 }
 
-// newLogWriter returns a writer that writes the stream from offset on to file. The feed must still
+// newAOFWriter returns a writer that writes the stream from offset on to file. The feed must still
 // contain this offset: no command runs meanwhile, or none has run yet.
-func newLogWriter(log *Log, offset int64, file vfs.File, ident aof.Identity, size int64) (*logWriter, error) {
-	w := &logWriter{
-		log: log, feed: log.eng.Feed, file: file, size: size, syncSize: size, wholeUpTo: offset,
+func newAOFWriter(owner *AOF, offset int64, file vfs.File, ident aof.Identity, size int64) (*aofWriter, error) {
+	w := &aofWriter{
+		owner: owner, feed: owner.eng.Feed, file: file, size: size, syncSize: size, wholeUpTo: offset,
 		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		flushRequests: make(chan chan struct{}), syncedAt: log.clock.MonoNs(), fileSize: new(atomic.Int64),
+		flushRequests: make(chan chan struct{}), syncedAt: owner.clock.MonoNs(), fileSize: new(atomic.Int64),
 	}
 	w.written.Store(offset)
 	w.syncedTo.Store(offset)
 	w.fileSize.Store(size)
-	w.syncer.init(log, w.nudge, w.tellSynced)
-	w.history.init(log, ident)
+	w.syncer.init(owner, w.nudge, w.tellSynced)
+	w.history.init(owner, ident)
 	return w, w.place(offset)
 }
 
 // openWith makes the file begin with a SELECT of database db. A master's stream continues without a
 // SELECT, but whoever reads the file begins in database 0. A member of a group also notes the size of
 // the incr file before this one; previous is -1 if there is none.
-func (w *logWriter) openWith(db int, previous int64) {
+func (w *aofWriter) openWith(db int, previous int64) {
 	w.openingCopy, w.openingAt = nil, 0
-	if previous >= 0 && w.log.positioned.Load() {
+	if previous >= 0 && w.owner.positioned.Load() {
 		w.openingCopy = aof.AppendPrevious(nil, previous)
 	}
 	if db > 0 {
@@ -184,14 +184,14 @@ func (w *logWriter) openWith(db int, previous int64) {
 }
 
 // reopenWith makes a file that has another database selected at its end continue with a SELECT of database db.
-func (w *logWriter) reopenWith(db int) {
+func (w *aofWriter) reopenWith(db int) {
 	w.openingCopy, w.openingAt = aof.AppendSelect(nil, db), w.size
 	w.opening = w.openingCopy
 }
 
 // place moves the cursor to an offset.
-func (w *logWriter) place(offset int64) error {
-	cursor, err := w.feed.NewCursor(offset, feed.CursorOptions{Notify: w.notice, Hold: true, HoldMax: &w.log.holdMax, SkipControl: true})
+func (w *aofWriter) place(offset int64) error {
+	cursor, err := w.feed.NewCursor(offset, feed.CursorOptions{Notify: w.notice, Hold: true, HoldMax: &w.owner.holdMax, SkipControl: true})
 	if err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (w *logWriter) place(offset int64) error {
 }
 
 // nudge makes the writer look at the stream. Any goroutine.
-func (w *logWriter) nudge() {
+func (w *aofWriter) nudge() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -211,9 +211,9 @@ func (w *logWriter) nudge() {
 }
 
 // run is the goroutine of the writer. It writes until stop is closed.
-func (w *logWriter) run() {
+func (w *aofWriter) run() {
 	defer close(w.done)
-	go w.log.guard(w.syncer.run)
+	go w.owner.guard(w.syncer.run)
 	defer w.history.close()
 	defer w.syncer.end()
 	timer := time.NewTimer(time.Hour)
@@ -247,13 +247,13 @@ func (w *logWriter) run() {
 
 // plan returns for how long the writer's goroutine sleeps after a round that returned again. byLoops says that event
 // loops have written since the round before.
-func (w *logWriter) plan(again time.Duration, byLoops bool) time.Duration {
-	switch always := w.log.fsyncPolicy() == fsyncAlways; {
+func (w *aofWriter) plan(again time.Duration, byLoops bool) time.Duration {
+	switch always := w.owner.fsyncPolicy() == fsyncAlways; {
 	case again < 0 && always:
 		return 0
 	case again < 0:
 		w.loops.wokenBy.Store(wokenByReplies)
-		return logLinger
+		return aofLinger
 	case byLoops && !w.failing && (again == 0 || !always):
 		return w.rest()
 	case again > 0:
@@ -264,7 +264,7 @@ func (w *logWriter) plan(again time.Duration, byLoops bool) time.Duration {
 
 // sleep waits until there is something to do for the writer's goroutine: timer has ended, somebody has called nudge,
 // or wants the whole stream written (flushed is closed afterwards), or the writer is to end.
-func (w *logWriter) sleep(timer *time.Timer) (flushed chan struct{}, ending bool) {
+func (w *aofWriter) sleep(timer *time.Timer) (flushed chan struct{}, ending bool) {
 	for {
 		select {
 		case <-w.wake:
@@ -283,16 +283,16 @@ func (w *logWriter) sleep(timer *time.Timer) (flushed chan struct{}, ending bool
 
 // round writes and syncs what there is. It returns the time after which it must be called again: 0
 // if it must wait for a wakeup, negative if effects keep coming.
-func (w *logWriter) round() (again time.Duration) {
+func (w *aofWriter) round() (again time.Duration) {
 	number, end := w.feed.Merged()
 	w.roundNumber = number
-	w.roundBegan = w.log.clock.MonoNs()
+	w.roundBegan = w.owner.clock.MonoNs()
 	w.progress.at.Store(w.roundBegan)
 	defer w.progress.at.Store(0)
 	wrote, err := w.writeUpTo(end)
 	if err == nil && !w.syncsAtOnce() {
 		w.release(number)
-		w.loops.short = w.log.clock.MonoNs()-w.roundBegan < int64(loopWriteMax)
+		w.loops.short = w.owner.clock.MonoNs()-w.roundBegan < int64(loopWriteMax)
 	}
 	if err == nil {
 		err = w.positions.rest(w)
@@ -303,17 +303,17 @@ func (w *logWriter) round() (again time.Duration) {
 	}
 	if err != nil {
 		w.failed(err)
-		return w.log.retry
+		return w.owner.retry
 	}
 	if w.failing {
 		w.failing = false
-		w.log.recovered()
+		w.owner.recovered()
 	}
 	if wrote {
 		return -1
 	}
-	if w.unsynced && w.log.fsyncPolicy() == fsyncEverySec {
-		if again = max(time.Second-time.Duration(w.roundBegan-w.syncedAt), logLinger); rest == 0 || again < rest {
+	if w.unsynced && w.owner.fsyncPolicy() == fsyncEverySec {
+		if again = max(time.Second-time.Duration(w.roundBegan-w.syncedAt), aofLinger); rest == 0 || again < rest {
 			return again
 		}
 	}
@@ -323,7 +323,7 @@ func (w *logWriter) round() (again time.Duration) {
 // writeUpTo writes the stream up to offset end, which is the end of an effect, and reports whether
 // there was anything to write. If it returns no error the cursor wakes the writer when more effects
 // come, unless they have come already.
-func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
+func (w *aofWriter) writeUpTo(end int64) (wrote bool, err error) {
 	if w.damaged {
 		if err := w.file.Truncate(w.size); err != nil {
 			return false, err
@@ -335,7 +335,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 		if err := w.writeOpening(); err != nil {
 			return wrote, err
 		}
-		mark, until := w.log.replIDAt(w.cursor.Offset())
+		mark, until := w.owner.replIDAt(w.cursor.Offset())
 		if mark.from == w.cursor.Offset() {
 			w.wholeUpTo = mark.from
 		}
@@ -385,7 +385,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 		}
 		b = b[:min(int64(len(b)), left)]
 		w.progress.owes.Store(true)
-		if us := w.log.flushSleepUs.Load(); us > 0 && !wrote {
+		if us := w.owner.flushSleepUs.Load(); us > 0 && !wrote {
 			process.SleepThread(time.Duration(us) * time.Microsecond)
 		}
 		if err := w.write(b, !wrote && w.wholeUpTo == w.cursor.Offset()); err != nil {
@@ -397,7 +397,7 @@ func (w *logWriter) writeUpTo(end int64) (wrote bool, err error) {
 }
 
 // writeOpening writes what a file must begin with, unless that is done.
-func (w *logWriter) writeOpening() error {
+func (w *aofWriter) writeOpening() error {
 	if len(w.opening) == 0 {
 		return nil
 	}
@@ -409,7 +409,7 @@ func (w *logWriter) writeOpening() error {
 }
 
 // putLocal appends commands that are in no stream.
-func (w *logWriter) putLocal(b []byte) error {
+func (w *aofWriter) putLocal(b []byte) error {
 	if err := w.positions.local(w); err != nil {
 		return err
 	}
@@ -418,7 +418,7 @@ func (w *logWriter) putLocal(b []byte) error {
 
 // writeOwn writes a change that a replica made by itself. Such a change is in no stream, so the
 // history file must be interrupted.
-func (w *logWriter) writeOwn(own *feed.Own) error {
+func (w *aofWriter) writeOwn(own *feed.Own) error {
 	w.history.interrupt()
 	if err := w.stamp(); err != nil {
 		return err
@@ -435,7 +435,7 @@ func (w *logWriter) writeOwn(own *feed.Own) error {
 }
 
 // forgetOwn drops those changes in own that are written and need not be written again.
-func (w *logWriter) forgetOwn() {
+func (w *aofWriter) forgetOwn() {
 	for i := range w.own[:w.ownDone] {
 		w.feed.OwnWritten(len(w.own[i].Data))
 	}
@@ -446,9 +446,9 @@ func (w *logWriter) forgetOwn() {
 // least a second old.
 //
 // COMPAT: aof-timestamps: the time when the log is written, not when the commands ran.
-func (w *logWriter) stamp() error {
-	now := w.log.clock.NowMs() / clock.MsPerSec
-	if !w.log.timestamps.Load() || now <= w.stamped {
+func (w *aofWriter) stamp() error {
+	now := w.owner.clock.NowMs() / clock.MsPerSec
+	if !w.owner.timestamps.Load() || now <= w.stamped {
 		return nil
 	}
 	if err := w.put(aof.AppendTimestamp(nil, now)); err != nil {
@@ -460,13 +460,13 @@ func (w *logWriter) stamp() error {
 
 // write appends bytes of the stream to the file. first says that an effect begins with them, so
 // that an annotation may stand before them.
-func (w *logWriter) write(b []byte, first bool) error {
+func (w *aofWriter) write(b []byte, first bool) error {
 	if first {
 		if err := w.stamp(); err != nil {
 			return err
 		}
 	}
-	began := w.log.clock.MonoNs()
+	began := w.owner.clock.MonoNs()
 	w.progress.at.Store(began)
 	w.probe.noteWrite(began)
 	if err := w.positions.before(w); err != nil {
@@ -478,14 +478,14 @@ func (w *logWriter) write(b []byte, first bool) error {
 		w.positions.wrote(len(b))
 	}
 	w.history.at += int64(len(b))
-	w.log.noteWrite(time.Duration(w.log.clock.MonoNs()-began), w.syncer.busy.Load())
+	w.owner.noteWrite(time.Duration(w.owner.clock.MonoNs()-began), w.syncer.busy.Load())
 	return err
 }
 
 // put appends bytes to the file. After an error it cuts the file back, if possible.
-func (w *logWriter) put(b []byte) error {
-	w.log.idle.wake() // the keeper watches how long this takes
-	w.damaged = true  // until the write has succeeded
+func (w *aofWriter) put(b []byte) error {
+	w.owner.idle.wake() // the keeper watches how long this takes
+	w.damaged = true    // until the write has succeeded
 	w.history.announce(b)
 	n, err := w.file.Write(b)
 	if err != nil {
@@ -503,13 +503,13 @@ func (w *logWriter) put(b []byte) error {
 }
 
 // syncsAtOnce reports whether replies wait for a sync, and not only for the write.
-func (w *logWriter) syncsAtOnce() bool {
-	return w.log.fsyncPolicy() == fsyncAlways && !w.log.noFsyncNow()
+func (w *aofWriter) syncsAtOnce() bool {
+	return w.owner.fsyncPolicy() == fsyncAlways && !w.owner.noFsyncNow()
 }
 
 // sync does what appendfsync wants. number is the number of the last effect written.
-func (w *logWriter) sync(number uint64) error {
-	policy := w.log.fsyncPolicy()
+func (w *aofWriter) sync(number uint64) error {
+	policy := w.owner.fsyncPolicy()
 	idle := !w.syncer.busy.Load() // before failed is read, so that an fsync which fails in between does not pass for done
 	if w.syncer.failed.Swap(false) {
 		w.syncsAgain = true
@@ -518,9 +518,9 @@ func (w *logWriter) sync(number uint64) error {
 	if w.syncsAgain && policy != fsyncEverySec {
 		// The policy has changed, so the syncer will not try again and clear its error. With "always", syncNow takes over.
 		w.syncsAgain = false
-		w.log.setSyncError(nil)
+		w.owner.setSyncError(nil)
 	}
-	if w.log.noFsyncNow() {
+	if w.owner.noFsyncNow() {
 		return nil
 	}
 	switch policy {
@@ -545,17 +545,17 @@ func (w *logWriter) sync(number uint64) error {
 }
 
 // syncBeside lets the syncer sync what is written, if it is not busy.
-func (w *logWriter) syncBeside() {
+func (w *aofWriter) syncBeside() {
 	if w.unsynced && !w.syncer.busy.Load() {
 		w.syncer.start(w.file, w.history.file, w.cursor.Offset())
 		w.demand.begunTo = w.cursor.Offset()
 		w.syncsAgain = false
-		w.unsynced, w.syncedAt, w.syncSize = false, w.log.clock.MonoNs(), w.size
+		w.unsynced, w.syncedAt, w.syncSize = false, w.owner.clock.MonoNs(), w.size
 	}
 }
 
 // syncNow syncs the file and sends the replies that waited for it.
-func (w *logWriter) syncNow(number uint64) error {
+func (w *aofWriter) syncNow(number uint64) error {
 	w.unsynced = w.unsynced || w.syncer.busy.Load() // just after a change of the policy, the last fsync of everysec may still run
 	synced := w.unsynced
 	if w.unsynced {
@@ -564,8 +564,8 @@ func (w *logWriter) syncNow(number uint64) error {
 			w.rewind()
 			return err
 		}
-		w.log.noteLatency("aof-fsync-always", time.Since(start))
-		w.unsynced, w.syncedAt, w.syncSize = false, w.log.clock.MonoNs(), w.size
+		w.owner.noteLatency("aof-fsync-always", time.Since(start))
+		w.unsynced, w.syncedAt, w.syncSize = false, w.owner.clock.MonoNs(), w.size
 		if err := w.moveAnchor(); err != nil {
 			return err
 		}
@@ -575,7 +575,7 @@ func (w *logWriter) syncNow(number uint64) error {
 		}
 	}
 	if w.positions.synced(w) {
-		w.log.repl.AcksChanged()
+		w.owner.repl.AcksChanged()
 	}
 	w.tellSynced(w.cursor.Offset())
 	w.release(number)
@@ -586,7 +586,7 @@ func (w *logWriter) syncNow(number uint64) error {
 }
 
 // tellSynced records up to which offset the stream is on disk, and informs replication.
-func (w *logWriter) tellSynced(offset int64) {
+func (w *aofWriter) tellSynced(offset int64) {
 	for {
 		old := w.syncedTo.Load()
 		if offset <= old {
@@ -596,15 +596,15 @@ func (w *logWriter) tellSynced(offset int64) {
 			break
 		}
 	}
-	w.log.repl.AcksChanged()
+	w.owner.repl.AcksChanged()
 }
 
 // moveAnchor makes the feed keep everything from the cursor's offset on (W3).
-func (w *logWriter) moveAnchor() (err error) {
+func (w *aofWriter) moveAnchor() (err error) {
 	if w.anchor != nil {
 		err = w.anchor.MoveTo(w.cursor.Offset())
 	} else {
-		w.anchor, err = w.feed.NewCursor(w.cursor.Offset(), feed.CursorOptions{Hold: true, HoldMax: &w.log.holdMax})
+		w.anchor, err = w.feed.NewCursor(w.cursor.Offset(), feed.CursorOptions{Hold: true, HoldMax: &w.owner.holdMax})
 	}
 	if err == nil {
 		w.forgetOwn()
@@ -612,7 +612,7 @@ func (w *logWriter) moveAnchor() (err error) {
 	return err
 }
 
-func (w *logWriter) dropAnchor() {
+func (w *aofWriter) dropAnchor() {
 	w.forgetOwn()
 	if w.anchor != nil {
 		w.anchor.Close()
@@ -622,7 +622,7 @@ func (w *logWriter) dropAnchor() {
 
 // rewind goes back to the last successful sync after a sync has failed: the system may have lost
 // later bytes, and does not report that again.
-func (w *logWriter) rewind() {
+func (w *aofWriter) rewind() {
 	if w.anchor == nil || w.place(w.anchor.Offset()) != nil {
 		return
 	}
@@ -639,8 +639,8 @@ func (w *logWriter) rewind() {
 
 // syncBeforeRotation syncs most of the file while replies go on. The sync of a rotation, for which replies wait, is
 // short then. It gives up after rotationWait, and at once if the disk hangs.
-func (w *logWriter) syncBeforeRotation() {
-	if w.log.fsyncPolicy() == fsyncAlways {
+func (w *aofWriter) syncBeforeRotation() {
+	if w.owner.fsyncPolicy() == fsyncAlways {
 		return
 	}
 	for begun, asked := time.Now(), false; time.Since(begun) < rotationWait; time.Sleep(time.Millisecond) {
@@ -658,7 +658,7 @@ func (w *logWriter) syncBeforeRotation() {
 // rotate continues with another file, because the present file has everything that belongs to it.
 // The present file is synced first, whatever appendfsync says: once the next file has data, a
 // missing end of this file would look like damage.
-func (w *logWriter) rotate(r *rotation) error {
+func (w *aofWriter) rotate(r *rotation) error {
 	if err := w.file.Sync(); err != nil {
 		w.rewind()
 		return err
@@ -674,29 +674,29 @@ func (w *logWriter) rotate(r *rotation) error {
 	w.wholeUpTo = w.cursor.Offset()
 	w.history.rotate(r.ident)
 	w.positions.restart(w, false)
-	w.unsynced, w.syncedAt = false, w.log.clock.MonoNs()
+	w.unsynced, w.syncedAt = false, w.owner.clock.MonoNs()
 	w.rotations.drop()
 	return nil
 }
 
 // failed records an error of a write or a sync.
-func (w *logWriter) failed(err error) {
+func (w *aofWriter) failed(err error) {
 	w.failing = true
 	if errors.Is(err, feed.ErrGone) || w.cursor.Gone() { // a round that fails to truncate or to rotate never gets to the cursor
 		w.lost.Store(true)
-		w.log.incomplete.Store(true)
-		w.log.idle.wake()
+		w.owner.incomplete.Store(true)
+		w.owner.idle.wake()
 		return // the error that has led to this is recorded
 	}
-	if now := time.Now(); now.Sub(w.errorLogged) > logErrorEvery {
+	if now := time.Now(); now.Sub(w.errorLogged) > errorLogInterval {
 		w.errorLogged = now
-		w.log.log.Warningf("Error writing to the AOF file: %s", logx.Reason(err))
+		w.owner.log.Warningf("Error writing to the AOF file: %s", logx.Reason(err))
 	}
-	w.log.setError(err)
+	w.owner.setError(err)
 }
 
 // writeRest writes and syncs the whole stream. It records errors and does not try again. last says that the writer ends.
-func (w *logWriter) writeRest(last bool) {
+func (w *aofWriter) writeRest(last bool) {
 	defer w.progress.at.Store(0)
 	w.feed.Merge()
 	number, end := w.feed.Merged()
@@ -712,7 +712,7 @@ func (w *logWriter) writeRest(last bool) {
 	}
 	if err == nil && w.unsynced {
 		if err = w.file.Sync(); err != nil {
-			w.log.log.Warningf("Fail to fsync the AOF file: %s", logx.Reason(err))
+			w.owner.log.Warningf("Fail to fsync the AOF file: %s", logx.Reason(err))
 			w.rewind()
 		}
 	}
@@ -720,7 +720,7 @@ func (w *logWriter) writeRest(last bool) {
 		w.failed(err)
 		return
 	}
-	w.unsynced, w.syncedAt, w.syncSize = false, w.log.clock.MonoNs(), w.size
+	w.unsynced, w.syncedAt, w.syncSize = false, w.owner.clock.MonoNs(), w.size
 	if w.anchor != nil {
 		if err := w.moveAnchor(); err != nil {
 			w.failed(err)
@@ -731,13 +731,13 @@ func (w *logWriter) writeRest(last bool) {
 }
 
 // release sends the replies that wait for effects up to the given number.
-func (w *logWriter) release(number uint64) {
+func (w *aofWriter) release(number uint64) {
 	w.progress.owes.Store(false)
 	w.progress.releasedTo.Store(w.cursor.Offset())
-	w.log.replies.ReleaseReplies(number)
+	w.owner.replies.ReleaseReplies(number)
 }
 
-func (w *logWriter) close() {
+func (w *aofWriter) close() {
 	w.loops.short = false // an event loop may still know this writer
 	w.cursor.Close()
 	w.dropAnchor()
@@ -750,7 +750,7 @@ func (w *logWriter) close() {
 
 // flush returns when everything up to now is written and synced, or an error was recorded. The
 // writer itself must not call it.
-func (w *logWriter) flush() {
+func (w *aofWriter) flush() {
 	b := make(chan struct{})
 	select {
 	case w.flushRequests <- b:
@@ -760,12 +760,12 @@ func (w *logWriter) flush() {
 }
 
 // end makes the writer write the rest, and waits until it has ended.
-func (w *logWriter) end() {
+func (w *aofWriter) end() {
 	close(w.stop)
 	<-w.done
 }
 
 // lag returns how many bytes still have to be written.
-func (w *logWriter) lag() int64 {
+func (w *aofWriter) lag() int64 {
 	return max(w.feed.Offset()-w.written.Load(), 0) + w.feed.OwnBytes()
 }

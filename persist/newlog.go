@@ -12,18 +12,18 @@ import (
 // if the log was off until then, or in a log with another name. Redis begins without data in these cases, and its next
 // save replaces the RDB file.
 
-var errLogElsewhere = errors.New("persist: the data is in another AOF")
+var errAOFElsewhere = errors.New("persist: the data is in another AOF")
 
-// loadForNewLog loads the RDB file, with which a new log is to begin. It refuses to begin where newer data are in files
+// loadForNewAOF loads the RDB file, with which a new log is to begin. It refuses to begin where newer data are in files
 // that this log would not contain. It logs its error.
 //
 // COMPAT: aof-new: Redis begins a new log without data.
-func (s *Store) loadForNewLog() error {
-	a := s.Log
+func (s *Store) loadForNewAOF() error {
+	a := s.AOF
 	if name := a.dir.Orphan(a.manifest); name != "" {
 		s.log.Warningf("The AOF file %s exists, but the manifest %s does not list it. Restore the manifest, or move the AOF files away if "+
 			"they are not needed.", a.dir.Path(name), a.dir.ManifestName())
-		return errLogElsewhere
+		return errAOFElsewhere
 	}
 	saved := int64(-1)
 	set := s.dumps.Settings.Load()
@@ -38,13 +38,13 @@ func (s *Store) loadForNewLog() error {
 			"appenddirname that it was written with. To start without this data, start with appendonly no, then enable the AOF with CONFIG "+
 			"SET.",
 			a.dir.Filename, a.dir.Path(""), other.Filename, other.Path(""))
-		return errLogElsewhere
+		return errAOFElsewhere
 	}
 	return s.loadRestoring()
 }
 
 // inUse reports whether a running server has locked a log.
-func (a *Log) inUse(dir aof.Dir) bool {
+func (a *AOF) inUse(dir aof.Dir) bool {
 	if !vfs.Exists(dir.FS, dir.Path(dir.LockName())) {
 		return false
 	}

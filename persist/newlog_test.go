@@ -9,7 +9,7 @@ import (
 
 // A server that is to have a log, and finds none, begins it with the data of the RDB file. It does not start where its
 // data may be in files that it would leave aside.
-func TestNewLogBeginsWithTheData(t *testing.T) {
+func TestNewAOFBeginsWithTheData(t *testing.T) {
 	rdb := string(rdbFileOf("\x00" + rdbText("a") + rdbText("v")))
 	const manifest = "file %.1.incr.aof seq 1 type i\n"
 	named := func(name string) string { return strings.ReplaceAll(manifest, "%", name) }
@@ -41,10 +41,10 @@ func TestNewLogBeginsWithTheData(t *testing.T) {
 				}
 			}
 			v.dumps.FS = fsys
-			if err := v.Log.locate(); err != nil || !v.Log.manifest.Empty() {
+			if err := v.AOF.locate(); err != nil || !v.AOF.manifest.Empty() {
 				t.Fatal("there is a log: ", err)
 			}
-			err := v.loadForNewLog()
+			err := v.loadForNewAOF()
 			if loaded := v.ks.DB(0).Len() == 1; (err != nil) != (c.log != "") || loaded != c.loaded {
 				t.Errorf("%v, data loaded: %v", err, loaded)
 			}

@@ -56,7 +56,7 @@ func (s *Store) RewriteConfig(rewrite func() error, next func() *config.Config) 
 	r := &s.recorder
 	r.mu.Lock()
 	layout, appendOnly := r.layout, r.appendOnly
-	concernsRecord := layout != r.rewritten || appendOnly != s.LogWanted()
+	concernsRecord := layout != r.rewritten || appendOnly != s.AOFWanted()
 	r.mu.Unlock()
 	if !concernsRecord { // as in a failover, which must not wait
 		return rewrite()

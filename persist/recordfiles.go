@@ -109,7 +109,7 @@ func (r *recorder) replace(f datadir.File, temp string, install func() error) er
 }
 
 // changeAOF changes what the record says about the AOF, and waits for the disk. Only the keeper calls it.
-func (a *Log) changeAOF(edit func(*datadir.File)) {
+func (a *AOF) changeAOF(edit func(*datadir.File)) {
 	a.recorder.change(func(rec *datadir.Record) {
 		if f := rec.At(datadir.PlaceOf(&a.dir)); f != nil {
 			edit(f)
@@ -118,8 +118,8 @@ func (a *Log) changeAOF(edit func(*datadir.File)) {
 }
 
 // recordEnd records how the AOF ends, once its writer w has stopped.
-func (a *Log) recordEnd(w *logWriter) {
-	if logState(a.state.Load()) != logOn {
+func (a *AOF) recordEnd(w *aofWriter) {
+	if aofState(a.state.Load()) != aofOn {
 		return
 	}
 	end := datadir.Look(a.dir.FS, datadir.PlaceOf(&a.dir)).End

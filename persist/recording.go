@@ -2,7 +2,7 @@ package persist
 
 // Users of the effect stream. The stream is recorded while it has any user.
 const (
-	ForLog uint32 = 1 << iota
+	ForAOF uint32 = 1 << iota
 	ForReplicas
 	ForMoves // slots that move to another node
 )
@@ -11,7 +11,7 @@ const (
 // runs.
 //
 // COMPAT: repl-offset: there is one stream with one offset for all users.
-func (a *Log) Record(who uint32, on bool) {
+func (a *AOF) Record(who uint32, on bool) {
 	was := a.streamUsers
 	if on {
 		a.streamUsers |= who
@@ -24,19 +24,19 @@ func (a *Log) Record(who uint32, on bool) {
 	case was != 0 && a.streamUsers == 0:
 		a.eng.Feed.Disable()
 	}
-	if who == ForLog && on {
+	if who == ForAOF && on {
 		a.eng.Feed.DropOwn()
 	}
-	a.eng.Feed.SetLogged(a.streamUsers&ForLog != 0)
+	a.eng.Feed.SetAOFEnabled(a.streamUsers&ForAOF != 0)
 	a.DivertOwn()
 }
 
 // DivertOwn makes the changes that a replica makes by itself go to its log but not to the stream,
 // if the server is a replica with a log, and limits the changes that may wait for the disk. It is called when the role
 // has changed, while no command runs.
-func (a *Log) DivertOwn() {
+func (a *AOF) DivertOwn() {
 	a.limitHold()
-	if on := a.eng.IsReplica() && a.streamUsers&ForLog != 0; on != a.eng.Feed.Diverts() {
+	if on := a.eng.IsReplica() && a.streamUsers&ForAOF != 0; on != a.eng.Feed.Diverts() {
 		a.eng.Feed.Divert(on, a.repl.StreamDB())
 	}
 }

@@ -85,5 +85,5 @@ func (t *restoring) end(damaged bool) {
 	if db := t.s.ks.DB(t.replPosition.DB); db != nil {
 		t.s.repl.SelectDB(db)
 	}
-	t.s.Log.resetReplID(t.s.repl.Restore(t.replPosition.ID, t.replPosition.Offset, nil), t.replPosition.Offset)
+	t.s.AOF.resetReplID(t.s.repl.Restore(t.replPosition.ID, t.replPosition.Offset, nil), t.replPosition.Offset)
 }

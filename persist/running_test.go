@@ -58,7 +58,7 @@ func start(t *testing.T, fsys vfs.FS, directives ...string) (*running, error) {
 	r.worker, r.session = r.eng.NewWorker(), r.eng.NewSession(nil)
 	r.exit = sync.OnceFunc(func() {
 		r.worker.Close()
-		r.EndLog(true)
+		r.EndAOF(true)
 		r.EndRecord()
 	})
 	t.Cleanup(r.exit)

@@ -24,7 +24,7 @@ import (
 // without the lock of the configuration, because they may not wait for it.
 type Saves struct {
 	*common
-	aof *Log
+	aof *AOF
 
 	settings atomic.Pointer[saveSettings]
 

@@ -133,7 +133,7 @@ type Store struct {
 	spools        sync.Map     // the set of each *Spool that has a name
 
 	*Saves
-	*Log
+	*AOF
 }
 
 // New returns the store of a server. It reads and writes nothing yet.
@@ -144,8 +144,8 @@ func New(o Options) *Store {
 	}
 	c.dumps = rdbfile.New(rdbfile.Options{Disk: o.Disk, Engine: o.Engine, Clock: o.Clock, Log: o.Log, Stop: o.Stop, Guard: o.Guard, Aux: o.Replication.Aux})
 	c.recorder.c = c
-	s := &Store{common: c, Saves: &Saves{common: c}, Log: newLog(c)}
-	s.Saves.aof, s.Log.saves = s.Log, s.Saves
+	s := &Store{common: c, Saves: &Saves{common: c}, AOF: newAOF(c)}
+	s.Saves.aof, s.AOF.saves = s.AOF, s.Saves
 	return s
 }
 

@@ -21,7 +21,7 @@ import (
 //
 //	dir            temp-PID.rdb, temp-diverged-PID.aof
 //	redis.conf     redis.conf.temp-PID
-//	log's folder   temp-NAME..., temp-rewriteaof-NAME: of the server that holds the log (logClaim)
+//	log's folder   temp-NAME..., temp-rewriteaof-NAME: of the server that holds the log (aofClaim)
 //
 // A killed server leaves such files behind, and the next start removes them. It must not remove the
 // files of a running server, which may use the same folder. Those are locked, and their process
@@ -66,7 +66,7 @@ func (s *Store) RemoveTemps() {
 	for _, path := range s.temps.paths {
 		_ = s.dumps.FS.Remove(path) // nobody is left who could be told of an error
 	}
-	s.Log.claim.removeTemps()
+	s.AOF.claim.removeTemps()
 	s.UnlinkSpools()
 }
 
@@ -150,12 +150,12 @@ func processExists(pid int) bool {
 	return err == nil || errors.Is(err, syscall.EPERM)
 }
 
-// logClaim gives one server at a time the right to change the files of a log. It locks a file
+// aofClaim gives one server at a time the right to change the files of a log. It locks a file
 // beside them; the system unlocks the file when the process ends, however it ends. Any goroutine
 // may use it.
 //
 // COMPAT: aof-lock: Redis lets two servers write to the same log, which destroys data.
-type logClaim struct {
+type aofClaim struct {
 	*common
 	mu   sync.Mutex // guards the following fields
 	file vfs.File   // the locked file; nil: the log is not claimed, or cannot be locked
@@ -163,12 +163,12 @@ type logClaim struct {
 	held bool
 }
 
-var errLogTaken = errors.New("persist: another server uses the AOF")
+var errAOFTaken = errors.New("persist: another server uses the AOF")
 
 // take claims the log at dir, whose folder must exist, and gives up the log claimed before. It logs
 // its error, which means that another server has the log. Where files cannot be locked it logs a
 // warning and returns no error.
-func (c *logClaim) take(dir aof.Dir) error {
+func (c *aofClaim) take(dir aof.Dir) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.held && c.dir == dir {
@@ -179,7 +179,7 @@ func (c *logClaim) take(dir aof.Dir) error {
 	if errors.Is(err, vfs.ErrLocked) {
 		c.log.Warningf("The AOF %s in %s is in use by another server: the two would overwrite each other's writes. Stop that server, or give "+
 			"this one another dir, appenddirname or appendfilename.", dir.Filename, dir.Path(""))
-		return errLogTaken
+		return errAOFTaken
 	}
 	if err != nil {
 		c.log.Warningf("The AOF cannot be locked, so nothing prevents a second server from using it: %s", logx.Reason(err))
@@ -189,13 +189,13 @@ func (c *logClaim) take(dir aof.Dir) error {
 }
 
 // release gives up the log, so that other servers can have it.
-func (c *logClaim) release() {
+func (c *aofClaim) release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.releaseLocked()
 }
 
-func (c *logClaim) releaseLocked() {
+func (c *aofClaim) releaseLocked() {
 	unlock(c.file)
 	c.file, c.held = nil, false
 }
@@ -211,14 +211,14 @@ func unlock(file vfs.File) {
 }
 
 // holds reports whether the claimed log is the one at dir.
-func (c *logClaim) holds(dir aof.Dir) bool {
+func (c *aofClaim) holds(dir aof.Dir) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.held && datadir.SameDir(c.dir.Path(""), dir.Path(""))
 }
 
 // swap exchanges the claimed log with that of other, which only the caller uses.
-func (c *logClaim) swap(other *logClaim) {
+func (c *aofClaim) swap(other *aofClaim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.file, other.file = other.file, c.file
@@ -227,26 +227,26 @@ func (c *logClaim) swap(other *logClaim) {
 
 // removeTemps removes the temporary files of the claimed log, if there is one. The process is about
 // to end.
-func (c *logClaim) removeTemps() {
+func (c *aofClaim) removeTemps() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.held {
 		return
 	}
-	for _, name := range logTemps(&c.dir) {
+	for _, name := range aofTemps(&c.dir) {
 		_ = c.dir.FS.Remove(c.dir.Path(name)) // nobody is left who could be told of an error
 	}
 }
 
-// logTemps returns the names of all temporary files that a log can have.
-func logTemps(dir *aof.Dir) []string {
+// aofTemps returns the names of all temporary files that a log can have.
+func aofTemps(dir *aof.Dir) []string {
 	return append(dir.Temps(), tempBaseOf(dir))
 }
 
 // sweepTemps removes the temporary files that a killed server has left beside the log. It is called
 // when the server starts and has located the log.
-func (a *Log) sweepTemps() {
-	left := slices.DeleteFunc(logTemps(&a.dir), func(name string) bool { return !vfs.Exists(a.dir.FS, a.dir.Path(name)) })
+func (a *AOF) sweepTemps() {
+	left := slices.DeleteFunc(aofTemps(&a.dir), func(name string) bool { return !vfs.Exists(a.dir.FS, a.dir.Path(name)) })
 	if len(left) == 0 || a.claim.take(a.dir) != nil {
 		return
 	}
@@ -258,8 +258,8 @@ func (a *Log) sweepTemps() {
 
 // releaseUnlessUsed gives up the log if it is off and shall not be turned on. Only the keeper calls
 // it, or the server before the keeper runs.
-func (a *Log) releaseUnlessUsed() {
-	if logState(a.state.Load()) == logOff && a.rewriting == nil && !a.wanted.Load() {
+func (a *AOF) releaseUnlessUsed() {
+	if aofState(a.state.Load()) == aofOff && a.rewriting == nil && !a.wanted.Load() {
 		a.claim.release()
 	}
 }

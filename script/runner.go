@@ -266,7 +266,7 @@ func (r *Runner) describe(err error) string {
 // replicateAll and the others are the values of redis.REPL_ALL and so on.
 const (
 	replicateNone = 0
-	replicateLog  = 1
+	replicateAOF  = 1
 	replicateRepl = 2
 	replicateAll  = 3
 )
@@ -288,7 +288,7 @@ func (r *Runner) openRedis(version string, number int) {
 	})
 	for name, n := range map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3,
-		"REPL_NONE": replicateNone, "REPL_AOF": replicateLog, "REPL_SLAVE": replicateRepl, "REPL_REPLICA": replicateRepl, "REPL_ALL": replicateAll,
+		"REPL_NONE": replicateNone, "REPL_AOF": replicateAOF, "REPL_SLAVE": replicateRepl, "REPL_REPLICA": replicateRepl, "REPL_ALL": replicateAll,
 		"REDIS_VERSION_NUM": number,
 	} {
 		t.SetText(name, lua.Number(float64(n)))

@@ -73,14 +73,14 @@ func wantNothing(t *testing.T, c *servertest.Conn) {
 
 // The reply to a command that changes something waits until the change is in the log. Replies to other clients do not
 // wait, and what one connection gets stays in order.
-func TestRepliesWaitForTheLog(t *testing.T) {
+func TestRepliesWaitForTheAOF(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "no"} {
-		t.Run(policy, func(t *testing.T) { testRepliesWaitForTheLog(t, policy) })
+		t.Run(policy, func(t *testing.T) { testRepliesWaitForTheAOF(t, policy) })
 	}
 }
 
-func testRepliesWaitForTheLog(t *testing.T, policy string) {
+func testRepliesWaitForTheAOF(t *testing.T, policy string) {
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "appendfsync "+policy, "io-threads 2")
 	defer d.goOn()
@@ -295,7 +295,7 @@ func TestRetryAtAPromotedReplicaWaitsForTheReplicatedWrite(t *testing.T) {
 	c, retry := s.Dial(), s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)
-	await(t, func() bool { return c.Info("master_link_status") == "up" && logRewritten(c) })
+	await(t, func() bool { return c.Info("master_link_status") == "up" && aofRewritten(c) })
 	d.stop()
 	fmt.Fprint(m.conn, command("SELECT", "0")+command("SADD", "k", "m"))
 	await(t, func() bool { return c.Do("SCARD", "k") == ":1" && d.waiting.Load() > 0 })
@@ -332,7 +332,7 @@ func TestHangingSyncStopsNobody(t *testing.T) {
 }
 
 // The log is turned off while a sync of its file is still under way: the file stays open until then.
-func TestLogEndsBehindItsSync(t *testing.T) {
+func TestAOFEndsBehindItsSync(t *testing.T) {
 	t.Parallel()
 	var begun atomic.Bool
 	release, disk := make(chan struct{}), errfs.New(vfs.OS{})
@@ -358,7 +358,7 @@ func TestLogEndsBehindItsSync(t *testing.T) {
 }
 
 // An event loop syncs the log itself only while all its clients wait for the log: a client that has gone does not count.
-func TestClosedClientsDoNotWaitForTheLog(t *testing.T) {
+func TestClosedClientsDoNotWaitForTheAOF(t *testing.T) {
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "appendfsync always", "io-threads 1")
 	defer d.goOn()
@@ -533,7 +533,7 @@ func TestAutomaticRewrite(t *testing.T) {
 }
 
 // CONFIG SET refuses a log that cannot be made; a log that fails later is tried again.
-func TestLogThatCannotBeTurnedOn(t *testing.T) {
+func TestAOFThatCannotBeTurnedOn(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d)
@@ -565,7 +565,7 @@ func TestLogThatCannotBeTurnedOn(t *testing.T) {
 }
 
 // With appendonly yes in the configuration file instead of no, the server has the data that it had before.
-func TestLogTurnedOnInTheFile(t *testing.T) {
+func TestAOFTurnedOnInTheFile(t *testing.T) {
 	dir := shortDir(t)
 	s := servertest.Start(t, "dir "+dir)
 	s.Dial().Want("+OK", "SET", "a", "1")
@@ -582,7 +582,7 @@ func TestLogTurnedOnInTheFile(t *testing.T) {
 }
 
 // After the log was turned off and on several times, it has all data of the server.
-func TestLogTurnedOffAndOn(t *testing.T) {
+func TestAOFTurnedOffAndOn(t *testing.T) {
 	t.Parallel()
 	s := servertest.Start(t)
 	c := s.Dial()
@@ -679,13 +679,13 @@ func TestTwoRewritesBeforeTheWriter(t *testing.T) {
 	if have := manifest(t, s); !strings.HasSuffix(have, ".2.incr.aof seq 2 type i\nfile appendonly.aof.3.incr.aof seq 3 type i\n") {
 		t.Errorf("manifest:\n%s", have)
 	}
-	if shown := strconv.FormatInt(logBytes(t, s), 10); c.Info("aof_current_size") != shown {
+	if shown := strconv.FormatInt(aofBytes(t, s), 10); c.Info("aof_current_size") != shown {
 		t.Errorf("aof_current_size is %s, the files have %s bytes", c.Info("aof_current_size"), shown)
 	}
 }
 
-// logBytes returns the size of all files that the manifest of a server's log names.
-func logBytes(t *testing.T, s *servertest.Instance) (size int64) {
+// aofBytes returns the size of all files that the manifest of a server's log names.
+func aofBytes(t *testing.T, s *servertest.Instance) (size int64) {
 	t.Helper()
 	for _, line := range strings.Split(strings.TrimSpace(manifest(t, s)), "\n") {
 		info, err := os.Stat(filepath.Join(filepath.Dir(s.File), "appendonlydir", strings.Fields(line)[1]))
@@ -698,7 +698,7 @@ func logBytes(t *testing.T, s *servertest.Instance) (size int64) {
 }
 
 // A CONFIG SET that comes while a replica takes over other data is obeyed.
-func TestLogTurnedOffDuringRestart(t *testing.T) {
+func TestAOFTurnedOffDuringRestart(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
 	s.Server.RestartLog(func() { c.Want("+OK", "CONFIG", "SET", "appendonly", "no") })
@@ -721,7 +721,7 @@ func TestLogTurnedOffDuringRestart(t *testing.T) {
 }
 
 // INFO says that the log is off as soon as CONFIG SET has turned it off, also while the rest of it is still written.
-func TestLogThatIsTurnedOffCountsAsOff(t *testing.T) {
+func TestAOFThatIsTurnedOffCountsAsOff(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
 	release := s.Server.HoldLog()
@@ -733,7 +733,7 @@ func TestLogThatIsTurnedOffCountsAsOff(t *testing.T) {
 }
 
 // As soon as CONFIG SET has turned the log on, the server does not end without the log: it would start again without its data.
-func TestLogThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
+func TestAOFThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
 	release := s.Server.HoldLog()
@@ -743,7 +743,7 @@ func TestLogThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 }
 
 // If CONFIG SET cannot change the log because too many changes wait, it has no effect at all.
-func TestTooManyChangesOfTheLog(t *testing.T) {
+func TestTooManyChangesOfTheAOF(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
 	release := s.Server.HoldLog()

@@ -17,7 +17,7 @@ import (
 // If clients of a writable replica change keys that the master changes too, the replica's log has
 // all changes in the order in which they happened: the log gives the data of the replica. Lists
 // show every change that is out of order.
-func TestOwnWritesOfReplicaAreInItsLog(t *testing.T) {
+func TestOwnWritesOfReplicaAreInItsAOF(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec"} {
 		t.Run(policy, func(t *testing.T) {

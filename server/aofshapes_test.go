@@ -14,9 +14,9 @@ import (
 	"kvorum/server/servertest"
 )
 
-// writeLog makes an append-only log in a folder: a manifest, and files with one command per line.
+// writeAOF makes an append-only log in a folder: a manifest, and files with one command per line.
 // A line that begins with '#' is an annotation; a line that ends with '~' lacks its last byte.
-func writeLog(t *testing.T, dir, manifest string, files map[string]string) {
+func writeAOF(t *testing.T, dir, manifest string, files map[string]string) {
 	t.Helper()
 	dir = filepath.Join(dir, "appendonlydir")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -51,7 +51,7 @@ func writeLog(t *testing.T, dir, manifest string, files map[string]string) {
 // Logs with transactions that do not end, as redis-server leaves them after a crash, are loaded
 // as redis-server 7.0.15 loads them, by any number of loaders. The expected keys are those of
 // redis-server after loading the same files.
-func TestOpenTransactionsInTheLog(t *testing.T) {
+func TestOpenTransactionsInTheAOF(t *testing.T) {
 	t.Parallel()
 	const oneFile, twoFiles = "file i1 seq 1 type i\n", "file i1 seq 1 type i\nfile i2 seq 2 type i\n"
 	const open = "SET a 1\nMULTI\nSET b 1\n"
@@ -83,7 +83,7 @@ func TestOpenTransactionsInTheLog(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := shortDir(t)
-			writeLog(t, dir, c.manifest, map[string]string{"i1": c.first, "i2": c.second})
+			writeAOF(t, dir, c.manifest, map[string]string{"i1": c.first, "i2": c.second})
 			if c.want == "" {
 				p := startProcess(t, dir, "--port", "0", "--unixsocket", dir+"/s", "--appendonly", "yes")
 				if code := p.exit(t); code != 1 || !strings.Contains(p.stdout.Text(), c.log) {
@@ -120,7 +120,7 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 	}
 	for _, log := range []string{"no", "yes"} {
 		dir := shortDir(t)
-		writeLog(t, dir, "file i1 seq 1 type i\n", map[string]string{"i1": "SET a 1\nSELECT 3\nSET a 2"})
+		writeAOF(t, dir, "file i1 seq 1 type i\n", map[string]string{"i1": "SET a 1\nSELECT 3\nSET a 2"})
 		if err := os.WriteFile(dir+"/dump.rdb", file, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 
 // proto-max-bulk-len is a limit for clients. Longer values in the log are loaded, also values
 // that have grown by a command.
-func TestValuesInTheLogAreNotLimited(t *testing.T) {
+func TestValuesInTheAOFAreNotLimited(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
 	c.Want("+OK", "SET", "long", strings.Repeat("x", 3<<20))

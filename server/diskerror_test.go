@@ -37,9 +37,9 @@ func TestChangesThatCannotBeSaved(t *testing.T) {
 	}
 }
 
-// logRewritten reports whether a server has rewritten its log. A replica does so after a full synchronization, and may begin
+// aofRewritten reports whether a server has rewritten its log. A replica does so after a full synchronization, and may begin
 // a moment after its link is up.
-func logRewritten(c *servertest.Conn) bool {
+func aofRewritten(c *servertest.Conn) bool {
 	return c.Info("aof_rewrites") != "0" && c.Info("aof_rewrite_in_progress") == "0"
 }
 
@@ -52,7 +52,7 @@ func TestReplicaWithAFullDisk(t *testing.T) {
 	c := s.Dial()
 	m.giveAll(0)
 	await(t, func() bool { return c.Info("master_link_status") == "up" })
-	await(t, func() bool { return logRewritten(c) })
+	await(t, func() bool { return aofRewritten(c) })
 	// The test's disk fails only for the files of changes, so a new base file has to be held up in another way while the disk is full.
 	c.Want("+OK", "CONFIG", "SET", "rdb-key-save-delay", "100000000")
 	d.fails.Store(true)

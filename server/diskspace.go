@@ -27,7 +27,7 @@ func (d *diskSpace) measure(dir string) {
 
 // diskAvailable returns the row disk_available_bytes, which a server without persistence lacks.
 func (r *report) diskAvailable() any {
-	if !r.files().Log.Enabled && !r.s.files.HasSavePoints() {
+	if !r.files().AOF.Enabled && !r.s.files.HasSavePoints() {
 		return nil
 	}
 	d, dir := &r.s.diskSpace, r.s.files.Dir()

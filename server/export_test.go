@@ -12,12 +12,12 @@ func (s *Server) HoldEvicting() (release func()) {
 	return s.front.Memory.Evicting.Unlock
 }
 
-// RestartLog restarts the log as a replica does that takes over other data.
-func (s *Server) RestartLog(fn func()) { s.files.RestartLog(fn) }
+// RestartAOF restarts the log as a replica does that takes over other data.
+func (s *Server) RestartAOF(fn func()) { s.files.RestartAOF(fn) }
 
-// HoldLog blocks the goroutine that manages the log until release is called.
-func (s *Server) HoldLog() (release func()) {
-	return s.files.HoldLog()
+// HoldAOF blocks the goroutine that manages the log until release is called.
+func (s *Server) HoldAOF() (release func()) {
+	return s.files.HoldAOF()
 }
 
 // LongUnderWay reports whether a long command is running.

@@ -150,7 +150,7 @@ func TestFilesOfADivergedReplicaDoNotClaimTheFailedWrite(t *testing.T) {
 			before := s.Dial()
 			m.giveAll(0)
 			await(t, func() bool {
-				return before.Info("master_link_status") == "up" && (before.Info("aof_enabled") == "0" || logRewritten(before))
+				return before.Info("master_link_status") == "up" && (before.Info("aof_enabled") == "0" || aofRewritten(before))
 			})
 			m.diverge(c.failing)
 			before.Send("SHUTDOWN")

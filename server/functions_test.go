@@ -65,7 +65,7 @@ func TestScriptsOfTheMasterServeClients(t *testing.T) {
 	c, waits := s.Dial(), s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)
-	await(t, func() bool { return c.Info("master_link_status") == "up" && logRewritten(c) })
+	await(t, func() bool { return c.Info("master_link_status") == "up" && aofRewritten(c) })
 	fmt.Fprint(m.conn, command("SELECT", "0"))
 	for i := range 5 {
 		key := fmt.Sprint("l", i)
@@ -88,14 +88,14 @@ func TestScriptsOfTheMasterServeClients(t *testing.T) {
 
 // The log of a writable replica is written to its end when it has to be, however many changes by the replica
 // itself lie between the master's commands and wait with them.
-func TestLogOfReplicaIsWrittenToItsEnd(t *testing.T) {
+func TestAOFOfReplicaIsWrittenToItsEnd(t *testing.T) {
 	t.Parallel()
 	const rounds = 8
 	s, m := servertest.Start(t, "appendonly yes", "replica-read-only no"), newScripted(t)
 	c, waits := s.Dial(), s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)
-	await(t, func() bool { return c.Info("master_link_status") == "up" && logRewritten(c) })
+	await(t, func() bool { return c.Info("master_link_status") == "up" && aofRewritten(c) })
 	c.Want("+OK", "DEBUG", "AOF-FLUSH-SLEEP", "200000") // all that follows waits behind the first command
 	fmt.Fprint(m.conn, command("SELECT", "0")+command("SET", "a", "1"))
 	for i := range rounds {
@@ -117,7 +117,7 @@ func TestSlowScriptOfTheMaster(t *testing.T) {
 	c, other := s.Dial(), s.Dial()
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)
-	await(t, func() bool { return c.Info("master_link_status") == "up" && logRewritten(c) })
+	await(t, func() bool { return c.Info("master_link_status") == "up" && aofRewritten(c) })
 	fmt.Fprint(m.conn, command("SELECT", "0")+command("EVAL", "for i = 1, 5e7 do end redis.call('SET', 'a', '1')", "0"))
 	awaitBusy(t, other)
 	c.Want("-UNKILLABLE The busy script was sent by a master instance in the context of replication and cannot be killed.", "SCRIPT", "KILL")
@@ -136,7 +136,7 @@ func TestUnknownCommandOfTheMasterCostsNothingElse(t *testing.T) {
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", m.port())
 	m.giveAll(0)
 	fmt.Fprint(m.conn, command("SELECT", "0")+command("MODULE.DO", "x")+command("SET", "a", "1"))
-	await(t, func() bool { return c.Do("GET", "a") == `"1"` && logRewritten(c) })
+	await(t, func() bool { return c.Do("GET", "a") == `"1"` && aofRewritten(c) })
 	c.Want("+OK", "DEBUG", "LOADAOF")
 	c.Want(`"1"`, "GET", "a")
 	fmt.Fprint(m.conn, command("MULTI")+command("SET", "b", "1")+command("MODULE.DO", "x")+command("SET", "c", "1")+command("EXEC"))

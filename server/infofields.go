@@ -165,7 +165,7 @@ var memoryFields = []field{
 	}},
 	{"mem_clients_normal", func(r *report) any { return r.s.front.Memory.Bytes() }},
 	{"mem_cluster_links", func(r *report) any { return r.s.clusterLinkBytes() }},
-	{"mem_aof_buffer", func(r *report) any { return r.s.files.LogWaiting() }},
+	{"mem_aof_buffer", func(r *report) any { return r.s.files.AOFPendingBytes() }},
 	constant("mem_allocator", "kvorum"),
 	{"active_defrag_running", func(r *report) any { running, _ := r.s.eng.Compacting(); return oneIf(running) }},
 	{"lazyfree_pending_objects", func(r *report) any { return r.s.ks.PendingObjects() }},
@@ -218,24 +218,24 @@ var persistenceFields = []field{
 	{"rdb_last_cow_size", func(r *report) any { return r.files().LastPreserved }},
 	{"rdb_last_load_keys_expired", func(r *report) any { return r.files().KeysExpired }},
 	{"rdb_last_load_keys_loaded", func(r *report) any { return r.files().KeysLoaded }},
-	{"aof_enabled", func(r *report) any { return oneIf(r.files().Log.Enabled) }},
-	{"aof_rewrite_in_progress", func(r *report) any { return oneIf(r.files().Log.Rewriting) }},
-	{"aof_rewrite_scheduled", func(r *report) any { return oneIf(r.files().Log.RewriteScheduled) }},
-	{"aof_last_rewrite_time_sec", func(r *report) any { return r.files().Log.LastRewriteSec }},
-	{"aof_current_rewrite_time_sec", func(r *report) any { return r.files().Log.RewriteSec }},
-	{"aof_last_bgrewrite_status", func(r *report) any { return okUnless(r.files().Log.RewriteFailed) }},
-	{"aof_rewrites", func(r *report) any { return r.files().Log.Rewrites }},
-	{"aof_rewrites_consecutive_failures", func(r *report) any { return r.files().Log.Failures }},
-	{"aof_last_write_status", func(r *report) any { return okUnless(r.files().Log.WriteFailed) }},
+	{"aof_enabled", func(r *report) any { return oneIf(r.files().AOF.Enabled) }},
+	{"aof_rewrite_in_progress", func(r *report) any { return oneIf(r.files().AOF.Rewriting) }},
+	{"aof_rewrite_scheduled", func(r *report) any { return oneIf(r.files().AOF.RewriteScheduled) }},
+	{"aof_last_rewrite_time_sec", func(r *report) any { return r.files().AOF.LastRewriteSec }},
+	{"aof_current_rewrite_time_sec", func(r *report) any { return r.files().AOF.RewriteSec }},
+	{"aof_last_bgrewrite_status", func(r *report) any { return okUnless(r.files().AOF.RewriteFailed) }},
+	{"aof_rewrites", func(r *report) any { return r.files().AOF.Rewrites }},
+	{"aof_rewrites_consecutive_failures", func(r *report) any { return r.files().AOF.Failures }},
+	{"aof_last_write_status", func(r *report) any { return okUnless(r.files().AOF.WriteFailed) }},
 	constant("aof_last_cow_size", 0),
 	constant("module_fork_in_progress", 0),
 	constant("module_fork_last_cow_size", 0),
-	logField("aof_current_size", func(l *persist.LogFigures) any { return l.Bytes }),
-	logField("aof_base_size", func(l *persist.LogFigures) any { return l.BaseBytes }),
-	logField("aof_pending_rewrite", func(l *persist.LogFigures) any { return oneIf(l.RewriteScheduled) }),
-	logField("aof_buffer_length", func(l *persist.LogFigures) any { return l.WaitingBytes }),
-	logField("aof_pending_bio_fsync", func(l *persist.LogFigures) any { return oneIf(l.Syncing) }),
-	logField("aof_delayed_fsync", func(l *persist.LogFigures) any { return l.SlowSyncs }),
+	aofField("aof_current_size", func(l *persist.AOFStats) any { return l.Bytes }),
+	aofField("aof_base_size", func(l *persist.AOFStats) any { return l.BaseBytes }),
+	aofField("aof_pending_rewrite", func(l *persist.AOFStats) any { return oneIf(l.RewriteScheduled) }),
+	aofField("aof_buffer_length", func(l *persist.AOFStats) any { return l.WaitingBytes }),
+	aofField("aof_pending_bio_fsync", func(l *persist.AOFStats) any { return oneIf(l.Syncing) }),
+	aofField("aof_delayed_fsync", func(l *persist.AOFStats) any { return l.SlowSyncs }),
 	loadingField("loading_start_time", func(l *persist.LoadStats, _ int64) any { return l.StartMs / clock.MsPerSec }),
 	loadingField("loading_total_bytes", func(l *persist.LoadStats, _ int64) any { return l.Total }),
 	loadingField("loading_rdb_used_mem", func(l *persist.LoadStats, _ int64) any { return l.UsedMem }),
@@ -252,13 +252,13 @@ func (r *report) files() *persist.Stats {
 	return &r.filesNow
 }
 
-// logField is a row that is shown only while the append-only log is on.
-func logField(name string, value func(*persist.LogFigures) any) field {
+// aofField is a row that is shown only while the append-only log is on.
+func aofField(name string, value func(*persist.AOFStats) any) field {
 	return field{name, func(r *report) any {
-		if !r.files().Log.Enabled {
+		if !r.files().AOF.Enabled {
 			return nil
 		}
-		return value(&r.files().Log)
+		return value(&r.files().AOF)
 	}}
 }
 

@@ -256,7 +256,7 @@ func (r *reports) Memory() command.Memory {
 	m.Peak = r.s.stats.peakBytes.Load()
 	stream, backlog, conns := r.s.repl.Memory()
 	m.Clients, m.Replicas, m.Backlog = r.s.front.Memory.Bytes(), stream-backlog+conns, backlog
-	m.AOFBuffer = r.s.files.LogWaiting()
+	m.AOFBuffer = r.s.files.AOFPendingBytes()
 	return m
 }
 

@@ -46,7 +46,7 @@ func (c *clustering) limitMoveLag() {
 // clients wait for, too: nothing unless appendfsync is always.
 func (c *clustering) secure(all bool) {
 	if all || c.settings.Load().syncsAll {
-		c.s.files.FlushLog()
+		c.s.files.FlushAOF()
 	}
 	if all {
 		c.awaitReplicas(replicasMost)

@@ -12,7 +12,7 @@ func TestCorruptTailOfTheAOF(t *testing.T) {
 	sound, tail := command("SET", "a", "1"), command("MULTI")+command("SET", "a", "2")+"garbage\r\n" // 51 bytes
 	for limit, loads := range map[string]bool{"0": false, "50": false, "51": true} {
 		dir := shortDir(t)
-		writeLog(t, dir, "file appendonly.aof.1.incr.aof seq 1 type i\n", nil)
+		writeAOF(t, dir, "file appendonly.aof.1.incr.aof seq 1 type i\n", nil)
 		writeFiles(t, dir, map[string]string{"appendonlydir/appendonly.aof.1.incr.aof": sound + tail})
 		args, want := []string{"--appendonly", "yes", "--aof-load-corrupt-tail-max-size", limit}, sound+tail
 		if loads {

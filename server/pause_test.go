@@ -55,7 +55,7 @@ func TestPauseKeepsOrderOnAllLoops(t *testing.T) {
 // A master that was started from its log looks for the lost end at its replicas. Messages do not wait meanwhile: they are
 // not in the stream yet. Once a replica gets the stream, a failover delays them, since it waits for the replica to have all
 // of the stream.
-func TestMessagesDoNotWaitForTheEndOfTheLog(t *testing.T) {
+func TestMessagesDoNotWaitForTheEndOfTheAOF(t *testing.T) {
 	t.Parallel()
 	port := strconv.Itoa(freePort(t))
 	lines := []string{"dir " + t.TempDir(), "appendonly yes", "bind 127.0.0.1", "port " + port, "repl-diskless-sync-delay 0"}

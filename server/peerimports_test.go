@@ -23,7 +23,7 @@ func startNodeIn(t *testing.T, dir, own, other string, lines ...string) *servert
 func TestStaleCopiesInFilesOfNewerServersAreDeleted(t *testing.T) {
 	for aux, stale := range map[string]bool{"\x09redis-ver\x058.8.0": true, "\x0avalkey-ver\x059.1.0": true, "\x09redis-ver\x057.2.4": false} {
 		dir, silent := t.TempDir(), newScripted(t).port()
-		writeLog(t, dir, "file base.rdb seq 1 type b\nfile incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET {b} copy\nSET {c} moved\nSET {06S} own"})
+		writeAOF(t, dir, "file base.rdb seq 1 type b\nfile incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET {b} copy\nSET {c} moved\nSET {06S} own"})
 		writeFiles(t, dir, map[string]string{"appendonlydir/base.rdb": payloadWith("\xfa" + aux)})
 		c := startNodeIn(t, dir, "myself,master - 0 0 1 connected 0 [7365-<-"+otherID+"]", silent+"@"+silent+" master - 0 0 2 connected 1-16383", "appendonly yes").Dial()
 		if stale {
@@ -142,7 +142,7 @@ func TestTakeoverInAStreamOrAnAOFIsIgnored(t *testing.T) {
 	}
 
 	dir, silent := t.TempDir(), newScripted(t).port()
-	writeLog(t, dir, "file incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET k v\nCLUSTER FAILOVER TAKEOVER"})
+	writeAOF(t, dir, "file incr.aof seq 1 type i\n", map[string]string{"incr.aof": "SET k v\nCLUSTER FAILOVER TAKEOVER"})
 	c = startNodeIn(t, dir, "myself,slave "+otherID+" 0 0 1 connected", silent+"@"+silent+" master - 0 0 1 connected 0-16383", "appendonly yes").Dial()
 	if nodes := c.Do("CLUSTER", "NODES"); !strings.Contains(nodes, "myself,slave") || c.Info("aof_load_skipped_writes") != "0" {
 		t.Errorf("after the AOF:\n%s", nodes)

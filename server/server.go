@@ -408,13 +408,13 @@ func (s *Server) end() error {
 	s.repl.StopSnapshots()
 	s.targets.End()
 	s.front.Sockets.CloseUnix()
-	s.files.EndLog(false)
+	s.files.EndAOF(false)
 	if s.ownsProcess {
 		s.front.HoldShutdownClients()
 	}
 	err := s.front.Shutdown(ctx)
 
-	s.files.EndLog(true)
+	s.files.EndAOF(true)
 	s.done.Wait()
 	s.files.UnlinkSpools()
 	s.files.EndRecord()

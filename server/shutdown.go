@@ -56,10 +56,10 @@ const catchUpShare = 10
 
 // shutdown is the state of a shutdown, if one has begun.
 type shutdown struct {
-	s          *Server
-	deadlineMs atomic.Int64 // Unix ms until which the server waits for replicas; 0 if it does not
-	logStarts  atomic.Bool  // the last shutdown was refused because the first base file of the log was being written
-	awaitsLog  atomic.Bool  // a signal waits until this file is written
+	s           *Server
+	deadlineMs  atomic.Int64 // Unix ms until which the server waits for replicas; 0 if it does not
+	aofStarting atomic.Bool  // the last shutdown was refused because the first base file of the log was being written
+	awaitsAOF   atomic.Bool  // a signal waits until this file is written
 
 	mu     sync.Mutex
 	cancel chan struct{} // closed by SHUTDOWN ABORT; nil unless the server waits for replicas
@@ -172,18 +172,18 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 	if sh.shutDown(flags, true) {
 		return true
 	}
-	if sh.logStarts.Load() && sh.awaitsLog.CompareAndSwap(false, true) {
+	if sh.aofStarting.Load() && sh.awaitsAOF.CompareAndSwap(false, true) {
 		go sh.s.guard(nil, func() {
 			look := time.NewTicker(shutdownLook)
 			defer look.Stop()
-			for sh.s.files.LogStarts() {
+			for sh.s.files.AOFStarting() {
 				select {
 				case <-sh.s.stop:
 					return
 				case <-look.C:
 				}
 			}
-			sh.awaitsLog.Store(false)
+			sh.awaitsAOF.Store(false)
 			sh.shutDownBySignal(flags)
 		})
 	}
@@ -306,8 +306,8 @@ func (sh *shutdown) tellLagging() {
 // has failed and the server must continue. copySuffices lets it end if another server has all its data.
 func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
 	sh.tellLagging()
-	sh.logStarts.Store(sh.s.files.LogStarts())
-	if sh.logStarts.Load() {
+	sh.aofStarting.Store(sh.s.files.AOFStarting())
+	if sh.aofStarting.Load() {
 		// A master waits for a file that is making progress. A replica writes one after each full resync, which it can repeat.
 		cannotSave := sh.s.files.RewriteFailed() || sh.s.eng.IsReplica()
 		if copySuffices && cannotSave && sh.isCopied() {

@@ -95,7 +95,7 @@ func (c *clustering) ResetFenced() (path string, err error) {
 	worker := s.eng.NewWorker()
 	worker.Do(s.eng.NewInternal(), []byte("FLUSHALL"))
 	worker.Close()
-	s.files.FlushLog()
+	s.files.FlushAOF()
 	var saveEmpty func()
 	s.eng.Exclusive(func() { saveEmpty = s.files.Emptied() })
 	if saveEmpty != nil {

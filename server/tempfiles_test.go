@@ -179,7 +179,7 @@ func TestSecondInterruptLeavesNoFiles(t *testing.T) {
 // Two servers never write to the same log: the second one does not start with it, and CONFIG SET
 // and BGREWRITEAOF are refused. A log with another name in the same folder is another log. A
 // killed server leaves no lock.
-func TestSecondServerOnALogIsRefused(t *testing.T) {
+func TestSecondServerOnAnAOFIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
 	first := launch(t, dir, "--appendonly", "yes")

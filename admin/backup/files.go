@@ -76,7 +76,7 @@ func (f Files) Restore(ctx context.Context, o Restore) (*Restored, error) {
 // replayFiles loads the files of one server. Even an RDB file goes through the temporary server, which checks all values, and converts
 // those of Valkey and of newer versions of Redis.
 func (o *Restore) replayFiles(ctx context.Context, s shard, saved ingest.Saved, dir, title string) (*replayed, error) {
-	log := &ingest.Log{Files: slices.Clone(saved.Files), MayFail: true}
+	log := &ingest.AOF{Files: slices.Clone(saved.Files), MayFail: true}
 	for len(log.Files) > 1 && sizeOf(log.Files[len(log.Files)-1]) == 0 {
 		log.Files = log.Files[:len(log.Files)-1]
 	}

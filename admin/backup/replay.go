@@ -45,7 +45,7 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 	if err != nil {
 		return nil, err
 	}
-	r, err := o.execute(ctx, &ingest.Log{Files: files, Arguments: filterArguments(s.Filters)}, s, "master "+s.Master, dir, title)
+	r, err := o.execute(ctx, &ingest.AOF{Files: files, Arguments: filterArguments(s.Filters)}, s, "master "+s.Master, dir, title)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (x *index) replay(ctx context.Context, s shard, dir, title string, o *Resto
 }
 
 // execute has a temporary server make an RDB file in dir of a shard's AOF. name stands for the shard in messages.
-func (o *Restore) execute(ctx context.Context, log *ingest.Log, s shard, name, dir, title string) (*replayed, error) {
+func (o *Restore) execute(ctx context.Context, log *ingest.AOF, s shard, name, dir, title string) (*replayed, error) {
 	step := o.Progress("Replaying "+title, 0, "bytes")
 	defer step.End()
 	debug.FreeOSMemory() // the buffers of the download

@@ -128,7 +128,7 @@ func (j *Job) openMasters(masters []Saved) (*File, error) {
 			j.Out.Warn("*** %d keys of %s are skipped: other masters served their slots, so they may have been deleted there. "+
 				"If slots moved during a backup by redis-cli, these are the only copies: import again with --strays take --replace.\n", strays, path)
 		}
-		if file.Log != nil {
+		if file.AOF != nil {
 			return nil, wire.Failf("The file %s is no RDB file, and nothing was imported.", path)
 		}
 		all.Paths = append(all.Paths, path)

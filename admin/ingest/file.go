@@ -21,14 +21,14 @@ import (
 // File is what a file has that is imported.
 type File struct {
 	Paths []string      // the RDB files; a backup of a cluster has several
-	Log   *Log          // nil for RDB files
+	AOF   *AOF          // nil for RDB files
 	Keys  map[int]int64 // number of keys in each database that the RDB files have; nil for a log
 
 	unowned unowned // of a backup of a cluster
 }
 
-// Log is the files of an append-only log, in the order in which they are read.
-type Log struct {
+// AOF is the files of an append-only log, in the order in which they are read.
+type AOF struct {
 	Files []string
 	// DropSearchIndexes lets a log with search indexes load.
 	DropSearchIndexes bool
@@ -99,7 +99,7 @@ func openAny(path string, openRDB func(f *os.File, size int64) (*File, error)) (
 	case rdb.IsFile(head):
 		return openRDB(f, info.Size())
 	case head[0] == '*' || head[0] == '#':
-		return &File{Log: &Log{Files: []string{path}}}, nil
+		return &File{AOF: &AOF{Files: []string{path}}}, nil
 	}
 	return nil, wire.Failf("The file %s is neither an RDB file nor an AOF: it begins with %q.", path, head)
 }
@@ -152,7 +152,7 @@ func openManifest(path string) (*File, error) {
 	if err != nil {
 		return nil, wire.Failf("The manifest %s is damaged: %w", path, err)
 	}
-	log := &Log{}
+	log := &AOF{}
 	for _, f := range m.Files() {
 		name := filepath.Join(filepath.Dir(path), f.Name)
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
@@ -165,7 +165,7 @@ func openManifest(path string) (*File, error) {
 	if len(log.Files) == 0 {
 		return nil, wire.Failf("The manifest %s names no file with data.", path)
 	}
-	return &File{Log: log}, nil
+	return &File{AOF: log}, nil
 }
 
 // openRDB reads an RDB file to its end. If commands follow, the file is a log.
@@ -205,7 +205,7 @@ func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) 
 			}
 		case it.Kind == rdb.KindEnd:
 			if in.Offset() < size {
-				return &File{Log: &Log{Files: []string{path}}}, nil
+				return &File{AOF: &AOF{Files: []string{path}}}, nil
 			}
 			if seen.twice > 0 {
 				return nil, collision(seen.twice, seen.first)

@@ -30,7 +30,7 @@ import (
 //	s                      the server's socket: nobody else reaches it
 
 const (
-	logName          = "appendonly.aof"
+	aofName          = "appendonly.aof"
 	privateDatabases = "4096"           // a log does not tell how many databases its server had
 	loadEvery        = time.Millisecond // pause between the first two looks at the server; later ones grow
 	loadMost         = 25 * time.Millisecond
@@ -48,8 +48,8 @@ type Private struct {
 	stopped bool // by Close
 }
 
-// LoadLog starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
-func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
+// LoadAOF starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
+func (j *Job) LoadAOF(ctx context.Context, l *AOF) (*Private, error) {
 	slots, errSlots := hidden.AfterAOF(ctx, l.Files) // the server is no cluster node, so it hides nothing itself
 	l.DropSearchIndexes = j.DropSearchIndexes
 	p, err := l.load(ctx)
@@ -69,7 +69,7 @@ func (j *Job) LoadLog(ctx context.Context, l *Log) (*Private, error) {
 }
 
 // load starts the server with further arguments, and waits until it has loaded the log.
-func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
+func (l *AOF) load(ctx context.Context, args ...string) (*Private, error) {
 	program, err := child.Self()
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 	}
 	p.cmd = &exec.Cmd{Path: program, SysProcAttr: child.EndsWithParent(), Stdout: &p.log, Stderr: &p.log, Dir: p.dir, Args: []string{
 		"kvorum", "server", "--port", "0", "--unixsocket", p.Host, "--dir", p.dir, "--databases", privateDatabases, "--save", "",
-		"--appendonly", "yes", "--appenddirname", aofDir, "--appendfilename", logName, "--appendfsync", "no",
+		"--appendonly", "yes", "--appenddirname", aofDir, "--appendfilename", aofName, "--appendfsync", "no",
 		"--aof-load-truncated", "no", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
 	}}
 	p.cmd.Args = slices.Concat(p.cmd.Args, args, l.Arguments)
@@ -109,7 +109,7 @@ func (l *Log) load(ctx context.Context, args ...string) (*Private, error) {
 }
 
 // link makes a folder with a manifest and links to the files of the log.
-func (l *Log) link(dir string) error {
+func (l *AOF) link(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (l *Log) link(dir string) error {
 		}
 		name, kind := fmt.Sprintf("%d.aof", i+1), aof.Incr
 		if i == 0 {
-			name, kind = logName, aof.Base
+			name, kind = aofName, aof.Base
 		}
 		if err := os.Symlink(path, filepath.Join(dir, name)); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (l *Log) link(dir string) error {
 	}
 	last := fmt.Sprintf("%d.aof", len(l.Files)+1)
 	text = fmt.Appendf(text, "file %s seq %d type %c\n", last, len(l.Files)+1, aof.Incr)
-	return errors.Join(os.WriteFile(filepath.Join(dir, last), nil, 0o600), os.WriteFile(filepath.Join(dir, logName+manifestEnd), text, 0o600))
+	return errors.Join(os.WriteFile(filepath.Join(dir, last), nil, 0o600), os.WriteFile(filepath.Join(dir, aofName+manifestEnd), text, 0o600))
 }
 
 // errNotLoaded begins the error about a log that the server has refused.
@@ -173,7 +173,7 @@ func (p *Private) reason() string {
 	var lines []string
 	for line := range strings.Lines(p.log.String()) {
 		if _, text, ok := strings.Cut(line, " # "); ok && !isNoise(text) { // the mark of warnings
-			text = strings.TrimPrefix(text, "Error reading the RDB preamble of the AOF file "+logName+", AOF loading aborted: ")
+			text = strings.TrimPrefix(text, "Error reading the RDB preamble of the AOF file "+aofName+", AOF loading aborted: ")
 			lines = append(lines, strings.TrimSpace(text))
 		}
 	}

@@ -29,7 +29,7 @@ var ErrCommandsFailed = errors.New("commands have failed")
 // Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
 // server's status. No key expires, and a command that fails is an error. progress gets the bytes of the log.
 // After an *UncertainError the file and the status are complete.
-func (l *Log) Replay(ctx context.Context, path string, progress func(done, total int64)) (nodeinfo.Status, error) {
+func (l *AOF) Replay(ctx context.Context, path string, progress func(done, total int64)) (nodeinfo.Status, error) {
 	l.progress = progress
 	// An incremental fsync would drop the file from the page cache, and the caller reads it next.
 	args := append(l.compression(), "--import-mode", "yes", "--rdbcompression", "no", "--rdb-save-incremental-fsync", "no", "--loglevel", "warning")
@@ -61,7 +61,7 @@ func (l *Log) Replay(ctx context.Context, path string, progress func(done, total
 
 // compression returns the arguments by which the server compresses values rather than exhaust the machine's memory. If the log's own
 // server had compression on, it does so from the memory that this one used. In import-mode, maxmemory neither evicts nor stops a replay.
-func (l *Log) compression() []string {
+func (l *AOF) compression() []string {
 	const least = 8 << 20
 	args := []string{"--value-compression", "yes"}
 	f, err := os.Open(l.Files[0])

@@ -62,11 +62,11 @@ func FindSaved(path string) ([]Saved, error) {
 		return savedMasters(path)
 	}
 
-	file, err := openAny(path, func(*os.File, int64) (*File, error) { return &File{Log: &Log{Files: []string{path}}}, nil })
+	file, err := openAny(path, func(*os.File, int64) (*File, error) { return &File{AOF: &AOF{Files: []string{path}}}, nil })
 	if err != nil {
 		return nil, err
 	}
-	s := Saved{Name: path, Files: file.Log.Files}
+	s := Saved{Name: path, Files: file.AOF.Files}
 	for number := range slot.Count {
 		s.Slots.Add(number)
 	}

@@ -79,8 +79,8 @@ func waitaof(c *command.Ctx) {
 	case c.Host.Repl.IsReplica():
 		c.Err("-ERR WAITAOF" + errReplicaWaitsAOF)
 		return
-	case local > 0 && !c.Host.Repl.LogsEffects():
-		c.Err(command.ErrWaitsForNoLog)
+	case local > 0 && !c.Host.Repl.AOFEnabled():
+		c.Err(command.ErrWaitAOFDisabled)
 		return
 	}
 	await(c, &command.AckWait{Local: local, Replicas: n, OnDisk: true}, until)

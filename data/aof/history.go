@@ -108,9 +108,9 @@ type FileHistory struct {
 	sum   uint32 // checksum of the incr file from the first mark to size
 }
 
-// HistoryLog writes the history file. Not safe for concurrent use, except for Sync, which may run during any other
+// HistoryWriter writes the history file. Not safe for concurrent use, except for Sync, which may run during any other
 // method.
-type HistoryLog struct {
+type HistoryWriter struct {
 	f      vfs.File
 	nonce  uint64 // number that no other history file had; part of every checksum
 	count  int    // marks in the file
@@ -127,12 +127,12 @@ type HistoryLog struct {
 
 // BeginHistory replaces the history file. The incr file that ident describes has pos bytes, and
 // ends where the history called id is at offset. nonce is a number that was never used before.
-func (d *Dir) BeginHistory(nonce uint64, ident Identity, pos int64, id string, offset int64) (*HistoryLog, error) {
+func (d *Dir) BeginHistory(nonce uint64, ident Identity, pos int64, id string, offset int64) (*HistoryWriter, error) {
 	f, err := d.FS.Create(d.Path(d.HistoryName()))
 	if err != nil {
 		return nil, err
 	}
-	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: nonce, pos: pos, wasPos: pos}
+	h := &HistoryWriter{f: vfs.ClosedAfterSync(f), nonce: nonce, pos: pos, wasPos: pos}
 	if err = h.Identify(ident); err == nil {
 		err = h.Mark(id, offset)
 	}
@@ -145,7 +145,7 @@ func (d *Dir) BeginHistory(nonce uint64, ident Identity, pos int64, id string, o
 
 // ContinueHistory continues the history file that p was read from. The incr file was loaded up to
 // byte pos, which is the end of a command. Marks behind pos are dropped.
-func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
+func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryWriter, error) {
 	for len(p.Marks) > 0 && p.Marks[len(p.Marks)-1].Pos > pos {
 		p.Marks = p.Marks[:len(p.Marks)-1]
 	}
@@ -163,7 +163,7 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &HistoryLog{f: vfs.ClosedAfterSync(f), nonce: p.nonce, count: len(p.Marks), last: p.Marks[len(p.Marks)-1], pos: pos, sum: p.sum, ident: p.ident}
+	h := &HistoryWriter{f: vfs.ClosedAfterSync(f), nonce: p.nonce, count: len(p.Marks), last: p.Marks[len(p.Marks)-1], pos: pos, sum: p.sum, ident: p.ident}
 	h.wasPos = pos
 	if err := h.head(pos, h.sum); err != nil {
 		_ = f.Close() // the first error is the one to report
@@ -174,7 +174,7 @@ func (d *Dir) ContinueHistory(p *FileHistory, pos int64) (*HistoryLog, error) {
 
 // CopyTo copies the history file from one AOF to a copy of that AOF, and returns what continues it there. It returns nil after an
 // error, and if h is nil.
-func (h *HistoryLog) CopyTo(from, to *Dir) *HistoryLog {
+func (h *HistoryWriter) CopyTo(from, to *Dir) *HistoryWriter {
 	if h == nil {
 		return nil
 	}
@@ -192,14 +192,14 @@ func (h *HistoryLog) CopyTo(from, to *Dir) *HistoryLog {
 }
 
 // Last returns the newest mark.
-func (h *HistoryLog) Last() Mark { return h.last }
+func (h *HistoryWriter) Last() Mark { return h.last }
 
 // Marks returns the count of marks in the file.
-func (h *HistoryLog) Marks() int { return h.count }
+func (h *HistoryWriter) Marks() int { return h.count }
 
 // Mark records that at the present end of the incr file, which is the end of a command, the
 // replication stream of the history called id is at offset.
-func (h *HistoryLog) Mark(id string, offset int64) error {
+func (h *HistoryWriter) Mark(id string, offset int64) error {
 	if h.count == 0 || h.last.Pos != h.pos {
 		h.count++
 	}
@@ -216,13 +216,13 @@ func (h *HistoryLog) Mark(id string, offset int64) error {
 }
 
 // End records an orderly end: the incr file is complete, and no replica has more than it. Only Sync and Close may follow.
-func (h *HistoryLog) End() error {
+func (h *HistoryWriter) End() error {
 	h.ended = true
 	return errors.Join(h.Identify(h.ident), h.head(h.pos, h.sum))
 }
 
 // Announce records that b is about to be appended to the incr file.
-func (h *HistoryLog) Announce(b []byte) error {
+func (h *HistoryWriter) Announce(b []byte) error {
 	h.wasPos, h.wasSum = h.pos, h.sum
 	pos, sum := h.pos+int64(len(b)), crc32.Update(h.sum, castagnoli, b)
 	err := h.head(pos, sum)
@@ -231,11 +231,11 @@ func (h *HistoryLog) Announce(b []byte) error {
 }
 
 // Unannounce takes back the newest Announce: nothing of its bytes was written.
-func (h *HistoryLog) Unannounce() { h.pos, h.sum = h.wasPos, h.wasSum }
+func (h *HistoryWriter) Unannounce() { h.pos, h.sum = h.wasPos, h.wasSum }
 
 // head writes the head of the history file. next and nextSum are the size and the checksum of the
 // incr file after the announced write.
-func (h *HistoryLog) head(next int64, nextSum uint32) error {
+func (h *HistoryWriter) head(next int64, nextSum uint32) error {
 	b := append(h.buf[:0], historyMagic...)
 	b = binary.LittleEndian.AppendUint64(b, h.nonce)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.count))
@@ -254,7 +254,7 @@ func (h *HistoryLog) head(next int64, nextSum uint32) error {
 }
 
 // Identify replaces the identity in the history file.
-func (h *HistoryLog) Identify(ident Identity) error {
+func (h *HistoryWriter) Identify(ident Identity) error {
 	h.ident = ident
 	b := binary.LittleEndian.AppendUint64(nil, uint64(ident.BaseSize))
 	b = append(append(b, ident.File...), 0)
@@ -268,7 +268,7 @@ func (h *HistoryLog) Identify(ident Identity) error {
 }
 
 // sealed appends the checksum of the record b to it.
-func (h *HistoryLog) sealed(b []byte) []byte {
+func (h *HistoryWriter) sealed(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, recordSum(h.nonce, b))
 }
 
@@ -279,10 +279,10 @@ func recordSum(nonce uint64, b []byte) uint32 {
 }
 
 // Sync brings the history file to the disk.
-func (h *HistoryLog) Sync() error { return h.f.Sync() }
+func (h *HistoryWriter) Sync() error { return h.f.Sync() }
 
 // Close closes the history file.
-func (h *HistoryLog) Close() error { return h.f.Close() }
+func (h *HistoryWriter) Close() error { return h.f.Close() }
 
 // sumOf returns the checksum of the bytes [from, to) of a file.
 func sumOf(disk vfs.FS, path string, from, to int64) (uint32, error) {

@@ -19,7 +19,7 @@ type historyWorld struct {
 	dir    Dir
 	m      *Manifest
 	f      vfs.File
-	h      *HistoryLog
+	h      *HistoryWriter
 	truth  []int64 // stream offset at each size of the newest file
 	offset int64
 	id     string
@@ -180,9 +180,9 @@ func TestHistoryClaimsNothingWrong(t *testing.T) {
 	}
 }
 
-// TestHistoryIsOfThisLog: a log that another server has appended to, or that has replaced the old
+// TestHistoryIsOfThisAOF: a log that another server has appended to, or that has replaced the old
 // one, has no known history.
-func TestHistoryIsOfThisLog(t *testing.T) {
+func TestHistoryIsOfThisAOF(t *testing.T) {
 	w := newHistoryWorld(t, 1)
 	name := w.m.Incr[0].Name
 	w.must(w.h.Announce([]byte("some bytes")))
@@ -207,8 +207,8 @@ func TestHistoryIsOfThisLog(t *testing.T) {
 	}
 }
 
-// TestShorterLogAfterAnOrderlyEndWasEdited: only a crash can lose the tail, which no checksum tells from commands that were cut out.
-func TestShorterLogAfterAnOrderlyEndWasEdited(t *testing.T) {
+// TestShorterAOFAfterAnOrderlyEndWasEdited: only a crash can lose the tail, which no checksum tells from commands that were cut out.
+func TestShorterAOFAfterAnOrderlyEndWasEdited(t *testing.T) {
 	w := newHistoryWorld(t, 1)
 	w.must(w.h.Announce([]byte("a mistake, and more")))
 	w.must(w.h.End())

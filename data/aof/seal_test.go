@@ -7,8 +7,8 @@ import (
 	"kvorum/base/vfs"
 )
 
-// sealedLog writes a log with a base file of commands and three incr files, and reads its manifest back.
-func sealedLog(t *testing.T) (*Dir, *Manifest) {
+// sealedAOF writes a log with a base file of commands and three incr files, and reads its manifest back.
+func sealedAOF(t *testing.T) (*Dir, *Manifest) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -50,7 +50,7 @@ func TestDamageOfEarlierFilesIsFound(t *testing.T) {
 		"base is unlisted":  {func(_ *Dir, m *Manifest) error { m.Base = nil; return nil }, "no base file"},
 		"incr is unlisted":  {func(_ *Dir, m *Manifest) error { m.Incr = m.Incr[1:]; return nil }, "lacks the incr file before log.2.incr.aof"},
 	} {
-		d, m := sealedLog(t)
+		d, m := sealedAOF(t)
 		if err := c.harm(d, m); err != nil {
 			t.Fatal(err)
 		}

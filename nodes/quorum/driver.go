@@ -227,8 +227,8 @@ func (w world) Sight() rules.View {
 	v := ViewOf(w.Repl.Progress())
 	v.ReplID = w.Repl.ReplID()
 	v.End = w.Engine.Feed.Settle()
-	v.Logged = w.Files.LogWanted()
-	v.AOF = rules.AOF{OwnerToken: w.Files.OwnerToken(), Current: w.Files.LogCurrent(), Synced: w.Files.SyncedAsPromised()}
+	v.Logged = w.Files.AOFWanted()
+	v.AOF = rules.AOF{OwnerToken: w.Files.OwnerToken(), Current: w.Files.AOFCurrent(), Synced: w.Files.SyncedAsPromised()}
 	v.GrantedAt = w.Repl.GrantedAt() + 1
 	v.Place = w.Place()
 	v.DiskFailing = w.Serving().Reason == serving.DiskFailing
@@ -371,7 +371,7 @@ func (g *Group) showStatus() {
 		g.Frontend.Resolver.Prefetch(hostsOf(now.Group.Members)...)
 	}
 	wonWithBackup := now.Group.Restored > before.Group.Restored && now.Group.Restorer == before.ID && before.ID != ""
-	if wonWithBackup && !g.Files.LogWanted() {
+	if wonWithBackup && !g.Files.AOFWanted() {
 		// The backup names no epoch, so after a crash of all members it would lose against their snapshots from before the restore.
 		_, _ = g.Files.BackgroundSave(true, true) // fails only while a save is running
 	}

@@ -59,7 +59,7 @@ func (aw *ackWaits) AcksChanged() {
 	aw.mu.Unlock()
 	for _, a := range list {
 		local, replicas := aw.Acked(a.acks.Offset, a.acks.OnDisk)
-		unlogged := a.acks.Local > 0 && !aw.LogsEffects()
+		unlogged := a.acks.Local > 0 && !aw.AOFEnabled()
 		if !unlogged && (local < a.acks.Local || replicas < a.acks.Replicas) {
 			continue
 		}
@@ -67,7 +67,7 @@ func (aw *ackWaits) AcksChanged() {
 		if a.wait.GiveUp() {
 			out := resp.Writer{Proto: a.proto}
 			if unlogged { // the log has been turned off meanwhile
-				out.Err(command.ErrWaitsForNoLog)
+				out.Err(command.ErrWaitAOFDisabled)
 			} else {
 				a.acks.Reply(&out, local, replicas)
 			}
@@ -125,8 +125,8 @@ func (aw *ackWaits) Acked(offset int64, onDisk bool) (local, replicas int64) {
 // append-only log.
 func (r *Node) syncedTo() int64 { return r.files.SyncedTo() }
 
-// LogsEffects implements command.ReplicationHost.
-func (aw *ackWaits) LogsEffects() bool { return aw.node.files.LogWanted() }
+// AOFEnabled implements command.ReplicationHost.
+func (aw *ackWaits) AOFEnabled() bool { return aw.node.files.AOFWanted() }
 
 // IsReplica implements command.ReplicationHost.
 func (r *Node) IsReplica() bool { return r.eng.IsReplica() }

@@ -155,7 +155,7 @@ func (f *follower) Adopt(offset int64, id string) {
 	if f.lost.atAdopt != nil {
 		f.lost.atAdopt()
 	}
-	f.node.files.RestartLog(func() {
+	f.node.files.RestartAOF(func() {
 		f.node.eng.Undisturbed(func() {
 			f.node.group.Replacing()
 			f.node.ks.Adopt(f.dbs, f.node.clock.NowMs())

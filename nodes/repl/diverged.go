@@ -82,7 +82,7 @@ func (l *lostChanges) save(ctx context.Context, d resync, alive func()) (done bo
 		return true
 	case relation.Related() && l.lastWrite.endsBy(l.node.eng, d.common):
 		return true
-	case d.Recovery && !l.node.files.LogWanted(): // the old data are an earlier snapshot of the new ones
+	case d.Recovery && !l.node.files.AOFWanted(): // the old data are an earlier snapshot of the new ones
 		return true
 	case relation.Related(), relation == lineage.Unrelated && d.Own:
 		if l.saveTail(ctx, d) {

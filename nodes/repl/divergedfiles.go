@@ -87,7 +87,7 @@ func (d *divergedFiles) writeCommands(content string, commands []byte) (string, 
 func (d *divergedFiles) writeSnapshot(ctx context.Context, content string, alive func()) (string, error) {
 	return d.add(content, ".rdb", func(name string) error {
 		switch files := d.node.files; {
-		case !files.HasSavePoints() && !files.LogWanted():
+		case !files.HasSavePoints() && !files.AOFWanted():
 			return errNoPersistence
 		case !d.hasRoom():
 			return errDiskFull

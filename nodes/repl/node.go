@@ -374,7 +374,7 @@ func (r *Node) MarkReplID(id string) {
 // their own or a master's role: the changes from then on must not continue the old AOF.
 func (r *Node) replaceOutdatedAOF(replID string) {
 	if r.unlogged.Swap(false) {
-		r.files.RestartLog(func() { r.files.MarkReplID(replID) })
+		r.files.RestartAOF(func() { r.files.MarkReplID(replID) })
 	}
 }
 
@@ -435,7 +435,7 @@ func (r *Node) PauseWrites() {
 func (r *Node) holdOutdatedReads() {
 	outdated := false
 	r.driver.Ask(func(m *rules.Machine) { outdated = m.Outdated() })
-	if r.eng.HoldReads(outdated && !r.files.LogWanted()) {
+	if r.eng.HoldReads(outdated && !r.files.AOFWanted()) {
 		r.front.ResumeAll()
 	}
 }

@@ -20,8 +20,8 @@ import (
 // A server that restarts from its append-only log continues the replication history of its data,
 // whether it has ended in order or was killed.
 
-// logs returns options for a server that keeps an append-only log and no RDB file.
-func logs(more ...string) []string {
+// aofOptions returns options for a server that keeps an append-only log and no RDB file.
+func aofOptions(more ...string) []string {
 	return append([]string{"--appendonly", "yes", "--save", "", "--repl-backlog-size", "64mb"}, more...)
 }
 
@@ -34,8 +34,8 @@ func (n *server) kill(t *testing.T) {
 	}
 }
 
-// logFile returns the path of the newest file of a server's log.
-func (n *server) logFile(t *testing.T) string {
+// aofFile returns the path of the newest file of a server's log.
+func (n *server) aofFile(t *testing.T) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(n.Sock()), "appendonlydir", "*.incr.aof"))
 	if err != nil || len(files) != 1 {
@@ -50,24 +50,24 @@ func (n *server) replIDFile(t *testing.T) (text string, err error) {
 	return string(b), err
 }
 
-// cutLog removes size bytes from the end of a server's log.
-func (n *server) cutLog(t *testing.T, size int64) {
+// cutAOF removes size bytes from the end of a server's log.
+func (n *server) cutAOF(t *testing.T, size int64) {
 	t.Helper()
-	info, err := os.Stat(n.logFile(t))
+	info, err := os.Stat(n.aofFile(t))
 	if err == nil {
-		err = os.Truncate(n.logFile(t), info.Size()-size)
+		err = os.Truncate(n.aofFile(t), info.Size()-size)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// appendLog appends a command to a server's log, as another server could do.
-func (n *server) appendLog(t *testing.T, command string) {
+// appendToAOF appends a command to a server's log, as another server could do.
+func (n *server) appendToAOF(t *testing.T, command string) {
 	t.Helper()
-	b, err := os.ReadFile(n.logFile(t))
+	b, err := os.ReadFile(n.aofFile(t))
 	if err == nil {
-		err = os.WriteFile(n.logFile(t), append(b, command...), 0o644)
+		err = os.WriteFile(n.aofFile(t), append(b, command...), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestMasterGoesOnFromItsLog(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			seed := seed.Of(t)
-			m := startNode(t, peer.StartKvorum, logs("--aof-use-rdb-preamble", c.preamble)...)
+			m := startNode(t, peer.StartKvorum, aofOptions("--aof-use-rdb-preamble", c.preamble)...)
 			if c.late {
 				m.do(t, "CONFIG", "SET", "appendonly", "no")
 			}
@@ -185,7 +185,7 @@ func TestMasterIsKilledAmidWrites(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			seed := seed.Of(t)
-			m := startNode(t, peer.StartKvorum, logs("--appendfsync", policy)...)
+			m := startNode(t, peer.StartKvorum, aofOptions("--appendfsync", policy)...)
 			nodes := []*server{startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)}
 			for _, r := range nodes {
 				r.follow(t, m.port)
@@ -235,7 +235,7 @@ func TestMasterIsKilledAmidWrites(t *testing.T) {
 // If nothing was written before the master was killed, its replicas continue with a partial
 // resynchronization, although the log does not have the last PINGs.
 func TestMasterKilledAtRest(t *testing.T) {
-	m := startNode(t, peer.StartKvorum, logs()...)
+	m := startNode(t, peer.StartKvorum, aofOptions()...)
 	a, b := startNode(t, peer.StartKvorum), startNode(t, peer.StartOracle)
 	a.follow(t, m.port)
 	b.follow(t, m.port)
@@ -263,7 +263,7 @@ func TestReplicaAheadOfTheLog(t *testing.T) {
 	for name, run := range map[string]starter{"kvorum": peer.StartKvorum, "real": peer.StartOracle} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := startNode(t, peer.StartKvorum, logs("--repl-backlog-size", "1mb", "--repl-backlog-disk-size", "64mb")...)
+			m := startNode(t, peer.StartKvorum, aofOptions("--repl-backlog-size", "1mb", "--repl-backlog-disk-size", "64mb")...)
 			w := relayTo(t, m)
 			ahead, behind := startNode(t, run), startNode(t, run)
 			ahead.follow(t, m.port)
@@ -281,7 +281,7 @@ func TestReplicaAheadOfTheLog(t *testing.T) {
 			inStep(t, m, ahead)
 			had := m.do(t, "LLEN", "list")
 			m.kill(t)
-			m.cutLog(t, 5000)
+			m.cutAOF(t, 5000)
 			w.Refuse(false)
 			m.restart(t)
 			m.do(t, "PUBLISH", "c", "message") // does not wait for the lost end, and does not disturb the search for it
@@ -325,7 +325,7 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			secured := append([]string{"--requirepass", "secret", "--masterauth", "secret"}, c.user...)
-			m := startNode(t, peer.StartKvorum, logs(secured...)...)
+			m := startNode(t, peer.StartKvorum, aofOptions(secured...)...)
 			r := startNode(t, peer.StartOracle, append([]string{"--repl-backlog-size", "16kb"}, secured...)...)
 			w := relayTo(t, m)
 			r.follow(t, w.Port())
@@ -339,7 +339,7 @@ func TestConfirmedWritesSurviveAPowerFailure(t *testing.T) {
 			}
 			w.HideCloses()
 			m.kill(t)
-			m.cutLog(t, int64(c.lost)*size)
+			m.cutAOF(t, int64(c.lost)*size)
 			m.restart(t)
 			if c.user != nil { // the master is a replica for a second now, and a write that comes meanwhile waits, too
 				wait.For(t, "that the master follows its replica", func() bool { return strings.Contains(m.Log(), "Connecting to MASTER") })
@@ -383,7 +383,7 @@ func TestReplicaGoesOnFromItsLog(t *testing.T) {
 	for _, start := range []starter{peer.StartKvorum, peer.StartOracle} {
 		seed := seed.Of(t)
 		m := startNode(t, start, "--repl-backlog-size", "64mb", "--save", "")
-		r := startNode(t, peer.StartKvorum, logs("--replicaof", "127.0.0.1 "+strconv.Itoa(m.port))...)
+		r := startNode(t, peer.StartKvorum, aofOptions("--replicaof", "127.0.0.1 "+strconv.Itoa(m.port))...)
 		r.await(t, "master_link_status", "up")
 		r.await(t, "aof_rewrite_in_progress", "0")
 		syncs := m.info(t, "sync_full")
@@ -417,7 +417,7 @@ func TestReplicaGoesOnFromItsLog(t *testing.T) {
 // When a replica rewrites its log, the new file says which database the stream uses next.
 func TestLogRewrittenByReplica(t *testing.T) {
 	m := startNode(t, peer.StartKvorum)
-	r := startNode(t, peer.StartKvorum, logs()...)
+	r := startNode(t, peer.StartKvorum, aofOptions()...)
 	r.follow(t, m.port)
 	m.do(t, "SELECT", "3")
 	m.do(t, "SET", "before", "v")
@@ -439,13 +439,13 @@ func TestLogRewrittenByReplica(t *testing.T) {
 
 // A log to which another server has appended commands claims no replication history.
 func TestForeignLog(t *testing.T) {
-	m := startNode(t, peer.StartKvorum, logs()...)
+	m := startNode(t, peer.StartKvorum, aofOptions()...)
 	r := startNode(t, peer.StartKvorum)
 	r.follow(t, m.port)
 	m.do(t, "SET", "k", "v")
 	inStep(t, m, r)
 	m.kill(t)
-	m.appendLog(t, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nw\r\n")
+	m.appendToAOF(t, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nw\r\n")
 	m.restart(t)
 	r.await(t, "master_link_status", "up")
 	inStep(t, m, r)

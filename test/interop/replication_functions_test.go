@@ -60,7 +60,7 @@ func TestFunctionsPassThrough(t *testing.T) {
 		t.Skip("the real server knows no functions")
 	}
 	m.must(t, "FUNCTION", "LOAD", libraryCode("one", 1))
-	k := startNode(t, peer.StartKvorum, logs()...)
+	k := startNode(t, peer.StartKvorum, aofOptions()...)
 	k.follow(t, m.port)
 	follower := startNode(t, peer.StartOracle)
 	follower.follow(t, k.port)
@@ -112,9 +112,9 @@ func TestFunctionsOutlastRestarts(t *testing.T) {
 		version string // rdb-version
 		args    []string
 	}{
-		{"log", "10", logs()},
-		{"log of commands", "10", logs("--aof-use-rdb-preamble", "no")},
-		{"log of an old version", "9", logs("--rdb-version", "9")},
+		{"log", "10", aofOptions()},
+		{"log of commands", "10", aofOptions("--aof-use-rdb-preamble", "no")},
+		{"log of an old version", "9", aofOptions("--rdb-version", "9")},
 		{"RDB file", "10", saves},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -58,7 +58,7 @@ func TestScriptsOfOldMasters(t *testing.T) {
 	t.Parallel()
 	stream := streamWithScripts(true)
 	port := oldMaster(t, stream, len(stream))
-	ours, theirs := startNode(t, peer.StartKvorum, logs()...), startNode(t, peer.StartOracle)
+	ours, theirs := startNode(t, peer.StartKvorum, aofOptions()...), startNode(t, peer.StartOracle)
 	ours.follow(t, port)
 	next := startNode(t, peer.StartKvorum)
 	next.follow(t, ours.port)
@@ -83,7 +83,7 @@ func TestScriptsInOldLogs(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "appendonly.aof"), streamWithScripts(false), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n := startNode(t, run, logs("--dir", dir)...)
+		n := startNode(t, run, aofOptions("--dir", dir)...)
 		n.await(t, "loading", "0")
 		digests[name] = n.do(t, "DEBUG", "DIGEST")
 		if have := n.do(t, "GET", "a"); have != "9" {
@@ -114,7 +114,7 @@ func TestReplicaIsKilledAmidScripts(t *testing.T) {
 	}
 	port := oldMaster(t, stream, half)
 	dir := t.TempDir()
-	n := startNode(t, peer.StartKvorum, logs("--dir", dir, "--replicaof", "127.0.0.1 "+strconv.Itoa(port))...)
+	n := startNode(t, peer.StartKvorum, aofOptions("--dir", dir, "--replicaof", "127.0.0.1 "+strconv.Itoa(port))...)
 	again := func() {
 		t.Helper()
 		n.kill(t)

@@ -46,7 +46,7 @@ func TestReplicasGiveTheLostEndBack(t *testing.T) {
 				fulls[i] = n.fulls
 			}
 			clear(w.cut)
-			w.restartFromLog(m)
+			w.restartFromAOF(m)
 			back += int64(len(had) - len(m.log))
 			for range 120 {
 				if w.rnd.Intn(60) == 0 {
@@ -99,7 +99,7 @@ func TestReplicasGiveAllDataBack(t *testing.T) {
 			confirmed = max(confirmed, p.Ack)
 		}
 		want := bytes.Clone(m.log[:confirmed-m.base])
-		w.restartFromLog(m)
+		w.restartFromAOF(m)
 		for range 40 {
 			w.write(m)
 			w.run(500)

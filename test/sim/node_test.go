@@ -318,9 +318,9 @@ func (w *world) write(n *node) bool {
 	return true
 }
 
-// restartFromLog ends a server and starts it from its log, whose end may be lost. The server
+// restartFromAOF ends a server and starts it from its log, whose end may be lost. The server
 // continues the history that the log names at this point.
-func (w *world) restartFromLog(n *node) {
+func (w *world) restartFromAOF(n *node) {
 	online, last := n.m.Online(), n.m.Position()
 	silent := w.rnd.Intn(2) == 0 // as after a power failure: replicas learn of it when they next send something
 	for _, c := range n.ordered() {

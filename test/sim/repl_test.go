@@ -52,7 +52,7 @@ func (w *world) disturb() {
 			w.nodes[a].step(repl.ReplicaOf{Host: hostIP, Port: b, By: "test"})
 		}
 	case 6:
-		w.restartFromLog(w.nodes[a])
+		w.restartFromAOF(w.nodes[a])
 	case 5:
 		w.sever(w.nodes[a])
 	default:

@@ -230,7 +230,7 @@ func (w *world) restartAtOnce(n *node) {
 		w.kill(n)
 		w.revive(n.id, false)
 	default:
-		w.restartFromLog(n)
+		w.restartFromAOF(n)
 		n.hangUpAll()
 	}
 }

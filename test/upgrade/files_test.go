@@ -16,13 +16,13 @@ import (
 type source struct {
 	name  string
 	flags []string // options for the server that loads the data
-	log   bool     // an append-only log; otherwise an RDB file
+	aof   bool     // an append-only log; otherwise an RDB file
 }
 
 // sources are the ways of all versions; data.txt has a section for each.
 var sources = []source{
 	{name: "dump-9.rdb"}, {name: "dump-10.rdb"}, {name: "dump-11.rdb"}, {name: "dump-12.rdb"},
-	{name: "appendonlydir", log: true}, {name: "commands/appendonlydir", log: true},
+	{name: "appendonlydir", aof: true}, {name: "commands/appendonlydir", aof: true},
 }
 
 // versions returns the folders of testdata that have the data of a version.
@@ -42,7 +42,7 @@ func load(t *testing.T, version string, from source) *client {
 	path := filepath.Join(version, filepath.FromSlash(from.name))
 	flags := append([]string{"--dir", dir}, from.flags...)
 	var err error
-	if from.log {
+	if from.aof {
 		err = os.CopyFS(filepath.Join(dir, "appendonlydir"), os.DirFS(path))
 		flags = append(flags, "--appendonly", "yes")
 	} else {
@@ -88,7 +88,7 @@ func TestLogGoesOnWithItsHistory(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions(t) {
 		want := readSections(t, filepath.Join(version, "data.txt"))["history"]
-		c := load(t, version, source{name: "appendonlydir", log: true})
+		c := load(t, version, source{name: "appendonlydir", aof: true})
 		compare(t, []string{c.info("master_replid2"), c.info("second_repl_offset")}, want)
 	}
 }

@@ -38,10 +38,10 @@ func TestWrite(t *testing.T) {
 		name := fmt.Sprintf("dump-%d.rdb", version)
 		tell(name, writeDump(t, version, filepath.Join(*writeTo, name)))
 	}
-	lines, replIDs := writeLog(t, "yes", filepath.Join(*writeTo, "appendonlydir"))
+	lines, replIDs := writeAOF(t, "yes", filepath.Join(*writeTo, "appendonlydir"))
 	tell("appendonlydir", lines)
 	tell("history", replIDs)
-	lines, _ = writeLog(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
+	lines, _ = writeAOF(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
 	tell("commands/appendonlydir", lines)
 	must(t, os.WriteFile(filepath.Join(*writeTo, "data.txt"), told.Bytes(), 0o644))
 	if *releasedTree != "" {
@@ -62,9 +62,9 @@ func writeDump(t *testing.T, version int, to string) []string {
 	return c.describe()
 }
 
-// writeLog lets the server write a log while it has a replica: a base with half of the data, and
+// writeAOF lets the server write a log while it has a replica: a base with half of the data, and
 // commands after it. It returns the data and their replication history.
-func writeLog(t *testing.T, preamble, to string) (lines, replIDs []string) {
+func writeAOF(t *testing.T, preamble, to string) (lines, replIDs []string) {
 	t.Helper()
 	dir := t.TempDir()
 	s := peer.StartKvorum(t, "--dir", dir, "--appendonly", "yes", "--aof-use-rdb-preamble", preamble, "--aof-timestamp-enabled", "yes")

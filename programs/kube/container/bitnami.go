@@ -36,7 +36,7 @@ func (s *Setup) bitnami() error {
 	}
 	if mounted("redis.conf", "valkey.conf") == "" { // such a file replaces Bitnami's defaults
 		if !cfg.IsSet("appendonly") {
-			if err := s.checkDefaultLog(); err != nil {
+			if err := s.checkDefaultAOF(); err != nil {
 				return err
 			}
 			s.Add("appendonly", "yes")

@@ -179,5 +179,5 @@ func (s *Setup) Default(directive string, words ...string) {
 // Defaults gives a data server what it needs in every container: other machines reach it, and it finds the data of its volume.
 func (s *Setup) Defaults() {
 	s.Default("protected-mode", "no")
-	s.adoptLog()
+	s.adoptAOF()
 }

@@ -118,8 +118,8 @@ func (s *Setup) ForgetRole() {
 	}
 }
 
-// adoptLog turns the AOF on if the configuration leaves that open, and the AOF has the newest data.
-func (s *Setup) adoptLog() {
+// adoptAOF turns the AOF on if the configuration leaves that open, and the AOF has the newest data.
+func (s *Setup) adoptAOF() {
 	switch state := s.inspect(); {
 	case state.AOF == datadir.Absent || s.Config.IsSet("appendonly"):
 	case state.AOF == datadir.Outdated:
@@ -136,9 +136,9 @@ func (s *Setup) adoptLog() {
 var errWhichFile = errors.New("the RDB file in the data directory is newer than the AOF, which may be outdated. " +
 	"Set REDIS_AOF_ENABLED=no to load the RDB file, as the official image does, or REDIS_AOF_ENABLED=yes to load the AOF, as Bitnami's does")
 
-// checkDefaultLog is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
+// checkDefaultAOF is called when only Bitnami's default turns the AOF on. Bitnami's images do not use the working directory, so an AOF of
 // Redis in it is from the official image, and may have been turned off long ago.
-func (s *Setup) checkDefaultLog() error {
+func (s *Setup) checkDefaultAOF() error {
 	state := s.inspect()
 	older := state.RDBNewer && state.AOF != datadir.Outdated // the server itself passes over an outdated one
 	_, err := os.Stat(filepath.Join(s.Config.String("appenddirname"), s.Config.String("appendfilename")+aof.LockSuffix))
