@@ -20,7 +20,7 @@ func (s *session) awaitGroups() error {
 		return err == nil && info.Group.Broken()
 	}
 	for end := time.Now().Add(formMost); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
-		time.Sleep(joinLook)
+		time.Sleep(joinPollInterval)
 	}
 	return s.checkGroups()
 }

@@ -34,7 +34,7 @@ func (s *session) codisPool() (*oldPool, error) {
 	for _, proxy := range o.Stats.Proxy.Models {
 		p.Identity.Proxies = append(p.Identity.Proxies, proxy.Admin)
 	}
-	p.findServers = func(onlyLook bool) error {
+	p.findServers = func(readOnly bool) error {
 		if err := fitForMove(o); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (s *session) codisPool() (*oldPool, error) {
 			homes[i], p.Servers = len(p.Servers), append(p.Servers, &ingest.Server{Name: slot.Master, Host: n.Host, Port: n.Port, Login: login})
 		}
 		p.Home, p.Placement = func(key []byte) int { return homes[codis.SlotOf(key)] }, codis.Placement(o.Slots)
-		if onlyLook {
+		if readOnly {
 			return nil
 		}
 		if err := dashboard.DisableMoves(ctx, p.Name); err != nil {

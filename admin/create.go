@@ -81,7 +81,7 @@ func (s *session) joinOrUndo(layout *plan.Layout, replicas int) error {
 			_, err := n.do("CLUSTER", "RESET", "SOFT")
 			return err
 		})
-		time.Sleep(joinLook)
+		time.Sleep(joinPollInterval)
 	}
 	if errLeft := errors.Join(left...); errLeft != nil {
 		return fmt.Errorf("%w\n*** Some nodes may still belong to a part of the new cluster. Before the next try, send them CLUSTER RESET.\n%w", err, errLeft)
@@ -223,13 +223,13 @@ func (o *Options) resolve(n *node) (string, error) {
 }
 
 const (
-	joinLook = 100 * time.Millisecond // between two looks whether nodes have joined
-	joinDot  = time.Second            // between two dots
-	joinMost = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
-	joinNode = 150 * time.Millisecond
+	joinPollInterval = 100 * time.Millisecond // between two looks whether nodes have joined
+	joinDot          = time.Second            // between two dots
+	joinMost         = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
+	joinNode         = 150 * time.Millisecond
 
-	joinLine    = 75 * time.Microsecond // pause after a look, for each line of CLUSTER NODES
-	joinLookMax = 5 * time.Second
+	joinLine            = 75 * time.Microsecond // pause after a look, for each line of CLUSTER NODES
+	joinPollIntervalMax = 5 * time.Second
 )
 
 // awaitJoin waits as await does, and shows that it waits.
@@ -251,7 +251,7 @@ func (s *session) awaitJoin(joined func() bool) error {
 func (s *session) await(joined func() bool) error {
 	// A look reads N lines from each of N nodes, and must leave them time to join.
 	count := time.Duration(len(s.nodes))
-	pause := min(max(count*count*joinLine, joinLook), joinLookMax)
+	pause := min(max(count*count*joinLine, joinPollInterval), joinPollIntervalMax)
 	for end := time.Now().Add(joinMost + count*joinNode); !joined(); time.Sleep(pause) {
 		if time.Now().After(end) {
 			return s.whyNotJoined()

@@ -92,8 +92,8 @@ func without(nodes []*node, n *node) []*node {
 	return slices.DeleteFunc(nodes, func(other *node) bool { return other == n })
 }
 
-// look asks all masters about an open slot.
-func (s *session) look(number int) (*broken, error) {
+// inspectSlot asks all masters about an open slot.
+func (s *session) inspectSlot(number int) (*broken, error) {
 	b := &broken{slot: number}
 	masters := s.masters()
 	keys := map[*node]int64{}
@@ -205,7 +205,7 @@ func (s *session) fixOpen(number int) error {
 	s.shareEpoch()
 	s.step(">>> Fixing open slot %d\n", number)
 	s.foresee(Close, nil, nil, number)
-	b, err := s.look(number)
+	b, err := s.inspectSlot(number)
 	if err != nil {
 		return err
 	}

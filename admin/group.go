@@ -124,7 +124,7 @@ func (s *session) awaitMember(replica, master *node) {
 
 // awaitGroup reports whether the group of a master meets a condition within formMost.
 func (n *node) awaitGroup(condition func(*syncGroup) bool) bool {
-	for end := time.Now().Add(formMost); time.Now().Before(end); time.Sleep(joinLook) {
+	for end := time.Now().Add(formMost); time.Now().Before(end); time.Sleep(joinPollInterval) {
 		if g := n.group(); condition(&g) {
 			return true
 		}

@@ -74,8 +74,8 @@ func (s *session) checkPoolOptions() error {
 // oldPool is a pool with what only the command needs of it.
 type oldPool struct {
 	ingest.Pool
-	// findServers sets Servers, Home, Placement and Unchanged. With onlyLook it changes nothing.
-	findServers func(onlyLook bool) error
+	// findServers sets Servers, Home, Placement and Unchanged. With readOnly it changes nothing.
+	findServers func(readOnly bool) error
 	// silentSentinels returns those of the Sentinels in the pool's file that cannot be reached; nil if the file names none.
 	silentSentinels func() []string
 	// checkProxies returns an error if a proxy that is known otherwise is not among those that have a report; nil if none is known.
@@ -99,7 +99,7 @@ func (s *session) importPool(job *ingest.Job) error {
 	p.Hold, p.Store = time.Duration(cmp.Or(s.source.Pool.HoldMs, holdDefault))*time.Millisecond, move.NewStore(p.Name, addresses, s.dialNode)
 	defer p.Store.Close()
 	p.Prefer = s.source.Pool.Prefer
-	e, err := p.Look()
+	e, err := p.ReadEntry()
 	if err == nil {
 		err = p.checkLoss(e, s.source.Pool.Same)
 	}

@@ -15,7 +15,7 @@ const newsMost = 10 * time.Second
 
 // awaitNews waits until heard returns true, for newsMost at most. A dry run does not wait.
 func (s *session) awaitNews(heard func() bool) {
-	for end := time.Now().Add(newsMost); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinLook) {
+	for end := time.Now().Add(newsMost); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinPollInterval) {
 		if s.ctx.Err() != nil {
 			return
 		}

@@ -51,7 +51,7 @@ func (s *session) disturbance() error {
 
 // disturbedSoon reports whether the cluster is disturbed, now or within disturbLate.
 func (s *session) disturbedSoon(interrupted func() bool) bool {
-	for end := time.Now().Add(disturbLate); !s.disturbed(); time.Sleep(joinLook) {
+	for end := time.Now().Add(disturbLate); !s.disturbed(); time.Sleep(joinPollInterval) {
 		if interrupted() || time.Now().After(end) {
 			return false
 		}
@@ -109,19 +109,19 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	for try := 0; ; try++ {
 		// Each look goes through another node, because any of them may be down or know outdated news.
 		entry := &node{Node: known[try%len(known)].Node}
-		look := &session{Options: s.Options}
-		look.Console = Console{Out: io.Discard, Err: io.Discard}
-		err := look.open(entry)
+		fresh := &session{Options: s.Options}
+		fresh.Console = Console{Out: io.Discard, Err: io.Discard}
+		err := fresh.open(entry)
 		if err == nil {
-			err = look.whyUnsettled(list)
+			err = fresh.whyUnsettled(list)
 		}
 		if err == nil {
 			s.close()
-			s.nodes, s.lost, s.unreachable, s.standbys = look.nodes, look.lost, look.unreachable, look.standbys
+			s.nodes, s.lost, s.unreachable, s.standbys = fresh.nodes, fresh.lost, fresh.unreachable, fresh.standbys
 			return nil
 		}
 		entry.close()
-		look.close()
+		fresh.close()
 
 		const next = "The command check shows who serves the slots. Call the command again with --resume when the cluster is healthy."
 		if interrupted() {
@@ -130,28 +130,28 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		if wait.isOver(func() map[string]nodeinfo.Status { return s.askAnew(known) }) {
 			return fmt.Errorf("*** The cluster has not recovered within %.0f s: %w\n%s", time.Since(wait.began).Seconds(), err, next)
 		}
-		time.Sleep(joinLook)
+		time.Sleep(joinPollInterval)
 	}
 }
 
 // recoveryWait decides how long settle waits: settleMost, and beyond that while nodes load or resync, up to a given timeout.
 type recoveryWait struct {
-	timeout                 time.Duration // 0 for none
-	began, looked, advanced time.Time
-	progress                nodeinfo.Progress
+	timeout                  time.Duration // 0 for none
+	began, checked, advanced time.Time
+	progress                 nodeinfo.Progress
 }
 
 func newRecoveryWait(timeout time.Duration) *recoveryWait {
 	now := time.Now()
-	return &recoveryWait{timeout: timeout, began: now, looked: now, advanced: now}
+	return &recoveryWait{timeout: timeout, began: now, checked: now, advanced: now}
 }
 
 func (w *recoveryWait) isOver(ask func() map[string]nodeinfo.Status) bool {
-	if time.Since(w.looked) >= progressEvery {
+	if time.Since(w.checked) >= progressEvery {
 		if w.progress.Advanced(ask()) {
 			w.advanced = time.Now()
 		}
-		w.looked = time.Now()
+		w.checked = time.Now()
 	}
 	timedOut := w.timeout > 0 && time.Since(w.began) > max(w.timeout, settleMost)
 	return timedOut || time.Since(w.advanced) > settleMost

@@ -149,7 +149,7 @@ func pendingf(format string, args ...any) error { return pending(fmt.Sprintf(for
 func (r *siteSession) until(advance func() error) error {
 	resyncs := func(n *plan.SiteNode) bool { return n.Info.Link.Syncing || n.Info.Persistence.Loading }
 	tellAt := time.Now().Add(siteQuiet)
-	for end := time.Now().Add(siteWaitMax); ; time.Sleep(joinLook) {
+	for end := time.Now().Add(siteWaitMax); ; time.Sleep(joinPollInterval) {
 		if r.ctx.Err() != nil {
 			return errSiteInterrupted
 		}

@@ -184,7 +184,7 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 			}
 		}
 	}
-	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinLook) {
+	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinPollInterval) {
 		sinceMs := time.Since(w.began).Milliseconds()
 		topology.AskAll(w.nodes, func(n *node) error { return n.greet(p.s.Options, wire.DialMost) })
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n.conn == nil })

@@ -25,8 +25,8 @@ type stray struct {
 	keys  int64
 }
 
-// look finds the slots, of those that somebody serves.
-func (f *stray) look(served *slot.Set) error {
+// findSlots finds the slots, of those that somebody serves.
+func (f *stray) findSlots(served *slot.Set) error {
 	counts, err := f.node.counts()
 	if err == nil && len(f.invisible(served, &counts)) > 0 {
 		_, err = f.node.load() // slots may have moved since the node told which ones it has
@@ -58,7 +58,7 @@ func (s *session) checkStrays() error {
 	for _, n := range s.masters() {
 		found[n] = &stray{node: n}
 	}
-	if err := cmp.Or(topology.AskAll(s.masters(), func(n *node) error { return found[n].look(served) })...); err != nil {
+	if err := cmp.Or(topology.AskAll(s.masters(), func(n *node) error { return found[n].findSlots(served) })...); err != nil {
 		return err
 	}
 	var failed error

@@ -61,10 +61,10 @@ type style struct {
 
 // carry carries out transfers. Different sources give their slots at the same time. Ctrl-C ends the work
 // after the slots that are under way. The work goes on after restarts and failovers (recover.go), which replace the nodes of the session.
-func (s *session) carry(list []*transfer, look style) error {
+func (s *session) carry(list []*transfer, display style) error {
 	ctx, end := s.interruptible()
 	defer end()
-	step := Step{Do: func() error { return s.persevere(list, look, func() bool { return ctx.Err() != nil }) }}
+	step := Step{Do: func() error { return s.persevere(list, display, func() bool { return ctx.Err() != nil }) }}
 	for _, t := range list {
 		if to := cmp.Or(s.masterAmong(t.shard), t.to).address(); !slices.Contains(step.Targets, to) {
 			step.Targets = append(step.Targets, to)
@@ -77,7 +77,7 @@ func (s *session) carry(list []*transfer, look style) error {
 }
 
 // persevere makes attempts at some transfers until all slots have moved, or an error has another cause than a restart or a failover.
-func (s *session) persevere(list []*transfer, look style, interrupted func() bool) error {
+func (s *session) persevere(list []*transfer, display style, interrupted func() bool) error {
 	total := countSlots(list)
 	outdated := slices.ContainsFunc(list, func(t *transfer) bool { return s.byID(t.from.ID) != t.from })
 	recovers := outdated || s.disturbed() // the user may have thought about the plan for long
@@ -103,7 +103,7 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 		left := countSlots(list)
 		if err == nil {
 			var moved int
-			moved, err = s.attempt(list, look, interrupted)
+			moved, err = s.attempt(list, display, interrupted)
 			left -= moved
 		}
 
@@ -128,7 +128,7 @@ func (s *session) persevere(list []*transfer, look style, interrupted func() boo
 }
 
 // attempt carries out transfers until one of them fails, and returns how many slots have moved.
-func (s *session) attempt(list []*transfer, look style, interrupted func() bool) (moved int, err error) {
+func (s *session) attempt(list []*transfer, display style, interrupted func() bool) (moved int, err error) {
 	s.chooseWays(list)
 	if last := len(list) - 1; s.AtomicOnly && last >= 0 && !list[last].whole { // those with MIGRATE come last
 		return 0, fmt.Errorf("*** %s and %s cannot migrate slots atomically: both must run kvorum, or both Valkey 9",
@@ -141,8 +141,8 @@ func (s *session) attempt(list []*transfer, look style, interrupted func() bool)
 	shown := s.newProgress(len(list), total)
 	stop := &brake{interrupted: interrupted}
 	// A node that moves slots by itself refuses SETSLOT meanwhile. So transfers with MIGRATE come afterwards.
-	errs := s.carryAll(list, true, look, shown, stop)
-	errs = append(errs, s.carryAll(list, false, look, shown, stop)...)
+	errs := s.carryAll(list, true, display, shown, stop)
+	errs = append(errs, s.carryAll(list, false, display, shown, stop)...)
 	shown.end()
 	moved, err = int(shown.slots.Load()), errors.Join(errs...)
 	if err == nil && moved == total && slices.ContainsFunc(list, func(t *transfer) bool { return t.whole }) {
@@ -160,7 +160,7 @@ type brake struct {
 func (b *brake) pulled() bool { return b.failed.Load() || b.interrupted() }
 
 // carryAll carries out the transfers that the nodes do by themselves, or the others.
-func (s *session) carryAll(list []*transfer, whole bool, look style, shown *progress, stop *brake) []error {
+func (s *session) carryAll(list []*transfer, whole bool, display style, shown *progress, stop *brake) []error {
 	bySource := map[*node][]int{}
 	for i, t := range list {
 		if t.whole == whole {
@@ -172,7 +172,7 @@ func (s *session) carryAll(list []*transfer, whole bool, look style, shown *prog
 	for _, numbers := range bySource {
 		wg.Go(func() {
 			for _, i := range numbers {
-				errs[i] = s.carryOne(list[i], look, shown, i, stop)
+				errs[i] = s.carryOne(list[i], display, shown, i, stop)
 				if list[i].whole == whole { // else MIGRATE goes on with the transfer
 					shown.close(i)
 				}
@@ -189,7 +189,7 @@ func (s *session) carryAll(list []*transfer, whole bool, look style, shown *prog
 
 // carryOne carries out a transfer. If the nodes refuse to do it by themselves, the slots that have not moved
 // are left to MIGRATE.
-func (s *session) carryOne(t *transfer, look style, shown *progress, number int, stop *brake) error {
+func (s *session) carryOne(t *transfer, display style, shown *progress, number int, stop *brake) error {
 	p, err := s.newPair(t.from, t.to)
 	if err != nil {
 		return err
@@ -203,8 +203,8 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 			return err
 		}
 	}
-	if look.head != nil && !t.begun {
-		shown.print(number, look.head(t))
+	if display.head != nil && !t.begun {
+		shown.print(number, display.head(t))
 	}
 	t.begun = true
 	p.note = func(text string) { shown.note(number, text) }
@@ -215,7 +215,7 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 	err = carry(t.slots[t.done:], stop.pulled, func(slot, keys int) {
 		t.done++
 		shown.moved(keys)
-		shown.print(number, look.slot(t, slot, keys))
+		shown.print(number, display.slot(t, slot, keys))
 	})
 	t.open = p.open
 	var why refused
@@ -228,7 +228,7 @@ func (s *session) carryOne(t *transfer, look style, shown *progress, number int,
 		return nil
 	}
 	if err == nil {
-		shown.print(number, look.tail)
+		shown.print(number, display.tail)
 	}
 	return err
 }

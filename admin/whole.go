@@ -25,13 +25,13 @@ import (
 // wait long for the end of a move.
 
 const (
-	wholeFirst = 1 << 15          // keys in the first move
-	wholeMost  = 1 << 24          // keys in a move
-	wholeAbout = time.Second      // how long a move should last
-	wholeSlow  = 10 * time.Second // the same at most, between distant nodes
-	lookFirst  = time.Millisecond // pause between the first two questions about a move; later ones grow
-	lookMost   = 100 * time.Millisecond
-	endMost    = 30 * time.Second // longest wait for the end of a move after Ctrl-C
+	wholeFirst        = 1 << 15          // keys in the first move
+	wholeMost         = 1 << 24          // keys in a move
+	wholeAbout        = time.Second      // how long a move should last
+	wholeSlow         = 10 * time.Second // the same at most, between distant nodes
+	pollIntervalFirst = time.Millisecond // pause between the first two questions about a move; later ones grow
+	pollIntervalMax   = 100 * time.Millisecond
+	endMost           = 30 * time.Second // longest wait for the end of a move after Ctrl-C
 )
 
 // refused says why nodes do not move slots by themselves. Nothing has changed, and MIGRATE may still work.
@@ -200,7 +200,7 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
 	var patience time.Time
 	told := ""
-	for pause := lookFirst; ; pause = min(2*pause, lookMost) {
+	for pause := pollIntervalFirst; ; pause = min(2*pause, pollIntervalMax) {
 		jobs, err := p.from.jobs()
 		if err != nil {
 			return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
@@ -218,7 +218,7 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 			told = waiting
 			p.note(fmt.Sprintf("*** %s: %s.\n", what, waiting))
 		}
-		if pause == lookMost { // at the last step the source waits for the target, however long that is down
+		if pause == pollIntervalMax { // at the last step the source waits for the target, however long that is down
 			if _, err := p.to.jobs(); err != nil && !errors.As(err, &reply) {
 				return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
 			}

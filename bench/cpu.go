@@ -12,8 +12,8 @@ import (
 // The CPU time of servers.
 
 const (
-	// A server is idle if it uses less than idleShareMax of a core during idleLook.
-	idleLook     = 10 * time.Millisecond
+	// A server is idle if it uses less than idleShareMax of a core during idleWindow.
+	idleWindow   = 10 * time.Millisecond
 	idleShareMax = 0.03
 	// idleWaitMax ends the wait for a server whose background work never ends, as active defragmentation need not.
 	idleWaitMax = 5 * time.Second
@@ -36,8 +36,8 @@ func (r *run) cpuAfterLoad(servers ...*launch.Server) (seconds float64) {
 	r.parallel(len(servers), func(i int) {
 		for began := time.Now(); ; {
 			used[i] = r.cpu(servers[i])
-			looked := timed(func() { r.pause(idleLook) })
-			isIdle := r.cpu(servers[i])-used[i] < idleShareMax*looked
+			window := timed(func() { r.pause(idleWindow) })
+			isIdle := r.cpu(servers[i])-used[i] < idleShareMax*window
 			if (isIdle || time.Since(began) > idleWaitMax) && !r.hasValuesToFree(servers[i]) {
 				return
 			}

@@ -179,7 +179,7 @@ const grownMin = 4 << 10
 // a batch. Cost below grownMin: one comparison.
 func (c *Ctx) Grown(size int) {
 	if size >= grownMin {
-		c.Sess.Flags |= LookAgain
+		c.Sess.Flags |= RecheckMemory
 	}
 }
 

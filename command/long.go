@@ -36,8 +36,8 @@ const (
 	// LongSteps is the number of elements from which on a command leaves its loop: some hundred
 	// microseconds of work. Tests set another number in Ctx.LongFrom.
 	LongSteps = 4096
-	// stepsPerLook is the number of steps between two looks at the clock.
-	stepsPerLook = 64
+	// stepsPerCheck is the number of steps between two looks at the clock.
+	stepsPerCheck = 64
 	// bytesPerStep is the number of bytes that are copied in one step.
 	bytesPerStep = 4 << 10
 	// BytesPerElement is how many bytes are copied in the time in which one element of a collection is replied: a reply of
@@ -160,7 +160,7 @@ func (c *Ctx) leaveForbidden() bool {
 // on: false when nobody waits for the reply any more, or when the command is called again off the loop.
 func (c *Ctx) Step() bool {
 	c.long.steps++
-	return c.long.steps%stepsPerLook != 0 || c.yield()
+	return c.long.steps%stepsPerCheck != 0 || c.yield()
 }
 
 // aheadBytes is how much of a large value is sent, and in memory twice, at a time.
@@ -203,9 +203,9 @@ func noPause() {}
 // Stride returns how many of n elements a walk may look at together, and counts them as steps; 0
 // when Step would return false. The clock is looked at as often as with Step.
 func (c *Ctx) Stride(n int) int {
-	n = min(n, stepsPerLook-int(c.long.steps%stepsPerLook))
+	n = min(n, stepsPerCheck-int(c.long.steps%stepsPerCheck))
 	c.long.steps += uint(n)
-	if c.long.steps%stepsPerLook == 0 && !c.yield() {
+	if c.long.steps%stepsPerCheck == 0 && !c.yield() {
 		return 0
 	}
 	return n
@@ -222,8 +222,8 @@ func (c *Ctx) yield() bool {
 	return c.W.Size() < c.LongFrom*BytesPerElement || !onlyReads || !c.takeLeave()
 }
 
-// LookSoon has the next Step look at the clock and at the size of the reply.
-func (c *Ctx) LookSoon() { c.long.steps |= stepsPerLook - 1 }
+// CheckSoon has the next Step look at the clock and at the size of the reply.
+func (c *Ctx) CheckSoon() { c.long.steps |= stepsPerCheck - 1 }
 
 // Task is the rest of a long command: it runs on a worker, without locks, and
 // writes the reply. The session serves nothing else meanwhile.

@@ -45,7 +45,7 @@ const (
 	AskedFor      // ASKING: the next command may use a slot that is being imported
 	OverTLS       // the connection is encrypted
 	ReadsReplica  // READONLY: the client reads from replicas
-	LookAgain     // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
+	RecheckMemory // the running request has changed free memory or limits: Ctx.Grown, CONFIG SET, RESET
 	TakesRedirect // CLIENT CAPA redirect: a replica outside of a cluster sends the client to its master
 	ImportSource  // CLIENT IMPORT-SOURCE: in import-mode, expired keys and fields exist for the client
 	Throttled     // repl-lag-target: writes have to wait; the frontend decides this before each batch
@@ -55,7 +55,7 @@ const (
 )
 
 // AfterRequest are the flags that a worker has to look at after a request.
-const AfterRequest = CloseAfterReply | Postponed | Blocked | Suspended | ReplyOff | ReplySkip | ReplySkipNext | GetsPushes | Caching | AskedFor | LookAgain
+const AfterRequest = CloseAfterReply | Postponed | Blocked | Suspended | ReplyOff | ReplySkip | ReplySkipNext | GetsPushes | Caching | AskedFor | RecheckMemory
 
 // GetsPushes are the flags of sessions that get more than replies: messages that came during a
 // request are sent behind its reply.
@@ -226,8 +226,8 @@ type Unfinished struct {
 	Hits, Misses uint64 // look-ups by the Task
 }
 
-// Looked counts a look-up. Only the Task itself calls it.
-func (u *Unfinished) Looked(found bool) {
+// CountLookup counts a look-up. Only the Task itself calls it.
+func (u *Unfinished) CountLookup(found bool) {
 	if found {
 		u.Hits++
 	} else {

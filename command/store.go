@@ -44,7 +44,7 @@ const draftFreeBudget = 32
 func (c *Ctx) FreeDraft(rec mem.Handle) {
 	for !object.FreeSome(rec, draftFreeBudget) {
 		if c.LeftLoop() {
-			c.LookSoon()
+			c.CheckSoon()
 			c.Step() // even if nobody waits for the reply any more, the value must go
 		}
 	}

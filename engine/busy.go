@@ -137,14 +137,14 @@ const heapGrowthMax = 1 << 30
 // heapGrowthSafe is how many bytes a script may always take: when memory is short, a script that needs less is not the cause.
 const heapGrowthSafe = 8 << 20
 
-// heapLookNs is how long a script runs before its memory is looked at.
-const heapLookNs = 1_000_000
+// heapCheckNs is how long a script runs before its memory is looked at.
+const heapCheckNs = 1_000_000
 
 var errMemory = errors.New("not enough memory")
 
 // outgrown reports whether the running script needs more memory than it may.
 func (sc *scripting) outgrown() bool {
-	if sc.e.hooks.HeapBytes == nil || sc.w.relays || sc.e.clock.Ticks()-sc.began < sc.e.clock.NsToTicks(heapLookNs) {
+	if sc.e.hooks.HeapBytes == nil || sc.w.relays || sc.e.clock.Ticks()-sc.began < sc.e.clock.NsToTicks(heapCheckNs) {
 		return false
 	}
 	// The effects stay in the ring until the script ends, and the collector allows as much garbage as there are live data.
@@ -389,7 +389,7 @@ func (w *Worker) Resume() (reply []byte, over bool) {
 	}
 	lockorder.Accept(a.handover)
 	a.runs, a.away = false, false
-	a.sess.Flags &^= command.Suspended | command.LookAgain
+	a.sess.Flags &^= command.Suspended | command.RecheckMemory
 	reply = w.out.B[a.replyAt:]
 	w.totals.NetOut += uint64(len(reply))
 	if w.route.View != nil {

@@ -228,19 +228,19 @@ func (w *Worker) unlockAll() {
 func (w *Worker) stop() bool {
 	w.turn.stops++
 	for !w.place.stopOthers() {
-		w.look()
+		w.refreshState()
 		if w.unusual&slowScript != 0 {
 			return false
 		}
 	}
-	w.look()
+	w.refreshState()
 	return true
 }
 
 // start lets the world go on.
 func (w *Worker) start() {
 	w.place.startOthers()
-	w.look()
+	w.refreshState()
 }
 
 // feed counts changes, and appends the verbatim request when the handler told no

@@ -151,15 +151,15 @@ func TestHitsAsManyAsRedis(t *testing.T) {
 		c.fill("old", 0, hitsRoom, "")
 		c.limit(upkeep.AllKeysLRU, 0)
 		c.fill("older", 0, hitsRoom, "")
-		held, looks := 0, 0
+		held, samples := 0, 0
 		ours := trace(perMs, func() { c.hand.Advance(1) },
 			func(key int) bool { return c.do("GET "+strconv.Itoa(key)) != "$-1" },
 			func(key int) {
 				c.do("SET " + strconv.Itoa(key) + " " + value1k)
 				held += int(c.KS.DB(0).Len())
-				looks++
+				samples++
 			})
-		room := held / looks
+		room := held / samples
 		ms := int64(evictStartMs)
 		m := newSampler()
 		sec := func() int64 { return ms / 1000 }

@@ -202,7 +202,7 @@ func TestLazyFreePausesOnlyWhileALoopHasRequests(t *testing.T) {
 }
 
 func TestSteadyBacklogDoesNotSuspendDefragmentation(t *testing.T) {
-	const looks = 20
+	const checks = 20
 	e := newEngine(t, clock.New())
 	w := e.NewWorker()
 	defer w.Close()
@@ -221,12 +221,12 @@ func TestSteadyBacklogDoesNotSuspendDefragmentation(t *testing.T) {
 	}
 	run(addMembers("source", lessIfChecked(20_000))) // more than a slice can free
 	run("COPY source copy")
-	for look := range int64(looks) {
+	for check := range int64(checks) {
 		run("COPY source copy REPLACE")
-		w.Tick((look + 1) * clock.NsPerSec)
+		w.Tick((check + 1) * clock.NsPerSec)
 		if on, _ := e.Compacting(); on {
 			return
 		}
 	}
-	t.Errorf("no defragmentation in %d seconds", looks)
+	t.Errorf("no defragmentation in %d seconds", checks)
 }

@@ -508,7 +508,7 @@ func (o *offLoop) beginSlice() {
 func (o *offLoop) enterGate() {
 	o.takeSlot()
 	o.w.place.enter()
-	o.w.look()
+	o.w.refreshState()
 }
 
 // lock takes the locks of a slice.

@@ -93,15 +93,15 @@ func (b *longBed) fillKind(kind, key string) {
 	}
 }
 
-// looks are the requests that show all of a value.
-var looks = map[string][]string{
+// readAllRequests are the requests that show all of a value.
+var readAllRequests = map[string][]string{
 	"hash": {"HGETALL"}, "set": {"SMEMBERS"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "list": {"LRANGE", "0", "-1"}, "stream": {"XRANGE", "-", "+"},
 	"json": {"JSON.GET"},
 }
 
-// look returns all of a value, in one order.
-func (b *longBed) look(kind, key string) string {
-	words := looks[kind]
+// readAll returns all of a value, in one order.
+func (b *longBed) readAll(kind, key string) string {
+	words := readAllRequests[kind]
 	text := b.piece(append([]string{words[0], key}, words[1:]...)...)
 	if kind != "hash" && kind != "set" {
 		return text
@@ -152,13 +152,13 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 			for range holdTries {
 				b.piece("DEL", "two", "other-two")
 				b.fillKind(c.kind, "two")
-				was := b.look(c.kind, "two")
+				was := b.readAll(c.kind, "two")
 				told.lines = nil
 				dirty = b.e.Totals().Dirty
 				finish, held := b.try(strings.Join(words("two"), " "))
 				if held {
 					so := len(told.lines)
-					if b.look(c.kind, "two") != was || b.piece("EXISTS", "other-two") != ":0\r\n" {
+					if b.readAll(c.kind, "two") != was || b.piece("EXISTS", "other-two") != ":0\r\n" {
 						t.Error("the change shows too early")
 					}
 					told.lines = told.lines[:so]
@@ -172,7 +172,7 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 				if have := strings.Join(told.lines, "\n"); have != wantTold {
 					t.Errorf("tells\n%.2000s\nin one piece\n%.2000s", have, wantTold)
 				}
-				if b.look(c.kind, "one") != b.look(c.kind, "two") || b.look(other, "other-one") != b.look(other, "other-two") {
+				if b.readAll(c.kind, "one") != b.readAll(c.kind, "two") || b.readAll(other, "other-one") != b.readAll(other, "other-two") {
 					t.Error("the data are not those of one piece")
 				}
 				if held {
@@ -234,13 +234,13 @@ func TestALongPopTakesWhatItReplies(t *testing.T) {
 		for try := 0; try < holdTries && !held; try++ {
 			b.piece("DEL", "s")
 			b.fillKind("set", "s")
-			was := b.look("set", "s")
+			was := b.readAll("set", "s")
 			told.lines = nil
 			dirty := b.e.Totals().Dirty
 			var finish func() string
 			if finish, held = b.try(fmt.Sprint("SPOP s ", count)); held {
 				so := len(told.lines)
-				if so > 0 || b.look("set", "s") != was {
+				if so > 0 || b.readAll("set", "s") != was {
 					t.Error("the change shows too early")
 				}
 				told.lines = told.lines[:so]
@@ -250,7 +250,7 @@ func TestALongPopTakesWhatItReplies(t *testing.T) {
 				t.Errorf("%d changes and %d members, want %d", n, len(popped), count)
 			}
 			lines := slices.Clone(told.lines)
-			if both := slices.Concat(popped, elements(b.look("set", "s"))); !sameElements(both, elements(was)) {
+			if both := slices.Concat(popped, elements(b.readAll("set", "s"))); !sameElements(both, elements(was)) {
 				t.Errorf("%d members went and stay, want %d", len(both), changeSize)
 			}
 			want := []string{"0 spop s"}
@@ -302,7 +302,7 @@ var longReads = []struct{ kind, line string }{
 // A command that reads in slices replies what it replies in one piece.
 func TestLongReadsAreThoseOfOnePiece(t *testing.T) {
 	b, _ := changeBed(t)
-	for kind := range looks {
+	for kind := range readAllRequests {
 		b.fillKind(kind, kind)
 	}
 	b.piece("SETRANGE", "string", "9000000", "end")
@@ -322,7 +322,7 @@ func TestLongReadsAreThoseOfOnePiece(t *testing.T) {
 // that is made of it.
 func TestLongPayloads(t *testing.T) {
 	b, _ := changeBed(t)
-	for kind := range looks {
+	for kind := range readAllRequests {
 		b.fillKind(kind, kind)
 		for range 15 * strings.Count(kind, "list") { // a list of few nodes is written too quickly to be held
 			b.fillKind(kind, kind)
@@ -344,7 +344,7 @@ func TestLongPayloads(t *testing.T) {
 			}
 		}
 		restore("+OK\r\n", "RESTORE", "back", "0", payload)
-		if b.look(kind, "back") != b.look(kind, kind) {
+		if b.readAll(kind, "back") != b.readAll(kind, kind) {
 			t.Errorf("%s is another one after RESTORE", kind)
 		}
 		restore("-ERR DUMP payload version or checksum are wrong\r\n", "RESTORE", "bad", "0", "x"+payload[1:])
@@ -370,11 +370,11 @@ func TestALongChangeAmidASnapshot(t *testing.T) {
 				}
 				shot := begin(t, b.e, newCollector())
 				finish()
-				after := b.look(c.kind, "two")
+				after := b.readAll(c.kind, "two")
 				if err := shot.finish(b.w); err != nil {
 					t.Error(err)
 				}
-				if b.look(c.kind, "two") != after {
+				if b.readAll(c.kind, "two") != after {
 					t.Error("the end of the snapshot has changed the data")
 				}
 				amid++

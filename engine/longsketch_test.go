@@ -24,23 +24,23 @@ func TestLongSketchWritesAreThoseOfOnePiece(t *testing.T) {
 		t.Run(fmt.Sprintf("%.14s", c.line), func(t *testing.T) {
 			b, told := changeBed(t)
 			expand := func(line string) string { return strings.Replace(line, " ITEMS", numbers.String(), 1) }
-			look := func() string { return b.piece("PEXPIRETIME", "k") + b.piece("DUMP", "k") }
+			inspect := func() string { return b.piece("PEXPIRETIME", "k") + b.piece("DUMP", "k") }
 			prepare := func() string {
 				b.piece("DEL", "k", "from")
 				for line := range strings.Lines(c.before) {
 					b.piece(strings.Fields(expand(line))...)
 				}
 				defer func() { told.lines = nil }()
-				return look()
+				return inspect()
 			}
 			prepare()
 			want := b.piece(strings.Fields(expand(c.line))...)
-			wantTold, wantValue := fmt.Sprint(told.lines), look()
+			wantTold, wantValue := fmt.Sprint(told.lines), inspect()
 			for try, held := 0, false; try < holdTries && !held; try++ {
 				was := prepare()
 				var finish func() string
 				if finish, held = b.try(expand(c.line)); held {
-					if len(told.lines) > 0 || look() != was {
+					if len(told.lines) > 0 || inspect() != was {
 						t.Error("the change shows too early")
 					}
 					told.lines = nil
@@ -51,7 +51,7 @@ func TestLongSketchWritesAreThoseOfOnePiece(t *testing.T) {
 				if have := fmt.Sprint(told.lines); have != wantTold {
 					t.Errorf("tells\n%.500s\nin one piece\n%.500s", have, wantTold)
 				}
-				if look() != wantValue {
+				if inspect() != wantValue {
 					t.Error("the value is not that of one piece")
 				}
 			}

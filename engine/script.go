@@ -57,7 +57,7 @@ type runningScript struct {
 	killed      bool // SCRIPT KILL has ended the script
 
 	began  int64 // ticks at the beginning of the script
-	heapAt int64 // size of Go's heap in bytes when the script had run for heapLookNs; 0 before
+	heapAt int64 // size of Go's heap in bytes when the script had run for heapCheckNs; 0 before
 	restAt int64 // ticks from which on the script lets others get BUSY
 }
 

@@ -154,9 +154,9 @@ func (e *Engine) Watch(on bool) {
 	e.unusual.And(^monitored)
 }
 
-// look reads what others may have changed while the worker was outside of the gate: what is
+// refreshState reads what others may have changed while the worker was outside of the gate: what is
 // unusual, whether commands feed their effects, and whether their keys are counted.
-func (w *Worker) look() {
+func (w *Worker) refreshState() {
 	w.unusual, w.route.View = w.e.unusual.Load(), w.route.present()
 	if w.loads {
 		w.unusual &^= tracked // clients that cache are told when all data have been loaded

@@ -105,7 +105,7 @@ func (w *Worker) init() {
 	w.totals.Init(len(e.Table.Specs()))
 	e.Register.Add(&w.totals)
 	w.ctx = command.Ctx{W: &w.out.Writer, KS: e.KS, Host: e.hooks.Host, World: e, Bus: &e.Bus, Users: e.Users, Rng: &w.rng, St: &w.totals.Stats, OnEvent: e.hooks.OnEvent}
-	w.out.Writer = resp.Writer{InPieces: true, Whole: replyWhole, Large: w.ctx.LookSoon}
+	w.out.Writer = resp.Writer{InPieces: true, Whole: replyWhole, Large: w.ctx.CheckSoon}
 	if w.ctx.OnEvent == nil {
 		w.ctx.OnEvent = w.events.publish
 	}
@@ -167,7 +167,7 @@ func (w *Worker) begin() {
 	w.place.enter()
 	w.adoptNew()
 	w.time.begin(w.e.clock.Ticks())
-	w.look()
+	w.refreshState()
 }
 
 // end ends a batch and lets its effects into the stream.
@@ -206,10 +206,10 @@ const changesView = command.Admin | command.Grows
 func (w *Worker) renew(s *command.Session) {
 	limits := w.settings.Limits
 	w.adoptNew()
-	w.look()
-	w.maintainer.LookAgain()
+	w.refreshState()
+	w.maintainer.RecheckMemory()
 	if w.settings.Limits != limits {
-		s.Flags |= command.LookAgain // the requests behind are parsed already
+		s.Flags |= command.RecheckMemory // the requests behind are parsed already
 	}
 }
 
@@ -270,7 +270,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		default:
 			ran = w.runLarge(s, n, in[consumed:consumed+used])
 		}
-		if ran < n || s.Halted() || s.Flags&command.LookAgain != 0 {
+		if ran < n || s.Halted() || s.Flags&command.RecheckMemory != 0 {
 			consumed += w.batch.size(ran)
 			s.Parser.Reset()
 			need = 0
@@ -282,7 +282,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 				break
 			}
 			w.renew(s)
-			s.Flags &^= command.LookAgain
+			s.Flags &^= command.RecheckMemory
 			limits = w.limits(s)
 		} else {
 			consumed += used
@@ -375,7 +375,7 @@ func (w *Worker) run(s *command.Session, n int) int {
 			if s.Flags&command.GetsPushes != 0 {
 				w.out.push(s)
 			}
-			if s.Halted() || s.Flags&command.LookAgain != 0 {
+			if s.Halted() || s.Flags&command.RecheckMemory != 0 {
 				return i + 1
 			}
 		}

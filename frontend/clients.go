@@ -9,10 +9,10 @@ import (
 )
 
 // EachClient visits clients for visitNs nanoseconds before it lets their loop do other work. It
-// reads the clock after every visitLook clients.
+// reads the clock after every visitsPerClockRead clients.
 const (
-	visitNs   = 100_000
-	visitLook = 16
+	visitNs            = 100_000
+	visitsPerClockRead = 16
 )
 
 // EachClient implements command.ClientHost. It visits the clients of one loop after the other, in
@@ -46,7 +46,7 @@ func (state *loopState) visitSome(clients []*Client, visit func(*command.Session
 	f := state.f
 	end := f.Clock.Ticks() + f.Clock.NsToTicks(visitNs)
 	for i, cl := range clients {
-		if i > 0 && i%visitLook == 0 && f.Clock.Ticks() >= end {
+		if i > 0 && i%visitsPerClockRead == 0 && f.Clock.Ticks() >= end {
 			return i
 		}
 		if !cl.closed && !cl.Conn.Closing() {

@@ -21,9 +21,9 @@ const (
 	// COMPAT: tls-handshake: Redis waits for ever, unless the directive timeout is set.
 	handshakeMax = 10 * time.Second
 
-	certsLook = time.Second         // time between two looks whether files of certificates have changed
-	endsSoon  = 30 * 24 * time.Hour // the log warns of a certificate that ends within this time
-	warnAgain = 24 * time.Hour      // time between two warnings
+	certsPollInterval = time.Second         // time between two looks whether files of certificates have changed
+	endsSoon          = 30 * 24 * time.Hour // the log warns of a certificate that ends within this time
+	warnAgain         = 24 * time.Hour      // time between two warnings
 )
 
 // tlsDirectives are the directives that readCertificates reads.
@@ -153,10 +153,10 @@ func (s *Sockets) filesState() string {
 // COMPAT: tls-renewal: Redis reads them again only after CONFIG SET.
 func (f *Frontend) RefreshCertificates(now time.Time, renewed func()) {
 	s := &f.Sockets
-	if !s.encrypts() || now.Sub(s.lookedAt) < certsLook {
+	if !s.encrypts() || now.Sub(s.checkedAt) < certsPollInterval {
 		return
 	}
-	s.lookedAt = now
+	s.checkedAt = now
 	f.ConfigMu.Lock()
 	defer f.ConfigMu.Unlock()
 	before := s.encryption.Load()

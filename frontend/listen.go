@@ -47,7 +47,7 @@ type Sockets struct {
 	resolver *resolve.Resolver
 
 	encryption atomic.Pointer[encryption] // certificates and rules for new encrypted connections; nil before the first ones
-	lookedAt   time.Time                  // when RefreshCertificates last looked at files
+	checkedAt  time.Time                  // when RefreshCertificates last looked at files
 	lastFiles  string                     // filesState at that look
 
 	mu     sync.Mutex // guards the fields below once the server has started

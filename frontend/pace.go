@@ -23,8 +23,8 @@ import (
 // end is a timeout. That write is dropped, because the client may have repeated it.
 
 const (
-	// paceLook is the time between two looks of a loop at the queue.
-	paceLook = 5 * time.Millisecond
+	// pacePollInterval is the time between two looks of a loop at the queue.
+	pacePollInterval = 5 * time.Millisecond
 	// halfCloseMs is for how long after a waiting write the end of the client's stream is not a timeout.
 	halfCloseMs = 100
 	// pacedInputMax is how much input of a waiting client stops further reads. Up to there a disconnect is noticed, and drops the
@@ -129,7 +129,7 @@ func (p *Pacer) measure(w *pacedClient) {
 // means no limit.
 func (state *loopState) paceTick(nowMono int64, wait time.Duration) time.Duration {
 	if nowMono >= state.pacing.nextPollMono {
-		state.pacing.nextPollMono = nowMono + int64(paceLook)
+		state.pacing.nextPollMono = nowMono + int64(pacePollInterval)
 		state.resumePaced()
 		return 0
 	}

@@ -10,8 +10,8 @@ import (
 const (
 	// settleMax is how long a deployment may take to settle. It only ends tests that hang.
 	settleMax = time.Minute
-	// lookMax is the longest pause between two looks at a deployment.
-	lookMax = 25 * time.Millisecond
+	// pollIntervalMax is the longest pause between two looks at a deployment.
+	pollIntervalMax = 25 * time.Millisecond
 )
 
 // AwaitSettled returns when every key has a running master, all running nodes agree on the roles and on who is down, and each running
@@ -26,7 +26,7 @@ func (d *Deployment) AwaitSettled() {
 		if waited > settleMax {
 			d.t.Fatalf("kvorumtest: not settled after %v: %v", settleMax, err)
 		}
-		time.Sleep(min(time.Millisecond+waited/20, lookMax))
+		time.Sleep(min(time.Millisecond+waited/20, pollIntervalMax))
 	}
 }
 

@@ -130,8 +130,8 @@ func (s *Server) addHandshake(waiting net.Conn) bool {
 	return true
 }
 
-// stalledLook is how many handshakes endStalledHandshake looks at: thousands may be in progress.
-const stalledLook = 32
+// stalledScanMax is how many handshakes endStalledHandshake looks at: thousands may be in progress.
+const stalledScanMax = 32
 
 // endStalledHandshake lets a handshake fail that has taken longer than TLS.Patience, and reports whether it has found one.
 func (s *Server) endStalledHandshake(o *TLS) bool {
@@ -144,15 +144,15 @@ func (s *Server) endStalledHandshake(o *TLS) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	looked, now := 0, s.Mono()
+	scanned, now := 0, s.Mono()
 	for waiting, began := range s.shaking {
 		if now-began > int64(patience) {
 			delete(s.shaking, waiting)          // it gives way only once
 			_ = waiting.SetDeadline(time.Now()) // fails if the handshake has just ended
 			return true
 		}
-		looked++
-		if looked == stalledLook {
+		scanned++
+		if scanned == stalledScanMax {
 			break
 		}
 	}

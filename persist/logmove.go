@@ -116,7 +116,7 @@ func (m *aofMove) run() error {
 
 // clear makes room at the destination. An AOF there is kept, unless this one has continued it.
 func (m *aofMove) clear() error {
-	found, superseded := datadir.Look(m.to.FS, datadir.PlaceOf(&m.to)), false
+	found, superseded := datadir.Stat(m.to.FS, datadir.PlaceOf(&m.to)), false
 	recorded := m.recorder.change(func(r *datadir.Record) {
 		f := r.At(found.Place)
 		superseded = f != nil && f.Moved && f.Stamp == found.Stamp && f.End == found.End

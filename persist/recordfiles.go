@@ -20,7 +20,7 @@ type generations struct {
 // begin is called when the data are loaded, before anything is written. changes is the engine's count of changes.
 func (r *recorder) begin(changes uint64) (generation int64) {
 	found, boot := r.state(), datadir.BootID()
-	left := datadir.Look(r.c.dumps.FS, found.Source) // the load may have truncated or upgraded an AOF
+	left := datadir.Stat(r.c.dumps.FS, found.Source) // the load may have truncated or upgraded an AOF
 
 	r.mu.Lock()
 	rec := &r.record
@@ -99,7 +99,7 @@ func (r *recorder) replace(f datadir.File, temp string, install func() error) er
 
 	err := install()
 	if err != nil {
-		f = datadir.Look(fsys, f.Place)
+		f = datadir.Stat(fsys, f.Place)
 	}
 	settled := r.change(func(rec *datadir.Record) { rec.Settle(f.Place, f.Stamp) })
 	if announced {
@@ -122,7 +122,7 @@ func (a *AOF) recordEnd(w *aofWriter) {
 	if aofState(a.state.Load()) != aofOn {
 		return
 	}
-	end := datadir.Look(a.dir.FS, datadir.PlaceOf(&a.dir)).End
+	end := datadir.Stat(a.dir.FS, datadir.PlaceOf(&a.dir)).End
 	final := a.saves.finalOffset.Load()
 	saved := final != nil && *final == a.eng.Feed.Offset()
 	lacksWrites := w.failing && w.lag() > 0

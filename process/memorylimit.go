@@ -40,7 +40,7 @@ func groupMemory(root string) (limit, free int64) {
 		b, _ := os.ReadFile(filepath.Join(append([]string{root}, names...)...)) // a file that is missing sets no limit
 		return string(b)
 	}
-	look := func(dir string, files *groupFiles) {
+	inspect := func(dir string, files *groupFiles) {
 		for _, name := range files.limits {
 			size, err := strconv.ParseInt(strings.TrimSpace(read(dir, name)), 10, 64)
 			if err != nil || size <= 0 || size > math.MaxInt64/2 { // version 1 writes a very large number for no limit
@@ -68,11 +68,11 @@ func groupMemory(root string) (limit, free int64) {
 			dir = filepath.Join(top, inside)
 		}
 		for ; len(dir) > len(top); dir = filepath.Dir(dir) {
-			look(dir, files)
+			inspect(dir, files)
 		}
-		look(top, files)
+		inspect(top, files)
 	}
-	look("sys/fs/cgroup", &groupFiles2) // the usual place, if the process may not see its mounts
+	inspect("sys/fs/cgroup", &groupFiles2) // the usual place, if the process may not see its mounts
 	return limit, free
 }
 

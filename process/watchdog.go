@@ -45,20 +45,20 @@ func (w *watchdog) setPeriod(ms int64) {
 }
 
 func (w *watchdog) run() {
-	const looksPerPeriod = 4
+	const checksPerPeriod = 4
 	for {
 		period := time.Duration(w.periodMs.Load()) * time.Millisecond
-		var look <-chan time.Time // nil: never
+		var tick <-chan time.Time // nil: never
 		if period > 0 {
 			w.ask()
-			look = time.After(period / looksPerPeriod)
+			tick = time.After(period / checksPerPeriod)
 		}
 		select {
 		case <-w.p.Program.Stopped():
 			return
 		case <-w.changed:
-		case <-look:
-			w.look(period)
+		case <-tick:
+			w.check(period)
 		}
 	}
 }
@@ -75,9 +75,9 @@ func (w *watchdog) ask() {
 	}
 }
 
-// look logs the stacks if a loop has not run its function for a whole period, unless that belongs
+// check logs the stacks if a loop has not run its function for a whole period, unless that belongs
 // to a stall that is logged already.
-func (w *watchdog) look(period time.Duration) {
+func (w *watchdog) check(period time.Duration) {
 	expired, logged := false, false
 	for i := range w.asked {
 		q := &w.asked[i]

@@ -55,8 +55,8 @@ func (j *job) sourcesOf(r *rule, args [][]byte, timeoutAt int) (all []source) {
 
 // How often a client looks at its keys without being woken: if the servers tell of changes, and if one of them may not.
 const (
-	lookRarely = time.Second
-	lookOften  = 100 * time.Millisecond
+	slowPollInterval = time.Second
+	fastPollInterval = 100 * time.Millisecond
 )
 
 // waitCrossPlace serves a request that waits for keys of several places. Keys whose master is unavailable are left out until it is back. It
@@ -96,11 +96,11 @@ func (j *job) waitCrossPlace(r *rule, sources []source, w *waiter, t *timeout) [
 		if takes(false) {
 			return reply
 		}
-		look := lookRarely
+		interval := slowPollInterval
 		if unavailable != nil || !armed {
-			look = lookOften
+			interval = fastPollInterval
 		}
-		j.await(min(limit(), j.loop.now()+int64(look)), func() bool { return w.woken || w.unblocked })
+		j.await(min(limit(), j.loop.now()+int64(interval)), func() bool { return w.woken || w.unblocked })
 		if w.woken && !w.unblocked && takes(false) { // an element is taken before the servers are asked again
 			return reply
 		}

@@ -178,8 +178,8 @@ const (
 
 // drain serves no further requests, and ends the loopPool when its clients have their replies.
 func (b *loopPool) drain() {
-	limit, look := b.loop.now()+int64(drainMax), &timer.Timer{}
-	look.Fn = func() {
+	limit, poll := b.loop.now()+int64(drainMax), &timer.Timer{}
+	poll.Fn = func() {
 		remaining := 0
 		b.eachClient(func(s *session) {
 			remaining++
@@ -196,10 +196,10 @@ func (b *loopPool) drain() {
 		if remaining == 0 || b.loop.now() >= limit {
 			b.end()
 		} else {
-			b.loop.timers.Soon(look, drainEvery)
+			b.loop.timers.Soon(poll, drainEvery)
 		}
 	}
-	look.Fn()
+	poll.Fn()
 }
 
 // end closes all connections of the loopPool.

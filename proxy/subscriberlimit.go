@@ -26,9 +26,9 @@ type outputLimit struct {
 var defaultSubscriberLimit = outputLimit{32 << 20, 8 << 20, time.Minute}
 
 const (
-	lagFrom      = 16 << 10 // bytes of output that never count, as in a server
-	lagLookEvery = time.Second
-	limitRetry   = time.Minute // pause after a server has refused to tell its limit
+	lagFrom          = 16 << 10 // bytes of output that never count, as in a server
+	lagCheckInterval = time.Second
+	limitRetry       = time.Minute // pause after a server has refused to tell its limit
 )
 
 // subscriberLimit disconnects the subscribers of an event loop that let too much output wait.
@@ -44,7 +44,7 @@ type subscriberLimit struct {
 
 func (sl *subscriberLimit) init(b *loopPool) {
 	*sl = subscriberLimit{loopPool: b, asking: map[*backend.Backend]bool{}, lagging: map[*session]int64{}}
-	sl.timer.Fn = sl.look
+	sl.timer.Fn = sl.checkLagging
 }
 
 // check is called when output waits for a subscriber.
@@ -76,14 +76,14 @@ func (sl *subscriberLimit) check(s *session) {
 	}
 }
 
-// look checks all subscribers that lag, and keeps the limit up to date while there are some.
-func (sl *subscriberLimit) look() {
+// checkLagging checks all subscribers that lag, and keeps the limit up to date while there are some.
+func (sl *subscriberLimit) checkLagging() {
 	if len(sl.lagging) == 0 {
 		return
 	}
 	lp := sl.loopPool.loop
-	lp.timers.Soon(&sl.timer, lagLookEvery)
-	if lp.now()+int64(lagLookEvery) >= sl.validUntil {
+	lp.timers.Soon(&sl.timer, lagCheckInterval)
+	if lp.now()+int64(lagCheckInterval) >= sl.validUntil {
 		sl.ask()
 	}
 	sl.checkAll()
@@ -112,7 +112,7 @@ func (sl *subscriberLimit) ask() {
 			}
 			answered = true
 			limit, told := subscriberLimitIn(reply)
-			validFor := 2 * lagLookEvery
+			validFor := 2 * lagCheckInterval
 			if !told {
 				limit, validFor = defaultSubscriberLimit, limitRetry
 			}

@@ -74,8 +74,8 @@ func (sh *shutdown) await(timer *shutdownTimer, notice string, done func() bool)
 	timer.least = 0
 	return !sh.abortable(func(cancel <-chan struct{}) {
 		sh.s.log.Noticef("%s", notice)
-		look := time.NewTicker(shutdownLook)
-		defer look.Stop()
+		poll := time.NewTicker(shutdownPollInterval)
+		defer poll.Stop()
 		for {
 			timer.note(time.Now(), sh.s.repl.AtRisk().Bytes)
 			if time.Now().After(timer.deadline()) || done() {
@@ -87,7 +87,7 @@ func (sh *shutdown) await(timer *shutdownTimer, notice string, done func() bool)
 				return
 			case <-sh.s.stop:
 				return
-			case <-look.C:
+			case <-poll.C:
 			}
 		}
 	})

@@ -401,7 +401,7 @@ func (c *clustering) showExclusively(v *cluster.View) bool {
 	c.tellMoves(false)
 	c.s.eng.SetViewExclusive(c.newest())
 	c.deletePeerCopies()
-	c.moves.Look()
+	c.moves.CheckSlots()
 	return !c.s.group.On() && !c.s.ks.Waits() && c.s.eng.Bus.Count(pubsub.Shard) == 0
 }
 
@@ -414,7 +414,7 @@ func (c *clustering) show(v *cluster.View) {
 	c.useNewest()
 	c.moves.NoteOwners(v)
 	c.deletePeerCopies()
-	c.moves.Look()
+	c.moves.CheckSlots()
 	if c.s.group.On() {
 		c.s.front.ResumeAll() // requests that have waited for the outcome of an election
 	}

@@ -42,7 +42,7 @@ func (s *Server) cron() {
 	timer := time.NewTimer(pace.pause())
 	defer timer.Stop()
 	last := time.Now()
-	var saveLook time.Time
+	var saveCheckedAt time.Time
 	for turns := 0; ; {
 		select {
 		case <-s.stop:
@@ -88,7 +88,7 @@ func (s *Server) cron() {
 		if s.ownsProcess && spare.found(heap, s.goMem.live+s.front.Memory.Bytes()) {
 			debug.FreeOSMemory()
 		}
-		saves := s.files.SaveCron(&saveLook)
+		saves := s.files.SaveCron(&saveCheckedAt)
 		if turns%stateLogTicks < pace.step && !s.watches() {
 			s.reports.logState()
 		}

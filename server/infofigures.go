@@ -25,7 +25,7 @@ type dbStats struct {
 	keys, volatile, tickets int64
 	timed                   int64 // hashes with TTLs of fields
 	averageTTL              int64 // ms
-	looked, stale           int64 // volatile keys that were looked at, and how many of them had expired
+	sampled, stale          int64 // volatile keys that were looked at, and how many of them had expired
 }
 
 // databases reads the figures of all databases. All loops stop for a microsecond, and again for
@@ -81,7 +81,7 @@ func (f *dbStats) sample(db *keyspace.DB, nowMs int64, random *rng.Rand) {
 			}
 		}
 	}
-	f.looked = n
+	f.sampled = n
 	if n > 0 {
 		f.averageTTL = sum / n
 	}
@@ -159,15 +159,15 @@ func oneIf(b bool) int {
 // stalePercent returns the share of expired keys among the volatile keys that were looked at, in
 // percent.
 func (r *report) stalePercent() float64 {
-	looked, stale := int64(0), int64(0)
+	sampled, stale := int64(0), int64(0)
 	for _, db := range r.databases() {
-		looked += db.looked
+		sampled += db.sampled
 		stale += db.stale
 	}
-	if looked == 0 {
+	if sampled == 0 {
 		return 0
 	}
-	return float64(stale) / float64(looked) * 100
+	return float64(stale) / float64(sampled) * 100
 }
 
 // usPerTurn returns the average length of a loop's round in the last samples, in microseconds.

@@ -54,14 +54,14 @@ func (c *clustering) secure(all bool) {
 }
 
 const (
-	replicasMost = 30 * time.Second     // how long a move waits for replicas that follow but are behind
-	replicasLook = 2 * time.Millisecond // time between two looks at what the replicas have
+	replicasMost         = 30 * time.Second     // how long a move waits for replicas that follow but are behind
+	replicasPollInterval = 2 * time.Millisecond // time between two looks at what the replicas have
 )
 
 // awaitReplicas returns true when the replicas that follow this master have all changes so far, or false after a timeout.
 func (c *clustering) awaitReplicas(timeout time.Duration) bool {
 	end := c.s.eng.Feed.Settle()
-	for began, asked := time.Now(), false; ; time.Sleep(replicasLook) {
+	for began, asked := time.Now(), false; ; time.Sleep(replicasPollInterval) {
 		behind := false
 		c.s.repl.Ask(func(m *repl.Machine) { behind = m.Behind(end) })
 		select {

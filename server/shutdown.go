@@ -44,8 +44,8 @@ func (sh *shutdown) tellSynchronized(full bool) {
 	}
 }
 
-// shutdownLook is the time between two checks whether the replicas have the stream, or the log its first base file.
-const shutdownLook = 20 * time.Millisecond
+// shutdownPollInterval is the time between two checks whether the replicas have the stream, or the log its first base file.
+const shutdownPollInterval = 20 * time.Millisecond
 
 // scriptPatience is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas.
 const scriptPatience = 10 * time.Second
@@ -174,13 +174,13 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 	}
 	if sh.aofStarting.Load() && sh.awaitsAOF.CompareAndSwap(false, true) {
 		go sh.s.guard(nil, func() {
-			look := time.NewTicker(shutdownLook)
-			defer look.Stop()
+			poll := time.NewTicker(shutdownPollInterval)
+			defer poll.Stop()
 			for sh.s.files.AOFStarting() {
 				select {
 				case <-sh.s.stop:
 					return
-				case <-look.C:
+				case <-poll.C:
 				}
 			}
 			sh.awaitsAOF.Store(false)
@@ -210,13 +210,13 @@ func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
 	case <-time.After(patience):
 	}
 	// Another command, or a slow disk, is no reason to lose the final save.
-	look := time.NewTicker(shutdownLook)
-	defer look.Stop()
+	poll := time.NewTicker(shutdownPollInterval)
+	defer poll.Stop()
 	for spared := sh.s.eng.ScriptsSpared(); !sh.s.eng.ScriptIsSlow() && sh.s.eng.ScriptsSpared() == spared; {
 		select {
 		case <-over:
 			return true
-		case <-look.C:
+		case <-poll.C:
 		}
 	}
 	sh.s.log.Warningf("A script that has changed data is still running. Exiting without saving.")

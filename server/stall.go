@@ -15,8 +15,8 @@ const (
 	yieldWaitMs = 10_000
 	// successorWait is how long the clients of a demoted master wait for its successor to confirm their writes.
 	successorWait = 5 * time.Second
-	// stallLook is the time between two looks at the role of a master whose replies wait for a failed disk.
-	stallLook = 20 * time.Millisecond
+	// stallPollInterval is the time between two looks at the role of a master whose replies wait for a failed disk.
+	stallPollInterval = 20 * time.Millisecond
 )
 
 // diskWatch is the state of watchDisk.
@@ -53,7 +53,7 @@ func (s *Server) watchDisk() {
 
 func (w *diskWatch) pause() time.Duration {
 	if w.replID != "" {
-		return stallLook
+		return stallPollInterval
 	}
 	period := int64(clock.NsPerSec)
 	if w.stalled || w.s.front.HoldsReplies() { // a stall must be noticed before min-sync-timeout

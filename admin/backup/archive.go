@@ -54,8 +54,8 @@ func (a *archive) note(name string) {
 	}
 }
 
-// look calls f with the catalog.
-func (a *archive) look(f func(*catalog)) {
+// withCatalog calls f with the catalog.
+func (a *archive) withCatalog(f func(*catalog)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f(a.catalog)

@@ -151,8 +151,8 @@ func (d *Deployment) find(ctx context.Context, m nodeinfo.Mode, log *logx.Logger
 	return f
 }
 
-// look returns the present masters. role is what messages call the deployment.
-func (d *Deployment) look(ctx context.Context, m nodeinfo.Mode, role string) (*topology.View, error) {
+// currentView returns the present masters. role is what messages call the deployment.
+func (d *Deployment) currentView(ctx context.Context, m nodeinfo.Mode, role string) (*topology.View, error) {
 	limited, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
 	f := d.find(limited, m, nil)

@@ -37,7 +37,7 @@ func (r *runner) inspectInherited(ctx context.Context, list []inspection) {
 	}
 	for _, objects := range list {
 		var current, told bool
-		r.look(func(c *catalog) { current = !c.hasBaseAfter(objects.base.position) })
+		r.withCatalog(func(c *catalog) { current = !c.hasBaseAfter(objects.base.position) })
 		if !current {
 			continue
 		}
@@ -108,7 +108,7 @@ func (r *runner) renewBases(ctx context.Context) {
 
 // warnOfFlaw logs and reports whether new points cannot be restored until the next base.
 func (r *runner) warnOfFlaw(master string, at position, repairAt time.Time) (flawed bool) {
-	r.look(func(c *catalog) { flawed = !c.restorable(at) && !c.hasBaseAfter(at) })
+	r.withCatalog(func(c *catalog) { flawed = !c.restorable(at) && !c.hasBaseAfter(at) })
 	if flawed {
 		r.log.Warningf("New recovery points of master %s cannot be restored; kvorum backup verify says why. The next base begins within %v, "+
 			"or after a restart of the backup", master, (max(time.Until(repairAt), 0) + r.UploadEvery).Round(time.Second))
@@ -128,7 +128,7 @@ const (
 // A new replication ID needs one too, because a partial resync does not prove equal data: the new master may have been a writable
 // replica, may have been emptied by CLUSTER RESET, or may have loaded an edited AOF.
 func (r *runner) needsBase(at position, schedule baseSchedule) (need baseNeed) {
-	r.look(func(c *catalog) {
+	r.withCatalog(func(c *catalog) {
 		p := c.plan(at)
 		outdated := p == nil || p.base.ID != at.ID || time.Since(time.UnixMilli(p.base.time)) >= r.BaseEvery
 		switch {
@@ -147,7 +147,7 @@ func (r *runner) listBases(ctx context.Context) {
 	missing := map[string]baseID{}
 	for _, s := range r.allStreams() {
 		at, _ := s.position() // without a link there is no plan
-		r.look(func(c *catalog) {
+		r.withCatalog(func(c *catalog) {
 			if p := c.plan(at); p != nil {
 				for _, name := range p.base.names() {
 					missing[name] = p.base.baseID
@@ -157,13 +157,13 @@ func (r *runner) listBases(ctx context.Context) {
 	}
 	err := r.Store.List(ctx, baseDir, func(name string) {
 		delete(missing, name)
-		r.look(func(c *catalog) { c.add(name) })
+		r.withCatalog(func(c *catalog) { c.add(name) })
 	})
 	if err != nil || len(missing) == 0 { // the uploads report a store that fails
 		return
 	}
 	r.log.Warningf("%d objects of a base have been deleted from the repository: run kvorum backup verify", len(missing))
-	r.look(func(c *catalog) {
+	r.withCatalog(func(c *catalog) {
 		for _, id := range missing {
 			delete(c.objectsOf(id.ID).bases, id)
 		}

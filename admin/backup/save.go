@@ -25,7 +25,7 @@ func (d *Deployment) Save(ctx context.Context, dir string, out io.Writer) error 
 	if err != nil {
 		return err
 	}
-	view, err := d.look(ctx, m, "source")
+	view, err := d.currentView(ctx, m, "source")
 	if err != nil {
 		return err
 	}

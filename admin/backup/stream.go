@@ -156,7 +156,7 @@ func (s *stream) resume(l *link) (at position, ok bool) {
 	s.mu.Lock()
 	former := s.former
 	s.mu.Unlock()
-	s.r.look(func(c *catalog) { at, ok = resumeAt(c, l.info, former) })
+	s.r.withCatalog(func(c *catalog) { at, ok = resumeAt(c, l.info, former) })
 	return at, ok
 }
 

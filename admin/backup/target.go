@@ -62,7 +62,7 @@ func newTarget(ctx context.Context, o *Restore) (t *target, err error) {
 
 // survey finds the masters and checks them.
 func (t *target) survey() (*topology.View, error) {
-	v, err := t.To.look(t.ctx, t.mode, "target")
+	v, err := t.To.currentView(t.ctx, t.mode, "target")
 	if err != nil {
 		return nil, err
 	}
@@ -210,8 +210,8 @@ func (t *target) settle() error {
 			}
 			return err
 		})
-		v, errLook := t.To.look(t.ctx, t.mode, "target")
-		err = cmp.Or(err, errLook)
+		v, errView := t.To.currentView(t.ctx, t.mode, "target")
+		err = cmp.Or(err, errView)
 		switch {
 		case err != nil:
 			return err

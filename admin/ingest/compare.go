@@ -186,7 +186,7 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 		found := map[*reader][]dumped{}
 		var wg sync.WaitGroup
 		var failed []error
-		look := func(r *reader, dump func() ([]dumped, error)) {
+		read := func(r *reader, dump func() ([]dumped, error)) {
 			wg.Go(func() {
 				list, err := dump()
 				mu.Lock()
@@ -195,9 +195,9 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 				failed = append(failed, err)
 			})
 		}
-		look(e.src, func() ([]dumped, error) { return p.src.dump(e.src, db, some) })
+		read(e.src, func() ([]dumped, error) { return p.src.dump(e.src, db, some) })
 		for r := range maps.Keys(parts) {
-			look(r, func() ([]dumped, error) { return r.dump(parts[r]) })
+			read(r, func() ([]dumped, error) { return r.dump(parts[r]) })
 		}
 		wg.Wait()
 		if err := errors.Join(failed...); err != nil {

@@ -42,8 +42,8 @@ const (
 	pauseMost = 30 * time.Second // writers go on after this time, whatever happens
 	turnsMost = 100              // turns after which the import gives up
 
-	writesMost = time.Second           // longest wait for clients that still write to an emptied source
-	writesLook = 50 * time.Millisecond // between two looks for their keys
+	writesMost         = time.Second           // longest wait for clients that still write to an emptied source
+	writesPollInterval = 50 * time.Millisecond // between two looks for their keys
 )
 
 // ending is what the last turns know about a source.
@@ -286,7 +286,7 @@ func (j *Job) tellWrites() error {
 	}
 	return j.each(func(p *part) error {
 		keys := int64(0)
-		for end := time.Now().Add(writesMost); keys == 0 && time.Now().Before(end); time.Sleep(writesLook) {
+		for end := time.Now().Add(writesMost); keys == 0 && time.Now().Before(end); time.Sleep(writesPollInterval) {
 			var err error
 			if keys, err = p.size(); err != nil {
 				return err

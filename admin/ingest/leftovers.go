@@ -415,7 +415,7 @@ func (p *Pool) otherPools(masters []*reader) (map[string]move.Entry, error) {
 					continue
 				}
 				store := p.Store.OfPool(pool)
-				e, err := store.Look()
+				e, err := store.Load()
 				store.Close()
 				if err != nil && !strings.Contains(err.Error(), "WRONGTYPE") { // a key that is no hash is a client's
 					return wire.Failf("The migration record of the pool %s cannot be read: %w", pool, err)

@@ -76,10 +76,10 @@ func patiently(f func() error) error {
 	}
 }
 
-// Look returns the entry of the pool.
-func (p *Pool) Look() (move.Entry, error) {
+// ReadEntry returns the entry of the pool.
+func (p *Pool) ReadEntry() (move.Entry, error) {
 	err := patiently(func() error {
-		e, err := p.Store.Look()
+		e, err := p.Store.Load()
 		if err == nil {
 			p.entry = e
 		}
@@ -218,7 +218,7 @@ func (p *Pool) reopen() error {
 		_, err = move.Reopen(c.Conn, was, false, func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			e, err := p.Store.Look()
+			e, err := p.Store.Load()
 			return err == nil && e.AllowsReopening()
 		})
 		return about(c.Address, "may still refuse clients", err)
@@ -435,7 +435,7 @@ func (m *mover) excludeOthers() error {
 			}
 		}
 	}
-	if _, err := m.Look(); err != nil || !m.ownsEntry() { // a later import finds these connections by their names
+	if _, err := m.ReadEntry(); err != nil || !m.ownsEntry() { // a later import finds these connections by their names
 		return errors.Join(err, errOvertaken)
 	}
 	return eachOf(m.job.parts[0].sinks, func(k *sink) error {

@@ -262,7 +262,7 @@ func (m *mover) complete(attempt string, limit time.Time) (frozen bool, err erro
 	} else if err != nil {
 		return false, err
 	}
-	if _, err := m.Look(); err != nil || !m.ownsEntry() {
+	if _, err := m.ReadEntry(); err != nil || !m.ownsEntry() {
 		return false, errors.Join(err, errOvertaken)
 	}
 	if m.entry.Step != move.Closing {
@@ -411,7 +411,7 @@ func (m *mover) giveUp(cause error) error {
 		m.job.Out.Warn("*** The import has failed, and waits for up to %s to note that in the migration record. The cause: %s\n", storeMost, cause)
 	})
 	defer slow.Stop()
-	_, err := m.Look()
+	_, err := m.ReadEntry()
 	if step := m.entry.Step; err == nil && m.ownsEntry() && (step == move.Copying || step == move.Closing) {
 		if err = m.change(m.entry.With(move.GivenUp)); errors.Is(err, errOvertaken) { // a proxy was faster
 			err = nil

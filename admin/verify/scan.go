@@ -82,8 +82,8 @@ func (s *scan) connect() (*conn, error) {
 	return c, nil
 }
 
-// look asks the server what it has, and takes the slots that it does not serve out of s.slots.
-func (s *scan) look() (status nodeinfo.Status, err error) {
+// inspect asks the server what it has, and takes the slots that it does not serve out of s.slots.
+func (s *scan) inspect() (status nodeinfo.Status, err error) {
 	err = s.retry(func() error {
 		c, err := s.connect()
 		if err != nil {
@@ -115,7 +115,7 @@ func (s *scan) run(wanted slot.Set) (scanned slot.Set, err error) {
 		}
 	}()
 	s.slots = wanted
-	status, err := s.look()
+	status, err := s.inspect()
 	if err != nil || s.slots.Len() == 0 {
 		return scanned, err
 	}
@@ -125,7 +125,7 @@ func (s *scan) run(wanted slot.Set) (scanned slot.Set, err error) {
 			return scanned, err
 		}
 	}
-	if _, err := s.look(); err != nil {
+	if _, err := s.inspect(); err != nil {
 		return scanned, err
 	}
 	return s.slots, nil

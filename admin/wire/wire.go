@@ -102,8 +102,8 @@ func (c *Conn) Sync(r replica.Request) (replica.Start, error) {
 
 // Save has the server write a snapshot that begins after the call, and waits for its end. A running snapshot or rewrite only delays it.
 func (c *Conn) Save() (failed bool, err error) {
-	const lookEvery = 20 * time.Millisecond
-	for begun := false; ; time.Sleep(lookEvery) {
+	const pollInterval = 20 * time.Millisecond
+	for begun := false; ; time.Sleep(pollInterval) {
 		if !begun {
 			_, err := c.Do("BGSAVE")
 			busy := client.IsReply(err) && (strings.Contains(err.Error(), "in progress") || strings.Contains(err.Error(), "right now"))

@@ -19,7 +19,7 @@ const (
 	// heardWithinMs is the age up to which a hello message shows that two Sentinels are in touch. They send one every
 	// two seconds. It must be less than anewAfter.
 	heardWithinMs = 4500
-	lookUpMax     = time.Second // longest wait for the addresses of a host name
+	lookupMax     = time.Second // longest wait for the addresses of a host name
 )
 
 var errForeignSentinel = errors.New("the other Sentinels know another one at this address")
@@ -237,7 +237,7 @@ func (q question) sameServer(a, b string) bool {
 		return false
 	}
 	q.resolver.Prefetch(hostB) // while hostA is looked up
-	ctx, cancel := context.WithTimeout(q.ctx, lookUpMax)
+	ctx, cancel := context.WithTimeout(q.ctx, lookupMax)
 	defer cancel()
 	ofA, _ := q.resolver.LookupHost(ctx, hostA) // a host without addresses has none in common
 	ofB, _ := q.resolver.LookupHost(ctx, hostB) // likewise

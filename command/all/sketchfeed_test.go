@@ -60,10 +60,10 @@ func TestSketchCopyIsFedAsRestore(t *testing.T) {
 			t.Errorf("after %s the feed has %q", create, names)
 		}
 		for db, key := range map[string]string{"0": "plain", "3": "timed"} {
-			look := func(s *enginetest.Server) string {
+			inspect := func(s *enginetest.Server) string {
 				return s.Do("SELECT", db) + s.Do("PEXPIRETIME", key) + s.Do("DUMP", key)
 			}
-			if have, want := look(replica), look(master); have != want {
+			if have, want := inspect(replica), inspect(master); have != want {
 				t.Errorf("after %s the key %s is %.80q, want %.80q", create, key, have, want)
 			}
 		}

@@ -32,7 +32,7 @@ func reset(c *command.Ctx) {
 	if c.Users.Open() {
 		s.Flags |= command.Authenticated
 	}
-	s.Flags |= command.LookAgain // clients that are not authenticated may only send small requests
+	s.Flags |= command.RecheckMemory // clients that are not authenticated may only send small requests
 	c.W.Simple("RESET")
 }
 

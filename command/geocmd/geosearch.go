@@ -348,9 +348,9 @@ type match struct {
 func (f *finder) nameOf(m *match) []byte { return f.names[m.name:][:m.nameLen] }
 
 const (
-	// looksPerStep is how many elements can be replied in the time in which the place of one member
+	// elementsPerMember is how many elements can be replied in the time in which the place of one member
 	// is decoded and measured.
-	looksPerStep = 4
+	elementsPerMember = 4
 	// cornersPerElement is how many corners of a polygon are looked at in the time in which an element is replied.
 	cornersPerElement = 16
 	// spareMatches is the least number of matches beyond COUNT that are gathered before the excess
@@ -377,7 +377,7 @@ func (f *finder) candidates(ranges []geohash.Range) (n int) {
 func (f *finder) find(c *command.Ctx) (found []match) {
 	ranges, n := f.shape.Ranges()
 	var at zset.Cursor
-	looked, many := 0, max(c.LongFrom/(looksPerStep+f.shape.Corners()/cornersPerElement), 1)
+	examined, many := 0, max(c.LongFrom/(elementsPerMember+f.shape.Corners()/cornersPerElement), 1)
 	most := math.MaxInt
 	if f.order != unsorted && f.count > 0 && f.count < math.MaxInt/2 {
 		most = int(f.count) + max(int(f.count), spareMatches)
@@ -389,11 +389,11 @@ func (f *finder) find(c *command.Ctx) (found []match) {
 			if score >= r.Max {
 				break
 			}
-			looked++
-			if looked == many {
+			examined++
+			if examined == many {
 				c.ExpectMemory(min(f.candidates(ranges[:n]), most) * matchBytes)
 			}
-			if (looked == many && c.Long(c.LongFrom)) || !c.Step() {
+			if (examined == many && c.Long(c.LongFrom)) || !c.Step() {
 				return nil
 			}
 			meters, ok := f.shape.Contains(geohash.Decode(score))

@@ -116,7 +116,7 @@ func (x *call) progress(elements int) (ok bool) {
 	if x.work+elements >= x.LongFrom {
 		x.ExpectMemory(x.largest * scratchPerByte)
 	}
-	x.LookSoon()
+	x.CheckSoon()
 	return !x.tooManyMatches() && x.announce(elements) && x.step()
 }
 
@@ -128,11 +128,11 @@ func (x *call) fail(text string) (ok bool) {
 
 // open looks up key i. It may be absent.
 func (x *call) open(i int) (ok bool) {
-	return x.lookUp(i) || x.fail(errWrongType)
+	return x.lookup(i) || x.fail(errWrongType)
 }
 
-// lookUp is open without a reply. It reports whether the key is absent or a document.
-func (x *call) lookUp(i int) bool {
+// lookup is open without a reply. It reports whether the key is absent or a document.
+func (x *call) lookup(i int) bool {
 	x.key = x.Keys[i]
 	if x.Spec.Flags&command.Write != 0 {
 		x.entry = x.Write(i)

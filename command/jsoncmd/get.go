@@ -153,7 +153,7 @@ func mget(x *call) {
 	lookups := x.Lookups()
 	for i := 0; i < len(x.Keys) && !x.stopped; i++ {
 		x.EndLookups(lookups)
-		if !x.lookUp(i) || !x.entry.OK() || !valid {
+		if !x.lookup(i) || !x.entry.OK() || !valid {
 			x.W.Null()
 			continue
 		}

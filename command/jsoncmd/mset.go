@@ -43,7 +43,7 @@ func mset(x *call) {
 
 	x.changed = true
 	for i, a := range all {
-		x.lookUp(i) // again, since a key may be named twice
+		x.lookup(i) // again, since a key may be named twice
 		switch {
 		case a.atRoot:
 			x.replaceDocument(a.doc)

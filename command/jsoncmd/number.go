@@ -108,12 +108,12 @@ func (op *arithmetic) compute(x *call, path []jsondoc.Step, v, operand jsondoc.V
 // inArrayOf reports whether a path leads to an element of an array whose elements have one kind. It looks only at the
 // first ones, because a command may ask about every element.
 func (x *call) inArrayOf(kind jsondoc.Kind, path []jsondoc.Step) bool {
-	const lookMax = 64
+	const scanMax = 64
 	if len(path) == 0 || path[len(path)-1].Name != nil {
 		return false
 	}
 	array, _ := x.doc.Value().At(path[:len(path)-1])
-	for it := array.Items(); it.Next() && it.Index < lookMax; {
+	for it := array.Items(); it.Next() && it.Index < scanMax; {
 		if it.Value.Kind() != kind {
 			return false
 		}

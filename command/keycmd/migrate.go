@@ -150,12 +150,12 @@ func migrate(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	look := c.Read
+	lookup := c.Read
 	if c.LeftLoop() {
-		look = c.Peek // the first call has counted hits and misses already
+		lookup = c.Peek // the first call has counted hits and misses already
 	}
 	for i, k := range c.Keys {
-		if !m.none && look(i).OK() {
+		if !m.none && lookup(i).OK() {
 			m.keys = append(m.keys, k)
 		}
 	}

@@ -252,7 +252,7 @@ func (t *sortTask) find(p *sortPattern, elem []byte) (value []byte, ok bool) {
 	value, ok = p.valueOf(t.views.Plain(t.ks, e), t.now, t.scratch[:])
 	t.copied = append(t.copied[:0], value...)
 	t.views.Release(t.ks, 0)
-	t.sess.Unfinished.Looked(e.OK())
+	t.sess.Unfinished.CountLookup(e.OK())
 	t.ks.Unlock(shard)
 	t.left--
 	if t.left == 0 {

@@ -174,10 +174,10 @@ func (s *posSearch) next(v listpack.Value) bool {
 				return false
 			}
 		}
-		looked, found := s.advance(v)
-		s.left -= looked
-		s.stride -= looked
-		if s.leaves(looked) {
+		examined, found := s.advance(v)
+		s.left -= examined
+		s.stride -= examined
+		if s.leaves(examined) {
 			return false
 		}
 		if found {
@@ -189,30 +189,30 @@ func (s *posSearch) next(v listpack.Value) bool {
 }
 
 // advance looks at elements up to the next match, the end of their node or the end of the stride.
-func (s *posSearch) advance(v listpack.Value) (looked int, found bool) {
+func (s *posSearch) advance(v listpack.Value) (examined int, found bool) {
 	if s.back {
-		looked, found = s.at.FindBackInNode(v, s.stride)
-		s.index -= looked
-		return looked, found
+		examined, found = s.at.FindBackInNode(v, s.stride)
+		s.index -= examined
+		return examined, found
 	}
-	looked, found = s.at.FindInNode(v, s.stride)
-	s.index += looked
+	examined, found = s.at.FindInNode(v, s.stride)
+	s.index += examined
 	if found {
 		s.at.Next()
 	}
-	return looked, found
+	return examined, found
 }
 
 // comparedPerStep is how many elements of a node are compared in the time in which other commands reply one.
 const comparedPerStep = 8
 
 // leaves counts the work of one advance, and reports whether the command leaves the loop now.
-func (s *posSearch) leaves(looked int) bool {
+func (s *posSearch) leaves(examined int) bool {
 	wasShort := s.effort < s.c.LongFrom
 	if s.c.Packing.List.Depth > 0 { // decompression takes the time
-		s.effort += looked
+		s.effort += examined
 	} else {
-		s.effort += (looked + comparedPerStep - 1) / comparedPerStep
+		s.effort += (examined + comparedPerStep - 1) / comparedPerStep
 	}
 	return wasShort && s.c.Long(s.effort)
 }

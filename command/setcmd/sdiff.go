@@ -69,15 +69,15 @@ func difference(c *command.Ctx, list []input) mem.Handle {
 		}
 	}
 	if lookups/2 <= members {
-		lookUp(c, list, &to)
+		diffByLookup(c, list, &to)
 	} else {
 		takeOut(c, list, &to)
 	}
 	return rec
 }
 
-// lookUp adds the members of the first set that no other set has to the result.
-func lookUp(c *command.Ctx, list []input, to *set.Set) {
+// diffByLookup adds the members of the first set that no other set has to the result.
+func diffByLookup(c *command.Ctx, list []input, to *set.Set) {
 	indexOthers(c, list)
 	var it set.Iter
 	for it.Start(&list[0].Set); it.Next() && c.Step(); {

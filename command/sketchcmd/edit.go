@@ -51,7 +51,7 @@ func (e *edit) step(c *command.Ctx, steps int) {
 		return
 	}
 	if steps > lightSteps {
-		c.LookSoon()
+		c.CheckSoon()
 	}
 	c.Step()
 }

@@ -269,7 +269,7 @@ func eachItem(c *command.Ctx, steps int, reply func(item []byte)) {
 	for i := 0; i < len(items) && c.Step(); i++ {
 		reply(items[i])
 		if steps > lightSteps {
-			c.LookSoon()
+			c.CheckSoon()
 		}
 	}
 }

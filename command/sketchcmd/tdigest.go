@@ -251,7 +251,7 @@ func digestMerge(c *command.Ctx) {
 		return
 	}
 	for _, source := range sources {
-		c.LookSoon()
+		c.CheckSoon()
 		c.Step() // only between sources: commands that read one rearrange it
 		if d.AddDigest(source) != nil {
 			c.FreeDraft(d.Rec)

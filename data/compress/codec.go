@@ -97,7 +97,7 @@ func (d *Dictionary) Compress(b *Buffer, value []byte) (data []byte) {
 	if bytes.Equal(value[1:], value[:len(value)-1]) {
 		return value[:1]
 	}
-	if LooksRandom(value) {
+	if SeemsRandom(value) {
 		return value
 	}
 	encoder := d.takeEncoder()
@@ -208,9 +208,9 @@ func (d *Dictionary) dropEncoders(keep int) {
 	d.mu.Unlock()
 }
 
-// LooksRandom reports whether a value is probably encrypted or already compressed. It looks at some hundred bytes, and takes
+// SeemsRandom reports whether a value is probably encrypted or already compressed. It looks at some hundred bytes, and takes
 // much less time than an attempt to compress them.
-func LooksRandom(value []byte) bool {
+func SeemsRandom(value []byte) bool {
 	const (
 		window = 64
 		// 64 random bytes have 57 different values on average. Text has about 25, and Base64 has 41.

@@ -46,7 +46,7 @@ type learner struct {
 // Observe tells the store of a value that was compressed to dataSize bytes; dataSize is 0 if it was not tried. keyHash
 // identifies its key.
 func (s *Store) Observe(keyHash uint64, value []byte, dataSize int) {
-	if (dataSize == 0 || dataSize == len(value)) && LooksRandom(value) {
+	if (dataSize == 0 || dataSize == len(value)) && SeemsRandom(value) {
 		return
 	}
 	s.mu.Lock()

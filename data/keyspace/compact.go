@@ -203,14 +203,14 @@ func (c *compactor) moveBucket(ks *Keyspace, t *table.Table, budget int) int {
 			h = object.Move(a, h)
 			s.Replace(h)
 		}
-		moved, looked, next := object.MoveValue(a, h, c.part, budget)
+		moved, examined, next := object.MoveValue(a, h, c.part, budget)
 		c.moved += int64(moved)
 		if c.moved > before {
 			c.movedKeys++
 		} else {
 			c.keptKeys++
 		}
-		budget -= looked
+		budget -= examined
 		c.part = next
 		if next != 0 {
 			c.record, stopped = n-1, true

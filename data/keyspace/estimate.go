@@ -16,11 +16,11 @@ const (
 
 // Estimate finds out from a sample what compression would save. The zero value is empty.
 type Estimate struct {
-	values []estimated
-	looked map[*DB]int   // keys that were looked at, compressible or not
-	total  map[*DB]int64 // all keys
-	keys   int
-	bytes  int
+	values   []estimated
+	examined map[*DB]int   // keys that were looked at, compressible or not
+	total    map[*DB]int64 // all keys
+	keys     int
+	bytes    int
 }
 
 // estimated is a copy of a value, with the sizes of its record.
@@ -36,8 +36,8 @@ type estimated struct {
 // holds no lock.
 func (est *Estimate) Collect(ks *Keyspace, shard int) (more bool) {
 	const keysPerTable = 32 // so that the sample is spread over many slots
-	if est.looked == nil {
-		est.looked, est.total = map[*DB]int{}, map[*DB]int64{}
+	if est.examined == nil {
+		est.examined, est.total = map[*DB]int{}, map[*DB]int64{}
 	}
 	var c Compressor
 	for _, db := range ks.dbs {
@@ -48,7 +48,7 @@ func (est *Estimate) Collect(ks *Keyspace, shard int) (more bool) {
 		ks.Lock(shard)
 		var draw Draw
 		db.peek(shard, keysPerTable, &draw, func(h mem.Handle) {
-			est.looked[db]++
+			est.examined[db]++
 			est.keys++
 			if value := c.worthTrying(h); value != nil {
 				footprint, _ := object.Footprint(h)
@@ -89,7 +89,7 @@ func (est *Estimate) Saving() int64 {
 		v := &est.values[i]
 		saved := v.footprint - mem.RoundSize(v.overhead+len(d.Compress(&b, v.value)))
 		if saved >= v.footprint/savingShare {
-			sum += 2 * float64(saved) * float64(est.total[v.db]) / float64(est.looked[v.db])
+			sum += 2 * float64(saved) * float64(est.total[v.db]) / float64(est.examined[v.db])
 		}
 	}
 	return int64(sum)

@@ -44,7 +44,7 @@ const (
 
 // Swept is the result of a step.
 type Swept struct {
-	Looked     int  // records
+	Examined   int  // records
 	Saved      int  // bytes that were freed
 	Groups     int  // groups that were finished
 	PassEnded  bool // the next step begins a new pass
@@ -177,7 +177,7 @@ func (s *sweep) visitBucket(st *step, db *DB, t *table.Table) {
 			return
 		}
 		s.record = n
-		st.Looked++
+		st.Examined++
 		switch e := (Entry{slot.Handle(), slot}); {
 		case st.mode == SweepExpand:
 			st.expand(db, e)
@@ -216,7 +216,7 @@ func (s *sweep) visitPlain(st *step, db *DB, h mem.Handle) {
 			store.Observe(st.ks.HashOf(h), value, 0)
 		}
 		return
-	case compress.LooksRandom(value):
+	case compress.SeemsRandom(value):
 		d.WithUse(object.Incompressible).Store(h)
 		return
 	case st.untrained && st.mode == SweepIdle && store.SampleReady():

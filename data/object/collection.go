@@ -200,7 +200,7 @@ func (packedValue) copy(a *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	return copyBlock(a, root)
 }
 
-func (packedValue) move(h mem.Handle, from, _ int) (bytes, looked, next int) {
+func (packedValue) move(h mem.Handle, from, _ int) (bytes, examined, next int) {
 	_, bytes = moveRoot(h, from)
 	return bytes, 0, 0
 }

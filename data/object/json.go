@@ -86,15 +86,15 @@ func (jsonTree) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 	return jsondoc.Doc{Root: root, Tree: true}.Copy(a, pause).Root
 }
 
-func (jsonTree) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+func (jsonTree) move(h mem.Handle, from, budget int) (bytes, examined, next int) {
 	root, bytes := moveRoot(h, from)
 	a := mem.ArenaOf(root)
-	looked, next = jsondoc.Tree(root).Move(from, budget, func(block mem.Handle) mem.Handle {
+	examined, next = jsondoc.Tree(root).Move(from, budget, func(block mem.Handle) mem.Handle {
 		to, size := moveBlock(a, block, mem.KindNode)
 		bytes += size
 		return to
 	})
-	return bytes, looked, next
+	return bytes, examined, next
 }
 
 // listPieces makes the cut of a document for a walk. O(pieces).

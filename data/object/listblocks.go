@@ -43,12 +43,12 @@ func (listValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle {
 }
 
 // move counts the entries of the list in from.
-func (listValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+func (listValue) move(h mem.Handle, from, budget int) (bytes, examined, next int) {
 	root, bytes := moveRoot(h, from)
 	a, nodes := mem.ArenaOf(root), btree.Load(root, 0, nil)
 	c, into := nodes.At(uint64(from))
 	pos := from - int(into)
-	for ; c.Valid() && looked < max(1, budget); looked++ {
+	for ; c.Valid() && examined < max(1, budget); examined++ {
 		bytes += c.Evacuate(a)
 		e := c.Entry()
 		to, n := moveBlock(a, mem.Handle(e.A), mem.KindNode)
@@ -63,5 +63,5 @@ func (listValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) 
 		next = pos
 	}
 	nodes.Save(root, 0)
-	return bytes, looked, next
+	return bytes, examined, next
 }

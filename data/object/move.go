@@ -8,7 +8,7 @@ import "kvorum/data/mem"
 // has looked at the whole value. It also returns how many bytes it moved and how many buckets
 // or nodes it looked at. The value may change between the calls; then some blocks may be left
 // out. A string moves to the arena a, blocks of a collection stay in their arena.
-func MoveValue(a *mem.Arena, h mem.Handle, from, budget int) (bytes, looked, next int) {
+func MoveValue(a *mem.Arena, h mem.Handle, from, budget int) (bytes, examined, next int) {
 	d := Load(h)
 	if d.Compressed() {
 		return 0, 0, 0

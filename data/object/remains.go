@@ -56,4 +56,4 @@ func (remainsValue) copy(_ *mem.Arena, root mem.Handle, _ func()) mem.Handle {
 	return 0
 }
 
-func (remainsValue) move(mem.Handle, int, int) (bytes, looked, next int) { return 0, 0, 0 }
+func (remainsValue) move(mem.Handle, int, int) (bytes, examined, next int) { return 0, 0, 0 }

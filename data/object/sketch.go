@@ -266,15 +266,15 @@ func (sketchValue) copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle 
 	return to.root
 }
 
-func (sketchValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+func (sketchValue) move(h mem.Handle, from, budget int) (bytes, examined, next int) {
 	root, bytes := moveRoot(h, from)
 	s, a := Sketch{root: root}, mem.ArenaOf(root)
 	_, names := s.names()
 	for next = from; next < s.Arrays()+names; next++ {
-		if looked == max(budget, 1) {
-			return bytes, looked, next
+		if examined == max(budget, 1) {
+			return bytes, examined, next
 		}
-		looked++
+		examined++
 		if next < s.Arrays() {
 			bytes += moveBlob(a, root, s.entryAt(next))
 			continue
@@ -287,7 +287,7 @@ func (sketchValue) move(h mem.Handle, from, budget int) (bytes, looked, next int
 			bytes += size
 		}
 	}
-	return bytes, looked, 0
+	return bytes, examined, 0
 }
 
 // cutArraysOf is BeginCut for a sketch.

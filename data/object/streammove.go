@@ -36,7 +36,7 @@ type streamMover struct {
 	position int // of the next entry in the current tree; 0 after its end
 }
 
-func (streamValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+func (streamValue) move(h mem.Handle, from, budget int) (bytes, examined, next int) {
 	root, bytes := moveRoot(h, from)
 	budget = max(budget, 1)
 	m := streamMover{arena: mem.ArenaOf(root), budget: budget, bytes: bytes, position: from & (1<<positionBits - 1)}

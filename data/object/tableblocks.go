@@ -114,19 +114,19 @@ func exchange(t *table.Table, old, e mem.Handle) {
 	invariants.Fail("object: element %#x is in a tree and not in its table", uint64(old))
 }
 
-func (v tableValue) move(h mem.Handle, from, budget int) (bytes, looked, next int) {
+func (v tableValue) move(h mem.Handle, from, budget int) (bytes, examined, next int) {
 	root, rootBytes := moveRoot(h, from)
 	if v.enc == EncHashtable {
-		bytes, looked, next = moveTable(mem.ArenaOf(root), root, nil, from, budget)
+		bytes, examined, next = moveTable(mem.ArenaOf(root), root, nil, from, budget)
 	} else {
-		bytes, looked, next = moveOrdered(mem.ArenaOf(root), root, from, budget)
+		bytes, examined, next = moveOrdered(mem.ArenaOf(root), root, from, budget)
 	}
-	return rootBytes + bytes, looked, next
+	return rootBytes + bytes, examined, next
 }
 
 // moveTable does a part of MoveValue for the table of a collection. order is the tree of the
 // collection, or nil if there is none.
-func moveTable(a *mem.Arena, root mem.Handle, order *btree.Tree, from, budget int) (bytes, looked, next int) {
+func moveTable(a *mem.Arena, root mem.Handle, order *btree.Tree, from, budget int) (bytes, examined, next int) {
 	t := table.Load(root)
 	end := min(from+max(1, budget), t.Buckets())
 	for i := from; i < end; i++ {
@@ -158,28 +158,28 @@ func moveTable(a *mem.Arena, root mem.Handle, order *btree.Tree, from, budget in
 
 // moveOrdered does a part of MoveValue for a sorted set or a timed hash. from counts the buckets of
 // the table first, and then the members in the order of the tree.
-func moveOrdered(a *mem.Arena, root mem.Handle, from, budget int) (bytes, looked, next int) {
+func moveOrdered(a *mem.Arena, root mem.Handle, from, budget int) (bytes, examined, next int) {
 	order := LoadOrder(root)
 	defer func() { SaveOrder(&order, root) }()
 	t := table.Load(root)
 	buckets := t.Buckets()
 	if from < buckets {
-		bytes, looked, next = moveTable(a, root, &order, from, budget)
+		bytes, examined, next = moveTable(a, root, &order, from, budget)
 		if next == 0 {
 			next = buckets
 		}
-		return bytes, looked, next
+		return bytes, examined, next
 	}
 	pos := from - buckets
 	c, _ := order.At(uint64(pos))
-	for ; c.Valid() && looked < max(1, budget); looked++ {
+	for ; c.Valid() && examined < max(1, budget); examined++ {
 		bytes += c.Evacuate(a)
 		pos += c.NextLeaf()
 	}
 	if !c.Valid() {
-		return bytes, looked, 0
+		return bytes, examined, 0
 	}
-	return bytes, looked, buckets + pos
+	return bytes, examined, buckets + pos
 }
 
 // moveElement moves an element and its blob, if their spans are being evacuated. It returns the

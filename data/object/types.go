@@ -129,7 +129,7 @@ type structure interface {
 	// between any two elements or nodes.
 	copy(a *mem.Arena, root mem.Handle, pause func()) mem.Handle
 	// move is MoveValue for the record h, whose value has no cut.
-	move(h mem.Handle, from, budget int) (bytes, looked, next int)
+	move(h mem.Handle, from, budget int) (bytes, examined, next int)
 }
 
 // Parts says in which parts a snapshot reads a large value of a type while commands change it: cut.go.

@@ -37,11 +37,11 @@ func (p *presence) add(db *keyspace.DB, k keyspace.Key, nowMs int64) {
 	p.several = p.several || db != p.firstDB || !bytes.Equal(k.Bytes, p.firstName)
 }
 
-// look looks for the keys of a request, each in the database in which the request uses it. The keys are locked.
-func (r *Router) look(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, nowMs int64) (p presence) {
+// findKeys looks for the keys of a request, each in the database in which the request uses it. The keys are locked.
+func (r *Router) findKeys(s *command.Session, spec *command.Spec, args [][]byte, keys []keyspace.Key, nowMs int64) (p presence) {
 	p.keepsExpired = r.request.target != nil && r.host.InGroup()
 	if spec.Mode == command.Transaction && s.Txn != nil && r.ks.DBCount() > 1 {
-		r.lookInQueue(&p, s.DB, s.Txn.Queue, nowMs)
+		r.findQueuedKeys(&p, s.DB, s.Txn.Queue, nowMs)
 		return p
 	}
 	for i := range keys {
@@ -53,8 +53,8 @@ func (r *Router) look(s *command.Session, spec *command.Spec, args [][]byte, key
 	return p
 }
 
-// lookInQueue is look for the commands of a transaction that begins in the database db.
-func (r *Router) lookInQueue(p *presence, db *keyspace.DB, queue []command.Queued, nowMs int64) {
+// findQueuedKeys is look for the commands of a transaction that begins in the database db.
+func (r *Router) findQueuedKeys(p *presence, db *keyspace.DB, queue []command.Queued, nowMs int64) {
 	for _, q := range queue {
 		if q.Spec.Selects() {
 			if next := r.database(q.Spec.HighestDB(q.Args)); next != nil {

@@ -158,7 +158,7 @@ func (r *Router) Elsewhere(s *command.Session, spec *command.Spec, args [][]byte
 	if !r.request.moving {
 		return ""
 	}
-	found := r.look(s, spec, args, keys, nowMs)
+	found := r.findKeys(s, spec, args, keys, nowMs)
 	to := r.request.target
 	switch {
 	case found.crosses:

@@ -54,7 +54,7 @@ type compression struct {
 	mode       Compression // of the last slice
 	passing    bool        // slices are doing a pass
 	unfinished bool        // the present or last pass has left work for the next
-	looked     int64       // keys of the present pass
+	examined   int64       // keys of the present pass
 	nextPass   int64       // ticks
 	usedAfter  int64       // bytes of the keyspace after the last pass
 	epochAfter uint64      // of the dictionaries, after the last pass
@@ -217,16 +217,16 @@ func (s *Shared) noteSwept(swept keyspace.Swept, stress bool) {
 	c := &s.compression
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.looked += int64(swept.Looked)
+	c.examined += int64(swept.Examined)
 	c.unfinished = c.unfinished || swept.Unfinished
 	if !swept.PassEnded {
 		return
 	}
-	pauseNs := max(passPauseNs, c.looked*passPauseKeyNs)
+	pauseNs := max(passPauseNs, c.examined*passPauseKeyNs)
 	if stress {
-		pauseNs = max(stressPauseNs, c.looked*passPauseKeyNs)
+		pauseNs = max(stressPauseNs, c.examined*passPauseKeyNs)
 	}
-	c.passing, c.looked = false, 0
+	c.passing, c.examined = false, 0
 	c.nextPass = s.clock.Ticks() + pauseNs/clock.NsPerMs*s.clock.TicksPerMs()
 	c.usedAfter, c.epochAfter = s.ks.UsedBytes(), s.ks.Dictionaries().Epoch()
 	s.ks.Dictionaries().Trim()

@@ -112,8 +112,8 @@ func (k *Maintainer) Limited() bool { return k.evictor.limit.Max > 0 }
 // SetIdle has nothing evicted, and nothing refused for want of memory, or ends that.
 func (k *Maintainer) SetIdle(on bool) { k.evictor.idle = on }
 
-// LookAgain has the memory in use looked at before the next command, which may find another amount.
-func (k *Maintainer) LookAgain() { k.evictor.room, k.evictor.tired = 0, false }
+// RecheckMemory has the memory in use looked at before the next command, which may find another amount.
+func (k *Maintainer) RecheckMemory() { k.evictor.room, k.evictor.tired = 0, false }
 
 // Adopt takes over the limit.
 func (k *Maintainer) Adopt(limit *Limit) {

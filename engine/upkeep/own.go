@@ -13,9 +13,9 @@ import (
 // deleted here when they are due.
 
 const (
-	ownLook = 64      // remembered keys in one sample
-	ownFew  = 16      // sampling goes on until fewer keys of a sample can be forgotten
-	ownMost = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
+	ownSampleSize = 64      // remembered keys in one sample
+	ownFew        = 16      // sampling goes on until fewer keys of a sample can be forgotten
+	ownMost       = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
 )
 
 // ownKeys are the keys that expire by the wish of a replica's clients.
@@ -90,13 +90,13 @@ func (x *expirer) expireOwn(end int64) {
 // sampleOwn deletes the keys of a sample that are due, and forgets them and those that do not expire any more.
 func (x *expirer) sampleOwn() (forgotten int) {
 	own := &x.s.own
-	var list [ownLook]ownKey
+	var list [ownSampleSize]ownKey
 	n := 0
 	own.mu.Lock()
 	for k := range own.keys {
 		list[n] = k
 		n++
-		if n == ownLook {
+		if n == ownSampleSize {
 			break
 		}
 	}

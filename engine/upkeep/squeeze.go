@@ -35,17 +35,17 @@ const (
 	// A client that must take an excess back has stepsMax steps, and earns another one with each bytesPerStepEarned that it frees.
 	bytesPerStepEarned = 64
 
-	// replayLookBytes is how many bytes replayed commands may bring between two looks at the memory in use.
-	replayLookBytes = 16 << 10
+	// replayCheckBytes is how many bytes replayed commands may bring between two looks at the memory in use.
+	replayCheckBytes = 16 << 10
 )
 
 // squeeze is the state of the sweep under pressure. compression.mu guards it.
 type squeeze struct {
-	groups        int   // finished in this round
-	saved, looked int64 // in this round
-	least         int64 // smallest excess over maxmemory in this round ...
-	limit         int64 // ... since it has this value
-	lastStep      int64 // ticks
+	groups          int   // finished in this round
+	saved, examined int64 // in this round
+	least           int64 // smallest excess over maxmemory in this round ...
+	limit           int64 // ... since it has this value
+	lastStep        int64 // ticks
 
 	resting   bool
 	atLimit   bool  // the rest was begun by a client at maxmemory, not by a replay below it
@@ -96,7 +96,7 @@ func (k *Maintainer) MakeFit(args [][]byte) {
 	for _, a := range args {
 		co.brought += len(a)
 	}
-	if co.brought < replayLookBytes {
+	if co.brought < replayCheckBytes {
 		return
 	}
 	k.noteChanges()
@@ -166,7 +166,7 @@ func (s *Shared) beginSqueeze(l *Limit, excess int64, atLimit bool) (least int64
 		q.resting, begins = false, true
 	}
 	if begins {
-		q.groups, q.saved, q.looked, q.least, q.lastStep = 0, 0, 0, math.MaxInt64, now
+		q.groups, q.saved, q.examined, q.least, q.lastStep = 0, 0, 0, math.MaxInt64, now
 		q.epoch = s.ks.Dictionaries().Epoch()
 	}
 	if q.limit != l.Max { // the excess over a lowered limit is no growth, for which one client would have to wait
@@ -187,18 +187,18 @@ func (s *Shared) noteSqueezed(l *Limit, swept keyspace.Swept, atLimit bool) (goe
 	q.lastStep = s.clock.Ticks()
 	q.groups += swept.Groups
 	q.saved += int64(swept.Saved)
-	q.looked += int64(swept.Looked)
+	q.examined += int64(swept.Examined)
 	if q.groups < roundGroups {
 		return true
 	}
 	if q.saved >= s.capacity(l)/exhaustedShare {
-		q.groups, q.saved, q.looked, q.restShift = 0, 0, 0, -1
+		q.groups, q.saved, q.examined, q.restShift = 0, 0, 0, -1
 		q.epoch = s.ks.Dictionaries().Epoch()
 		return true
 	}
 	q.restShift = min(q.restShift+1, restShiftMax)
 	q.resting, q.atLimit, q.restFrom = true, atLimit, s.ks.UsedBytes()+q.evicted
-	q.restUntil = q.lastStep + max(q.looked*restKeyNs, restMinNs)<<q.restShift/clock.NsPerMs*s.clock.TicksPerMs()
+	q.restUntil = q.lastStep + max(q.examined*restKeyNs, restMinNs)<<q.restShift/clock.NsPerMs*s.clock.TicksPerMs()
 	return false
 }
 

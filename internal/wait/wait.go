@@ -12,8 +12,8 @@ const (
 	// most is the longest time that a test waits. It only ends tests that hang: on a busy machine, with
 	// the race detector, a large request may take a minute.
 	most = 3 * time.Minute
-	// lookMax is the longest pause between two looks at the condition.
-	lookMax = 20 * time.Millisecond
+	// pollIntervalMax is the longest pause between two looks at the condition.
+	pollIntervalMax = 20 * time.Millisecond
 )
 
 // For returns when holds returns true, and ends the test with what if this never happens. Before that it
@@ -30,6 +30,6 @@ func For(t testing.TB, what string, holds func() bool, explain ...func()) {
 			}
 			t.Fatalf("waited %v in vain: %s", most, what)
 		}
-		time.Sleep(min(time.Millisecond+waited/20, lookMax))
+		time.Sleep(min(time.Millisecond+waited/20, pollIntervalMax))
 	}
 }

@@ -35,7 +35,7 @@ func (t *sharedTracker) outlastsInterval(piece uint64) bool {
 	select {
 	case <-t.g.Stop:
 		return false
-	case <-time.After(max(reportMin, min(lookEvery, t.g.settings.Load().timeout/4))):
+	case <-time.After(max(reportMin, min(tickInterval, t.g.settings.Load().timeout/4))):
 		return piece != 0 && t.piece.Load() == piece
 	}
 }

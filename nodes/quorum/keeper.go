@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	lookEvery = 100 * time.Millisecond // time between two looks at what waits
-	askAgain  = 50 * time.Millisecond  // pause of a replica after its master has not said what is safe
+	tickInterval = 100 * time.Millisecond // time between two looks at what waits
+	askAgain     = 50 * time.Millisecond  // pause of a replica after its master has not said what is safe
 )
 
 // probe is what a master adds to its stream to have the members confirm something. Replicas of Redis know it, too.
@@ -18,7 +18,7 @@ var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 
 // tickLoop is the keeper's goroutine.
 func (t *sharedTracker) tickLoop() {
-	timer := time.NewTimer(lookEvery)
+	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
 	var told promiseLog
 	for ticking := true; ; {
@@ -33,14 +33,14 @@ func (t *sharedTracker) tickLoop() {
 			t.watchLoops()
 			if !t.isBusy() {
 				t.safety.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
-				told.look(t.g)
+				told.check(t.g)
 			}
 		}
 		t.assign()
 		t.tick(wanted)
 		if !ticking && t.g.On() {
 			ticking = true
-			timer.Reset(lookEvery)
+			timer.Reset(tickInterval)
 		}
 	}
 }

@@ -68,8 +68,8 @@ type promiseLog struct {
 	noFailoverTold  bool
 }
 
-// lookAtFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
-func (l *promiseLog) lookAtFailover(g *Group, status *rules.Status, now int64) {
+// checkFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
+func (l *promiseLog) checkFailover(g *Group, status *rules.Status, now int64) {
 	switch {
 	case status.Standing != rules.Leads || !status.FailoverReadiness.NoFailover:
 		if l.noFailoverTold && status.Standing == rules.Leads {
@@ -84,11 +84,11 @@ func (l *promiseLog) lookAtFailover(g *Group, status *rules.Status, now int64) {
 	}
 }
 
-// look logs a change. A trouble that is over within min-sync-timeout has refused nobody, and is not logged.
-func (l *promiseLog) look(g *Group) {
+// check logs a change. A trouble that is over within min-sync-timeout has refused nobody, and is not logged.
+func (l *promiseLog) check(g *Group) {
 	p, status := g.Promise()
 	now := g.Clock.MonoNs()
-	l.lookAtFailover(g, status, now)
+	l.checkFailover(g, status, now)
 	switch {
 	case !g.On():
 		*l = promiseLog{}

@@ -670,9 +670,9 @@ func (r *Node) Failover(f command.FailoverRequest) (text string) {
 
 // awaitAbort waits until an aborted failover is over, and returns why this server is not the master again, or "".
 func (r *Node) awaitAbort() (text string) {
-	const look = 10 * time.Millisecond
+	const pollInterval = 10 * time.Millisecond
 	// The machine ends the failover within AbortWaitMs, unless the server stops meanwhile.
-	for deadline := r.NowMs() + 2*rules.AbortWaitMs; r.NowMs() < deadline; time.Sleep(look) {
+	for deadline := r.NowMs() + 2*rules.AbortWaitMs; r.NowMs() < deadline; time.Sleep(pollInterval) {
 		var running, replica bool
 		r.driver.Ask(func(m *rules.Machine) {
 			running, replica = m.FailoverState() == rules.FailoverInProgress, m.IsReplica()

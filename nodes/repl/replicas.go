@@ -469,13 +469,13 @@ func (rc *replicaConn) limitMemory() bool {
 	return true
 }
 
-// limitLookMs is the time between two checks of all replicas.
-const limitLookMs = 200
+// limitCheckMs is the time between two checks of all replicas.
+const limitCheckMs = 200
 
 // checkLimits checks all replicas: nothing is sent to one that has stopped reading, but the stream
 // that is kept for it grows. end is the end of the stream. The driver's goroutine calls it.
 func (r *Node) checkLimits(nowMs, end int64) {
-	if nowMs-r.limitsAt < limitLookMs {
+	if nowMs-r.limitsAt < limitCheckMs {
 		return
 	}
 	r.limitsAt = nowMs

@@ -53,9 +53,9 @@ const (
 	streamLagMax = 64 << 20
 	// heldInMemory is the least number of held bytes that stay in memory.
 	heldInMemory = 1 << 20
-	// heldLook is the time between two looks at the stream while the writer stays behind on
+	// heldPollInterval is the time between two looks at the stream while the writer stays behind on
 	// purpose.
-	heldLook = 10 * time.Millisecond
+	heldPollInterval = 10 * time.Millisecond
 	// diskRest is how long a disk that has failed is not used.
 	diskRest = time.Second
 	// warnEvery is the least time between two lines in the log about such a disk.
@@ -447,7 +447,7 @@ func (w *streamWriter) copy() error {
 		case len(b) == 0 && behind == 0:
 			rest = -1
 		case lag <= behind:
-			rest = heldLook
+			rest = heldPollInterval
 		default:
 			if err = w.write(b); err == nil {
 				if failing != nil {

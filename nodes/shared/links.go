@@ -18,13 +18,13 @@ const replicasKept = 30 * time.Second
 
 // linker finds the peers of the server. Node.mu guards it.
 type linker struct {
-	o        *Options
-	online   []string // addresses of the online replicas at the last look
-	eligible []string // those of them that are peers
-	lookedAt time.Time
+	o           *Options
+	online      []string // addresses of the online replicas at the last look
+	eligible    []string // those of them that are peers
+	refreshedAt time.Time
 }
 
-func (l *linker) expire() { l.lookedAt = time.Time{} }
+func (l *linker) expire() { l.refreshedAt = time.Time{} }
 
 // list returns the other nodes of the cluster, or else the master and the replicas. serving says that the event loops run.
 func (l *linker) list(serving bool) (links []rules.Link) {
@@ -67,10 +67,10 @@ func (l *linker) replicas(all []command.ReplicaRole) []string {
 			online = append(online, client.Address(r.IP, r.Port))
 		}
 	}
-	if slices.Equal(online, l.online) && time.Since(l.lookedAt) < replicasKept {
+	if slices.Equal(online, l.online) && time.Since(l.refreshedAt) < replicasKept {
 		return l.eligible
 	}
-	l.online, l.eligible, l.lookedAt = online, nil, time.Now()
+	l.online, l.eligible, l.refreshedAt = online, nil, time.Now()
 	if online == nil {
 		return nil
 	}

@@ -121,10 +121,10 @@ func (cl *cleaner) owes(slots *slot.Set) bool {
 	return rules.Overlap(&cl.lost, slots) || rules.Overlap(&cl.inProgress, slots)
 }
 
-// Look deals with lost and hidden slots after a change of who serves which slot. A replica that has become a master may have
+// CheckSlots deals with lost and hidden slots after a change of who serves which slot. A replica that has become a master may have
 // keys of slots that its old master has lost, and has not deleted any more. On a master that has become a replica, the failed moves
 // end, whose cleaning the failover has interrupted.
-func (m *Mover) Look() {
+func (m *Mover) CheckSlots() {
 	m.ledger.kick()
 	isReplica := m.View().Replica
 	wasReplica := m.cleaner.follows.Swap(isReplica)

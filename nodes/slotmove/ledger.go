@@ -25,8 +25,8 @@ type Group interface {
 	Open(epoch uint64, reason string)
 }
 
-// ledgerLook is the time between two looks at a ledger that is not in order.
-const ledgerLook = 50 * time.Millisecond
+// ledgerPollInterval is the time between two looks at a ledger that is not in order.
+const ledgerPollInterval = 50 * time.Millisecond
 
 // unnotedMs is how long the ledger may take to reach a replica after the stream has told it of an open slot.
 const unnotedMs = 2000
@@ -90,14 +90,14 @@ func (l *ledger) run() {
 		case <-again:
 		}
 		again = nil
-		if !l.look() {
-			again = time.After(ledgerLook)
+		if !l.reconcile() {
+			again = time.After(ledgerPollInterval)
 		}
 	}
 }
 
-// look does what the ledger needs, and reports whether it is in order.
-func (l *ledger) look() bool {
+// reconcile does what the ledger needs, and reports whether it is in order.
+func (l *ledger) reconcile() bool {
 	group := l.Name()
 	on, epoch, note := l.Term()
 	if epoch == 0 {

@@ -15,8 +15,8 @@ import (
 
 // Both sides of CLUSTER MIGRATION IMPORT: see rules/slotmove/request.go.
 
-// exportLook is the time between two looks whether the target has accepted a move that it has asked for.
-const exportLook = 2 * time.Millisecond
+// exportPollInterval is the time between two looks whether the target has accepted a move that it has asked for.
+const exportPollInterval = 2 * time.Millisecond
 
 // Import implements command.MoveHost.
 func (m *Mover) Import(r rules.Request) (name bus.ID, err error) {
@@ -74,7 +74,7 @@ func (m *Mover) Export(name bus.ID, o rules.Order) (await func() error) {
 // target stops waiting for the answer.
 func (m *Mover) awaitAccepted(job *rules.Job) error {
 	until := time.Now().Add(time.Duration(m.TimeoutMs()) * time.Millisecond / 2)
-	for ; ; time.Sleep(exportLook) {
+	for ; ; time.Sleep(exportPollInterval) {
 		m.mu.Lock()
 		state, message := job.State, job.Message
 		m.mu.Unlock()

@@ -32,8 +32,8 @@ func (w world) Do(a rules.Action) {
 	case rules.HoldSlots:
 		w.wanted = a.Slots
 		w.soon(a.Link, w.useHolds)
-	case rules.Look:
-		w.soon(0, func() { w.look(a) })
+	case rules.CheckOwner:
+		w.soon(0, func() { w.checkOwner(a) })
 	case rules.Inquire:
 		w.soon(0, func() { w.inquire(a) })
 	case rules.Reclaim:
@@ -64,9 +64,9 @@ func (w world) soon(link rules.LinkID, job func()) {
 	}
 }
 
-// look finds out who serves slots.
-func (m *Mover) look(a rules.Look) {
-	e := rules.Looked{Link: a.Link}
+// checkOwner finds out who serves slots.
+func (m *Mover) checkOwner(a rules.CheckOwner) {
+	e := rules.OwnerChecked{Link: a.Link}
 	m.Node.Read(func(c *cluster.Machine, now int64, _ cluster.Sight) {
 		self, target := c.Self(), c.Find(a.Target[:])
 		e.Known = c.Knows(now)

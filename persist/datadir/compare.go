@@ -48,7 +48,7 @@ func (c *comparison) hostSurvived() bool {
 
 // find compares the file at a place.
 func (c *comparison) find(p Place) finding {
-	found := Look(c.fs, p)
+	found := Stat(c.fs, p)
 	first, _ := ends(c.fs, p)
 	known, ok := c.record.version(p, found.Stamp)
 

@@ -65,7 +65,7 @@ func (l Layout) Inspect(fsys vfs.FS, appendOnly bool) *State {
 	}
 	if !in.Recorded {
 		in.record = &Record{}
-		in.rdb, in.aof = finding{File: Look(fsys, l.RDB), verdict: changed}, finding{File: Look(fsys, l.AOF), verdict: changed}
+		in.rdb, in.aof = finding{File: Stat(fsys, l.RDB), verdict: changed}, finding{File: Stat(fsys, l.AOF), verdict: changed}
 	}
 	in.order()
 	in.choose()
@@ -241,13 +241,13 @@ func (in *inspection) order() {
 	case in.aof.Live:
 		in.AOF = Current
 	default:
-		in.AOF, in.RDBNewer = Stopped, in.HasRDB && (in.aof.Saved || in.looksOlder())
+		in.AOF, in.RDBNewer = Stopped, in.HasRDB && (in.aof.Saved || in.seemsOlder())
 	}
 }
 
 // guessOrder orders files about which the record says nothing.
 func (in *inspection) guessOrder() {
-	in.AOF, in.RDBNewer = Unknown, in.HasRDB && in.looksOlder()
+	in.AOF, in.RDBNewer = Unknown, in.HasRDB && in.seemsOlder()
 	in.rdb.Generation, in.aof.Generation, in.left.Generation = 0, 0, 0
 	in.aof.Unconfigured, in.aof.Saved = false, false
 	if in.Recorded || !in.hasOffMarker() {
@@ -260,8 +260,8 @@ func (in *inspection) guessOrder() {
 	}
 }
 
-// looksOlder compares the modification times of the AOF and the RDB file, unless the record orders them.
-func (in *inspection) looksOlder() bool {
+// seemsOlder compares the modification times of the AOF and the RDB file, unless the record orders them.
+func (in *inspection) seemsOlder() bool {
 	if in.aof.Generation > 0 && in.rdb.verdict == unchanged {
 		return false
 	}

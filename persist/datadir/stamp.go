@@ -71,8 +71,8 @@ func (s Stamp) matches(found Stamp) bool {
 
 func (s Stamp) sameContent(other Stamp) bool { return s.Size == other.Size && s.Sum == other.Sum }
 
-// Look returns the version that the disk has at a place, without what only a record knows.
-func Look(fsys vfs.FS, p Place) File {
+// Stat returns the version that the disk has at a place, without what only a record knows.
+func Stat(fsys vfs.FS, p Place) File {
 	first, last := ends(fsys, p)
 	f := File{Place: p, Stamp: StampOf(fsys, first)}
 	if p.IsAOF() {

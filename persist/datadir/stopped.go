@@ -57,7 +57,7 @@ func ForgetRole(cfg *config.Config) error {
 // replicas. It keeps its identity and its role. s is the state before the files were exchanged.
 func (s *State) MarkRestored() error {
 	r := s.Record
-	r.Restored, r.Files = true, []File{Look(vfs.OS{}, s.Layout.RDB)}
+	r.Restored, r.Files = true, []File{Stat(vfs.OS{}, s.Layout.RDB)}
 	r.Files[0].Adopted = true
 	return r.replace(s.Layout.Record)
 }

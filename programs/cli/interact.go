@@ -236,7 +236,7 @@ func (t *typist) execute(line string) bool {
 		return false
 	}
 	if strings.EqualFold(words[0], "peek") && len(words) == 2 && t.debugging == "" {
-		t.do(func() error { return t.look(words[1]) })
+		t.do(func() error { return t.connectAndPeek(words[1]) })
 	} else if !t.builtin(words) {
 		t.do(func() error { return t.run(words, count) })
 	}

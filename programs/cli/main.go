@@ -112,7 +112,7 @@ func (p *program) once(words []string) int {
 		return 0
 	}
 	if strings.EqualFold(words[0], "peek") && len(words) == 2 {
-		if err := s.look(words[1]); err != nil {
+		if err := s.connectAndPeek(words[1]); err != nil {
 			return p.status(err)
 		}
 		return 0

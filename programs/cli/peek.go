@@ -8,8 +8,8 @@ import (
 	"kvorum/resp"
 )
 
-// look connects if there is no connection, and peeks.
-func (s *session) look(key string) error {
+// connectAndPeek connects if there is no connection, and peeks.
+func (s *session) connectAndPeek(key string) error {
 	if err := s.revive(); err != nil {
 		return err
 	}

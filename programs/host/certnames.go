@@ -103,7 +103,7 @@ func (p *project) requestCertificates(o *initOptions) ([]certRequest, error) {
 		if !r.renew || m.isIP() {
 			return r
 		}
-		r.addresses = lookUpAddresses(o.lookup, m.Name)
+		r.addresses = lookupAddresses(o.lookup, m.Name)
 		if !slices.ContainsFunc(r.addresses, isRemoteAddress) { // a renewal without DNS must not lock clients out
 			kept := slices.DeleteFunc(id.addresses(), func(ip string) bool { return !isRemoteAddress(ip) || slices.Contains(wasRequested, ip) })
 			r.addresses = append(r.addresses, kept...)
@@ -112,7 +112,7 @@ func (p *project) requestCertificates(o *initOptions) ([]certRequest, error) {
 	}), nil
 }
 
-func lookUpAddresses(lookup resolve.LookupFunc, host string) (addresses []string) {
+func lookupAddresses(lookup resolve.LookupFunc, host string) (addresses []string) {
 	if lookup == nil {
 		return nil
 	}

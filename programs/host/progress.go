@@ -8,8 +8,8 @@ import (
 	"kvorum/process"
 )
 
-// progressLooks is how often a wait looks for progress within its timeout.
-const progressLooks = 100
+// progressPolls is how often a wait looks for progress within its timeout.
+const progressPolls = 100
 
 // longWait returns the context of a wait that depends on the size of the data. It ends after --timeout. Without that option, it ends when
 // no server has loaded, resynced or caught up for defaultTimeout.
@@ -36,7 +36,7 @@ func untilStalled(limit time.Duration, advanced func() bool) (context.Context, c
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()
-		for last := time.Now(); time.Since(last) < limit && process.Pause(ctx, limit/progressLooks); {
+		for last := time.Now(); time.Since(last) < limit && process.Pause(ctx, limit/progressPolls); {
 			if advanced() {
 				last = time.Now()
 			}

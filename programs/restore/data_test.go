@@ -110,17 +110,17 @@ func TestGroupFileKeepsItsOwnerAndMode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	look := func() string {
+	inspect := func() string {
 		info, err := os.Stat(d.group.path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return fmt.Sprint(ownerOf(info), info.Mode())
 	}
-	want := look()
+	want := inspect()
 	for _, change := range []func() error{d.group.mark, d.group.unmark} {
-		if err := change(); err != nil || look() != want {
-			t.Errorf("have %s, want %s (%v)", look(), want, err)
+		if err := change(); err != nil || inspect() != want {
+			t.Errorf("have %s, want %s (%v)", inspect(), want, err)
 		}
 	}
 }

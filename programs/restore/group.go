@@ -158,9 +158,9 @@ func (g *groupFile) writeTemp(text []byte) (path string, err error) {
 }
 
 const (
-	lookEvery  = 50 * time.Millisecond // between two questions to the server
-	tellEvery  = 5 * time.Second       // between two lines about a wait
-	resyncMost = time.Hour             // longest wait for a load and a full resync that are under way
+	pollInterval = 50 * time.Millisecond // between two questions to the server
+	tellEvery    = 5 * time.Second       // between two lines about a wait
+	resyncMost   = time.Hour             // longest wait for a load and a full resync that are under way
 )
 
 // awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. file is nil
@@ -168,7 +168,7 @@ const (
 func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 	began, marked := time.Now(), file != nil
 	progressAt, toldAt := began, began
-	for ; ; time.Sleep(lookEvery) {
+	for ; ; time.Sleep(pollInterval) {
 		info, err := s.askInfo()
 		reason := info.Group.Reason
 		isMaster, holds := info.IsMaster(), info.Group.Holds

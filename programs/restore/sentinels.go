@@ -92,7 +92,7 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 		return nil
 	}
 	began := time.Now()
-	for progressAt := began; ; time.Sleep(lookEvery) {
+	for progressAt := began; ; time.Sleep(pollInterval) {
 		own := s.sightServer()
 		found.monitored = found.monitored || own.monitored
 		online := len(slices.DeleteFunc(slices.Clone(own.Replicas), func(p nodeinfo.Peer) bool { return p.State != "online" }))

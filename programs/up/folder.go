@@ -190,7 +190,7 @@ func lockDir(dir string, say func(string, ...any)) (*locks, error) {
 		return nil, err
 	}
 	said := false
-	for end := time.Now().Add(endingMost); ; time.Sleep(lookEvery) {
+	for end := time.Now().Add(endingMost); ; time.Sleep(pollInterval) {
 		nodes, err := tryLock(filepath.Join(dir, nodesLock))
 		if nodes != nil || err != nil {
 			return &locks{program, nodes}, err

@@ -105,13 +105,13 @@ func unanswered(err error) state {
 	return state{trouble: unresponsive, refused: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
-// look asks a node how it is.
-func (n *node) look(d *deployment) state {
+// probe asks a node how it is.
+func (n *node) probe(d *deployment) state {
 	if n.role == isSentinel {
-		return n.lookAtSentinel(d)
+		return n.probeSentinel(d)
 	}
 	if n.role == isProxy {
-		return n.lookAtProxy()
+		return n.probeProxy()
 	}
 	f, err := client.AskStatus(n.ask)
 	if err != nil {
@@ -141,11 +141,11 @@ func (n *node) look(d *deployment) state {
 		}
 	}
 	if d.isCluster() {
-		n.lookAtCluster(&s)
+		n.probeCluster(&s)
 	}
 	if !f.Persistence.Loading && !silent(&s) {
 		s.checkGroup(d, &f)
-		n.lookAtGoodReplicas(d, &f, &s)
+		n.checkGoodReplicas(d, &f, &s)
 	}
 	return s
 }
@@ -160,8 +160,8 @@ func promotionStep(d *deployment) string {
 	return "send the replica with the highest slave_repl_offset REPLICAOF NO ONE, and point all other servers to it" + loss
 }
 
-// lookAtCluster adds what a node says about its cluster.
-func (n *node) lookAtCluster(s *state) {
+// probeCluster adds what a node says about its cluster.
+func (n *node) probeCluster(s *state) {
 	f, err := client.AskClusterStatus(n.ask)
 	if err != nil {
 		s.trouble = unresponsive
@@ -179,8 +179,8 @@ func (n *node) lookAtCluster(s *state) {
 	}
 }
 
-// lookAtProxy asks the proxy a question that it answers without the servers.
-func (n *node) lookAtProxy() state {
+// probeProxy asks the proxy a question that it answers without the servers.
+func (n *node) probeProxy() state {
 	info, err := client.AskInfo(n.ask, "proxy")
 	if err != nil {
 		return unanswered(err)
@@ -191,7 +191,7 @@ func (n *node) lookAtProxy() state {
 	return state{}
 }
 
-func (n *node) lookAtSentinel(d *deployment) state {
+func (n *node) probeSentinel(d *deployment) state {
 	info, err := client.AskInfo(n.ask, "sentinel")
 	if err != nil {
 		return unanswered(err)

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	lookEvery   = 20 * time.Millisecond  // between two looks while the deployment starts
-	watchEvery  = 250 * time.Millisecond // between two looks while it runs
-	patience    = 5 * time.Second        // after this long a start says what it waits for
-	returnAfter = 12 * time.Second       // a killed node starts again when a replica has had time to take over
+	pollInterval = 20 * time.Millisecond  // between two looks while the deployment starts
+	watchEvery   = 250 * time.Millisecond // between two looks while it runs
+	patience     = 5 * time.Second        // after this long a start says what it waits for
+	returnAfter  = 12 * time.Second       // a killed node starts again when a replica has had time to take over
 )
 
 // run is a running deployment.
@@ -167,7 +167,7 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 	next, troubleAt := began.Add(patience), began
 	roles := r.savedRoles()
 	for {
-		r.look()
+		r.probeAll()
 		r.keepRolesAtStart(roles)
 		trouble, err := r.startTrouble()
 		if err != nil {
@@ -203,7 +203,7 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 		select {
 		case <-r.signals:
 			return false, nil
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -286,15 +286,15 @@ func (r *run) sayStarted(took time.Duration, trouble string) {
 	}
 }
 
-// look asks all nodes how they are.
-func (r *run) look() {
+// probeAll asks all nodes how they are.
+func (r *run) probeAll() {
 	states := topology.AskAll(r.nodes, func(n *node) state {
 		if n.ended() {
 			n.health.close()
 			return state{trouble: notRunning}
 		}
 		n.learnPassword()
-		return n.look(r.d)
+		return n.probe(r.d)
 	})
 	for i, n := range r.nodes {
 		n.seen = states[i]
@@ -317,7 +317,7 @@ func (r *run) follow() {
 			return
 		}
 		r.removal.Lock()
-		r.look()
+		r.probeAll()
 		r.followMaster()
 		r.removal.Unlock()
 		r.followPassword()

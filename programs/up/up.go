@@ -268,7 +268,7 @@ func showNodes(out io.Writer, d *deployment, dir string, trust *tls.Config) bool
 	all := run{d: d, succession: succession{master: savedMaster(dir)}}
 	for _, s := range d.nodes() {
 		n := node{spec: s, dir: filepath.Join(dir, s.name()), health: healthConn{trust: trust, password: passwordOf(filepath.Join(dir, s.name()))}}
-		seen := n.look(d)
+		seen := n.probe(d)
 		n.health.close()
 		n.seen = seen
 		all.nodes = append(all.nodes, &n)
@@ -348,7 +348,7 @@ func (r *request) down(out io.Writer) error {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 			return fmt.Errorf("process %d: %w", pid, err)
 		}
-		for now := pid; now == pid; time.Sleep(lookEvery) {
+		for now := pid; now == pid; time.Sleep(pollInterval) {
 			if now, err = runningAs(dir); err != nil {
 				return err
 			}

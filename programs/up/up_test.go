@@ -33,8 +33,8 @@ import (
 )
 
 const (
-	patience  = 2 * time.Minute
-	lookEvery = 10 * time.Millisecond
+	patience     = 2 * time.Minute
+	pollInterval = 10 * time.Millisecond
 
 	plainOffset = 250 // the plain port of a node minus its port
 	pageOffset  = 240 // the port of the dashboard minus the first port
@@ -157,7 +157,7 @@ func run(t *testing.T, args ...string) (string, int) {
 
 func until(t *testing.T, what string, p *program, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(lookEvery) {
+	for end := time.Now().Add(patience); !ok(); time.Sleep(pollInterval) {
 		if time.Now().After(end) {
 			t.Fatalf("waited in vain %s:\n%s", what, p.output())
 		}

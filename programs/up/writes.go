@@ -64,8 +64,8 @@ func (s *state) checkGroup(d *deployment, f *nodeinfo.Status) {
 	}
 }
 
-// lookAtGoodReplicas adds whether a master has the replicas that min-replicas-to-write wants.
-func (n *node) lookAtGoodReplicas(d *deployment, f *nodeinfo.Status, s *state) {
+// checkGoodReplicas adds whether a master has the replicas that min-replicas-to-write wants.
+func (n *node) checkGoodReplicas(d *deployment, f *nodeinfo.Status, s *state) {
 	if !f.IsMaster() || f.GoodReplicas == nil {
 		return
 	}

@@ -24,8 +24,8 @@ const (
 	deposedSilence = time.Second
 	// deposedMax limits the whole wait. A demoted master gives its successor five seconds.
 	deposedMax = 6 * time.Second
-	// deposedLook is the time between two looks at its connections.
-	deposedLook = DeposedGrace / 10
+	// deposedCheckInterval is the time between two looks at its connections.
+	deposedCheckInterval = DeposedGrace / 10
 )
 
 // leftPool is why the connections of such a server end.
@@ -46,13 +46,13 @@ type deposal struct {
 func (p *Backend) Depose(stillDeposed func() bool) {
 	lp := p.Group.Loop
 	d := &deposal{backend: p, stillDeposed: stillDeposed, since: lp.Now()}
-	d.until, d.timer.Fn = d.since+int64(DeposedGrace), d.look
+	d.until, d.timer.Fn = d.since+int64(DeposedGrace), d.check
 	p.deposals++
 	d.endLate(d.since)
-	lp.Timers.Soon(&d.timer, deposedLook)
+	lp.Timers.Soon(&d.timer, deposedCheckInterval)
 }
 
-func (d *deposal) look() {
+func (d *deposal) check() {
 	lp := d.backend.Group.Loop
 	if now := lp.Now(); d.stillDeposed() {
 		owing := d.endLate(now)
@@ -60,7 +60,7 @@ func (d *deposal) look() {
 			if owing != nil {
 				d.ping(owing.Kind.Login)
 			}
-			lp.Timers.Soon(&d.timer, min(deposedLook, time.Duration(d.until-now)))
+			lp.Timers.Soon(&d.timer, min(deposedCheckInterval, time.Duration(d.until-now)))
 			return
 		}
 	}

@@ -92,7 +92,7 @@ func (w *Watcher) trackBackend(name, address string, c *client.Conn) {
 	for ; w.ctx.Err() == nil && w.AddressOf(name) == address; w.pause() {
 		info, err := client.AskStatus(c.Do)
 		if w.backends.note(name, processOf(name, info)) {
-			w.lookSoon()
+			w.pollSoon()
 		}
 		if err != nil && !client.IsReply(err) {
 			return

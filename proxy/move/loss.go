@@ -65,14 +65,14 @@ func (s *Store) noteLost(e Entry) error {
 // wasFlushed reports whether the entry has just been deleted at a node that has kept running, so that the proxy may write it anew.
 func (w *Watcher) wasFlushed(found Entry) bool {
 	return found.Step == "" && found.Lost == nil && w.entry.InCluster && (w.entry.Step == Moved || w.entry.Step == GivenUp) &&
-		time.Since(w.lookedAt) < restoreWithin && w.process == w.Store.process
+		time.Since(w.polledAt) < restoreWithin && w.process == w.Store.process
 }
 
 // isOtherMigration reports whether a pool whose keys are in a cluster finds the record of another migration, such as a rehearsal, at
 // nodes that it has not asked before.
 func (w *Watcher) isOtherMigration(found Entry) bool {
 	followed := w.latest.Origin.ID
-	return !w.looked.Load() && w.latest.InCluster && followed != "" && found.Origin.ID != "" && found.Origin.ID != followed
+	return !w.polled.Load() && w.latest.InCluster && followed != "" && found.Origin.ID != "" && found.Origin.ID != followed
 }
 
 // contradictsServers reports whether an old server has been through a cutover that an entry does not know.
@@ -87,7 +87,7 @@ func (w *Watcher) contradictsServers(found Entry) bool {
 // refuse holds the requests because the entry that the cluster has is not the latest one, and returns the reason.
 func (w *Watcher) refuse(found Entry) error {
 	w.Hold()
-	if found.Lost == nil && !w.looked.Load() { // nothing shows that this cluster is the one of the migration
+	if found.Lost == nil && !w.polled.Load() { // nothing shows that this cluster is the one of the migration
 		return loss("this pool has been migrated, but the cluster of moves_to does not have its latest migration record, so requests are refused. " +
 			"If moves_to was changed, change it back. " + w.Store.LossAdvice())
 	}

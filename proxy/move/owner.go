@@ -134,7 +134,7 @@ func (w *Watcher) findsReopened(e Entry) (bool, error) {
 	if id.InCluster || !e.watchesServers() || len(e.Reopened(Probe(id.Names, w.AddressOf, w.DialOld))) == 0 {
 		return false, nil
 	}
-	now, err := w.Store.Look() // a rollback may have begun since the entry was read
+	now, err := w.Store.Load() // a rollback may have begun since the entry was read
 	return err == nil && now.Is(e), err
 }
 

@@ -106,8 +106,8 @@ func (s *Store) Close() {
 	}
 }
 
-// Look returns the entry.
-func (s *Store) Look() (Entry, error) {
+// Load returns the entry.
+func (s *Store) Load() (Entry, error) {
 	e, err := s.entryBy(s.read)
 	if err == nil && e.text == "" && s.unsure { // without an entry, clients would be sent to the old servers
 		s.Close()
@@ -161,7 +161,7 @@ func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	return s.Look()
+	return s.Load()
 }
 
 // Probe returns an error unless a new entry would reach the replicas within some time.

@@ -19,7 +19,7 @@ func TestStoreAsksTheNextNodeAfterARefusedPassword(t *testing.T) {
 		dialed = append(dialed, address)
 		return nil, &client.ReplyError{Text: "WRONGPASS invalid username-password pair or user is disabled."}
 	})
-	if _, err := store.Look(); err == nil || !slices.Equal(dialed[len(nodes):], nodes) {
+	if _, err := store.Load(); err == nil || !slices.Equal(dialed[len(nodes):], nodes) {
 		t.Errorf("dialed %v, want %v; error %v", dialed, nodes, err)
 	}
 }

@@ -66,7 +66,7 @@ type Watcher struct {
 	refused   atomic.Bool // a server has refused a request since the newest look began
 	reopening atomic.Bool
 	foreign   atomic.Bool             // the log has the warning about a refusal that stays
-	looked    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
+	polled    atomic.Bool             // a look at these nodes has succeeded, perhaps before a reload
 	inCluster atomic.Bool             // the keys are in the cluster, so the old servers may be gone
 	server    atomic.Pointer[Process] // one of the old servers; nil while it does not answer
 	members   atomic.Pointer[Known]   // see Cluster
@@ -82,7 +82,7 @@ type Watcher struct {
 	process    string    // Store.process at the newest look that has succeeded
 	known      bool      // Changed has got entry, and Hold has not been called since
 	seenAt     time.Time // when entry was seen first
-	lookedAt   time.Time // start of the newest look that has succeeded
+	polledAt   time.Time // start of the newest look that has succeeded
 	toldAt     time.Time // when the newest report was written
 	untold     bool      // the newest report has failed
 	began      time.Time
@@ -97,8 +97,8 @@ type Watcher struct {
 func Watch(ctx context.Context, p Proxy) *Watcher {
 	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
 	p.Store.safe = p.Followed.text // so a replica that lags or is down at a reload delays no connection
-	if was := p.Previous; was != nil && was.looked.Load() {
-		w.looked.Store(slices.ContainsFunc(p.Store.seeds, func(node string) bool { return slices.Contains(was.Store.seeds, node) }))
+	if was := p.Previous; was != nil && was.polled.Load() {
+		w.polled.Store(slices.ContainsFunc(p.Store.seeds, func(node string) bool { return slices.Contains(was.Store.seeds, node) }))
 	}
 	w.members.Store(p.Store.known())
 	w.Previous = nil // or all earlier ones would stay in memory
@@ -120,11 +120,11 @@ func (w *Watcher) Cluster() Known { return *w.members.Load() }
 // PollNow says that a server has refused a request, so that the Watcher looks at once. It never blocks. Any goroutine.
 func (w *Watcher) PollNow() {
 	if !w.refused.Load() && !w.refused.Swap(true) {
-		w.lookSoon()
+		w.pollSoon()
 	}
 }
 
-func (w *Watcher) lookSoon() {
+func (w *Watcher) pollSoon() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -144,7 +144,7 @@ func (w *Watcher) Decided(most time.Duration) (Entry, error) {
 	w.mu.Lock()
 	w.askers = append(w.askers, answer)
 	w.mu.Unlock()
-	w.lookSoon()
+	w.pollSoon()
 	select {
 	case e, ok := <-answer:
 		if ok {
@@ -166,7 +166,7 @@ func (w *Watcher) run() {
 		askers, w.askers = append(askers, w.askers...), nil
 		w.mu.Unlock()
 		least, pause := closingEvery, idleEvery
-		switch err := w.look(); {
+		switch err := w.poll(); {
 		case !w.note(err):
 			for _, a := range askers {
 				close(a)
@@ -225,11 +225,11 @@ var errDisputed = errors.New("a pool with this name has moved to the cluster of 
 	"servers, so requests are refused. If it is the same pool, run kvorum cluster import with --same-pool. " +
 	"Otherwise remove moves_to, or rename the pool and restart the proxy")
 
-// look reads the entry and does what it asks for.
-func (w *Watcher) look() error {
+// poll reads the entry and does what it asks for.
+func (w *Watcher) poll() error {
 	refused := w.refused.Swap(false)
 	began := time.Now()
-	e, err := w.Store.Look()
+	e, err := w.Store.Load()
 	verdict, rejected := Same, ""
 	if about := e.newest(); err == nil && about.Step != "" {
 		verdict, err = w.identify(about)
@@ -258,8 +258,8 @@ func (w *Watcher) look() error {
 	if err != nil || w.ctx.Err() != nil {
 		return err
 	}
-	w.lookedAt, w.process = began, w.Store.process
-	w.looked.Store(true)
+	w.polledAt, w.process = began, w.Store.process
+	w.polled.Store(true)
 	w.members.Store(w.Store.known())
 	if e.Step != "" && (e.InCluster != w.latest.InCluster || e.DecidedMs == 0 || e.DecidedMs >= w.latest.DecidedMs) {
 		w.latest = e

@@ -18,7 +18,7 @@ const (
 
 // detection is what this node remembers to find out who is down.
 type detection struct {
-	lookAt   int64   // time before which no node has been silent for too long, unless the state changes
+	checkAt  int64   // time before which no node has been silent for too long, unless the state changes
 	suspects int     // nodes that are flagged MaybeDown
 	untold   []*Node // nodes flagged MaybeDown since the last message to all masters
 	delayed  []delayedFail
@@ -68,11 +68,11 @@ func (m *Machine) watchNodes() {
 	if m.self.siteRole == bus.SitePromoting { // the site serves nothing until all nodes agree, and a packet may have been overtaken
 		interval = min(interval, standbyPingMs)
 	}
-	if m.large() && m.now < m.detection.lookAt && m.detection.suspects == 0 && m.manual.until == 0 {
-		m.wakeAt = min(m.wakeAt, m.detection.lookAt)
+	if m.large() && m.now < m.detection.checkAt && m.detection.suspects == 0 && m.manual.until == 0 {
+		m.wakeAt = min(m.wakeAt, m.detection.checkAt)
 		return // a look at all nodes takes long
 	}
-	m.detection.lookAt = m.now + min(interval, timeout/2) // a node that is pinged from now on has that long to answer
+	m.detection.checkAt = m.now + min(interval, timeout/2) // a node that is pinged from now on has that long to answer
 	for _, n := range m.list {
 		if n.is(bus.Myself|bus.Handshake) || n.is(bus.NoAddress) && n.pingSent == 0 {
 			continue
@@ -80,9 +80,9 @@ func (m *Machine) watchNodes() {
 		m.watchCrashLoop(n)
 		silent := m.now - max(n.pingSent, n.heardAt)
 		if n.pingSent == 0 {
-			m.detection.lookAt = min(m.detection.lookAt, n.pongAt+interval+1)
+			m.detection.checkAt = min(m.detection.checkAt, n.pongAt+interval+1)
 		} else {
-			m.detection.lookAt = min(m.detection.lookAt, m.now-silent+timeout/2+1)
+			m.detection.checkAt = min(m.detection.checkAt, m.now-silent+timeout/2+1)
 		}
 		// The node's own packets, on the other connection, neither clear its flags nor renew the lease.
 		needsAnswer := n.unreachable() || (m.self.votes() && m.now >= m.lease.until)

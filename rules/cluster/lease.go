@@ -32,13 +32,13 @@ import (
 // COMPAT: cluster-lease: a master of Redis goes on until it has noticed by itself that it is cut off.
 
 const (
-	clockShare   = 50             // a master stops a 50th of the node timeout early, as clocks run at slightly different rates
-	renewals     = 4              // a master asks for an answer four times per node timeout, so that one may come late
-	renewalsMany = 2              // a master of a large cluster asks twice per node timeout
-	renewalLooks = 8              // a master looks whether it needs answers eight times between two Pings to the same node
-	raiseWait    = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
-	newsDelay    = 1000           // ms after which all nodes know that one is down
-	timeoutMost  = math.MaxUint32 // longest node timeout that a packet can tell, ms
+	clockShare    = 50             // a master stops a 50th of the node timeout early, as clocks run at slightly different rates
+	renewals      = 4              // a master asks for an answer four times per node timeout, so that one may come late
+	renewalsMany  = 2              // a master of a large cluster asks twice per node timeout
+	renewalChecks = 8              // a master looks whether it needs answers eight times between two Pings to the same node
+	raiseWait     = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
+	newsDelay     = 1000           // ms after which all nodes know that one is down
+	timeoutMost   = math.MaxUint32 // longest node timeout that a packet can tell, ms
 )
 
 // lease is for how long a master may take writes.
@@ -163,7 +163,7 @@ func (m *Machine) askMasters() {
 			missing--
 		}
 	}
-	m.lease.renewAt = m.now + shortest/parts/renewalLooks
+	m.lease.renewAt = m.now + shortest/parts/renewalChecks
 	if shortest < m.settings.Timeout {
 		m.wakeAt = min(m.wakeAt, max(m.lease.renewAt, m.now+tickMs)) // the usual time between two looks is too long
 	}

@@ -62,7 +62,7 @@ func (m *Machine) Lines() []byte {
 
 // NodeLines returns the reply of CLUSTER NODES.
 func (m *Machine) NodeLines(now int64, s Sight, to Viewer) []byte {
-	m.look(now, s)
+	m.observe(now, s)
 	b := make([]byte, 0, m.textLen)
 	for _, n := range m.list {
 		b = m.appendNode(b, n, &to)

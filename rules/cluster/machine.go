@@ -37,7 +37,7 @@ func (m *Machine) Configure(s Settings) {
 	m.lease.raise(m.settings.timeout(), s.timeout(), m.now)
 	m.lease.renewAt = 0
 	m.out.save = m.out.save || m.settings.Timeout != s.Timeout
-	m.settings, m.detection.lookAt = s, 0
+	m.settings, m.detection.checkAt = s, 0
 	m.announce()
 	m.tellPlacement()
 }
@@ -69,8 +69,8 @@ func (m *Machine) announce() {
 	m.changed(doState)
 }
 
-// look takes over the time and what is to be known of the data.
-func (m *Machine) look(now int64, s Sight) {
+// observe takes over the time and what is to be known of the data.
+func (m *Machine) observe(now int64, s Sight) {
 	m.verdicts.checked = false
 	if master := m.self.master; s.Dropped {
 		m.data.foreign = true
@@ -95,7 +95,7 @@ func (m *Machine) look(now int64, s Sight) {
 
 // Step gives the machine an event.
 func (m *Machine) Step(now int64, s Sight, e Event) {
-	m.look(now, s)
+	m.observe(now, s)
 	m.checkManual() // Tick may be late, and a vote that comes then does not count any more
 	switch e := e.(type) {
 	case LinkUp:
@@ -116,7 +116,7 @@ func (m *Machine) Step(now int64, s Sight, e Event) {
 
 // Tick lets the machine do what is due.
 func (m *Machine) Tick(now int64, s Sight) {
-	m.look(now, s)
+	m.observe(now, s)
 	m.wakeAt = now + max(min(m.settings.Timeout/restShare, restMs), tickMs)
 	if m.IsCopy() {
 		return
@@ -175,7 +175,7 @@ func (m *Machine) Begin() { m.out.save, m.dirty = true, true }
 
 // Change calls fn, which may call the methods that change something, and does what follows.
 func (m *Machine) Change(now int64, s Sight, fn func()) {
-	m.look(now, s)
+	m.observe(now, s)
 	fn()
 	m.finish()
 }
@@ -202,7 +202,7 @@ func (m *Machine) finish() {
 // changed notes that the state that is saved has changed, and what is to be looked at.
 func (m *Machine) changed(also todo) {
 	m.out.save, m.dirty = true, true
-	m.roster.heard.At, m.detection.lookAt = 0, 0
+	m.roster.heard.At, m.detection.checkAt = 0, 0
 	m.todo |= also
 	m.restartDelay()
 }

@@ -168,7 +168,7 @@ func (m *Machine) endManual() {
 // Paused says that writes are paused after PauseWrites. s tells the end of the stream, which the
 // replica that takes over learns at once.
 func (m *Machine) Paused(now int64, s Sight) {
-	m.look(now, s)
+	m.observe(now, s)
 	if n := m.manual.by; n != nil {
 		m.manual.paused = true
 		m.ping(n.out, bus.Ping)

@@ -94,7 +94,7 @@ func (m *Machine) SiteInfo(now int64, s Sight) *SiteInfo {
 	if !m.self.hasSite() {
 		return nil
 	}
-	m.look(now, s)
+	m.observe(now, s)
 	self := m.self
 	info := &SiteInfo{
 		SiteState: m.SiteState(), Name: self.siteName, Generation: m.generation(), FencedBy: m.site.fence, LagMs: -1,

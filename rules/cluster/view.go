@@ -281,7 +281,7 @@ type Member struct {
 
 // Shards returns all shards with their nodes, in the order of their IDs.
 func (m *Machine) Shards(now int64, s Sight) []Shard {
-	m.look(now, s)
+	m.observe(now, s)
 	byID := make(map[bus.ID][]*Node)
 	var ids []bus.ID
 	for _, n := range m.list {
@@ -316,7 +316,7 @@ func (m *Machine) Shards(now int64, s Sight) []Shard {
 
 // ReplicaLines returns the lines of CLUSTER NODES for the replicas of a master, without line ends.
 func (m *Machine) ReplicaLines(now int64, s Sight, id []byte, to Viewer) ([][]byte, error) {
-	m.look(now, s)
+	m.observe(now, s)
 	n, err := m.find(id)
 	if err != nil {
 		return nil, err
@@ -352,7 +352,7 @@ type Connection struct {
 
 // Connections returns the connections to and from known nodes.
 func (m *Machine) Connections(now int64, s Sight) []Connection {
-	m.look(now, s)
+	m.observe(now, s)
 	var out []Connection
 	for _, n := range m.list {
 		for _, l := range []*busLink{n.out, n.in} {

@@ -82,7 +82,7 @@ const (
 )
 
 const (
-	lookMs     = 10   // time between two looks at the server
+	pollMs     = 10   // time between two looks at the server
 	takeoverMs = 5000 // longest wait for one replica of a cluster. A replica gives up after five seconds, too
 	aloneMs    = 2000 // longest wait for a Sentinel that has agreed, while no replica is connected. Replicas reconnect every second
 	learnMs    = 5000 // longest wait for Sentinels to tell that they know the new master. Each one tells every two seconds
@@ -142,7 +142,7 @@ func (m *Machine) Step(nowMs int64, s Sight, e Event) {
 		m.stopped = true
 		m.giveUp()
 	}
-	m.look()
+	m.poll()
 }
 
 // Tick implements machine.Machine.
@@ -151,7 +151,7 @@ func (m *Machine) Tick(nowMs int64, s Sight) {
 	if m.limit != 0 && nowMs >= m.limit {
 		m.giveUp()
 	}
-	m.look()
+	m.poll()
 	if m.stage == replacing && !m.best.asks {
 		m.best.asks = true
 		m.do(Ask{m.best.link, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", m.best.Master}})
@@ -163,7 +163,7 @@ func (m *Machine) Deadline() int64 {
 	if m.stage == over {
 		return math.MaxInt64
 	}
-	return m.now + lookMs
+	return m.now + pollMs
 }
 
 // Take implements machine.Machine.
@@ -350,8 +350,8 @@ func (m *Machine) fail(reason string) {
 	}
 }
 
-// look goes on when the server has come to what the present stage waits for.
-func (m *Machine) look() {
+// poll goes on when the server has come to what the present stage waits for.
+func (m *Machine) poll() {
 	s := &m.sight
 	if s.HasReplicas || m.stage != replacing {
 		m.replicaAt = m.now

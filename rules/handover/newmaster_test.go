@@ -75,18 +75,18 @@ func TestNodeWaitsForTheOldMaster(t *testing.T) {
 	k.begin("")
 	k.after(lastsMs/4, "")
 	k.sight.Shard = Shard{Replicas: []string{"old:1"}}
-	k.after(lookMs, "Connect{1 old:1}")
+	k.after(pollMs, "Connect{1 old:1}")
 	k.step(Connected{Link: 1}, "Ask{1 [CLUSTER FAILOVER]}")
 	k.step(Replied{Text: "OK"}, "")
 	k.sight.IsReplica = true
-	k.after(lookMs, "HangUp{1} Done{}")
+	k.after(pollMs, "HangUp{1} Done{}")
 }
 
 func TestNodeDoesNotWaitForAFailedMaster(t *testing.T) {
 	k := &talk{t: t, m: NewNode(), now: 1, sight: Sight{Shard: Shard{Joining: true}}}
 	k.begin("")
 	k.sight.Shard.Joining = false
-	k.after(lookMs, "Done{no replica is healthy}")
+	k.after(pollMs, "Done{no replica is healthy}")
 }
 
 // A real Sentinel promotes a replica even if the master has given up meanwhile, and takes writes again.
@@ -109,11 +109,11 @@ func TestWritesWaitOnlyWhenThereIsAReplica(t *testing.T) {
 	k.sight.HasReplicas, k.sight.InStep = false, false
 	k.step(Connected{Link: 1}, "")
 	k.sight.HasReplicas = true
-	k.after(lookMs, "Pause{}")
+	k.after(pollMs, "Pause{}")
 	k.step(Replied{}, "")
 	k.after(lastsMs/2, "")
 	k.sight.InStep = true
-	k.after(lookMs, askFailover)
+	k.after(pollMs, askFailover)
 }
 
 func TestSentinelIsAskedAgainAfterItsLastFailover(t *testing.T) {
@@ -134,7 +134,7 @@ func TestSentinelIsAskedAgainWhenItHasLearnedOfTheLastFailover(t *testing.T) {
 	k := watched(t, oldMaster)
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
-	k.after(lookMs, askMaster)
+	k.after(pollMs, askMaster)
 	k.step(thisServer, "Connect{2 this:1}")
 	k.step(Connected{Link: 2, Itself: true}, "HangUp{2}")
 	k.after(againMs, askMaster)
@@ -145,21 +145,21 @@ func TestSilenceOfOurSentinelDoesNotEndItsFailover(t *testing.T) {
 	k := watched(t, thisServer)
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
-	k.after(lookMs, askMaster)
+	k.after(pollMs, askMaster)
 	k.step(Broken{Reason: "timeout"}, "")
 	k.sight.IsReplica, k.sight.Sentinels = true, nil
-	k.after(lookMs, "")
-	k.after(lookMs, "HangUp{1} Done{}")
+	k.after(pollMs, "")
+	k.after(pollMs, "HangUp{1} Done{}")
 }
 
 func TestHandoverEndsWhenAllReplicasAreGone(t *testing.T) {
 	k := watched(t, thisServer)
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
-	k.after(lookMs, askMaster)
+	k.after(pollMs, askMaster)
 	k.sight.HasReplicas = false
-	k.after(aloneMs-lookMs, "")
-	k.after(lookMs, "HangUp{1} Done{all replicas are gone}")
+	k.after(aloneMs-pollMs, "")
+	k.after(pollMs, "HangUp{1} Done{all replicas are gone}")
 }
 
 // A failover in progress may be one that replaces this server. A second one would replace the new master.
@@ -190,16 +190,16 @@ func TestServerDoesNotFollowItself(t *testing.T) {
 	k.step(Connected{Link: 1}, "Pause{}")
 	k.step(Replied{}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
-	k.after(lookMs, askMaster)
+	k.after(pollMs, askMaster)
 	k.step(thisServer, "Connect{2 this:1}")
 	k.step(Connected{Link: 2, Itself: true}, "HangUp{2}")
-	k.after(lookMs, askMaster)
+	k.after(pollMs, askMaster)
 	k.step(oldMaster, "Connect{3 old:1}")
 	k.step(Connected{Link: 3}, "HangUp{3} Follow{old 1} Resume{}")
 
 	hello := &k.sight.Sentinels[0]
 	hello.MasterHost, hello.ConfigEpoch = thisServer.Host, 1
-	k.after(lookMs, "")
+	k.after(pollMs, "")
 	hello.MasterHost, hello.ConfigEpoch = oldMaster.Host, 2
-	k.after(lookMs, "HangUp{1} Done{}")
+	k.after(pollMs, "HangUp{1} Done{}")
 }

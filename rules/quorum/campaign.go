@@ -38,9 +38,9 @@ type campaign struct {
 
 // fetchProgress measures for how long a fetch has brought nothing.
 type fetchProgress struct {
-	end      int64 // View.End at lookedAt
-	lookedAt int64
-	idleMs   int64 // without the time of full resyncs
+	end       int64 // View.End at checkedAt
+	checkedAt int64
+	idleMs    int64 // without the time of full resyncs
 }
 
 func (p *fetchProgress) update(nowMs int64, v *View) {
@@ -48,9 +48,9 @@ func (p *fetchProgress) update(nowMs int64, v *View) {
 	case v.End != p.end:
 		p.idleMs = 0
 	case !v.Resyncs:
-		p.idleMs += nowMs - p.lookedAt
+		p.idleMs += nowMs - p.checkedAt
 	}
-	p.end, p.lookedAt = v.End, nowMs
+	p.end, p.checkedAt = v.End, nowMs
 }
 
 // stalledFetch is the last fetch that was given up since this server has won an election. Its source is asked last for the next

@@ -547,7 +547,7 @@ func (c *campaign) newestUsable(m *Machine, result voteResult, own *Message) (ne
 // beginFetch has the data of the campaign's source copied. want is their rank.
 func (m *Machine) beginFetch(want Term) {
 	c := m.campaign
-	c.stage, c.progress = fetching, fetchProgress{end: m.view.End, lookedAt: m.now}
+	c.stage, c.progress = fetching, fetchProgress{end: m.view.End, checkedAt: m.now}
 	s := m.state
 	s.remember(m.continued(want.ReplID))
 	s.remember(want)

@@ -133,7 +133,7 @@ func (m *Machine) bound() bool { return m.state.Group.Name != "" }
 
 // Step implements machine.Machine.
 func (m *Machine) Step(nowMs int64, view View, e Event) {
-	m.look(nowMs, view)
+	m.observe(nowMs, view)
 	if _, done := e.(Done); done != (m.next != nil) {
 		invariants.Fail("quorum: event %T out of turn", e)
 	}
@@ -193,7 +193,7 @@ func (m *Machine) ordered(e order) {
 
 // Tick implements machine.Machine.
 func (m *Machine) Tick(nowMs int64, view View) {
-	m.look(nowMs, view)
+	m.observe(nowMs, view)
 	m.ticked = nowMs
 	m.advance()
 }
@@ -253,8 +253,8 @@ func (m *Machine) advance() {
 	}
 }
 
-// look takes over the time, and what has become of the data.
-func (m *Machine) look(nowMs int64, view View) {
+// observe takes over the time, and what has become of the data.
+func (m *Machine) observe(nowMs int64, view View) {
 	before, d := m.view, &m.data
 	m.now, m.view = nowMs, view
 	switch {

@@ -94,8 +94,8 @@ func (v *mover) do(a slotmove.Action) {
 		n.s.later(n.c.delay(), n.clean)
 	case slotmove.HoldSlots:
 		v.held = a.Slots
-	case slotmove.Look:
-		n.spawn(func() { v.step(v.look(a)) })
+	case slotmove.CheckOwner:
+		n.spawn(func() { v.step(v.inspect(a)) })
 	case slotmove.Inquire:
 		n.spawn(func() { v.step(slotmove.Inquired{Link: a.Link, Text: v.askShard(1-n.shard, a.Words)}) })
 	case slotmove.Reclaim:
@@ -116,11 +116,11 @@ func (v *mover) do(a slotmove.Action) {
 	}
 }
 
-// look tells who serves a slot.
-func (v *mover) look(a slotmove.Look) slotmove.Looked {
+// inspect tells who serves a slot.
+func (v *mover) inspect(a slotmove.CheckOwner) slotmove.OwnerChecked {
 	n := v.n
 	own := n.owner[a.Slots.Next(0)] == n.shard && n.isMaster
-	e := slotmove.Looked{Link: a.Link, Known: true, Owned: own, Lost: !own, Epoch: n.epochs[n.shard]}
+	e := slotmove.OwnerChecked{Link: a.Link, Known: true, Owned: own, Lost: !own, Epoch: n.epochs[n.shard]}
 	if a.Target != (bus.ID{}) {
 		to := n.c.node(a.Target)
 		e.TargetDown = !to.s.up || !n.c.reaches(n, to)

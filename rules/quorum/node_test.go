@@ -31,17 +31,17 @@ type chart struct {
 // process is the part of a node that ends with its process.
 type process struct {
 	mover
-	status   Status    // what the group's machine said when it last had nothing to do
-	outcomes []Outcome // not told yet: whoever gets one sees the status behind it
-	noting   map[Call]func(reason string)
-	opened   uint64 // epoch in which Inherit has succeeded
-	taken    *slotmove.Slots
-	least    uint64 // epoch of the ledger
-	demoted  bool   // moves and the cleaner must not change the data
-	looks    bool   // the ledger is being looked at, or will be soon
-	again    bool   // the ledger has to be looked at once more afterwards
-	locked   bool
-	lockers  []func()
+	status     Status    // what the group's machine said when it last had nothing to do
+	outcomes   []Outcome // not told yet: whoever gets one sees the status behind it
+	noting     map[Call]func(reason string)
+	opened     uint64 // epoch in which Inherit has succeeded
+	taken      *slotmove.Slots
+	least      uint64 // epoch of the ledger
+	demoted    bool   // moves and the cleaner must not change the data
+	reconciles bool   // the ledger is being looked at, or will be soon
+	again      bool   // the ledger has to be looked at once more afterwards
+	locked     bool
+	lockers    []func()
 
 	running  *routine
 	routines map[*routine]bool
@@ -141,24 +141,24 @@ func (n *node) reconciler() slotmove.Reconciler { return slotmove.Reconciler{Mem
 // kick has the ledger looked at soon.
 func (n *node) kick() {
 	n.again = true
-	if n.looks {
+	if n.reconciles {
 		return
 	}
-	n.looks = true
+	n.reconciles = true
 	n.spawn(func() {
 		for n.again {
 			n.again = false
-			if !n.look() {
+			if !n.reconcile() {
 				n.again = true
 				n.sleep(50)
 			}
 		}
-		n.looks = false
+		n.reconciles = false
 	})
 }
 
-// look does what the ledger needs, and reports whether it is in order.
-func (n *node) look() bool {
+// reconcile does what the ledger needs, and reports whether it is in order.
+func (n *node) reconcile() bool {
 	_, epoch, _ := n.Term()
 	if epoch == 0 {
 		return true

@@ -72,14 +72,14 @@ func TestSecondNameOfAServer(t *testing.T) {
 
 func TestNamesOfPastHostsAreForgotten(t *testing.T) {
 	s := watchNames(t)
-	lookUp := func(name string) {
+	lookup := func(name string) {
 		s.m.find(name)
 		s.m.resolved(Resolved{Name: name, IP: "10.0.2.1"})
 	}
-	lookUp("n1")
+	lookup("n1")
 	for day := range 30 {
 		s.m.now += 24 * 60 * 60 * 1000
-		lookUp("pod" + itoa(day))
+		lookup("pod" + itoa(day))
 	}
 	for name := range s.m.names {
 		if strings.HasPrefix(name, "pod") && name != "pod29" {

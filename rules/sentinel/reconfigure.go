@@ -190,8 +190,8 @@ func (n *Node) expect(now int64, replica bool) {
 	n.writes = masterWrites{}
 }
 
-// looksSane reports whether a master does what the configuration says, so that replicas can be sent to it.
-func (n *Node) looksSane() bool {
+// seemsSane reports whether a master does what the configuration says, so that replicas can be sent to it.
+func (n *Node) seemsSane() bool {
 	m := n.watch.machine
 	serves := !n.saysReplica && !n.recovering && !n.undecided
 	up := n.health.downSince == 0 && n.votedDownSince == 0 && n.unrelated == ""
@@ -207,7 +207,7 @@ func (n *Node) correct(p *plan) {
 	w, m := n.watch, n.watch.machine
 	failingOver := n.promoted || w.failover.state != failoverNone
 	takesOrders := n.health.downSince == 0 && n.isTrusted()
-	if failingOver || !takesOrders || !w.master.looksSane() {
+	if failingOver || !takesOrders || !w.master.seemsSane() {
 		return
 	}
 	event, since, wait := "+convert-to-slave", n.saysSince, 4*m.timing.PublishPeriod

@@ -18,7 +18,7 @@ const refusalMs = 3500
 func (w *Watch) masterHasOutlasted(orderedAt int64) bool {
 	n := w.master
 	acknowledges := n.syncEnabled && n.promiseTrouble == ""
-	return acknowledges && n.looksSane() && n.infoAt > orderedAt+refusalMs
+	return acknowledges && n.seemsSane() && n.infoAt > orderedAt+refusalMs
 }
 
 // reviewPromotion ends or repeats a promotion that the group has refused.

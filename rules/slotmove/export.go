@@ -72,7 +72,7 @@ const (
 	holdsMost     = 6      // attempts to send the last changes; each one may take twice as long as the one before
 	askAgainMs    = 100    // pause between two looks for the target's decision
 	claimsMostMs  = 200    // how long requests wait in all while this node claims other slots
-	claimsLookMs  = 2      // time between two looks whether this node claims other slots
+	claimsPollMs  = 2      // time between two looks whether this node claims other slots
 	stallTellMs   = 5000   // time without progress after which a move says what it waits for
 	stallMostMs   = 60_000 // and after which it fails, unless the slots are granted
 	answerMostMs  = 60_000 // how long the target may take to write its log
@@ -159,8 +159,8 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 		m.answered(x, e.Text)
 	case Broken:
 		m.exportFailed(x, &e)
-	case Looked:
-		m.lookedExport(x, &e)
+	case OwnerChecked:
+		m.exportOwnerChecked(x, &e)
 	case Inquired:
 		m.inquired(x, e.Text)
 	case Ceded:
@@ -280,7 +280,7 @@ func (m *Machine) answered(x *exportJob, text string) {
 	case leveling:
 		m.leveled(x)
 	case settling:
-		m.look(x, granting)
+		m.checkOwner(x, granting)
 	case late:
 		m.holdAgain(x)
 	case granted, inquiring:
@@ -307,7 +307,7 @@ func (m *Machine) leveled(x *exportJob) {
 	case m.sight.Stops.Pause:
 		m.rest(x)
 	case !first && (took < levelWithinMs || x.tries > levelTries && took < levelAtMostMs):
-		m.look(x, checking)
+		m.checkOwner(x, checking)
 	default:
 		if !first {
 			m.enter(x.Job, WaitingToPause, "")
@@ -322,14 +322,14 @@ func (m *Machine) rest(x *exportJob) {
 	x.stage, x.wakeAt = resting, m.now+levelWithinMs
 }
 
-// look looks who serves the slots.
-func (m *Machine) look(x *exportJob, s exportStage) {
+// checkOwner looks who serves the slots.
+func (m *Machine) checkOwner(x *exportJob, s exportStage) {
 	x.stage = s
-	m.do(0, Look{Link: x.link, Slots: x.set, Target: x.Target})
+	m.do(0, CheckOwner{Link: x.link, Slots: x.set, Target: x.Target})
 }
 
-// lookedExport goes on when it is known who serves the slots.
-func (m *Machine) lookedExport(x *exportJob, e *Looked) {
+// exportOwnerChecked goes on when it is known who serves the slots.
+func (m *Machine) exportOwnerChecked(x *exportJob, e *OwnerChecked) {
 	switch {
 	case x.stage == granted || x.stage == inquiring:
 		m.watch(x, e)
@@ -346,7 +346,7 @@ func (m *Machine) lookedExport(x *exportJob, e *Looked) {
 		m.enter(x.Job, Paused, "")
 		m.do(x.link, Follow{x.link, x.budget()})
 	case m.claims() && m.now-x.heldAt < claimsMostMs+x.latency(): // M4
-		x.wakeAt = m.now + claimsLookMs
+		x.wakeAt = m.now + claimsPollMs
 	case m.claims():
 		m.release(x)
 		m.holdAgain(x)
@@ -377,7 +377,7 @@ func (m *Machine) holdAgain(x *exportJob) {
 }
 
 // watch looks what the other nodes say about slots that were granted.
-func (m *Machine) watch(x *exportJob, e *Looked) {
+func (m *Machine) watch(x *exportJob, e *OwnerChecked) {
 	m.tellWait(x, x.gaveAt, "the target to report whether it has taken the slots, which stay blocked until then")
 	switch {
 	case e.Lost: // the claim of the target, or of its replica, has come on the bus
@@ -418,7 +418,7 @@ func (m *Machine) inquire(x *exportJob) {
 		m.end(x, x.reason)
 		return
 	}
-	m.look(x, inquiring)
+	m.checkOwner(x, inquiring)
 }
 
 // inquired handles the answer to Inquire.
@@ -491,7 +491,7 @@ func (m *Machine) wakeExport(x *exportJob) {
 		m.release(x)
 		x.stage, x.wakeAt = late, m.now+answerMostMs
 	case granting, granted:
-		m.look(x, x.stage)
+		m.checkOwner(x, x.stage)
 	case inquiring:
 		m.inquire(x)
 	case leveling, late:

@@ -31,8 +31,8 @@ func TestFrozenNodesHandNothingOver(t *testing.T) {
 					events = []Event{Copied{a.Link, slot.Count}}
 				case Follow:
 					events = []Event{Followed{Link: a.Link}}
-				case Look:
-					events = []Event{Looked{Link: a.Link, Owned: true, Known: true}}
+				case CheckOwner:
+					events = []Event{OwnerChecked{Link: a.Link, Owned: true, Known: true}}
 				case Ask:
 					if a.Words[2] == "TAKE" {
 						grantedAt = now

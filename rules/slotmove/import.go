@@ -50,7 +50,7 @@ const (
 	// serve the slots again, so this node never claims slots whose keys have changed there since.
 	takeWithinMs = 1000
 	saveAgainMs  = 100 // pause before another attempt to bring a claim to the disk
-	stopLookMs   = 10  // time between two looks whether a test lets a move go on
+	stopPollMs   = 10  // time between two looks whether a test lets a move go on
 	lateTakeMs   = 90  // delay of a claim that a test wants late
 	// Slots are claimed only when no slots of this node are granted to others (M4), for which the claim waits so long at
 	// most. Nodes that wait for each other in a circle do not all wait for the same time.
@@ -248,7 +248,7 @@ func (m *Machine) wakeImport(i *importJob) {
 	switch {
 	case i.why != "": // M3
 	case i.stage == delayed && m.sight.Stops.Take:
-		i.wakeAt = m.now + stopLookMs
+		i.wakeAt = m.now + stopPollMs
 	case i.stage == delayed && (i.answeredAt == 0 || m.now-i.answeredAt > takeWithinMs):
 		m.giveUp(i, ReasonTooLate)
 	case i.stage == delayed && m.gives():
@@ -342,7 +342,7 @@ func (m *Machine) askedOutcome(e Asked) {
 			return
 		}
 	}
-	m.do(e.Link, Look{Link: e.Link, Slots: Set(e.Slots), Name: e.Name})
+	m.do(e.Link, CheckOwner{Link: e.Link, Slots: Set(e.Slots), Name: e.Name})
 }
 
 // answerTaken says that this node has taken slots under an epoch.
@@ -351,7 +351,7 @@ func (m *Machine) answerTaken(link LinkID, epoch uint64) {
 }
 
 // tellOutcome answers the source of a move whether this node has the slots.
-func (m *Machine) tellOutcome(e Looked) {
+func (m *Machine) tellOutcome(e OwnerChecked) {
 	if e.Doubt {
 		m.do(e.Link, Answer{e.Link, "+WAIT"})
 		return

@@ -96,8 +96,8 @@ func (r *receiver) do(a Action) {
 		e := Claimed{Link: a.Link, Counts: true, Own: Set([]slot.Range{{First: 0, Last: 9}})}
 		r.failDisk(&e)
 		r.step(e)
-	case Look:
-		r.step(Looked{Link: a.Link, Owned: r.claimed, Epoch: 8})
+	case CheckOwner:
+		r.step(OwnerChecked{Link: a.Link, Owned: r.claimed, Epoch: 8})
 	case Answer:
 		if r.answers[a.Link] != "" {
 			r.fail("two answers: %s and %s", r.answers[a.Link], a.Text)
@@ -306,7 +306,7 @@ func TestClaimsWaitForGrantedSlots(t *testing.T) {
 	m.Change(1, Sight{JobsMax: 10}, func() {
 		m.Begin(bus.ID{4}, bus.ID{2}, Order{Slots: []slot.Range{{First: 20, Last: 29}}, Target: bus.ID{5}})
 	})
-	owned := Looked{Link: 1, Owned: true, Known: true}
+	owned := OwnerChecked{Link: 1, Owned: true, Known: true}
 	actions := steps(m, LinkUp{1}, Established{1}, Copied{1, slot.Count}, Followed{Link: 1}, Sent{1}, Answered{1, "ACK"},
 		Followed{Link: 1}, Sent{1}, Answered{1, "ACK"}, owned, Followed{Link: 1}, Sent{1}, Answered{1, "ACK"}, owned)
 	if a, _ := has[Ask](actions[len(actions)-1:]); len(a.Words) < 3 || a.Words[2] != "TAKE" {
@@ -318,7 +318,7 @@ func TestClaimsWaitForGrantedSlots(t *testing.T) {
 	if _, ends := has[HangUp](steps(m, Answered{1, "TAKEN 9"}, Ceded{Link: 1, Reason: "takes no slots"})); ends {
 		t.Error("requests go on although the target has the slots")
 	}
-	if _, claims := has[Claim](steps(m, Looked{Link: 1, Lost: true}, Ceded{Link: 1})); !claims {
+	if _, claims := has[Claim](steps(m, OwnerChecked{Link: 1, Lost: true}, Ceded{Link: 1})); !claims {
 		t.Error("the node does not claim the slots that it was waiting for")
 	}
 }

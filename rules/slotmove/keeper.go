@@ -157,7 +157,7 @@ func (k Reconciler) Take(c *Claim, claim func()) error {
 
 // Outcome completes what a node tells the source of a move. Only a master that shows that it still is one may say that the slots were
 // not taken.
-func (k Reconciler) Outcome(a *Look, e *Looked) {
+func (k Reconciler) Outcome(a *CheckOwner, e *OwnerChecked) {
 	_, epoch, _ := k.Member.Term() // not Opened: two groups that have granted each other slots would wait for each other
 	if epoch == 0 || !k.Member.Protects() {
 		e.Doubt = true

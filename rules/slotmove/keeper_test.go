@@ -54,8 +54,8 @@ func TestReplacedMasterDoesNotClaimWhatItHasNoted(t *testing.T) {
 // A new master takes a slot for its own, which its group has given to the source of the move earlier. The source must keep its keys.
 func TestOldKnowledgeOfASlotIsNoOutcome(t *testing.T) {
 	for _, book := range []Ledger{{Gone: slotOne}, {Grants: []Grant{{Slots: slotOne}}}} {
-		e := Looked{Owned: true}
-		(Reconciler{&leader{note: book.Text()}}).Outcome(&Look{Slots: Set(slotOne)}, &e)
+		e := OwnerChecked{Owned: true}
+		(Reconciler{&leader{note: book.Text()}}).Outcome(&CheckOwner{Slots: Set(slotOne)}, &e)
 		if e.Owned {
 			t.Errorf("with the ledger %s the move counts as done", book.Text())
 		}

@@ -88,7 +88,7 @@ func (m *Machine) Step(nowMs int64, s Sight, e Event) {
 	switch e := e.(type) {
 	case Asked:
 		m.askedByOther(e)
-	case Looked:
+	case OwnerChecked:
 		m.tellOutcome(e)
 	case Interrupted:
 		m.interrupt(e.Reason)

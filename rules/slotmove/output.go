@@ -85,8 +85,8 @@ type Claim struct {
 // SaveClaim tries again to bring a claim to the disk. Claimed follows.
 type SaveClaim struct{ Link LinkID }
 
-// Look looks who serves slots. Looked follows.
-type Look struct {
+// CheckOwner looks who serves slots. Looked follows.
+type CheckOwner struct {
 	Link   LinkID
 	Slots  *Slots
 	Target bus.ID // node that may be down; zero: none
@@ -166,29 +166,29 @@ type Notice struct {
 	Text  string
 }
 
-func (a Empty) on() LinkID     { return a.Link }
-func (a Hide) on() LinkID      { return a.Link }
-func (a Show) on() LinkID      { return a.Link }
-func (a Answer) on() LinkID    { return a.Link }
-func (a Bar) on() LinkID       { return a.Link }
-func (a Settle) on() LinkID    { return a.Link }
-func (a Secure) on() LinkID    { return a.Link }
-func (a HoldSlots) on() LinkID { return a.Link }
-func (a Claim) on() LinkID     { return a.Link }
-func (a SaveClaim) on() LinkID { return a.Link }
-func (a Look) on() LinkID      { return a.Link }
-func (a Dial) on() LinkID      { return a.Link }
-func (a HangUp) on() LinkID    { return a.Link }
-func (a Establish) on() LinkID { return a.Link }
-func (a Copy) on() LinkID      { return a.Link }
-func (a Follow) on() LinkID    { return a.Link }
-func (a Ask) on() LinkID       { return a.Link }
-func (a Inquire) on() LinkID   { return a.Link }
-func (a Cede) on() LinkID      { return a.Link }
-func (a Reclaim) on() LinkID   { return a.Link }
-func (a Forget) on() LinkID    { return a.Link }
-func (Clean) on() LinkID       { return 0 }
-func (Notice) on() LinkID      { return 0 }
+func (a Empty) on() LinkID      { return a.Link }
+func (a Hide) on() LinkID       { return a.Link }
+func (a Show) on() LinkID       { return a.Link }
+func (a Answer) on() LinkID     { return a.Link }
+func (a Bar) on() LinkID        { return a.Link }
+func (a Settle) on() LinkID     { return a.Link }
+func (a Secure) on() LinkID     { return a.Link }
+func (a HoldSlots) on() LinkID  { return a.Link }
+func (a Claim) on() LinkID      { return a.Link }
+func (a SaveClaim) on() LinkID  { return a.Link }
+func (a CheckOwner) on() LinkID { return a.Link }
+func (a Dial) on() LinkID       { return a.Link }
+func (a HangUp) on() LinkID     { return a.Link }
+func (a Establish) on() LinkID  { return a.Link }
+func (a Copy) on() LinkID       { return a.Link }
+func (a Follow) on() LinkID     { return a.Link }
+func (a Ask) on() LinkID        { return a.Link }
+func (a Inquire) on() LinkID    { return a.Link }
+func (a Cede) on() LinkID       { return a.Link }
+func (a Reclaim) on() LinkID    { return a.Link }
+func (a Forget) on() LinkID     { return a.Link }
+func (Clean) on() LinkID        { return 0 }
+func (Notice) on() LinkID       { return 0 }
 
 // Event is something that has happened. All events are below.
 type Event interface {
@@ -280,8 +280,8 @@ type Claimed struct {
 	Reason string // why the slots are not claimed, or the claim is not on disk; "": it is
 }
 
-// Looked is the end of Look.
-type Looked struct {
+// OwnerChecked is the end of Look.
+type OwnerChecked struct {
 	Link       LinkID
 	Owned      bool   // this node is a master and serves all the slots
 	Known      bool   // this node has learned since its start who serves which slots
@@ -297,26 +297,26 @@ type Cleaned struct{ Links []LinkID }
 // EndedLink implements machine.Ending.
 func (e LinkDown) EndedLink() machine.LinkID { return e.Link }
 
-func (e Asked) about() LinkID       { return e.Link }
-func (e LinkDown) about() LinkID    { return e.Link }
-func (Interrupted) about() LinkID   { return 0 }
-func (Cleaned) about() LinkID       { return 0 }
-func (e Emptied) about() LinkID     { return e.Link }
-func (e Settled) about() LinkID     { return e.Link }
-func (e Secured) about() LinkID     { return e.Link }
-func (e Shown) about() LinkID       { return e.Link }
-func (e Hidden) about() LinkID      { return e.Link }
-func (e Claimed) about() LinkID     { return e.Link }
-func (e Looked) about() LinkID      { return e.Link }
-func (e LoggingIn) about() LinkID   { return e.Link }
-func (e LinkUp) about() LinkID      { return e.Link }
-func (e Established) about() LinkID { return e.Link }
-func (e Sent) about() LinkID        { return e.Link }
-func (e Reclaimed) about() LinkID   { return e.Link }
-func (e Closed) about() LinkID      { return e.Link }
-func (e Broken) about() LinkID      { return e.Link }
-func (e Copied) about() LinkID      { return e.Link }
-func (e Followed) about() LinkID    { return e.Link }
-func (e Answered) about() LinkID    { return e.Link }
-func (e Inquired) about() LinkID    { return e.Link }
-func (e Ceded) about() LinkID       { return e.Link }
+func (e Asked) about() LinkID        { return e.Link }
+func (e LinkDown) about() LinkID     { return e.Link }
+func (Interrupted) about() LinkID    { return 0 }
+func (Cleaned) about() LinkID        { return 0 }
+func (e Emptied) about() LinkID      { return e.Link }
+func (e Settled) about() LinkID      { return e.Link }
+func (e Secured) about() LinkID      { return e.Link }
+func (e Shown) about() LinkID        { return e.Link }
+func (e Hidden) about() LinkID       { return e.Link }
+func (e Claimed) about() LinkID      { return e.Link }
+func (e OwnerChecked) about() LinkID { return e.Link }
+func (e LoggingIn) about() LinkID    { return e.Link }
+func (e LinkUp) about() LinkID       { return e.Link }
+func (e Established) about() LinkID  { return e.Link }
+func (e Sent) about() LinkID         { return e.Link }
+func (e Reclaimed) about() LinkID    { return e.Link }
+func (e Closed) about() LinkID       { return e.Link }
+func (e Broken) about() LinkID       { return e.Link }
+func (e Copied) about() LinkID       { return e.Link }
+func (e Followed) about() LinkID     { return e.Link }
+func (e Answered) about() LinkID     { return e.Link }
+func (e Inquired) about() LinkID     { return e.Link }
+func (e Ceded) about() LinkID        { return e.Link }

@@ -25,10 +25,10 @@ import (
 const (
 	// NodeTimeout is cluster-node-timeout of all nodes, in milliseconds. On a busy machine a node may be silent for
 	// seconds, and must not be missed then.
-	NodeTimeout = 5000
-	soon        = 1000            // cluster-node-timeout after MissSoon
-	patience    = 2 * time.Minute // longest wait for one condition
-	lookEvery   = 10 * time.Millisecond
+	NodeTimeout  = 5000
+	soon         = 1000            // cluster-node-timeout after MissSoon
+	patience     = 2 * time.Minute // longest wait for one condition
+	pollInterval = 10 * time.Millisecond
 )
 
 // Node is a process of a cluster.

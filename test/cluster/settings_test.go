@@ -39,8 +39,8 @@ func TestAnnouncedPlacesCountAtOnce(t *testing.T) {
 			{"cluster-announce-hostname", "one.example"}, {"cluster-announce-port", "1234"}, {"cluster-announce-ip", "10.1.2.3"},
 			{"cluster-announce-hostname", "two.example"}, {"cluster-announce-port", "4321"}, {"cluster-announce-ip", "10.3.2.1"},
 		} {
-			change, look := resp.AppendCommandStrings(nil, "CONFIG", "SET", set[0], set[1]), resp.AppendCommandStrings(nil, "CLUSTER", "SLOTS")
-			for _, requests := range [][][]byte{{change, look}, {resp.AppendCommandStrings(nil, "MULTI"), change, look, resp.AppendCommandStrings(nil, "EXEC")}} {
+			change, query := resp.AppendCommandStrings(nil, "CONFIG", "SET", set[0], set[1]), resp.AppendCommandStrings(nil, "CLUSTER", "SLOTS")
+			for _, requests := range [][][]byte{{change, query}, {resp.AppendCommandStrings(nil, "MULTI"), change, query, resp.AppendCommandStrings(nil, "EXEC")}} {
 				n.Must("CONFIG", "SET", set[0], map[bool]string{true: "0", false: ""}[set[0] == "cluster-announce-port"])
 				if err := c.Send(slices.Concat(requests...)); err != nil {
 					t.Fatal(err)

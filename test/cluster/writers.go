@@ -208,7 +208,7 @@ func (one *writer) ask(key string, words []string) (resp.Value, error) {
 		c, err := one.dial(port)
 		if err != nil { // the node is down: another one may know who has taken over
 			one.owner[s] = one.another(port)
-			time.Sleep(lookEvery)
+			time.Sleep(pollInterval)
 			select {
 			case <-one.w.stop:
 				if time.Until(end) > 20*time.Second {
@@ -240,7 +240,7 @@ func (one *writer) ask(key string, words []string) (resp.Value, error) {
 		case kind == "ASK" && one.w.asks:
 			asked, _ = strconv.Atoi(named)
 		case kind == "CLUSTERDOWN", kind == "LOADING", kind == "TRYAGAIN" && one.w.asks:
-			time.Sleep(lookEvery)
+			time.Sleep(pollInterval)
 		default:
 			return v, nil
 		}

@@ -191,7 +191,7 @@ func TestBrowserKeys(t *testing.T) {
 	b.click("Search")
 	b.click("shop:user:1")
 	b.sees("MessagePack")
-	b.look(wide, "light")
+	b.emulate(wide, "light")
 	b.review("keys-list")
 	b.click("Edit: name")
 	b.fill("Value", "Grace")
@@ -388,13 +388,13 @@ func TestBrowserViews(t *testing.T) {
 		b.firstLine(language[1])
 		for name, width := range map[string]int{"wide": wide, "narrow": narrow} {
 			for _, colours := range []string{"light", "dark"} {
-				b.look(width, colours)
+				b.emulate(width, colours)
 				b.until("the colours", "document.documentElement.dataset.theme === args[0]", colours)
 				b.review(fmt.Sprintf("first-%s-%s-%s", language[0], name, colours))
 			}
 		}
 	}
-	b.look(narrow, "dark")
+	b.emulate(narrow, "dark")
 	b.click("键")
 	b.click("树")
 	b.sees("{b}:")

@@ -92,7 +92,7 @@ func openBrowser(t *testing.T, p *page, flags ...string) *browser {
 		b.call(domain+".enable", fields{}, nil)
 	}
 	b.call("Emulation.setFocusEmulationEnabled", fields{"enabled": true}, nil)
-	b.look(wide, "dark")
+	b.emulate(wide, "dark")
 	b.call("Page.navigate", fields{"url": p.url}, nil)
 	return b
 }
@@ -255,8 +255,8 @@ const (
 	narrow = 390
 )
 
-// look sets the width of the window, and the colours that the system prefers.
-func (b *browser) look(width int, colours string) {
+// emulate sets the width of the window, and the colours that the system prefers.
+func (b *browser) emulate(width int, colours string) {
 	b.t.Helper()
 	b.call("Emulation.setDeviceMetricsOverride", fields{"width": width, "height": 820, "deviceScaleFactor": 1, "mobile": width == narrow}, nil)
 	b.call("Emulation.setEmulatedMedia", fields{"features": []fields{{"name": "prefers-color-scheme", "value": colours}}}, nil)

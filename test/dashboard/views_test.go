@@ -13,9 +13,9 @@ import (
 // reviewBoth reviews a view in a wide window and on a phone.
 func (b *browser) reviewBoth(name string) {
 	b.t.Helper()
-	b.look(narrow, "light")
+	b.emulate(narrow, "light")
 	b.review(name + "-narrow")
-	b.look(wide, "dark")
+	b.emulate(wide, "dark")
 	b.review(name + "-wide")
 }
 
@@ -229,7 +229,7 @@ func TestBrowserShowsOnlyWhatCanBeRead(t *testing.T) {
 	s := startServer(t, here, true)
 	s.want("1", "HSET", "article", "description", strings.Repeat("lorem ipsum ", 50))
 	b := openBrowser(t, startPage(t, "--connect", s.address()))
-	b.look(narrow, "light")
+	b.emulate(narrow, "light")
 	b.click("Keys")
 	b.click("article")
 	b.until("the field's name takes one line", "all('.elements td.data bdi')[0].getClientRects().length === 1")

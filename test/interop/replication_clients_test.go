@@ -95,7 +95,7 @@ func TestEmptyLineIsASignOfLife(t *testing.T) {
 	}()
 	m.await(t, "connected_slaves", "1")
 	// Wait longer than the timeout: there is no event that tells that a server keeps the replica.
-	for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(lookEvery) {
+	for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(pollInterval) {
 		if n := m.info(t, "connected_slaves"); n != "1" {
 			t.Fatalf("%s replicas\n%s", n, m.Log())
 		}

@@ -23,7 +23,7 @@ func TestPausedReplicaStandsStill(t *testing.T) {
 			inStep(t, m, r)
 			large := strings.Repeat("x", 3<<20) // more than the replica reads at once
 			for _, mode := range []string{"WRITE", "ALL"} {
-				look, err := r.Dial()
+				observer, err := r.Dial()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -44,7 +44,7 @@ func TestPausedReplicaStandsStill(t *testing.T) {
 					r.do(t, "CLIENT", "UNPAUSE")
 				}
 				inStep(t, m, r) // CLIENT PAUSE ALL ends by itself
-				look.Close()
+				observer.Close()
 			}
 			if full := m.info(t, "sync_full") + m.info(t, "sync_partial_ok"); full != "10" {
 				t.Errorf("full and partial synchronizations: %s\n%s", full, r.Log())

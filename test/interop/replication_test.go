@@ -23,8 +23,8 @@ import (
 // Masters and replicas of both kinds, kvorum and the real server, in every combination.
 
 const (
-	syncTimeout = 60 * time.Second
-	lookEvery   = 20 * time.Millisecond
+	syncTimeout  = 60 * time.Second
+	pollInterval = 20 * time.Millisecond
 )
 
 // starter is one of peer.StartKvorum and peer.StartOracle.

@@ -42,9 +42,9 @@ var clientKinds = []clientKind{
 var appProxyAddress = client.Address("127.0.0.1", AppProxyPort)
 
 const (
-	tag        = "{b}" // of all keys
-	writeEvery = 50 * ms
-	lookEvery  = 100 * ms // also the timeout for connecting and for asking
+	tag          = "{b}" // of all keys
+	writeEvery   = 50 * ms
+	pollInterval = 100 * ms // also the timeout for connecting and for asking
 )
 
 // writer appends 0, 1, 2... to a list of its own, one write at a time.
@@ -81,7 +81,7 @@ const (
 
 func (t *trial) newWriter(kind clientKind) *writer {
 	w := &writer{clientKind: kind, t: t, dialer: t.AppDialer()}
-	w.dialer.Timeout = lookEvery
+	w.dialer.Timeout = pollInterval
 	port := SentinelPort
 	if t.deployment.isCluster() {
 		port = ServerPort
@@ -178,7 +178,7 @@ func (w *writer) write(ctx context.Context, value int) (outcome, error) {
 		select {
 		case err := <-result:
 			return outcomeOf(err), err
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 			if ctx.Err() != nil || w.follows && w.hasMoved() {
 				return abandoned, nil
 			}

@@ -141,11 +141,11 @@ func (r *runner) run(seed uint64, ops []op) (o outcome, err error) {
 		return o, err
 	}
 	o.digest = string(v.Str)
-	return o, r.look()
+	return o, r.recordEncodings()
 }
 
-// look records the encodings of all values.
-func (r *runner) look() error {
+// recordEncodings records the encodings of all values.
+func (r *runner) recordEncodings() error {
 	list, err := r.admin.Must("KEYS", "*")
 	if err != nil {
 		return err

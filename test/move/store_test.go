@@ -19,13 +19,13 @@ func TestStoreFollowsTheReplacementOfTheOnlyNode(t *testing.T) {
 		return kvclient.Dialer{Timeout: time.Minute}.Dial(t.Context(), address)
 	})
 	defer store.Close()
-	_, err := store.Look()
+	_, err := store.Load()
 	w.must(err)
 
 	added.Join(first.Node)
 	deploy.AwaitSettled(t, first, added)
 	nodes.Until("the store knows the new node", func() bool {
-		_, err := store.Look()
+		_, err := store.Load()
 		return err == nil && store.Members().ByID(added.ID) != nil
 	})
 	drain := w.start("cluster", "reshard", addressOf(first), "--from", first.ID, "--to", added.ID, "--slots", "16384", "--yes")
@@ -33,6 +33,6 @@ func TestStoreFollowsTheReplacementOfTheOnlyNode(t *testing.T) {
 		t.Fatal("the slots were not moved")
 	}
 	w.must(first.Kill())
-	_, err = store.Look()
+	_, err = store.Load()
 	w.must(err)
 }

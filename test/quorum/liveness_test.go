@@ -18,9 +18,9 @@ import (
 // to tell a server without files who its master is.
 
 const (
-	lookEvery      = 25 * time.Millisecond
-	lookEveryAsync = 200 * time.Millisecond // dozens of asynchronous sites run at a time, and their faults overlap no step
-	attendEvery    = 250 * time.Millisecond
+	pollInterval      = 25 * time.Millisecond
+	pollIntervalAsync = 200 * time.Millisecond // dozens of asynchronous sites run at a time, and their faults overlap no step
+	attendEvery       = 250 * time.Millisecond
 	// stepShare is how many times -recovery an action of the operator may take. Sentinels look for new replicas every 10 seconds.
 	stepShare = 4
 )
@@ -45,9 +45,9 @@ func (o *operator) until(what string, lacks func() string) {
 func (o *operator) within(limit time.Duration, what string, lacks func() string) {
 	o.t.Helper()
 	since, followed := time.Now(), len(o.followed)
-	pause := lookEvery
+	pause := pollInterval
 	if o.async {
-		pause = lookEveryAsync
+		pause = pollIntervalAsync
 	}
 	for first := true; ; {
 		o.advanceFault()

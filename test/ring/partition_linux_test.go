@@ -150,7 +150,7 @@ func TestClientsLeaveAVanishedHost(t *testing.T) {
 					t.Errorf("%s: still %v", name, err)
 					return
 				}
-				time.Sleep(lookEvery)
+				time.Sleep(pollInterval)
 			}
 			t.Logf("%s writes again after %v", name, time.Since(from).Round(time.Millisecond))
 		})

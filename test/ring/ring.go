@@ -33,9 +33,9 @@ import (
 const (
 	// downAfter is down-after-milliseconds of all masters, unless the Plan has another value. On a busy machine
 	// a Sentinel or a master may stand still for a second, and no test wants a failover because of that.
-	downAfter = 2000
-	patience  = 2 * time.Minute // longest wait for one condition
-	lookEvery = 10 * time.Millisecond
+	downAfter    = 2000
+	patience     = 2 * time.Minute // longest wait for one condition
+	pollInterval = 10 * time.Millisecond
 )
 
 // Plan says which processes a ring has and how they are configured.

@@ -16,8 +16,8 @@ func (v *mover) reveal(view *cluster.View) {
 	}
 }
 
-// look deals with lost and hidden slots after a change of who serves which slot.
-func (v *mover) look() {
+// checkSlots deals with lost and hidden slots after a change of who serves which slot.
+func (v *mover) checkSlots() {
 	was := v.follows
 	v.follows = v.n.view.Replica
 	if was && !v.follows {

@@ -118,10 +118,10 @@ func (c *coming) secure(all bool, end func()) {
 	if all && data.m.Behind(upTo) {
 		data.step(repl.AskAcks{})
 	}
-	var look func()
-	look = func() {
+	var poll func()
+	poll = func() {
 		if all && data.m.Behind(upTo) && c.v.n.r.now < until {
-			c.v.later(2, look)
+			c.v.later(2, poll)
 			return
 		}
 		if all {
@@ -130,7 +130,7 @@ func (c *coming) secure(all bool, end func()) {
 		c.v.step(slotmove.Secured{Link: c.link})
 		end()
 	}
-	look()
+	poll()
 }
 
 // empty waits until the keys are deleted that earlier moves have left, and the node knows who serves which slots.

@@ -148,11 +148,11 @@ func (n *member) finish() {
 	}
 	n.data.step(repl.Ending{On: true, Waits: true})
 	until := n.r.now + farewellMost
-	var look func()
-	look = func() {
+	var poll func()
+	poll = func() {
 		lags := slices.ContainsFunc(n.data.m.Peers(), func(p *repl.Peer) bool { return p.Ack != n.data.end() })
 		if lags && n.r.now < until {
-			n.data.later(20, look)
+			n.data.later(20, poll)
 			return
 		}
 		n.stop()
@@ -161,5 +161,5 @@ func (n *member) finish() {
 		n.disk = n.written
 		n.r.after(int64(n.r.rnd.Intn(3*clusterTimeout)), n.restart)
 	}
-	look()
+	poll()
 }

@@ -288,7 +288,7 @@ func (n *member) show(v *cluster.View) {
 	}
 	n.view = v
 	if n.moves != nil {
-		n.moves.look()
+		n.moves.checkSlots()
 	}
 }
 

@@ -201,7 +201,7 @@ func (g ground) Do(a slotmove.Action) {
 		v.clean()
 	case slotmove.HoldSlots:
 		v.held = a.Slots // the earliest moment: what must wait for it comes later on the lane
-	case slotmove.Look:
+	case slotmove.CheckOwner:
 		v.soon(func() { v.tellOwner(a) })
 	case slotmove.Inquire:
 		v.inquire(a)
@@ -226,9 +226,9 @@ func (g ground) Do(a slotmove.Action) {
 }
 
 // tellOwner tells the machine who serves slots.
-func (v *mover) tellOwner(a slotmove.Look) {
+func (v *mover) tellOwner(a slotmove.CheckOwner) {
 	self, target := v.n.m.Self(), v.n.m.Find(a.Target[:])
-	v.step(slotmove.Looked{
+	v.step(slotmove.OwnerChecked{
 		Link: a.Link, Known: v.n.m.Knows(v.n.now()), Owned: !self.IsReplica() && self.Owned(a.Slots), Epoch: self.ConfigEpoch,
 		Lost: !slotmove.Overlap(self.OwnSlots(), a.Slots), TargetDown: target == nil || target.IsDown(),
 	})

@@ -71,8 +71,8 @@ func (o *observers) ask(n *node) {
 	o.attached[n] = attachment{peer, n.m, n.position()}
 }
 
-// look notes the position of a server, and checks that its observer still gets the stream that it was promised.
-func (o *observers) look(n *node) {
+// observe notes the position of a server, and checks that its observer still gets the stream that it was promised.
+func (o *observers) observe(n *node) {
 	if a, ok := o.attached[n]; ok && a.m == n.m && n.m.Observers() > 0 {
 		if id, _, _ := n.m.ReplIDs(); id != a.id || !bytes.HasPrefix(n.log, a.data) {
 			o.w.fail("node %d has the ID %s, and still serves an observer of %s", n.id, id, a.id)
@@ -97,7 +97,7 @@ func TestObserversUnderFaults(t *testing.T) {
 			w.disturb()
 			w.run(int64(w.rnd.Intn(700)))
 			for _, n := range w.nodes {
-				o.look(n)
+				o.observe(n)
 				o.ask(n)
 			}
 		}

@@ -68,8 +68,8 @@ func (s *syncWorld) newOperator() *operator {
 	return &operator{s, s.w.now, map[attempt]bool{}}
 }
 
-// look takes at most one step, and repeats one only after it has tried all others.
-func (o *operator) look() {
+// step takes at most one step, and repeats one only after it has tried all others.
+func (o *operator) step() {
 	if o.w.now-o.actedAt < patienceMs {
 		return
 	}

@@ -136,7 +136,7 @@ func (r *ring) healSync() {
 				r.addAgain(n)
 			}
 		}
-		op.look()
+		op.step()
 		return r.trouble()
 	})
 }

@@ -125,7 +125,7 @@ func (w *world) disturbSyncRing(seed uint64) {
 		w.endRingFaults()
 		op := w.sync.newOperator()
 		w.sync.awaitHealthy(healthyMs, func() string {
-			op.look()
+			op.step()
 			return w.trouble()
 		})
 	}

@@ -157,15 +157,15 @@ func copyBlock(a *mem.Arena, h mem.Handle) mem.Handle {
 
 // Move passes the blocks of about budget runs, but not the root, to move, which returns their new handles. It begins at
 // from, 0 at first, and returns next for the following call, or 0 at the end. No snapshot may hold a piece.
-func (t Tree) Move(from, budget int, move func(mem.Handle) mem.Handle) (looked, next int) {
+func (t Tree) Move(from, budget int, move func(mem.Handle) mem.Handle) (examined, next int) {
 	m := mover{move, max(budget, 1), 0}
 	next = m.node(node(t), from)
-	return m.looked, next
+	return m.examined, next
 }
 
 type mover struct {
-	move           func(mem.Handle) mem.Handle
-	budget, looked int
+	move             func(mem.Handle) mem.Handle
+	budget, examined int
 }
 
 // node moves blocks below n. A cursor is a number in mixed radix: the entry, and above it the cursor in its child.
@@ -195,8 +195,8 @@ func (m *mover) node(n node, cursor int) (next int) {
 				return i + inner*length
 			}
 		}
-		m.looked++
-		if m.looked >= m.budget {
+		m.examined++
+		if m.examined >= m.budget {
 			return (i + 1) % length
 		}
 	}

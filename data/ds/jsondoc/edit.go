@@ -246,14 +246,14 @@ func (ed *Editor) changeNode(n node, ch *change) {
 // removeMember removes a member of n, and moves the last member to its place (I4).
 func (ed *Editor) removeMember(n node, name []byte) {
 	x, last := n.index(), n.count()-1
-	at, position, _, _ := n.lookUp(name)
+	at, position, _, _ := n.lookup(name)
 	x.remove(at)
 
 	if position == last {
 		ed.spliceItems(n, last, last+1)
 	} else {
 		lastName, _ := n.itemAt(last)
-		at, _, _, _ = n.lookUp(lastName)
+		at, _, _, _ = n.lookup(lastName)
 		x.set(at, newSlot(x.get(at).hash(), position))
 		ed.spliceItems(n, position, position+1, ed.takeLast(n))
 	}

@@ -84,8 +84,8 @@ func (n node) fitIndex(a *mem.Arena, count int) index {
 	return x
 }
 
-// lookUp returns the slot, the position and the value of a member.
-func (n node) lookUp(name []byte) (at, position int, v Value, ok bool) {
+// lookup returns the slot, the position and the value of a member.
+func (n node) lookup(name []byte) (at, position int, v Value, ok bool) {
 	x, hash := n.index(), hashName(name)
 	for at = int(hash) & x.mask; x.get(at) != 0; at = x.next(at) {
 		s := x.get(at)

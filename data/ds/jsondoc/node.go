@@ -201,7 +201,7 @@ func (n node) item(i, k int) (name []byte, v Value) {
 // find returns the item that a step of the right kind leads to, and its position.
 func (n node) find(s Step) (position int, v Value, ok bool) {
 	if s.Name != nil {
-		_, position, v, ok = n.lookUp(s.Name)
+		_, position, v, ok = n.lookup(s.Name)
 		return position, v, ok
 	}
 	if s.Index < 0 || s.Index >= n.count() {

@@ -110,14 +110,14 @@ func SkipOthers(lp []byte, p int, v Value, n int) (next, passed int) {
 
 // FindBack looks for the value v in the n entries before position p, from the last one on; there must be so many. It returns the
 // position of the entry that it looked at last, and at how many it looked.
-func FindBack(lp []byte, p int, v Value, n int) (at, looked int, ok bool) {
+func FindBack(lp []byte, p int, v Value, n int) (at, examined int, ok bool) {
 	k := patternOf(v)
-	for looked < n {
+	for examined < n {
 		p = Prev(lp, p)
-		looked++
+		examined++
 		if !k.excludes(lp, p) && Equal(lp, p, v) {
-			return p, looked, true
+			return p, examined, true
 		}
 	}
-	return p, looked, false
+	return p, examined, false
 }

@@ -65,8 +65,8 @@ func TestSearchesEqualThoseOfASlice(t *testing.T) {
 		for i = 0; i < n && !found; i++ {
 			found = texts[from-1-i] == wanted
 		}
-		if p, looked, ok := FindBack(lp, positions[from], v, n); ok != found || looked != i || p != positions[from-i] {
-			t.Fatalf("FindBack(%q) = %d, %d, %v; want %d, %d, %v", wanted, p, looked, ok, positions[from-i], i, found)
+		if p, examined, ok := FindBack(lp, positions[from], v, n); ok != found || examined != i || p != positions[from-i] {
+			t.Fatalf("FindBack(%q) = %d, %d, %v; want %d, %d, %v", wanted, p, examined, ok, positions[from-i], i, found)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (c *Cursor) Find(v listpack.Value) (found bool) {
 // entry and FindBack returns false.
 func (c *Cursor) FindBack(v listpack.Value) bool {
 	for {
-		if looked, found := c.FindBackInNode(v, math.MaxInt); found || looked == 0 {
+		if examined, found := c.FindBackInNode(v, math.MaxInt); found || examined == 0 {
 			return found
 		}
 	}
@@ -29,7 +29,7 @@ func (c *Cursor) FindBack(v listpack.Value) bool {
 
 // FindInNode is a part of Find: it looks at up to limit entries of one node, and returns at how many. If none has the value, the
 // cursor is after them. It must be on an entry before.
-func (c *Cursor) FindInNode(v listpack.Value, limit int) (looked int, found bool) {
+func (c *Cursor) FindInNode(v listpack.Value, limit int) (examined int, found bool) {
 	lp, p, n := c.Run()
 	n = min(n, limit)
 	p, passed := listpack.SkipOthers(lp, p, v, n)
@@ -39,11 +39,11 @@ func (c *Cursor) FindInNode(v listpack.Value, limit int) (looked int, found bool
 
 // FindBackInNode is a part of FindBack: it looks at up to limit entries of one node, and returns at how many. The cursor is on the
 // one that it looked at last.
-func (c *Cursor) FindBackInNode(v listpack.Value, limit int) (looked int, found bool) {
+func (c *Cursor) FindBackInNode(v listpack.Value, limit int) (examined int, found bool) {
 	if !c.enterBack() {
 		return 0, false
 	}
-	c.p, looked, found = listpack.FindBack(c.lp, c.p, v, min(c.step, limit))
-	c.step -= looked
-	return looked, found
+	c.p, examined, found = listpack.FindBack(c.lp, c.p, v, min(c.step, limit))
+	c.step -= examined
+	return examined, found
 }

@@ -35,16 +35,16 @@ func TestSearchesFindAllMatches(t *testing.T) {
 
 		i := 0
 		for l.At(0, &c); c.Valid(); {
-			looked, found := c.FindInNode(v, 1+r.Intn(20))
-			i += looked
+			examined, found := c.FindInNode(v, 1+r.Intn(20))
+			i += examined
 			if found {
 				forward = append(forward, i-1)
 				c.Next()
 			}
 		}
 		for i > 0 {
-			looked, found := c.FindBackInNode(v, 1+r.Intn(20))
-			i -= looked
+			examined, found := c.FindBackInNode(v, 1+r.Intn(20))
+			i -= examined
 			if found {
 				backward = slices.Insert(backward, 0, i)
 			}

@@ -28,9 +28,9 @@ const (
 	// blankEvery is the least time between two empty lines to the master.
 	blankEvery = time.Second
 	// While the stream is held up (Node.Hold), at most heldMax bytes of it are read ahead, and the
-	// link's goroutine checks every heldLook whether it may continue.
-	heldMax  = 64 << 20
-	heldLook = 20 * time.Millisecond
+	// link's goroutine checks every heldPollInterval whether it may continue.
+	heldMax          = 64 << 20
+	heldPollInterval = 20 * time.Millisecond
 )
 
 // Dialer connects to a master. It returns as soon as ctx ends.
@@ -363,12 +363,12 @@ func (l *masterConn) read(buf []byte, held, enough bool) (int, error) {
 		select {
 		case <-l.ctx.Done():
 			return 0, net.ErrClosed
-		case <-time.After(heldLook):
+		case <-time.After(heldPollInterval):
 		}
 		l.heard()
 		return 0, nil
 	}
-	if err := l.conn.SetReadDeadline(time.Now().Add(heldLook)); err != nil {
+	if err := l.conn.SetReadDeadline(time.Now().Add(heldPollInterval)); err != nil {
 		return 0, err
 	}
 	n, err := l.in.Read(buf)

@@ -15,15 +15,15 @@ import (
 // masterNode is a master whose replica gets the rest of the stream.
 type masterNode struct {
 	node
-	begun  time.Time
-	offset atomic.Int64 // end of the stream
-	looks  atomic.Int32 // calls of Refresh, of which each event and each Tick causes one
-	replID atomic.Value // argument of the last MarkReplID
+	begun     time.Time
+	offset    atomic.Int64 // end of the stream
+	refreshes atomic.Int32 // calls of Refresh, of which each event and each Tick causes one
+	replID    atomic.Value // argument of the last MarkReplID
 }
 
 func (n *masterNode) View() repl.View           { return repl.View{End: n.offset.Load(), Synced: -1} }
 func (n *masterNode) NowMs() int64              { return time.Since(n.begun).Milliseconds() }
-func (n *masterNode) Refresh()                  { n.looks.Add(1) }
+func (n *masterNode) Refresh()                  { n.refreshes.Add(1) }
 func (n *masterNode) MarkReplID(id string)      { n.replID.Store(id) }
 func (n *masterNode) Reply(repl.PeerID, string) {}
 func (n *masterNode) Stream(repl.PeerID, int64) {}
@@ -44,22 +44,22 @@ func TestDriverRestsWhileTheStreamDoes(t *testing.T) {
 		go func() { defer close(ended); d.Run(stop) }()
 		d.Call(repl.Psync{Peer: 1, ID: replID, Offset: 1, Info: repl.PeerInfo{PSYNC2: true}})
 		// looks returns how often the driver looks at the server during a second at whose end the replica acknowledges.
-		looks := func(everyMs func()) int32 {
-			before := n.looks.Load()
+		countRefreshes := func(everyMs func()) int32 {
+			before := n.refreshes.Load()
 			for range 1000 {
 				synctest.Wait() // a Tick of the same moment comes first: while it runs, each move of the stream is an event
 				everyMs()
 				time.Sleep(time.Millisecond)
 			}
 			d.Call(repl.Ack{Peer: 1, Offset: n.offset.Load(), Synced: -1})
-			return n.looks.Load() - before
+			return n.refreshes.Load() - before
 		}
 		rest := func() {}
-		looks(rest) // the driver sees that the stream has stopped
-		if have := looks(rest); have > 2 {
+		countRefreshes(rest) // the driver sees that the stream has stopped
+		if have := countRefreshes(rest); have > 2 {
 			t.Errorf("the driver looks %d times a second at a server that does nothing", have)
 		}
-		if have := looks(func() { n.offset.Add(1); d.StreamMoves() }); have < 9 || have > 13 {
+		if have := countRefreshes(func() { n.offset.Add(1); d.StreamMoves() }); have < 9 || have > 13 {
 			t.Errorf("the driver looks %d times a second at a stream that moves", have)
 		}
 		d.Change((*repl.Machine).ChangeID)

@@ -48,8 +48,8 @@ type Query struct {
 
 // Cursor is how far the search has come on one master.
 type Cursor struct {
-	Next   string `json:"next"` // cursor for the next SCAN; "" at the end
-	Looked int64  `json:"looked"`
+	Next    string `json:"next"` // cursor for the next SCAN; "" at the end
+	Scanned int64  `json:"looked"`
 }
 
 // Found is a key.
@@ -119,7 +119,7 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 		cursors[i], errs[i] = w.walk(ctx, groups[i].Name, groups[i].Master, cursor)
 	})
 	w.slice.Done = true
-	var looked, all int64
+	var scanned, all int64
 	for i, g := range groups {
 		if client.IsReply(errs[i], "NOAUTH", "NOPERM", "WRONGPASS") {
 			return nil, errs[i]
@@ -130,9 +130,9 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 		w.slice.Cursors[g.Name] = cursors[i]
 		w.slice.Done = w.slice.Done && cursors[i].Next == ""
 		count := s.Picture.Node(g.Master).KeysIn(s.Database)
-		looked, all = looked+min(cursors[i].Looked, count), all+count
+		scanned, all = scanned+min(cursors[i].Scanned, count), all+count
 	}
-	w.slice.Percent = int(min(99, 100*looked/max(all, 1)))
+	w.slice.Percent = int(min(99, 100*scanned/max(all, 1)))
 	return &w.slice, nil
 }
 
@@ -151,7 +151,7 @@ func (w *search) walk(ctx context.Context, group, address string, cursor Cursor)
 		if names, cursor.Next, err = scan(c, shownNames, cursor.Next, w.match); err != nil {
 			return cursor, err
 		}
-		cursor.Looked += scanCount
+		cursor.Scanned += scanCount
 		if err := w.take(c, group, names); err != nil {
 			return cursor, err
 		}

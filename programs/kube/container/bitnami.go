@@ -75,7 +75,7 @@ func (s *Setup) bitnami() error {
 func (s *Setup) warnOfVariablesBesideFile() {
 	file := mounted("redis.conf", "valkey.conf")
 	for _, variable := range []string{"REPLICATION_MODE", "AOF_ENABLED", "RDB_POLICY", "RDB_POLICY_DISABLED"} {
-		if name, _ := lookUp(variable); name != "" && file != "" {
+		if name, _ := lookup(variable); name != "" && file != "" {
 			s.Log.Warningf("The variable %s applies unless %s sets its directive. Bitnami's image would ignore it.", name, file)
 		}
 	}

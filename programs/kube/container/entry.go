@@ -39,7 +39,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	switch {
 	case bitnami:
 	case len(args) == 0:
-		bitnami = looksLikeBitnami()
+		bitnami = resemblesBitnami()
 	case isScript(args[0]):
 		bitnami, args = true, args[1:]
 	case strings.HasPrefix(args[0], "-"), strings.HasSuffix(args[0], ".conf"):

@@ -97,7 +97,7 @@ func (s *Setup) isOfficialDir() bool {
 
 // logDir names the data folder if it might be another one.
 func (s *Setup) logDir() {
-	if name, _ := lookUp("DATA_DIR"); name != "" {
+	if name, _ := lookup("DATA_DIR"); name != "" {
 		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, absolute("."))
 	} else if bitnamiDir() != "" {
 		s.Log.Noticef("The data directory is %s. REDIS_DATA_DIR names another.", absolute("."))

@@ -38,8 +38,8 @@ var tlsDirectives = []struct{ variable, directive string }{
 var otherVariables = []string{"PORT_NUMBER", "DISABLE_COMMANDS", "REPLICATION_MODE", "RDB_POLICY", "RDB_POLICY_DISABLED",
 	"TLS_ENABLED", "NODES", "OVERRIDES_FILE", "ALLOW_REMOTE_CONNECTIONS"}
 
-// lookUp returns the full name under which a variable is set, "" if it is not set or empty.
-func lookUp(name string) (full string, inFile bool) {
+// lookup returns the full name under which a variable is set, "" if it is not set or empty.
+func lookup(name string) (full string, inFile bool) {
 	for _, full := range []string{"REDIS_" + name, "VALKEY_" + strings.Replace(name, "MASTER", "PRIMARY", 1), "VALKEY_" + name} {
 		if os.Getenv(full+"_FILE") != "" {
 			return full + "_FILE", true
@@ -61,7 +61,7 @@ func isServiceLink(full string) bool {
 // Variable returns the value of one of Bitnami's variables, such as "PASSWORD": that of REDIS_PASSWORD or VALKEY_PASSWORD, or
 // the text of the file that REDIS_PASSWORD_FILE names. It is "" if the variable is not set.
 func Variable(name string) (string, error) {
-	full, inFile := lookUp(name)
+	full, inFile := lookup(name)
 	if !inFile {
 		return os.Getenv(full), nil
 	}
@@ -80,7 +80,7 @@ func firstBitnamiVariable() string {
 		names = append(names, row.variable)
 	}
 	for _, name := range names {
-		if full, _ := lookUp(name); full != "" {
+		if full, _ := lookup(name); full != "" {
 			return full
 		}
 	}
@@ -105,9 +105,9 @@ func mounted(names ...string) string {
 	return ""
 }
 
-// looksLikeBitnami reports whether the container has a variable, a volume or a file of Bitnami's images.
-func looksLikeBitnami() bool {
-	dataDir, _ := lookUp("DATA_DIR")
+// resemblesBitnami reports whether the container has a variable, a volume or a file of Bitnami's images.
+func resemblesBitnami() bool {
+	dataDir, _ := lookup("DATA_DIR")
 	return firstBitnamiVariable() != "" || dataDir != "" || bitnamiDir() != "" || mounted("redis.conf", "valkey.conf", "overrides.conf") != ""
 }
 
@@ -174,7 +174,7 @@ func yesOrNo(value string) string {
 func (s *Setup) is(name string, byDefault bool) bool {
 	value := yesOrNo(s.Variable(name))
 	if value != "" && value != "yes" && value != "no" {
-		full, _ := lookUp(name)
+		full, _ := lookup(name)
 		s.Fail(fmt.Errorf("%s is %q, and must be yes or no", full, value))
 	}
 	return value == "yes" || value == "" && byDefault
@@ -188,7 +188,7 @@ func (s *Setup) number(name string, byDefault int) int {
 	}
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil {
-		full, _ := lookUp(name)
+		full, _ := lookup(name)
 		s.Fail(fmt.Errorf("%s is %q, and must be a number from 0 to 65535", full, value))
 	}
 	return int(n)
@@ -196,7 +196,7 @@ func (s *Setup) number(name string, byDefault int) int {
 
 // from gives a directive the words that a variable stands for, unless the configuration has the directive.
 func (s *Setup) from(variable, directive string, words ...string) {
-	full, _ := lookUp(variable)
+	full, _ := lookup(variable)
 	if s.err != nil || full == "" {
 		return
 	}

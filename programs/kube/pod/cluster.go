@@ -110,7 +110,7 @@ func (p *set) resize(beforeUpgrade bool) error {
 	var leaving []string
 	if beforeUpgrade {
 		var err error
-		if leaving, err = p.leaving(lookUpHost); err != nil {
+		if leaving, err = p.leaving(lookupHost); err != nil {
 			return err
 		}
 		if len(leaving) == 0 {
@@ -127,9 +127,9 @@ func (p *set) resize(beforeUpgrade bool) error {
 
 // leaving returns the hosts of the pods that exist beyond the size of the set. A name service that fails is an error: a pod
 // that is overlooked would go with its slots.
-func (p *set) leaving(lookUp func(host string) ([]string, error)) (hosts []string, err error) {
+func (p *set) leaving(lookup func(host string) ([]string, error)) (hosts []string, err error) {
 	for i, missing := p.size, 0; missing < gapMax; i++ {
-		switch exists, err := podExists(p.host(i), lookUp); {
+		switch exists, err := podExists(p.host(i), lookup); {
 		case err != nil:
 			return nil, fmt.Errorf("the name service does not say which pods leave the cluster: %w", err)
 		case exists:

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	lookEvery = 250 * time.Millisecond // pause between two rounds of questions to other pods
+	pollInterval = 250 * time.Millisecond // pause between two rounds of questions to other pods
 	// othersWait is how long a pod that has found its data on one replica waits for the others, which may have newer data.
 	othersWait = 15 * time.Second
 )
@@ -176,7 +176,7 @@ func (w *waiter) tell(reason string, needsPods bool) {
 
 func (w *waiter) wait(reason string, needsPods bool) {
 	w.tell(reason, needsPods)
-	time.Sleep(lookEvery)
+	time.Sleep(pollInterval)
 }
 
 // fetch makes the data of a replica the RDB file of this server. A replica without a link gives its data to nobody, so it is a
@@ -237,7 +237,7 @@ func download(a health.Access, host, path string) error {
 
 // removeWhenLoaded removes the RDB file of a server that never saves. At a later start the file would bring back old data.
 func removeWhenLoaded(own health.Note, path string) {
-	for ; ; time.Sleep(lookEvery) {
+	for ; ; time.Sleep(pollInterval) {
 		if info := askServer(own.Access, own.Host).info; info.HasRole() && !info.Persistence.Loading {
 			_ = os.Remove(path) // the next start fetches newer data if a replica has some
 			return

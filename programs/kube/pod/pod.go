@@ -39,7 +39,7 @@ func Main(args []string, start container.Starter, version string) int {
 	case "outlive":
 		err = outlive(args)
 	case "rollback":
-		err = checkRollback(args, lookUpHost)
+		err = checkRollback(args, lookupHost)
 	case "shrink", "resize":
 		err = withSet(func(p *set) error { return p.resize(role == "shrink") })
 	case "proxy":

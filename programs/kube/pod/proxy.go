@@ -134,7 +134,7 @@ func outlive(args []string) error {
 	if err != nil || p.err != nil {
 		return errors.Join(p.err, errors.New("usage: kvorum pod outlive SECONDS"))
 	}
-	for end := time.Now().Add(time.Duration(seconds) * time.Second); ; time.Sleep(lookEvery) {
+	for end := time.Now().Add(time.Duration(seconds) * time.Second); ; time.Sleep(pollInterval) {
 		conn, err := client.Dialer{Timeout: time.Second}.Connect(context.Background(), address)
 		switch {
 		case err == nil:

@@ -46,18 +46,18 @@ func (r *relay) run(ending context.Context, l net.Listener) {
 		for {
 			if conn, err := l.Accept(); err == nil {
 				go r.pass(conn.(*net.TCPConn))
-			} else if !process.Pause(ending, lookEvery) { // the process may be out of file descriptors
+			} else if !process.Pause(ending, pollInterval) { // the process may be out of file descriptors
 				return
 			}
 		}
 	}()
 	for process.Pause(ending, roleEvery) {
 		if r.count(0) > 0 {
-			r.look()
+			r.refresh()
 		}
 	}
 	for began := time.Now(); ; time.Sleep(roleEvery) {
-		master, term := r.look()
+		master, term := r.refresh()
 		standsIn := term != nil && master == ""
 		if !standsIn && time.Since(began) > quietFor && r.quiet() {
 			return
@@ -82,8 +82,8 @@ func (r *relay) quiet() bool {
 	return r.open == 0 && time.Since(r.lastUsed) > quietFor
 }
 
-// look asks the server of this pod whom it follows, and returns the fields master and term. Without an answer both stay as they are.
-func (r *relay) look() (master string, term context.Context) {
+// refresh asks the server of this pod whom it follows, and returns the fields master and term. Without an answer both stay as they are.
+func (r *relay) refresh() (master string, term context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	info := r.replication()
@@ -126,7 +126,7 @@ func (r *relay) pass(from *net.TCPConn) {
 	defer from.Close()
 	r.count(1)
 	defer r.count(-1)
-	address, ctx := r.look()
+	address, ctx := r.refresh()
 	if ctx == nil {
 		return
 	}

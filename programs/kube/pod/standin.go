@@ -187,7 +187,7 @@ func hasAllData(s nodeinfo.Status) bool {
 // takeBack makes the server of this pod the master, with all writes of the stand-in. It returns false if the pod ends first.
 func (h *standIn) takeBack(ending context.Context) bool {
 	lastProblem := ""
-	for answered := time.Now(); process.Pause(ending, lookEvery); {
+	for answered := time.Now(); process.Pause(ending, pollInterval); {
 		other := h.ask()
 		next := nextMove(other, h.askOwn(), h.address)
 		if other.HasRole() {
@@ -370,7 +370,7 @@ func (h *standIn) failOver() error {
 		if f.Await(context.Background()) == nil { // the end of the process ends this wait
 			return nil
 		}
-		time.Sleep(lookEvery)
+		time.Sleep(pollInterval)
 	}
 	return errors.Join(fmt.Errorf("%s has not taken over", h.host(0)), err, removeHandedOver())
 }

@@ -83,7 +83,7 @@ func awaitAllEnding(subscription *wire.Conn, a health.Access, master string, ske
 		return false, err
 	}
 	defer c.Close()
-	for began := time.Now(); time.Since(began) < skewMax; time.Sleep(lookEvery) {
+	for began := time.Now(); time.Since(began) < skewMax; time.Sleep(pollInterval) {
 		counts, err := c.Do("PUBSUB", "NUMSUB", endingChannel)
 		if err != nil {
 			return false, err

@@ -71,7 +71,7 @@ func TestNobodyWaitsForTheMasterIfOnePodStays(t *testing.T) {
 	for name, ending := range map[string][2]int{"a replica stays": {0, 1}, "the master stays": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			group := startGroup(t)
-			first, second := runHook(group[ending[0]], 3*lookEvery), runHook(group[ending[1]], 3*lookEvery)
+			first, second := runHook(group[ending[0]], 3*pollInterval), runHook(group[ending[1]], 3*pollInterval)
 			if a, b := <-first, <-second; a || b || !failsOverAtShutdown(group[0]) {
 				t.Errorf("the hooks say %v and %v, or the master no longer hands over", a, b)
 			}

@@ -25,9 +25,9 @@ import (
 	"time"
 )
 
-// lookEvery is the pause between two looks at a process in /proc. wait.For cannot do this: it ends the test, and containers are
+// pollInterval is the pause between two looks at a process in /proc. wait.For cannot do this: it ends the test, and containers are
 // also started and ended by other goroutines than the test's.
-const lookEvery = 5 * time.Millisecond
+const pollInterval = 5 * time.Millisecond
 
 // Main is the TestMain of packages with containers.
 func Main(m *testing.M) {
@@ -178,7 +178,7 @@ func Start(s Spec) (*Container, error) {
 		if inside, err := os.Stat(fmt.Sprintf("/proc/%d/root", c.cmd.Process.Pid)); err == nil && !os.SameFile(inside, outside) {
 			break
 		}
-		time.Sleep(lookEvery) // the kernel has no event for a change of the root folder
+		time.Sleep(pollInterval) // the kernel has no event for a change of the root folder
 	}
 	return c, err
 }
