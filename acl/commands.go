@@ -14,13 +14,13 @@ type Command struct {
 type Commands struct {
 	categories []string
 	all        []Command
-	byName     map[string]*known
+	byName     map[string]*namedCommand
 	words      int // length of a bit set with a bit for each row
 	absent     func(name string) bool
 }
 
-// known is a command under its full name.
-type known struct {
+// namedCommand is a command under its full name.
+type namedCommand struct {
 	*Command
 	full string // "container|sub", or the name
 	sub  bool
@@ -32,7 +32,7 @@ const wordBits = 64
 // "@". Both slices belong to the result. absent, if not nil, reports whether a command or "@category" is one that only other
 // servers have: a rule about it is kept, and changes no permission.
 func NewCommands(categories []string, all []Command, absent func(name string) bool) *Commands {
-	cs := &Commands{categories: categories, all: all, absent: absent, byName: make(map[string]*known)}
+	cs := &Commands{categories: categories, all: all, absent: absent, byName: make(map[string]*namedCommand)}
 	for i := range all {
 		c := &all[i]
 		cs.add(c, c.Name, false)
@@ -44,12 +44,12 @@ func NewCommands(categories []string, all []Command, absent func(name string) bo
 }
 
 func (cs *Commands) add(c *Command, full string, sub bool) {
-	cs.byName[full] = &known{Command: c, full: full, sub: sub}
+	cs.byName[full] = &namedCommand{Command: c, full: full, sub: sub}
 	cs.words = max(cs.words, c.ID/wordBits+1)
 }
 
 // find returns a command by its name, or "container|sub", in any case; nil if there is none.
-func (cs *Commands) find(name string) *known { return cs.byName[ascii.Lower(name)] }
+func (cs *Commands) find(name string) *namedCommand { return cs.byName[ascii.Lower(name)] }
 
 // category returns the bit of a category by its name without "@", in any case; 0 if there is none.
 func (cs *Commands) category(name string) uint32 {

@@ -171,7 +171,7 @@ func (s *session) checkSlotsStayed() error {
 
 // lostOwner returns a master that does not answer, and whose keys no other master has. It returns nil if there is none.
 func (s *session) lostOwner() *node {
-	for _, n := range s.lost {
+	for _, n := range s.unreachableNodes {
 		if s.isSoleTarget(n) {
 			return n
 		}

@@ -43,7 +43,7 @@ func (op Create) run(s *session) error {
 			"*** This is not possible with %d nodes and %d replicas per node.\n"+
 			"*** At least %d nodes are required.", plan.LeastMasters, len(s.nodes), op.Replicas, plan.LeastMasters*(op.Replicas+1))
 	}
-	if err := s.mustDiffer(); err != nil {
+	if err := s.checkDistinct(); err != nil {
 		return err
 	}
 	layout := s.arrange(op.Replicas)

@@ -30,7 +30,7 @@ func (op DelNode) run(s *session) error {
 	gone := s.byID(op.ID)
 	down := gone == nil
 	if down {
-		gone = withID(s.lost, op.ID)
+		gone = withID(s.unreachableNodes, op.ID)
 	}
 	if down && gone != nil { // the first node may not have heard yet who serves the slots now
 		for number := range slot.Count {
@@ -109,7 +109,7 @@ func (s *session) isNeededForElection(n *node) bool {
 	}
 	master := s.byID(n.MasterID)
 	if master == nil {
-		master = withID(s.lost, n.MasterID)
+		master = withID(s.unreachableNodes, n.MasterID)
 	} else if its := master.replication(); its.IsMaster() && (its.Group.Name == own.Group.Name || own.Link.Up) {
 		return false
 	}
@@ -186,7 +186,7 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 			importers := slices.DeleteFunc(s.masters(), func(n *node) bool {
 				return n == gone || !isOpen(n.Importing, open.Slot) || down && !n.mayHaveReplaced(gone)
 			})
-			if len(importers) == 0 && slices.ContainsFunc(s.lost, func(n *node) bool { return n.ID == gone.ID && n.refuses }) {
+			if len(importers) == 0 && slices.ContainsFunc(s.unreachableNodes, func(n *node) bool { return n.ID == gone.ID && n.repliedWithError }) {
 				return nil, wire.Failf("Node %s refuses the connection or the login, and may have the only copy of keys of the migrating slot %d.",
 					gone.address(), open.Slot)
 			}
@@ -246,7 +246,7 @@ func (s *session) remove(gone *node) error {
 
 // forgetEverywhere makes all nodes forget one of them. Replicas of this node get another master.
 func (s *session) forgetEverywhere(gone *node) error {
-	untold, begun := slices.Clone(s.lost), false
+	untold, begun := slices.Clone(s.unreachableNodes), false
 	s.step(">>> Sending CLUSTER FORGET messages to the cluster...\n")
 	for _, n := range s.nodes {
 		if n == gone {

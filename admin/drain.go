@@ -23,7 +23,7 @@ func (op Drain) run(s *session) error {
 			drained = append(drained, n)
 		}
 	}
-	if err := s.mustBeSane(false, "draining"); err != nil {
+	if err := s.checkSane(false, "draining"); err != nil {
 		return err
 	}
 	var others []*nodetable.Node

@@ -28,21 +28,21 @@ func (op Fix) run(s *session) error {
 // mayFix returns an error if masters are missing: their slots look as if nobody served them, and a repair
 // would give them away without their keys.
 func (s *session) mayFix(what string) error {
-	for _, gone := range s.lost {
-		if s.Abandon != nil && (gone.Slots.Len() > 0 || gone.refuses && s.isMissed(gone)) && !slices.Contains(s.Abandon, gone.ID) {
+	for _, gone := range s.unreachableNodes {
+		if s.Abandon != nil && (gone.Slots.Len() > 0 || gone.repliedWithError && s.isMissed(gone)) && !slices.Contains(s.Abandon, gone.ID) {
 			return fmt.Errorf("*** The master %s cannot be reached, or refuses the login. It is not among those whose keys may be abandoned.", gone.address())
 		}
 	}
 	covered := s.covered()
-	if err := s.mustKeepStandbys(); err != nil && covered.Len() < slot.Count {
+	if err := s.checkNoOrphanedStandbys(); err != nil && covered.Len() < slot.Count {
 		return err
 	}
-	if s.unreachable == 0 || s.WithUnreachable || covered.Len() == slot.Count && !slices.ContainsFunc(s.lost, s.isMissed) {
+	if s.unreachableMasters == 0 || s.WithUnreachable || covered.Len() == slot.Count && !slices.ContainsFunc(s.unreachableNodes, s.isMissed) {
 		return nil
 	}
 	return fmt.Errorf("*** Fixing %s with %d unreachable masters is dangerous: redis-cli will assume that slots about masters that are not reachable are not covered, "+
 		"and will try to reassign them to the reachable nodes. This can cause data loss and is rarely what you want to do. "+
-		"If you really want to proceed use the --cluster-fix-with-unreachable-masters option.", what, s.unreachable)
+		"If you really want to proceed use the --cluster-fix-with-unreachable-masters option.", what, s.unreachableMasters)
 }
 
 // isMissed reports whether a node that cannot be reached may be the only one with some keys. A master that a failover has replaced is not.
@@ -59,7 +59,7 @@ func (s *session) isMissed(gone *node) bool {
 // of the slot, which closing it would hide.
 func (s *session) awaitsFailover(number int) error {
 	for _, n := range s.nodes {
-		if (isOpen(n.Importing, number) || isOpen(n.Migrating, number)) && withID(s.lost, n.MasterID) != nil {
+		if (isOpen(n.Importing, number) || isOpen(n.Migrating, number)) && withID(s.unreachableNodes, n.MasterID) != nil {
 			return wire.Failf("Slot %d stays open: the master of %s takes part in its migration, and is unreachable. "+
 				"Wait for the failover, or run CLUSTER FAILOVER TAKEOVER on that replica, and then run fix again.", number, n.address())
 		}

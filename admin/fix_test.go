@@ -30,7 +30,7 @@ func TestLostSlotsAreDealtInRanges(t *testing.T) {
 }
 
 func TestCoverageCannotBeFixedWithoutAMaster(t *testing.T) {
-	s := &session{Options: Options{Console: Console{Out: io.Discard}, DryRun: true, WithUnreachable: true}, unreachable: 3}
+	s := &session{Options: Options{Console: Console{Out: io.Discard}, DryRun: true, WithUnreachable: true}, unreachableMasters: 3}
 	if _, err := s.fixCoverage(&slot.Set{}); err == nil || !strings.Contains(err.Error(), "No master answers") {
 		t.Fatal(err)
 	}

@@ -440,9 +440,9 @@ func (s *session) moveBack(job *ingest.Job, p *oldPool, e move.Entry) error {
 		return nil
 	case e.Step == move.Final:
 		return wire.Failf("The migration of the pool %s is closed: rollback is no longer possible.", p.Name)
-	case len(s.lost) > 0:
+	case len(s.unreachableNodes) > 0:
 		return wire.Failf("Node %s cannot be reached. A rollback needs all nodes: start it, or remove it from the cluster. "+
-			"If a master is gone with its keys, a rollback deletes their only copy, on the old servers. %s", s.lost[0].address(), p.Store.LossAdvice())
+			"If a master is gone with its keys, a rollback deletes their only copy, on the old servers. %s", s.unreachableNodes[0].address(), p.Store.LossAdvice())
 	}
 	if err := p.findServers(s.DryRun); err != nil {
 		return err

@@ -32,10 +32,10 @@ func (op Meet) run(s *session) error {
 			return err
 		}
 	}
-	if err := s.mustDiffer(); err != nil {
+	if err := s.checkDistinct(); err != nil {
 		return err
 	}
-	if err := s.mustBeOneCluster(known); err != nil {
+	if err := s.checkOneCluster(known); err != nil {
 		return err
 	}
 	if s.DryRun {
@@ -82,8 +82,8 @@ func (s *session) meetAnew(added *node, next *time.Time) {
 	}
 }
 
-// mustDiffer returns an error if a node was named twice, perhaps by two of its addresses.
-func (s *session) mustDiffer() error {
+// checkDistinct returns an error if a node was named twice, perhaps by two of its addresses.
+func (s *session) checkDistinct() error {
 	for _, n := range s.nodes {
 		if same := s.byID(n.ID); same != n {
 			return wire.Failf("%s and %s are the same node.", same.address(), n.address())
@@ -92,9 +92,9 @@ func (s *session) mustDiffer() error {
 	return nil
 }
 
-// mustBeOneCluster returns an error if the nodes are of several clusters, which would become one. It names members of the
+// checkOneCluster returns an error if the nodes are of several clusters, which would become one. It names members of the
 // cluster that are not among the nodes.
-func (s *session) mustBeOneCluster(known map[*node]nodetable.Table) error {
+func (s *session) checkOneCluster(known map[*node]nodetable.Table) error {
 	found := []*node{s.nodes[0]} // nodes that know the first one, or of which it has heard through others
 	for i := 0; i < len(found); i++ {
 		for _, n := range s.nodes {

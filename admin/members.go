@@ -138,7 +138,7 @@ func (s *session) dropSilent(needed ...*node) {
 			n.conn = again.conn
 		} else if !slices.Contains(needed, n) && len(s.nodes) > 2 {
 			s.warn("*** Node %s has stopped answering. It hears of the new node when it is back.\n", n.address())
-			s.nodes, s.lost = without(s.nodes, n), append(s.lost, n)
+			s.nodes, s.unreachableNodes = without(s.nodes, n), append(s.unreachableNodes, n)
 		}
 	}
 }

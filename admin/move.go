@@ -127,7 +127,7 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 		if err := p.awaitStandbys(stop); err != nil || stop() {
 			return err
 		}
-		if err := p.mustFit(batch); err != nil {
+		if err := p.checkDatabasesFit(batch); err != nil {
 			return err
 		}
 		p.open = batch
@@ -174,8 +174,8 @@ func (p *pair) move(slots []int, stop func() bool, moved func(slot, keys int)) e
 	return nil
 }
 
-// mustFit returns an error if the source has keys of some slots in a database that the target does not have.
-func (p *pair) mustFit(slots []int) error {
+// checkDatabasesFit returns an error if the source has keys of some slots in a database that the target does not have.
+func (p *pair) checkDatabasesFit(slots []int) error {
 	databases, err := p.from.databases()
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func TestRoundTripsDoNotShrinkMoves(t *testing.T) {
 		{1500 * time.Millisecond, time.Microsecond, wholeFirst, wholeMost},
 		{time.Millisecond, time.Millisecond, 500, 2000},
 	} {
-		size := batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}
+		size := batchSize{keys: wholeFirst, most: wholeMost, aim: atomicAim, aimMost: atomicAimMax}
 		for range 30 {
 			size.adapt(row.overhead + time.Duration(size.keys)*row.perKey)
 		}

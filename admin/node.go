@@ -26,8 +26,8 @@ type node struct {
 	dry      bool // a dry run: nobody changes slots of the node
 	repairs  bool // a repair: counts include the keys that only probe finds
 
-	replaced bool // the node is lost because another one answers at its address
-	refuses  bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
+	replaced         bool // the node is lost because another one answers at its address
+	repliedWithError bool // the node is lost because it has answered with an error, as to the login; so it runs, and has its keys
 
 	report plan.SiteReport // checkIsCluster reads its Info, and a siteSession all of it
 

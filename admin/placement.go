@@ -37,7 +37,7 @@ func (s *session) askSiting() siting {
 	for i, n := range s.nodes {
 		now.infos[n.ID] = infos[i]
 	}
-	for _, n := range slices.Concat(s.nodes, s.lost) {
+	for _, n := range slices.Concat(s.nodes, s.unreachableNodes) {
 		now.table = append(now.table, n.Node)
 	}
 	// The first node has the address that the user has typed, which may be another name of its host.

@@ -84,7 +84,7 @@ func (s *session) awaitUndisturbed() error {
 // shardOf returns the IDs of a master and of its replicas, the master's first.
 func (s *session) shardOf(master *node) []string {
 	ids := []string{master.ID}
-	for _, n := range slices.Concat(s.nodes, s.lost) {
+	for _, n := range slices.Concat(s.nodes, s.unreachableNodes) {
 		if n.MasterID == master.ID {
 			ids = append(ids, n.ID)
 		}
@@ -104,7 +104,7 @@ func (s *session) masterAmong(shard []string) *node {
 
 // settle waits until the cluster can go on with some transfers, and gives the session new connections to the nodes that are reachable then.
 func (s *session) settle(list []*transfer, interrupted func() bool) error {
-	known := slices.DeleteFunc(slices.Concat(s.nodes, s.lost), func(n *node) bool { return n.Host == "" || n.Port == 0 })
+	known := slices.DeleteFunc(slices.Concat(s.nodes, s.unreachableNodes), func(n *node) bool { return n.Host == "" || n.Port == 0 })
 	wait := newRecoveryWait(time.Duration(s.MigrateTimeoutMs) * time.Millisecond)
 	for try := 0; ; try++ {
 		// Each look goes through another node, because any of them may be down or know outdated news.
@@ -117,7 +117,7 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 		}
 		if err == nil {
 			s.close()
-			s.nodes, s.lost, s.unreachable, s.standbys = fresh.nodes, fresh.lost, fresh.unreachable, fresh.standbys
+			s.nodes, s.unreachableNodes, s.unreachableMasters, s.standbys = fresh.nodes, fresh.unreachableNodes, fresh.unreachableMasters, fresh.standbys
 			return nil
 		}
 		entry.close()

@@ -17,7 +17,7 @@ func (op Reshard) run(s *session) error {
 	if err := s.openAgreed(op.Node); err != nil {
 		return err
 	}
-	if err := s.mustBeSane(true, "resharding"); err != nil {
+	if err := s.checkSane(true, "resharding"); err != nil {
 		return usageError(err.Error())
 	}
 	if op.Slots > slot.Count {
@@ -46,7 +46,7 @@ func (op Reshard) run(s *session) error {
 	}
 	moves := s.showPlan(sources, to, op.Slots)
 	s.reviewTransfers(s.transfers(moves))
-	if err := s.mustReviveNothing(s.transfers(moves)); err != nil {
+	if err := s.checkRevivesNothing(s.transfers(moves)); err != nil {
 		return err
 	}
 	if err := s.confirmDiscards(s.transfers(moves)); err != nil {
@@ -64,8 +64,8 @@ func (op Reshard) run(s *session) error {
 	return s.carry(s.transfers(moves), slotLines)
 }
 
-// mustBeSane checks the cluster, and returns an error if something is wrong.
-func (s *session) mustBeSane(list bool, before string) error {
+// checkSane checks the cluster, and returns an error if something is wrong.
+func (s *session) checkSane(list bool, before string) error {
 	if err := s.inspect(list); err != nil && !errors.Is(err, errFailed) {
 		return err
 	}
@@ -189,7 +189,7 @@ func (op Rebalance) run(s *session) error {
 	if err != nil {
 		return err
 	}
-	if err := s.mustBeSane(false, "rebalancing"); err != nil {
+	if err := s.checkSane(false, "rebalancing"); err != nil {
 		return err
 	}
 	if op.By != "" && op.By != bySlots {
@@ -257,7 +257,7 @@ func (s *session) chooseSlots(list []plan.Transfer) (work []*transfer) {
 
 // carryOrShow carries out transfers, or only shows them.
 func (s *session) carryOrShow(work []*transfer) error {
-	if err := s.mustReviveNothing(work); err != nil {
+	if err := s.checkRevivesNothing(work); err != nil {
 		return err
 	}
 	if err := s.confirmDiscards(work); err != nil {

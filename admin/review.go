@@ -46,9 +46,9 @@ func (s *session) at(address string) client.Sender {
 
 // examine returns all nodes by ID. It asks those with some IDs, and their replicas.
 func (s *session) examine(ids ...string) map[string]*plan.Server {
-	servers, all := map[string]*plan.Server{}, slices.Concat(s.nodes, s.lost)
+	servers, all := map[string]*plan.Server{}, slices.Concat(s.nodes, s.unreachableNodes)
 	for _, n := range all {
-		silent := slices.Contains(s.lost, n) && !n.refuses
+		silent := slices.Contains(s.unreachableNodes, n) && !n.repliedWithError
 		servers[n.ID] = &plan.Server{Address: n.address(), Slots: n.Slots.Len(), Silent: silent, Failed: n.Is("fail")}
 		servers[n.ID].Site = n.report.Info.Site
 	}

@@ -18,20 +18,20 @@ import (
 // session is a cluster as its nodes describe it.
 type session struct {
 	Options
-	source      Import           // what an import was asked to do
-	monitored   *monitoredTarget // where it goes; nil for a cluster
-	nodes       []*node
-	telling     sync.Mutex // held to use the connections of nodes while slots move
-	repair      bool       // check repairs what it finds
-	misplaced   misplaced
-	lost        []*node         // nodes that cannot be reached, as the first node describes them
-	standbys    []*node         // in neither list, before includeStandbys
-	unreachable int             // number of masters in lost
-	problems    []string        // what check has found
-	foreseen    []Change        // what the operation is to do to slots
-	lossy       bool            // a target may have lost keys
-	epochShared bool            // shareEpoch has waited already
-	ctx         context.Context // ends when somebody interrupts the operation
+	source             Import           // what an import was asked to do
+	monitored          *monitoredTarget // where it goes; nil for a cluster
+	nodes              []*node
+	telling            sync.Mutex // held to use the connections of nodes while slots move
+	repair             bool       // check repairs what it finds
+	misplaced          misplaced
+	unreachableNodes   []*node         // nodes that cannot be reached, as the first node describes them
+	standbys           []*node         // in neither list, before includeStandbys
+	unreachableMasters int             // number of masters in lost
+	problems           []string        // what check has found
+	foreseen           []Change        // what the operation is to do to slots
+	lossy              bool            // a target may have lost keys
+	epochShared        bool            // shareEpoch has waited already
+	ctx                context.Context // ends when somebody interrupts the operation
 }
 
 // errFailed ends a command whose message has been printed.
@@ -135,19 +135,19 @@ func (s *session) open(first *node) error {
 		_, err := n.load()
 		return err
 	})
-	s.nodes, s.lost, s.unreachable, s.problems = []*node{first}, nil, 0, nil
+	s.nodes, s.unreachableNodes, s.unreachableMasters, s.problems = []*node{first}, nil, 0, nil
 	for i, n := range friends {
 		if errs[i] == nil && !others[i].Is("fail") {
 			s.nodes = append(s.nodes, n)
 			continue
 		}
 		n.close()
-		s.lost = append(s.lost, &node{Node: others[i], refuses: client.IsReply(errs[i])})
+		s.unreachableNodes = append(s.unreachableNodes, &node{Node: others[i], repliedWithError: client.IsReply(errs[i])})
 		if errs[i] != nil {
 			s.report(errs[i])
 		}
 		if !others[i].IsReplica() {
-			s.unreachable++
+			s.unreachableMasters++
 		}
 	}
 	err = s.leaveFirstStandby()

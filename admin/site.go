@@ -19,10 +19,10 @@ import (
 // The site operations keep no state. Each derives its next step from what the nodes say, so repeating one finishes an interrupted run.
 
 const (
-	probeMax    = 2 * time.Second  // for each exchange with a site that may be lost, and then swallows packets
-	greetMax    = 15 * time.Second // the same for operations that need both sites
-	siteQuiet   = 5 * time.Second  // after which the reason for waiting is printed
-	siteWaitMax = time.Minute      // for a step, not counting resyncs
+	probeMax          = 2 * time.Second  // for each exchange with a site that may be lost, and then swallows packets
+	bothSitesProbeMax = 15 * time.Second // the same for operations that need both sites
+	siteQuiet         = 5 * time.Second  // after which the reason for waiting is printed
+	siteWaitMax       = time.Minute      // for a step, not counting resyncs
 )
 
 // siteSession has the nodes of both sites. It ignores their flags: each site may have flagged the other as failed.
@@ -128,7 +128,9 @@ func (r *siteSession) refresh() error {
 	if err := cmp.Or(topology.AskAll(r.nodes, (*node).askReport)...); err != nil {
 		return err
 	}
-	unasked := func(line nodetable.Node) bool { return r.byID(line.ID) == nil && withID(r.lost, line.ID) == nil } // it has joined meanwhile
+	unasked := func(line nodetable.Node) bool {
+		return r.byID(line.ID) == nil && withID(r.unreachableNodes, line.ID) == nil
+	} // it has joined meanwhile
 	table, reports := slices.DeleteFunc(slices.Clone(r.nodes[0].report.View), unasked), map[string]plan.SiteReport{}
 	for _, n := range r.nodes {
 		reports[n.ID] = n.report
@@ -236,8 +238,8 @@ func (r *siteSession) examineAll() map[string]*plan.Server {
 	return r.examine(ids...)
 }
 
-// mustBeServing returns an error unless all masters are reachable and active.
-func (r *siteSession) mustBeServing() error {
+// checkServing returns an error unless all masters are reachable and active.
+func (r *siteSession) checkServing() error {
 	for _, f := range r.sites.Findings {
 		if f.Kind == plan.Promoting {
 			return wire.Failf("%s", f)
@@ -246,7 +248,7 @@ func (r *siteSession) mustBeServing() error {
 	if err := r.nodes[0].checkNotFenced(); err != nil {
 		return err
 	}
-	if err := r.mustHaveSlots(); err != nil {
+	if err := r.checkHasSlots(); err != nil {
 		return err
 	}
 	for _, shard := range r.sites.Shards {
@@ -257,7 +259,7 @@ func (r *siteSession) mustBeServing() error {
 	return nil
 }
 
-func (r *siteSession) mustHaveSlots() error {
+func (r *siteSession) checkHasSlots() error {
 	if len(r.sites.Shards) == 0 || r.sites.Shards[0].Master.Slots.Len() == 0 {
 		return wire.Failf("Node %s knows no master with slots. The first address must be that of a node of the cluster.", r.nodes[0].address())
 	}

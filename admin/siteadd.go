@@ -40,13 +40,13 @@ func (op SiteAdd) run(s *session) error    { return s.enlist(op.Node, op.New, fa
 func (op SiteRejoin) run(s *session) error { return s.enlist(op.Node, op.Old, true) }
 
 func (s *session) enlist(address string, named []string, rejoins bool) error {
-	r, err := s.openSites(address, greetMax)
+	r, err := s.openSites(address, bothSitesProbeMax)
 	if err != nil {
 		return err
 	}
 	e := &enlister{siteSession: r, rejoins: rejoins}
 	defer e.close()
-	if err := r.mustBeServing(); err != nil {
+	if err := r.checkServing(); err != nil {
 		return err
 	}
 	for _, address := range named {
@@ -247,7 +247,7 @@ func (e *enlister) assign() map[*node]*node {
 
 // forgetReplaced removes the standbys at whose addresses other nodes answer. A switchover would wait for them.
 func (e *enlister) forgetReplaced() error {
-	for _, old := range e.lost {
+	for _, old := range e.unreachableNodes {
 		replaced := old.replaced || old.Is("noaddr")
 		if !replaced || listing(e.listed, old.ID).Role != nodeinfo.SiteStandby {
 			continue

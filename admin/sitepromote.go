@@ -38,7 +38,7 @@ func (op SitePromote) run(s *session) error {
 		return err
 	}
 	defer r.close()
-	if err := r.mustHaveSlots(); err != nil {
+	if err := r.checkHasSlots(); err != nil {
 		return err
 	}
 	p := &promoter{r, op}
@@ -46,7 +46,7 @@ func (op SitePromote) run(s *session) error {
 	if !begun && r.sites.Find(p.needsPromotion) == nil {
 		return p.repeat()
 	}
-	if err := p.mustBeLost(); err != nil && !begun {
+	if err := p.checkLost(); err != nil && !begun {
 		return err
 	}
 	if err := p.leaveOtherSite(); err != nil {
@@ -62,7 +62,7 @@ func (op SitePromote) run(s *session) error {
 		return err
 	}
 	if !begun && !s.Yes { // the other site may have come back during the question
-		if err := p.mustStillBeLost(); err != nil {
+		if err := p.checkStillLost(); err != nil {
 			return err
 		}
 	}
@@ -100,21 +100,21 @@ func (p *promoter) repeat() error {
 	return nil
 }
 
-// mustBeLost returns an error if a master of the other site serves clients, or may do so, or if no node is lost at all.
-func (p *promoter) mustBeLost() error {
+// checkLost returns an error if a master of the other site serves clients, or may do so, or if no node is lost at all.
+func (p *promoter) checkLost() error {
 	const instead = "kvorum cluster site switchover changes sites without loss. To promote all the same, stop the other site's nodes first."
-	healthy := len(p.lost) == 0
+	healthy := len(p.unreachableNodes) == 0
 	for _, n := range p.sites.Nodes {
 		if n.Slots.Len() == 0 {
 			continue
 		}
 		serves := n.Up() && p.byID(n.ID).serving() && !p.byID(n.ID).replication().IsReplica() // it may just have heard of its successor
 		healthy = healthy && serves
-		switch lost := withID(p.lost, n.ID); {
+		switch lost := withID(p.unreachableNodes, n.ID); {
 		case n.Site == p.site:
 		case serves:
 			return wire.Failf("The master %s at site %s is serving clients. %s", n.Address(), n.Site, instead)
-		case lost != nil && lost.refuses:
+		case lost != nil && lost.repliedWithError:
 			return wire.Failf("The master %s at site %s refuses the login, and may be serving clients. %s", n.Address(), n.Site, instead)
 		}
 	}
@@ -124,13 +124,13 @@ func (p *promoter) mustBeLost() error {
 	return nil
 }
 
-func (p *promoter) mustStillBeLost() error {
+func (p *promoter) checkStillLost() error {
 	now, err := p.openSites(p.op.Node, probeMax)
 	if err != nil {
 		return err
 	}
 	defer now.close()
-	return (&promoter{now, p.op}).mustBeLost()
+	return (&promoter{now, p.op}).checkLost()
 }
 
 // leaveOtherSite makes its nodes count as lost: only what this site knows will remain.
@@ -138,7 +138,7 @@ func (p *promoter) leaveOtherSite() error {
 	for _, n := range slices.Clone(p.nodes) {
 		if n.siteName() != p.site {
 			n.close()
-			p.nodes, p.lost = without(p.nodes, n), append(p.lost, n)
+			p.nodes, p.unreachableNodes = without(p.nodes, n), append(p.unreachableNodes, n)
 		}
 	}
 	return p.refresh()

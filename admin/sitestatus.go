@@ -27,7 +27,7 @@ func (op SiteStatus) run(s *session) error {
 	if err := r.nodes[0].checkNotFenced(); err != nil {
 		return err
 	}
-	if err := r.mustHaveSlots(); err != nil {
+	if err := r.checkHasSlots(); err != nil {
 		return err
 	}
 	before, began := r.sites, time.Now()

@@ -18,12 +18,12 @@ type SiteSwitchover struct{ Node string }
 const failoverAgain = 12 * time.Second
 
 func (op SiteSwitchover) run(s *session) error {
-	r, err := s.openSites(op.Node, greetMax)
+	r, err := s.openSites(op.Node, bothSitesProbeMax)
 	if err != nil {
 		return err
 	}
 	defer r.close()
-	if err := r.mustBeServing(); err != nil {
+	if err := r.checkServing(); err != nil {
 		return err
 	}
 	if r.sites.Find(func(n *plan.SiteNode) bool { return n.Misfit(r.site) }) == nil {
@@ -38,7 +38,7 @@ func (op SiteSwitchover) run(s *session) error {
 	if err != nil {
 		return err
 	}
-	if err := r.mustNotMigrate(); err != nil {
+	if err := r.checkNotMigrating(); err != nil {
 		return err
 	}
 
@@ -72,7 +72,7 @@ func (op SiteSwitchover) run(s *session) error {
 	return nil
 }
 
-func (r *siteSession) mustNotMigrate() error {
+func (r *siteSession) checkNotMigrating() error {
 	return cmp.Or(topology.AskAll(r.masters(), func(n *node) error {
 		if n.migratesSlots() {
 			return wire.Failf("The master %s is migrating slots. Wait for the end; kvorum cluster fix finishes an interrupted migration.", n.address())
@@ -159,7 +159,7 @@ func (w *shardSwitch) failOver(successor, master *plan.SiteNode) error {
 		return pendingf("%s lags behind %s", successor.Address(), master.Address())
 	}
 	if time.Since(w.askedAt) > failoverAgain {
-		if err := w.mustNotMigrate(); err != nil {
+		if err := w.checkNotMigrating(); err != nil {
 			return err
 		}
 		if w.ctx.Err() != nil {

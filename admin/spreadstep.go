@@ -179,8 +179,8 @@ func (sp *spreader) checkSettled() error {
 
 // returning returns a node that counts as lost although it answers, as just after a restart, and its INFO; or nil.
 func (sp *spreader) returning() (*node, nodeinfo.Status) {
-	infos := sp.askAnew(sp.lost)
-	for _, n := range sp.lost {
+	infos := sp.askAnew(sp.unreachableNodes)
+	for _, n := range sp.unreachableNodes {
 		if info, answers := infos[n.ID]; answers && cmp.Or(info.NodeID, n.ID) == n.ID {
 			return n, info
 		}

@@ -82,21 +82,21 @@ func (s *session) includeStandbys() {
 
 // include greets some nodes at the same time, and adds each to the session's reachable or lost ones.
 func (s *session) include(nodes []*node, limit func(*node) time.Duration) []error {
-	errs := topology.AskAll(nodes, func(n *node) error { return n.greet(s.Options, limit(n)) })
+	errs := topology.AskAll(nodes, func(n *node) error { return n.fetchInfo(s.Options, limit(n)) })
 	for i, n := range nodes {
 		if errs[i] == nil {
 			n.conn.SetTimeout(cmp.Or(s.Dialer.Timeout, wire.AnswerMost))
 			s.nodes = append(s.nodes, n)
 		} else {
-			n.refuses = client.IsReply(errs[i])
-			s.lost = append(s.lost, n)
+			n.repliedWithError = client.IsReply(errs[i])
+			s.unreachableNodes = append(s.unreachableNodes, n)
 		}
 	}
 	return errs
 }
 
-// greet reads the INFO of a node within a time limit, and connects first if it has to. After an error it has no connection.
-func (n *node) greet(o Options, limit time.Duration) error {
+// fetchInfo reads the INFO of a node within a time limit, and connects first if it has to. After an error it has no connection.
+func (n *node) fetchInfo(o Options, limit time.Duration) error {
 	if n.Host == "" || n.Port == 0 {
 		return errFailed
 	}
@@ -132,9 +132,9 @@ func (s *session) checkSiteOf(added *node) error {
 	return nil
 }
 
-// mustKeepStandbys returns an error if a standby may be the last copy of its shard. It would drop its keys to follow the next owner of
+// checkNoOrphanedStandbys returns an error if a standby may be the last copy of its shard. It would drop its keys to follow the next owner of
 // the slots.
-func (s *session) mustKeepStandbys() error {
+func (s *session) checkNoOrphanedStandbys() error {
 	orphans := slices.DeleteFunc(slices.Clone(s.standbys), func(n *node) bool { return !n.IsReplica() || s.byID(n.MasterID) != nil })
 	if len(orphans) == 0 || s.IgnoreStandbys {
 		return nil
@@ -149,7 +149,7 @@ func (s *session) standbySiting() siting {
 	infos := topology.AskAll(s.standbys, func(standby *node) nodeinfo.Status {
 		n := &node{Node: standby.Node}
 		defer n.close()
-		_ = n.greet(s.Options, probeMax) // it counts as down
+		_ = n.fetchInfo(s.Options, probeMax) // it counts as down
 		n.report.Info.Site = nodeinfo.Site{}
 		return n.report.Info
 	})
@@ -186,7 +186,7 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 	}
 	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinPollInterval) {
 		sinceMs := time.Since(w.began).Milliseconds()
-		topology.AskAll(w.nodes, func(n *node) error { return n.greet(p.s.Options, wire.DialMost) })
+		topology.AskAll(w.nodes, func(n *node) error { return n.fetchInfo(p.s.Options, wire.DialMost) })
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n.conn == nil })
 		exposed := slices.DeleteFunc([]*node{p.to, p.from}, func(master *node) bool {
 			return slices.ContainsFunc(w.nodes, func(n *node) bool {

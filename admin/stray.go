@@ -134,12 +134,12 @@ func everySlot() *slot.Set { return slotmove.Set([]slot.Range{{First: 0, Last: s
 // cleanupMost is how long a node may pause in deleting the keys of slots that it has just lost.
 const cleanupMost = 5 * time.Second
 
-// revival is the refusal of mustReviveNothing, which no further attempt gets past.
+// revival is the refusal of checkRevivesNothing, which no further attempt gets past.
 type revival struct{ error }
 
-// mustReviveNothing returns an error if the target of a transfer has invisible keys in a slot that it is to get. Comparing them with
+// checkRevivesNothing returns an error if the target of a transfer has invisible keys in a slot that it is to get. Comparing them with
 // the owner's would not do: clients may delete a key there until the slot has moved, and the outdated copy would be served again.
-func (s *session) mustReviveNothing(list []*transfer) error {
+func (s *session) checkRevivesNothing(list []*transfer) error {
 	incoming, targets := map[*node]*slot.Set{}, []*node{}
 	for _, t := range list {
 		if incoming[t.to] == nil {

@@ -90,7 +90,7 @@ func (s *session) persevere(list []*transfer, display style, interrupted func() 
 			before := countSlots(list)
 			list, err = s.replan(list)
 			if err == nil {
-				err = s.mustReviveNothing(list) // the target may have restarted from an old snapshot
+				err = s.checkRevivesNothing(list) // the target may have restarted from an old snapshot
 			}
 			if errors.As(err, new(revival)) {
 				return err
@@ -199,7 +199,7 @@ func (s *session) carryOne(t *transfer, display style, shown *progress, number i
 		return nil
 	}
 	if t.refused {
-		if err := p.mustRest(); err != nil {
+		if err := p.checkIdle(); err != nil {
 			return err
 		}
 	}

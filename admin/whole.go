@@ -27,8 +27,8 @@ import (
 const (
 	wholeFirst        = 1 << 15          // keys in the first move
 	wholeMost         = 1 << 24          // keys in a move
-	wholeAbout        = time.Second      // how long a move should last
-	wholeSlow         = 10 * time.Second // the same at most, between distant nodes
+	atomicAim         = time.Second      // how long a move should last
+	atomicAimMax      = 10 * time.Second // the same at most, between distant nodes
 	pollIntervalFirst = time.Millisecond // pause between the first two questions about a move; later ones grow
 	pollIntervalMax   = 100 * time.Millisecond
 	endMost           = 30 * time.Second // longest wait for the end of a move after Ctrl-C
@@ -135,14 +135,14 @@ func (n *node) jobs() ([]job, error) {
 // moveWhole does what move does, by orders to the source. After an error of type refused the slots that moved
 // has not been called for are where they were.
 func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys int)) error {
-	if err := p.mustFit(slots); err != nil {
+	if err := p.checkDatabasesFit(slots); err != nil {
 		return err
 	}
 	counts, err := p.from.counts()
 	if err != nil {
 		return err
 	}
-	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: wholeAbout, aimMost: wholeSlow}); len(slots) > 0; {
+	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: atomicAim, aimMost: atomicAimMax}); len(slots) > 0; {
 		if err := p.awaitStandbys(stop); err != nil || stop() {
 			return err
 		}
@@ -265,8 +265,8 @@ func (p *pair) failure(j job, what string) error {
 		"Call the command again, or add --key-by-key to move them with MIGRATE.", what, message)
 }
 
-// mustRest returns an error if one of the nodes still moves slots by itself: then it refuses other moves.
-func (p *pair) mustRest() error {
+// checkIdle returns an error if one of the nodes still moves slots by itself: then it refuses other moves.
+func (p *pair) checkIdle() error {
 	for _, n := range []*node{p.from, p.to} {
 		jobs, err := n.jobs()
 		if err != nil {

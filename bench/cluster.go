@@ -38,7 +38,7 @@ func (r *run) divided(nodes []*launch.Server, keys [masters][]uint64, words []st
 }
 
 func (r *run) fillCluster(s *side, keys [masters][]uint64) {
-	for i, node := range s.ring.Nodes {
+	for i, node := range s.cluster.Nodes {
 		var sets [][]string
 		for _, n := range keys[i] {
 			sets = append(sets, []string{"SET", keyName(int(n)), usualValue})
@@ -56,7 +56,7 @@ func clusterSpeed(r *run) {
 	for _, depth := range []int{1, 16} {
 		for _, words := range setAndGet {
 			r.compare(withDepth(words[0]+" on 3 masters", depth), longBursts, sides, func(s *side) metrics {
-				return r.rateAndCPU(s.ring.Nodes, r.divided(s.ring.Nodes, keys, words, depth)...)
+				return r.rateAndCPU(s.cluster.Nodes, r.divided(s.cluster.Nodes, keys, words, depth)...)
 			})
 		}
 	}
@@ -94,7 +94,7 @@ func plainPort(r *run) {
 	}
 	sides := start(1)
 	regular := sides[0].asBaseline("the regular port")
-	regular.srv = regular.ring.Nodes[0]
+	regular.srv = regular.cluster.Nodes[0]
 	for _, depth := range []int{1, 16} {
 		r.compareRate("GET of a node's own keys", against(sides, regular), getRequest, depth, usualKeys)
 	}
@@ -105,11 +105,11 @@ func plainPort(r *run) {
 		for _, words := range setAndGet {
 			r.compare(fmt.Sprintf("%s of any keys on %d of 3 proxy ports, P=16", words[0], ports), bursts, sides, func(s *side) metrics {
 				if s.role == baseline {
-					return r.rate(r.divided(s.ring.Nodes, keys, words, 16)...)
+					return r.rate(r.divided(s.cluster.Nodes, keys, words, 16)...)
 				}
 				var entries []*launch.Server
 				for i := range masters {
-					entries = append(entries, r.otherPort(s.ring.Nodes[i%ports], directive))
+					entries = append(entries, r.otherPort(s.cluster.Nodes[i%ports], directive))
 				}
 				return r.rate(r.divided(entries, [masters][]uint64{}, words, 16)...)
 			})

@@ -36,9 +36,9 @@ const (
 // side is one of the things that a row compares.
 type side struct {
 	launch.Program
-	role role
-	srv  *launch.Server // gets the requests
-	ring *launch.Ring   // the cluster of srv, if any
+	role    role
+	srv     *launch.Server  // gets the requests
+	cluster *launch.Cluster // the cluster of srv, if any
 }
 
 // asBaseline returns a copy of the side, for rows that compare kvorum with itself.

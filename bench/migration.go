@@ -34,13 +34,13 @@ func (r *run) clustersForRounds(sides []*side, nodes int, grown bool) (next func
 	r.prepare(all, func(s *side) {
 		r.startCluster(s, nodes)
 		if grown {
-			r.check(s.ring.Grow(r.ctx, s.Program))
+			r.check(s.cluster.Grow(r.ctx, s.Program))
 		}
 	})
 	return func(s *side) {
-		ring := fresh[s][0].ring
-		s.ring, s.srv, fresh[s] = ring, ring.Nodes[0], fresh[s][1:]
-		r.cleanup(func() { warn(ring.Stop()) })
+		cluster := fresh[s][0].cluster
+		s.cluster, s.srv, fresh[s] = cluster, cluster.Nodes[0], fresh[s][1:]
+		r.cleanup(func() { warn(cluster.Stop()) })
 	}
 }
 
@@ -59,7 +59,7 @@ func slotMigration(r *run) {
 	for _, c := range []struct {
 		title       string
 		slots, keys int
-		move        func(ring *launch.Ring, slots int)
+		move        func(cluster *launch.Cluster, slots int)
 	}{
 		{"atomic migration of 4096 slots with 500 000 keys", 4096, 500_000, r.migrateAtomically},
 		{"`redis-cli --cluster reshard` of 64 slots with 32 000 keys", 64, 32_000, r.reshard},
@@ -70,20 +70,20 @@ func slotMigration(r *run) {
 			next(s)
 			keys := r.fillSlots(s.srv, 0, c.slots, c.keys)
 			var seconds float64
-			seen := r.whileUsed(s.ring, keys, func() { seconds = timed(func() { c.move(s.ring, c.slots) }) })
-			r.requireKeys(len(keys), s.ring.Nodes[1])
+			seen := r.whileUsed(s.cluster, keys, func() { seconds = timed(func() { c.move(s.cluster, c.slots) }) })
+			r.requireKeys(len(keys), s.cluster.Nodes[1])
 			return metrics{gain("", float64(len(keys))/seconds, "keys/s"), percentile("p99 of clients", seen, 99)}
 		})
 	}
 }
 
 // migrateAtomically moves the first slots to the second node, with the commands of kvorum and Valkey or with those of Redis.
-func (r *run) migrateAtomically(ring *launch.Ring, slots int) {
-	node, status, done := ring.Nodes[0], request("CLUSTER GETSLOTMIGRATIONS"), "success"
+func (r *run) migrateAtomically(cluster *launch.Cluster, slots int) {
+	node, status, done := cluster.Nodes[0], request("CLUSTER GETSLOTMIGRATIONS"), "success"
 	if _, err := node.Do(status...); err == nil {
-		r.do(node, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", fmt.Sprint(slots-1), "NODE", ring.IDs[1])
+		r.do(node, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", fmt.Sprint(slots-1), "NODE", cluster.IDs[1])
 	} else {
-		node, status, done = ring.Nodes[1], request("CLUSTER MIGRATION STATUS ALL"), "completed"
+		node, status, done = cluster.Nodes[1], request("CLUSTER MIGRATION STATUS ALL"), "completed"
 		r.do(node, "CLUSTER", "MIGRATION", "IMPORT", "0", fmt.Sprint(slots-1))
 	}
 	r.await(func() bool {
@@ -93,19 +93,19 @@ func (r *run) migrateAtomically(ring *launch.Ring, slots int) {
 	})
 }
 
-func (r *run) reshard(ring *launch.Ring, slots int) {
-	r.output(r.command("redis-cli", "--cluster", "reshard", ring.Nodes[0].Addr, "--cluster-from", ring.IDs[0], "--cluster-to", ring.IDs[1],
+func (r *run) reshard(cluster *launch.Cluster, slots int) {
+	r.output(r.command("redis-cli", "--cluster", "reshard", cluster.Nodes[0].Addr, "--cluster-from", cluster.IDs[0], "--cluster-to", cluster.IDs[1],
 		"--cluster-slots", fmt.Sprint(slots), "--cluster-yes"))
 }
 
 // whileUsed returns the latencies of clients that read and write keys of two nodes at a fixed rate during work.
-func (r *run) whileUsed(ring *launch.Ring, keys []string, work func()) *hist.Fine {
+func (r *run) whileUsed(cluster *launch.Cluster, keys []string, work func()) *hist.Fine {
 	const users, interval = 8, 2 * time.Millisecond
 	var seen [users]hist.Fine
 	var owners [slot.Count]atomic.Int32
 	value, done := strings.Repeat("w", movedSize), r.spawn(work)
 	r.parallel(users, func(i int) {
-		conns := [2]*load.Client{r.dial(ring.Nodes[0]), r.dial(ring.Nodes[1])}
+		conns := [2]*load.Client{r.dial(cluster.Nodes[0]), r.dial(cluster.Nodes[1])}
 		end := time.Now().Add(time.Hour)
 		for nextAt := time.Now(); nextAt.Before(end); nextAt = nextAt.Add(interval) {
 			r.pause(time.Until(nextAt))
@@ -169,16 +169,16 @@ func clusterManager(r *run) {
 		r.during(func() {
 			seconds = manage(s, "import", s.srv.Addr, "--cluster-from", source.Addr, "--cluster-copy", "--cluster-replace")
 		}, &load.Load{Addr: source.Addr, Conns: 8, Rate: r.size(10_000), Request: setOf(movedSize), Keys: r.randomKeys(keys)})
-		r.requireKeys(r.size(keys), s.ring.Nodes...)
+		r.requireKeys(r.size(keys), s.cluster.Nodes...)
 		return metrics{gain("", float64(r.size(keys))/seconds, "keys/s")}
 	})
 	next = r.clustersForRounds(sides, masters, true)
 	r.compare("rebalance after a fourth master joins three with 600 000 keys", longRuns, sides, func(s *side) metrics {
 		const keysEach = 200_000
 		next(s)
-		r.parallel(masters, func(i int) { r.fillSlots(s.ring.Nodes[i], i*slot.Count/masters, (i+1)*slot.Count/masters, keysEach) })
+		r.parallel(masters, func(i int) { r.fillSlots(s.cluster.Nodes[i], i*slot.Count/masters, (i+1)*slot.Count/masters, keysEach) })
 		seconds := manage(s, "rebalance", s.srv.Addr, "--cluster-use-empty-masters")
-		moved := r.number(s.ring.Nodes[masters], "DBSIZE")
+		moved := r.number(s.cluster.Nodes[masters], "DBSIZE")
 		r.require(moved > r.size(keysEach)/2, "the new master has only %d keys", moved)
 		return metrics{gain("", float64(moved)/seconds, "keys/s")}
 	})

@@ -70,7 +70,7 @@ func proxySpeed(r *run) {
 			r.startProxy(s, r.startBackends(s.Program, 2), "")
 		} else {
 			r.startCluster(s, 2)
-			r.startProxy(s, s.ring.Nodes, "cluster: true")
+			r.startProxy(s, s.cluster.Nodes, "cluster: true")
 		}
 	})
 	for _, words := range setAndGet {

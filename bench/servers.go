@@ -61,10 +61,10 @@ func (r *run) startCluster(s *side, masters int, flags ...string) {
 
 // startClusterWith calls flags for each node.
 func (r *run) startClusterWith(s *side, masters int, flags func() ([]string, error)) {
-	ring, err := launch.StartRing(r.ctx, s.Program, masters, flags)
+	cluster, err := launch.StartCluster(r.ctx, s.Program, masters, flags)
 	r.check(err)
-	r.cleanup(func() { warn(ring.Stop()) })
-	s.ring, s.srv = ring, ring.Nodes[0]
+	r.cleanup(func() { warn(cluster.Stop()) })
+	s.cluster, s.srv = cluster, cluster.Nodes[0]
 }
 
 // prepare calls work for all sides at the same time.

@@ -62,6 +62,6 @@ func (r *run) importAll(s *side, source *launch.Server) float64 {
 	seconds := timed(func() {
 		r.output(r.command(s.Binary, "cluster", "import", s.srv.Addr, "--from", source.Addr, "--copy"))
 	})
-	r.requireKeys(r.size(verifiedKeys), s.ring.Nodes...)
+	r.requireKeys(r.size(verifiedKeys), s.cluster.Nodes...)
 	return seconds
 }

@@ -139,7 +139,7 @@ func (ad *admission) factsOf(s *command.Session, spec *command.Spec, flags comma
 	return fromServer.when(s.Flags&command.Internal != 0 || s.Import != nil) |
 		fromMigration.when(s.Import != nil) |
 		fromMonitor.when(s.Flags&(command.Monitor|command.Replica) != 0) |
-		fromSubscriber.when(deaf(s, spec)) |
+		fromSubscriber.when(forbiddenWhileSubscribed(s, spec)) |
 		redirectable.when(ad.unusual&replica != 0 && s.Flags&command.TakesRedirect != 0 && ad.findRedirect(s, some)) |
 		isWrite.when(some&command.Write != 0) |
 		propagates.when(some&(command.Write|command.MayReplicate) != 0 || (message && ad.relaysMessages())) |

@@ -18,7 +18,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		w.admission.reject(s, spec, args)
 		return
 	}
-	if w.mustAuth(s) && spec.Flags&command.NoAuth == 0 {
+	if w.needsAuth(s) && spec.Flags&command.NoAuth == 0 {
 		s.LastCmd = spec
 		if !w.admission.guarded(s, spec) {
 			w.admission.refuse(s, spec, command.ErrNoAuth)
@@ -46,7 +46,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 	if (w.maintainer.Limited() || s.Flags&command.Internal != 0) && w.lacksMemory(s, spec, flags, args) {
 		return
 	}
-	if deaf(s, spec) {
+	if forbiddenWhileSubscribed(s, spec) {
 		w.admission.refuse(s, spec, errSubscribed(spec))
 		return
 	}

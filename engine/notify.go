@@ -86,8 +86,8 @@ func appendEventName(dst []byte, prefix string, db int) []byte {
 	return append(num.AppendInt(append(dst, prefix...), int64(db)), eventSuffix...)
 }
 
-// deaf reports whether a session that is subscribed must not use a command.
-func deaf(s *command.Session, spec *command.Spec) bool {
+// forbiddenWhileSubscribed reports whether a session that is subscribed must not use a command.
+func forbiddenWhileSubscribed(s *command.Session, spec *command.Spec) bool {
 	return s.Flags&command.Subscribed != 0 && s.Proto == 2 && !spec.WhileSubscribed
 }
 

@@ -251,7 +251,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 		w.maintainer.CheckMemory()
 	}
 	for consumed < len(in) {
-		limits.Unauth = w.mustAuth(s)
+		limits.Unauth = w.needsAuth(s)
 		n, used, more, perr := w.batch.parse(&s.Parser, in[consumed:], &limits)
 		need, w.batch.count = more, n
 		w.calls.noteWork(&w.batch, n, used)
@@ -295,7 +295,7 @@ func (w *Worker) Serve(s *command.Session, in, out []byte) (consumed, need int, 
 				break
 			}
 		}
-		if consumed < len(in) && w.mustYield() {
+		if consumed < len(in) && w.shouldYield() {
 			need = More
 			break
 		}
@@ -320,8 +320,8 @@ func (w *Worker) limitServing() {
 	}
 }
 
-// mustYield reports whether Serve has to leave the rest of a pipeline to its next call.
-func (w *Worker) mustYield() bool { return w.out.isFull() || w.OutOfTime() }
+// shouldYield reports whether Serve has to leave the rest of a pipeline to its next call.
+func (w *Worker) shouldYield() bool { return w.out.isFull() || w.OutOfTime() }
 
 // OutOfTime reports whether Serve has used up serveNs.
 func (w *Worker) OutOfTime() bool { return w.time.last >= w.yieldAt }
@@ -340,8 +340,8 @@ func (w *Worker) endServe(s *command.Session, pinWait *keyspace.PinWait, wrote b
 	}
 }
 
-// mustAuth reports whether the client has still to authenticate.
-func (w *Worker) mustAuth(s *command.Session) bool {
+// needsAuth reports whether the client has still to authenticate.
+func (w *Worker) needsAuth(s *command.Session) bool {
 	return s.Flags&command.Authenticated == 0 && !w.e.Users.Open()
 }
 
@@ -351,7 +351,7 @@ func (w *Worker) run(s *command.Session, n int) int {
 	b := &w.batch
 	for i := range n {
 		b.running, w.out.replyAt = i, len(w.out.B)
-		if w.mustYield() && i > 0 {
+		if w.shouldYield() && i > 0 {
 			return i // others need not wait for all replies of a batch
 		}
 		req, spec, keys := b.request(i)

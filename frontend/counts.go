@@ -58,7 +58,7 @@ func (st *loopState) cycle(l *netloop.Loop, nowMono int64) {
 	heartbeats := st.worker.Heartbeats()
 	if l.Reads-c.reads > heartbeats-c.heartbeats {
 		c.worked++
-		st.f.Rest.end()
+		st.f.CronIdle.end()
 	}
 	c.reads, c.heartbeats = l.Reads, heartbeats
 	if nowMono >= c.publishNs {

@@ -99,11 +99,11 @@ type Frontend struct {
 
 	proxy ProxyPort // nil without cluster-plain-port
 
-	Sockets Sockets
-	Memory  ClientMemory
-	Rest    Rest
-	Reserve Reserve
-	Pacer   Pacer
+	Sockets  Sockets
+	Memory   ClientMemory
+	CronIdle CronIdle
+	Reserve  Reserve
+	Pacer    Pacer
 	// Slowlog is the log of slow commands.
 	Slowlog Slowlog
 	// LargeRequests and LargeReplies are the logs large-request and large-reply of COMMANDLOG.
@@ -200,7 +200,7 @@ func New(o Options) *Frontend {
 	f.monitors.f = f
 	f.safety.f, f.safety.wanted = f, make(chan struct{}, 1)
 	f.Memory.f, f.Memory.evictNow = f, make(chan struct{}, 1)
-	f.Rest.over = make(chan struct{}, 1)
+	f.CronIdle.over = make(chan struct{}, 1)
 	f.replyRooms.peakMs.Store(command.ReplyPeakMs)
 	return f
 }

@@ -194,15 +194,15 @@ const (
 )
 
 // LogOut implements proxy.Host.
-func (cl *Client) LogOut() (known bool) {
+func (cl *Client) LogOut() (authenticated bool) {
 	users := cl.state.f.eng.Users
 	cl.SetUser(users.Default())
-	known = users.Open()
+	authenticated = users.Open()
 	cl.Flags &^= command.Authenticated
-	if known {
+	if authenticated {
 		cl.Flags |= command.Authenticated
 	}
-	return known
+	return authenticated
 }
 
 // direct returns the requests at the front of the input that the engine executes now, and prepares the session for them. waits says

@@ -2,21 +2,21 @@ package frontend
 
 import "sync/atomic"
 
-// Rest lets a goroutine that samples the work of the loops work rarely while clients send nothing but heartbeats. The
+// CronIdle lets a goroutine that samples the work of the loops work rarely while clients send nothing but heartbeats. The
 // goroutine calls Begin; the first loop that reads anything else ends the rest.
-type Rest struct {
+type CronIdle struct {
 	on   atomic.Bool
 	over chan struct{} // has an element when a rest has ended
 }
 
 // Begin begins a rest. Any goroutine.
-func (r *Rest) Begin() { r.on.Store(true) }
+func (r *CronIdle) Begin() { r.on.Store(true) }
 
 // Over returns a channel that has an element when a rest has ended.
-func (r *Rest) Over() <-chan struct{} { return r.over }
+func (r *CronIdle) Over() <-chan struct{} { return r.over }
 
 // end ends a rest. On a loop.
-func (r *Rest) end() {
+func (r *CronIdle) end() {
 	if r.on.Load() && r.on.CompareAndSwap(true, false) {
 		select {
 		case r.over <- struct{}{}:

@@ -260,7 +260,7 @@ func (l *Loop) acceptBatch(ln *Listener) (n int, err error) {
 		fd, e := accept(ln.fd, &l.peers[n])
 		switch e {
 		case 0:
-			if l.server.mustRefuse(fd, ln.refusal) {
+			if l.server.refuseForReserve(fd, ln.refusal) {
 				closeFd(fd)
 				continue
 			}

@@ -464,7 +464,7 @@ func (ln *Listener) acceptLoop() {
 				return
 			}
 		}
-		if s.mustRefuse(descriptorOf(nc), ln.refusal) {
+		if s.refuseForReserve(descriptorOf(nc), ln.refusal) {
 			_ = nc.Close() // the client has its reply
 			continue
 		}

@@ -41,8 +41,8 @@ func (f *fileLimit) reserved(fd int, reserve func(limit int) int) bool {
 	return fd >= limit-min(reserve(limit), limit/2)
 }
 
-// mustRefuse reports whether an accepted connection has to be closed to keep Config.FileReserve. If so it has sent the refusal.
-func (s *Server) mustRefuse(fd int, refusal []byte) bool {
+// refuseForReserve reports whether an accepted connection has to be closed to keep Config.FileReserve. If so it has sent the refusal.
+func (s *Server) refuseForReserve(fd int, refusal []byte) bool {
 	if s.cfg.FileReserve == nil || !s.files.reserved(fd, s.cfg.FileReserve) {
 		return false
 	}

@@ -269,7 +269,7 @@ func (a *AOF) tick() {
 		}
 		return
 	}
-	if aofState(a.state.Load()) == aofOn && a.mustRewrite() {
+	if aofState(a.state.Load()) == aofOn && a.needsRewrite() {
 		a.log.Noticef("Starting automatic rewriting of AOF on %d%% growth", a.growth())
 		_ = a.startRewrite() // startRewrite has logged its error
 	}

@@ -354,8 +354,8 @@ func (a *AOF) growth() int64 {
 	return a.sizes.total()*100/base - 100
 }
 
-// mustRewrite reports whether the log has grown enough for an automatic rewrite.
-func (a *AOF) mustRewrite() bool {
+// needsRewrite reports whether the log has grown enough for an automatic rewrite.
+func (a *AOF) needsRewrite() bool {
 	percent, least := a.settingInt("auto-aof-rewrite-percentage"), a.settingMemory("auto-aof-rewrite-min-size")
 	return percent > 0 && a.sizes.total() > least && a.growth() >= percent && !a.backingOff()
 }

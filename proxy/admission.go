@@ -77,12 +77,12 @@ func (s *session) admitAny(free bool) verdict {
 	}
 	switch {
 	case free:
-	case !s.known && s.anonymous:
+	case !s.authenticated && s.anonymous:
 		if s.alone() {
 			s.begin((*job).tryAnonymous)
 		}
 		return deferred
-	case !s.known:
+	case !s.authenticated:
 		s.say(errNoAuth)
 		return dealtWith
 	case s.quota != nil:

@@ -21,14 +21,14 @@ const checkedFor = time.Second
 // welcome makes a client the user default, if this user needs no password.
 func (s *session) welcome() {
 	l := s.loopPool.layout
-	s.known, s.anonymous = false, l.options.Clients.ServerUsers
+	s.authenticated, s.anonymous = false, l.options.Clients.ServerUsers
 	switch host, atNode := s.conn.Data.(Host); {
 	case atNode:
 		s.welcomeAtNode(host)
 	case l.users != nil && !l.users.Open(), l.asksOnlyPassword():
 		s.anonymous = false
 	case !s.anonymous:
-		s.known = true
+		s.authenticated = true
 	}
 	s.become(acl.DefaultName)
 }
@@ -61,7 +61,7 @@ func (j *job) tryAnonymous() {
 	l, problem := j.checkAtServer(backend.Credentials{})
 	switch {
 	case l != nil:
-		j.known, j.kind.Login = true, l
+		j.authenticated, j.kind.Login = true, l
 	case string(problem[:min(len(problem), len("-NOAUTH"))]) != "-NOAUTH" && !j.canceled: // no server has answered: the client may try again
 		j.Answer(problem)
 		j.End()
@@ -97,7 +97,7 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 			return wire.Line("-ERR Client sent AUTH, but no password is set")
 		}
 	case subtle.ConstantTimeCompare([]byte(who.Password), []byte(o.Password)) != 1:
-		j.known = false
+		j.authenticated = false
 		j.review()
 		return wire.Line("-ERR invalid password")
 	}
@@ -111,7 +111,7 @@ func (j *job) logIn(who backend.Credentials) (refusal []byte) {
 		}
 		j.kind.Login, j.evals, j.evalsRO = accepted, false, false
 	}
-	j.known, j.anonymous = true, false
+	j.authenticated, j.anonymous = true, false
 	j.become(name)
 	return nil
 }

@@ -138,10 +138,10 @@ func (j *job) hello(_ *rule, args [][]byte) []byte {
 		if refusal := j.logIn(backend.Credentials{User: string(o.User), Password: string(o.Password)}); refusal != nil {
 			return refusal
 		}
-	} else if !j.known && j.anonymous {
+	} else if !j.authenticated && j.anonymous {
 		j.tryAnonymous()
 	}
-	if !j.known {
+	if !j.authenticated {
 		return wire.Line(conncmd.ErrHelloNoAuth)
 	}
 	if o.Named {

@@ -80,7 +80,7 @@ func (s *session) pack(socket int, input []byte) *Carried {
 		Socket: socket, Pool: s.loopPool.pool.name, Memcached: s.layout.options.Dialect.Protocol != nil, Input: append(s.unserved, input...),
 		ID: s.id, AgeNs: now - s.created, IdleNs: now - s.seen, HeaderPending: s.header, Address: s.address,
 		Name: []byte(s.name), Lib: []byte(s.lib), LibVersion: []byte(s.version),
-		LoggedIn: s.known, User: []byte(s.userName), HadRules: s.user != nil, Counted: s.quota != nil && s.quota.counted,
+		LoggedIn: s.authenticated, User: []byte(s.userName), HadRules: s.user != nil, Counted: s.quota != nil && s.quota.counted,
 		DB: s.kind.DB, Proto: s.kind.Proto, NoTouch: s.kind.NoTouch, NoEvict: s.noEvict,
 		RepliesOff: s.replies == repliesOff, SkipsReply: s.replies == replySkipped && s.requests <= s.skipped,
 	}
@@ -108,9 +108,9 @@ func (s *session) pack(socket int, input []byte) *Carried {
 // clients while a successor starts.
 const idsReserved = 10_000_000
 
-// Bequest returns what another process needs to listen in place of this one: the listening sockets, which are borrowed until the next
+// ListenersForSuccessor returns what another process needs to listen in place of this one: the listening sockets, which are borrowed until the next
 // Reload, and a number that no client of this process exceeds.
-func (p *Proxy) Bequest() (sockets []int, lastID uint64) {
+func (p *Proxy) ListenersForSuccessor() (sockets []int, lastID uint64) {
 	return p.net.ListeningSockets(), p.clientIDs.Load() + idsReserved
 }
 
@@ -262,7 +262,7 @@ func (s *session) restoreLogin(c *Carried) {
 			}
 		}
 	}
-	s.known = true
+	s.authenticated = true
 	s.become(string(c.User))
 	if b.layout.users != nil && s.user == nil || c.HadRules && b.layout.asksOnlyPassword() {
 		s.conn.Close()

@@ -60,7 +60,7 @@ func (s *session) serveMemcached(in []byte) (consumed, need int) {
 		case size == 0:
 			return consumed, need
 		default:
-			s.routeMemcached(&r, in[consumed:consumed+size])
+			s.dispatchMemcached(&r, in[consumed:consumed+size])
 		}
 		consumed += size
 	}
@@ -90,8 +90,8 @@ func (s *session) refuseMemcached(refusal *memcache.Refusal) {
 	}
 }
 
-// routeMemcached sends a request on its way. whole is the request as the client has sent it.
-func (s *session) routeMemcached(r *memcache.Request, whole []byte) {
+// dispatchMemcached sends a request on its way. whole is the request as the client has sent it.
+func (s *session) dispatchMemcached(r *memcache.Request, whole []byte) {
 	switch {
 	case r.Kind == memcache.Quit:
 		s.End()

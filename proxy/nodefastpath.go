@@ -30,7 +30,7 @@ type Host interface {
 	// LogIn makes the client a user of the node, or returns the error. user is "" for AUTH with a password alone.
 	LogIn(user, password string) (refusal string)
 	// LogOut makes the client the user default, and reports whether this user needs no password.
-	LogOut() (known bool)
+	LogOut() (authenticated bool)
 	// Permissions returns those of the client's user at the node; nil if they allow everything.
 	Permissions() *acl.Rules
 	// Traffic returns the bytes of the requests that the node has executed directly, and of their replies.
@@ -67,8 +67,8 @@ func sessionOf(c *netloop.Conn) *session {
 
 // welcomeAtNode does what welcome does, for a client of the plain port.
 func (s *session) welcomeAtNode(host Host) {
-	s.known, s.anonymous = host.LogOut(), false
-	if s.known {
+	s.authenticated, s.anonymous = host.LogOut(), false
+	if s.authenticated {
 		s.kind.Login = nobodyLoggedIn
 		if s.loop.proxy.nodeSettings.Load().CertUsers {
 			s.kind.Login = defaultLogin

@@ -236,9 +236,9 @@ func (b *loopPool) reloaded(before *PoolOptions) {
 		switch {
 		case o.Clients.ServerUsers != before.Clients.ServerUsers, o.hasOneDatabase() && s.kind.DB != 0, !b.layout.mayHaveUser(s.userName):
 			s.conn.Close()
-		case s.known && s.user != nil && b.layout.asksOnlyPassword():
+		case s.authenticated && s.user != nil && b.layout.asksOnlyPassword():
 			s.conn.Close()
-		case !s.known:
+		case !s.authenticated:
 			s.welcome()
 		default:
 			s.become(s.userName)

@@ -26,21 +26,21 @@ type session struct {
 	kind     backend.Kind // kind of the backend connections that the client's requests take
 	job      *job         // not nil while a job serves the client
 
-	special   bool // requests have to pass admit
-	known     bool // the client has logged in, or need not
-	anonymous bool // the servers have not been asked yet whether they let a client in that does not log in
-	gone      bool
-	abandoned bool // a held request was dropped, and no further one is sent
-	noEvict   bool
-	cacheable bool   // the request that is being served may be cached, so it must not go to a replica
-	writes    bool   // a request without a reply may change data
-	atReplica bool   // a request without a reply may be at a replica
-	resends   bool   // a request without a reply may have to be sent again
-	evals     bool   // the client has sent EVAL
-	evalsRO   bool   // the client has sent EVAL_RO
-	header    bool   // the header of the PROXY protocol is still to come
-	last      uint16 // rule.id of the newest command
-	replies   replyMode
+	special       bool // requests have to pass admit
+	authenticated bool // the client has logged in, or need not
+	anonymous     bool // the servers have not been asked yet whether they let a client in that does not log in
+	gone          bool
+	abandoned     bool // a held request was dropped, and no further one is sent
+	noEvict       bool
+	cacheable     bool   // the request that is being served may be cached, so it must not go to a replica
+	writes        bool   // a request without a reply may change data
+	atReplica     bool   // a request without a reply may be at a replica
+	resends       bool   // a request without a reply may have to be sent again
+	evals         bool   // the client has sent EVAL
+	evalsRO       bool   // the client has sent EVAL_RO
+	header        bool   // the header of the PROXY protocol is still to come
+	last          uint16 // rule.id of the newest command
+	replies       replyMode
 
 	requests uint64          // how many requests the client has sent, which is the number of the one that is being served
 	received uint64          // bytes of the requests that were served
@@ -98,7 +98,7 @@ func newSession(b *loopPool, c *netloop.Conn) *session {
 
 // review sets special after the state of the client has changed.
 func (s *session) review() {
-	s.special = !s.known || s.txn != nil || s.topics != nil || s.tracking != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
+	s.special = !s.authenticated || s.txn != nil || s.topics != nil || s.tracking != nil || s.user != nil || s.quota != nil || s.replies != repliesOn ||
 		s.loopPool.layout.options.checksRequests() || s.kind.Name != backend.ConnName{}
 	if s.needsRecheck() {
 		s.loop.timers.Soon(&s.loopPool.recheck, recheckEvery)
@@ -196,7 +196,7 @@ func (s *session) serveRequests(in []byte) (consumed, need int) {
 			return len(in), 0
 		}
 		limits := &lp.limits
-		if !s.known && !s.anonymous {
+		if !s.authenticated && !s.anonymous {
 			limits = &lp.strangers
 		}
 		n, ok, wanted, err := s.parser.Next(in[consumed:], &lp.request, limits)

@@ -55,12 +55,12 @@ func (s *session) serveUnknown(args [][]byte) bool {
 		s.End()
 		return true
 	}
-	if v := s.admitAny(!s.known && !s.anonymous); v != admitted {
+	if v := s.admitAny(!s.authenticated && !s.anonymous); v != admitted {
 		return v == dealtWith
 	}
 	commands := lp.proxy.commands
 	// A node asks nobody: the command may be one that rename-command has taken away.
-	if lp.proxy.node == nil && len(args[0]) <= nameMax && s.known && commands.Lookup(args[0]) == nil && s.learned != s.requests+1 {
+	if lp.proxy.node == nil && len(args[0]) <= nameMax && s.authenticated && commands.Lookup(args[0]) == nil && s.learned != s.requests+1 {
 		name := ascii.Lower(string(args[0]))
 		if c := s.loopPool.foreign[name]; c == nil || lp.net.Now-c.askedAt > int64(unknownFor) {
 			if s.alone() {

@@ -110,9 +110,9 @@ func (d *Debugger) output() []byte {
 }
 
 var (
-	errAborted  = errors.New("script aborted for user request")
-	errDeserted = errors.New("timeout during Lua debugging with client closing connection")
-	errDialogue = errors.New("protocol error")
+	errAborted      = errors.New("script aborted for user request")
+	errClientClosed = errors.New("timeout during Lua debugging with client closing connection")
+	errDialogue     = errors.New("protocol error")
 	// ErrKilled ends scripts because of SCRIPT KILL.
 	ErrKilled = errors.New("Script killed by user with SCRIPT KILL...")
 )
@@ -139,7 +139,7 @@ func (d *Debugger) trace(t *lua.Thread, line int, begins bool) error {
 	d.stepping, d.called, d.tooLong = false, false, false
 	if d.gone {
 		if late {
-			return t.Raise(errorTable("ERR " + errDeserted.Error()))
+			return t.Raise(errorTable("ERR " + errClientClosed.Error()))
 		}
 		return nil
 	}

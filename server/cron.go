@@ -50,7 +50,7 @@ func (s *Server) cron() {
 		case <-s.front.Memory.Over():
 			s.front.Memory.Evict()
 			continue
-		case <-s.front.Rest.Over():
+		case <-s.front.CronIdle.Over():
 			pace.note(true)
 			timer.Reset(pace.pause())
 			continue
@@ -95,7 +95,7 @@ func (s *Server) cron() {
 		turns += pace.step
 		works := worked || purging || saves
 		if pace.note(works && !s.watches()) && !s.watches() { // a Sentinel has no data, so it rests always
-			s.front.Rest.Begin()
+			s.front.CronIdle.Begin()
 		}
 		timer.Reset(pace.pause())
 	}

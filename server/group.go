@@ -89,7 +89,7 @@ func (g ledgerGroup) Open(epoch uint64, reason string) {
 
 // promiseLines calls line with the rows of INFO and CLUSTER INFO that say whether the promise of min-sync-replicas holds, and
 // whether it would through a failover.
-func (s *Server) promiseLines(p *groupnode.Promise, status *quorum.Status, line func(name string, value any)) {
+func (s *Server) promiseLines(p *groupnode.Durability, status *quorum.Status, line func(name string, value any)) {
 	if p.Trouble == "" {
 		line("sync_promise", "holds")
 	} else {
@@ -118,7 +118,7 @@ func (c *clustering) hasStranger() (has bool) {
 // Promise implements command.ClusterHost.
 func (c *clustering) Promise(line func(name string, value any)) {
 	if c.s.group.On() {
-		p, status := c.s.group.Promise()
+		p, status := c.s.group.Durability()
 		c.s.promiseLines(&p, status, line)
 	}
 }
@@ -128,7 +128,7 @@ func (r *report) groupLines() {
 	if !r.s.group.On() {
 		return
 	}
-	p, status := r.s.group.Promise()
+	p, status := r.s.group.Durability()
 	r.s.promiseLines(&p, status, r.line)
 	if status.Rejoining {
 		r.line("sync_rejoining", 1)
@@ -163,7 +163,7 @@ func (r *report) groupLines() {
 func shownName(g *quorum.Group) string { return cmp.Or(g.Name[:len(g.Name)/2], "none") }
 
 // memberState returns what a master tells about a member beside its address.
-func memberState(p *groupnode.Promise, status *quorum.Status, id string) string {
+func memberState(p *groupnode.Durability, status *quorum.Status, id string) string {
 	switch {
 	case p.Confirmed == nil:
 		return ""

@@ -25,7 +25,7 @@ type eyes struct {
 
 // readers returns the connections of the part, for the time when it copies nothing.
 func (p *part) readers() *eyes {
-	e := &eyes{src: p.src.asks, to: map[*sink]*reader{}}
+	e := &eyes{src: p.src.conn, to: map[*sink]*reader{}}
 	for _, k := range p.sinks {
 		e.to[k] = k.to
 	}
@@ -118,8 +118,8 @@ func (p *part) compareAll() (differ []name, err error) {
 	}
 	running := comparers
 	for _, db := range p.src.databases() {
-		if err = p.src.asks.use(db); err == nil {
-			err = p.src.asks.scan(func(keys []string) error {
+		if err = p.src.conn.use(db); err == nil {
+			err = p.src.conn.scan(func(keys []string) error {
 				select {
 				case batches <- namesIn(p.Layout.into(db), keys):
 					return nil

@@ -171,7 +171,7 @@ func (m *mover) checkDatabases() error {
 	}
 	var masters []*reader
 	for _, p := range m.job.parts {
-		masters = append(masters, p.src.asks)
+		masters = append(masters, p.src.conn)
 	}
 	used, err := usedDatabases(masters, slices.Concat(m.emptied, m.left))
 	if len(used) > 0 {

@@ -184,7 +184,7 @@ func (p *part) pause() error {
 	if p.noPause != "" || p.src.scans() {
 		return nil
 	}
-	_, err := p.src.asks.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseMost.Milliseconds(), 10), "WRITE")
+	_, err := p.src.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseMost.Milliseconds(), 10), "WRITE")
 	p.paused = err == nil
 	p.pauses.Store(true)
 	return err
@@ -196,7 +196,7 @@ func (p *part) resume() error {
 		return nil
 	}
 	p.paused = false
-	_, err := p.src.asks.Do("CLIENT", "UNPAUSE")
+	_, err := p.src.conn.Do("CLIENT", "UNPAUSE")
 	return err
 }
 
@@ -204,7 +204,7 @@ func (p *part) resume() error {
 func (j *Job) empty() (done bool, err error) {
 	var names []string
 	for _, p := range j.parts {
-		names = append(names, p.src.asks.Address)
+		names = append(names, p.src.conn.Address)
 	}
 	if err := j.journal.done(fmt.Sprintf("The program ended while it emptied %s: keys that are left there may be newer than in the cluster.",
 		strings.Join(names, ", "))); err != nil {
@@ -225,7 +225,7 @@ func (j *Job) empty() (done bool, err error) {
 
 // empty lets the writers of a source go on, and empties it unless one of them was faster.
 func (p *part) empty() error {
-	r := p.src.asks
+	r := p.src.conn
 	r.requests = r.requests[:0]
 	count := 1
 	if p.paused {
@@ -254,11 +254,11 @@ func (j *Job) explain(err error) error {
 	for _, p := range j.parts {
 		switch {
 		case p.emptied:
-			emptied = append(emptied, p.src.asks.Address)
+			emptied = append(emptied, p.src.conn.Address)
 		case p.unsure:
-			unsure = append(unsure, p.src.asks.Address)
+			unsure = append(unsure, p.src.conn.Address)
 		default:
-			full = append(full, p.src.asks.Address)
+			full = append(full, p.src.conn.Address)
 		}
 	}
 	if len(emptied)+len(unsure) == 0 {
@@ -292,7 +292,7 @@ func (j *Job) tellWrites() error {
 				return err
 			}
 		}
-		info, err := p.src.asks.info("keyspace")
+		info, err := p.src.conn.info("keyspace")
 		if err != nil {
 			return err
 		}
@@ -306,14 +306,14 @@ func (j *Job) tellWrites() error {
 		defer j.mu.Unlock()
 		switch {
 		case keys > 0:
-			j.Out.Warn("*** Clients still write to %s, which was emptied. What they write there stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
+			j.Out.Warn("*** Clients still write to %s, which was emptied. What they write there stays there: let them use the %s.\n", p.src.conn.Address, j.TargetName())
 		case left != "":
-			j.Out.Good("The imported keys of %s are gone there. What clients write there from now on stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
+			j.Out.Good("The imported keys of %s are gone there. What clients write there from now on stays there: let them use the %s.\n", p.src.conn.Address, j.TargetName())
 		default:
-			j.Out.Good("%s is empty. What clients write there from now on stays there: let them use the %s.\n", p.src.asks.Address, j.TargetName())
+			j.Out.Good("%s is empty. What clients write there from now on stays there: let them use the %s.\n", p.src.conn.Address, j.TargetName())
 		}
 		if left != "" {
-			j.Out.Warn("*** %s still has the keys of other databases:%s\n", p.src.asks.Address, left)
+			j.Out.Warn("*** %s still has the keys of other databases:%s\n", p.src.conn.Address, left)
 		}
 		return nil
 	})

@@ -155,7 +155,7 @@ func TestWritersGoOnAfterAFailure(t *testing.T) {
 	}
 	defer file.Close()
 	j := &Job{Move: true, journal: &Journal{path: path, file: file, out: bufio.NewWriter(file)}}
-	j.parts = []*part{{Job: j, src: &source{asks: dial(t, s), server: s}}}
+	j.parts = []*part{{Job: j, src: &source{conn: dial(t, s), server: s}}}
 	if err := j.cutOver(); err == nil || errors.Is(err, errInterrupted) {
 		t.Errorf("the server was emptied without a note: %v", err)
 	}
@@ -168,7 +168,7 @@ func TestWritersGoOnAfterAFailure(t *testing.T) {
 func TestComparisonEndsWithoutAMaster(t *testing.T) {
 	s := fake(t, func([]string) string { return "*2\r\n$1\r\n7\r\n*1\r\n$1\r\nk\r\n" }) // keys without an end
 	j := &Job{Masters: []*Server{{Host: filepath.Join(t.TempDir(), "gone")}}, shown: &progress{}}
-	p := &part{Job: j, sinks: []*sink{{}}, src: &source{asks: dial(t, s), server: s, dbs: []int{0}}}
+	p := &part{Job: j, sinks: []*sink{{}}, src: &source{conn: dial(t, s), server: s, dbs: []int{0}}}
 	if _, err := p.compareAll(); err == nil {
 		t.Error("keys were compared with a master that is gone")
 	}
@@ -229,7 +229,7 @@ func TestServerWithoutFLUSHDBKeepsItsKeys(t *testing.T) {
 			}
 			return ":0\r\n"
 		})
-		if err := (&source{asks: dial(t, s), server: s}).mayMove(); (err == nil) != may {
+		if err := (&source{conn: dial(t, s), server: s}).mayMove(); (err == nil) != may {
 			t.Errorf("%q: %v", description, err)
 		}
 	}

@@ -139,7 +139,7 @@ func (j *Job) Interrupt() {
 			k.to.Close()
 		}
 		if p.src != nil {
-			p.src.asks.Close()
+			p.src.conn.Close()
 			p.src.link.Close()
 		}
 	}
@@ -373,7 +373,7 @@ func (j *Job) copy() error {
 
 // size returns the number of keys of the source.
 func (p *part) size() (keys int64, err error) {
-	info, err := p.src.asks.info("keyspace")
+	info, err := p.src.conn.info("keyspace")
 	sizes := info.Databases
 	for _, db := range p.src.databases() {
 		keys += sizes[db]
@@ -411,10 +411,10 @@ func (p *part) forget() error {
 			brought := slices.DeleteFunc(keys, func(key string) bool { return !p.covers(key) || !p.journal.hasBrought(name{db, key}) })
 			there := make([]bool, len(brought))
 			for _, from := range p.src.feeding(db) {
-				if err := p.src.asks.use(from); err != nil {
+				if err := p.src.conn.use(from); err != nil {
 					return err
 				}
-				some, err := p.src.asks.exist(brought)
+				some, err := p.src.conn.exist(brought)
 				if err != nil {
 					return err
 				}
@@ -470,8 +470,8 @@ func (p *part) again(names []name) error { return eachDatabase(names, p.againIn)
 // againIn is again for keys of one database of the cluster.
 func (p *part) againIn(db int, keys []string) error {
 	keys = slices.DeleteFunc(keys, func(k string) bool { return !p.wants([]byte(k)) })
-	for some := range p.src.asks.portions(keys, batchKeys) {
-		values, err := p.src.dump(p.src.asks, db, some)
+	for some := range p.src.conn.portions(keys, batchKeys) {
+		values, err := p.src.dump(p.src.conn, db, some)
 		if err != nil {
 			return err
 		}
@@ -504,10 +504,10 @@ func (p *part) flush() error {
 
 // functions gives the libraries of functions of the first source to the cluster.
 func (j *Job) functions() error {
-	v, err := j.parts[0].src.asks.Do("FUNCTION", "LIST", "WITHCODE")
+	v, err := j.parts[0].src.conn.Do("FUNCTION", "LIST", "WITHCODE")
 	var reply *client.ReplyError
 	if errors.As(err, &reply) {
-		if err := j.parts[0].src.asks.explainRefusal(errors.New(reply.Text)); !errors.Is(err, errNoFunctions) {
+		if err := j.parts[0].src.conn.explainRefusal(errors.New(reply.Text)); !errors.Is(err, errNoFunctions) {
 			j.Out.Warn("*** Function libraries are not copied: %s\n", err)
 		}
 		return nil

@@ -202,7 +202,7 @@ func (plan *libraryPlan) warn(out Messages) {
 func (m *mover) copyLibraries(warn bool) error {
 	var sources, targets []*reader
 	for _, p := range m.job.parts {
-		sources = append(sources, p.src.asks)
+		sources = append(sources, p.src.conn)
 	}
 	for _, k := range m.job.parts[0].sinks { // secure waits for the replicas on these connections
 		targets = append(targets, k.to)

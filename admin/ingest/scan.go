@@ -36,7 +36,7 @@ func (src *source) scans() bool { return !src.compared.IsZero() }
 
 // copyByScan copies a source that has refused PSYNC with a reply.
 func (p *part) copyByScan(reply string) error {
-	address := p.src.asks.Address
+	address := p.src.conn.Address
 	if p.inPool {
 		return wire.Failf("%s refuses PSYNC: %s\nWithout it nobody knows which keys clients write during the migration.", address, reply)
 	}
@@ -110,9 +110,9 @@ func (j *Job) deleteGone() error {
 func (j *Job) tellMissing() {
 	for _, p := range j.scanned() {
 		if n := len(p.suspects); n > 0 {
-			j.Out.Warn("*** %d keys of %s have changed each time they were copied, such as %q.\n", n, p.src.asks.Address, p.suspects[0])
+			j.Out.Warn("*** %d keys of %s have changed each time they were copied, such as %q.\n", n, p.src.conn.Address, p.suspects[0])
 		}
 		j.Out.Warn("*** %s does not tell what clients write. What they have written or deleted there since %s may be missing. "+
-			"To bring it, let nobody write there, and call the same command with --resume.\n", p.src.asks.Address, p.src.compared.Format(time.TimeOnly))
+			"To bring it, let nobody write there, and call the same command with --resume.\n", p.src.conn.Address, p.src.compared.Format(time.TimeOnly))
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 // source is a server that is copied. It gives a snapshot, and after it the names of all keys that are written since.
 type source struct {
-	asks     *reader // for requests
+	conn     *reader // for requests
 	link     *reader // the connection of a replica
 	table    *command.Table
 	server   *Server
@@ -46,17 +46,17 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 	if src.table, err = command.NewTable(all.Families()...); err != nil {
 		return nil, err
 	}
-	if src.asks, err = s.dial(); err != nil {
+	if src.conn, err = s.dial(); err != nil {
 		return nil, err
 	}
 	src.link, err = s.dial()
 	if err != nil {
-		src.asks.Close()
+		src.conn.Close()
 		return nil, err
 	}
-	info, err := src.asks.info("default")
+	info, err := src.conn.info("default")
 	if err == nil && info.IsReplica() {
-		err = wire.Failf("Node %s is a replica. Import its master, which is %s:%d.", src.asks.Address, info.Link.Host, info.Link.Port)
+		err = wire.Failf("Node %s is a replica. Import its master, which is %s:%d.", src.conn.Address, info.Link.Host, info.Link.Port)
 	}
 	if err != nil {
 		src.close()
@@ -70,7 +70,7 @@ func openSource(s *Server, dbs []int, layout Layout) (*source, error) {
 
 func (src *source) close() {
 	close(src.stopping)
-	src.asks.Close()
+	src.conn.Close()
 	src.link.Close()
 }
 
@@ -181,12 +181,12 @@ func (src *source) note(db int, v *resp.Value, offset int64) int {
 		}
 	}
 	if emptied && src.err == nil {
-		src.err = wire.Failf("A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.asks.Address)
+		src.err = wire.Failf("A database of %s was emptied or exchanged during the import. --resume brings the cluster to the current state of the server.", src.conn.Address)
 	}
 	spec := src.table.Lookup(args[0])
 	if spec == nil {
 		if src.err == nil {
-			src.err = wire.Failf("Clients of %s write with the command %q, whose keys are not known here. Import the server while nobody uses this command.", src.asks.Address, args[0])
+			src.err = wire.Failf("Clients of %s write with the command %q, whose keys are not known here. Import the server while nobody uses this command.", src.conn.Address, args[0])
 		}
 		return db
 	}
@@ -252,12 +252,12 @@ func (src *source) reach() error {
 	if src.scans() { // there is no stream
 		return nil
 	}
-	info, err := src.asks.info("replication")
+	info, err := src.conn.info("replication")
 	if err != nil {
 		return err
 	}
 	if !info.Position.Known() && info.Position.Offset == 0 && !info.Backlog.Active {
-		return fmt.Errorf("Node %s does not tell its master_repl_offset", src.asks.Address)
+		return fmt.Errorf("Node %s does not tell its master_repl_offset", src.conn.Address)
 	}
 	return src.reachOffset(info.Position.Offset)
 }
@@ -274,9 +274,9 @@ func (src *source) reachOffset(offset int64) error {
 		case at >= offset:
 			return nil
 		case ended:
-			return wire.Failf("Node %s closed its replication stream before the last writes.", src.asks.Address)
+			return wire.Failf("Node %s closed its replication stream before the last writes.", src.conn.Address)
 		case time.Now().After(end):
-			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.asks.Address, wire.AnswerMost.Seconds())
+			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.conn.Address, wire.AnswerMost.Seconds())
 		}
 	}
 }
@@ -286,14 +286,14 @@ func (src *source) unmoved() error {
 	if src.server.ID == "" {
 		return nil
 	}
-	nodes, err := topology.AskNodes(src.asks.Do)
+	nodes, err := topology.AskNodes(src.conn.Do)
 	if err != nil {
 		return err
 	}
 	if n := nodes.Myself(); n != nil && n.Slots == src.server.Slots && len(n.Migrating)+len(n.Importing) == 0 {
 		return nil
 	}
-	return wire.Failf("Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.asks.Address)
+	return wire.Failf("Slots of %s are being migrated, or were migrated during the import. Repeat the command when the resharding is complete.", src.conn.Address)
 }
 
 // snapshot begins replication and returns the data as an RDB file.
@@ -342,19 +342,19 @@ func (src *source) compareDatabases() error {
 		if i+1 == len(dbs) {
 			break
 		}
-		if err := src.asks.use(dbs[i]); err != nil {
+		if err := src.conn.use(dbs[i]); err != nil {
 			return err
 		}
 		var names []string
-		if err := src.asks.scan(func(keys []string) error { names = append(names, keys...); return nil }); err != nil {
+		if err := src.conn.scan(func(keys []string) error { names = append(names, keys...); return nil }); err != nil {
 			return err
 		}
 		for _, other := range dbs[i+1:] {
-			if err := src.asks.use(other); err != nil {
+			if err := src.conn.use(other); err != nil {
 				return err
 			}
 			for some := range slices.Chunk(names, scanKeys) {
-				there, err := src.asks.exist(some)
+				there, err := src.conn.exist(some)
 				if err != nil {
 					return err
 				}

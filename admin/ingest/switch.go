@@ -319,7 +319,7 @@ func (m *mover) stopWriters() error {
 		})
 	}
 	return m.job.each(func(p *part) error {
-		return about(p.src.asks.Address, "does not refuse writes", m.fences[p.src.server.Name].RefuseWrites())
+		return about(p.src.conn.Address, "does not refuse writes", m.fences[p.src.server.Name].RefuseWrites())
 	})
 }
 
@@ -342,7 +342,7 @@ func (p *part) copyWritten() error {
 
 // finishPart makes sure that the other side and its replicas have all keys of a source, and that the source serves no proxy any more.
 func (m *mover) finishPart(p *part) error {
-	asks, fence := p.src.asks, m.fences[p.src.server.Name]
+	conn, fence := p.src.conn, m.fences[p.src.server.Name]
 	if m.back {
 		if err := errors.Join(p.src.unmoved(), p.src.reach()); err != nil {
 			return err
@@ -370,7 +370,7 @@ func (m *mover) finishPart(p *part) error {
 	if err := m.secure(p, m.Hold); err != nil || m.back {
 		return err
 	}
-	return about(asks.Address, "does not refuse reads", fence.RefuseReads())
+	return about(conn.Address, "does not refuse reads", fence.RefuseReads())
 }
 
 // withoutWritesOfOthers returns the differences of a rollback whose keys nobody has written since their last copy. The pool's proxies have
@@ -400,7 +400,7 @@ func (src *source) freeze(fence *move.Fence) error {
 	src.mu.Unlock()
 	offset, err := fence.Freeze()
 	if err != nil {
-		return about(src.asks.Address, "may still change", err)
+		return about(src.conn.Address, "may still change", err)
 	}
 	return src.reachOffset(offset)
 }

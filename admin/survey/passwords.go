@@ -135,7 +135,7 @@ func (d *diagnosis) deniedChecks() {
 	if denied := unchecked(false); len(denied) > 0 {
 		d.add(Note, nil, text.Say("note.denied.passwords", list(addressesOf(denied)), denied[0].member.audit.denied), "")
 	}
-	if deaf := d.Where(func(n *Node) bool { return n.member.search == searchDenied && d.lacksSentinels(n) }); len(deaf) > 0 {
-		d.add(Note, nil, text.Say("note.denied.sentinels", list(addressesOf(deaf))), "")
+	if denied := d.Where(func(n *Node) bool { return n.member.search == searchDenied && d.lacksSentinels(n) }); len(denied) > 0 {
+		d.add(Note, nil, text.Say("note.denied.sentinels", list(addressesOf(denied))), "")
 	}
 }

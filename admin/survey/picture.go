@@ -293,8 +293,8 @@ func (p *Picture) Astray() *Node {
 	return nil
 }
 
-// MustBeOne returns an error if it is unclear which servers have the keys that clients use.
-func (p *Picture) MustBeOne() error {
+// CheckUnambiguous returns an error if it is unclear which servers have the keys that clients use.
+func (p *Picture) CheckUnambiguous() error {
 	if proxy := p.Astray(); proxy != nil {
 		return text.Say("error.astray", proxy.Address)
 	}
@@ -354,12 +354,12 @@ func (p *Picture) Unrouted(g *Group) bool {
 // HasOneMaster reports whether a single master is known to have all keys.
 func (p *Picture) HasOneMaster() bool { return len(p.DistinctGroups()) == 1 && len(p.Unknown()) == 0 }
 
-// MustBeWhole is MustBeOne for what concerns all keys. It also returns an error if some are on a master that is not shown.
-func (p *Picture) MustBeWhole() error {
+// CheckComplete is CheckUnambiguous for what concerns all keys. It also returns an error if some are on a master that is not shown.
+func (p *Picture) CheckComplete() error {
 	if proxy, backend := p.Unseen(); proxy != nil {
 		return text.Say("error.unseen", proxy.Address, backend)
 	}
-	return p.MustBeOne()
+	return p.CheckUnambiguous()
 }
 
 // KeysIn returns the number of keys that the node has in a database.

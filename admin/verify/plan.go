@@ -30,7 +30,7 @@ func watch(ctx context.Context, d Deployment) (*watched, error) {
 	w := &watched{Deployment: d, survey: survey.Start(ctx, d.Options)}
 	w.picture = w.survey.AwaitNodes()
 	if len(w.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })) > 0 {
-		return w, w.picture.MustBeWhole()
+		return w, w.picture.CheckComplete()
 	}
 	if at := slices.IndexFunc(w.picture.Nodes, func(n *survey.Node) bool { return n.State != survey.Answers }); at >= 0 {
 		return w, unreadable(w.picture.Nodes[at])

@@ -17,15 +17,15 @@ import (
 	"kvorum/resp"
 )
 
-// Ring is a cluster.
-type Ring struct {
+// Cluster is a cluster.
+type Cluster struct {
 	Nodes []*Server // masters
 	IDs   []string  // by which the nodes know the masters, in the order of Nodes
 }
 
-// StartRing starts masters that have the same number of slots each. It calls args for the further arguments of each node.
-func StartRing(ctx context.Context, p Program, masters int, args func() ([]string, error)) (*Ring, error) {
-	r := &Ring{}
+// StartCluster starts masters that have the same number of slots each. It calls args for the further arguments of each node.
+func StartCluster(ctx context.Context, p Program, masters int, args func() ([]string, error)) (*Cluster, error) {
+	r := &Cluster{}
 	for range masters {
 		extra, err := args()
 		if err != nil {
@@ -44,7 +44,7 @@ func StartRing(ctx context.Context, p Program, masters int, args func() ([]strin
 }
 
 // Grow adds a master without slots.
-func (r *Ring) Grow(ctx context.Context, p Program) error {
+func (r *Cluster) Grow(ctx context.Context, p Program) error {
 	s, err := startNode(ctx, p, nil)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *Ring) Grow(ctx context.Context, p Program) error {
 }
 
 // Stop ends all nodes.
-func (r *Ring) Stop() (err error) {
+func (r *Cluster) Stop() (err error) {
 	for _, s := range r.Nodes {
 		err = errors.Join(err, s.Stop())
 	}
@@ -78,7 +78,7 @@ func startNode(ctx context.Context, p Program, extra []string) (*Server, error) 
 }
 
 // join gives the nodes their slots, introduces them to each other, and waits until the cluster works.
-func (r *Ring) join(ctx context.Context) error {
+func (r *Cluster) join(ctx context.Context) error {
 	for i, s := range r.Nodes {
 		id, err := s.Do("CLUSTER", "MYID")
 		if err != nil {
@@ -103,7 +103,7 @@ func (r *Ring) join(ctx context.Context) error {
 }
 
 // meet introduces a node to the first one.
-func (r *Ring) meet(s *Server) error {
+func (r *Cluster) meet(s *Server) error {
 	bus, err := r.Nodes[0].busPort()
 	if err == nil {
 		_, err = s.Do("CLUSTER", "MEET", "127.0.0.1", r.Nodes[0].Port, bus)

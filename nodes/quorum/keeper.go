@@ -20,7 +20,7 @@ var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 func (t *sharedTracker) tickLoop() {
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
-	var told promiseLog
+	var told durabilityLog
 	for ticking := true; ; {
 		wanted := false
 		select {

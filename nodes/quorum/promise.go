@@ -9,18 +9,18 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// Promise says whether confirmed writes are safe at this moment.
-type Promise struct {
+// Durability says whether confirmed writes are safe at this moment.
+type Durability struct {
 	Trouble   string           // why the server confirms nothing, or does not count; "": the promise holds
 	SafeEnd   int64            // on a master: offset up to which the stream is safe, -1 if none is
 	WaitingMs int64            // on a master: for how long the oldest bytes that are not safe have waited
 	Confirmed map[string]int64 // on a master: how much of the stream each member has confirmed, by its ID
 }
 
-// Promise returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
-func (g *Group) Promise() (Promise, *rules.Status) {
+// Durability returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
+func (g *Group) Durability() (Durability, *rules.Status) {
 	status, state := g.Status(), g.Serving()
-	p := Promise{Trouble: status.Trouble, SafeEnd: -1}
+	p := Durability{Trouble: status.Trouble, SafeEnd: -1}
 	g.lock()
 	defer g.trackerMu.Unlock()
 	tally := g.tracker.Tally()
@@ -59,8 +59,8 @@ func (g *Group) Promise() (Promise, *rules.Status) {
 	return p, status
 }
 
-// promiseLog writes to the log when the promise begins and ceases to hold.
-type promiseLog struct {
+// durabilityLog writes to the log when the promise begins and ceases to hold.
+type durabilityLog struct {
 	holds, warned bool
 	since         int64 // when the trouble began; 0: there is none
 
@@ -69,7 +69,7 @@ type promiseLog struct {
 }
 
 // checkFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
-func (l *promiseLog) checkFailover(g *Group, status *rules.Status, now int64) {
+func (l *durabilityLog) checkFailover(g *Group, status *rules.Status, now int64) {
 	switch {
 	case status.Standing != rules.Leads || !status.FailoverReadiness.NoFailover:
 		if l.noFailoverTold && status.Standing == rules.Leads {
@@ -85,13 +85,13 @@ func (l *promiseLog) checkFailover(g *Group, status *rules.Status, now int64) {
 }
 
 // check logs a change. A trouble that is over within min-sync-timeout has refused nobody, and is not logged.
-func (l *promiseLog) check(g *Group) {
-	p, status := g.Promise()
+func (l *durabilityLog) check(g *Group) {
+	p, status := g.Durability()
 	now := g.Clock.MonoNs()
 	l.checkFailover(g, status, now)
 	switch {
 	case !g.On():
-		*l = promiseLog{}
+		*l = durabilityLog{}
 	case p.Trouble == "":
 		if !l.holds {
 			g.Log.Noticef("Synchronous replication (min-sync-replicas) is in effect: %s.", describe(status))

@@ -71,7 +71,7 @@ func (r *running) startSuccessor() *process.Successor {
 
 // greet sends what a new process needs to begin.
 func (r *running) greet(line *process.Line) error {
-	sockets, lastID := r.proxy.Bequest()
+	sockets, lastID := r.proxy.ListenersForSuccessor()
 	greeting := message{Kind: kindGreeting, Version: formatVersion, LastID: lastID, Migrations: r.proxy.Migrations(), Learned: r.proxy.Learned()}
 	err := line.Send(greeting, process.NoSocket)
 	for i := 0; i < len(sockets) && err == nil; i++ {

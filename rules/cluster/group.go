@@ -19,10 +19,10 @@ import (
 // failover, until it gets them.
 
 const (
-	leadAgainMs      = 1000 // time between two attempts of a replica to lead its group
-	desertedTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
-	strangersMs      = 2000 // time after which a replica that has the setting has told its master so
-	twinMs           = 2000 // time after which a replaced master has heard of its successor
+	leadAgainMs        = 1000 // time between two attempts of a replica to lead its group
+	quorumLostTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
+	strangersMs        = 2000 // time after which a replica that has the setting has told its master so
+	twinMs             = 2000 // time after which a replaced master has heard of its successor
 )
 
 // GroupSight is what a node must know of its group.
@@ -51,14 +51,14 @@ type GroupSight struct {
 
 // grouping is what a node remembers of its group.
 type grouping struct {
-	servedIn   uint64 // epoch of the group in which this node has last been a master of the cluster
-	served     string // name of that group
-	askedAt    int64  // time of the last LeadGroup
-	desertedAt int64  // time since which too few members follow this master; 0: enough do
-	toldAt     int64  // time at which this master last called itself down
-	strangerAt int64  // time since which a replica outside of the group may replace this master; 0: none may
-	member     bool   // what this node has last told its shard in bus.Header.Member
-	warned     bool   // the log has told of this replica
+	servedIn     uint64 // epoch of the group in which this node has last been a master of the cluster
+	served       string // name of that group
+	askedAt      int64  // time of the last LeadGroup
+	quorumLostAt int64  // time since which too few members follow this master; 0: enough do
+	toldAt       int64  // time at which this master last called itself down
+	strangerAt   int64  // time since which a replica outside of the group may replace this master; 0: none may
+	member       bool   // what this node has last told its shard in bus.Header.Member
+	warned       bool   // the log has told of this replica
 }
 
 // GroupChanged says that Sight.Group has changed. Change has to call it.
@@ -358,20 +358,20 @@ func (m *Machine) HasStranger() bool { return m.group.warned }
 func (m *Machine) resign() {
 	g, voters := &m.group, m.sight.Group.VotersIfQuorumLost
 	if voters == 0 || !m.self.votes() || !m.electionPossible(voters) {
-		g.desertedAt = 0
+		g.quorumLostAt = 0
 		return
 	}
-	if g.desertedAt == 0 {
-		g.desertedAt = m.now
+	if g.quorumLostAt == 0 {
+		g.quorumLostAt = m.now
 	}
 
-	waitedEnough := m.now-g.desertedAt > desertedTimeouts*m.settings.Timeout
+	waitedEnough := m.now-g.quorumLostAt > quorumLostTimeouts*m.settings.Timeout
 	toldLately := m.now-g.toldAt < lossRepeat
 	if !waitedEnough || toldLately {
 		return
 	}
 
-	if g.toldAt < g.desertedAt {
+	if g.toldAt < g.quorumLostAt {
 		m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
 	}
 	g.toldAt = m.now

@@ -7,7 +7,7 @@ import (
 )
 
 // The FAIL message of a master in a minority would arrive when the network is back, and replace a master that works again.
-func TestDesertedMasterResignsOnlyInAMajority(t *testing.T) {
+func TestMasterWithoutQuorumResignsOnlyInAMajority(t *testing.T) {
 	for _, hearsMasters := range []bool{true, false} {
 		m, _ := impairedMaster(t, serving.OK)
 		m.sight.Group.VotersIfQuorumLost = 1
@@ -18,7 +18,7 @@ func TestDesertedMasterResignsOnlyInAMajority(t *testing.T) {
 			}
 		}
 		for range 2 {
-			m.now += (desertedTimeouts + 1) * m.settings.Timeout
+			m.now += (quorumLostTimeouts + 1) * m.settings.Timeout
 			m.resign()
 		}
 		if resigned := m.group.toldAt != 0; resigned != hearsMasters {

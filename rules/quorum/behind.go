@@ -84,7 +84,7 @@ type marking struct {
 func (m *Machine) withMarks(r Rule) Rule {
 	k := &m.leading.marking
 	mayBeOnDisk := m.rule.Fsync && m.failed != ""
-	r.Fsync = (k.pending || m.state.Group.Fsyncs == r.Self || mayBeOnDisk) && m.keeps(fsyncAlone)
+	r.Fsync = (k.pending || m.state.Group.FsyncedBy == r.Self || mayBeOnDisk) && m.keeps(fsyncAlone)
 	r.Alone, r.Watched, r.Lists = true, nil, slices.Clone(r.Lists)
 	for i, l := range r.Lists {
 		for _, id := range l.dataMembers() {
@@ -174,7 +174,7 @@ func (m *Machine) nextSyncState(id string) syncState {
 	switch {
 	case m.mayRejoin(id) && m.view.Acks.Members[id].Offset >= s.target:
 		return syncState{phase: rejoining, target: math.MaxInt64}
-	case g.Fsyncs == m.state.ID && (m.isMarkStored(id) || !m.keeps(awaitWitness)):
+	case g.FsyncedBy == m.state.ID && (m.isMarkStored(id) || !m.keeps(awaitWitness)):
 		s.phase = waived
 	}
 	return s
@@ -232,7 +232,7 @@ func (m *Machine) needsMark(id string, s syncState) bool {
 	switch {
 	case s.phase == rejoining:
 		return m.isFailing(id)
-	case g.marks(id) && g.Fsyncs != m.state.ID: // the mark is another master's, or a salvage has set it
+	case g.marks(id) && g.FsyncedBy != m.state.ID: // the mark is another master's, or a salvage has set it
 		return true
 	}
 	return m.isFailing(id) && slices.ContainsFunc(g.Lists, func(l List) bool { return m.mayMark(&l, id) })
@@ -245,7 +245,7 @@ func (m *Machine) mayMark(l *List, id string) bool {
 
 func (m *Machine) mark(id string) {
 	g := m.state.Group
-	g.Lists, g.Fsyncs = slices.Clone(g.Lists), m.state.ID
+	g.Lists, g.FsyncedBy = slices.Clone(g.Lists), m.state.ID
 	for i := range g.Lists {
 		if m.mayMark(&g.Lists[i], id) {
 			g.Lists[i].Behind = id

@@ -32,7 +32,7 @@ type following struct {
 	chained           bool              // the master is a replica itself
 	through           Address           // with chained: the master of that replica
 	readiness         FailoverReadiness // what the master has last said about a failover
-	debt              debt
+	lag               lag
 	hindered          bool // the last poll has said that this server acknowledges nothing
 
 	poll     Call     // poll that is under way; 0: none
@@ -43,15 +43,15 @@ type following struct {
 	electAt  int64    // time before which the server holds no election
 }
 
-// debt is a part of the master's stream that this server has heard of.
-type debt struct {
+// lag is a part of the master's stream that this server has heard of.
+type lag struct {
 	end          int64 // end of the master's stream at that time
 	acknowledged int64 // what this server had acknowledged then
 	since        int64
 }
 
 // stagnates reports whether the server has acknowledged nothing of a debt, and no slow command is the cause.
-func (d debt) stagnates(v *View) bool {
+func (d lag) stagnates(v *View) bool {
 	return v.Acknowledged == d.acknowledged && v.Acknowledged < d.end && !v.Executing
 }
 
@@ -345,8 +345,8 @@ func (m *Machine) mistrusts(a *Message) bool {
 func (m *Machine) accept(end int64, direct bool) {
 	f, d, term := &m.following, &m.data, m.state.Term
 	f.standsForElection, f.volunteers = f.standsForElection && m.cfg.Cluster, false
-	if !f.joined || !f.debt.stagnates(&m.view) {
-		f.debt = debt{end, m.view.Acknowledged, m.now}
+	if !f.joined || !f.lag.stagnates(&m.view) {
+		f.lag = lag{end, m.view.Acknowledged, m.now}
 	}
 	if direct && (d.catchUp < 0 || d.accepted != term) {
 		d.catchUp = end // all that this server has ever confirmed is in the stream up to there (Q8)

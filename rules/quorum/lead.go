@@ -326,7 +326,7 @@ func (m *Machine) change(g Group, saved func()) {
 	l, s := m.leading, m.state
 	g.Version++
 	if g.Behind() == "" {
-		g.Fsyncs = ""
+		g.FsyncedBy = ""
 	}
 	s.Group = g
 	inForce := func() { l.changedEnd, l.settled = m.view.End, false }

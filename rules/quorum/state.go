@@ -81,7 +81,7 @@ type Group struct {
 	Restored uint64 `json:"restored,omitempty"` // number of the last epoch whose master has brought the data of a backup
 	Restorer string `json:"restorer,omitempty"` // ID of that master
 
-	Fsyncs string `json:"fsyncs,omitempty"` // while a member is marked: ID of the master that has fsynced all committed writes (W6)
+	FsyncedBy string `json:"fsyncs,omitempty"` // while a member is marked: ID of the master that has fsynced all committed writes (W6)
 }
 
 // compare orders two versions of a group as cmp.Compare does.

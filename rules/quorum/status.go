@@ -144,7 +144,7 @@ func (m *Machine) noAckReason() string {
 		return v.NoAckReason
 	case v.Acknowledged < m.state.Term.Start:
 		return "it has not caught up with the master yet"
-	case f.debt.stagnates(v) && m.now-f.debt.since > stallMs:
+	case f.lag.stagnates(v) && m.now-f.lag.since > stallMs:
 		return "its replication is stalled"
 	}
 	return ""

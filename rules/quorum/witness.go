@@ -125,7 +125,7 @@ func (g *Group) unmark(id string) {
 
 // hasKeptWrites reports whether the sender of an answer, which may be nil, is certain to have all that it has acknowledged (Q8, W6).
 func (c *campaign) hasKeptWrites(a *Message) bool {
-	return a != nil && (a.Complete || a.Intact && a.ID == c.group.Fsyncs)
+	return a != nil && (a.Complete || a.Intact && a.ID == c.group.FsyncedBy)
 }
 
 // inheritMarks adapts a version of the group to this server, which has won an election and so has the newest data (W4).
@@ -137,8 +137,8 @@ func (m *Machine) inheritMarks(g *Group) {
 	if !m.keeps(inheritMark) {
 		g.unmark(g.Behind())
 	}
-	if g.Fsyncs != m.state.ID || g.Behind() == "" {
-		g.Fsyncs = ""
+	if g.FsyncedBy != m.state.ID || g.Behind() == "" {
+		g.FsyncedBy = ""
 	}
 }
 

@@ -84,7 +84,7 @@ func (w *world) cutPower(s *server) {
 	if !s.up || needsSalvage || second && s.outdated != nil {
 		return
 	}
-	if second && s.disk.Group.Fsyncs != s.disk.ID {
+	if second && s.disk.Group.FsyncedBy != s.disk.ID {
 		s.fsync()
 	}
 	s.crash(false)

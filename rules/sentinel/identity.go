@@ -19,7 +19,7 @@ import (
 
 const (
 	datasetsMax = 32   // dataset IDs that a Watch remembers; each new, empty server brings one
-	surveyMs    = 500  // longest wait, after the start, for the first INFO of other servers
+	firstInfoMs = 500  // longest wait, after the start, for the first INFO of other servers
 	switchMs    = 1000 // longest time that clients wait for a failover, or for a hello message that is late
 )
 
@@ -118,7 +118,7 @@ func (n *Node) isRelated(s *nodeinfo.Status) bool {
 func (n *Node) awaitsWitnesses(s *nodeinfo.Status) bool {
 	w := n.watch
 	identifiable := s.Identity.Established || s.Group.Size > 1 || s.Clustered
-	if w.own.confirmed || !identifiable || w.machine.now >= w.begunAt+surveyMs {
+	if w.own.confirmed || !identifiable || w.machine.now >= w.begunAt+firstInfoMs {
 		return false
 	}
 	return n != w.master || slices.ContainsFunc(w.replicas, (*Node).isAwaited)
@@ -233,7 +233,7 @@ func (w *Watch) inDoubt(now int64) bool {
 		return now < master.health.downSince+switchMs
 	case now >= w.begunAt+m.timing.PublishPeriod+switchMs:
 		return false
-	case now < w.begunAt+surveyMs && slices.ContainsFunc(w.nodes(), func(n *Node) bool { return n.isAwaited() || n.undecided }):
+	case now < w.begunAt+firstInfoMs && slices.ContainsFunc(w.nodes(), func(n *Node) bool { return n.isAwaited() || n.undecided }):
 		return true
 	}
 

@@ -63,12 +63,12 @@ func branched(s Set, id string) Set {
 
 func TestOnlyChangesFromBeforeABranchPassIt(t *testing.T) {
 	early, late, limit := Key{User, "early"}, Key{User, "late"}, Key{Setting, "maxmemory"}
-	trunk := put(t, Set{}, "a", 1, Entry{Key: shop, Value: "production"})
-	replica := branched(put(t, trunk, "b", 2, Entry{Key: early, Deleted: true}), "staging")
+	mainline := put(t, Set{}, "a", 1, Entry{Key: shop, Value: "production"})
+	replica := branched(put(t, mainline, "b", 2, Entry{Key: early, Deleted: true}), "staging")
 	replica = put(t, replica, "b", 9, Entry{Key: shop, Deleted: true}, Entry{Key: limit, Value: "3mb"})
-	master := put(t, branched(trunk, "production"), "a", 3, Entry{Key: late})
+	master := put(t, branched(mainline, "production"), "a", 3, Entry{Key: late})
 
-	want := put(t, trunk, "b", 2, Entry{Key: early, Deleted: true})
+	want := put(t, mainline, "b", 2, Entry{Key: early, Deleted: true})
 	want = put(t, branched(want, "production"), "a", 3, Entry{Key: late})
 	for way := Keep; way < Follow; way++ {
 		if have, _ := master.Take(replica, way); have.Digest() != want.Digest() {

@@ -10,16 +10,16 @@ import (
 // leader is the master of epoch 1 of a group whose notes are settled at once. It serves no slot.
 type leader struct {
 	Member
-	note     string
-	lonely   bool // the group has no other members
-	replaced bool // another master begins as soon as a note is settled
-	deposed  bool // the node has found out that it is replaced
+	note       string
+	soleMember bool // the group has no other members
+	replaced   bool // another master begins as soon as a note is settled
+	deposed    bool // the node has found out that it is replaced
 }
 
 func (l *leader) Term() (bool, uint64, string)      { return true, 1, l.note }
 func (l *leader) Note(_ uint64, text string) string { l.note = text; return "" }
-func (l *leader) Protects() bool                    { return !l.lonely }
-func (l *leader) IsSoleMember() bool                { return l.lonely }
+func (l *leader) Protects() bool                    { return !l.soleMember }
+func (l *leader) IsSoleMember() bool                { return l.soleMember }
 func (l *leader) Lock()                             {}
 func (l *leader) Unlock()                           {}
 func (l *leader) Standing() *Standing               { return &Standing{IsMaster: true} }
@@ -39,7 +39,7 @@ func (l *leader) AwaitShown() bool {
 var slotOne = []slot.Range{{First: 1, Last: 1}}
 
 func TestMasterWithoutReplicasGivesNoSlots(t *testing.T) {
-	if (Reconciler{&leader{lonely: true}}).Give(Grant{Slots: slotOne}) == "" {
+	if (Reconciler{&leader{soleMember: true}}).Give(Grant{Slots: slotOne}) == "" {
 		t.Error("a master that may have lost its disk gives slots away")
 	}
 }

@@ -357,7 +357,7 @@ func in(t *testing.T, s *peer.Server, lines ...string) {
 	}
 	defer c.Close()
 	for _, line := range lines {
-		if _, err := c.Must(strings.Fields(line)...); err != nil {
+		if _, err := c.DoChecked(strings.Fields(line)...); err != nil {
 			t.Fatal(line, err)
 		}
 	}

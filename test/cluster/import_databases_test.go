@@ -59,7 +59,7 @@ func shuffle(n *Node, stop <-chan struct{}) error {
 		for _, words := range [][]string{
 			{"SELECT", strconv.Itoa(i % 4)}, {"COPY", key, key + "copy", "DB", strconv.Itoa(i % 7 % 4), "REPLACE"}, {"MOVE", key, strconv.Itoa((i + 1) % 4)},
 		} {
-			if _, err := conn.Must(words...); err != nil {
+			if _, err := conn.DoChecked(words...); err != nil {
 				return err
 			}
 		}

@@ -42,17 +42,17 @@ func writeValues(t *testing.T, n *Node) map[int][]string {
 	names := map[int][]string{}
 	for db, requests := range values {
 		for _, r := range append([]string{"SELECT " + strconv.Itoa(db)}, requests...) {
-			if _, err := c.Must(strings.Fields(r)...); err != nil {
+			if _, err := c.DoChecked(strings.Fields(r)...); err != nil {
 				t.Fatalf("%s: %v", r, err)
 			}
 		}
 		// The second value is too large to be read in one piece.
 		for name, value := range map[string]string{"any\x00\r\n\xff": "bytes", "large": large()} {
-			if _, err := c.Must("SET", name+strconv.Itoa(db), value); err != nil {
+			if _, err := c.DoChecked("SET", name+strconv.Itoa(db), value); err != nil {
 				t.Fatal(err)
 			}
 		}
-		v, err := c.Must("KEYS", "*")
+		v, err := c.DoChecked("KEYS", "*")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func sameKeys(t *testing.T, from *Node, db int, names []string, c *Cluster) {
 		}
 		defer conn.Close()
 		if db != 0 {
-			if _, err := conn.Must("SELECT", strconv.Itoa(db)); err != nil {
+			if _, err := conn.DoChecked("SELECT", strconv.Itoa(db)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -372,7 +372,7 @@ func TestImportRefusesKeysOfTwoDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, words := range [][]string{{"SELECT", db}, {"SET", "twice", db}, {"SET", "only" + db, db}} {
-			if _, err := conn.Must(words...); err != nil {
+			if _, err := conn.DoChecked(words...); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -200,7 +200,7 @@ func TestKilledNodesKnowTheirSlots(t *testing.T) {
 			next := strconv.Itoa(2 * len(slots))
 			slots = append(slots, next)
 			for _, words := range []string{"MULTI", "CLUSTER ADDSLOTS " + next, "CLUSTER BUMPEPOCH", "EXEC"} {
-				if _, err := conn.Must(strings.Fields(words)...); err != nil {
+				if _, err := conn.DoChecked(strings.Fields(words)...); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -65,7 +65,7 @@ func TestFixOfKeysThatBothNodesHave(t *testing.T) {
 		}
 		defer conn.Close()
 		for _, words := range [][]string{{"ASKING"}, {"SET", key, value}} {
-			if _, err := conn.Must(words...); err != nil {
+			if _, err := conn.DoChecked(words...); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -93,7 +93,7 @@ func TestFixLeavesASlotWithItsOnlyOwner(t *testing.T) {
 	}
 	defer conn.Close()
 	for _, words := range [][]string{{"ASKING"}, {"SET", key, "old"}, {"ASKING"}, {"SET", key + "2", "old"}} {
-		if _, err := conn.Must(words...); err != nil {
+		if _, err := conn.DoChecked(words...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +137,7 @@ func plant(t *testing.T, n, owner *Node, keys ...string) {
 	defer conn.Close()
 	for _, key := range keys {
 		for _, words := range [][]string{{"ASKING"}, {"SET", key, "planted"}} {
-			if _, err := conn.Must(words...); err != nil {
+			if _, err := conn.DoChecked(words...); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -129,10 +129,10 @@ func findInvisibleKeys(t *testing.T, c *Cluster, a, b *Node) {
 	}
 	defer conn.Close()
 	for i := range 5 {
-		if _, err := conn.Must("ASKING"); err != nil {
+		if _, err := conn.DoChecked("ASKING"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := conn.Must("SET", "{"+tag+"}"+strconv.Itoa(i), "hidden"); err != nil {
+		if _, err := conn.DoChecked("SET", "{"+tag+"}"+strconv.Itoa(i), "hidden"); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -241,7 +241,7 @@ func TestPlainPortIsProtectedAsTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer admin.Close()
-	if _, err := admin.Must("CONFIG", "SET", "maxclients", "1"); err != nil {
+	if _, err := admin.DoChecked("CONFIG", "SET", "maxclients", "1"); err != nil {
 		t.Fatal(err)
 	}
 	if have := dialPlain(t, first).next(); !strings.HasPrefix(have, "-ERR max number of clients") {

@@ -52,7 +52,7 @@ func TestPlainPortAfterAPasswordChange(t *testing.T) {
 	}
 	setDefault := func(rule string) {
 		for _, admin := range admins {
-			if _, err := admin.Must("ACL", "SETUSER", "default", rule); err != nil {
+			if _, err := admin.DoChecked("ACL", "SETUSER", "default", rule); err != nil {
 				t.Fatal(err)
 			}
 		}

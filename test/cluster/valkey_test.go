@@ -19,11 +19,11 @@ func put(t *testing.T, n *Node, databases []int, tag, begin string, count int) {
 	}
 	defer conn.Close()
 	for _, database := range databases {
-		if _, err := conn.Must("SELECT", strconv.Itoa(database)); err != nil {
+		if _, err := conn.DoChecked("SELECT", strconv.Itoa(database)); err != nil {
 			t.Fatal(err)
 		}
 		for i := range count {
-			if _, err := conn.Must("SET", fmt.Sprintf("{%s}%s%d", tag, begin, i), strconv.Itoa(database)); err != nil {
+			if _, err := conn.DoChecked("SET", fmt.Sprintf("{%s}%s%d", tag, begin, i), strconv.Itoa(database)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -90,10 +90,10 @@ func TestSlotsOfValkeyMoveWithAllDatabases(t *testing.T) {
 	}
 	defer conn.Close()
 	for i := range 500 { // so the target has more keys, and becomes the owner
-		if _, err := conn.Must("ASKING"); err != nil {
+		if _, err := conn.DoChecked("ASKING"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := conn.Must("SET", "{06S}new"+strconv.Itoa(i), "0"); err != nil {
+		if _, err := conn.DoChecked("SET", "{06S}new"+strconv.Itoa(i), "0"); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -315,7 +315,7 @@ func TestDirectivesOfValkeyAreKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	v, err := c.Must("CONFIG", "GET", "*")
+	v, err := c.DoChecked("CONFIG", "GET", "*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +326,7 @@ func TestDirectivesOfValkeyAreKnown(t *testing.T) {
 	}
 	for _, hidden := range []string{"io-threads-always-active", "cluster-message-gossip-perc"} { // * does not match them
 		d, known := config.Lookup(hidden)
-		v, err := c.Must("CONFIG", "GET", hidden)
+		v, err := c.DoChecked("CONFIG", "GET", hidden)
 		if err != nil || !known || len(v.Elems) != 2 || string(v.Elems[1].Str) != d.Default {
 			t.Errorf("%s: known %v, Valkey replies %q (%v)", hidden, known, v.AppendWire(nil), err)
 		}

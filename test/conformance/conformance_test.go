@@ -89,7 +89,7 @@ func testStreams(t *testing.T, limit time.Duration, longFrom string, args ...str
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ours.admin.Must("DEBUG", "LONG-FROM", longFrom); err != nil {
+	if _, err := ours.admin.DoChecked("DEBUG", "LONG-FROM", longFrom); err != nil {
 		t.Fatal(err)
 	}
 	p := &pair{ours: ours, theirs: theirs}

@@ -20,14 +20,14 @@ type listener struct {
 }
 
 func newListener(srv *peer.Server, admin *peer.Conn) (*listener, error) {
-	if _, err := admin.Must("CONFIG", "SET", "notify-keyspace-events", eventClasses); err != nil {
+	if _, err := admin.DoChecked("CONFIG", "SET", "notify-keyspace-events", eventClasses); err != nil {
 		return nil, err
 	}
 	c, err := srv.Dial()
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.Must("PSUBSCRIBE", "__keyevent@*__:*")
+	_, err = c.DoChecked("PSUBSCRIBE", "__keyevent@*__:*")
 	return &listener{Conn: c}, err
 }
 

@@ -43,7 +43,7 @@ func newSide(srv *peer.Server) (*side, error) {
 	s := &side{srv: srv, admin: admin}
 	// Expired keys stay until a command finds them, so that both servers have the same number of
 	// keys at every moment.
-	if _, err := admin.Must("DEBUG", "SET-ACTIVE-EXPIRE", "0"); err != nil {
+	if _, err := admin.DoChecked("DEBUG", "SET-ACTIVE-EXPIRE", "0"); err != nil {
 		return nil, err
 	}
 	s.events, err = newListener(srv, admin)
@@ -69,14 +69,14 @@ func (s *side) reset() error {
 			return err
 		}
 	}
-	if _, err := s.admin.Must("FLUSHALL"); err != nil {
+	if _, err := s.admin.DoChecked("FLUSHALL"); err != nil {
 		return err
 	}
 	args := append([]string{"CONFIG", "SET"}, settings...)
 	if !peer.Older(s.srv.Version, "7.2.0") {
 		args = append(args, settings72...)
 	}
-	if _, err := s.admin.Must(args...); err != nil {
+	if _, err := s.admin.DoChecked(args...); err != nil {
 		return err
 	}
 	_, err := s.events.take()
@@ -329,7 +329,7 @@ func (p *pair) compareData() (ours, theirs string, err error) {
 }
 
 func (s *side) digest() (string, error) {
-	v, err := s.admin.Must("DEBUG", "DIGEST")
+	v, err := s.admin.DoChecked("DEBUG", "DIGEST")
 	return string(v.Str), err
 }
 
@@ -378,10 +378,10 @@ const dbCount = 16
 func (s *side) data() ([]entry, error) {
 	var list []entry
 	for db := range dbCount {
-		if _, err := s.admin.Must("SELECT", strconv.Itoa(db)); err != nil {
+		if _, err := s.admin.DoChecked("SELECT", strconv.Itoa(db)); err != nil {
 			return nil, err
 		}
-		keys, err := s.admin.Must("KEYS", "*")
+		keys, err := s.admin.DoChecked("KEYS", "*")
 		if err != nil {
 			return nil, err
 		}
@@ -403,19 +403,19 @@ func (s *side) data() ([]entry, error) {
 }
 
 func (s *side) describe(e *entry) error {
-	typ, err := s.admin.Must("TYPE", e.key)
+	typ, err := s.admin.DoChecked("TYPE", e.key)
 	if err != nil {
 		return err
 	}
-	encoding, err := s.admin.Must("OBJECT", "ENCODING", e.key)
+	encoding, err := s.admin.DoChecked("OBJECT", "ENCODING", e.key)
 	if err != nil {
 		return err
 	}
-	value, err := s.admin.Must(readerOf(string(typ.Str), e.key)...)
+	value, err := s.admin.DoChecked(readerOf(string(typ.Str), e.key)...)
 	if err != nil {
 		return err
 	}
-	expiry, err := s.admin.Must("PEXPIRETIME", e.key)
+	expiry, err := s.admin.DoChecked("PEXPIRETIME", e.key)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func newWire(srv *peer.Server, loops int) (*wire, error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, err := c.Must("PING"); err != nil {
+		if _, err := c.DoChecked("PING"); err != nil {
 			return nil, err
 		}
 		w.probes = append(w.probes, c)
@@ -73,7 +73,7 @@ func (a answer) String() string {
 // ask sends bytes on a new connection to an empty server.
 func (w *wire) ask(in []byte, login bool, trips int) (answer, error) {
 	var a answer
-	if _, err := w.admin.Must("FLUSHALL"); err != nil {
+	if _, err := w.admin.DoChecked("FLUSHALL"); err != nil {
 		return a, err
 	}
 	c, err := w.srv.Dial()
@@ -82,7 +82,7 @@ func (w *wire) ask(in []byte, login bool, trips int) (answer, error) {
 	}
 	defer c.Close()
 	if login {
-		if _, err := c.Must("PING"); err != nil {
+		if _, err := c.DoChecked("PING"); err != nil {
 			return a, err
 		}
 	}
@@ -295,11 +295,11 @@ func testProtocol(t *testing.T, limit time.Duration, loops int, password string)
 	p := &wirePair{ours, theirs, password == ""}
 	if password != "" {
 		for _, w := range []*wire{ours, theirs} {
-			if _, err := w.admin.Must("CONFIG", "SET", "requirepass", password); err != nil {
+			if _, err := w.admin.DoChecked("CONFIG", "SET", "requirepass", password); err != nil {
 				t.Fatal(err)
 			}
 			for _, c := range append(w.probes, w.admin) {
-				if _, err := c.Must("AUTH", password); err != nil {
+				if _, err := c.DoChecked("AUTH", password); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -72,7 +72,7 @@ func runStorm(t *testing.T, seed uint64, length time.Duration) {
 	if s.g, err = newGenerator(s.replica); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := dialSide(t, master).admin.Must("DEBUG", "LONG-FROM", w.from([]string{"0", "1"})); err != nil {
+	if _, err := dialSide(t, master).admin.DoChecked("DEBUG", "LONG-FROM", w.from([]string{"0", "1"})); err != nil {
 		t.Fatal(err)
 	}
 	failures := make(chan error, stormClients)
@@ -281,10 +281,10 @@ func (s *storm) compare(t *testing.T) {
 	}
 	replica := dialSide(t, s.replica)
 	await(t, "the replica has the stream", func() bool {
-		if _, err := admin.admin.Must("SET", "the storm", "is over"); err != nil {
+		if _, err := admin.admin.DoChecked("SET", "the storm", "is over"); err != nil {
 			t.Fatal(err)
 		}
-		v, err := admin.admin.Must("WAIT", "1", "1000")
+		v, err := admin.admin.DoChecked("WAIT", "1", "1000")
 		return err == nil && v.Int == 1
 	})
 	want := plainData(t, admin)

@@ -35,7 +35,7 @@ func newWatchers(s *side) (*watchers, error) {
 		if err != nil {
 			return nil, err
 		}
-		id, err := c.Must("CLIENT", "ID")
+		id, err := c.DoChecked("CLIENT", "ID")
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func newWatchers(s *side) (*watchers, error) {
 		if i > 0 {
 			words = []string{"HELLO", "3"}
 		}
-		if _, err := c.Must(words...); err != nil {
+		if _, err := c.DoChecked(words...); err != nil {
 			return nil, err
 		}
 		w.conns = append(w.conns, c)

@@ -72,7 +72,7 @@ func (p *pair) resetWaiters() error {
 
 // waitingClients returns how many clients of a server wait.
 func (s *side) waitingClients() (int, error) {
-	v, err := s.admin.Must("INFO", "clients")
+	v, err := s.admin.DoChecked("INFO", "clients")
 	if err != nil {
 		return 0, err
 	}

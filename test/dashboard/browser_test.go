@@ -302,7 +302,7 @@ func TestBrowserShowsAnythingAsText(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer named.Close()
-	if _, err := named.Must("CLIENT", "SETNAME", markup); err != nil {
+	if _, err := named.DoChecked("CLIENT", "SETNAME", markup); err != nil {
 		t.Fatal(err)
 	}
 	b := openBrowser(t, startPage(t, "--connect", s.address()))

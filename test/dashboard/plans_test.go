@@ -63,7 +63,7 @@ func TestReplicationSurvivesANewPassword(t *testing.T) {
 		t.Errorf("the risks are %v", plan.Risks)
 	}
 	for _, words := range [][]string{{"CLIENT", "KILL", "TYPE", "replica"}, {"SET", "later", "1"}} {
-		if _, err := m.Must(words...); err != nil {
+		if _, err := m.DoChecked(words...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -162,7 +162,7 @@ func (p *page) rows(node, part string) [][]string {
 func TestClientsCanBeKilled(t *testing.T) {
 	withBoth(t, func(t *testing.T, p *page, s *server) {
 		victim, other := s.connect(), s.connect()
-		if _, err := victim.Must("CLIENT", "SETNAME", "victim"); err != nil {
+		if _, err := victim.DoChecked("CLIENT", "SETNAME", "victim"); err != nil {
 			t.Fatal(err)
 		}
 		kill := act.Request{Action: "kill", Node: s.address()}
@@ -176,7 +176,7 @@ func TestClientsCanBeKilled(t *testing.T) {
 		if _, err := victim.Do("PING"); err == nil {
 			t.Error("the client is still connected")
 		}
-		if _, err := other.Must("PING"); err != nil {
+		if _, err := other.DoChecked("PING"); err != nil {
 			t.Error("another client was killed: ", err)
 		}
 		p.refuses("no longer connected", "plan", kill)
@@ -225,7 +225,7 @@ func TestConnectionsHaveNamesAndStayOutOfTheSlowLog(t *testing.T) {
 func TestFullServerIsNamed(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, here, true)
-	if _, err := s.connect().Must("CONFIG", "SET", "maxclients", "1"); err != nil {
+	if _, err := s.connect().DoChecked("CONFIG", "SET", "maxclients", "1"); err != nil {
 		t.Fatal(err)
 	}
 	startPage(t, "--connect", s.address()).awaitProblem("rejects new connections, including")

@@ -76,7 +76,7 @@ func TestBrowserCharts(t *testing.T) {
 	b.click("Cancel")
 
 	victim := master.connect()
-	id, err := victim.Must("CLIENT", "ID")
+	id, err := victim.DoChecked("CLIENT", "ID")
 	if err != nil {
 		t.Fatal(err)
 	}

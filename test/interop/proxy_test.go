@@ -49,7 +49,7 @@ func startProxy(t *testing.T, masters []*peer.Server, lines ...string) *site {
 		c, err := peer.Connect(s.sock())
 		if err == nil {
 			defer c.Close()
-			_, err = c.Must("DBSIZE")
+			_, err = c.DoChecked("DBSIZE")
 		}
 		return err
 	})

@@ -127,7 +127,7 @@ func (r *recorder) tracksKeys() bool {
 	c, err := r.srv.Dial()
 	r.ok(err)
 	defer c.Close()
-	if _, err := c.Must("HELLO", "3"); err != nil {
+	if _, err := c.DoChecked("HELLO", "3"); err != nil {
 		r.Fatal(err)
 	}
 	v, err := c.Do("CLIENT", "TRACKING", "ON", "OPTIN")
@@ -156,7 +156,7 @@ func (r *recorder) must(words ...string) (v resp.Value) {
 	for _, srv := range r.servers() {
 		c, err := srv.Dial()
 		r.ok(err)
-		v, err = c.Must(words...)
+		v, err = c.DoChecked(words...)
 		c.Close()
 		r.ok(err)
 	}

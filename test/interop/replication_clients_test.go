@@ -151,7 +151,7 @@ func TestNewDataInvalidateCaches(t *testing.T) {
 			}
 			defer c.Close()
 			for _, words := range [][]string{{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON"}, {"GET", "k"}} {
-				if _, err := c.Must(words...); err != nil {
+				if _, err := c.DoChecked(words...); err != nil {
 					t.Fatal(err)
 				}
 			}

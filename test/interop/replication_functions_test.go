@@ -44,7 +44,7 @@ func sameLibraries(t *testing.T, when string, master, replica *server) {
 // must sends a request; an error ends the test.
 func (n *server) must(t *testing.T, words ...string) string {
 	t.Helper()
-	v, err := n.admin.Must(words...)
+	v, err := n.admin.DoChecked(words...)
 	if err != nil {
 		t.Fatalf("%s: %v: %v", n, words[:2], err)
 	}

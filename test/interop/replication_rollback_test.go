@@ -77,7 +77,7 @@ func (n *server) crashAndComeBack(t *testing.T, args ...string) {
 // pathOf returns the path of a file in the server's dir.
 func (n *server) pathOf(t *testing.T, name string) string {
 	t.Helper()
-	v, err := n.admin.Must("CONFIG", "GET", "dir")
+	v, err := n.admin.DoChecked("CONFIG", "GET", "dir")
 	noError(t, err)
 	return filepath.Join(string(v.Elems[1].Str), name)
 }

@@ -67,7 +67,7 @@ func (s *storm) finish() {
 	c := dial(s.t, s.srv, 1)[0]
 	must := func(words ...string) resp.Value {
 		s.t.Helper()
-		v, err := c.Must(words...)
+		v, err := c.DoChecked(words...)
 		if err != nil {
 			s.t.Fatalf("seed %d: %v", s.seed, err)
 		}
@@ -239,7 +239,7 @@ func TestGateStopsEverybody(t *testing.T) {
 			return fmt.Errorf("a flush replies %s", text(vs[1]))
 		}
 		if n%64 == 0 {
-			_, err = c.Must("DEBUG", "MEMCHECK")
+			_, err = c.DoChecked("DEBUG", "MEMCHECK")
 		}
 		return err
 	})
@@ -254,12 +254,12 @@ func TestFlushIsSeenByAllAtOnce(t *testing.T) {
 	for n := 0; n < 300; n++ {
 		mark := fmt.Sprintf("mark:%d", n)
 		for i, words := range [][]string{{"SET", mark, "1"}, {"FLUSHALL"}} {
-			if _, err := conns[(n+i)%len(conns)].Must(words...); err != nil {
+			if _, err := conns[(n+i)%len(conns)].DoChecked(words...); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for _, c := range conns {
-			if v, err := c.Must("EXISTS", mark); err != nil || v.Int != 0 {
+			if v, err := c.DoChecked("EXISTS", mark); err != nil || v.Int != 0 {
 				t.Fatalf("round %d: a flushed key is there: %d %v", n, v.Int, err)
 			}
 		}

@@ -100,7 +100,7 @@ func checkMemory(t *testing.T, srv *peer.Server) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Must("DEBUG", "MEMCHECK"); err != nil {
+	if _, err := c.DoChecked("DEBUG", "MEMCHECK"); err != nil {
 		t.Errorf("%s: %v", srv, err)
 	}
 }
@@ -202,7 +202,7 @@ func shrinkAndReport(t *testing.T, seed uint64, ops []op, plain, other *runner) 
 // differingKeys returns the keys whose values differ, with both values.
 func differingKeys(a, b *runner) string {
 	var text strings.Builder
-	list, err := a.admin.Must("KEYS", "*")
+	list, err := a.admin.DoChecked("KEYS", "*")
 	if err != nil {
 		return err.Error()
 	}

@@ -102,7 +102,7 @@ type runner struct {
 // run performs a stream on an empty server.
 func (r *runner) run(seed uint64, ops []op) (o outcome, err error) {
 	r.rand = rand.New(rand.NewPCG(seed, 0x77617973))
-	if _, err = r.admin.Must("FLUSHALL"); err != nil {
+	if _, err = r.admin.DoChecked("FLUSHALL"); err != nil {
 		return o, err
 	}
 	if err = r.configure(); err != nil {
@@ -112,7 +112,7 @@ func (r *runner) run(seed uint64, ops []op) (o outcome, err error) {
 	if r.long {
 		from = "1"
 	}
-	if _, err = r.admin.Must("DEBUG", "LONG-FROM", from); err != nil {
+	if _, err = r.admin.DoChecked("DEBUG", "LONG-FROM", from); err != nil {
 		return o, err
 	}
 	var conns [connCount]*peer.Conn
@@ -136,7 +136,7 @@ func (r *runner) run(seed uint64, ops []op) (o outcome, err error) {
 		}
 		i = end
 	}
-	v, err := r.admin.Must("DEBUG", "DIGEST")
+	v, err := r.admin.DoChecked("DEBUG", "DIGEST")
 	if err != nil {
 		return o, err
 	}
@@ -146,7 +146,7 @@ func (r *runner) run(seed uint64, ops []op) (o outcome, err error) {
 
 // recordEncodings records the encodings of all values.
 func (r *runner) recordEncodings() error {
-	list, err := r.admin.Must("KEYS", "*")
+	list, err := r.admin.DoChecked("KEYS", "*")
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (r *runner) recordEncodings() error {
 }
 
 func (r *runner) configure() error {
-	_, err := r.admin.Must(append([]string{"CONFIG", "SET"}, r.thresholds(r.rand)...)...)
+	_, err := r.admin.DoChecked(append([]string{"CONFIG", "SET"}, r.thresholds(r.rand)...)...)
 	return err
 }
 

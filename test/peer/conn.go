@@ -37,7 +37,7 @@ func (s *Server) Dial() (*Conn, error) {
 	if s.password == "" {
 		return conn, nil
 	}
-	if _, err := conn.Must("AUTH", s.password); err != nil {
+	if _, err := conn.DoChecked("AUTH", s.password); err != nil {
 		conn.Close()
 		return nil, err
 	}
@@ -152,8 +152,8 @@ func (c *Conn) Do(words ...string) (resp.Value, error) {
 	return Parse(raw)
 }
 
-// Must does what Do does, and returns an error if the reply is an error.
-func (c *Conn) Must(words ...string) (resp.Value, error) {
+// DoChecked does what Do does, and returns an error if the reply is an error.
+func (c *Conn) DoChecked(words ...string) (resp.Value, error) {
 	v, err := c.Do(words...)
 	if err == nil && v.IsError() {
 		err = fmt.Errorf("peer: %q: %s", words, v.Str)

@@ -34,44 +34,44 @@ type cacheRelay struct {
 	breaks   atomic.Bool  // each of the other connections ends in place of its next reply
 	replies  sync.RWMutex // while it is locked, replies on the other connections wait
 
-	mu   sync.Mutex
-	ears []net.Conn // connections for invalidations
+	mu          sync.Mutex
+	subscribers []net.Conn // connections for invalidations
 }
 
 func startRelay(t *testing.T, server *peer.Server) *cacheRelay {
 	r := &cacheRelay{sock: filepath.Join(shortDir(t), "relay")}
 	relay.Start(t, server.Sock(), relay.Options{Socket: r.sock, Copiers: func() (requests, replies relay.Copier) {
-		var isEar atomic.Bool
-		requests = func(far, near net.Conn) { r.carryRequests(near, far, &isEar) }
-		replies = func(near, far net.Conn) { r.carryReplies(far, near, &isEar) }
+		var isSubscriber atomic.Bool
+		requests = func(far, near net.Conn) { r.carryRequests(near, far, &isSubscriber) }
+		replies = func(near, far net.Conn) { r.carryReplies(far, near, &isSubscriber) }
 		return requests, replies
 	}})
 	return r
 }
 
-func (r *cacheRelay) carryRequests(near, far net.Conn, isEar *atomic.Bool) {
+func (r *cacheRelay) carryRequests(near, far net.Conn, isSubscriber *atomic.Bool) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := near.Read(b)
 		if err != nil {
 			return
 		}
-		if bytes.Contains(b[:n], []byte("PREFIX")) && isEar.CompareAndSwap(false, true) {
+		if bytes.Contains(b[:n], []byte("PREFIX")) && isSubscriber.CompareAndSwap(false, true) {
 			r.mu.Lock()
-			r.ears = append(r.ears, near)
+			r.subscribers = append(r.subscribers, near)
 			r.mu.Unlock()
 		}
 		far.Write(b[:n])
 	}
 }
 
-func (r *cacheRelay) carryReplies(far, near net.Conn, isEar *atomic.Bool) {
+func (r *cacheRelay) carryReplies(far, near net.Conn, isSubscriber *atomic.Bool) {
 	var in []byte
 	for b := make([]byte, 64<<10); ; {
 		n, err := far.Read(b)
 		if err != nil {
 			return
 		}
-		if !isEar.Load() {
+		if !isSubscriber.Load() {
 			r.replies.RLock()
 			if r.breaks.Load() {
 				near.Close()
@@ -92,11 +92,11 @@ func (r *cacheRelay) carryReplies(far, near net.Conn, isEar *atomic.Bool) {
 	}
 }
 
-// cutEars ends the connections for invalidations.
-func (r *cacheRelay) cutEars() {
+// cutSubscribers ends the connections for invalidations.
+func (r *cacheRelay) cutSubscribers() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range r.ears {
+	for _, c := range r.subscribers {
 		c.Close()
 	}
 }
@@ -384,7 +384,7 @@ func TestCacheNeedsItsInvalidations(t *testing.T) {
 	c.AwaitIs("GET hot:a", "1")
 	p.direct.Want("SET hot:a 2", "OK")
 	c.Want("GET hot:a", "2")
-	p.cutEars()
+	p.cutSubscribers()
 	p.silent.Store(false)
 	c.cache("GET hot:a", "2")
 
@@ -396,7 +396,7 @@ func TestCacheNeedsItsInvalidations(t *testing.T) {
 
 	p.direct.Want("ACL SETUSER default -client|tracking", "OK")
 	p.direct.Want("SET hot:a 4", "OK")
-	p.cutEars()
+	p.cutSubscribers()
 	wait.For(t, "the reason in the log", func() bool { return strings.Contains(p.log.Text(), "are not cached: cache_prefixes needs") })
 	c.AwaitIs("GET hot:a", "4")
 	p.direct.Want("SET hot:a 5", "OK")

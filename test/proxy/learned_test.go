@@ -34,7 +34,7 @@ func TestScriptsOutlastAnUpgradeAndAFloodOfOthers(t *testing.T) {
 	r.awaitRetired()
 	inTransaction()
 	for i := range 17 {
-		_, err := c.Conn.Must("EVAL", fmt.Sprint("return ", i, " --", strings.Repeat("x", 1<<20)), "1", "k")
+		_, err := c.Conn.DoChecked("EVAL", fmt.Sprint("return ", i, " --", strings.Repeat("x", 1<<20)), "1", "k")
 		must(t, err)
 	}
 	inTransaction()

@@ -330,13 +330,13 @@ func TestWhatOperatorsSee(t *testing.T) {
 	sock, _ := start(t, pool{servers(t, 2), []string{"slowlog_log_slower_than: 200000", "slowlog_max_len: 2", patient}})
 	c := clientOn(t, connect(t, sock))
 	const script = "local t=redis.call('TIME') repeat local n=redis.call('TIME') until (n[1]-t[1])*1e6+n[2]-t[2]>250000"
-	if _, err := c.Must("EVAL", script, "1", "k"); err != nil {
+	if _, err := c.DoChecked("EVAL", script, "1", "k"); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.Ask("SLOWLOG GET 1"); !strings.Contains(got, "[EVAL local t=") {
 		t.Errorf("SLOWLOG GET: %s", got)
 	}
-	entry, err := c.Must("PROXY", "SLOWLOG", "-1")
+	entry, err := c.DoChecked("PROXY", "SLOWLOG", "-1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -500,7 +500,7 @@ func TestTransactionOfShortRunsNeedsLittleMemory(t *testing.T) {
 			c.Next() // EXEC tells whether all were queued
 		}
 	}
-	if v, err := c.Must("EXEC"); err != nil || len(v.Elems) != 4*rounds {
+	if v, err := c.DoChecked("EXEC"); err != nil || len(v.Elems) != 4*rounds {
 		t.Fatalf("%d replies: %v", len(v.Elems), err)
 	}
 	if grown := r.memoryKB("VmData") - before; grown > mostKB {
@@ -515,7 +515,7 @@ func TestKeysWaitInAFile(t *testing.T) {
 	const keysEach, keySize = 25_000, 1000
 	for i, s := range all {
 		const fill = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, '') end"
-		if _, err := connect(t, s.Sock()).Must("EVAL", fill, "0", fmt.Sprint(i, strings.Repeat("k", keySize)), fmt.Sprint(keysEach)); err != nil {
+		if _, err := connect(t, s.Sock()).DoChecked("EVAL", fill, "0", fmt.Sprint(i, strings.Repeat("k", keySize)), fmt.Sprint(keysEach)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -525,7 +525,7 @@ func TestKeysWaitInAFile(t *testing.T) {
 	before := r.memoryKB("VmHWM")
 	leaver.Say("KEYS *")
 	leaver.Close()
-	v, err := c.Must("KEYS", "*")
+	v, err := c.DoChecked("KEYS", "*")
 	if err != nil {
 		t.Fatal(err)
 	}

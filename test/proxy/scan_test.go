@@ -34,7 +34,7 @@ func TestScanOfAnOlderProxyGoesOn(t *testing.T) {
 		if cursor%1024 != stamp {
 			t.Fatalf("cursor %d lacks the stamp %d", cursor, stamp)
 		}
-		v, err := d.Must("SCAN", fmt.Sprint(cursor))
+		v, err := d.DoChecked("SCAN", fmt.Sprint(cursor))
 		must(t, err)
 		for _, key := range v.Elems[1].Elems {
 			seen[string(key.Str)] = true
@@ -113,7 +113,7 @@ func scanAcrossRestart(t *testing.T, d *deployment, hops, hidesRunID bool) (miss
 		if hops {
 			c = d.client(t)
 		}
-		v, err := c.Must("SCAN", cmp.Or(cursor, "0"), "COUNT", "40")
+		v, err := c.DoChecked("SCAN", cmp.Or(cursor, "0"), "COUNT", "40")
 		must(t, err)
 		for _, key := range v.Elems[1].Elems {
 			seen[string(key.Str)] = true
@@ -144,7 +144,7 @@ func TestScanEndsAlthoughTheServerClosesConnections(t *testing.T) {
 				}
 				seen, total := map[string]bool{}, 0
 				for cursor := ""; cursor != "0" && total <= 2*keys; {
-					v, err := c.Must("SCAN", cmp.Or(cursor, "0"), "COUNT", "40")
+					v, err := c.DoChecked("SCAN", cmp.Or(cursor, "0"), "COUNT", "40")
 					must(t, err)
 					for _, key := range v.Elems[1].Elems {
 						seen[string(key.Str)] = true

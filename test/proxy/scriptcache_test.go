@@ -62,7 +62,7 @@ func TestScriptsWithoutKeys(t *testing.T) {
 		"#!lua name=mixed\nredis.register_function('eight', function() return 8 end)\n" +
 			"redis.register_function('list', function(keys) return redis.call('KEYS', keys[1]) end)",
 	} {
-		if _, err := c.Must("FUNCTION", "LOAD", library); err != nil {
+		if _, err := c.DoChecked("FUNCTION", "LOAD", library); err != nil {
 			t.Fatal(err)
 		}
 	}

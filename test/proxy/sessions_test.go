@@ -200,7 +200,7 @@ func eachElementLeavesOnce(t *testing.T, d *deployment) {
 		w := connect(t, d.sock)
 		all.Go(func() {
 			for range each {
-				v, err := w.Must("BLPOP", one, other, "0")
+				v, err := w.DoChecked("BLPOP", one, other, "0")
 				if err != nil || len(v.Elems) != 2 {
 					t.Errorf("BLPOP: %s, error %v", v.Text(), err)
 					return
@@ -305,7 +305,7 @@ func scriptsAndFunctions(t *testing.T, d *deployment) {
 	c.Want("SCRIPT LOAD "+script, sha)
 	c.Want(run+other, other)
 	c.Want("SCRIPT KILL", "-NOTBUSY")
-	if v, err := c.Must("FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('first', function(keys) return keys[1] end)"); err != nil {
+	if v, err := c.DoChecked("FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('first', function(keys) return keys[1] end)"); err != nil {
 		t.Fatal(v.Text(), err)
 	}
 	c.Want("FCALL first 1 "+one, one)
@@ -318,7 +318,7 @@ func scriptsAndFunctions(t *testing.T, d *deployment) {
 func scanAll(t *testing.T, c *peer.Conn, between func()) (keys []string) {
 	t.Helper()
 	for cursor := "0"; ; between() {
-		v, err := c.Must("SCAN", cursor, "COUNT", "20")
+		v, err := c.DoChecked("SCAN", cursor, "COUNT", "20")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -363,14 +363,14 @@ func allKeys(t *testing.T, d *deployment) {
 }
 
 func clientSideCaching(t *testing.T, d *deployment) {
-	c, reader, prefixes, old, ear := d.client(t), d.client(t), d.client(t), d.client(t), d.client(t)
+	c, reader, prefixes, old, subscriber := d.client(t), d.client(t), d.client(t), d.client(t), d.client(t)
 	one, other := c.crossPlaceKeys("k")
 	reader.Ask("HELLO 3")
 	reader.Want("CLIENT TRACKING on", "OK")
 	prefixes.Ask("HELLO 3")
 	prefixes.Want("CLIENT TRACKING on BCAST PREFIX user:", "OK")
-	id := ear.Ask("CLIENT ID")
-	ear.Ask("SUBSCRIBE __redis__:invalidate")
+	id := subscriber.Ask("CLIENT ID")
+	subscriber.Ask("SUBSCRIBE __redis__:invalidate")
 	old.Want("CLIENT TRACKING on OPTIN REDIRECT "+id, "OK")
 	reader.Want("MGET "+one+" "+other, "[nil nil]")
 	old.Want("GET "+one, "nil")
@@ -380,7 +380,7 @@ func clientSideCaching(t *testing.T, d *deployment) {
 		c.Want("SET "+key+" 1", "OK")
 		reader.WantNext("[invalidate [" + key + "]]")
 	}
-	ear.WantNext("[message __redis__:invalidate [" + other + "]]")
+	subscriber.WantNext("[message __redis__:invalidate [" + other + "]]")
 	c.Want("SET "+one+" 2", "OK") // the reader has not read the key again
 	c.Want("SET user:7 x", "OK")
 	prefixes.WantNext("[invalidate [user:7]]")

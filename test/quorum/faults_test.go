@@ -116,9 +116,9 @@ func (o *operator) cut(what string, block func()) []event {
 }
 
 // partition lets no other host hear that of a server. deaf says that it hears nothing either.
-func (o *operator) partition(n *node, deaf bool) []event {
+func (o *operator) partition(n *node, bothWays bool) []event {
 	return o.cut(n.host+" is partitioned", func() {
-		o.net.Isolate(n.machine, true, deaf)
+		o.net.Isolate(n.machine, true, bothWays)
 		o.partitioned = n.machine
 	})
 }

@@ -63,7 +63,7 @@ func (r *Ring) Listen(s *Server) *Events {
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	if _, err := c.Must("PSUBSCRIBE", "*"); err != nil {
+	if _, err := c.DoChecked("PSUBSCRIBE", "*"); err != nil {
 		r.T.Fatal(err)
 	}
 	e, over := &Events{}, make(chan struct{})

@@ -53,7 +53,7 @@ func TestServersWithoutPortsHaveFilesOfTheirOwn(t *testing.T) {
 		c, err := peer.StartKvorum(t, "--dir", dir).Dial()
 		check(t, err)
 		defer c.Close()
-		v, err := c.Must("SHARED", "STATUS")
+		v, err := c.DoChecked("SHARED", "STATUS")
 		check(t, err)
 		return client.Fields(v)["file"]
 	}

@@ -149,8 +149,8 @@ func (r *ring) disturbNode(n *member) {
 		r.sunder([]int{a}, []int{b})
 	case 1:
 		r.note("%d does not hear %d", b, a)
-		r.deaf[[2]int{a, b}] = true
-		later(func() { delete(r.deaf, [2]int{a, b}) })
+		r.dropped[[2]int{a, b}] = true
+		later(func() { delete(r.dropped, [2]int{a, b}) })
 	case 2:
 		r.sunder([]int{a}, hosts)
 	case 3:
@@ -188,7 +188,7 @@ func (r *ring) disturbNode(n *member) {
 func (r *ring) endFaults() {
 	r.note("all faults end")
 	clear(r.cut)
-	clear(r.deaf)
+	clear(r.dropped)
 	r.rejected = nil
 	for _, n := range r.members {
 		n.busStalled = false

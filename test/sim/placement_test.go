@@ -160,7 +160,7 @@ func TestFailedSpreadingDoublesTheDelay(t *testing.T) {
 		n.reconfigure()
 	}
 	r.run(2000)
-	r.deaf[[2]int{3, 1}], r.deaf[[2]int{3, 2}] = true, true
+	r.dropped[[2]int{3, 1}], r.dropped[[2]int{3, 2}] = true, true
 	var pauses []int64
 	for end := r.now + 20*spreadDelay; r.now < end; {
 		was := r.someFailsOver()

@@ -175,8 +175,8 @@ func (w *world) disturbRing() {
 		w.sunder([]int{a}, []int{b})
 	case 1:
 		w.note("%d does not hear %d", b, a)
-		w.deaf[[2]int{a, b}] = true
-		later(func() { delete(w.deaf, [2]int{a, b}) })
+		w.dropped[[2]int{a, b}] = true
+		later(func() { delete(w.dropped, [2]int{a, b}) })
 	case 2, 3:
 		w.sunder([]int{a}, hosts)
 	case 4: // a master alone with one Sentinel
@@ -258,7 +258,7 @@ func (w *world) sunder(some, others []int) {
 func (w *world) endRingFaults() {
 	w.note("all faults end")
 	clear(w.cut)
-	clear(w.deaf)
+	clear(w.dropped)
 	w.rejected = nil
 	for _, n := range w.nodes[1:] {
 		n.frozen = false

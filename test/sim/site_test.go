@@ -101,8 +101,8 @@ func (s *sites) separate() {
 			a.stop()
 		}
 		for _, b := range s.standby {
-			s.deaf[[2]int{a.id, b.id}] = kind != 1
-			s.deaf[[2]int{b.id, a.id}] = kind != 2
+			s.dropped[[2]int{a.id, b.id}] = kind != 1
+			s.dropped[[2]int{b.id, a.id}] = kind != 2
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (s *sites) reunite(old, masters []*member) (violations []string) {
 		had[n] = n.keys()
 	}
 	s.note("the sites have contact")
-	clear(s.deaf)
+	clear(s.dropped)
 	for _, n := range old {
 		n.restart()
 	}
@@ -188,7 +188,7 @@ func (s *sites) reunite(old, masters []*member) (violations []string) {
 	if serves || !all(old, func(n *member) bool { return !n.view.OK && bytes.Equal(n.keys(), had[n]) }) {
 		violations = append(violations, "C8")
 	}
-	clear(s.deaf)
+	clear(s.dropped)
 	s.run(2 * clusterTimeout)
 	if !all(masters, func(n *member) bool { return n.takesWrites() && bytes.HasPrefix(n.keys(), had[n]) }) {
 		violations = append(violations, "C7")
@@ -254,7 +254,7 @@ func loseSite(t *testing.T, seed uint64, fencing bool) []string {
 		switch n := promoted[s.rnd.Intn(len(promoted))]; {
 		case !fencing:
 		case s.rnd.Intn(20) == 0:
-			clear(s.deaf)
+			clear(s.dropped)
 		case s.rnd.Intn(10) == 0:
 			n.stop()
 			n.start()

@@ -72,7 +72,7 @@ type world struct {
 
 	group    int               // servers per master that Sentinels watch
 	guards   []*guard          // Sentinels that watch the servers
-	deaf     map[[2]int]bool   // packets from the first to the second host are lost
+	dropped  map[[2]int]bool   // packets from the first to the second host are lost
 	named    map[string]string // master by name and epoch of a configuration
 	manual   map[*guard]bool   // Sentinels that were told to begin a failover: true until they have begun to lead it
 	switches int               // events +switch-master
@@ -80,7 +80,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64, size int) *world {
-	w := &world{t: t, rnd: rng.New(seed), fails: 20, cut: map[[2]int]bool{}, deaf: map[[2]int]bool{}}
+	w := &world{t: t, rnd: rng.New(seed), fails: 20, cut: map[[2]int]bool{}, dropped: map[[2]int]bool{}}
 	for i := range size {
 		n := w.newNode(i)
 		w.nodes = append(w.nodes, n)
@@ -142,7 +142,7 @@ func (w *world) note(format string, args ...any) {
 
 // open reports whether packets pass from one host to another.
 func (w *world) open(from, to int) bool {
-	return !w.cut[[2]int{min(from, to), max(from, to)}] && !w.deaf[[2]int{from, to}]
+	return !w.cut[[2]int{min(from, to), max(from, to)}] && !w.dropped[[2]int{from, to}]
 }
 
 // await lets time pass until a condition holds.

@@ -41,7 +41,7 @@ func Dial(t testing.TB, s *peer.Server) Caller {
 // Must sends a request and returns its reply. An error reply ends the test.
 func (c Caller) Must(words ...string) resp.Value {
 	c.T.Helper()
-	return c.checked(c.Conn.Must(words...))
+	return c.checked(c.Conn.DoChecked(words...))
 }
 
 // Try sends a request and returns its reply, which may be an error reply.

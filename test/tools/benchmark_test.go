@@ -54,10 +54,10 @@ func TestBenchmarkSendsWhatWasAsked(t *testing.T) {
 	}
 	defer c.Close()
 	run := func(args string) string {
-		if _, err := c.Must("FLUSHALL"); err != nil {
+		if _, err := c.DoChecked("FLUSHALL"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Must("CONFIG", "RESETSTAT"); err != nil {
+		if _, err := c.DoChecked("CONFIG", "RESETSTAT"); err != nil {
 			t.Fatal(err)
 		}
 		b := call{name: "redis-benchmark", ours: true, args: append([]string{"-s", s.Sock()}, strings.Fields(args)...)}
@@ -68,7 +68,7 @@ func TestBenchmarkSendsWhatWasAsked(t *testing.T) {
 		return r.out
 	}
 	calls := func(command string) int {
-		v, err := c.Must("INFO", "commandstats")
+		v, err := c.DoChecked("INFO", "commandstats")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ func TestBenchmarkSendsWhatWasAsked(t *testing.T) {
 	if n := calls("set"); n != 10007 {
 		t.Errorf("%d calls of SET", n)
 	}
-	if v, err := c.Must("DBSIZE"); err != nil || v.Int != 50 {
+	if v, err := c.DoChecked("DBSIZE"); err != nil || v.Int != 50 {
 		t.Errorf("%d keys, %v", v.Int, err)
 	}
 	run("-n 10000 --mix get:9,set:1 -r 1000 --skew 0.99")

@@ -67,13 +67,13 @@ func TestToolsWorkOnAWholeCluster(t *testing.T) {
 		t.Error(out)
 	}
 	for _, c := range nodes {
-		if _, err := c.Must("CONFIG", "RESETSTAT"); err != nil {
+		if _, err := c.DoChecked("CONFIG", "RESETSTAT"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	run("redis-benchmark", "", "--cluster", "-q", "-t", "set", "-n", "5000", "-r", "1000", "-P", "4")
 	calls := sum(t, nodes, func(c *peer.Conn) int {
-		v, err := c.Must("INFO", "commandstats")
+		v, err := c.DoChecked("INFO", "commandstats")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ func TestEndlessModesPrintWhatRedisCliPrints(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Must("SET", "k", "v"); err != nil {
+	if _, err := c.DoChecked("SET", "k", "v"); err != nil {
 		t.Fatal(err)
 	}
 	for mode, want := range endlessModes {
@@ -57,7 +57,7 @@ func TestKeyStatsKnowsTheLargestKeys(t *testing.T) {
 	}
 	defer c.Close()
 	for _, words := range []string{"DEBUG POPULATE 500 key 10", "SET second " + strings.Repeat("x", 3000), "RPUSH first " + strings.Repeat("y ", 5000)} {
-		if _, err := c.Must(strings.Fields(words)...); err != nil {
+		if _, err := c.DoChecked(strings.Fields(words)...); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -17,7 +17,7 @@ func TestHotKeysNeedNoPolicy(t *testing.T) {
 	}
 	defer c.Close()
 	do := func(words ...string) string {
-		v, err := c.Must(words...)
+		v, err := c.DoChecked(words...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -60,7 +60,7 @@ func TestModesPrintWhatRedisCliPrints(t *testing.T) {
 	}
 	defer c.Close()
 	for _, words := range []string{"DEBUG POPULATE 1000 key 10", "RPUSH l a b c", "SADD s a b", "HSET h f v", "ZADD z 1 a", "XADD x * f v", "PFADD p a"} {
-		if _, err := c.Must(strings.Fields(words)...); err != nil {
+		if _, err := c.DoChecked(strings.Fields(words)...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -106,7 +106,7 @@ func TestSnapshotsAreWholeOrAbsent(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if _, err := c.Must("DEBUG", "POPULATE", "50000", "key", "100"); err != nil {
+		if _, err := c.DoChecked("DEBUG", "POPULATE", "50000", "key", "100"); err != nil {
 			t.Fatal(err)
 		}
 		save := call{name: "redis-cli", ours: true, args: []string{"-s", s.Sock(), "--rdb", filepath.Join(dir, "dump.rdb")}}
@@ -119,11 +119,11 @@ func TestSnapshotsAreWholeOrAbsent(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer copied.Close()
-		want, err := c.Must("DEBUG", "DIGEST")
+		want, err := c.DoChecked("DEBUG", "DIGEST")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if have, err := copied.Must("DEBUG", "DIGEST"); err != nil || string(have.Str) != string(want.Str) {
+		if have, err := copied.DoChecked("DEBUG", "DIGEST"); err != nil || string(have.Str) != string(want.Str) {
 			t.Errorf("diskless %s: digest %s, %v, want %s", diskless, have.Str, err, want.Str)
 		}
 	}

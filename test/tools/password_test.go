@@ -20,7 +20,7 @@ func TestPasswordsAreNotShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	if _, err := c.Must("CONFIG", "SET", "requirepass", "secret"); err != nil {
+	if _, err := c.DoChecked("CONFIG", "SET", "requirepass", "secret"); err != nil {
 		t.Fatal(err)
 	}
 	first, _ := startCluster(t)

@@ -89,7 +89,7 @@ func TestPromptWaitsForNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if v, err := c.Must("INFO", "commandstats"); err != nil || strings.Contains(string(v.Str), "cmdstat_command") {
+	if v, err := c.DoChecked("INFO", "commandstats"); err != nil || strings.Contains(string(v.Str), "cmdstat_command") {
 		t.Errorf("%v\n%s", err, v.Str)
 	}
 }
@@ -127,7 +127,7 @@ func TestInterruptsEndWhatWaits(t *testing.T) {
 	defer other.Close()
 	term.press("SUBSCRIBE news\r")
 	term.await("press Ctrl-C to quit or any key to type command")
-	if _, err := other.Must("PUBLISH", "news", "hello"); err != nil {
+	if _, err := other.DoChecked("PUBLISH", "news", "hello"); err != nil {
 		t.Fatal(err)
 	}
 	term.await(`3) "hello"`)
@@ -139,14 +139,14 @@ func TestInterruptsEndWhatWaits(t *testing.T) {
 	term.await("[2]>\n") // subscribed, the prompt was another one
 	term.press("MONITOR\r")
 	term.await("MONITOR\nOK\n")
-	if _, err := other.Must("SET", "seen", "1"); err != nil {
+	if _, err := other.DoChecked("SET", "seen", "1"); err != nil {
 		t.Fatal(err)
 	}
 	term.await(`"SET" "seen" "1"`)
 	term.press(ctrlC)
 	term.press("BLPOP none 0\r")
 	wait.For(t, "BLPOP waits", func() bool {
-		v, err := other.Must("INFO", "clients")
+		v, err := other.DoChecked("INFO", "clients")
 		return err == nil && strings.Contains(string(v.Str), "blocked_clients:1")
 	})
 	term.press(ctrlC)
@@ -168,7 +168,7 @@ func TestClientReconnects(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if _, err := other.Must("CLIENT", "KILL", "TYPE", "normal"); err != nil {
+	if _, err := other.DoChecked("CLIENT", "KILL", "TYPE", "normal"); err != nil {
 		t.Fatal(err)
 	}
 	term.press("SET a 1\r")

@@ -24,7 +24,7 @@ func (p *planner) failover() error {
 		return err
 	}
 	if p.picture.Misled() != nil {
-		return p.picture.MustBeOne()
+		return p.picture.CheckUnambiguous()
 	}
 	old, successor := p.picture.Node(g.Master), p.picture.Successor(g)
 	if p.To != "" {
@@ -110,7 +110,7 @@ func (p *planner) promote(way plan.Way, old, successor string) (err error) {
 		if _, err := p.info(p.ctx, successor); client.IsReply(err, "WRONGPASS", "NOAUTH") { // the action could not see the promotion
 			return err
 		}
-		says, err = text.Say("step.handover", old, successor), p.mustReach(old, successor)
+		says, err = text.Say("step.handover", old, successor), p.checkReachable(old, successor)
 		f.Seen, f.Successor.Name = p.server(old), p.listedAs(old, successor)
 	}
 	within := func(ctx context.Context) admin.Failover {
@@ -135,7 +135,7 @@ func (p *planner) follow(replica, master string) error {
 	master = p.addressFor(replica, master)
 	host, port := reach.Split(master)
 	p.changeRole(text.Say("step.follow", replica, master), replica, []string{"REPLICAOF", host, port})
-	return p.mustReach(replica, master)
+	return p.checkReachable(replica, master)
 }
 
 // addressFor returns the address of a server that another one is to be told.
@@ -156,17 +156,17 @@ func (p *planner) listedAs(master, replica string) string {
 	return replica
 }
 
-// mustReach returns an error if a server on another host would be told a loopback address, which there leads to another server.
-func (p *planner) mustReach(from, to string) error {
+// checkReachable returns an error if a server on another host would be told a loopback address, which there leads to another server.
+func (p *planner) checkReachable(from, to string) error {
 	if host, _ := reach.Split(to); reach.IsLoopback(host) && reach.IsRemote(p.ctx, from) {
 		return text.Say("error.loopback", from, to)
 	}
 	return nil
 }
 
-// mustSuitSentinels returns an error if the Sentinels of a group know one of its servers by a loopback address, and a new server is on
+// checkSuitsSentinels returns an error if the Sentinels of a group know one of its servers by a loopback address, and a new server is on
 // another host. They would pass that address on to it.
-func (p *planner) mustSuitSentinels(g *survey.Group, address string) error {
+func (p *planner) checkSuitsSentinels(g *survey.Group, address string) error {
 	hostOf := func(address string) string {
 		if !reach.IsRemote(p.ctx, address) {
 			return ""

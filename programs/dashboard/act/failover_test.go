@@ -11,7 +11,7 @@ func TestLoopbackAddressIsNotSentToAnotherHost(t *testing.T) {
 		refused  bool
 	}{{remote, "127.0.0.1:6379", true}, {remote, "localhost:6379", true}, {remote, "[::1]:6379", true},
 		{remote, "203.0.113.8:6379", false}, {"127.0.0.2:6379", "127.0.0.1:6379", false}} {
-		if err := p.mustReach(c.from, c.to); (err != nil) != c.refused {
+		if err := p.checkReachable(c.from, c.to); (err != nil) != c.refused {
 			t.Errorf("%s to %s: %v", c.from, c.to, err)
 		}
 	}

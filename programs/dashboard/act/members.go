@@ -25,18 +25,18 @@ func (p *planner) add() error {
 	if n := p.picture.Node(address); n != nil && (p.Role != survey.Sentinel || n.Role != survey.Sentinel) && (p.picture.Cluster || n.Role != survey.Master) {
 		return text.Say("error.member", address)
 	}
-	if err := p.mustBeAdministrator(); err != nil {
+	if err := p.checkAdministrator(); err != nil {
 		return err
 	}
 	if p.picture.Misled() != nil {
-		return p.picture.MustBeOne()
+		return p.picture.CheckUnambiguous()
 	}
 	if p.Role == survey.Master {
 		entry, err := p.entry(nil)
 		if err != nil {
 			return err
 		}
-		if err := p.mustReach(address, entry); err != nil {
+		if err := p.checkReachable(address, entry); err != nil {
 			return err
 		}
 		return p.manage(text.Say("step.add.master", address), admin.AddNode{Node: entry, New: address})
@@ -48,7 +48,7 @@ func (p *planner) add() error {
 	case p.Role != survey.Replica && p.Role != survey.Sentinel:
 		return text.Say("error.unknown", p.Role)
 	}
-	if err := p.mustSuitSentinels(g, address); err != nil {
+	if err := p.checkSuitsSentinels(g, address); err != nil {
 		return err
 	}
 	switch {
@@ -61,16 +61,16 @@ func (p *planner) add() error {
 	if err != nil {
 		return err
 	}
-	if err := p.mustReach(address, entry); err != nil {
+	if err := p.checkReachable(address, entry); err != nil {
 		return err
 	}
 	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID}
 	return p.manage(text.Say("step.follow", address, g.Master), op)
 }
 
-// mustBeAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
+// checkAdministrator returns an error unless a server of the deployment lets the person read its configuration. Otherwise the
 // page would connect to any address for anybody who may log in.
-func (p *planner) mustBeAdministrator() error {
+func (p *planner) checkAdministrator() error {
 	servers := p.servers()
 	if len(servers) == 0 {
 		return text.Say("error.nobody")
@@ -184,7 +184,7 @@ func (p *planner) addSentinel(g *survey.Group, address string) error {
 		return err
 	}
 	master := p.addressFor(address, g.Master)
-	if err := p.mustReach(address, master); err != nil {
+	if err := p.checkReachable(address, master); err != nil {
 		return err
 	}
 	name := watchedName(g)
@@ -237,7 +237,7 @@ func (p *planner) remove() error {
 		}
 	case p.isFrozen(n): // it must go on rejecting clients
 		gone = append(gone, p.picture.ReplicasOf(n.Address)...)
-		if err := p.mustBeAdministrator(); err != nil {
+		if err := p.checkAdministrator(); err != nil {
 			return err
 		}
 	case n.Role == survey.Replica && n.State != survey.Silent && n.Promises: // REPLICAOF NO ONE would make the replica the master of its group
@@ -257,7 +257,7 @@ func (p *planner) remove() error {
 			p.maybeAwaitUnlisted(n)
 		}
 	default:
-		if err := p.mustBeAdministrator(); err != nil { // no command is sent that a server could refuse
+		if err := p.checkAdministrator(); err != nil { // no command is sent that a server could refuse
 			return err
 		}
 	}

@@ -25,7 +25,7 @@ type target struct {
 // SET. Configuration files are rewritten when all servers have accepted the value.
 func (p *planner) setting() error {
 	if p.picture.Misled() != nil {
-		return p.picture.MustBeOne()
+		return p.picture.CheckUnambiguous()
 	}
 	name := strings.ToLower(strings.TrimSpace(p.Name))
 	targets, err := p.targets(name)

@@ -58,7 +58,7 @@ func (p *planner) backup() error {
 	if len(p.picture.Groups) == 0 {
 		return text.Say("error.nobody")
 	}
-	if err := p.mustBeAdministrator(); err != nil { // the folder is made before a server could refuse
+	if err := p.checkAdministrator(); err != nil { // the folder is made before a server could refuse
 		return err
 	}
 	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
@@ -116,7 +116,7 @@ func (p *planner) coverAllKeys() error {
 	for _, address := range p.picture.Unknown() {
 		p.risk("risk.unknown.node", address)
 	}
-	return p.picture.MustBeWhole()
+	return p.picture.CheckComplete()
 }
 
 // countMost is how long the keys of a prefix are counted for a plan.

@@ -187,7 +187,7 @@ func (s Store) receivers(ctx context.Context, node, name string, words, keys []s
 		address, err := s.place(append(keys, "")[0], "")
 		return []string{address}, err
 	}
-	if err := s.Picture.MustBeWhole(); err != nil {
+	if err := s.Picture.CheckComplete(); err != nil {
 		return nil, err
 	}
 	for _, g := range s.Picture.DistinctGroups() {

@@ -49,7 +49,7 @@ func (s Store) dial(ctx context.Context, address string) (*reach.Conn, error) {
 // if there is only one master, or a proxy that knows.
 func (s Store) place(key, group string) (string, error) {
 	p := s.Picture
-	if err := p.MustBeOne(); err != nil {
+	if err := p.CheckUnambiguous(); err != nil {
 		return "", err
 	}
 	if p.Cluster {

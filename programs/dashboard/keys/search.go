@@ -89,7 +89,7 @@ type search struct {
 // Search walks over the keys of all masters for a short time.
 func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 	if s.Picture.Misled() != nil {
-		return nil, s.Picture.MustBeOne()
+		return nil, s.Picture.CheckUnambiguous()
 	}
 	parent, err := text.Unescape(q.Prefix)
 	if err != nil {
