@@ -68,8 +68,8 @@ func rawText(v *resp.Value) string {
 	return string(v.Str)
 }
 
-// leastNodeTimeout is the smallest timeout that set-timeout accepts, in milliseconds.
-const leastNodeTimeout = 100
+// nodeTimeoutMin is the smallest timeout that set-timeout accepts, in milliseconds.
+const nodeTimeoutMin = 100
 
 // run sets the timeout on each node, and rewrites its configuration file.
 func (op SetTimeout) run(s *session) error {
@@ -77,8 +77,8 @@ func (op SetTimeout) run(s *session) error {
 	if err != nil {
 		return err
 	}
-	if op.TimeoutMs < leastNodeTimeout {
-		return fmt.Errorf("Setting a node timeout of less than %d milliseconds is a bad idea.", leastNodeTimeout)
+	if op.TimeoutMs < nodeTimeoutMin {
+		return fmt.Errorf("Setting a node timeout of less than %d milliseconds is a bad idea.", nodeTimeoutMin)
 	}
 	if err := s.open(first); err != nil {
 		return err

@@ -7,8 +7,8 @@ import (
 	"kvorum/client"
 )
 
-// formMost is how long new groups with min-sync-replicas may take to form: more than repl-diskless-sync-delay, 5 s.
-const formMost = 15 * time.Second
+// formWaitMax is how long new groups with min-sync-replicas may take to form: more than repl-diskless-sync-delay, 5 s.
+const formWaitMax = 15 * time.Second
 
 // awaitGroups waits while a master with slots and replicas commits no writes, as in a new cluster. It then does what checkGroups does.
 func (s *session) awaitGroups() error {
@@ -19,7 +19,7 @@ func (s *session) awaitGroups() error {
 		info, err := client.AskClusterStatus(n.do)
 		return err == nil && info.Group.Broken()
 	}
-	for end := time.Now().Add(formMost); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
+	for end := time.Now().Add(formWaitMax); time.Now().Before(end) && slices.ContainsFunc(s.masters(), forming); {
 		time.Sleep(joinPollInterval)
 	}
 	return s.checkGroups()

@@ -37,11 +37,11 @@ func (op Create) run(s *session) error {
 		}
 	}
 	count := len(s.nodes) / (op.Replicas + 1)
-	if count < plan.LeastMasters {
+	if count < plan.MastersMin {
 		return fmt.Errorf("*** ERROR: Invalid configuration for cluster creation.\n"+
 			"*** Redis Cluster requires at least %d master nodes.\n"+
 			"*** This is not possible with %d nodes and %d replicas per node.\n"+
-			"*** At least %d nodes are required.", plan.LeastMasters, len(s.nodes), op.Replicas, plan.LeastMasters*(op.Replicas+1))
+			"*** At least %d nodes are required.", plan.MastersMin, len(s.nodes), op.Replicas, plan.MastersMin*(op.Replicas+1))
 	}
 	if err := s.checkDistinct(); err != nil {
 		return err
@@ -225,7 +225,7 @@ func (o *Options) resolve(n *node) (string, error) {
 const (
 	joinPollInterval = 100 * time.Millisecond // between two looks whether nodes have joined
 	joinDot          = time.Second            // between two dots
-	joinMost         = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
+	joinWaitMax      = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
 	joinNode         = 150 * time.Millisecond
 
 	joinLine            = 75 * time.Microsecond // pause after a look, for each line of CLUSTER NODES
@@ -252,7 +252,7 @@ func (s *session) await(joined func() bool) error {
 	// A look reads N lines from each of N nodes, and must leave them time to join.
 	count := time.Duration(len(s.nodes))
 	pause := min(max(count*count*joinLine, joinPollInterval), joinPollIntervalMax)
-	for end := time.Now().Add(joinMost + count*joinNode); !joined(); time.Sleep(pause) {
+	for end := time.Now().Add(joinWaitMax + count*joinNode); !joined(); time.Sleep(pause) {
 		if time.Now().After(end) {
 			return s.whyNotJoined()
 		}
@@ -284,7 +284,7 @@ func (s *session) whyNotJoined() error {
 			}
 		}
 	}
-	text := fmt.Sprintf("The nodes have not joined within %.0f s.", joinMost.Seconds())
+	text := fmt.Sprintf("The nodes have not joined within %.0f s.", joinWaitMax.Seconds())
 	nodes := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return missing[n] == nil })
 	slices.SortStableFunc(nodes, func(a, b *node) int { return len(missing[b]) - len(missing[a]) })
 	for _, n := range nodes {

@@ -197,7 +197,7 @@ func (s *session) findRedirections(gone *node, down bool) (found []redirection, 
 			if len(importers) == 0 {
 				continue
 			}
-			successor, err := mostKeys(importers, open.Slot) // the others are left from aborted attempts
+			successor, err := fullestNode(importers, open.Slot) // the others are left from aborted attempts
 			if err != nil {
 				return nil, err
 			}

@@ -163,7 +163,7 @@ func (s *session) fixAllOpen(open []int) error {
 			return err
 		}
 		for _, number := range unserved {
-			owner, err := mostKeys(s.masters(), number)
+			owner, err := fullestNode(s.masters(), number)
 			if err != nil {
 				return err
 			}
@@ -331,9 +331,9 @@ func (b *broken) unknown() error {
 		addresses(b.migrating), addresses(b.importing), b.owner.address())
 }
 
-// mostKeys returns the master that has the most keys of a slot: the first one if there are none. It must have every
+// fullestNode returns the master that has the most keys of a slot: the first one if there are none. It must have every
 // database in which one of the masters has such keys.
-func mostKeys(nodes []*node, number int) (best *node, err error) {
+func fullestNode(nodes []*node, number int) (best *node, err error) {
 	counts, used := make([]int64, len(nodes)), map[int]bool{}
 	for i, n := range nodes {
 		sum, where, err := n.holding(number)
@@ -346,9 +346,9 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 		}
 	}
 	databases := slices.Sorted(maps.Keys(used))
-	most := int64(-1)
+	largest := int64(-1)
 	for i, n := range nodes {
-		if counts[i] <= most {
+		if counts[i] <= largest {
 			continue
 		}
 		missing, err := n.lacks(databases)
@@ -356,7 +356,7 @@ func mostKeys(nodes []*node, number int) (best *node, err error) {
 			return nil, err
 		}
 		if len(missing) == 0 {
-			best, most = n, counts[i]
+			best, largest = n, counts[i]
 		}
 	}
 	if best == nil {
@@ -381,7 +381,7 @@ func candidates(masters []*node, number int) []*node {
 // node claims it.
 func (s *session) chooseOwner(b *broken) (err error) {
 	s.step(">>> No single clear owner for the slot, selecting an owner by # of keys...\n")
-	b.owner, err = mostKeys(candidates(s.masters(), b.slot), b.slot)
+	b.owner, err = fullestNode(candidates(s.masters(), b.slot), b.slot)
 	if err != nil {
 		return err
 	}
@@ -638,7 +638,7 @@ func (s *session) fixCoverage(covered *slot.Set) (fixed int, err error) {
 		}
 		for number := set.Next(0); number < slot.Count; number = set.Next(number + 1) {
 			if owners[number] == nil {
-				owners[number], err = mostKeys(holders[number], number)
+				owners[number], err = fullestNode(holders[number], number)
 				if err != nil {
 					return fixed, err
 				}
@@ -732,7 +732,7 @@ func (s *session) bring(from, owner *node, number int) error {
 func (s *session) fixOwners(number int, owners []*node) error {
 	s.shareEpoch()
 	s.step(">>> Fixing multiple owners for slot %d...\n", number)
-	owner, err := mostKeys(candidates(owners, number), number)
+	owner, err := fullestNode(candidates(owners, number), number)
 	if err != nil {
 		return err
 	}

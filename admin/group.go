@@ -122,9 +122,9 @@ func (s *session) awaitMember(replica, master *node) {
 	}
 }
 
-// awaitGroup reports whether the group of a master meets a condition within formMost.
+// awaitGroup reports whether the group of a master meets a condition within formWaitMax.
 func (n *node) awaitGroup(condition func(*syncGroup) bool) bool {
-	for end := time.Now().Add(formMost); time.Now().Before(end); time.Sleep(joinPollInterval) {
+	for end := time.Now().Add(formWaitMax); time.Now().Before(end); time.Sleep(joinPollInterval) {
 		if g := n.group(); condition(&g) {
 			return true
 		}

@@ -243,7 +243,7 @@ func (s *session) dialNode(address string) (*client.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.SetTimeout(wire.DialMost)
+	c.SetTimeout(wire.DialMax)
 	return c.Conn, nil
 }
 
@@ -346,7 +346,7 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 	}
 	s.step(">>> These proxies follow the migration. Any other program that uses the old servers will be refused.\n")
 	for _, name := range slices.Sorted(maps.Keys(reports)) {
-		if r := reports[name]; r.Age >= ingest.ReportMost {
+		if r := reports[name]; r.Age >= ingest.ReportWaitMax {
 			s.warn("    %s has been silent for %s\n", name, r.Age)
 		} else {
 			s.printf("    %s has counted commands for %s\n", name, time.Duration(r.Seconds)*time.Second)
@@ -359,7 +359,7 @@ func (s *session) proxiesOf(p *oldPool) (reports map[string]move.Report, err err
 	}
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(others)) {
-		if r := others[name]; r.Age < ingest.ReportMost {
+		if r := others[name]; r.Age < ingest.ReportWaitMax {
 			lines = append(lines, name+" with "+strings.Join(r.Addresses, ", "))
 		}
 	}

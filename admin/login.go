@@ -94,13 +94,13 @@ func (s *session) checkReplicas() (failed error) {
 	return failed
 }
 
-// followMost is how long new replicas may take to reach their masters.
-const followMost = 5 * time.Second
+// followWaitMax is how long new replicas may take to reach their masters.
+const followWaitMax = 5 * time.Second
 
 // awaitReplicas waits until the replicas have reached their masters, and prints what keeps them from it. They may get the data
 // later: masters wait for further replicas before they send any. It returns an error if a replica cannot log in.
 func (s *session) awaitReplicas() error {
-	for end := time.Now().Add(followMost); time.Now().Before(end); time.Sleep(joinPollInterval) {
+	for end := time.Now().Add(followWaitMax); time.Now().Before(end); time.Sleep(joinPollInterval) {
 		if !slices.ContainsFunc(s.masters(), func(n *node) bool {
 			info, err := n.status()
 			return err != nil || int(info.ReplicaCount)-info.Site.StandbysOnline < n.replicas

@@ -38,10 +38,10 @@ import (
 const (
 	openSlots     = 32                    // slots in one batch
 	keysFirst     = 100                   // keys in the first MIGRATE
-	keysMost      = 2000                  // keys in a MIGRATE
+	keysMax       = 2000                  // keys in a MIGRATE
 	migrateAbout  = 10 * time.Millisecond // how long a MIGRATE should stop both nodes
-	growthMost    = 2                     // factor by which the number of keys grows at once
-	downMost      = 30 * time.Second      // longest wait for a cluster that is down
+	growthMax     = 2                     // factor by which the number of keys grows at once
+	downWaitMax   = 30 * time.Second      // longest wait for a cluster that is down
 	downPause     = 100 * time.Millisecond
 	answerMigrate = 10 * time.Second // longest wait for the reply after the timeout of MIGRATE
 )
@@ -266,7 +266,7 @@ func (p *pair) adapt(keys int, took time.Duration) {
 		return
 	}
 	fits := float64(keys) * float64(aim) / float64(max(took, 1))
-	p.keys = max(1, min(int(math.Round(fits)), growthMost*p.keys, keysMost))
+	p.keys = max(1, min(int(math.Round(fits)), growthMax*p.keys, keysMax))
 }
 
 // list returns keys of a slot.
@@ -287,7 +287,7 @@ const clusterDown = "CLUSTERDOWN"
 func patiently(send func() error) error {
 	err := send()
 	var reply *client.ReplyError
-	for end := time.Now().Add(downMost); errors.As(err, &reply) && strings.Contains(reply.Text, clusterDown) && time.Now().Before(end); {
+	for end := time.Now().Add(downWaitMax); errors.As(err, &reply) && strings.Contains(reply.Text, clusterDown) && time.Now().Before(end); {
 		time.Sleep(downPause)
 		err = send()
 	}
@@ -335,7 +335,7 @@ func (p *pair) send(keys []string, replace bool) error {
 	words = append(append(words, "KEYS"), keys...)
 	p.from.conn.SetTimeout(time.Duration(p.s.migrateTimeoutMs())*time.Millisecond + answerMigrate)
 	_, err := p.from.do(words...)
-	p.from.conn.SetTimeout(wire.AnswerMost)
+	p.from.conn.SetTimeout(wire.AnswerMax)
 	return err
 }
 

@@ -59,17 +59,17 @@ func TestSourceThatLostItsLastSlotDoesNotFailTheMigration(t *testing.T) {
 
 func TestRoundTripsDoNotShrinkMoves(t *testing.T) {
 	for _, row := range []struct {
-		overhead, perKey time.Duration
-		least, most      int64
+		overhead, perKey  time.Duration
+		smallest, largest int64
 	}{
-		{1500 * time.Millisecond, time.Microsecond, wholeFirst, wholeMost},
+		{1500 * time.Millisecond, time.Microsecond, atomicKeysFirst, atomicKeysMax},
 		{time.Millisecond, time.Millisecond, 500, 2000},
 	} {
-		size := batchSize{keys: wholeFirst, most: wholeMost, aim: atomicAim, aimMost: atomicAimMax}
+		size := batchSize{keys: atomicKeysFirst, keysMax: atomicKeysMax, aim: atomicAim, aimMax: atomicAimMax}
 		for range 30 {
 			size.adapt(row.overhead + time.Duration(size.keys)*row.perKey)
 		}
-		if size.keys < row.least || size.keys > row.most {
+		if size.keys < row.smallest || size.keys > row.largest {
 			t.Errorf("%+v: %d keys in a move", row, size.keys)
 		}
 	}
@@ -80,7 +80,7 @@ func TestRoundTripsDoNotShrinkMIGRATE(t *testing.T) {
 	for range 30 {
 		p.adapt(p.keys, 200*time.Millisecond+time.Duration(p.keys)*10*time.Microsecond)
 	}
-	if p.keys != keysMost {
+	if p.keys != keysMax {
 		t.Errorf("%d keys in a MIGRATE", p.keys)
 	}
 }

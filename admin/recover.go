@@ -26,7 +26,7 @@ import (
 // The goal of a transfer is a shard, whichever of its nodes is the master. Its source is whoever serves the slots.
 
 const (
-	settleMost    = 90 * time.Second // longest wait for a restart or a failover, after the last progress
+	settleWaitMax = 90 * time.Second // longest wait for a restart or a failover, after the last progress
 	progressEvery = 5 * time.Second
 	disturbLate   = time.Second // a failover ends a move up to so long before the new master shows itself
 	fruitlessMax  = 10          // attempts in a row that move no slot, after which the command fails
@@ -134,7 +134,7 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	}
 }
 
-// recoveryWait decides how long settle waits: settleMost, and beyond that while nodes load or resync, up to a given timeout.
+// recoveryWait decides how long settle waits: settleWaitMax, and beyond that while nodes load or resync, up to a given timeout.
 type recoveryWait struct {
 	timeout                  time.Duration // 0 for none
 	began, checked, advanced time.Time
@@ -153,8 +153,8 @@ func (w *recoveryWait) isOver(ask func() map[string]nodeinfo.Status) bool {
 		}
 		w.checked = time.Now()
 	}
-	timedOut := w.timeout > 0 && time.Since(w.began) > max(w.timeout, settleMost)
-	return timedOut || time.Since(w.advanced) > settleMost
+	timedOut := w.timeout > 0 && time.Since(w.began) > max(w.timeout, settleWaitMax)
+	return timedOut || time.Since(w.advanced) > settleWaitMax
 }
 
 // askAnew returns by ID the INFO of those nodes that answer on a new connection.

@@ -10,10 +10,10 @@ import (
 
 func TestReshardingWaitsWhileANodeLoads(t *testing.T) {
 	for _, c := range []struct{ load, timeout, want time.Duration }{
-		{0, 0, settleMost},
-		{time.Hour, 0, time.Hour + settleMost},
+		{0, 0, settleWaitMax},
+		{time.Hour, 0, time.Hour + settleWaitMax},
 		{time.Hour, 5 * time.Minute, 5 * time.Minute},
-		{time.Hour, time.Second, settleMost},
+		{time.Hour, time.Second, settleWaitMax},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newRecoveryWait(c.timeout)

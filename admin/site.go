@@ -51,7 +51,7 @@ func (s *session) openSites(address string, limit time.Duration) (*siteSession, 
 	}
 	errs := r.include(others, func(n *node) time.Duration {
 		if listing(r.listed, n.ID).Name == r.site {
-			return max(limit, wire.DialMost)
+			return max(limit, wire.DialMax)
 		}
 		return limit
 	})

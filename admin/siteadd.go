@@ -301,7 +301,7 @@ func (e *enlister) reset(n *node) error {
 	}
 	e.step(">>> %s: CLUSTER SITE RESET\n", n.address())
 	n.conn.SetTimeout(saveMax)
-	defer n.conn.SetTimeout(wire.AnswerMost)
+	defer n.conn.SetTimeout(wire.AnswerMax)
 	file, err := n.do("CLUSTER", "SITE", "RESET")
 	if err == nil && !file.Null {
 		e.printf("%s has saved its data in %s\n", n.address(), file.Str)

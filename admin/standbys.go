@@ -73,7 +73,7 @@ func (s *session) leaveFirstStandby() error {
 
 // includeStandbys is for operations that concern every node.
 func (s *session) includeStandbys() {
-	for _, err := range s.include(s.standbys, func(*node) time.Duration { return wire.DialMost }) {
+	for _, err := range s.include(s.standbys, func(*node) time.Duration { return wire.DialMax }) {
 		if err != nil {
 			s.report(err)
 		}
@@ -85,7 +85,7 @@ func (s *session) include(nodes []*node, limit func(*node) time.Duration) []erro
 	errs := topology.AskAll(nodes, func(n *node) error { return n.fetchInfo(s.Options, limit(n)) })
 	for i, n := range nodes {
 		if errs[i] == nil {
-			n.conn.SetTimeout(cmp.Or(s.Dialer.Timeout, wire.AnswerMost))
+			n.conn.SetTimeout(cmp.Or(s.Dialer.Timeout, wire.AnswerMax))
 			s.nodes = append(s.nodes, n)
 		} else {
 			n.repliedWithError = client.IsReply(errs[i])
@@ -186,7 +186,7 @@ func (p *pair) awaitStandbys(stop func() bool) error {
 	}
 	for end := time.Now().Add(catchUpMax); !stop(); time.Sleep(joinPollInterval) {
 		sinceMs := time.Since(w.began).Milliseconds()
-		topology.AskAll(w.nodes, func(n *node) error { return n.fetchInfo(p.s.Options, wire.DialMost) })
+		topology.AskAll(w.nodes, func(n *node) error { return n.fetchInfo(p.s.Options, wire.DialMax) })
 		w.nodes = slices.DeleteFunc(w.nodes, func(n *node) bool { return n.conn == nil })
 		exposed := slices.DeleteFunc([]*node{p.to, p.from}, func(master *node) bool {
 			return slices.ContainsFunc(w.nodes, func(n *node) bool {

@@ -131,8 +131,8 @@ func (s *session) confirmDiscards(list []*transfer) error {
 
 func everySlot() *slot.Set { return slotmove.Set([]slot.Range{{First: 0, Last: slot.Count - 1}}) }
 
-// cleanupMost is how long a node may pause in deleting the keys of slots that it has just lost.
-const cleanupMost = 5 * time.Second
+// cleanupMax is how long a node may pause in deleting the keys of slots that it has just lost.
+const cleanupMax = 5 * time.Second
 
 // revival is the refusal of checkRevivesNothing, which no further attempt gets past.
 type revival struct{ error }
@@ -171,12 +171,12 @@ func (s *session) checkRevivesNothing(list []*transfer) error {
 // a dry run it includes those that Redis conceals.
 func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
 	found, err := n.straysIn(slots)
-	for end := time.Now().Add(cleanupMost); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
+	for end := time.Now().Add(cleanupMax); err == nil && found.keys > 0 && time.Now().Before(end) && s.ctx.Err() == nil; {
 		time.Sleep(downPause)
 		before := found.keys
 		found, err = n.straysIn(slots)
 		if err == nil && found.keys < before {
-			end = time.Now().Add(cleanupMost)
+			end = time.Now().Add(cleanupMax)
 		}
 	}
 	if err != nil || n.repairs || s.DryRun || s.Simulate {

@@ -114,7 +114,7 @@ func (known hostAddresses) of(host string) []string {
 	if _, asked := known[host]; !asked {
 		name := strings.Trim(host, "[]")
 		resolve.Default.AwaitFirst(context.Background(), name)
-		ctx, cancel := context.WithTimeout(context.Background(), wire.DialMost)
+		ctx, cancel := context.WithTimeout(context.Background(), wire.DialMax)
 		defer cancel()
 		known[host], _ = resolve.Default.LookupHost(ctx, name) // a name without addresses equals only itself
 	}

@@ -25,13 +25,13 @@ import (
 // wait long for the end of a move.
 
 const (
-	wholeFirst        = 1 << 15          // keys in the first move
-	wholeMost         = 1 << 24          // keys in a move
+	atomicKeysFirst   = 1 << 15          // keys in the first move
+	atomicKeysMax     = 1 << 24          // keys in a move
 	atomicAim         = time.Second      // how long a move should last
 	atomicAimMax      = 10 * time.Second // the same at most, between distant nodes
 	pollIntervalFirst = time.Millisecond // pause between the first two questions about a move; later ones grow
 	pollIntervalMax   = 100 * time.Millisecond
-	endMost           = 30 * time.Second // longest wait for the end of a move after Ctrl-C
+	endWaitMax        = 30 * time.Second // longest wait for the end of a move after Ctrl-C
 )
 
 // refused says why nodes do not move slots by themselves. Nothing has changed, and MIGRATE may still work.
@@ -142,7 +142,7 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 	if err != nil {
 		return err
 	}
-	for size := (batchSize{keys: wholeFirst, most: wholeMost, aim: atomicAim, aimMost: atomicAimMax}); len(slots) > 0; {
+	for size := (batchSize{keys: atomicKeysFirst, keysMax: atomicKeysMax, aim: atomicAim, aimMax: atomicAimMax}); len(slots) > 0; {
 		if err := p.awaitStandbys(stop); err != nil || stop() {
 			return err
 		}
@@ -167,19 +167,19 @@ func (p *pair) moveWhole(slots []int, stop func() bool, moved func(slot, keys in
 
 // batchSize adapts the number of keys in a step to the time that steps take.
 type batchSize struct {
-	keys, most   int64
-	aim, aimMost time.Duration // how long a step should last
-	halvedAfter  time.Duration // duration of the last step, if that was too long; else 0
+	keys, keysMax int64
+	aim, aimMax   time.Duration // how long a step should last
+	halvedAfter   time.Duration // duration of the last step, if that was too long; else 0
 }
 
 // adapt takes the duration of a step. If half of the keys have taken nearly as long, then round trips take the time, and smaller steps
 // would only add more of them.
 func (b *batchSize) adapt(took time.Duration) {
 	if b.halvedAfter > 0 && took > b.halvedAfter*3/4 {
-		b.aim = min(2*took, b.aimMost)
+		b.aim = min(2*took, b.aimMax)
 	}
 	if took < b.aim {
-		b.keys, b.halvedAfter = min(2*b.keys, b.most), 0
+		b.keys, b.halvedAfter = min(2*b.keys, b.keysMax), 0
 	} else {
 		b.keys, b.halvedAfter = max(b.keys/2, 1), took
 	}
@@ -225,7 +225,7 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		}
 		if stop() {
 			if patience.IsZero() {
-				patience = time.Now().Add(endMost)
+				patience = time.Now().Add(endWaitMax)
 			} else if time.Now().After(patience) {
 				return fmt.Errorf("*** %s continues without the manager. %s", what, tells)
 			}

@@ -68,8 +68,8 @@ func (s *Settings) Read(v *config.View) {
 	s.MaxBulk = v.Int("proto-max-bulk-len")
 	s.HLLSparseMax = v.Int("hll-sparse-max-bytes")
 	s.SketchBytesMax = v.Memory("sketch-max-bytes")
-	if most := v.Memory("maxmemory"); most != 0 {
-		s.SketchBytesMax = min(s.SketchBytesMax, most)
+	if limit := v.Memory("maxmemory"); limit != 0 {
+		s.SketchBytesMax = min(s.SketchBytesMax, limit)
 	}
 	s.NotifyMask = uint32(v.NotifyEvents())
 	s.LFU, s.LRM = nil, strings.HasSuffix(v.Enum("maxmemory-policy"), "-lrm")

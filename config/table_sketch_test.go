@@ -16,8 +16,8 @@ func TestArgumentsOfRedisBloomReplaceDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size, rate, most := c.Int("bf-initial-size"), c.String("bf-error-rate"), c.Int("cf-max-expansions"); size != 5000 || rate != "0.25" || most != 7 {
-		t.Errorf("size %d, error rate %s, expansions %d", size, rate, most)
+	if size, rate, expansions := c.Int("bf-initial-size"), c.String("bf-error-rate"), c.Int("cf-max-expansions"); size != 5000 || rate != "0.25" || expansions != 7 {
+		t.Errorf("size %d, error rate %s, expansions %d", size, rate, expansions)
 	}
 	if err := c.Set([][2]string{{"bf-initial-size", "100"}}, SetContext{}); err != nil {
 		t.Fatal(err)

@@ -251,8 +251,8 @@ const debugPatienceNs = 5_000_000_000
 func (sc *scripting) Await(wait func()) {
 	sc.restFor(wait)
 	patience := sc.patience
-	if most := sc.e.clock.NsToTicks(debugPatienceNs); sc.w.settings.BusyMs <= 0 {
-		patience = most
+	if limit := sc.e.clock.NsToTicks(debugPatienceNs); sc.w.settings.BusyMs <= 0 {
+		patience = limit
 	}
 	sc.restAt = sc.e.clock.Ticks() + patience
 }

@@ -27,7 +27,7 @@ func TestSpansFollowTheSizeOfValues(t *testing.T) {
 	c := newCache(t)
 	c.limit(upkeep.AllKeysLRU, boundMin)
 	limit := c.Settings().Memory.Max
-	now, most := int64(1), int64(0)
+	now, largest := int64(1), int64(0)
 	for _, size := range []int{1000, 100, 4000, 300} {
 		value := strings.Repeat("v", size)
 		for i := range 80 << 20 / (size + 100) {
@@ -36,13 +36,13 @@ func TestSpansFollowTheSizeOfValues(t *testing.T) {
 				c.w.Tick(now)
 				now += 2_000_000
 			}
-			most = max(most, c.KS.SpanBytes())
+			largest = max(largest, c.KS.SpanBytes())
 		}
 		t.Logf("values of %d bytes: %d MB in use, %d MB of spans", size, c.UsedMemory()>>20, c.KS.SpanBytes()>>20)
 	}
 	// The slack of a small limit is 5 MB.
-	if most > limit+5<<20+limit/10 {
-		t.Errorf("%d MB of spans for a limit of %d MB; %d MB copied", most>>20, limit>>20, c.KS.CompactedBytes()>>20)
+	if largest > limit+5<<20+limit/10 {
+		t.Errorf("%d MB of spans for a limit of %d MB; %d MB copied", largest>>20, limit>>20, c.KS.CompactedBytes()>>20)
 	}
 	if s := mem.ReadStats(); s.Spans < c.KS.SpanBytes() {
 		t.Errorf("%d bytes of spans, %d by arena", s.Spans, c.KS.SpanBytes())

@@ -45,9 +45,9 @@ func (l *idleLoop) sleep(seconds int, beat func()) (wakeups int) {
 }
 
 const (
-	restSec     = 100
-	wakeupsMost = 2 * restSec
-	settleSec   = 5 // time after which a loop without requests rests
+	restSec    = 100
+	wakeupsMax = 2 * restSec
+	settleSec  = 5 // time after which a loop without requests rests
 )
 
 // Replicas and Sentinels send heartbeats to a master that has nothing to do. Its loops rest all the same.
@@ -59,7 +59,7 @@ func TestHeartbeatsDoNotEndTheRestOfALoop(t *testing.T) {
 		l.w.Serve(s, []byte("REPLCONF getack *\r\n"), nil)
 	}
 	l.sleep(settleSec, beat)
-	if n := l.sleep(restSec, beat); n > wakeupsMost {
+	if n := l.sleep(restSec, beat); n > wakeupsMax {
 		t.Errorf("%d wakeups in %d seconds", n, restSec)
 	}
 }
@@ -81,7 +81,7 @@ func TestLoopsOfAReplicaRest(t *testing.T) {
 	stream("SET k v PX 1000")
 	l.sleep(settleSec, beat)
 	l.hastened = 0
-	if n := l.sleep(restSec, beat); n > wakeupsMost || l.hastened > 0 {
+	if n := l.sleep(restSec, beat); n > wakeupsMax || l.hastened > 0 {
 		t.Errorf("%d wakeups in %d seconds, and %d by the master's stream", n, restSec, l.hastened)
 	}
 	stream("DEL other")

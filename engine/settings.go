@@ -72,8 +72,8 @@ func (e *Engine) Settings() *Settings { return e.settings.Load() }
 
 // HasRoomForCopy implements command.World.
 func (e *Engine) HasRoomForCopy(bytes int) bool {
-	most := e.Settings().Memory.Max
-	return most == 0 || int64(bytes) <= max(largeCapacity(most), most+e.NotCounted()-e.UsedMemory())
+	limit := e.Settings().Memory.Max
+	return limit == 0 || int64(bytes) <= max(largeCapacity(limit), limit+e.NotCounted()-e.UsedMemory())
 }
 
 // Apply puts other settings in force, from each goroutine's next batch on;

@@ -14,9 +14,9 @@ import (
 const (
 	// walkShare is the share of its time that a loop with requests gives, one in so many.
 	walkShare = 3
-	// walkMostNs bounds a slice, and so what it adds to the latency of a request. Slices are only this
+	// walkSliceMaxNs bounds a slice, and so what it adds to the latency of a request. Slices are only this
 	// long if the loop's round of requests before has taken at least twice as long.
-	walkMostNs = 2_000_000
+	walkSliceMaxNs = 2_000_000
 	// walkIdleNs is how long a loop has no requests before it does nothing but walk.
 	walkIdleNs = 1_000_000
 	// walkWaitNs is the pause when there is nothing to do for the moment.
@@ -85,7 +85,7 @@ func (tk *ticker) walk(nowNs int64) (restNs int64) {
 		tk.served, tk.servedNs = tk.calls.all, nowNs
 	}
 	idle := nowNs-tk.servedNs > walkIdleNs
-	ns := min(max((nowNs-tk.walkedNs)/walkShare, upkeep.SliceNs), walkMostNs)
+	ns := min(max((nowNs-tk.walkedNs)/walkShare, upkeep.SliceNs), walkSliceMaxNs)
 	tk.walkedNs = nowNs
 	end := tk.e.clock.Ticks() + tk.e.clock.NsToTicks(ns)
 	moved := false

@@ -199,8 +199,8 @@ func (c *Cursor) keeps(end int64) bool {
 	if c.limit == nil {
 		return true
 	}
-	most := c.limit.Load()
-	return most <= 0 || end-c.off <= most
+	limit := c.limit.Load()
+	return limit <= 0 || end-c.off <= limit
 }
 
 // data returns where the next bytes that are no control command begin, at or after from, and where

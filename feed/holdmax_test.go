@@ -20,20 +20,20 @@ func TestHoldMax(t *testing.T) {
 			f.Merge()
 		}
 	}
-	var most atomic.Int64
-	most.Store(pageSize)
-	c, err := f.NewCursor(0, CursorOptions{Hold: true, HoldMax: &most})
+	var largest atomic.Int64
+	largest.Store(pageSize)
+	c, err := f.NewCursor(0, CursorOptions{Hold: true, HoldMax: &largest})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	write(4)
-	most.Store(0)
+	largest.Store(0)
 	write(20)
 	if _, err := c.Next(); err != nil {
 		t.Fatalf("without a limit: %v", err)
 	}
-	most.Store(pageSize)
+	largest.Store(pageSize)
 	write(1)
 	if _, err := c.Next(); !errors.Is(err, ErrGone) {
 		t.Errorf("beyond the limit and the window: %v", err)

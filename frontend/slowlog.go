@@ -121,19 +121,19 @@ func (l *Slowlog) SetOn(on bool) {
 }
 
 // clip copies the arguments, shortened; hidden ones are replaced by a note.
-func (most *entryLimits) clip(args [][]byte, hidden map[int]bool) []string {
+func (limits *entryLimits) clip(args [][]byte, hidden map[int]bool) []string {
 	n := len(args)
 	shown := n
-	if n > most.args {
-		shown = most.args - 1
+	if n > limits.args {
+		shown = limits.args - 1
 	}
-	list := make([]string, 0, min(n, most.args))
+	list := make([]string, 0, min(n, limits.args))
 	for i, arg := range args[:shown] {
 		switch {
 		case hidden[i]:
 			list = append(list, redacted)
-		case len(arg) > most.bytes:
-			list = append(list, fmt.Sprintf("%s... (%d more bytes)", arg[:most.bytes], len(arg)-most.bytes))
+		case len(arg) > limits.bytes:
+			list = append(list, fmt.Sprintf("%s... (%d more bytes)", arg[:limits.bytes], len(arg)-limits.bytes))
 		default:
 			list = append(list, string(arg))
 		}

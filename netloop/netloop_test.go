@@ -449,9 +449,9 @@ func TestGrantedInputFollowsUse(t *testing.T) {
 	s := start(t, Config{}, &script{})
 	client := dial(t, listen(t, s, "tcp"))
 	c := theConn(t, s.Loops()[0])
-	holds := func(what string, least, most int) {
+	holds := func(what string, atLeast, atMost int) {
 		t.Helper()
-		awaitOn(t, c.Loop(), what, func() bool { n := c.BufferBytes(); return n >= least && n <= most })
+		awaitOn(t, c.Loop(), what, func() bool { n := c.BufferBytes(); return n >= atLeast && n <= atMost })
 	}
 	trim := func(idle bool) { on(t, c.Loop(), func() { c.TrimInput(idle) }) }
 	split := func(b []byte) {
@@ -485,12 +485,12 @@ func TestBelievedLengthsAreBounded(t *testing.T) {
 		write(t, dial(t, ln), lie)
 	}
 	loop := s.Loops()[0]
-	total, most := 0, 0
+	total, largest := 0, 0
 	awaitOn(t, loop, "the announcements", func() bool {
 		heard := 0
-		total, most = 0, 0
+		total, largest = 0, 0
 		loop.Each(func(c *Conn) bool {
-			total, most = total+c.BufferBytes(), max(most, c.BufferBytes())
+			total, largest = total+c.BufferBytes(), max(largest, c.BufferBytes())
 			if c.InputBuffered() == len(lie) {
 				heard++
 			}
@@ -498,8 +498,8 @@ func TestBelievedLengthsAreBounded(t *testing.T) {
 		})
 		return heard == clients
 	})
-	if most < announced {
-		t.Errorf("nobody was believed: at most %d bytes", most)
+	if largest < announced {
+		t.Errorf("nobody was believed: at most %d bytes", largest)
 	}
 	if limit := grantsMax + clients*bufferMin; total > limit {
 		t.Errorf("%d bytes for announcements, want at most %d", total, limit)
@@ -567,11 +567,11 @@ func TestInputLimitCloses(t *testing.T) {
 func TestKeptIsToldOfGrowingInput(t *testing.T) {
 	const limit = 300 << 10
 	for _, size := range []int{10 << 10, 100 << 10, 1 << 20} {
-		var most atomic.Int64
+		var largest atomic.Int64
 		h := &script{}
 		s := start(t, Config{Kept: func(_ *Loop, c *Conn) {
-			if n := int64(c.InputBuffered()); n > most.Load() {
-				most.Store(n)
+			if n := int64(c.InputBuffered()); n > largest.Load() {
+				largest.Store(n)
 			}
 			if c.InputBuffered() > limit {
 				c.Close()
@@ -587,7 +587,7 @@ func TestKeptIsToldOfGrowingInput(t *testing.T) {
 			continue
 		}
 		write(t, client, part)
-		wait.For(t, "all of it", func() bool { return most.Load() == int64(len(part)) })
+		wait.For(t, "all of it", func() bool { return largest.Load() == int64(len(part)) })
 		write(t, client, request[len(part):])
 		expect(t, client, request)
 	}

@@ -100,17 +100,17 @@ func (s *spares) put(b []byte) {
 }
 
 // take returns an empty buffer with a capacity of least to most bytes: the newest such spare, or else a new one.
-func (s *spares) take(least, most int) []byte {
-	if b := s.find(least, most); b != nil {
+func (s *spares) take(sizeMin, sizeMax int) []byte {
+	if b := s.find(sizeMin, sizeMax); b != nil {
 		return b
 	}
-	return make([]byte, 0, least)
+	return make([]byte, 0, sizeMin)
 }
 
 // find is take without a new buffer: it returns nil instead.
-func (s *spares) find(least, most int) []byte {
+func (s *spares) find(sizeMin, sizeMax int) []byte {
 	for i, ref := range slices.Backward(*s) {
-		if b := ref.Value(); b != nil && cap(*b) >= least && cap(*b) <= most {
+		if b := ref.Value(); b != nil && cap(*b) >= sizeMin && cap(*b) <= sizeMax {
 			*s = slices.Delete(*s, i, i+1)
 			return *b
 		}

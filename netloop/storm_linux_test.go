@@ -107,10 +107,10 @@ func TestLastWordsInAStorm(t *testing.T) {
 func TestEndedConnectionsMakeRoomFirst(t *testing.T) {
 	const count = 4 * hangupsMax
 	h := &script{}
-	var most atomic.Int64
+	var largest atomic.Int64
 	h.open = func(*Loop, *Conn) bool {
-		if n := h.opened.Load() - h.ended.Load() + 1; n > most.Load() {
-			most.Store(n)
+		if n := h.opened.Load() - h.ended.Load() + 1; n > largest.Load() {
+			largest.Store(n)
 		}
 		return true
 	}
@@ -133,7 +133,7 @@ func TestEndedConnectionsMakeRoomFirst(t *testing.T) {
 	}
 	release()
 	wait.For(t, "all open again", func() bool { return h.opened.Load() == 2*count })
-	if n := most.Load(); n > count {
+	if n := largest.Load(); n > count {
 		t.Errorf("%d connections at a time, want at most %d", n, count)
 	}
 }

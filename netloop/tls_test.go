@@ -214,13 +214,13 @@ func TestCloseAfterWriteWithTLS(t *testing.T) {
 // The hook for output limits sees bytes before encryption, and all that wait.
 func TestPendingOutputIsPlain(t *testing.T) {
 	const size = 16 << 20
-	var most atomic.Int64
+	var largest atomic.Int64
 	h := &script{serve: func(l *Loop, _ *Conn, in []byte) (int, int) {
 		l.Out = append(l.Out, make([]byte, size)...)
 		return len(in), 0
 	}}
 	s := start(t, Config{Pending: func(_ *Loop, c *Conn, n int) {
-		most.Store(max(most.Load(), int64(n)))
+		largest.Store(max(largest.Load(), int64(n)))
 		if n > size/4 {
 			c.Close()
 		}
@@ -228,7 +228,7 @@ func TestPendingOutputIsPlain(t *testing.T) {
 	client := dial(t, listenTLS(t, s, testTLS()))
 	write(t, client, []byte("x"))
 	wait.For(t, "Closed", func() bool { return h.ended.Load() == 1 })
-	if n := most.Load(); n <= size/4 || n > size {
+	if n := largest.Load(); n <= size/4 || n > size {
 		t.Errorf("told of %d bytes, want at most %d", n, size)
 	}
 }

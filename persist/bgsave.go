@@ -126,8 +126,8 @@ func (s *Saves) endBackground(job *backgroundJob, changes uint64, err error) {
 // awaitRelease waits until the event loops have left a cancelled snapshot behind, or hurry returns true: before that,
 // the next snapshot may find no room. Loops that are busy elsewhere for long are not waited for.
 func awaitRelease(snap *snapshot.Snapshot, urgent func() bool) {
-	const most, pollInterval = time.Second, time.Millisecond
-	for begun := time.Now(); !snap.Walked() && !urgent() && time.Since(begun) < most; {
+	const waitMax, pollInterval = time.Second, time.Millisecond
+	for begun := time.Now(); !snap.Walked() && !urgent() && time.Since(begun) < waitMax; {
 		time.Sleep(pollInterval)
 	}
 }

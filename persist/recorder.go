@@ -60,8 +60,8 @@ type recordWrite struct {
 }
 
 // wait reports whether the write has succeeded within a time.
-func (w *recordWrite) wait(most time.Duration) bool {
-	timer := time.NewTimer(most)
+func (w *recordWrite) wait(timeout time.Duration) bool {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-w.done:

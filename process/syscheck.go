@@ -188,9 +188,9 @@ func (p *Process) refuseHugePages() {
 func (p *Process) WarnOfLimits() {
 	backlog := p.Config.Int("tcp-backlog")
 	if text, ok := readSetting(fileBacklogMax); ok {
-		if most, err := strconv.ParseInt(text, 10, 64); err == nil && most > 0 && most < backlog {
+		if limit, err := strconv.ParseInt(text, 10, 64); err == nil && limit > 0 && limit < backlog {
 			p.Log.Warningf("WARNING: The TCP backlog setting of %d cannot be enforced because %s is set to the lower value of %d.",
-				backlog, fileBacklogMax, most)
+				backlog, fileBacklogMax, limit)
 		}
 	}
 }

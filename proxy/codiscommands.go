@@ -146,17 +146,17 @@ func (s *session) admitToCodis(o *CodisOptions) {
 
 // closeIdle disconnects the clients that have sent nothing for longer than CodisOptions.IdleMax.
 func (b *loopPool) closeIdle() {
-	most, now := b.layout.options.Codis.IdleMax, b.loop.now()
-	if most == 0 {
+	idleMax, now := b.layout.options.Codis.IdleMax, b.loop.now()
+	if idleMax == 0 {
 		return
 	}
 	b.eachClient(func(s *session) {
-		if time.Duration(now-s.seen) > most && s.Idle() && s.job == nil {
+		if time.Duration(now-s.seen) > idleMax && s.Idle() && s.job == nil {
 			s.conn.Close()
 		}
 	})
 	if b.counts.ClientConnections > 0 {
-		b.loop.timers.Soon(&b.idleSweep, min(most/4, backend.SweepEvery))
+		b.loop.timers.Soon(&b.idleSweep, min(idleMax/4, backend.SweepEvery))
 	}
 }
 

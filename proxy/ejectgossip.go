@@ -84,12 +84,12 @@ func (pool *Pool) shareEjections(l *layout) (changed bool) {
 			}
 		}
 	}
-	most := len(l.shards) / 2
-	if len(own) > most {
+	ejectedMax := len(l.shards) / 2
+	if len(own) > ejectedMax {
 		own = nil
 	}
 	g.tell(own)
-	if onlyOwn := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return sources[name] != "" }); len(sources)+len(onlyOwn) > most {
+	if onlyOwn := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return sources[name] != "" }); len(sources)+len(onlyOwn) > ejectedMax {
 		clear(sources)
 	}
 	for _, sh := range l.shards {

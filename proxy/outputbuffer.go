@@ -91,21 +91,21 @@ func (s *session) limitOutput() {
 		return
 	}
 	lp.waitingSum = 0
-	var most *session
+	var largest *session
 	lp.net.Each(func(c *netloop.Conn) bool {
 		if s, ok := c.Data.(*session); ok {
 			s.counted = s.backlog()
 			lp.waitingSum += int64(s.counted)
-			if !s.noEvict && (most == nil || s.counted > most.counted) {
-				most = s
+			if !s.noEvict && (largest == nil || s.counted > largest.counted) {
+				largest = s
 			}
 		}
 		return true
 	})
-	if lp.waitingSum > lp.proxy.outputMax && most != nil && most.counted > 0 {
-		lp.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, of which %d MB are buffered", most.remote(), most.counted>>20)
-		lp.waitingSum -= int64(most.counted)
-		most.conn.Close()
+	if lp.waitingSum > lp.proxy.outputMax && largest != nil && largest.counted > 0 {
+		lp.proxy.log.Warningf("Client %s is disconnected: it does not read its replies, of which %d MB are buffered", largest.remote(), largest.counted>>20)
+		lp.waitingSum -= int64(largest.counted)
+		largest.conn.Close()
 	}
 }
 

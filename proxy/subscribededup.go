@@ -114,10 +114,10 @@ func (d *dedup) ended(e *backend.Subscriber) {
 
 // furthestAhead returns the connection that has the most messages that were not delivered; nil if none has any.
 func (d *dedup) furthestAhead() (best *backend.Subscriber) {
-	most := 0
+	longest := 0
 	for _, e := range d.channels.ByBackend {
-		if n := len(stateOf(e).copies.ahead.entries); n > most {
-			best, most = e, n
+		if n := len(stateOf(e).copies.ahead.entries); n > longest {
+			best, longest = e, n
 		}
 	}
 	return best

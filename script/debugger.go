@@ -45,7 +45,7 @@ type Debugger struct {
 const (
 	breakpointsMax = 64
 	lineMaxDefault = 256
-	lineMaxLeast   = 60
+	lineMaxMin     = 60
 	valueDepthMax  = 10      // nested tables that are shown
 	wordsShown     = 10      // words of a command that are shown
 	dialogueMax    = 1 << 20 // bytes of an incomplete command
@@ -337,7 +337,7 @@ func (d *Debugger) setLineMax(args []string) {
 		d.hinted = true
 		d.lineMax = leadingInt(args[0])
 		if d.lineMax != 0 {
-			d.lineMax = max(d.lineMax, lineMaxLeast)
+			d.lineMax = max(d.lineMax, lineMaxMin)
 		}
 	}
 	if d.lineMax == 0 {

@@ -31,9 +31,9 @@ func TestLimitedAddressSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	const size, most = 1 << 20, 1 << 12
+	const size, countMax = 1 << 20, 1 << 12
 	value, reply := strings.Repeat("v", size), make([]byte, len("+OK\r\n"))
-	for n := 0; n < most && err == nil; n++ { // an error means that the server has ended
+	for n := 0; n < countMax && err == nil; n++ { // an error means that the server has ended
 		if _, err = fmt.Fprintf(conn, "*3\r\n$3\r\nSET\r\n$4\r\n%04d\r\n$%d\r\n%s\r\n", n, size, value); err == nil {
 			_, err = io.ReadFull(conn, reply)
 		}

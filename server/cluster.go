@@ -79,14 +79,14 @@ type busSettings struct {
 	keepAlive time.Duration // period of TCP probes
 }
 
-// portMost is the largest port that a node may have unless cluster-port names the port of the bus.
-const portMost = 65535 - cluster.BusOffset
+// portMax is the largest port that a node may have unless cluster-port names the port of the bus.
+const portMax = 65535 - cluster.BusOffset
 
 // joinCluster makes the server a node, with what nodes.conf says about the cluster.
 func (s *Server) joinCluster(parts *command.Host) error {
-	if port := clusterPort(s.cfg); s.cfg.Int("cluster-port") == 0 && port > portMost {
+	if port := clusterPort(s.cfg); s.cfg.Int("cluster-port") == 0 && port > portMax {
 		return fmt.Errorf("Redis port number too high. Cluster communication port is 10,000 port numbers higher than your Redis port. "+
-			"Your Redis port number must be %d or less.", portMost)
+			"Your Redis port number must be %d or less.", portMax)
 	}
 	if _, _, ok := s.cfg.ReplicaOf(); ok {
 		return errors.New("replicaof directive not allowed in cluster mode")
@@ -481,15 +481,15 @@ func (c *clustering) masterAt(host string, port int) string {
 
 // pause delays the changes of clients, for a limited time, so that a replica can take over. It may be called again
 // meanwhile, and the time begins anew.
-func (c *clustering) pause(most time.Duration) {
+func (c *clustering) pause(timeout time.Duration) {
 	c.mu.Lock()
-	c.pausedTo = time.Now().Add(most)
+	c.pausedTo = time.Now().Add(timeout)
 	c.s.freeze(frozenForCluster)
 	c.s.repl.HoldStream(true)
 	if c.unpause != nil {
 		c.unpause.Stop()
 	}
-	c.unpause = time.AfterFunc(most, func() {
+	c.unpause = time.AfterFunc(timeout, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !time.Now().Before(c.pausedTo) {

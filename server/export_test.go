@@ -36,12 +36,12 @@ func (s *Server) StreamOnDisk() int64 { bytes, _ := s.repl.StreamOnDisk(); retur
 func (s *Server) StreamHolds() int { _, holds := s.repl.StreamOnDisk(); return holds }
 
 // FailStreamDisk makes the files for the stream fail with err from now on, or work again if err
-// is nil. lagMost is how many bytes may wait for them.
-func (s *Server) FailStreamDisk(err error, lagMost int64) { s.repl.SetStreamDisk(err, -1, lagMost) }
+// is nil. lagMax is how many bytes may wait for them.
+func (s *Server) FailStreamDisk(err error, lagMax int64) { s.repl.SetStreamDisk(err, -1, lagMax) }
 
-// LimitStreamDisk pretends that the files for the stream are on a disk of size bytes. lagMost is
+// LimitStreamDisk pretends that the files for the stream are on a disk of size bytes. lagMax is
 // how many bytes may wait for it.
-func (s *Server) LimitStreamDisk(size, lagMost int64) { s.repl.SetStreamDisk(nil, size, lagMost) }
+func (s *Server) LimitStreamDisk(size, lagMax int64) { s.repl.SetStreamDisk(nil, size, lagMax) }
 
 // ToolBeside returns the name of a tool in messages if the server was started as program.
 func ToolBeside(program, tool string) string { return process.ToolBeside(program, tool) }

@@ -128,27 +128,27 @@ func spaceForLargeValues() int64 {
 
 // heapCeiling returns the size that the Go heap should not exceed, and the size that it must not exceed
 // because there is no more memory.
-func (s *Server) heapCeiling(f goStats) (want, most int64) {
+func (s *Server) heapCeiling(f goStats) (want, ceiling int64) {
 	others := max(s.stats.sampled.Load().residentBytes-f.heldBytes, 0)
-	want, most = heapCeiling(f.liveBytes, s.eng.Settings().Memory.Max, s.available.Load(), others)
+	want, ceiling = heapCeiling(f.liveBytes, s.eng.Settings().Memory.Max, s.available.Load(), others)
 	if space := s.heapSpace.Load(); space > 0 {
-		most = min(most, max(space/spaceShare, f.liveBytes+f.liveBytes/4+heapShareMin))
+		ceiling = min(ceiling, max(space/spaceShare, f.liveBytes+f.liveBytes/4+heapShareMin))
 	}
-	return want, most
+	return want, ceiling
 }
 
 // heapCeiling is Server.heapCeiling for a heap with live bytes in use. maxMemory is the limit of the data and
 // available the memory that the process can have, 0 for none; others is what the process takes outside of the Go
 // heap. Both results are more than live.
-func heapCeiling(live, maxMemory, available, others int64) (want, most int64) {
-	want, most = max(live*heapLimitTimes, heapLimitMin), math.MaxInt64
+func heapCeiling(live, maxMemory, available, others int64) (want, ceiling int64) {
+	want, ceiling = max(live*heapLimitTimes, heapLimitMin), math.MaxInt64
 	if maxMemory > 0 {
 		want = min(want, live+live/2+max(maxMemory/heapShare, heapShareMin))
 	}
 	if available > 0 {
-		most = max(available-available/reserveShare-others, live+live/4+heapShareMin)
+		ceiling = max(available-available/reserveShare-others, live+live/4+heapShareMin)
 	}
-	return want, most
+	return want, ceiling
 }
 
 // heapLimit controls Go's garbage collector. It does nothing if the environment has settings for
@@ -197,17 +197,17 @@ func gcPercentFor(f goStats, backlogBytes int64, percentMax int) int {
 }
 
 // adjust moves the soft limit of the Go heap to want bytes, but not beyond most, in steps.
-func (l *heapLimit) adjust(want, most int64) {
+func (l *heapLimit) adjust(want, ceiling int64) {
 	step := int64(heapLimitStep)
 	if want < heapLimitMin {
 		step = heapLimitFine
 	}
 	want = (want + step - 1) / step * step
-	if want > most {
-		step = max(int64(1)<<bits.Len64(uint64(most))/64, heapLimitFine) // at most a 32nd of most
-		want = most / step * step
+	if want > ceiling {
+		step = max(int64(1)<<bits.Len64(uint64(ceiling))/64, heapLimitFine) // at most a 32nd of most
+		want = ceiling / step * step
 	}
-	if l.off || want == l.now || want < l.now && want > l.now/2 && l.now <= most {
+	if l.off || want == l.now || want < l.now && want > l.now/2 && l.now <= ceiling {
 		return
 	}
 	l.now = want

@@ -7,12 +7,12 @@ import "testing"
 func TestHeapFitsIntoContainer(t *testing.T) {
 	const available, data = int64(1 << 30), int64(150 << 20)
 	clients := (available - available/reserveShare - data) / clientShare
-	_, most := heapCeiling(clients, 0, available, data)
-	if most+data > available || most < clients+clients/4 {
-		t.Errorf("the heap may grow to %d MB beside %d MB of data; clients take %d MB", most>>20, data>>20, clients>>20)
+	_, ceiling := heapCeiling(clients, 0, available, data)
+	if ceiling+data > available || ceiling < clients+clients/4 {
+		t.Errorf("the heap may grow to %d MB beside %d MB of data; clients take %d MB", ceiling>>20, data>>20, clients>>20)
 	}
-	if _, most := heapCeiling(clients, 0, available, available); most <= clients {
-		t.Errorf("the limit of %d is below the live part %d: the collector would never rest", most, clients)
+	if _, ceiling := heapCeiling(clients, 0, available, available); ceiling <= clients {
+		t.Errorf("the limit of %d is below the live part %d: the collector would never rest", ceiling, clients)
 	}
 }
 

@@ -62,7 +62,7 @@ func (r *report) replication() {
 	announced := r.setting(func(c *config.Config) any { return oneIf(c.Bool("replica-announced")) })
 	noFailover := r.setting(func(c *config.Config) any { return oneIf(c.Bool("cluster-replica-no-failover")) })
 	backlog := r.setting(func(c *config.Config) any { return c.Memory("repl-backlog-size") })
-	least, lagMost, readOnly := node.Limits()
+	replicasMin, lagMax, readOnly := node.Limits()
 	node.Ask(func(m *repl.Machine) {
 		link := m.Link()
 		if m.IsReplica() {
@@ -78,8 +78,8 @@ func (r *report) replication() {
 			r.line("role", "master")
 		}
 		r.line("connected_slaves", len(m.Peers()))
-		if least > 0 && lagMost > 0 {
-			r.line("min_slaves_good_slaves", m.Good(now, lagMost*clock.MsPerSec))
+		if replicasMin > 0 && lagMax > 0 {
+			r.line("min_slaves_good_slaves", m.Good(now, lagMax*clock.MsPerSec))
 		}
 		for n, p := range m.Peers() {
 			lag := int64(0)

@@ -149,15 +149,15 @@ const workingTimes = 8
 func (h *workingHeap) note(declared int64, f goStats, live, resident int64) (ofLive, ofResident int64) {
 	h.recent[h.next] = declared
 	h.next = (h.next + 1) % len(h.recent)
-	most := workingTimes * slices.Max(h.recent[:])
-	if most > 0 {
+	limit := workingTimes * slices.Max(h.recent[:])
+	if limit > 0 {
 		h.cycles = f.gcCycles
-		most += heapShareMin // the collector lets even small commands leave so much garbage
+		limit += heapShareMin // the collector lets even small commands leave so much garbage
 	}
 	if f.gcCycles >= h.cycles+2 {
 		h.live.part = 0 // what has survived a whole collection since belongs to no command
 	}
-	return h.live.note(live, most), min(h.resident.note(resident, most), f.heldBytes)
+	return h.live.note(live, limit), min(h.resident.note(resident, limit), f.heldBytes)
 }
 
 // repliesAsWorking returns the declared amount for the workingHeap that finds the garbage and the spare capacity of unsent replies.
@@ -177,8 +177,8 @@ func (s *Server) usedMemory() int64 { return s.eng.UsedMemory() + s.front.Memory
 type attributed struct{ part, rest int64 }
 
 // note takes the new amount and returns the part. It gets all growth until it is most, and shrinks before the rest does.
-func (a *attributed) note(amount, most int64) int64 {
-	a.part = max(min(amount-a.rest, max(a.part, most)), 0)
+func (a *attributed) note(amount, limit int64) int64 {
+	a.part = max(min(amount-a.rest, max(a.part, limit)), 0)
 	a.rest = amount - a.part
 	return a.part
 }

@@ -30,16 +30,16 @@ func (c *clustering) newMover() *slotmover.Mover {
 	})
 }
 
-// moveLagLeast is the smallest limit of a move's lag: unlike a replica's, it also counts changes that are not sent.
-const moveLagLeast = 64 << 20
+// moveLagMin is the smallest limit of a move's lag: unlike a replica's, it also counts changes that are not sent.
+const moveLagMin = 64 << 20
 
 // limitMoveLag gives the targets of moves the hard output limit of replicas.
 func (c *clustering) limitMoveLag() {
-	most := int64(c.s.cfg.OutputLimits()[config.ClassReplica].HardBytes)
-	if most > 0 {
-		most = max(most, moveLagLeast)
+	limit := int64(c.s.cfg.OutputLimits()[config.ClassReplica].HardBytes)
+	if limit > 0 {
+		limit = max(limit, moveLagMin)
 	}
-	c.moveLagMax.Store(most)
+	c.moveLagMax.Store(limit)
 }
 
 // secure returns when the log has all changes so far on disk, and replicas have them, too. Without all it does only what
@@ -49,12 +49,12 @@ func (c *clustering) secure(all bool) {
 		c.s.files.FlushAOF()
 	}
 	if all {
-		c.awaitReplicas(replicasMost)
+		c.awaitReplicas(replicasWaitMax)
 	}
 }
 
 const (
-	replicasMost         = 30 * time.Second     // how long a move waits for replicas that follow but are behind
+	replicasWaitMax      = 30 * time.Second     // how long a move waits for replicas that follow but are behind
 	replicasPollInterval = 2 * time.Millisecond // time between two looks at what the replicas have
 )
 

@@ -315,7 +315,7 @@ func TestLoadingReplicaIsHeardOf(t *testing.T) {
 		}
 		heard++
 	}
-	if most := 2 + int(time.Since(began)/time.Second); heard == 0 || heard > most {
+	if limit := 2 + int(time.Since(began)/time.Second); heard == 0 || heard > limit {
 		t.Errorf("%d empty lines", heard)
 	}
 	c.Want(":"+strconv.Itoa(keys), "DBSIZE")

@@ -207,8 +207,8 @@ func TestNoDescriptorsLeft(t *testing.T) {
 	if used := cpuTicks(t, pid) - before; used > 15 {
 		t.Errorf("%d ms of processor time in 300 ms", 10*used)
 	}
-	if n, most := strings.Count(p.stdout.Text(), line), 2+int(time.Since(from)/time.Second); n > most {
-		t.Errorf("%d lines in the log, want at most %d", n, most)
+	if n, limit := strings.Count(p.stdout.Text(), line), 2+int(time.Since(from)/time.Second); n > limit {
+		t.Errorf("%d lines in the log, want at most %d", n, limit)
 	}
 	setFileLimit(t, pid, 10000)
 	for _, c := range conns {

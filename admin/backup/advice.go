@@ -40,7 +40,7 @@ func (x *index) warnOfRestart(ctx context.Context, o *Restore) {
 func (x *index) lastLoss(ctx context.Context) (loss Restart, ok bool) {
 	t, _ := x.timeline(ctx) // if the store fails, so does the restore
 	for _, r := range slices.Backward(t.restarts(x)) {
-		if r.lostMostKeys() {
+		if r.lostMajorityOfKeys() {
 			return r, true
 		}
 	}
@@ -61,7 +61,7 @@ func (x *index) warnOfLaterFlush(ctx context.Context, o *Restore) {
 	}
 }
 
-func (r Restart) lostMostKeys() bool {
+func (r Restart) lostMajorityOfKeys() bool {
 	switch {
 	case r.KeysAfter == nil:
 		return false

@@ -33,12 +33,12 @@ const (
 )
 
 const (
-	pruneEveryMax  = time.Hour
-	waitsTold      = time.Minute      // points that wait for so long are logged
-	finishWithin   = 10 * time.Second // for the last uploads
-	catchUpWithin  = 200 * time.Millisecond
-	sourcesMax     = 32
-	unknownLogMost = 100 // names of unknown commands that are logged
+	pruneEveryMax    = time.Hour
+	waitsTold        = time.Minute      // points that wait for so long are logged
+	finishWithin     = 10 * time.Second // for the last uploads
+	catchUpWithin    = 200 * time.Millisecond
+	sourcesMax       = 32
+	unknownLoggedMax = 100 // names of unknown commands that are logged
 )
 
 // Options say what Run archives, and how. A duration of zero stands for the default.
@@ -436,7 +436,7 @@ func (r *runner) admitBase(ctx context.Context) (release func(), err error) {
 // warnOfCommand reports a command at which a restore would fail.
 func (r *runner) warnOfCommand(name []byte) {
 	r.stats.Unsupported.Add(1)
-	if r.unknowns.Load() >= unknownLogMost {
+	if r.unknowns.Load() >= unknownLoggedMax {
 		return
 	}
 	if _, logged := r.unknown.LoadOrStore(string(name), nil); !logged {

@@ -154,7 +154,7 @@ func (t timeline) restarts(x *index) (list []Restart) {
 	for _, now := range t {
 		newSource := len(before.Shards) > 0 && len(now.Shards) > 0 && x.generationAt(before.Time) != x.generationAt(now.Time)
 		if newSource {
-			if r := (Restart{time.UnixMilli(before.Time), now.Shards[0].Master, before.keys(), now.keys()}); r.lostMostKeys() {
+			if r := (Restart{time.UnixMilli(before.Time), now.Shards[0].Master, before.keys(), now.keys()}); r.lostMajorityOfKeys() {
 				list = append(list, r)
 			}
 		}

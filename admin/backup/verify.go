@@ -80,7 +80,7 @@ func (x *index) verifyData(ctx context.Context, v *Verdict, listed *catalog, nam
 			return
 		}
 		x.addFlaw(f)
-		if note := "Cannot be replayed: " + why.Error(); len(v.Notes) < unknownLogMost && !slices.Contains(v.Notes, note) {
+		if note := "Cannot be replayed: " + why.Error(); len(v.Notes) < unknownLoggedMax && !slices.Contains(v.Notes, note) {
 			v.Notes = append(v.Notes, note)
 		}
 	}

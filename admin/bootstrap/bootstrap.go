@@ -58,9 +58,9 @@ func (c *Cluster) Masters() int { return len(c.Nodes) / (c.Replicas + 1) }
 
 // Check returns an error if the nodes are too few for a cluster.
 func (c *Cluster) Check() error {
-	if c.Masters() < plan.LeastMasters {
+	if c.Masters() < plan.MastersMin {
 		return fmt.Errorf("a cluster needs %d masters at least: with %d replicas of each that makes %d nodes, and there are %d",
-			plan.LeastMasters, c.Replicas, plan.LeastMasters*(c.Replicas+1), len(c.Nodes))
+			plan.MastersMin, c.Replicas, plan.MastersMin*(c.Replicas+1), len(c.Nodes))
 	}
 	return nil
 }

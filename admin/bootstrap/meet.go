@@ -82,10 +82,10 @@ func (s *Survey) introduce(m, other *Member) error {
 
 // closedBus names the bus port that most of some members do not reach. It returns nil if they reach all.
 func (s *Survey) closedBus(members []*Member) (err error) {
-	most := 0
+	largest := 0
 	for _, other := range s.Members {
-		if cut := all(members, func(m *Member) bool { return !m.reaches(other) }); len(cut) > most {
-			most = len(cut)
+		if cut := all(members, func(m *Member) bool { return !m.reaches(other) }); len(cut) > largest {
+			largest = len(cut)
 			err = fmt.Errorf("%s has not reached %s at its cluster bus port %d, which must be open to all nodes", cut[0].Name, other.Name, other.BusPort)
 		}
 	}

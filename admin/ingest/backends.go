@@ -25,9 +25,9 @@ func (u unidentified) Error() string {
 }
 
 // AwaitProxies returns the results of Reports as soon as they show that the proxies look for keys where the import does, or else an error
-// after ReportMost. required may object to the reports of the pool's running proxies.
+// after ReportWaitMax. required may object to the reports of the pool's running proxies.
 func (p *Pool) AwaitProxies(required func(alive map[string]move.Report) error) (own, others map[string]move.Report, err error) {
-	for end := time.Now().Add(ReportMost); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
+	for end := time.Now().Add(ReportWaitMax); ; time.Sleep(50 * time.Millisecond) { // a proxy reports once a second
 		late := time.Now().After(end)
 		if err := patiently(func() (err error) { own, others, err = p.Reports(); return err }); err != nil {
 			return nil, nil, err
@@ -45,7 +45,7 @@ func (p *Pool) AwaitProxies(required func(alive map[string]move.Report) error) (
 // alive returns the reports of the proxies that are running.
 func alive(reports map[string]move.Report) map[string]move.Report {
 	reports = maps.Clone(reports)
-	maps.DeleteFunc(reports, func(_ string, r move.Report) bool { return r.Age >= ReportMost })
+	maps.DeleteFunc(reports, func(_ string, r move.Report) bool { return r.Age >= ReportWaitMax })
 	return reports
 }
 
@@ -60,7 +60,7 @@ func (p *Pool) checkProxies(own, others map[string]move.Report) error {
 	fitting := map[string][]string{}
 	for name, r := range own {
 		was, known := p.proxies[name]
-		if !known && r.Age >= ReportMost { // one that is known may have changed, and served clients, before it fell silent
+		if !known && r.Age >= ReportWaitMax { // one that is known may have changed, and served clients, before it fell silent
 			continue
 		}
 		if len(r.Addresses) == 0 && len(was) > 0 { // a proxy for Codis has restarted, and waits for its slots

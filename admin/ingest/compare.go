@@ -75,7 +75,7 @@ func (j *Job) compare() error {
 		if p.src.scans() {
 			p.src.compared = began
 		}
-		for range mostTurns {
+		for range turnsBeforePauseMax {
 			p.src.differing(found)
 			written, err := p.src.take()
 			if err == nil {

@@ -39,10 +39,10 @@ end
 return 1`
 
 const (
-	pauseMost = 30 * time.Second // writers go on after this time, whatever happens
-	turnsMost = 100              // turns after which the import gives up
+	pauseMax = 30 * time.Second // writers go on after this time, whatever happens
+	turnsMax = 100              // turns after which the import gives up
 
-	writesMost         = time.Second           // longest wait for clients that still write to an emptied source
+	writesWaitMax      = time.Second           // longest wait for clients that still write to an emptied source
 	writesPollInterval = 50 * time.Millisecond // between two looks for their keys
 )
 
@@ -73,7 +73,7 @@ func (j *Job) cutOver() error {
 		return errInterrupted
 	}
 	waited := time.Duration(0)
-	for range turnsMost {
+	for range turnsMax {
 		began := time.Now()
 		done, err := j.lastTurn()
 		_ = j.eachLeft((*part).resume) // otherwise the pause ends by itself
@@ -95,7 +95,7 @@ func (j *Job) cutOver() error {
 		}
 	}
 	return j.explain(wire.Failf("Clients of the source write too much: some of them wrote in each of %d moments in which the import could have ended. "+
-		"%sRepeat the command with --resume when they write less.", turnsMost, j.whyNoPause()))
+		"%sRepeat the command with --resume when they write less.", turnsMax, j.whyNoPause()))
 }
 
 // whyNoPause returns the sentences that say why writers of the sources do not wait.
@@ -172,7 +172,7 @@ func (p *part) copyLast() ([]difference, error) {
 
 // list prints the differences that are left.
 func (j *Job) list(differ []difference) error {
-	for _, d := range differ[:min(len(differ), listMost)] {
+	for _, d := range differ[:min(len(differ), listedMax)] {
 		j.Out.Bad("    - %s: %s\n", d.key, d.what)
 	}
 	return wire.Failf("%d keys differ between the source and the %s.", len(differ), j.TargetName())
@@ -184,7 +184,7 @@ func (p *part) pause() error {
 	if p.noPause != "" || p.src.scans() {
 		return nil
 	}
-	_, err := p.src.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseMost.Milliseconds(), 10), "WRITE")
+	_, err := p.src.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseMax.Milliseconds(), 10), "WRITE")
 	p.paused = err == nil
 	p.pauses.Store(true)
 	return err
@@ -286,7 +286,7 @@ func (j *Job) tellWrites() error {
 	}
 	return j.each(func(p *part) error {
 		keys := int64(0)
-		for end := time.Now().Add(writesMost); keys == 0 && time.Now().Before(end); time.Sleep(writesPollInterval) {
+		for end := time.Now().Add(writesWaitMax); keys == 0 && time.Now().Before(end); time.Sleep(writesPollInterval) {
 			var err error
 			if keys, err = p.size(); err != nil {
 				return err

@@ -184,15 +184,15 @@ func TestLargeValuesAreReadInPortions(t *testing.T) {
 		}
 		return ":-1\r\n"
 	}))
-	most := dumpFirst
+	limit := dumpFirst
 	for some := range r.portions(make([]string, 128), scanKeys) {
-		if len(some) > most {
+		if len(some) > limit {
 			t.Errorf("%d values of %d bytes are read at once", len(some), size)
 		}
 		if _, err := r.dump(some); err != nil {
 			t.Fatal(err)
 		}
-		most = dumpBytes / size
+		limit = dumpBytes / size
 	}
 }
 

@@ -55,9 +55,9 @@ type Job struct {
 }
 
 const (
-	fewKeys   = 1000    // written keys that may be left to copy while writers wait
-	mostTurns = 50      // turns over written keys before the pause comes anyway
-	listMost  = 1 << 20 // differences that are listed
+	fewKeys             = 1000    // written keys that may be left to copy while writers wait
+	turnsBeforePauseMax = 50      // turns over written keys before the pause comes anyway
+	listedMax           = 1 << 20 // differences that are listed
 )
 
 // part copies one source. One goroutine at a time uses it.
@@ -383,7 +383,7 @@ func (p *part) size() (keys int64, err error) {
 
 // catchUp copies the keys that were written meanwhile until few are left.
 func (p *part) catchUp() error {
-	for range mostTurns {
+	for range turnsBeforePauseMax {
 		written, err := p.src.take()
 		if err != nil {
 			return err

@@ -60,12 +60,12 @@ type Pool struct {
 	past  past
 }
 
-// storeMost is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
-const storeMost = time.Minute
+// storeRetryMax is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
+const storeRetryMax = time.Minute
 
-// patiently calls f until it succeeds, for at most storeMost.
+// patiently calls f until it succeeds, for at most storeRetryMax.
 func patiently(f func() error) error {
-	for end := time.Now().Add(storeMost); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(storeRetryMax); ; time.Sleep(20 * time.Millisecond) {
 		if err := f(); err == nil {
 			return nil
 		} else if strings.Contains(err.Error(), "MISCONF") { // no failover ends that
@@ -140,7 +140,7 @@ func (p *Pool) Recognize(reports map[string]move.Report) {
 	p.Origin.Sentinels = p.Unsettled != nil || p.SeesSentinels()
 	p.Origin.Addresses = p.Identity.Addresses
 	for _, r := range reports {
-		if r.Age < ReportMost && p.serves(r) {
+		if r.Age < ReportWaitMax && p.serves(r) {
 			p.Origin.Addresses = move.Union(p.Origin.Addresses, r.Addresses)
 		}
 	}
@@ -360,7 +360,7 @@ func (p *Pool) empty(c *wire.Conn, was move.Settings) error {
 	if _, err := move.Reopen(c.Conn, was, true, func() bool { return true }); err != nil {
 		return err
 	}
-	move.AwaitWritable(c.Do, was, securedMost)
+	move.AwaitWritable(c.Do, was, secureWaitMax)
 	c.WaitForReplies() // old servers take long to free their keys
 	r, databases := &reader{Conn: c}, p.emptied
 	if databases == nil {

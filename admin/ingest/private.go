@@ -33,7 +33,7 @@ const (
 	aofName          = "appendonly.aof"
 	privateDatabases = "4096"           // a log does not tell how many databases its server had
 	loadEvery        = time.Millisecond // pause between the first two looks at the server; later ones grow
-	loadMost         = 25 * time.Millisecond
+	loadMax          = 25 * time.Millisecond
 	logLines         = 3 // last lines of the server's log that explain why it has not started
 )
 
@@ -138,7 +138,7 @@ const errNotLoaded = "The AOF cannot be loaded, and nothing was imported:"
 
 // await waits until the server has loaded the log. progress may be nil.
 func (p *Private) await(ctx context.Context, progress func(done, total int64)) error {
-	for pause := loadEvery; ; pause = min(2*pause, loadMost) {
+	for pause := loadEvery; ; pause = min(2*pause, loadMax) {
 		select {
 		case <-p.done:
 			if strings.Contains(p.log.String(), "set '"+dropDirective) {

@@ -139,10 +139,10 @@ type dumped struct {
 }
 
 const (
-	bulkMost    = 1 << 32     // no string has so many bytes
-	dumpBytes   = 16 << 20    // about so many bytes of values are dumped at once
-	dumpFirst   = 64          // keys that are dumped first, when the size of values is not known yet
-	expirySlack = time.Second // by how much a due time may be off that was computed from the time that is left
+	bulkBytesMax = 1 << 32     // no string has so many bytes
+	dumpBytes    = 16 << 20    // about so many bytes of values are dumped at once
+	dumpFirst    = 64          // keys that are dumped first, when the size of values is not known yet
+	expirySlack  = time.Second // by how much a due time may be off that was computed from the time that is left
 )
 
 // expires reports whether a key is due just now.
@@ -155,10 +155,10 @@ func (d *dumped) expiry() compare.Expiry {
 }
 
 // portions divides keys into portions that can be dumped at once: at most most keys, and fewer if values are large.
-func (r *reader) portions(keys []string, most int) iter.Seq[[]string] {
+func (r *reader) portions(keys []string, limit int) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		for len(keys) > 0 {
-			n := min(len(keys), most, r.fit)
+			n := min(len(keys), limit, r.fit)
 			if !yield(keys[:n:n]) {
 				return
 			}
@@ -266,7 +266,7 @@ func (r *reader) head(kind byte) (int64, error) {
 		return 0, wire.Replied(r.Address, string(line[1:]))
 	}
 	if len(line) > 1 && line[0] == kind {
-		if n, ok := num.ParseInt64(line[1:]); ok && (kind == ':' || n <= bulkMost) {
+		if n, ok := num.ParseInt64(line[1:]); ok && (kind == ':' || n <= bulkBytesMax) {
 			return n, nil
 		}
 	}

@@ -27,8 +27,8 @@ const (
 	// sentinelsSettle is the time after the end of a fence in which a Sentinel may still promote a replica because of it. It asks a master
 	// for its role every 10 seconds, and an election that has begun by then takes at most 10 more.
 	sentinelsSettle = 25 * time.Second
-	// sentinelsMost is how much longer the rollback waits while Pool.Unsettled objects.
-	sentinelsMost = 10 * time.Second
+	// sentinelsWaitMax is how much longer the rollback waits while Pool.Unsettled objects.
+	sentinelsWaitMax = 10 * time.Second
 )
 
 // SeesSentinels reports whether a Sentinel is connected to an old server. Its name or its subscription shows it: either may be denied.
@@ -181,7 +181,7 @@ func (m *mover) awaitSentinels() error {
 
 // outlast waits until a time, and then until the Sentinels that the pool's file names see healthy masters.
 func (m *mover) outlast(settled time.Time) error {
-	for end := time.Now().Add(max(time.Until(settled), 0) + sentinelsMost); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(max(time.Until(settled), 0) + sentinelsWaitMax); ; time.Sleep(100 * time.Millisecond) {
 		if err := m.job.interrupted(); err != nil {
 			return err
 		}

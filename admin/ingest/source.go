@@ -264,7 +264,7 @@ func (src *source) reach() error {
 
 // reachOffset waits until the stream has been read up to an offset.
 func (src *source) reachOffset(offset int64) error {
-	for end := time.Now().Add(wire.AnswerMost); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(wire.AnswerMax); ; time.Sleep(time.Millisecond) {
 		src.mu.Lock()
 		at, ended, err := src.offset, src.ended, src.err
 		src.mu.Unlock()
@@ -276,7 +276,7 @@ func (src *source) reachOffset(offset int64) error {
 		case ended:
 			return wire.Failf("Node %s closed its replication stream before the last writes.", src.conn.Address)
 		case time.Now().After(end):
-			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.conn.Address, wire.AnswerMost.Seconds())
+			return wire.Failf("Node %s has not sent its newest writes within %.0f s.", src.conn.Address, wire.AnswerMax.Seconds())
 		}
 	}
 }

@@ -31,11 +31,11 @@ import (
 // this happens before the freeze, the attempt is repeated.
 
 const (
-	attemptsMost = 10
-	// ReportMost is the age from which on the report of a proxy is taken for that of a proxy that has ended.
-	ReportMost = 5 * time.Second
-	// securedMost is how long replicas may take for the keys that were copied before the end.
-	securedMost = 20 * time.Second
+	attemptsMax = 10
+	// ReportWaitMax is the age from which on the report of a proxy is taken for that of a proxy that has ended.
+	ReportWaitMax = 5 * time.Second
+	// secureWaitMax is how long replicas may take for the keys that were copied before the end.
+	secureWaitMax = 20 * time.Second
 )
 
 // mover is one import of a pool.
@@ -103,7 +103,7 @@ func (m *mover) switchOver() error {
 		if err == nil {
 			return m.conclude(time.Since(began))
 		}
-		if !again || attempt == attemptsMost {
+		if !again || attempt == attemptsMax {
 			return err
 		}
 		m.job.Out.Warn("*** The cutover has taken longer than %s: clients are resumed, and it is retried.\n", m.Hold)
@@ -140,7 +140,7 @@ func (m *mover) prepareEnd() error {
 	if err := m.awaitStore(); err != nil {
 		return err
 	}
-	m.awaitProxies(ReportMost, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
+	m.awaitProxies(ReportWaitMax, func(r move.Report) bool { return strings.HasPrefix(r.Seen, m.name) })
 	if _, _, err := m.AwaitProxies(func(map[string]move.Report) error { return nil }); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (m *mover) prepareEnd() error {
 		if err := p.catchUp(); err != nil {
 			return err
 		}
-		if err := m.secure(p, securedMost); err != nil {
+		if err := m.secure(p, secureWaitMax); err != nil {
 			return err
 		}
 		return p.catchUp()
@@ -160,12 +160,12 @@ func (m *mover) prepareEnd() error {
 
 // awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than most. Nothing is lost if a proxy is
 // late: its requests are refused.
-func (m *mover) awaitProxies(most time.Duration, holds func(move.Report) bool) {
-	for end := time.Now().Add(most); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+func (m *mover) awaitProxies(limit time.Duration, holds func(move.Report) bool) {
+	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
 		reports, _, err := m.Reports()
 		all := err == nil
 		for _, r := range reports {
-			all = all && (r.Age >= ReportMost || holds(r))
+			all = all && (r.Age >= ReportWaitMax || holds(r))
 		}
 		if all {
 			return
@@ -174,12 +174,12 @@ func (m *mover) awaitProxies(most time.Duration, holds func(move.Report) bool) {
 }
 
 // secure waits until the replicas of all masters have what a part has written.
-func (m *mover) secure(p *part, most time.Duration) error {
+func (m *mover) secure(p *part, limit time.Duration) error {
 	await := move.AwaitReplicas
 	if m.back {
 		await = move.AwaitOldReplicas
 	}
-	return eachOf(p.sinks, func(k *sink) error { return about(k.to.Address, "is not safe", await(k.to.Do, most)) })
+	return eachOf(p.sinks, func(k *sink) error { return about(k.to.Address, "is not safe", await(k.to.Do, limit)) })
 }
 
 // end makes one attempt. again says that another one may follow.
@@ -407,8 +407,8 @@ func (src *source) freeze(fence *move.Fence) error {
 
 // giveUp ends a move after an error, and returns the error with what the operator has to know.
 func (m *mover) giveUp(cause error) error {
-	slow := time.AfterFunc(wire.DialMost, func() {
-		m.job.Out.Warn("*** The import has failed, and waits for up to %s to note that in the migration record. The cause: %s\n", storeMost, cause)
+	slow := time.AfterFunc(wire.DialMax, func() {
+		m.job.Out.Warn("*** The import has failed, and waits for up to %s to note that in the migration record. The cause: %s\n", storeRetryMax, cause)
 	})
 	defer slow.Stop()
 	_, err := m.ReadEntry()

@@ -19,7 +19,7 @@ type Failover struct {
 
 	Sentinels   bool
 	Coordinated bool  // the Sentinel is asked to swap the roles, or else to abort
-	DownMostMs  int64 // a Redis Sentinel promotes no replica whose link has been down for longer; 0 if unknown
+	DownMaxMs   int64 // a Redis Sentinel promotes no replica whose link has been down for longer; 0 if unknown
 	Cluster     bool
 	Majority    bool // most masters of the cluster work
 }
@@ -150,8 +150,8 @@ func (p *FailoverPlan) checkWay(candidates []*Server) error {
 	old, successor := p.Master, p.Successor
 	switch p.Way {
 	case AskSentinel:
-		isRecent := func(s *Server) bool { return !s.Answered || s.Link.DownSec*1000 <= p.DownMostMs }
-		if p.DownMostMs > 0 && !slices.ContainsFunc(candidates, isRecent) {
+		isRecent := func(s *Server) bool { return !s.Answered || s.Link.DownSec*1000 <= p.DownMaxMs }
+		if p.DownMaxMs > 0 && !slices.ContainsFunc(candidates, isRecent) {
 			p.add("risk.sentinel.refusal", old.Address)
 		}
 	case Takeover:

@@ -37,10 +37,10 @@ func (s Share) Slots() (slots slot.Set) {
 // Follow says that a node is the replica of a master.
 type Follow struct{ Replica, Master int }
 
-// LeastMasters is the smallest number of masters of a new cluster.
-const LeastMasters = 3
+// MastersMin is the smallest number of masters of a new cluster.
+const MastersMin = 3
 
-// New divides empty nodes among masters and replicas; at least LeastMasters must become masters. Masters are spread over the failure
+// New divides empty nodes among masters and replicas; at least MastersMin must become masters. Masters are spread over the failure
 // domains, and a replica goes to another domain than that of its master if there is one left. Without zones it is redis-cli's layout.
 func New(nodes placement.Cluster, replicas int) *Layout {
 	count := len(nodes) / (replicas + 1)

@@ -73,7 +73,7 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 		in.Likely += max(bySlots, int64(float64(size)*f.KeyShare))
 		if !slices.Contains(sources, f.From) {
 			sources = append(sources, f.From)
-			in.Most += size // one slot can hold all keys of its master
+			in.Max += size // one slot can hold all keys of its master
 		}
 	}
 	if sources == nil {

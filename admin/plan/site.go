@@ -175,7 +175,7 @@ func (s *Sites) nameSites() {
 	for _, shard := range s.Shards {
 		masters[shard.Master.Site] += min(shard.Master.Slots.Len(), 1)
 	}
-	most := func(count map[string]int) (best string) {
+	commonest := func(count map[string]int) (best string) {
 		for _, name := range slices.Sorted(maps.Keys(count)) {
 			if best == "" || count[name] > count[best] {
 				best = name
@@ -183,13 +183,13 @@ func (s *Sites) nameSites() {
 		}
 		return best
 	}
-	s.Active = most(masters)
+	s.Active = commonest(masters)
 	for _, n := range s.Nodes {
 		if n.Site != s.Active && n.Role != nodeinfo.SiteFenced {
 			standbys[n.Site]++
 		}
 	}
-	s.Standby = most(standbys)
+	s.Standby = commonest(standbys)
 }
 
 func (s *Sites) findFaults() {

@@ -17,7 +17,7 @@ const (
 // Inflow is the memory that keys will take at a target, in bytes.
 type Inflow struct {
 	Likely   int64
-	Most     int64 // an upper bound, if Likely assumes that slots or keys are equally large; else 0
+	Max      int64 // an upper bound, if Likely assumes that slots or keys are equally large; else 0
 	Replaces bool  // the target's present keys are deleted first
 }
 
@@ -30,8 +30,8 @@ func Fit(address string, target nodeinfo.Memory, in Inflow) (fs Findings) {
 	exceeds := func(size, limit int64) bool { return size > 0 && limit > 0 && used+size > limit }
 	human := num.HumanBytes
 	switch {
-	case exceeds(in.Most, target.Max):
-		fs.add(MayExceedMaxmemory, address, human(used), human(target.Max), human(in.Likely), human(in.Most))
+	case exceeds(in.Max, target.Max):
+		fs.add(MayExceedMaxmemory, address, human(used), human(target.Max), human(in.Likely), human(in.Max))
 		fs[0].WorstCase = !exceeds(in.Likely, target.Max)
 	case exceeds(in.Likely, target.Max):
 		fs.add(ExceedsMaxmemory, address, human(in.Likely), human(max(target.Max-used, 0)), human(target.Max))

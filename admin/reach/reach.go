@@ -31,8 +31,8 @@ import (
 )
 
 const (
-	dialMost      = 10 * time.Second
-	answerMost    = 30 * time.Second
+	dialMax       = 10 * time.Second
+	answerMax     = 30 * time.Second
 	replyBytesMax = 64 << 20 // memory of all replies to one Batch together
 	togetherMax   = 16       // servers that Each works on at the same time
 )
@@ -100,26 +100,26 @@ func Split(address string) (host, port string) {
 
 // Dial connects to HOST:PORT and logs in. Errors: *Silence, *client.ReplyError.
 func Dial(ctx context.Context, address string, login client.Dialer) (*Conn, error) {
-	c, err := DialWithin(ctx, address, login, dialMost)
+	c, err := DialWithin(ctx, address, login, dialMax)
 	if err == nil {
-		c.SetTimeout(answerMost)
+		c.SetTimeout(answerMax)
 	}
 	return c, err
 }
 
 // DialWithin does what Dial does, with one limit for the connecting and for each later wait.
-func DialWithin(ctx context.Context, address string, login client.Dialer, most time.Duration) (*Conn, error) {
+func DialWithin(ctx context.Context, address string, login client.Dialer, limit time.Duration) (*Conn, error) {
 	host, port := Split(address)
 	if Join(host, port) == "" {
 		return nil, &Silence{Address: address, Reason: "No address is known"}
 	}
 	number, _ := strconv.Atoi(port) // Join has checked the port
-	login.Timeout = most
+	login.Timeout = limit
 	socket, err := login.Connect(ctx, client.Address(host, number))
 	if err != nil {
 		return nil, silence(address, err)
 	}
-	c := &Conn{Address: address, conn: client.New(socket, most)}
+	c := &Conn{Address: address, conn: client.New(socket, limit)}
 	if secure, ok := socket.(interface{ ConnectionState() tls.ConnectionState }); ok {
 		c.Certificate = secure.ConnectionState().PeerCertificates[0]
 	}
@@ -152,7 +152,7 @@ func (c *Conn) Close() {
 }
 
 // SetTimeout changes how long the server may be silent while a reply is awaited.
-func (c *Conn) SetTimeout(most time.Duration) { c.conn.SetTimeout(most) }
+func (c *Conn) SetTimeout(limit time.Duration) { c.conn.SetTimeout(limit) }
 
 // Select chooses a database.
 func (c *Conn) Select(database int) (err error) {

@@ -8,7 +8,7 @@ import (
 )
 
 // skewLasts outlasts a round of answers. Those from before and after a suspension of this machine cannot be compared.
-const skewLasts = askEvery + answerMost
+const skewLasts = askEvery + answerMax
 
 // clocks reports the two servers whose clocks differ most, if that difference is of this level.
 func (d *diagnosis) clocks(level string) {

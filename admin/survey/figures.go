@@ -115,7 +115,7 @@ func (m *member) stats() Stats {
 		return f
 	}
 	f.Requests, f.Clients, f.Keys = info.Number("instantaneous_ops_per_sec"), info.Number("connected_clients"), info.Keys()
-	f.Memory, f.MemoryMost = info.Number("used_memory"), info.Number("maxmemory")
+	f.Memory, f.MemoryMax = info.Number("used_memory"), info.Number("maxmemory")
 	f.Unsaved, f.AOF = info.Number("rdb_changes_since_last_save"), info.Number("aof_enabled")
 	f.Saving = max(info.Number("rdb_bgsave_in_progress"), info.Number("aof_rewrite_in_progress"))
 	f.SaveFailed = int64(min(len(failedSaves(info)), 1))

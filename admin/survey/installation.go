@@ -21,7 +21,7 @@ import (
 
 const (
 	installationShows = 3 * time.Second // a server reads its files only after an INFO, so its first answer may be outdated
-	removedLookupMost = time.Second
+	removedLookupMax  = time.Second
 )
 
 // installedHost returns the name that kvorum init has for the node's host.
@@ -125,7 +125,7 @@ func (p *probe) findRemovedReplicas(ctx context.Context, r *report) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, removedLookupMost)
+	ctx, cancel := context.WithTimeout(ctx, removedLookupMax)
 	defer cancel()
 	for _, host := range removed {
 		addresses, _ := resolve.Default.LookupHost(ctx, host) // the name may be gone with the host

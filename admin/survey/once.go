@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	onceLeast    = 2 * time.Second  // rates and lag need several answers
-	onceMost     = 15 * time.Second // longer than any problem needs to be confirmed
-	onceOpenMost = 5 * time.Second  // openMost for Once
+	onceMin     = 2 * time.Second  // rates and lag need several answers
+	onceMax     = 15 * time.Second // longer than any problem needs to be confirmed
+	onceOpenMax = 5 * time.Second  // openMax for Once
 
-	onceLookups     = 3 // lookups in a row: of a seed, of its master, and of that master's replicas and Sentinels
-	onceLookupsMost = 30 * time.Second
+	onceLookups    = 3 // lookups in a row: of a seed, of its master, and of that master's replicas and Sentinels
+	onceLookupsMax = 30 * time.Second
 )
 
 // Once watches a deployment until all its nodes are found, and each suspicion is confirmed as a problem or has passed. That takes two
-// seconds if all is well, and at most onceMost in addition to the time for slow DNS.
+// seconds if all is well, and at most onceMax in addition to the time for slow DNS.
 func Once(o Options) *Picture {
 	ctx, stop := context.WithCancel(context.Background())
 	o.once = true
@@ -30,20 +30,20 @@ func Once(o Options) *Picture {
 		p, next := s.Picture()
 		complete := p.Ready && !p.undecided && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
 		forLookups = max(forLookups, onceLookups*time.Duration(p.slowDNS.LookupMs)*time.Millisecond)
-		limit := onceMost + min(forLookups, onceLookupsMost)
-		if watched := time.Since(began); watched > limit || (complete && watched > onceLeast) {
+		limit := onceMax + min(forLookups, onceLookupsMax)
+		if watched := time.Since(began); watched > limit || (complete && watched > onceMin) {
 			return p.withUnexamined()
 		}
 		<-next
 	}
 }
 
-// AwaitNodes returns the first picture in which each node that others name has been asked, or the one after onceMost.
+// AwaitNodes returns the first picture in which each node that others name has been asked, or the one after onceMax.
 func (s *Survey) AwaitNodes() *Picture {
 	for began := time.Now(); ; {
 		p, next := s.Picture()
 		asked := p.Ready && s.listening.Load() == 0 && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
-		if asked || time.Since(began) > onceMost {
+		if asked || time.Since(began) > onceMax {
 			return p
 		}
 		select {

@@ -68,11 +68,11 @@ type Picture struct {
 
 // Stats are the numbers of a server, or of all servers together. Rates are per second.
 type Stats struct {
-	Requests   int64 `json:"requests"` // rate of requests
-	Memory     int64 `json:"memory"`   // bytes of memory; of a proxy its resident set
-	MemoryMost int64 `json:"memoryMost,omitempty"`
-	Keys       int64 `json:"keys"`
-	Clients    int64 `json:"clients"`
+	Requests  int64 `json:"requests"` // rate of requests
+	Memory    int64 `json:"memory"`   // bytes of memory; of a proxy its resident set
+	MemoryMax int64 `json:"memoryMost,omitempty"`
+	Keys      int64 `json:"keys"`
+	Clients   int64 `json:"clients"`
 	// LatencyUsec is the mean execution time of the clients' recent commands, and at a proxy the mean time until the backend's reply.
 	// It is 0 if there were no commands.
 	LatencyUsec float64 `json:"latency"`

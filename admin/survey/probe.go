@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	askEvery   = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
-	answerMost = 2 * time.Second        // a server that needs longer counts as silent
+	askEvery  = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
+	answerMax = 2 * time.Second        // a server that needs longer counts as silent
 )
 
 // report is what one round of questions has found out about a server.
@@ -155,13 +155,13 @@ func (p *probe) dial(ctx context.Context, sentinel bool) (*reach.Conn, error) {
 		if !login.Authenticates() {
 			continue
 		}
-		c, err := reach.DialWithin(ctx, p.address, login, answerMost)
+		c, err := reach.DialWithin(ctx, p.address, login, answerMax)
 		if !client.IsReply(err) {
 			return c, err
 		}
 		refusal = cmp.Or(refusal, err)
 	}
-	c, err := reach.DialWithin(ctx, p.address, client.Dialer{TLS: o.Login.TLS, Name: o.Login.Name}, answerMost)
+	c, err := reach.DialWithin(ctx, p.address, client.Dialer{TLS: o.Login.TLS, Name: o.Login.Name}, answerMax)
 	if err == nil && refusal != nil {
 		if _, err = c.Do("PING"); err != nil {
 			c.Close()

@@ -29,7 +29,7 @@ const (
 	recently       = 10 * time.Second // a counter of errors that has grown within this time is a problem
 	syncsWithin    = 10 * time.Minute // repeated synchronizations are counted for so long
 	syncsCalmAfter = 30 * time.Second // a replica that has followed for so long has stopped repeating them
-	openMost       = 30 * time.Second // a slot that is open for longer is not being moved any more
+	openMax        = 30 * time.Second // a slot that is open for longer is not being moved any more
 	circleAfter    = 2 * time.Second  // while two servers swap roles, each is seen as the other's replica for a moment
 )
 
@@ -244,9 +244,9 @@ func (d *diagnosis) slots() {
 		return
 	}
 	unserved, masterDown := slot.Count, false
-	stuckAfter := openMost
+	stuckAfter := openMax
 	if d.once {
-		stuckAfter = onceOpenMost
+		stuckAfter = onceOpenMax
 	}
 	var sayDown []*Node
 	for _, n := range d.Nodes {
@@ -412,24 +412,24 @@ func levelOf(n *Node) string {
 }
 
 func (d *diagnosis) memory(n *Node) {
-	if n.Role != Master || n.MemoryMost == 0 {
+	if n.Role != Master || n.MemoryMax == 0 {
 		return
 	}
 	m := n.member
 	used, evicts := n.Memory-m.info.Memory.NotCounted, m.info.Memory.Policy != "noeviction"
-	nearly := used*100 >= n.MemoryMost*nearlyPercent
-	more := setting("maxmemory", strconv.FormatInt(max(used, n.MemoryMost)*3/2>>20+1, 10)+"mb")
+	nearly := used*100 >= n.MemoryMax*nearlyPercent
+	more := setting("maxmemory", strconv.FormatInt(max(used, n.MemoryMax)*3/2>>20+1, 10)+"mb")
 	var p *Problem
 	switch {
-	case !evicts && used >= n.MemoryMost, nearly && m.grown(recently, func(k *mark) int64 { return k.outOfMemory }) > 0:
-		p = d.add(Bad, n, text.Say("problem.memory.full", n.Address, num.HumanBytes(n.MemoryMost)), "", more)
+	case !evicts && used >= n.MemoryMax, nearly && m.grown(recently, func(k *mark) int64 { return k.outOfMemory }) > 0:
+		p = d.add(Bad, n, text.Say("problem.memory.full", n.Address, num.HumanBytes(n.MemoryMax)), "", more)
 	case !evicts && nearly:
-		p = d.add(Warning, n, text.Say("problem.memory.nearly", n.Address, used*100/n.MemoryMost), "", more)
+		p = d.add(Warning, n, text.Say("problem.memory.nearly", n.Address, used*100/n.MemoryMax), "", more)
 	default:
 		return
 	}
 	for _, server := range d.serversOf(d.GroupOf(n.Address)) { // or the problem returns with a failover
-		if server.MemoryMost == n.MemoryMost {
+		if server.MemoryMax == n.MemoryMax {
 			p.configure(server, "CONFIG SET maxmemory "+more["value"])
 		}
 	}
@@ -488,15 +488,15 @@ func (d *diagnosis) pinnedReplica(n *Node) {
 // others finds problems of connections, and those that Sentinels and proxies report about themselves.
 func (d *diagnosis) others(n *Node) {
 	m := n.member
-	switch most := m.info.MaxClients; {
+	switch limit := m.info.MaxClients; {
 	case n.Role == Proxy && m.fields["problem"] != "":
 		d.add(Warning, n, text.Say("problem.proxy", n.Address), m.fields["problem"])
 	case m.info.Tilt:
 		d.add(Warning, n, text.Say("problem.tilt", n.Address), "")
-	case !n.HasData() || most == 0 || n.Clients*100 < most*nearlyPercent:
+	case !n.HasData() || limit == 0 || n.Clients*100 < limit*nearlyPercent:
 	case m.grown(recently, func(k *mark) int64 { return k.turnedAway }) > 0:
-		d.add(Bad, n, text.Say("problem.clients.full", n.Address, most), "", setting("maxclients", 2*most))
+		d.add(Bad, n, text.Say("problem.clients.full", n.Address, limit), "", setting("maxclients", 2*limit))
 	default:
-		d.add(Warning, n, text.Say("problem.clients.nearly", n.Address, n.Clients, most), "", setting("maxclients", 2*most))
+		d.add(Warning, n, text.Say("problem.clients.nearly", n.Address, n.Clients, limit), "", setting("maxclients", 2*limit))
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	listenEvery = 15 * time.Second // pause between two searches for the Sentinels of a master
-	listenMost  = 5 * time.Second  // Sentinels announce themselves every two seconds
+	listenMax   = 5 * time.Second  // Sentinels announce themselves every two seconds
 )
 
 // search is the outcome of a search for Sentinels.
@@ -62,7 +62,7 @@ func (p *probe) listen(ctx context.Context) (sentinel string, err error) {
 		return "", err
 	}
 	defer c.Close()
-	c.SetTimeout(listenMost)
+	c.SetTimeout(listenMax)
 	if _, err := c.Do("SUBSCRIBE", topology.HelloChannel); err != nil {
 		return "", err
 	}

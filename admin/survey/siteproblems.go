@@ -11,8 +11,8 @@ import (
 	"kvorum/base/nodeinfo"
 )
 
-// gapMost is for how long the standby site may lack a slot that has been migrated.
-const gapMost = 5 * time.Second
+// gapMax is for how long the standby site may lack a slot that has been migrated.
+const gapMax = 5 * time.Second
 
 // siteOutage finds a state of the sites that explains all other problems, and in which their advice would do harm.
 func (d *diagnosis) siteOutage() (found bool) {
@@ -113,7 +113,7 @@ func (d *diagnosis) siteFaults() {
 			d.add(Warning, n, text.Say("problem.site.roles"), f.String())
 		}
 	}
-	if count := d.gap.slots.Len(); count > 0 && d.confirmed(time.Duration(d.AtMs-d.gap.sinceMs)*time.Millisecond, gapMost) {
+	if count := d.gap.slots.Len(); count > 0 && d.confirmed(time.Duration(d.AtMs-d.gap.sinceMs)*time.Millisecond, gapMax) {
 		d.add(Warning, nil, text.Say("problem.site.incomplete", d.sites.Standby, count, entry), plan.RangesText(&d.gap.slots))
 	}
 }

@@ -76,14 +76,14 @@ func HexByte(s string) (c byte, ok bool) {
 }
 
 // Head returns at most most bytes from the beginning of raw. It cuts no character of UTF-8 in two.
-func Head(raw string, most int) string {
-	if len(raw) <= most {
+func Head(raw string, limit int) string {
+	if len(raw) <= limit {
 		return raw
 	}
-	for end := most; end > max(most-utf8.UTFMax, 0); end-- {
+	for end := limit; end > max(limit-utf8.UTFMax, 0); end-- {
 		if utf8.RuneStart(raw[end]) {
 			return raw[:end]
 		}
 	}
-	return raw[:most]
+	return raw[:limit]
 }

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	DialMost   = 5 * time.Second  // longest wait for a connection
-	AnswerMost = 30 * time.Second // longest wait for a reply
+	DialMax   = 5 * time.Second  // longest wait for a connection
+	AnswerMax = 30 * time.Second // longest wait for a reply
 )
 
 // Conn is a connection to a server.
@@ -41,7 +41,7 @@ func Replied(address, text string) error {
 }
 
 // Dial connects to a server and authenticates. With port 0, host is the path of a Unix socket. Without d.Timeout the limits are
-// DialMost and AnswerMost.
+// DialMax and AnswerMax.
 func Dial(host string, port int, d client.Dialer) (*Conn, error) {
 	c := &Conn{Address: host + ":" + strconv.Itoa(port)}
 	address := client.Address(strings.Trim(host, "[]"), port)
@@ -49,8 +49,8 @@ func Dial(host string, port int, d client.Dialer) (*Conn, error) {
 	if port == 0 {
 		d.Network, c.Address, address, shown = "unix", host, host, host
 	}
-	answerLimit := cmp.Or(d.Timeout, AnswerMost)
-	d.Timeout = cmp.Or(d.Timeout, DialMost)
+	answerLimit := cmp.Or(d.Timeout, AnswerMax)
+	d.Timeout = cmp.Or(d.Timeout, DialMax)
 	conn, err := d.Connect(context.Background(), address)
 	if err != nil {
 		return nil, &client.ConnectError{Address: shown, Err: err}

@@ -13,10 +13,10 @@ package checksum
 // product of two reflected words is one bit too short. This explains the exponents in foldWords.
 
 const (
-	foldStep  = 64  // bytes that one step takes
-	foldLeast = 128 // for fewer bytes the tables alone are faster
-	// foldMost is the most bytes of one call of fold, which the Go runtime cannot interrupt.
-	foldMost = 64 << 10
+	foldStep = 64  // bytes that one step takes
+	foldMin  = 128 // for fewer bytes the tables alone are faster
+	// foldMax is the most bytes of one call of fold, which the Go runtime cannot interrupt.
+	foldMax = 64 << 10
 )
 
 var (
@@ -54,9 +54,9 @@ func fold(rest *[16]byte, crc uint64, p *byte, n int, far, near *[2]uint64)
 // CRC64 returns the check sum of some bytes followed by p. crc is the check sum of the earlier
 // bytes, 0 if there are none. Cost: about 0.05 ns per byte.
 func CRC64(crc uint64, p []byte) uint64 {
-	for len(p) >= foldLeast && clmul {
+	for len(p) >= foldMin && clmul {
 		var rest [16]byte
-		n := min(len(p), foldMost) &^ (foldStep - 1)
+		n := min(len(p), foldMax) &^ (foldStep - 1)
 		fold(&rest, crc, &p[0], n, &foldFar, &foldNear)
 		crc, p = byTables(0, rest[:]), p[n:]
 	}

@@ -41,8 +41,8 @@ func TestFastCounterIsNoPause(t *testing.T) {
 		r.after = r.before
 		m.note(r)
 	}
-	if most := int64(pausesMax * NsPerSec); m.ns.Load() > most {
-		t.Errorf("%d ns were missed, want %d at most", m.ns.Load(), most)
+	if limit := int64(pausesMax * NsPerSec); m.ns.Load() > limit {
+		t.Errorf("%d ns were missed, want %d at most", m.ns.Load(), limit)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestPercentilesAreWithinTheirError(t *testing.T) {
 	t.Run("0.8 %", func(t *testing.T) { testPercentiles(t, &Fine{}, 1.0/128) })
 }
 
-func testPercentiles[C [size]uint64 | [sizeFine]uint64](t *testing.T, h *Of[C], most float64) {
+func testPercentiles[C [size]uint64 | [sizeFine]uint64](t *testing.T, h *Of[C], limit float64) {
 	seed := int64(seed.Of(t))
 	r := rand.New(rand.NewSource(seed))
 	var values []int64
@@ -52,7 +52,7 @@ func testPercentiles[C [size]uint64 | [sizeFine]uint64](t *testing.T, h *Of[C], 
 	slices.Sort(values)
 	for _, p := range []float64{0, 0.1, 1, 25, 50, 90, 99, 99.9, 99.99, 100} {
 		got, want := h.Percentile(p), exact(values, p)
-		if got < want || float64(got) > float64(want)*(1+most) {
+		if got < want || float64(got) > float64(want)*(1+limit) {
 			t.Errorf("seed %d: p%v = %d, want %d", seed, p, got, want)
 		}
 	}

@@ -218,11 +218,11 @@ func appendDigits(dst, digits []byte, exp int, negative bool) []byte {
 		dst = append(dst, digits[:whole]...)
 		return append(append(dst, '.'), digits[whole:]...)
 	}
-	most := scientificMax
+	limit := scientificMax
 	if negative {
-		most--
+		limit--
 	}
-	digits = digits[:min(n, most)]
+	digits = digits[:min(n, limit)]
 	dst = append(dst, digits[0])
 	if len(digits) > 1 {
 		dst = append(append(dst, '.'), digits[1:]...)

@@ -101,7 +101,7 @@ func TestLastExpiredFieldTakesTheHash(t *testing.T) {
 // TestManyExpiredFieldsAreGone: more fields have expired than one command removes. None may be seen or
 // counted, though the command leaves some of them in memory.
 func TestManyExpiredFieldsAreGone(t *testing.T) {
-	const fields, most = 5000, 64
+	const fields, limit = 5000, 64
 	hand, s := eventful(t)
 	for i := range fields {
 		run(s, fmt.Sprintf("HSET h f%d v\nHPEXPIRE h 100 FIELDS 1 f%d", i, i))
@@ -122,7 +122,7 @@ func TestManyExpiredFieldsAreGone(t *testing.T) {
 				removed++
 			}
 		}
-		if removed > most+1 {
+		if removed > limit+1 {
 			t.Fatalf("%s removed %d fields", tc.command, removed)
 		}
 	}

@@ -41,10 +41,10 @@ func read(tb testing.TB, reply string) resp.Value {
 
 // scanner walks with SCAN through exec.
 type scanner struct {
-	tb    testing.TB
-	exec  func(words ...string) string
-	calls int
-	most  int // keys of the largest reply
+	tb      testing.TB
+	exec    func(words ...string) string
+	calls   int
+	largest int // keys of the largest reply
 }
 
 // all returns how often SCAN has replied each key.
@@ -60,7 +60,7 @@ func (s *scanner) all(options ...string) map[string]int {
 			seen[string(key.Str)]++
 		}
 		s.calls++
-		s.most = max(s.most, len(v.Elems[1].Elems))
+		s.largest = max(s.largest, len(v.Elems[1].Elems))
 		if cursor = string(v.Elems[0].Str); cursor == "0" {
 			return seen
 		}
@@ -88,8 +88,8 @@ func TestScanFindsEverything(t *testing.T) {
 				t.Errorf("%d keys took %d calls", n, walk.calls)
 			}
 			// A step is a whole bucket with its overflow, so it may exceed COUNT
-			if c, _ := strconv.Atoi(count); walk.most > c+40 {
-				t.Errorf("%d keys, COUNT %s: a call gave %d", n, count, walk.most)
+			if c, _ := strconv.Atoi(count); walk.largest > c+40 {
+				t.Errorf("%d keys, COUNT %s: a call gave %d", n, count, walk.largest)
 			}
 		}
 		match := scanner{tb: t, exec: s.Do}

@@ -37,11 +37,11 @@ func getkeysinslot(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	most, ok := c.Int(3)
+	limit, ok := c.Int(3)
 	if !ok {
 		return
 	}
-	if s < 0 || s >= slot.Count || most < 0 {
+	if s < 0 || s >= slot.Count || limit < 0 {
 		c.Err("-ERR Invalid slot or number of keys")
 		return
 	}
@@ -52,7 +52,7 @@ func getkeysinslot(c *command.Ctx) {
 	shard := int(s) % keyspace.ShardCount
 	c.LockShard(shard)
 	defer c.UnlockShard(shard)
-	left := min(most, int64(c.DB.SlotLen(int(s))))
+	left := min(limit, int64(c.DB.SlotLen(int(s))))
 	c.W.Array(int(left))
 	c.DB.ScanSlot(int(s), func(e keyspace.Entry) bool {
 		if left == 0 {

@@ -378,9 +378,9 @@ func (f *finder) find(c *command.Ctx) (found []match) {
 	ranges, n := f.shape.Ranges()
 	var at zset.Cursor
 	examined, many := 0, max(c.LongFrom/(elementsPerMember+f.shape.Corners()/cornersPerElement), 1)
-	most := math.MaxInt
+	limit := math.MaxInt
 	if f.order != unsorted && f.count > 0 && f.count < math.MaxInt/2 {
-		most = int(f.count) + max(int(f.count), spareMatches)
+		limit = int(f.count) + max(int(f.count), spareMatches)
 	}
 	full, last := false, 0.0
 	for _, r := range ranges[:n] {
@@ -391,7 +391,7 @@ func (f *finder) find(c *command.Ctx) (found []match) {
 			}
 			examined++
 			if examined == many {
-				c.ExpectMemory(min(f.candidates(ranges[:n]), most) * matchBytes)
+				c.ExpectMemory(min(f.candidates(ranges[:n]), limit) * matchBytes)
 			}
 			if (examined == many && c.Long(c.LongFrom)) || !c.Step() {
 				return nil
@@ -403,7 +403,7 @@ func (f *finder) find(c *command.Ctx) (found []match) {
 			name := at.Member()
 			found = append(found, match{len(f.names), len(name), score, meters})
 			f.names = append(append(f.names, name...), 0) // the zero byte gives an empty name a place of its own, too
-			if len(found) == most {
+			if len(found) == limit {
 				found = f.arrange(c, found)
 				full, last = true, found[len(found)-1].meters
 			}

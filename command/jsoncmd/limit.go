@@ -20,8 +20,8 @@ func (x *call) exceedsMemory(bytes int) bool {
 	if bytes < checkedMin || x.Sess.Flags&command.Internal != 0 {
 		return false
 	}
-	most := x.Config.Memory("maxmemory")
-	return most != 0 && uint64(bytes) > most
+	limit := x.Config.Memory("maxmemory")
+	return limit != 0 && uint64(bytes) > limit
 }
 
 // mayGrow fails if a document of a size would grow beyond maxmemory.

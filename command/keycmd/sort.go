@@ -191,11 +191,11 @@ func (s *sorter) holdsAll(c *command.Ctx) bool {
 	}
 	var want [keyspace.ShardCount]bool
 	work := s.work(e)
-	mostShards := work >= 2*keyspace.ShardCount && !c.InCluster() // finding out which would take longer than the lookups
+	nearlyAllShards := work >= 2*keyspace.ShardCount && !c.InCluster() // finding out which would take longer than the lookups
 	switch {
 	case work >= longSort && s.store == 0 && c.Sess.Flags&command.InExec == 0:
 		return true // a long SORT that stores nothing goes on off the loop, without locks
-	case work >= longSort || mostShards || c.Retry.NeedCount() > sortTries:
+	case work >= longSort || nearlyAllShards || c.Retry.NeedCount() > sortTries:
 		for i := range want {
 			want[i] = true
 		}

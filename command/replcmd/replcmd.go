@@ -56,9 +56,9 @@ func psync(c *command.Ctx) {
 
 const errPending = "-ERR SYNC and PSYNC are invalid with pending output"
 
-// pendingMost is how many bytes of output from earlier requests may still wait for the socket. The
+// pendingMax is how many bytes of output from earlier requests may still wait for the socket. The
 // portable event loop may learn that the socket took bytes only after the peer has them.
-const pendingMost = 4 << 10
+const pendingMax = 4 << 10
 
 // ask makes the client a replica. The answer to its request comes later.
 func ask(c *command.Ctx, r command.StreamRequest) {
@@ -66,7 +66,7 @@ func ask(c *command.Ctx, r command.StreamRequest) {
 	switch {
 	case s.Flags&(command.Replica|command.Monitor) != 0, s.Peer == nil:
 		return // the client is a replica already, or its connection shows MONITOR's lines
-	case len(c.W.B) > 0 || s.Peer.PendingOut() > pendingMost:
+	case len(c.W.B) > 0 || s.Peer.PendingOut() > pendingMax:
 		c.Err(errPending)
 		return
 	case s.Replica.Filtered && !s.Replica.EOF:

@@ -22,8 +22,8 @@ var replconfSpec = &command.Spec{
 	Handler: replconf,
 }
 
-// ipMost is one more than the longest address that a replica may announce.
-const ipMost = 256
+// ipMax is one more than the longest address that a replica may announce.
+const ipMax = 256
 
 // replconf reads pairs of an option and its value. ACK and GETACK end the request without a reply:
 // they are sent in the stream of replication or along with it.
@@ -47,7 +47,7 @@ func replconf(c *command.Ctx) {
 			}
 			r.Port = int(port)
 		case c.Is(i, "ip-address"):
-			if len(value) >= ipMost {
+			if len(value) >= ipMax {
 				c.Err(fmt.Sprintf("-ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
 				return
 			}

@@ -36,8 +36,8 @@ var slaveofSpec = &command.Spec{
 	Handler: replicaof,
 }
 
-// portMost is the largest port number.
-const portMost = 65535
+// portMax is the largest port number.
+const portMax = 65535
 
 func replicaof(c *command.Ctx) {
 	if c.InCluster() {
@@ -54,7 +54,7 @@ func replicaof(c *command.Ctx) {
 		return
 	}
 	port, ok := num.ParseInt64(c.Args[2])
-	if !ok || port < 0 || port > portMost {
+	if !ok || port < 0 || port > portMax {
 		c.Err("-ERR Invalid master port")
 		return
 	}

@@ -31,12 +31,12 @@ const errNoDebug = `-ERR DEBUG command not allowed. If the enable-debug-command 
 
 // tool is one subcommand of DEBUG.
 type tool struct {
-	name  string // lower case
-	usage string
-	help  string
-	least int // least number of arguments after the name
-	most  int // greatest number of arguments after the name; -1: any number
-	run   func(*command.Ctx)
+	name    string // lower case
+	usage   string
+	help    string
+	argsMin int // least number of arguments after the name
+	argsMax int // greatest number of arguments after the name; -1: any number
+	run     func(*command.Ctx)
 }
 
 const anyNumber = -1
@@ -86,7 +86,7 @@ func debug(c *command.Ctx) {
 		return
 	}
 	for _, t := range allTools() {
-		if c.Is(1, t.name) && n >= t.least && (n <= t.most || t.most == anyNumber) {
+		if c.Is(1, t.name) && n >= t.argsMin && (n <= t.argsMax || t.argsMax == anyNumber) {
 			t.run(c)
 			return
 		}

@@ -131,10 +131,10 @@ func (r *hotRequest) fail(problem string) {
 }
 
 // number takes an argument that must be from least to most. It returns 0 after an error.
-func (r *hotRequest) number(least, most int64, problem string) int64 {
+func (r *hotRequest) number(low, high int64, problem string) int64 {
 	n, ok := num.ParseInt64(r.c.Args[r.at])
 	r.at++
-	if !ok || n < least || n > most {
+	if !ok || n < low || n > high {
 		r.fail(problem)
 		return 0
 	}

@@ -68,4 +68,4 @@ func pictureSizes(c *command.Ctx, args [][]byte, defaults ...int64) (sizes []int
 	return defaults, true
 }
 
-func bound(n, most int64) int { return int(min(max(n, 1), most)) }
+func bound(n, limit int64) int { return int(min(max(n, 1), limit)) }

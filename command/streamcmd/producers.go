@@ -124,5 +124,5 @@ func producersOf(c *command.Ctx, s *stream.Stream) stream.Producers {
 }
 
 func configuredRetention(c *command.Ctx) stream.Retention {
-	return stream.Retention{Seconds: c.Config.Int("stream-idmp-duration"), Most: c.Config.Int("stream-idmp-maxsize")}
+	return stream.Retention{Seconds: c.Config.Int("stream-idmp-duration"), Size: c.Config.Int("stream-idmp-maxsize")}
 }

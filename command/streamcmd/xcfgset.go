@@ -36,7 +36,7 @@ func xcfgset(c *command.Ctx) {
 		case more && c.Is(i, "idmp-duration"):
 			ok = readSetting(c, i+1, &r.Seconds, "IDMP-DURATION", stream.RetentionSecondsMax, "seconds")
 		case more && c.Is(i, "idmp-maxsize"):
-			ok = readSetting(c, i+1, &r.Most, "IDMP-MAXSIZE", stream.RetentionMostMax, "entries")
+			ok = readSetting(c, i+1, &r.Size, "IDMP-MAXSIZE", stream.RetentionSizeMax, "entries")
 		default:
 			c.Err(command.ErrSyntax)
 		}
@@ -50,7 +50,7 @@ func xcfgset(c *command.Ctx) {
 	}
 	p := producersOf(c, &s)
 	old := p.Retention()
-	r = stream.Retention{Seconds: cmp.Or(r.Seconds, old.Seconds), Most: cmp.Or(r.Most, old.Most)}
+	r = stream.Retention{Seconds: cmp.Or(r.Seconds, old.Seconds), Size: cmp.Or(r.Size, old.Size)}
 	if r != old {
 		c.KS.Discard(p.Reset(r))
 		c.Dirty++
@@ -61,7 +61,7 @@ func xcfgset(c *command.Ctx) {
 
 // readSetting reads argument i, a number from 1 to most, into to, which must still be 0; ok is false
 // after the error reply.
-func readSetting(c *command.Ctx, i int, to *int64, name string, most int64, unit string) (ok bool) {
+func readSetting(c *command.Ctx, i int, to *int64, name string, limit int64, unit string) (ok bool) {
 	if *to != 0 {
 		c.Err("-ERR " + name + " specified multiple times")
 		return false
@@ -70,8 +70,8 @@ func readSetting(c *command.Ctx, i int, to *int64, name string, most int64, unit
 	if !ok {
 		return false
 	}
-	if *to < 1 || *to > most {
-		c.Err("-ERR " + name + " must be between 1 and " + strconv.FormatInt(most, 10) + " " + unit)
+	if *to < 1 || *to > limit {
+		c.Err("-ERR " + name + " must be between 1 and " + strconv.FormatInt(limit, 10) + " " + unit)
 		return false
 	}
 	return true

@@ -106,7 +106,7 @@ func replyProducers(c *command.Ctx, s *stream.Stream) {
 		added, duplicates = p.Totals()
 	}
 	intField(c, "idmp-duration", retention.Seconds)
-	intField(c, "idmp-maxsize", retention.Most)
+	intField(c, "idmp-maxsize", retention.Size)
 	intField(c, "pids-tracked", producers)
 	intField(c, "iids-tracked", requests)
 	intField(c, "iids-added", added)

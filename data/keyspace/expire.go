@@ -209,18 +209,18 @@ func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Ticket) (n int, lagMs 
 }
 
 // ExpiryRest returns for how many milliseconds from nowMs on nothing becomes due in the database, if no due time is
-// set meanwhile: at most mostMs, and 0 if its wheels have work to do. Cost: a lock for each group.
-func (db *DB) ExpiryRest(nowMs, mostMs int64) int64 {
+// set meanwhile: at most limitMs, and 0 if its wheels have work to do. Cost: a lock for each group.
+func (db *DB) ExpiryRest(nowMs, limitMs int64) int64 {
 	now := uint64(nowMs) / TickMs
 	for i := range db.groups {
 		g := &db.groups[i]
 		g.mu.Lock()
 		if g.wheel != nil && g.wheel.Count() > 0 {
-			mostMs = int64(min(uint64(mostMs), g.wheel.Rest(now)*TickMs))
+			limitMs = int64(min(uint64(limitMs), g.wheel.Rest(now)*TickMs))
 		}
 		g.mu.Unlock()
 	}
-	return mostMs
+	return limitMs
 }
 
 // TicketShard returns the shard whose lock Fire needs for a ticket.

@@ -17,7 +17,7 @@ func testLongStringsAreReadInPages(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(db *DB, k Key, e Entry)
-		most   int64 // bytes that the writer may copy
+		limit  int64 // bytes that the writer may copy
 	}{
 		{"deleted", func(db *DB, k Key, e Entry) { db.Delete(k, e) }, 0},
 		{"replaced", func(db *DB, k Key, e Entry) { db.SetString(k, e, make([]byte, size), NoTTL, 0) }, 0},
@@ -48,7 +48,7 @@ func testLongStringsAreReadInPages(t *testing.T) {
 		if err := got.differs(want); err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if n := walk.Preserved(); n > c.most+head {
+		if n := walk.Preserved(); n > c.limit+head {
 			t.Errorf("%s: the writer copied %d bytes", c.name, n)
 		}
 		if len(got.order) != 1 {

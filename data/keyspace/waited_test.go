@@ -14,9 +14,9 @@ func TestFilterOfWaitedKeys(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	w, f := &waited{byHash: make(map[uint64]*queue)}, new(waitFilter)
 	var hashes []uint64
-	const most = 100
+	const limit = 100
 	for step := range 20_000 {
-		if len(hashes) > 0 && (len(hashes) == most || r.IntN(3) == 0) { // nearly full for most of the time
+		if len(hashes) > 0 && (len(hashes) == limit || r.IntN(3) == 0) { // nearly full for most of the time
 			i := r.IntN(len(hashes))
 			delete(w.byHash, hashes[i])
 			hashes[i] = hashes[len(hashes)-1]

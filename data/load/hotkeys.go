@@ -157,16 +157,16 @@ func (h *HotKeys) Result() (r Result) {
 }
 
 // rank merges the keys of r into top, which is sorted with the hottest key first, and keeps the first most keys.
-func (r *ranking) rank(top []HotKey, most int) []HotKey {
+func (r *ranking) rank(top []HotKey, limit int) []HotKey {
 	for i := range r.counts {
 		amount := r.counts[i] - r.inherited[i]
-		if amount == 0 || len(top) == most && amount < top[most-1].Amount {
+		if amount == 0 || len(top) == limit && amount < top[limit-1].Amount {
 			continue
 		}
 		key := HotKey{string(r.keys[i]), amount}
 		at, _ := slices.BinarySearchFunc(top, key, func(a, b HotKey) int { return cmp.Or(cmp.Compare(b.Amount, a.Amount), cmp.Compare(a.Key, b.Key)) })
 		top = slices.Insert(top, at, key)
-		top = top[:min(len(top), most)]
+		top = top[:min(len(top), limit)]
 	}
 	return top
 }

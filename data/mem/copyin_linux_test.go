@@ -34,7 +34,7 @@ func TestCopyInGivesSingleUseInputBack(t *testing.T) {
 				kept++
 			}
 		}
-		if most := size / 10; single && kept > most || !single && kept != size {
+		if limit := size / 10; single && kept > limit || !single && kept != size {
 			t.Errorf("single use %v: %d bytes of %d are still there", single, kept, size)
 		}
 		if !bytes.Equal(src[:4<<10], want[:4<<10]) || bytes.Count(input, []byte("x")) != 2*border {

@@ -401,7 +401,7 @@ func NewerStream(h mem.Handle) bool {
 	}
 	root := Root(h)
 	if p := producersOf(root); p != 0 && (requestCount(root) > 0 ||
-		mem.Load64(p, ProducersSecondsAt) != DefaultRetention || mem.Load64(p, ProducersMostAt) != DefaultRetention) {
+		mem.Load64(p, ProducersSecondsAt) != DefaultRetention || mem.Load64(p, ProducersSizeAt) != DefaultRetention) {
 		return true
 	}
 	groups := btree.Load(root, StreamGroupsAt, PartyName)

@@ -18,8 +18,8 @@ import (
 // Offsets in these blocks.
 const (
 	ProducersSecondsAt    = 0
-	ProducersMostAt       = ProducersSecondsAt + 8
-	ProducersAddedAt      = ProducersMostAt + 8
+	ProducersSizeAt       = ProducersSecondsAt + 8
+	ProducersAddedAt      = ProducersSizeAt + 8
 	ProducersDuplicatesAt = ProducersAddedAt + 8
 	ProducersRequestsAt   = ProducersDuplicatesAt + 8
 	ProducersExpiryAt     = ProducersRequestsAt + 8

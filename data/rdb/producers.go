@@ -22,10 +22,10 @@ func stageProducers(dst []byte, s *stream.Stream) []byte {
 	}
 	p, ok := s.Producers()
 	if !ok {
-		numbers(stream.DefaultRetention.Seconds, stream.DefaultRetention.Most, 0, 0, 0)
+		numbers(stream.DefaultRetention.Seconds, stream.DefaultRetention.Size, 0, 0, 0)
 		return closeRaw(dst, start)
 	}
-	numbers(p.Retention().Seconds, p.Retention().Most, int64(p.Len()))
+	numbers(p.Retention().Seconds, p.Retention().Size, int64(p.Len()))
 	p.Each(func(name []byte, requests int) {
 		dst = appendLen(append(appendLen(dst, uint64(len(name))), name...), uint64(requests))
 	}, func(name []byte, id stream.ID) {
@@ -38,7 +38,7 @@ func stageProducers(dst []byte, s *stream.Stream) []byte {
 // readRetention reads the start of the producers.
 func (in *input) readRetention() (r stream.Retention) {
 	r.Seconds = int64(min(max(in.length(), 1), stream.RetentionSecondsMax))
-	r.Most = int64(min(max(in.length(), 1), stream.RetentionMostMax))
+	r.Size = int64(min(max(in.length(), 1), stream.RetentionSizeMax))
 	return r
 }
 
@@ -77,7 +77,7 @@ func (r *streamReader) producers() {
 func (c *Commander) producers() {
 	in := input{buf: c.in.bytes(), mark: -1}
 	r := in.readRetention()
-	c.command([]string{"XCFGSET"}, []byte("IDMP-DURATION"), strconv.AppendInt(nil, r.Seconds, 10), []byte("IDMP-MAXSIZE"), c.int(r.Most))
+	c.command([]string{"XCFGSET"}, []byte("IDMP-DURATION"), strconv.AppendInt(nil, r.Seconds, 10), []byte("IDMP-MAXSIZE"), c.int(r.Size))
 	var room [idText]byte
 	in.readRequests(func(producer, request []byte, id stream.ID) {
 		c.command([]string{"XIDMPRECORD"}, producer, request, id.Append(room[:0]))

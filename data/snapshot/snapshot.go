@@ -75,11 +75,11 @@ const (
 	sparesMax = delayFrom / chunkBytes
 	// delayFrom is the length of the queue, in bytes, from which writers are slowed down. Each
 	// further delayStep bytes add delayUsec to the pause after each of their batches, up to
-	// delayMost microseconds.
+	// delayMax microseconds.
 	delayFrom = 64 << 20
 	delayStep = 1 << 20
 	delayUsec = 20
-	delayMost = 5000
+	delayMax  = 5000
 )
 
 // Snapshot is one snapshot in progress. Any goroutine may call its methods; Step only inside a
@@ -421,7 +421,7 @@ func (s *Snapshot) Delay() int64 {
 	if over <= 0 {
 		return 0
 	}
-	return min((over/delayStep+1)*delayUsec, delayMost)
+	return min((over/delayStep+1)*delayUsec, delayMax)
 }
 
 // Drained returns a channel that gets a value when the encoder has made much room in the queue. A

@@ -65,17 +65,17 @@ func (x *expirer) volatile() bool {
 // quietNs returns for how long no key is to be deleted here, at most until the next beat of the quiet keepers. own says
 // that clients of a replica change its data.
 func (x *expirer) quietNs(own bool) int64 {
-	most := x.s.clock.UntilBeat(QuietNs)
-	if most < ExpireNs {
-		most += QuietNs // the keeper has woken a little early, or has just become quiet
+	limit := x.s.clock.UntilBeat(QuietNs)
+	if limit < ExpireNs {
+		limit += QuietNs // the keeper has woken a little early, or has just become quiet
 	}
 	if own && x.s.own.count.Load() > 0 {
-		return min(most, IdleNs)
+		return min(limit, IdleNs)
 	}
 	if !x.expires() {
-		return most
+		return limit
 	}
-	rest := (most + clock.NsPerMs - 1) / clock.NsPerMs
+	rest := (limit + clock.NsPerMs - 1) / clock.NsPerMs
 	for i := 0; i < x.s.ks.DBCount() && rest > 0; i++ {
 		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTickets() {
 			rest = db.ExpiryRest(x.k.ctx.Now, rest)

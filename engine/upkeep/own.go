@@ -15,7 +15,7 @@ import (
 const (
 	ownSampleSize = 64      // remembered keys in one sample
 	ownFew        = 16      // sampling goes on until fewer keys of a sample can be forgotten
-	ownMost       = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
+	ownMax        = 1 << 22 // most keys that are remembered; further ones are deleted only when a command finds them due
 )
 
 // ownKeys are the keys that expire by the wish of a replica's clients.
@@ -62,7 +62,7 @@ func (k *Maintainer) NoteOwn() {
 		if own.keys == nil {
 			own.keys = make(map[ownKey]struct{})
 		}
-		if len(own.keys) < ownMost {
+		if len(own.keys) < ownMax {
 			own.keys[ownKey{c.DB.Index(), string(key.Bytes)}] = struct{}{}
 		}
 		own.count.Store(int64(len(own.keys)))

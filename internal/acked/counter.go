@@ -9,15 +9,15 @@ import (
 // replies cancel out. The zero value is a key that does not exist yet. It is safe for concurrent use.
 type Counter struct {
 	mu    sync.Mutex
-	least int64 // the newest value that was acknowledged or settled
-	most  int64 // the value if all increments that were sent have been executed
+	lower int64 // the newest value that was acknowledged or settled
+	upper int64 // the value if all increments that were sent have been executed
 }
 
 // Send records an increment before it is sent. Until Acknowledge or Settle, its outcome is unknown.
 func (c *Counter) Send() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.most++
+	c.upper++
 }
 
 // Acknowledge records the reply to an increment. The error wraps Lost or Doubled; the counter then continues from the reply, so that one
@@ -25,9 +25,9 @@ func (c *Counter) Send() {
 func (c *Counter) Acknowledge(reply int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := checkBounds(reply, c.least+1, c.most)
-	c.least = reply
-	c.most = max(c.most, reply)
+	err := checkBounds(reply, c.lower+1, c.upper)
+	c.lower = reply
+	c.upper = max(c.upper, reply)
 	return err
 }
 
@@ -35,36 +35,36 @@ func (c *Counter) Acknowledge(reply int64) error {
 func (c *Counter) Check(value int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return checkBounds(value, c.least, c.most)
+	return checkBounds(value, c.lower, c.upper)
 }
 
 // Settle records that the key has a value, and that no increment is under way any more.
 func (c *Counter) Settle(value int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.least, c.most = value, value
+	c.lower, c.upper = value, value
 }
 
 // Value returns the newest value that was acknowledged or settled.
 func (c *Counter) Value() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.least
+	return c.lower
 }
 
 // InDoubt reports whether the outcome of an increment is unknown.
 func (c *Counter) InDoubt() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.most > c.least
+	return c.upper > c.lower
 }
 
-func checkBounds(value, least, most int64) error {
+func checkBounds(value, lower, upper int64) error {
 	switch {
-	case value < least:
-		return fmt.Errorf("an increment is %w: the counter is %d, want at least %d", Lost, value, least)
-	case value > most:
-		return fmt.Errorf("an increment is %w: the counter is %d, want at most %d", Doubled, value, most)
+	case value < lower:
+		return fmt.Errorf("an increment is %w: the counter is %d, want at least %d", Lost, value, lower)
+	case value > upper:
+		return fmt.Errorf("an increment is %w: the counter is %d, want at most %d", Doubled, value, upper)
 	}
 	return nil
 }

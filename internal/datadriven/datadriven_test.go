@@ -191,8 +191,8 @@ func TestAnOlderOracleSkipsNewerScripts(t *testing.T) {
 		"# written by hand: ours\n":                "",
 	} {
 		s, err := parse("x", text)
-		if err != nil || s.least() != want {
-			t.Errorf("%q: have %q (%v), want %q", text, s.least(), err, want)
+		if err != nil || s.versionMin() != want {
+			t.Errorf("%q: have %q (%v), want %q", text, s.versionMin(), err, want)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (s *script) ask(t *testing.T, addr string, rewrite bool) (faults []fault, e
 	if srv.name == "kvorum" {
 		t.Fatalf("datadriven: the oracle at %s is kvorum itself", addr)
 	}
-	if need := s.least(); older(srv.redisVersion, need) {
+	if need := s.versionMin(); older(srv.redisVersion, need) {
 		t.Skipf("%s needs an oracle of version %s, this is %s", s.path, need, srv.version())
 	}
 	if version, ok := strings.CutPrefix(s.writer, "valkey "); ok && !older(version, "9") && srv.name != "valkey" {

@@ -244,9 +244,9 @@ func (p *parser) option(b *block, word string) error {
 	return nil
 }
 
-// least returns the lowest Redis version that an oracle must have: the one that the file names,
+// versionMin returns the lowest Redis version that an oracle must have: the one that the file names,
 // or else the version that wrote the file, without its last number.
-func (s *script) least() string {
+func (s *script) versionMin() string {
 	name, version, _ := strings.Cut(s.writer, " ")
 	switch {
 	case s.needs != "":

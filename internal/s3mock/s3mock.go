@@ -141,8 +141,8 @@ func (b *Bucket) page(query url.Values) []byte {
 }
 
 // rows returns the objects and directories with a prefix, from a name on.
-func (b *Bucket) rows(prefix, from, delimiter string, most int) (rows []string) {
-	for at := sort.SearchStrings(b.names, from); at < len(b.names) && len(rows) < most && strings.HasPrefix(b.names[at], prefix); at++ {
+func (b *Bucket) rows(prefix, from, delimiter string, limit int) (rows []string) {
+	for at := sort.SearchStrings(b.names, from); at < len(b.names) && len(rows) < limit && strings.HasPrefix(b.names[at], prefix); at++ {
 		name := b.names[at]
 		if dir, _, nested := strings.Cut(name[len(prefix):], "/"); nested && delimiter != "" {
 			name = prefix + dir + "/"

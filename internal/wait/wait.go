@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// most is the longest time that a test waits. It only ends tests that hang: on a busy machine, with
+	// timeout is the longest time that a test waits. It only ends tests that hang: on a busy machine, with
 	// the race detector, a large request may take a minute.
-	most = 3 * time.Minute
+	timeout = 3 * time.Minute
 	// pollIntervalMax is the longest pause between two looks at the condition.
 	pollIntervalMax = 20 * time.Millisecond
 )
@@ -24,11 +24,11 @@ func For(t testing.TB, what string, holds func() bool, explain ...func()) {
 	start := time.Now()
 	for !holds() {
 		waited := time.Since(start)
-		if waited > most {
+		if waited > timeout {
 			for _, log := range explain {
 				log()
 			}
-			t.Fatalf("waited %v in vain: %s", most, what)
+			t.Fatalf("waited %v in vain: %s", timeout, what)
 		}
 		time.Sleep(min(time.Millisecond+waited/20, pollIntervalMax))
 	}

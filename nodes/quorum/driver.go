@@ -275,7 +275,7 @@ func (g *Group) post(e rules.Event) {
 }
 
 // call posts the event that event returns, and waits for its Answer or Outcome. It returns nil if there is none in time.
-func (g *Group) call(most time.Duration, event func(rules.Call) rules.Event) rules.Action {
+func (g *Group) call(timeout time.Duration, event func(rules.Call) rules.Event) rules.Action {
 	result := make(chan rules.Action, 1)
 	g.mu.Lock()
 	g.calls++
@@ -284,7 +284,7 @@ func (g *Group) call(most time.Duration, event func(rules.Call) rules.Event) rul
 	g.mu.Unlock()
 	defer g.end(call, nil)
 	g.post(event(call))
-	timer := time.NewTimer(most)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case a := <-result:

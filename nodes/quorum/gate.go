@@ -11,8 +11,8 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// drainMost is how long a master that is replaced lets its last replies be committed. A planned change then fails no request.
-const drainMost = 200 * time.Millisecond
+// drainWaitMax is how long a master that is replaced lets its last replies be committed. A planned change then fails no request.
+const drainWaitMax = 200 * time.Millisecond
 
 // sharedTracker shares a rules.CommitTracker between goroutines, gives it the state of the server, and publishes what it decides to the frontend
 // and the engine. It decides nothing itself.
@@ -72,7 +72,7 @@ func (t *sharedTracker) serve(r rules.Rule) {
 		t.publishQuorumState()
 		t.trackerMu.Unlock()
 		t.g.Engine.Exclusive(func() {})
-		t.await(drainMost, false)
+		t.await(drainWaitMax, false)
 		t.g.Frontend.AwaitLoops()
 		t.lock()
 	}
@@ -246,7 +246,7 @@ func (t *sharedTracker) Replacing() {
 }
 
 // await reports whether all changes so far are committed within some time, and with leased whether a lease covers the present, too.
-func (t *sharedTracker) await(most time.Duration, leased bool) bool {
+func (t *sharedTracker) await(timeout time.Duration, leased bool) bool {
 	a := &awaiting{done: make(chan bool, 1)}
 	t.lock()
 	a.wait = rules.CommitWait{Since: t.g.Clock.MonoNs(), Position: t.safety.Position(), Generation: t.safety.Generation()}
@@ -257,7 +257,7 @@ func (t *sharedTracker) await(most time.Duration, leased bool) bool {
 	t.publish()
 	t.trackerMu.Unlock()
 	t.safety.Want()
-	timer := time.NewTimer(most)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case committed := <-a.done:

@@ -21,8 +21,8 @@ const (
 )
 
 // order gives the machine an order, and returns why it was not carried out; "": it was.
-func (g *Group) order(most time.Duration, event func(rules.Call) rules.Event) (reason string) {
-	if o, ok := g.call(most, event).(rules.Outcome); ok {
+func (g *Group) order(timeout time.Duration, event func(rules.Call) rules.Event) (reason string) {
+	if o, ok := g.call(timeout, event).(rules.Outcome); ok {
 		return o.Reason
 	}
 	return reasonLate
@@ -53,17 +53,17 @@ func OrderFor(call rules.Call, master rules.Address, sender Sender, foreign bool
 
 // ChangeMaster implements repl.Group.
 func (g *Group) ChangeMaster(host string, port int, by *command.Session, foreign bool) (reason string) {
-	sender, most := FromOperator, orderWait
+	sender, timeout := FromOperator, orderWait
 	switch {
 	case by == nil:
 		sender = FromCluster
 	case by.IsSentinel():
-		sender, most = FromSentinel, sentinelWait
+		sender, timeout = FromSentinel, sentinelWait
 	}
 
 	master := rules.Address{Host: host, Port: port}
-	reason = g.order(most, func(call rules.Call) rules.Event { return OrderFor(call, master, sender, foreign) })
-	if reason == reasonLate && most == sentinelWait {
+	reason = g.order(timeout, func(call rules.Call) rules.Event { return OrderFor(call, master, sender, foreign) })
+	if reason == reasonLate && timeout == sentinelWait {
 		return ""
 	}
 	return reason

@@ -62,8 +62,8 @@ func (l *lostChanges) changedNothing(offset int64) bool {
 	if offset < 0 || offset >= end {
 		return offset >= end
 	}
-	_, most := l.files.limits()
-	piece, from, err := l.lastOfStream(end, most)
+	_, bytesMax := l.files.limits()
+	piece, from, err := l.lastOfStream(end, bytesMax)
 	if err != nil || from > offset {
 		return false
 	}
@@ -101,9 +101,9 @@ func (l *lostChanges) isEmptyClusterNode() (empty bool) {
 
 // saveTail writes the last commands of the stream whose results get lost. It reports whether no earlier ones can be lost.
 func (l *lostChanges) saveTail(ctx context.Context, d resync) (whole bool) {
-	_, most := l.files.limits()
+	_, bytesMax := l.files.limits()
 	end := l.node.eng.Feed.Offset()
-	piece, from, err := l.lastOfStream(end, most)
+	piece, from, err := l.lastOfStream(end, bytesMax)
 	if err != nil {
 		return false
 	}
@@ -168,13 +168,13 @@ func (l *lostChanges) saveKeys(ctx context.Context, d resync, alive func()) (don
 
 // lastOfStream returns the last bytes of the stream up to offset end, most bytes at most, and the
 // offset at which they begin.
-func (l *lostChanges) lastOfStream(end, most int64) (piece []byte, from int64, err error) {
+func (l *lostChanges) lastOfStream(end, bytesMax int64) (piece []byte, from int64, err error) {
 	st := l.node.eng.Feed.Stats()
 	from = st.Start
 	if onDisk, ok := l.node.onDisk.start(); ok {
 		from = min(from, onDisk)
 	}
-	from = max(from, end-most)
+	from = max(from, end-bytesMax)
 	piece = make([]byte, end-from)
 	for at := 0; at < len(piece); {
 		n, err := l.readStream(piece[at:], from+int64(at))

@@ -55,7 +55,7 @@ func (d *divergedFiles) keepBeforeRecovery() {
 }
 
 // limits returns how many files of each format may exist, and the largest number of stream bytes in one of them.
-func (d *divergedFiles) limits() (files int, most int64) {
+func (d *divergedFiles) limits() (files int, bytesMax int64) {
 	d.node.cfgMu.RLock()
 	defer d.node.cfgMu.RUnlock()
 	return int(d.node.cfg.Int("replica-diverged-files")), int64(d.node.cfg.Memory("replica-diverged-size"))

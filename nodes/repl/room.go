@@ -37,8 +37,8 @@ func (f *follower) fits(usedMem int64) bool {
 	case loadAfter, loadFlush:
 		return false
 	}
-	if most := process.AvailableMemory() / servers; most > 0 && (limit == 0 || most < limit) {
-		limit = most
+	if available := process.AvailableMemory() / servers; available > 0 && (limit == 0 || available < limit) {
+		limit = available
 	}
 	need := f.node.eng.UsedMemory() + usedMem
 	if limit == 0 || need <= limit {

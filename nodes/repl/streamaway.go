@@ -66,8 +66,8 @@ func (d *streamFile) resumeHold(name string, from int64) (*streamHold, error) {
 }
 
 // expire releases the holds of replicas that have been absent for too long, or that would have more
-// than bytesMost bytes to catch up with.
-func (d *streamFile) expire(nowMs, bytesMost int64) {
+// than bytesMax bytes to catch up with.
+func (d *streamFile) expire(nowMs, bytesMax int64) {
 	if !d.anyAway() {
 		return
 	}
@@ -75,7 +75,7 @@ func (d *streamFile) expire(nowMs, bytesMost int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, h := range slices.Clone(d.holds) {
-		if h.awayUntilMs > 0 && (nowMs >= h.awayUntilMs || end-h.from > bytesMost) {
+		if h.awayUntilMs > 0 && (nowMs >= h.awayUntilMs || end-h.from > bytesMax) {
 			d.releaseLocked(h)
 		}
 	}

@@ -438,8 +438,8 @@ func (w *streamWriter) copy() error {
 		}
 		lag := w.cursor.Lag()
 		least = min(least, lag)
-		behind, most, held := w.d.bounds()
-		late := most > 0 && lag > max(behind, least)+most
+		behind, lagMax, held := w.d.bounds()
+		late := lagMax > 0 && lag > max(behind, least)+lagMax
 		rest := time.Duration(0)
 		switch {
 		case late && failing == nil:
@@ -502,7 +502,7 @@ func (d *streamFile) releaseFurthestBehind(why error) bool {
 // bounds returns how many bytes the writer stays behind the end of the stream on purpose, how many
 // more bytes may wait for the disk (0: any number), and whether the stream is held by a present
 // replica or a snapshot.
-func (d *streamFile) bounds() (behind, most int64, held bool) {
+func (d *streamFile) bounds() (behind, lagMax int64, held bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if d.limit == 0 {
@@ -511,10 +511,10 @@ func (d *streamFile) bounds() (behind, most int64, held bool) {
 	if !slices.ContainsFunc(d.holds, func(h *streamHold) bool { return h.awayUntilMs == 0 }) {
 		return behind, d.lagMax, false // there are no holds, or only those of absent replicas
 	}
-	if most = int64(d.r.front.OutputLimit(config.ClassReplica).HardBytes); most > 0 {
-		most = max(most, d.lagMax)
+	if lagMax = int64(d.r.front.OutputLimit(config.ClassReplica).HardBytes); lagMax > 0 {
+		lagMax = max(lagMax, d.lagMax)
 	}
-	return behind, most, true
+	return behind, lagMax, true
 }
 
 // rest waits for the time d, or until the stream has more; a negative d means no time limit. It

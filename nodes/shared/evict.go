@@ -78,11 +78,11 @@ func (a *applier) isCompressingReplica(changed []rules.Entry) bool {
 func (a *applier) fitsOnlyCompressed(set rules.Set) bool {
 	eng := a.o.Engine
 	_, saved := eng.KS.Compressed()
-	most := eng.Settings().Memory.Max
+	memoryMax := eng.Settings().Memory.Max
 	if e, shared := set.Find(rules.Key{Kind: rules.Setting, Name: limit}); shared && !e.Deleted {
-		most = limitOf(e.Value)
+		memoryMax = limitOf(e.Value)
 	}
-	return saved > 0 && most > 0 && eng.UsedMemory()+saved > most
+	return saved > 0 && memoryMax > 0 && eng.UsedMemory()+saved > memoryMax
 }
 
 // knowsSize is false while a starting node has not loaded its data.

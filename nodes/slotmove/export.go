@@ -22,9 +22,9 @@ import (
 const (
 	groupKeys  = 1 << 15                // keys of the slots that are copied from one snapshot, if there are several slots
 	outBytes   = 64 << 10               // commands that are sent at once
-	restMost   = 5 * time.Millisecond   // longest rest between two pieces of keys
+	restMax    = 5 * time.Millisecond   // longest rest between two pieces of keys
 	walksRetry = 100 * time.Millisecond // pause before another attempt to begin a snapshot while too many are under way
-	walksMost  = time.Minute            // after which the move fails
+	walksMax   = time.Minute            // after which the move fails
 )
 
 var (
@@ -244,7 +244,7 @@ func (x *outbound) copy(slots *slot.Set, from int) (next int, err error) {
 func (x *outbound) cut(set *slot.Set) (snap *snapshot.Snapshot, offset int64, err error) {
 	e := x.m.Engine
 	form := &rdb.Form{Version: rdb.VersionMax, NowMs: x.m.Clock.NowMs(), OlderStreams: e.Settings().DumpForm.OlderStreams}
-	for deadline := time.After(walksMost); ; {
+	for deadline := time.After(walksMax); ; {
 		e.Exclusive(func() {
 			if snap, err = e.BeginSnapshotOf(set, form); err != nil {
 				return
@@ -291,7 +291,7 @@ func (x *outbound) Frames(staged []byte, _ int) error {
 // rest pauses for as long as the last piece of keys has taken. So half of the time of both nodes is left to their
 // clients, which wait for less than half as long as without the rests.
 func (x *outbound) rest() {
-	time.Sleep(min(time.Since(x.rested), restMost))
+	time.Sleep(min(time.Since(x.rested), restMax))
 	x.rested = time.Now()
 }
 

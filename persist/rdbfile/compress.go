@@ -83,8 +83,8 @@ func (d *Dumps) FitLoaded(exclusive bool) error {
 
 // excess reports whether the data exceed maxmemory, and returns both for the log.
 func (d *Dumps) excess() (used, limit string, above bool) {
-	most, now := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.NotCounted()
-	return num.HumanBytes(now), num.HumanBytes(most), most > 0 && now > most
+	maxMemory, now := d.eng.Settings().Memory.Max, d.eng.UsedMemory()-d.eng.NotCounted()
+	return num.HumanBytes(now), num.HumanBytes(maxMemory), maxMemory > 0 && now > maxMemory
 }
 
 // record returns the record to store in the place of rec. c is nil for large values.

@@ -332,11 +332,11 @@ func (l *loader) key(it *rdb.Item) error {
 // number must not exhaust the memory, so it counts only as far as the size of the file, or the memory of its writer, bears it out.
 func (l *loader) presizeTables(db *keyspace.DB) {
 	const fileBytesMin, memoryBytesMin = 16, 32 // of a key, but for the very smallest
-	most := l.progress.Total / fileBytesMin
+	keysMax := l.progress.Total / fileBytesMin
 	if l.progress.Total <= 0 {
-		most = l.progress.UsedMem.Load() / memoryBytesMin
+		keysMax = l.progress.UsedMem.Load() / memoryBytesMin
 	}
-	keys := int64(min(l.announced, uint64(max(most-l.presizedKeys, 0))))
+	keys := int64(min(l.announced, uint64(max(keysMax-l.presizedKeys, 0))))
 	l.announced = 0
 	if slices.Contains(l.presized, db) {
 		return

@@ -92,11 +92,11 @@ func flag(name, help string, of func(*options) *bool) setting {
 	return row(name, "", help, usage.Flag(func(o *options) { *of(o) = true }))
 }
 
-func duration(name, help string, least, most time.Duration, of func(*options) *time.Duration) setting {
+func duration(name, help string, lowest, highest time.Duration, of func(*options) *time.Duration) setting {
 	return row(name, "DURATION", help, func(o *options, v string) (err error) {
 		*of(o), err = parseDuration(v)
-		if err != nil || *of(o) < least || *of(o) > most {
-			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(least), backup.FormatDuration(most))}
+		if err != nil || *of(o) < lowest || *of(o) > highest {
+			return &usage.BadValue{Problem: fmt.Sprintf("a duration from %s to %s is expected, with one of the units s, m, h and d", backup.FormatDuration(lowest), backup.FormatDuration(highest))}
 		}
 		return nil
 	})

@@ -64,14 +64,14 @@ func (s *session) peek(key string) error {
 	if some.Type == '*' && len(some.Elems) == 2 && words[0] == v.Scan {
 		some = some.Elems[1] // behind the cursor of a SCAN
 	}
-	most := client.SampleElements
+	limit := client.SampleElements
 	if v.Pairs || v.Sketch {
-		most *= 2
+		limit *= 2
 		if some.Type == '*' && len(some.Elems) > 0 && some.Elems[0].Type != '*' {
 			some.Type = '%'
 		}
 	}
-	some.Elems = some.Elems[:min(len(some.Elems), most)]
+	some.Elems = some.Elems[:min(len(some.Elems), limit)]
 	s.print(string(s.style.Append(nil, &some)))
 	return nil
 }

@@ -20,7 +20,7 @@ const (
 	loginBytesMax = 8 << 10
 	lineBytesMax  = 8 << 10         // longer lines of the console get no completion
 	planBytesMax  = 64 << 10        // the dashboard keeps the requests of up to plansMax plans
-	transferMost  = time.Minute     // longest time for reading a request or writing an answer
+	transferMax   = time.Minute     // longest time for reading a request or writing an answer
 	discardWait   = 5 * time.Second // how long an answer waits for the rest of a body that no handler has read
 )
 
@@ -59,7 +59,7 @@ func handle[T any](d *Dashboard, mux *http.ServeMux, name string, serve func(con
 }
 
 // handleUpTo adds a request that needs a person, and whose body has at most so many bytes.
-func handleUpTo[T any](d *Dashboard, mux *http.ServeMux, name string, most int64, serve func(context.Context, *person, T) (any, error)) {
+func handleUpTo[T any](d *Dashboard, mux *http.ServeMux, name string, limit int64, serve func(context.Context, *person, T) (any, error)) {
 	mux.HandleFunc("POST /api/"+name, func(w http.ResponseWriter, r *http.Request) {
 		who, err := d.identify(r)
 		if err != nil {
@@ -67,7 +67,7 @@ func handleUpTo[T any](d *Dashboard, mux *http.ServeMux, name string, most int64
 			return
 		}
 		var request T
-		if decode(w, r, most, &request) {
+		if decode(w, r, limit, &request) {
 			result, err := serve(r.Context(), who, request)
 			answer(w, result, err)
 		}
@@ -75,10 +75,10 @@ func handleUpTo[T any](d *Dashboard, mux *http.ServeMux, name string, most int64
 }
 
 // decode reads the body of a request. If it returns false it has answered.
-func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
+func decode(w http.ResponseWriter, r *http.Request, limit int64, into any) bool {
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
-	body := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
+	_ = control.SetReadDeadline(time.Now().Add(transferMax)) // every connection of the server has deadlines
+	body := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
 	body.DisallowUnknownFields()
 	if err := body.Decode(into); err != nil {
 		answer(w, nil, text.Say("error.request", err))
@@ -113,7 +113,7 @@ func answer(w http.ResponseWriter, result any, err error) {
 		result = map[string]any{"error": says}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferMax)) // every connection of the server has deadlines
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(result) // the browser has gone
 }

@@ -26,7 +26,7 @@ func startWithRefusal(t *testing.T, refusal string) *Dashboard {
 			go func() {
 				defer socket.Close()
 				// All requests are answered: a server that hangs up on the dashboard's poll counts as down, and checks no login.
-				c := client.New(socket, transferMost)
+				c := client.New(socket, transferMax)
 				for v, err := c.Read(); err == nil; v, err = c.Read() {
 					reply := "-" + refusal + "\r\n"
 					if len(v.Elems) == 3 && string(v.Elems[2].Str) == "right" {

@@ -45,8 +45,8 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	for {
 		p, next := d.survey.Picture()
-		data, _ := json.Marshal(frame{p, d.jobs.title()})          // these types have nothing that JSON lacks
-		_ = control.SetWriteDeadline(time.Now().Add(transferMost)) // every connection of the server has deadlines
+		data, _ := json.Marshal(frame{p, d.jobs.title()})         // these types have nothing that JSON lacks
+		_ = control.SetWriteDeadline(time.Now().Add(transferMax)) // every connection of the server has deadlines
 		if _, err := io.WriteString(out, "data: "+string(data)+"\n\n"); err != nil || flush() != nil || control.Flush() != nil {
 			return
 		}

@@ -60,11 +60,11 @@ type share struct {
 type row = usage.Setting[options]
 
 // whole returns the effect of an option whose value is a whole number within limits.
-func whole(field func(o *options) *int64, least, most int64) func(*options, string) error {
+func whole(field func(o *options) *int64, lowest, highest int64) func(*options, string) error {
 	return func(o *options, text string) error {
 		n, err := usage.Number(text)
-		if err == nil && (n < least || n > most) {
-			err = &usage.BadValue{Problem: fmt.Sprintf("%d is not between %d and %d", n, least, most)}
+		if err == nil && (n < lowest || n > highest) {
+			err = &usage.BadValue{Problem: fmt.Sprintf("%d is not between %d and %d", n, lowest, highest)}
 		}
 		*field(o) = n
 		return err

@@ -140,13 +140,13 @@ var sections = []usage.Group[options]{
 }
 
 // numberIn reads a whole number within bounds.
-func numberIn(text string, least, most int64) (int64, error) {
+func numberIn(text string, lowest, highest int64) (int64, error) {
 	n, err := usage.Number(text)
 	switch {
-	case err == nil && n < least:
-		err = &usage.BadValue{Problem: fmt.Sprintf("%d is less than %d", n, least)}
-	case err == nil && n > most:
-		err = &usage.BadValue{Problem: fmt.Sprintf("%d is more than %d", n, most)}
+	case err == nil && n < lowest:
+		err = &usage.BadValue{Problem: fmt.Sprintf("%d is less than %d", n, lowest)}
+	case err == nil && n > highest:
+		err = &usage.BadValue{Problem: fmt.Sprintf("%d is more than %d", n, highest)}
 	}
 	return n, err
 }

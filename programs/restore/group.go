@@ -158,9 +158,9 @@ func (g *groupFile) writeTemp(text []byte) (path string, err error) {
 }
 
 const (
-	pollInterval = 50 * time.Millisecond // between two questions to the server
-	tellEvery    = 5 * time.Second       // between two lines about a wait
-	resyncMost   = time.Hour             // longest wait for a load and a full resync that are under way
+	pollInterval  = 50 * time.Millisecond // between two questions to the server
+	tellEvery     = 5 * time.Second       // between two lines about a wait
+	resyncWaitMax = time.Hour             // longest wait for a load and a full resync that are under way
 )
 
 // awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. file is nil
@@ -203,7 +203,7 @@ func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 		case resyncs:
 			progressAt = time.Now()
 		}
-		if time.Since(progressAt) > r.timeout || time.Since(began) > max(resyncMost, r.timeout) {
+		if time.Since(progressAt) > r.timeout || time.Since(began) > max(resyncWaitMax, r.timeout) {
 			return fmt.Errorf("the backup is in place, but the group does not serve it yet: %s.\n%s", reason, nextStep(info, marked))
 		}
 		if time.Since(toldAt) > tellEvery {

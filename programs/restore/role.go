@@ -15,13 +15,13 @@ import (
 
 // Without a group the backup lasts only if its server stays the master.
 
-// clusterMost is how long awaitCluster waits: other nodes may be stopped, too.
-const clusterMost = 5 * time.Second
+// clusterWaitMax is how long awaitCluster waits: other nodes may be stopped, too.
+const clusterWaitMax = 5 * time.Second
 
 // awaitCluster waits until a node that has started has heard from the others. Only then does it know whether it was replaced. The error
 // says why it may not know.
 func (s *service) awaitCluster() error {
-	for end := time.Now().Add(clusterMost); time.Now().Before(end); time.Sleep(exitEvery) {
+	for end := time.Now().Add(clusterWaitMax); time.Now().Before(end); time.Sleep(exitEvery) {
 		var info nodeinfo.ClusterStatus
 		err := s.withServer(func(c *wire.Conn) (err error) {
 			info, err = client.AskClusterStatus(c.Do)

@@ -13,8 +13,8 @@ import (
 // its old data, and save them over the backup. Every server works in its data folder, so on Linux /proc shows it.
 
 const (
-	exitMost  = 5 * time.Second // longest wait for a server that has been shut down, and whose process has not ended yet
-	exitEvery = 50 * time.Millisecond
+	exitWaitMax = 5 * time.Second // longest wait for a server that has been shut down, and whose process has not ended yet
+	exitEvery   = 50 * time.Millisecond
 )
 
 // otherDump returns the name of an RDB file in a folder that has none of the known names, or "". It may be that of another server: several
@@ -31,7 +31,7 @@ func otherDump(dir string, known ...string) string {
 
 // serverStayingIn returns the process ID and the title of a server that works in a folder and does not end soon, or 0.
 func serverStayingIn(dir string) (pid int, title string) {
-	for end := time.Now().Add(exitMost); ; time.Sleep(exitEvery) {
+	for end := time.Now().Add(exitWaitMax); ; time.Sleep(exitEvery) {
 		pid, title = serverIn(dir)
 		if pid == 0 || time.Now().After(end) {
 			return pid, title

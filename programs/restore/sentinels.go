@@ -16,8 +16,8 @@ import (
 // To Sentinels, a restored master without a group is one that is down, and then one that has lost data. They promote a replica, whose
 // data replace the backup. A Sentinel shows by its subscription on each server that it monitors.
 
-// reconnectMost is the time within which Sentinels connect to a server that has restarted.
-const reconnectMost = 2 * time.Second
+// reconnectMax is the time within which Sentinels connect to a server that has restarted.
+const reconnectMax = 2 * time.Second
 
 // sighting is what a server tells about itself and Sentinels.
 type sighting struct {
@@ -104,19 +104,19 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 			fmt.Fprintf(s.out, "Warning: cannot tell whether Sentinels promote a replica, which would undo the restore (%v).\n", own.err)
 			return nil
 		case !found.monitored:
-			if time.Since(began) > reconnectMost {
+			if time.Since(began) > reconnectMax {
 				return nil
 			}
 			continue
 		case found.addresses == nil:
 			fmt.Fprintln(s.out, "Warning: Sentinels monitor this server. If they promote a replica, the restore is undone: check ROLE in a minute.")
 			return nil
-		case online >= len(found.addresses) && time.Since(began) > reconnectMost: // by then Sentinels have judged the restart
+		case online >= len(found.addresses) && time.Since(began) > reconnectMax: // by then Sentinels have judged the restart
 			return nil
 		case online < len(own.Replicas): // a full resync is under way
 			progressAt = time.Now()
 		}
-		if time.Since(progressAt) > r.timeout+reconnectMost || time.Since(began) > max(resyncMost, r.timeout) {
+		if time.Since(progressAt) > r.timeout+reconnectMax || time.Since(began) > max(resyncWaitMax, r.timeout) {
 			return fmt.Errorf("the backup is in place, but only %d of %d replicas have it. If Sentinels promote another one, the restore is undone",
 				online, len(found.addresses))
 		}

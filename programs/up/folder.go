@@ -33,8 +33,8 @@ const (
 // secretMode is the mode of files that have a password, or may get one.
 const secretMode = 0o600
 
-// endingMost is how long a start waits for nodes whose program was killed: they save their data.
-const endingMost = 30 * time.Second
+// endingWaitMax is how long a start waits for nodes whose program was killed: they save their data.
+const endingWaitMax = 30 * time.Second
 
 // home returns the folder in which deployments are when the user names no other one.
 func home() (string, error) {
@@ -190,7 +190,7 @@ func lockDir(dir string, say func(string, ...any)) (*locks, error) {
 		return nil, err
 	}
 	said := false
-	for end := time.Now().Add(endingMost); ; time.Sleep(pollInterval) {
+	for end := time.Now().Add(endingWaitMax); ; time.Sleep(pollInterval) {
 		nodes, err := tryLock(filepath.Join(dir, nodesLock))
 		if nodes != nil || err != nil {
 			return &locks{program, nodes}, err

@@ -19,8 +19,8 @@ import (
 	"kvorum/rules/repl"
 )
 
-// answerMost is how long a node may take to answer before it counts as silent.
-const answerMost = 500 * time.Millisecond
+// answerMax is how long a node may take to answer before it counts as silent.
+const answerMax = 500 * time.Millisecond
 
 // healthConn is the connection on which a node is asked how it is.
 type healthConn struct {
@@ -45,7 +45,7 @@ func (n *node) ask(words ...string) (resp.Value, error) { return n.health.do(n.p
 // do returns a reply that is no error. After a failure the next call connects again.
 func (l *healthConn) do(port int, words ...string) (resp.Value, error) {
 	if l.conn == nil {
-		c, err := client.Dialer{TLS: l.trust, Timeout: answerMost}.Dial(context.Background(), client.Address(host, port))
+		c, err := client.Dialer{TLS: l.trust, Timeout: answerMax}.Dial(context.Background(), client.Address(host, port))
 		if err != nil {
 			return resp.Value{}, err
 		}

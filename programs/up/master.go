@@ -54,16 +54,16 @@ func (n *node) servesAsMaster() bool {
 	return n.hasData() && !silent(&n.seen) && !n.seen.loading && n.seen.master == 0
 }
 
-// mostFollowed returns the port of the master with the most replicas.
-func (r *run) mostFollowed() (port int) {
+// masterByReplicaCount returns the port of the master with the most replicas.
+func (r *run) masterByReplicaCount() (port int) {
 	replicas := map[int]int{}
 	for _, n := range r.nodes {
 		replicas[n.seen.master]++
 	}
-	port, most := r.d.Port, -1
+	port, largest := r.d.Port, -1
 	for _, n := range r.nodes {
-		if n.servesAsMaster() && replicas[n.port] > most {
-			port, most = n.port, replicas[n.port]
+		if n.servesAsMaster() && replicas[n.port] > largest {
+			port, largest = n.port, replicas[n.port]
 		}
 	}
 	return port
@@ -71,7 +71,7 @@ func (r *run) mostFollowed() (port int) {
 
 // findMaster determines the master when the deployment has started.
 func (r *run) findMaster() {
-	r.succession = succession{master: r.mostFollowed(), claims: map[int]claim{}, replicas: map[int]bool{}}
+	r.succession = succession{master: r.masterByReplicaCount(), claims: map[int]claim{}, replicas: map[int]bool{}}
 	if r.d.Kind != replication {
 		return
 	}

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	stopMost  = 60 * time.Second // longest wait for a node that neither exits nor makes progress with a save
-	stopAgain = time.Second      // pause between requests to end: a node that writes its first log refuses
-	logMost   = 16 << 20         // a log over this size is set aside at the next start, in bytes
-	tailBytes = 2000             // end of a log that is shown when a node does not start
+	stopWaitMax = 60 * time.Second // longest wait for a node that neither exits nor makes progress with a save
+	stopAgain   = time.Second      // pause between requests to end: a node that writes its first log refuses
+	logBytesMax = 16 << 20         // a log over this size is set aside at the next start, in bytes
+	tailBytes   = 2000             // end of a log that is shown when a node does not start
 )
 
 // node is a process of the deployment.
@@ -109,7 +109,7 @@ func (n *node) commandLine() []string {
 }
 
 func openLog(path string) (*os.File, error) {
-	if info, err := os.Stat(path); err == nil && info.Size() > logMost {
+	if info, err := os.Stat(path); err == nil && info.Size() > logBytesMax {
 		if err := os.Rename(path, path+".old"); err != nil {
 			return nil, err
 		}

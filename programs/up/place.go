@@ -153,7 +153,7 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 		return nil
 	}
 	if errors.Is(tryListen(used[0]), os.ErrPermission) {
-		return fmt.Errorf("cannot listen on port %d: permission denied. Ports below %d need root; choose another one with --port", used[0], portLeast)
+		return fmt.Errorf("cannot listen on port %d: permission denied. Ports below %d need root; choose another one with --port", used[0], portMin)
 	}
 	err := errors.New(occupant(d, dir, used))
 	had, errState := readState(dir)
@@ -163,7 +163,7 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 	other, found := *d, false
 	for i := 1; i < portMax/portStep && !found; i++ {
 		other.Port = (d.Port/portStep + i) % (portMax / portStep) * portStep
-		found = other.Port >= portLeast && other.check() == nil && len(portsInUse(&other)) == 0
+		found = other.Port >= portMin && other.check() == nil && len(portsInUse(&other)) == 0
 		if found && had != nil {
 			_, errState = os.Stat(beside(dir, other.Port))
 			found = errState != nil
@@ -183,8 +183,8 @@ func (r *request) checkPorts(d *deployment, dir string) error {
 }
 
 const (
-	portStep  = 100  // between two ports that checkPorts tries
-	portLeast = 1024 // lower ports are for the administrator
+	portStep = 100  // between two ports that checkPorts tries
+	portMin  = 1024 // lower ports are for the administrator
 )
 
 // endedFile is in the folder of a node whose process has ended, and says how.

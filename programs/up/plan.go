@@ -28,7 +28,7 @@ const (
 	sentinelCount  = 3
 	masterName     = "mymaster" // what Sentinels call the master
 	syncReplicas   = 2          // replicas that a master with min-sync-replicas 1 needs to survive the failure of any one server
-	mostNodes      = 100
+	nodesMax       = 100
 	portMax        = 65535
 )
 
@@ -116,8 +116,8 @@ func (d *deployment) check() error {
 		return fmt.Errorf("a single server has no replicas: up replication --replicas %d", d.Replicas)
 	case (d.Kind == replication || d.Kind == sentinel) && d.Replicas == 0:
 		return fmt.Errorf("%s needs at least one replica", d.Kind)
-	case d.Masters > mostNodes || d.Replicas > mostNodes || d.Masters*(1+d.Replicas) > mostNodes:
-		return fmt.Errorf("more than %d nodes on one machine are not supported", mostNodes)
+	case d.Masters > nodesMax || d.Replicas > nodesMax || d.Masters*(1+d.Replicas) > nodesMax:
+		return fmt.Errorf("more than %d nodes on one machine are not supported", nodesMax)
 	case d.Port < 1:
 		return fmt.Errorf("--port must be a positive number")
 	}

@@ -121,7 +121,7 @@ func (r *run) followPassword() {
 	}
 	master := r.nodeAt(r.succession.master)
 	if r.d.Kind == sentinel {
-		master = r.nodeAt(r.mostFollowed())
+		master = r.nodeAt(r.masterByReplicaCount())
 	}
 	if !master.servesAsMaster() || !master.health.admitted {
 		return

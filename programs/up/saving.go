@@ -43,11 +43,11 @@ func tempBytes(dir string) (sum int64) {
 	return sum
 }
 
-// awaitExit calls ask repeatedly, and reports whether the process has exited. It gives up when hurry is closed, or after stopMost
+// awaitExit calls ask repeatedly, and reports whether the process has exited. It gives up when hurry is closed, or after stopWaitMax
 // without progress of a save.
 func (n *node) awaitExit(ask func(), killNow <-chan struct{}) bool {
 	save := saveProgress{dir: n.dir}
-	for deadline := time.Now().Add(stopMost); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(stopWaitMax); time.Now().Before(deadline); {
 		ask()
 		select {
 		case <-n.done:
@@ -57,7 +57,7 @@ func (n *node) awaitExit(ask func(), killNow <-chan struct{}) bool {
 		case <-time.After(stopAgain):
 		}
 		if save.advanced() {
-			deadline = time.Now().Add(stopMost)
+			deadline = time.Now().Add(stopWaitMax)
 		}
 	}
 	return false

@@ -75,7 +75,7 @@ func (r *run) watchStop(killNow chan<- struct{}, finished <-chan struct{}) {
 		}
 		if ports != nil {
 			r.say("Still running: %s. A server is killed when its save has made no progress for %.0f s, or at another Ctrl-C. See its %s.",
-				strings.Join(ports, ", "), stopMost.Seconds(), logFile)
+				strings.Join(ports, ", "), stopWaitMax.Seconds(), logFile)
 		}
 	}
 }

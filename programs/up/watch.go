@@ -169,10 +169,10 @@ func (w *watcher) compareSlots(r *run) {
 
 // ranges names the first ranges of a set.
 func ranges(set *slot.Set) string {
-	const most = 3
+	const limit = 3
 	text := ""
 	for i, r := range set.Ranges() {
-		if i == most {
+		if i == limit {
 			return text + " ..."
 		}
 		if i > 0 {

@@ -73,7 +73,7 @@ func (d Dashboard) DisableMoves(ctx context.Context, product string) error {
 }
 
 func (d Dashboard) call(ctx context.Context, method, path string, result any) error {
-	const replyMost = 256 << 20
+	const replyBytesMax = 256 << 20
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+string(d)+path, nil)
@@ -88,7 +88,7 @@ func (d Dashboard) call(ctx context.Context, method, path string, result any) er
 		return fmt.Errorf("dashboard %s: %w", d, err)
 	}
 	defer reply.Body.Close()
-	body := json.NewDecoder(io.LimitReader(reply.Body, replyMost))
+	body := json.NewDecoder(io.LimitReader(reply.Body, replyBytesMax))
 	if reply.StatusCode != http.StatusOK {
 		f := Failure{Cause: reply.Status}
 		_ = body.Decode(&f) // without a cause the status says what is wrong

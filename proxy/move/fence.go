@@ -259,9 +259,9 @@ func Unfence(c *client.Conn, was Settings) error {
 
 // AwaitWritable waits until a server that has been reopened has the replicas that its own settings ask for, but no longer than most.
 // Freeze has disconnected them.
-func AwaitWritable(d client.Sender, was Settings, most time.Duration) {
+func AwaitWritable(d client.Sender, was Settings, timeout time.Duration) {
 	wants, _ := strconv.ParseInt(was[minReplicas], 10, 64) // without settings it wants none
-	for end := time.Now().Add(most); wants > 0 && time.Now().Before(end); time.Sleep(copyingEvery) {
+	for end := time.Now().Add(timeout); wants > 0 && time.Now().Before(end); time.Sleep(copyingEvery) {
 		info, _ := client.AskStatus(d, "replication") // an error has no fields, and the first write tells what is wrong
 		if info.GoodReplicas == nil || int64(*info.GoodReplicas) >= wants {
 			return

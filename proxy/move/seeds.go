@@ -25,18 +25,18 @@ func (s *Store) chooseCluster() error {
 		return table
 	})
 	var best nodetable.Table
-	most, tied := 0, false
+	votesMax, tied := 0, false
 	for _, table := range tables {
 		if table != nil && table.Covered() == (slot.Set{}) { // a node that was removed from its cluster
 			continue
 		}
-		if votes := nodetable.Votes(table, s.seeds, tables); votes > most {
-			best, most, tied = table, votes, false
-		} else if votes == most && votes > 0 && !nodetable.Related(best, table) {
+		if votes := nodetable.Votes(table, s.seeds, tables); votes > votesMax {
+			best, votesMax, tied = table, votes, false
+		} else if votes == votesMax && votes > 0 && !nodetable.Related(best, table) {
 			tied = true
 		}
 	}
-	switch few := 2*most < len(s.seeds); {
+	switch few := 2*votesMax < len(s.seeds); {
 	case s.members != nil && (few || tied || nodetable.Related(s.members, best)):
 	case tied:
 		return fmt.Errorf("%s belong to different clusters, and none has most of them: remove the wrong addresses", strings.Join(s.seeds, ", "))

@@ -47,10 +47,10 @@ return redis.call('HMGET', KEYS[1], 'entry', 'origin', 'lost', 'lost-origin')`
 	touchScript  = `return redis.call('HINCRBY', KEYS[1], 'writes', 1)`
 	allowOOM     = "#!lua flags=allow-oom\n"
 
-	reportField    = "proxy:"
-	replicasMost   = 500 * time.Millisecond // longest wait until the replicas have the entry
-	learnEvery     = idleEvery / 2          // how often a connection that is in use is asked for the nodes again
-	withdrawnEvery = 20 * time.Millisecond  // how often that wait looks whether the import has withdrawn the attempt
+	reportField     = "proxy:"
+	replicasWaitMax = 500 * time.Millisecond // longest wait until the replicas have the entry
+	learnEvery      = idleEvery / 2          // how often a connection that is in use is asked for the nodes again
+	withdrawnEvery  = 20 * time.Millisecond  // how often that wait looks whether the import has withdrawn the attempt
 )
 
 // Store reads and changes the entry of a pool. One goroutine at a time may use it.
@@ -165,12 +165,12 @@ func (s *Store) Withdraw(attempt string, to Step) (Entry, error) {
 }
 
 // Probe returns an error unless a new entry would reach the replicas within some time.
-func (s *Store) Probe(most time.Duration) error {
+func (s *Store) Probe(timeout time.Duration) error {
 	return s.use(func(c *client.Conn) error {
 		if _, err := s.eval(c, touchScript); err != nil {
 			return err
 		}
-		return AwaitReplicas(c.Do, most)
+		return AwaitReplicas(c.Do, timeout)
 	})
 }
 
@@ -190,7 +190,7 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 		if _, err := s.eval(c, touchScript); err != nil {
 			return err
 		}
-		for end := time.Now().Add(replicasMost); ; {
+		for end := time.Now().Add(replicasWaitMax); ; {
 			err = AwaitReplicas(c.Do, withdrawnEvery)
 			if !isAnswer(err) || time.Now().After(end) {
 				return err
@@ -300,7 +300,7 @@ func (s *Store) Reports() (all map[string]Report, err error) {
 
 // use runs an exchange with the master of the key. It asks the nodes one after the other until one answers, and follows redirections.
 func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
-	const hopsMost = 4
+	const hopsMax = 4
 	if s.conn == nil && (s.members == nil || s.stranger) {
 		if err := s.chooseCluster(); err != nil {
 			return err
@@ -333,7 +333,7 @@ func (s *Store) use(exchange func(c *client.Conn) error) (problem error) {
 		}
 		words := strings.Fields(err.Error())
 		hops++
-		if len(words) != 3 || words[0] != "MOVED" || hops > hopsMost {
+		if len(words) != 3 || words[0] != "MOVED" || hops > hopsMax {
 			break
 		}
 		queue = slices.Insert(queue, 0, s.redirected(words[2]))
@@ -417,7 +417,7 @@ func isAnswer(err error) bool { return client.IsReply(err) || errors.As(err, new
 
 // AwaitReplicas waits until all replicas of a master of a cluster have what was written on a connection, except for replicas
 // that the cluster has found failed.
-func AwaitReplicas(d client.Sender, most time.Duration) error {
+func AwaitReplicas(d client.Sender, timeout time.Duration) error {
 	nodes, err := topology.AskNodes(d)
 	if err != nil {
 		return err
@@ -430,24 +430,24 @@ func AwaitReplicas(d client.Sender, most time.Duration) error {
 			}
 		}
 	}
-	return await(d, count, most)
+	return await(d, count, timeout)
 }
 
 // AwaitOldReplicas does what AwaitReplicas does for a master outside of a cluster, whose replicas count if they are online.
-func AwaitOldReplicas(d client.Sender, most time.Duration) error {
+func AwaitOldReplicas(d client.Sender, timeout time.Duration) error {
 	info, err := client.AskStatus(d, "replication")
 	if err != nil {
 		return err
 	}
 	online := slices.DeleteFunc(info.Replicas, func(r nodeinfo.Peer) bool { return !r.Online() })
-	return await(d, len(online), most)
+	return await(d, len(online), timeout)
 }
 
-func await(d client.Sender, replicas int, most time.Duration) error {
+func await(d client.Sender, replicas int, timeout time.Duration) error {
 	if replicas == 0 {
 		return nil
 	}
-	v, err := d.Call("WAIT", strconv.Itoa(replicas), strconv.FormatInt(max(most.Milliseconds(), 1), 10))
+	v, err := d.Call("WAIT", strconv.Itoa(replicas), strconv.FormatInt(max(timeout.Milliseconds(), 1), 10))
 	if err == nil && v.Int < int64(replicas) {
 		err = badAnswer(fmt.Sprintf("only %d of its %d replicas have the newest writes", v.Int, replicas))
 	}

@@ -139,7 +139,7 @@ func (w *Watcher) Problem() string {
 }
 
 // Decided returns the entry of a look that begins after the call and does not find the step Closing. Any goroutine.
-func (w *Watcher) Decided(most time.Duration) (Entry, error) {
+func (w *Watcher) Decided(timeout time.Duration) (Entry, error) {
 	answer := make(chan Entry, 1)
 	w.mu.Lock()
 	w.askers = append(w.askers, answer)
@@ -151,7 +151,7 @@ func (w *Watcher) Decided(most time.Duration) (Entry, error) {
 			return e, nil
 		}
 	case <-w.ctx.Done():
-	case <-time.After(most):
+	case <-time.After(timeout):
 	}
 	if problem := w.Problem(); problem != "" {
 		return Entry{}, errors.New(problem)

@@ -203,8 +203,8 @@ func (w *world) ask(p *player) {
 }
 
 // arrive brings some bytes of a server.
-func (w *world) arrive(t *testing.T, k *wire, most int) {
-	n := min(len(k.coming), most)
+func (w *world) arrive(t *testing.T, k *wire, limit int) {
+	n := min(len(k.coming), limit)
 	k.input = append(k.input, k.coming[:n]...)
 	k.coming = k.coming[n:]
 	used, err := k.Take(k.input)

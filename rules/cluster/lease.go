@@ -38,7 +38,7 @@ const (
 	renewalChecks = 8              // a master looks whether it needs answers eight times between two Pings to the same node
 	raiseWait     = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
 	newsDelay     = 1000           // ms after which all nodes know that one is down
-	timeoutMost   = math.MaxUint32 // longest node timeout that a packet can tell, ms
+	timeoutMax    = math.MaxUint32 // longest node timeout that a packet can tell, ms
 )
 
 // lease is for how long a master may take writes.
@@ -55,7 +55,7 @@ type lease struct {
 const forever = math.MaxInt64
 
 // timeout returns the node timeout as packets tell it.
-func (s *Settings) timeout() int64 { return min(s.Timeout, timeoutMost) }
+func (s *Settings) timeout() int64 { return min(s.Timeout, timeoutMax) }
 
 // raise notes which node timeout counted before it was raised. It does nothing if the timeout was not shorter.
 func (l *lease) raise(former, timeout, now int64) {

@@ -251,9 +251,9 @@ func (m *Machine) loadVars(words []string) error {
 		*to = value
 	}
 	m.data.completeTo = int64(completeTo)
-	m.promises.former = max(m.promises.former, int64(min(longest, timeoutMost)))
+	m.promises.former = max(m.promises.former, int64(min(longest, timeoutMax)))
 	if timeout != 0 {
-		m.lease.raise(int64(min(timeout, timeoutMost)), m.settings.timeout(), m.now)
+		m.lease.raise(int64(min(timeout, timeoutMax)), m.settings.timeout(), m.now)
 	}
 	return nil
 }

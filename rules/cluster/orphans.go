@@ -20,8 +20,8 @@ func (m *Machine) adoptOrphan() {
 	if !mayMove || !m.health.ok || own == nil {
 		return
 	}
-	orphan, most := m.findOrphan()
-	if orphan == nil || most < 2 || own.working() != most || m.isSwitchingOver() {
+	orphan, replicasMax := m.findOrphan()
+	if orphan == nil || replicasMax < 2 || own.working() != replicasMax || m.isSwitchingOver() {
 		return
 	}
 	spare := 0
@@ -35,7 +35,7 @@ func (m *Machine) adoptOrphan() {
 			spare++
 		}
 	}
-	if spare <= m.settings.Barrier || m.now-orphan.orphanedAt <= orphanDelay || !m.comesFirst(orphan, most) {
+	if spare <= m.settings.Barrier || m.now-orphan.orphanedAt <= orphanDelay || !m.comesFirst(orphan, replicasMax) {
 		return
 	}
 	m.log(logx.LevelNotice, "Migrating to orphaned master %s", orphan.ID)
@@ -44,14 +44,14 @@ func (m *Machine) adoptOrphan() {
 
 // findOrphan returns a master with slots that once had replicas and now has none that works, and the
 // largest number of working replicas that any master has.
-func (m *Machine) findOrphan() (orphan *Node, most int) {
+func (m *Machine) findOrphan() (orphan *Node, replicasMax int) {
 	for _, n := range m.list {
 		if !n.is(bus.Master) || n.is(bus.Down) {
 			n.orphanedAt = 0
 			continue
 		}
 		working := n.working()
-		most = max(most, working)
+		replicasMax = max(replicasMax, working)
 		if working > 0 || n.slotCount == 0 || !n.is(bus.MigrateTo) {
 			n.orphanedAt = 0
 			continue
@@ -63,7 +63,7 @@ func (m *Machine) findOrphan() (orphan *Node, most int) {
 			orphan = n
 		}
 	}
-	return orphan, most
+	return orphan, replicasMax
 }
 
 // comesFirst reports whether this replica is the first among those whose masters have the given number of working replicas: those outside
@@ -71,10 +71,10 @@ func (m *Machine) findOrphan() (orphan *Node, most int) {
 // a candidate, all do so, or else two replicas would move.
 //
 // COMPAT: cluster-orphan-domain: Redis knows no hosts here.
-func (m *Machine) comesFirst(orphan *Node, most int) bool {
+func (m *Machine) comesFirst(orphan *Node, replicasMax int) bool {
 	var candidates []*Node
 	for _, n := range m.list {
-		if n.is(bus.Master) && n.working() == most {
+		if n.is(bus.Master) && n.working() == replicasMax {
 			candidates = append(candidates, n.replicas...)
 		}
 	}

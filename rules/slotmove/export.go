@@ -64,18 +64,18 @@ const (
 )
 
 const (
-	runningMost   = 8      // moves from this node that go on at once
+	runningMax    = 8      // moves from this node that go on at once
 	levelWithinMs = 10     // the target is nearly level if it answers so soon, apart from the latency
 	levelTries    = 100    // after so many attempts a later answer will do, too
 	levelAtMostMs = 50     // the longest time of the answer then
-	holdMostMs    = 50     // how long requests wait for the last changes to be sent, at the first attempt
-	holdsMost     = 6      // attempts to send the last changes; each one may take twice as long as the one before
+	holdMaxMs     = 50     // how long requests wait for the last changes to be sent, at the first attempt
+	holdsMax      = 6      // attempts to send the last changes; each one may take twice as long as the one before
 	askAgainMs    = 100    // pause between two looks for the target's decision
-	claimsMostMs  = 200    // how long requests wait in all while this node claims other slots
+	claimsMaxMs   = 200    // how long requests wait in all while this node claims other slots
 	claimsPollMs  = 2      // time between two looks whether this node claims other slots
 	stallTellMs   = 5000   // time without progress after which a move says what it waits for
-	stallMostMs   = 60_000 // and after which it fails, unless the slots are granted
-	answerMostMs  = 60_000 // how long the target may take to write its log
+	stallMaxMs    = 60_000 // and after which it fails, unless the slots are granted
+	answerMaxMs   = 60_000 // how long the target may take to write its log
 )
 
 // ReasonTargetLost is why a move ends when the connection to its target does.
@@ -106,7 +106,7 @@ func (m *Machine) Begin(name, self bus.ID, o Order) {
 // startQueued starts moves, the oldest first, if few enough are under way.
 func (m *Machine) startQueued() {
 	for _, j := range slices.Backward(m.jobs) {
-		if x := j.exported; x != nil && x.stage == queued && !j.State.Ended() && m.running < runningMost {
+		if x := j.exported; x != nil && x.stage == queued && !j.State.Ended() && m.running < runningMax {
 			m.running++
 			x.stage, x.Waiting = connecting, ""
 			m.do(x.link, Dial{x.link, x.Target})
@@ -211,7 +211,7 @@ func (m *Machine) follow(x *exportJob) {
 }
 
 // budget returns how long the last changes, and the answer to them, may take while requests wait.
-func (x *exportJob) budget() int64 { return x.latency() + holdMostMs<<x.holds }
+func (x *exportJob) budget() int64 { return x.latency() + holdMaxMs<<x.holds }
 
 // latency returns the part of an answer's time that is put down to the network: a round trip, and a quarter for jitter.
 func (x *exportJob) latency() int64 { return x.roundTrip + x.roundTrip/4 }
@@ -226,7 +226,7 @@ func (m *Machine) tellWait(x *exportJob, since int64, what string) {
 
 // keepWaiting calls retry, or ends a move that has made no progress for too long (M1).
 func (m *Machine) keepWaiting(x *exportJob, what string, retry func(*exportJob)) {
-	if m.now-x.progressAt >= stallMostMs {
+	if m.now-x.progressAt >= stallMaxMs {
 		m.end(x, "Timed out waiting for "+what)
 		return
 	}
@@ -242,7 +242,7 @@ func (x *exportJob) patience() int64 {
 	case granted:
 		return askAgainMs
 	}
-	return answerMostMs
+	return answerMaxMs
 }
 
 // ask sends a question to the target. Sent and Answered follow.
@@ -345,7 +345,7 @@ func (m *Machine) exportOwnerChecked(x *exportJob, e *OwnerChecked) {
 		m.hold(x.link, x.set)
 		m.enter(x.Job, Paused, "")
 		m.do(x.link, Follow{x.link, x.budget()})
-	case m.claims() && m.now-x.heldAt < claimsMostMs+x.latency(): // M4
+	case m.claims() && m.now-x.heldAt < claimsMaxMs+x.latency(): // M4
 		x.wakeAt = m.now + claimsPollMs
 	case m.claims():
 		m.release(x)
@@ -369,7 +369,7 @@ func (m *Machine) release(x *exportJob) {
 // holdAgain tries again to send the last changes after the target was too slow, but not for ever.
 func (m *Machine) holdAgain(x *exportJob) {
 	x.holds++
-	if x.holds == holdsMost {
+	if x.holds == holdsMax {
 		m.end(x, reasonSlow)
 		return
 	}
@@ -489,7 +489,7 @@ func (m *Machine) wakeExport(x *exportJob) {
 		m.follow(x)
 	case settling:
 		m.release(x)
-		x.stage, x.wakeAt = late, m.now+answerMostMs
+		x.stage, x.wakeAt = late, m.now+answerMaxMs
 	case granting, granted:
 		m.checkOwner(x, x.stage)
 	case inquiring:

@@ -61,7 +61,7 @@ func TestMoveWithoutProgressSaysWhyAndEnds(t *testing.T) {
 	for _, e := range []Event{LinkUp{x.link}, Established{x.link}, Copied{x.link, slot.Count}} {
 		m.Step(1, sight, e)
 	}
-	for x.stage == following && m.now < 2*stallMostMs {
+	for x.stage == following && m.now < 2*stallMaxMs {
 		waiting = x.Waiting
 		m.Step(m.now, sight, Followed{Link: x.link})
 		m.Step(m.now, sight, Sent{x.link})

@@ -54,8 +54,8 @@ const (
 	lateTakeMs   = 90  // delay of a claim that a test wants late
 	// Slots are claimed only when no slots of this node are granted to others (M4), for which the claim waits so long at
 	// most. Nodes that wait for each other in a circle do not all wait for the same time.
-	givesMostMs     = 150
-	givesMostLongMs = 400
+	givesMaxMs     = 150
+	givesLongMaxMs = 400
 )
 
 // Reasons for which moves to this node end or are refused.
@@ -252,15 +252,15 @@ func (m *Machine) wakeImport(i *importJob) {
 	case i.stage == delayed && (i.answeredAt == 0 || m.now-i.answeredAt > takeWithinMs):
 		m.giveUp(i, ReasonTooLate)
 	case i.stage == delayed && m.gives():
-		most := int64(givesMostMs)
+		limit := int64(givesMaxMs)
 		if bytes.Compare(i.Target[:], i.Source[:]) > 0 {
-			most = givesMostLongMs
+			limit = givesLongMaxMs
 		}
-		most += m.exportLatency()
-		if m.now-i.grantedAt >= most {
+		limit += m.exportLatency()
+		if m.now-i.grantedAt >= limit {
 			m.giveUp(i, reasonGives)
 		} else {
-			i.wakeAt = i.grantedAt + most
+			i.wakeAt = i.grantedAt + limit
 		}
 	case i.stage == delayed:
 		i.stage = claiming

@@ -161,13 +161,13 @@ func (t *Thread) load(source, name string) error {
 // chunkName returns the name of a chunk as messages show it: "=NAME" and "@FILE" without the sign,
 // anything else as the beginning of its source.
 func chunkName(name string) string {
-	const most = 60
+	const limit = 60
 	if strings.HasPrefix(name, "=") {
-		return name[1:min(len(name), most)]
+		return name[1:min(len(name), limit)]
 	}
 	if strings.HasPrefix(name, "@") {
-		if name = name[1:]; len(name) > most-8 {
-			name = "..." + name[len(name)-(most-8):]
+		if name = name[1:]; len(name) > limit-8 {
+			name = "..." + name[len(name)-(limit-8):]
 		}
 		return name
 	}
@@ -175,7 +175,7 @@ func chunkName(name string) string {
 	if i := strings.IndexByte(line, '\r'); i >= 0 {
 		line, more = line[:i], true
 	}
-	if room := most - len(`[string "..."]`) - 1; len(line) > room {
+	if room := limit - len(`[string "..."]`) - 1; len(line) > room {
 		line, more = line[:room], true
 	}
 	if more {

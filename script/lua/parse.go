@@ -455,10 +455,10 @@ func (p *parser) declare(name string) *variable {
 	return &variable{name: name}
 }
 
-func (p *parser) limit(most int, what string) {
+func (p *parser) limit(allowed int, what string) {
 	where := "main function"
 	if line := p.fn.proto.line; line > 0 {
 		where = "function at line " + strconv.Itoa(line)
 	}
-	p.fail(where+" has more than "+strconv.Itoa(most)+" "+what, "")
+	p.fail(where+" has more than "+strconv.Itoa(allowed)+" "+what, "")
 }

@@ -97,10 +97,10 @@ func (m *matcher) matchOne(s, p int) int {
 			}
 			p = end + 1
 		case '*':
-			return m.most(s, p, end)
+			return m.maxExpand(s, p, end)
 		case '+':
 			if s < len(m.s) && m.single(m.s[s], p, end) {
-				return m.most(s+1, p, end)
+				return m.maxExpand(s+1, p, end)
 			}
 			return -1
 		case '-':
@@ -146,8 +146,8 @@ func (m *matcher) special(s, p int) (end, rest int, special bool) {
 	return 0, 0, false
 }
 
-// most matches a class as often as possible, then the rest of the pattern.
-func (m *matcher) most(s, p, end int) int {
+// maxExpand matches a class as often as possible, then the rest of the pattern.
+func (m *matcher) maxExpand(s, p, end int) int {
 	n := 0
 	for s+n < len(m.s) && m.single(m.s[s+n], p, end) {
 		n++
@@ -470,7 +470,7 @@ func stringGsub(t *lua.Thread, args []lua.Value) error {
 	if err != nil {
 		return err
 	}
-	most, err := lua.IntArgOr(args, 4, len(s)+1)
+	limit, err := lua.IntArgOr(args, 4, len(s)+1)
 	if err != nil {
 		return err
 	}
@@ -486,7 +486,7 @@ func stringGsub(t *lua.Thread, args []lua.Value) error {
 		start = 1
 	}
 	var out []byte
-	for n < most {
+	for n < limit {
 		m.level = 0
 		e := m.match(at, start)
 		if m.err != nil {

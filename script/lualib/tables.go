@@ -32,13 +32,13 @@ func tableMaxn(t *lua.Thread, args []lua.Value) error {
 	if err != nil {
 		return err
 	}
-	most := 0.0
+	largest := 0.0
 	for k, _, _ := tab.Next(lua.Value{}); !k.IsNil(); k, _, _ = tab.Next(k) {
 		if k.IsNumber() {
-			most = max(most, k.Float())
+			largest = max(largest, k.Float())
 		}
 	}
-	return t.Give1(lua.Number(most))
+	return t.Give1(lua.Number(largest))
 }
 
 func tableForeach(t *lua.Thread, args []lua.Value) error { return forEach(t, args, (*lua.Table).Next) }

@@ -196,7 +196,7 @@ func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
 	p := startPage(t, "--connect", source)
 	p.await("both masters and the limit are known", func(now *survey.Picture) bool {
 		masters := now.Where(func(n *survey.Node) bool { return n.Works() && n.SlotCount > 0 && n.Memory > 0 })
-		return len(masters) == 2 && masters[0].MemoryMost+masters[1].MemoryMost > 0
+		return len(masters) == 2 && masters[0].MemoryMax+masters[1].MemoryMax > 0
 	})
 	p.wantRisks("risk.maxmemory.target", act.Request{Action: "move", Node: source, To: target, Slots: "10"})
 	p.wantRisks("", act.Request{Action: "move", Node: target, To: source, Slots: "10"})

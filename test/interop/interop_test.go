@@ -108,7 +108,7 @@ func inWordsOf72(lines []line) {
 
 func compare(t *testing.T, theirs, ours *peer.Server, want, got []line) {
 	t.Helper()
-	const most = 10 // most differences that are printed
+	const printedMax = 10 // most differences that are printed
 	different := 0
 	for i := range max(len(want), len(got)) {
 		var w, g line
@@ -123,7 +123,7 @@ func compare(t *testing.T, theirs, ours *peer.Server, want, got []line) {
 		}
 		t.Errorf("%s, line %d\n  %-12s %s\n  %-12s %s", w.scenario, i, theirs.Name, w.text, ours.Name, g.text)
 		different++
-		if different == most || w.scenario != g.scenario {
+		if different == printedMax || w.scenario != g.scenario {
 			t.Fatalf("%s differs from %s; its log:\n%s", ours, theirs, ours.Log())
 		}
 	}

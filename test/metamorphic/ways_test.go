@@ -172,7 +172,7 @@ const batchMax = 12
 // batchEnd returns the end of the batch that begins at request i.
 func (r *runner) batchEnd(ops []op, i int) int {
 	end := i + 1
-	for most := i + 1 + r.rand.IntN(batchMax); end < min(most, len(ops)) && ops[end].conn == ops[i].conn; {
+	for limit := i + 1 + r.rand.IntN(batchMax); end < min(limit, len(ops)) && ops[end].conn == ops[i].conn; {
 		end++
 	}
 	return end

@@ -23,12 +23,12 @@ import (
 )
 
 const (
-	prefix     = "kvnet" // prefix of the names of namespaces
-	tunControl = "/dev/net/tun"
-	frameMost  = 2000 // bytes; the devices' MTU is 1500
-	queueMost  = 4096 // most frames on their way from one host to another; more are lost
-	hostsMost  = 250
-	device     = "net" // name of the device that each host has
+	prefix        = "kvnet" // prefix of the names of namespaces
+	tunControl    = "/dev/net/tun"
+	frameBytesMax = 2000 // bytes; the devices' MTU is 1500
+	queueMax      = 4096 // most frames on their way from one host to another; more are lost
+	hostsMax      = 250
+	device        = "net" // name of the device that each host has
 )
 
 // Network is a number of hosts and the hub between them.
@@ -73,8 +73,8 @@ func New(t testing.TB, seed uint64, hosts int) *Network {
 	if _, err := os.Stat(tunControl); err != nil {
 		need.Missing(t, "TAP devices, for the hub between namespaces: %v", err)
 	}
-	if hosts > hostsMost {
-		t.Fatalf("%d hosts, %d at most", hosts, hostsMost)
+	if hosts > hostsMax {
+		t.Fatalf("%d hosts, %d at most", hosts, hostsMax)
 	}
 	sweep.Do(func() { removeLeftovers(t) })
 	n := &Network{names: make([]string, hosts), ends: make([]*os.File, hosts), ways: make([][]Way, hosts)}
@@ -117,7 +117,7 @@ func (n *Network) connect(seed uint64) {
 			}
 			w := &n.ways[i][j]
 			w.random = rand.New(rand.NewPCG(seed, uint64(i*len(n.ends)+j)))
-			w.queue = make(chan frame, queueMost)
+			w.queue = make(chan frame, queueMax)
 			n.work.Go(func() { deliver(w.queue, n.ends[j]) })
 		}
 	}
@@ -182,7 +182,7 @@ func (n *Network) take(from int) {
 			}
 		}
 	}()
-	buf := make([]byte, frameMost)
+	buf := make([]byte, frameBytesMax)
 	for {
 		size, err := n.ends[from].Read(buf)
 		if err != nil {

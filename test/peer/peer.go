@@ -458,12 +458,12 @@ func (s *Server) Kill() error {
 }
 
 // AwaitEnd waits until the process has ended by itself.
-func (s *Server) AwaitEnd(most time.Duration) error {
+func (s *Server) AwaitEnd(timeout time.Duration) error {
 	select {
 	case <-s.proc.Done():
 		s.killed = true
 		return nil
-	case <-time.After(most):
-		return fmt.Errorf("peer: %s has not ended within %v\n%s", s, most, s.Log())
+	case <-time.After(timeout):
+		return fmt.Errorf("peer: %s has not ended within %v\n%s", s, timeout, s.Log())
 	}
 }

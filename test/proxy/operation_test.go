@@ -489,7 +489,7 @@ func TestTransactionOfShortRunsNeedsLittleMemory(t *testing.T) {
 	c, value := r.client(t), strings.Repeat("v", 600)
 	c.Want("SET k v", "OK")
 	before := r.memoryKB("VmData")
-	const rounds, mostKB = 10_000, 100 << 10
+	const rounds, limitKB = 10_000, 100 << 10
 	c.Want("MULTI", "OK")
 	for range rounds {
 		lines := []string{"SET k " + value, "ECHO a", "INCR n", "ECHO b"}
@@ -503,7 +503,7 @@ func TestTransactionOfShortRunsNeedsLittleMemory(t *testing.T) {
 	if v, err := c.DoChecked("EXEC"); err != nil || len(v.Elems) != 4*rounds {
 		t.Fatalf("%d replies: %v", len(v.Elems), err)
 	}
-	if grown := r.memoryKB("VmData") - before; grown > mostKB {
+	if grown := r.memoryKB("VmData") - before; grown > limitKB {
 		t.Errorf("the proxy has needed %d KB more", grown)
 	}
 }

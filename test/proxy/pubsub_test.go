@@ -326,8 +326,8 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	const messageBytes = 64 << 10
 	for name, test := range map[string]struct {
-		args        []string
-		least, most int // megabytes that are published before the end; most leaves room for the buffers of sockets
+		args         []string
+		lower, upper int // megabytes that are published before the end; most leaves room for the buffers of sockets
 	}{
 		"hard limit":    {[]string{"--client-output-buffer-limit", "pubsub 2mb 0 0"}, 2, 8},
 		"soft limit":    {[]string{"--client-output-buffer-limit", "pubsub 0 1mb 1"}, 1, 8},
@@ -342,8 +342,8 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 				c.Want("SUBSCRIBE news", "[subscribe news 1]")
 			}
 			text := strings.Repeat("x", messageBytes)
-			for sent := 0; sent < test.most<<20; sent += messageBytes {
-				if count := publisher.Ask("PUBLISH news " + text); count != "2" && sent < test.least<<20-messageBytes {
+			for sent := 0; sent < test.upper<<20; sent += messageBytes {
+				if count := publisher.Ask("PUBLISH news " + text); count != "2" && sent < test.lower<<20-messageBytes {
 					t.Fatalf("%s subscribers after %d bytes", count, sent)
 				}
 				reader.WantNext("[message news " + text + "]")

@@ -21,8 +21,8 @@ const (
 	clusterTimeout = 2000
 	settleMs       = 60_000 // longest time from the end of all faults to a cluster that works
 	busPort        = 20_000
-	pauseMost      = 400    // longest time until writes are paused, ms
-	forcedMost     = 10_000 // time after which a forced failover has ended, and the old master has stopped, ms
+	pauseMax       = 400    // longest time until writes are paused, ms
+	forcedMax      = 10_000 // time after which a forced failover has ended, and the old master has stopped, ms
 )
 
 // ring is a cluster.
@@ -62,7 +62,7 @@ func emptyCluster(t *testing.T, seed uint64) *ring {
 // meet starts the nodes, gives the first ones slots, and introduces all to node 0.
 func (r *ring) meet(masters, nodes int) {
 	for i := range nodes {
-		n := &member{r: r, id: i, ip: hostIP, timeout: clusterTimeout, drift: int64(r.rnd.Intn(2*driftMost+1)) - driftMost}
+		n := &member{r: r, id: i, ip: hostIP, timeout: clusterTimeout, drift: int64(r.rnd.Intn(2*driftMax+1)) - driftMax}
 		r.members = append(r.members, n)
 		if r.sync != nil {
 			r.sync.hosts[i].member = n

@@ -113,7 +113,7 @@ func (c *coming) hide(slots *slot.Set, on bool, end func()) {
 
 // secure goes on when the replicas that follow have everything so far, if that is wanted. The disk has it at once.
 func (c *coming) secure(all bool, end func()) {
-	data, until := c.v.n.data, c.v.n.r.now+replicasMost
+	data, until := c.v.n.data, c.v.n.r.now+replicasMax
 	upTo, counts := data.end(), maps.Clone(data.keys().counts)
 	if all && data.m.Behind(upTo) {
 		data.step(repl.AskAcks{})

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	farewellMost = 10_000 // longest time until a replica has taken over, and then until replicas have everything, ms
-	askMost      = 1000   // longest wait for the reply of another server, ms
+	farewellMax = 10_000 // longest time until a replica has taken over, and then until replicas have everything, ms
+	askMax      = 1000   // longest wait for the reply of another server, ms
 )
 
 // farewell is the end of a node in order, as SHUTDOWN FAILOVER wants it: a replica takes over before.
@@ -39,8 +39,8 @@ func (n *member) retire(alone bool) {
 	}
 	f := &farewell{n: n, m: handover.NewNode(), links: map[handover.LinkID]*member{}, alone: alone}
 	f.core = driver.New[handover.Sight, handover.Event, handover.Action](f.m, door{f}, false)
-	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, farewellMost, door{f}.Sight()) }, nil)
-	n.data.later(farewellMost, func() { f.step(handover.Stopped{}) })
+	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, farewellMax, door{f}.Sight()) }, nil)
+	n.data.later(farewellMax, func() { f.step(handover.Stopped{}) })
 	f.rest()
 }
 
@@ -111,7 +111,7 @@ func (d door) call(link handover.LinkID, do func() handover.Event) {
 			return // the machine has hung up
 		}
 		if !r.reaches(n.data, to.data) || to.frozen {
-			n.data.later(askMost, func() { d.step(handover.Broken{Reason: "no answer"}) })
+			n.data.later(askMax, func() { d.step(handover.Broken{Reason: "no answer"}) })
 			return
 		}
 		e := do()
@@ -147,7 +147,7 @@ func (n *member) finish() {
 		n.moves.step(slotmove.Interrupted{Reason: "end"})
 	}
 	n.data.step(repl.Ending{On: true, Waits: true})
-	until := n.r.now + farewellMost
+	until := n.r.now + farewellMax
 	var poll func()
 	poll = func() {
 		lags := slices.ContainsFunc(n.data.m.Peers(), func(p *repl.Peer) bool { return p.Ack != n.data.end() })

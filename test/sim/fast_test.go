@@ -85,7 +85,7 @@ func forEachFastTrial(t *testing.T, trial func(f *fastTrial)) {
 		for seed := 1; seed <= flagPauses(); seed++ {
 			t.Run(fmt.Sprint(kind, seed), func(t *testing.T) {
 				f := start(t, uint64(seed))
-				f.latencyMost = lanLatencyMs
+				f.latencyMax = lanLatencyMs
 				f.enable()
 				f.writeFor(int64(100 + f.rnd.Intn(2000)))
 				trial(f)
@@ -113,14 +113,14 @@ func (f *fastTrial) cutHosts(a, b int) {
 }
 
 // expectFailover checks when clients find another master that acknowledges their writes.
-func (f *fastTrial) expectFailover(leastMs, mostMs int64) {
+func (f *fastTrial) expectFailover(minMs, maxMs int64) {
 	shard := f.sync.shards[0]
 	old, began := shard.by, f.now
-	for (shard.by == old || !f.visible()) && f.now-began <= mostMs {
+	for (shard.by == old || !f.visible()) && f.now-began <= maxMs {
 		f.writeFor(clientGapMs)
 	}
-	if took := f.now - began; took < leastMs || took > mostMs {
-		f.fail("%d ms have passed, and the failover should take from %d to %d ms", took, leastMs, mostMs)
+	if took := f.now - began; took < minMs || took > maxMs {
+		f.fail("%d ms have passed, and the failover should take from %d to %d ms", took, minMs, maxMs)
 	}
 }
 
@@ -131,7 +131,7 @@ func (f *fastTrial) expectNoFailover(fault string, ms int64) {
 	f.writeFor(ms)
 	f.stall(false)
 	clear(f.cut)
-	f.network, f.master.frozen = network{latencyMost: lanLatencyMs}, false
+	f.network, f.master.frozen = network{latencyMax: lanLatencyMs}, false
 	f.writeFor(5000)
 	if shard.by != old || f.visible() || f.now-shard.at > syncLeaseMs {
 		f.fail("%s has caused a failover, or has stopped the writes", fault)
@@ -216,7 +216,7 @@ func TestFastFailoverLetsAnAsynchronousMasterRestart(t *testing.T) {
 	t.Parallel()
 	for _, downMs := range []int64{100, 700} {
 		r := newCluster(t, max(*flagSeed, 1), 3, 2)
-		r.latencyMost = lanLatencyMs
+		r.latencyMax = lanLatencyMs
 		r.enableFastNodes()
 		n := r.members[0]
 		n.crash()

@@ -25,7 +25,7 @@ const (
 	removeMs      = 20_000 // repl-timeout, after which a master removes an absent member
 	askTimeoutMs  = 1500   // for a request to another member
 	orderWaitMs   = 30_000 // for the outcome of an order
-	scheduleMost  = 4      // longest wait of a goroutine for a CPU, ms
+	scheduleMax   = 4      // longest wait of a goroutine for a CPU, ms
 )
 
 // group is the part of one server process that belongs to synchronous replication.
@@ -139,7 +139,7 @@ func (g *group) Sync()              {}
 func (g *group) Hasten()            {}
 
 // soon runs something as another goroutine of the server would.
-func (g *group) soon(run func()) { g.n.later(int64(g.n.w.rnd.Intn(scheduleMost)), run) }
+func (g *group) soon(run func()) { g.n.later(int64(g.n.w.rnd.Intn(scheduleMax)), run) }
 
 func (g *group) post(e quorum.Event) {
 	g.queue = append(g.queue, e)
@@ -231,7 +231,7 @@ func (g *group) change(a quorum.Action) {
 	n, done := g.n, g.done
 	switch a := a.(type) {
 	case quorum.Save:
-		n.later(int64(n.w.rnd.Intn(saveMost)), func() {
+		n.later(int64(n.w.rnd.Intn(saveMax)), func() {
 			g.host.groupFile = nil
 			if a.State.ID != "" {
 				g.host.groupFile = a.State.Text()

@@ -18,7 +18,7 @@ func forEachHostLayout(t *testing.T, trial func(r *ring)) {
 				start, replicas = newSyncCluster, 2
 			}
 			r := start(t, max(*flagSeed, 1), 3, replicas)
-			r.latencyMost = lanLatencyMs
+			r.latencyMax = lanLatencyMs
 			for i, n := range r.members {
 				n.physicalHost, n.spreadDelay, n.spreadFirst = "ABCBCACAB"[i:i+1], longSpreadDelay, 5000
 			}

@@ -28,7 +28,7 @@ func TestReplicasGiveTheLostEndBack(t *testing.T) {
 				}
 				w.run(1000)
 			}
-			for range lostMost { // replicas have the stream from their snapshot on, and the log loses less than this
+			for range lostMax { // replicas have the stream from their snapshot on, and the log loses less than this
 				w.write(m)
 			}
 			w.run(1000)

@@ -56,10 +56,10 @@ type member struct {
 	spreadFirst  int64 // ms
 }
 
-// driftSteps and driftMost say that the clock of a node is wrong by 5 ms per second at most.
+// driftSteps and driftMax say that the clock of a node is wrong by 5 ms per second at most.
 const (
 	driftSteps = 10_000
-	driftMost  = 50
+	driftMax   = 50
 )
 
 // now returns the time of the node's clock.
@@ -226,7 +226,7 @@ func (n field) Sync() {
 // save lets the disk end something after some time, if the process still runs.
 func (n field) save(end func()) {
 	core := n.core
-	n.r.after(int64(n.r.rnd.Intn(saveMost)), func() {
+	n.r.after(int64(n.r.rnd.Intn(saveMax)), func() {
 		if n.up && n.core == core {
 			end()
 			n.rest()
@@ -325,7 +325,7 @@ func (n field) act(a cluster.DataAction) {
 		n.data.step(clusternode.ReplicationSite(a.Site))
 	case cluster.PauseWrites: // waits for the command that is running
 		n.pausedTo = n.now() + a.Ms
-		n.pausedAt = max(n.pausedAt, n.r.now) + int64(n.r.rnd.Intn(pauseMost))
+		n.pausedAt = max(n.pausedAt, n.r.now) + int64(n.r.rnd.Intn(pauseMax))
 		n.whenPaused(func() {
 			n.paused = true
 			n.data.step(repl.Pausing{On: true})
@@ -359,7 +359,7 @@ func (n field) tell(x cluster.Notice) {
 	case strings.HasPrefix(x.Text, "Manual failover timed out"), strings.HasPrefix(x.Text, "Manual failover aborted"):
 		n.handover = 0
 	case strings.HasPrefix(x.Text, "Forced failover"):
-		n.handover, n.r.forcedTo = 0, n.r.now+forcedMost
+		n.handover, n.r.forcedTo = 0, n.r.now+forcedMax
 	}
 	if x.Level > 0 {
 		n.r.note("node %d: %s", n.id, x.Text)

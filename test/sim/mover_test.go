@@ -183,7 +183,7 @@ func (r *ring) member(id bus.ID) *member {
 type ground struct{ *mover }
 
 func (g ground) Sight() slotmove.Sight {
-	return slotmove.Sight{UnixMs: g.n.r.now, JobsMax: 100, TimeoutMs: silentMost, Frozen: g.isFrozen()}
+	return slotmove.Sight{UnixMs: g.n.r.now, JobsMax: 100, TimeoutMs: silentMax, Frozen: g.isFrozen()}
 }
 
 func (g ground) Write()  {}
@@ -279,7 +279,7 @@ func (w *moveLink) come(from int) {
 			if w.stuckAt == 0 {
 				w.stuckAt = r.now
 			}
-			if r.now-w.stuckAt > silentMost {
+			if r.now-w.stuckAt > silentMax {
 				w.sever()
 				return
 			}

@@ -25,8 +25,8 @@ var flagMoves = need.CountFlag("moves", 10, 150, "how many clusters whose slots 
 
 const (
 	countedSlots = 6      // slots that move, the first ones
-	silentMost   = 3000   // how long another node may be silent, ms
-	replicasMost = 30_000 // how long a move waits for replicas that are behind, ms
+	silentMax    = 3000   // how long another node may be silent, ms
+	replicasMax  = 30_000 // how long a move waits for replicas that are behind, ms
 )
 
 // allSlots has every slot.
@@ -216,8 +216,8 @@ func (x *exchange) unfinished() string {
 	return ""
 }
 
-// lagMost is how many bytes of the stream may be on their way to a replica while clients write.
-const lagMost = 300
+// lagMax is how many bytes of the stream may be on their way to a replica while clients write.
+const lagMax = 300
 
 // unsettled returns what a node still has to do, or "" if it is at rest, and has the data of its master if it is a replica.
 func (n *member) unsettled() string {
@@ -231,7 +231,7 @@ func (n *member) unsettled() string {
 		return ""
 	case n.data.m.Link().State != repl.LinkConnected:
 		return "is not connected to its master"
-	case !bytes.HasPrefix(master.data.log, n.data.log) || master.data.end()-n.data.end() > lagMost:
+	case !bytes.HasPrefix(master.data.log, n.data.log) || master.data.end()-n.data.end() > lagMax:
 		return fmt.Sprintf("does not have the data of node %d", master.id)
 	}
 	return ""

@@ -17,14 +17,14 @@ const (
 )
 
 type network struct {
-	latencyMost int // ms; 0: delayMost
+	latencyMax  int // ms; 0: delayMax
 	lossPercent int
 	rejected    [][2]int // pairs of hosts that refuse each other's connections
 }
 
 // delay returns how long a message takes, with its retransmissions.
 func (w *world) delay() int64 {
-	ms := 1 + int64(w.rnd.Intn(cmp.Or(w.latencyMost, delayMost)))
+	ms := 1 + int64(w.rnd.Intn(cmp.Or(w.latencyMax, delayMax)))
 	for timeout := int64(retransmitMs); w.lossPercent > 0 && w.rnd.Intn(100) < w.lossPercent; timeout *= 2 {
 		ms += timeout
 	}

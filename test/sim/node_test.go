@@ -334,7 +334,7 @@ func (w *world) restartFromAOF(n *node) {
 	n.hangup()
 	lost := int64(0)
 	if w.rnd.Intn(2) == 0 && len(n.past) > 0 {
-		lost = min(int64(w.rnd.Intn(lostMost)), n.end()-n.past[0].from)
+		lost = min(int64(w.rnd.Intn(lostMax)), n.end()-n.past[0].from)
 	}
 	n.log = n.log[:int64(len(n.log))-lost]
 	id := ""

@@ -34,7 +34,7 @@ func (s *syncWorld) damageFiles(id int, file *saved, shard *syncShard) *saved {
 		return file
 	case losesData == 1:
 		w.note("node %d loses the end of its AOF", id)
-		return file.first(len(file.log) - w.rnd.Intn(1+int(min(lostMost, file.end))))
+		return file.first(len(file.log) - w.rnd.Intn(1+int(min(lostMax, file.end))))
 	}
 	w.note("node %d loses its data", id)
 	return nil

@@ -90,7 +90,7 @@ func TestMastersSpreadAfterFaults(t *testing.T) {
 		}
 		r.heal()
 		unsafe := !r.keepsMajority()
-		r.run(forcedMost)
+		r.run(forcedMax)
 		if canKeepMajority("", r.shardHosts()) {
 			r.awaitSpread(30 * spreadDelay)
 			if unsafe {

@@ -24,9 +24,9 @@ func TestQuietReplicationRests(t *testing.T) {
 		n.ticks = 0
 	}
 	w.run(seconds * 1000)
-	for i, most := range []int{seconds / 2, 2 * seconds, 3 * seconds / 2, seconds} {
-		if n := w.nodes[i]; n.ticks > most {
-			t.Errorf("node %d was called %d times in %d seconds, not %d times", i, n.ticks, seconds, most)
+	for i, limit := range []int{seconds / 2, 2 * seconds, 3 * seconds / 2, seconds} {
+		if n := w.nodes[i]; n.ticks > limit {
+			t.Errorf("node %d was called %d times in %d seconds, not %d times", i, n.ticks, seconds, limit)
 		}
 	}
 	w.write(w.nodes[0])

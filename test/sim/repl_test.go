@@ -18,11 +18,11 @@ var (
 
 const (
 	reachBytes = 400 // bytes of the stream that a master keeps for partial resynchronizations
-	delayMost  = 60
+	delayMax   = 60
 	resendMs   = 50
 	payloadMs  = 300 // longest time that a snapshot takes
 	loadMs     = 100 // longest time that loading a snapshot takes
-	lostMost   = 60  // most bytes that a log loses
+	lostMax    = 60  // most bytes that a log loses
 	// unnoticedMs is the longest time for which a replica does not notice that the machine of its master has failed.
 	unnoticedMs = 6000
 )

@@ -24,7 +24,7 @@ import (
 const (
 	hostIP    = "10.0.0.1"
 	guardPort = 10_000 // port of the first Sentinel; data servers have smaller ones
-	saveMost  = 30     // longest time that a disk takes
+	saveMax   = 30     // longest time that a disk takes
 )
 
 // guard is one Sentinel: a process and its disk.
@@ -235,7 +235,7 @@ func (g outside) Write() {
 		disk = append(disk, l.Lines...)
 	}
 	core := g.core
-	g.w.after(int64(g.w.rnd.Intn(saveMost)), func() {
+	g.w.after(int64(g.w.rnd.Intn(saveMax)), func() {
 		if g.up && g.core == core {
 			g.disk = disk
 			g.core.Written(g.w.now, nil)

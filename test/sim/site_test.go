@@ -115,7 +115,7 @@ func (s *sites) stirOldSite() {
 	case s.rnd.Intn(3) == 0:
 		n.stop()
 	default:
-		s.forcedTo = s.now + forcedMost
+		s.forcedTo = s.now + forcedMax
 		n.changeMachine(func() { _ = n.m.Failover(false, true) }, nil) // only an active replica does it
 		n.rest()
 	}

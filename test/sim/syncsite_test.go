@@ -67,10 +67,10 @@ func TestAllGroupsSwitchOverAndBack(t *testing.T) {
 
 // switchShard moves a shard to a site, with a fault after each of the first steps.
 func (s *sites) switchShard(shard *syncShard, site string, faultySteps int) {
-	const stepsMost = 20
+	const stepsMax = 20
 	nodes := s.nodesOf(shard)
 	for step := 0; s.switchStep(shard, site); step++ {
-		if step > stepsMost {
+		if step > stepsMax {
 			s.fail("the switchover does not end")
 		}
 		s.run(int64(s.rnd.Intn(800)))

@@ -178,7 +178,7 @@ func TestMasterTakesItsSlotsBack(t *testing.T) {
 			r.run(10)
 		}
 		r.run(200)
-		r.forcedTo = r.now + forcedMost
+		r.forcedTo = r.now + forcedMax
 		old.change(func() error { return old.m.Failover(false, true) })
 		r.run(clusterTimeout / 4)
 		for end := r.now + clusterTimeout; r.now < end; r.run(10) {

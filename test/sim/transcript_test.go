@@ -48,7 +48,7 @@ type transcript struct {
 }
 
 func beginTranscript(r *ring) transcript {
-	return transcript{r, len(r.trace), r.now, fmt.Sprintf(clusterSetting, clusterTimeout, delayMost)}
+	return transcript{r, len(r.trace), r.now, fmt.Sprintf(clusterSetting, clusterTimeout, delayMax)}
 }
 
 // record writes the transcript, if the flag asks for that.

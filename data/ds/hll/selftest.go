@@ -74,11 +74,11 @@ func testEstimates(seed uint64, sparseMax int64, elements int) error {
 		if other, _ := Count(mixed); other != have {
 			return fmt.Errorf("TESTFAILED dense/sparse disagree")
 		}
-		most := uint64(math.Ceil(relative * errorsMax * float64(n)))
+		limit := uint64(math.Ceil(relative * errorsMax * float64(n)))
 		if n == 10 {
-			most = 1 // two of the ten elements may well belong to one register
+			limit = 1 // two of the ten elements may well belong to one register
 		}
-		if off := uint64(max(int64(n)-int64(have), int64(have)-int64(n))); off > most {
+		if off := uint64(max(int64(n)-int64(have), int64(have)-int64(n))); off > limit {
 			return fmt.Errorf("TESTFAILED Too big error. card:%d abserr:%d", n, off)
 		}
 		checkpoint *= 10

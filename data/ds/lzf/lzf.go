@@ -120,11 +120,11 @@ func (p *Packer) note(src []byte, i int, base uint32) {
 // matchLen returns how many bytes at offset i equal those at offset ref, at most copyMax.
 // The first copyMin bytes must be equal.
 func matchLen(src []byte, ref, i int) int {
-	n, most := copyMin, min(copyMax, len(src)-i)
-	for n+word <= most && binary.LittleEndian.Uint64(src[ref+n:]) == binary.LittleEndian.Uint64(src[i+n:]) {
+	n, limit := copyMin, min(copyMax, len(src)-i)
+	for n+word <= limit && binary.LittleEndian.Uint64(src[ref+n:]) == binary.LittleEndian.Uint64(src[i+n:]) {
 		n += word
 	}
-	for n < most && src[ref+n] == src[i+n] {
+	for n < limit && src[ref+n] == src[i+n] {
 		n++
 	}
 	return n

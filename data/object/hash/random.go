@@ -31,7 +31,7 @@ func (p *Picker) Start(h *Hash) {
 	case h.pack:
 		p.lp = h.packed()
 		p.at = listpack.AppendPositions(nil, p.lp, 2)
-	case h.timed && h.mostGone():
+	case h.timed && h.mainlyGone():
 		var it Iter
 		for it.Start(h); it.Next(); {
 			p.live = append(p.live, it.elem)
@@ -67,9 +67,9 @@ func (h *Hash) sample(r *rng.Rand) mem.Handle {
 	}
 }
 
-// mostGone reports whether most elements of a timed hash with a table are gone. Then sample
+// mainlyGone reports whether most elements of a timed hash with a table are gone. Then sample
 // would need many tries to hit one that is not gone.
-func (h *Hash) mostGone() bool { return h.Len() < h.Stored()/drawShare }
+func (h *Hash) mainlyGone() bool { return h.Len() < h.Stored()/drawShare }
 
 // Random returns a random field; all fields are equally likely. The bytes are borrowed, or
 // written into scratch, which must have a capacity of 20 bytes. Len must not be 0. O(1), O(n)
@@ -96,7 +96,7 @@ const drawShare = 3
 // selections are equally likely. O(n), or O(count) if count is much smaller than n.
 func (h *Hash) Choose(r *rng.Rand, count int, take func(field, value []byte)) {
 	n := h.Len()
-	if h.pack || count > n/drawShare || h.timed && h.mostGone() {
+	if h.pack || count > n/drawShare || h.timed && h.mainlyGone() {
 		var it Iter
 		for it.Start(h); count > 0 && it.Next(); n-- {
 			if r.Intn(n) < count {

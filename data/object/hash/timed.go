@@ -464,7 +464,7 @@ func (it *Iter) Expiry() int64 {
 
 // randomTimed is Random for a timed hash.
 func (h *Hash) randomTimed(r *rng.Rand, scratch []byte) []byte {
-	if !h.pack && !h.mostGone() {
+	if !h.pack && !h.mainlyGone() {
 		return object.ElementName(h.sample(r))
 	}
 	var it Iter

@@ -226,8 +226,8 @@ func TestNodesOfLongListsStayInPlace(t *testing.T) {
 				moved++
 			}
 		}
-		if most := uint64(2000*22/NodeBytes + 2); moved > most {
-			t.Errorf("front %v: %d blocks for 2000 entries, want %d at most", front, moved, most)
+		if limit := uint64(2000*22/NodeBytes + 2); moved > limit {
+			t.Errorf("front %v: %d blocks for 2000 entries, want %d at most", front, moved, limit)
 		}
 	}
 }

@@ -97,11 +97,11 @@ func (n *node) full(pairs [][]byte, lim Limits) bool {
 	for _, b := range pairs {
 		size += len(b)
 	}
-	most := lim.Bytes // size of a node that gets no more entries
-	if most == 0 || most > NodeBytes {
-		most = NodeBytes // COMPAT: stream-node-size: a step of a snapshot stays short
+	limit := lim.Bytes // size of a node that gets no more entries
+	if limit == 0 || limit > NodeBytes {
+		limit = NodeBytes // COMPAT: stream-node-size: a step of a snapshot stays short
 	}
-	return size >= most || lim.Entries > 0 && n.live+n.dead >= lim.Entries
+	return size >= limit || lim.Entries > 0 && n.live+n.dead >= lim.Entries
 }
 
 // sameFields reports whether the fields of pairs are those at the start of the

@@ -9,7 +9,7 @@ import (
 // Retention says how long a stream remembers the requests of idempotent producers.
 type Retention struct {
 	Seconds int64 // after the time in the id of the request's entry
-	Most    int64 // requests of each producer; the oldest ones are forgotten first
+	Size    int64 // requests of each producer; the oldest ones are forgotten first
 }
 
 // DefaultRetention is the Retention of the default configuration.
@@ -18,7 +18,7 @@ var DefaultRetention = Retention{object.DefaultRetention, object.DefaultRetentio
 // The upper limits of Retention. The lower ones are 1.
 const (
 	RetentionSecondsMax = 86_400
-	RetentionMostMax    = 10_000
+	RetentionSizeMax    = 10_000
 )
 
 // Producers is what a stream knows of idempotent producers: for each of them the names of its
@@ -58,12 +58,12 @@ func newerThan(r mem.Handle) mem.Handle { return mem.Handle(mem.Load64(r, object
 
 // Retention returns how long requests are remembered.
 func (p Producers) Retention() Retention {
-	return Retention{p.word(object.ProducersSecondsAt), p.word(object.ProducersMostAt)}
+	return Retention{p.word(object.ProducersSecondsAt), p.word(object.ProducersSizeAt)}
 }
 
 func (p Producers) setRetention(r Retention) {
 	p.set(object.ProducersSecondsAt, r.Seconds)
-	p.set(object.ProducersMostAt, r.Most)
+	p.set(object.ProducersSizeAt, r.Size)
 }
 
 // Reset sets Retention and forgets all requests. It returns a record without a key that holds
@@ -136,7 +136,7 @@ func (p Producers) Record(producer, request []byte, id ID, nowMs int64) {
 	}
 	for {
 		requests := requestsOf(h)
-		if _, r := find(&requests, request); r == 0 && int64(requests.Len()) < p.Retention().Most {
+		if _, r := find(&requests, request); r == 0 && int64(requests.Len()) < p.Retention().Size {
 			break
 		}
 		p.forgetOldest(h)

@@ -604,12 +604,12 @@ func TestFreedInSlices(t *testing.T) {
 		t.Errorf("freeing costs %d", cost)
 	}
 	const budget = 2
-	most := int64(budget+1) * 64 * (4096 + 512) // size of the items of budget+1 leaves
+	limit := int64(budget+1) * 64 * (4096 + 512) // size of the items of budget+1 leaves
 	steps := 0
 	for done := false; !done; steps++ {
 		before := a.UsedBytes()
 		done = object.FreeSome(rec, budget)
-		if freed := before - a.UsedBytes(); freed > most {
+		if freed := before - a.UsedBytes(); freed > limit {
 			t.Fatalf("step %d freed %d bytes", steps, freed)
 		}
 	}

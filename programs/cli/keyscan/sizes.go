@@ -13,13 +13,13 @@ import (
 
 // kind is a type of keys with its totals.
 type kind struct {
-	name    string
-	command string // returns the number of parts; "" if the type has none
-	unit    string
-	count   int64
-	sum     int64
-	most    int64
-	largest string // name of the largest key, in quotes
+	name        string
+	command     string // returns the number of parts; "" if the type has none
+	unit        string
+	count       int64
+	sum         int64
+	largestSize int64
+	largest     string // name of the largest key, in quotes
 }
 
 // kinds returns the types of keys that every server has.
@@ -73,7 +73,7 @@ func (s *sizes) run() error {
 	s.Printf("Total key length in bytes is %d (avg len %.2f)\n\n", s.nameBytes, ratio(s.nameBytes, s.sampled))
 	for _, k := range s.kinds {
 		if k.largest != "" {
-			s.Printf("Biggest %6s found '%s' has %d %s\n", k.name, k.largest, k.most, k.unit)
+			s.Printf("Biggest %6s found '%s' has %d %s\n", k.name, k.largest, k.largestSize, k.unit)
 		}
 	}
 	s.Printf("\n")
@@ -115,9 +115,9 @@ func (s *sizes) batch(keys [][]byte) error {
 		k.sum += amounts[i]
 		s.nameBytes += int64(len(keys[i]))
 		s.sample()
-		if amounts[i] > k.most {
-			k.most, k.largest = amounts[i], quoted(keys[i])
-			s.Printf("[%05.2f%%] Biggest %-6s found so far '%s' with %d %s\n", percent, k.name, k.largest, k.most, k.unit)
+		if amounts[i] > k.largestSize {
+			k.largestSize, k.largest = amounts[i], quoted(keys[i])
+			s.Printf("[%05.2f%%] Biggest %-6s found so far '%s' with %d %s\n", percent, k.name, k.largest, k.largestSize, k.unit)
 		}
 	}
 	return s.Flush()

@@ -80,7 +80,7 @@ func KeyStats(t *tool.Tool, o Options, samples, top int64) error {
 			e = &tally{}
 		}
 		t.Printf("%-8s %12d %7.2f%% %14d %12.2f %14d %12.2f  %d %s\n", k.name, k.count, share(k.count, s.sampled), k.sum, ratio(k.sum, k.count),
-			e.sum, ratio(e.sum, k.count), e.most, e.name)
+			e.sum, ratio(e.sum, k.count), e.largest, e.name)
 	}
 	t.Printf("\nSampled %d keys of %d.\n", s.sampled, s.total)
 	if t.Stopped() && s.cursor != "0" {
@@ -97,13 +97,13 @@ type large struct {
 
 // tally sums up the elements of keys.
 type tally struct {
-	sum, most int64
-	name      string // key with the most elements, in quotes
+	sum, largest int64
+	name         string // key with the most elements, in quotes
 }
 
 func (t *tally) add(n int64, key []byte) {
 	t.sum += n
-	if n > t.most {
-		t.most, t.name = n, quoted(key)
+	if n > t.largest {
+		t.largest, t.name = n, quoted(key)
 	}
 }

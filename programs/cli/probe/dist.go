@@ -9,8 +9,8 @@ import (
 
 // bucket counts the samples up to a duration; sign stands for it on the screen.
 type bucket struct {
-	most time.Duration
-	sign byte
+	limit time.Duration
+	sign  byte
 }
 
 // buckets are mostly logarithmic, with each millisecond up to ten. The last one takes the rest.
@@ -64,7 +64,7 @@ func LatencyDist(t *tool.Tool, mono bool) error {
 			return err
 		}
 		took, i := time.Since(sent), 0
-		for took > buckets[i].most {
+		for took > buckets[i].limit {
 			i++
 		}
 		counts[i]++

@@ -15,8 +15,8 @@ import (
 	"kvorum/client/topology"
 )
 
-// probeMost is how long one of several addresses may take to answer before the next is tried.
-const probeMost = 2 * time.Second
+// probeMax is how long one of several addresses may take to answer before the next is tried.
+const probeMax = 2 * time.Second
 
 // Resolve completes the options when the whole command line has been read. What they leave open comes from its URIs, else from the
 // connection file, else from the variables with passwords.
@@ -141,7 +141,7 @@ func renewing(files certs.Tool) (*tls.Config, error) {
 func (c Connection) Reachable() string {
 	if len(c.Addresses) > 1 {
 		d, _, _ := c.Dialers() // the connection that follows reports what is wrong with the options
-		d.Timeout = probeMost
+		d.Timeout = probeMax
 		for _, address := range c.Addresses {
 			if conn, err := d.Connect(context.Background(), address); err == nil {
 				_ = conn.Close() // nothing was sent
@@ -218,7 +218,7 @@ func (o *Options) master() (Target, error) {
 }
 
 func askMaster(d client.Dialer, sentinel, name string) (Target, error) {
-	d.Timeout = probeMost
+	d.Timeout = probeMax
 	c, err := d.Dial(context.Background(), sentinel)
 	if err != nil {
 		return Target{}, err

@@ -280,19 +280,19 @@ func (p *planner) maybeRewrite(address string, hasFile bool, login client.Dialer
 }
 
 const (
-	awaitMost  = 90 * time.Second
+	awaitMax   = 90 * time.Second
 	awaitEvery = 100 * time.Millisecond
 )
 
 // await adds a step that waits until done returns true. Servers that are silent meanwhile are asked again.
 func (p *planner) await(says text.Phrase, done func(ctx context.Context) (bool, error)) {
 	p.step(says, func(ctx context.Context, _ Progress) error {
-		for end := time.Now().Add(awaitMost); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(awaitEvery) {
+		for end := time.Now().Add(awaitMax); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(awaitEvery) {
 			if ok, err := done(ctx); ok || client.IsReply(err) && !client.IsReply(err, "LOADING") {
 				return err
 			}
 		}
-		return text.Say("error.waited", int(awaitMost.Seconds()))
+		return text.Say("error.waited", int(awaitMax.Seconds()))
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 	"kvorum/client/topology"
 )
 
-// catchUpMost is how long a master holds its writers while the chosen replica gets the last changes.
-const catchUpMost = 10 * time.Second
+// catchUpMax is how long a master holds its writers while the chosen replica gets the last changes.
+const catchUpMax = 10 * time.Second
 
 func (p *planner) failover() error {
 	g, err := p.group()
@@ -90,7 +90,7 @@ func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.
 		candidates = f.Master.Followers
 		v, _ := reach.Once(p.ctx, sentinels[0], p.Login, "SENTINEL", "MASTER", watchedName(g)) // the failover's own step reports an error
 		master := topology.ParseInstance(v)
-		f.DownMostMs = 10*master.DownAfterMs + master.DownMs
+		f.DownMaxMs = 10*master.DownAfterMs + master.DownMs
 	}
 	for _, s := range append([]*plan.Server{f.Master}, f.Master.Followers...) {
 		p.tryCredentials(s, candidates)
@@ -100,7 +100,7 @@ func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.
 
 // promote adds the steps after which heir is a master.
 func (p *planner) promote(way plan.Way, old, successor string) (err error) {
-	f, says := admin.Failover{Way: way, Seen: p.server(successor), CatchUp: catchUpMost}, text.Say("step.promote", successor)
+	f, says := admin.Failover{Way: way, Seen: p.server(successor), CatchUp: catchUpMax}, text.Say("step.promote", successor)
 	switch way {
 	case plan.Coordinate:
 		says = text.Say("step.handover", old, successor)

@@ -138,7 +138,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 // awaitFirstSync adds a step that waits until a new replica has loaded its master's data, or has been at one full resync for a long
 // time. before is the master's INFO without that replica.
 func (p *planner) awaitFirstSync(address, master string, before nodeinfo.Status) {
-	const longSync, attemptsMost = time.Minute, 3
+	const longSync, attemptsMax = time.Minute, 3
 	var began time.Time
 	var fullSyncs int64
 	p.await(text.Say("step.await.link", address), func(ctx context.Context) (bool, error) {
@@ -164,7 +164,7 @@ func (p *planner) awaitFirstSync(address, master string, before nodeinfo.Status)
 			began, fullSyncs = time.Now(), now.Backlog.FullSyncs
 		}
 		attempts := now.Backlog.FullSyncs - fullSyncs
-		if attempts >= attemptsMost+before.ReplicaCount { // the other replicas may resync, too
+		if attempts >= attemptsMax+before.ReplicaCount { // the other replicas may resync, too
 			return true, text.Say("error.resyncs", address, master)
 		}
 		busy := info.Link.Syncing || info.Persistence.Loading

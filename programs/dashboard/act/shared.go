@@ -14,13 +14,13 @@ import (
 	rules "kvorum/rules/shared"
 )
 
-// sharedAnswerMost is how long a node may take to answer about its shared entries, which includes an fsync.
-const sharedAnswerMost = 5 * time.Second
+// sharedAnswerMax is how long a node may take to answer about its shared entries, which includes an fsync.
+const sharedAnswerMax = 5 * time.Second
 
 // openShared connects to the deployment of the targets. The last one is a master, if one answers.
 func (p *planner) openShared(ctx context.Context, targets []target) (*shared.Deployment, error) {
 	login := p.Login
-	login.Timeout = sharedAnswerMost
+	login.Timeout = sharedAnswerMax
 	locate := func(namedBy, address string) string { return reach.NamedBy(ctx, namedBy, address) }
 	return shared.Open(ctx, targets[len(targets)-1].Address, shared.Access{Server: login, Locate: locate})
 }
@@ -28,7 +28,7 @@ func (p *planner) openShared(ctx context.Context, targets []target) (*shared.Dep
 // sharedEntries returns the shared entries of a target. ok is false if it has some that the user may not read.
 func (p *planner) sharedEntries(t target) (set rules.Set, ok bool) {
 	login := p.Login
-	login.Timeout = sharedAnswerMost
+	login.Timeout = sharedAnswerMax
 	c, err := login.Dial(p.ctx, t.Address)
 	if err != nil {
 		return set, false

@@ -119,8 +119,8 @@ func (p *planner) coverAllKeys() error {
 	return p.picture.CheckComplete()
 }
 
-// countMost is how long the keys of a prefix are counted for a plan.
-const countMost = 2 * time.Second
+// countMax is how long the keys of a prefix are counted for a plan.
+const countMax = 2 * time.Second
 
 // purge deletes all keys that begin with a prefix.
 func (p *planner) purge() error {
@@ -135,7 +135,7 @@ func (p *planner) purge() error {
 		return err
 	}
 	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}
-	counting, cancel := context.WithTimeout(p.ctx, countMost)
+	counting, cancel := context.WithTimeout(p.ctx, countMax)
 	defer cancel()
 	count, err := store.Count(counting, prefix)
 	switch {

@@ -153,10 +153,10 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 	reach.Each(len(addresses), func(i int) {
 		answers[i].Node = addresses[i]
 		errs[i] = s.at(ctx, addresses[i], func(c *reach.Conn, asking bool) error {
-			most := answersBytesMax / len(addresses)
-			v, err := keyConn{Conn: c, asking: asking}.skim(reach.Budget{Total: consoleTimes * most, Head: 2 * most}, words...)
+			limit := answersBytesMax / len(addresses)
+			v, err := keyConn{Conn: c, asking: asking}.skim(reach.Budget{Total: consoleTimes * limit, Head: 2 * limit}, words...)
 			cut := errors.Is(err, reach.ErrTooLarge)
-			answers[i] = Answer{Node: c.Address, Text: replyText(&v, name, most, cut), Failed: v.IsError()}
+			answers[i] = Answer{Node: c.Address, Text: replyText(&v, name, limit, cut), Failed: v.IsError()}
 			if cut {
 				return nil
 			}
@@ -232,7 +232,7 @@ func (s Store) remappingProxy(ctx context.Context) (string, error) {
 }
 
 // replyText returns a reply as the command-line client prints it. cut says that v is only the beginning of the reply.
-func replyText(v *resp.Value, name string, most int, cut bool) string {
+func replyText(v *resp.Value, name string, limit int, cut bool) string {
 	style := reply.Style{Format: reply.Standard}
 	shown := ""
 	switch {
@@ -242,8 +242,8 @@ func replyText(v *resp.Value, name string, most int, cut bool) string {
 	default:
 		shown = string(style.Append(nil, v))
 	}
-	if len(shown) > most || cut {
-		shown = strings.TrimRight(text.Head(shown, most), "\n") + "\n…"
+	if len(shown) > limit || cut {
+		shown = strings.TrimRight(text.Head(shown, limit), "\n") + "\n…"
 	}
 	return text.Lines(strings.TrimRight(shown, "\n"))
 }

@@ -20,17 +20,17 @@ import (
 type packReader struct {
 	rest   []byte
 	out    *bytes.Buffer
-	most   int // bytes of text after which the rest is only checked
+	limit  int // bytes of text after which the rest is only checked
 	broken bool
 }
 
 // appendMessagePack writes a value as text, and reports whether it is MessagePack. If it is not, out is empty.
-func appendMessagePack(out *bytes.Buffer, raw []byte, most int) bool {
+func appendMessagePack(out *bytes.Buffer, raw []byte, limit int) bool {
 	out.Reset()
 	if len(raw) == 0 || raw[0]&0xe0 != 0x80 && raw[0]&0xfc != 0xdc {
 		return false
 	}
-	r := &packReader{rest: raw, out: out, most: most}
+	r := &packReader{rest: raw, out: out, limit: limit}
 	r.item(0)
 	if r.broken || len(r.rest) > 0 {
 		out.Reset()
@@ -57,7 +57,7 @@ func (r *packReader) number(size uint64) (n uint64) {
 }
 
 func (r *packReader) print(format string, args ...any) {
-	if r.out.Len() <= r.most {
+	if r.out.Len() <= r.limit {
 		fmt.Fprintf(r.out, format, args...)
 	}
 }

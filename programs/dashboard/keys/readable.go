@@ -26,23 +26,23 @@ const (
 
 // readable returns a value in a form for people, of about most bytes at most, and the names of its formats. Both are "" if the value
 // has no format that is known here.
-func readable(raw []byte, most int) (format, shown string) {
+func readable(raw []byte, limit int) (format, shown string) {
 	var formats []string
 	cut := false
-	if name, inner := unpack(raw, most+1); name != "" {
-		formats, raw, cut = append(formats, name), inner, len(inner) > most
+	if name, inner := unpack(raw, limit+1); name != "" {
+		formats, raw, cut = append(formats, name), inner, len(inner) > limit
 	}
 	var out bytes.Buffer
 	switch trimmed := bytes.TrimSpace(raw); {
 	case len(trimmed) > 0 && len(raw) <= wholeBytesMax && (trimmed[0] == '{' || trimmed[0] == '[') && shallow(trimmed) && json.Valid(trimmed):
-		formats, raw = append(formats, "JSON"), indentJSON(trimmed, most)
-	case appendMessagePack(&out, raw, most):
+		formats, raw = append(formats, "JSON"), indentJSON(trimmed, limit)
+	case appendMessagePack(&out, raw, limit):
 		formats, raw = append(formats, "MessagePack"), out.Bytes()
 	case formats == nil:
 		return "", ""
 	}
-	shown = text.Lines(text.Head(string(raw), most))
-	if cut || len(raw) > most {
+	shown = text.Lines(text.Head(string(raw), limit))
+	if cut || len(raw) > limit {
 		shown += "\n…"
 	}
 	return strings.Join(formats, ", "), shown
@@ -50,11 +50,11 @@ func readable(raw []byte, most int) (format, shown string) {
 
 // indentJSON returns valid JSON as json.Indent does, but stops when it has more than most bytes: the whole text may be 60
 // times as long as its source.
-func indentJSON(source []byte, most int) (out []byte) {
+func indentJSON(source []byte, limit int) (out []byte) {
 	depth, inString, escaped, opened := 0, false, false, false
 	newLine := func() { out = append(append(out, '\n'), strings.Repeat("  ", depth)...) }
 	for _, c := range source {
-		if len(out) > most {
+		if len(out) > limit {
 			break
 		}
 		if inString {
@@ -103,7 +103,7 @@ func shallow(source []byte) bool {
 }
 
 // unpack returns up to most bytes of a compressed value, and the name of the compression; "" if the value is not compressed, or damaged.
-func unpack(raw []byte, most int) (name string, inner []byte) {
+func unpack(raw []byte, limit int) (name string, inner []byte) {
 	var r io.Reader
 	var err error
 	switch source := bytes.NewReader(raw); {
@@ -128,7 +128,7 @@ func unpack(raw []byte, most int) (name string, inner []byte) {
 		return "", nil
 	}
 	if err == nil {
-		inner, err = io.ReadAll(io.LimitReader(r, int64(most)))
+		inner, err = io.ReadAll(io.LimitReader(r, int64(limit)))
 	}
 	if err != nil {
 		return "", nil

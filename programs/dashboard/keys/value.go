@@ -72,8 +72,8 @@ type Page struct {
 }
 
 // plainDatum returns a string of a reply without a readable form.
-func plainDatum(v *resp.Value, most int) Datum {
-	head := text.Head(string(v.Str[:min(len(v.Str), most+utf8.UTFMax)]), most)
+func plainDatum(v *resp.Value, limit int) Datum {
+	head := text.Head(string(v.Str[:min(len(v.Str), limit+utf8.UTFMax)]), limit)
 	d := Datum{Text: head, Size: reach.Size(v), Cut: len(head) < reach.Size(v), Digest: reach.Digest(v)}
 	if text.Lines(head) != head {
 		d.Text, d.Escaped = text.Escape(head), true

@@ -75,7 +75,7 @@ func TestExtendedTemplatesRepeatNumbersAndHaveTimes(t *testing.T) {
 // share. No number is out of range.
 func TestSkewMakesKeysPopular(t *testing.T) {
 	const count, draws = 1000, 100000
-	for skew, most := range map[float64]int{0: 11000, 0.99: draws} {
+	for skew, limit := range map[float64]int{0: 11000, 0.99: draws} {
 		keys, low := Keys{Count: count, Skew: skew, Seed: 7}.prepare(0, nil), 0
 		for range draws {
 			n := keys.next(0)
@@ -86,7 +86,7 @@ func TestSkewMakesKeysPopular(t *testing.T) {
 				low++
 			}
 		}
-		if low > most || skew > 0 && low < draws/2 {
+		if low > limit || skew > 0 && low < draws/2 {
 			t.Errorf("skew %v: %d of %d requests for the first tenth", skew, low, draws)
 		}
 	}

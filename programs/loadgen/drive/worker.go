@@ -119,15 +119,15 @@ func (w *worker) over(at time.Duration) bool {
 }
 
 // take returns how many templates a connection may send at a time since the beginning of the run.
-func (w *worker) take(most int, at time.Duration) int {
+func (w *worker) take(limit int, at time.Duration) int {
 	if w.over(at) {
 		return 0
 	}
 	if at < w.WarmUp {
-		return most
+		return limit
 	}
-	left := w.left.Add(-int64(most))
-	return max(0, min(most, most+int(left)))
+	left := w.left.Add(-int64(limit))
+	return max(0, min(limit, limit+int(left)))
 }
 
 // next sends the next batch on a connection, if there is one.

@@ -113,7 +113,7 @@ func Keep(ctx context.Context, o Options, path string, data []byte, log *logx.Lo
 }
 
 const (
-	checkEvery   = time.Second     // longest time until a deleted entry is noticed
-	exchangeMost = 3 * time.Second // longest wait for a server
-	messageMost  = 1 << 20         // bytes of the longest reply
+	checkEvery      = time.Second     // longest time until a deleted entry is noticed
+	exchangeMax     = 3 * time.Second // longest wait for a server
+	messageBytesMax = 1 << 20         // bytes of the longest reply
 )

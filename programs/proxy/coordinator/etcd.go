@@ -48,7 +48,7 @@ func (e *etcd) call(method, address string, form url.Values) error {
 
 // exchange sends a request about the entry, and reads the JSON of the reply into result.
 func (e *etcd) exchange(method, address, query string, form url.Values, result any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), exchangeMost)
+	ctx, cancel := context.WithTimeout(context.Background(), exchangeMax)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+strings.TrimPrefix(address, "http://")+"/v2/keys"+e.path+query, strings.NewReader(form.Encode()))
 	if err != nil {
@@ -64,7 +64,7 @@ func (e *etcd) exchange(method, address, query string, form url.Values, result a
 	}
 	defer reply.Body.Close()
 	if reply.StatusCode == http.StatusOK || reply.StatusCode == http.StatusCreated {
-		return json.NewDecoder(io.LimitReader(reply.Body, messageMost)).Decode(result)
+		return json.NewDecoder(io.LimitReader(reply.Body, messageBytesMax)).Decode(result)
 	}
 	text, _ := io.ReadAll(io.LimitReader(reply.Body, 200)) // the status says enough
 	switch {

@@ -115,7 +115,7 @@ func (z *zooKeeper) connect(address string) (err error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, "2181")
 	}
-	z.conn, err = client.Dialer{Timeout: exchangeMost}.Connect(context.Background(), address)
+	z.conn, err = client.Dialer{Timeout: exchangeMax}.Connect(context.Background(), address)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (z *zooKeeper) exchange(fields ...any) ([]byte, error) {
 		}
 	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-	_ = z.conn.SetDeadline(time.Now().Add(exchangeMost)) // a connection that is broken fails below
+	_ = z.conn.SetDeadline(time.Now().Add(exchangeMax)) // a connection that is broken fails below
 	if _, err := z.conn.Write(b); err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (z *zooKeeper) exchange(fields ...any) ([]byte, error) {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(b)
-	if size > messageMost {
+	if size > messageBytesMax {
 		return nil, errors.New("it does not speak ZooKeeper's protocol")
 	}
 	reply := make([]byte, size)
