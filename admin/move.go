@@ -282,9 +282,9 @@ func (p *pair) list(slot int) ([]string, error) {
 // clusterDown is in the reply of a node that does not see most masters at the moment.
 const clusterDown = "CLUSTERDOWN"
 
-// patiently calls send again as long as a node says that the cluster is down: a vote or a busy machine
+// retryWhileDown calls send again as long as a node says that the cluster is down: a vote or a busy machine
 // passes.
-func patiently(send func() error) error {
+func retryWhileDown(send func() error) error {
 	err := send()
 	var reply *client.ReplyError
 	for end := time.Now().Add(downWaitMax); errors.As(err, &reply) && strings.Contains(reply.Text, clusterDown) && time.Now().Before(end); {
@@ -296,7 +296,7 @@ func patiently(send func() error) error {
 
 // migrate moves keys, and returns them. It deals with keys that the target has already.
 func (p *pair) migrate(slot int, keys []string) ([]string, error) {
-	err := patiently(func() error { return p.send(keys, false) })
+	err := retryWhileDown(func() error { return p.send(keys, false) })
 	var reply *client.ReplyError
 	if !errors.As(err, &reply) {
 		return keys, err

@@ -312,7 +312,7 @@ func (p *pair) moveMissing(number int) (double []string, err error) {
 		return nil, err
 	}
 	for keys := range slices.Chunk(missing, p.keys) {
-		if err := patiently(func() error { return p.send(keys, false) }); err != nil {
+		if err := retryWhileDown(func() error { return p.send(keys, false) }); err != nil {
 			return nil, err
 		}
 	}

@@ -198,7 +198,7 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 	}
 	what := fmt.Sprintf("The migration of the slots %s from %s to %s", slotmove.Text(ranges), p.from.address(), p.to.address())
 	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
-	var patience time.Time
+	var deadline time.Time
 	told := ""
 	for pause := pollIntervalFirst; ; pause = min(2*pause, pollIntervalMax) {
 		jobs, err := p.from.jobs()
@@ -224,9 +224,9 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 			}
 		}
 		if stop() {
-			if patience.IsZero() {
-				patience = time.Now().Add(endWaitMax)
-			} else if time.Now().After(patience) {
+			if deadline.IsZero() {
+				deadline = time.Now().Add(endWaitMax)
+			} else if time.Now().After(deadline) {
 				return fmt.Errorf("*** %s continues without the manager. %s", what, tells)
 			}
 		}

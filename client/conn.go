@@ -17,11 +17,11 @@ const (
 
 // Conn is a connection to a server.
 type Conn struct {
-	conn    net.Conn
-	in      *bufio.Reader
-	replies *resp.ReplyReader
-	timeout time.Duration
-	patient bool // replies have no time limit
+	conn           net.Conn
+	in             *bufio.Reader
+	replies        *resp.ReplyReader
+	timeout        time.Duration
+	noReplyTimeout bool // replies have no time limit
 }
 
 // New returns a Conn over an open connection. timeout limits each wait for bytes of the server, however long the whole
@@ -37,7 +37,7 @@ func New(conn net.Conn, timeout time.Duration) *Conn {
 type limited Conn
 
 func (c *limited) Read(p []byte) (int, error) {
-	if !c.patient {
+	if !c.noReplyTimeout {
 		if err := c.conn.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 			return 0, err
 		}
@@ -51,7 +51,7 @@ func (c *Conn) SetTimeout(timeout time.Duration) { c.timeout = timeout }
 // WaitForReplies ends the time limit of replies: the caller closes the connection when it has waited
 // long enough. Requests keep their limit.
 func (c *Conn) WaitForReplies() {
-	c.patient = true
+	c.noReplyTimeout = true
 	_ = c.conn.SetReadDeadline(time.Time{}) // the newest reply has left its limit behind; a broken connection fails at its next use, too
 }
 

@@ -71,7 +71,7 @@ func (o *offLoop) holdsOthersUp() bool { return o.e.long.pinned.Load() || o.e.KS
 
 // overstays reports whether a slow client keeps working memory from other commands. The present wait for it began at beginNs.
 func (o *offLoop) overstays(beginNs int64) bool {
-	slow := o.reply.waitedNs+o.e.clock.MonoNs()-beginNs > clientPatienceNs
+	slow := o.reply.waitedNs+o.e.clock.MonoNs()-beginNs > clientTimeoutNs
 	return slow && o.reserved != nil && o.e.working.hasQueue(o.reserved.lane)
 }
 

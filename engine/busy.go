@@ -244,17 +244,17 @@ func (sc *scripting) restFor(wait func()) {
 	e.gate.KeepLoopsOut()
 }
 
-// debugPatienceNs is how long a script runs for a debugger before it stops on its own.
-const debugPatienceNs = 5_000_000_000
+// debugTimeoutNs is how long a script runs for a debugger before it stops on its own.
+const debugTimeoutNs = 5_000_000_000
 
 // Await implements script.Host.
 func (sc *scripting) Await(wait func()) {
 	sc.restFor(wait)
-	patience := sc.patience
-	if limit := sc.e.clock.NsToTicks(debugPatienceNs); sc.w.settings.BusyMs <= 0 {
-		patience = limit
+	timeout := sc.busyThreshold
+	if limit := sc.e.clock.NsToTicks(debugTimeoutNs); sc.w.settings.BusyMs <= 0 {
+		timeout = limit
 	}
-	sc.restAt = sc.e.clock.Ticks() + patience
+	sc.restAt = sc.e.clock.Ticks() + timeout
 }
 
 // logWarning is the level of Hooks.OnScriptLog for warnings.
@@ -270,8 +270,8 @@ func (sc *scripting) endRests() {
 	}
 }
 
-// patience returns for how many ticks a script may run before clients get BUSY.
-func (e *Engine) patience(s *Settings) int64 {
+// busyThreshold returns for how many ticks a script may run before clients get BUSY.
+func (e *Engine) busyThreshold(s *Settings) int64 {
 	if s.BusyMs <= 0 {
 		return math.MaxInt64 / 2
 	}

@@ -19,7 +19,7 @@ import (
 // The text only decides how a script begins. Whether it keeps to its keys is checked at each command, by
 // the locks that the script has (hasLocksFor). A script that turns out to need another key begins again, alone, if
 // it has called no command yet and written nothing to the log: what others have seen must not happen twice. Else it
-// takes the missing lock, but waits for this no longer than lockPatienceNs: whoever has the lock may wait for one of
+// takes the missing lock, but waits for this no longer than lockTimeoutNs: whoever has the lock may wait for one of
 // the script's own.
 //
 // A script runs alone, too, if its text does not show that it ends soon (lua.Uses.Long). While it has locks,
@@ -108,8 +108,8 @@ func (sc *scripting) hasLocksFor(spec *command.Spec, keys []keyspace.Key) bool {
 	return spec.Mode == command.LocksKeys && !spec.BriefTask && !w.e.KS.Pins.HasAny(keys)
 }
 
-// lockPatienceNs is how long a script that has acted waits for a lock that it lacks.
-const lockPatienceNs = 100_000_000
+// lockTimeoutNs is how long a script that has acted waits for a lock that it lacks.
+const lockTimeoutNs = 100_000_000
 
 const errNeedsMore = "-ERR The script needs more than the keys that it has declared. Call it again: it will run alone"
 
@@ -122,7 +122,7 @@ func (sc *scripting) lockMore(spec *command.Spec, keys []keyspace.Key) (refusal 
 		sc.restart.needed = true
 		return errNeedsMore
 	}
-	end := sc.e.clock.Ticks() + sc.e.clock.NsToTicks(lockPatienceNs)
+	end := sc.e.clock.Ticks() + sc.e.clock.NsToTicks(lockTimeoutNs)
 	for i := range keys {
 		shard := keyspace.ShardOf(keys[i].Hash)
 		for !w.locks.holds(shard) && !w.locks.tryAdd(shard) {

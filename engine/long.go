@@ -442,9 +442,9 @@ func (o *offLoop) yield() bool {
 	return o.spec.Flags&command.Write != 0 || !o.abandoned.Load() && !o.w.out.Unwanted()
 }
 
-// walkPatienceNs is how long a command waits for walks that read its value in their own time. Their encoder may write
+// walkTimeoutNs is how long a command waits for walks that read its value in their own time. Their encoder may write
 // to a server that hangs. Then the rest of the value is copied at once.
-const walkPatienceNs = 50_000_000
+const walkTimeoutNs = 50_000_000
 
 // yieldToWalks gives way, and does a step of the walks under way: one of them has still to
 // read the value of a record that the command is about to change.
@@ -453,7 +453,7 @@ func (o *offLoop) yieldToWalks(rec mem.Handle) {
 	if o.walksSince == 0 {
 		o.walksSince = now
 	}
-	urgent := now-o.walksSince > walkPatienceNs
+	urgent := now-o.walksSince > walkTimeoutNs
 	if urgent {
 		o.e.KS.Urge(rec)
 	}

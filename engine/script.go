@@ -35,11 +35,11 @@ type scripting struct {
 	restart restart
 	chosen  chosenFeed // where effects go after redis.set_repl
 
-	patience int64 // ticks that a script may run before clients get BUSY
-	keys     []keyspace.Key
-	reply    resp.Writer    // reply of the script; its buffer is kept
-	ended    bool           // a script has ended, and judge has not been asked yet
-	outcome  script.Outcome // what the last script ended with
+	busyThreshold int64 // ticks that a script may run before clients get BUSY
+	keys          []keyspace.Key
+	reply         resp.Writer    // reply of the script; its buffer is kept
+	ended         bool           // a script has ended, and judge has not been asked yet
+	outcome       script.Outcome // what the last script ended with
 }
 
 // runningScript is a script, or a function, that runs.
@@ -106,7 +106,7 @@ func (sc *scripting) run(c *command.Ctx, name string, declared script.Flags, rea
 	}
 	db, proto, flags, last := s.DB, s.Proto, s.Flags, s.LastCmd
 	sc.begin(c, name, declared, readOnly, w.time.last)
-	sc.restAt = sc.began + sc.patience
+	sc.restAt = sc.began + sc.busyThreshold
 	w.route.beginScript(s, db, c.Keys)
 	s.Flags |= command.InExec | command.InScript
 	c.World = scriptWorld{sc.e}

@@ -217,7 +217,7 @@ func (w *Worker) renew(s *command.Session) {
 func (w *Worker) adopt(s *Settings) {
 	w.settings = s
 	w.ctx.Settings = &s.Settings
-	w.scripting.patience = w.e.patience(s)
+	w.scripting.busyThreshold = w.e.busyThreshold(s)
 	w.reporter.adopt()
 	if !w.loads {
 		w.maintainer.Adopt(&s.Memory)

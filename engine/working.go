@@ -13,7 +13,7 @@ import (
 // one of two weighted semaphores: small commands have their own, so that they never wait for a large one.
 //
 // W1: the reservations of a lane fit its capacity, or there is only one. W2: the holder of a reservation waits neither for pins nor for
-// admission, and for its client only clientPatienceNs. So every wait for a reservation ends. W3: who waits for one holds nothing, except
+// admission, and for its client only clientTimeoutNs. So every wait for a reservation ends. W3: who waits for one holds nothing, except
 // for the pins of a transaction. Such a command begins at once, against W1, if a master's stream or a role change waits for pins.
 // W4: commands of a master, and those that stay on their loop, reserve nothing: each goroutine runs only one at a time.
 //
@@ -25,8 +25,8 @@ const (
 	// Large commands share 1/largeShare of maxmemory, and always largeCapacityMin bytes.
 	largeShare       = 16
 	largeCapacityMin = 24 << 20
-	// clientPatienceNs is how long a command whose reservation others want waits for its client to read, in all.
-	clientPatienceNs = 1_000_000_000
+	// clientTimeoutNs is how long a command whose reservation others want waits for its client to read, in all.
+	clientTimeoutNs = 1_000_000_000
 )
 
 func largeCapacity(maxMemory int64) int64 { return max(maxMemory/largeShare, largeCapacityMin) }

@@ -11,10 +11,10 @@ import (
 // that only one part waits in memory. Messages and invalidations that arrive meanwhile wait for
 // the end of the reply, as with every long command.
 
-// aheadPatience is how long a client may take for one part of up to 4 MB. After this time the rest of
+// replyPartTimeout is how long a client may take for one part of up to 4 MB. After this time the rest of
 // the reply is copied, so that a client which never reads does not keep an engine worker for ever.
 // A command that wants to change the key does not wait for it: the rest is copied at once then.
-const aheadPatience = 10 * time.Minute
+const replyPartTimeout = 10 * time.Minute
 
 // crowdBytes is the memory of all unsent replies from which on parts are deduplicated, which costs the loop a pass over them.
 const crowdBytes = 16 << 20
@@ -42,7 +42,7 @@ func (cl *Client) sender(class config.OutputClass, whole int) func([][]byte) <-c
 	}
 	return func(pieces [][]byte) <-chan bool {
 		sent := make(chan bool, 2) // room for both senders: the timer and end
-		late := time.AfterFunc(aheadPatience, func() { sent <- false })
+		late := time.AfterFunc(replyPartTimeout, func() { sent <- false })
 		end := func() {
 			late.Stop()
 			sent <- true

@@ -216,7 +216,7 @@ func (s *Sockets) UnfitClientCertificate() *certs.Outgoing {
 func (f *Frontend) listenerTLS() *netloop.TLS {
 	return &netloop.TLS{
 		Config: func() *tls.Config { return f.Sockets.encryption.Load().Server }, Timeout: handshakeMax,
-		Admit: f.admitHandshake, Patience: func() time.Duration { return stalledAfter }, Failed: f.handshakeFailed,
+		Admit: f.admitHandshake, EvictAfter: func() time.Duration { return stalledAfter }, Failed: f.handshakeFailed,
 	}
 }
 

@@ -39,7 +39,7 @@ func useEverything(t *testing.T) {
 		c.Send("BLPOP", "list", "0")
 		dial(t, s.Addr()).Send("EVAL", "while true do end", "0")
 
-		cluster := kvorumtest.Cluster(t, 3, 1, patient...)
+		cluster := kvorumtest.Cluster(t, 3, 1, longNodeTimeout...)
 		dial(t, cluster.ReplicasOf("k")[0]).Do("CLUSTER", "FAILOVER")
 		cluster.Restart(cluster.Addr())
 

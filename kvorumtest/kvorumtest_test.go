@@ -62,7 +62,7 @@ func within(t testing.TB, test func(t testing.TB)) *scope {
 var kinds = map[string]func(t testing.TB, directives ...string) *kvorumtest.Deployment{
 	"server": kvorumtest.Server,
 	"sentinel": func(t testing.TB, lines ...string) *kvorumtest.Deployment {
-		if slices.Contains(lines, patient[0]) {
+		if slices.Contains(lines, longNodeTimeout[0]) {
 			lines = append(slices.Clone(lines), "sentinel down-after-milliseconds mymaster 600000")
 		}
 		return kvorumtest.Sentinel(t, 2, lines...)
@@ -83,8 +83,8 @@ func eachKind(t *testing.T, names string, directives []string, test func(t *test
 	}
 }
 
-// patient keeps nodes from suspecting each other on a busy machine, in tests without a failover.
-var patient = []string{"cluster-node-timeout 600000"}
+// longNodeTimeout keeps nodes from suspecting each other on a busy machine, in tests without a failover.
+var longNodeTimeout = []string{"cluster-node-timeout 600000"}
 
 // onMaster runs a command on the master of the key "k". A busy machine may cause another failover at any time, so it tries again
 // after the errors that come with one.
@@ -157,7 +157,7 @@ func TestIncludedFileCannotMoveANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, start := range kinds {
-		d := start(t, patient[0], "include "+file)
+		d := start(t, longNodeTimeout[0], "include "+file)
 		master := d.MasterOf("k")
 		dial(t, master).Want("+OK", "CONFIG", "REWRITE")
 		d.Restart(master)
@@ -215,7 +215,7 @@ func TestOnlyAFailedTestShowsTheLog(t *testing.T) {
 }
 
 func TestFastForwardExpiresKeysOnAllNodes(t *testing.T) {
-	eachKind(t, "server sentinel cluster", patient, func(t *testing.T, d *kvorumtest.Deployment) {
+	eachKind(t, "server sentinel cluster", longNodeTimeout, func(t *testing.T, d *kvorumtest.Deployment) {
 		c := dial(t, d.MasterOf("k"))
 		c.Want("+OK", "SET", "k", "v", "EX", "3600")
 		c.Want("+OK", "SET", "{k}unread", "v", "EX", "3600")
@@ -450,7 +450,7 @@ func TestReplicasAndSentinelsCanBeKilled(t *testing.T) {
 }
 
 func TestClientsConnectWithAPassword(t *testing.T) {
-	eachKind(t, "server sentinel cluster", append([]string{`requirepass "two words"`}, patient...), func(t *testing.T, d *kvorumtest.Deployment) {
+	eachKind(t, "server sentinel cluster", append([]string{`requirepass "two words"`}, longNodeTimeout...), func(t *testing.T, d *kvorumtest.Deployment) {
 		o := &redis.UniversalOptions{Addrs: d.Addrs(), Password: "two words", ReadTimeout: time.Minute}
 		if strings.HasSuffix(t.Name(), "sentinel") {
 			o.MasterName = kvorumtest.MasterName
@@ -467,7 +467,7 @@ func TestClientsConnectWithAPassword(t *testing.T) {
 
 func TestDefaultUserCanBeDisabled(t *testing.T) {
 	t.Parallel()
-	users := append([]string{"user default off", "user ops on >secret ~* &* +@all", "masteruser ops", "masterauth secret"}, patient...)
+	users := append([]string{"user default off", "user ops on >secret ~* &* +@all", "masteruser ops", "masterauth secret"}, longNodeTimeout...)
 	for _, d := range []*kvorumtest.Deployment{
 		kvorumtest.Cluster(t, 1, 1, users...), kvorumtest.Sentinel(t, 1, append(users, "sentinel down-after-milliseconds mymaster 600000")...),
 	} {
@@ -498,7 +498,7 @@ func TestDataOfOneServerDoesNotCountForAnother(t *testing.T) {
 func TestClustersOfOtherSizes(t *testing.T) {
 	t.Parallel()
 	for _, size := range [][2]int{{1, 0}, {1, 2}, {2, 0}, {5, 1}} {
-		c := kvorumtest.Cluster(t, size[0], size[1], patient...)
+		c := kvorumtest.Cluster(t, size[0], size[1], longNodeTimeout...)
 		masters := map[string]bool{}
 		for i := range 15 {
 			key := strconv.Itoa(i)

@@ -26,7 +26,7 @@ func outgoing(t *testing.T) (near, far net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { far.Close() })
-	if err := far.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := far.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return near, far
@@ -75,7 +75,7 @@ func TestAdoptTLS(t *testing.T) {
 	}})
 	near, far := outgoing(t)
 	adopted := make(chan error, 1)
-	go func() { adopted <- s.AdoptTLS(near, nil, clientTLS, time.Now().Add(patience)) }()
+	go func() { adopted <- s.AdoptTLS(near, nil, clientTLS, time.Now().Add(testTimeout)) }()
 	server := tls.Server(far, serverTLS())
 	request := frame(pattern(1, 300000))
 	go server.Write(request) // expect finds out if it fails

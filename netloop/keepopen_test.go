@@ -102,7 +102,7 @@ func TestAdoptedUnixConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer far.Close()
-	if err := far.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := far.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Adopt(near, "link"); err != nil {

@@ -134,7 +134,7 @@ func TestOpenCloseStorm(t *testing.T) {
 					return
 				}
 				c := nc.(*net.TCPConn)
-				c.SetDeadline(time.Now().Add(patience))
+				c.SetDeadline(time.Now().Add(testTimeout))
 				b := frame(pattern(w, r.IntN(200)))
 				switch r.IntN(6) {
 				case 0: // nothing

@@ -19,8 +19,8 @@ import (
 	"kvorum/internal/wait"
 )
 
-// patience is the longest wait of a test for one condition; a test that reaches it fails.
-const patience = 2 * time.Minute
+// testTimeout is the longest wait of a test for one condition; a test that reaches it fails.
+const testTimeout = 2 * time.Minute
 
 // script is a Handler made of functions; a function that is nil has a simple default.
 type script struct {
@@ -163,7 +163,7 @@ func start(t testing.TB, cfg Config, h *script) *Server {
 
 func shutdown(t testing.TB, s *Server) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Error(err)
@@ -197,7 +197,7 @@ func dial(t testing.TB, ln *Listener) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if ln.tls == nil {
@@ -246,7 +246,7 @@ func on(t testing.TB, l *Loop, fn func()) {
 	}
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("posted function did not run")
 	}
 }

@@ -80,7 +80,7 @@ func TestRepliesDoNotWaitForLong(t *testing.T) {
 		case 2:
 			select {
 			case <-got:
-			case <-time.After(patience):
+			case <-time.After(testTimeout):
 				t.Error("the first reply waits for the third request")
 			}
 		}

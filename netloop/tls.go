@@ -24,7 +24,7 @@ type TLS struct {
 
 	// Patience, if not nil, is asked when Admit has returned false. If a handshake has been in progress for longer than the
 	// answer, that one fails, and the new connection takes its place. 0: no handshake gives way.
-	Patience func() time.Duration
+	EvictAfter func() time.Duration
 
 	// Preface, if not nil, reads what comes in plain text before the handshake, and not a byte more.
 	// Its result takes the place of ListenOptions.Data. Its time and its error count as those of
@@ -133,20 +133,20 @@ func (s *Server) addHandshake(waiting net.Conn) bool {
 // stalledScanMax is how many handshakes endStalledHandshake looks at: thousands may be in progress.
 const stalledScanMax = 32
 
-// endStalledHandshake lets a handshake fail that has taken longer than TLS.Patience, and reports whether it has found one.
+// endStalledHandshake lets a handshake fail that has taken longer than TLS.EvictAfter, and reports whether it has found one.
 func (s *Server) endStalledHandshake(o *TLS) bool {
-	if o.Patience == nil {
+	if o.EvictAfter == nil {
 		return false
 	}
-	patience := o.Patience()
-	if patience == 0 {
+	grace := o.EvictAfter()
+	if grace == 0 {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	scanned, now := 0, s.Mono()
 	for waiting, began := range s.shaking {
-		if now-began > int64(patience) {
+		if now-began > int64(grace) {
 			delete(s.shaking, waiting)          // it gives way only once
 			_ = waiting.SetDeadline(time.Now()) // fails if the handshake has just ended
 			return true

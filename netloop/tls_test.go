@@ -40,7 +40,7 @@ var serverTLS = sync.OnceValue(func() *tls.Config {
 
 var clientTLS = &tls.Config{InsecureSkipVerify: true}
 
-func testTLS() *TLS { return &TLS{Config: serverTLS, Timeout: patience} }
+func testTLS() *TLS { return &TLS{Config: serverTLS, Timeout: testTimeout} }
 
 func listenTLS(t testing.TB, s *Server, o *TLS) *Listener {
 	t.Helper()
@@ -59,7 +59,7 @@ func dialPlain(t testing.TB, ln *Listener) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -266,16 +266,16 @@ func TestFailedHandshakes(t *testing.T) {
 			failures <- failure{err, remote, local}
 		}})
 	}
-	patient, hasty := ln(patience), ln(10*time.Millisecond)
+	lenient, hasty := ln(testTimeout), ln(10*time.Millisecond)
 	for i, test := range []struct {
 		ln   *Listener
 		do   func(c net.Conn)
 		want string
 	}{
-		{patient, func(c net.Conn) { write(t, c, []byte("PING\r\nPING\r\n")) }, "does not look like a TLS handshake"},
+		{lenient, func(c net.Conn) { write(t, c, []byte("PING\r\nPING\r\n")) }, "does not look like a TLS handshake"},
 		{hasty, func(net.Conn) {}, "timeout"},
-		{patient, func(c net.Conn) { c.Close() }, "EOF"},
-		{patient, func(c net.Conn) {
+		{lenient, func(c net.Conn) { c.Close() }, "EOF"},
+		{lenient, func(c net.Conn) {
 			if err := tls.Client(c, &tls.Config{ServerName: "other"}).Handshake(); err == nil {
 				t.Error("the client has accepted an unknown certificate")
 			}
@@ -319,7 +319,7 @@ func TestStalledHandshakeGivesWay(t *testing.T) {
 	o := testTLS()
 	o.Timeout = time.Hour
 	o.Admit = func(n int) bool { return n <= 1 }
-	o.Patience = func() time.Duration { return time.Nanosecond }
+	o.EvictAfter = func() time.Duration { return time.Nanosecond }
 	s := start(t, Config{}, &script{})
 	ln := listenTLS(t, s, o)
 	silent := dialPlain(t, ln)

@@ -24,11 +24,11 @@ const openQuiet = time.Second
 // is loading.
 func (s *Store) Load(serve func()) error {
 	loaded := make(chan error, 1)
-	patience := loadQuiet
+	quietFor := loadQuiet
 	if found := s.recorder.state(); !found.HasRDB && found.AOF == datadir.Absent {
-		patience = openQuiet // scripts write to a new server as soon as its port is open, and Redis never answers them with LOADING
+		quietFor = openQuiet // scripts write to a new server as soon as its port is open, and Redis never answers them with LOADING
 	}
-	quiet := time.NewTimer(patience)
+	quiet := time.NewTimer(quietFor)
 	defer quiet.Stop()
 	go s.guard(func() { loaded <- s.loadAtStart(func() { quiet.Reset(openQuiet) }) })
 	var err error

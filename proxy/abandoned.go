@@ -83,7 +83,7 @@ func (s *session) abandon() {
 	pool, now := s.loopPool.pool, s.loop.now()
 	pool.abandoned.Add(1)
 	last := pool.abandonedAt.Swap(now)
-	if last == 0 || now-last > int64(s.loopPool.layout.options.patience()) {
+	if last == 0 || now-last > int64(s.loopPool.layout.options.waitTimeout()) {
 		pool.proxy.log.Warningf("Pool %s: client %s disconnected while its request waited for a master, so the request is dropped. "+
 			"If clients time out before a failover ends, raise their read timeout", pool.name, s.remote())
 	}

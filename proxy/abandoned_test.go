@@ -59,8 +59,8 @@ func TestOutageDropsOnlyTheRequestsOfClosedClients(t *testing.T) {
 	t.Parallel()
 	s, address := servertest.Start(t), t.TempDir()+"/m"
 	r := followingRig(t, &servertest.Instance{Socket: address})
-	patient := r.client()
-	patient.send("INCR n")
+	connected := r.client()
+	connected.send("INCR n")
 	r.halfClosed("INCR n", "INCR n").wantNext(notExecuted, "closed")
 	r.halfClosed("GET n", "INCR n").wantNext(notExecuted, "closed")
 	r.halfClosed("MULTI", "INCR n", "EXEC", "INCR n").wantNext("OK", "QUEUED", notExecuted, "closed")
@@ -70,8 +70,8 @@ func TestOutageDropsOnlyTheRequestsOfClosedClients(t *testing.T) {
 	if err := os.Symlink(s.Socket, address); err != nil {
 		t.Fatal(err)
 	}
-	patient.wantNext("1")
-	patient.want("GET n", "1")
+	connected.wantNext("1")
+	connected.want("GET n", "1")
 }
 
 func TestAbandonedSplitRequestIsPartlyExecuted(t *testing.T) {
@@ -112,15 +112,15 @@ func TestSlowMasterGetsTheWritesOfClosedClientsInOrder(t *testing.T) {
 func TestWritesBehindASilenceAreNotAmbiguous(t *testing.T) {
 	t.Parallel()
 	r, first, master := stalledRig(t)
-	closed, patient := r.halfClosed("INCR n", "INCR n"), r.client()
-	patient.send("INCR n")
+	closed, connected := r.halfClosed("INCR n", "INCR n"), r.client()
+	connected.send("INCR n")
 	r.awaitASecond()
 	master.Do("CLIENT", "KILL", "TYPE", "normal")
 	first.wantNext(replyLost, "OK", "QUEUED", notExecuted, "closed")
 	closed.wantNext(notExecuted, notExecuted, "closed")
 	master.Do("CLIENT", "UNPAUSE")
-	patient.wantNext("1")
-	patient.want("GET later", "nil")
+	connected.wantNext("1")
+	connected.want("GET later", "nil")
 }
 
 func TestBlockedClientStallsNothing(t *testing.T) {

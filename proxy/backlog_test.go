@@ -19,7 +19,7 @@ func TestSubscriptionsAtAHungServerAreBounded(t *testing.T) {
 	}
 	defer hung.Close()
 	accept := func(what string) {
-		hung.(*net.TCPListener).SetDeadline(time.Now().Add(proxy.Patience))
+		hung.(*net.TCPListener).SetDeadline(time.Now().Add(proxy.WaitTimeout))
 		c, err := hung.Accept()
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)

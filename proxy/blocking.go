@@ -258,7 +258,7 @@ func (j *job) awaitWaiting(k *backend.Conn, q *order.Question, w *waiter, t *tim
 	if t.until != never {
 		const serverTick = 100 * time.Millisecond // a server looks at timeouts so often
 		o := j.loopPool.layout.options
-		late = max(t.until+j.delayed, j.loop.now()) + int64(serverTick+o.patience()) // the server counts from when it gets the request
+		late = max(t.until+j.delayed, j.loop.now()) + int64(serverTick+o.waitTimeout()) // the server counts from when it gets the request
 		if t.whole {
 			late += int64(time.Second)
 		}

@@ -44,7 +44,7 @@ func (j *job) runIfAvailable(e *subrequest, t *timeout) []byte {
 	if !t.blocks() {
 		return j.run(e)
 	}
-	e.impatient = true
+	e.noWait = true
 	reply, why := j.runOrGiveUp(e)
 	if why == backend.NotRefused {
 		return reply
@@ -52,7 +52,7 @@ func (j *job) runIfAvailable(e *subrequest, t *timeout) []byte {
 	if !j.loopPool.masterOf(e.key).Rejects() {
 		return nil
 	}
-	e.impatient = false // a wrong password does not pass with time, and the client has to learn of it
+	e.noWait = false // a wrong password does not pass with time, and the client has to learn of it
 	return j.run(e)
 }
 
@@ -91,7 +91,7 @@ func (t *timeout) waitLimit(o *PoolOptions, p *backend.Backend) int64 {
 	if t.until == never || !o.follows() {
 		return t.until
 	}
-	return max(t.until, p.PatientUntil(t.until)+o.failoverWait())
+	return max(t.until, p.WaitDeadline(t.until)+o.failoverWait())
 }
 
 // abandonWait ends a blocking command that no server has answered. It returns nil if the client is disconnected.
@@ -154,7 +154,7 @@ func (j *job) acceptsConnection(p *backend.Backend) bool {
 	}
 	defer k.Close()
 	k.AddWaiter(j)
-	j.await(j.loopPool.group.PatientUntil(j.loop.now()), func() bool { return k.Settled() })
+	j.await(j.loopPool.group.WaitDeadline(j.loop.now()), func() bool { return k.Settled() })
 	return k.Ready()
 }
 

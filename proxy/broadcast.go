@@ -20,7 +20,7 @@ func (j *job) awaitMasters() {
 	b := j.loopPool
 	for try := 0; b.layout.options.follows() && (b.layout.held || slices.Contains(b.group.Masters, b.group.Nobody)) && !j.canceled; try++ {
 		b.group.Nobody.NoteFailure(j.loop.now())
-		until := b.group.Nobody.PatientUntil(j.since)
+		until := b.group.Nobody.WaitDeadline(j.since)
 		if j.loop.now() >= until {
 			return
 		}
@@ -98,7 +98,7 @@ func (j *job) askAllFor(e *subrequest, more, except []*backend.Backend) [][]byte
 			}
 			j.noteOutage()
 			p.NoteFailure(j.loop.now())
-			failure, until = replies[i], min(until, p.PatientUntil(j.since))
+			failure, until = replies[i], min(until, p.WaitDeadline(j.since))
 		}
 		if failure == nil {
 			var all [][]byte

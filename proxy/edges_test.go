@@ -79,7 +79,7 @@ func (r *rig) client() *talker {
 }
 
 func (c *talker) send(line string) {
-	c.conn.SetDeadline(time.Now().Add(proxy.Patience))
+	c.conn.SetDeadline(time.Now().Add(proxy.WaitTimeout))
 	c.conn.Write(resp.AppendCommandStrings(nil, strings.Fields(line)...)) // next tells if the connection has ended
 }
 

@@ -100,9 +100,9 @@ func (s *server) awaitReturn(ctx context.Context, o *PoolOptions) {
 // answers reports whether the server answers PING, or the probe of its protocol.
 func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 	if protocol := o.Dialect.Protocol; protocol != nil {
-		return s.answersProbe(ctx, protocol, o.patience())
+		return s.answersProbe(ctx, protocol, o.waitTimeout())
 	}
-	conn, err := s.Access.Connect(ctx, s.Address, o.patience())
+	conn, err := s.Access.Connect(ctx, s.Address, o.waitTimeout())
 	if err != nil {
 		return false
 	}
@@ -112,15 +112,15 @@ func (s *server) answers(ctx context.Context, o *PoolOptions) bool {
 }
 
 // answersProbe reports whether a server that does not speak RESP answers the probe of its protocol.
-func (s *server) answersProbe(ctx context.Context, protocol *dialect.Protocol, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *server) answersProbe(ctx context.Context, protocol *dialect.Protocol, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := s.Access.Dial(ctx, s.Address)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))     // a connection that is broken already fails below
+	_ = conn.SetDeadline(time.Now().Add(timeout))      // a connection that is broken already fails below
 	_, _ = conn.Write([]byte(protocol.Probe + "\r\n")) // without the request no reply comes
 	line, err := bufio.NewReader(conn).ReadSlice('\n')
 	return err == nil && strings.HasPrefix(string(line), protocol.ProbeReply)

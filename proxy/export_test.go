@@ -3,7 +3,7 @@ package proxy
 import "kvorum/proxy/backend"
 
 // What the tests in package proxy_test use. They start servers, and package server imports this package.
-const Patience, DeposedGrace = patience, backend.DeposedGrace
+const WaitTimeout, DeposedGrace = waitTimeout, backend.DeposedGrace
 
 var StartProxy, DialProxy = startProxy, dialProxy
 

@@ -64,7 +64,7 @@ func (j *job) fetchFunctions() *functionTable {
 	key := j.liveKey(backend.Kind{Proto: 2}, j.loopPool.anyKey())
 	list := func(who *backend.Login) []byte {
 		e := newSubrequest(key, true, wire.Words("FUNCTION", "LIST", "WITHCODE")...)
-		e.impatient = true
+		e.noWait = true
 		return j.runAs(backend.Kind{Login: who, Proto: 2, Use: backend.Heavy}, e)
 	}
 	libraries := list(nil)

@@ -162,6 +162,6 @@ func (j *job) catchUp(subscribers []*backend.Subscriber) (complaint []byte, whol
 	}
 	begun := j.loop.now()
 	j.await(begun+int64(silenceLong), func() bool { return open == 0 })
-	j.await(begun+int64(j.loopPool.layout.options.patience()), func() bool { return open == 0 || answered > 0 })
+	j.await(begun+int64(j.loopPool.layout.options.waitTimeout()), func() bool { return open == 0 || answered > 0 })
 	return complaint, answered == len(subscribers)
 }

@@ -54,21 +54,21 @@ func (pool *Pool) watchMove() {
 	}
 	ctx, cancel := context.WithCancel(pool.proxy.context)
 	pool.endWatch = cancel
-	const patience = time.Second
+	const timeout = time.Second
 	host, _ := os.Hostname() // the address alone names the proxy on a machine without a name
 	began := time.Now()
 	dialOld := func(name string) (*client.Conn, error) {
 		address := pool.masterCalled(name)
-		for address == "" && o.Kind == Sentinels && time.Since(began) < patience { // the Sentinels have not answered yet
-			time.Sleep(patience / 100)
+		for address == "" && o.Kind == Sentinels && time.Since(began) < timeout { // the Sentinels have not answered yet
+			time.Sleep(timeout / 100)
 			address = pool.masterCalled(name)
 		}
 		if address == "" {
 			return nil, errors.New("the pool has no such server")
 		}
-		return o.Access.Connect(ctx, address, patience)
+		return o.Access.Connect(ctx, address, timeout)
 	}
-	store := move.NewStore(pool.name, o.Move.seeds(), func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, patience) })
+	store := move.NewStore(pool.name, o.Move.seeds(), func(address string) (*client.Conn, error) { return o.Move.Access.Connect(ctx, address, timeout) })
 	if pool.recordIn.fits(o.Move) {
 		store.Recall(pool.recordIn.Known)
 	}
@@ -92,7 +92,7 @@ func (pool *Pool) watchMove() {
 				return dialOld(name)
 			}
 			at := slices.IndexFunc(o.Place.Servers, func(s place.Server) bool { return s.Name == name })
-			return o.Access.Connect(ctx, addressOf(o.Place.Servers[at]), patience)
+			return o.Access.Connect(ctx, addressOf(o.Place.Servers[at]), timeout)
 		},
 	}))
 }
@@ -278,9 +278,9 @@ func (b *loopPool) checkSide(k *backend.Conn, w *move.Watcher) {
 
 // checkEntry lets a connection that has finished its handshake become ready if its server is on the side that has the keys now.
 func (b *loopPool) checkEntry(k *backend.Conn, w *move.Watcher) {
-	inCluster, patience := k.Backend.Server.InCluster, b.layout.options.patience()
+	inCluster, timeout := k.Backend.Server.InCluster, b.layout.options.waitTimeout()
 	go func() {
-		e, err := w.Decided(patience)
+		e, err := w.Decided(timeout)
 		b.loop.net.Post(func() {
 			switch {
 			case !k.Handshaking():

@@ -181,8 +181,8 @@ func (o *PoolOptions) replyTimeout() int64 {
 	return int64(o.Timeout)
 }
 
-// patience returns how long the proxy waits for a connection, or for a master.
-func (o *PoolOptions) patience() time.Duration {
+// waitTimeout returns how long the proxy waits for a connection, or for a master.
+func (o *PoolOptions) waitTimeout() time.Duration {
 	if o.Timeout > 0 && o.Move == nil {
 		return o.Timeout
 	}
@@ -192,7 +192,7 @@ func (o *PoolOptions) patience() time.Duration {
 // backendSettings returns what the backend connections need of the options.
 func (o *PoolOptions) backendSettings() *backend.Settings {
 	s := &backend.Settings{
-		Pool: o.Name, Dialect: o.Dialect, Patience: o.patience(), ReplyTimeout: o.replyTimeout(), SlowerThan: int64(o.SlowerThan),
+		Pool: o.Name, Dialect: o.Dialect, WaitTimeout: o.waitTimeout(), ReplyTimeout: o.replyTimeout(), SlowerThan: int64(o.SlowerThan),
 		Follows: o.follows(), ReadReplicas: o.ReadReplicas, Cluster: o.Kind == Cluster, CheckRole: o.Kind == Sentinels, Eject: o.Eject,
 		CloseOnLoss: o.CloseOnLoss, Multiplexed: o.SharedConnections,
 	}

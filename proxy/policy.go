@@ -145,7 +145,7 @@ func hasPrefix(key []byte, prefix string) bool {
 // returns this rate and counts nothing: otherwise clients that give up and come back would lengthen the queue for ever.
 func (s *session) book(rates []*rate, now int64) (full *rate) {
 	for _, limit := range rates {
-		if time.Duration(limit.booked.Load()-now) > s.layout.options.patience() {
+		if time.Duration(limit.booked.Load()-now) > s.layout.options.waitTimeout() {
 			return limit
 		}
 	}

@@ -191,10 +191,10 @@ func (pool *Pool) follow() {
 		Replicas: o.ReadReplicas, Candidates: o.follows(), Log: pool.proxy.log, Title: "Pool " + pool.name, Memory: pool.memory,
 		Resolver: o.Access.Resolver, Prefetch: o.Access.Resolver.Prefetch,
 		DialServer: func(ctx context.Context, address string) (*client.Conn, error) {
-			return o.Access.Connect(ctx, address, o.patience())
+			return o.Access.Connect(ctx, address, o.waitTimeout())
 		},
 		DialSentinel: func(ctx context.Context, address string) (*client.Conn, error) {
-			return o.SentinelAccess.Connect(ctx, address, o.patience())
+			return o.SentinelAccess.Connect(ctx, address, o.waitTimeout())
 		},
 		Changed: func(v *topology.View) {
 			pool.mu.Lock()

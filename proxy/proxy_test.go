@@ -20,7 +20,7 @@ import (
 	"kvorum/proxy/place"
 )
 
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
 // lines is a log that a test can read meanwhile.
 type lines struct {
@@ -107,7 +107,7 @@ func dialProxy(t testing.TB, address string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -156,7 +156,7 @@ func TestClientThatReadsLate(t *testing.T) {
 	long := fmt.Sprintf("$%d\r\n%s\r\n", size, strings.Repeat("0123456789abcdefg", size/16)[:size])
 	s := fakeServer(t, func(string) string { return long })
 	address, _ := startProxy(t, 1<<30, PoolOptions{Place: place.Options{Servers: []place.Server{s}}})
-	c, got, asker := dialProxy(t, address), make([]byte, len(long)), client.New(dialProxy(t, address), patience)
+	c, got, asker := dialProxy(t, address), make([]byte, len(long)), client.New(dialProxy(t, address), waitTimeout)
 	if _, err := io.WriteString(c, get("long")); err != nil {
 		t.Fatal(err)
 	}

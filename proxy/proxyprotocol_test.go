@@ -58,7 +58,7 @@ func TestHeaderBeforeTLS(t *testing.T) {
 				t.Fatalf("GET: %q, error %v", v.Str, err)
 			}
 		}
-		return client.New(tls.Client(&balancer{dialProxy(t, address), pieces, between}, trust), patience)
+		return client.New(tls.Client(&balancer{dialProxy(t, address), pieces, between}, trust), waitTimeout)
 	}
 	other = connect("PROXY UNKNOWN\r\n")
 

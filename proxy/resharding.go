@@ -44,11 +44,11 @@ func (j *job) awaitHolders(idle bool) holders {
 	b := j.loopPool
 	for try := 0; ; try++ {
 		tried := b.layout
-		h, until := j.askHolders(idle), b.group.PatientUntil(j.since)
+		h, until := j.askHolders(idle), b.group.WaitDeadline(j.since)
 		if h.silent != nil {
 			j.noteOutage()
 			h.silent.NoteFailure(j.loop.now())
-			until = h.silent.PatientUntil(j.since)
+			until = h.silent.WaitDeadline(j.since)
 		}
 		if h.stranger == "" && h.silent == nil || j.canceled || j.loop.now() >= until {
 			return h
@@ -273,7 +273,7 @@ func (j *job) awaitMovedSlots() {
 	if h := j.askHolders(false); !h.stale && h.stranger == "" {
 		return
 	}
-	until := b.group.PatientUntil(j.loop.now())
+	until := b.group.WaitDeadline(j.loop.now())
 	for try := 0; b.layout.sharedStamp == tried.sharedStamp && !j.canceled && j.loop.now() < until; try++ {
 		b.pool.refreshMasters()
 		j.pause(try, until, b.layout)

@@ -145,7 +145,7 @@ func (j *job) execute(r *rule, args [][]byte, refused []byte) []byte {
 		if !j.prepareAgain(e, b.masterOf(key), refused, why, 0, b.layout) {
 			return forClient(refused, b.layout.settings)
 		}
-	case j.loop.now() >= b.group.PatientUntil(j.since):
+	case j.loop.now() >= b.group.WaitDeadline(j.since):
 		return refused
 	}
 	if r.merge == nil || len(args) <= 1+r.step+r.tail || (len(args)-1)%r.step != 0 {

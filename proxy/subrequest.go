@@ -28,9 +28,9 @@ type subrequest struct {
 
 	grown func(q *order.Question) // order.Question.Grown of each attempt
 
-	impatient bool             // run follows redirections, but does not wait for a master
-	asked     *order.Question  // that of the newest attempt; nil if it has not been sent
-	sentTo    *backend.Backend // the server of the newest attempt
+	noWait bool             // run follows redirections, but does not wait for a master
+	asked  *order.Question  // that of the newest attempt; nil if it has not been sent
+	sentTo *backend.Backend // the server of the newest attempt
 
 	kind *backend.Kind // not nil: the kind of connection, instead of the client's
 
@@ -95,11 +95,11 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 		return false
 	}
 	e.to, e.asking = nil, false
-	until := b.group.PatientUntil(j.since)
+	until := b.group.WaitDeadline(j.since)
 	if why == backend.Unable {
 		j.noteOutage()
 		p.NoteFailure(j.loop.now())
-		until = p.PatientUntil(j.since)
+		until = p.WaitDeadline(j.since)
 	}
 	if why == backend.Moved {
 		b.pool.refreshMasters()
@@ -108,7 +108,7 @@ func (j *job) prepareAgain(e *subrequest, p *backend.Backend, reply []byte, why 
 		e.to, e.asking = b.backendAt(b.locate(address)), why == backend.Asked
 		return true
 	}
-	if j.canceled || e.impatient || j.loop.now() >= until {
+	if j.canceled || e.noWait || j.loop.now() >= until {
 		return false
 	}
 	j.pause(try, until, tried)
@@ -179,11 +179,11 @@ func (j *job) readyConn(p *backend.Backend, kind backend.Kind, own bool) (k *bac
 	}
 	begun := j.loop.now()
 	k.AddWaiter(j)
-	until := p.PatientUntil(begun)
+	until := p.WaitDeadline(begun)
 	if !j.loopPool.layout.options.follows() {
 		until = j.replyLimit()
 	} else if j.waiter != nil { // a blocked client must get through to a server that is back after a long outage
-		until = j.loopPool.group.PatientUntil(begun)
+		until = j.loopPool.group.WaitDeadline(begun)
 	}
 	j.await(until, func() bool { return k.Settled() })
 	j.delayed += j.loop.now() - begun
@@ -213,7 +213,7 @@ var askingRequest = resp.AppendCommandStrings(nil, "ASKING")
 // send sends the requests of a subrequest through a connection.
 func (j *job) send(k *backend.Conn, e *subrequest) *order.Question {
 	q, count := &order.Question{Asker: j, Grown: e.grown}, e.extra+e.count
-	if k.Kind.Use == backend.Private && !e.reads && !e.impatient { // blocking commands have their own rule
+	if k.Kind.Use == backend.Private && !e.reads && !e.noWait { // blocking commands have their own rule
 		k.ProbeIfSilent()
 	}
 	k.Send(e.before)

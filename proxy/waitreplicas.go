@@ -140,7 +140,7 @@ func (j *job) sameProcess(wrote, k *backend.Conn) bool {
 		witness = deputy
 	}
 	q := j.probe(witness)
-	return j.await(j.loopPool.group.PatientUntil(j.loop.now()), func() bool { return q.Done }) && !q.Lost
+	return j.await(j.loopPool.group.WaitDeadline(j.loop.now()), func() bool { return q.Done }) && !q.Lost
 }
 
 // noAcknowledgements returns the reply to WAIT or WAITAOF when a master has failed: its successor may not have the client's writes.

@@ -8,10 +8,10 @@ import (
 	"kvorum/resp"
 )
 
-// impatientHost is a Host that ends a script when it asks for the first time.
-type impatientHost struct{ loneHost }
+// timeoutHost is a Host that ends a script when it asks for the first time.
+type timeoutHost struct{ loneHost }
 
-func (impatientHost) Pause() error { return errors.New("enough") }
+func (timeoutHost) Pause() error { return errors.New("enough") }
 
 // No script can take all memory: strings, arguments and replies have a largest length, and a reply that
 // never ends because its tables contain each other ends when the Host says so.
@@ -30,7 +30,7 @@ func TestResultsAreBounded(t *testing.T) {
 		}
 		host := Host(loneHost{})
 		if c.want == "enough" {
-			host = impatientHost{}
+			host = timeoutHost{}
 		}
 		w := resp.Writer{Proto: 2}
 		if outcome := NewRunner(host, "7.2.4", 0).Run(s, nil, nil, &w); outcome != Failed || !strings.Contains(string(w.B[:min(len(w.B), 200)]), c.want) {

@@ -16,8 +16,8 @@ import (
 const (
 	// catchUpMax is how long a shutdown is extended at most.
 	catchUpMax = 5 * time.Minute
-	// drainPatience is the least time that a replica gets to show progress once the writers are paused.
-	drainPatience = 3 * time.Second
+	// drainGrace is the least time that a replica gets to show progress once the writers are paused.
+	drainGrace = 3 * time.Second
 )
 
 // shutdownTimer has the deadline of all waits of a shutdown together.

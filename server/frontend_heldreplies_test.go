@@ -14,8 +14,8 @@ import (
 func TestFailingDiskDropsOnlyTheRepliesThatWaitForIt(t *testing.T) {
 	t.Parallel()
 	own, replicas := newSlowDisk(), newSlowDisk()
-	master := servertest.StartOn(t, own, patientMember(t)...)
-	replica := servertest.StartOn(t, replicas, patientMember(t, "appendfsync always")...).Dial()
+	master := servertest.StartOn(t, own, memberWithLongTimeout(t)...)
+	replica := servertest.StartOn(t, replicas, memberWithLongTimeout(t, "appendfsync always")...).Dial()
 	defer replicas.goOn()
 	c, logged, unlogged := master.Dial(), master.Dial(), master.Dial()
 	formGroup(t, c, replica)
@@ -39,11 +39,11 @@ func TestFailingDiskDropsOnlyTheRepliesThatWaitForIt(t *testing.T) {
 func TestStalledMasterOfGroupDoesNotConfirmAWriteThatItsSuccessorLacks(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()
-	old := servertest.StartOn(t, d, patientMember(t, "appendfsync always")...)
+	old := servertest.StartOn(t, d, memberWithLongTimeout(t, "appendfsync always")...)
 	defer d.goOn()
 	sentinel, inherited, lost := dialAsSentinel(old), old.Dial(), old.Dial()
-	successor := servertest.Start(t, patientMember(t, "appendonly no")...).Dial()
-	formGroup(t, sentinel, successor, servertest.Start(t, patientMember(t, "appendonly no")...).Dial())
+	successor := servertest.Start(t, memberWithLongTimeout(t, "appendonly no")...).Dial()
+	formGroup(t, sentinel, successor, servertest.Start(t, memberWithLongTimeout(t, "appendonly no")...).Dial())
 	awaitInfo(t, sentinel, "sync_failover_possible", "1")
 
 	d.stop()

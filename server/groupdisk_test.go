@@ -16,8 +16,8 @@ import (
 
 // What the members of a group acknowledge while one of their disks is in trouble.
 
-// patientMember returns the configuration of a member at which no write times out during a test.
-func patientMember(t *testing.T, lines ...string) []string {
+// memberWithLongTimeout returns the configuration of a member at which no write times out during a test.
+func memberWithLongTimeout(t *testing.T, lines ...string) []string {
 	return reachable(t, append([]string{"min-sync-replicas 1", "min-sync-timeout 600000", "appendonly yes"}, lines...)...)
 }
 
@@ -37,8 +37,8 @@ func formGroup(t *testing.T, master *servertest.Conn, replicas ...*servertest.Co
 func TestSuccessorConfirmsOnlyWhatItsGroupHasCommitted(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()
-	successor := servertest.Start(t, patientMember(t, "appendonly no")...)
-	c, replica := successor.Dial(), servertest.StartOn(t, d, patientMember(t, "appendfsync always")...).Dial()
+	successor := servertest.Start(t, memberWithLongTimeout(t, "appendonly no")...)
+	c, replica := successor.Dial(), servertest.StartOn(t, d, memberWithLongTimeout(t, "appendfsync always")...).Dial()
 	defer d.goOn()
 	formGroup(t, c, replica)
 	id := c.Info("master_replid")
@@ -57,10 +57,10 @@ func TestSuccessorConfirmsOnlyWhatItsGroupHasCommitted(t *testing.T) {
 func TestWritesOutlastMinSyncTimeoutAtAMasterThatWillYield(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()
-	old := servertest.StartOn(t, d, patientMember(t, "appendfsync always")...)
+	old := servertest.StartOn(t, d, memberWithLongTimeout(t, "appendfsync always")...)
 	defer d.goOn()
 	sentinel, writer, reader := dialAsSentinel(old), old.Dial(), old.Dial()
-	formGroup(t, sentinel, servertest.Start(t, patientMember(t)...).Dial(), servertest.Start(t, patientMember(t)...).Dial())
+	formGroup(t, sentinel, servertest.Start(t, memberWithLongTimeout(t)...).Dial(), servertest.Start(t, memberWithLongTimeout(t)...).Dial())
 	awaitInfo(t, sentinel, "sync_failover_possible", "1")
 	hello := fmt.Sprintf("127.0.0.1,%d,sentinel,0,m,127.0.0.1,%s,0", freePort(t), sentinel.Info("tcp_port"))
 	sentinel.Do("PUBLISH", "__sentinel__:hello", hello)
@@ -82,9 +82,9 @@ func TestLoneMasterAnswersOnlyAfterItsFsync(t *testing.T) {
 	d := newSlowDisk()
 	witness := servertest.Start(t, reachable(t, "witness yes")...).Dial()
 	named := "min-sync-witness 127.0.0.1:" + witness.Info("tcp_port")
-	master := servertest.StartOn(t, d, patientMember(t, named, "appendfsync no")...).Dial()
+	master := servertest.StartOn(t, d, memberWithLongTimeout(t, named, "appendfsync no")...).Dial()
 	defer d.goOn()
-	replica := servertest.Start(t, patientMember(t, named)...).Dial()
+	replica := servertest.Start(t, memberWithLongTimeout(t, named)...).Dial()
 	formGroup(t, master, replica)
 	awaitInfo(t, master, "sync_witness_online", "1")
 	awaitInfo(t, master, "sync_members_changing", "0")
@@ -110,8 +110,8 @@ func TestIntactMemberWithoutItsAOFAwaitsItsGroupFile(t *testing.T) {
 		}
 		return nil
 	})
-	master := servertest.Start(t, patientMember(t)...).Dial()
-	replica := servertest.StartOn(t, disk, patientMember(t, "min-sync-restart-wait 30", "min-sync-file group-file")...).Dial()
+	master := servertest.Start(t, memberWithLongTimeout(t)...).Dial()
+	replica := servertest.StartOn(t, disk, memberWithLongTimeout(t, "min-sync-restart-wait 30", "min-sync-file group-file")...).Dial()
 	formGroup(t, master, replica)
 	awaitInfo(t, replica, "sync_intact", "1")
 

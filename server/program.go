@@ -40,7 +40,7 @@ func (p *program) CrashSections(crashed *netloop.Loop) []process.CrashSection {
 // are stopped, and after a crash this may be impossible.
 func (p *program) crashInfoText() string {
 	var text strings.Builder
-	patience := sectionWait
+	timeout := sectionWait
 	for _, sec := range p.s.sections() {
 		name := strings.ToLower(sec.title)
 		part := make(chan string, 1)
@@ -56,8 +56,8 @@ func (p *program) crashInfoText() string {
 		select {
 		case t := <-part:
 			text.WriteString(strings.ReplaceAll(t, "\r\n", "\n"))
-		case <-time.After(patience):
-			patience = sectionWait / 10 // the lock will not be released: wait less for the other sections
+		case <-time.After(timeout):
+			timeout = sectionWait / 10 // the lock will not be released: wait less for the other sections
 			text.WriteString("# " + sec.title + "\n(not available: a lock is held)\n")
 		}
 		text.WriteByte('\n')

@@ -47,8 +47,8 @@ func (sh *shutdown) tellSynchronized(full bool) {
 // shutdownPollInterval is the time between two checks whether the replicas have the stream, or the log its first base file.
 const shutdownPollInterval = 20 * time.Millisecond
 
-// scriptPatience is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas.
-const scriptPatience = 10 * time.Second
+// scriptGrace is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas.
+const scriptGrace = 10 * time.Second
 
 // catchUpShare says that a handover leaves the last tenth of shutdown-timeout unused. Clients write during a handover that fails,
 // and the replicas need time to get these writes.
@@ -121,7 +121,7 @@ func (sh *shutdown) shutDown(flags int64, bySignal bool) bool {
 		return false
 	}
 	// There is nothing to save while data are loaded, and nothing whole if a script has to be cut off.
-	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, cmp.Or(timeout, scriptPatience)) {
+	if sh.s.eng.Loading() || sh.s.watches() || !sh.awaitScript(flags, cmp.Or(timeout, scriptGrace)) {
 		sh.s.Stop()
 		return true
 	}
@@ -194,7 +194,7 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 // are ended. It returns false if a script still runs.
 //
 // COMPAT: script-shutdown: Redis waits for a script for ever.
-func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
+func (sh *shutdown) awaitScript(flags int64, timeout time.Duration) bool {
 	if flags&config.ShutdownNoSave != 0 && sh.s.eng.ScriptIsSlow() {
 		return false
 	}
@@ -207,7 +207,7 @@ func (sh *shutdown) awaitScript(flags int64, patience time.Duration) bool {
 	select {
 	case <-over:
 		return true
-	case <-time.After(patience):
+	case <-time.After(timeout):
 	}
 	// Another command, or a slow disk, is no reason to lose the final save.
 	poll := time.NewTicker(shutdownPollInterval)
@@ -263,7 +263,7 @@ func (sh *shutdown) awaitReplicas(flags int64, timer *shutdownTimer) bool {
 		return true
 	}
 	if sh.s.repl.AtRisk().Bytes > 0 {
-		timer.leave(time.Now(), drainPatience) // writers may have hidden the replica's progress until now
+		timer.leave(time.Now(), drainGrace) // writers may have hidden the replica's progress until now
 	}
 	return sh.await(timer, "Waiting for replicas before shutting down.", sh.replicasInStep)
 }

@@ -55,7 +55,7 @@ func (x *index) warnOfLaterFlush(ctx context.Context, o *Restore) {
 	case last.Time.After(chosen.Time):
 		o.Say("Warning: there was another %s at %s. If that was a mistake too, undo it first; after this restore, its newer values need --replace",
 			last.Command, Format(last.Time))
-	case time.Since(newest) > x.uploadPatience(ctx):
+	case time.Since(newest) > x.uploadTimeout(ctx):
 		o.Say("Warning: the backup has no recovery point after %s, so it may have missed a later flush. %s; newer values then need --replace",
 			Format(newest), catchUpAdvice)
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	partBytes    = 8 << 20
-	basesAtOnce  = 2                // transfers of RDB files: each needs memory here, and a fork in Redis
-	partPatience = 45 * time.Second // how long a part is retried; a server gives up a transfer that stalls for its repl-timeout
+	partBytes        = 8 << 20
+	basesAtOnce      = 2                // transfers of RDB files: each needs memory here, and a fork in Redis
+	partRetryTimeout = 45 * time.Second // how long a part is retried; a server gives up a transfer that stalls for its repl-timeout
 )
 
 // storeBase stores the RDB file of a position, which it reads to its end. server is for messages.
@@ -124,7 +124,7 @@ func (w *partWriter) flush() error {
 			break
 		}
 		w.a.stats.StoreErrors.Add(1)
-		if time.Since(began) > partPatience || !process.Pause(w.ctx, wait) {
+		if time.Since(began) > partRetryTimeout || !process.Pause(w.ctx, wait) {
 			return w.err
 		}
 	}

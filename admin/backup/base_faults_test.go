@@ -30,10 +30,10 @@ func TestBaseIsStoredWholeOrNotAtAll(t *testing.T) {
 		outage   time.Duration
 		complete bool
 	}{
-		"a short outage of the store":      {store: errStoreFails, object: "/00000000", outage: partPatience / 2, complete: true},
-		"a long one at the first part":     {store: errStoreFails, object: "/00000000", outage: partPatience + 3*retryPauseMax},
-		"a long one at the last part":      {store: errStoreFails, object: "-last", outage: partPatience + 3*retryPauseMax},
-		"a long one whose error wraps EOF": {store: closed, object: "/00000000", outage: partPatience + 3*retryPauseMax},
+		"a short outage of the store":      {store: errStoreFails, object: "/00000000", outage: partRetryTimeout / 2, complete: true},
+		"a long one at the first part":     {store: errStoreFails, object: "/00000000", outage: partRetryTimeout + 3*retryPauseMax},
+		"a long one at the last part":      {store: errStoreFails, object: "-last", outage: partRetryTimeout + 3*retryPauseMax},
+		"a long one whose error wraps EOF": {store: closed, object: "/00000000", outage: partRetryTimeout + 3*retryPauseMax},
 		"the transfer breaks off":          {source: io.ErrUnexpectedEOF},
 	} {
 		s := newFaulty()

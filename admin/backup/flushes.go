@@ -78,8 +78,8 @@ func (x *index) emptiesCluster(ctx context.Context, f *Flush) bool {
 	return steady
 }
 
-// uploadPatience returns how long after its newest point a backup that runs has stored the next.
-func (x *index) uploadPatience(ctx context.Context) time.Duration {
+// uploadTimeout returns how long after its newest point a backup that runs has stored the next.
+func (x *index) uploadTimeout(ctx context.Context) time.Duration {
 	var b batch
 	if x.getJSON(ctx, x.newestBatch().name(), &b) != nil || b.EveryMs == 0 { // it is damaged, or of an older release
 		return DefaultUploadEvery + uploadSlack
@@ -90,7 +90,7 @@ func (x *index) uploadPatience(ctx context.Context) time.Duration {
 // awaitPointAfterFlush returns a newer index if the flush in question has only just happened in a cluster. A flush is stored at once, but
 // the points only with the next upload, and the writes just before the flush need a later point: see slotsStayed.
 func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, error) {
-	began, patience := time.Now(), x.uploadPatience(ctx)
+	began, timeout := time.Now(), x.uploadTimeout(ctx)
 	for told := false; ; told = true {
 		f, err := x.chooseFlush(ctx, o.When)
 		if all := x.flushes(ctx); o.At.IsZero() && len(all) > 0 { // the next point may show that they are one
@@ -100,14 +100,14 @@ func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, e
 			return x, nil // choose reports the error
 		}
 		waited := max(time.Since(time.UnixMilli(f.last)), time.Since(began)) // the backup's clock may be ahead
-		if waited > patience {
+		if waited > timeout {
 			return x, nil
 		}
 		if p, _ := x.lastPointBefore(ctx, f); p == nil || p.isStandalone() {
 			return x, nil
 		}
 		if !told {
-			o.Say("Waiting up to %v for the backup to store its first recovery point after the %s", (patience - waited).Round(time.Second), f.Command)
+			o.Say("Waiting up to %v for the backup to store its first recovery point after the %s", (timeout - waited).Round(time.Second), f.Command)
 		}
 		if !process.Pause(ctx, DefaultPointEvery) {
 			return nil, errors.New("interrupted; nothing was restored")

@@ -52,7 +52,7 @@ func TestSlowFlushesAreMergedByShard(t *testing.T) {
 }
 
 func TestWaitAfterAFlushFollowsTheUploads(t *testing.T) {
-	if have := flushedCluster(t, "a").uploadPatience(t.Context()); have <= 5*time.Minute {
+	if have := flushedCluster(t, "a").uploadTimeout(t.Context()); have <= 5*time.Minute {
 		t.Errorf("the restore waits for only %v", have)
 	}
 }

@@ -63,8 +63,8 @@ type Pool struct {
 // storeRetryMax is how long the import waits for a cluster that does not answer questions about the entry: a failover takes less.
 const storeRetryMax = time.Minute
 
-// patiently calls f until it succeeds, for at most storeRetryMax.
-func patiently(f func() error) error {
+// withRetries calls f until it succeeds, for at most storeRetryMax.
+func withRetries(f func() error) error {
 	for end := time.Now().Add(storeRetryMax); ; time.Sleep(20 * time.Millisecond) {
 		if err := f(); err == nil {
 			return nil
@@ -78,7 +78,7 @@ func patiently(f func() error) error {
 
 // ReadEntry returns the entry of the pool.
 func (p *Pool) ReadEntry() (move.Entry, error) {
-	err := patiently(func() error {
+	err := withRetries(func() error {
 		e, err := p.Store.Load()
 		if err == nil {
 			p.entry = e
@@ -158,7 +158,7 @@ func (p *Pool) checkRunIDs() error {
 
 // awaitStore waits until a new entry would reach the replicas at once. A proxy makes no connection while it sees an entry that has not.
 func (p *Pool) awaitStore() error {
-	return patiently(func() error { return p.Store.Probe(time.Second) })
+	return withRetries(func() error { return p.Store.Probe(time.Second) })
 }
 
 // errOvertaken says that somebody else has changed the entry.
@@ -167,7 +167,7 @@ var errOvertaken = wire.Failf("Another import of this pool has begun, or the mig
 // change replaces the entry that was read or written last.
 func (p *Pool) change(to move.Entry) error {
 	changed := false
-	err := patiently(func() error {
+	err := withRetries(func() error {
 		now, ours, err := p.Store.Change(p.entry, to)
 		if err == nil {
 			p.entry, changed = now, ours
@@ -182,7 +182,7 @@ func (p *Pool) change(to move.Entry) error {
 
 // decideOn does what change does, and makes the new entry later than the one that it replaces.
 func (p *Pool) decideOn(to move.Entry) error {
-	if err := patiently(func() error {
+	if err := withRetries(func() error {
 		now, err := p.Store.Now()
 		to.DecidedMs = max(now.UnixMilli(), p.entry.DecidedMs+1) // the clocks of the nodes may differ
 		return err

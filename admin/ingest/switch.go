@@ -202,7 +202,7 @@ func (m *mover) end(attempt string) (again bool, err error) {
 	if !m.back {
 		closing.Origin.Replicas, closing.Origin.ReplIDs = m.Origin.Replicas, m.Origin.ReplIDs
 		closing.Origin.NodeRunIDs, closing.Origin.MasterKeys = m.Origin.NodeRunIDs, m.Origin.MasterKeys
-		if err := patiently(func() error {
+		if err := withRetries(func() error {
 			now, err := m.Store.Now()
 			closing.Origin.CutoverMs = now.UnixMilli()
 			return err
@@ -300,7 +300,7 @@ func (m *mover) checkLosses() error {
 // withdraw brings an attempt that has not asked for Moved to another step, and reports whether the entry is at this step and belongs to the
 // import then. If not, giveUp tells why.
 func (m *mover) withdraw(attempt string, to move.Step) bool {
-	err := patiently(func() error {
+	err := withRetries(func() error {
 		e, err := m.Store.Withdraw(attempt, to)
 		if err == nil {
 			m.entry = e

@@ -342,11 +342,11 @@ func (all *sentinels) checkRole(w *watch, address string) {
 		}
 	}
 	ask(check, askRole, conclude)
-	patience := roleMax
+	timeout := roleMax
 	if w.chosen == "" || w.isReplica { // nobody waits for this server, so a slow answer is better than none
-		patience = startMax
+		timeout = startMax
 	}
-	all.f.after(patience, func() { conclude(role{}, nil) })
+	all.f.after(timeout, func() { conclude(role{}, nil) })
 }
 
 // namedBy returns where an address that a server has named is reached: a loopback address means that server's host.

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // start runs a shell script and waits until it has printed "ready".
 func start(t *testing.T, script string) (*Process, *Log) {
@@ -24,7 +24,7 @@ func start(t *testing.T, script string) (*Process, *Log) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Kill() }) // fails if the process has ended
-	err = p.Await(context.Background(), patience, func() error {
+	err = p.Await(context.Background(), waitTimeout, func() error {
 		if !strings.Contains(log.Text(), "ready") {
 			return errors.New("not ready")
 		}
@@ -38,7 +38,7 @@ func start(t *testing.T, script string) (*Process, *Log) {
 
 func TestProcessEndsInOrder(t *testing.T) {
 	p, _ := start(t, `trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done`)
-	if forced := p.End(patience, false); forced || p.Alive() || p.ExitCode() != 7 {
+	if forced := p.End(waitTimeout, false); forced || p.Alive() || p.ExitCode() != 7 {
 		t.Errorf("forced %v, alive %v, status %d", forced, p.Alive(), p.ExitCode())
 	}
 }
@@ -54,7 +54,7 @@ func TestProcessThatIgnoresTheSignalIsKilled(t *testing.T) {
 func TestSignalIsRepeatedWhileTheFirstLogIsWritten(t *testing.T) {
 	p, log := start(t, `trap 'if [ -n "$n" ]; then exit 0; fi; n=1; echo "Writing initial AOF, can'"'"'t exit."' TERM
 		echo ready; while :; do sleep 0.01; done`)
-	if p.End(patience, false) {
+	if p.End(waitTimeout, false) {
 		t.Errorf("the process had to be killed: %s", log.Tail())
 	}
 }
@@ -65,7 +65,7 @@ func TestAwaitReportsWhatAnEndedProcessHasPrinted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = p.Await(context.Background(), patience, func() error { return errors.New("no reply") })
+	err = p.Await(context.Background(), waitTimeout, func() error { return errors.New("no reply") })
 	if err == nil || !strings.Contains(err.Error(), "bad directive") || !strings.Contains(err.Error(), "no reply") {
 		t.Errorf("error %v", err)
 	}

@@ -318,6 +318,6 @@ func (t *sharedTracker) IsSafe(replID string, offset int64) (safe, busy bool) {
 	t.lock()
 	known := t.tracker.HasCommitted(offset)
 	t.trackerMu.Unlock()
-	patience := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
-	return (known || t.await(patience, false)) && generation == t.safety.Generation(), t.isBusy()
+	timeout := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
+	return (known || t.await(timeout, false)) && generation == t.safety.Generation(), t.isBusy()
 }

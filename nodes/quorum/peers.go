@@ -171,11 +171,11 @@ func (g *Group) Exchange(request []byte, from string) (answer, refusal string) {
 		msg.At.Host = from
 	}
 
-	patience, refusal := askTimeout, "-TRYAGAIN The server is loading its data, or its disk is slow"
+	timeout, refusal := askTimeout, "-TRYAGAIN The server is loading its data, or its disk is slow"
 	if !g.Files.Loaded() && g.loaded.Group.Name != "" { // the sender must hear that before it gives up
-		patience, refusal = askTimeout/2, "-"+loadingReply+g.loaded.ID
+		timeout, refusal = askTimeout/2, "-"+loadingReply+g.loaded.ID
 	}
-	a, ok := g.call(patience, func(call rules.Call) rules.Event { return rules.Asked{Call: call, Message: msg} }).(rules.Answer)
+	a, ok := g.call(timeout, func(call rules.Call) rules.Event { return rules.Asked{Call: call, Message: msg} }).(rules.Answer)
 	if !ok {
 		return "", refusal
 	}

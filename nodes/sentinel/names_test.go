@@ -26,7 +26,7 @@ func TestLinkToALastAddressEndsWhenDNSContradictsIt(t *testing.T) {
 	port, _ := listen(t)
 	r := startDriver(t, Options{Resolver: resolver}, func(*puppet) {})
 	find := func() string {
-		ip, _ := r.d.names.find("db", time.Now().Add(patience))
+		ip, _ := r.d.names.find("db", time.Now().Add(waitTimeout))
 		return ip
 	}
 	answer.Store(new(netip.MustParseAddr("127.0.0.1")))
@@ -35,7 +35,7 @@ func TestLinkToALastAddressEndsWhenDNSContradictsIt(t *testing.T) {
 	answer.Store(nil)
 	wait.For(t, "the resolver knows of the failure", func() bool { find(); return len(resolver.Troubles()) > 0 })
 	r.d.mu.Lock()
-	r.m.wants(rules.Dial{Link: 1, Host: "db", Port: port, TimeoutMs: patience.Milliseconds()})
+	r.m.wants(rules.Dial{Link: 1, Host: "db", Port: port, TimeoutMs: waitTimeout.Milliseconds()})
 	r.d.mu.Unlock()
 	r.d.wake()
 	if up, ok := take(t, r.events).(rules.LinkUp); !ok || up.Remote != "127.0.0.1" {

@@ -24,8 +24,8 @@ import (
 	rules "kvorum/rules/sentinel"
 )
 
-// patience is the longest wait of a test for one condition; a test that reaches it fails.
-const patience = 2 * time.Minute
+// waitTimeout is the longest wait of a test for one condition; a test that reaches it fails.
+const waitTimeout = 2 * time.Minute
 
 // ring runs a Driver around a puppet.
 type ring struct {
@@ -81,7 +81,7 @@ func take[T any](t *testing.T, from <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-from:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("nothing came")
 	}
 	return v
@@ -113,7 +113,7 @@ func listen(t *testing.T) (port int, conns <-chan net.Conn) {
 func TestLinkCarriesRequestsAndReplies(t *testing.T) {
 	port, conns := listen(t)
 	r := startDriver(t, Options{}, func(m *puppet) {
-		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: port, TimeoutMs: patience.Milliseconds()})
+		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: port, TimeoutMs: waitTimeout.Milliseconds()})
 		m.step = func(_ int64, e rules.Event) {
 			if up, ok := e.(rules.LinkUp); ok {
 				m.sends(up.Link, "PING", "INFO")
@@ -154,7 +154,7 @@ func TestRefusedAndBrokenLinksEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = release() })
-	wait := patience.Milliseconds()
+	wait := waitTimeout.Milliseconds()
 	r := startDriver(t, Options{}, func(m *puppet) {
 		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: closed, TimeoutMs: wait})
 	})
@@ -181,7 +181,7 @@ func TestRefusedAndBrokenLinksEnd(t *testing.T) {
 func TestHangUpClosesWithoutAnEvent(t *testing.T) {
 	port, conns := listen(t)
 	r := startDriver(t, Options{}, func(m *puppet) {
-		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: port, TimeoutMs: patience.Milliseconds()})
+		m.wants(rules.Dial{Link: 1, Host: "127.0.0.1", Port: port, TimeoutMs: waitTimeout.Milliseconds()})
 	})
 	take(t, r.events)
 	r.d.Apply(func(*rules.Machine, int64) {
@@ -308,7 +308,7 @@ func TestScriptsStartInOrder(t *testing.T) {
 		}
 	}})
 	r := startDriver(t, Options{Log: log}, func(m *puppet) {
-		m.timing.ScriptMaxRuntime = patience.Milliseconds()
+		m.timing.ScriptMaxRuntime = waitTimeout.Milliseconds()
 		m.wants(slices.Repeat([]rules.Action{rules.Script{Path: path}}, scriptsRunningMax)...)
 	})
 	wait.For(t, "all processes", func() bool {
@@ -356,11 +356,11 @@ func TestNamesAreRememberedWhileNobodyResolvesThem(t *testing.T) {
 	answer := func(ips ...string) { mu.Lock(); answers = ips; mu.Unlock() }
 	find("127.0.0.1", "127.0.0.1", 0)
 	find("::1", "::1", 0)
-	find("db", "10.0.0.1", patience)
+	find("db", "10.0.0.1", waitTimeout)
 	answer("10.0.0.2", "10.0.0.1")
-	find("db", "10.0.0.1", patience) // the name still has this address
+	find("db", "10.0.0.1", waitTimeout) // the name still has this address
 	answer("10.0.0.3")
-	find("db", "10.0.0.3", patience)
+	find("db", "10.0.0.3", waitTimeout)
 	answer()
 	find("db", "10.0.0.3", 2*time.Millisecond)
 	find("db", "10.0.0.3", 2*time.Millisecond)

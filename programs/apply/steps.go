@@ -14,8 +14,8 @@ import (
 
 const (
 	// After a change, kvorum status may report what the nodes have not told each other yet.
-	statusPatience = 20 * time.Second
-	statusEvery    = 2 * time.Second
+	statusTimeout = 20 * time.Second
+	statusEvery   = 2 * time.Second
 )
 
 // carryOut takes the steps, until one fails.
@@ -156,7 +156,7 @@ func (r *run) showStatus(changed bool) error {
 		if errors.Is(err, ErrUnreachable) {
 			return fmt.Errorf("no step is left, but %s is %w", t.name, err)
 		}
-		if err != nil && changed && time.Since(began) < statusPatience {
+		if err != nil && changed && time.Since(began) < statusTimeout {
 			continue
 		}
 		fmt.Fprintf(r.out, "\n%s", &text)

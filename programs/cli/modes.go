@@ -16,8 +16,8 @@ import (
 // mode is what the program does instead of sending commands.
 type mode func(p *program, t *tool.Tool) error
 
-// pipePatience is how long --pipe waits for a reply unless --pipe-timeout says otherwise.
-const pipePatience = 30 * time.Second
+// pipeTimeoutDefault is how long --pipe waits for a reply unless --pipe-timeout says otherwise.
+const pipeTimeoutDefault = 30 * time.Second
 
 // hotKeysDefault is the number of keys that --hotkeys prints.
 const hotKeysDefault = 16
@@ -115,9 +115,9 @@ var probeRows = []row{
 
 var dataRows = []row{
 	{Option: usage.Option{Names: []string{"--pipe"}, Help: "send requests in the Redis protocol from standard input", Common: true},
-		Set: start(func(p *program, t *tool.Tool) error { return transfer.Pipe(t, p.in, p.patience) })},
+		Set: start(func(p *program, t *tool.Tool) error { return transfer.Pipe(t, p.in, p.pipeTimeout) })},
 	{Option: usage.Option{Names: []string{"--pipe-timeout"}, Value: "SECONDS", Help: "how long to wait for a reply after the last request (30); 0 means forever"},
-		Set: func(o *options, v string) (err error) { o.patience, err = usage.Seconds(v); return err }},
+		Set: func(o *options, v string) (err error) { o.pipeTimeout, err = usage.Seconds(v); return err }},
 	{Option: usage.Option{Names: []string{"--rdb"}, Value: "FILE", Help: "save the server's data in an RDB file; - is standard output", File: true, Common: true},
 		Set: func(o *options, v string) error { return o.snapshot(v, false) }},
 	{Option: usage.Option{Names: []string{"--functions-rdb"}, Value: "FILE", Help: "the same with functions only", File: true},

@@ -15,32 +15,32 @@ import (
 
 // options are the command line of the program.
 type options struct {
-	link      link.Options
-	target    link.Target
-	askPass   bool
-	noWarn    bool
-	proto2    bool
-	proto3    bool
-	style     reply.Style
-	pushes    bool // show messages that come without a request
-	repeat    int64
-	interval  time.Duration
-	last      bool   // standard input becomes the last argument
-	tag       string // the argument that standard input replaces; "" if none
-	quoted    bool   // arguments are in the form of package quote
-	errors    bool   // an error reply ends the program with status 1
-	cluster   bool   // follow redirections
-	verbose   bool
-	mode      mode // nil: commands
-	keys      keyscan.Options
-	patience  time.Duration // --pipe waits this long for a reply after the last request
-	mono      bool          // gray spectrum
-	samples   int64         // number for the option SAMPLES of MEMORY USAGE
-	top       int64         // keys that --keystats prints
-	snapshots []bool        // for each --rdb false, for each --functions-rdb true
-	script    string        // file of --eval
-	debug     string        // yes or sync: --eval runs in the debugger
-	show      string        // --help or --version: print that instead of connecting
+	link        link.Options
+	target      link.Target
+	askPass     bool
+	noWarn      bool
+	proto2      bool
+	proto3      bool
+	style       reply.Style
+	pushes      bool // show messages that come without a request
+	repeat      int64
+	interval    time.Duration
+	last        bool   // standard input becomes the last argument
+	tag         string // the argument that standard input replaces; "" if none
+	quoted      bool   // arguments are in the form of package quote
+	errors      bool   // an error reply ends the program with status 1
+	cluster     bool   // follow redirections
+	verbose     bool
+	mode        mode // nil: commands
+	keys        keyscan.Options
+	pipeTimeout time.Duration // --pipe waits this long for a reply after the last request
+	mono        bool          // gray spectrum
+	samples     int64         // number for the option SAMPLES of MEMORY USAGE
+	top         int64         // keys that --keystats prints
+	snapshots   []bool        // for each --rdb false, for each --functions-rdb true
+	script      string        // file of --eval
+	debug       string        // yes or sync: --eval runs in the debugger
+	show        string        // --help or --version: print that instead of connecting
 }
 
 // row is an option and what it does.
@@ -48,7 +48,7 @@ type row = usage.Setting[options]
 
 // newOptions returns the options of a program whose output goes to a terminal or not.
 func newOptions(terminal bool) *options {
-	o := &options{repeat: 1, pushes: terminal, patience: pipePatience, top: 10}
+	o := &options{repeat: 1, pushes: terminal, pipeTimeout: pipeTimeoutDefault, top: 10}
 	o.style = reply.Style{Format: reply.Raw, ElemDelim: "\n", Delim: "\n"}
 	if terminal {
 		o.style.Format = reply.Standard

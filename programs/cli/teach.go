@@ -115,8 +115,8 @@ const (
 	keyMax   = 100
 )
 
-// keyPatience is how long completion waits for another node of a cluster.
-const keyPatience = time.Second
+// keyTimeout is how long completion waits for another node of a cluster.
+const keyTimeout = time.Second
 
 // keys returns some keys that begin with prefix. In a cluster all masters are asked.
 func (t *typist) keys(prefix string) (found []string) {
@@ -126,10 +126,10 @@ func (t *typist) keys(prefix string) (found []string) {
 	pattern := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(prefix) + "*"
 	if t.cluster {
 		all := tool.Tool{Target: t.target, Cluster: true}
-		all.Target.Timeout = keyPatience
+		all.Target.Timeout = keyTimeout
 		if nodes, err := all.Nodes(); err == nil { // else the node of the connection has some keys, too
 			for _, n := range nodes {
-				n.Conn.SetTimeout(keyPatience)
+				n.Conn.SetTimeout(keyTimeout)
 				found = append(found, someKeys(pattern, func(words []string) (resp.Value, error) { return n.Conn.Do(words...) })...)
 				_ = n.Conn.Close() // all replies have been read
 			}

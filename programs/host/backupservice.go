@@ -215,7 +215,7 @@ func (s *session) awaitBackup() {
 	stores := func(a answer) bool {
 		return a.Backup == nodeinfo.BackupConnected && (a.BackupPoint.Exists || !a.BackupPoint.Reported)
 	}
-	err := s.await(patience, func() error {
+	err := s.await(stepTimeout, func() error {
 		if !slices.ContainsFunc(s.survey(s.all(dataServer)), stores) {
 			return errors.New("the backup has stored no recovery point yet")
 		}

@@ -114,7 +114,7 @@ func (s *session) spread(op admin.Spread) error {
 	op.Node = nodes[at].address()
 	limit := s.timeout
 	if s.force {
-		limit = min(limit, patience)
+		limit = min(limit, stepTimeout)
 	}
 	ctx, cancel := s.within(limit)
 	defer cancel()

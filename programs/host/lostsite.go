@@ -143,7 +143,7 @@ func (s *session) announceRestore() error {
 // shareUnlessRestored gives all servers some entries.
 func (s *session) shareUnlessRestored(entries ...rules.Entry) error {
 	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(s.ID))) // hosts that are installed at once must begin the same set
-	return s.await(patience, func() error {
+	return s.await(stepTimeout, func() error {
 		set, err := s.sharedEntries()
 		if err != nil || isRestored(set) || len(entries) == 0 {
 			return err

@@ -100,7 +100,7 @@ type absentHost struct {
 
 // probeOthers tries the ports that this host needs on the others of d. closed is about hosts that run, but cannot be used.
 func (s *session) probeOthers(d *deployment) (absent []absentHost, closed error) {
-	closed = s.await(patience/2, func() (closed error) { // a host may be starting its services right now
+	closed = s.await(stepTimeout/2, func() (closed error) { // a host may be starting its services right now
 		absent = nil
 		for _, m := range d.Hosts {
 			services := slices.DeleteFunc(s.services(m), func(other service) bool { return other.program == proxy })

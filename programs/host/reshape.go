@@ -36,7 +36,7 @@ func (s *session) reshape() error {
 			next, err = s.nextAction()
 			return err
 		}
-		err := s.await(patience, choose)
+		err := s.await(stepTimeout, choose)
 		if err != nil && !errors.Is(err, errLastCopy) { // that needs only a failover
 			err = s.await(s.timeout, choose)
 		}

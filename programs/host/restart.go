@@ -107,10 +107,10 @@ func (s *session) vacate() error {
 	if s.Kind == clustered {
 		return s.spread(admin.Spread{Avoid: s.Host, Partial: s.force, Restart: &s.restartLimits})
 	}
-	if err := s.await(patience, s.vacateReplication); err != nil {
+	if err := s.await(stepTimeout, s.vacateReplication); err != nil {
 		return err
 	}
 	// All Sentinels should have heard of a failover. But a broken service on this host must not prevent its own restart.
-	_ = s.await(patience/2, s.settled)
+	_ = s.await(stepTimeout/2, s.settled)
 	return s.vacateReplication()
 }

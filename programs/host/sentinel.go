@@ -97,7 +97,7 @@ func (s *session) aimAtMaster(etc directory, purged bool) error {
 			}
 		}
 		// Without a result the host starts anyway: the failover may need its Sentinel's vote.
-		_ = s.await(patience, func() error {
+		_ = s.await(stepTimeout, func() error {
 			master, _, err := s.agreedMaster()
 			if err == nil {
 				host = master.host

@@ -26,7 +26,7 @@ const (
 	replyTimeout = 15 * time.Second // a busy server, or one that waits for its disk, is not down
 	askEvery     = 250 * time.Millisecond
 	tellEvery    = 5 * time.Second  // the shortest time between two reasons for waiting
-	patience     = 30 * time.Second // for what copies no data, such as a failover
+	stepTimeout  = 30 * time.Second // for what copies no data, such as a failover
 )
 
 // session is one run of kvorum host.
@@ -115,7 +115,7 @@ func (s *session) tell(address string, words ...string) error {
 
 // insist is tell for a command that may be repeated. Sentinels close the connections of clients when they reconfigure a server.
 func (s *session) insist(address string, words ...string) error {
-	return s.await(patience, func() error { return s.tell(address, words...) })
+	return s.await(stepTimeout, func() error { return s.tell(address, words...) })
 }
 
 // configure gives a running server pairs of directives and values, also for its next start.

@@ -127,7 +127,7 @@ func (s *session) joinSites(started, purged bool) error {
 		return err
 	}
 
-	err = s.await(patience, s.addStandbys) // a failover may be under way
+	err = s.await(stepTimeout, s.addStandbys) // a failover may be under way
 	switch {
 	case err != nil && atActive:
 		s.say("Warning: %v\nRepeat kvorum host install on a host of site %s.", err, s.siteName(!s.secondActive))

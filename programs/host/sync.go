@@ -113,7 +113,7 @@ func (s *session) checkQuorums() error {
 	}
 	const salvage = "SYNCGROUP SALVAGE"
 	stranded := map[string]string{} // by group, a member that has given up. It says so only between its attempts
-	_ = s.await(patience/2, func() (waiting error) {
+	_ = s.await(stepTimeout/2, func() (waiting error) {
 		servers := s.survey(s.home().all(dataServer))
 		for _, a := range servers {
 			mayServe := func(b answer) bool {

@@ -52,7 +52,7 @@ func (s *session) dismissWitness() error {
 	if !s.self().WasWitness || !exists(s.etc(witness.file())) {
 		return nil
 	}
-	err := s.await(patience, func() error {
+	err := s.await(stepTimeout, func() error {
 		for _, a := range s.survey(s.all(dataServer)) {
 			if a.err != nil || a.Group.HasWitness() {
 				return cmp.Or(a.err, fmt.Errorf("%s still counts on it", a.address()))

@@ -8,8 +8,8 @@ import (
 	"kvorum/proxy"
 )
 
-// statsPatience is how long a program that asks for the statistics may take to read them.
-const statsPatience = 5 * time.Second
+// statsTimeout is how long a program that asks for the statistics may take to read them.
+const statsTimeout = 5 * time.Second
 
 // serveStats sends the statistics to everybody who connects to the port, until the listener is closed.
 func serveStats(ln net.Listener, p *proxy.Proxy) {
@@ -18,8 +18,8 @@ func serveStats(ln net.Listener, p *proxy.Proxy) {
 		if err != nil {
 			return
 		}
-		_ = c.SetDeadline(time.Now().Add(statsPatience)) // a connection that is broken already fails below
-		_, _ = c.Write(p.Report().Append(nil))           // a reader that has left needs nothing
+		_ = c.SetDeadline(time.Now().Add(statsTimeout)) // a connection that is broken already fails below
+		_, _ = c.Write(p.Report().Append(nil))          // a reader that has left needs nothing
 		_ = c.Close()
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"kvorum/server/servertest"
 )
 
-// patient lets a restore wait for a busy machine.
-var patient = []string{"--timeout", "600"}
+// longTimeout lets a restore wait for a busy machine.
+var longTimeout = []string{"--timeout", "600"}
 
 func reservePort(t *testing.T) int {
 	port, release, err := child.ReservePort()
@@ -131,7 +131,7 @@ func TestRestoreOnAMemberCountsForTheGroup(t *testing.T) {
 			g, backup := startGroup(t, row.config)
 			m := g[row.member]
 			m.stop()
-			m.want(backup, 0, "serves the data of the backup", patient...)
+			m.want(backup, 0, "serves the data of the backup", longTimeout...)
 			m.dial().Want(`"old"`, "SET", "a", "later", "GET")
 			g.await(m, "later")
 
@@ -152,7 +152,7 @@ func TestRestoreOutlastsACrashOfAllMembers(t *testing.T) {
 		m.dial().Want("+OK", "SAVE")
 	}
 	g[0].stop()
-	g[0].want(backup, 0, "serves the data of the backup", patient...)
+	g[0].want(backup, 0, "serves the data of the backup", longTimeout...)
 	g.await(g[0], "old")
 	for _, m := range g {
 		m.ask("CONFIG", "SET", "save", "")
@@ -173,7 +173,7 @@ func TestSentinelsFollowARestore(t *testing.T) {
 	wait.For(t, "the Sentinel knows the replicas", func() bool { return strings.Contains(s.Info("master0"), "slaves=2") })
 	m := g[1]
 	m.stop()
-	m.want(backup, 0, "serves the data of the backup", patient...)
+	m.want(backup, 0, "serves the data of the backup", longTimeout...)
 	wait.For(t, "the Sentinel names the new master", func() bool { return strings.Contains(s.Info("master0"), fmt.Sprintf(":%d,", m.port)) })
 	g.await(m, "old")
 }
@@ -226,9 +226,9 @@ func TestRestoreIsNotRepeatedByAMemberThatHasMissedIt(t *testing.T) {
 	g[2].stop()
 	g[0].stop()
 	g[1].dial().Want("+OK", "CONFIG", "SET", "min-sync-replicas", "1")
-	g[0].want(backup, 0, "serves the data of the backup", patient...)
+	g[0].want(backup, 0, "serves the data of the backup", longTimeout...)
 	g[0].dial().Want("+OK", "SET", "a", "later")
-	g[2].want(backup, 1, "the server follows", patient...)
+	g[2].want(backup, 1, "the server follows", longTimeout...)
 	g.await(g[0], "later")
 }
 
@@ -257,7 +257,7 @@ func TestCanceledRestoreReportsNoSuccess(t *testing.T) {
 	var out child.Log
 	status := make(chan int, 1)
 	go func() {
-		status <- restore.Main(append([]string{backup, "--config", g[0].conf, "--service", "no-such-service"}, patient...), parts, &out, &out)
+		status <- restore.Main(append([]string{backup, "--config", g[0].conf, "--service", "no-such-service"}, longTimeout...), parts, &out, &out)
 	}()
 	wait.For(t, "the command waits for the group", func() bool { return strings.Contains(out.Text(), "Waiting: this server has the data of a backup") })
 	g[0].stop()
@@ -275,7 +275,7 @@ func TestRestoreOnARemovedMember(t *testing.T) {
 	g, backup := startGroup(t, "")
 	g[2].stop()
 	wait.For(t, "the member is removed", func() bool { return g[0].ask("SYNCGROUP", "FORGET", fmt.Sprint("127.0.0.1:", g[2].port)) == "OK" })
-	g[2].want(backup, 1, "the old group is unchanged", patient...)
+	g[2].want(backup, 1, "the old group is unchanged", longTimeout...)
 	g[0].dial().Want(`"new"`, "GET", "a")
 }
 
@@ -314,7 +314,7 @@ func TestConfigurationOfAMemberLacksTheSetting(t *testing.T) {
 	configure("min-sync-replicas 0")
 	m.want(backup, 1, "its configuration has min-sync-replicas 0; nothing was changed")
 	configure("")
-	m.want(backup, 0, "serves the data of the backup", patient...)
+	m.want(backup, 0, "serves the data of the backup", longTimeout...)
 	g.await(m, "old")
 }
 

@@ -57,7 +57,7 @@ func TestSentinelsDoNotUndoARestoreUnnoticed(t *testing.T) {
 	wait.For(t, "the Sentinel monitors the replica", func() bool { return replica.ask("CLIENT", "LIST", "TYPE", "pubsub") != "" })
 	m.stop()
 	m.want("backup.rdb", 1, `Sentinels monitor .* Nothing was changed.* --force`)
-	m.want("backup.rdb", 0, `(?s)Warning: Sentinels monitor.*The server runs`, append(patient, "--force")...)
+	m.want("backup.rdb", 0, `(?s)Warning: Sentinels monitor.*The server runs`, append(longTimeout, "--force")...)
 	m.stop()
 	replica.dial().Want("+OK", "REPLICAOF", "NO", "ONE")
 	m.want("backup.rdb", 1, `a replica was promoted`, "--force")

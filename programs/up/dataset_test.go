@@ -73,7 +73,7 @@ func awaitSettled(t *testing.T, p *program, port, nodes int) {
 	for i := range nodes {
 		address := client.Address("127.0.0.1", port+i)
 		d.Servers = append(d.Servers, topology.Process{Name: address, Do: func(words ...string) (resp.Value, error) {
-			c, err := client.Dialer{Timeout: patience}.Dial(t.Context(), address)
+			c, err := client.Dialer{Timeout: waitLimit}.Dial(t.Context(), address)
 			if err != nil {
 				return resp.Value{}, err
 			}
@@ -96,7 +96,7 @@ type dataset struct {
 // send sends commands that must succeed, and returns their replies. It pipelines them, because a round trip is slow in an emulator.
 func (d *dataset) send(commands ...[]string) (replies []resp.Value) {
 	d.t.Helper()
-	c, err := client.Dialer{Timeout: patience}.Dial(d.t.Context(), client.Address("127.0.0.1", d.proxyPort))
+	c, err := client.Dialer{Timeout: waitLimit}.Dial(d.t.Context(), client.Address("127.0.0.1", d.proxyPort))
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -126,7 +126,7 @@ func (r *run) renewPage() {
 	if r.page == nil || !agreed || password == r.page.password {
 		return
 	}
-	if slices.ContainsFunc(r.nodes, func(n *node) bool { return time.Since(n.passwordAt) < patience }) {
+	if slices.ContainsFunc(r.nodes, func(n *node) bool { return time.Since(n.passwordAt) < waitLimit }) {
 		return
 	}
 	address, _ := url.Parse(r.page.URL()) // the URL is valid

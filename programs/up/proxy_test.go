@@ -31,7 +31,7 @@ func connect(t *testing.T, p *program, port int) (do func(words ...string) strin
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = raw.Close() })
-	c := client.New(raw, patience)
+	c := client.New(raw, waitLimit)
 	return func(words ...string) string {
 		t.Helper()
 		v, err := c.Do(words...)

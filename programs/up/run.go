@@ -23,7 +23,7 @@ import (
 const (
 	pollInterval = 20 * time.Millisecond  // between two looks while the deployment starts
 	watchEvery   = 250 * time.Millisecond // between two looks while it runs
-	patience     = 5 * time.Second        // after this long a start says what it waits for
+	waitLimit    = 5 * time.Second        // after this long a start says what it waits for
 	returnAfter  = 12 * time.Second       // a killed node starts again when a replica has had time to take over
 )
 
@@ -164,7 +164,7 @@ func (r *run) addProxy(n *node) error {
 // false if a signal came before.
 func (r *run) awaitHealthy(proxy *node) (bool, error) {
 	began := time.Now()
-	next, troubleAt := began.Add(patience), began
+	next, troubleAt := began.Add(waitLimit), began
 	roles := r.savedRoles()
 	for {
 		r.probeAll()
@@ -184,21 +184,21 @@ func (r *run) awaitHealthy(proxy *node) (bool, error) {
 			troubleAt = time.Now()
 		}
 		// A group that is just forming takes writes a moment before it could fail over.
-		forming := r.d.Sync && time.Since(troubleAt) < patience && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
+		forming := r.d.Sync && time.Since(troubleAt) < waitLimit && slices.ContainsFunc(r.nodes, func(n *node) bool { return n.seen.warning != "" })
 		// After an operator's changes the nodes may never settle, so this wait has an end, too.
-		forming = forming || trouble == "" && time.Since(troubleAt) < patience && !r.settled()
+		forming = forming || trouble == "" && time.Since(troubleAt) < waitLimit && !r.settled()
 		if trouble == "" && !forming {
 			r.forgetRemovals()
 			r.sayStarted(time.Since(began), "")
 			return true, nil
 		}
-		if trouble != "" && time.Since(began) > patience && r.staysIncomplete() {
+		if trouble != "" && time.Since(began) > waitLimit && r.staysIncomplete() {
 			r.sayStarted(time.Since(began), trouble)
 			return true, nil
 		}
 		if trouble != "" && time.Now().After(next) {
 			r.event("still waiting: %s%s", trouble, r.passwordHint())
-			next = time.Now().Add(patience)
+			next = time.Now().Add(waitLimit)
 		}
 		select {
 		case <-r.signals:

@@ -20,7 +20,7 @@ func askWith(port int, password string, words ...string) string {
 		return err.Error()
 	}
 	defer raw.Close()
-	c := client.New(raw, patience)
+	c := client.New(raw, waitLimit)
 	v, err := c.Do("AUTH", password)
 	if err == nil && !v.IsError() {
 		v, err = c.Do(words...)

@@ -59,7 +59,7 @@ func (r *run) end() error {
 
 // watchStop closes hurry at a signal, and says what a slow stop waits for, until finished is closed.
 func (r *run) watchStop(killNow chan<- struct{}, finished <-chan struct{}) {
-	slow := time.After(patience)
+	slow := time.After(waitLimit)
 	for {
 		select {
 		case <-finished:

@@ -12,8 +12,8 @@ import (
 	"kvorum/internal/wait"
 )
 
-// patient keeps a busy machine from failing a write.
-var patient = []string{"--", "--min-sync-timeout", "600000"}
+// longSyncTimeout keeps a busy machine from failing a write.
+var longSyncTimeout = []string{"--", "--min-sync-timeout", "600000"}
 
 // wantRun runs kvorum up to its end, and checks the exit status and a part of the output.
 func wantRun(t *testing.T, status int, part string, args ...string) string {
@@ -33,7 +33,7 @@ func TestSyncGivesGroupsOfThree(t *testing.T) {
 			port, dir := reserve(t, servers), t.TempDir()
 			defer run(t, "down", "--dir", dir)
 			for start, args := range [][]string{{kind, "--sync", "--port", strconv.Itoa(port)}, nil} {
-				wantRun(t, 0, "with synchronous replication.\n", append(append(args, "--dir", dir, "--detach", "--dashboard", "off"), patient...)...)
+				wantRun(t, 0, "with synchronous replication.\n", append(append(args, "--dir", dir, "--detach", "--dashboard", "off"), longSyncTimeout...)...)
 				written := 0
 				for p := port; p < port+servers; p++ {
 					reply := ask(t, p, "SET", "a", "kept", "GET")
@@ -77,7 +77,7 @@ func TestGroupThatLosesReplicas(t *testing.T) {
 func TestFirstWriteMeetsMinSyncReplicas(t *testing.T) {
 	port, dir := reserve(t, 2), t.TempDir()
 	args := []string{"replication", "--replicas", "1", "--port", strconv.Itoa(port), "--dir", dir, "--dashboard", "off"}
-	start(t, append(append(args, patient...), "--min-sync-replicas", "1")...).await("Healthy after")
+	start(t, append(append(args, longSyncTimeout...), "--min-sync-replicas", "1")...).await("Healthy after")
 	if reply := ask(t, port, "SET", "a", "1"); reply != "OK" {
 		t.Errorf("the first write gets %q", reply)
 	}

@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	patience     = 2 * time.Minute
+	waitLimit    = 2 * time.Minute
 	pollInterval = 10 * time.Millisecond
 
 	plainOffset = 250 // the plain port of a node minus its port
@@ -157,7 +157,7 @@ func run(t *testing.T, args ...string) (string, int) {
 
 func until(t *testing.T, what string, p *program, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(pollInterval) {
+	for end := time.Now().Add(waitLimit); !ok(); time.Sleep(pollInterval) {
 		if time.Now().After(end) {
 			t.Fatalf("waited in vain %s:\n%s", what, p.output())
 		}
@@ -353,7 +353,7 @@ func TestEncryptedDeployments(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if v, err := client.New(conn, patience).Do("DBSIZE"); err != nil || v.IsError() {
+				if v, err := client.New(conn, waitLimit).Do("DBSIZE"); err != nil || v.IsError() {
 					t.Errorf("DBSIZE: %q, %v", v.Str, err)
 				}
 				_ = conn.Close() // nobody uses the connection any more
@@ -532,7 +532,7 @@ func TestStatusTellsHowNodesAre(t *testing.T) {
 	}
 	shutDown(t, port+1)
 	text := ""
-	for end := time.Now().Add(patience); !strings.Contains(text, "was shut down") && time.Now().Before(end); {
+	for end := time.Now().Add(waitLimit); !strings.Contains(text, "was shut down") && time.Now().Before(end); {
 		text, _ = run(t, "status", "--dir", dir)
 	}
 	for want, at := range map[string]int{"was shut down: it stays down until the next start": port + 1, "is not responding": port + 2} {

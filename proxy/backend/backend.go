@@ -65,9 +65,9 @@ func (p *Backend) Rejects() bool { return p.away.rejects }
 // Failing reports whether the server has failed to serve a request, and has served none since.
 func (p *Backend) Failing() bool { return p.away.since != 0 }
 
-// FailedLately reports whether the server is failing, and its newest failure is at most Settings.Patience ago.
+// FailedLately reports whether the server is failing, and its newest failure is at most Settings.WaitTimeout ago.
 func (p *Backend) FailedLately() bool {
-	return p.Failing() && p.Group.Loop.Now()-p.away.last <= int64(p.Group.Settings.Patience)
+	return p.Failing() && p.Group.Loop.Now()-p.away.last <= int64(p.Group.Settings.WaitTimeout)
 }
 
 // Conn returns the connection of a kind that clients share, or an error reply if the server is down. A connection that does not exist is made.
@@ -177,7 +177,7 @@ func without[T comparable](list []T, element T) []T {
 // NoteFailure notes that the server has not served a request that came at a time.
 func (p *Backend) NoteFailure(since int64) {
 	a, now := &p.away, p.Group.Loop.Now()
-	if a.since == 0 || since-a.last > int64(p.Group.Settings.Patience) {
+	if a.since == 0 || since-a.last > int64(p.Group.Settings.WaitTimeout) {
 		a.since, a.servesReads = since, false
 	}
 	a.last = now
@@ -194,20 +194,20 @@ func (p *Backend) noteSuccess() {
 	}
 }
 
-// PatientUntil returns until when a request that came at a time waits for the server or its successor. The requests of a server that
+// WaitDeadline returns until when a request that came at a time waits for the server or its successor. The requests of a server that
 // stays down do not wait at all.
-func (p *Backend) PatientUntil(since int64) int64 {
-	patience := int64(p.Group.Settings.Patience)
-	if a := &p.away; a.since != 0 && since-a.last <= patience {
+func (p *Backend) WaitDeadline(since int64) int64 {
+	timeout := int64(p.Group.Settings.WaitTimeout)
+	if a := &p.away; a.since != 0 && since-a.last <= timeout {
 		since = min(since, a.since)
 	}
-	return p.Group.PatientUntil(since)
+	return p.Group.WaitDeadline(since)
 }
 
 // givenUp reports whether the server has been down for so long that requests get their error at once.
 func (p *Backend) givenUp() bool {
 	now := p.Group.Loop.Now()
-	return p.Group.Settings.Follows && p.PatientUntil(now) <= now
+	return p.Group.Settings.Follows && p.WaitDeadline(now) <= now
 }
 
 // RecordLatency counts requests of a command that have taken some nanoseconds.

@@ -3,7 +3,7 @@ package backend
 // A subscriber connection has no timeout, and clients go on without a server that hangs. So the channels that they join and leave, and the
 // PINGs that they have stopped waiting for, pile up on its connection.
 //
-// Bound: backlogMax, of what is queued after the server has been silent for Settings.Patience. Nobody waits at the bound: the connection
+// Bound: backlogMax, of what is queued after the server has been silent for Settings.WaitTimeout. Nobody waits at the bound: the connection
 // is closed, and its successor gets only the subscriptions that are needed then.
 
 const (
@@ -13,7 +13,7 @@ const (
 
 // addToBacklog counts bytes that have been queued for the server, and closes the connection at the bound.
 func (e *Subscriber) addToBacklog(bytes int) {
-	if e.Conn.state == connecting || !e.SilentFor(e.set.group.Settings.Patience) { // connecting has a time limit of its own
+	if e.Conn.state == connecting || !e.SilentFor(e.set.group.Settings.WaitTimeout) { // connecting has a time limit of its own
 		return
 	}
 	e.backlog += bytes

@@ -81,7 +81,7 @@ func newConn(p *Backend, kind Kind) *Conn {
 	if kind.Use != Private {
 		lp.timed = append(lp.timed, k)
 	}
-	limit := time.Now().Add(p.Group.Settings.Patience)
+	limit := time.Now().Add(p.Group.Settings.WaitTimeout)
 	if k.multiplexed > 0 {
 		k.share(limit)
 		return k

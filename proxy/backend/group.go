@@ -14,7 +14,7 @@ type Settings struct {
 	Pool    string // name of the pool, for the log
 	Dialect dialect.Dialect
 
-	Patience     time.Duration // how long a request waits for a connection, or for a master
+	WaitTimeout  time.Duration // how long a request waits for a connection, or for a master
 	ReplyTimeout int64         // nanoseconds for which a request waits for its reply; 0: for ever
 	SlowerThan   int64         // requests that take at least so many nanoseconds are reported to Owner.Slow; negative: none
 
@@ -104,9 +104,9 @@ func (g *Group) Of(s *Server) *Backend {
 	return p
 }
 
-// PatientUntil returns until when a request that came at a time waits for a master.
-func (g *Group) PatientUntil(since int64) int64 {
-	return max(since, g.HeldUntil) + int64(g.Settings.Patience)
+// WaitDeadline returns until when a request that came at a time waits for a master.
+func (g *Group) WaitDeadline(since int64) int64 {
+	return max(since, g.HeldUntil) + int64(g.Settings.WaitTimeout)
 }
 
 // CloseUnused closes the connections that nobody needs. Each backend in the layout keeps its connection for ordinary requests. A backend

@@ -94,10 +94,10 @@ func (k *Conn) suspectServer() {
 	}
 }
 
-// checkServer calls checked once, now or within Settings.Patience, and tells it whether the server answers on the connection with the
+// checkServer calls checked once, now or within Settings.WaitTimeout, and tells it whether the server answers on the connection with the
 // newest reply. It does not use the connection faulty.
 func (p *Backend) checkServer(faulty *Conn, checked func(answers bool)) {
-	lp, patience := p.Group.Loop, p.Group.Settings.Patience
+	lp, timeout := p.Group.Loop, p.Group.Settings.WaitTimeout
 	var k *Conn
 	for _, c := range slices.Concat(p.Shared, p.spare) {
 		if c != faulty && c.Ready() && !c.Closing() && (k == nil || c.RepliedAt > k.RepliedAt) {
@@ -120,12 +120,12 @@ func (p *Backend) checkServer(faulty *Conn, checked func(answers bool)) {
 		request, command = []byte(protocol.Probe+"\r\n"), protocol.ProbeCommand
 	}
 	k.query(command, request, 1, func(reply []byte) { finish(reply != nil) })
-	lp.Timers.Soon(&timer.Timer{Fn: func() { finish(false) }}, patience) // not all connections have a timeout
+	lp.Timers.Soon(&timer.Timer{Fn: func() { finish(false) }}, timeout) // not all connections have a timeout
 }
 
 // servesPrivateClient reports whether a private connection that a client holds has had a reply lately. Nobody else may send on it.
 func (p *Backend) servesPrivateClient() bool {
-	lately := p.Group.Loop.Now() - int64(p.Group.Settings.Patience)
+	lately := p.Group.Loop.Now() - int64(p.Group.Settings.WaitTimeout)
 	for k := range p.Open {
 		if k.Kind.Use == Private && k.RepliedAt > max(lately, 0) && !k.Closing() {
 			return true

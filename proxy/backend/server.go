@@ -70,8 +70,8 @@ func (a *Access) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // Connect returns a connection for a goroutine, authenticated. patience limits connecting and each exchange.
-func (a *Access) Connect(ctx context.Context, address string, patience time.Duration) (*client.Conn, error) {
-	conn, err := a.dialer(address, patience).Dial(ctx, address)
+func (a *Access) Connect(ctx context.Context, address string, timeout time.Duration) (*client.Conn, error) {
+	conn, err := a.dialer(address, timeout).Dial(ctx, address)
 	if client.IsReply(err) {
 		return nil, errors.New("it refuses the proxy: " + err.Error()) // not wrapped: client.Reason would drop the beginning
 	}

@@ -413,7 +413,7 @@ func (w *Watcher) pause() {
 
 // reopen makes the old servers serve clients again if a move that was given up has left them refusing.
 func (w *Watcher) reopen(seen Entry) {
-	const patience = 2 * time.Second
+	const timeout = 2 * time.Second
 	defer w.reopening.Store(false)
 	var all sync.WaitGroup
 	for name, settings := range seen.Servers {
@@ -425,7 +425,7 @@ func (w *Watcher) reopen(seen Entry) {
 			defer c.Close()
 			rolledBack := false
 			reopened, err := Reopen(c, settings, false, func() bool {
-				e, err := w.Decided(patience)
+				e, err := w.Decided(timeout)
 				rolledBack = err == nil && e.Step == Moved && e.Is(seen)
 				return err == nil && e.AllowsReopening() && e.mark() == seen.mark()
 			})

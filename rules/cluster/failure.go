@@ -100,15 +100,15 @@ func (m *Machine) watchNodes() {
 			m.ping(n.out, bus.Ping) // tells the offset at which writes are paused
 			continue
 		}
-		patience := timeout
+		silenceMax := timeout
 		if n.votes() {
-			patience = max(timeout, n.timeout) // the node takes writes for so long after it was answered
+			silenceMax = max(timeout, n.timeout) // the node takes writes for so long after it was answered
 		}
 		silent = min(silent, m.now-n.excusedAt)
-		if n.pingSent != 0 && silent > patience {
+		if n.pingSent != 0 && silent > silenceMax {
 			m.doubt(n)
 		} else if n.pingSent != 0 {
-			m.wakeAt = min(m.wakeAt, m.now+patience-silent+1)
+			m.wakeAt = min(m.wakeAt, m.now+silenceMax-silent+1)
 		}
 	}
 }

@@ -29,15 +29,15 @@ func (m *Machine) AtRisk(nowMs int64) Risk {
 
 // CatchUp is one such wait.
 type CatchUp struct {
-	patienceMs int64 // for a replica that is silent or disconnected
+	timeoutMs  int64 // for a replica that is silent or disconnected
 	heardMs    int64
 	offset     int64 // the most that a replica has had
 	advancedMs int64 // when that has last grown
 }
 
-// NewCatchUp begins a wait. A replica that freezes or loses its link has patienceMs to come back.
-func NewCatchUp(nowMs, patienceMs int64, r Risk) *CatchUp {
-	return &CatchUp{patienceMs: patienceMs, heardMs: nowMs, offset: r.Offset, advancedMs: nowMs}
+// NewCatchUp begins a wait. A replica that freezes or loses its link has timeoutMs to come back.
+func NewCatchUp(nowMs, timeoutMs int64, r Risk) *CatchUp {
+	return &CatchUp{timeoutMs: timeoutMs, heardMs: nowMs, offset: r.Offset, advancedMs: nowMs}
 }
 
 // Over reports whether the replica has caught up, or will not. It is called several times a second.
@@ -47,5 +47,5 @@ func (c *CatchUp) Over(nowMs int64, r Risk) bool {
 		c.offset, c.advancedMs = r.Offset, nowMs
 	}
 	caughtUp := r.Connected && r.LagMs <= PaceFromMs
-	return caughtUp || nowMs-c.heardMs > c.patienceMs || nowMs-c.advancedMs > largeWriteMs
+	return caughtUp || nowMs-c.heardMs > c.timeoutMs || nowMs-c.advancedMs > largeWriteMs
 }

@@ -109,14 +109,14 @@ func (side *masterSide) hasTarget() bool {
 // mayPace reports whether a failover could choose a replica, as far as its handshake tells. One without a port is a tool.
 func (p *Peer) mayPace() bool { return p.measurable() && p.counts() && p.Info.Port != 0 }
 
-// bestReplica returns the most advanced of the promotable replicas that have not been without progress for patienceMs. It returns
+// bestReplica returns the most advanced of the promotable replicas that have not been without progress for timeoutMs. It returns
 // nil if there is none, or no target.
-func (side *masterSide) bestReplica(patienceMs int64) (best *Peer) {
+func (side *masterSide) bestReplica(timeoutMs int64) (best *Peer) {
 	if !side.hasTarget() {
 		return nil
 	}
 	for _, p := range side.replicas {
-		if !p.mayPace() || p.neverPromoted || side.awaitedMs(p) >= patienceMs {
+		if !p.mayPace() || p.neverPromoted || side.awaitedMs(p) >= timeoutMs {
 			continue
 		}
 		if best == nil || p.progress.offset > best.progress.offset {

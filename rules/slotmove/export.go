@@ -153,7 +153,7 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 			x.term = m.sight.Term
 		}
 		if x.stage <= granted { // else the connection was lost before the question left
-			x.askedAt, x.wakeAt = m.now, m.now+x.patience()
+			x.askedAt, x.wakeAt = m.now, m.now+x.answerTimeout()
 		}
 	case Answered:
 		m.answered(x, e.Text)
@@ -234,8 +234,8 @@ func (m *Machine) keepWaiting(x *exportJob, what string, retry func(*exportJob))
 	retry(x)
 }
 
-// patience returns how long this node waits for the answer to a question, until it does something else.
-func (x *exportJob) patience() int64 {
+// answerTimeout returns how long this node waits for the answer to a question, until it does something else.
+func (x *exportJob) answerTimeout() int64 {
 	switch x.stage {
 	case settling:
 		return x.budget()

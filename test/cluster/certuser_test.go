@@ -29,7 +29,7 @@ func TestPlainPortDoesNotLendTheNodesUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	plainClient{connection.New(raw, patience), t}.want(`
+	plainClient{connection.New(raw, waitTimeout), t}.want(`
 		GET {a} => $-1
 		SET {a} 1 => -NOPERM
 		SET {b} 1 => -NOPERM`)

@@ -18,7 +18,7 @@ func announceToClients(c *Cluster, n, other *Node, ip, port string) {
 		c.T.Fatal(err)
 	}
 	defer raw.Close()
-	conn := connection.New(raw, patience)
+	conn := connection.New(raw, waitTimeout)
 	c.Until("that the other node names the address", func() bool {
 		v, err := conn.Do("CLUSTER", "NODES")
 		return err == nil && strings.Contains(string(v.Str), ip+":"+port+"@")

@@ -27,7 +27,7 @@ const (
 	// seconds, and must not be missed then.
 	NodeTimeout  = 5000
 	soon         = 1000            // cluster-node-timeout after MissSoon
-	patience     = 2 * time.Minute // longest wait for one condition
+	waitTimeout  = 2 * time.Minute // longest wait for one condition
 	pollInterval = 10 * time.Millisecond
 )
 

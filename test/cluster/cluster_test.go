@@ -49,7 +49,7 @@ func check(t *testing.T, r *redis.ClusterClient, to int) {
 	t.Helper()
 	for i := range to {
 		v, err := r.Get(context.Background(), "key"+strconv.Itoa(i)).Int()
-		for end := time.Now().Add(patience); err != nil && !errors.Is(err, redis.Nil) && time.Now().Before(end); {
+		for end := time.Now().Add(waitTimeout); err != nil && !errors.Is(err, redis.Nil) && time.Now().Before(end); {
 			v, err = r.Get(context.Background(), "key"+strconv.Itoa(i)).Int() // the client has yet to learn who is master
 		}
 		if err != nil || v != i {

@@ -100,7 +100,7 @@ func writtenKey(i int) string { return "written:" + strconv.Itoa(i) }
 
 // find returns an error if a confirmed key is missing. A read that fails is tried again.
 func (w *steadyWriter) find(i int) error {
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		switch v, err := w.client.Get(context.Background(), writtenKey(i)).Int(); {
 		case err == nil && v == i:
 			return nil

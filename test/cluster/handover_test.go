@@ -86,7 +86,7 @@ func TestShutdownPromotesAReplica(t *testing.T) {
 		}
 		<-over
 		writer.Close()
-		if err := old.AwaitEnd(patience); err != nil {
+		if err := old.AwaitEnd(waitTimeout); err != nil {
 			t.Fatal(err)
 		}
 		if !now.IsMaster() {
@@ -118,7 +118,7 @@ func TestNewMasterHandsOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Until("that the new master waits or ends", func() bool { return strings.Contains(now.Log(), "Waiting for a replica") || !now.Alive() })
-	if err := errors.Join(old.Resume(), now.AwaitEnd(patience)); err != nil {
+	if err := errors.Join(old.Resume(), now.AwaitEnd(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(now.Log(), "Another server is the master now") {
@@ -146,7 +146,7 @@ func TestStoppingReplicaFinishesItsFailover(t *testing.T) {
 	if reply := replica.Ask("CLUSTER", "FAILOVER"); !strings.Contains(reply, "This replica is shutting down") {
 		t.Errorf("another failover during the shutdown: %q", reply)
 	}
-	if err := errors.Join(master.Resume(), replica.AwaitEnd(patience)); err != nil {
+	if err := errors.Join(master.Resume(), replica.AwaitEnd(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(replica.Log(), "Another server is the master now") {

@@ -57,7 +57,7 @@ func (p *pinnedSlot) send(request string) plainClient {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(func() { conn.Close() })
-	client := plainClient{connection.New(conn, patience), p.t}
+	client := plainClient{connection.New(conn, waitTimeout), p.t}
 	client.send(request)
 	return client
 }

@@ -27,7 +27,7 @@ func TestManagerAfterTrouble(t *testing.T) {
 		// All nodes get other addresses.
 		for _, n := range c.Masters {
 			must(t, n.Terminate())
-			must(t, n.AwaitEnd(patience))
+			must(t, n.AwaitEnd(waitTimeout))
 		}
 		addresses := []string{"meet"}
 		for _, n := range c.Masters {

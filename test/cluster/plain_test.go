@@ -53,7 +53,7 @@ func dialPlain(t *testing.T, n *Node) plainClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = raw.Close() })
-	return plainClient{connection.New(raw, patience), t}
+	return plainClient{connection.New(raw, waitTimeout), t}
 }
 
 // next returns the next reply, with blanks for the ends of its lines, or why there is none.
@@ -279,7 +279,7 @@ func TestPlainPortWithTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	plainClient{connection.New(raw, patience), t}.want("MSET {a}k 1 {b}k 2 => +OK\nGET {a}k => $1 1\nGET {b}k => $1 2")
+	plainClient{connection.New(raw, waitTimeout), t}.want("MSET {a}k 1 {b}k 2 => +OK\nGET {a}k => $1 1\nGET {b}k => $1 2")
 }
 
 const largeBytes = 300 << 10

@@ -13,7 +13,7 @@ func TestSafeShutdown(t *testing.T) {
 	if v, err := master.Do("SHUTDOWN", "SAFE", "FAILOVER"); err == nil {
 		t.Fatalf("the server goes on: %s", v.Str)
 	}
-	if err := master.AwaitEnd(patience); err != nil {
+	if err := master.AwaitEnd(waitTimeout); err != nil {
 		t.Fatal(err)
 	}
 	c.Until("that the replica is the master", c.Replicas[0].IsMaster)

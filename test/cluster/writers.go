@@ -202,7 +202,7 @@ var errNoNode = errors.New("no node answers")
 func (one *writer) ask(key string, words []string) (resp.Value, error) {
 	s := slot.Of([]byte(key))
 	asked := 0 // port that ASK has named for the next attempt; 0: none
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
 		port, asking := cmp.Or(asked, one.owner[s]), asked != 0
 		asked = 0
 		c, err := one.dial(port)

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	patience = flag.Duration("patience", 3*time.Minute, "how long a group may take to recover; it only ends runs that hang")
-	atOnce   = flag.Int("groups", 12, "how many groups run at the same time; each start of a server collects the garbage of all")
+	waitTimeout = flag.Duration("patience", 3*time.Minute, "how long a group may take to recover; it only ends runs that hang")
+	atOnce      = flag.Int("groups", 12, "how many groups run at the same time; each start of a server collects the garbage of all")
 )
 
 // backlogBytes is repl-backlog-size.
@@ -138,7 +138,7 @@ func (m *machine) connect() (*kvclient.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kvclient.New(conn, *patience), nil
+	return kvclient.New(conn, *waitTimeout), nil
 }
 
 // ask sends a request to a machine. A broken connection gives an error reply.
@@ -187,11 +187,11 @@ func (g *group) await(what string, holds func() bool) {
 			}
 		}
 		waited := time.Since(began)
-		if waited > *patience {
+		if waited > *waitTimeout {
 			for _, m := range g.all {
 				g.logf("%s: %s", m.name, strings.ReplaceAll(string(g.ask(m, "INFO", "replication").Str), "\r\n", " "))
 			}
-			g.t.Fatalf("no recovery: waited %v in vain until %s", *patience, what)
+			g.t.Fatalf("no recovery: waited %v in vain until %s", *waitTimeout, what)
 		}
 		if !acknowledged {
 			time.Sleep(min(3*time.Millisecond+waited/4, 200*time.Millisecond)) // pause between two looks at the condition

@@ -22,8 +22,8 @@ import (
 	"kvorum/test/peer"
 )
 
-// patientMs is a failure timeout that no overloaded machine reaches.
-const patientMs = 60_000
+// longTimeoutMs is a failure timeout that no overloaded machine reaches.
+const longTimeoutMs = 60_000
 
 func (in *incident) write(path string, content []byte) string {
 	in.must(os.WriteFile(path, content, 0o600))
@@ -54,8 +54,8 @@ func (in *incident) nodeOn(host string, timeoutMs int, args ...string) deploy.No
 // The operator names the dead host, so the others are found through the connection file.
 func deadHost(in *incident) {
 	named := []string{"--cluster-announce-hostname", "localhost"}
-	a, b := in.nodeOn(here, patientMs, named...), in.nodeOn(machine(1), patientMs)
-	replica := in.nodeOn(here, patientMs, named...)
+	a, b := in.nodeOn(here, longTimeoutMs, named...), in.nodeOn(machine(1), longTimeoutMs)
+	replica := in.nodeOn(here, longTimeoutMs, named...)
 	deploy.Form([][]deploy.Node{{b, a, replica}})
 	in.must(a.Kill())
 	in.must(replica.Kill())
@@ -193,7 +193,7 @@ func protectedReplica(in *incident) {
 
 func clonedNode(in *incident) {
 	dir, copied := in.TempDir(), in.TempDir()
-	original := in.nodeOn(here, patientMs, "--dir", dir, "--cluster-announce-ip", here)
+	original := in.nodeOn(here, longTimeoutMs, "--dir", dir, "--cluster-announce-ip", here)
 	deploy.Form([][]deploy.Node{{original}})
 	original.Must("SET", nightKey, "kept")
 	original.Must("SAVE")
@@ -201,7 +201,7 @@ func clonedNode(in *incident) {
 	in.must(original.Pause()) // no file is renamed during the copy
 	in.must(os.CopyFS(copied, os.DirFS(dir)))
 	in.must(original.Resume())
-	clone := in.nodeOn(here, patientMs, "--dir", copied)
+	clone := in.nodeOn(here, longTimeoutMs, "--dir", copied)
 	in.asks(asServer(clone))
 	in.advice, in.then = "kvorum cluster add-node", func() {
 		in.must(exec.Command(peer.Binary(in), "cluster", "add-node", asServer(clone).address(), asServer(original).address()).Run())
@@ -210,7 +210,7 @@ func clonedNode(in *incident) {
 }
 
 func unassignedSlot(in *incident) {
-	n := in.nodeOn(here, patientMs)
+	n := in.nodeOn(here, longTimeoutMs)
 	deploy.Form([][]deploy.Node{{n}})
 	n.Must("CLUSTER", "DELSLOTS", "7")
 	in.asks(asServer(n))

@@ -25,7 +25,7 @@ func (g *goRedis) jobQueue() {
 		running.Go(func() {
 			doing := "doing:" + strconv.Itoa(w)
 			for {
-				job, err := g.BLMove(ctx, "jobs", doing, "RIGHT", "LEFT", patience).Result()
+				job, err := g.BLMove(ctx, "jobs", doing, "RIGHT", "LEFT", waitTimeout).Result()
 				if err != nil || job == "stop" {
 					g.LRem(ctx, doing, 1, job)
 					return
@@ -194,7 +194,7 @@ func (g *goRedis) consumers() {
 	var got []redis.XStream
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		got, err = g.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "billing", Consumer: "two", Streams: []string{"orders", ">"}, Block: patience}).Result()
+		got, err = g.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "billing", Consumer: "two", Streams: []string{"orders", ">"}, Block: waitTimeout}).Result()
 	})
 	g.until("a consumer waits", func() bool { return g.blocked() == 1 })
 	done(g, g.XAdd(ctx, &redis.XAddArgs{Stream: "orders", ID: "7-0", MaxLen: 4, Values: []any{"item", 7}}))

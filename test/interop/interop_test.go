@@ -170,7 +170,7 @@ func hasNode(t *testing.T) (has bool) {
 func runNode(r *recorder, library string, lacks []string) {
 	where, err := json.Marshal(map[string]any{"host": "127.0.0.1", "port": r.port, "path": r.sock(), "lacks": lacks, "tls": r.pem})
 	r.ok(err)
-	ctx, cancel := context.WithTimeout(context.Background(), 6*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 6*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, node(r.TB), filepath.Join("node", "main.mjs"), library, string(where))
 	var stderr strings.Builder

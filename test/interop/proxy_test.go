@@ -38,14 +38,14 @@ func startProxy(t *testing.T, masters []*peer.Server, lines ...string) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if forced := process.End(patience, false); forced || process.ExitCode() != 0 {
+		if forced := process.End(waitTimeout, false); forced || process.ExitCode() != 0 {
 			t.Errorf("the proxy has not ended in order: forced %v, status %d", forced, process.ExitCode())
 		}
 		if t.Failed() {
 			t.Logf("log of the proxy:\n%s", log.Tail())
 		}
 	})
-	err = process.Await(t.Context(), patience, func() error {
+	err = process.Await(t.Context(), waitTimeout, func() error {
 		c, err := peer.Connect(s.sock())
 		if err == nil {
 			defer c.Close()

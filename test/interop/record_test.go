@@ -26,8 +26,8 @@ import (
 	"kvorum/test/peer"
 )
 
-// patience is the longest wait for one condition.
-const patience = 2 * time.Minute
+// waitTimeout is the longest wait for one condition.
+const waitTimeout = 2 * time.Minute
 
 // site is a server, or a proxy, that the programs use one after the other.
 type site struct {

@@ -131,15 +131,15 @@ const electionTime = 1500 * ms
 
 // Check 3: no failover is needless.
 func (t *trial) checkFailovers() {
-	patience := t.deployment.timeout
+	timeout := t.deployment.timeout
 	switch t.fault.pause {
 	case planned, crashed:
-		patience = 0
+		timeout = 0
 	case diskFailed:
-		patience = min(patience, 3*time.Second)
+		timeout = min(timeout, 3*time.Second)
 	case busy:
 		if !t.deployment.isCluster() {
-			patience = 5 * time.Second
+			timeout = 5 * time.Second
 		}
 	}
 	for _, f := range t.failovers {
@@ -150,7 +150,7 @@ func (t *trial) checkFailovers() {
 			why = "nothing was wrong with it"
 		case t.fault.is(needsNoFailover):
 			why = "that does not help"
-		case patience > 0 && t.duration <= patience/2:
+		case timeout > 0 && t.duration <= timeout/2:
 			why = "the fault was short"
 		case f.at.After(t.heardAgain().Add(electionTime)):
 			why = "the fault was over"

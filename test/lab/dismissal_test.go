@@ -21,7 +21,7 @@ func TestWriterThatReturnsToTheOldMasterIsDismissedSoon(t *testing.T) {
 			l.Must(err)
 			defer c.Close()
 			began := time.Now()
-			for (err == nil || client.IsReply(err)) && time.Since(began) < patience {
+			for (err == nil || client.IsReply(err)) && time.Since(began) < waitTimeout {
 				time.Sleep(10 * ms)
 				_, err = c.Call("SET", "k", "v")
 			}

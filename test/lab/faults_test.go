@@ -102,7 +102,7 @@ func silence(t *trial) { t.during(t.victim.Host.SetSilent) }
 func silenceUntilFailover(t *trial) {
 	replicas := filter(t.ownShard().members, func(s *Service) bool { return s != t.master })
 	t.victim.Host.SetSilent(true)
-	for len(filter(replicas, (*Service).IsMaster)) == 0 && time.Since(t.began) < patience {
+	for len(filter(replicas, (*Service).IsMaster)) == 0 && time.Since(t.began) < waitTimeout {
 		time.Sleep(5 * ms)
 	}
 	t.victim.Host.SetSilent(false)

@@ -32,9 +32,9 @@ import (
 const Name = "shop"
 
 const (
-	askTimeout = 10 * time.Second
-	askEvery   = 250 * time.Millisecond
-	patience   = 3 * time.Minute // after a split vote, Sentinels wait for twice their failover-timeout
+	askTimeout  = 10 * time.Second
+	askEvery    = 250 * time.Millisecond
+	waitTimeout = 3 * time.Minute // after a split vote, Sentinels wait for twice their failover-timeout
 )
 
 var showTimeline = flag.Bool("timeline", false, "print the timeline also if a test passes")
@@ -172,8 +172,8 @@ func (l *Lab) Await(check func() error) {
 		if err == nil {
 			return
 		}
-		if time.Since(began) > patience {
-			l.T.Fatalf("after %v: %v", patience, err)
+		if time.Since(began) > waitTimeout {
+			l.T.Fatalf("after %v: %v", waitTimeout, err)
 		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// patience only ends tests that hang.
-const patience = 2 * time.Minute
+// waitTimeout only ends tests that hang.
+const waitTimeout = 2 * time.Minute
 
 // program is a running program of kvorum with a port for metrics.
 type program struct {
@@ -127,12 +127,12 @@ func run(t *testing.T, url, name string, args ...string) *child.Process {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		p.End(patience, false)
+		p.End(waitTimeout, false)
 		if t.Failed() {
 			t.Logf("log of %s:\n%s", name, log.Tail())
 		}
 	})
-	if err := p.Await(t.Context(), patience, func() error { _, err := fetch(url); return err }); err != nil {
+	if err := p.Await(t.Context(), waitTimeout, func() error { _, err := fetch(url); return err }); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -172,7 +172,7 @@ func until(t *testing.T, problem func() string) {
 }
 
 func fetch(url string) (string, error) {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: waitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := client.Get(url)
 	if err != nil {
 		return "", err

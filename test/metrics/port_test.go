@@ -157,7 +157,7 @@ func TestProxyTurnsLoadBalancersAway(t *testing.T) {
 	if reply := proxy.ask(t, "INCR a"); !strings.Contains(reply, "1") || strings.Contains(reply, "ERR") {
 		t.Errorf("a new client gets %q", reply)
 	}
-	if forced := process.End(patience, false); forced || process.ExitCode() != 0 {
+	if forced := process.End(waitTimeout, false); forced || process.ExitCode() != 0 {
 		t.Errorf("after a second SIGTERM: killed %v, status %d", forced, process.ExitCode())
 	}
 }

@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// patience is the longest wait for a process.
-const patience = 3 * time.Minute
+// waitTimeout is the longest wait for a process.
+const waitTimeout = 3 * time.Minute
 
 // world is a pool with its proxies, and a cluster.
 type world struct {
@@ -154,7 +154,7 @@ func (p program) end(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.Done():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the program does not end")
 	}
 	return p.ExitCode()
@@ -177,7 +177,7 @@ func (w *world) startProxy(sock string, args ...string) *proxy {
 func (w *world) startAgain(p *proxy) {
 	w.t.Helper()
 	p.program = w.start(p.args...)
-	if err := p.Await(w.t.Context(), patience, func() error {
+	if err := p.Await(w.t.Context(), waitTimeout, func() error {
 		c, err := peer.Connect(p.sock)
 		if err == nil {
 			c.Close()
@@ -259,7 +259,7 @@ func (tr *trap) await(t *testing.T, p program) {
 	case <-tr.sprung:
 	case <-p.Done():
 		t.Fatal("the import has ended before the step")
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the import does not come to the step")
 	}
 }

@@ -51,7 +51,7 @@ func (c *Conn) Close() {
 
 // Send writes bytes.
 func (c *Conn) Send(b []byte) error {
-	if err := c.c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		return err
 	}
 	_, err := c.c.Write(b)
@@ -82,7 +82,7 @@ func (c *Conn) Reply() ([]byte, error) {
 
 func (c *Conn) receive() error {
 	const chunk = 64 << 10
-	if err := c.c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		return err
 	}
 	if cap(c.buf)-len(c.buf) < chunk {
@@ -106,7 +106,7 @@ func (c *Conn) Drain() (data []byte, closed bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	if err := c.c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		return nil, false, err
 	}
 	data, c.buf = bytes.Clone(c.buf), nil

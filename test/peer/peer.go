@@ -38,8 +38,8 @@ import (
 	"kvorum/internal/need"
 )
 
-// patience is the longest wait for a server to begin, to reply or to end. It only ends tests that hang.
-const patience = 3 * time.Minute
+// waitTimeout is the longest wait for a server to begin, to reply or to end. It only ends tests that hang.
+const waitTimeout = 3 * time.Minute
 
 // Server is a running process.
 type Server struct {
@@ -350,7 +350,7 @@ func (s *Server) Exchange(t testing.TB) error {
 
 // await waits until the server has loaded its data, and reads its name and version.
 func (s *Server) await() error {
-	if err := s.proc.Await(context.Background(), patience, s.ready); err != nil {
+	if err := s.proc.Await(context.Background(), waitTimeout, s.ready); err != nil {
 		return fmt.Errorf("%w%s", err, holdersOfPort(s.Log()))
 	}
 	return nil
@@ -442,8 +442,8 @@ func (s *Server) stop() error {
 	if died && s.killed {
 		return nil
 	}
-	if !died && s.proc.End(patience, !s.ours) && s.ours {
-		return fmt.Errorf("peer: %s did not end on SIGTERM within %v\n%s", s, patience, s.Log())
+	if !died && s.proc.End(waitTimeout, !s.ours) && s.ours {
+		return fmt.Errorf("peer: %s did not end on SIGTERM within %v\n%s", s, waitTimeout, s.Log())
 	}
 	if code := s.proc.ExitCode(); s.ours && (died || code != 0) {
 		return fmt.Errorf("peer: %s ended with status %d\n%s", s, code, s.Log())

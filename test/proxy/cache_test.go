@@ -215,7 +215,7 @@ func TestCacheKnowsWritesOfItsClients(t *testing.T) {
 // confirmed before, or an earlier request of its own pipeline, has seen.
 func TestCacheKeepsTheOrderOfRequests(t *testing.T) {
 	t.Parallel()
-	sock, _ := startIn(t, threeLoops, pool{servers(t, 2), append([]string{patient, "hash: murmur"}, caching...)})
+	sock, _ := startIn(t, threeLoops, pool{servers(t, 2), append([]string{longTimeout, "hash: murmur"}, caching...)})
 	seed, watcher := seed.Of(t), clientOn(t, connect(t, sock))
 	var confirmed [8]atomic.Int64
 	var enough atomic.Bool
@@ -492,7 +492,7 @@ func TestCacheRespectsRights(t *testing.T) {
 func TestCacheAfterAFailover(t *testing.T) {
 	t.Parallel()
 	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"rr"}})
-	c, old, next := behindSentinels(t, r, append([]string{patient}, caching...)...).client(t), r.Nodes[0][0], r.Nodes[0][1]
+	c, old, next := behindSentinels(t, r, append([]string{longTimeout}, caching...)...).client(t), r.Nodes[0][0], r.Nodes[0][1]
 	c.Want("SET hot:a old", "OK")
 	c.Want("WAIT 1 0", "1")
 	c.cache("GET hot:a", "old")
@@ -511,10 +511,10 @@ func TestCacheAfterAFailover(t *testing.T) {
 func TestCacheInACluster(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.Start(t, "rkr", "k", "--cluster-node-timeout", "600000")
-	c := behindCluster(t, nodes, append([]string{patient, "read_from: replicas", "replica_lag_max: 60000"}, caching...)...).client(t)
+	c := behindCluster(t, nodes, append([]string{longTimeout, "read_from: replicas", "replica_lag_max: 60000"}, caching...)...).client(t)
 	key, value := c.keyAt("hot:", nodes.Masters[0].Port), 0
 	c.Want("SET "+key+" 0", "OK")
-	other := behindCluster(t, nodes, patient).client(t)
+	other := behindCluster(t, nodes, longTimeout).client(t)
 	change := func() {
 		value++
 		other.Want("INCR "+key, fmt.Sprint(value))

@@ -12,8 +12,8 @@ import (
 	"kvorum/test/talk"
 )
 
-// patient is the directive that keeps requests from failing because the machine is busy.
-const patient = "timeout: 60000"
+// longTimeout is the directive that keeps requests from failing because the machine is busy.
+const longTimeout = "timeout: 60000"
 
 // deployment is a proxy with the servers behind it.
 type deployment struct {
@@ -26,7 +26,7 @@ type deployment struct {
 
 func fixedServers(t *testing.T) *deployment {
 	d := &deployment{masters: append(servers(t, 2), peer.StartKvorum(t))}
-	d.sock, d.log = start(t, pool{d.masters, []string{patient, `hash_tag: "{}"`, "hash: murmur", "keys_apart: refuse"}})
+	d.sock, d.log = start(t, pool{d.masters, []string{longTimeout, `hash_tag: "{}"`, "hash: murmur", "keys_apart: refuse"}})
 	return d
 }
 

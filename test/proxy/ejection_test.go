@@ -27,7 +27,7 @@ func TestServerThatTakesNoFurtherConnectionIsNotEjected(t *testing.T) {
 			t.Run(shared+", "+fault, func(t *testing.T) {
 				t.Parallel()
 				s := peer.StartKvorum(t)
-				sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, shared, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+				sock, log := start(t, pool{[]*peer.Server{s}, []string{longTimeout, shared, "auto_eject_hosts: true", "server_failure_limit: 1"}})
 				c, other, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock)), talk.Dial(t, s)
 				other.Ask("HELLO 3") // its requests need another connection
 				c.Want("SET k v", "OK")
@@ -52,7 +52,7 @@ func TestServerThatTakesNoFurtherConnectionIsNotEjected(t *testing.T) {
 func TestConnectionWithoutRequestsShowsThatAServerWorks(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "redis_db: 1", "preconnect: true", "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{longTimeout, "redis_db: 1", "preconnect: true", "auto_eject_hosts: true", "server_failure_limit: 1"}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	direct.Await("CLIENT LIST", "cmd=select")
 	hideSocket(t, s.Sock())
@@ -87,7 +87,7 @@ func TestIdleConnectionKeepsNoFailedServerInThePool(t *testing.T) {
 func TestClosedIdleConnectionEjectsNoServer(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{longTimeout, "auto_eject_hosts: true", "server_failure_limit: 1"}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	c.Want("SET k v", "OK")
 	direct.Ask("CLIENT KILL TYPE normal")
@@ -128,7 +128,7 @@ func TestConnectionWithoutAReplyVouchesForNoServer(t *testing.T) {
 func TestFullServerIsNotEjectedByAConnectionWithoutRequests(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{longTimeout, "auto_eject_hosts: true", "server_failure_limit: 1"}})
 	blocked, c, direct := connect(t, sock), clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	c.Want("WATCH k", "OK") // shows that the server works: the end of a rejected connection may be noticed before its error
 	if err := blocked.Send(request("BLPOP", "list", "0")); err != nil {

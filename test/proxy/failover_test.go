@@ -178,7 +178,7 @@ func TestFailoverWithSentinels(t *testing.T) {
 	for _, s := range r.Sentinels {
 		s.Ask("SENTINEL", "SET", ring.Name(1), "down-after-milliseconds", "600000")
 	}
-	d, old := behindSentinels(t, r, patient), r.Nodes[0][0]
+	d, old := behindSentinels(t, r, longTimeout), r.Nodes[0][0]
 	b := startBystanders(t, d, old.Port, r.Nodes[1][0].Port)
 	cs := startCounters(t, d, true)
 	if err := old.Kill(); err != nil {
@@ -195,7 +195,7 @@ func TestFailoverWithSentinels(t *testing.T) {
 func TestClusterChanges(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "kkr", "kkk", "--cluster-node-timeout", "600000")
-	d := behindCluster(t, c, patient)
+	d := behindCluster(t, c, longTimeout)
 	reader := d.client(t)
 	var keys []string
 	for i := range 300 {
@@ -301,7 +301,7 @@ func TestMasterThatStaysAway(t *testing.T) {
 func TestReadsFromReplicas(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "krk", "kkr", "--cluster-node-timeout", "600000")
-	d := behindCluster(t, c, patient, "read_from: replicas", "replica_lag_max: 60000")
+	d := behindCluster(t, c, longTimeout, "read_from: replicas", "replica_lag_max: 60000")
 	for i, replica := range c.Replicas {
 		reader, other := d.client(t), d.client(t)
 		key := reader.keyAt("key", c.Masters[i].Port)

@@ -178,7 +178,7 @@ func exchange(c *peer.Conn, r *rand.Rand, client int) (right int, err error) {
 func TestLostReplyClosesTheConnection(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 1)
-	sock, _ := start(t, pool{all, []string{patient, "lost_replies: close"}})
+	sock, _ := start(t, pool{all, []string{longTimeout, "lost_replies: close"}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, all[0].Sock()))
 	direct.Want("CLIENT PAUSE 600000 WRITE", "OK")
 	c.Say("INCR n")

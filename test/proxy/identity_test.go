@@ -30,7 +30,7 @@ func TestUserWhoMayNotAskForTheNodeIDIsServed(t *testing.T) {
 	nodes := cluster.Start(t, "k", "")
 	node := nodes.Masters[0]
 	node.Must("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-cluster")
-	c := behindCluster(t, nodes, patient, "client_auth: servers").client(t)
+	c := behindCluster(t, nodes, longTimeout, "client_auth: servers").client(t)
 	c.Want("AUTH app secret", "OK")
 	for range 3 {
 		c.Await("SET k 1", "OK")
@@ -47,7 +47,7 @@ func TestReadsDoNotGoToAnotherNodeAtAReplicasAddress(t *testing.T) {
 	nodes := cluster.Start(t, "k", "k")
 	master, replica := nodes.Masters[0], nodes.Replicas[0]
 	master.Must("SET", "k", "ours")
-	c := behindCluster(t, nodes, patient, "read_from: replicas", "replica_lag_max: 60000").client(t)
+	c := behindCluster(t, nodes, longTimeout, "read_from: replicas", "replica_lag_max: 60000").client(t)
 	hasRead := func() bool { return strings.Contains(replica.Ask("INFO", "commandstats"), "cmdstat_get:") }
 	nodes.Until("that the replica answers reads", func() bool { return c.Ask("GET k") == "ours" && hasRead() })
 

@@ -42,7 +42,7 @@ func TestScriptsOutlastAnUpgradeAndAFloodOfOthers(t *testing.T) {
 
 func TestScriptThatAMasterLacksKeepsItsPlaceInAPipeline(t *testing.T) {
 	t.Parallel()
-	c := behindCluster(t, cluster.Start(t, "kk", ""), patient).client(t)
+	c := behindCluster(t, cluster.Start(t, "kk", ""), longTimeout).client(t)
 	const script = "return(redis.call('SET',KEYS[1],'old'))"
 	first, last := slot.TagOf(0), slot.TagOf(slot.Count-1)
 	for range 2 {
@@ -87,7 +87,7 @@ func TestReloadAndUpgradeKeepAClusterWhoseSeedIsGone(t *testing.T) {
 	nodes, seed, sock := cluster.Start(t, "k", ""), cluster.StartNode(t, true), shortDir(t)+"/s"
 	seed.Join(nodes.Masters[0].Node)
 	deploy.AwaitSettled(t, nodes.Masters[0], seed)
-	r := startReplaceable(t, fmt.Sprintf("p:\n  listen: %s\n  redis: true\n  %s\n  cluster: true\n  servers:\n   - %s:%d\n", sock, patient, seed.Host, seed.Port))
+	r := startReplaceable(t, fmt.Sprintf("p:\n  listen: %s\n  redis: true\n  %s\n  cluster: true\n  servers:\n   - %s:%d\n", sock, longTimeout, seed.Host, seed.Port))
 	c := clientOn(t, connect(t, sock))
 	c.Want("SET k 1", "OK")
 	must(t, seed.Kill())
@@ -101,7 +101,7 @@ func TestReloadAndUpgradeKeepAClusterWhoseSeedIsGone(t *testing.T) {
 func TestCursorsOfAKeyStayAtTheMaster(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.Start(t, "k", "k")
-	c := behindCluster(t, nodes, patient, "read_from: replicas", "replica_lag_max: 60000").client(t)
+	c := behindCluster(t, nodes, longTimeout, "read_from: replicas", "replica_lag_max: 60000").client(t)
 	calls := func(command string) bool {
 		return strings.Contains(nodes.Replicas[0].Ask("INFO", "commandstats"), "cmdstat_"+command+":")
 	}
@@ -118,7 +118,7 @@ func TestCursorsOfAKeyStayAtTheMaster(t *testing.T) {
 func TestGeneratedScriptsAreNeverLoaded(t *testing.T) {
 	t.Parallel()
 	nodes := cluster.Start(t, "kk", "")
-	c := behindCluster(t, nodes, patient).client(t)
+	c := behindCluster(t, nodes, longTimeout).client(t)
 	first, last := slot.TagOf(0), slot.TagOf(slot.Count-1)
 	call := func(script string) string { return fmt.Sprintf("EVALSHA %x 1 %s", sha1.Sum([]byte(script)), last) }
 	c.Want("EVAL return(1) 1 "+first, "1")

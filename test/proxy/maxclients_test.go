@@ -13,7 +13,7 @@ import (
 func TestBackendAtMaxclientsKeepsItsKeysAndTransactionsStaySafe(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, log := start(t, pool{[]*peer.Server{s}, []string{patient, "auto_eject_hosts: true", "server_failure_limit: 1"}})
+	sock, log := start(t, pool{[]*peer.Server{s}, []string{longTimeout, "auto_eject_hosts: true", "server_failure_limit: 1"}})
 	c, other, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock)), talk.Dial(t, s)
 	c.Want("SET balance 10", "OK")
 	other.Want("GET balance", "10")
@@ -34,7 +34,7 @@ func TestBackendAtMaxclientsKeepsItsKeysAndTransactionsStaySafe(t *testing.T) {
 func TestTransactionsWithBlockingCommandsReuseTheirConnection(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	const rounds = 100
 	for range rounds {

@@ -49,7 +49,7 @@ func (d *daemon) run(t *testing.T, program string, args ...string) {
 			t.Logf("log of %s:\n%s", program, d.log.Tail())
 		}
 	})
-	if err := p.Await(t.Context(), patience, func() error { return knock(d.sock) }); err != nil {
+	if err := p.Await(t.Context(), waitTimeout, func() error { return knock(d.sock) }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -118,7 +118,7 @@ func dialText(t *testing.T, sock string) *textClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(5 * patience)) // a broken connection shows in the first request
+	_ = c.SetDeadline(time.Now().Add(5 * waitTimeout)) // a broken connection shows in the first request
 	return &textClient{c, t, bufio.NewReader(c)}
 }
 

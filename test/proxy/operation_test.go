@@ -33,7 +33,7 @@ type running struct {
 
 // poolText returns a pool with servers, which have the names server0 and so on.
 func poolText(name, listen string, all []*peer.Server, lines ...string) string {
-	text := fmt.Sprintf("%s:\n  listen: %s\n  redis: true\n  %s\n  servers:\n", name, listen, strings.Join(append(lines, patient), "\n  "))
+	text := fmt.Sprintf("%s:\n  listen: %s\n  redis: true\n  %s\n  servers:\n", name, listen, strings.Join(append(lines, longTimeout), "\n  "))
 	for i, s := range all {
 		text += fmt.Sprintf("   - %s:1 server%d\n", s.Sock(), i)
 	}
@@ -55,7 +55,7 @@ var threeLoops = []string{"GOMAXPROCS=6"}
 func startChangeable(t *testing.T, all []*peer.Server, lines ...string) *running {
 	r := &running{t: t}
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	r.sock, r.log = startIn(t, threeLoops, pool{all, append(lines, patient)}, "-p", pidFile)
+	r.sock, r.log = startIn(t, threeLoops, pool{all, append(lines, longTimeout)}, "-p", pidFile)
 	wait.For(t, "the pid file", func() bool {
 		text, _ := os.ReadFile(pidFile)
 		r.pid, _ = strconv.Atoi(strings.TrimSuffix(string(text), "\n"))
@@ -200,7 +200,7 @@ func TestUsersOfTheServers(t *testing.T) {
 		direct.Want("ACL SETUSER default resetpass >d", "OK")
 		t.Cleanup(func() { direct.Do("ACL", "SETUSER", "default", "nopass") })
 	}
-	sock, _ := start(t, pool{all, []string{"client_auth: servers", "redis_user: proxy", "redis_auth: p", patient}})
+	sock, _ := start(t, pool{all, []string{"client_auth: servers", "redis_user: proxy", "redis_auth: p", longTimeout}})
 	c, other := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
 	c.Want("PING", "-NOAUTH")
 	c.Want("AUTH p", "-WRONGPASS")
@@ -249,7 +249,7 @@ func TestTLS(t *testing.T) {
 			return nil, err
 		}
 		t.Cleanup(func() { raw.Close() })
-		return kvclient.New(raw, patience), nil
+		return kvclient.New(raw, waitTimeout), nil
 	}
 	configure(dir, dir)
 	c, err := dial(dir)
@@ -327,7 +327,7 @@ func TestProxyProtocol(t *testing.T) {
 // The slow log tells where the time went, and hot keys and histograms tell who causes the load.
 func TestWhatOperatorsSee(t *testing.T) {
 	t.Parallel()
-	sock, _ := start(t, pool{servers(t, 2), []string{"slowlog_log_slower_than: 200000", "slowlog_max_len: 2", patient}})
+	sock, _ := start(t, pool{servers(t, 2), []string{"slowlog_log_slower_than: 200000", "slowlog_max_len: 2", longTimeout}})
 	c := clientOn(t, connect(t, sock))
 	const script = "local t=redis.call('TIME') repeat local n=redis.call('TIME') until (n[1]-t[1])*1e6+n[2]-t[2]>250000"
 	if _, err := c.DoChecked("EVAL", script, "1", "k"); err != nil {
@@ -387,7 +387,7 @@ func TestCommandsThatKvorumLacks(t *testing.T) {
 		all = append(all, peer.StartOracle(t, "--save", "", "--rename-command", "append", "x.add", "--rename-command", "zunion", "x.union",
 			"--rename-command", "brpop", "x.wait", "--rename-command", "bgsave", "x.save"))
 	}
-	sock, _ := start(t, pool{all, []string{"keys_apart: refuse", "hash: murmur", patient}})
+	sock, _ := start(t, pool{all, []string{"keys_apart: refuse", "hash: murmur", longTimeout}})
 	c, waiter := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
 	one, other := c.crossPlaceKeys("k")
 	for _, key := range []string{one, other} {
@@ -433,7 +433,7 @@ func TestRepliesWaitInAFile(t *testing.T) {
 	wait.For(t, "most of the reply is in a file", func() bool { return files() > size-8<<20 })
 	c.Want("PING", "PONG")
 	var got bytes.Buffer
-	slow.SetDeadline(time.Now().Add(patience))
+	slow.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := got.ReadFrom(slow); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 // With bad_requests: close, a request that the proxy cannot pass on ends its connection behind the earlier replies.
 func TestBadRequestsCloseTheConnection(t *testing.T) {
 	t.Parallel()
-	redis, _ := start(t, pool{servers(t, 1), []string{patient, "bad_requests: close"}})
+	redis, _ := start(t, pool{servers(t, 1), []string{longTimeout, "bad_requests: close"}})
 	memcached := memcachedProxy(t, memcacheds(t, 1), []string{"bad_requests: close"}).sock
 	for _, c := range []struct{ sock, requests, want string }{
 		{redis, "GET a\r\nNOSUCH a\r\nGET a\r\n", "$-1\r\n"},
@@ -35,7 +35,7 @@ func TestBadRequestsCloseTheConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(waitTimeout))
 		io.WriteString(conn, c.requests)
 		if have, err := io.ReadAll(conn); string(have) != c.want || err != nil {
 			t.Errorf("%q: have %q and error %v, want %q", c.requests, have, err, c.want)
@@ -77,7 +77,7 @@ func TestTwemproxyRepliesKeepTheErrorsOfTheProxy(t *testing.T) {
 		{"auto_eject_hosts: true\n  eject_policy: error", "is ejected until it answers again"},
 	} {
 		all := servers(t, 1)
-		sock, _ := start(t, pool{all, []string{patient, "bad_requests: close", "twemproxy_replies: true", c.line}})
+		sock, _ := start(t, pool{all, []string{longTimeout, "bad_requests: close", "twemproxy_replies: true", c.line}})
 		if err := all[0].Kill(); err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func repliesUntilQuit(t *testing.T, sock, lines string) string {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	var requests []byte
 	for line := range strings.SplitSeq(lines+";QUIT", ";") {
 		if line == "" {
@@ -198,7 +198,7 @@ func TestEjectionWithoutRehashing(t *testing.T) {
 			master, port := tcp()
 			replica, _ := tcp("--replicaof", "127.0.0.1", fmt.Sprint(port))
 			all, ofReplica := []*peer.Server{master, servers(t, 1)[0]}, clientOn(t, connect(t, replica.Sock()))
-			sock, _ := start(t, pool{all, []string{patient, "auto_eject_hosts: true", "eject_policy: " + policy, "server_retry_timeout: 20"}})
+			sock, _ := start(t, pool{all, []string{longTimeout, "auto_eject_hosts: true", "eject_policy: " + policy, "server_retry_timeout: 20"}})
 			c := clientOn(t, connect(t, sock))
 			lost, kept := keyOf(t, c.Conn, all[0]), keyOf(t, c.Conn, all[1])
 			ofReplica.AwaitIs("STRLEN "+lost, "1")
@@ -260,7 +260,7 @@ func TestPoolThatEndsAnswersFirst(t *testing.T) {
 func TestLongCommandsHaveTheirOwnConnection(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 1)
-	sock, _ := start(t, pool{all, []string{patient}})
+	sock, _ := start(t, pool{all, []string{longTimeout}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, all[0].Sock()))
 	for _, line := range []string{"keys *", "scan 0", "hgetall h"} {
 		c.Want("GET k", "nil")

@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// patience is the longest wait for a proxy to begin or to end.
-const patience = time.Minute
+// waitTimeout is the longest wait for a proxy to begin or to end.
+const waitTimeout = time.Minute
 
 // pool is a pool of nutcracker.yml.
 type pool struct {
@@ -80,14 +80,14 @@ func startIn(t testing.TB, environment []string, p pool, options ...string) (soc
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if forced := proxy.End(patience, false); forced || proxy.ExitCode() != 0 {
+		if forced := proxy.End(waitTimeout, false); forced || proxy.ExitCode() != 0 {
 			t.Errorf("the proxy has not ended in order: forced %v, status %d", forced, proxy.ExitCode())
 		}
 		if t.Failed() {
 			t.Logf("log of the proxy:\n%s", out.Tail())
 		}
 	})
-	err = proxy.Await(t.Context(), patience, func() error {
+	err = proxy.Await(t.Context(), waitTimeout, func() error {
 		c, err := peer.Connect(sock)
 		if err == nil {
 			c.Close()

@@ -19,7 +19,7 @@ var threeMasters = map[string]func(t *testing.T) *deployment{
 		return d
 	},
 	"cluster": func(t *testing.T) *deployment {
-		return behindCluster(t, cluster.Start(t, "kkr", "", "--cluster-node-timeout", "600000"), patient, "client_auth: servers")
+		return behindCluster(t, cluster.Start(t, "kkr", "", "--cluster-node-timeout", "600000"), longTimeout, "client_auth: servers")
 	},
 }
 
@@ -266,7 +266,7 @@ func TestMessageDoesNotWaitForAnotherMaster(t *testing.T) {
 // Within the pool's timeout, a message waits for a fixed server that pauses: its direct subscribers would miss it elsewhere.
 func TestMessageWaitsForAServerThatPauses(t *testing.T) {
 	t.Parallel()
-	for name, lines := range map[string][]string{"timeout": {patient}, "no timeout": nil} {
+	for name, lines := range map[string][]string{"timeout": {longTimeout}, "no timeout": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := &deployment{masters: servers(t, 2)}
@@ -336,7 +336,7 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := &deployment{}
-			d.sock, d.log = start(t, pool{[]*peer.Server{peer.StartOracle(t, append(test.args, "--save", "")...)}, []string{patient}})
+			d.sock, d.log = start(t, pool{[]*peer.Server{peer.StartOracle(t, append(test.args, "--save", "")...)}, []string{longTimeout}})
 			publisher, reader, idler := d.client(t), d.client(t), d.client(t)
 			for _, c := range []client{reader, idler} {
 				c.Want("SUBSCRIBE news", "[subscribe news 1]")

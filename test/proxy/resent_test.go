@@ -33,7 +33,7 @@ func manualSentinelPool(t *testing.T) manualFailover {
 	sentinel := clientOn(t, connect(t, r.Sentinels[0].Sock()))
 	sentinel.Want("SENTINEL SET m0 down-after-milliseconds 600000", "OK")
 	return manualFailover{
-		redis.Options{Network: "unix", Addr: behindSentinels(t, r, patient).sock}, r.Nodes[0][0].Node, r.Nodes[0][1].Node,
+		redis.Options{Network: "unix", Addr: behindSentinels(t, r, longTimeout).sock}, r.Nodes[0][0].Node, r.Nodes[0][1].Node,
 		func() { sentinel.AwaitIs("SENTINEL FAILOVER m0", "OK") },
 	}
 }
@@ -53,7 +53,7 @@ func manualClusterPoolWithTLS(t *testing.T) manualFailover {
 	f.proxy = redis.Options{Addr: fmt.Sprint("127.0.0.1:", peer.ReservePort(t)), TLSConfig: &tls.Config{InsecureSkipVerify: true}}
 	startChangeable(t, []*peer.Server{f.replica.Server}).reload(fmt.Sprintf(
 		"secure:\n  listen: %s\n  cluster: true\n  %s\n  tls_cert_file: %s\n  tls_key_file: %s\n  servers:\n   - 127.0.0.1:%d\n",
-		f.proxy.Addr, patient, dir+certs.CreatedCert, dir+certs.CreatedKey, f.master.Port), reloaded)
+		f.proxy.Addr, longTimeout, dir+certs.CreatedCert, dir+certs.CreatedKey, f.master.Port), reloaded)
 	return f
 }
 
@@ -91,8 +91,8 @@ func (f manualFailover) writeThrough(t *testing.T, fail func(*peer.Server) error
 	const writers = 8
 	ctx, replica := t.Context(), clientOn(t, connect(t, f.replica.Sock()))
 	replica.Ask("READONLY") // for a cluster
-	hasty, patient := f.client(t, 300*time.Millisecond, 2), f.client(t, patience, -1)
-	must(t, patient.RPush(ctx, "b", "first").Err())
+	hasty, waiting := f.client(t, 300*time.Millisecond, 2), f.client(t, waitTimeout, -1)
+	must(t, waiting.RPush(ctx, "b", "first").Err())
 
 	var failed atomic.Bool
 	var all sync.WaitGroup
@@ -110,22 +110,22 @@ func (f manualFailover) writeThrough(t *testing.T, fail func(*peer.Server) error
 	failed.Store(true)
 	all.Wait()
 	wait.For(t, "that the proxy notices the failure", func() bool {
-		info, err := patient.Info(ctx, "proxy").Result()
+		info, err := waiting.Info(ctx, "proxy").Result()
 		must(t, err)
 		return strings.Contains(info, "state=away") || !strings.Contains(info, "stalled_connections:0")
 	})
 
 	replicated := replica.Ask("LLEN b")
 	all.Go(func() {
-		if err := patient.RPush(ctx, "b", "patient").Err(); err != nil {
+		if err := waiting.RPush(ctx, "b", "patient").Err(); err != nil {
 			t.Errorf("a write that began after the failure: %v", err)
 		}
 	})
 	f.promote()
 	all.Wait()
 	hasty.Close()
-	wait.For(t, "the end of the abandoned sessions", func() bool { return strings.Count(patient.ClientList(ctx).Val(), " addr=") == 1 })
-	added, err := patient.Do(ctx, "LRANGE", "b", replicated, -1).StringSlice()
+	wait.For(t, "the end of the abandoned sessions", func() bool { return strings.Count(waiting.ClientList(ctx).Val(), " addr=") == 1 })
+	added, err := waiting.Do(ctx, "LRANGE", "b", replicated, -1).StringSlice()
 	if !slices.Equal(added, []string{"patient"}) {
 		t.Errorf("the new master has executed %v, error %v", added, err)
 	}

@@ -30,7 +30,7 @@ func closeSlot(from, to *cluster.Node, key string) {
 func withNewMaster(t *testing.T) (old, added *cluster.Node, c client) {
 	nodes := cluster.Start(t, "k", "")
 	old, added = nodes.Masters[0], cluster.StartNode(t, true)
-	c = behindCluster(t, nodes, patient).client(t)
+	c = behindCluster(t, nodes, longTimeout).client(t)
 	added.Join(old.Node)
 	deploy.AwaitSettled(t, old, added)
 	return old, added, c
@@ -142,7 +142,7 @@ func TestTransactionFailsIfAWatchedKeyOfAnotherSlotHasMoved(t *testing.T) {
 
 func TestErrorOfAScriptThatResemblesARedirectionIsNotRetried(t *testing.T) {
 	t.Parallel()
-	c := behindCluster(t, cluster.Start(t, "k", ""), patient).client(t)
+	c := behindCluster(t, cluster.Start(t, "k", ""), longTimeout).client(t)
 	for i, text := range []string{"ASK price is below the bid", "MOVED 3 items to 10:30 today"} {
 		v, err := c.Do("EVAL", "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])", "1", "runs", text)
 		must(t, err)

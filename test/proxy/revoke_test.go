@@ -25,7 +25,7 @@ func startServerUsers(t *testing.T, lines ...string) *serverUsers {
 	u.onAll("ACL SETUSER proxy on >p ~* &* +@all")
 	t.Cleanup(func() { u.onAll("ACL SETUSER default nopass") })
 	u.sock, _ = startIn(t, []string{"GOMAXPROCS=2"}, // one event loop, so that all clients of a user share their connections
-		pool{all, append(lines, "client_auth: servers", "redis_user: proxy", "redis_auth: p", "hash: murmur", patient)})
+		pool{all, append(lines, "client_auth: servers", "redis_user: proxy", "redis_auth: p", "hash: murmur", longTimeout)})
 	return u
 }
 
@@ -118,7 +118,7 @@ func TestSelectOfAForbiddenDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
 	talk.Dial(t, s).Must("ACL", "SETUSER", "zero", "on", ">p", "~*", "+@all", "db=0")
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient, "client_auth: servers"}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout, "client_auth: servers"}})
 	c := clientOn(t, connect(t, sock))
 	c.Want("SELECT 1", "OK")
 	c.Want("SELECT 0", "OK")

@@ -20,7 +20,7 @@ import (
 func TestScanOfAnOlderProxyGoesOn(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "k", "")
-	d := behindCluster(t, c, patient).client(t)
+	d := behindCluster(t, c, longTimeout).client(t)
 	const keys = 200
 	for i := range keys {
 		d.Want(fmt.Sprint("SET k", i, " 1"), "OK")
@@ -53,7 +53,7 @@ func TestScanFindsAllKeysAcrossARestart(t *testing.T) {
 	fixed := func(count int) func(t *testing.T) *deployment {
 		return func(t *testing.T) *deployment {
 			d := &deployment{masters: servers(t, count)}
-			d.sock, d.log = start(t, pool{d.masters, []string{patient}})
+			d.sock, d.log = start(t, pool{d.masters, []string{longTimeout}})
 			return d
 		}
 	}
@@ -66,7 +66,7 @@ func TestScanFindsAllKeysAcrossARestart(t *testing.T) {
 		"two servers, hopping": {start: fixed(2), hops: true},
 		"one server, no INFO":  {start: fixed(1)},
 		"two servers, no INFO": {start: fixed(2)},
-		"cluster, hopping":     {start: func(t *testing.T) *deployment { return behindCluster(t, cluster.Start(t, "k", ""), patient) }, hops: true},
+		"cluster, hopping":     {start: func(t *testing.T) *deployment { return behindCluster(t, cluster.Start(t, "k", ""), longTimeout) }, hops: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -137,7 +137,7 @@ func TestScanEndsAlthoughTheServerClosesConnections(t *testing.T) {
 					direct = append(direct, talk.Dial(t, s))
 					direct[len(direct)-1].Must("ACL", "SETUSER", "default", rule)
 				}
-				sock, _ := start(t, pool{all, []string{patient}})
+				sock, _ := start(t, pool{all, []string{longTimeout}})
 				c := clientOn(t, connect(t, sock))
 				for i := range keys {
 					c.Want(fmt.Sprint("SET k", i, " 1"), "OK")

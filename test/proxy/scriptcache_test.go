@@ -20,7 +20,7 @@ func awaitScript(t *testing.T, s *peer.Server, name string, has int) {
 func TestLoadedScriptsReachAllNodesOfACluster(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, "rr", "r", "--cluster-node-timeout", "600000")
-	loader, runner := behindCluster(t, c, patient).client(t), behindCluster(t, c, patient).client(t)
+	loader, runner := behindCluster(t, c, longTimeout).client(t), behindCluster(t, c, longTimeout).client(t)
 	flushed := loader.Ask("SCRIPT LOAD return(1)")
 	awaitScript(t, c.Replicas[0].Server, flushed, 1)
 	loader.Want("SCRIPT FLUSH", "OK")
@@ -44,7 +44,7 @@ func TestLoadedScriptsReachAllNodesOfACluster(t *testing.T) {
 func TestLoadedScriptsReachTheReplicasOfSentinels(t *testing.T) {
 	t.Parallel()
 	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kr"}, MasterLines: []string{"down-after-milliseconds 600000"}})
-	awaitScript(t, r.Nodes[0][1].Server, behindSentinels(t, r, patient).client(t).Ask("SCRIPT LOAD return(7)"), 1)
+	awaitScript(t, r.Nodes[0][1].Server, behindSentinels(t, r, longTimeout).client(t).Ask("SCRIPT LOAD return(7)"), 1)
 }
 
 // A script or function that names no keys and would see only one server's keys is refused before it runs. With one server it runs.
@@ -89,7 +89,7 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	c.Want("EXEC", "-EXECABORT Transaction discarded because of: "+keyspace[1:])
 
 	// Another proxy has not seen the script, and its file tolerates keys that a request does not name.
-	sock, log := start(t, pool{d.masters, []string{patient}})
+	sock, log := start(t, pool{d.masters, []string{longTimeout}})
 	other := clientOn(t, connect(t, sock))
 	other.Want("EVALSHA "+c.Ask("SCRIPT LOAD return(9)")+" 0", "9")
 	awaitLog(t, log, "the proxy cannot tell which commands it calls")
@@ -101,12 +101,12 @@ func TestScriptsWithoutKeys(t *testing.T) {
 	for _, s := range d.masters {
 		clientOn(t, connect(t, s.Sock())).Want("ACL SETUSER app on >p ~* +@all -function", "OK")
 	}
-	sock, _ = start(t, pool{d.masters, []string{patient, "redis_user: app", "redis_auth: p"}})
+	sock, _ = start(t, pool{d.masters, []string{longTimeout, "redis_user: app", "redis_auth: p"}})
 	limited := clientOn(t, connect(t, sock))
 	limited.Want("AUTH p", "OK")
 	limited.Want("FCALL seven 0", "7")
 
-	sock, _ = start(t, pool{d.masters[:1], []string{patient}})
+	sock, _ = start(t, pool{d.masters[:1], []string{longTimeout}})
 	single := clientOn(t, connect(t, sock))
 	single.Want("SET g 1", "OK")
 	single.Want("EVALSHA "+name+" 0 g", "1")

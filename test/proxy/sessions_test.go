@@ -21,13 +21,13 @@ func TestSessions(t *testing.T) {
 		"fixed": fixedServers,
 		"sentinels": func(t *testing.T) *deployment {
 			r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kr", "rk"}, MasterLines: []string{"down-after-milliseconds 600000"}})
-			return behindSentinels(t, r, patient)
+			return behindSentinels(t, r, longTimeout)
 		},
 		"cluster with shared connections": func(t *testing.T) *deployment {
-			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), patient, "shared_connections: 1")
+			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), longTimeout, "shared_connections: 1")
 		},
 		"cluster": func(t *testing.T) *deployment {
-			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), patient)
+			return behindCluster(t, cluster.Start(t, "krk", "rkk", "--cluster-node-timeout", "600000"), longTimeout)
 		},
 	} {
 		t.Run(kind, func(t *testing.T) {
@@ -412,7 +412,7 @@ func waitForReplicas(t *testing.T, d *deployment) {
 // Each client has its own database, with fixed servers and in a cluster whose nodes have several.
 func TestDatabasePerClient(t *testing.T) {
 	t.Parallel()
-	for _, d := range []*deployment{fixedServers(t), behindCluster(t, cluster.Start(t, "kkk", "", "--cluster-databases", "16"), patient)} {
+	for _, d := range []*deployment{fixedServers(t), behindCluster(t, cluster.Start(t, "kkk", "", "--cluster-databases", "16"), longTimeout)} {
 		c, other := d.client(t), d.client(t)
 		for _, line := range []string{"MSET a 0 b 0 c 0", "SELECT 3", "MSET a 3 b 3", "SELECT 16", "MGET a b c"} {
 			c.Say(line)

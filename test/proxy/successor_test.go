@@ -61,7 +61,7 @@ func startReplaceable(t *testing.T, pools string, options ...string) *replaceabl
 		for _, p := range r.processes {
 			_ = p.Kill() // fails if the process has ended
 		}
-		r.first.End(patience, false)
+		r.first.End(waitTimeout, false)
 		r.awaitEnd()
 		if t.Failed() {
 			t.Logf("log of the proxy:\n%s%s", r.log(), r.out.Tail())
@@ -205,7 +205,7 @@ func (w *wire) next() (string, error) {
 			w.input = w.input[size:]
 			return reply, nil
 		}
-		_ = w.SetDeadline(time.Now().Add(patience))
+		_ = w.SetDeadline(time.Now().Add(waitTimeout))
 		n, err := w.Read(chunk)
 		if err != nil {
 			return "", err
@@ -216,7 +216,7 @@ func (w *wire) next() (string, error) {
 
 // exchange sends a text, and returns an error unless the next replies contain the wanted texts.
 func (w *wire) exchange(text string, wanted ...string) error {
-	_ = w.SetDeadline(time.Now().Add(patience))
+	_ = w.SetDeadline(time.Now().Add(waitTimeout))
 	if text != "" {
 		if _, err := io.WriteString(w, text); err != nil {
 			return err
@@ -559,7 +559,7 @@ func TestTakeoverInTheBackground(t *testing.T) {
 	r.replace(r.newest())
 	for _, p := range r.processes {
 		text := make([]byte, 100)
-		_ = systemd.SetDeadline(time.Now().Add(patience))
+		_ = systemd.SetDeadline(time.Now().Add(waitTimeout))
 		if n, _, err := systemd.ReadFrom(text); err != nil || string(text[:n]) != fmt.Sprintf("MAINPID=%d\nREADY=1\n", p.Pid) {
 			t.Errorf("systemd is told %q about process %d; error %v", text[:n], p.Pid, err)
 		}
@@ -631,7 +631,7 @@ func TestEndWithRequestsUnderWay(t *testing.T) {
 func TestWaitNoticesARestartAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t, "--appendonly", "yes")
-	text, sock := (&pool{[]*peer.Server{s}, []string{patient}}).text(t)
+	text, sock := (&pool{[]*peer.Server{s}, []string{longTimeout}}).text(t)
 	r := startReplaceable(t, string(text))
 	early, late := clientOn(t, connect(t, sock)), clientOn(t, connect(t, sock))
 	early.Want("SET a 1", "OK")

@@ -47,7 +47,7 @@ func TestRequestsWaitWhileSentinelsNameAReplica(t *testing.T) {
 			t.Parallel()
 			r, direct := startGroup(t, "user app on >secret ~* &* +@all -@dangerous")
 			former, successor := direct[0], direct[1]
-			d := behindSentinels(t, r, append(lines, patient)...)
+			d := behindSentinels(t, r, append(lines, longTimeout)...)
 			var clients []client
 			for range 4 {
 				c := d.client(t)
@@ -106,7 +106,7 @@ func TestTransactionOnTheConnectionOfAFormerMaster(t *testing.T) {
 			t.Parallel()
 			r, direct := startGroup(t)
 			former, successor := direct[0], direct[1]
-			c := behindSentinels(t, r, patient).client(t)
+			c := behindSentinels(t, r, longTimeout).client(t)
 			c.AwaitIs("SET x 1", "OK")
 			must(t, r.Sentinels[0].Pause())
 			successor.AwaitIs("REPLICAOF NO ONE", "OK")
@@ -129,7 +129,7 @@ func TestNoReplicasIsRetriedAndUnconfirmedIsNot(t *testing.T) {
 	t.Parallel()
 	r, direct := startGroup(t)
 	master, replicas := direct[0], r.Nodes[0][1:]
-	c := behindSentinels(t, r, patient).client(t)
+	c := behindSentinels(t, r, longTimeout).client(t)
 	c.AwaitIs("SET n 0", "OK")
 	for _, s := range replicas {
 		must(t, s.Pause())
@@ -156,7 +156,7 @@ func TestWritesWaitForMinReplicasToWrite(t *testing.T) {
 	t.Parallel()
 	r := ring.Start(t, ring.Plan{Sentinels: "k", Masters: []string{"kk"}})
 	master := clientOn(t, connect(t, r.Nodes[0][0].Sock()))
-	waits, timesOut := behindSentinels(t, r, patient).client(t), behindSentinels(t, r, "timeout: 1000").client(t)
+	waits, timesOut := behindSentinels(t, r, longTimeout).client(t), behindSentinels(t, r, "timeout: 1000").client(t)
 	timesOut.AwaitIs("SET n 0", "OK")
 	master.Want("CONFIG SET min-replicas-to-write 2", "OK")
 	waits.Say("INCR n")

@@ -21,7 +21,7 @@ func TestWaitNoticesARestartAfterAnyKindOfWrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := peer.StartKvorum(t, "--appendonly", "yes")
-			sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+			sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 			c := clientOn(t, connect(t, sock))
 			run := func(requests ...string) {
 				for _, request := range requests {
@@ -47,7 +47,7 @@ func TestWaitNoticesARestartAfterAnyKindOfWrite(t *testing.T) {
 func TestWaitIgnoresAClosedConnectionOfAWorkingServer(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t, "--appendonly", "yes")
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	c.Want("EXISTS k", "0")
 	c.Want("EVAL return(redis.call('incr',KEYS[1])) 1 k", "1")
@@ -65,7 +65,7 @@ func TestWaitIgnoresAClosedConnectionOfAWorkingServer(t *testing.T) {
 func TestRepeatedWaitConfirmsNoLostWrite(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t)
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 	c := clientOn(t, connect(t, sock))
 	c.Want("SET k v", "OK")
 	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {
@@ -83,7 +83,7 @@ func TestRepeatedWaitConfirmsNoLostWrite(t *testing.T) {
 func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t, "--appendonly", "yes")
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 	c, direct := clientOn(t, connect(t, sock)), clientOn(t, connect(t, s.Sock()))
 	c.Want("SET k v", "OK")
 	c.Want("WATCH k", "OK")
@@ -104,7 +104,7 @@ func TestWaitIgnoresAClosedPrivateConnection(t *testing.T) {
 func TestWaitForNoReplicasRecoversFromAFailure(t *testing.T) {
 	t.Parallel()
 	s := peer.StartKvorum(t, "--appendonly", "yes")
-	sock, _ := start(t, pool{[]*peer.Server{s}, []string{patient}})
+	sock, _ := start(t, pool{[]*peer.Server{s}, []string{longTimeout}})
 	c := clientOn(t, connect(t, sock))
 	c.Want("SET k v", "OK")
 	if err := errors.Join(s.Kill(), s.StartAgain()); err != nil {

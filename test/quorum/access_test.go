@@ -59,7 +59,7 @@ func (m *member) awaitInfo(field, part string) {
 // The first master has no masterauth. It holds an election after a restart, and follows its successor.
 func TestMemberWithoutMasterauthUsesItsOwnPassword(t *testing.T) {
 	t.Parallel()
-	args := slices.Concat(patient, []string{"--requirepass", "secret"})
+	args := slices.Concat(longTimeout, []string{"--requirepass", "secret"})
 	first := startMember(t, nil, "127.0.0.1", true, args...)
 	args = slices.Concat(args, first.asMaster(), []string{"--masterauth", "secret"})
 	g := group{first, startMember(t, nil, "127.0.0.1", true, args...), startMember(t, nil, "127.0.0.1", true, args...)}
@@ -76,8 +76,8 @@ func TestMemberWithoutMasterauthUsesItsOwnPassword(t *testing.T) {
 
 func TestOwnPasswordIsSentOnlyOnDemand(t *testing.T) {
 	t.Parallel()
-	master := startMember(t, nil, "127.0.0.1", true, patient...)
-	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster(), []string{"--requirepass", "secret"})...)
+	master := startMember(t, nil, "127.0.0.1", true, longTimeout...)
+	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, master.asMaster(), []string{"--requirepass", "secret"})...)
 	group{master, replica}.awaitWhole().want("SET k 1", "OK")
 	if stats := master.ask("INFO commandstats"); strings.Contains(stats, "cmdstat_auth") {
 		t.Errorf("a master without a password has got AUTH:\n%s", stats)
@@ -86,9 +86,9 @@ func TestOwnPasswordIsSentOnlyOnDemand(t *testing.T) {
 
 func TestRefusedPasswordNamesMasterauth(t *testing.T) {
 	t.Parallel()
-	master := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--requirepass", "other"})...)
+	master := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, []string{"--requirepass", "other"})...)
 	master.want("ACL SETUSER repl on >word +ping +replconf +psync", "OK")
-	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster(), []string{"--requirepass", "secret"})...)
+	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, master.asMaster(), []string{"--requirepass", "secret"})...)
 	replica.awaitInfo("sync_promise_reason", "masterauth and masteruser")
 	replica.awaitInfo("master_sync_last_error", "set masterauth")
 	replica.want("CONFIG SET masteruser repl masterauth word", "OK")
@@ -139,7 +139,7 @@ func TestElectionsWorkAtMaxclients(t *testing.T) {
 			ca := certstest.New(t)
 			for range 3 {
 				port := peer.ReservePort(t)
-				args := slices.Concat(patient, []string{"--requirepass", "secret", "--masterauth", "secret", "--port", strconv.Itoa(port)})
+				args := slices.Concat(longTimeout, []string{"--requirepass", "secret", "--masterauth", "secret", "--port", strconv.Itoa(port)})
 				if secure {
 					args = append(args, peer.SecureArgs(ca, port)...)
 				}
@@ -175,7 +175,7 @@ func TestElectionsWorkAtMaxclients(t *testing.T) {
 
 func TestMembersPassMaxclients(t *testing.T) {
 	t.Parallel()
-	m := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--requirepass", "secret"})...)
+	m := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, []string{"--requirepass", "secret"})...)
 	m.awaitInfo("sync_members", "1")
 	file, err := os.ReadFile(filepath.Join(m.dir, fmt.Sprintf("syncgroup-%d.json", m.port)))
 	m.must(err)

@@ -28,7 +28,7 @@ func TestToolsFollowAShard(t *testing.T) {
 	t.Parallel()
 	var g group
 	for range 3 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, asNode(t, 600000))...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, asNode(t, 600000))...))
 	}
 	formCluster(g)
 	master := g.awaitWhole()

@@ -24,7 +24,7 @@ func (m *member) copyDirectory() string {
 
 func TestCopyOfAClusterNodeJoinsOnlyAfterAReset(t *testing.T) {
 	t.Parallel()
-	for name, args := range map[string][]string{"asynchronous": nil, "synchronous": patient} {
+	for name, args := range map[string][]string{"asynchronous": nil, "synchronous": longTimeout} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			start := func(more ...string) *member {

@@ -53,7 +53,7 @@ func TestNodesInDifferentRegions(t *testing.T) {
 	for range 6 {
 		port := peer.ReservePort(t)
 		far := delayed(t, port)
-		args := slices.Concat(patient, asNode(t, 600000), []string{"--cluster-announce-port", far, "--replica-announce-port", far})
+		args := slices.Concat(longTimeout, asNode(t, 600000), []string{"--cluster-announce-port", far, "--replica-announce-port", far})
 		all = append(all, asMember(deploy.Spec{Ours: true, Port: port}.Server(t, args...)))
 	}
 	source, target := all[:3], all[3:]

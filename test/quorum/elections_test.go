@@ -124,7 +124,7 @@ func TestMembersAreAddedRemovedAndSalvaged(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3)
 	g[0].want("SET x 1", "OK")
-	g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+	g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...))
 	g.awaitWhole()
 	g[0].want("SYNCGROUP FORGET "+g[0].address(), "-ERR The member is not removed: the master cannot remove itself")
 	g[0].must(g[1].Kill())
@@ -145,7 +145,7 @@ func TestMembersAreAddedRemovedAndSalvaged(t *testing.T) {
 		t.Fatalf("SYNCGROUP SALVAGE says %q", reply)
 	}
 	last.want("SYNCGROUP SALVAGE ACCEPT-LOSS", "OK")
-	group{last, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, last.asMaster())...)}.awaitWhole().want("INCR x", "3")
+	group{last, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, last.asMaster())...)}.awaitWhole().want("INCR x", "3")
 }
 
 // A member does not let the master of another group replace its data, until the operator says so.

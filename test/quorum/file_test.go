@@ -51,7 +51,7 @@ func TestStateFileThatCannotBeWritten(t *testing.T) {
 	obstacle := m.stateFile() + ".new" // a folder in the place of the new file fails each write, also for root
 	m.must(os.Mkdir(obstacle, 0o755))
 	m.want("CONFIG SET min-sync-replicas 1", "OK")
-	replica := startMember(t, nil, "127.0.0.1", true, append(m.asMaster(), patient...)...)
+	replica := startMember(t, nil, "127.0.0.1", true, append(m.asMaster(), longTimeout...)...)
 	m.awaitLog("The state of the group cannot be saved")
 	m.await("SET x 2", "-NOREPLICAS")
 	wait.For(t, "INFO names the disk", func() bool { return strings.Contains(m.info()["sync_promise_reason"], "cannot save") }, m.explain)

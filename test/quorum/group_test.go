@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// patient are the settings of a server whose clients get no error because the machine is busy.
-var patient = []string{"--min-sync-replicas", "1", "--min-sync-timeout", "600000"}
+// longTimeout are the settings of a server whose clients get no error because the machine is busy.
+var longTimeout = []string{"--min-sync-replicas", "1", "--min-sync-timeout", "600000"}
 
 // member is a server of a test.
 type member struct {
@@ -169,7 +169,7 @@ type group []*member
 
 // startGroup starts a master and replicas, and waits until all of them count.
 func startGroup(t testing.TB, size int, args ...string) (g group) {
-	for _, n := range deploy.Group(t, strings.Repeat("k", size), slices.Concat(patient, args)...) {
+	for _, n := range deploy.Group(t, strings.Repeat("k", size), slices.Concat(longTimeout, args)...) {
 		g = append(g, asMember(n))
 	}
 	g.awaitWhole()

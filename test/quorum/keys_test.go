@@ -21,7 +21,7 @@ const never = 600000
 // startNodes starts nodes of kvorum with the setting.
 func startNodes(t testing.TB, count int) (g group) {
 	for range count {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, asNode(t, never), []string{"--cluster-ping-interval", "200"})...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, asNode(t, never), []string{"--cluster-ping-interval", "200"})...))
 	}
 	return g
 }

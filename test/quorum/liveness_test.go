@@ -130,9 +130,9 @@ func (o *operator) attachFresh(sh *shard) {
 
 // readAdvice follows advice that a status has given for so long that nothing is to be expected of waiting.
 func (o *operator) readAdvice() {
-	patience := 6 * time.Second
+	timeout := 6 * time.Second
 	if o.topology == manual {
-		patience = 2 * time.Second
+		timeout = 2 * time.Second
 	}
 	standing := make(map[advice]time.Time)
 	for _, n := range o.connected() {
@@ -149,7 +149,7 @@ func (o *operator) readAdvice() {
 		if !known {
 			since = time.Now()
 		}
-		if time.Since(since) > patience {
+		if time.Since(since) > timeout {
 			if o.follow(a, status) {
 				clear(o.advised)
 				return

@@ -31,7 +31,7 @@ func TestOnlyReplicaIsLost(t *testing.T) {
 
 	// At another address the new replica is no proof that the old one is gone.
 	g[1].must(g[1].Kill())
-	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...)
 	step := "SYNCGROUP FORGET " + g[1].address()
 	g[0].awaitInfo("sync_promise_reason", step)
 	g[0].await(step, "OK")
@@ -121,7 +121,7 @@ func TestGroupFollowsRedis(t *testing.T) {
 			t.Parallel()
 			redis := startMember(t, nil, "127.0.0.1", false)
 			redis.want("SET x redis", "OK")
-			g := group{startMember(t, nil, "127.0.0.1", true, patient...)}
+			g := group{startMember(t, nil, "127.0.0.1", true, longTimeout...)}
 			if size > 1 {
 				g = startGroup(t, size)
 			}
@@ -188,11 +188,11 @@ func TestReplicaMovesToAnotherGroup(t *testing.T) {
 // The replica without the setting has connected first.
 func TestFailoverChoosesAMember(t *testing.T) {
 	t.Parallel()
-	master := startMember(t, nil, "127.0.0.1", true, patient...)
+	master := startMember(t, nil, "127.0.0.1", true, longTimeout...)
 	outsider := startMember(t, nil, "127.0.0.1", true, master.asMaster()...)
 	outsider.awaitInfo("master_link_status", "up")
 	master.want("FAILOVER", "-ERR FAILOVER requires a connected replica with min-sync-replicas")
-	successor := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster())...)
+	successor := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, master.asMaster())...)
 	group{master, successor}.awaitWhole()
 	master.await(fmt.Sprint("FAILOVER TO ", outsider.host, " ", outsider.port), "-ERR FAILOVER target replica does not have min-sync-replicas")
 	master.await("FAILOVER", "OK")
@@ -208,11 +208,11 @@ func TestFailoverChoosesAMember(t *testing.T) {
 // One member has a link under its address, and one has not.
 func TestFailoverPrefersACertainMember(t *testing.T) {
 	t.Parallel()
-	master := startMember(t, nil, "127.0.0.1", true, patient...)
+	master := startMember(t, nil, "127.0.0.1", true, longTimeout...)
 	startMember(t, nil, "127.0.0.1", true, master.asMaster()...).awaitInfo("master_link_status", "up")
 	g := group{master}
 	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, master.asMaster())...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, master.asMaster())...))
 	}
 	g.awaitWhole()
 	g[1].want("CONFIG SET replica-announce-ip localhost", "OK")
@@ -228,14 +228,14 @@ func TestSalvageKeepsTheDataOfReplicasThatAreNoMembers(t *testing.T) {
 	g[0].want("SET x acknowledged", "OK")
 	g[1].must(g[1].Kill())
 	g[2].must(g[2].Kill())
-	first := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	first := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...)
 	// A change that has begun cannot end, so no other one begins. If the master misses both replicas first, none begins at all.
 	wait.For(t, "the master can admit nobody", func() bool {
 		reason := g[0].info()["sync_promise_reason"]
 		return first.info()["sync_members_changing"] == "1" || strings.Contains(reason, g[1].address()) && strings.Contains(reason, g[2].address())
 	}, g[0].explain)
 	first.must(first.Kill())
-	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	next := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...)
 	next.awaitInfo("sync_promise_reason", "not a member")
 	if out, err := exec.Command(peer.Binary(t), "health", "-s", next.Sock()).CombinedOutput(); err == nil {
 		t.Errorf("a rolling restart would go on: %s", out)
@@ -253,7 +253,7 @@ func TestSalvageKeepsTheDataOfReplicasThatAreNoMembers(t *testing.T) {
 func TestSalvageFindsTheReplicaOfAnotherMember(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3, "--save", "")
-	chained := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[1].asMaster())...)
+	chained := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[1].asMaster())...)
 	g[0].want("SET x acknowledged", "OK")
 	chained.await("GET x", "acknowledged")
 	chained.awaitInfo("sync_members", "3")
@@ -305,7 +305,7 @@ func checkRefusedSalvage(t *testing.T) bool {
 	g := startGroup(t, 3, args...)
 	excluded := g[2]
 	excluded.must(excluded.Pause())
-	g[2] = startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, args, g[0].asMaster())...)
+	g[2] = startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, args, g[0].asMaster())...)
 	g.awaitWhole().want("SET x acknowledged", "OK")
 	g[0].must(g[0].Kill())
 	g[1].must(g[1].Kill())

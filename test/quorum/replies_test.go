@@ -203,7 +203,7 @@ func TestProgramsGetErrors(t *testing.T) {
 func TestChainsAndCopiedFiles(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 2)
-	last := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[1].asMaster())...)
+	last := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[1].asMaster())...)
 	g[0].want("SET x 1", "OK")
 	last.await("GET x", "1")
 

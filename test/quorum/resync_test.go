@@ -95,7 +95,7 @@ func TestNewcomerWithOldKeysIsPromoted(t *testing.T) {
 	newcomer.want("SAVE", "OK")
 	group{newcomer}.stop()
 	g[0].want("CONFIG SET repl-diskless-sync-delay 600", "OK")
-	newcomer.must(newcomer.StartAgainWith(slices.Concat(patient, g[0].asMaster())...))
+	newcomer.must(newcomer.StartAgainWith(slices.Concat(longTimeout, g[0].asMaster())...))
 	newcomer.awaitLog("the master of epoch 1 of its group")
 	g[0].must(g[0].Kill())
 	newcomer.lead()

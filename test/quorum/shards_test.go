@@ -166,7 +166,7 @@ func TestServerOutsideOfTheClusterIsNoMember(t *testing.T) {
 	shard := startNodes(t, 2)
 	formCluster(shard)
 	shard.awaitWhole().want("SET b acknowledged", "OK")
-	outside := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, shard[0].asMaster())...)
+	outside := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, shard[0].asMaster())...)
 	outside.awaitInfo("sync_promise_reason", "cannot be a member")
 	outside.await("GET b", "acknowledged")
 	outside.lead()
@@ -181,7 +181,7 @@ func TestReplicaRemembersThatItsMasterHasNoGroup(t *testing.T) {
 	start := func(args ...string) *member {
 		return startMember(t, nil, "127.0.0.1", true, append(asNode(t, 2000), args...)...)
 	}
-	master, replica := start(), start(slices.Concat(patient, []string{"--cluster-replica-no-failover", "yes"})...)
+	master, replica := start(), start(slices.Concat(longTimeout, []string{"--cluster-replica-no-failover", "yes"})...)
 	formCluster(group{master, replica}, group{start()}, group{start()})
 	master.await("SET b kept", "OK")
 	replica.await("DBSIZE", "1")
@@ -201,7 +201,7 @@ func TestReplicaDoubtsThatItsMasterHasNoGroup(t *testing.T) {
 	start := func(args ...string) *member {
 		return startMember(t, nil, "127.0.0.1", true, append(asNode(t, 2000), args...)...)
 	}
-	waiting := slices.Concat(patient, []string{"--cluster-replica-no-failover", "yes"})
+	waiting := slices.Concat(longTimeout, []string{"--cluster-replica-no-failover", "yes"})
 	master, away, sibling := start(), start(waiting...), start(waiting...)
 	formCluster(group{master, away, sibling}, group{start()}, group{start()})
 	master.await("SET b old", "OK")

@@ -21,7 +21,7 @@ func TestMemberStartsWithoutTheSetting(t *testing.T) {
 	t.Parallel()
 	g := group{startMember(t, nil, "127.0.0.1", true, "--min-sync-timeout", "600000")}
 	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...))
 	}
 	g[0].want("CONFIG SET min-sync-replicas 1", "OK")
 	g.awaitWhole().want("SET x acknowledged", "OK")
@@ -106,7 +106,7 @@ func TestFormerMasterStartsWithoutItsGroupFileAndItsOffset(t *testing.T) {
 	g[0].must(g[0].StartAgain())
 	g[0].awaitInfo("sync_promise_reason", fmt.Sprintf("run REPLICAOF %s %d here", g[1].host, g[1].port))
 
-	added := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...)
+	added := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...)
 	added.awaitInfo("sync_promise_reason", "not a member of the group yet")
 	g[0].awaitInfo("sync_members", "1")
 
@@ -119,14 +119,14 @@ func TestFormerMasterStartsWithoutItsGroupFileAndItsOffset(t *testing.T) {
 // and without its data.
 func startWithEmptyFounder(t *testing.T) group {
 	g := group{startMember(t, nil, "127.0.0.1", true, "--save", "")}
-	g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...), startMember(t, nil, "127.0.0.1", true, patient...))
+	g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...), startMember(t, nil, "127.0.0.1", true, longTimeout...))
 	g[2].follow(g[0]) // by which an operator accepts the data that the master has now, and no later ones
 	g[0].want("SET x kept", "OK")
 	g[1].await("GET x", "kept")
 	g[2].await("GET x", "kept")
 	g[2].want("SYNCGROUP FORGET nobody", "-ERR") // the group's machine has looked at the link since
 	g[0].must(g[0].Kill())
-	g[0].must(g[0].StartAgainWith(patient...))
+	g[0].must(g[0].StartAgainWith(longTimeout...))
 	for _, m := range g[1:] { // a REPLICAOF accepts the empty data only after the replica has refused them
 		m.awaitInfo("sync_promise_reason", "the master is empty. If the master has lost its data, run REPLICAOF NO ONE on one replica, and REPLICAOF with its address")
 	}
@@ -203,7 +203,7 @@ func TestCopyOfAMembersDisk(t *testing.T) {
 		original.must(err)
 		dir := t.TempDir()
 		original.must(os.WriteFile(filepath.Join(dir, "copy.json"), text, 0o644))
-		args := slices.Concat(patient, []string{"--dir", dir, "--min-sync-file", "copy.json"})
+		args := slices.Concat(longTimeout, []string{"--dir", dir, "--min-sync-file", "copy.json"})
 		if original == g[0] { // without replicaof the copy is a server of its own, as in a staging system
 			startMember(t, nil, "127.0.0.1", true, args...).awaitLog("is the master of epoch 1")
 		} else {
@@ -276,9 +276,9 @@ func TestCopyOnAnotherPort(t *testing.T) {
 	}
 	g[0].want("FLUSHALL", "OK")
 	startMember(t, nil, "127.0.0.1", true, "--dir", dirs[0], "--appendonly", "yes").await("GET x", "copied")
-	withSetting := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dirs[1], "--appendonly", "yes"})...)
+	withSetting := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, []string{"--dir", dirs[1], "--appendonly", "yes"})...)
 	withSetting.awaitLog("is the master of epoch 1")
-	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--dir", dirs[2], "--appendonly", "yes"}, withSetting.asMaster())...)
+	replica := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, []string{"--dir", dirs[2], "--appendonly", "yes"}, withSetting.asMaster())...)
 	group{withSetting, replica}.awaitWhole().want("GET x", "copied")
 	g.awaitWhole()
 }
@@ -377,12 +377,12 @@ func TestSalvagedServerKeepsItsData(t *testing.T) {
 // nobody polls it.
 func TestMasterGoesBackToBeforeItsReplicas(t *testing.T) {
 	t.Parallel()
-	g := group{startMember(t, nil, "127.0.0.1", true, patient...)}
+	g := group{startMember(t, nil, "127.0.0.1", true, longTimeout...)}
 	g[0].awaitLog("is the master of epoch 1")
 	old, err := os.ReadFile(g[0].stateFile())
 	g[0].must(err)
 	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...))
 	}
 	g.awaitWhole().want("SET x acknowledged", "OK")
 	for _, master := range g[:2] {

@@ -16,7 +16,7 @@ func TestWarningWhenNoElectionCouldSucceed(t *testing.T) {
 	g := startGroup(t, 3)
 	g[0].awaitInfo("sync_failover_possible", "1")
 	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...))
 	}
 	g.awaitWhole()
 	g[1].must(g[1].Kill())
@@ -149,9 +149,9 @@ func TestMasterThatRefusesWritesBecauseOfMinReplicasToWrite(t *testing.T) {
 
 func TestNoFailoverToReplicasThatCannotTakeTheData(t *testing.T) {
 	t.Parallel()
-	g := group{startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, []string{"--databases", "32"})...)}
+	g := group{startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, []string{"--databases", "32"})...)}
 	for range 2 {
-		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, g[0].asMaster())...))
+		g = append(g, startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, g[0].asMaster())...))
 	}
 	g.awaitWhole().send("SELECT 20", "SET x 1")
 	g[0].awaitInfo("sync_warning", "cannot take the data")

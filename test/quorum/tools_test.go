@@ -28,7 +28,7 @@ func TestManagerAndMessagesInACluster(t *testing.T) {
 	var all group
 	create := []string{"create", "--cluster-replicas", "1", "--cluster-yes"}
 	for range 6 {
-		m := startMember(t, nil, "127.0.0.1", true, slices.Concat(patient, deploy.InCluster(t, 600000))...)
+		m := startMember(t, nil, "127.0.0.1", true, slices.Concat(longTimeout, deploy.InCluster(t, 600000))...)
 		all, create = append(all, m), append(create, m.address())
 	}
 	manage(t, create...)

@@ -146,7 +146,7 @@ func TestClientsLeaveAVanishedHost(t *testing.T) {
 	for name, write := range writes {
 		clients.Go(func() {
 			for err := write(); err != nil; err = write() {
-				if time.Since(from) > patience {
+				if time.Since(from) > waitTimeout {
 					t.Errorf("%s: still %v", name, err)
 					return
 				}

@@ -19,7 +19,7 @@ func (r *Ring) shutDown(servers ...*Server) {
 		}
 	}
 	for _, s := range servers {
-		if err := s.AwaitEnd(patience); err != nil {
+		if err := s.AwaitEnd(waitTimeout); err != nil {
 			r.T.Fatal(err)
 		}
 	}
@@ -147,7 +147,7 @@ func TestWaitsOfAShutdownShareOneTimeout(t *testing.T) {
 	if longest > timeoutMs/2 {
 		t.Errorf("after the handover the master waits for %d ms more", longest)
 	}
-	if err := master.AwaitEnd(patience); err != nil {
+	if err := master.AwaitEnd(waitTimeout); err != nil {
 		t.Fatal(err)
 	}
 	if err := replica.Kill(); err != nil {

@@ -34,7 +34,7 @@ const (
 	// downAfter is down-after-milliseconds of all masters, unless the Plan has another value. On a busy machine
 	// a Sentinel or a master may stand still for a second, and no test wants a failover because of that.
 	downAfter    = 2000
-	patience     = 2 * time.Minute // longest wait for one condition
+	waitTimeout  = 2 * time.Minute // longest wait for one condition
 	pollInterval = 10 * time.Millisecond
 )
 

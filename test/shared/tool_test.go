@@ -21,8 +21,8 @@ import (
 func TestMain(m *testing.M) { peer.Main(m) }
 
 const (
-	cartCode = "#!lua name=cart\nredis.register_function{function_name='total', callback=function() return 7 end, flags={'no-writes'}}\n"
-	patience = "60" // seconds for which the tool waits for a node on a busy machine
+	cartCode    = "#!lua name=cart\nredis.register_function{function_name='total', callback=function() return 7 end, flags={'no-writes'}}\n"
+	waitTimeout = "60" // seconds for which the tool waits for a node on a busy machine
 )
 
 var ours = deploy.Spec{Ours: true}
@@ -42,7 +42,7 @@ func at(t *testing.T, n deploy.Node, options ...string) tool {
 }
 
 func (k tool) try(command string, args ...string) (output string, ok bool) {
-	words := append([]string{"shared", command, "-t", patience}, k.options...)
+	words := append([]string{"shared", command, "-t", waitTimeout}, k.options...)
 	cmd := exec.Command(peer.Binary(k.t), append(append(words, k.address), args...)...)
 	cmd.Env, cmd.Stdin = append(os.Environ(), "REDISCLI_AUTH=", "KVORUM_SENTINEL_AUTH="), strings.NewReader(k.stdin)
 	out, err := cmd.CombinedOutput()

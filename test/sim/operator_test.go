@@ -12,8 +12,8 @@ import (
 // Damage to the members of a group, and the operator who repairs what a group cannot repair by itself.
 
 const (
-	faultsPerRound = 6
-	patienceMs     = 8000 // before each step of the operator
+	faultsPerRound  = 6
+	operatorDelayMs = 8000 // before each step of the operator
 )
 
 // pause returns the time between two faults. Half of them come while the machines still react to the last one.
@@ -70,7 +70,7 @@ func (s *syncWorld) newOperator() *operator {
 
 // step takes at most one step, and repeats one only after it has tried all others.
 func (o *operator) step() {
-	if o.w.now-o.actedAt < patienceMs {
+	if o.w.now-o.actedAt < operatorDelayMs {
 		return
 	}
 	o.actedAt = o.w.now

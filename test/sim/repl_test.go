@@ -109,7 +109,7 @@ func (w *world) heal() {
 			n.step(repl.ReplicaOf{Host: hostIP, Port: to, By: "test"})
 		}
 	}
-	const patience = 16 // minutes: a replica whose synchronizations fail again and again rests for up to 15
+	const timeoutMinutes = 16 // minutes: a replica whose synchronizations fail again and again rests for up to 15
 	for minute := 1; ; minute++ {
 		w.run(60_000)
 		w.write(w.nodes[0])
@@ -119,7 +119,7 @@ func (w *world) heal() {
 		if late < 0 {
 			return
 		}
-		if n := w.nodes[late]; minute == patience {
+		if n := w.nodes[late]; minute == timeoutMinutes {
 			w.fail("node %d has %d bytes, node 0 %d; link %+v", n.id, len(n.log), len(w.nodes[0].log), n.m.Link())
 		}
 	}

@@ -26,8 +26,8 @@ import (
 
 func TestMain(m *testing.M) { peer.Main(m) }
 
-// patience is the time limit of connections. It only ends tests that hang.
-const patience = time.Minute
+// waitTimeout is the time limit of connections. It only ends tests that hang.
+const waitTimeout = time.Minute
 
 // kinds has the letter of each kind of server, as packages ring and cluster want it.
 var kinds = map[string]string{"kvorum": "k", "redis": "r"}
@@ -66,7 +66,7 @@ func follow(t *testing.T, how func(context.Context, topology.Options) *topology.
 		if secure != nil {
 			conn = tls.Client(conn, secure)
 		}
-		return client.New(conn, patience), nil
+		return client.New(conn, waitTimeout), nil
 	}
 	o.DialSentinel, o.Changed = o.DialServer, f.newest.Store
 	o.Log, o.Title = logx.New(logx.Options{Stdout: &f.log}), "Pool test"

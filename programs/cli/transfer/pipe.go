@@ -35,7 +35,7 @@ func (a answers) report(t *tool.Tool) error {
 
 // Pipe sends requests in the Redis protocol from in to the server as they are, and counts the replies.
 // patience limits the wait for replies after the last request; 0 means for ever.
-func Pipe(t *tool.Tool, in io.Reader, patience time.Duration) error {
+func Pipe(t *tool.Tool, in io.Reader, timeout time.Duration) error {
 	if t.Cluster {
 		return pipeCluster(t, in)
 	}
@@ -69,8 +69,8 @@ func Pipe(t *tool.Tool, in io.Reader, patience time.Duration) error {
 	}
 	for {
 		var late <-chan time.Time
-		if patience > 0 {
-			late = time.After(patience)
+		if timeout > 0 {
+			late = time.After(timeout)
 		}
 		select {
 		case <-heard:
@@ -83,7 +83,7 @@ func Pipe(t *tool.Tool, in io.Reader, patience time.Duration) error {
 		case <-late:
 			_ = n.Conn.Close() // ends count, whose figures are needed
 			o := <-done
-			fmt.Fprintf(t.Err, "No replies for %d seconds: exiting.\n", int(patience.Seconds()))
+			fmt.Fprintf(t.Err, "No replies for %d seconds: exiting.\n", int(timeout.Seconds()))
 			o.errors++ // as in redis-cli, the timeout counts as an error
 			return o.report(t)
 		}

@@ -15,8 +15,8 @@ import (
 	"kvorum/resp"
 )
 
-// patience is the time limit of sending, long enough never to be reached by a server that lives.
-const patience = 365 * 24 * time.Hour
+// sendTimeout is the time limit of sending, long enough never to be reached by a server that lives.
+const sendTimeout = 365 * 24 * time.Hour
 
 // LoginError says that a connected server has refused a part of the login. The connection can be
 // used nevertheless.
@@ -55,7 +55,7 @@ func (t *Target) Raw(commands [][]string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := client.New(conn, patience)
+	c := client.New(conn, sendTimeout)
 	c.WaitForReplies()
 	err = t.login(c)
 	for i := 0; i < len(commands) && err == nil; i++ {
@@ -83,7 +83,7 @@ func (t *Target) Dial() (*client.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := client.New(conn, patience)
+	c := client.New(conn, sendTimeout)
 	c.WaitForReplies()
 	return c, t.login(c)
 }

@@ -13,8 +13,8 @@ import (
 	"kvorum/kvorumtest"
 )
 
-// patience only ends tests that hang.
-const patience = 3 * time.Minute
+// hangTimeout only ends tests that hang.
+const hangTimeout = 3 * time.Minute
 
 // pods is a cluster on a single machine. Its masters are listed first.
 type pods struct {
@@ -28,7 +28,7 @@ const keptKey = "{" + unevenKey + "}kept"
 func startPods(t *testing.T, masters, replicas int) pods {
 	t.Parallel()
 	d := kvorumtest.Cluster(t, masters, replicas, "cluster-node-timeout 15000")
-	dialer := func() (client.Dialer, error) { return client.Dialer{Timeout: patience}, nil }
+	dialer := func() (client.Dialer, error) { return client.Dialer{Timeout: hangTimeout}, nil }
 	p := pods{&bootstrap.Cluster{Nodes: d.Addrs(), Create: true, Dialer: dialer, Logf: t.Logf}, t}
 	p.ask("SET", keptKey, "value")
 	return p
@@ -54,7 +54,7 @@ func (p pods) ask(words ...string) int64 {
 // resize runs the job, and checks its result.
 func (p pods) resize(nodes, replicas int) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), hangTimeout)
 	defer cancel()
 	leaving := p.Nodes[nodes:]
 	p.Nodes, p.Replicas = p.Nodes[:nodes], replicas

@@ -97,10 +97,10 @@ func (m *Member) watchSentinels(anew bool) {
 
 // dialer returns a function that connects to a server or a Sentinel.
 func dialer(password string) func(ctx context.Context, address string) (*client.Conn, error) {
-	const patience = 5 * time.Second
+	const timeout = 5 * time.Second
 	access := proxy.Access{Password: password}
 	return func(ctx context.Context, address string) (*client.Conn, error) {
-		return access.Connect(ctx, address, patience)
+		return access.Connect(ctx, address, timeout)
 	}
 }
 

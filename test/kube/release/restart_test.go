@@ -62,7 +62,7 @@ func (d *deployment) restartWithLateMaster(group []string) (conclusive bool) {
 	var old []*core.Pod
 	// An overloaded kubelet needs most of the default grace period to start a hook and to notice its end, and then kills the
 	// hooks that still run. TestDeletingAllPodsLosesNoWrite shows that the pods themselves keep within that period.
-	grace := new(int64(patience.Seconds()))
+	grace := new(int64(waitTimeout.Seconds()))
 	d.hold(master)
 	d.during(func() {
 		old = d.beginEnd(others, grace)

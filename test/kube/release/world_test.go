@@ -22,7 +22,7 @@ import (
 	"kvorum/test/kube/node"
 )
 
-var patience = flag.Duration("patience", 15*time.Minute, "longest wait for a condition or for Helm; it only ends tests that hang")
+var waitTimeout = flag.Duration("patience", 15*time.Minute, "longest wait for a condition or for Helm; it only ends tests that hang")
 
 // worlds counts the worlds of this process.
 var worlds atomic.Int32
@@ -150,8 +150,8 @@ func (w *world) await(what string, wrong func() string) {
 		if last == "" {
 			return
 		}
-		if time.Since(began) > *patience {
-			w.Fatalf("waited %v in vain for %s: %s", *patience, what, last)
+		if time.Since(began) > *waitTimeout {
+			w.Fatalf("waited %v in vain for %s: %s", *waitTimeout, what, last)
 		}
 	}
 }
@@ -182,7 +182,7 @@ func (w *world) shell(script string) {
 
 // runHelm returns when Helm's last hook has ended. It does not wait for the pods.
 func (w *world) runHelm(words ...string) error {
-	_, err := node.Run(append([]string{node.Helm(w.helmVersion), "--namespace", w.namespace, "--timeout", patience.String()}, words...)...)
+	_, err := node.Run(append([]string{node.Helm(w.helmVersion), "--namespace", w.namespace, "--timeout", waitTimeout.String()}, words...)...)
 	return err
 }
 
