@@ -48,7 +48,7 @@ type Backup struct {
 }
 
 // backupOf adds what the servers know to the last result of watchBackup, which may be nil.
-func backupOf(p *Picture, watched *Backup) *Backup {
+func backupOf(p *Overview, watched *Backup) *Backup {
 	b := *cmp.Or(watched, &Backup{})
 	told, mayExist := false, watched != nil
 	for _, n := range p.Where((*Node).answers) {

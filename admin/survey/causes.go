@@ -147,7 +147,7 @@ func (p *Problem) configure(n *Node, command string) {
 }
 
 // serversOf returns the master of a group, and then its replicas.
-func (p *Picture) serversOf(g *Group) []*Node {
+func (p *Overview) serversOf(g *Group) []*Node {
 	servers := []*Node{p.Node(g.Master)}
 	for _, address := range g.Replicas {
 		servers = append(servers, p.Node(address))

@@ -78,7 +78,7 @@ func TestWhatIsAProblemAndWhatANote(t *testing.T) {
 		"serving_state:recovering":                       "recovering/",
 		"serving_state:final-save":                       "stopping/",
 	} {
-		p := pictureOf(map[string][]string{"a:1": {"role:master;" + info}})
+		p := overviewOf(map[string][]string{"a:1": {"role:master;" + info}})
 		if have := keysOf(p.Problems) + "/" + keysOf(notesOf(p)); have != want {
 			t.Errorf("%s: have %q, want %q", info, have, want)
 		}
@@ -87,14 +87,14 @@ func TestWhatIsAProblemAndWhatANote(t *testing.T) {
 
 func TestServersShareTheMemoryOfTheirHost(t *testing.T) {
 	info := []string{"role:master;used_memory_rss:45;total_system_memory:100"}
-	notes := notesOf(pictureOf(map[string][]string{"a:1": info, "a:2": info, "b:1": info}))
+	notes := notesOf(overviewOf(map[string][]string{"a:1": info, "a:2": info, "b:1": info}))
 	if keysOf(notes) != "memory.host" || notes[0].Says.Args[0] != "a" {
 		t.Error(notes)
 	}
 }
 
 func TestNodeThatWasNotHeardIsAProblem(t *testing.T) {
-	p := pictureOf(map[string][]string{"a:1": {"role:master"}, "b:1": nil}).withUnexamined()
+	p := overviewOf(map[string][]string{"a:1": {"role:master"}, "b:1": nil}).withUnexamined()
 	if keysOf(p.Problems) != "unexamined" {
 		t.Error(p.Problems)
 	}
@@ -104,7 +104,7 @@ func TestOutageEndsBeforeTheHostReturns(t *testing.T) {
 	host, master := Problem{Level: Bad, Says: text.Say("problem.machine")}, Problem{Level: Bad, Says: text.Say("problem.master.failed")}
 	var j journal
 	for i, problems := range [][]Problem{{host, master}, {host, master}, {host}, {host}} {
-		j.timeOutage(&Picture{AtMs: 3000 * int64(i+1), Problems: problems})
+		j.timeOutage(&Overview{AtMs: 3000 * int64(i+1), Problems: problems})
 	}
 	if len(j.events) != 1 || !strings.Contains(j.events[0].Says.Error(), "ended after about 6 s") {
 		t.Error(j.events)
@@ -113,7 +113,7 @@ func TestOutageEndsBeforeTheHostReturns(t *testing.T) {
 
 func TestReplicaWithAFailedDiskIsNoReserve(t *testing.T) {
 	for state, fatal := range map[string]bool{"ok": false, "disk-failing": true, "disk-stalled": true} {
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": {"role:master"},
 			"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:up;serving_state:" + state},
 		})

@@ -132,6 +132,6 @@ func (d *diagnosis) clientUsage(level string) {
 }
 
 // dayIn returns the date some seconds after the picture.
-func (p *Picture) dayIn(seconds int64) string {
+func (p *Overview) dayIn(seconds int64) string {
 	return time.UnixMilli(p.AtMs + 1000*seconds).UTC().Format(time.DateOnly)
 }

@@ -140,7 +140,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 }
 
 // groupsOfCluster adds the shards of the cluster to a picture.
-func (s *Survey) groupsOfCluster(p *Picture) {
+func (s *Survey) groupsOfCluster(p *Overview) {
 	p.Cluster = true
 	byID := map[string]*Node{}
 	for i := range s.view.lines {
@@ -186,7 +186,7 @@ func (s *Survey) groupsOfCluster(p *Picture) {
 }
 
 // compareGroups orders shards by their first slot. Groups without slots come last.
-func (p *Picture) compareGroups(a, b *Group) int {
+func (p *Overview) compareGroups(a, b *Group) int {
 	first := func(g *Group) int {
 		if n := p.Node(g.Master); len(n.Slots) > 0 {
 			return n.Slots[0][0]

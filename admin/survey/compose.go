@@ -12,8 +12,8 @@ import (
 )
 
 // compose returns the nodes and groups as the members describe them.
-func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
-	p := &Picture{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}, byAlias: map[string]*Node{}}
+func (s *Survey) compose(rings []*ring, before *Overview) *Overview {
+	p := &Overview{AtMs: time.Now().UnixMilli(), byAddress: map[string]*Node{}, byAlias: map[string]*Node{}}
 	p.suspicions = map[string]time.Time{}
 	if before != nil {
 		p.formerSuspicions = before.suspicions
@@ -77,7 +77,7 @@ func (s *Survey) compose(rings []*ring, before *Picture) *Picture {
 }
 
 // groupTheRest makes groups of the servers that no Sentinel has listed. The replica of a replica is in the group of the master at the top.
-func (p *Picture) groupTheRest() {
+func (p *Overview) groupTheRest() {
 	groups := map[string]*Group{}
 	for _, g := range p.Groups {
 		for _, address := range append(g.Replicas, g.Master) {
@@ -112,7 +112,7 @@ func (p *Picture) groupTheRest() {
 
 // assumeMasters makes masters of a proxy's backends that have never answered: they have keys all the same. If there are enough masters
 // without them, the proxy reaches those by other addresses, such as their TLS ports.
-func (p *Picture) assumeMasters() {
+func (p *Overview) assumeMasters() {
 	known := len(p.Where(func(n *Node) bool { return n.Role == Master }))
 	for _, proxy := range p.Nodes {
 		if p.Cluster || len(proxy.masters) <= known {
@@ -187,7 +187,7 @@ func (m *member) node() *Node {
 
 // nameOf returns the name of a deployment: the one that was given, or else that of its proxy pool, or that of the only master
 // that its Sentinels monitor, or the first address.
-func (s *Survey) nameOf(p *Picture) string {
+func (s *Survey) nameOf(p *Overview) string {
 	name := s.options.Name
 	for _, n := range p.Nodes {
 		if n.Role == Proxy {

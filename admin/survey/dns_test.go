@@ -19,7 +19,7 @@ func TestSlowDNSExplainsOnlyMissingConnections(t *testing.T) {
 		{"down", Silent, false, "master.manual/dns.own dns"},
 		{"up", Silent, true, "dns.own (master.manual)/dns"},
 	} {
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": {"role:master"},
 			"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:" + test.link + ";dns_slow:" + slow.String()},
 		})

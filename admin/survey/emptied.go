@@ -64,7 +64,7 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 }
 
 // FormerReplicas returns the masters that have been replicas of a group's master, or that continue the history of one of its replicas.
-func (p *Picture) FormerReplicas(g *Group) []*Node {
+func (p *Overview) FormerReplicas(g *Group) []*Node {
 	return p.Where(func(n *Node) bool {
 		before := n.member.info.Position.Parent()
 		continues := func(replica string) bool { return before.SameStream(p.Node(replica).member.info.Position) }

@@ -21,7 +21,7 @@ func TestLagNeedsAComparableOffset(t *testing.T) {
 			master = append(master, fmt.Sprint("role:master;master_replid:a;master_repl_offset:", 100*second))
 			replica = append(replica, "role:slave;master_host:a;master_port:1;"+state)
 		}
-		total := pictureOf(map[string][]string{"a:1": master, "b:1": replica}).Total
+		total := overviewOf(map[string][]string{"a:1": master, "b:1": replica}).Total
 		if total.LagKnown != wantKnown || (total.BehindMs > 0) != wantKnown || (pointOf(&total)[SeriesLag] != unmeasured) != wantKnown {
 			t.Errorf("%s: the lag is %d ms, known: %v", state, total.BehindMs, total.LagKnown)
 		}
@@ -31,7 +31,7 @@ func TestLagNeedsAComparableOffset(t *testing.T) {
 // Rates come from counters, and the latency from the commands of clients, weighted by their number.
 func TestRatesAndLatency(t *testing.T) {
 	const idle = "role:master;cmdstat_info:calls=1,usec=900"
-	p := pictureOf(map[string][]string{
+	p := overviewOf(map[string][]string{
 		"a:1": {idle, "role:master;cmdstat_info:calls=2,usec=1800;cmdstat_cluster|nodes:calls=1,usec=500;cmdstat_get:calls=30,usec=60;" +
 			"keyspace_hits:27;keyspace_misses:3;evicted_keys:4;expired_keys:5;total_net_input_bytes:600;total_net_output_bytes:700;" +
 			"rdb_changes_since_last_save:8;aof_rewrite_in_progress:1"},
@@ -59,8 +59,8 @@ func TestComparisonIsBounded(t *testing.T) {
 	for i := range comparedMax + 3 {
 		replies[fmt.Sprint("a:", 100+i)] = []string{fmt.Sprint("role:master;connected_clients:", i)}
 	}
-	s := &Survey{picture: pictureOf(replies)}
-	s.history.add(s.picture)
+	s := &Survey{overview: overviewOf(replies)}
+	s.history.add(s.overview)
 	c := s.Compare(SeriesClients, time.Hour)
 	if len(c.Lines) != comparedMax || c.Others != 3 || c.Lines[0].Address != "a:103" {
 		t.Fatalf("the comparison has %d lines and %d others: %v", len(c.Lines), c.Others, c.Lines)

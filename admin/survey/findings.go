@@ -16,7 +16,7 @@ type finding struct {
 }
 
 // findings returns the findings of one kind, once for each address.
-func (p *Picture) findings(kind nodeinfo.FindingKind) (found []finding) {
+func (p *Overview) findings(kind nodeinfo.FindingKind) (found []finding) {
 	for _, sentinel := range p.Where((*Node).answers) {
 		for _, f := range sentinel.member.info.Findings {
 			if f.Kind != kind || slices.ContainsFunc(found, func(known finding) bool { return known.At == f.At }) {
@@ -77,7 +77,7 @@ func (d *diagnosis) sentinelNotes() {
 }
 
 // refusesPromotion reports whether all replicas of a group refuse a command that their promotion needs.
-func (p *Picture) refusesPromotion(g *Group) bool {
+func (p *Overview) refusesPromotion(g *Group) bool {
 	willing := p.serversOf(g)[1:]
 	for _, f := range p.findings(nodeinfo.RefusesFailover) {
 		willing = slices.DeleteFunc(willing, func(n *Node) bool { return n == f.about })

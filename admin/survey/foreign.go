@@ -68,7 +68,7 @@ func (m *member) isMisled(master *member) bool {
 }
 
 // ReachableAt returns an address of a server that is no loopback address, if one is known; else the given one.
-func (p *Picture) ReachableAt(address string) string {
+func (p *Overview) ReachableAt(address string) string {
 	if host, _ := reach.Split(address); !reach.IsLoopback(host) {
 		return address
 	}
@@ -81,7 +81,7 @@ func (p *Picture) ReachableAt(address string) string {
 }
 
 // Misled returns a replica whose master's address leads the dashboard to another server, or nil.
-func (p *Picture) Misled() *Node {
+func (p *Overview) Misled() *Node {
 	for _, n := range p.Nodes {
 		if n.misled {
 			return n

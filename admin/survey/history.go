@@ -104,7 +104,7 @@ type history struct {
 	tracks map[string]*track
 }
 
-func (h *history) add(p *Picture) {
+func (h *history) add(p *Overview) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.tracks == nil {
@@ -182,7 +182,7 @@ func (s *Survey) Compare(series int, span time.Duration) (c Comparison) {
 	if series >= seriesCount {
 		return c
 	}
-	p, _ := s.Picture()
+	p, _ := s.Overview()
 	now := time.Now()
 	for _, n := range p.Where((*Node).HasData) {
 		chart := s.history.chart(n.Address, span, now)

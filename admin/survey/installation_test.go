@@ -21,7 +21,7 @@ func TestInstallationsAreCompared(t *testing.T) {
 		"added again":         {second + "@removed_hosts:b", "@id:x;@revision:3;@digest:cc", "problem.change.revisions a: 2 (bb); b: 3 (cc)"},
 	} {
 		expand := strings.NewReplacer("@", "deployment_").Replace
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": {"role:master;" + expand(c.master)},
 			"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:up;" + expand(c.replica)},
 		})
@@ -48,7 +48,7 @@ func TestKindOfReplication(t *testing.T) {
 		Synchronous:        {"a:1": nil, "b:1": {replica + sync}},
 		MixedReplication:   {"a:1": {master}, "b:1": {master + sync}},
 	} {
-		if have := pictureOf(replies).Replication; have != want {
+		if have := overviewOf(replies).Replication; have != want {
 			t.Errorf("have %s, want %s", have, want)
 		}
 	}

@@ -27,14 +27,14 @@ type movedSlots struct {
 	count int
 }
 
-func (j *journal) add(p *Picture, level string, says text.Phrase) Event {
+func (j *journal) add(p *Overview, level string, says text.Phrase) Event {
 	e := Event{p.AtMs, level, p.namedPhrase(says)}
 	j.events = append([]Event{e}, j.events[:min(len(j.events), eventsMax-1)]...)
 	return e
 }
 
 // compare notes what has changed between two pictures, and returns all events.
-func (j *journal) compare(before, now *Picture) []Event {
+func (j *journal) compare(before, now *Overview) []Event {
 	if before.Ready {
 		j.compareNodes(before, now)
 	} else {
@@ -66,7 +66,7 @@ var outages = []string{
 }
 
 // timeOutage notes when an outage has ended, which may be long before all nodes are healthy.
-func (j *journal) timeOutage(now *Picture) {
+func (j *journal) timeOutage(now *Overview) {
 	out := slices.ContainsFunc(now.Problems, func(p Problem) bool { return p.Level == Bad && slices.Contains(outages, p.Says.Key) })
 	switch {
 	case out && j.outageSinceMs == 0:
@@ -77,7 +77,7 @@ func (j *journal) timeOutage(now *Picture) {
 	}
 }
 
-func (j *journal) compareNodes(before, now *Picture) {
+func (j *journal) compareNodes(before, now *Overview) {
 	if before.sites != nil && now.sites != nil && before.sites.Active != now.sites.Active {
 		j.add(now, Note, text.Say("event.site", now.sites.Active))
 	}
@@ -103,7 +103,7 @@ func (j *journal) compareNodes(before, now *Picture) {
 	}
 }
 
-func (j *journal) compareSlots(now *Picture) {
+func (j *journal) compareSlots(now *Overview) {
 	if !now.Cluster {
 		return
 	}

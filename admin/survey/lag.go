@@ -15,7 +15,7 @@ const ackDelayMs = 1200
 
 // measureLag sets the lag of a replica. A kvorum master knows it, whereas the survey's estimate reaches back only as far as the survey
 // has run. The estimate is more exact for a replica that keeps up.
-func (p *Picture) measureLag(n, master *Node) {
+func (p *Overview) measureLag(n, master *Node) {
 	n.BehindBytes, n.BehindMs, n.LagKnown = behind(n.member, master.member)
 	if master.State != Answers {
 		return

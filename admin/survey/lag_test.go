@@ -20,7 +20,7 @@ func TestLagThatTheMasterReports(t *testing.T) {
 		{7, 5, 1, "7000 problem.behind.preferred"},
 	} {
 		const replica = "role:slave;master_host:a;master_port:1;master_link_status:up;slave_repl_offset:%d;slave_priority:%d"
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": {fmt.Sprintf("role:master;slave0:ip=b,port=1,state=online,offset=900;slave1:ip=c,port=1,state=online,offset=100;"+
 				"master_repl_offset:900;replica_lag1:ip=c,port=1,seconds=%.3f;repl_lag_target:%d", c.seconds, c.target)},
 			"b:1": {fmt.Sprintf(replica, 900, 100)},
@@ -37,7 +37,7 @@ func TestLagThatTheMasterReports(t *testing.T) {
 }
 
 func TestDeadLinkOfAReconnectedReplicaIsNoLag(t *testing.T) {
-	p := pictureOf(map[string][]string{
+	p := overviewOf(map[string][]string{
 		"a:1": {"role:master;slave0:ip=b,port=1,state=online,offset=100;slave1:ip=b,port=1,state=online,offset=900;master_repl_offset:900;" +
 			"replica_lag0:ip=b,port=1,seconds=38.000;replica_lag1:ip=b,port=1,seconds=0.100"},
 		"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:up;slave_repl_offset:900"},

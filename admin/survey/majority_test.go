@@ -20,7 +20,7 @@ func TestTakeoverIsAdvisedOnlyWithoutAMajority(t *testing.T) {
 		},
 	} {
 		master := []string{"role:master"}
-		p := pictureOf(map[string][]string{"a:1": master, "a:2": master, "b:1": master, "b:2": {replicaOfA + "1"}, "c:1": {replicaOfA + "2"}})
+		p := overviewOf(map[string][]string{"a:1": master, "a:2": master, "b:1": master, "b:2": {replicaOfA + "1"}, "c:1": {replicaOfA + "2"}})
 		p.Cluster, p.Node("b:1").member.cluster.OK = true, test.serves
 		p.Node("a:1").SlotCount, p.Node("a:2").SlotCount, p.Node("b:1").SlotCount = 5000, 5000, 6384
 		for _, address := range test.silent {

@@ -17,7 +17,7 @@ import (
 func (n *Node) Name() string { return cmp.Or(n.Announced, n.Address) }
 
 // nameHosts sets the host of each node. A name that several nodes announce, such as that of a load balancer, names none.
-func (p *Picture) nameHosts() {
+func (p *Overview) nameHosts() {
 	claims := map[string]int{}
 	for _, n := range p.Nodes {
 		claims[n.Name()]++
@@ -34,7 +34,7 @@ func (p *Picture) nameHosts() {
 var ipAndPort = regexp.MustCompile(`(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:.]+\]):\d+`)
 
 // Named returns a text with the Name of each node in place of its address.
-func (p *Picture) Named(s string) string {
+func (p *Overview) Named(s string) string {
 	return ipAndPort.ReplaceAllStringFunc(s, func(address string) string {
 		if n := p.Node(address); n != nil {
 			return n.Name()
@@ -43,7 +43,7 @@ func (p *Picture) Named(s string) string {
 	})
 }
 
-func (p *Picture) namedPhrase(says text.Phrase) text.Phrase {
+func (p *Overview) namedPhrase(says text.Phrase) text.Phrase {
 	named := text.Phrase{Key: says.Key}
 	for _, arg := range says.Args {
 		named.Args = append(named.Args, p.Named(arg))

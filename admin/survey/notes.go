@@ -11,8 +11,8 @@ import (
 
 // notesOf returns what an operator should know although nothing is wrong now. A note has the form of a Problem, with the level Note.
 // Its key begins with "note.", unless the same finding can also be a problem.
-func notesOf(p *Picture) []Problem {
-	d := &diagnosis{Picture: p}
+func notesOf(p *Overview) []Problem {
+	d := &diagnosis{Overview: p}
 	d.ownDNS(Note)
 	d.nodesDNS(Note)
 	d.headroom()

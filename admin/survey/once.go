@@ -19,7 +19,7 @@ const (
 
 // Once watches a deployment until all its nodes are found, and each suspicion is confirmed as a problem or has passed. That takes two
 // seconds if all is well, and at most onceMax in addition to the time for slow DNS.
-func Once(o Options) *Picture {
+func Once(o Options) *Overview {
 	ctx, stop := context.WithCancel(context.Background())
 	o.once = true
 	s := Start(ctx, o)
@@ -27,7 +27,7 @@ func Once(o Options) *Picture {
 	defer stop()
 	var forLookups time.Duration
 	for began := time.Now(); ; {
-		p, next := s.Picture()
+		p, next := s.Overview()
 		complete := p.Ready && !p.undecided && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
 		forLookups = max(forLookups, onceLookups*time.Duration(p.slowDNS.LookupMs)*time.Millisecond)
 		limit := onceMax + min(forLookups, onceLookupsMax)
@@ -39,9 +39,9 @@ func Once(o Options) *Picture {
 }
 
 // AwaitNodes returns the first picture in which each node that others name has been asked, or the one after onceMax.
-func (s *Survey) AwaitNodes() *Picture {
+func (s *Survey) AwaitNodes() *Overview {
 	for began := time.Now(); ; {
-		p, next := s.Picture()
+		p, next := s.Overview()
 		asked := p.Ready && s.listening.Load() == 0 && !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Asked })
 		if asked || time.Since(began) > onceMax {
 			return p
@@ -55,13 +55,13 @@ func (s *Survey) AwaitNodes() *Picture {
 }
 
 // withUnexamined returns a copy of the picture in which the nodes that have not been heard yet are problems.
-func (p *Picture) withUnexamined() *Picture {
-	d := &diagnosis{Picture: new(*p), found: slices.Clone(p.Problems)}
+func (p *Overview) withUnexamined() *Overview {
+	d := &diagnosis{Overview: new(*p), found: slices.Clone(p.Problems)}
 	for _, n := range p.Where(func(n *Node) bool { return n.State == Asked }) {
 		d.add(Warning, n, text.Say("problem.unexamined", n.Address), "")
 	}
 	d.Problems = d.found
-	return d.Picture
+	return d.Overview
 }
 
 // suspect notes a suspicion, and returns since when every picture has had it.

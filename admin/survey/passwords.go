@@ -33,7 +33,7 @@ func (n *Node) rejects(other *Node) bool {
 	return n != other && login != nil && !n.member.audit.accounts[login.Name()].Accepts(*login)
 }
 
-func (p *Picture) failsOverItself(g *Group) bool { return p.Cluster || len(g.Sentinels) > 0 }
+func (p *Overview) failsOverItself(g *Group) bool { return p.Cluster || len(g.Sentinels) > 0 }
 
 // replicaPasswords finds replicas that their master rejects, or will at their next connection.
 func (d *diagnosis) replicaPasswords(g *Group) {

@@ -31,8 +31,8 @@ const (
 	Refuses = "refuses" // the node answers the dashboard's account with an error
 )
 
-// Picture is a deployment at one moment.
-type Picture struct {
+// Overview is a deployment at one moment.
+type Overview struct {
 	Name     string    `json:"name"` // name of the deployment, escaped
 	AtMs     int64     `json:"at"`
 	Ready    bool      `json:"ready"` // every server that was found at the start has been asked once
@@ -173,15 +173,15 @@ type Event struct {
 }
 
 // Node returns the node with an address, or nil.
-func (p *Picture) Node(address string) *Node { return p.byAddress[address] }
+func (p *Overview) Node(address string) *Node { return p.byAddress[address] }
 
 // Resolve is Node for an address that may also be another name of a node, as localhost is for 127.0.0.1.
-func (p *Picture) Resolve(address string) *Node {
+func (p *Overview) Resolve(address string) *Node {
 	return cmp.Or(p.byAddress[address], p.byAlias[address])
 }
 
 // ReplicasOf returns the addresses of the nodes that replicate from an address, directly or through others.
-func (p *Picture) ReplicasOf(address string) []string {
+func (p *Overview) ReplicasOf(address string) []string {
 	found := []string{address}
 	for i := 0; i < len(found); i++ {
 		for _, n := range p.Nodes {
@@ -194,18 +194,18 @@ func (p *Picture) ReplicasOf(address string) []string {
 }
 
 // Group returns the group with a name, or nil.
-func (p *Picture) Group(name string) *Group {
+func (p *Overview) Group(name string) *Group {
 	return p.firstGroup(func(g *Group) bool { return g.Name == name })
 }
 
 // GroupOf returns the first group in which an address is the master, a replica or a Sentinel; or nil.
-func (p *Picture) GroupOf(address string) *Group {
+func (p *Overview) GroupOf(address string) *Group {
 	return p.firstGroup(func(g *Group) bool {
 		return g.Master == address || slices.Contains(g.Replicas, address) || slices.Contains(g.Sentinels, address)
 	})
 }
 
-func (p *Picture) firstGroup(fits func(*Group) bool) *Group {
+func (p *Overview) firstGroup(fits func(*Group) bool) *Group {
 	if at := slices.IndexFunc(p.Groups, fits); at >= 0 {
 		return p.Groups[at]
 	}
@@ -213,12 +213,12 @@ func (p *Picture) firstGroup(fits func(*Group) bool) *Group {
 }
 
 // Where returns the nodes that fit.
-func (p *Picture) Where(fits func(*Node) bool) []*Node {
+func (p *Overview) Where(fits func(*Node) bool) []*Node {
 	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool { return !fits(n) })
 }
 
 // DistinctGroups returns one group for each master. Sentinels may monitor a master under several names.
-func (p *Picture) DistinctGroups() []*Group {
+func (p *Overview) DistinctGroups() []*Group {
 	seen := map[string]bool{}
 	var groups []*Group
 	for _, g := range p.Groups {
@@ -231,12 +231,12 @@ func (p *Picture) DistinctGroups() []*Group {
 }
 
 // Holders returns the distinct groups that can have keys: in a cluster only those with slots.
-func (p *Picture) Holders() []*Group {
+func (p *Overview) Holders() []*Group {
 	return slices.DeleteFunc(p.DistinctGroups(), func(g *Group) bool { return p.Cluster && p.Node(g.Master).SlotCount == 0 })
 }
 
 // Owner returns the master of a slot, or nil.
-func (p *Picture) Owner(slot int) *Node {
+func (p *Overview) Owner(slot int) *Node {
 	for _, n := range p.Nodes {
 		if slices.ContainsFunc(n.Slots, func(r [2]int) bool { return r[0] <= slot && slot <= r[1] }) {
 			return n
@@ -246,7 +246,7 @@ func (p *Picture) Owner(slot int) *Node {
 }
 
 // Successor returns the best replica that can replace the master of a group, or nil.
-func (p *Picture) Successor(g *Group) *Node {
+func (p *Overview) Successor(g *Group) *Node {
 	var able []*Node
 	for _, address := range g.Replicas {
 		if n := p.Node(address); n.Works() && n.Link != "sync" {
@@ -269,7 +269,7 @@ func (p *Picture) Successor(g *Group) *Node {
 }
 
 // PinnedTo returns the proxies that send writes to a node whatever its role is.
-func (p *Picture) PinnedTo(n *Node) []*Node {
+func (p *Overview) PinnedTo(n *Node) []*Node {
 	return p.Where(func(proxy *Node) bool {
 		return slices.ContainsFunc(proxy.pinned, func(address string) bool { return p.Resolve(address) == n })
 	})
@@ -277,7 +277,7 @@ func (p *Picture) PinnedTo(n *Node) []*Node {
 
 // Astray returns a proxy that has backends, none of which is a node of the cluster that is shown: its pool was rolled back or pointed
 // elsewhere. Clients then do not use the keys of this cluster. It returns nil if there is no such proxy.
-func (p *Picture) Astray() *Node {
+func (p *Overview) Astray() *Node {
 	for _, n := range p.Nodes {
 		mayBelong := func(address string) bool {
 			backend := p.Resolve(address)
@@ -294,7 +294,7 @@ func (p *Picture) Astray() *Node {
 }
 
 // CheckUnambiguous returns an error if it is unclear which servers have the keys that clients use.
-func (p *Picture) CheckUnambiguous() error {
+func (p *Overview) CheckUnambiguous() error {
 	if proxy := p.Astray(); proxy != nil {
 		return text.Say("error.astray", proxy.Address)
 	}
@@ -306,7 +306,7 @@ func (p *Picture) CheckUnambiguous() error {
 
 // Unseen returns a proxy with more masters than the picture has, and one of them that is being asked for the first time, or that cannot
 // be watched, such as a Unix socket.
-func (p *Picture) Unseen() (proxy *Node, backend string) {
+func (p *Overview) Unseen() (proxy *Node, backend string) {
 	for _, n := range p.Nodes {
 		at := slices.IndexFunc(n.masters, func(address string) bool {
 			backend := p.Resolve(address)
@@ -321,7 +321,7 @@ func (p *Picture) Unseen() (proxy *Node, backend string) {
 
 // Unknown returns the addresses, outside of a cluster, that have never answered and may have keys that are not shown: masters of a
 // proxy, and those that the dashboard was started with.
-func (p *Picture) Unknown() (addresses []string) {
+func (p *Overview) Unknown() (addresses []string) {
 	if p.Cluster {
 		return nil
 	}
@@ -340,7 +340,7 @@ func (p *Picture) Unknown() (addresses []string) {
 }
 
 // Unrouted reports whether a master has no Sentinels, and is no backend although there are proxies whose backends are all known.
-func (p *Picture) Unrouted(g *Group) bool {
+func (p *Overview) Unrouted(g *Group) bool {
 	proxies := p.Where(func(n *Node) bool { return n.masters != nil })
 	routes := func(proxy *Node) bool {
 		return slices.ContainsFunc(proxy.masters, func(address string) bool {
@@ -352,10 +352,10 @@ func (p *Picture) Unrouted(g *Group) bool {
 }
 
 // HasOneMaster reports whether a single master is known to have all keys.
-func (p *Picture) HasOneMaster() bool { return len(p.DistinctGroups()) == 1 && len(p.Unknown()) == 0 }
+func (p *Overview) HasOneMaster() bool { return len(p.DistinctGroups()) == 1 && len(p.Unknown()) == 0 }
 
 // CheckComplete is CheckUnambiguous for what concerns all keys. It also returns an error if some are on a master that is not shown.
-func (p *Picture) CheckComplete() error {
+func (p *Overview) CheckComplete() error {
 	if proxy, backend := p.Unseen(); proxy != nil {
 		return text.Say("error.unseen", proxy.Address, backend)
 	}

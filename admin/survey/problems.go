@@ -81,12 +81,12 @@ var problemOrder = []string{
 
 // diagnosis collects the problems of a picture.
 type diagnosis struct {
-	*Picture
+	*Overview
 	found []Problem
 }
 
-func problemsOf(p *Picture) []Problem {
-	d := &diagnosis{Picture: p}
+func problemsOf(p *Overview) []Problem {
+	d := &diagnosis{Overview: p}
 	d.rejectedCertificates()
 	d.ownDNS(Bad)
 	if silent := p.Where((*Node).silent); len(silent) == len(p.Nodes) && len(silent) > 0 {
@@ -175,7 +175,7 @@ func (d *diagnosis) node(n *Node) {
 
 // unformed reports whether the servers that answer are empty and wait for the rest of a new deployment: cluster nodes that know
 // nobody, or the replicas of a server that is configured as its own replica.
-func (p *Picture) unformed() (waits bool) {
+func (p *Overview) unformed() (waits bool) {
 	for _, n := range p.Where(func(n *Node) bool { return n.State == Answers && n.HasData() }) {
 		info := n.member.info
 		alone := n.member.cluster.KnownNodes == 1 && n.member.own.id != "" && n.member.own.covered.Len() == 0

@@ -11,9 +11,9 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// pictureOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
+// overviewOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
 // separated by semicolons.
-func pictureOf(replies map[string][]string, rings ...*ring) *Picture {
+func overviewOf(replies map[string][]string, rings ...*ring) *Overview {
 	ctx, end := context.WithCancel(context.Background())
 	end() // no probe asks anybody
 	s := &Survey{ctx: ctx, members: map[string]*member{}}
@@ -60,7 +60,7 @@ func TestProblemsOfAMaster(t *testing.T) {
 			list = append(list, "role:master;"+reply)
 		}
 		have := ""
-		for _, p := range pictureOf(map[string][]string{"a:1": list}).Problems {
+		for _, p := range overviewOf(map[string][]string{"a:1": list}).Problems {
 			have = strings.TrimSpace(have + " " + p.Says.Key + " " + p.Reason)
 		}
 		if have != want {
@@ -75,7 +75,7 @@ func TestSyncWarningIsShownOnce(t *testing.T) {
 	replica := []string{"role:slave;master_host:a;master_port:1;master_link_status:up;" + warning}
 	for _, master := range [][]string{{"role:master;" + warning}, nil} {
 		count := 0
-		for _, p := range pictureOf(map[string][]string{"a:1": master, "b:1": replica, "c:1": replica}).Problems {
+		for _, p := range overviewOf(map[string][]string{"a:1": master, "b:1": replica, "c:1": replica}).Problems {
 			if p.Says.Key == "problem.sync.failover" {
 				count++
 			}
@@ -91,7 +91,7 @@ func TestNoSalvageIsAdvisedWhereWaitingSuffices(t *testing.T) {
 	for wait, want := range map[string]string{
 		"": "problem.election", ";sync_restart_wait_ms:9000": "problem.election.waits", ";sync_restart_wait_ms:0": "problem.master.manual",
 	} {
-		p := pictureOf(map[string][]string{"a:1": nil, "b:1": {member + wait}, "c:1": {member + wait}})
+		p := overviewOf(map[string][]string{"a:1": nil, "b:1": {member + wait}, "c:1": {member + wait}})
 		p.Node("a:1").State = Silent
 		problems := problemsOf(p)
 		if problems[0].Says.Key != want || strings.Contains(fmt.Sprint(problems), "SALVAGE") != (wait == "") {
@@ -108,7 +108,7 @@ func TestReplicaBehind(t *testing.T) {
 			master = append(master, fmt.Sprint("role:master;master_repl_offset:", 100*second))
 			replica = append(replica, fmt.Sprint("role:slave;master_host:a;master_port:1;master_link_status:up;slave_repl_offset:", min(100*second, stuckAt)))
 		}
-		p := pictureOf(map[string][]string{"a:1": master, "b:1": replica})
+		p := overviewOf(map[string][]string{"a:1": master, "b:1": replica})
 		if have := fmt.Sprint(p.Node("b:1").BehindBytes, p.Node("b:1").BehindMs, len(p.Problems)); have != want {
 			t.Errorf("stuck at %d: bytes, milliseconds and problems are %s, want %s", stuckAt, have, want)
 		}
@@ -118,7 +118,7 @@ func TestReplicaBehind(t *testing.T) {
 // Of the replicas of a master that has never answered, the one with the newest data is chosen, unless it must never be a master.
 func TestSuccessor(t *testing.T) {
 	replica := func(fields string) []string { return []string{"role:slave;master_host:a;master_port:1;" + fields} }
-	p := pictureOf(map[string][]string{
+	p := overviewOf(map[string][]string{
 		"a:1": nil, "b:1": replica("slave_repl_offset:1"), "c:1": replica("slave_repl_offset:80;db0:keys=7,expires=0"), "d:1": replica("slave_repl_offset:90;slave_priority:0"),
 	})
 	if successor := p.Successor(p.Groups[0]); successor.Address != "c:1" || p.Total.Keys != 7 {
@@ -130,7 +130,7 @@ func TestSuccessor(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	s, now := &Survey{}, time.Now()
 	add := func(ago time.Duration, address string, keys string) {
-		p := pictureOf(map[string][]string{address: {"role:master;db0:keys=" + keys + ",expires=0"}})
+		p := overviewOf(map[string][]string{address: {"role:master;db0:keys=" + keys + ",expires=0"}})
 		p.AtMs = now.Add(-ago).UnixMilli()
 		s.history.add(p)
 	}
@@ -155,7 +155,7 @@ func TestCircleOfReplicas(t *testing.T) {
 	}
 	for seconds, want := range map[int]string{1: "", 3: "problem.circle [b:1, c:1]"} {
 		have := ""
-		for _, p := range pictureOf(map[string][]string{"a:1": follows("b", 5), "b:1": follows("c", 5), "c:1": follows("b", seconds)}).Problems {
+		for _, p := range overviewOf(map[string][]string{"a:1": follows("b", 5), "b:1": follows("c", 5), "c:1": follows("b", seconds)}).Problems {
 			have += fmt.Sprint(p.Says.Key, " ", p.Says.Args)
 		}
 		if have != want {
@@ -167,7 +167,7 @@ func TestCircleOfReplicas(t *testing.T) {
 func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 	const replica = "role:slave;master_host:a;master_port:1;"
 	for master, want := range map[string]string{"role:master;run_id:a;sync_promise:holds": "c:1", "": "c:1", "role:master;run_id:a": "b:1"} {
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": strings.Fields(master), "b:1": {replica + "slave_repl_offset:9"}, "c:1": {replica + "slave_repl_offset:5;sync_promise:holds"},
 		})
 		if successor := p.Successor(p.Groups[0]); successor.Address != want {
@@ -180,7 +180,7 @@ func TestSuccessorIsAMemberOfTheSyncGroup(t *testing.T) {
 func TestEmptyMaster(t *testing.T) {
 	const waits = "role:slave;master_host:a;master_link_status:down;master_sync_last_error:the master is empty;master_replid:old;"
 	for upstream, counters := range map[string]string{"1": ";sync_full:9;sync_partial_err:9", "2": ""} { // a:2 is a replica itself
-		p := pictureOf(map[string][]string{
+		p := overviewOf(map[string][]string{
 			"a:1": {"role:master;master_replid:new", "role:master;master_replid:new" + counters},
 			"a:2": {"role:slave;master_host:a;master_port:1;master_link_status:up;master_replid:new"},
 			"b:1": {waits + "slave_repl_offset:50;db0:keys=5;master_port:" + upstream},
@@ -196,7 +196,7 @@ func TestEmptyMaster(t *testing.T) {
 
 // The master and the replica from which it fetches name each other, which is no replication loop.
 func TestRecoveringMasterStaysTheMaster(t *testing.T) {
-	p := pictureOf(map[string][]string{
+	p := overviewOf(map[string][]string{
 		"a:1": {"role:slave;master_recovering:1;master_host:b;master_port:1;master_link_status:down"},
 		"b:1": {"role:slave;master_host:a;master_port:1;master_link_status:down;master_sync_last_error:the master is empty;db0:keys=1"},
 	})

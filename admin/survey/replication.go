@@ -15,7 +15,7 @@ const (
 )
 
 // replication goes by the setting of each master, or by that of a replica if the master has never answered.
-func (p *Picture) replication() Replication {
+func (p *Overview) replication() Replication {
 	var with, without, replicas int
 	for _, g := range p.Holders() {
 		servers := append([]string{g.Master}, g.Replicas...)

@@ -78,7 +78,7 @@ func (p *probe) listen(ctx context.Context) (sentinel string, err error) {
 }
 
 // lacksSentinels reports whether a server has subscribers, and no Sentinel of it is known.
-func (p *Picture) lacksSentinels(n *Node) bool {
+func (p *Overview) lacksSentinels(n *Node) bool {
 	g := p.GroupOf(n.Address)
 	return n.answers() && n.Status.Channels > 0 && g != nil && len(g.Sentinels) == 0
 }

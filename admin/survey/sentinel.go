@@ -132,7 +132,7 @@ func (r *ring) add(sentinel *member, w watch, answering bool) {
 }
 
 // groupsOfRings adds the masters that Sentinels watch to a picture.
-func (s *Survey) groupsOfRings(p *Picture, rings []*ring) {
+func (s *Survey) groupsOfRings(p *Overview, rings []*ring) {
 	nodesOf := func(list []instance, except string) (addresses []string) {
 		for _, i := range list {
 			if address := s.canonical(i.address); address != except && p.Node(address) != nil {

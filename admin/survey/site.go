@@ -35,7 +35,7 @@ type slotGap struct {
 func (n *Node) IsStandby() bool { return n.SiteRole == nodeinfo.SiteStandby }
 
 // StandbyCopy returns a reachable standby with the data of a master, or nil.
-func (p *Picture) StandbyCopy(master *Node) *Node {
+func (p *Overview) StandbyCopy(master *Node) *Node {
 	for _, n := range p.Where(func(n *Node) bool { return n.IsStandby() && n.Master == master.Address }) {
 		if n.State == Answers && n.Status.Site.HasData {
 			return n
@@ -45,7 +45,7 @@ func (p *Picture) StandbyCopy(master *Node) *Node {
 }
 
 // hasReplica reports whether a group has a replica that is no standby.
-func (p *Picture) hasReplica(g *Group) bool {
+func (p *Overview) hasReplica(g *Group) bool {
 	return slices.ContainsFunc(g.Replicas, func(address string) bool { return !p.Node(address).IsStandby() })
 }
 
@@ -81,7 +81,7 @@ func (s *Survey) leftOut(m *member) string {
 }
 
 // guessRoles stands in for CLUSTER SITE NODES. A node that has never answered counts as a standby if it has the flag of one.
-func (p *Picture) guessRoles(table nodetable.Table) (listed []nodeinfo.SiteNode) {
+func (p *Overview) guessRoles(table nodetable.Table) (listed []nodeinfo.SiteNode) {
 	names := map[nodeinfo.SiteRole]string{nodeinfo.SiteActive: "?", nodeinfo.SiteStandby: "?"}
 	for _, n := range p.Nodes {
 		names[n.Status.Site.Role] = n.Status.Site.Name
@@ -97,7 +97,7 @@ func (p *Picture) guessRoles(table nodetable.Table) (listed []nodeinfo.SiteNode)
 }
 
 // assessSites adds the sites to the picture of a cluster that has some.
-func (p *Picture) assessSites(view *clusterView, before *Picture) {
+func (p *Overview) assessSites(view *clusterView, before *Overview) {
 	if !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.ID != "" && n.SiteRole != "" }) {
 		return
 	}
@@ -128,7 +128,7 @@ func (p *Picture) assessSites(view *clusterView, before *Picture) {
 }
 
 // addSite returns nil if the site has no name, or is listed already.
-func (p *Picture) addSite(name string, role nodeinfo.SiteRole) *Site {
+func (p *Overview) addSite(name string, role nodeinfo.SiteRole) *Site {
 	site := &Site{Name: text.Line(name), Role: role}
 	if name == "" || slices.ContainsFunc(p.Sites, func(listed *Site) bool { return listed.Name == site.Name }) {
 		return nil
@@ -146,7 +146,7 @@ func (p *Picture) addSite(name string, role nodeinfo.SiteRole) *Site {
 	return site
 }
 
-func (p *Picture) assessStandby(site *Site, before *Picture) {
+func (p *Overview) assessStandby(site *Site, before *Overview) {
 	var lags []int64
 	for _, shard := range p.sites.Shards {
 		if shard.Master.Slots.Len() > 0 {

@@ -48,9 +48,9 @@ type Survey struct {
 	history            history
 	backup             atomic.Pointer[Backup]
 
-	mu      sync.Mutex
-	picture *Picture
-	next    chan struct{} // closed when picture is replaced
+	mu       sync.Mutex
+	overview *Overview
+	next     chan struct{} // closed when picture is replaced
 
 	handsOverAs []string // see handoverUsers; guarded by mu
 
@@ -130,11 +130,11 @@ func Start(ctx context.Context, o Options) *Survey {
 // Wait returns when the context has ended, and with it all goroutines of the survey.
 func (s *Survey) Wait() { s.running.Wait() }
 
-// Picture returns the newest picture, and a channel that is closed when there is a newer one.
-func (s *Survey) Picture() (*Picture, <-chan struct{}) {
+// Overview returns the newest picture, and a channel that is closed when there is a newer one.
+func (s *Survey) Overview() (*Overview, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.picture, s.next
+	return s.overview, s.next
 }
 
 // ExpectChange says that the deployment is changing: for some seconds the lists of nodes and slots are asked for more often.
@@ -267,7 +267,7 @@ func sameMasters(a, b []watch) bool {
 // publish makes a new picture.
 func (s *Survey) publish() {
 	rings := s.find()
-	before, _ := s.Picture()
+	before, _ := s.Overview()
 	p := s.compose(rings, before)
 	p.Backup, p.once, p.undecided = backupOf(p, s.backup.Load()), s.options.once, s.listening.Load() > 0
 	p.slowDNS = ownSlowDNS()
@@ -279,5 +279,5 @@ func (s *Survey) publish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.next)
-	s.picture, s.next = p, make(chan struct{})
+	s.overview, s.next = p, make(chan struct{})
 }

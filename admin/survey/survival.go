@@ -26,7 +26,7 @@ const oneNode placement.Level = "node"
 
 // Survivals returns the verdicts on nodes and hosts, and on zones if there are any. It returns none if a node refuses the login,
 // or no site is serving.
-func (p *Picture) Survivals() (list []Survival) {
+func (p *Overview) Survivals() (list []Survival) {
 	if len(p.Holders()) == 0 || p.noSiteServes || slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.State == Refuses }) {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (p *Picture) Survivals() (list []Survival) {
 	return list
 }
 
-func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
+func (p *Overview) whyFatal(level placement.Level) (reasons []string) {
 	for _, g := range p.Holders() {
 		switch {
 		case p.Node(g.Master).Impaired != "":
@@ -74,7 +74,7 @@ func (p *Picture) whyFatal(level placement.Level) (reasons []string) {
 }
 
 // placementRisks returns the verdict of package placement in sentences.
-func (p *Picture) placementRisks(c placement.Cluster, level placement.Level) (reasons []string) {
+func (p *Overview) placementRisks(c placement.Cluster, level placement.Level) (reasons []string) {
 	if level == oneNode { // any level but Zone reads Host
 		c = slices.Clone(c)
 		for i := range c {
@@ -94,7 +94,7 @@ func (p *Picture) placementRisks(c placement.Cluster, level placement.Level) (re
 }
 
 // whyFatalWithSentinels judges a master and its replicas as one shard, and counts the Sentinels that would outlive the master.
-func (p *Picture) whyFatalWithSentinels(g *Group, level placement.Level) []string {
+func (p *Overview) whyFatalWithSentinels(g *Group, level placement.Level) []string {
 	var table nodetable.Table
 	infos, zones := map[string]nodeinfo.Status{}, map[string]string{}
 	for _, n := range p.Where(func(n *Node) bool { return n.Address == g.Master || n.Master == g.Master }) {
@@ -138,7 +138,7 @@ func (p *Picture) whyFatalWithSentinels(g *Group, level placement.Level) []strin
 func (g *Group) votesNeeded() int { return max(g.Quorum, len(g.Sentinels)/2+1) }
 
 // place describes the cluster for package placement, and finds what is unsafe. The search for a remedy is not repeated each second.
-func (p *Picture) place(table nodetable.Table, before *Picture) {
+func (p *Overview) place(table nodetable.Table, before *Overview) {
 	infos := map[string]nodeinfo.Status{}
 	for _, n := range p.Where(func(n *Node) bool { return n.ID != "" && n.State == Answers && !n.hasFailedDisk() }) {
 		infos[n.ID] = n.Status

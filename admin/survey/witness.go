@@ -17,7 +17,7 @@ func witnessOf(info *nodeinfo.Status) string {
 }
 
 // assumeWitnesses gives their role to the witnesses that have never answered.
-func (p *Picture) assumeWitnesses() {
+func (p *Overview) assumeWitnesses() {
 	for _, n := range p.Nodes {
 		if witness := p.Resolve(witnessOf(&n.Status)); witness != nil && witness.Role == "" {
 			witness.Role = Witness
@@ -26,7 +26,7 @@ func (p *Picture) assumeWitnesses() {
 }
 
 // withWitness adds the witness of a master to its shard, as a member that cannot be promoted.
-func (p *Picture) withWitness(shard placement.Cluster, master *Node) placement.Cluster {
+func (p *Overview) withWitness(shard placement.Cluster, master *Node) placement.Cluster {
 	group, witness := master.Status.Group, p.Resolve(witnessOf(&master.Status))
 	if witness == nil || !group.HasWitness() {
 		return shard
@@ -56,7 +56,7 @@ func (d *diagnosis) loneMaster(g *Group, master *Node) {
 }
 
 // isMissing reports whether a member is silent, or was a lone master and has lost its disk: it then answers with another ID.
-func (p *Picture) isMissing(n *Node) bool {
+func (p *Overview) isMissing(n *Node) bool {
 	own := n.Status.Group
 	if !n.answers() || own.Witness.Port == 0 || n.Status.Persistence.Loading {
 		return n.silent()

@@ -26,7 +26,7 @@ func TestCausesInAGroupWithAWitness(t *testing.T) {
 		"emptied witness":        {alone, "sync_group:g;sync_id:v", false, "warn problem.witness.emptied warn problem.lone.sync"},
 	} {
 		sentinels := &ring{watch: watch{name: "m", master: instance{address: "a:1"}, quorum: 1}, votes: []instance{{"a:1", c.seemsDown}}}
-		p := pictureOf(map[string][]string{"a:1": {master + c.master}, "c:1": {"role:witness;" + c.witness}}, sentinels)
+		p := overviewOf(map[string][]string{"a:1": {master + c.master}, "c:1": {"role:witness;" + c.witness}}, sentinels)
 		var causes []string
 		for _, problem := range p.Problems {
 			if !problem.Consequence {
@@ -44,7 +44,7 @@ func TestCausesInAGroupWithAWitness(t *testing.T) {
 
 func TestGroupWithAWitnessNeedsAnAOFToSurvive(t *testing.T) {
 	for _, enabled := range []string{"0", "1"} {
-		p := pictureOf(map[string][]string{"a:1": {"role:master;sync_promise:holds;sync_witness:id=w,ip=c,port=1;aof_enabled:" + enabled}})
+		p := overviewOf(map[string][]string{"a:1": {"role:master;sync_promise:holds;sync_witness:id=w,ip=c,port=1;aof_enabled:" + enabled}})
 		if verdicts := fmt.Sprint(p.Survivals()); strings.Contains(verdicts, "appendonly no") != (enabled == "0") {
 			t.Errorf("aof_enabled:%s: %s", enabled, verdicts)
 		}

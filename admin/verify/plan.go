@@ -21,19 +21,19 @@ type Deployment struct {
 // watched is a Deployment whose servers have been found.
 type watched struct {
 	Deployment
-	survey  *survey.Survey
-	picture *survey.Picture // the first complete one
+	survey   *survey.Survey
+	overview *survey.Overview // the first complete one
 }
 
 // watch finds the servers of a deployment, and follows them until ctx ends. The caller must wait for the survey, also after an error.
 func watch(ctx context.Context, d Deployment) (*watched, error) {
 	w := &watched{Deployment: d, survey: survey.Start(ctx, d.Options)}
-	w.picture = w.survey.AwaitNodes()
-	if len(w.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })) > 0 {
-		return w, w.picture.CheckComplete()
+	w.overview = w.survey.AwaitNodes()
+	if len(w.overview.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })) > 0 {
+		return w, w.overview.CheckComplete()
 	}
-	if at := slices.IndexFunc(w.picture.Nodes, func(n *survey.Node) bool { return n.State != survey.Answers }); at >= 0 {
-		return w, unreadable(w.picture.Nodes[at])
+	if at := slices.IndexFunc(w.overview.Nodes, func(n *survey.Node) bool { return n.State != survey.Answers }); at >= 0 {
+		return w, unreadable(w.overview.Nodes[at])
 	}
 	return w, fmt.Errorf("%s leads to no server with data", d.Seeds[0])
 }
@@ -47,7 +47,7 @@ func (w *watched) server(address string) *side {
 }
 
 // groups returns the masters of a picture that are meant, with their replicas.
-func (w *watched) groups(p *survey.Picture) ([]*survey.Group, error) {
+func (w *watched) groups(p *survey.Overview) ([]*survey.Group, error) {
 	monitored := slices.ContainsFunc(p.Groups, func(g *survey.Group) bool { return len(g.Sentinels) > 0 })
 	if w.MasterName == "" || !monitored {
 		return p.Holders(), nil
@@ -61,7 +61,7 @@ func (w *watched) groups(p *survey.Picture) ([]*survey.Group, error) {
 // whole returns the deployment as a side. The address of a data server outside of a cluster means that very server: its master may be
 // the other side, as during a migration.
 func (w *watched) whole() (*side, error) {
-	p := w.picture
+	p := w.overview
 	if n := p.Resolve(w.Seeds[0]); n != nil && n.HasData() && !p.Cluster {
 		if n.State != survey.Answers {
 			return nil, unreadable(n)
@@ -111,7 +111,7 @@ func Against(ctx context.Context, first, second Deployment, o Options) (Result, 
 	if err != nil {
 		return Result{}, err
 	}
-	if shareNodes(deployments[0].picture, deployments[1].picture) {
+	if shareNodes(deployments[0].overview, deployments[1].overview) {
 		return Result{}, fmt.Errorf("%s and %s are nodes of the same cluster", sides[0].name, sides[1].name)
 	}
 
@@ -122,7 +122,7 @@ func Against(ctx context.Context, first, second Deployment, o Options) (Result, 
 	return c.final(), nil
 }
 
-func shareNodes(a, b *survey.Picture) bool {
+func shareNodes(a, b *survey.Overview) bool {
 	return a.Cluster && b.Cluster && slices.ContainsFunc(a.Nodes, func(n *survey.Node) bool {
 		return n.RunID != "" && slices.ContainsFunc(b.Nodes, func(other *survey.Node) bool { return other.RunID == n.RunID })
 	})
@@ -148,13 +148,13 @@ func Replicas(ctx context.Context, d Deployment, o Options) (Shards, error) {
 		return Shards{}, err
 	}
 	r := &replicasRun{run: &run{Options: o, ctx: ctx}, watched: w}
-	for _, n := range w.picture.Nodes {
+	for _, n := range w.overview.Nodes {
 		// Such a server is in no group: an address of the command line, or a replica that only its master names. A cluster tells all roles.
-		if n.Role == "" && !w.picture.Cluster {
+		if n.Role == "" && !w.overview.Cluster {
 			r.Results = append(r.Results, Result{First: n.Address, Err: unreadable(n)})
 		}
 	}
-	todo, p := allSlots(), w.picture
+	todo, p := allSlots(), w.overview
 	for pass := 1; ; pass++ {
 		if todo, err = r.pass(p, todo); err != nil {
 			return Shards{}, err
@@ -163,7 +163,7 @@ func Replicas(ctx context.Context, d Deployment, o Options) (Shards, error) {
 		if todo.Len() == 0 || pass == passesMax || sleep(ctx, settlePause) != nil {
 			break
 		}
-		p, _ = w.survey.Picture()
+		p, _ = w.survey.Overview()
 	}
 	r.SlotsLeft = todo.Len()
 	for _, c := range r.comparisons {
@@ -183,7 +183,7 @@ type replicasRun struct {
 }
 
 // pass compares the shards that have some slots, and returns the slots that have moved to another shard meanwhile.
-func (r *replicasRun) pass(p *survey.Picture, todo slot.Set) (left slot.Set, err error) {
+func (r *replicasRun) pass(p *survey.Overview, todo slot.Set) (left slot.Set, err error) {
 	groups, err := r.groups(p)
 	if err != nil {
 		return left, err
@@ -208,7 +208,7 @@ func (r *replicasRun) pass(p *survey.Picture, todo slot.Set) (left slot.Set, err
 		}
 		for _, replica := range g.Replicas {
 			c := r.pair(g.Master, replica)
-			if n := p.Node(replica); n.State != survey.Answers && p == r.picture {
+			if n := p.Node(replica); n.State != survey.Answers && p == r.overview {
 				c.result.Err = unreadable(n)
 			} else if c.result.Err == nil {
 				r.Progress.Total.Add(master.Keys + n.Keys)
@@ -256,7 +256,7 @@ func (r *replicasRun) comparePair(c *comparison, slots slot.Set) (left slot.Set)
 	failed := c.sides[0].server
 	replica := c.sides[1].server
 	successor := func() string {
-		p, _ := r.survey.Picture()
+		p, _ := r.survey.Overview()
 		old, g := p.Node(failed), p.GroupOf(replica)
 		if old != nil && old.State == survey.Answers || g == nil || g.Master == failed {
 			return ""

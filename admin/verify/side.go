@@ -21,10 +21,10 @@ type side struct {
 
 // layout says which server of a side has which keys. Without a cluster, one server has all slots.
 type layout struct {
-	picture *survey.Picture // from which it follows
-	servers []string
-	slots   []slot.Set // by the index of the server
-	owners  []int16    // by slot: the index of the server; nil if there is only one
+	overview *survey.Overview // from which it follows
+	servers  []string
+	slots    []slot.Set // by the index of the server
+	owners   []int16    // by slot: the index of the server; nil if there is only one
 }
 
 func allSlots() (all slot.Set) {
@@ -59,11 +59,11 @@ func subtract(a, b slot.Set) slot.Set {
 
 // locate returns the present layout, which may be the known one.
 func (s *side) locate(known *layout) (*layout, error) {
-	p, _ := s.survey.Picture()
-	if known != nil && (known.picture == p || s.server != "") {
+	p, _ := s.survey.Overview()
+	if known != nil && (known.overview == p || s.server != "") {
 		return known, nil
 	}
-	l := &layout{picture: p, servers: []string{s.server}, slots: []slot.Set{allSlots()}}
+	l := &layout{overview: p, servers: []string{s.server}, slots: []slot.Set{allSlots()}}
 	if s.server != "" {
 		return l, nil
 	}
@@ -94,7 +94,7 @@ func (s *side) locate(known *layout) (*layout, error) {
 func (s *side) keys() (sum int64) {
 	if l, err := s.locate(nil); err == nil {
 		for _, address := range l.servers {
-			if n := l.picture.Resolve(address); n != nil {
+			if n := l.overview.Resolve(address); n != nil {
 				sum += n.Keys
 			}
 		}
@@ -104,7 +104,7 @@ func (s *side) keys() (sum int64) {
 
 // isOld reports whether a server of the side's deployment is older than Redis 7.0.
 func (s *side) isOld() bool {
-	p, _ := s.survey.Picture()
+	p, _ := s.survey.Overview()
 	return slices.ContainsFunc(p.Nodes, func(n *survey.Node) bool {
 		return n.HasData() && n.Status.RedisVersion != "" && !n.Status.RedisVersion.AtLeast(7, 0)
 	})

@@ -19,9 +19,9 @@ const (
 	squaresColumns, squaresAcross, squaresDown = 66, 8, 12
 	rangesColumns, rangesRows                  = 80, 20
 
-	pictureColumnsMax = 1000
-	pictureRowsMax    = 1000
-	squaresMax        = 200
+	artColumnsMax = 1000
+	artRowsMax    = 1000
+	squaresMax    = 200
 )
 
 // lolwut draws the picture of version 5 or 6; version 7 has none.
@@ -37,29 +37,29 @@ func lolwut(c *command.Ctx) {
 		}
 		sizes = c.Args[3:]
 	}
-	var picture string
+	var art string
 	switch uint32(version) { // Redis prints the number with %u
 	case 5:
-		n, ok := pictureSizes(c, sizes, squaresColumns, squaresAcross, squaresDown)
+		n, ok := artSizes(c, sizes, squaresColumns, squaresAcross, squaresDown)
 		if !ok {
 			return
 		}
-		picture = drawSquares(c.Rng, bound(n[0], pictureColumnsMax), bound(n[1], squaresMax), bound(n[2], squaresMax)) +
+		art = drawSquares(c.Rng, bound(n[0], artColumnsMax), bound(n[1], squaresMax), bound(n[2], squaresMax)) +
 			"\nGeorg Nees - schotter, plotter on paper, 1968. "
 	case 6:
-		n, ok := pictureSizes(c, sizes, rangesColumns, rangesRows)
+		n, ok := artSizes(c, sizes, rangesColumns, rangesRows)
 		if !ok {
 			return
 		}
-		picture = drawRanges(c.Rng, bound(n[0], pictureColumnsMax), bound(n[1], pictureRowsMax)) +
+		art = drawRanges(c.Rng, bound(n[0], artColumnsMax), bound(n[1], artRowsMax)) +
 			"\nMountains that nobody has seen before, in four shades of grey. "
 	}
-	c.W.Verbatim("txt", picture+"Redis ver. "+command.RedisVersion+"\n")
+	c.W.Verbatim("txt", art+"Redis ver. "+command.RedisVersion+"\n")
 }
 
-// pictureSizes reads as many numbers as there are defaults; a missing argument gets its default. ok
+// artSizes reads as many numbers as there are defaults; a missing argument gets its default. ok
 // is false after the error reply.
-func pictureSizes(c *command.Ctx, args [][]byte, defaults ...int64) (sizes []int64, ok bool) {
+func artSizes(c *command.Ctx, args [][]byte, defaults ...int64) (sizes []int64, ok bool) {
 	for i := range min(len(args), len(defaults)) {
 		if defaults[i], ok = c.Int(len(c.Args) - len(args) + i); !ok {
 			return nil, false

@@ -138,13 +138,13 @@ func (d *Dashboard) compare(_ context.Context, _ *person, r struct {
 }
 
 func (d *Dashboard) details(ctx context.Context, who *person, r struct{ Node, Part string }) (any, error) {
-	p, _ := d.survey.Picture()
+	p, _ := d.survey.Overview()
 	return inspect.Details(ctx, p, who.login, r.Node, r.Part)
 }
 
 func (d *Dashboard) store(who *person, database int) keys.Store {
-	p, _ := d.survey.Picture()
-	return keys.Store{Picture: p, Login: who.login, Database: database}
+	p, _ := d.survey.Overview()
+	return keys.Store{Overview: p, Login: who.login, Database: database}
 }
 
 func (d *Dashboard) search(ctx context.Context, who *person, r struct {

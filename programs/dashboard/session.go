@@ -168,7 +168,7 @@ func (d *Dashboard) logIn(r *http.Request, c credentials) (any, error) {
 // verify asks a server with data whether it accepts a login; Sentinels only if no such server answers.
 func (d *Dashboard) verify(ctx context.Context, login client.Dialer) error {
 	login.Name = "" // the connection is closed after AUTH
-	p, _ := d.survey.Picture()
+	p, _ := d.survey.Overview()
 	servers := p.Where(func(n *survey.Node) bool { return n.State != survey.Silent })
 	order := []string{survey.Master, survey.Replica, survey.Proxy, survey.Sentinel, "", survey.Fenced, survey.Outdated}
 	slices.SortStableFunc(servers, func(a, b *survey.Node) int { return slices.Index(order, a.Role) - slices.Index(order, b.Role) })

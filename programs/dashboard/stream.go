@@ -16,7 +16,7 @@ const streamsMax = 100 // each stream has a compressor of a megabyte
 
 // frame is an event of the stream: all that the first view shows.
 type frame struct {
-	*survey.Picture
+	*survey.Overview
 	Job *jobTitle `json:"job"` // the action that runs; nil if none does
 }
 
@@ -44,7 +44,7 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 		out, flush = packer, packer.Flush
 	}
 	for {
-		p, next := d.survey.Picture()
+		p, next := d.survey.Overview()
 		data, _ := json.Marshal(frame{p, d.jobs.title()})         // these types have nothing that JSON lacks
 		_ = control.SetWriteDeadline(time.Now().Add(transferMax)) // every connection of the server has deadlines
 		if _, err := io.WriteString(out, "data: "+string(data)+"\n\n"); err != nil || flush() != nil || control.Flush() != nil {

@@ -12,7 +12,7 @@ type backup struct {
 	AgeMs *int64             `json:"ageMs,omitempty"` // of the newest recovery point
 }
 
-func backupOf(p *survey.Picture) backup {
+func backupOf(p *survey.Overview) backup {
 	if p.Backup == nil {
 		return backup{State: survey.BackupUnknown}
 	}

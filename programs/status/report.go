@@ -71,7 +71,7 @@ type problem struct {
 }
 
 // newReport describes a picture. environment is put before each command of a remedy.
-func newReport(p *survey.Picture, environment string) *report {
+func newReport(p *survey.Overview, environment string) *report {
 	r := &report{Name: p.Name, Problems: []problem{}, Notes: []problem{}, Survival: append([]survey.Survival{}, p.Survivals()...)}
 	for _, g := range p.Groups {
 		for _, address := range append([]string{g.Master}, g.Replicas...) {
@@ -103,7 +103,7 @@ func newReport(p *survey.Picture, environment string) *report {
 	return r
 }
 
-func (r *report) addNode(p *survey.Picture, n *survey.Node) {
+func (r *report) addNode(p *survey.Overview, n *survey.Node) {
 	if slices.ContainsFunc(r.Nodes, func(listed node) bool { return listed.Address == n.Address }) {
 		return
 	}

@@ -369,8 +369,8 @@ func TestEncryptedDeployments(t *testing.T) {
 	}
 }
 
-// firstPicture returns the first event of the dashboard whose address a text names.
-func firstPicture(t *testing.T, text string) string {
+// firstOverview returns the first event of the dashboard whose address a text names.
+func firstOverview(t *testing.T, text string) string {
 	t.Helper()
 	_, rest, found := strings.Cut(text, "Dashboard: ")
 	if !found {
@@ -401,7 +401,7 @@ func TestDashboard(t *testing.T) {
 	if status, _ := run(t, "status", "--dir", dir); !strings.Contains(text, "Dashboard: http://"+usual+"/\n") || !strings.Contains(status, "http://"+usual) {
 		t.Errorf("the page is not at %s:\n%s%s", usual, text, status)
 	}
-	wait.For(t, "the page shows the master", func() bool { return strings.Contains(firstPicture(t, text), `"role":"master"`) })
+	wait.For(t, "the page shows the master", func() bool { return strings.Contains(firstOverview(t, text), `"role":"master"`) })
 	p.stop()
 
 	other, err := net.Listen("tcp", usual)
@@ -409,7 +409,7 @@ func TestDashboard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if text, p = up(); !strings.Contains(text, usual+" is in use") || !strings.HasPrefix(firstPicture(t, text), "data: ") {
+	if text, p = up(); !strings.Contains(text, usual+" is in use") || !strings.HasPrefix(firstOverview(t, text), "data: ") {
 		t.Errorf("there is no page on another port:\n%s", text)
 	}
 	p.stop()
@@ -434,8 +434,8 @@ func TestPollsHaveNamesAndAreNotSlow(t *testing.T) {
 	if have := ask(t, port, "EVAL", names, "0"); strings.Contains(have, "kvorum-") || !strings.HasSuffix(have, ",") {
 		t.Errorf("the slow log has entries of the connections %q", have)
 	}
-	if picture := firstPicture(t, p.output()); !strings.Contains(picture, `"name":"single :`+strconv.Itoa(port)) {
-		t.Errorf("the deployment has no name: %s", picture)
+	if overview := firstOverview(t, p.output()); !strings.Contains(overview, `"name":"single :`+strconv.Itoa(port)) {
+		t.Errorf("the deployment has no name: %s", overview)
 	}
 }
 

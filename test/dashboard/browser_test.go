@@ -411,14 +411,14 @@ func TestBrowserFirstViewOf200Nodes(t *testing.T) {
 		seeds = append(seeds, master.address())
 	}
 	p := startPage(t, "--connect", strings.Join(seeds, ","))
-	picture, _ := json.Marshal(p.await("all nodes are well", func(now *survey.Picture) bool { return len(now.Nodes) == 200 && len(now.Problems) == 0 }))
+	overview, _ := json.Marshal(p.await("all nodes are well", func(now *survey.Overview) bool { return len(now.Nodes) == 200 && len(now.Problems) == 0 }))
 	b := openBrowser(t, p)
 	b.until("all nodes are shown", "all('.servers .address').length === 200")
 	took := b.eval("new Promise((drawn) => requestAnimationFrame(() => setTimeout(() => drawn(Math.round(performance.now())))))")
 	b.mu.Lock()
 	files := b.wireBytes
 	b.mu.Unlock()
-	loaded := files + len(packed(string(picture))) // the first event of the stream
+	loaded := files + len(packed(string(overview))) // the first event of the stream
 	t.Logf("the first view took %s ms and %d bytes", took, loaded)
 	if loaded > 100_000 || files == 0 {
 		t.Errorf("the first view took %d bytes", loaded)

@@ -194,7 +194,7 @@ func (b *browser) eval(expression string, args ...string) string {
 func (b *browser) until(what, condition string, args ...string) {
 	b.t.Helper()
 	wait.For(b.t, fmt.Sprintf("%s %q", what, args), func() bool { return b.eval(condition, args...) == "true" }, func() {
-		b.picture("failure-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
+		b.screenshot("failure-" + strings.ReplaceAll(b.t.Name(), "/", "-"))
 		b.t.Log(b.eval("scope.innerText"))
 	})
 }
@@ -262,8 +262,8 @@ func (b *browser) emulate(width int, colours string) {
 	b.call("Emulation.setEmulatedMedia", fields{"features": []fields{{"name": "prefers-color-scheme", "value": colours}}}, nil)
 }
 
-// picture keeps a picture of the whole page.
-func (b *browser) picture(name string) {
+// screenshot keeps a picture of the whole page.
+func (b *browser) screenshot(name string) {
 	b.t.Helper()
 	dir := os.Getenv("KVORUM_PICTURES")
 	if dir == "" {
@@ -293,7 +293,7 @@ func (b *browser) picture(name string) {
 // finds a name for each control.
 func (b *browser) review(name string) {
 	b.t.Helper()
-	b.picture(name)
+	b.screenshot(name)
 	if b.eval("document.documentElement.scrollWidth <= screen.width || innerWidth > 1000 && document.documentElement.scrollWidth <= innerWidth") != "true" {
 		b.t.Errorf("%s is wider than the window", name)
 	}

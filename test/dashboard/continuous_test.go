@@ -25,7 +25,7 @@ func TestContinuousBackupIsWatched(t *testing.T) {
 	}
 	t.Cleanup(func() { backup.End(time.Minute, true) })
 	began := time.Now().UnixMilli()
-	p.await("a recovery point", func(v *survey.Picture) bool {
+	p.await("a recovery point", func(v *survey.Overview) bool {
 		return v.Backup != nil && v.Backup.NewestMs > began && len(v.Problems) == 0
 	})
 }

@@ -105,7 +105,7 @@ func TestWritesThatSurvive(t *testing.T) {
 		return failure == ""
 	})
 	wait.For(t, "the new master has the write", func() bool { return third.follows(successor) && successor.ask("GET", "a") == "kept" })
-	p.await("the page knows the new master", func(now *survey.Picture) bool {
+	p.await("the page knows the new master", func(now *survey.Overview) bool {
 		return strings.Contains(layout(now), group(successor.address(), third.address()))
 	})
 	wait.For(t, "the old master is removed", func() bool {
@@ -143,7 +143,7 @@ func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	if g := p.awaitWell(lines...).Groups[0]; g.Name != ring.Name(0) || g.Quorum != 2 || len(g.Sentinels) != 3 {
 		t.Errorf("the group is %+v", g)
 	}
-	p.await("the deployment has the name of its master", func(now *survey.Picture) bool { return now.Name == ring.Name(0) })
+	p.await("the deployment has the name of its master", func(now *survey.Overview) bool { return now.Name == ring.Name(0) })
 	p.logIn("default", "all")
 	var plan shownPlan
 	p.must("plan", act.Request{Action: "setting", Name: "requirepass", Value: "new"}, &plan)
@@ -176,7 +176,7 @@ func TestCluster(t *testing.T) {
 	}
 	p := startPage(t, "--connect", address(c.Masters[2]), "--user", "watcher", "--pass", "watches")
 	p.awaitWell(lines...)
-	slotsOf := func(now *survey.Picture, n *cluster.Node) int {
+	slotsOf := func(now *survey.Overview, n *cluster.Node) int {
 		return now.Where(func(shown *survey.Node) bool { return shown.Address == address(n) })[0].SlotCount
 	}
 
@@ -211,7 +211,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("draining has the changes %v and the risks %v", plan.Changes, plan.Risks)
 	}
 	p.act(move)
-	p.await("the slots have moved once", func(now *survey.Picture) bool { return slotsOf(now, c.Masters[1]) == before+10 })
+	p.await("the slots have moved once", func(now *survey.Overview) bool { return slotsOf(now, c.Masters[1]) == before+10 })
 	p.refuses("can give 1 to", "plan", act.Request{Action: "move", Node: move.Node, To: move.To, Slots: "16384"})
 	p.refuses("Drain it", "plan", act.Request{Action: "remove", Node: move.Node})
 	p.refuses("not of the form HOST:PORT", "plan", act.Request{Action: "add", Role: "master", Address: "--yes:1"})

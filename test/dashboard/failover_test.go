@@ -69,7 +69,7 @@ func TestTakeoverNamesTheWritesOfALiveMaster(t *testing.T) {
 	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
 	master := address(c.Masters[0])
 	p := startPage(t, "--connect", master)
-	groups := p.await("the replica is known", func(now *survey.Picture) bool {
+	groups := p.await("the replica is known", func(now *survey.Overview) bool {
 		return strings.Contains(layout(now), group(master, address(c.Replicas[0])))
 	}).Groups
 	name := groups[slices.IndexFunc(groups, func(g *survey.Group) bool { return g.Master == master })].Name
@@ -103,7 +103,7 @@ func TestBackupReadsTheMasterThatTheSentinelsName(t *testing.T) {
 	sentinel := old.startSentinel(false)
 	backups := t.TempDir()
 	p := startPage(t, "--connect", sentinel.address(), "--backup-dir", backups)
-	p.await("the replicas are known", func(now *survey.Picture) bool {
+	p.await("the replicas are known", func(now *survey.Overview) bool {
 		return strings.Contains(layout(now), group(old.address(), successor.address(), stuck.address())) && len(now.Where((*survey.Node).Works)) == 4
 	})
 	var stale shownPlan

@@ -51,7 +51,7 @@ func TestRemovedReplicaStaysForgotten(t *testing.T) {
 	// A picture with this key comes from answers after the removal.
 	master.want("OK", "CONFIG", "SET", "min-replicas-to-write", "0")
 	master.want("OK", "SET", "later", "1")
-	now := p.await("the master has the key", func(now *survey.Picture) bool {
+	now := p.await("the master has the key", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.Keys == 1 })) == 2
 	})
 	if have := layout(now); have != group(master.address(), stays.address()) {
@@ -73,7 +73,7 @@ func TestRemovedReplicaOfSentinelsStaysForgotten(t *testing.T) {
 	p.awaitWell(lines...)
 	p.act(act.Request{Action: "remove", Node: address(leaves)})
 	master.Ask("SET", "later", "1")
-	p.await("only the master has data", func(now *survey.Picture) bool {
+	p.await("only the master has data", func(now *survey.Overview) bool {
 		nodes := now.Where((*survey.Node).HasData)
 		return len(nodes) == 1 && nodes[0].Keys > 0
 	})
@@ -176,7 +176,7 @@ func TestFailoverNamesAReplicaWithMoreData(t *testing.T) {
 	p.awaitWell(group(master.address(), full.address()), group(empty.address()))
 	master.kill()
 	empty.want("OK", "REPLICAOF", master.host, master.port)
-	p.await("the master is down, and has two replicas", func(now *survey.Picture) bool {
+	p.await("the master is down, and has two replicas", func(now *survey.Overview) bool {
 		down := now.Where(func(n *survey.Node) bool { return n.Address == master.address() && n.State == survey.Silent })
 		working := now.Where((*survey.Node).Works)
 		return len(down) == 1 && len(working) == 2 && layout(now) == group(master.address(), full.address(), empty.address())
@@ -194,7 +194,7 @@ func TestSlotMigrationNamesTheMaxmemoryOfItsTarget(t *testing.T) {
 	source, target := address(c.Masters[0]), address(c.Masters[1])
 	c.Masters[1].Must("CONFIG", "SET", "maxmemory", "1kb")
 	p := startPage(t, "--connect", source)
-	p.await("both masters and the limit are known", func(now *survey.Picture) bool {
+	p.await("both masters and the limit are known", func(now *survey.Overview) bool {
 		masters := now.Where(func(n *survey.Node) bool { return n.Works() && n.SlotCount > 0 && n.Memory > 0 })
 		return len(masters) == 2 && masters[0].MemoryMax+masters[1].MemoryMax > 0
 	})
@@ -379,8 +379,8 @@ func TestRepairAbandonsOnlyTheMastersThatItNames(t *testing.T) {
 	if err := c.Masters[1].Kill(); err != nil {
 		t.Fatal(err)
 	}
-	p.await("that the master is down", func(picture *survey.Picture) bool {
-		return len(picture.Where(func(n *survey.Node) bool { return n.Address == address(c.Masters[1]) && !n.Works() })) > 0
+	p.await("that the master is down", func(overview *survey.Overview) bool {
+		return len(overview.Where(func(n *survey.Node) bool { return n.Address == address(c.Masters[1]) && !n.Works() })) > 0
 	})
 	repair := act.Request{Action: "repair", Abandon: "yes"}
 	p.refuses(address(refusing)+" cannot be reached, or refuses the login", "plan", repair)
@@ -420,8 +420,8 @@ func TestTargetThatRefusesTheLoginKeepsItsKeys(t *testing.T) {
 	p.awaitWell(group(address(source)), group(address(target)))
 	p.logIn("ops", "rules")
 	p.act(act.Request{Action: "drain", Node: address(target)})
-	p.await("that the target has no slots", func(picture *survey.Picture) bool {
-		return len(picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 })) == 1
+	p.await("that the target has no slots", func(overview *survey.Overview) bool {
+		return len(overview.Where(func(n *survey.Node) bool { return n.SlotCount > 0 })) == 1
 	})
 	target.Must("CLUSTER", "SETSLOT", "0", "IMPORTING", source.ID)
 	source.Must("CLUSTER", "SETSLOT", "0", "MIGRATING", target.ID)
@@ -440,8 +440,8 @@ func TestSlotsThatMoveToWeakerPersistenceAreNamed(t *testing.T) {
 	c.Masters[0].Must("CONFIG", "SET", "save", "100000 1")
 	c.Masters[1].Must("CONFIG", "SET", "save", "")
 	p := startPage(t, "--connect", address(c.Masters[0]))
-	p.await("both masters", func(picture *survey.Picture) bool {
-		return len(picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
+	p.await("both masters", func(overview *survey.Overview) bool {
+		return len(overview.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
 	})
 	for i, want := range []bool{true, false} {
 		var plan shownPlan
@@ -459,8 +459,8 @@ func TestMaxmemoryIsComparedWithTheServersOwnFigure(t *testing.T) {
 	s.want("OK", "ACL", "SETUSER", "ops", "on", ">rules", "~*", "&*", "+@all")
 	s.want("OK", "ACL", "SETUSER", "watcher", "on", ">blind", "+ping")
 	p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "blind")
-	p.await("the refusal", func(picture *survey.Picture) bool {
-		return len(picture.Where(func(n *survey.Node) bool { return n.State == survey.Refuses })) == 1
+	p.await("the refusal", func(overview *survey.Overview) bool {
+		return len(overview.Where(func(n *survey.Node) bool { return n.State == survey.Refuses })) == 1
 	})
 	p.logIn("ops", "rules")
 	p.wantRisks("risk.maxmemory", act.Request{Action: "setting", Name: "maxmemory", Value: "1kb", Node: s.address()})
@@ -480,7 +480,7 @@ func TestRepairNamesTheMaxmemoryOfTheNodeThatGetsTheKeys(t *testing.T) {
 		n.Must("CONFIG", "SET", "maxmemory", "1kb")
 	}
 	p := startPage(t, "--connect", source.Host+":"+strconv.Itoa(source.Port))
-	p.await("both masters", func(now *survey.Picture) bool {
+	p.await("both masters", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 2
 	})
 	p.wantRisks("risk.maxmemory.target", act.Request{Action: "repair"})
@@ -495,14 +495,14 @@ func TestReplicaIsRemovedAlthoughADeadSentinelKnowsAnotherName(t *testing.T) {
 	master, leaves, dies := r.Nodes[0][0], r.Nodes[0][1], r.Sentinels[2]
 	dies.Ask("SENTINEL", "MONITOR", "old", master.Host, strconv.Itoa(master.Port), "2")
 	p := startPage(t, "--connect", address(r.Sentinels[0]))
-	p.await("both names with the replica", func(now *survey.Picture) bool {
+	p.await("both names with the replica", func(now *survey.Overview) bool {
 		lacks := func(g *survey.Group) bool { return !slices.Contains(g.Replicas, address(leaves)) }
 		return len(now.Groups) == 2 && !slices.ContainsFunc(now.Groups, lacks) && len(now.Where((*survey.Node).Works)) == 5
 	})
 	if err := dies.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	p.await("that the Sentinel is down", func(now *survey.Picture) bool {
+	p.await("that the Sentinel is down", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.State == survey.Silent })) == 1
 	})
 	var plan shownPlan
@@ -538,7 +538,7 @@ func TestPlansCountReplicasAndMastersThatAClusterNeeds(t *testing.T) {
 	c := cluster.Start(t, "kkk", "")
 	address := func(i int) string { return c.Masters[i].Host + ":" + strconv.Itoa(c.Masters[i].Port) }
 	p := startPage(t, "--connect", address(0))
-	p.await("all masters", func(now *survey.Picture) bool {
+	p.await("all masters", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.Works() })) == 3
 	})
 	p.awaitRisk(act.Request{Action: "drain", Node: address(0)}, "risk.few.masters", "2")

@@ -42,7 +42,7 @@ func TestFailoverComparesTheDataOfMasterAndReplica(t *testing.T) {
 	successor.breakLink()
 	p.awaitRefusal(failover, "error.heir.link")
 	master.want("OK", "SET", "b", "1")
-	p.await("the master's write", func(now *survey.Picture) bool {
+	p.await("the master's write", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.Keys == 2 })) == 1
 	})
 	master.kill()
@@ -69,7 +69,7 @@ func TestSentinelFailoverFollowsThePriorities(t *testing.T) {
 	sentinel := master.startSentinel(false)
 	sentinel.want("OK", "SENTINEL", "SET", masterName, "quorum", "2")
 	p := startPage(t, "--connect", sentinel.address())
-	p.await("the Sentinel knows both replicas", func(*survey.Picture) bool {
+	p.await("the Sentinel knows both replicas", func(*survey.Overview) bool {
 		return strings.Contains(sentinel.ask("INFO", "sentinel"), "slaves=2")
 	})
 	preferred.breakLink()
@@ -118,7 +118,7 @@ func TestMasterWithTwoNamesGetsACommandOnce(t *testing.T) {
 	master.want("OK", "SET", "a", "1")
 	sentinel := master.startSentinel(true, "sentinel monitor other "+here+" "+master.port+" 1")
 	p := startPage(t, "--connect", sentinel.address())
-	p.await("both names, and the key once", func(now *survey.Picture) bool { return len(now.Groups) == 2 && now.Total.Keys == 1 })
+	p.await("both names, and the key once", func(now *survey.Overview) bool { return len(now.Groups) == 2 && now.Total.Keys == 1 })
 	p.awaitRisk(act.Request{Action: "purge", Prefix: "a"}, "risk.purge", "1")
 	p.must("console", fields{"text": "SWAPDB 0 1", "confirmed": true}, nil)
 	var answers []keys.Answer
@@ -168,7 +168,7 @@ func TestMigrationCountsASourceThatRefusesTheDashboard(t *testing.T) {
 	source.Must("ACL", "SETUSER", "watcher", "on", ">watches", "+ping")
 	target.Must("CONFIG", "SET", "maxmemory", "1kb")
 	p := startPage(t, "--connect", addressOfNode(target), "--user", "watcher", "--pass", "watches")
-	p.await("the source refuses", func(now *survey.Picture) bool {
+	p.await("the source refuses", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.State == survey.Refuses })) == 1
 	})
 	p.awaitRiskOfKind(act.Request{Action: "move", Node: addressOfNode(source), To: addressOfNode(target), Slots: "10"}, "risk.maxmemory.target")

@@ -197,7 +197,7 @@ func (p *page) logIn(user, password string) {
 }
 
 // await reads the stream until a picture fits.
-func (p *page) await(what string, fits func(*survey.Picture) bool) (picture *survey.Picture) {
+func (p *page) await(what string, fits func(*survey.Overview) bool) (overview *survey.Overview) {
 	p.t.Helper()
 	answer := p.request(http.MethodGet, "api/stream", nil)
 	defer answer.Body.Close()
@@ -207,16 +207,16 @@ func (p *page) await(what string, fits func(*survey.Picture) bool) (picture *sur
 		if line, err = events.ReadString('\n'); err == nil {
 			_, err = events.ReadString('\n')
 		}
-		if picture = new(survey.Picture); err != nil || json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), picture) != nil {
+		if overview = new(survey.Overview); err != nil || json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), overview) != nil {
 			p.t.Fatalf("%v: %s", err, line)
 		}
-		return picture.Ready && fits(picture)
+		return overview.Ready && fits(overview)
 	}, func() { p.t.Log(line) })
-	return picture
+	return overview
 }
 
 // layout returns the groups as "MASTER < REPLICA...", and the other nodes by their roles, sorted.
-func layout(p *survey.Picture) string {
+func layout(p *survey.Overview) string {
 	var lines []string
 	for _, g := range p.Groups {
 		lines = append(lines, group(g.Master, g.Replicas...))
@@ -234,16 +234,16 @@ func group(master string, replicas ...string) string {
 }
 
 // awaitWell waits until nothing is wrong and the layout has exactly these lines.
-func (p *page) awaitWell(lines ...string) *survey.Picture {
+func (p *page) awaitWell(lines ...string) *survey.Overview {
 	p.t.Helper()
 	want := strings.Join(slices.Sorted(slices.Values(lines)), "\n")
-	return p.await("all is well with\n"+want, func(now *survey.Picture) bool { return len(now.Problems) == 0 && layout(now) == want })
+	return p.await("all is well with\n"+want, func(now *survey.Overview) bool { return len(now.Problems) == 0 && layout(now) == want })
 }
 
 // awaitProblem waits until the first problem has some words in English.
 func (p *page) awaitProblem(words string) survey.Problem {
 	p.t.Helper()
-	return p.await("the first problem is: "+words, func(now *survey.Picture) bool {
+	return p.await("the first problem is: "+words, func(now *survey.Overview) bool {
 		return len(now.Problems) > 0 && strings.Contains(now.Problems[0].Says.Error(), words)
 	}).Problems[0]
 }

@@ -192,7 +192,7 @@ func TestConnectionsHaveNamesAndStayOutOfTheSlowLog(t *testing.T) {
 		s.want("OK", "CONFIG", "SET", "slowlog-log-slower-than", "0")
 		s.want("OK", "SLOWLOG", "RESET") // on a busy machine, a command from the start of the server is slow enough
 		p := startPage(t, "--connect", s.address(), "--user", "watcher", "--pass", "watches", "--name", "shop")
-		p.await("the deployment has its name", func(now *survey.Picture) bool { return now.Name == "shop" && len(now.Problems) == 0 })
+		p.await("the deployment has its name", func(now *survey.Overview) bool { return now.Name == "shop" && len(now.Problems) == 0 })
 		p.logIn("admin", "rules")
 		names := map[string]string{}
 		for _, row := range p.rows(s.address(), "clients") {
@@ -252,7 +252,7 @@ func TestClientListTellsReplicasApart(t *testing.T) {
 func TestUnreadableMasterIsNotSeveral(t *testing.T) {
 	t.Parallel()
 	p := startPage(t, "--connect", startServer(t, here, true, "--requirepass", "sesame").address())
-	p.await("the server refuses", func(now *survey.Picture) bool { return len(now.Problems) > 0 })
+	p.await("the server refuses", func(now *survey.Overview) bool { return len(now.Problems) > 0 })
 	p.refuses("cannot read any master", "read", fields{"key": "a"})
 	p.refuses("cannot read any master", "console", fields{"text": "GET a"})
 }

@@ -95,7 +95,7 @@ func checkMetricsOfProxy(t *testing.T, p *page, proxy string) {
 	ask := connectProxy(t, proxy)
 	backend := ask("PROXY", "WHERE", "hot")
 	repeat(t, func() { ask("GET", "hot") })
-	p.await("the proxy has its metrics", func(now *survey.Picture) bool {
+	p.await("the proxy has its metrics", func(now *survey.Overview) bool {
 		n := now.Where(func(n *survey.Node) bool { return n.Address == proxy })[0]
 		return now.Name == "shop" && n.Clients >= 2 && n.Requests > 0 && n.LatencyUsec > 0 && (n.Memory > 0 || runtime.GOOS != "linux")
 	})
@@ -221,7 +221,7 @@ func TestUnrelatedMasterDoesNotHideASilentBackend(t *testing.T) {
 	}
 	proxy, _ := startProxy(t, up, down)
 	p := startPage(t, "--backup-dir", t.TempDir(), "--connect", proxy+","+other.address())
-	p.await("all nodes have been asked", func(now *survey.Picture) bool {
+	p.await("all nodes have been asked", func(now *survey.Overview) bool {
 		return len(now.Nodes) == 4 && len(now.Where(func(n *survey.Node) bool { return n.State == survey.Answers })) == 3
 	})
 	p.wantRisks("risk.unknown.node", act.Request{Action: "backup"})
@@ -258,7 +258,7 @@ func TestFailoverAndRemovalNameAFixedPool(t *testing.T) {
 	p.awaitNoRisk(act.Request{Action: "remove", Node: successor.address()}, "risk.proxy.remove")
 	p.awaitRisk(act.Request{Action: "failover", Group: old.address()}, "risk.proxy.failover", proxy, old.address())
 	old.swapWith(successor)
-	p.await("the proxy routes to a replica of the new master", func(now *survey.Picture) bool {
+	p.await("the proxy routes to a replica of the new master", func(now *survey.Overview) bool {
 		return strings.Contains(layout(now), group(successor.address(), old.address())) && len(now.Problems) == 1 && now.Problems[0].Says.Key == "problem.proxy.replica"
 	})
 	p.awaitRisk(act.Request{Action: "remove", Node: old.address()}, "risk.proxy.remove", proxy, old.address())

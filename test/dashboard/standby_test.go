@@ -38,7 +38,7 @@ func changeSites(t *testing.T, args ...string) {
 
 // awaitSites waits for exactly some sites and problems.
 func (p *page) awaitSites(want string) {
-	p.await(want, func(now *survey.Picture) bool {
+	p.await(want, func(now *survey.Overview) bool {
 		var have []string
 		for _, s := range now.Sites {
 			have = append(have, s.Name+":"+string(s.Role))

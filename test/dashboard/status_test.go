@@ -43,7 +43,7 @@ func TestStatusAndDashboardShowUnsafePlacement(t *testing.T) {
 	awaitStatus(t, seed, 1, "any node: yes", "any host: no", problem, "2 of 3 masters", "kvorum cluster spread")
 	p := startPage(t, "--connect", seed)
 	p.act(act.Request{Action: p.awaitProblem(problem).Fixes[0]["action"]})
-	p.await("the masters are spread", func(now *survey.Picture) bool { return len(now.Problems) == 0 })
+	p.await("the masters are spread", func(now *survey.Overview) bool { return len(now.Problems) == 0 })
 }
 
 func TestStatusConfirmsAnOpenSlot(t *testing.T) {

@@ -101,7 +101,7 @@ func TestFailoverOfADeadMaster(t *testing.T) {
 	master.want("OK", "MSET", "a", "1", "b", "1")
 	successor, down := master.startReplica(), master.startReplica()
 	p := startPage(t, "--connect", master.address())
-	p.await("all nodes have the keys", func(now *survey.Picture) bool {
+	p.await("all nodes have the keys", func(now *survey.Overview) bool {
 		return len(now.Where(func(n *survey.Node) bool { return n.Keys == 2 })) == 3
 	})
 	down.kill()
@@ -135,7 +135,7 @@ func TestReplacedMasterCanBeRemovedFromItsProblem(t *testing.T) {
 	p.awaitWell(group(master.address(), successor.address()))
 	master.kill()
 	successor.want("OK", "REPLICAOF", "NO", "ONE")
-	p.await("the problem offers to remove the old master", func(now *survey.Picture) bool {
+	p.await("the problem offers to remove the old master", func(now *survey.Overview) bool {
 		return slices.ContainsFunc(now.Problems, func(problem survey.Problem) bool {
 			return len(problem.Fixes) == 1 && problem.Fixes[0]["action"] == "remove" && problem.Fixes[0]["node"] == master.address()
 		})
@@ -277,7 +277,7 @@ func TestFailoverReliesOnASyncGroupWhileTheMasterLeadsIt(t *testing.T) {
 			wait.For(t, "the master has left", func() bool { return !strings.Contains(master.ask("INFO", "replication"), "sync_promise:") })
 		}
 		p := startPage(t, "--connect", master.address()+","+successor.address())
-		p.await("the master has answered", func(now *survey.Picture) bool {
+		p.await("the master has answered", func(now *survey.Overview) bool {
 			return slices.ContainsFunc(now.Nodes, func(n *survey.Node) bool { return n.Address == master.address() && n.State == survey.Answers })
 		})
 		master.kill()

@@ -94,7 +94,7 @@ type planner struct {
 	*Plan
 	Request
 	ctx      context.Context // the context ends when the plan is made, so steps must not use it
-	picture  *survey.Picture
+	overview *survey.Overview
 	examined map[string]*plan.Server // by address
 
 	withoutFile []string // servers that are changed, and have no configuration file to keep the change in
@@ -103,9 +103,9 @@ type planner struct {
 
 // Prepare returns the plan of an action, or why it cannot be done.
 func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
-	picture, _ := scene.Survey.Picture()
-	p := &planner{Scene: scene, Request: r, ctx: ctx, picture: picture, examined: map[string]*plan.Server{}}
-	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(picture)}
+	overview, _ := scene.Survey.Overview()
+	p := &planner{Scene: scene, Request: r, ctx: ctx, overview: overview, examined: map[string]*plan.Server{}}
+	p.Plan = &Plan{scene: scene, request: r, layout: layoutOf(overview)}
 	prepare := map[string]func() error{
 		"failover": p.failover, "add": p.add, "remove": p.remove, "move": p.move, "drain": p.drain, "balance": p.balance, "repair": p.repair,
 		"spread": p.spread, "setting": p.setting, "backup": p.backup, "save": p.save, "purge": p.purge, "kill": p.kill,
@@ -134,10 +134,10 @@ func Prepare(ctx context.Context, scene Scene, r Request) (*Plan, error) {
 
 // servers returns the masters and replicas that answer.
 func (p *planner) servers() []*survey.Node {
-	return p.picture.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })
+	return p.overview.Where(func(n *survey.Node) bool { return n.HasData() && n.State == survey.Answers })
 }
 
-func layoutOf(p *survey.Picture) string {
+func layoutOf(p *survey.Overview) string {
 	var b strings.Builder
 	for _, g := range p.Groups {
 		fmt.Fprintln(&b, g.Name, g.Master, p.Node(g.Master).Slots, p.Node(g.Master).State)
@@ -147,8 +147,8 @@ func layoutOf(p *survey.Picture) string {
 
 // Outdated reports whether the masters or their slots have changed since the plan was made.
 func (p *Plan) Outdated() bool {
-	picture, _ := p.scene.Survey.Picture()
-	return layoutOf(picture) != p.layout
+	overview, _ := p.scene.Survey.Overview()
+	return layoutOf(overview) != p.layout
 }
 
 // Recheck makes the plan again. It returns an error if that fails, has other steps, or finds a risk that the plan does not name. Risks
@@ -307,14 +307,14 @@ func (p *planner) at(ctx context.Context, address string) client.Sender {
 }
 
 func (p *planner) node(address string) (*survey.Node, error) {
-	if n := p.picture.Node(address); n != nil {
+	if n := p.overview.Node(address); n != nil {
 		return n, nil
 	}
 	return nil, text.Say("error.node", address)
 }
 
 func (p *planner) group() (*survey.Group, error) {
-	if g := p.picture.Group(p.Group); g != nil {
+	if g := p.overview.Group(p.Group); g != nil {
 		return g, nil
 	}
 	return nil, text.Say("error.node", p.Group)
@@ -323,7 +323,7 @@ func (p *planner) group() (*survey.Group, error) {
 // answering returns the addresses whose servers answer.
 func (p *planner) answering(addresses []string) (list []string) {
 	for _, address := range addresses {
-		if state := p.picture.Node(address).State; state == survey.Answers || state == survey.Refuses {
+		if state := p.overview.Node(address).State; state == survey.Answers || state == survey.Refuses {
 			list = append(list, address)
 		}
 	}

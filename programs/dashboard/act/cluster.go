@@ -18,10 +18,10 @@ import (
 
 // entry returns the address of a node of the cluster through which the manager finds the others. The node except is never chosen.
 func (p *planner) entry(except *survey.Node) (string, error) {
-	if !p.picture.Cluster {
+	if !p.overview.Cluster {
 		return "", text.Say("error.cluster")
 	}
-	working := p.picture.Where(func(n *survey.Node) bool { return n.ID != "" && n.Works() && n != except })
+	working := p.overview.Where(func(n *survey.Node) bool { return n.ID != "" && n.Works() && n != except })
 	if len(working) == 0 {
 		return "", text.Say("error.nobody")
 	}
@@ -184,7 +184,7 @@ func (p *planner) spread() error {
 		return err
 	}
 	// The dry run would wait for the master.
-	if down := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }); len(down) > 0 {
+	if down := p.overview.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }); len(down) > 0 {
 		return text.Say("error.spread", down[0].Name())
 	}
 	return p.manage(text.Say("step.spread"), admin.Spread{Node: entry})
@@ -197,24 +197,24 @@ func (p *planner) repair() error {
 	}
 	if p.Abandon != "yes" {
 		err := p.manage(text.Say("step.repair"), admin.Fix{Node: entry})
-		silent := p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.State == survey.Silent })
+		silent := p.overview.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && n.State == survey.Silent })
 		if err != nil && len(silent) > 0 { // the manager's reason names an option of the command line
 			return text.Say("error.repair", silent[0].Address)
 		}
 		return err
 	}
 	p.abandoned = []string{}
-	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
-		if successor := p.picture.Successor(p.picture.GroupOf(n.Address)); successor != nil {
+	for _, n := range p.overview.Where(func(n *survey.Node) bool { return n.SlotCount > 0 && !n.Works() }) {
+		if successor := p.overview.Successor(p.overview.GroupOf(n.Address)); successor != nil {
 			return text.Say("error.abandon", successor.Address, n.Address)
 		}
-		if standby := p.picture.StandbyCopy(n); standby != nil {
+		if standby := p.overview.StandbyCopy(n); standby != nil {
 			return text.Say("error.abandon.standby", standby.Address, n.Address)
 		}
 		p.risk("risk.abandon", n.Address, n.SlotCount)
 		p.abandoned = append(p.abandoned, n.ID)
 	}
-	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.SlotCount == 0 && !n.Works() }) {
+	for _, n := range p.overview.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.SlotCount == 0 && !n.Works() }) {
 		p.risk("risk.abandon.target", n.Address)
 	}
 	return p.manage(text.Say("step.repair"), admin.Fix{Node: entry})

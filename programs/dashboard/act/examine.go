@@ -21,7 +21,7 @@ func (p *planner) server(address string) *plan.Server {
 	}
 	s := &plan.Server{Address: address}
 	p.examined[address] = s
-	if n := p.picture.Node(address); n != nil {
+	if n := p.overview.Node(address); n != nil {
 		s.Status, s.Slots, s.Waited = n.Status, n.SlotCount, n.Waited()
 		s.Silent, s.Failed = n.State == survey.Silent, n.Failed
 	}
@@ -31,12 +31,12 @@ func (p *planner) server(address string) *plan.Server {
 			c.Close()
 		}
 	}
-	for _, n := range p.picture.Where(func(n *survey.Node) bool { return n.Master == address }) {
+	for _, n := range p.overview.Where(func(n *survey.Node) bool { return n.Master == address }) {
 		replica := p.server(n.Address)
 		s.Followers = append(s.Followers, replica)
 		for entry := range strings.SplitSeq(s.Backlog.TooOld, ",") {
 			listed, _, _ := strings.Cut(entry, " ") // the version follows
-			replica.TooOld = replica.TooOld || p.picture.Resolve(listed) == n
+			replica.TooOld = replica.TooOld || p.overview.Resolve(listed) == n
 		}
 	}
 	return s
@@ -64,7 +64,7 @@ func (p *planner) tryCredentials(s *plan.Server, masters []*plan.Server) {
 
 // ownLines returns what the masters of a cluster, and another node that may be nil, say about themselves in CLUSTER NODES.
 func (p *planner) ownLines(other *survey.Node) []nodetable.Node {
-	asked := p.picture.Where(func(n *survey.Node) bool {
+	asked := p.overview.Where(func(n *survey.Node) bool {
 		wanted := n.Role == survey.Master || n == other
 		return wanted && n.ID != "" && n.State != survey.Silent
 	})

@@ -23,12 +23,12 @@ func (p *planner) failover() error {
 	if err != nil {
 		return err
 	}
-	if p.picture.Misled() != nil {
-		return p.picture.CheckUnambiguous()
+	if p.overview.Misled() != nil {
+		return p.overview.CheckUnambiguous()
 	}
-	old, successor := p.picture.Node(g.Master), p.picture.Successor(g)
+	old, successor := p.overview.Node(g.Master), p.overview.Successor(g)
 	if p.To != "" {
-		if successor = p.picture.Node(p.To); !slices.Contains(g.Replicas, p.To) || !successor.Works() {
+		if successor = p.overview.Node(p.To); !slices.Contains(g.Replicas, p.To) || !successor.Works() {
 			successor = nil
 		}
 	}
@@ -42,8 +42,8 @@ func (p *planner) failover() error {
 	if err != nil {
 		return err
 	}
-	p.riskOfEndpoint(old, p.picture.Node(decided.Successor.Address))
-	if p.picture.Cluster {
+	p.riskOfEndpoint(old, p.overview.Node(decided.Successor.Address))
+	if p.overview.Cluster {
 		p.found(plan.OpenSlots(old.Address, old.ID, successor.ID, p.ownLines(successor))...)
 	}
 	p.found(decided.Findings...)
@@ -51,7 +51,7 @@ func (p *planner) failover() error {
 		return p.failoverBySentinel(g)
 	}
 
-	if err := p.promote(decided.Way, old.Address, successor.Address); err != nil || p.picture.Cluster {
+	if err := p.promote(decided.Way, old.Address, successor.Address); err != nil || p.overview.Cluster {
 		return err
 	}
 	p.maybeRewrite(successor.Address, successor.HasFile, p.Login) // at once, because a later step may fail
@@ -69,19 +69,19 @@ func (p *planner) failover() error {
 
 // failoverRequest collects what the plan of a failover needs to know.
 func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.Failover {
-	voters := p.picture.Holders()
-	working := slices.DeleteFunc(slices.Clone(voters), func(g *survey.Group) bool { return !p.picture.Node(g.Master).Works() })
+	voters := p.overview.Holders()
+	working := slices.DeleteFunc(slices.Clone(voters), func(g *survey.Group) bool { return !p.overview.Node(g.Master).Works() })
 	f := plan.Failover{
 		Master: p.server(g.Master), Successor: p.server(successor.Address), TLS: p.Login.TLS != nil,
-		Sentinels: len(g.Sentinels) > 0, Cluster: p.picture.Cluster, Majority: len(working) > len(voters)/2,
+		Sentinels: len(g.Sentinels) > 0, Cluster: p.overview.Cluster, Majority: len(working) > len(voters)/2,
 	}
 	for _, address := range g.Replicas {
 		f.Replicas = append(f.Replicas, p.server(address))
 	}
-	for _, n := range p.picture.FormerReplicas(g) {
+	for _, n := range p.overview.FormerReplicas(g) {
 		f.Former = append(f.Former, n.Address)
 	}
-	for _, n := range p.picture.PinnedTo(p.picture.Node(g.Master)) {
+	for _, n := range p.overview.PinnedTo(p.overview.Node(g.Master)) {
 		f.Proxies = append(f.Proxies, n.Address)
 	}
 
@@ -140,7 +140,7 @@ func (p *planner) follow(replica, master string) error {
 
 // addressFor returns the address of a server that another one is to be told.
 func (p *planner) addressFor(from, to string) string {
-	if other := p.picture.ReachableAt(to); other != to && reach.IsRemote(p.ctx, from) {
+	if other := p.overview.ReachableAt(to); other != to && reach.IsRemote(p.ctx, from) {
 		return other
 	}
 	return to
@@ -205,7 +205,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 		return err
 	}
 	for _, address := range append([]string{g.Master}, g.Replicas...) { // Sentinels send CONFIG REWRITE themselves
-		if n := p.picture.Node(address); n.State == survey.Answers && !n.HasFile {
+		if n := p.overview.Node(address); n.State == survey.Answers && !n.HasFile {
 			p.withoutFile = append(p.withoutFile, address)
 		}
 	}
@@ -221,7 +221,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 // currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture
 // may have the old master until a failover has reconfigured all replicas, and that server may call itself a master for even longer.
 func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.Node {
-	master, highest := p.picture.Node(g.Master), int64(-1)
+	master, highest := p.overview.Node(g.Master), int64(-1)
 	for _, sentinel := range p.answering(g.Sentinels) {
 		// The epoch is read first, so the address is at least as new.
 		v, err := reach.Once(ctx, sentinel, p.Login, "SENTINEL", "MASTER", watchedName(g))
@@ -230,7 +230,7 @@ func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.No
 			continue
 		}
 		host, port, _ := topology.AskMaster(p.at(ctx, sentinel), watchedName(g)) // "" is no node
-		if n := p.picture.Resolve(reach.NamedBy(ctx, sentinel, reach.Join(host, port))); n != nil {
+		if n := p.overview.Resolve(reach.NamedBy(ctx, sentinel, reach.Join(host, port))); n != nil {
 			master, highest = n, epoch
 		}
 	}

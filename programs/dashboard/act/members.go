@@ -22,14 +22,14 @@ func (p *planner) add() error {
 	if address == "" {
 		return text.Say("error.address", p.Address)
 	}
-	if n := p.picture.Node(address); n != nil && (p.Role != survey.Sentinel || n.Role != survey.Sentinel) && (p.picture.Cluster || n.Role != survey.Master) {
+	if n := p.overview.Node(address); n != nil && (p.Role != survey.Sentinel || n.Role != survey.Sentinel) && (p.overview.Cluster || n.Role != survey.Master) {
 		return text.Say("error.member", address)
 	}
 	if err := p.checkAdministrator(); err != nil {
 		return err
 	}
-	if p.picture.Misled() != nil {
-		return p.picture.CheckUnambiguous()
+	if p.overview.Misled() != nil {
+		return p.overview.CheckUnambiguous()
 	}
 	if p.Role == survey.Master {
 		entry, err := p.entry(nil)
@@ -54,7 +54,7 @@ func (p *planner) add() error {
 	switch {
 	case p.Role == survey.Sentinel:
 		return p.addSentinel(g, address)
-	case !p.picture.Cluster:
+	case !p.overview.Cluster:
 		return p.addReplica(g, address)
 	}
 	entry, err := p.entry(nil)
@@ -64,7 +64,7 @@ func (p *planner) add() error {
 	if err := p.checkReachable(address, entry); err != nil {
 		return err
 	}
-	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.picture.Node(g.Master).ID}
+	op := admin.AddNode{Node: entry, New: address, Replica: true, MasterID: p.overview.Node(g.Master).ID}
 	return p.manage(text.Say("step.follow", address, g.Master), op)
 }
 
@@ -95,8 +95,8 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 	if id := info.RunID; id != "" && id == before.RunID {
 		return text.Say("error.member", g.Master)
 	}
-	for _, n := range p.picture.Nodes {
-		own := p.picture.GroupOf(n.Address)
+	for _, n := range p.overview.Nodes {
+		own := p.overview.GroupOf(n.Address)
 		same := n.Address == address || n.RunID != "" && n.RunID == info.RunID
 		// Only a master without Sentinels may change its group: that is how a split brain ends.
 		if same && (n.Role != survey.Master || own == g || own != nil && len(own.Sentinels) > 0) {
@@ -108,7 +108,7 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		p.risk("risk.replace", address, p.counted(address, info.Keys()))
 	}
 	// INFO lacks the replicas whose link is down.
-	replicas := slices.DeleteFunc(p.picture.ReplicasOf(address), func(replica string) bool { return replica == g.Master })
+	replicas := slices.DeleteFunc(p.overview.ReplicasOf(address), func(replica string) bool { return replica == g.Master })
 	replicas = append(replicas, replicasIn(info)...)
 	slices.Sort(replicas)
 	replicas = slices.Compact(replicas)
@@ -119,10 +119,10 @@ func (p *planner) addReplica(g *survey.Group, address string) error {
 		p.risk("risk.leaves", address, master)
 	}
 	isAdded := func(backend string) bool {
-		n := p.picture.Resolve(backend)
+		n := p.overview.Resolve(backend)
 		return backend == address || n != nil && n.RunID != "" && n.RunID == info.RunID
 	}
-	for _, proxy := range p.picture.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
+	for _, proxy := range p.overview.Where(func(n *survey.Node) bool { return slices.ContainsFunc(n.Backends, isAdded) }) {
 		p.risk("risk.backend", address, proxy.Address)
 	}
 	p.found(plan.NewReplica(p.server(address), p.server(g.Master), len(g.Sentinels) > 0)...)
@@ -211,7 +211,7 @@ func (p *planner) remove() error {
 	if err != nil {
 		return err
 	}
-	g := p.picture.GroupOf(n.Address)
+	g := p.overview.GroupOf(n.Address)
 	p.risksOfRemoval(n, g)
 	gone := []string{n.Address}
 	switch {
@@ -236,7 +236,7 @@ func (p *planner) remove() error {
 			return err
 		}
 	case p.isFrozen(n): // it must go on rejecting clients
-		gone = append(gone, p.picture.ReplicasOf(n.Address)...)
+		gone = append(gone, p.overview.ReplicasOf(n.Address)...)
 		if err := p.checkAdministrator(); err != nil {
 			return err
 		}
@@ -246,11 +246,11 @@ func (p *planner) remove() error {
 		p.changeRole(text.Say("step.detach", n.Address), n.Address, []string{"REPLICAOF", "NO", "ONE"})
 		p.maybeRewrite(n.Address, n.HasFile, p.Login)
 		p.riskOfUnknownSentinels(n.Address, n.Master)
-		if below := p.picture.ReplicasOf(n.Address); len(below) > 0 {
+		if below := p.overview.ReplicasOf(n.Address); len(below) > 0 {
 			p.risk("risk.chain", n.Address, strings.Join(below, ", "))
 			gone = append(gone, below...)
 		}
-		if slices.ContainsFunc(gone, func(address string) bool { return p.picture.Node(address).Seed }) {
+		if slices.ContainsFunc(gone, func(address string) bool { return p.overview.Node(address).Seed }) {
 			p.risk("risk.seed", n.Address)
 		}
 		if g == nil || len(g.Sentinels) == 0 { // otherwise reset waits
@@ -270,7 +270,7 @@ func (p *planner) remove() error {
 		}
 		if len(gone) > 1 { // an older list of a Sentinel would bring the node back, and its replicas would keep it in the picture
 			p.await(text.Say("step.await.unlisted", "Sentinel", n.Address), func(context.Context) (bool, error) {
-				now, _ := p.Survey.Picture()
+				now, _ := p.Survey.Overview()
 				own := now.GroupOf(n.Address)
 				return own == nil || len(own.Sentinels) == 0, nil
 			})
@@ -286,7 +286,7 @@ func (p *planner) remove() error {
 
 // removeSentinel adds the steps after which a Sentinel monitors no master, and the others have forgotten it.
 func (p *planner) removeSentinel(n *survey.Node) error {
-	for _, g := range p.picture.Groups {
+	for _, g := range p.overview.Groups {
 		if !slices.Contains(g.Sentinels, n.Address) {
 			continue
 		}
@@ -302,11 +302,11 @@ func (p *planner) removeSentinel(n *survey.Node) error {
 
 // risksOfRemoval names what a deployment loses with a node. g is the node's group, or nil.
 func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
-	for _, proxy := range p.picture.PinnedTo(n) {
+	for _, proxy := range p.overview.PinnedTo(n) {
 		p.risk("risk.proxy.remove", proxy.Address, n.Address)
 	}
-	alone := g != nil && len(g.Replicas) == 0 && len(p.picture.Groups) > 1
-	if n.Seed && n.ID == "" && (slices.Contains(p.picture.Unknown(), n.Address) || alone && n.Role == survey.Master) {
+	alone := g != nil && len(g.Replicas) == 0 && len(p.overview.Groups) > 1
+	if n.Seed && n.ID == "" && (slices.Contains(p.overview.Unknown(), n.Address) || alone && n.Role == survey.Master) {
 		p.risk("risk.unknown.remove", n.Address)
 	}
 	if g != nil && n.Role == survey.Replica && n.ID == "" { // in a cluster, the dry run has these findings
@@ -316,7 +316,7 @@ func (p *planner) risksOfRemoval(n *survey.Node, g *survey.Group) {
 
 // forgetMember adds a step for each master with min-sync-replicas that still counts a dead server as a member of its group.
 func (p *planner) forgetMember(gone *survey.Node) {
-	for _, master := range p.picture.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
+	for _, master := range p.overview.Where(func(n *survey.Node) bool { return n.Role == survey.Master && n.Promises && n.Works() }) {
 		info, _ := p.info(p.ctx, master.Address) // the master removes a member that stays away by itself, too
 		for _, member := range info.Group.Members {
 			if reach.At(member.Host, member.Port) == gone.Address {
@@ -330,11 +330,11 @@ func (p *planner) forgetMember(gone *survey.Node) {
 // if all refuse the dashboard's login. A Sentinel subscribes to its channel once for each name under which it monitors a server.
 func (p *planner) riskOfUnknownSentinels(addresses ...string) {
 	for _, address := range addresses {
-		if n := p.picture.Node(address); address == "" || n != nil && n.State == survey.Silent {
+		if n := p.overview.Node(address); address == "" || n != nil && n.State == survey.Silent {
 			continue
 		}
 		known := 0
-		for _, g := range p.picture.Groups {
+		for _, g := range p.overview.Groups {
 			if g.Master == address || slices.Contains(g.Replicas, address) {
 				known += len(g.Sentinels)
 			}
@@ -350,7 +350,7 @@ func (p *planner) riskOfUnknownSentinels(addresses ...string) {
 // resetAllNames makes the Sentinels forget a replica. They may monitor its master under several names.
 func (p *planner) resetAllNames(gone *survey.Node) error {
 	someAnswer := false
-	for _, g := range p.picture.Groups {
+	for _, g := range p.overview.Groups {
 		if len(g.Sentinels) == 0 || !slices.Contains(g.Replicas, gone.Address) {
 			continue
 		}
@@ -374,7 +374,7 @@ func (p *planner) resetAllNames(gone *survey.Node) error {
 // reset makes the Sentinels of a master forget a node. They can only forget all nodes, and then find those again that answer.
 // One Sentinel after the other does so, so that the others can replace the master meanwhile.
 func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
-	if !p.picture.Node(g.Master).Works() {
+	if !p.overview.Node(g.Master).Works() {
 		return text.Say("error.reset", g.Master)
 	}
 	if strings.ContainsAny(watchedName(g), `*?[\`) { // SENTINEL RESET takes a pattern
@@ -395,7 +395,7 @@ func (p *planner) reset(g *survey.Group, gone *survey.Node) error {
 		p.risk("risk.quorum", len(sentinels), g.Quorum)
 	}
 	for _, address := range slices.Concat(g.Replicas, g.Sentinels) {
-		if p.picture.Node(address).State == survey.Silent && !isGone(address) {
+		if p.overview.Node(address).State == survey.Silent && !isGone(address) {
 			p.risk("risk.forgotten", address)
 			if gone.Role == survey.Replica && slices.Contains(g.Sentinels, address) {
 				p.risk("risk.sentinel.remembers", address, gone.Address)
@@ -430,7 +430,7 @@ func (p *planner) awaitUnlisted(master string, gone *survey.Node) {
 
 // maybeAwaitUnlisted is awaitUnlisted for the server that a replica follows, if that server answers the person.
 func (p *planner) maybeAwaitUnlisted(gone *survey.Node) {
-	if master := p.picture.Node(gone.Master); master == nil || master.State != survey.Answers {
+	if master := p.overview.Node(gone.Master); master == nil || master.State != survey.Answers {
 		return
 	}
 	if _, err := p.info(p.ctx, gone.Master); err == nil {

@@ -24,8 +24,8 @@ type target struct {
 // setting changes a setting on one server, or on all masters and replicas: as a shared entry where that is possible, else with CONFIG
 // SET. Configuration files are rewritten when all servers have accepted the value.
 func (p *planner) setting() error {
-	if p.picture.Misled() != nil {
-		return p.picture.CheckUnambiguous()
+	if p.overview.Misled() != nil {
+		return p.overview.CheckUnambiguous()
 	}
 	name := strings.ToLower(strings.TrimSpace(p.Name))
 	targets, err := p.targets(name)
@@ -72,16 +72,16 @@ func (p *planner) targets(name string) (targets []target, err error) {
 		}
 		return []target{{Node: n}}, err
 	}
-	for _, address := range p.picture.Unknown() {
+	for _, address := range p.overview.Unknown() {
 		p.risk("risk.missed", address)
 	}
 	frozen := map[string]bool{}
-	for _, n := range p.picture.Where(p.isFrozen) {
-		for _, address := range append(p.picture.ReplicasOf(n.Address), n.Address) {
+	for _, n := range p.overview.Where(p.isFrozen) {
+		for _, address := range append(p.overview.ReplicasOf(n.Address), n.Address) {
 			frozen[address] = true
 		}
 	}
-	for _, n := range p.picture.Where((*survey.Node).HasData) {
+	for _, n := range p.overview.Where((*survey.Node).HasData) {
 		if n.State == survey.Silent {
 			p.risk("risk.missed", n.Address)
 		} else if frozen[n.Address] {
@@ -210,7 +210,7 @@ func (p *planner) risksOfPassword(targets []target) {
 		p.risk("risk.password")
 	}
 	p.riskOfDisconnect()
-	if len(targets) == 1 && len(p.picture.Where((*survey.Node).HasData)) > 1 {
+	if len(targets) == 1 && len(p.overview.Where((*survey.Node).HasData)) > 1 {
 		p.risk("risk.password.one", targets[0].Address)
 	}
 	var withACLFile []string
@@ -222,7 +222,7 @@ func (p *planner) risksOfPassword(targets []target) {
 	if withACLFile != nil {
 		p.risk("risk.password.aclfile", strings.Join(withACLFile, ", "))
 	}
-	for _, g := range p.picture.Groups {
+	for _, g := range p.overview.Groups {
 		if len(g.Sentinels) > 0 {
 			p.risk("risk.password.sentinels", g.Name)
 		}

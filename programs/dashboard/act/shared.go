@@ -50,7 +50,7 @@ func isShared(entries rules.Set, key rules.Key) bool {
 // that it does not reach.
 func (p *planner) mayShare(name string, targets []target) (outside []target, ok bool) {
 	name, ok = rules.SettingName(name)
-	if !ok || p.Node != "" || !p.picture.Cluster && !p.picture.HasOneMaster() ||
+	if !ok || p.Node != "" || !p.overview.Cluster && !p.overview.HasOneMaster() ||
 		slices.ContainsFunc(targets, func(t target) bool { return !t.Kvorum }) || len(targets) != len(p.servers()) {
 		return nil, false
 	}

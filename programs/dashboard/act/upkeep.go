@@ -55,7 +55,7 @@ func (p *planner) backup() error {
 	if p.BackupDir == "" {
 		return text.Say("error.backups")
 	}
-	if len(p.picture.Groups) == 0 {
+	if len(p.overview.Groups) == 0 {
 		return text.Say("error.nobody")
 	}
 	if err := p.checkAdministrator(); err != nil { // the folder is made before a server could refuse
@@ -64,10 +64,10 @@ func (p *planner) backup() error {
 	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
 	p.step(text.Say("step.folder", dir), func(context.Context, Progress) error { return os.Mkdir(dir, 0o700) })
 	masters := map[*survey.Group]*survey.Node{}
-	for _, g := range p.picture.Groups {
+	for _, g := range p.overview.Groups {
 		masters[g] = p.currentMaster(p.ctx, g)
 	}
-	for _, g := range p.picture.Holders() {
+	for _, g := range p.overview.Holders() {
 		if master := masters[g]; master.State == survey.Silent {
 			return text.Say("error.silent", master.Address, master.Reason)
 		}
@@ -75,13 +75,13 @@ func (p *planner) backup() error {
 	if err := p.coverAllKeys(); err != nil {
 		return err
 	}
-	if p.picture.Cluster {
+	if p.overview.Cluster {
 		entry, err := p.entry(nil)
 		if err != nil {
 			return err
 		}
 		// There is no dry run, because the manager's would want a folder that exists.
-		p.step(text.Say("step.backup.cluster", len(p.picture.Groups)), func(ctx context.Context, progress Progress) error {
+		p.step(text.Say("step.backup.cluster", len(p.overview.Groups)), func(ctx context.Context, progress Progress) error {
 			if _, err := admin.Run(ctx, admin.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
 				return text.Say("error.failed")
 			}
@@ -89,9 +89,9 @@ func (p *planner) backup() error {
 		})
 		return nil
 	}
-	for _, g := range p.picture.Holders() {
+	for _, g := range p.overview.Holders() {
 		master := masters[g]
-		if p.picture.Unrouted(g) {
+		if p.overview.Unrouted(g) {
 			p.risk("risk.unrouted", master.Address)
 		}
 		for _, address := range p.answering(g.Replicas) {
@@ -113,10 +113,10 @@ func (p *planner) backup() error {
 
 // coverAllKeys returns an error if an action on all keys would miss some, and adds a risk if it may.
 func (p *planner) coverAllKeys() error {
-	for _, address := range p.picture.Unknown() {
+	for _, address := range p.overview.Unknown() {
 		p.risk("risk.unknown.node", address)
 	}
-	return p.picture.CheckComplete()
+	return p.overview.CheckComplete()
 }
 
 // countMax is how long the keys of a prefix are counted for a plan.
@@ -134,7 +134,7 @@ func (p *planner) purge() error {
 	if err := p.coverAllKeys(); err != nil {
 		return err
 	}
-	store := keys.Store{Picture: p.picture, Login: p.Login, Database: p.Database}
+	store := keys.Store{Overview: p.overview, Login: p.Login, Database: p.Database}
 	counting, cancel := context.WithTimeout(p.ctx, countMax)
 	defer cancel()
 	count, err := store.Count(counting, prefix)
@@ -149,7 +149,7 @@ func (p *planner) purge() error {
 	if slices.ContainsFunc(p.ownLines(nil), func(n nodetable.Node) bool { return len(n.Migrating)+len(n.Importing) > 0 }) {
 		p.risk("risk.purge.open")
 	}
-	for _, g := range p.picture.Holders() {
+	for _, g := range p.overview.Holders() {
 		p.step(text.Say("step.purge", g.Master, p.Prefix, p.Database), func(ctx context.Context, progress Progress) error {
 			if p.currentMaster(ctx, g).Address != g.Master { // a former master accepts the deletions, and then gets the keys again
 				return text.Say("error.outdated")

@@ -45,7 +45,7 @@ func (t *Table) add(cells ...string) {
 
 // Details returns one part of what a node of a picture tells: info, memory, commands, slow, clients, config or explain; of a proxy
 // also backends, latency or hot.
-func Details(ctx context.Context, p *survey.Picture, login client.Dialer, address, part string) ([]*Table, error) {
+func Details(ctx context.Context, p *survey.Overview, login client.Dialer, address, part string) ([]*Table, error) {
 	if p.Node(address) == nil {
 		return nil, text.Say("error.node", address)
 	}
@@ -182,7 +182,7 @@ func clientType(flags string) string {
 }
 
 // config returns the settings of a server, first those in which other servers differ from it.
-func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login client.Dialer) ([]*Table, error) {
+func config(ctx context.Context, c *reach.Conn, p *survey.Overview, login client.Dialer) ([]*Table, error) {
 	v, err := c.Do("CONFIG", "GET", "*")
 	if err != nil {
 		return nil, err
@@ -226,7 +226,7 @@ func config(ctx context.Context, c *reach.Conn, p *survey.Picture, login client.
 }
 
 // explain returns what a Sentinel says about each of its masters. Sentinels of Redis know only CKQUORUM.
-func explain(c *reach.Conn, p *survey.Picture) (tables []*Table, err error) {
+func explain(c *reach.Conn, p *survey.Overview) (tables []*Table, err error) {
 	for _, g := range p.Groups {
 		if !slices.Contains(g.Sentinels, c.Address) {
 			continue

@@ -177,7 +177,7 @@ func (s Store) Run(ctx context.Context, l Line) ([]Answer, error) {
 
 func (s Store) receivers(ctx context.Context, node, name string, words, keys []string) (addresses []string, err error) {
 	if node != "" {
-		if s.Picture.Node(node) == nil {
+		if s.Overview.Node(node) == nil {
 			return nil, text.Say("error.node", node)
 		}
 		return []string{node}, nil
@@ -187,17 +187,17 @@ func (s Store) receivers(ctx context.Context, node, name string, words, keys []s
 		address, err := s.place(append(keys, "")[0], "")
 		return []string{address}, err
 	}
-	if err := s.Picture.CheckComplete(); err != nil {
+	if err := s.Overview.CheckComplete(); err != nil {
 		return nil, err
 	}
-	for _, g := range s.Picture.DistinctGroups() {
+	for _, g := range s.Overview.DistinctGroups() {
 		addresses = append(addresses, g.Master)
 	}
 	if addresses == nil {
 		return nil, text.Say("error.nobody")
 	}
 	if name == "flushall" || name == "flushdb" {
-		if unknown := s.Picture.Unknown(); len(unknown) > 0 {
+		if unknown := s.Overview.Unknown(); len(unknown) > 0 {
 			return nil, text.Say("error.where.unknown", unknown[0])
 		}
 	}
@@ -213,7 +213,7 @@ func (s Store) receivers(ctx context.Context, node, name string, words, keys []s
 // proxy is not database 0 of the masters.
 func (s Store) remappingProxy(ctx context.Context) (string, error) {
 	address, _ := s.place("", "") // after an error the console reads no keys
-	if n := s.Picture.Node(address); s.Database != 0 || n == nil || n.Role != survey.Proxy {
+	if n := s.Overview.Node(address); s.Database != 0 || n == nil || n.Role != survey.Proxy {
 		return "", nil
 	}
 	c, err := s.dial(ctx, address)
@@ -256,7 +256,7 @@ const (
 
 // Hot returns the keys with the most requests in a short sample of all masters. Their Size is the number of requests in a second.
 func (s Store) Hot(ctx context.Context) ([]Found, error) {
-	groups := s.Picture.Holders()
+	groups := s.Overview.Holders()
 	found, errs := make([][]Found, len(groups)), make([]error, len(groups))
 	reach.Each(len(groups), func(i int) { found[i], errs[i] = s.sample(ctx, groups[i].Name, groups[i].Master) })
 	return largest(slices.Concat(found...)), cmp.Or(errs...)

@@ -28,7 +28,7 @@ import (
 
 // Store is one database of a deployment, as a person may use it.
 type Store struct {
-	Picture  *survey.Picture
+	Overview *survey.Overview
 	Login    client.Dialer
 	Database int
 }
@@ -48,7 +48,7 @@ func (s Store) dial(ctx context.Context, address string) (*reach.Conn, error) {
 // place returns the address to which requests for a key go. Without a cluster, group says which master has the key; it may be ""
 // if there is only one master, or a proxy that knows.
 func (s Store) place(key, group string) (string, error) {
-	p := s.Picture
+	p := s.Overview
 	if err := p.CheckUnambiguous(); err != nil {
 		return "", err
 	}
@@ -102,7 +102,7 @@ func (s Store) at(ctx context.Context, address string, work func(c *reach.Conn, 
 		}
 		words := strings.Fields(refusal.Text)
 		address, asking = reach.Join(reach.Split(words[len(words)-1])), words[0] == "ASK"
-		if s.Picture.Node(address) == nil { // scripts can make up such a reply
+		if s.Overview.Node(address) == nil { // scripts can make up such a reply
 			return err
 		}
 	}

@@ -66,18 +66,18 @@ func (s Store) rename(ctx context.Context, e *edit) (Place, error) {
 // destination reports whether the new name of a key belongs to another slot, or to another backend of a proxy. group is then the master
 // that gets the copy, or "" if the cluster or the proxy takes it there.
 func (s Store) destination(ctx context.Context, e *edit) (group string, elsewhere bool, err error) {
-	if s.Picture.Cluster {
+	if s.Overview.Cluster {
 		return "", slot.Of([]byte(e.key)) != slot.Of([]byte(e.name)), nil
 	}
-	own := s.Picture.GroupOf(e.Address)
+	own := s.Overview.GroupOf(e.Address)
 	inOwnGroup := func(backend string) bool {
-		n := s.Picture.Resolve(backend)
-		return n != nil && own != nil && s.Picture.GroupOf(n.Address) == own
+		n := s.Overview.Resolve(backend)
+		return n != nil && own != nil && s.Overview.GroupOf(n.Address) == own
 	}
-	proxies := s.Picture.Where(func(n *survey.Node) bool {
+	proxies := s.Overview.Where(func(n *survey.Node) bool {
 		return n.Role == survey.Proxy && (n.Address == e.Address || slices.ContainsFunc(n.Backends, inOwnGroup))
 	})
-	if s.Picture.HasOneMaster() || len(proxies) == 0 && e.Confirmed == "ask.unrouted" {
+	if s.Overview.HasOneMaster() || len(proxies) == 0 && e.Confirmed == "ask.unrouted" {
 		return "", false, nil
 	}
 	if len(proxies) == 0 { // twemproxy, or the application itself, may place the keys
@@ -115,19 +115,19 @@ func (s Store) destinationInPool(ctx context.Context, e *edit, proxy string) (gr
 	if from == to || e.Address == proxy {
 		return "", from != to, nil
 	}
-	source, target := s.Picture.Resolve(from), s.Picture.Resolve(to)
-	if source == nil || target == nil || s.Picture.GroupOf(target.Address) == nil {
+	source, target := s.Overview.Resolve(from), s.Overview.Resolve(to)
+	if source == nil || target == nil || s.Overview.GroupOf(target.Address) == nil {
 		return "", false, text.Say("error.node", to)
 	}
 	if source.Address != e.Address {
 		return "", false, nil
 	}
 	if _, err := c.Do("SELECT", "1"); !client.IsReply(err, oneDatabase) {
-		return s.Picture.GroupOf(target.Address).Name, true, nil
+		return s.Overview.GroupOf(target.Address).Name, true, nil
 	}
 	// The pool has a redis_db, which is not 0 and which the proxy calls 0. So only a key of another database can be the pool's.
 	v, err := c.Do("EXISTS", e.key)
-	return s.Picture.GroupOf(target.Address).Name, s.Database != 0 && v.Int == 1, err
+	return s.Overview.GroupOf(target.Address).Name, s.Database != 0 && v.Int == 1, err
 }
 
 // oneDatabase is how a pool with redis_db refuses SELECT.

@@ -88,8 +88,8 @@ type search struct {
 
 // Search walks over the keys of all masters for a short time.
 func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
-	if s.Picture.Misled() != nil {
-		return nil, s.Picture.CheckUnambiguous()
+	if s.Overview.Misled() != nil {
+		return nil, s.Overview.CheckUnambiguous()
 	}
 	parent, err := text.Unescape(q.Prefix)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 	if q.Type != "" {
 		w.match = append(w.match, "TYPE", q.Type)
 	}
-	groups := s.Picture.Holders()
+	groups := s.Overview.Holders()
 	if len(groups) == 0 {
 		return nil, text.Say("error.nobody")
 	}
@@ -129,7 +129,7 @@ func (s Store) Search(ctx context.Context, q Query) (*Slice, error) {
 		}
 		w.slice.Cursors[g.Name] = cursors[i]
 		w.slice.Done = w.slice.Done && cursors[i].Next == ""
-		count := s.Picture.Node(g.Master).KeysIn(s.Database)
+		count := s.Overview.Node(g.Master).KeysIn(s.Database)
 		scanned, all = scanned+min(cursors[i].Scanned, count), all+count
 	}
 	w.slice.Percent = int(min(99, 100*scanned/max(all, 1)))
@@ -295,7 +295,7 @@ func (s Store) eachBatch(ctx context.Context, address, prefix string, b reach.Bu
 // Count returns how many keys begin with a prefix. After an error it returns how many it has found.
 func (s Store) Count(ctx context.Context, prefix string) (int64, error) {
 	var count atomic.Int64
-	groups := s.Picture.Holders()
+	groups := s.Overview.Holders()
 	errs := make([]error, len(groups))
 	reach.Each(len(groups), func(i int) {
 		errs[i] = s.eachBatch(ctx, groups[i].Master, prefix, shownNames, func(_ *reach.Conn, names []string) error {
@@ -327,9 +327,9 @@ func (s Store) Purge(ctx context.Context, address, prefix string) (deleted int64
 
 // isMisplaced reports whether a master's reply is about an invisible copy of a key, whose slot has belonged to another master all along.
 func (s Store) isMisplaced(address, name string, reply resp.Value) bool {
-	if !reply.IsError() || !strings.HasPrefix(string(reply.Str), "MOVED ") || len(s.Picture.Moves) > 0 {
+	if !reply.IsError() || !strings.HasPrefix(string(reply.Str), "MOVED ") || len(s.Overview.Moves) > 0 {
 		return false
 	}
-	owner := s.Picture.Owner(slot.Of([]byte(name)))
+	owner := s.Overview.Owner(slot.Of([]byte(name)))
 	return owner != nil && owner.Address != address
 }
