@@ -40,7 +40,7 @@ func rules(t *testing.T, words ...string) *acl.User {
 // The quick check and the complete one never disagree: a request that passes is allowed.
 func TestPassesOnlyWhatCheckAllows(t *testing.T) {
 	get := table().Lookup([]byte("get"))
-	var view command.Rights
+	var view command.Permissions
 	for _, words := range []string{
 		"+@all ~*", "+get ~a*", "+get ~b ~a?c ~[x]* ~", "+get %R~r*", "+get %R~r* %W~r*", "-@all ~*", "+@all -get (~* +get)", "+select|0 ~*",
 	} {
@@ -62,7 +62,7 @@ func TestPassesOnlyWhatCheckAllows(t *testing.T) {
 // A user needs every database that a request reads or changes, also where Valkey 9.1.0 looks at only one of them.
 func TestRequestsNeedAllTheirDatabases(t *testing.T) {
 	u := rules(t, "+@all", "~*", "db=1,2")
-	var view command.Rights
+	var view command.Permissions
 	for _, test := range []struct {
 		db      int
 		request string
@@ -102,7 +102,7 @@ func TestOnlyRestrictedSelectorsPrintDatabases(t *testing.T) {
 // Checking a request allocates nothing, whichever way the decision takes.
 func TestChecksDoNotAllocate(t *testing.T) {
 	u := rules(t, "+get", "+select|0", "%R~r*", "~a*", "~[b]*", "&c*", "+publish", "(~x* +set db=0,3)")
-	var view command.Rights
+	var view command.Permissions
 	for _, request := range []string{"get a1", "get r1", "get b1", "get no", "set x1 1", "select 0", "publish c1 x", "del a1"} {
 		var args [][]byte
 		for _, word := range strings.Fields(request) {

@@ -68,8 +68,8 @@ type Ctx struct {
 	World World
 	Bus   *pubsub.Bus
 	// Users are the users of the server. Rights describes requests for their rules.
-	Users  *acl.Users
-	Rights Rights
+	Users       *acl.Users
+	Permissions Permissions
 	// Tracking holds the clients that cache keys; Actor is what it knows about this goroutine.
 	Tracking *tracking.Registry
 	Actor    *tracking.Actor

@@ -40,8 +40,8 @@ func (s *Spec) forRules() acl.Command {
 	return c
 }
 
-// Rights describes requests for the rules of users. One goroutine may use it at a time.
-type Rights struct {
+// Permissions describes requests for the rules of users. One goroutine may use it at a time.
+type Permissions struct {
 	refs    []KeyRef
 	request acl.Request
 }
@@ -49,7 +49,7 @@ type Rights struct {
 // Request returns what rules look at in a request that runs in database db, one of dbCount. The result is valid until the
 // next call, and as long as args are. If the keys cannot be found, the result has none: the command then
 // replies an error.
-func (r *Rights) Request(spec *Spec, args [][]byte, db, dbCount int) *acl.Request {
+func (r *Permissions) Request(spec *Spec, args [][]byte, db, dbCount int) *acl.Request {
 	q := &r.request
 	q.Command, q.Free, q.Args = spec.ID, spec.Flags&NoAuth != 0, args
 	q.Keys, q.Channels, q.Databases, q.AllDatabases = q.Keys[:0], q.Channels[:0], q.Databases[:0], 0
@@ -82,7 +82,7 @@ func (r *Rights) Request(spec *Spec, args [][]byte, db, dbCount int) *acl.Reques
 // findDatabases adds the databases that a request uses. A number that names no database is left to the command, which fails.
 //
 // COMPAT: acl-databases: Valkey does not check the source of MOVE and COPY, nor every form of the option DB.
-func (r *Rights) findDatabases(spec *Spec, args [][]byte, db, dbCount int) {
+func (r *Permissions) findDatabases(spec *Spec, args [][]byte, db, dbCount int) {
 	q := &r.request
 	if spec.AllDBs {
 		q.AllDatabases = dbCount
@@ -124,5 +124,5 @@ func accessOf(flags KeyFlags) (access acl.Access) {
 // finds in the data names keys.
 func MayReadAll(c *Ctx) bool {
 	limits := c.Sess.User.Limits()
-	return limits == nil || limits.ReadsAll(c.Rights.Request(c.Spec, c.Args, c.DB.Index(), c.KS.DBCount()))
+	return limits == nil || limits.ReadsAll(c.Permissions.Request(c.Spec, c.Args, c.DB.Index(), c.KS.DBCount()))
 }

@@ -26,7 +26,7 @@ func (w *Worker) execute(s *command.Session, spec *command.Spec, args [][]byte, 
 		return
 	}
 	if limits := s.User.Limits(); limits != nil && (spec.Channels != command.NoChannels || !limits.Passes(spec.ID, keys)) &&
-		w.admission.lacksRight(s, spec, args) {
+		w.admission.lacksPermission(s, spec, args) {
 		return
 	}
 	flags := spec.Flags

@@ -17,8 +17,8 @@ const (
 	inScript      = "lua"
 )
 
-// lacksRight refuses a request that the rules of its user forbid, and reports whether it did.
-func (ad *admission) lacksRight(s *command.Session, spec *command.Spec, args [][]byte) bool {
+// lacksPermission refuses a request that the rules of its user forbid, and reports whether it did.
+func (ad *admission) lacksPermission(s *command.Session, spec *command.Spec, args [][]byte) bool {
 	if s.User.Gone() {
 		s.Flags |= command.CloseAfterReply
 		return true
@@ -27,7 +27,7 @@ func (ad *admission) lacksRight(s *command.Session, spec *command.Spec, args [][
 	if s.Txn != nil {
 		db = s.Txn.DB
 	}
-	q := ad.ctx.Rights.Request(spec, args, db, ad.e.KS.DBCount())
+	q := ad.ctx.Permissions.Request(spec, args, db, ad.e.KS.DBCount())
 	why, at := s.User.Rules().Check(q)
 	if why == acl.Allowed || ad.guarded(s, spec) {
 		return why != acl.Allowed
@@ -53,7 +53,7 @@ func (ad *admission) refusal(s *command.Session, spec *command.Spec, args [][]by
 	if limits == nil || spec.Channels == command.NoChannels && limits.Passes(spec.ID, keys) {
 		return "", acl.Allowed
 	}
-	why, at := limits.Check(ad.ctx.Rights.Request(spec, args, s.DB.Index(), ad.e.KS.DBCount()))
+	why, at := limits.Check(ad.ctx.Permissions.Request(spec, args, s.DB.Index(), ad.e.KS.DBCount()))
 	if why == acl.Allowed {
 		return "", why
 	}

@@ -340,7 +340,7 @@ func (sc *scripting) MayRun(args [][]byte) (may, ok bool) {
 	if limits == nil {
 		return true, true
 	}
-	why, _ := limits.Check(sc.w.ctx.Rights.Request(spec, args, sc.client.DB.Index(), sc.e.KS.DBCount()))
+	why, _ := limits.Check(sc.w.ctx.Permissions.Request(spec, args, sc.client.DB.Index(), sc.e.KS.DBCount()))
 	return why == acl.Allowed, true
 }
 

@@ -120,6 +120,6 @@ func (f *Frontend) mayRun(user *acl.User, name string) bool {
 	if spec == nil {
 		return false
 	}
-	why, _ := user.Rules().Check(new(command.Rights).Request(spec, args, 0, f.eng.KS.DBCount()))
+	why, _ := user.Rules().Check(new(command.Permissions).Request(spec, args, 0, f.eng.KS.DBCount()))
 	return why == acl.Allowed
 }

@@ -44,13 +44,13 @@ func (l *Line) Send(message any, fd int) error {
 	if err != nil {
 		return err
 	}
-	var rights []byte
+	var oob []byte
 	if fd != NoSocket {
-		rights = syscall.UnixRights(fd)
+		oob = syscall.UnixRights(fd)
 	}
 	frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
 	_ = l.conn.SetWriteDeadline(time.Now().Add(sendWait)) // a closed line fails below
-	n, _, err := l.conn.WriteMsgUnix(frame, rights, nil)
+	n, _, err := l.conn.WriteMsgUnix(frame, oob, nil)
 	if err == nil && n < len(frame) {
 		_, err = l.conn.Write(frame[n:])
 	}

@@ -116,7 +116,7 @@ func (s *session) lacksRight(r *rule, args [][]byte) bool {
 		s.refuse(r, errSelectInTxn)
 		return true
 	}
-	why, option := s.checkRights(limits, r, args)
+	why, option := s.checkPermissions(limits, r, args)
 	if option != "" {
 		s.refuse(r, "-ERR "+option+" option of SORT denied due to insufficient ACL permissions.")
 	} else if why != acl.Allowed {
@@ -125,8 +125,8 @@ func (s *session) lacksRight(r *rule, args [][]byte) bool {
 	return why != acl.Allowed
 }
 
-// checkRights returns why a user's rules forbid a request. option names the option of SORT, if that is the reason.
-func (s *session) checkRights(limits *acl.Rules, r *rule, args [][]byte) (why acl.Reason, option string) {
+// checkPermissions returns why a user's rules forbid a request. option names the option of SORT, if that is the reason.
+func (s *session) checkPermissions(limits *acl.Rules, r *rule, args [][]byte) (why acl.Reason, option string) {
 	if int(r.id) >= len(s.loop.proxy.rules) {
 		return acl.DeniedCommand, "" // rules cannot name a command that only the servers know
 	}
@@ -134,7 +134,7 @@ func (s *session) checkRights(limits *acl.Rules, r *rule, args [][]byte) (why ac
 	if s.loopPool.layout.options.hasOneDatabase() {
 		databases = 1
 	}
-	request := s.loop.rights.Request(r.spec, args, int(s.kind.DB), databases)
+	request := s.loop.permissions.Request(r.spec, args, int(s.kind.DB), databases)
 	why, _ = limits.Check(request)
 	if why == acl.Allowed && r.spec.Finds != nil && !limits.ReadsAll(request) {
 		if option := patternOption(args); option != "" { // the servers see the proxy's user, so they would let the pattern read any key
@@ -149,7 +149,7 @@ func (s *session) revoked(c queued) string {
 	if s.user == nil || s.user.Limits() == nil {
 		return ""
 	}
-	why, _ := s.checkRights(s.user.Limits(), c.rule, c.args)
+	why, _ := s.checkPermissions(s.user.Limits(), c.rule, c.args)
 	return why.ErrAtExec()
 }
 

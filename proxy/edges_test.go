@@ -184,7 +184,7 @@ func TestSortKeepsToTheKeysOfItsUser(t *testing.T) {
 }
 
 // No client keeps its connection through a reload that would give it more rights, or a database that is not the pool's.
-func TestReloadGivesNoRights(t *testing.T) {
+func TestReloadGivesNoPermissions(t *testing.T) {
 	const shop = "user shop on >s ~shop:* +@all"
 	s := servertest.Start(t, shop)
 	for name, test := range map[string]struct {

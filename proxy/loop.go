@@ -24,14 +24,14 @@ type loop struct {
 	lastName []byte // name of the newest command without subcommands, as its client has written it
 	lastRule *rule  // rule of lastName; nil before the first request
 
-	request   resp.Request
-	limits    resp.Limits // limits of requests
-	strangers resp.Limits // limits of requests from clients that have not given the password
-	run       run
-	refs      []command.KeyRef // memory for the keys of a request
-	keys      [][]byte         // memory for the result of keysOf
-	parts     parts
-	rights    command.Rights
+	request     resp.Request
+	limits      resp.Limits // limits of requests
+	strangers   resp.Limits // limits of requests from clients that have not given the password
+	run         run
+	refs        []command.KeyRef // memory for the keys of a request
+	keys        [][]byte         // memory for the result of keysOf
+	parts       parts
+	permissions command.Permissions
 
 	runnable []*job // jobs that go on at the end of the round
 	timers   timer.Queue

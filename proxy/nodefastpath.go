@@ -101,7 +101,7 @@ func (s *session) deniedAtNode(r *rule, args [][]byte) bool {
 	if rules == nil {
 		return false
 	}
-	why, _ := rules.Check(s.loop.rights.Request(r.spec, args, int(s.kind.DB), s.loopPool.databases))
+	why, _ := rules.Check(s.loop.permissions.Request(r.spec, args, int(s.kind.DB), s.loopPool.databases))
 	return why != acl.Allowed
 }
 

@@ -59,7 +59,7 @@ func dryrun(c *command.Ctx) {
 		c.Err(spec.ErrArity())
 		return
 	}
-	why, at := u.Rules().Check(c.Rights.Request(spec, request, c.DB.Index(), c.KS.DBCount()))
+	why, at := u.Rules().Check(c.Permissions.Request(spec, request, c.DB.Index(), c.KS.DBCount()))
 	if why == acl.Allowed {
 		c.W.OK()
 		return

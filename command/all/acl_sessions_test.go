@@ -78,7 +78,7 @@ func TestClientThatEndsItselfGetsNoMoreReplies(t *testing.T) {
 }
 
 // A subscriber is disconnected if its user loses one of its channels or patterns, and only then.
-func TestSubscriberWithoutRightIsDisconnected(t *testing.T) {
+func TestSubscriberWithoutPermissionIsDisconnected(t *testing.T) {
 	s := servertest.Start(t, "io-threads 2")
 	admin := s.Dial()
 	addUsers(admin, "u")

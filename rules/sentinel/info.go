@@ -100,7 +100,7 @@ func (n *Node) readInfo(info string) {
 	}
 	n.report, n.info, n.infoAt = r, info, m.now
 	if s.RunID == n.RunID && before.aclChanges != r.aclChanges {
-		n.recheckRights()
+		n.recheckPermissions()
 	}
 	if s.RunID != "" && s.RunID != n.RunID {
 		n.identify(s.RunID, &before)

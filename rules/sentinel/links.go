@@ -227,7 +227,7 @@ func (l *instanceLink) up(e LinkUp) {
 	m.reached(n, e.Remote)
 	if l == n.messages {
 		l.logIn(n.watch, "pubsub")
-		l.checkRights(n.watch)
+		l.checkPermissions(n.watch)
 		l.send(request{kind: askSubscribe}, n.watch.words("SUBSCRIBE", helloChannel))
 	} else {
 		n.location = locationUnknown
@@ -379,7 +379,7 @@ func (l *instanceLink) received(v *resp.Value) {
 		if r.kind != askFence && r.kind != askOptional {
 			l.refusal(r.word, string(v.Str))
 		}
-	case n != nil: // permissions are checked first, so other errors show them too, such as those of checkRights
+	case n != nil: // permissions are checked first, so other errors show them too, such as those of checkPermissions
 		delete(n.refused, r.word)
 	case !v.IsError():
 		delete(l.refused, r.word)
@@ -576,7 +576,7 @@ func (l *instanceLink) run(p *plan) {
 	for _, peer := range l.peers {
 		downAfter = min(downAfter, peer.watch.DownAfter)
 	}
-	if l.isStuck(h, downAfter, p) || l.lacksRights() && l.open && p.reached(l.openedAt+recheckMs) {
+	if l.isStuck(h, downAfter, p) || l.lacksPermissions() && l.open && p.reached(l.openedAt+recheckMs) {
 		m.hangUp(l)
 	}
 	if l.id == 0 && p.reached(l.redialAt()) {

@@ -13,9 +13,9 @@ import (
 // recheckMs is the time after which a server is asked again that has refused something.
 const recheckMs = 60 * 1000
 
-// rightsNeeded are the commands of a failover. Each one ends with an error before it does anything,
+// permissionsNeeded are the commands of a failover. Each one ends with an error before it does anything,
 // unless the server refuses it earlier.
-var rightsNeeded = [...][]string{
+var permissionsNeeded = [...][]string{
 	{"SLAVEOF", "nobody", "nowhere"},     // not a port
 	{"CLIENT", "KILL", "TYPE", "nobody"}, // not a type of clients
 	{"MULTI"},
@@ -60,7 +60,7 @@ func (p *Peer) problem() string {
 		}
 		return "announces an address at which " + at + " answers. Give each one an address of its own with sentinel announce-ip and announce-port"
 	}
-	if !l.lacksRights() {
+	if !l.lacksPermissions() {
 		return ""
 	}
 	if login := cmp.Or(l.refused["AUTH"], l.refused["PING"]); login != "" {
@@ -69,24 +69,24 @@ func (p *Peer) problem() string {
 	return "refuses " + rightToAsk + ": " + strings.TrimSuffix(l.refused[rightToAsk], ".") + ". Grant this permission to the user of sentinel-user"
 }
 
-// lacksRights reports whether another Sentinel refuses what an election needs. If only the login fails, the other Sentinel
+// lacksPermissions reports whether another Sentinel refuses what an election needs. If only the login fails, the other Sentinel
 // serves its default user, who may have all rights.
-func (l *instanceLink) lacksRights() bool {
+func (l *instanceLink) lacksPermissions() bool {
 	return l.refused["PING"] != "" || l.refused[rightToAsk] != ""
 }
 
-// checkRights finds out whether the server refuses what a failover needs.
-func (l *instanceLink) checkRights(w *Watch) {
-	for _, words := range rightsNeeded {
+// checkPermissions finds out whether the server refuses what a failover needs.
+func (l *instanceLink) checkPermissions(w *Watch) {
+	for _, words := range permissionsNeeded {
 		l.send(request{}, w.words(words[0], words[1:]...))
 	}
 }
 
-// recheckRights repeats checkRights after a server has reported a change of permissions. A periodic check would instead show up in
+// recheckPermissions repeats checkPermissions after a server has reported a change of permissions. A periodic check would instead show up in
 // the error statistics of healthy servers. It uses the link for commands, because a new link might fail during a change of passwords.
-func (n *Node) recheckRights() {
+func (n *Node) recheckPermissions() {
 	if !strings.Contains(n.refused["EXEC"], unknownCommand) { // without EXEC, the link would stay in its transaction
-		n.commands.checkRights(n.watch)
+		n.commands.checkPermissions(n.watch)
 	}
 }
 

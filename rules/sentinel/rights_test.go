@@ -11,7 +11,7 @@ import (
 
 // A server that would refuse a command of a failover is found out as soon as it is connected to,
 // and forgiven when somebody has given the right.
-func TestMissingRightsAreFoundEarly(t *testing.T) {
+func TestMissingPermissionsAreFoundEarly(t *testing.T) {
 	m := load(t, "sentinel myid 0000000000000000000000000000000000000000", "sentinel monitor m1 10.0.0.1 6379 2")
 	now := int64(1)
 	// connect opens all connections that the machine wants, and answers every request. The server
@@ -84,7 +84,7 @@ func TestServerThatRefusesTheLoginIsDisconnected(t *testing.T) {
 
 // Sentinels that do not answer the question on which a failover depends do not count, and CKQUORUM, EXPLAIN and the log
 // name the right. All is well soon after somebody has given it.
-func TestCheckQuorumNamesMissingRightsOfSentinels(t *testing.T) {
+func TestCheckQuorumNamesMissingPermissionsOfSentinels(t *testing.T) {
 	peer := &puppetServer{runID: firstPeer, refuses: "is-master-down-by-addr"}
 	s := watchServers(t, map[string]*puppetServer{"10.0.0.1": {runID: "a", replicas: []string{}}, "10.0.0.8": peer},
 		"sentinel known-sentinel m1 10.0.0.8 26379 "+firstPeer)

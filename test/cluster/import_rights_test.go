@@ -73,7 +73,7 @@ func TestImportWithoutPSYNC(t *testing.T) {
 }
 
 // What a server refuses is named before the first key is copied.
-func TestImportNamesMissingRights(t *testing.T) {
+func TestImportNamesMissingPermissions(t *testing.T) {
 	t.Parallel()
 	c := Start(t, "kk", "")
 	ctx := context.Background()

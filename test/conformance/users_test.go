@@ -29,7 +29,7 @@ func TestUsers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rights{pair: &pair{ours: ours, theirs: theirs}, g: g}
+	r := &aclRun{pair: &pair{ours: ours, theirs: theirs}, g: g}
 	seed, streams := firstSeed(t), 0
 	for end := time.Now().Add(share(t, 0.2)); streams == 0 || time.Now().Before(end); streams++ {
 		r.words, r.log = newWords(seed), nil
@@ -44,8 +44,8 @@ func TestUsers(t *testing.T) {
 	}
 }
 
-// rights is a run of streams with users. The connection i belongs to the user ui.
-type rights struct {
+// aclRun is a run of streams with users. The connection i belongs to the user ui.
+type aclRun struct {
 	*pair
 	*words
 	g       *generator
@@ -54,7 +54,7 @@ type rights struct {
 }
 
 // stream runs one stream and returns the first difference, "" if there is none.
-func (r *rights) stream(size int) string {
+func (r *aclRun) stream(size int) string {
 	if err := r.reset(); err != nil {
 		return err.Error()
 	}
@@ -100,7 +100,7 @@ func (r *rights) stream(size int) string {
 func userName(i int) string { return fmt.Sprint("u", i) }
 
 // begin gives a user many rights and logs its connection in.
-func (r *rights) begin(user int) string {
+func (r *aclRun) begin(user int) string {
 	name := userName(user)
 	if text := r.asAdmin("ACL", "SETUSER", name, "reset", "on", "nopass", "+@all", "~*", "&*"); text != "" {
 		return text
@@ -113,7 +113,7 @@ func (r *rights) begin(user int) string {
 
 // request makes a request of a user. Connections stay what they are, and requests that would change
 // users are the administrator's.
-func (r *rights) request() op {
+func (r *aclRun) request() op {
 	o := op{args: r.g.request(r.words)}
 	switch fullName(o.args) {
 	case "quit", "reset", "hello", "auth":
@@ -126,7 +126,7 @@ func (r *rights) request() op {
 }
 
 // transaction queues some commands, changes rules between them, and executes what is left.
-func (r *rights) transaction(user int) string {
+func (r *aclRun) transaction(user int) string {
 	text := r.asUser(user, op{args: []string{"MULTI"}})
 	for n := r.IntN(4); n >= 0 && text == ""; n-- {
 		o := op{args: []string{r.from([]string{"GET", "INCR", "APPEND", "STRLEN"}), r.key()}}
@@ -148,7 +148,7 @@ func (r *rights) transaction(user int) string {
 }
 
 // asUser sends a request of a user and returns how the replies differ.
-func (r *rights) asUser(user int, o op) string {
+func (r *aclRun) asUser(user int, o op) string {
 	wire := resp.AppendCommandStrings(nil, o.sent()...)
 	ours, theirs, err := r.both(r.ours.conns[user], r.theirs.conns[user], wire)
 	if err != nil {
@@ -164,7 +164,7 @@ func (r *rights) asUser(user int, o op) string {
 }
 
 // asAdmin sends a request of the administrator and returns how the replies differ.
-func (r *rights) asAdmin(args ...string) string {
+func (r *aclRun) asAdmin(args ...string) string {
 	if strings.EqualFold(args[1], "setuser") {
 		r.log = append(r.log, fmt.Sprintf("%q", args))
 	}
@@ -178,7 +178,7 @@ func (r *rights) asAdmin(args ...string) string {
 	return fmt.Sprintf("%.600q\nhave %.600q\nwant %.600q", args, ours, theirs)
 }
 
-func (r *rights) both(a, b *peer.Conn, wire []byte) (ours, theirs []byte, err error) {
+func (r *aclRun) both(a, b *peer.Conn, wire []byte) (ours, theirs []byte, err error) {
 	if err = b.Send(wire); err == nil {
 		err = a.Send(wire)
 	}
@@ -192,7 +192,7 @@ func (r *rights) both(a, b *peer.Conn, wire []byte) (ours, theirs []byte, err er
 }
 
 // compareLog returns how ACL LOG differs, apart from times and connections.
-func (r *rights) compareLog() string {
+func (r *aclRun) compareLog() string {
 	var texts [2]string
 	for i, s := range []*side{r.ours, r.theirs} {
 		v, err := s.admin.Do("ACL", "LOG", "1000")
@@ -224,7 +224,7 @@ var (
 )
 
 // rules returns words of ACL SETUSER, nearly all of them right.
-func (r *rights) rules() (list []string) {
+func (r *aclRun) rules() (list []string) {
 	for n := r.IntN(6); n >= 0; n-- {
 		list = append(list, r.rule())
 	}
@@ -234,7 +234,7 @@ func (r *rights) rules() (list []string) {
 	return list
 }
 
-func (r *rights) rule() string {
+func (r *aclRun) rule() string {
 	switch r.IntN(8) {
 	case 0:
 		return r.from([]string{"+@", "-@", "-@"}) + r.anyCase(r.from(categoryPool))
@@ -248,10 +248,10 @@ func (r *rights) rule() string {
 	return r.from(rulePool)
 }
 
-func (r *rights) commandName() string { return r.g.pick(r.words).FullName() }
+func (r *aclRun) commandName() string { return r.g.pick(r.words).FullName() }
 
 // keyRule returns a pattern that matches some of the keys of streams.
-func (r *rights) keyRule() string {
+func (r *aclRun) keyRule() string {
 	key := strings.Map(func(c rune) rune {
 		if c <= ' ' || c > '~' || strings.ContainsRune(`"'()`, c) {
 			return '?'

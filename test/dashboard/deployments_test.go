@@ -130,7 +130,7 @@ func TestSentinelsAreFoundFromTheirMaster(t *testing.T) {
 	address := func(s *ring.Server) string { return s.Host + ":" + strconv.Itoa(s.Port) }
 	nodes := r.Nodes[0]
 	for _, n := range nodes {
-		n.Ask(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+		n.Ask(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherPermissions(t)...)...)
 	}
 	for _, s := range r.Sentinels {
 		s.Ask("ACL", "SETUSER", "looker", "on", ">looks", "+info", "+sentinel|masters", "+sentinel|replicas", "+sentinel|sentinels")
@@ -171,7 +171,7 @@ func TestCluster(t *testing.T) {
 	address := func(n *cluster.Node) string { return n.Host + ":" + strconv.Itoa(n.Port) }
 	var lines []string
 	for _, n := range c.Masters {
-		n.Must(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+		n.Must(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherPermissions(t)...)...)
 		lines = append(lines, group(address(n)))
 	}
 	p := startPage(t, "--connect", address(c.Masters[2]), "--user", "watcher", "--pass", "watches")

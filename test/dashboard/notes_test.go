@@ -68,7 +68,7 @@ func TestStatusNotesMissingPermissions(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			const user = "user copier on >copies +psync +replconf +ping +info"
-			spec := deploy.Spec{Ours: true, File: []string{user, "masteruser copier", "masterauth copies", "user watcher on >watches " + strings.Join(watcherRights(t), " ")}}
+			spec := deploy.Spec{Ours: true, File: []string{user, "masteruser copier", "masterauth copies", "user watcher on >watches " + strings.Join(watcherPermissions(t), " ")}}
 			start := func(args ...string) deploy.Node { return spec.Server(t, append(args, "--requirepass", "sesame")...) }
 			var master deploy.Node
 			var asked []deploy.Node

@@ -103,8 +103,8 @@ func TestWrongOptionsAreExplained(t *testing.T) {
 	}
 }
 
-// watcherRights returns the rights that the manual gives to the dashboard's own account.
-func watcherRights(t *testing.T) []string {
+// watcherPermissions returns the rights that the manual gives to the dashboard's own account.
+func watcherPermissions(t *testing.T) []string {
 	t.Helper()
 	manual, err := os.ReadFile("../../docs/ops/dashboard.md")
 	match := regexp.MustCompile(`(?m)^user watcher on >\S+ (.*)$`).FindSubmatch(manual)
@@ -119,7 +119,7 @@ func watcherRights(t *testing.T) []string {
 func guarded(t *testing.T, ours bool) *server {
 	t.Helper()
 	s := startServer(t, here, ours, "--requirepass", "unused")
-	s.want("OK", append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+	s.want("OK", append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherPermissions(t)...)...)
 	s.want("OK", "ACL", "SETUSER", "reader", "on", ">reads", "~shop:*", "+@read")
 	s.want("OK", "ACL", "SETUSER", "admin", "on", ">rules", "~*", "&*", "+@all")
 	s.want("OK", "ACL", "SETUSER", "open", "on", "nopass", "~*", "+@all")

@@ -16,7 +16,7 @@ import (
 func startTwoSites(t *testing.T) (east, west []*server, p *page) {
 	start := func(site string) deploy.Node {
 		n := deploy.Spec{Ours: true}.Server(t, append(deploy.InCluster(t, 5000), "--cluster-site", site)...)
-		n.Must(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherRights(t)...)...)
+		n.Must(append([]string{"ACL", "SETUSER", "watcher", "on", ">watches"}, watcherPermissions(t)...)...)
 		return n
 	}
 	var shards [][]deploy.Node

@@ -464,7 +464,7 @@ func TestCacheRespectsTheSession(t *testing.T) {
 }
 
 // The cache gives no user what the ACL file or the servers refuse.
-func TestCacheRespectsRights(t *testing.T) {
+func TestCacheRespectsPermissions(t *testing.T) {
 	const rich, poor = "rich on >r ~* +@all", "poor on >p ~cold* +@all"
 	file := write(t, filepath.Join(t.TempDir(), "users.acl"), "user "+rich+"\nuser "+poor+"\n")
 	for name, line := range map[string]string{"file": "aclfile: " + file, "servers": "client_auth: servers"} {

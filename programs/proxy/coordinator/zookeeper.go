@@ -35,9 +35,9 @@ const (
 	errNoAuth     zooError = -102
 	errNodeExists zooError = -110
 
-	ephemeral     = 1
-	rightsAll     = 31
-	rightsOfEntry = 19 // read, write, administer
+	ephemeral          = 1
+	permissionsAll     = 31
+	permissionsOfEntry = 19 // read, write, administer
 )
 
 // zooError is an error that ZooKeeper has replied.
@@ -151,17 +151,17 @@ func (z *zooKeeper) create() error {
 	if err := z.call(1, opDelete, z.path, int32(-1)); err != nil && err != errNoNode {
 		return err
 	}
-	var create func(path string, data []byte, rights, flags int32) error
-	create = func(path string, data []byte, rights, flags int32) error {
-		err := z.call(1, opCreate, path, data, int32(1), rights, scheme, id, flags)
+	var create func(path string, data []byte, permissions, flags int32) error
+	create = func(path string, data []byte, permissions, flags int32) error {
+		err := z.call(1, opCreate, path, data, int32(1), permissions, scheme, id, flags)
 		if above := path[:strings.LastIndexByte(path, '/')]; err == errNoNode && above != "" {
-			if err = create(above, nil, rightsAll, 0); err == nil || err == errNodeExists {
-				err = z.call(1, opCreate, path, data, int32(1), rights, scheme, id, flags)
+			if err = create(above, nil, permissionsAll, 0); err == nil || err == errNodeExists {
+				err = z.call(1, opCreate, path, data, int32(1), permissions, scheme, id, flags)
 			}
 		}
 		return err
 	}
-	err := create(z.path, z.data, rightsOfEntry, ephemeral)
+	err := create(z.path, z.data, permissionsOfEntry, ephemeral)
 	z.made = err == nil
 	return err
 }
