@@ -63,7 +63,7 @@ func (op Spread) run(s *session) error {
 		return wire.Failf("%w Nothing was changed; cluster spread --partial moves the masters that can be moved.", err)
 	}
 	for _, step := range steps {
-		if err := sp.checkRoom(step.failover); err != nil {
+		if err := sp.checkCapacity(step.failover); err != nil {
 			return err
 		}
 	}
@@ -171,8 +171,8 @@ func (sp *spreader) checkEvacuated(c placement.Cluster) error {
 	return nil
 }
 
-// checkRoom returns an error if a Restart must not cause a failover.
-func (sp *spreader) checkRoom(f placement.Failover) error {
+// checkCapacity returns an error if a Restart must not cause a failover.
+func (sp *spreader) checkCapacity(f placement.Failover) error {
 	if sp.op.Restart == nil {
 		return nil
 	}

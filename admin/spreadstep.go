@@ -45,7 +45,7 @@ func (sp *spreader) failOver(f placement.Failover) error {
 		return wire.Failf("The master %s is migrating slots, which a failover would interrupt. Wait for the end; --resume finishes an interrupted migration.",
 			master.address())
 	}
-	if err := sp.checkRoom(f); err != nil {
+	if err := sp.checkCapacity(f); err != nil {
 		return err
 	}
 	sp.step(">>> %s\n", sp.failoverText(f))

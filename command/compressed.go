@@ -21,21 +21,21 @@ const (
 	promotePeriodMs = 4096
 )
 
-// Room is what the engine knows about the memory that is left.
-type Room interface {
+// MemoryPressure is what the engine knows about the memory that is left.
+type MemoryPressure interface {
 	// Crowded reports whether values are compressed and memory is short.
 	Crowded() bool
 }
 
 // Crowded reports whether a read must not give a value a larger encoding, because keys would be evicted that fit compressed.
-func (c *Ctx) Crowded() bool { return c.Room != nil && c.Room.Crowded() }
+func (c *Ctx) Crowded() bool { return c.Pressure != nil && c.Pressure.Crowded() }
 
 // readable returns an entry through which the value of the compressed entry e can be read.
 func (c *Ctx) readable(k keyspace.Key, e keyspace.Entry) keyspace.Entry {
 	if c.Sess.Flags&NoTouch != 0 || object.CountRead(e.Rec, c.Now/promotePeriodMs) < promoteReads {
 		return c.Plain(e)
 	}
-	if c.KS.Pins.Has(k) || !c.KS.TakeRoom(keyspace.Saving(e.Rec)) {
+	if c.KS.Pins.Has(k) || !c.KS.TakeHeadroom(keyspace.Saving(e.Rec)) {
 		return c.Plain(e)
 	}
 	return c.DB.Expand(e, &c.Views.Buffer)

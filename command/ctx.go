@@ -98,7 +98,7 @@ type Ctx struct {
 	// bytes those have grown that it has expanded in order to change them.
 	Unsettled bool
 	Expanded  int
-	Room      Room // may be nil: see Crowded
+	Pressure  MemoryPressure // may be nil: see Crowded
 	effects   int
 	unfed     bool     // NoEffect was called
 	words     [][]byte // arguments of the effect being fed, kept here so that they need not escape to the heap

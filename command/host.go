@@ -222,9 +222,9 @@ type ClientHost interface {
 	// KeepReplyPeaks says for how many ms Session.ReplyPeak keeps a maximum, below 0 for ever;
 	// without a call it is ReplyPeakMs. Anywhere.
 	KeepReplyPeaks(ms int64)
-	// FixReplyRooms leaves Session.ReplyRoom and ReplyPeak as they are, or lets them follow the
+	// FixReplyCapacities leaves Session.ReplyCapacity and ReplyPeak as they are, or lets them follow the
 	// replies again. Anywhere.
-	FixReplyRooms(on bool)
+	FixReplyCapacities(on bool)
 }
 
 // ConfigHost is the part of Host about the configuration. Its methods take a

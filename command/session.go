@@ -124,9 +124,9 @@ type Session struct {
 	NetIn       uint64
 	NetOut      uint64
 	TurnEnd     uint64 // the input up to this value of NetIn has been Paced, and is not Throttled again
-	// ReplyPeak and ReplyRoom are sizes in bytes for CLIENT LIST: the most that was sent as replies
+	// ReplyPeak and ReplyCapacity are sizes in bytes for CLIENT LIST: the most that was sent as replies
 	// at once, and the buffer that such replies would need.
-	ReplyPeak, ReplyRoom int32
+	ReplyPeak, ReplyCapacity int32
 
 	Commands uint64
 	Watcher  *keyspace.Watcher  // nil until the first WATCH
@@ -256,7 +256,7 @@ type Peer interface {
 	LocalAddr() string
 	FD() int
 	InputBuffered() int
-	InputRoom() int // free bytes behind the buffered input
+	InputFree() int // free bytes behind the buffered input
 	PendingOut() int
 	PendingChunks() int // number of chunks of the pending output
 	Unix() bool

@@ -54,7 +54,7 @@ func (c *Ctx) Draft(bytes int) {
 
 // MayCopy reports whether there is memory for a draft that is a copy of so many bytes, and declares it if so.
 func (c *Ctx) MayCopy(bytes int) bool {
-	if !c.World.HasRoomForCopy(c.working.draft + bytes) {
+	if !c.World.CanAffordCopy(c.working.draft + bytes) {
 		return false
 	}
 	c.Draft(bytes)

@@ -19,8 +19,8 @@ type World interface {
 	Dialect() Dialect
 	// MayFeed declares that a write may need a capability, and reports whether the replicas and the master have it: see feed.Feed.MayUse.
 	MayFeed(capability.Capability) bool
-	// HasRoomForCopy reports whether a temporary copy of so many bytes fits the bound of working memory, or below maxmemory.
-	HasRoomForCopy(bytes int) bool
+	// CanAffordCopy reports whether a temporary copy of so many bytes fits the bound of working memory, or below maxmemory.
+	CanAffordCopy(bytes int) bool
 	// AddWorkingMemory changes by so many bytes what running commands have declared with Ctx.ExpectMemory and Ctx.Draft.
 	AddWorkingMemory(need, draft int)
 	// CountUncertain counts a replayed write whose result may differ from that at its origin, and returns their number.

@@ -15,13 +15,13 @@ import (
 // clock that a test moves; so the rates depend on no machine.
 
 const (
-	hitsSeed    = 20240607
-	hitsSamples = 10
-	hitsPool    = 16 // candidates that Redis keeps
-	hitsRoom    = 5000
-	hitsKeys    = 20 // times as many keys as there is room for
-	hitsTurns   = 40 // requests per key that there is room for
-	hitsDepth   = 16 // requests in a batch
+	hitsSeed     = 20240607
+	hitsSamples  = 10
+	hitsPool     = 16 // candidates that Redis keeps
+	hitsCapacity = 5000
+	hitsKeys     = 20 // times as many keys as there is room for
+	hitsTurns    = 40 // requests per key that there is room for
+	hitsDepth    = 16 // requests in a batch
 )
 
 // pooled is a candidate of the model.
@@ -48,8 +48,8 @@ func (m *sampler) touch(key int, sec int64) (hit bool) {
 	return hit
 }
 
-func (m *sampler) add(key int, sec int64, room int) {
-	for len(m.keys) >= room {
+func (m *sampler) add(key int, sec int64, capacity int) {
+	for len(m.keys) >= capacity {
 		m.evict(sec)
 	}
 	m.at[key] = len(m.keys)
@@ -104,9 +104,9 @@ func newSampler() *sampler {
 // sets, perMs requests to the millisecond, and returns the share of hits in the
 // second half.
 func trace(perMs int, advance func(), get func(key int) bool, set func(key int)) (rate float64) {
-	draw := rand.NewZipf(rand.New(rand.NewSource(hitsSeed)), 1.01, 1, hitsRoom*hitsKeys-1)
+	draw := rand.NewZipf(rand.New(rand.NewSource(hitsSeed)), 1.01, 1, hitsCapacity*hitsKeys-1)
 	hits, asked := 0, 0
-	for done, pending := 0, 0; done < hitsRoom*hitsTurns; done += hitsDepth {
+	for done, pending := 0, 0; done < hitsCapacity*hitsTurns; done += hitsDepth {
 		var missing []int
 		for range hitsDepth {
 			key := int(draw.Uint64())
@@ -114,7 +114,7 @@ func trace(perMs int, advance func(), get func(key int) bool, set func(key int))
 			if !hit {
 				missing = append(missing, key)
 			}
-			if done >= hitsRoom*hitsTurns/2 {
+			if done >= hitsCapacity*hitsTurns/2 {
 				asked++
 				if hit {
 					hits++
@@ -148,9 +148,9 @@ func TestHitsAsManyAsRedis(t *testing.T) {
 	for _, perMs := range []int{1, 4, 50} {
 		c := newCache(t)
 		c.limit(upkeep.AllKeysLRU, 1<<40)
-		c.fill("old", 0, hitsRoom, "")
+		c.fill("old", 0, hitsCapacity, "")
 		c.limit(upkeep.AllKeysLRU, 0)
-		c.fill("older", 0, hitsRoom, "")
+		c.fill("older", 0, hitsCapacity, "")
 		held, samples := 0, 0
 		ours := trace(perMs, func() { c.hand.Advance(1) },
 			func(key int) bool { return c.do("GET "+strconv.Itoa(key)) != "$-1" },
@@ -159,17 +159,17 @@ func TestHitsAsManyAsRedis(t *testing.T) {
 				held += int(c.KS.DB(0).Len())
 				samples++
 			})
-		room := held / samples
+		capacity := held / samples
 		ms := int64(evictStartMs)
 		m := newSampler()
 		sec := func() int64 { return ms / 1000 }
-		for i := range hitsRoom {
-			m.add(-1-i, sec(), room)
+		for i := range hitsCapacity {
+			m.add(-1-i, sec(), capacity)
 		}
 		redis := trace(perMs, func() { ms++ },
 			func(key int) bool { return m.touch(key, sec()) },
-			func(key int) { m.add(key, sec(), room) })
-		t.Logf("%d requests/ms: %d keys: %.2f %% hits, Redis's way %.2f %%", perMs, room, ours, redis)
+			func(key int) { m.add(key, sec(), capacity) })
+		t.Logf("%d requests/ms: %d keys: %.2f %% hits, Redis's way %.2f %%", perMs, capacity, ours, redis)
 		best = max(best, redis)
 		if ours < redis-hitsNoise || ours < best-hitsLost {
 			t.Errorf("%d requests/ms: %.2f %% hits, with Redis's way %.2f %%", perMs, ours, redis)

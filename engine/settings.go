@@ -70,8 +70,8 @@ func defaultSettings() Settings {
 // Settings returns the values in force. They must not be changed.
 func (e *Engine) Settings() *Settings { return e.settings.Load() }
 
-// HasRoomForCopy implements command.World.
-func (e *Engine) HasRoomForCopy(bytes int) bool {
+// CanAffordCopy implements command.World.
+func (e *Engine) CanAffordCopy(bytes int) bool {
 	limit := e.Settings().Memory.Max
 	return limit == 0 || int64(bytes) <= max(largeCapacity(limit), limit+e.NotCounted()-e.UsedMemory())
 }

@@ -46,7 +46,7 @@ func (w *Worker) queue(s *command.Session, spec *command.Spec, flags command.Fla
 	if !s.Txn.Dropped {
 		s.Txn.Add(spec, flags, args)
 	}
-	if s.Txn.Bytes-s.Txn.Checked >= txnCheckEvery && !w.hasRoomFor(s) {
+	if s.Txn.Bytes-s.Txn.Checked >= txnCheckEvery && !w.hasMemoryFor(s) {
 		*s.Txn = command.Txn{Dropped: true}
 		w.admission.refuse(s, spec, errTxnMemory)
 		return true
@@ -64,9 +64,9 @@ const (
 	txnArgBytes, txnCommandBytes = 32, 64
 )
 
-// hasRoomFor reports whether the process has the memory to go on queueing a client's transaction, and to execute it. Closing the client
+// hasMemoryFor reports whether the process has the memory to go on queueing a client's transaction, and to execute it. Closing the client
 // would not do: it may be a proxy's connection, which many share.
-func (w *Worker) hasRoomFor(s *command.Session) bool {
+func (w *Worker) hasMemoryFor(s *command.Session) bool {
 	t, hooks := s.Txn, &w.e.hooks
 	t.Checked = t.Bytes
 	if hooks.ClientShare == nil || s.Flags&(command.Internal|command.MasterLink) != 0 {

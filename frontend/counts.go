@@ -141,7 +141,7 @@ func (f *Frontend) ResetStats() {
 	f.stats.resetAt.Store(&sum)
 	for _, n := range []*atomic.Uint64{
 		&f.stats.accepted, &f.stats.rejected, &f.stats.evicted, &f.stats.greedy, &f.stats.slow,
-		&f.replyRooms.shrinks, &f.replyRooms.grows,
+		&f.replyCapacities.shrinks, &f.replyCapacities.grows,
 	} {
 		n.Store(0)
 	}
@@ -149,14 +149,14 @@ func (f *Frontend) ResetStats() {
 
 // Stats are the numbers of INFO about clients.
 type Stats struct {
-	Clients, ClientsMax    int64 // connections, replicas included; maxclients
-	Blocked, Timed         int64 // clients that wait; clients that wait for keys until a certain time
-	InputMax, OutputMax    int64 // bytes of the largest buffers in the last seconds
-	Accepted, Rejected     uint64
-	Evicted                uint64 // clients closed for the memory that they took
-	BadHandshakes          int64  // clients closed because their TLS handshake failed; CONFIG RESETSTAT keeps the number
-	Greedy, Slow           uint64 // clients closed for too much input, and for too much output
-	RoomShrinks, RoomGrows uint64 // changes of Session.ReplyRoom
+	Clients, ClientsMax                  int64 // connections, replicas included; maxclients
+	Blocked, Timed                       int64 // clients that wait; clients that wait for keys until a certain time
+	InputMax, OutputMax                  int64 // bytes of the largest buffers in the last seconds
+	Accepted, Rejected                   uint64
+	Evicted                              uint64 // clients closed for the memory that they took
+	BadHandshakes                        int64  // clients closed because their TLS handshake failed; CONFIG RESETSTAT keeps the number
+	Greedy, Slow                         uint64 // clients closed for too much input, and for too much output
+	ReplyBufferShrinks, ReplyBufferGrows uint64 // changes of Session.ReplyCapacity
 }
 
 // Stats returns the numbers of INFO about clients. Any goroutine.
@@ -168,6 +168,6 @@ func (f *Frontend) Stats() Stats {
 		InputMax: in, OutputMax: out,
 		Accepted: st.accepted.Load(), Rejected: st.rejected.Load(), Evicted: st.evicted.Load(),
 		BadHandshakes: f.net.FailedHandshakes(), Greedy: st.greedy.Load(), Slow: st.slow.Load(),
-		RoomShrinks: f.replyRooms.shrinks.Load(), RoomGrows: f.replyRooms.grows.Load(),
+		ReplyBufferShrinks: f.replyCapacities.shrinks.Load(), ReplyBufferGrows: f.replyCapacities.grows.Load(),
 	}
 }

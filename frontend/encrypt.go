@@ -293,8 +293,8 @@ func (f *Frontend) hearOther(cl *Client, in []byte) int {
 // admitHandshake reports whether maxclients leaves room for a client that is about to begin its
 // handshake. handshakes is the number of those in progress with this one.
 func (f *Frontend) admitHandshake(handshakes int) bool {
-	room := max(f.maxClients.Load()-f.clients.Load(), 0) + reserveHandshakes // a server can introduce itself only after its handshake
-	if int64(handshakes) <= room {
+	allowed := max(f.maxClients.Load()-f.clients.Load(), 0) + reserveHandshakes // a server can introduce itself only after its handshake
+	if int64(handshakes) <= allowed {
 		return true
 	}
 	f.stats.rejected.Add(1)

@@ -116,14 +116,14 @@ type Frontend struct {
 	blocked   atomic.Int64 // clients that wait for keys, for replicas or for the end of CLIENT PAUSE
 	timed     atomic.Int64 // length of all deadlines: clients that wait until a certain time
 
-	clients    atomic.Int64 // open connections, without refused ones
-	maxClients atomic.Int64
-	nodeLinks  atomic.Int64 // see NoteLinks
-	maxInput   atomic.Int64 // client-query-buffer-limit
-	keepAlive  atomic.Int64 // tcp-keepalive in seconds
-	protected  atomic.Bool  // protected-mode
-	replyRooms replyRooms
-	sizesFixed atomic.Bool // clients keep the sizes of their buffers: DEBUG PAUSE-CRON
+	clients         atomic.Int64 // open connections, without refused ones
+	maxClients      atomic.Int64
+	nodeLinks       atomic.Int64 // see NoteLinks
+	maxInput        atomic.Int64 // client-query-buffer-limit
+	keepAlive       atomic.Int64 // tcp-keepalive in seconds
+	protected       atomic.Bool  // protected-mode
+	replyCapacities replyCapacities
+	sizesFixed      atomic.Bool // clients keep the sizes of their buffers: DEBUG PAUSE-CRON
 
 	lastAttackMs atomic.Int64   // when a client that speaks HTTP was last logged
 	lastAcceptMs atomic.Int64   // when the last failed accept was logged
@@ -201,7 +201,7 @@ func New(o Options) *Frontend {
 	f.safety.f, f.safety.wanted = f, make(chan struct{}, 1)
 	f.Memory.f, f.Memory.evictNow = f, make(chan struct{}, 1)
 	f.CronIdle.over = make(chan struct{}, 1)
-	f.replyRooms.peakMs.Store(command.ReplyPeakMs)
+	f.replyCapacities.peakMs.Store(command.ReplyPeakMs)
 	return f
 }
 

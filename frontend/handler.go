@@ -59,7 +59,7 @@ func (state *loopState) openSession(c *netloop.Conn) *Client {
 	if plain {
 		cl.local = f.proxy.Welcome(c)
 	}
-	cl.ReplyRoom, cl.peakSince = replyRoomMax, cl.Created
+	cl.ReplyCapacity, cl.peakSince = replyCapacityMax, cl.Created
 	cl.Inbox = state.inbox
 	if c.Encrypted() {
 		cl.Flags |= command.OverTLS

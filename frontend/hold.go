@@ -192,14 +192,14 @@ func (cl *Client) goesOnHeld() bool {
 	if !cl.sliced || cl.local != nil {
 		return false
 	}
-	room := uint64(slicedHeldMax)
+	heldMax := uint64(slicedHeldMax)
 	limit := &cl.state.f.outLimits.Load()[cl.class()]
 	for _, bytes := range [...]uint64{limit.HardBytes, limit.SoftBytes} {
 		if bytes != 0 {
-			room = min(room, bytes/2)
+			heldMax = min(heldMax, bytes/2)
 		}
 	}
-	return uint64(cl.Conn.PendingOut()+cl.held.bytes()) < room
+	return uint64(cl.Conn.PendingOut()+cl.held.bytes()) < heldMax
 }
 
 // noteUnanswered has the client's next reply wait for an effect: after CLIENT REPLY OFF or SKIP, that reply acknowledges the writes.

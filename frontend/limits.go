@@ -97,9 +97,9 @@ func (f *Frontend) NoteLinks(count int) { f.nodeLinks.Store(int64(count)) }
 // fileReserve implements netloop.Config.FileReserve.
 func (f *Frontend) fileReserve(int) int { return filesKeptFree + int(f.nodeLinks.Load()) }
 
-// roomForClients raises the limit of open files for n clients and returns how many clients it is
+// fitFileLimit raises the limit of open files for n clients and returns how many clients it is
 // enough for, if reserved files are not for clients. It returns an error if not even one client can be served.
-func (f *Frontend) roomForClients(n, reserved int64) (int64, error) {
+func (f *Frontend) fitFileLimit(n, reserved int64) (int64, error) {
 	want := n + reserved
 	files, err := raiseFileLimit(want, f.FixedFileLimit)
 	switch {
@@ -122,32 +122,32 @@ func (f *Frontend) roomForClients(n, reserved int64) (int64, error) {
 	return n, nil
 }
 
-// MakeRoom raises the limit of open files for maxclients connections. If the system does not
+// RaiseFileLimit raises the limit of open files for maxclients connections. If the system does not
 // allow it, maxclients is lowered. It must be called before FollowConfig.
-func (f *Frontend) MakeRoom() error {
+func (f *Frontend) RaiseFileLimit() error {
 	n := f.Config.Int("maxclients")
 	reserved := f.reservedFiles()
 	if f.Config.Int("min-sync-replicas") > 0 {
 		reserved += groupFiles // at the start only: CONFIG SET must not fail for it
 	}
-	room, err := f.roomForClients(n, reserved)
-	if err != nil || room == n {
+	capacity, err := f.fitFileLimit(n, reserved)
+	if err != nil || capacity == n {
 		return err
 	}
 	f.ConfigMu.Lock()
 	defer f.ConfigMu.Unlock()
-	return f.Config.Set([][2]string{{"maxclients", strconv.FormatInt(room, 10)}}, config.SetContext{})
+	return f.Config.Set([][2]string{{"maxclients", strconv.FormatInt(capacity, 10)}}, config.SetContext{})
 }
 
 // applyMaxClients is the hook of maxclients.
 func (f *Frontend) applyMaxClients() error {
 	n := f.Config.Int("maxclients")
-	room, err := f.roomForClients(n, f.reservedFiles())
+	capacity, err := f.fitFileLimit(n, f.reservedFiles())
 	if err != nil {
 		return err
 	}
-	if room != n {
-		return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", room)
+	if capacity != n {
+		return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", capacity)
 	}
 	f.maxClients.Store(n)
 	return nil

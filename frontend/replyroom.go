@@ -8,12 +8,12 @@ import "sync/atomic"
 // the peak of the last seconds, at each visit of the sweep.
 
 const (
-	replyRoomMin = 1 << 10
-	replyRoomMax = 16 << 10
+	replyCapacityMin = 1 << 10
+	replyCapacityMax = 16 << 10
 )
 
-// replyRooms are the settings and counts of the reply rooms of all clients.
-type replyRooms struct {
+// replyCapacities are the settings and counts of the reply rooms of all clients.
+type replyCapacities struct {
 	fixed          atomic.Bool  // rooms keep their sizes
 	peakMs         atomic.Int64 // for how many ms a peak counts; below 0: for ever
 	shrinks, grows atomic.Uint64
@@ -22,22 +22,22 @@ type replyRooms struct {
 // noteReplies raises a client's peak to n bytes that are sent together. On the client's loop.
 func (cl *Client) noteReplies(n int) {
 	if n > int(cl.ReplyPeak) {
-		cl.ReplyPeak = int32(min(n, int(cl.ReplyRoom)))
+		cl.ReplyPeak = int32(min(n, int(cl.ReplyCapacity)))
 	}
 }
 
 // fit gives a client the room that its peak needs; now is Unix ms. On its loop.
-func (r *replyRooms) fit(cl *Client, now int64) {
+func (r *replyCapacities) fit(cl *Client, now int64) {
 	if r.fixed.Load() {
 		return
 	}
-	room, peak := cl.ReplyRoom, cl.ReplyPeak
+	size, peak := cl.ReplyCapacity, cl.ReplyPeak
 	switch {
-	case room/2 >= replyRoomMin && peak < room/2:
-		cl.ReplyRoom = max(replyRoomMin, peak+1)
+	case size/2 >= replyCapacityMin && peak < size/2:
+		cl.ReplyCapacity = max(replyCapacityMin, peak+1)
 		r.shrinks.Add(1)
-	case peak == room && room < replyRoomMax:
-		cl.ReplyRoom = min(2*room, replyRoomMax)
+	case peak == size && size < replyCapacityMax:
+		cl.ReplyCapacity = min(2*size, replyCapacityMax)
 		r.grows.Add(1)
 	}
 	if keep := r.peakMs.Load(); keep >= 0 && now-cl.peakSince >= keep {
@@ -46,7 +46,7 @@ func (r *replyRooms) fit(cl *Client, now int64) {
 }
 
 // KeepReplyPeaks implements command.ClientHost.
-func (f *Frontend) KeepReplyPeaks(ms int64) { f.replyRooms.peakMs.Store(ms) }
+func (f *Frontend) KeepReplyPeaks(ms int64) { f.replyCapacities.peakMs.Store(ms) }
 
-// FixReplyRooms implements command.ClientHost.
-func (f *Frontend) FixReplyRooms(on bool) { f.replyRooms.fixed.Store(on) }
+// FixReplyCapacities implements command.ClientHost.
+func (f *Frontend) FixReplyCapacities(on bool) { f.replyCapacities.fixed.Store(on) }

@@ -101,7 +101,7 @@ func (cl *Client) maintain(now int64) {
 	f.recent.note(now/clock.MsPerSec, in, out)
 	if !f.sizesFixed.Load() {
 		cl.Conn.TrimInput(now-cl.LastSeen > bufferIdleMs)
-		f.replyRooms.fit(cl, now)
+		f.replyCapacities.fit(cl, now)
 	}
 	cl.state.noteMemory(cl, cl.footprint())
 	if cl.OverLimit(out) {

@@ -299,8 +299,8 @@ func (c *Conn) InputBuffered() int {
 	return len(c.in)
 }
 
-// InputRoom returns the free bytes in the buffer that c has for kept input.
-func (c *Conn) InputRoom() int {
+// InputFree returns the free bytes in the buffer that c has for kept input.
+func (c *Conn) InputFree() int {
 	if c.loop.serving == c && len(c.in) > 0 {
 		return 0 // the input is in the loop's buffer, or c is about to give its buffer back
 	}

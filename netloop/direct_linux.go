@@ -10,8 +10,8 @@ import "math"
 // served and free again before the next connection needs one, so a loop needs few buffers, and they stay in the CPU's cache.
 const burstMax = 4 << 20
 
-// optionsRoom is how many bytes are read beyond a large argument, for short ones that follow it.
-const optionsRoom = 1 << 10
+// optionsHeadroom is how many bytes are read beyond a large argument, for short ones that follow it.
+const optionsHeadroom = 1 << 10
 
 // direct reports whether the next read goes to the connection's own buffer.
 func (c *Conn) direct() bool {
@@ -20,7 +20,7 @@ func (c *Conn) direct() bool {
 
 // serveFresh serves input in the loop's memory, of a connection that has kept none.
 func (l *Loop) serveFresh(c *Conn, input []byte) {
-	c.bulky = len(input) >= togetherRoom
+	c.bulky = len(input) >= ringBytesMax
 	rest := l.serve(c, input)
 	if len(rest) == 0 {
 		return
@@ -39,7 +39,7 @@ func (l *Loop) readDirect(c *Conn) {
 		c.move(c.in, target(len(c.in), c.need))
 	}
 	if c.need >= directMin && c.need > len(c.in) {
-		incomplete := l.readUpTo(c, c.need+optionsRoom)
+		incomplete := l.readUpTo(c, c.need+optionsHeadroom)
 		if !incomplete || c.flags&flagUnread == 0 || c.Closing() {
 			return
 		}
@@ -50,8 +50,8 @@ func (l *Loop) readDirect(c *Conn) {
 // readUpTo is readDirect for at most end bytes of input in all. It reports whether Serve has found that more arguments follow.
 func (l *Loop) readUpTo(c *Conn, end int) (incomplete bool) {
 	for {
-		room := c.room()
-		n := c.receive(room[:min(len(room), end-len(c.in))])
+		space := c.freeSpace()
+		n := c.receive(space[:min(len(space), end-len(c.in))])
 		if n == 0 {
 			return false
 		}

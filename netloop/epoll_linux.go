@@ -123,7 +123,7 @@ type sysLoop struct {
 
 	ring        *uring.Ring       // reads from and writes to several connections at once; nil if each has a system call of its own
 	togetherMin int               // fewest connections for which the loop uses its ring
-	room        []byte            // togetherRoom bytes for each connection that the ring reads from
+	ringBuf     []byte            // ringBytesMax bytes for each connection that the ring reads from
 	received    [uring.Size]int32 // how many bytes the ring has read for each event of a batch; not positive for none
 
 	lastBlocking uint64        // number of the newest call of Blocking
@@ -135,7 +135,7 @@ type sysConn struct {
 	fd     int32
 	armed  uint32 // events registered with epoll
 	peer   peerAddr
-	bulky  bool    // the last input was too long for the ring (togetherRoom), so the next one is read without it
+	bulky  bool    // the last input was too long for the ring (ringBytesMax), so the next one is read without it
 	medium *medium // nil for a TCP connection without encryption
 }
 

@@ -71,9 +71,9 @@ func target(have, need int) int {
 	return size
 }
 
-// room returns the free space in the buffer of c, at least one byte. The buffer grows if it is
+// freeSpace returns the free space in the buffer of c, at least one byte. The buffer grows if it is
 // full.
-func (c *Conn) room() []byte {
+func (c *Conn) freeSpace() []byte {
 	if cap(c.in) == len(c.in) {
 		c.move(c.in, target(len(c.in), c.need))
 	}

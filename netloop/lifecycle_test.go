@@ -686,12 +686,12 @@ func TestKeptInputModel(t *testing.T) {
 				c.TrimInput(r.IntN(2) == 0)
 			case 0: // direct read
 				if len(c.in) > 0 {
-					room := c.room()
-					if len(room) == 0 {
+					space := c.freeSpace()
+					if len(space) == 0 {
 						t.Fatal("no room")
 					}
-					b := piece(1 + r.IntN(len(room)))
-					copy(room, b)
+					b := piece(1 + r.IntN(len(space)))
+					copy(space, b)
 					c.in = c.in[:len(c.in)+len(b)]
 					model = append(model, b...)
 				}

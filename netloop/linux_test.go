@@ -381,11 +381,11 @@ func TestPollTime(t *testing.T) {
 //
 //go:noinline
 func deep(n int) byte {
-	var room [1 << 10]byte
+	var frame [1 << 10]byte
 	if n > 1 {
-		room[n] = deep(n - 1)
+		frame[n] = deep(n - 1)
 	}
-	return room[n]
+	return frame[n]
 }
 
 // The stack of a loop is large enough for a command from the start: no request pays for its

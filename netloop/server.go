@@ -239,8 +239,8 @@ func (l *Loop) start() {
 	l.guard(l.run)
 }
 
-// stackRoom is the stack in bytes that commands need on a loop, and some reserve.
-const stackRoom = 12 << 10
+// stackReserve is the stack in bytes that commands need on a loop, and some reserve.
+const stackReserve = 12 << 10
 
 // reserveStack makes the goroutine's stack grow at the start, when it is nearly empty. Otherwise
 // the runtime would have to copy it in the middle of a request, and load tables from the program
@@ -248,8 +248,8 @@ const stackRoom = 12 << 10
 //
 //go:noinline
 func reserveStack(i int) byte {
-	var room [stackRoom]byte
-	return room[i]
+	var frame [stackReserve]byte
+	return frame[i]
 }
 
 // guard runs one goroutine of a loop, inside Config.Guard if there is one.

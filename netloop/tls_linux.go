@@ -46,17 +46,17 @@ type tlsBuffers struct {
 // transport lies between the socket of a connection and crypto/tls, as the net.Conn of a tls.Conn.
 // During the handshake reads and writes wait; later they never do.
 type transport struct {
-	conn  *tls.Conn
-	file  *os.File // the socket during the handshake
-	turn  *turn    // nil after the handshake
-	loop  *Loop    // nil during the handshake
-	fd    int32
-	room  int    // size of the next read of the socket; 0 if the socket was already read in this turn
-	got   int    // result of the last read of the socket, as of recv
-	full  bool   // the last read of the socket filled its room
-	in    []byte // encrypted input that conn has not taken yet
-	out   []byte // encrypted output that the socket has not taken yet
-	plain int    // bytes of output in out, before encryption
+	conn     *tls.Conn
+	file     *os.File // the socket during the handshake
+	turn     *turn    // nil after the handshake
+	loop     *Loop    // nil during the handshake
+	fd       int32
+	nextRead int    // size of the next read of the socket; 0 if the socket was already read in this turn
+	got      int    // result of the last read of the socket, as of recv
+	full     bool   // the last read of the socket filled its room
+	in       []byte // encrypted input that conn has not taken yet
+	out      []byte // encrypted output that the socket has not taken yet
+	plain    int    // bytes of output in out, before encryption
 }
 
 // errNothingYet is the error of a read without data.
@@ -128,19 +128,19 @@ func (t *transport) Read(b []byte) (int, error) {
 		return t.turn.read(t.file, b)
 	}
 	if len(t.in) == 0 {
-		if t.room == 0 {
+		if t.nextRead == 0 {
 			return 0, errNothingYet
 		}
 		shared := &t.loop.tls
 		if shared.in == nil {
 			shared.in = make([]byte, readSize)
 		}
-		room := shared.in[:min(t.room, readSize)]
-		t.room = 0
-		t.got = sock.Recv(t.fd, room)
+		space := shared.in[:min(t.nextRead, readSize)]
+		t.nextRead = 0
+		t.got = sock.Recv(t.fd, space)
 		switch e := syscall.Errno(-t.got); {
 		case t.got > 0:
-			t.in, t.full = room[:t.got], t.got == len(room)
+			t.in, t.full = space[:t.got], t.got == len(space)
 		case t.got == 0:
 			return 0, io.EOF
 		case e == syscall.EAGAIN || e == syscall.EINTR:
@@ -250,7 +250,7 @@ func (c *Conn) sysSealed() int {
 // full, c is read again in the next round.
 func (c *Conn) receiveTLS(b []byte) int {
 	t := c.medium.tls
-	t.room, t.got, t.full = max(len(b), minReceive), 0, false
+	t.nextRead, t.got, t.full = max(len(b), minReceive), 0, false
 	return c.decrypt(b)
 }
 

@@ -24,7 +24,7 @@ import (
 
 const (
 	togetherMin  = 2        // fewest connections for which a loop uses its ring
-	togetherRoom = 16 << 10 // most bytes that the ring receives from one connection, or sends from its output queue
+	ringBytesMax = 16 << 10 // most bytes that the ring receives from one connection, or sends from its output queue
 )
 
 // startRings gives each loop a ring, if Config.IOUring asks for it and the system allows it.
@@ -36,7 +36,7 @@ func (s *Server) startRings() {
 		r, err := uring.New()
 		if err == nil {
 			l.ring, l.togetherMin = r, togetherMin
-			l.room, err = syscall.Mmap(-1, 0, uring.Size*togetherRoom, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+			l.ringBuf, err = syscall.Mmap(-1, 0, uring.Size*ringBytesMax, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 		}
 		if err != nil {
 			l.releaseRing()
@@ -52,10 +52,10 @@ func (l *Loop) releaseRing() {
 	if l.ring != nil {
 		l.ring.Close()
 	}
-	if l.room != nil {
-		_ = syscall.Munmap(l.room) // fails for memory that is not mapped, and this memory is
+	if l.ringBuf != nil {
+		_ = syscall.Munmap(l.ringBuf) // fails for memory that is not mapped, and this memory is
 	}
-	l.ring, l.room = nil, nil
+	l.ring, l.ringBuf = nil, nil
 }
 
 // perform performs the calls that were added to the ring and returns their number. Too few of them
@@ -82,7 +82,7 @@ func (l *Loop) dispatchAll(events []syscall.EpollEvent) {
 		l.receiveAll(batch)
 		for i := range batch {
 			if n := int(l.received[i]); n > 0 {
-				l.serveReceived(l.slots[batch[i].Fd], l.room[i*togetherRoom:][:n])
+				l.serveReceived(l.slots[batch[i].Fd], l.ringBuf[i*ringBytesMax:][:n])
 			} else {
 				l.dispatch(&batch[i])
 			}
@@ -108,7 +108,7 @@ func (l *Loop) receiveAll(events []syscall.EpollEvent) {
 		onlyInput := events[i].Events == evIn && c.flags&special == 0
 		usesSharedBuffer := len(c.in) == 0 && !c.bulky
 		if onlyInput && usesSharedBuffer && (c.medium == nil || c.encrypted()) {
-			r.Receive(i, c.fd, l.room[i*togetherRoom:][:togetherRoom])
+			r.Receive(i, c.fd, l.ringBuf[i*ringBytesMax:][:ringBytesMax])
 		}
 	}
 	l.Reads += l.perform()
@@ -125,7 +125,7 @@ func (l *Loop) serveReceived(c *Conn, input []byte) {
 		l.serveEncrypted(c, input)
 		return
 	}
-	full := len(input) == togetherRoom // the socket may hold more
+	full := len(input) == ringBytesMax // the socket may hold more
 	if c.flags&flagPaused != 0 {       // a request of another connection has paused this one since its input was read
 		if full {
 			c.readAgain()
@@ -174,7 +174,7 @@ func (l *Loop) sendDirty() {
 	r.Begin()
 	for i, c := range batch {
 		if c.flags&flagClosing == 0 && c.out != nil {
-			if b := c.out.only(); len(b) > 0 && len(b) <= togetherRoom {
+			if b := c.out.only(); len(b) > 0 && len(b) <= ringBytesMax {
 				l.addSend(i, c, b)
 			}
 		}

@@ -150,7 +150,7 @@ func testStoppedDuringARound(t *testing.T, network string) {
 		resume bool
 	}{{"Pause", (*Conn).Pause, true}, {"Park", (*Conn).Park, true}, {"Close", (*Conn).Close, false}, {"CloseAfterWrite", (*Conn).CloseAfterWrite, false}} {
 		t.Run(stop.name, func(t *testing.T) {
-			for _, size := range []int{10, togetherRoom, 3 * togetherRoom} {
+			for _, size := range []int{10, ringBytesMax, 3 * ringBytesMax} {
 				first := true
 				h := &script{}
 				h.serve = func(l *Loop, c *Conn, in []byte) (int, int) {

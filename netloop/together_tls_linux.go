@@ -28,9 +28,9 @@ func (l *Loop) serveEncrypted(c *Conn, input []byte) {
 		c.readAgain()
 		return
 	}
-	t.in, t.got, t.full, t.room = input, len(input), false, 0
-	if len(input) == togetherRoom { // the socket may hold more: read as much as without the ring
-		t.room = readSize - togetherRoom
+	t.in, t.got, t.full, t.nextRead = input, len(input), false, 0
+	if len(input) == ringBytesMax { // the socket may hold more: read as much as without the ring
+		t.nextRead = readSize - ringBytesMax
 	}
 	if n := c.decrypt(l.rbuf); n > 0 {
 		l.serveFresh(c, l.rbuf[:n])

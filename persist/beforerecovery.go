@@ -31,8 +31,8 @@ import (
 const keepWait = 2 * time.Second
 
 var (
-	errKeepSlow   = errors.New("the disk is too slow")
-	errKeepNoRoom = errors.New("not enough disk space")
+	errKeepSlow    = errors.New("the disk is too slow")
+	errKeepNoSpace = errors.New("not enough disk space")
 )
 
 // KeepBeforeRecovery keeps the present data files in place of those of an earlier recovery, and logs the outcome. The data must not
@@ -82,8 +82,8 @@ func (k *keeping) keepRDB() error {
 		return vfs.Gone(err)
 	case k.waiting.Err() != nil:
 		return errKeepSlow
-	case !hasRoomToKeep(file.Dir, info.Size):
-		return errKeepNoRoom
+	case !hasSpaceToKeep(file.Dir, info.Size):
+		return errKeepNoSpace
 	}
 	if err := relink(fsys, file.Path(), kept); err != nil {
 		return err
@@ -97,8 +97,8 @@ func (k *keeping) keepAOF() error {
 	if err != nil {
 		return err
 	}
-	if !hasRoomToKeep(k.dir.Root, size) {
-		return errKeepNoRoom
+	if !hasSpaceToKeep(k.dir.Root, size) {
+		return errKeepNoSpace
 	}
 	if k.rewriting != nil {
 		k.work.Or(rewriteScheduled)
@@ -177,14 +177,14 @@ func relink(fsys vfs.FS, from, to string) error {
 	return fsys.Link(from, to)
 }
 
-// hasRoomToKeep reports whether saves still work if files of some size are never freed: one replaces them, and the next one is written
+// hasSpaceToKeep reports whether saves still work if files of some size are never freed: one replaces them, and the next one is written
 // before that is removed.
-func hasRoomToKeep(dir string, size int64) bool {
+func hasSpaceToKeep(dir string, size int64) bool {
 	f, err := os.Open(dir)
 	if err != nil {
 		return true // the link reports the error
 	}
 	defer func() { _ = f.Close() }() // nothing was written
-	room, err := vfs.Room(f)
-	return err != nil || room/2 >= size
+	free, err := vfs.FreeSpace(f)
+	return err != nil || free/2 >= size
 }

@@ -22,8 +22,8 @@ import (
 
 const (
 	spoolPattern = "temp-sync-*.tmp"
-	// startRoom is how many bytes must be free on the disk for the start to go on while spools are still being removed.
-	startRoom = 64 << 20
+	// startFreeMin is how many bytes must be free on the disk for the start to go on while spools are still being removed.
+	startFreeMin = 64 << 20
 )
 
 // spoolNames matches the names of spools. Those of versions up to 0.3.0 end with .rdb.
@@ -97,7 +97,7 @@ func (s *Store) SweepSpools() (rest func()) {
 			}
 		}
 	}
-	for len(paths) > 0 && roomIn(s.Dir()) < startRoom {
+	for len(paths) > 0 && freeSpaceIn(s.Dir()) < startFreeMin {
 		s.removeAbandonedSpool(paths[0])
 		paths = paths[1:]
 	}
@@ -122,16 +122,16 @@ func (s *Store) removeAbandonedSpool(path string) {
 	s.removeLeft(vfs.OS{}, path)
 }
 
-// roomIn returns the free bytes on the disk of a directory; if they are unknown, the largest number.
-func roomIn(dir string) int64 {
+// freeSpaceIn returns the free bytes on the disk of a directory; if they are unknown, the largest number.
+func freeSpaceIn(dir string) int64 {
 	f, err := os.Open(dir)
 	if err != nil {
 		return math.MaxInt64
 	}
 	defer f.Close()
-	room, err := vfs.Room(f)
+	free, err := vfs.FreeSpace(f)
 	if err != nil {
 		return math.MaxInt64
 	}
-	return room
+	return free
 }

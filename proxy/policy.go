@@ -103,8 +103,8 @@ func (s *session) withinPolicy(p *policy, r *rule, args [][]byte) verdict {
 		return dealtWith
 	}
 	if s.throttle == nil || s.throttle.paid != s.requests+1 {
-		var room [4]*rate
-		rates := p.ratesOf(room[:0], s.loop, r, args)
+		var buffer [4]*rate
+		rates := p.ratesOf(buffer[:0], s.loop, r, args)
 		if len(rates) == 0 {
 			return admitted
 		}

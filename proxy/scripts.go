@@ -22,7 +22,7 @@ import (
 // script. So the proxy keeps the texts of scripts, and sends one with its first call, or else after NOSCRIPT. scriptspread.go is for the clients of
 // other proxies, which do not have the text.
 
-// scriptBytesMax is how many bytes of scripts a pool keeps. See scriptTexts.makeRoom.
+// scriptBytesMax is how many bytes of scripts a pool keeps. See scriptTexts.evict.
 const scriptBytesMax = 16 << 20
 
 // scriptOverhead is the bytes that a script takes besides its text.
@@ -181,7 +181,7 @@ func (t *scriptTexts) add(text []byte, loaded bool) string {
 	defer t.mu.Unlock()
 	if t.texts[name] == nil {
 		if t.size+len(text)+scriptOverhead > scriptBytesMax {
-			t.makeRoom()
+			t.evict()
 		}
 		if t.texts == nil {
 			t.reset()
@@ -195,9 +195,9 @@ func (t *scriptTexts) add(text []byte, loaded bool) string {
 	return name
 }
 
-// makeRoom forgets all scripts but those that are called most by their names, up to half of the limit. After NOSCRIPT, a client
+// evict forgets all scripts but those that are called most by their names, up to half of the limit. After NOSCRIPT, a client
 // repeats a call out of order, or not at all in a transaction. t.mu is held.
-func (t *scriptTexts) makeRoom() {
+func (t *scriptTexts) evict() {
 	texts, loaded, uses := t.texts, t.loaded, t.uses
 	t.reset()
 	for _, name := range slices.SortedFunc(maps.Keys(uses), func(a, b string) int { return cmp.Compare(uses[b], uses[a]) }) {

@@ -27,11 +27,11 @@ const txnPieceMin, txnPiece = 256, 256 << 10
 
 // add appends a command. args are borrowed.
 func (q *txnQueue) add(r *rule, args [][]byte) {
-	last, room := len(q.pieces)-1, resp.CommandRoom(args)
-	if last < 0 || cap(q.pieces[last])-len(q.pieces[last]) < room {
-		size := room
-		if room < txnPiece/8 {
-			size = min(max(2*q.grown, room, txnPieceMin), txnPiece)
+	last, needed := len(q.pieces)-1, resp.CommandRoom(args)
+	if last < 0 || cap(q.pieces[last])-len(q.pieces[last]) < needed {
+		size := needed
+		if needed < txnPiece/8 {
+			size = min(max(2*q.grown, needed, txnPieceMin), txnPiece)
 			q.grown = size
 		} else { // it would leave much of a piece unused, and so would a small command between two such
 			q.grown = 0

@@ -23,7 +23,7 @@ func AppendCommandStrings(dst []byte, args ...string) []byte {
 
 // AppendBulk appends s as a bulk string.
 func AppendBulk(dst, s []byte) []byte {
-	dst = room(dst, len(s)+headSizeMax+2)
+	dst = reserve(dst, len(s)+headSizeMax+2)
 	dst = append(appendHead(dst, '$', int64(len(s))), s...)
 	return append(dst, '\r', '\n')
 }
@@ -31,15 +31,15 @@ func AppendBulk(dst, s []byte) []byte {
 // AppendArrayHead appends the header of an array (or request) of n elements.
 func AppendArrayHead(dst []byte, n int) []byte { return appendHead(dst, '*', int64(n)) }
 
-// argRoom is the most that the encoding adds to one argument, plus the bytes that the 8-byte
+// argOverheadMax is the most that the encoding adds to one argument, plus the bytes that the 8-byte
 // store of a small header writes beyond it.
-const argRoom = 32
+const argOverheadMax = 32
 
 // CommandRoom returns how much space PutCommand may write to: an upper bound, cheap to compute.
 func CommandRoom(args [][]byte) int {
-	n := argRoom
+	n := argOverheadMax
 	for _, a := range args {
-		n += len(a) + argRoom
+		n += len(a) + argOverheadMax
 	}
 	return n
 }

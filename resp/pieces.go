@@ -43,18 +43,18 @@ func (w *Writer) tellGrown(size int) {
 	}
 }
 
-// makeRoom returns B with space for n more bytes; if B is long it is put aside first and the
+// makeSpace returns B with space for n more bytes; if B is long it is put aside first and the
 // result is a new buffer.
 //
 //go:noinline
-func (w *Writer) makeRoom(n int) []byte {
+func (w *Writer) makeSpace(n int) []byte {
 	if n >= largeBulk && w.Large != nil {
 		w.Large()
 	}
 	if w.InPieces && len(w.B) >= PieceBytes/2 && (len(w.B) >= w.Whole || w.piecesSize > 0) {
 		w.putAside(PieceBytes)
 	}
-	return room(w.B, n)
+	return reserve(w.B, n)
 }
 
 // Unwanted reports whether Grown has said that the replies are not wanted any more. The command

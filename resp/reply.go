@@ -32,10 +32,10 @@ type ReplyReader struct {
 	MaxBulk  int64
 	MaxElems int64
 
-	in   []byte  // input of a ReplyParser
-	at   int     // bytes of in that belong to what has been read
-	need int     // length that in must have before the reply can be read; 0 if unknown
-	room []Value // memory for the elements of a ReplyParser's replies, used up to its length
+	in        []byte  // input of a ReplyParser
+	at        int     // bytes of in that belong to what has been read
+	need      int     // length that in must have before the reply can be read; 0 if unknown
+	elemStore []Value // memory for the elements of a ReplyParser's replies, used up to its length
 }
 
 // ReplyParser cuts replies out of input bytes, for connections that an event loop reads. It accepts
@@ -57,7 +57,7 @@ func NewReplyParser(maxBulk int64) *ReplyParser {
 // the input must have before another call can succeed, 0 if unknown; that call begins with the
 // first byte again. Errors wrap ErrReply.
 func (p *ReplyParser) Next(in []byte) (v Value, n, need int, err error) {
-	p.r.in, p.r.at, p.r.need, p.r.room = in, 0, 0, p.r.room[:0]
+	p.r.in, p.r.at, p.r.need, p.r.elemStore = in, 0, 0, p.r.elemStore[:0]
 	v, err = p.r.value(0)
 	n, need = p.r.at, p.r.need
 	p.r.in = nil
@@ -161,7 +161,7 @@ func (r *ReplyReader) elems(kind byte, count []byte, depth int) (elems []Value, 
 	if kind == '%' || kind == '|' {
 		n *= 2
 	}
-	elems = r.elemRoom(int(min(n, replyElemsFirst)))
+	elems = r.allocElems(int(min(n, replyElemsFirst)))
 	for range n {
 		v, err := r.value(depth + 1)
 		if err != nil {
@@ -172,17 +172,17 @@ func (r *ReplyReader) elems(kind byte, count []byte, depth int) (elems []Value, 
 	return elems, false, nil
 }
 
-// elemRoom returns memory for n elements.
-func (r *ReplyReader) elemRoom(n int) []Value {
+// allocElems returns memory for n elements.
+func (r *ReplyReader) allocElems(n int) []Value {
 	if r.r != nil {
 		return make([]Value, 0, n)
 	}
-	if cap(r.room)-len(r.room) < n {
-		r.room = make([]Value, 0, max(n, replyElemsFirst)) // elements that were read before keep the old memory
+	if cap(r.elemStore)-len(r.elemStore) < n {
+		r.elemStore = make([]Value, 0, max(n, replyElemsFirst)) // elements that were read before keep the old memory
 	}
-	from := len(r.room)
-	r.room = r.room[:from+n]
-	return r.room[from : from : from+n]
+	from := len(r.elemStore)
+	r.elemStore = r.elemStore[:from+n]
+	return r.elemStore[from : from : from+n]
 }
 
 // str reads the bytes of a string; size is the number in its header.

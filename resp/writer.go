@@ -75,10 +75,10 @@ func makeHeads() (t [headCount]uint64) {
 // 8-byte store of a small header writes.
 const headSizeMax = 24
 
-// room returns b with space for n more bytes.
+// reserve returns b with space for n more bytes.
 //
 //kvorum:inline
-func room(b []byte, n int) []byte {
+func reserve(b []byte, n int) []byte {
 	if cap(b)-len(b) < n {
 		return grow(b, n)
 	}
@@ -101,7 +101,7 @@ func grow(b []byte, n int) []byte {
 // appendHead appends "<kind><n>\r\n".
 func appendHead(b []byte, kind byte, n int64) []byte {
 	if uint64(n) < headCount {
-		b = room(b, 8)
+		b = reserve(b, 8)
 		h := heads[n]
 		binary.LittleEndian.PutUint64(b[len(b):len(b)+8], h|uint64(kind))
 		return b[:len(b)+int(h>>56)]
@@ -120,7 +120,7 @@ func ShortHead(size int) (head uint64, n int) {
 
 //go:noinline
 func appendBigHead(b []byte, kind byte, n int64) []byte {
-	b = append(room(b, headSizeMax), kind)
+	b = append(reserve(b, headSizeMax), kind)
 	digits := num.FormatInt(b[len(b):], n)
 	return append(b[:len(b)+len(digits)], '\r', '\n')
 }
@@ -133,7 +133,7 @@ func (w *Writer) RawString(s string) { w.B = append(w.B, s...) }
 
 // Simple appends a status reply. s must not contain line ends.
 func (w *Writer) Simple(s string) {
-	b := append(room(w.B, len(s)+3), '+')
+	b := append(reserve(w.B, len(s)+3), '+')
 	b = append(b, s...)
 	w.B = append(b, '\r', '\n')
 }
@@ -183,7 +183,7 @@ func (w *Writer) Int(n int64) { w.B = appendHead(w.B, ':', n) }
 func (w *Writer) Bulk(s []byte) {
 	b := w.B
 	if n := len(s) + headSizeMax + 2; cap(b)-len(b) < n {
-		b = w.makeRoom(n)
+		b = w.makeSpace(n)
 	}
 	if len(s) >= headCount {
 		w.B = append(append(appendBigHead(b, '$', int64(len(s))), s...), '\r', '\n')
@@ -206,7 +206,7 @@ func (w *Writer) BulkHead(n int) { w.B = appendHead(w.B, '$', int64(n)) }
 func (w *Writer) BulkString(s string) {
 	b := w.B
 	if n := len(s) + headSizeMax + 2; cap(b)-len(b) < n {
-		b = w.makeRoom(n)
+		b = w.makeSpace(n)
 	}
 	b = append(appendHead(b, '$', int64(len(s))), s...)
 	w.B = append(b, '\r', '\n')

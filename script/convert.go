@@ -132,7 +132,7 @@ func (r *Runner) reply(w *resp.Writer, v lua.Value, depth int) {
 		r.stopped = r.host.Pause()
 	}
 	if r.stopped == nil && v.Kind() == lua.KindString {
-		r.stopped = r.m.Room(w.Size() + len(v.Raw()))
+		r.stopped = r.m.ReserveBuffer(w.Size() + len(v.Raw()))
 	}
 	if r.stopped != nil {
 		return

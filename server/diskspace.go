@@ -17,8 +17,8 @@ type diskSpace struct {
 func (d *diskSpace) measure(dir string) {
 	free := int64(-1)
 	if f, err := os.Open(dir); err == nil {
-		if room, err := vfs.Room(f); err == nil {
-			free = room
+		if space, err := vfs.FreeSpace(f); err == nil {
+			free = space
 		}
 		_ = f.Close() // nothing was written
 	}

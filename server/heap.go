@@ -86,9 +86,9 @@ func (s *Server) noteAddressSpace() {
 	}
 }
 
-// heapRoom returns the size that Go's heap can have in the memory beside the data and the rest of the process; math.MaxInt64 if no limit
+// heapCapacity returns the size that Go's heap can have in the memory beside the data and the rest of the process; math.MaxInt64 if no limit
 // is known. Any goroutine may call it.
-func (s *Server) heapRoom() int64 {
+func (s *Server) heapCapacity() int64 {
 	if available, sample := s.available.Load(), s.stats.sampled.Load(); available > 0 && sample != nil {
 		return available - available/reserveShare - max(sample.residentBytes-sample.goHeap.heldBytes, 0)
 	}
@@ -108,8 +108,8 @@ func (s *Server) heapFull(more int64) bool {
 // heapFits reports whether the heap can grow by more bytes, and leave 1/unusedShare of its room unused.
 func (s *Server) heapFits(more, unusedShare int64) bool {
 	size := goHeapBytes() + more
-	within := func(room int64) bool { return size <= room-room/unusedShare }
-	if !within(s.heapRoom()) {
+	within := func(capacity int64) bool { return size <= capacity-capacity/unusedShare }
+	if !within(s.heapCapacity()) {
 		return false
 	}
 	// One large value may exceed the heap's share of the address space, if the space is there.

@@ -31,8 +31,8 @@ func TestClientListTellsThePeakOfReplies(t *testing.T) {
 		}
 	}
 	c.Want("+OK", "CLIENT", "SETNAME", "reader")
-	if room := replyField(t, admin, "reader", "rbs"); room != 16<<10 {
-		t.Errorf("rbs of a new client: %d", room)
+	if size := replyField(t, admin, "reader", "rbs"); size != 16<<10 {
+		t.Errorf("rbs of a new client: %d", size)
 	}
 	want("one reply", int64(len("+OK\r\n")))
 	await(t, func() bool { // a busy machine may cut a pipeline
@@ -72,26 +72,26 @@ func startPaused(t *testing.T) (*servertest.Conn, *servertest.Instance) {
 
 // rbs follows rbp. For a client with small replies it shrinks, to 1 KB at least; for one with
 // large replies it grows in steps to 16 KB. INFO counts both kinds of changes.
-func TestReplyRoomFollowsThePeak(t *testing.T) {
+func TestReplyCapacityFollowsThePeak(t *testing.T) {
 	t.Parallel()
 	admin, s := startPaused(t)
 	c := s.Dial()
 	c.Want("+OK", "CLIENT", "SETNAME", "reader")
-	room := func() int64 { return replyField(t, admin, "reader", "rbs") }
+	size := func() int64 { return replyField(t, admin, "reader", "rbs") }
 	c.Do("ECHO", strings.Repeat("x", 3000))
 	peak := replyField(t, admin, "reader", "rbp")
 	admin.Want("+OK", "DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "NEVER")
 	admin.Want("+OK", "DEBUG", "PAUSE-CRON", "0")
-	wait.For(t, "room for the peak", func() bool { return room() == peak+1 })
+	wait.For(t, "room for the peak", func() bool { return size() == peak+1 })
 	admin.Want("+OK", "DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "0")
-	wait.For(t, "the least room", func() bool { return room() == 1<<10 })
+	wait.For(t, "the least room", func() bool { return size() == 1<<10 })
 	if n := atoi(t, admin.Info("reply_buffer_shrinks")); n < 2 {
 		t.Errorf("reply_buffer_shrinks:%d", n)
 	}
 	admin.Want("+OK", "DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "RESET")
 	wait.For(t, "the most room", func() bool {
 		c.Do("ECHO", strings.Repeat("x", 20000))
-		return room() == 16<<10
+		return size() == 16<<10
 	})
 	if n := atoi(t, admin.Info("reply_buffer_expands")); n < 4 {
 		t.Errorf("reply_buffer_expands:%d", n)
@@ -99,7 +99,7 @@ func TestReplyRoomFollowsThePeak(t *testing.T) {
 }
 
 // DEBUG REPLYBUFFER RESIZING 0 fixes both values.
-func TestReplyRoomStaysWhenToldTo(t *testing.T) {
+func TestReplyCapacityStaysWhenToldTo(t *testing.T) {
 	t.Parallel()
 	admin, s := startPaused(t)
 	c := s.Dial()
@@ -110,8 +110,8 @@ func TestReplyRoomStaysWhenToldTo(t *testing.T) {
 	const kept = 100_000
 	c.Write([]byte("*2\r\n$4\r\nECHO\r\n$200000\r\n" + strings.Repeat("x", kept)))
 	wait.For(t, "the client is looked after", func() bool { return atoi(t, admin.Info("client_recent_max_input_buffer")) >= kept })
-	if room, peak := replyField(t, admin, "reader", "rbs"), replyField(t, admin, "reader", "rbp"); room != 16<<10 || peak != 5 {
-		t.Errorf("rbs %d, rbp %d", room, peak)
+	if size, peak := replyField(t, admin, "reader", "rbs"), replyField(t, admin, "reader", "rbp"); size != 16<<10 || peak != 5 {
+		t.Errorf("rbs %d, rbp %d", size, peak)
 	}
 	admin.Want("+OK", "DEBUG", "REPLYBUFFER", "RESIZING", "1")
 	wait.For(t, "the room shrinks", func() bool { return replyField(t, admin, "reader", "rbs") == 1<<10 })

@@ -238,7 +238,7 @@ func newKeyspace(cfg *config.Config, isSentinel bool) *keyspace.Keyspace {
 // Run listens and serves clients until Stop. It returns when everything has ended.
 func (s *Server) Run() error {
 	defer s.files.EndRecord() // for a start that fails
-	if err := s.front.MakeRoom(); err != nil {
+	if err := s.front.RaiseFileLimit(); err != nil {
 		return err
 	}
 	s.cfgMu.Lock()

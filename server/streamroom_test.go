@@ -160,12 +160,12 @@ func TestLostStreamsAreNoLoop(t *testing.T) {
 // memory, and the replica gets all of it.
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	linuxOnly(t)
-	for _, room := range []int64{0, fullSyncValue / 16} {
+	for _, free := range []int64{0, fullSyncValue / 16} {
 		in := servertest.Start(t, "repl-diskless-sync-delay 0", "rdbcompression no")
 		c := in.Dial()
 		value := strings.Repeat("v", fullSyncValue)
 		setMany(c, 4, value)
-		in.Server.LimitStreamDisk(room, 1<<20)
+		in.Server.LimitStreamDisk(free, 1<<20)
 		for _, eof := range []bool{true, false} {
 			r := askFull(t, in, eof)
 			r.begin()

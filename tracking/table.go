@@ -65,8 +65,8 @@ func keyOf(h mem.Handle) []byte {
 	return mem.View(h, all)[all-size:]
 }
 
-// room returns the number of ids that fit into a block.
-func room(h mem.Handle) int {
+// capacity returns the number of ids that fit into a block.
+func capacity(h mem.Handle) int {
 	return (mem.BlockSize(h) - offIDs - int(mem.Load32(h, offKeySize))) / idSize
 }
 
@@ -105,7 +105,7 @@ func (t *cacheTable) add(k keyspace.Key, id uint64, r *Registry) {
 	if found {
 		return
 	}
-	if int(mem.Load32(h, offCount)) == room(h) {
+	if int(mem.Load32(h, offCount)) == capacity(h) {
 		t.items.Add(-int64(r.dropGone(h)))
 		h = t.refit(h)
 		slot.Replace(h)
@@ -142,7 +142,7 @@ func (r *Registry) dropGone(h mem.Handle) (dropped int) {
 func (t *cacheTable) refit(old mem.Handle) mem.Handle {
 	n := int(mem.Load32(old, offCount))
 	want := n + max(n/2, 1)
-	if have := room(old); want <= have && have <= 2*want {
+	if have := capacity(old); want <= have && have <= 2*want {
 		return old
 	}
 	h := t.newBlock(keyOf(old), want)

@@ -11,7 +11,7 @@ type network struct {
 	edges    []edge // that at i^1 is the reverse of that at i
 }
 
-type edge struct{ from, to, room, cost int }
+type edge struct{ from, to, capacity, cost int }
 
 func (n *network) vertex(name string) int {
 	if n.vertices == nil {
@@ -30,7 +30,7 @@ func (n *network) connect(from, to string, capacity, cost int) int {
 	return len(n.edges) - 2
 }
 
-func (n *network) isFull(edge int) bool { return n.edges[edge].room == 0 }
+func (n *network) isFull(edge int) bool { return n.edges[edge].capacity == 0 }
 
 func (n *network) fill(source, sink string) {
 	for n.augment(n.vertex(source), n.vertex(sink)) {
@@ -45,7 +45,7 @@ func (n *network) augment(source, sink int) bool {
 	for improved := true; improved; {
 		improved = false
 		for i, e := range n.edges {
-			if e.room > 0 && cost[e.from] != unreached && cost[e.from]+e.cost < cost[e.to] {
+			if e.capacity > 0 && cost[e.from] != unreached && cost[e.from]+e.cost < cost[e.to] {
 				cost[e.to], via[e.to] = cost[e.from]+e.cost, i
 				improved = true
 			}
@@ -55,8 +55,8 @@ func (n *network) augment(source, sink int) bool {
 		return false
 	}
 	for at := sink; at != source; at = n.edges[via[at]].from {
-		n.edges[via[at]].room--
-		n.edges[via[at]^1].room++
+		n.edges[via[at]].capacity--
+		n.edges[via[at]^1].capacity++
 	}
 	return true
 }

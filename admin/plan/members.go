@@ -15,15 +15,15 @@ func NewReplica(added, master *Server, automatic bool) (fs Findings) {
 	if added.Group.Size > 1 && added.Group.Name != master.Group.Name && !added.Clustered { // CLUSTER REPLICATE leaves the group
 		fs.add("risk.add.group", added.Address)
 	}
-	fs.noRoom(added, master)
+	fs.lacksCapacity(added, master)
 	if automatic {
 		fs.weakerPersistence(added, master)
 	}
 	return fs
 }
 
-// noRoom finds that a replica lacks the memory or the databases for the data of master.
-func (fs *Findings) noRoom(added, master *Server) {
+// lacksCapacity finds that a replica lacks the memory or the databases for the data of master.
+func (fs *Findings) lacksCapacity(added, master *Server) {
 	used, limit := master.Memory.At(added.Memory), added.Memory.Max
 	alike := limit == master.Memory.Max && added.Memory.Policy == master.Memory.Policy && used == master.Memory.Used
 	if limit > 0 && limit <= used && !alike {

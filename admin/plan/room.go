@@ -16,12 +16,12 @@ func ChooseSuccessor[T any](o Occasion, master nodeinfo.Memory, replicas []T, st
 		return best, found
 	}
 	first := status(best)
-	roomy := slices.DeleteFunc(slices.Clone(replicas), func(r T) bool {
+	largeEnough := slices.DeleteFunc(slices.Clone(replicas), func(r T) bool {
 		s := status(r)
 		outranked := s.Group.On != first.Group.On || (o == BySentinels && s.Link.Priority != first.Link.Priority)
 		return outranked || !s.Link.Up || s.Memory.TooSmall(master.Max)
 	})
-	if other, ok := ChooseReplica(o, roomy, status); ok {
+	if other, ok := ChooseReplica(o, largeEnough, status); ok {
 		return other, true
 	}
 	return best, true

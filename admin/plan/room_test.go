@@ -6,7 +6,7 @@ import (
 	"kvorum/base/nodeinfo"
 )
 
-func TestRestartNeedsASuccessorWithRoom(t *testing.T) {
+func TestRestartNeedsASuccessorWithCapacity(t *testing.T) {
 	for name, c := range map[string]struct {
 		running, next, successor int64
 		refused                  bool

@@ -190,7 +190,7 @@ func NewStandby(standby, master *Server) (fs Findings) {
 	if standby.DiskFails {
 		fs.add("risk.disk", standby.Address)
 	}
-	fs.noRoom(standby, master)
+	fs.lacksCapacity(standby, master)
 	for i := range fs {
 		fs[i].Grave = true
 	}

@@ -240,12 +240,12 @@ func (c *Conn) read() (resp.Value, error) {
 // Each calls work with the numbers below count, several at a time, and waits for all.
 func Each(count int, work func(i int)) {
 	var wg sync.WaitGroup
-	room := make(chan struct{}, togetherMax)
+	semaphore := make(chan struct{}, togetherMax)
 	for i := range count {
-		room <- struct{}{}
+		semaphore <- struct{}{}
 		wg.Go(func() {
 			work(i)
-			<-room
+			<-semaphore
 		})
 	}
 	wg.Wait()

@@ -219,11 +219,11 @@ func (r *replicasRun) pass(p *survey.Overview, todo slot.Set) (left slot.Set, er
 	}
 
 	var running sync.WaitGroup
-	room := make(chan struct{}, shardsAtOnce)
+	semaphore := make(chan struct{}, shardsAtOnce)
 	for _, s := range shards {
-		room <- struct{}{}
+		semaphore <- struct{}{}
 		running.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-semaphore }()
 			for _, c := range s.pairs {
 				moved := r.comparePair(c, s.slots)
 				r.mu.Lock()

@@ -116,9 +116,9 @@ func (d LongDouble) Add(e LongDouble) LongDouble {
 		large, small = e, d
 	}
 	// Both mantissas become 128-bit numbers with a free bit at the top for the carry.
-	const room = longMantissaBits - 1
-	hi, lo := large.mant>>1, large.mant<<room
-	shi, slo, sticky := shiftRight128(small.mant>>1, small.mant<<room, uint(large.exp-small.exp))
+	const headroom = longMantissaBits - 1
+	hi, lo := large.mant>>1, large.mant<<headroom
+	shi, slo, sticky := shiftRight128(small.mant>>1, small.mant<<headroom, uint(large.exp-small.exp))
 	if large.neg == small.neg {
 		var carry uint64
 		lo, carry = bits.Add64(lo, slo, 0)
@@ -136,7 +136,7 @@ func (d LongDouble) Add(e LongDouble) LongDouble {
 			return LongDouble{}
 		}
 	}
-	sum := roundToLong(hi, lo, sticky, int(large.exp)-room)
+	sum := roundToLong(hi, lo, sticky, int(large.exp)-headroom)
 	sum.neg = large.neg
 	return sum
 }

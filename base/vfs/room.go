@@ -6,9 +6,9 @@ import (
 	"syscall"
 )
 
-// Room returns how many bytes this process may still write to the disk on which a file lies. Any
+// FreeSpace returns how many bytes this process may still write to the disk on which a file lies. Any
 // goroutine.
-func Room(f *os.File) (int64, error) {
+func FreeSpace(f *os.File) (int64, error) {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return 0, err

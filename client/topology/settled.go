@@ -98,7 +98,7 @@ func replicating(master surveyed, replicas []surveyed) error {
 			return fmt.Errorf("%s has no link to %s", replica.Name, master.Name)
 		case now.Link.Offset < master.Position.Offset:
 			return fmt.Errorf("%s lags behind %s", replica.Name, master.Name)
-		case now.Group.On && master.Group.On && !isOnlineMember(master.Group, now.Group.MemberID) && !hasNoRoom(master.Group, replicas):
+		case now.Group.On && master.Group.On && !isOnlineMember(master.Group, now.Group.MemberID) && !isFull(master.Group, replicas):
 			return fmt.Errorf("%s is not an online member of the group of %s", replica.Name, master.Name)
 		}
 	}

@@ -34,8 +34,8 @@ func witnessSettled(witnesses []Process, master surveyed, replicas int) error {
 	return nil
 }
 
-// hasNoRoom reports whether a group has a witness and a working replica. Further replicas are spares, which join when that one fails.
-func hasNoRoom(group nodeinfo.Group, replicas []surveyed) bool {
+// isFull reports whether a group has a witness and a working replica. Further replicas are spares, which join when that one fails.
+func isFull(group nodeinfo.Group, replicas []surveyed) bool {
 	return group.HasWitness() && slices.ContainsFunc(replicas, func(r surveyed) bool { return isOnlineMember(group, r.Group.MemberID) })
 }
 

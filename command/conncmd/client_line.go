@@ -36,7 +36,7 @@ type clientFacts struct {
 	in, free       int
 	args           int
 	out, chunks    int
-	room, peak     int32 // size in bytes of the reply buffer, and of the longest replies lately
+	capacity, peak int32 // size in bytes of the reply buffer, and of the longest replies lately
 	memory         int
 	cmd            *command.Spec
 	user           string
@@ -60,7 +60,7 @@ const ClientBytes = 768
 // COMPAT: client-buffers: the size of the reply buffer is computed; there is no such buffer.
 func (f *clientFacts) take(s *command.Session, buffers int) {
 	*f = clientFacts{
-		room: s.ReplyRoom, peak: s.ReplyPeak,
+		capacity: s.ReplyCapacity, peak: s.ReplyPeak,
 		id: s.ID, peer: s.Peer, fd: -1, name: s.Name, created: s.Created, seen: s.LastSeen,
 		flags: flagLetters(s), db: s.DB.Index(), queued: -1, memory: ClientBytes + buffers + s.Bytes(),
 		cmd: s.LastCmd, user: s.User.Name(), redir: redirect(s), proto: max(s.Proto, 2), lib: s.LibName, version: s.LibVer,
@@ -70,7 +70,7 @@ func (f *clientFacts) take(s *command.Session, buffers int) {
 		f.commands-- // the newest command still waits or runs
 	}
 	if p := s.Peer; p != nil {
-		f.local, f.fd, f.in, f.free = p.LocalAddr(), p.FD(), p.InputBuffered(), p.InputRoom()
+		f.local, f.fd, f.in, f.free = p.LocalAddr(), p.FD(), p.InputBuffered(), p.InputFree()
 		f.out, f.chunks = p.PendingOut(), p.PendingChunks()
 		f.args = min(s.Parser.Checked(), f.in)
 		f.in -= f.args
@@ -146,7 +146,7 @@ func (f *clientFacts) append(b []byte, now int64) []byte {
 	number(" qbuf-free=", int64(f.free))
 	number(" argv-mem=", int64(f.args))
 	number(" multi-mem=", int64(f.queuedBytes))
-	number(" rbs=", int64(f.room))
+	number(" rbs=", int64(f.capacity))
 	number(" rbp=", int64(f.peak))
 	number(" obl=0 oll=", int64(f.chunks))
 	number(" omem=", int64(f.out))

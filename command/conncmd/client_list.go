@@ -123,7 +123,7 @@ type clientSet struct {
 const (
 	factsBlock = 8        // clients of a block
 	linesBlock = 64 << 10 // most bytes of lines in one allocation
-	lineRoom   = 384      // bytes that a usual line takes at most
+	lineSize   = 384      // bytes that a usual line takes at most
 	replyChunk = 1 << 20  // bytes of one piece of the reply
 	yieldLines = 32       // lines that are made before other goroutines have their turn
 )
@@ -175,11 +175,11 @@ func choose(list []*clientFacts, ids []uint64) (chosen []*clientFacts) {
 func clientLines(list []*clientFacts, now int64) (parts [][]byte) {
 	part := []byte(nil)
 	for i, f := range list {
-		if cap(part)-len(part) < lineRoom {
+		if cap(part)-len(part) < lineSize {
 			if part != nil {
 				parts = append(parts, part)
 			}
-			part = make([]byte, 0, min(linesBlock, (len(list)-i)*lineRoom))
+			part = make([]byte, 0, min(linesBlock, (len(list)-i)*lineSize))
 		}
 		part = append(f.append(part, now), '\n')
 		if i%yieldLines == yieldLines-1 {

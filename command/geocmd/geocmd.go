@@ -139,6 +139,6 @@ func coordinate(c *command.Ctx, degrees float64) {
 		c.W.Double(degrees)
 		return
 	}
-	var room [64]byte
-	c.W.DoubleText(num.LongDoubleOf(degrees).AppendHuman(room[:0]))
+	var buf [64]byte
+	c.W.DoubleText(num.LongDoubleOf(degrees).AppendHuman(buf[:0]))
 }

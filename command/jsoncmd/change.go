@@ -57,7 +57,7 @@ func editWork(edits, size int) (elements int) { return edits*editElements + size
 // maybeDraft replaces x.doc by a draft, if that pays for so much work. The command has left the loop.
 func (x *call) maybeDraft(work int) (drafted bool) {
 	size := x.doc.Value().Size()
-	if work < min(size/(textPerElement*draftShare), editWork(inPlaceEditsMax, 0)) || !x.hasRoomForDrafts(x.copied+size, work) {
+	if work < min(size/(textPerElement*draftShare), editWork(inPlaceEditsMax, 0)) || !x.canAffordDrafts(x.copied+size, work) {
 		return false
 	}
 	x.copied += size

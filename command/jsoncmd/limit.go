@@ -35,11 +35,11 @@ func (x *call) tooManyMatches() bool {
 	return count > keptWorkMax && x.Spec.Flags&command.Write != 0 && x.exceedsMemory(min(count, math.MaxInt/matchBytes)*matchBytes)
 }
 
-// hasRoomForDrafts reports whether the command may have drafts of so many bytes. Rather than stall others with much work, it may exceed the
+// canAffordDrafts reports whether the command may have drafts of so many bytes. Rather than stall others with much work, it may exceed the
 // bound of working memory: within the headroom that the manual advises, or by what its matches take anyway.
-func (x *call) hasRoomForDrafts(bytes, work int) bool {
+func (x *call) canAffordDrafts(bytes, work int) bool {
 	const headroomShare = 4
-	if x.World.HasRoomForCopy(bytes) {
+	if x.World.CanAffordCopy(bytes) {
 		return true
 	}
 	edits := work / editElements

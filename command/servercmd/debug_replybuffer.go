@@ -8,7 +8,7 @@ import (
 func debugReplyBuffer(c *command.Ctx) {
 	switch {
 	case c.Is(2, "resizing"):
-		c.Host.Clients.FixReplyRooms(leadingInt(c.Args[3]) == 0)
+		c.Host.Clients.FixReplyCapacities(leadingInt(c.Args[3]) == 0)
 	case c.Is(2, "peak-reset-time"):
 		ms, ok := int64(0), true
 		switch {

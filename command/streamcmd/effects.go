@@ -31,14 +31,14 @@ var (
 	zero               = []byte("0")
 )
 
-// formatRoom is the size in bytes of the buffer (c.Buf2) for the numbers of one effect.
-const formatRoom = 4 * stream.IDSize
+// formatSize is the size in bytes of the buffer (c.Buf2) for the numbers of one effect.
+const formatSize = 4 * stream.IDSize
 
 // scratch returns a buffer for the numbers of an effect. It is large enough not to move while they
 // are written.
 func scratch(c *command.Ctx) []byte {
-	if cap(c.Buf2) < formatRoom {
-		c.Buf2 = make([]byte, formatRoom)
+	if cap(c.Buf2) < formatSize {
+		c.Buf2 = make([]byte, formatSize)
 	}
 	return c.Buf2[:0]
 }

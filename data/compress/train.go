@@ -127,26 +127,26 @@ func (s *Sample) train(count int, base []byte) *Dictionary {
 
 // history returns the text of a dictionary for the first count values, without what base has.
 func (s *Sample) history(count int, base []byte) []byte {
-	room, segmentMin := dictionaryBytesMax, gramSize
+	free, segmentMin := dictionaryBytesMax, gramSize
 	if len(base) > 0 {
-		room, segmentMin = min(extensionBytesMax, grownBytesMax-len(base)), extensionSegmentMin
+		free, segmentMin = min(extensionBytesMax, grownBytesMax-len(base)), extensionSegmentMin
 	}
 	g := s.countGrams(count, base)
 	queue := s.segments(count, g, segmentMin)
 	heap.Init(&queue)
 	var chosen [][]byte
-	for len(queue) > 0 && room >= gramSize {
+	for len(queue) > 0 && free >= gramSize {
 		best := &queue[0]
 		score := g.score(best)
 		switch size := best.size(); {
-		case score == 0 || size > room:
+		case score == 0 || size > free:
 			heap.Pop(&queue)
 		case score < best.score:
 			best.score = score
 			heap.Fix(&queue, 0)
 		default:
 			chosen = append(chosen, s.text[best.from:int(best.from)+size])
-			room -= size
+			free -= size
 			g.cover(best)
 			heap.Pop(&queue)
 		}

@@ -28,9 +28,9 @@ type compression struct {
 	store compress.Store
 	sweep sweep
 
-	keys  atomic.Int64 // compressed records
-	saved atomic.Int64 // by how many bytes they are smaller than plain ones
-	room  atomic.Int64 // see TakeRoom
+	keys     atomic.Int64 // compressed records
+	saved    atomic.Int64 // by how many bytes they are smaller than plain ones
+	headroom atomic.Int64 // see TakeHeadroom
 	// temporary has the bytes of temporary records, by group. They do not count as used, so that reads cause no eviction.
 	temporary [GroupCount]struct {
 		bytes atomic.Int64
@@ -47,13 +47,13 @@ func (ks *Keyspace) Compressed() (keys, savedBytes int64) {
 	return ks.compression.keys.Load(), ks.compression.saved.Load()
 }
 
-// SetRoom says by how many bytes values may grow that are expanded without need.
-func (ks *Keyspace) SetRoom(bytes int64) { ks.compression.room.Store(bytes) }
+// SetHeadroom says by how many bytes values may grow that are expanded without need.
+func (ks *Keyspace) SetHeadroom(bytes int64) { ks.compression.headroom.Store(bytes) }
 
-// TakeRoom takes so many bytes of what SetRoom has granted, and reports whether they were there.
-func (ks *Keyspace) TakeRoom(bytes int) bool {
-	room := &ks.compression.room
-	return room.Load() > 0 && room.Add(-int64(bytes)) >= 0
+// TakeHeadroom takes so many bytes of what SetHeadroom has granted, and reports whether they were there.
+func (ks *Keyspace) TakeHeadroom(bytes int) bool {
+	headroom := &ks.compression.headroom
+	return headroom.Load() > 0 && headroom.Add(-int64(bytes)) >= 0
 }
 
 // Compressed reports whether the record of the entry is compressed.

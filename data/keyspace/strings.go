@@ -131,11 +131,11 @@ func (db *DB) Unshare(k Key, e Entry, size int) Entry {
 	}
 	var scratch [24]byte
 	old := object.StringView(e.Rec, scratch[:])
-	room := size
+	capacity := size
 	if size > len(old) {
-		room = object.Headroom(size)
+		capacity = object.Headroom(size)
 	}
-	e.Rec = db.regrow(k, e, old[:min(len(old), size)], size, room)
+	e.Rec = db.regrow(k, e, old[:min(len(old), size)], size, capacity)
 	return e
 }
 
@@ -143,10 +143,10 @@ func (db *DB) Unshare(k Key, e Entry, size int) Entry {
 func (db *DB) Modified(k Key) { db.modified(k) }
 
 // regrow moves the string of e to a new record with room for room bytes.
-func (db *DB) regrow(k Key, e Entry, start []byte, size, room int) mem.Handle {
+func (db *DB) regrow(k Key, e Entry, start []byte, size, capacity int) mem.Handle {
 	a := db.ks.arenaOf(ShardOf(k.Hash))
 	old, d := e.Rec, object.Load(e.Rec)
-	h := object.NewString(a, k.Bytes, start, size, room, d.Access(), d&object.FlagExpiry != 0)
+	h := object.NewString(a, k.Bytes, start, size, capacity, d.Access(), d&object.FlagExpiry != 0)
 	copyExpiry(h, old)
 	e.slot.Replace(h)
 	object.Free(old)

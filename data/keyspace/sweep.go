@@ -39,7 +39,7 @@ const (
 	SweepIdle     SweepMode = iota // compress idle values
 	SweepUrgent                    // the same, without waiting for the first dictionary
 	SweepThorough                  // the same, and try the current dictionary on every value that has another
-	SweepExpand                    // expand compressed values, as far as TakeRoom allows
+	SweepExpand                    // expand compressed values, as far as TakeHeadroom allows
 )
 
 // Swept is the result of a step.
@@ -49,7 +49,7 @@ type Swept struct {
 	Groups     int  // groups that were finished
 	PassEnded  bool // the next step begins a new pass
 	Unfinished bool // a record was left for the next pass
-	NoRoom     bool // SweepExpand has stopped for lack of room
+	NoHeadroom bool // SweepExpand has stopped for lack of room
 }
 
 // sweep is the cursor of the sweep.
@@ -193,7 +193,7 @@ func (s *sweep) visitBucket(st *step, db *DB, t *table.Table) {
 }
 
 func (st *step) full() bool {
-	return len(st.batch) == sweepValues || len(st.copies) >= sweepBytes || -st.Saved >= 4*sweepBytes || st.NoRoom
+	return len(st.batch) == sweepValues || len(st.copies) >= sweepBytes || -st.Saved >= 4*sweepBytes || st.NoHeadroom
 }
 
 // visitPlain ages a plain record, or makes it a candidate.
@@ -258,8 +258,8 @@ func (st *step) expand(db *DB, e Entry) {
 	switch {
 	case st.pinned(e.Rec):
 		st.Unfinished = true
-	case !st.ks.TakeRoom(saving):
-		st.Unfinished, st.NoRoom = true, true
+	case !st.ks.TakeHeadroom(saving):
+		st.Unfinished, st.NoHeadroom = true, true
 	default:
 		db.Expand(e, &st.decoded)
 		st.Saved -= saving
@@ -307,7 +307,7 @@ func (st *step) finish(c *candidate, d *compress.Dictionary) {
 	switch {
 	case c.old == nil && !st.worthStoring(c.rec, len(data)):
 		object.Load(c.rec).WithUse(object.Incompressible).Store(c.rec)
-	case c.old == nil || saved > 0 || st.Stress || c.old.Retiring() && (saved == 0 || st.ks.TakeRoom(-saved)):
+	case c.old == nil || saved > 0 || st.Stress || c.old.Retiring() && (saved == 0 || st.ks.TakeHeadroom(-saved)):
 		e.slot.Replace(st.ks.newCompressed(c.rec, data, c.size, d))
 		st.ks.release(c.rec)
 		st.Saved += saved

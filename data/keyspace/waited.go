@@ -11,7 +11,7 @@ import "kvorum/data/mem"
 // then, and at least filterFresh: each added queue costs O(1).
 type waited struct {
 	byHash map[uint64]*queue
-	room   int // queues that may still be added before the filter is rebuilt
+	free   int // queues that may still be added before the filter is rebuilt
 }
 
 // waitFilter has a bit for each key with a queue. The filters of all shards take 256 KB, and their
@@ -55,12 +55,12 @@ func (s *Shard) queues() map[uint64]*queue {
 func (w *waited) put(q *queue, f *waitFilter) {
 	hash := q.key.Hash
 	w.byHash[hash] = q
-	if w.room > 0 {
-		w.room--
+	if w.free > 0 {
+		w.free--
 		f.mark(hash)
 		return
 	}
-	w.room = max(filterFresh, len(w.byHash))
+	w.free = max(filterFresh, len(w.byHash))
 	*f = waitFilter{}
 	for hash := range w.byHash {
 		f.mark(hash)

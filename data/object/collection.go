@@ -116,12 +116,12 @@ func splice(a *mem.Arena, h mem.Handle, lp []byte, from, to int, entries []byte,
 	}
 	root := Root(h)
 	b := a.Alloc(need+head, mem.KindNode)
-	room := mem.View(b, mem.BlockSize(b))
-	out := listpack.Splice(room[head:], lp, from, to, entries, change)
+	block := mem.View(b, mem.BlockSize(b))
+	out := listpack.Splice(block[head:], lp, from, to, entries, change)
 	enc := EncListpack
 	if head > 0 {
 		enc = EncListpackEx
-		copy(room, mem.View(root, head))
+		copy(block, mem.View(root, head))
 	}
 	mem.Free(root, mem.KindNode)
 	SetRoot(h, b, enc)

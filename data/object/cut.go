@@ -66,10 +66,10 @@ const (
 	cutTableSize = 40
 	cutNodesSize = 48
 
-	keptRoom  = 63 // entries of a block of kept elements
-	keptEntry = 16 // size of such an entry
-	keptSize  = 8 + keptRoom*keptEntry
-	ownedNode = 1 << 63 // set in the list of nodes if the walk owns the node
+	keptCapacity = 63 // entries of a block of kept elements
+	keptEntry    = 16 // size of such an entry
+	keptSize     = 8 + keptCapacity*keptEntry
+	ownedNode    = 1 << 63 // set in the list of nodes if the walk owns the node
 )
 
 // A collection above one of these limits is cut, a smaller one is copied.
@@ -282,7 +282,7 @@ func (c *Cut) MarkNew(s table.Slot, hash uint64) {
 func keep(a *mem.Arena, cut, e mem.Handle, walk int) {
 	b := mem.Handle(mem.Load64(cut, cutKept))
 	n := mem.Load64(cut, cutFill)
-	if b == 0 || n == keptRoom {
+	if b == 0 || n == keptCapacity {
 		next := a.Alloc(keptSize, mem.KindNode)
 		mem.Store64(next, 0, uint64(b))
 		mem.Store64(cut, cutKept, uint64(next))
@@ -372,7 +372,7 @@ func dropKept(cut, b mem.Handle) {
 	mem.Store64(cut, cutKept, before)
 	mem.Store64(cut, cutFill, 0)
 	if before != 0 {
-		mem.Store64(cut, cutFill, keptRoom)
+		mem.Store64(cut, cutFill, keptCapacity)
 	}
 	mem.Free(b, mem.KindNode)
 }
@@ -482,7 +482,7 @@ func CutBlocks(cut mem.Handle, t Type, fn func(mem.Handle)) {
 				elementBlocks(e, fn)
 			}
 		}
-		n = keptRoom
+		n = keptCapacity
 	}
 }
 

@@ -39,9 +39,9 @@ const (
 	groupFill    = 40 // entries in the first kept block
 	cutGroupSize = 48
 
-	claimSize  = 8 + PendingSize         // size of a kept pending entry
-	claimRoom  = 100                     // entries of a kept block
-	claimsSize = 8 + claimRoom*claimSize // size of a kept block
+	claimSize     = 8 + PendingSize             // size of a kept pending entry
+	claimCapacity = 100                         // entries of a kept block
+	claimsSize    = 8 + claimCapacity*claimSize // size of a kept block
 
 	// claimSteps is how many entries one call of ReadClaims looks at, at most.
 	claimSteps = 256
@@ -138,7 +138,7 @@ func KeepClaim(a *mem.Arena, group mem.Handle, ms uint64, h mem.Handle) {
 			continue
 		}
 		b, n := mem.Handle(mem.Load64(cut, groupKept)), mem.Load64(cut, groupFill)
-		if b == 0 || n == claimRoom {
+		if b == 0 || n == claimCapacity {
 			next := a.Alloc(claimsSize, mem.KindNode)
 			mem.Store64(next, 0, uint64(b))
 			mem.Store64(cut, groupKept, uint64(next))
@@ -197,7 +197,7 @@ func dropClaims(one, b mem.Handle) {
 	before := mem.Load64(b, 0)
 	mem.Store64(one, groupKept, before)
 	if before != 0 {
-		mem.Store64(one, groupFill, claimRoom)
+		mem.Store64(one, groupFill, claimCapacity)
 	}
 	mem.Free(b, mem.KindNode)
 }

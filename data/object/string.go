@@ -231,19 +231,19 @@ func Headroom(size int) int {
 
 // NewString makes the record of a string of size bytes with the raw encoding: first the bytes of
 // start, then zeros. The string can grow to room bytes, at least size, before it must be moved.
-func NewString(a *mem.Arena, key, start []byte, size, room int, access uint32, expiry bool) mem.Handle {
+func NewString(a *mem.Arena, key, start []byte, size, capacity int, access uint32, expiry bool) mem.Handle {
 	d := newHeader(String, EncRaw, access)
 	if size > InlineMax {
 		h := a.Alloc(Size(len(key), blobRefSize, expiry), mem.KindRecord)
 		at := Begin(h, key, d|FlagBlob, expiry)
-		b := a.Alloc(blobHeader+room, mem.KindBlob)
+		b := a.Alloc(blobHeader+capacity, mem.KindBlob)
 		mem.Store64(b, 0, wholeBlob)
 		fill(mem.View(b, blobHeader+size)[blobHeader:], start)
 		mem.Store64(h, at, uint64(b))
 		mem.Store64(h, at+8, uint64(size))
 		return h
 	}
-	h := a.Alloc(Size(len(key), min(room, InlineMax), expiry), mem.KindRecord)
+	h := a.Alloc(Size(len(key), min(capacity, InlineMax), expiry), mem.KindRecord)
 	at := Begin(h, key, d.withInlineLen(size), expiry)
 	fill(mem.View(h, at+size)[at:], start)
 	return h

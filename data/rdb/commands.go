@@ -288,12 +288,12 @@ func (c *Commander) packed(lp []byte) {
 
 // entries appends a command for each entry of a stream's node.
 func (c *Commander) entries(base stream.ID, lp []byte) {
-	var room [idText]byte
+	var buf [idText]byte
 	for e := stream.Entries(base, lp); e.Valid(); e.Next() {
 		c.empty = false
 		c.out = resp.AppendArrayHead(c.out, 3+2*e.Fields())
 		c.out = resp.AppendBulk(resp.AppendBulk(c.out, []byte("XADD")), c.key)
-		c.out = resp.AppendBulk(c.out, e.ID().Append(room[:0]))
+		c.out = resp.AppendBulk(c.out, e.ID().Append(buf[:0]))
 		for range e.Fields() {
 			field, value := e.Pair()
 			c.out = resp.AppendBulk(c.out, field.Bytes(c.digits[0][:]))

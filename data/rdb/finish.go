@@ -148,8 +148,8 @@ func (fin *Finisher) appendCompressed(dst, s []byte) (out []byte, ok bool) {
 	if !ok {
 		return dst, false
 	}
-	var room [1 + 2*9]byte
-	head := append(room[:0], lenEnc|encLZF)
+	var buf [1 + 2*9]byte
+	head := append(buf[:0], lenEnc|encLZF)
 	head = appendLen(appendLen(head, uint64(len(out)-start)), uint64(len(s)))
 	out = append(out, head...)
 	copy(out[start+len(head):], out[start:])

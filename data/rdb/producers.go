@@ -78,9 +78,9 @@ func (c *Commander) producers() {
 	in := input{buf: c.in.bytes(), mark: -1}
 	r := in.readRetention()
 	c.command([]string{"XCFGSET"}, []byte("IDMP-DURATION"), strconv.AppendInt(nil, r.Seconds, 10), []byte("IDMP-MAXSIZE"), c.int(r.Size))
-	var room [idText]byte
+	var buf [idText]byte
 	in.readRequests(func(producer, request []byte, id stream.ID) {
-		c.command([]string{"XIDMPRECORD"}, producer, request, id.Append(room[:0]))
+		c.command([]string{"XIDMPRECORD"}, producer, request, id.Append(buf[:0]))
 	})
 	c.end()
 }

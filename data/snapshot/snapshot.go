@@ -365,7 +365,7 @@ func signal(c chan struct{}) {
 // long enough or if another goroutine is in Step. bytes is how much was copied. more is false when
 // the walk has ended; then only the encoder has work left.
 func (s *Snapshot) Step(budget int) (bytes int, more bool) {
-	if !s.Room() {
+	if !s.HasSpace() {
 		return 0, true
 	}
 	bytes, more = s.walk.Step(budget)
@@ -379,9 +379,9 @@ func (s *Snapshot) Step(budget int) (bytes int, more bool) {
 // queue is. It returns how much was copied.
 func (s *Snapshot) StepUrgent(budget int) (bytes int) { return s.walk.StepUrgent(budget) }
 
-// Room reports whether the walk may copy more. While a large key is being read only its own bytes
+// HasSpace reports whether the walk may copy more. While a large key is being read only its own bytes
 // count: the encoder takes no other key before its end.
-func (s *Snapshot) Room() bool { return s.waiting() < walkAhead }
+func (s *Snapshot) HasSpace() bool { return s.waiting() < walkAhead }
 
 // waiting returns the bytes that count against walkAhead.
 func (s *Snapshot) waiting() int64 {

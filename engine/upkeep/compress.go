@@ -33,7 +33,7 @@ const (
 )
 
 const (
-	roomyShare   = 8  // values are expanded while an eighth of the capacity is free
+	spareShare   = 8  // values are expanded while an eighth of the capacity is free
 	crowdedShare = 16 // loads and replicas compress while less than a sixteenth is free
 	grantShare   = 32 // at most this part of the capacity is granted to expansions between two slices
 
@@ -76,13 +76,13 @@ func (s *Shared) capacity(l *Limit) int64 {
 	return capacity
 }
 
-// Roomy reports whether so many more bytes of plain values fit with room to spare. Any goroutine may call it.
-func (s *Shared) Roomy(l *Limit, bytes int64) bool { return s.room(l) >= bytes }
+// HasHeadroom reports whether so many more bytes of plain values fit with room to spare. Any goroutine may call it.
+func (s *Shared) HasHeadroom(l *Limit, bytes int64) bool { return s.headroom(l) >= bytes }
 
-// room returns by how many bytes values may be expanded, which may be negative.
-func (s *Shared) room(l *Limit) int64 {
+// headroom returns by how many bytes values may be expanded, which may be negative.
+func (s *Shared) headroom(l *Limit) int64 {
 	capacity := s.capacity(l)
-	return capacity - capacity/roomyShare - s.UsedMemory()
+	return capacity - capacity/spareShare - s.UsedMemory()
 }
 
 // compressor is a worker's part of value compression.
@@ -96,7 +96,7 @@ type compressor struct {
 // AdoptCompression takes over the settings of value compression.
 func (k *Maintainer) AdoptCompression(l *Limit) {
 	if l.Max != k.compressor.limit.Max {
-		k.s.ks.SetRoom(0) // until the next slice
+		k.s.ks.SetHeadroom(0) // until the next slice
 	}
 	k.compressor.limit = *l
 	k.compressor.Stress = l.Compression == CompressionStress
@@ -104,10 +104,10 @@ func (k *Maintainer) AdoptCompression(l *Limit) {
 	k.ctx.Unsettled = k.ctx.Unsettled || k.compressor.Stress
 }
 
-// Crowded implements command.Room.
+// Crowded implements command.MemoryPressure.
 func (k *Maintainer) Crowded() bool {
 	limit := &k.compressor.limit
-	return (limit.Compression != CompressionOff || k.s.ks.Dictionaries().Used()) && !k.s.Roomy(limit, 0)
+	return (limit.Compression != CompressionOff || k.s.ks.Dictionaries().Used()) && !k.s.HasHeadroom(limit, 0)
 }
 
 // Settle follows a handler that has left Ctx.Unsettled set. spec and keys are those of its command, whose locks are still held.
@@ -116,7 +116,7 @@ func (k *Maintainer) Settle(spec *command.Spec, keys []keyspace.Key) {
 	c.Views.Release(k.s.ks, 0)
 	expanded := c.Expanded
 	c.Expanded, c.Unsettled = 0, co.Stress
-	k.evictor.room -= int64(expanded)
+	k.evictor.headroom -= int64(expanded)
 	k.evictor.brought += int64(expanded)
 	co.brought += expanded
 
@@ -127,7 +127,7 @@ func (k *Maintainer) Settle(spec *command.Spec, keys []keyspace.Key) {
 		guarded := spec.Flags&command.DenyOOM != 0 && (co.limit.Compression == CompressionOn || k.Limited() && !c.Sess.Replays())
 		switch {
 		case !guarded:
-			again = !k.s.Roomy(&co.limit, 0)
+			again = !k.s.HasHeadroom(&co.limit, 0)
 		case c.Sess.Flags&command.InExec != 0: // none of that happens between the commands of a transaction or script
 			again = k.s.UsedMemory() > k.s.capacity(&co.limit)
 		}
@@ -150,8 +150,8 @@ func (k *Maintainer) compress(end int64) (more bool) {
 		return false
 	}
 	store.Collect()
-	room := s.room(&co.limit)
-	s.ks.SetRoom(min(room, s.capacity(&co.limit)/grantShare))
+	headroom := s.headroom(&co.limit)
+	s.ks.SetHeadroom(min(headroom, s.capacity(&co.limit)/grantShare))
 	k.noteChanges()
 
 	mode := keyspace.SweepIdle
@@ -160,7 +160,7 @@ func (k *Maintainer) compress(end int64) (more bool) {
 			store.Reset()
 			return false
 		}
-		if room <= 0 {
+		if headroom <= 0 {
 			return false
 		}
 		mode = keyspace.SweepExpand
@@ -171,7 +171,7 @@ func (k *Maintainer) compress(end int64) (more bool) {
 	for {
 		swept := co.SweepStep(s.ks, mode)
 		s.noteSwept(swept, co.Stress)
-		if swept.PassEnded || swept.NoRoom {
+		if swept.PassEnded || swept.NoHeadroom {
 			return false
 		}
 		if s.clock.Ticks() >= end {

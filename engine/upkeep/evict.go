@@ -29,13 +29,13 @@ import (
 
 const (
 	poolSize = 16
-	// roomMax bounds what a worker counts on between two looks at the memory in use:
+	// headroomMax bounds what a worker counts on between two looks at the memory in use:
 	// others take of it at the same time.
-	roomMax = 64 << 10
-	// roomShare is the part of the limit that is freed beyond what is missing, so
-	// that not every write has to evict; roomMost bounds it.
-	roomShare = 1024
-	roomMost  = 16 << 10
+	headroomMax = 64 << 10
+	// overshootShare is the part of the limit that is freed beyond what is missing, so
+	// that not every write has to evict; overshootMax bounds it.
+	overshootShare = 1024
+	overshootMax   = 16 << 10
 	// keyCost is what a new key may cost beyond the bytes of its request.
 	keyCost = 64
 	// stepKeys are evicted between looks at the clock.
@@ -80,7 +80,7 @@ type evictor struct {
 	s *Shared
 
 	limit    Limit
-	room     int64  // bytes that requests may bring before the next look
+	headroom int64  // bytes that requests may bring before the next look
 	idle     bool   // nothing may be evicted, and nothing is refused for want of memory
 	tired    bool   // eviction has used up its time in this batch
 	brought  int64  // bytes of requests since values were last compressed to make room
@@ -113,7 +113,7 @@ func (k *Maintainer) Limited() bool { return k.evictor.limit.Max > 0 }
 func (k *Maintainer) SetIdle(on bool) { k.evictor.idle = on }
 
 // RecheckMemory has the memory in use looked at before the next command, which may find another amount.
-func (k *Maintainer) RecheckMemory() { k.evictor.room, k.evictor.tired = 0, false }
+func (k *Maintainer) RecheckMemory() { k.evictor.headroom, k.evictor.tired = 0, false }
 
 // Adopt takes over the limit.
 func (k *Maintainer) Adopt(limit *Limit) {
@@ -123,7 +123,7 @@ func (k *Maintainer) Adopt(limit *Limit) {
 		ev.credit = 0
 	}
 	ev.limit = *limit
-	ev.room = 0
+	ev.headroom = 0
 	ev.full, ev.behind = false, false
 }
 
@@ -131,7 +131,7 @@ func (k *Maintainer) Adopt(limit *Limit) {
 // must.
 func (k *Maintainer) CheckMemory() {
 	k.evictor.tired, k.evictor.squeezed = false, false
-	k.evictor.makeRoom()
+	k.evictor.makeHeadroom()
 }
 
 // OutOfMemory reports whether a command that may need memory is to be refused,
@@ -142,8 +142,8 @@ func (k *Maintainer) OutOfMemory(s *command.Session, args [][]byte) bool {
 	}
 	ev := &k.evictor
 	ev.take(args)
-	if ev.room < 0 {
-		ev.makeRoom()
+	if ev.headroom < 0 {
+		ev.makeHeadroom()
 	}
 	return ev.full
 }
@@ -161,24 +161,24 @@ func (ev *evictor) take(args [][]byte) {
 	for _, a := range args {
 		size += int64(len(a))
 	}
-	ev.room -= size
+	ev.headroom -= size
 	ev.brought += size
 }
 
-// makeRoom evicts keys while memory is short, if it may, and sets the room that
+// makeHeadroom evicts keys while memory is short, if it may, and sets the room that
 // there is and whether writers have to wait.
-func (ev *evictor) makeRoom() {
+func (ev *evictor) makeHeadroom() {
 	if !ev.behind { // a request that waits has paid at its first attempt
-		ev.repay(-ev.room)
+		ev.repay(-ev.headroom)
 	}
-	ev.findRoom()
+	ev.findHeadroom()
 	ev.behind = ev.isBehind()
 }
 
-// findRoom is makeRoom without backpressure.
-func (ev *evictor) findRoom() {
+// findHeadroom is makeHeadroom without backpressure.
+func (ev *evictor) findHeadroom() {
 	if ev.idle {
-		ev.full, ev.room = false, roomMax
+		ev.full, ev.headroom = false, headroomMax
 		return
 	}
 	missing, holes := ev.measure()
@@ -187,11 +187,11 @@ func (ev *evictor) findRoom() {
 	}
 	if missing <= 0 {
 		ev.full, ev.stalled = false, false
-		ev.room = min(-missing, roomMax)
+		ev.headroom = min(-missing, headroomMax)
 		ev.s.noteExceeded(false)
 		return
 	}
-	ev.room = 0
+	ev.headroom = 0
 	if ev.limit.Compression == CompressionOn {
 		first := !ev.squeezed
 		ev.squeezed = true
@@ -254,14 +254,14 @@ func (ev *evictor) relieve(end int64) (more bool) {
 	start := ev.s.clock.Ticks()
 	ev.evict(missing, end)
 	ev.k.host.Sample(EventEviction, ev.s.clock.Ticks()-start)
-	return !ev.full && ev.room <= 0
+	return !ev.full && ev.headroom <= 0
 }
 
 // evict removes keys until missing bytes and some room are freed, nothing is left
 // to remove, or the clock shows end.
 func (ev *evictor) evict(missing, end int64) {
 	ev.k.host.BeginInternal()
-	target := -min(ev.limit.Max/roomShare, roomMost)
+	target := -min(ev.limit.Max/overshootShare, overshootMax)
 	if ev.limit.Compression == CompressionOn {
 		missing, _ = ev.s.over(&ev.limit) // spare may have freed some
 	}
@@ -277,7 +277,7 @@ func (ev *evictor) evict(missing, end int64) {
 		ev.s.noteEvicted(before - missing)
 	}
 	ev.full, ev.dirty = ev.full && missing > 0, *ev.k.dirty
-	ev.room = min(max(-missing, 0), roomMax)
+	ev.headroom = min(max(-missing, 0), headroomMax)
 	ev.s.noteExceeded(missing > 0)
 }
 

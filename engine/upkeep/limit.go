@@ -23,7 +23,7 @@ import (
 // COMPAT: maxmemory-resident: resident memory is bounded too.
 //
 // Reading both costs two loads per arena. A worker does so once per batch and
-// counts on with what the requests bring (evictor.room).
+// counts on with what the requests bring (evictor.headroom).
 
 // Policy says which keys go when memory is short.
 type Policy uint8

@@ -41,7 +41,7 @@ func (r *Refit) Step(s *Shared, l *Limit) (more bool) {
 		r.begun = true
 		store.ExpectOtherData()
 	}
-	s.ks.SetRoom(0)
+	s.ks.SetHeadroom(0)
 	store.GrowAnyway()
 	for n := 0; n < refitSteps && !store.SampleReady(); n++ {
 		swept := r.compressor.SweepStep(s.ks, keyspace.SweepThorough)

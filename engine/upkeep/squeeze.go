@@ -61,7 +61,7 @@ type squeeze struct {
 // whole excess, later ones only for its growth.
 func (k *Maintainer) squeezeForClient(missing, holes int64, first bool, end int64) (helps bool) {
 	s, l := k.s, &k.evictor.limit
-	s.ks.SetRoom(0)
+	s.ks.SetHeadroom(0)
 	k.noteChanges()
 	if missing-holes >= s.ks.UsedBytes() { // not even an empty keyspace would fit
 		return false
@@ -77,7 +77,7 @@ func (k *Maintainer) squeezeForClient(missing, holes int64, first bool, end int6
 	}
 	job := squeezeJob{want: growth, end: end, atLimit: true}
 	if first {
-		job.want = missing + min(l.Max/roomShare, roomMost)
+		job.want = missing + min(l.Max/overshootShare, overshootMax)
 	}
 	// A large request pays for its size, however long that takes. Otherwise it would outrun the sweep.
 	job.steps = min(min(growth, k.evictor.brought)/bytesPerStep, stepsMax)
@@ -112,7 +112,7 @@ func (s *Shared) Fit(l *Limit, c *keyspace.Compressor, brought int64) {
 	if missing <= 0 {
 		return
 	}
-	s.ks.SetRoom(0)
+	s.ks.SetHeadroom(0)
 	if _, ok := s.beginSqueeze(l, 0, false); ok {
 		s.ks.Dictionaries().Grow()
 		s.squeeze(l, c, squeezeJob{want: min(missing, 2*brought), end: math.MaxInt64})

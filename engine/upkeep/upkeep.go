@@ -122,7 +122,7 @@ func (k *Maintainer) Init(s *Shared, host Host, ctx *command.Ctx, counts *Counts
 	*k = Maintainer{s: s, host: host, ctx: ctx, counts: counts, dirty: dirty}
 	k.evictor = evictor{k: k, s: s}
 	k.expirer = expirer{k: k, s: s, overtime: overtime{k: k}, ownOvertime: overtime{k: k}}
-	ctx.Room = k
+	ctx.Pressure = k
 }
 
 // Leave says that the keeper does no more slices.

@@ -33,8 +33,8 @@ func (l *Log) Write(p []byte) (int, error) {
 
 // add appends to the log. l.mu is held.
 func (l *Log) add(p []byte) {
-	if room := logPart - l.head.Len(); room > 0 {
-		take := min(room, len(p))
+	if free := logPart - l.head.Len(); free > 0 {
+		take := min(free, len(p))
 		l.head.Write(p[:take])
 		p = p[take:]
 	}

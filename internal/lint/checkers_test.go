@@ -80,7 +80,7 @@ func TestArrows(t *testing.T) {
 		}
 		return s
 	}
-	rooms := []string{"data/mem", "base/num", "engine", "server", "command", "test/sim", "internal/datadriven", "rules/repl", "rules/cluster/bus", "programs/cli", "resp"}
+	layers := []string{"data/mem", "base/num", "engine", "server", "command", "test/sim", "internal/datadriven", "rules/repl", "rules/cluster/bus", "programs/cli", "resp"}
 	for _, c := range []struct {
 		name, dir, file, src, bad string
 	}{
@@ -111,7 +111,7 @@ func TestArrows(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := map[string]string{c.dir + "/" + c.file: c.src}
-			for _, r := range rooms {
+			for _, r := range layers {
 				if r != c.dir {
 					files[r+"/other.go"] = "package p"
 				}
@@ -140,7 +140,7 @@ func TestTablesNameWhatExists(t *testing.T) {
 			t.Errorf("the layout has a row for %s, where no package is", r.dir)
 		}
 		for _, s := range r.sees {
-			if j := slices.IndexFunc(layout, func(r room) bool { return r.dir == s }); j < 0 || j >= i {
+			if j := slices.IndexFunc(layout, func(r layer) bool { return r.dir == s }); j < 0 || j >= i {
 				t.Errorf("%s may see %s, which is no lower room", r.dir, s)
 			}
 		}

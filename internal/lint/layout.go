@@ -18,8 +18,8 @@ const (
 	outside             // test/ and bench/: they may import everything, and nothing imports them
 )
 
-// room is a folder with all packages below it, except those that have a row of their own.
-type room struct {
+// layer is a folder with all packages below it, except those that have a row of their own.
+type layer struct {
 	dir  string
 	zone zone
 	sees []string // if not nil, the only other rooms of this module that the room may import
@@ -27,7 +27,7 @@ type room struct {
 
 // layout lists the rooms from the lowest up. A package may import its own room and all rooms above
 // its row. A folder without a room fails CheckArrows.
-var layout = []room{
+var layout = []layer{
 	{dir: "internal/invariants", zone: pure},
 	{dir: "internal/lockorder", zone: pure},
 	{dir: "base", zone: pure},
@@ -211,7 +211,7 @@ func arrow(importer string, inTest bool, imp string) string {
 
 // foreignArrow checks an import from outside of this module. If the first element of the path has
 // a dot, it is a module from the network; otherwise it belongs to the standard library.
-func foreignArrow(from *room, inTest bool, imp string) string {
+func foreignArrow(from *layer, inTest bool, imp string) string {
 	first, _, _ := strings.Cut(imp, "/")
 	if !strings.Contains(first, ".") || from.zone == outside || inTest {
 		return ""

@@ -20,8 +20,8 @@ const keepMax = 16 << 20
 
 // The address space that regions leave to the runtime.
 const (
-	heapRoom  = 64 << 20 // the heap grows in steps of this size, and never shrinks
-	stackRoom = 8 << 20  // for what lies outside of the heap
+	heapHeadroom  = 64 << 20 // the heap grows in steps of this size, and never shrinks
+	stackHeadroom = 8 << 20  // for what lies outside of the heap
 )
 
 // CanGrow reports whether a limit of the address space lets buf get a capacity of size bytes. A region needs room only for
@@ -36,7 +36,7 @@ func (r *Set) CanGrow(buf []byte, size int) bool {
 // fits reports whether a limit of the address space leaves room for size more bytes of regions.
 func fits(size int) bool {
 	free := FreeAddressSpace()
-	return int64(size)+heapRoom <= free || int64(size)+stackRoom <= free && idleHeap() >= heapRoom/2
+	return int64(size)+heapHeadroom <= free || int64(size)+stackHeadroom <= free && idleHeap() >= heapHeadroom/2
 }
 
 // idleHeap returns how much address space Go's heap has mapped for garbage, or does not use.
@@ -94,13 +94,13 @@ func (r *Set) Grow(buf []byte, size int) []byte {
 		copy(old, buf)
 		used = 0
 	}
-	room := wholePages(used + size)
-	if room > len(old) {
-		at, _, e := syscall.Syscall6(syscall.SYS_MREMAP, uintptr(unsafe.Pointer(&old[0])), uintptr(len(old)), uintptr(room), mayMove, 0, 0)
+	capacity := wholePages(used + size)
+	if capacity > len(old) {
+		at, _, e := syscall.Syscall6(syscall.SYS_MREMAP, uintptr(unsafe.Pointer(&old[0])), uintptr(len(old)), uintptr(capacity), mayMove, 0, 0)
 		if e != 0 {
 			return nil
 		}
-		r.used[i] = unsafe.Slice((*byte)(*(*unsafe.Pointer)(unsafe.Pointer(&at))), room)
+		r.used[i] = unsafe.Slice((*byte)(*(*unsafe.Pointer)(unsafe.Pointer(&at))), capacity)
 	}
 	return r.used[i][used : used+len(buf)]
 }

@@ -19,7 +19,7 @@ import (
 const (
 	dialTimeout = 5 * time.Second
 	acceptPause = 100 * time.Millisecond // after a connection that could not be accepted, as the system is short of something
-	roomKept    = 64 << 10               // bytes of a receive buffer that are kept for the next packet
+	bufferKept  = 64 << 10               // bytes of a receive buffer that are kept for the next packet
 )
 
 // busConn is a connection of the machine, or one that is being made. The mutex of the Driver guards its
@@ -173,15 +173,15 @@ func (d *Driver) readPacket(conn net.Conn, previous []byte) ([]byte, error) {
 		return nil, err
 	}
 	size, refusal := bus.Len(b)
-	if cap(b) > roomKept && size <= roomKept {
+	if cap(b) > bufferKept && size <= bufferKept {
 		b = slices.Clone(b)
 	}
 	for refusal == nil && len(b) < size {
 		if refusal = bus.CheckLen(b, d.messageMax()); refusal != nil {
 			break
 		}
-		next := min(size, max(2*len(b), roomKept))
-		if size > roomKept && len(b) < bus.HeaderLen {
+		next := min(size, max(2*len(b), bufferKept))
+		if size > bufferKept && len(b) < bus.HeaderLen {
 			next = bus.HeaderLen // the type decides before more is read
 		}
 		if b, err = readUpTo(conn, b, next); err != nil {

@@ -117,8 +117,8 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 // loadPayload loads a payload into the databases fresh. hasOld says that this server has keys, which may have to make room.
 func (f *follower) loadPayload(ctx context.Context, in io.Reader, fresh []*keyspace.DB, hasOld bool, alive func()) (rdbfile.Payload, error) {
 	mustDrop := func(usedMem int64) bool { return hasOld && !f.fits(usedMem) }
-	if must, ifRoom := f.mustStage(); hasOld && (must || ifRoom) {
-		staged := staging{ifRoom: ifRoom}
+	if must, ifSpace := f.mustStage(); hasOld && (must || ifSpace) {
+		staged := staging{ifSpace: ifSpace}
 		checked, err := f.stage(&staged, in, alive)
 		if staged.file != nil {
 			defer f.node.closeAside(staged.file)

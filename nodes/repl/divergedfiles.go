@@ -89,7 +89,7 @@ func (d *divergedFiles) writeSnapshot(ctx context.Context, content string, alive
 		switch files := d.node.files; {
 		case !files.HasSavePoints() && !files.AOFWanted():
 			return errNoPersistence
-		case !d.hasRoom():
+		case !d.hasSpace():
 			return errDiskFull
 		}
 		if err := d.node.files.WriteCopy(ctx, name, alive); err != nil {
@@ -99,15 +99,15 @@ func (d *divergedFiles) writeSnapshot(ctx context.Context, content string, alive
 	})
 }
 
-// hasRoom reports whether the disk has room for a file with all data, and as much again.
-func (d *divergedFiles) hasRoom() bool {
+// hasSpace reports whether the disk has room for a file with all data, and as much again.
+func (d *divergedFiles) hasSpace() bool {
 	dir, err := os.Open(d.node.files.Dir())
 	if err != nil {
 		return true // the write will report the error
 	}
 	defer dir.Close()
-	room, err := vfs.Room(dir)
-	return err != nil || room/2 >= d.node.eng.UsedMemory()
+	free, err := vfs.FreeSpace(dir)
+	return err != nil || free/2 >= d.node.eng.UsedMemory()
 }
 
 // add has write make a file. If a resync is tried again, no second file is made for the same content.

@@ -99,8 +99,8 @@ func (m *masterConn) FD() int { return -1 }
 // InputBuffered returns 0: the stream does not wait in an input buffer of a client.
 func (m *masterConn) InputBuffered() int { return 0 }
 
-// InputRoom returns 0: there is no input buffer.
-func (m *masterConn) InputRoom() int { return 0 }
+// InputFree returns 0: there is no input buffer.
+func (m *masterConn) InputFree() int { return 0 }
 
 // PendingOut returns 0: acknowledgements are written at once.
 func (m *masterConn) PendingOut() int { return 0 }

@@ -146,7 +146,7 @@ func New(o Options) *Node {
 	r.departed.unsynced, r.departed.backupChanged = map[string]int64{}, make(chan struct{}, 1)
 	r.onDisk.r, r.onDisk.lagMax = r, streamLagMax
 	r.onDisk.create = func() (spool, error) { return r.files.SpoolFile() }
-	r.onDisk.free = func(f spool) (int64, error) { return vfs.Room(f.(*persist.Spool).File) }
+	r.onDisk.free = func(f spool) (int64, error) { return vfs.FreeSpace(f.(*persist.Spool).File) }
 	r.driver = driver.New(rules.New(r.replConfig(), process.NewID), r, r.Dial)
 	return r
 }

@@ -40,13 +40,13 @@ const snapshotSpares = 16
 
 var (
 	errSnapshotStopped = errors.New("no replica needs the snapshot any more")
-	errSnapshotRoom    = errors.New("the disk is almost full, and so is memory")
+	errSnapshotSpace   = errors.New("the disk is almost full, and so is memory")
 )
 
 // syncSnapshot is a snapshot for replicas.
 type syncSnapshot struct {
 	closeFile func(io.Closer)            // closes a file on another goroutine
-	room      func(spool) (int64, error) // free bytes on the disk of a file
+	freeSpace func(spool) (int64, error) // free bytes on the disk of a file
 
 	mu           sync.Mutex
 	parts        []snapshotPart // files of the snapshot, in order; nil when they are closed
@@ -87,7 +87,7 @@ func (p *syncSnapshot) partAt(at int64) (part snapshotPart, end int64) {
 func (p *syncSnapshot) store(b []byte, at int64) (int, error) {
 	part, _ := p.partAt(at)
 	if !part.inMemory {
-		left, err := p.room(part.owner)
+		left, err := p.freeSpace(part.owner)
 		if err != nil || left-int64(len(b)) >= at/snapshotSpares {
 			n, err := part.file.WriteAt(b, at)
 			if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
@@ -96,7 +96,7 @@ func (p *syncSnapshot) store(b []byte, at int64) (int, error) {
 		}
 		file, err := netloop.MemoryFile("temp-sync-memory")
 		if err != nil {
-			return 0, errSnapshotRoom
+			return 0, errSnapshotSpace
 		}
 		part = snapshotPart{from: at, file: file, owner: file, inMemory: true}
 		p.mu.Lock()
@@ -104,7 +104,7 @@ func (p *syncSnapshot) store(b []byte, at int64) (int, error) {
 		p.mu.Unlock()
 	}
 	if free, total := process.FreeMemory(); total > 0 && free-int64(len(b)) < total/snapshotSpares {
-		return 0, errSnapshotRoom
+		return 0, errSnapshotSpace
 	}
 	return part.file.WriteAt(b, at-part.from)
 }
@@ -211,7 +211,7 @@ type snapshots struct {
 // TakeSnapshot implements driver.Node.
 func (s *snapshots) TakeSnapshot(number uint64, filter string, begun func(int64), ended func(bool)) {
 	s.node.relayMessages() // replicas get the stream behind the snapshot
-	p := &syncSnapshot{closeFile: s.closeAside, room: s.node.onDisk.freeOf()}
+	p := &syncSnapshot{closeFile: s.closeAside, freeSpace: s.node.onDisk.freeOf()}
 	file, err := s.node.files.SpoolFile()
 	if err != nil {
 		s.node.log.Warningf("Can't create the snapshot file for a full resync: %v", err)

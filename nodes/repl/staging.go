@@ -27,7 +27,7 @@ type staging struct {
 	file *persist.Spool // nil while it is not known that the old data must go
 	err  error          // of a write to file
 
-	ifRoom   bool // without room on the disk, the payload is loaded unchecked
+	ifSpace  bool // without room on the disk, the payload is loaded unchecked
 	dropsOld bool // the old data must make room
 }
 
@@ -43,26 +43,26 @@ func (s *staging) Write(p []byte) (n int, err error) {
 // mustStage reports whether the old data may go only for a payload that has been checked. After the disk has failed to take one, a
 // member does without it once: otherwise its group would never get writes back.
 // A recovering master stages only if the disk has room.
-func (f *follower) mustStage() (must, ifRoom bool) {
+func (f *follower) mustStage() (must, ifSpace bool) {
 	diskFailed := f.stagingFailed
 	f.stagingFailed = false
 	f.node.driver.Ask(func(m *rules.Machine) {
 		mayBeLastCopy := m.IsStandby() || (m.IsBound() && !diskFailed)
 		must = m.Link().Diverged != "" || mayBeLastCopy
-		ifRoom = m.Recovering() && !must
+		ifSpace = m.Recovering() && !must
 	})
-	return must, ifRoom
+	return must, ifSpace
 }
 
-// hasRoomToStage reports whether a payload can be staged whose data take usedMem bytes of memory. It is hardly ever larger than that.
-func (f *follower) hasRoomToStage(usedMem int64) bool {
+// hasSpaceToStage reports whether a payload can be staged whose data take usedMem bytes of memory. It is hardly ever larger than that.
+func (f *follower) hasSpaceToStage(usedMem int64) bool {
 	file, err := f.node.files.SpoolFile()
 	if err != nil {
 		return false
 	}
 	defer f.node.closeAside(file)
-	room, err := vfs.Room(file.File)
-	return err == nil && room > usedMem
+	free, err := vfs.FreeSpace(file.File)
+	return err == nil && free > usedMem
 }
 
 // stage returns a reader of the whole payload in. If the old data will have to make room for it, the payload has arrived
@@ -75,7 +75,7 @@ func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, err
 		return nil, err
 	}
 	s.dropsOld = it.Kind != rdb.KindEnd && !f.fits(usedMem)
-	if !s.dropsOld || (s.ifRoom && !f.hasRoomToStage(usedMem)) {
+	if !s.dropsOld || (s.ifSpace && !f.hasSpaceToStage(usedMem)) {
 		return io.MultiReader(&s.head, in), nil
 	}
 	s.file, err = f.node.files.SpoolFile()

@@ -64,7 +64,7 @@ const (
 
 var (
 	errStreamGone = errors.New("node: that part of the stream is not on disk")
-	errNoRoom     = errors.New("the replication stream already uses as much disk space as remains free")
+	errNoSpace    = errors.New("the replication stream already uses as much disk space as remains free")
 )
 
 // COMPAT: repl-backlog-disk: Redis has its backlog only in memory.
@@ -85,7 +85,7 @@ type streamFile struct {
 
 	mu       sync.RWMutex // guards the following fields; it is locked before the feed's lock
 	limit    int64        // repl-backlog-disk-size: bytes to keep without a hold, if there is room
-	room     int64        // bytes that the files may take, as of the last write
+	capacity int64        // bytes that the files may take, as of the last write
 	lagMax   int64        // bytes that may wait in memory for the disk: streamLagMax except in tests
 	holds    []*streamHold
 	writer   *streamWriter // nil: the stream is not written, and there are no segments
@@ -558,7 +558,7 @@ func (w *streamWriter) write(b []byte) error {
 	d, at := w.d, w.cursor.Offset()
 	d.mu.RLock()
 	create, free := d.create, d.free
-	size := segmentSize(d.limit, d.room, d.at-d.reachLocked())
+	size := segmentSize(d.limit, d.capacity, d.at-d.reachLocked())
 	var last *segment
 	if n := len(d.segments); d.writer == w && n > 0 && d.segments[n-1].size < size {
 		last = d.segments[n-1]
@@ -573,8 +573,8 @@ func (w *streamWriter) write(b []byte) error {
 	}
 	var err error
 	// If the free room is unknown, the write itself fails when the disk is full.
-	if room, unknown := free(last.f); unknown == nil {
-		err = d.makeRoom(room, int64(len(b)))
+	if freeBytes, unknown := free(last.f); unknown == nil {
+		err = d.reserve(freeBytes, int64(len(b)))
 	}
 	if err == nil {
 		_, err = last.f.WriteAt(b, last.size)
@@ -597,31 +597,31 @@ func (w *streamWriter) write(b []byte) error {
 	return nil
 }
 
-// makeRoom ensures that the files, with more bytes added, take no more of the disk than they leave
-// free: it drops segments without a hold. Error: errNoRoom.
-func (d *streamFile) makeRoom(free, more int64) error {
+// reserve ensures that the files, with more bytes added, take no more of the disk than they leave
+// free: it drops segments without a hold. Error: errNoSpace.
+func (d *streamFile) reserve(free, more int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.room = (d.at - d.reachLocked() + free) / 2
+	d.capacity = (d.at - d.reachLocked() + free) / 2
 	held, n := d.heldLocked(), 0
-	for n < len(d.segments)-1 && d.segments[n].end() <= held && d.at-d.segments[n].from+more > d.room {
+	for n < len(d.segments)-1 && d.segments[n].end() <= held && d.at-d.segments[n].from+more > d.capacity {
 		n++
 	}
 	if n > 0 {
 		d.dropLocked(n)
 	}
-	if d.at-d.reachLocked()+more > d.room {
-		return errNoRoom
+	if d.at-d.reachLocked()+more > d.capacity {
+		return errNoSpace
 	}
 	return nil
 }
 
 // segmentSize returns how large a segment may become. limit is the size of the backlog on disk (0:
 // there is none), room is how many bytes all files may take, and taken is how many they take now.
-func segmentSize(limit, room, taken int64) int64 {
+func segmentSize(limit, capacity, taken int64) int64 {
 	size := int64(segmentHeld)
 	if limit > 0 {
 		size = min(limit/streamSegments, segmentMax)
 	}
-	return max(min(size, room/streamSegments), segmentMin, taken/segmentsMax)
+	return max(min(size, capacity/streamSegments), segmentMin, taken/segmentsMax)
 }

@@ -86,13 +86,13 @@ func (n *Node) probeFormer() {
 func (n *Node) catchUp(stop <-chan struct{}, peers []rules.Peer) {
 	ctx, cancel := context.WithTimeout(context.Background(), startWaitMax)
 	defer cancel()
-	results, room := make(chan error, len(peers)), make(chan struct{}, startCallsMax)
+	results, semaphore := make(chan error, len(peers)), make(chan struct{}, startCallsMax)
 	m := n.machine // nothing resets the node before it listens
 	for _, p := range peers {
 		go n.o.Guard(func() {
-			room <- struct{}{}
+			semaphore <- struct{}{}
 			_, err := n.exchange(ctx, m, rules.Call{Address: p.Address, Relation: p.Relation}, true)
-			<-room
+			<-semaphore
 			if err != nil {
 				err = fmt.Errorf("%s: %w", p.Address, err)
 			}

@@ -21,7 +21,7 @@ type loadCompressor struct {
 // expectMemory decides from the memory that the writer of the file has used whether all values are compressed.
 func (l *loader) expectMemory(bytes int64) {
 	if limit := &l.d.eng.Settings().Memory; limit.Compression != upkeep.CompressionOff {
-		l.crowded.Store(!l.d.eng.Roomy(limit, bytes))
+		l.crowded.Store(!l.d.eng.HasHeadroom(limit, bytes))
 		l.d.ks.Dictionaries().ExpectOtherData()
 	}
 }
@@ -35,7 +35,7 @@ func (c *loadCompressor) beginBatch(l *loader, bytes int) {
 	if limit.Compression != upkeep.CompressionOn {
 		return
 	}
-	if !l.crowded.Load() && !eng.Roomy(limit, 0) {
+	if !l.crowded.Load() && !eng.HasHeadroom(limit, 0) {
 		l.crowded.Store(true)
 	}
 	c.on = l.crowded.Load()

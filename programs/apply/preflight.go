@@ -18,7 +18,7 @@ func (h *sshHost) preflight() (refusals []host.Refusal, err error) {
 		reason := "these programs are missing: " + strings.Join(missing, ", ") + ". Install them"
 		refusals = append(refusals, host.Refusal{Check: host.CheckPrograms, Reason: reason})
 	}
-	if reason := h.lackOfRoom(); reason != "" {
+	if reason := h.lackOfSpace(); reason != "" {
 		refusals = append(refusals, host.Refusal{Check: host.CheckDiskSpace, Reason: reason})
 	}
 	return refusals, err
@@ -47,9 +47,9 @@ func (h *sshHost) missingPrograms(programs ...string) ([]string, error) {
 	return strings.Fields(missing), nil
 }
 
-// lackOfRoom says why the unpacked package does not fit; "" if it does, or if the host does not tell. The old files free their space
+// lackOfSpace says why the unpacked package does not fit; "" if it does, or if the host does not tell. The old files free their space
 // only afterwards: dpkg keeps all of them until the end, and the services keep the old binary open.
-func (h *sshHost) lackOfRoom() string {
+func (h *sshHost) lackOfSpace() string {
 	if h.next == nil {
 		return ""
 	}

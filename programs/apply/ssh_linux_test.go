@@ -171,7 +171,7 @@ func TestInstallationWaitsForTheLockOfDpkg(t *testing.T) {
 	wantError(t, h.InstallPackage(), "a broken archive")
 }
 
-func TestAPackageNeedsRoom(t *testing.T) {
+func TestAPackageNeedsDiskSpace(t *testing.T) {
 	r := newRemote(t)
 	r.offer("1", true)
 	r.script("du", "echo 50000 usr")

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	roomMinBytes = 1 << 20 // with less, a disk counts as full even if no write has failed yet
+	freeBytesMin = 1 << 20 // with less, a disk counts as full even if no write has failed yet
 	exitEvery    = 2 * time.Second
 	finalSaveMax = time.Hour
 )
@@ -76,8 +76,8 @@ func isFull(path string) bool {
 		return false
 	}
 	defer dir.Close()
-	room, err := vfs.Room(dir)
-	return err == nil && room < roomMinBytes
+	free, err := vfs.FreeSpace(dir)
+	return err == nil && free < freeBytesMin
 }
 
 // stopServices returns when this host's services have exited. replicated says that the other hosts have all their data.

@@ -19,8 +19,8 @@ func (s *session) nextLimits() plan.Restart {
 	return limits
 }
 
-// checkRoom returns an error if the Sentinels would promote a replica that is too small, for the sake of a restart.
-func (s *session) checkRoom(master answer) error {
+// checkCapacity returns an error if the Sentinels would promote a replica that is too small, for the sake of a restart.
+func (s *session) checkCapacity(master answer) error {
 	var replicas []answer
 	for _, a := range s.survey(s.members()) {
 		if a.Link.Up && a.Position.SameStream(master.Position) {

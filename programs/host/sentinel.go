@@ -180,7 +180,7 @@ func (s *session) vacateReplication() error {
 	if master.host != s.Host {
 		return nil
 	}
-	if err := s.checkRoom(master); err != nil {
+	if err := s.checkCapacity(master); err != nil {
 		return err
 	}
 	f := admin.Failover{Way: plan.AskSentinel, Sentinel: s.at(voters[0].address()), MasterName: s.Name, Coordinated: true}

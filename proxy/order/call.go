@@ -35,8 +35,8 @@ const (
 // reply that was made here.
 type call struct {
 	fields
-	// room is the first memory of request and held: short ones then lie in the cache lines next to their entry.
-	room [2][64]byte
+	// inline is the first memory of request and held: short ones then lie in the cache lines next to their entry.
+	inline [2][64]byte
 }
 
 // fields are all of an entry that is set anew for each use.
@@ -92,7 +92,7 @@ func (q *Calls) take() *call {
 	c := q.free
 	if c == nil {
 		c = &call{}
-		c.request, c.held = c.room[0][:0], c.room[1][:0]
+		c.request, c.held = c.inline[0][:0], c.inline[1][:0]
 		return c
 	}
 	q.free, c.next = c.next, nil
@@ -141,7 +141,7 @@ func (q *Calls) abandon(c *call) {
 
 // hold keeps replies until the client has got the earlier ones.
 func (c *call) hold(b []byte) {
-	c.makeRoom(len(b))
+	c.reserve(len(b))
 	c.held = append(c.held, b...)
 	c.client.holds(len(b))
 }

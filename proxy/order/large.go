@@ -22,8 +22,8 @@ func appendLarge(to, b []byte) []byte {
 	return append(to, b...)
 }
 
-// makeRoom begins a new piece if the entry holds much and has no room for size more bytes.
-func (c *call) makeRoom(size int) {
+// reserve begins a new piece if the entry holds much and has no room for size more bytes.
+func (c *call) reserve(size int) {
 	if len(c.held) >= giveMin && len(c.held)+size > cap(c.held) {
 		c.pieces, c.held = append(c.pieces, c.held), make([]byte, 0, max(size, min(4*len(c.held), pieceBytes)))
 	}

@@ -16,9 +16,9 @@ func (m *Machine) isTooSmall() bool {
 	return master != nil && master.placement.TellsMaxMemory && own.TooSmall(master.placement.MaxMemory)
 }
 
-// roomierSuccessor returns the successor to ask before the first one if that is too small, or nil. It may lag: the others are still
+// largerSuccessor returns the successor to ask before the first one if that is too small, or nil. It may lag: the others are still
 // asked if it does not catch up. It is on this master's host, which may be about to reboot, only if the first one is, too.
-func (m *Machine) roomierSuccessor(successors []*Node) *Node {
+func (m *Machine) largerSuccessor(successors []*Node) *Node {
 	if len(successors) == 0 || !successors[0].placement.Is(bus.TooSmall) {
 		return nil
 	}

@@ -120,9 +120,9 @@ func TestStoppingMasterChoosesByPlacement(t *testing.T) {
 }
 
 // The master is on host A. The replica with room lags, so it is never the best placed one.
-func TestStoppingMasterPrefersRoom(t *testing.T) {
+func TestStoppingMasterPrefersCapacity(t *testing.T) {
 	for _, c := range []struct {
-		small, roomy string
+		small, large string
 		state        bus.PlacementState
 		preferred    bool
 	}{{"B", "C", 0, true}, {"A", "A", 0, true}, {"B", "A", 0, false}, {"B", "C", bus.Unsynced, false}} {
@@ -137,8 +137,8 @@ func TestStoppingMasterPrefersRoom(t *testing.T) {
 			return r
 		}
 		add(c.small, bus.TooSmall, m.sight.Offset)
-		roomy := add(c.roomy, c.state, 1)
-		if all := m.Successors(); len(all) != 2 || (all[0] == roomy) != c.preferred {
+		large := add(c.large, c.state, 1)
+		if all := m.Successors(); len(all) != 2 || (all[0] == large) != c.preferred {
 			t.Errorf("%+v: the first of %d successors has %+v", c, len(all), all[0].placement)
 		}
 	}

@@ -246,7 +246,7 @@ func (m *Machine) Successors() []*Node {
 			cmp.Compare(b.Offset, a.Offset))
 	})
 	list = putFirst(list, m.bestPlacedReplica())
-	return putFirst(list, m.roomierSuccessor(list))
+	return putFirst(list, m.largerSuccessor(list))
 }
 
 // AwaitsReplica reports whether a node of the shard seems to work, serves no slots, and has not said yet that it follows

@@ -30,7 +30,7 @@ func (c Cluster) Next(level Level) (Failover, bool) {
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, s := range from[queue[0]] {
-			for _, r := range withRoom(s.successors()) {
+			for _, r := range withCapacity(s.successors()) {
 				domain := r.Domain(level)
 				if masters.in[domain] <= masters.greatest-2 {
 					return Failover{Replica: r.ID, Master: s.master().ID}, true
@@ -53,14 +53,14 @@ func (s shard) successors() []*Node {
 	return slices.DeleteFunc(slices.Clone(s.replicas()), func(n *Node) bool { return !n.canServe() || n.Avoided })
 }
 
-func withRoom(replicas []*Node) []*Node {
+func withCapacity(replicas []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(replicas), func(n *Node) bool { return n.TooSmall })
 }
 
-// preferRoom is withRoom, unless that leaves none.
-func preferRoom(replicas []*Node) []*Node {
-	if roomy := withRoom(replicas); len(roomy) > 0 {
-		return roomy
+// preferCapacity is withCapacity, unless that leaves none.
+func preferCapacity(replicas []*Node) []*Node {
+	if largeEnough := withCapacity(replicas); len(largeEnough) > 0 {
+		return largeEnough
 	}
 	return replicas
 }
@@ -107,7 +107,7 @@ func (c Cluster) NextEvacuation(level Level) (Failover, bool) {
 	masters := countMasters(shards, level)
 	for _, s := range shards {
 		if successors := s.successors(); s.master().Avoided && len(successors) > 0 {
-			best := slices.MinFunc(preferRoom(successors), func(a, b *Node) int { return masters.in[a.Domain(level)] - masters.in[b.Domain(level)] })
+			best := slices.MinFunc(preferCapacity(successors), func(a, b *Node) int { return masters.in[a.Domain(level)] - masters.in[b.Domain(level)] })
 			return Failover{Replica: best.ID, Master: s.master().ID}, true
 		}
 	}
@@ -123,7 +123,7 @@ func (c Cluster) Successor(level Level, masterID string) string {
 		return ""
 	}
 	host := shards[at].master().Host
-	candidates := preferRoom(slices.DeleteFunc(shards[at].successors(), func(n *Node) bool { return n.Host == host }))
+	candidates := preferCapacity(slices.DeleteFunc(shards[at].successors(), func(n *Node) bool { return n.Host == host }))
 	if len(candidates) == 0 {
 		return ""
 	}

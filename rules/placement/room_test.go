@@ -2,7 +2,7 @@ package placement
 
 import "testing"
 
-func TestSpreadingWaitsForRoom(t *testing.T) {
+func TestSpreadingWaitsForCapacity(t *testing.T) {
 	c := parse("AB AB AC", 0)
 	if _, ok := c.Next(Host); !ok {
 		t.Fatal("no step is planned although all replicas have room")
@@ -16,7 +16,7 @@ func TestSpreadingWaitsForRoom(t *testing.T) {
 }
 
 // B has no master, so its replica would be the first choice.
-func TestMasterThatMustGoPrefersRoom(t *testing.T) {
+func TestMasterThatMustGoPrefersCapacity(t *testing.T) {
 	c := parse("ABC CA", 0)
 	c.ByID("0-0").Avoided, c.ByID("0-1").TooSmall = true, true
 	expect := func(want string) {

@@ -328,7 +328,7 @@ func (w *Watch) selectReplica() {
 		w.abort("-failover-abort-no-good-slave")
 		return
 	}
-	n = w.preferRoom(n).routable(w.failover.forced)
+	n = w.preferCapacity(n).routable(w.failover.forced)
 	m.noticeOf(w, logx.LevelWarning, "+selected-slave", m.describe(n), "")
 	n.promoted, w.failover.promoted = true, n
 	w.enter(failoverSendPromotion)

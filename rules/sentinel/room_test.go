@@ -5,24 +5,24 @@ import (
 	"testing"
 )
 
-func TestOnlyAPlannedFailoverPrefersRoom(t *testing.T) {
-	const small, roomy = "10.0.0.2", "10.0.0.3"
+func TestOnlyAPlannedFailoverPrefersCapacity(t *testing.T) {
+	const small, large = "10.0.0.2", "10.0.0.3"
 	for name, c := range map[string]struct {
-		masterSays, roomySays string
+		masterSays, largeSays string
 		crash                 bool
 		want                  string
 	}{
-		"planned":      {want: roomy},
+		"planned":      {want: large},
 		"a crash":      {crash: true, want: small},
 		"a full cache": {masterSays: "maxmemory:50", want: small},
-		"priority":     {roomySays: "slave_priority:200", want: small},
-		"no link":      {roomySays: "master_link_status:down", want: small},
-		"far behind":   {roomySays: "slave_repl_offset:2", want: small},
+		"priority":     {largeSays: "slave_priority:200", want: small},
+		"no link":      {largeSays: "master_link_status:down", want: small},
+		"far behind":   {largeSays: "slave_repl_offset:2", want: small},
 	} {
 		s := watchServers(t, map[string]*puppetServer{
-			"10.0.0.1": {runID: "a", replicas: []string{small, roomy}, says: c.masterSays + "\r\n"},
+			"10.0.0.1": {runID: "a", replicas: []string{small, large}, says: c.masterSays + "\r\n"},
 			small:      {runID: "b", says: "slave_repl_offset:90000001\r\nused_memory:60\r\nmaxmemory:50\r\n"},
-			roomy:      {runID: "c", says: "slave_repl_offset:90000000\r\n" + c.roomySays + "\r\n"},
+			large:      {runID: "c", says: "slave_repl_offset:90000000\r\n" + c.largeSays + "\r\n"},
 		}, "sentinel monitor m2 10.0.0.1 6379 1", "sentinel down-after-milliseconds m2 5000")
 		s.run(5000)
 		if c.crash {

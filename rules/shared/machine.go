@@ -221,11 +221,11 @@ func (m *Machine) BeginCalls(nowMs int64) (calls []Call) {
 	}
 	var ready []*peer
 	var quietest *peer
-	room := callsMax
+	free := callsMax
 	for _, p := range m.peers {
 		switch {
 		case p.busy:
-			room--
+			free--
 		case nowMs < p.nextCallMs:
 			// It is too early to call this peer again.
 		case p.Relation == Former || p.agreed != m.digest:
@@ -239,7 +239,7 @@ func (m *Machine) BeginCalls(nowMs int64) (calls []Call) {
 		ready = append(ready, quietest)
 	}
 	slices.SortStableFunc(ready, func(a, b *peer) int { return cmp.Compare(a.calledMs, b.calledMs) })
-	for _, p := range ready[:min(len(ready), max(room, 0))] {
+	for _, p := range ready[:min(len(ready), max(free, 0))] {
 		p.busy, p.calledMs = true, nowMs
 		calls = append(calls, Call{Address: p.Address, Relation: p.Relation, Supported: p.supported})
 	}

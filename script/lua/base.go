@@ -175,8 +175,8 @@ func chunkName(name string) string {
 	if i := strings.IndexByte(line, '\r'); i >= 0 {
 		line, more = line[:i], true
 	}
-	if room := limit - len(`[string "..."]`) - 1; len(line) > room {
-		line, more = line[:room], true
+	if space := limit - len(`[string "..."]`) - 1; len(line) > space {
+		line, more = line[:space], true
 	}
 	if more {
 		line += "..."

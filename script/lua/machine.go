@@ -172,27 +172,27 @@ const TextMax = 512 << 20
 // reserveMin is the length from which on a single string may matter to the memory of the process.
 const reserveMin = 1 << 20
 
-// Room is called before a string of so many bytes is made, or grows to this length. It returns an error if
+// ReserveString is called before a string of so many bytes is made, or grows to this length. It returns an error if
 // the string would be too long, or if there is no memory for it.
-func (t *Thread) Room(size int) error {
+func (t *Thread) ReserveString(size int) error {
 	if size > TextMax {
 		return t.Errorf("resulting string too large")
 	}
 	return t.ask(size)
 }
 
-// RoomForIndex is called before element i of a table is set. It returns an error if the table may have to grow for it, and
+// ReserveIndex is called before element i of a table is set. It returns an error if the table may have to grow for it, and
 // there is no memory for that.
-func (t *Thread) RoomForIndex(tab *Table, i int) error {
+func (t *Thread) ReserveIndex(tab *Table, i int) error {
 	if i <= len(tab.array) {
 		return nil
 	}
-	return t.roomToDouble(tab)
+	return t.reserveDoubling(tab)
 }
 
-// roomToDouble is called before a table gets a new key. A table doubles in one step, so a look at the memory after the step
+// reserveDoubling is called before a table gets a new key. A table doubles in one step, so a look at the memory after the step
 // would come too late.
-func (t *Thread) roomToDouble(tab *Table) error {
+func (t *Thread) reserveDoubling(tab *Table) error {
 	size := len(tab.array)*int(unsafe.Sizeof(Value{})) + len(tab.nodes)*int(unsafe.Sizeof(node{}))
 	if size < reserveMin {
 		return nil
@@ -200,16 +200,16 @@ func (t *Thread) roomToDouble(tab *Table) error {
 	return t.ask(size)
 }
 
-// ask ends the program if Machine.Room refuses.
+// ask ends the program if Machine.ReserveBuffer refuses.
 func (t *Thread) ask(size int) error {
-	if err := t.m.Room(size); err != nil && t.m.stopped == nil {
+	if err := t.m.ReserveBuffer(size); err != nil && t.m.stopped == nil {
 		t.m.stopped = t.Raise(Text(err.Error()))
 	}
 	return t.m.stopped
 }
 
-// Room asks Reserve whether a buffer may grow to size bytes. A buffer that grows in small steps costs few questions.
-func (m *Machine) Room(size int) error {
+// ReserveBuffer asks Reserve whether a buffer may grow to size bytes. A buffer that grows in small steps costs few questions.
+func (m *Machine) ReserveBuffer(size int) error {
 	if size < reserveMin || size <= m.reserved || m.Reserve == nil {
 		return nil
 	}

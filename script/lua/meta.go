@@ -182,7 +182,7 @@ func (t *Thread) slot(tab *Table, key Value) (*Value, error) {
 	if key.n != key.n {
 		return nil, t.Fault("table index is NaN")
 	}
-	if err := t.roomToDouble(tab); err != nil {
+	if err := t.reserveDoubling(tab); err != nil {
 		return nil, err
 	}
 	return tab.insert(key), nil
@@ -258,7 +258,7 @@ func (t *Thread) concat(fr *frame, i *instruction) error {
 		}
 	}
 	if plain {
-		if err := t.Room(size); err != nil {
+		if err := t.ReserveString(size); err != nil {
 			return err
 		}
 		if err := t.Step(size >> 6); err != nil {
@@ -283,7 +283,7 @@ func (t *Thread) concat(fr *frame, i *instruction) error {
 		a, ok1 := ToText(left)
 		b, ok2 := ToText(right)
 		if ok1 && ok2 {
-			if err := t.Room(len(a) + len(b)); err != nil {
+			if err := t.ReserveString(len(a) + len(b)); err != nil {
 				return err
 			}
 			right = Text(a + b)

@@ -195,7 +195,7 @@ func (e *jsonEncoder) refuse(v lua.Value, why string) error {
 }
 
 func (e *jsonEncoder) value(v lua.Value, depth int) error {
-	if err := e.t.Room(len(e.out)); err != nil {
+	if err := e.t.ReserveString(len(e.out)); err != nil {
 		return err
 	}
 	switch v.Kind() {

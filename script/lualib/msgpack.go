@@ -54,7 +54,7 @@ func pack(t *lua.Thread, out []byte, v lua.Value, depth int) ([]byte, error) {
 	switch v.Kind() {
 	case lua.KindString:
 		s := v.Raw()
-		if err := t.Room(len(out) + len(s)); err != nil {
+		if err := t.ReserveString(len(out) + len(s)); err != nil {
 			return out, err
 		}
 		if err := t.Step(len(s) >> 6); err != nil {

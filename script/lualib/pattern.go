@@ -498,7 +498,7 @@ func stringGsub(t *lua.Thread, args []lua.Value) error {
 			if out, err = m.replace(out, by, at, e); err != nil {
 				return err
 			}
-			if err = t.Room(len(out)); err != nil {
+			if err = t.ReserveString(len(out)); err != nil {
 				return err
 			}
 			if err = t.Step((len(out) - length) >> 6); err != nil {

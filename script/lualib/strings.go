@@ -156,7 +156,7 @@ func stringRep(t *lua.Thread, args []lua.Value) error {
 	if n > lua.TextMax {
 		n = lua.TextMax + 1 // the product below fits into an int
 	}
-	if err := t.Room(len(s) * n); err != nil {
+	if err := t.ReserveString(len(s) * n); err != nil {
 		return err
 	}
 	if err := t.Step(len(s) * n >> 6); err != nil {
@@ -382,7 +382,7 @@ func stringFormat(t *lua.Thread, args []lua.Value) error {
 		if out, err = convert(t, out, f, args, n); err != nil {
 			return err
 		}
-		if err = t.Room(len(out)); err != nil {
+		if err = t.ReserveString(len(out)); err != nil {
 			return err
 		}
 	}

@@ -139,7 +139,7 @@ func structPack(t *lua.Thread, args []lua.Value) error {
 			if len(s) < size {
 				return lua.BadArgument(n+1, "string too short")
 			}
-			if err := t.Room(len(out) + size); err != nil {
+			if err := t.ReserveString(len(out) + size); err != nil {
 				return err
 			}
 			out = append(out, s[:size]...)

@@ -112,7 +112,7 @@ func tableConcat(t *lua.Thread, args []lua.Value) error {
 		if i < to {
 			b.WriteString(sep)
 		}
-		if err := t.Room(b.Len()); err != nil {
+		if err := t.ReserveString(b.Len()); err != nil {
 			return err
 		}
 		if err := t.Step(1 + b.Len()>>20); err != nil {
@@ -131,7 +131,7 @@ func tableInsert(t *lua.Thread, args []lua.Value) error {
 		return t.Raise(lua.Text(lua.ReadOnlyTable))
 	}
 	end := tab.Len() + 1
-	if err := t.RoomForIndex(tab, end); err != nil {
+	if err := t.ReserveIndex(tab, end); err != nil {
 		return err
 	}
 	switch len(args) {

@@ -73,7 +73,7 @@ func TestTargetThatEvictsFailsTheRestore(t *testing.T) {
 	source.Must("EVAL", "local m = {} for i = 1, 500 do m[i] = i end for i = 1, 1000 do redis.call('SADD', i, unpack(m)) end", "0")
 	r.follow([]string{address(source)}).awaitPoint()
 	target := server(t, false, "--maxmemory-policy", "allkeys-random", "--set-max-intset-entries", "0")
-	leaveRoom(target, 6<<20)
+	leaveHeadroom(target, 6<<20)
 	r.fails("has evicted", "restore", "--to", address(target))
 }
 

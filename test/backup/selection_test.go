@@ -29,8 +29,8 @@ func TestSelectionsCombine(t *testing.T) {
 	}
 }
 
-// leaveRoom sets maxmemory to some bytes above the memory in use.
-func leaveRoom(n deploy.Node, bytes int64) {
+// leaveHeadroom sets maxmemory to some bytes above the memory in use.
+func leaveHeadroom(n deploy.Node, bytes int64) {
 	used := client.ParseInfo(n.Ask("INFO", "memory")).Number("used_memory")
 	n.Must("CONFIG", "SET", "maxmemory", strconv.FormatInt(used+bytes, 10))
 }
@@ -41,7 +41,7 @@ func TestOnlyMissingSelectedKeysMustFit(t *testing.T) {
 	in(t, source.Server, "DEBUG POPULATE 20000 kept 1000", "DEBUG POPULATE 20000 lost 1000")
 	saved.must("save", "--from", address(source))
 	in(t, target.Server, "DEBUG POPULATE 19000 kept 1000")
-	leaveRoom(target, 10<<20)
+	leaveHeadroom(target, 10<<20)
 
 	saved.fails("add --ignore-memory", "restore", "--to", address(target), "--match", "*")
 	saved.must("restore", "--to", address(target), "--match", "kept*")

@@ -61,10 +61,10 @@ func (d *disk) mount(p *instance) vfs.FS {
 
 // tempDir returns a directory for the files of all hosts, in memory if possible: real fsyncs would only cost time.
 func tempDir(t *testing.T) string {
-	const shared, roomMin = "/dev/shm", 1 << 30
+	const shared, freeMin = "/dev/shm", 1 << 30
 	if f, err := os.Open(shared); err == nil {
 		defer f.Close()
-		if room, _ := vfs.Room(f); room >= roomMin {
+		if free, _ := vfs.FreeSpace(f); free >= freeMin {
 			if dir, err := os.MkdirTemp(shared, "kvorum-lab"); err == nil {
 				t.Cleanup(func() { os.RemoveAll(dir) })
 				return dir

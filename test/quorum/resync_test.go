@@ -13,8 +13,8 @@ import (
 
 // Failures during a full resync.
 
-// withoutRoom returns a group with 100 keys whose replicas have no room for two data sets.
-func withoutRoom(t *testing.T) group {
+// withoutHeadroom returns a group with 100 keys whose replicas have no room for two data sets.
+func withoutHeadroom(t *testing.T) group {
 	g := startGroup(t, 3, "--repl-diskless-load", "flush-before-load", "--repl-backlog-size", "16kb", "--rdbcompression", "no", "--save", "")
 	for i := range 100 {
 		g[0].want(fmt.Sprintf("SETRANGE k%d 100000 x", i), "100001")
@@ -42,7 +42,7 @@ func (g group) forceFullResyncs() {
 // The master dies during the transfer.
 func TestReplicasKeepTheirDataUntilThePayloadHasCome(t *testing.T) {
 	t.Parallel()
-	g := withoutRoom(t)
+	g := withoutHeadroom(t)
 	g[0].want("CONFIG SET rdb-key-save-delay 300000", "OK")
 	g.forceFullResyncs()
 	for _, m := range g[1:] {
@@ -56,7 +56,7 @@ func TestReplicasKeepTheirDataUntilThePayloadHasCome(t *testing.T) {
 // The master dies while its replicas load the staged payload. Nobody is left to tell them that they have caught up.
 func TestReplicasThatHaveLoadedThePayloadElectAMaster(t *testing.T) {
 	t.Parallel()
-	g := withoutRoom(t)
+	g := withoutHeadroom(t)
 	for _, m := range g[1:] {
 		m.want("CONFIG SET key-load-delay 30000", "OK")
 	}
@@ -73,7 +73,7 @@ func TestReplicasThatHaveLoadedThePayloadElectAMaster(t *testing.T) {
 // The disks of the replicas take the group file, but not the payload.
 func TestFullResyncWithoutRoomOnDisk(t *testing.T) {
 	t.Parallel()
-	g := withoutRoom(t)
+	g := withoutHeadroom(t)
 	for _, m := range g[1:] {
 		m.must(unix.Prlimit(m.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 1 << 20, Max: unix.RLIM_INFINITY}, nil))
 	}

@@ -49,11 +49,11 @@ const (
 	mergeShare = 3                                    // a node below 1/mergeShare of its room is merged
 	heightMax  = 12                                   // levels of a tree, at most
 
-	kindOffset  = 0 // offsets in the header of a node
-	roomOffset  = 1
-	countOffset = 2
-	kindLeaf    = 1 // kinds of nodes
-	kindInner   = 2
+	kindOffset     = 0 // offsets in the header of a node
+	capacityOffset = 1
+	countOffset    = 2
+	kindLeaf       = 1 // kinds of nodes
+	kindInner      = 2
 
 	// StateSize is the size of a tree's state in the memory of its owner.
 	StateSize = 24
@@ -124,10 +124,10 @@ func newNode(a *mem.Arena, kind uint8) node {
 	return node(h)
 }
 
-func newLeaf(a *mem.Arena, room int) node {
-	h := a.Alloc(headerSize+room*leafEntry, mem.KindNode)
+func newLeaf(a *mem.Arena, capacity int) node {
+	h := a.Alloc(headerSize+capacity*leafEntry, mem.KindNode)
 	mem.Store64(h, 0, kindLeaf)
-	mem.Store8(h, roomOffset, uint8(room))
+	mem.Store8(h, capacityOffset, uint8(capacity))
 	return node(h)
 }
 
@@ -137,9 +137,9 @@ func (n node) leaf() bool       { return mem.Load8(mem.Handle(n), kindOffset) ==
 
 // stride returns the size in bytes of an entry of the node, and how many entries the node
 // has room for.
-func (n node) stride() (size, room int) {
+func (n node) stride() (size, capacity int) {
 	if n.leaf() {
-		return leafEntry, int(mem.Load8(mem.Handle(n), roomOffset))
+		return leafEntry, int(mem.Load8(mem.Handle(n), capacityOffset))
 	}
 	return innerEntry, innerMax
 }
@@ -191,9 +191,9 @@ func (n node) setBranch(i int, b branch) {
 
 // openGap makes room for a new entry i, which the caller writes.
 func (n node) openGap(i int) {
-	size, room := n.stride()
+	size, capacity := n.stride()
 	count := n.len()
-	if count >= room {
+	if count >= capacity {
 		invariants.Fail("btree: node with %d entries is full", count)
 	}
 	b := mem.View(mem.Handle(n), headerSize+(count+1)*size)

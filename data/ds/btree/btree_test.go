@@ -338,11 +338,11 @@ func TestSmallTreesAreSmall(t *testing.T) {
 	for i := range uint64(leafMax) {
 		c := tree.End()
 		c.Insert(a, Entry{i, i})
-		room := leafMin
-		for room < int(i)+1 {
-			room = 2*room + 1
+		capacity := leafMin
+		for capacity < int(i)+1 {
+			capacity = 2*capacity + 1
 		}
-		if want := int64(mem.RoundSize(headerSize + room*leafEntry)); a.UsedBytes() != want {
+		if want := int64(mem.RoundSize(headerSize + capacity*leafEntry)); a.UsedBytes() != want {
 			t.Fatalf("%d entries take %d bytes, want %d", i+1, a.UsedBytes(), want)
 		}
 	}

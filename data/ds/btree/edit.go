@@ -14,7 +14,7 @@ func (c *Cursor) Insert(a *mem.Arena, e Entry) {
 		t.root = mem.Handle(n)
 		c.path[0] = step{n, 0}
 	}
-	c.makeRoom(a, t.height)
+	c.reserve(a, t.height)
 	l := c.leaf()
 	l.n.openGap(l.i)
 	l.n.setEntry(l.i, e)
@@ -40,23 +40,23 @@ func (c *Cursor) firstChanged() {
 	}
 }
 
-// makeRoom makes sure that the node at level d of the path has room for one more entry. It
+// reserve makes sure that the node at level d of the path has room for one more entry. It
 // splits the node if needed, and the nodes above it. The cursor keeps its place.
-func (c *Cursor) makeRoom(a *mem.Arena, d int) {
+func (c *Cursor) reserve(a *mem.Arena, d int) {
 	n := c.path[d].n
-	_, room := n.stride()
+	_, capacity := n.stride()
 	count := n.len()
-	if count < room {
+	if count < capacity {
 		return
 	}
-	if n.leaf() && room < leafMax {
+	if n.leaf() && capacity < leafMax {
 		c.growLeaf(a)
 		return
 	}
 	if d == 0 {
 		c.newRoot(a)
 	} else {
-		c.makeRoom(a, d-1)
+		c.reserve(a, d-1)
 	}
 	if c.path[d].n != n {
 		d++ // there is a new root
@@ -79,8 +79,8 @@ func (c *Cursor) makeRoom(a *mem.Arena, d int) {
 // growLeaf replaces a root that is a leaf by a leaf with twice the room.
 func (c *Cursor) growLeaf(a *mem.Arena) {
 	old := c.path[0].n
-	_, room := old.stride()
-	n := newLeaf(a, 2*room+1)
+	_, capacity := old.stride()
+	n := newLeaf(a, 2*capacity+1)
 	old.moveTail(0, n)
 	a.Free(mem.Handle(old), mem.KindNode)
 	c.path[0].n, c.t.root = n, mem.Handle(n)
@@ -167,7 +167,7 @@ func (c *Cursor) Delete(a *mem.Arena) Entry {
 func (c *Cursor) shrink(a *mem.Arena, d int) {
 	s := &c.path[d]
 	count := s.n.len()
-	_, room := s.n.stride()
+	_, capacity := s.n.stride()
 	switch {
 	case d == 0:
 		c.shrinkRoot(a)
@@ -175,7 +175,7 @@ func (c *Cursor) shrink(a *mem.Arena, d int) {
 	case count == 0:
 		c.drop(a, d)
 		c.shrink(a, d-1)
-	case count < room/mergeShare && c.merge(a, d):
+	case count < capacity/mergeShare && c.merge(a, d):
 		c.shrink(a, d-1)
 	}
 	c.repairPath()
@@ -222,10 +222,10 @@ func (c *Cursor) drop(a *mem.Arena, d int) {
 // both. It reports whether it did.
 func (c *Cursor) merge(a *mem.Arena, d int) bool {
 	s, up := &c.path[d], &c.path[d-1]
-	_, room := s.n.stride()
+	_, capacity := s.n.stride()
 	if up.i > 0 {
 		left := up.n.child(up.i - 1)
-		if have := left.len(); have+s.n.len() <= room {
+		if have := left.len(); have+s.n.len() <= capacity {
 			s.n.moveTail(0, left)
 			a.Free(mem.Handle(s.n), mem.KindNode)
 			up.n.setChildWeight(up.i-1, up.n.childWeight(up.i-1)+up.n.childWeight(up.i))
@@ -237,7 +237,7 @@ func (c *Cursor) merge(a *mem.Arena, d int) bool {
 	}
 	if up.i+1 < up.n.len() {
 		right := up.n.child(up.i + 1)
-		if right.len()+s.n.len() <= room {
+		if right.len()+s.n.len() <= capacity {
 			right.moveTail(0, s.n)
 			a.Free(mem.Handle(right), mem.KindNode)
 			up.n.setChildWeight(up.i, up.n.childWeight(up.i)+up.n.childWeight(up.i+1))

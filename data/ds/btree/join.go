@@ -42,7 +42,7 @@ func (t *Tree) Join(a *mem.Arena, tail *Tree) {
 // reports whether they did. Both trees must have the same height.
 func (t *Tree) absorb(a *mem.Arena, tail *Tree) bool {
 	n, other := node(t.root), node(tail.root)
-	if _, room := n.stride(); n.len()+other.len() > room {
+	if _, capacity := n.stride(); n.len()+other.len() > capacity {
 		return false
 	}
 	other.moveTail(0, n)
@@ -54,7 +54,7 @@ func (t *Tree) absorb(a *mem.Arena, tail *Tree) bool {
 // widen replaces a small root leaf by a leaf of full size.
 func (t *Tree) widen(a *mem.Arena) {
 	old := node(t.root)
-	if _, room := old.stride(); !old.leaf() || room == leafMax {
+	if _, capacity := old.stride(); !old.leaf() || capacity == leafMax {
 		return
 	}
 	n := newLeaf(a, leafMax)
@@ -73,8 +73,8 @@ func (t *Tree) attach(a *mem.Arena, other *Tree, last bool) {
 	if t.height == other.height {
 		c.newRoot(a)
 	}
-	c.makeRoom(a, t.height-1-other.height)
-	d := t.height - 1 - other.height // after makeRoom, which may have added a root
+	c.reserve(a, t.height-1-other.height)
+	d := t.height - 1 - other.height // after reserve, which may have added a root
 	n, at := c.path[d].n, 0
 	if last {
 		at = n.len()

@@ -252,7 +252,7 @@ func (n node) shift(a *mem.Arena, from, to int) {
 		return
 	}
 	src := mem.View(old, used)
-	if room := mem.BlockSize(old); need <= room && need >= room/4 {
+	if capacity := mem.BlockSize(old); need <= capacity && need >= capacity/4 {
 		if from != to {
 			copy(mem.View(old, need)[to:], src[from:])
 		}

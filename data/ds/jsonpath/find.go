@@ -195,14 +195,14 @@ func (f *Finder) selected(v jsondoc.Value) {
 	case f.inFilter > 0:
 		f.operands = append(f.operands, v)
 	case f.withPaths:
-		f.matches = append(withRoom(f.matches, 1), Match{v, f.keepTrail()})
+		f.matches = append(withCapacity(f.matches, 1), Match{v, f.keepTrail()})
 	default:
-		f.matches = append(withRoom(f.matches, 1), Match{Value: v})
+		f.matches = append(withCapacity(f.matches, 1), Match{Value: v})
 	}
 }
 
-// withRoom doubles a slice that has no room for n more elements. append would add a quarter, and so allocate five times the final size.
-func withRoom[E any](s []E, n int) []E {
+// withCapacity doubles a slice that has no room for n more elements. append would add a quarter, and so allocate five times the final size.
+func withCapacity[E any](s []E, n int) []E {
 	if len(s)+n <= cap(s) {
 		return s
 	}
@@ -219,6 +219,6 @@ func (f *Finder) keepTrail() []jsondoc.Step {
 		}
 	}
 	from := len(f.steps)
-	f.steps = append(withRoom(f.steps, len(f.trail)), f.trail...)
+	f.steps = append(withCapacity(f.steps, len(f.trail)), f.trail...)
 	return f.steps[from:len(f.steps):len(f.steps)]
 }

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	shortCopy = maxStr6 + 1       // bytes that copying a short string reads and writes, at most
-	shortRoom = 8 + shortCopy + 2 // bytes that its bulk string may write: header, copied string, line end
-	word      = 8                 // bytes copied by one instruction
-	lineEnd   = '\n'<<8 | '\r'
+	shortCopy    = maxStr6 + 1       // bytes that copying a short string reads and writes, at most
+	shortBulkMax = 8 + shortCopy + 2 // bytes that its bulk string may write: header, copied string, line end
+	word         = 8                 // bytes copied by one instruction
+	lineEnd      = '\n'<<8 | '\r'
 )
 
 // AppendBulks appends the n entries from position p on to the replies b, as bulk strings.
@@ -25,7 +25,7 @@ const (
 // their bounds checks.
 func AppendBulks(b, lp []byte, p, n int) (replies []byte, next, left int) {
 	end := len(b)
-	pMax, endMax := cap(lp)-1-shortCopy, cap(b)-shortRoom
+	pMax, endMax := cap(lp)-1-shortCopy, cap(b)-shortBulkMax
 	from, to := unsafe.Pointer(unsafe.SliceData(lp)), unsafe.Pointer(unsafe.SliceData(b))
 	for ; n > 0 && p <= pMax && end <= endMax; n-- {
 		c := *(*byte)(unsafe.Add(from, p))

@@ -100,10 +100,10 @@ func (x *Index) extend(lp []byte, step int, wanted byte) (at int) {
 // has room. It makes no calls, so its variables stay in registers. It reports whether it has stopped because of the tag.
 func (x *Index) extendShort(lp []byte, step int, wanted byte) (found bool) {
 	p, n := x.end, len(x.tags)
-	room := min(cap(x.tags), cap(x.positions))
-	tags, positions := x.tags[:room], x.positions[:room]
+	capacity := min(cap(x.tags), cap(x.positions))
+	tags, positions := x.tags[:capacity], x.positions[:capacity]
 elements:
-	for ; !found && n < room && lp[p]&0xc0 == encStr6; n++ {
+	for ; !found && n < capacity && lp[p]&0xc0 == encStr6; n++ {
 		size := int(lp[p] & maxStr6)
 		next := p + size + 2
 		if next+word > len(lp) {

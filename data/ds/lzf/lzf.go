@@ -35,9 +35,9 @@ const (
 	copyItem  = 3 // packed bytes of a copy, at most
 
 	word = 8 // bytes that one instruction copies
-	// roomAhead is how many bytes of dst Append may overwrite after the packed form: up to
+	// overwriteMax is how many bytes of dst Append may overwrite after the packed form: up to
 	// one copy, or most of a word.
-	roomAhead = word + copyItem
+	overwriteMax = word + copyItem
 )
 
 // Packer packs bytes. It holds a hash table of the places where three bytes were seen last.
@@ -66,8 +66,8 @@ func (p *Packer) Append(dst, src []byte, sizeMax int) (out []byte, ok bool) {
 	base := p.base
 	p.base += uint32(len(src))
 	start := len(dst)
-	dst = slices.Grow(dst, max(min(sizeMax, literalSize(len(src))), 0)+roomAhead)
-	room := dst[start:cap(dst)]
+	dst = slices.Grow(dst, max(min(sizeMax, literalSize(len(src))), 0)+overwriteMax)
+	space := dst[start:cap(dst)]
 	at, literal := 0, 0 // room[:at] is the packed form of src[:literal]
 	for {
 		i, back := p.find(src, literal, base)
@@ -78,15 +78,15 @@ func (p *Packer) Append(dst, src []byte, sizeMax int) (out []byte, ok bool) {
 		if at+literalSize(i-literal) > sizeMax {
 			return dst[:start], false
 		}
-		at = putLiterals(room, at, src, literal, i)
-		at = putCopy(room, at, back-1, n)
+		at = putLiterals(space, at, src, literal, i)
+		at = putCopy(space, at, back-1, n)
 		literal = i + n
 		p.note(src, literal, base)
 	}
 	if at+literalSize(len(src)-literal) > sizeMax {
 		return dst[:start], false
 	}
-	at = putLiterals(room, at, src, literal, len(src))
+	at = putLiterals(space, at, src, literal, len(src))
 	return dst[:start+at], true
 }
 
@@ -135,15 +135,15 @@ func literalSize(n int) int { return n + (n+literalMax-1)/literalMax }
 
 // putLiterals writes the literals of src[from:to] to room[at:] and returns the offset
 // after them. It copies whole words, so it may overwrite some bytes after the literals.
-func putLiterals(room []byte, at int, src []byte, from, to int) int {
+func putLiterals(space []byte, at int, src []byte, from, to int) int {
 	for from < to {
 		n := min(to-from, literalMax)
-		room[at] = byte(n - 1)
+		space[at] = byte(n - 1)
 		at++
 		if n <= word && from+word <= len(src) {
-			binary.LittleEndian.PutUint64(room[at:], binary.LittleEndian.Uint64(src[from:]))
+			binary.LittleEndian.PutUint64(space[at:], binary.LittleEndian.Uint64(src[from:]))
 		} else {
-			copy(room[at:at+n], src[from:from+n])
+			copy(space[at:at+n], src[from:from+n])
 		}
 		at, from = at+n, from+n
 	}
@@ -152,14 +152,14 @@ func putLiterals(room []byte, at int, src []byte, from, to int) int {
 
 // putCopy writes a copy of n bytes with the given offset field to room[at:] and returns
 // the offset after it.
-func putCopy(room []byte, at, offset, n int) int {
-	room = room[at : at+copyItem]
+func putCopy(space []byte, at, offset, n int) int {
+	space = space[at : at+copyItem]
 	n -= 2
 	if n < lenLong {
-		room[0], room[1] = byte(n<<5|offset>>8), byte(offset)
+		space[0], space[1] = byte(n<<5|offset>>8), byte(offset)
 		return at + 2
 	}
-	room[0], room[1], room[2] = byte(lenLong<<5|offset>>8), byte(n-lenLong), byte(offset)
+	space[0], space[1], space[2] = byte(lenLong<<5|offset>>8), byte(n-lenLong), byte(offset)
 	return at + copyItem
 }
 

@@ -246,10 +246,10 @@ func TestSampleReachesLongChains(t *testing.T) {
 }
 
 func TestPresizedTableEqualsModel(t *testing.T) {
-	for _, room := range []int{0, 6, 7, 14, 63 * loadMax, 64 * loadMax, 65 * loadMax, 5000} {
-		for _, records := range []int{0, room / 10, room, 2*room + 1} {
+	for _, capacity := range []int{0, 6, 7, 14, 63 * loadMax, 64 * loadMax, 65 * loadMax, 5000} {
+		for _, records := range []int{0, capacity / 10, capacity, 2*capacity + 1} {
 			ct, r := newCheckedTable(t), rand.New(rand.NewPCG(1, 2))
-			ct.t.Presize(ct.a, room)
+			ct.t.Presize(ct.a, capacity)
 			for range records {
 				ct.insert(r.Uint64())
 			}
@@ -257,7 +257,7 @@ func TestPresizedTableEqualsModel(t *testing.T) {
 			ct.t.Trim(ct.a, ct)
 			ct.check(t)
 			if ct.t.Buckets() > max(1, records/loadMin) {
-				t.Errorf("room for %d: %d buckets for %d records", room, ct.t.Buckets(), records)
+				t.Errorf("room for %d: %d buckets for %d records", capacity, ct.t.Buckets(), records)
 			}
 		}
 	}

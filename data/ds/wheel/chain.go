@@ -15,10 +15,10 @@ import "kvorum/data/mem"
 type blockRef uint64
 
 const (
-	roomShift  = mem.HandleBits
-	roomOne    = 1 << roomShift // subtracting it from a blockRef makes room one less
-	roomMask   = 1<<8 - 1
-	classShift = roomShift + 8
+	freeShift  = mem.HandleBits
+	freeOne    = 1 << freeShift // subtracting it from a blockRef makes room one less
+	freeMask   = 1<<8 - 1
+	classShift = freeShift + 8
 	classTop   = 3 // class of the largest blocks, 512 bytes
 
 	ticketSize    = 8                                 // bytes of a ticket
@@ -27,14 +27,14 @@ const (
 )
 
 func (e blockRef) handle() mem.Handle { return mem.Handle(e & (1<<mem.HandleBits - 1)) }
-func (e blockRef) room() int          { return int(e >> roomShift & roomMask) }
+func (e blockRef) free() int          { return int(e >> freeShift & freeMask) }
 func (e blockRef) class() int         { return int(e >> classShift & classTop) }
 func (e blockRef) size() int          { return blockMin << e.class() }
 func (e blockRef) capacity() int      { return e.size()/ticketSize - 1 }
-func (e blockRef) len() int           { return e.capacity() - e.room() }
+func (e blockRef) len() int           { return e.capacity() - e.free() }
 
-func (e blockRef) withRoom(room int) blockRef {
-	return e&^(roomMask<<roomShift) | blockRef(room)<<roomShift
+func (e blockRef) withFree(free int) blockRef {
+	return e&^(freeMask<<freeShift) | blockRef(free)<<freeShift
 }
 
 // put adds the ticket t, due at tick, to its slot of r, or to the late tickets if the cursor
@@ -68,13 +68,13 @@ func (w *Wheel) put(r *rings, tick uint64, t Ticket) {
 // push adds the ticket t to the chain at p.
 func (w *Wheel) push(p *blockRef, t Ticket) {
 	e := *p
-	room := e.room()
-	if room == 0 {
+	free := e.free()
+	if free == 0 {
 		e = w.grow(e)
-		room = e.room()
+		free = e.free()
 	}
-	mem.Store64(e.handle(), room*ticketSize, uint64(t))
-	*p = e - roomOne
+	mem.Store64(e.handle(), free*ticketSize, uint64(t))
+	*p = e - freeOne
 }
 
 // grow makes room in the chain that begins with the full block e (0: an empty chain), by a
@@ -96,7 +96,7 @@ func (w *Wheel) newBlock(class int, next blockRef) blockRef {
 	h := w.arena.Alloc(blockMin<<class, mem.KindTicket)
 	mem.Store64(h, 0, uint64(next))
 	e := blockRef(h) | blockRef(class)<<classShift
-	return e.withRoom(e.capacity())
+	return e.withFree(e.capacity())
 }
 
 // resize moves the tickets of e, which must be the last block of its chain, to a block of
@@ -105,7 +105,7 @@ func (w *Wheel) resize(e blockRef, class int) blockRef {
 	size := e.len() * ticketSize
 	to := w.newBlock(class, 0)
 	copy(mem.View(to.handle(), to.size())[to.size()-size:], mem.View(e.handle(), e.size())[e.size()-size:])
-	to = to.withRoom(to.capacity() - e.len())
+	to = to.withFree(to.capacity() - e.len())
 	if w.pass.prev == e.handle() {
 		w.pass.prev = to.handle()
 	}
@@ -117,10 +117,10 @@ func (w *Wheel) resize(e blockRef, class int) blockRef {
 // w.count.
 func (w *Wheel) pop(p *blockRef) Ticket {
 	e := *p
-	room := e.room() + 1
-	t := Ticket(mem.Load64(e.handle(), room*ticketSize))
-	e += roomOne
-	if room == e.capacity() {
+	free := e.free() + 1
+	t := Ticket(mem.Load64(e.handle(), free*ticketSize))
+	e += freeOne
+	if free == e.capacity() {
 		e = w.release(e)
 	}
 	*p = e
@@ -132,12 +132,12 @@ func (w *Wheel) pop(p *blockRef) Ticket {
 func (w *Wheel) take(p *blockRef, dst []Ticket) (n int) {
 	e := *p
 	for n < len(dst) && e != 0 {
-		h, room := e.handle(), e.room()
-		for end := min(e.capacity(), room+len(dst)-n); room < end; n++ {
-			room++
-			dst[n] = Ticket(mem.Load64(h, room*ticketSize))
+		h, free := e.handle(), e.free()
+		for end := min(e.capacity(), free+len(dst)-n); free < end; n++ {
+			free++
+			dst[n] = Ticket(mem.Load64(h, free*ticketSize))
 		}
-		if e = e.withRoom(room); room == e.capacity() {
+		if e = e.withFree(free); free == e.capacity() {
 			e = w.release(e)
 		}
 	}

@@ -42,7 +42,7 @@ func (s *sampler) visitRings(r *rings) {
 func (s *sampler) visitChain(e blockRef) {
 	for ; e != 0; e = blockRef(mem.Load64(e.handle(), 0)) {
 		for s.ahead < e.len() {
-			s.dst[s.taken] = Ticket(mem.Load64(e.handle(), (e.room()+1+s.ahead)*ticketSize))
+			s.dst[s.taken] = Ticket(mem.Load64(e.handle(), (e.free()+1+s.ahead)*ticketSize))
 			s.ahead += s.place(s.taken+1) - s.place(s.taken)
 			s.taken++
 		}

@@ -108,37 +108,37 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (vis
 	if prev != 0 {
 		e = blockRef(mem.Load64(prev, 0))
 	}
-	h, room := e.handle(), e.capacity()
-	for i := room; i > e.room(); i-- {
+	h, free := e.handle(), e.capacity()
+	for i := free; i > e.free(); i-- {
 		t := mem.Load64(h, i*ticketSize)
 		if keep(Ticket(t)) {
-			mem.Store64(h, room*ticketSize, t)
-			room--
+			mem.Store64(h, free*ticketSize, t)
+			free--
 		}
 	}
 	visited = e.len()
-	kept := e.capacity() - room
+	kept := e.capacity() - free
 
 	next := blockRef(mem.Load64(h, 0))
-	for room > 0 && next != 0 && visited < budget {
-		i := next.room()
-		for room > 0 && i < next.capacity() {
+	for free > 0 && next != 0 && visited < budget {
+		i := next.free()
+		for free > 0 && i < next.capacity() {
 			i++
 			visited++
 			t := mem.Load64(next.handle(), i*ticketSize)
 			if keep(Ticket(t)) {
-				mem.Store64(h, room*ticketSize, t)
-				room--
+				mem.Store64(h, free*ticketSize, t)
+				free--
 				kept++
 			}
 		}
-		if next = next.withRoom(i); i == next.capacity() {
+		if next = next.withFree(i); i == next.capacity() {
 			next = w.release(next)
 		}
 	}
 	w.count -= visited - kept
 	mem.Store64(h, 0, uint64(next))
-	e = e.withRoom(room)
+	e = e.withFree(free)
 	if kept == 0 {
 		e = w.release(e)
 	} else {

@@ -46,7 +46,7 @@ func validateChain(s slotInfo, e blockRef, inSlot bool, seen map[mem.Handle]bool
 			return count, fmt.Errorf("wheel: block %#x is linked twice", uint64(e.handle()))
 		}
 		seen[e.handle()] = true
-		if e.len() < 1 || e.room() < 0 {
+		if e.len() < 1 || e.free() < 0 {
 			return count, fmt.Errorf("wheel: block %#x holds %d tickets", uint64(e.handle()), e.len())
 		}
 		if size := mem.BlockSize(e.handle()); size != e.size() {
@@ -56,7 +56,7 @@ func validateChain(s slotInfo, e blockRef, inSlot bool, seen map[mem.Handle]bool
 			return count, fmt.Errorf("wheel: block %#x of class %d is not the last", uint64(e.handle()), e.class())
 		}
 		count += e.len()
-		for i := e.room() + 1; inSlot && i <= e.capacity(); i++ {
+		for i := e.free() + 1; inSlot && i <= e.capacity(); i++ {
 			t := Ticket(mem.Load64(e.handle(), i*ticketSize))
 			if high := s.first & (1<<TickBits - 1) &^ s.mask; t.Tick()&^s.mask != high {
 				return count, fmt.Errorf("wheel: ticket of tick %#x in the slot of tick %#x", t.Tick(), s.first)

@@ -263,7 +263,7 @@ func (w *Wheel) moveTickets(to, from *rings, s slotInfo, budget int) int {
 		e := *p
 		h := e.handle()
 		mem.Prefetch(mem.Ptr(blockRef(mem.Load64(h, 0)).handle()))
-		for i := e.room() + 1; i <= e.capacity(); i++ {
+		for i := e.free() + 1; i <= e.capacity(); i++ {
 			t := mem.Load64(h, i*ticketSize)
 			w.put(to, s.first|t&s.mask, Ticket(t))
 		}

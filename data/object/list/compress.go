@@ -57,9 +57,9 @@ func (l *List) scratch() *compressor {
 	return l.comp
 }
 
-// room returns n bytes of buf if it is large enough, else of a new buffer. The new buffer
+// buffer returns n bytes of buf if it is large enough, else of a new buffer. The new buffer
 // replaces buf unless it is larger than keepMax.
-func (p *compressor) room(buf *[]byte, n int) []byte {
+func (p *compressor) buffer(buf *[]byte, n int) []byte {
 	if n > cap(*buf) {
 		b := make([]byte, n)
 		if n > keepMax {
@@ -115,7 +115,7 @@ func (l *List) decompressed(block []byte) []byte {
 	p := l.scratch()
 	n := NodeSize(block)
 	p.last ^= 1 // keep the node that was read last: the caller of Take may still use its bytes
-	lp := p.room(&p.lp[p.last], n+readBeyond)[:n]
+	lp := p.buffer(&p.lp[p.last], n+readBeyond)[:n]
 	ReadNode(lp, block)
 	return lp
 }
@@ -147,8 +147,8 @@ func (l *List) compress(c *btree.Cursor) {
 		p.packer = new(lzf.Packer)
 	}
 	// The packer notices that the result is too long only after it has written the item.
-	room := p.room(&p.out, n+n/8+readBeyond)
-	out, ok := p.packer.Append(room[:0], block[:n], n-compressGain)
+	space := p.buffer(&p.out, n+n/8+readBeyond)
+	out, ok := p.packer.Append(space[:0], block[:n], n-compressGain)
 	if !ok || mem.RoundSize(compressedHead+len(out)) >= mem.RoundSize(n) {
 		return
 	}

@@ -292,9 +292,9 @@ func (c *Cursor) insertNode(entry []byte) {
 	}
 }
 
-// fullRoomFrom is the number of nodes, about, from which on a new node at an end of a list gets
+// fullSizeFrom is the number of nodes, about, from which on a new node at an end of a list gets
 // a block as large as that of its neighbour: the node will probably be as full soon.
-const fullRoomFrom = 8
+const fullSizeFrom = 8
 
 // newNode inserts a node with one entry after the present node if behind is set, else before
 // it. The cursor is on this entry afterwards.
@@ -309,7 +309,7 @@ func (c *Cursor) newNode(entry []byte, behind bool) {
 		c.c = l.nodes.First()
 	}
 	size := listpack.EmptySize + len(entry)
-	if atEnd && c.lp != nil && l.nodes.Len() >= fullRoomFrom*uint64(listpack.Count(c.lp)) {
+	if atEnd && c.lp != nil && l.nodes.Len() >= fullSizeFrom*uint64(listpack.Count(c.lp)) {
 		size = max(size, min(cap(c.lp), NodeBytes))
 	}
 	h := l.arena.Alloc(size, mem.KindNode)
@@ -351,7 +351,7 @@ func (c *Cursor) spliceNode(from, to int, entries []byte, change int) {
 		}
 		c.lp = listpack.Splice(c.lp[:cap(c.lp)], c.lp, from, to, entries, change)
 	} else {
-		h := l.arena.Alloc(l.room(need, cap(c.lp)), mem.KindNode)
+		h := l.arena.Alloc(l.blockSize(need, cap(c.lp)), mem.KindNode)
 		c.lp = listpack.Splice(mem.View(h, mem.BlockSize(h)), c.lp, from, to, entries, change)
 		l.freeNode(e)
 		e.A, c.scratch = uint64(h), false
@@ -361,9 +361,9 @@ func (c *Cursor) spliceNode(from, to int, entries []byte, change int) {
 	c.nodeChanged()
 }
 
-// room returns the size of the block to allocate for a node of need bytes, which had have bytes
+// blockSize returns the size of the block to allocate for a node of need bytes, which had have bytes
 // before. A node that grows gets half as much more, as it will probably grow up to NodeBytes.
-func (l *List) room(need, have int) int {
+func (l *List) blockSize(need, have int) int {
 	if need > have && need < NodeBytes {
 		return min(need+need/2, NodeBytes)
 	}

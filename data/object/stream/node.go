@@ -30,9 +30,9 @@ const (
 	flagSame                // the entry has the fields at the start of the node
 )
 
-// countRoom bounds by how many bytes the numbers at the start of a node can grow when an entry
+// countGrowthMax bounds by how many bytes the numbers at the start of a node can grow when an entry
 // is added.
-const countRoom = 8
+const countGrowthMax = 8
 
 // node is a node with its first elements decoded.
 type node struct {
@@ -166,8 +166,8 @@ func markDeleted(lp []byte, p int) {
 // setCount writes the numbers of live and dead entries to the start of the node. They may take
 // more bytes than before: the capacity of lp must have room for them.
 func setCount(lp []byte, live, dead int) {
-	var room [2 * elementMax]byte
-	head := appendInt(appendInt(room[:0], live), dead)
+	var buf [2 * elementMax]byte
+	head := appendInt(appendInt(buf[:0], live), dead)
 	end := listpack.Skip(lp, listpack.HeaderSize, 2)
 	if len(head) == end-listpack.HeaderSize {
 		copy(lp[listpack.HeaderSize:], head)

@@ -38,15 +38,15 @@ func (s *Stream) purge(at *btree.Cursor) {
 		c.node.dead--
 	}
 	setCount(c.node.lp, c.node.live, c.node.dead)
-	s.trimRoom(at, nodeAt(at.Entry()))
+	s.shrinkToFit(at, nodeAt(at.Entry()))
 	s.saveNodes()
 }
 
 // withEmptyLast replaces the last entry, a tombstone of so many elements at position p, by one with an empty field, if that is
 // shorter. It returns the listpack.
 func (n *node) withEmptyLast(p int, id ID, elements int) []byte {
-	var room [4 * elementMax]byte
-	empty, count := appendNodeEntry(room[:0], ID{id.Ms - n.base.Ms, id.Seq - n.base.Seq}, false, [][]byte{{}, {}})
+	var buf [4 * elementMax]byte
+	empty, count := appendNodeEntry(buf[:0], ID{id.Ms - n.base.Ms, id.Seq - n.base.Seq}, false, [][]byte{{}, {}})
 	end := listpack.End(n.lp)
 	if len(empty) >= end-p {
 		return n.lp

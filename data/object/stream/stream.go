@@ -144,7 +144,7 @@ func (s *Stream) Append(id ID, pairs [][]byte, lim Limits) {
 	if !c.Valid() {
 		s.newNode(c, id, pairs)
 	} else if n := nodeAt(c.Entry()); n.full(pairs, lim) {
-		s.trimRoom(&c, n)
+		s.shrinkToFit(&c, n)
 		s.newNode(s.nodes.End(), id, pairs)
 	} else {
 		s.extend(&c, n, id, pairs)
@@ -173,7 +173,7 @@ func (s *Stream) newNode(end btree.Cursor, id ID, pairs [][]byte) {
 func (s *Stream) extend(c *btree.Cursor, n node, id ID, pairs [][]byte) {
 	b, entries := appendNodeEntry((*s.buf)[:0], ID{id.Ms - n.base.Ms, id.Seq - n.base.Seq}, n.sameFields(pairs), pairs)
 	*s.buf = b
-	s.reserve(c, &n, len(b)+countRoom)
+	s.reserve(c, &n, len(b)+countGrowthMax)
 	s.keepNode(c)
 	lp := n.lp
 	lp = listpack.Splice(lp[:cap(lp)], lp, listpack.End(lp), listpack.End(lp), b, entries)
@@ -194,9 +194,9 @@ func (s *Stream) reserve(c *btree.Cursor, n *node, more int) {
 	s.move(c, n, size)
 }
 
-// trimRoom moves a node that gets no more entries to a smaller block, if its block has much
+// shrinkToFit moves a node that gets no more entries to a smaller block, if its block has much
 // free room.
-func (s *Stream) trimRoom(c *btree.Cursor, n node) {
+func (s *Stream) shrinkToFit(c *btree.Cursor, n node) {
 	size := object.StreamNodeHead + len(n.lp)
 	if mem.RoundSize(size) < mem.BlockSize(mem.Handle(c.Entry().B)) {
 		s.move(c, &n, size)

@@ -44,7 +44,7 @@ func (f *Filler) Unpack() {
 func (f *Filler) Add(member []byte, score float64, lim Limits, buf *[]byte) {
 	s := f.s
 	if s.pack {
-		if s.hasRoom(member, lim) {
+		if s.staysPacked(member, lim) {
 			s.insertPackedAt(s.packedEdge(f.descending), member, score, buf)
 			return
 		}

@@ -43,8 +43,8 @@ func (s *Set) Pack(lim Limits, buf *[]byte) {
 	}
 	count := 2 * s.table.Len()
 	h := s.arena.Alloc(listpack.EmptySize+len(*buf), mem.KindNode)
-	room := mem.View(h, mem.BlockSize(h))
-	listpack.Splice(room, listpack.New(room), listpack.HeaderSize, listpack.HeaderSize, *buf, count)
+	block := mem.View(h, mem.BlockSize(h))
+	listpack.Splice(block, listpack.New(block), listpack.HeaderSize, listpack.HeaderSize, *buf, count)
 	object.DropRoot(s.rec)
 	object.SetRoot(s.rec, h, object.EncListpack)
 	s.root, s.pack = h, true

@@ -172,7 +172,7 @@ func (s *Set) Put(member []byte, score float64, lim Limits, buf *[]byte) Change 
 			s.insertPacked(member, score, buf)
 			return Updated
 		}
-		if s.hasRoom(member, lim) {
+		if s.staysPacked(member, lim) {
 			s.insertPacked(member, score, buf)
 			return Added
 		}
@@ -193,8 +193,8 @@ func (s *Set) Put(member []byte, score float64, lim Limits, buf *[]byte) Change 
 	return Added
 }
 
-// hasRoom reports whether a packed set stays packed with a new member.
-func (s *Set) hasRoom(member []byte, lim Limits) bool {
+// staysPacked reports whether a packed set stays packed with a new member.
+func (s *Set) staysPacked(member []byte, lim Limits) bool {
 	return len(member) <= lim.Value && s.Len() < lim.Entries
 }
 

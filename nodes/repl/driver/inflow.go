@@ -20,9 +20,9 @@ const growthMax = 8
 // waiting returns the bytes that are not executed yet, borrowed until the next call of room.
 func (f *inflow) waiting() []byte { return f.buf[f.from:f.to] }
 
-// room returns free space behind the waiting bytes. need is how many bytes the waiting command has
+// freeSpace returns free space behind the waiting bytes. need is how many bytes the waiting command has
 // up to the end of the argument that is arriving; 0: unknown.
-func (f *inflow) room(need int) []byte {
+func (f *inflow) freeSpace(need int) []byte {
 	have := f.to - f.from
 	switch {
 	case f.buf == nil || len(f.buf) > readSize && have < readSize/2 && need <= readSize:

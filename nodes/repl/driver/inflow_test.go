@@ -18,10 +18,10 @@ func TestLargeCommandIsMovedSeldom(t *testing.T) {
 		{"an argument that never comes", func(int) int { return 1 << 60 }},
 	} {
 		var f inflow
-		f.room(0)
+		f.freeSpace(0)
 		moved, before := 0, &f.buf[0]
 		for have := 0; have < whole; {
-			came := min(piece, len(f.room(test.need(have))))
+			came := min(piece, len(f.freeSpace(test.need(have))))
 			if now := &f.buf[0]; now != before {
 				moved, before = moved+have, now
 			}
@@ -44,13 +44,13 @@ func TestInflowKeepsTheStream(t *testing.T) {
 	next, expected := byte(0), byte(0)
 	for i, execute := range []int{0, 10, 900 << 10, 1 << 20, 0, 0, 3 << 20, 5, 1 << 30, 0} {
 		for range 3 {
-			room := f.room(0)
-			room = room[:min(len(room), 700<<10)]
-			for j := range room {
-				room[j] = next
+			free := f.freeSpace(0)
+			free = free[:min(len(free), 700<<10)]
+			for j := range free {
+				free[j] = next
 				next++
 			}
-			f.took(len(room))
+			f.took(len(free))
 		}
 		execute = min(execute, len(f.waiting()))
 		want := make([]byte, len(f.waiting()))
@@ -64,7 +64,7 @@ func TestInflowKeepsTheStream(t *testing.T) {
 		f.executed(execute)
 	}
 	f.executed(len(f.waiting()))
-	f.room(0)
+	f.freeSpace(0)
 	if len(f.buf) != readSize {
 		t.Errorf("an empty buffer of %d bytes is kept", len(f.buf))
 	}

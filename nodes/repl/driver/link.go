@@ -319,12 +319,12 @@ func (l *masterConn) apply(a repl.Apply) error {
 	var in inflow
 	need, held := 0, false
 	for {
-		var room []byte
+		var free []byte
 		enough := held && len(in.waiting()) >= heldMax
 		if !enough {
-			room = in.room(need)
+			free = in.freeSpace(need)
 		}
-		n, err := l.read(room, held, enough)
+		n, err := l.read(free, held, enough)
 		if err != nil {
 			return err
 		}

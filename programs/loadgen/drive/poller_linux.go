@@ -29,9 +29,9 @@ func (p *poller) add(fd, id int) error {
 }
 
 // want says whether the connection also waits for room to write.
-func (p *poller) want(fd, id int, room bool) error {
+func (p *poller) want(fd, id int, writable bool) error {
 	e := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(id)}
-	if room {
+	if writable {
 		e.Events |= unix.EPOLLOUT
 	}
 	return unix.EpollCtl(p.epfd, unix.EPOLL_CTL_MOD, fd, &e)

@@ -25,9 +25,9 @@ func (p *poller) add(fd, id int) error {
 }
 
 // want says whether the connection also waits for room to write.
-func (p *poller) want(fd, id int, room bool) error {
+func (p *poller) want(fd, id int, writable bool) error {
 	p.fds[id].Events = unix.POLLIN
-	if room {
+	if writable {
 		p.fds[id].Events |= unix.POLLOUT
 	}
 	return nil

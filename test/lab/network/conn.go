@@ -80,7 +80,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	if len(c.received) == 0 {
 		return 0, c.ended
 	}
-	if !c.peer.hasRoomLocked() {
+	if !c.peer.hasSpaceLocked() {
 		c.peer.changed.Broadcast()
 	}
 	n := copy(b, c.received)
@@ -88,7 +88,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (c *conn) hasRoomLocked() bool {
+func (c *conn) hasSpaceLocked() bool {
 	return len(c.unsent)+c.bytesInFlight+len(c.peer.received) < windowBytes
 }
 
@@ -100,7 +100,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	c.owner.AwaitRunning()
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
-	if err := c.awaitLocked("write", &c.writeDeadline, func() bool { return c.shut || c.hasRoomLocked() }); err != nil {
+	if err := c.awaitLocked("write", &c.writeDeadline, func() bool { return c.shut || c.hasSpaceLocked() }); err != nil {
 		return 0, err
 	}
 	if c.shut {
