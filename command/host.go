@@ -372,8 +372,8 @@ type GroupHost interface {
 	LacksReplicas() bool
 	// Have notes that a member has the stream of an epoch up to an offset, or with offset -1 that it is still executing. Anywhere.
 	Have(member []byte, epoch uint64, offset int64)
-	// IsSafe reports whether a history is safe up to an offset, or becomes so soon, and else whether a slow command is the cause. In a Task only.
-	IsSafe(replID string, offset int64) (safe, busy bool)
+	// IsCommitted reports whether a history is safe up to an offset, or becomes so soon, and else whether a slow command is the cause. In a Task only.
+	IsCommitted(replID string, offset int64) (committed, busy bool)
 	// AwaitShown reports whether, within min-sync-timeout, all changes so far are safe and this server is known to be the master.
 	// Then what a command has read may leave the server. Not on an event loop.
 	AwaitShown() bool

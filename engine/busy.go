@@ -134,8 +134,8 @@ func (e *Engine) AllowInScripts(all bool) { e.slow.all = all }
 // COMPAT: script-limit: Redis lets a script take all memory of the machine.
 const heapGrowthMax = 1 << 30
 
-// heapGrowthSafe is how many bytes a script may always take: when memory is short, a script that needs less is not the cause.
-const heapGrowthSafe = 8 << 20
+// heapGrowthAllowed is how many bytes a script may always take: when memory is short, a script that needs less is not the cause.
+const heapGrowthAllowed = 8 << 20
 
 // heapCheckNs is how long a script runs before its memory is looked at.
 const heapCheckNs = 1_000_000
@@ -154,7 +154,7 @@ func (sc *scripting) outgrown() bool {
 	}
 	grown := now - sc.heapAt
 	sc.e.working.notePeak(grown)
-	return grown > sc.e.slow.heapGrowthMax || grown > heapGrowthSafe && sc.e.hooks.HeapFull != nil && sc.e.hooks.HeapFull(0)
+	return grown > sc.e.slow.heapGrowthMax || grown > heapGrowthAllowed && sc.e.hooks.HeapFull != nil && sc.e.hooks.HeapFull(0)
 }
 
 // Reserve implements script.Host. It asks for twice the size, because a table doubles, and a string is copied: when its buffer
@@ -162,7 +162,7 @@ func (sc *scripting) outgrown() bool {
 func (sc *scripting) Reserve(size int) error {
 	need := 2 * int64(size)
 	sc.e.working.notePeak(need)
-	if need > heapGrowthSafe && sc.e.hooks.HeapFull != nil && !sc.w.relays && sc.e.hooks.HeapFull(need) {
+	if need > heapGrowthAllowed && sc.e.hooks.HeapFull != nil && !sc.w.relays && sc.e.hooks.HeapFull(need) {
 		return errMemory
 	}
 	return nil

@@ -28,7 +28,7 @@ func (cl *Client) awaitsTask() bool {
 // sendsAhead reports whether the beginning of a client's reply may be sent while the rest is
 // being written. On the client's loop, when the long command is about to begin.
 func (cl *Client) sendsAhead() bool {
-	return cl.Unfinished != nil && !cl.Muted() && cl.held.size == 0 && !cl.state.f.safety.on() && !(cl.state.f.durable.on.Load() && wroteLast(cl.Session)) &&
+	return cl.Unfinished != nil && !cl.Muted() && cl.held.size == 0 && !cl.state.f.commits.on() && !(cl.state.f.durable.on.Load() && wroteLast(cl.Session)) &&
 		cl.Flags&(command.Replica|command.Monitor|command.CloseAfterReply) == 0
 }
 

@@ -20,7 +20,7 @@ func (state *loopState) MayWriteDirect(s *command.Session, size int) bool {
 	if cl.local != nil || state.worker.Broadcasts() { // the proxy's replies and invalidations come first
 		return false
 	}
-	if cl.held.size > 0 || f.safety.on() || cl.awaitsAOF() {
+	if cl.held.size > 0 || f.commits.on() || cl.awaitsAOF() {
 		return false
 	}
 	limit := f.outLimits.Load()[cl.class()].HardBytes

@@ -73,7 +73,7 @@ func (cl *Client) dismissIfMisdirected() {
 	switch {
 	case since <= grace:
 		// Pipelined requests may still be on their way, and must get their errors.
-	case f.safety.predatesDemotion(cl.ID):
+	case f.commits.predatesDemotion(cl.ID):
 		// A group with min-sync-replicas shows such a client no data, with or without Sentinels. command.Shows makes these replies
 		// count as those of a read: they get a quorum.CommitWait, which is aborted at once, and refuseHeld ends the connection.
 		cl.Ran |= command.Shows

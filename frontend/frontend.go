@@ -129,7 +129,7 @@ type Frontend struct {
 	lastAcceptMs atomic.Int64   // when the last failed accept was logged
 	tasks        sync.WaitGroup // goroutines of long commands
 	durable      holdState      // replies that wait for the log (hold.go)
-	safety       Safety         // replies that wait for replicas (safety.go)
+	commits      Commits        // replies that wait for replicas (safety.go)
 	stall        stallState     // replies that may wait for a successor (stall.go)
 
 	replaced atomic.Pointer[replacement] // nil unless the server is a former master (dismiss.go)
@@ -198,7 +198,7 @@ type Client struct {
 func New(o Options) *Frontend {
 	f := &Frontend{Options: o}
 	f.monitors.f = f
-	f.safety.f, f.safety.wanted = f, make(chan struct{}, 1)
+	f.commits.f, f.commits.wanted = f, make(chan struct{}, 1)
 	f.Memory.f, f.Memory.evictNow = f, make(chan struct{}, 1)
 	f.CronIdle.over = make(chan struct{}, 1)
 	f.replyCapacities.peakMs.Store(command.ReplyPeakMs)

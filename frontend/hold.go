@@ -127,7 +127,7 @@ func (h *held) awaitsReplies() bool {
 
 // releasable says whether output that waits for an effect and for w can be sent, or never will be.
 func (f *Frontend) releasable(number uint64, w *quorum.CommitWait) (send, aborted bool) {
-	send, aborted = f.safety.releasable(w)
+	send, aborted = f.commits.releasable(w)
 	return send && (number <= f.durable.logged.Load() || !f.durable.on.Load()), aborted
 }
 
@@ -363,7 +363,7 @@ func (cl *Client) sendOldestHeld() {
 	if cap(waited.replies) <= heldKept && cl.held.replies == nil {
 		cl.held.replies = waited.replies[:0]
 	}
-	if waited.rare != nil && cl.held.rare == nil && cl.state.f.safety.on() {
+	if waited.rare != nil && cl.held.rare == nil && cl.state.f.commits.on() {
 		cl.held.rare, *waited.rare = waited.rare, heldRare{}
 	}
 }
@@ -463,11 +463,11 @@ func (f *Frontend) DropReplies() {
 			h, logged := &state.holders, f.durable.logged.Load()
 			before := len(h.list)
 			h.list = slices.DeleteFunc(h.list, func(cl *Client) bool {
-				if next := cl.held.more().next; cl.held.number <= logged && (next == nil || next.number <= logged) && f.safety.on() {
+				if next := cl.held.more().next; cl.held.number <= logged && (next == nil || next.number <= logged) && f.commits.on() {
 					return false // the client waits for replicas only
 				}
 				w := &cl.held.more().wait
-				if _, aborted := f.safety.releasable(w); cl.awaitsSuccessor(aborted) {
+				if _, aborted := f.commits.releasable(w); cl.awaitsSuccessor(aborted) {
 					return false
 				}
 				if w.Since != 0 && cl.awaitsYield() { // in vain, so it gets the error of min-sync-timeout after all

@@ -218,7 +218,7 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 		return run, true
 	case cl.PinWait != nil: // only the engine can end the wait of its request
 		return directRun{1, g.First(in)}, !g.Alone()
-	case cl.sliced && cl.state.f.safety.on():
+	case cl.sliced && cl.state.f.commits.on():
 		// Each further slice would wait for a commit of its own. On the Guest's connection to this node, they need not.
 		cl.sliced = false
 		return run, false
@@ -252,7 +252,7 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 	state, l := cl.state, cl.state.loop
 	cl.local.Ran(count)
 	if count == run.requests || !cl.local.Recover(requests, l.Out[from:]) {
-		if state.f.safety.on() && cl.Task == nil {
+		if state.f.commits.on() && cl.Task == nil {
 			cl.local.Keep(requests)
 		}
 		return false

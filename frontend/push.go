@@ -70,7 +70,7 @@ func (state *loopState) deliverPush(cl *Client, b []byte, owners int) {
 	if state.serving == cl || len(cl.Pushes) > 0 || cl.Task != nil {
 		cl.Pushes = append(cl.Pushes, b...)
 		cl.Flags |= command.Pushed
-		cl.showsMessages = state.f.safety.on()
+		cl.showsMessages = state.f.commits.on()
 		if len(cl.Pushes) > replyFree && cl.Task != nil {
 			cl.unasked = len(cl.Pushes)
 			cl.checkOutput(cl.Conn.PendingOut() + len(cl.Pushes)) // check now, because a long command may take minutes

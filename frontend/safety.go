@@ -14,8 +14,8 @@ import (
 // quorum.CommitWait and is held (hold.go) until that is releasable. Package rules/quorum decides, and explains position, sequence
 // number, lease and generation. This file gives the event loops its Watermark without a lock.
 
-// Safety says what clients may be shown. Any goroutine may use it.
-type Safety struct {
+// Commits says what clients may be shown. Any goroutine may use it.
+type Commits struct {
 	// The fields of the published quorum.Watermark.
 	mode        atomic.Uint32
 	generation  atomic.Uint32
@@ -36,16 +36,16 @@ type Safety struct {
 	unanswered atomic.Int32 // event loops that have not answered it
 }
 
-// Safety returns the Safety of the clients of f.
-func (f *Frontend) Safety() *Safety { return &f.safety }
+// Commits returns the Safety of the clients of f.
+func (f *Frontend) Commits() *Commits { return &f.commits }
 
-func (s *Safety) on() bool { return s.mode.Load() != uint32(quorum.Plain) }
+func (s *Commits) on() bool { return s.mode.Load() != uint32(quorum.Plain) }
 
 // predatesDemotion reports whether a client connected while this member of a group, now a replica, was the master.
-func (s *Safety) predatesDemotion(clientID uint64) bool { return clientID < s.formerBelow.Load() }
+func (s *Commits) predatesDemotion(clientID uint64) bool { return clientID < s.formerBelow.Load() }
 
 // Publish puts a Watermark in force, and sends what it releases. One goroutine at a time.
-func (s *Safety) Publish(m *quorum.Watermark) {
+func (s *Commits) Publish(m *quorum.Watermark) {
 	// quorum.Watermark prescribes the order of the stores. The first three fields seldom change, and a store costs more than a load.
 	if s.generation.Load() != m.Generation || s.formerBelow.Load() != m.FormerBelow || s.mode.Load() != uint32(m.Mode) {
 		if s.formerBelow.Load() != m.FormerBelow {
@@ -68,14 +68,14 @@ func (s *Safety) Publish(m *quorum.Watermark) {
 }
 
 // SetRenewAt publishes only the RenewAt of a Watermark, which releases nothing. Not at the same time as Publish.
-func (s *Safety) SetRenewAt(monoNs int64) {
+func (s *Commits) SetRenewAt(monoNs int64) {
 	if s.renewAt.Load() != monoNs {
 		s.renewAt.Store(monoNs)
 	}
 }
 
 // load reads the published Watermark, in the order that quorum.Watermark prescribes.
-func (s *Safety) load(m *quorum.Watermark) {
+func (s *Commits) load(m *quorum.Watermark) {
 	m.Mode = quorum.Mode(s.mode.Load())
 	m.FormerBelow = s.formerBelow.Load()
 	m.RenewAt = s.renewAt.Load()
@@ -86,28 +86,28 @@ func (s *Safety) load(m *quorum.Watermark) {
 }
 
 // Generation returns the generation of the published Watermark.
-func (s *Safety) Generation() uint32 { return s.generation.Load() }
+func (s *Commits) Generation() uint32 { return s.generation.Load() }
 
 // Position returns the position of the newest change.
-func (s *Safety) Position() uint64 { return s.PositionOf(s.f.eng.Feed.Taken()) }
+func (s *Commits) Position() uint64 { return s.PositionOf(s.f.eng.Feed.Taken()) }
 
 // PositionOf returns the position of an effect of the feed that came after the last Advance.
-func (s *Safety) PositionOf(effect uint64) uint64 { return effect + s.added.Load() }
+func (s *Commits) PositionOf(effect uint64) uint64 { return effect + s.added.Load() }
 
 // Advance counts a change that is no effect of the feed. It is called before clients can see the change.
-func (s *Safety) Advance() { s.added.Add(1) }
+func (s *Commits) Advance() { s.added.Add(1) }
 
 // Committed returns the position up to which changes are committed.
-func (s *Safety) Committed() uint64 { return s.committed.Load() }
+func (s *Commits) Committed() uint64 { return s.committed.Load() }
 
 // LastSequence returns the newest sequence number that output has got.
-func (s *Safety) LastSequence() uint64 { return s.lastSequence.Load() }
+func (s *Commits) LastSequence() uint64 { return s.lastSequence.Load() }
 
 // Wanted returns a channel that tells that somebody waits for a lease, for a sequence number, or on a replica for a position.
-func (s *Safety) Wanted() <-chan struct{} { return s.wanted }
+func (s *Commits) Wanted() <-chan struct{} { return s.wanted }
 
 // Want sends on the channel of Wanted, unless a value is waiting there.
-func (s *Safety) Want() {
+func (s *Commits) Want() {
 	select {
 	case s.wanted <- struct{}{}:
 	default:
@@ -115,7 +115,7 @@ func (s *Safety) Want() {
 }
 
 // releasable reports whether output can be sent, or never will be.
-func (s *Safety) releasable(w *quorum.CommitWait) (ok, aborted bool) {
+func (s *Commits) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 	if w.Since == 0 {
 		return true, false // spares a server without the setting the loads
 	}
@@ -129,7 +129,7 @@ func (s *Safety) releasable(w *quorum.CommitWait) (ok, aborted bool) {
 // they promise nothing, because slotmove.Reconciler.Take commits the keys before it takes the slots. On the client's loop.
 func (cl *Client) shows() (w quorum.CommitWait) {
 	f := cl.state.f
-	s, ran, messages := &f.safety, cl.Ran, cl.showsMessages
+	s, ran, messages := &f.commits, cl.Ran, cl.showsMessages
 	if cl.mutedWrite {
 		ran |= command.Write
 	}
@@ -160,13 +160,13 @@ func (cl *Client) shows() (w quorum.CommitWait) {
 // noteMuted is called in place of shows for requests without replies, as after CLIENT REPLY OFF or SKIP. If one was a write, the
 // client's next reply waits as that of a write does, whatever its command.
 func (cl *Client) noteMuted() {
-	if cl.Ran&command.Write != 0 && cl.state.f.safety.on() {
+	if cl.Ran&command.Write != 0 && cl.state.f.commits.on() {
 		cl.mutedWrite = true
 	}
 }
 
 // nextSequence returns what output waits for whose position is not known.
-func (s *Safety) nextSequence(generation uint32) quorum.CommitWait {
+func (s *Commits) nextSequence(generation uint32) quorum.CommitWait {
 	w := quorum.CommitWait{Since: s.f.Clock.MonoNs(), Sequence: s.lastSequence.Add(1), Generation: generation}
 	s.Want()
 	return w
@@ -177,7 +177,7 @@ const helloHead = 48
 
 // showsMessage returns what a message waits for. The messages by which Sentinels find each other never wait. On the loop.
 func (state *loopState) showsMessage(b []byte) quorum.CommitWait {
-	s := &state.f.safety
+	s := &state.f.commits
 	if !s.on() || bytes.Contains(b[:min(len(b), helloHead)], []byte("\n__sentinel__:hello\r")) {
 		return quorum.CommitWait{}
 	}
@@ -226,7 +226,7 @@ func countReplies(out []byte) (count int) {
 }
 
 // GiveUp ends the connections whose output has waited since before a monotonic time in nanoseconds.
-func (s *Safety) GiveUp(before int64) {
+func (s *Commits) GiveUp(before int64) {
 	for _, state := range s.f.loops {
 		if state.holders.waiting.Load() {
 			state.loop.Post(func() { state.releaseHeldOr(before) })
@@ -235,7 +235,7 @@ func (s *Safety) GiveUp(before int64) {
 }
 
 // PingLoops returns the time of the ping that some event loop has not answered yet. If all have, it sends a new one. One goroutine at a time.
-func (s *Safety) PingLoops(now int64) (since int64) {
+func (s *Commits) PingLoops(now int64) (since int64) {
 	if s.unanswered.CompareAndSwap(0, int32(len(s.f.loops))) {
 		s.pingedAt = now
 		for _, state := range s.f.loops {
@@ -247,7 +247,7 @@ func (s *Safety) PingLoops(now int64) (since int64) {
 
 // EndWaits ends the waits for keys with an error, and the connections of clients that cache keys: nobody would tell them when
 // another master changes these keys.
-func (s *Safety) EndWaits(text string) {
+func (s *Commits) EndWaits(text string) {
 	for _, state := range s.f.loops {
 		state.loop.Post(func() {
 			for _, cl := range state.sessions {

@@ -73,7 +73,7 @@ func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, n
 	if cl.Misdirected != 0 {
 		cl.dismissIfMisdirected()
 	}
-	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.safety.on()
+	mayHold := h.f.durable.on.Load() || cl.held.size > 0 || h.f.commits.on()
 	if mayHold && !held {
 		onlyBegun := cl.Task != nil && cl.Commands == commands+1
 		held = cl.hold(from, consumed > 0 && !onlyBegun, logged) || cl.held.awaitsReplies()
@@ -105,7 +105,7 @@ func (state *loopState) beginBatch(cl *Client, logged engine.AOFMark) {
 	cl.Ran, cl.ReadKeys = 0, cl.ReadKeys[:0]
 	state.direct = directReplies{logged: logged}
 	if !cl.mutedWrite {
-		cl.generation = state.f.safety.generation.Load()
+		cl.generation = state.f.commits.generation.Load()
 	}
 }
 

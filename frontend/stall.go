@@ -136,7 +136,7 @@ func (f *Frontend) isInherited(h *heldRare, inherited int64) bool {
 	if h.wait.Since == 0 {
 		return true
 	}
-	last := f.safety.lastTerm.Load()
+	last := f.commits.lastTerm.Load()
 	if last == nil {
 		return false
 	}

@@ -9,7 +9,7 @@ import (
 func TestWhichHeldOutputASuccessorConfirms(t *testing.T) {
 	const inherited, leaseEnd = 100, 5000
 	f := &Frontend{}
-	f.safety.lastTerm.Store(&quorum.Watermark{Mode: quorum.Master, LeaseUntil: leaseEnd})
+	f.commits.lastTerm.Store(&quorum.Watermark{Mode: quorum.Master, LeaseUntil: leaseEnd})
 	uncommitted := func(leaseAt int64) quorum.CommitWait {
 		return quorum.CommitWait{Since: 1, Position: 7, LeaseAt: leaseAt}
 	}

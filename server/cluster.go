@@ -51,7 +51,7 @@ type clustering struct {
 	latest atomic.Pointer[cluster.View]       // newest View of the machine, without what is held
 	master atomic.Pointer[cluster.DataAction] // the last order to follow a master
 	told   toldMoves
-	relay  safeRelay
+	relay  commitRelay
 	held   atomic.Pointer[holding] // never nil
 	holdMu sync.Mutex              // guards changes of held
 

@@ -151,7 +151,7 @@ func (r *report) groupLines() {
 	r.line("sync_members", len(members))
 	r.witnessLines(&status.Witness)
 	if p.Confirmed != nil {
-		r.line("sync_safe_offset", p.SafeEnd)
+		r.line("sync_safe_offset", p.CommittedEnd)
 		r.line("sync_waiting_ms", p.WaitingMs)
 	}
 	for n, mb := range members {

@@ -10,16 +10,16 @@ import (
 // relayBytesMax bounds the messages that wait for replicas before other nodes get them. Further ones are lost, as on a full link.
 const relayBytesMax = 64 << 20
 
-// safeRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are safe: a
+// commitRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are safe: a
 // subscriber there must not hear of a transaction that may still vanish.
-type safeRelay struct {
+type commitRelay struct {
 	mu      sync.Mutex
 	waiting []relayed
 	bytes   int
 	running bool // a goroutine sends the messages
 }
 
-// relayed is a message with the generation of frontend.Safety in which it was published.
+// relayed is a message with the generation of frontend.Commits in which it was published.
 type relayed struct {
 	cluster.Message
 	generation uint32
@@ -37,7 +37,7 @@ func (c *clustering) Publish(m cluster.Message) {
 	r.bytes += len(m.Channel) + len(m.Text)
 	if r.bytes <= relayBytesMax {
 		m.Channel, m.Text = bytes.Clone(m.Channel), bytes.Clone(m.Text)
-		r.waiting = append(r.waiting, relayed{m, c.s.front.Safety().Generation()})
+		r.waiting = append(r.waiting, relayed{m, c.s.front.Commits().Generation()})
 	}
 	if !r.running {
 		r.running = true
@@ -55,9 +55,9 @@ func (c *clustering) relayMessages() {
 		if len(messages) == 0 {
 			return
 		}
-		safe := c.s.group.AwaitSafe()
+		committed := c.s.group.AwaitCommitted()
 		for _, m := range messages {
-			if safe && m.generation == c.s.front.Safety().Generation() {
+			if committed && m.generation == c.s.front.Commits().Generation() {
 				c.Driver.Publish(m.Message)
 			}
 		}

@@ -81,14 +81,14 @@ const (
 	migrateTimeoutMs = 1000 // timeout if the request gives none above 0
 	migrateBatch     = 64 << 10
 
-	errMigrateKeys    = "-ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
-	errMigrateReach   = "-IOERR error or timeout connecting to the client"
-	errMigrateWriting = "-IOERR error or timeout writing to target instance"
-	errMigrateReading = "-IOERR error or timeout reading to target instance"
-	errMigrateChanged = "-IOERR the keys were changed while the target instance took them: it has the old ones"
-	errMigrateTarget  = "-ERR Target instance replied with error: "
-	errMigrateUnsafe  = "-NOREPLICAS No key was sent: too few replicas have confirmed the data (min-sync-replicas)."
-	errMigrateInside  = "-ERR With min-sync-replicas MIGRATE waits for replicas, which it cannot do in a transaction or a script. Send it as a request of its own"
+	errMigrateKeys        = "-ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
+	errMigrateReach       = "-IOERR error or timeout connecting to the client"
+	errMigrateWriting     = "-IOERR error or timeout writing to target instance"
+	errMigrateReading     = "-IOERR error or timeout reading to target instance"
+	errMigrateChanged     = "-IOERR the keys were changed while the target instance took them: it has the old ones"
+	errMigrateTarget      = "-ERR Target instance replied with error: "
+	errMigrateUncommitted = "-NOREPLICAS No key was sent: too few replicas have confirmed the data (min-sync-replicas)."
+	errMigrateInside      = "-ERR With min-sync-replicas MIGRATE waits for replicas, which it cannot do in a transaction or a script. Send it as a request of its own"
 )
 
 // migrateKeys finds the keys. It skips options that it does not know, and a KEYS without keys.
@@ -302,7 +302,7 @@ func (m *migration) exchange(c *command.Ctx, out *resp.Writer, last bool) (failu
 			}
 			if m.guarded && !c.Host.Group.AwaitShown() {
 				m.target.Close()
-				m.target, failure = nil, errMigrateUnsafe
+				m.target, failure = nil, errMigrateUncommitted
 				return
 			}
 			if opening := m.opening(); len(pieces) == 0 {

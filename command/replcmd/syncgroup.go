@@ -101,8 +101,8 @@ func memberRequest(c *command.Ctx) bool {
 		offset, ok := c.Int(2)
 		if replID := string(c.Args[4]); ok {
 			s.Task = waiting(func(w *resp.Writer) {
-				switch safe, busy := g.IsSafe(replID, offset); {
-				case safe:
+				switch committed, busy := g.IsCommitted(replID, offset); {
+				case committed:
 					w.Int(1)
 				case busy:
 					w.Int(quorum.StillExecuting)

@@ -47,7 +47,7 @@ func (t *sharedTracker) watchLoops() {
 	if tally := t.tracker.Tally(); tally != nil {
 		if _, pending := tally.Oldest(); pending {
 			now := t.g.Clock.MonoNs()
-			t.tracker.Stalled(now, t.safety.PingLoops(now))
+			t.tracker.Stalled(now, t.commits.PingLoops(now))
 		}
 	}
 }

@@ -2,7 +2,7 @@
 //
 //	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
 //	                                           │ Rule
-//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Safety: what clients are shown    gate.go, keeper.go
+//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Commits: what clients are shown    gate.go, keeper.go
 //	                                           └───► INFO and the log: whether the promise holds    promise.go
 //
 // Writes never pass the machine: a slow disk under its file delays no client.
@@ -382,7 +382,7 @@ func (g *Group) showStatus() {
 		g.Repl.AwaitRejoin(now.CatchingUp)
 	}
 	if now.AffectsCluster(before) {
-		g.safety.Want()
+		g.commits.Want()
 		g.Changed()
 	}
 }

@@ -18,7 +18,7 @@ const drainWaitMax = 200 * time.Millisecond
 // and the engine. It decides nothing itself.
 type sharedTracker struct {
 	g       *Group
-	safety  *frontend.Safety
+	commits *frontend.Commits
 	inGroup atomic.Bool // the mode is not Plain
 	counts  atomic.Bool // the tracker has a Tally
 	source  atomic.Pointer[rules.Address]
@@ -44,7 +44,7 @@ type awaiting struct {
 }
 
 func (t *sharedTracker) init(g *Group) {
-	t.g, t.safety, t.asks = g, g.Frontend.Safety(), make(chan struct{}, 1)
+	t.g, t.commits, t.asks = g, g.Frontend.Commits(), make(chan struct{}, 1)
 	t.pieceBegun = make(chan struct{}, 1)
 }
 
@@ -83,13 +83,13 @@ func (t *sharedTracker) serve(r rules.Rule) {
 func (t *sharedTracker) apply(r rules.Rule) {
 	now := t.g.Clock.MonoNs()
 	if t.tracker.NeedsPosition(r) {
-		t.safety.Advance()
+		t.commits.Advance()
 	}
 	if t.tracker.Mode() == rules.Plain || r.Mode == rules.Plain || t.tracker.Tally() != nil {
 		t.g.Engine.KeyPositions.Invalidate() // only a replica in a group records its changes
 	}
 	t.g.Files.SetOnlyCopy(r.Fsync) // before OnDisk, and after the drain of a master that steps down
-	state := rules.ServerState{Position: t.safety.Position(), NextClientID: t.g.Engine.NextSessionID()}
+	state := rules.ServerState{Position: t.commits.Position(), NextClientID: t.g.Engine.NextSessionID()}
 	if r.Mode == rules.Master {
 		state.End = t.g.Engine.Feed.Settle() // after the position is read, so that the stream has all changes up to it
 		state.OnDisk = t.g.Repl.OnDisk()
@@ -99,7 +99,7 @@ func (t *sharedTracker) apply(r rules.Rule) {
 	t.publish()
 	t.inGroup.Store(r.Mode != rules.Plain) // not before the frontend holds replies
 	t.carryOut(effects)
-	t.safety.Want()
+	t.commits.Want()
 }
 
 // carryOut does all that the tracker has decided. The mutex is held.
@@ -111,7 +111,7 @@ func (t *sharedTracker) carryOut(e rules.Effects) {
 	t.publish()
 	t.publishQuorumState()
 	if e.EndWaits {
-		t.safety.EndWaits(e.Refusal)
+		t.commits.EndWaits(e.Refusal)
 	}
 	if e.AskMaster {
 		select {
@@ -126,7 +126,7 @@ func (t *sharedTracker) publish() {
 	m := t.tracker.Watermark()
 	if m != t.watermark {
 		t.watermark = m
-		t.safety.Publish(&m)
+		t.commits.Publish(&m)
 	}
 	if len(t.awaiting) == 0 {
 		return
@@ -157,7 +157,7 @@ func (t *sharedTracker) publishQuorumState() {
 // mark tells the tracker how far the stream is. The mutex is held.
 func (t *sharedTracker) mark() {
 	number, end := t.g.Engine.Feed.Merged()
-	t.tracker.Mark(t.g.Clock.MonoNs(), t.safety.PositionOf(number), end)
+	t.tracker.Mark(t.g.Clock.MonoNs(), t.commits.PositionOf(number), end)
 }
 
 // Sending implements repl.Group.
@@ -168,7 +168,7 @@ func (t *sharedTracker) Sending(end int64) {
 	t.lock()
 	if t.tracker.NeedsMark(end) {
 		t.mark()
-		t.safety.SetRenewAt(t.tracker.RenewAt())
+		t.commits.SetRenewAt(t.tracker.RenewAt())
 	}
 	t.trackerMu.Unlock()
 }
@@ -186,7 +186,7 @@ func (t *sharedTracker) Have(member []byte, epoch uint64, offset int64) {
 		t.publish()
 	}
 	if wanted {
-		t.safety.Want()
+		t.commits.Want()
 	}
 }
 
@@ -208,12 +208,12 @@ func (t *sharedTracker) Synced() {
 func (t *sharedTracker) Applying() {
 	t.applying.Lock()
 	gated := t.inGroup.Load() // first, so that the position includes the change that apply has counted
-	t.appliedFrom = t.safety.Position()
-	t.safety.Advance()
+	t.appliedFrom = t.commits.Position()
+	t.commits.Advance()
 	if !gated {
 		return
 	}
-	position := t.safety.Position()
+	position := t.commits.Position()
 	t.g.Engine.KeyPositions.BeginPiece(t.appliedFrom, position)
 	t.piece.Store(position)
 	select {
@@ -226,9 +226,9 @@ func (t *sharedTracker) Applying() {
 func (t *sharedTracker) Applied(changes bool) {
 	t.piece.Store(0)
 	t.g.Engine.KeyPositions.EndPiece()
-	if !changes && t.appliedFrom <= t.safety.Committed() { // the second test only spares the mutex
+	if !changes && t.appliedFrom <= t.commits.Committed() { // the second test only spares the mutex
 		t.lock()
-		t.tracker.Skipped(t.appliedFrom, t.safety.Position())
+		t.tracker.Skipped(t.appliedFrom, t.commits.Position())
 		t.publish()
 		t.trackerMu.Unlock()
 	}
@@ -239,7 +239,7 @@ func (t *sharedTracker) Applied(changes bool) {
 func (t *sharedTracker) Replacing() {
 	t.lock()
 	defer t.trackerMu.Unlock()
-	t.safety.Advance()
+	t.commits.Advance()
 	t.g.Engine.KeyPositions.Invalidate()
 	t.tracker.Replaced()
 	t.publish()
@@ -249,19 +249,19 @@ func (t *sharedTracker) Replacing() {
 func (t *sharedTracker) await(timeout time.Duration, leased bool) bool {
 	a := &awaiting{done: make(chan bool, 1)}
 	t.lock()
-	a.wait = rules.CommitWait{Since: t.g.Clock.MonoNs(), Position: t.safety.Position(), Generation: t.safety.Generation()}
+	a.wait = rules.CommitWait{Since: t.g.Clock.MonoNs(), Position: t.commits.Position(), Generation: t.commits.Generation()}
 	if leased {
 		a.wait.LeaseAt = a.wait.Since
 	}
 	t.awaiting = append(t.awaiting, a)
 	t.publish()
 	t.trackerMu.Unlock()
-	t.safety.Want()
+	t.commits.Want()
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case committed := <-a.done:
-		return committed && a.wait.Generation == t.safety.Generation()
+		return committed && a.wait.Generation == t.commits.Generation()
 	case <-timer.C:
 	case <-t.g.Stop:
 	}
@@ -276,18 +276,18 @@ func (t *sharedTracker) AwaitShown() bool {
 	return (t.counts.Load() || !t.inGroup.Load()) && t.awaitUnlessTimedOut(true)
 }
 
-// AwaitSafe reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
+// AwaitCommitted reports whether the changes of all commands that have begun are committed within min-sync-timeout, which a slow command
 // suspends. Not to be called by a command.
-func (t *sharedTracker) AwaitSafe() bool {
+func (t *sharedTracker) AwaitCommitted() bool {
 	t.g.Engine.Exclusive(func() {})
 	return t.awaitUnlessTimedOut(false)
 }
 
 // awaitUnlessTimedOut is await for as long as a held reply would wait.
 func (t *sharedTracker) awaitUnlessTimedOut(leased bool) bool {
-	for generation := t.safety.Generation(); generation == t.safety.Generation(); {
+	for generation := t.commits.Generation(); generation == t.commits.Generation(); {
 		if t.await(t.g.settings.Load().timeout, leased) {
-			return generation == t.safety.Generation()
+			return generation == t.commits.Generation()
 		}
 		select {
 		case <-t.g.Stop:
@@ -309,9 +309,9 @@ func (t *sharedTracker) Open(epoch uint64, reason string) {
 	t.publishQuorumState()
 }
 
-// IsSafe implements command.GroupHost.
-func (t *sharedTracker) IsSafe(replID string, offset int64) (safe, busy bool) {
-	generation := t.safety.Generation()
+// IsCommitted implements command.GroupHost.
+func (t *sharedTracker) IsCommitted(replID string, offset int64) (committed, busy bool) {
+	generation := t.commits.Generation()
 	if t.g.Repl.ReplID() != replID || t.g.Engine.Feed.Offset() < offset {
 		return false, false
 	}
@@ -319,5 +319,5 @@ func (t *sharedTracker) IsSafe(replID string, offset int64) (safe, busy bool) {
 	known := t.tracker.HasCommitted(offset)
 	t.trackerMu.Unlock()
 	timeout := min(askTimeout, t.g.settings.Load().timeout) / 2 // the replica must hear of a slow command before it gives up
-	return (known || t.await(timeout, false)) && generation == t.safety.Generation(), t.isBusy()
+	return (known || t.await(timeout, false)) && generation == t.commits.Generation(), t.isBusy()
 }

@@ -26,13 +26,13 @@ func (t *sharedTracker) tickLoop() {
 		select {
 		case <-t.g.Stop:
 			return
-		case <-t.safety.Wanted():
+		case <-t.commits.Wanted():
 			wanted = true
 		case <-timer.C:
 			ticking = false
 			t.watchLoops()
 			if !t.isBusy() {
-				t.safety.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
+				t.commits.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
 				told.check(t.g)
 			}
 		}
@@ -47,7 +47,7 @@ func (t *sharedTracker) tickLoop() {
 
 // assign finds the position of the sequence numbers that the frontend has given out.
 func (t *sharedTracker) assign() {
-	sequence := t.safety.LastSequence()
+	sequence := t.commits.LastSequence()
 	t.lock()
 	assigned := t.tracker.Assigned(sequence)
 	t.trackerMu.Unlock()
@@ -56,7 +56,7 @@ func (t *sharedTracker) assign() {
 	}
 	began := t.g.Clock.MonoNs()
 	t.g.Engine.Exclusive(func() {}) // the commands that have caused the output have their positions afterwards
-	position := t.safety.Position()
+	position := t.commits.Position()
 	t.lock()
 	defer t.trackerMu.Unlock()
 	t.tracker.Stalled(t.g.Clock.MonoNs(), began)
@@ -74,7 +74,7 @@ func (t *sharedTracker) tick(wanted bool) {
 		t.mark()
 		t.tracker.Synced(t.g.Repl.OnDisk()) // the settings may have changed
 	}
-	t.carryOut(t.tracker.Tick(now, wanted, t.safety.Position(), t.g.Status()))
+	t.carryOut(t.tracker.Tick(now, wanted, t.commits.Position(), t.g.Status()))
 }
 
 // askMaster is the goroutine by which a replica asks its master whether its data are safe. It asks only when a client waits, and
@@ -87,10 +87,10 @@ func (t *sharedTracker) askMaster() {
 		case <-t.asks:
 		}
 		t.applying.Lock()
-		generation, position, replID, end := t.safety.Generation(), t.safety.Position(), t.g.Repl.ReplID(), t.g.Engine.Feed.Offset()
+		generation, position, replID, end := t.commits.Generation(), t.commits.Position(), t.g.Repl.ReplID(), t.g.Engine.Feed.Offset()
 		t.applying.Unlock()
 		from := t.source.Load()
-		if from == nil || replID == "" || position <= t.safety.Committed() {
+		if from == nil || replID == "" || position <= t.commits.Committed() {
 			continue
 		}
 		reply, err := t.g.peers.request(*from, "REPLCONF", "SAFE", strconv.FormatInt(end, 10), "HISTORY", replID)

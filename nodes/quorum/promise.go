@@ -11,16 +11,16 @@ import (
 
 // Durability says whether confirmed writes are safe at this moment.
 type Durability struct {
-	Trouble   string           // why the server confirms nothing, or does not count; "": the promise holds
-	SafeEnd   int64            // on a master: offset up to which the stream is safe, -1 if none is
-	WaitingMs int64            // on a master: for how long the oldest bytes that are not safe have waited
-	Confirmed map[string]int64 // on a master: how much of the stream each member has confirmed, by its ID
+	Trouble      string           // why the server confirms nothing, or does not count; "": the promise holds
+	CommittedEnd int64            // on a master: offset up to which the stream is safe, -1 if none is
+	WaitingMs    int64            // on a master: for how long the oldest bytes that are not safe have waited
+	Confirmed    map[string]int64 // on a master: how much of the stream each member has confirmed, by its ID
 }
 
 // Durability returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
 func (g *Group) Durability() (Durability, *rules.Status) {
 	status, state := g.Status(), g.Serving()
-	p := Durability{Trouble: status.Trouble, SafeEnd: -1}
+	p := Durability{Trouble: status.Trouble, CommittedEnd: -1}
 	g.lock()
 	defer g.trackerMu.Unlock()
 	tally := g.tracker.Tally()
@@ -30,7 +30,7 @@ func (g *Group) Durability() (Durability, *rules.Status) {
 		}
 		return p, status
 	}
-	p.SafeEnd, p.Confirmed = tally.SafeEnd, make(map[string]int64)
+	p.CommittedEnd, p.Confirmed = tally.CommittedEnd, make(map[string]int64)
 	if !g.tracker.Commits() {
 		p.Trouble = g.tracker.Trouble(status)
 	}

@@ -29,8 +29,8 @@ type Group interface {
 	HandOver(host string, port int)
 	// Successors returns the addresses of the replicas that can hold such an election. Any goroutine.
 	Successors() []rules.Address
-	// IsSafe is that of command.GroupHost.
-	IsSafe(replID string, offset int64) (safe, busy bool)
+	// IsCommitted is that of command.GroupHost.
+	IsCommitted(replID string, offset int64) (committed, busy bool)
 	// Sending is called before the stream up to an offset is sent to a replica. Any goroutine.
 	Sending(end int64)
 	// Synced is called when OnDisk has grown. Any goroutine.

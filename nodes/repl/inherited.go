@@ -32,7 +32,7 @@ func (r *Node) Inherited(id string) (offset int64) {
 		return undecided
 	}
 	if r.group.On() {
-		if committed, _ := r.group.IsSafe(own.ID, offset); !committed {
+		if committed, _ := r.group.IsCommitted(own.ID, offset); !committed {
 			return undecided
 		}
 	}

@@ -55,13 +55,13 @@ return redis.call('HMGET', KEYS[1], 'entry', 'origin', 'lost', 'lost-origin')`
 
 // Store reads and changes the entry of a pool. One goroutine at a time may use it.
 type Store struct {
-	key   string
-	dial  func(address string) (*client.Conn, error)
-	seeds []string
-	nodes []string     // the nodes that the cluster has named last
-	conn  *client.Conn // connection to the node that has answered last; nil after an error
-	at    string       // address of the node behind conn
-	safe  string       // the newest entry that the replicas are known to have
+	key        string
+	dial       func(address string) (*client.Conn, error)
+	seeds      []string
+	nodes      []string     // the nodes that the cluster has named last
+	conn       *client.Conn // connection to the node that has answered last; nil after an error
+	at         string       // address of the node behind conn
+	replicated string       // the newest entry that the replicas are known to have
 
 	members  nodetable.Table // of the cluster that the seeds have been found to lead to; nil before
 	unsure   bool            // fewer than half of the seeds were known to be nodes of that cluster
@@ -184,7 +184,7 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 			return err
 		}
 		e, unreadable = parseEntry(v)
-		if e.text == s.safe || e.text == "" || e.Withdrawn {
+		if e.text == s.replicated || e.text == "" || e.Withdrawn {
 			return nil
 		}
 		if _, err := s.eval(c, touchScript); err != nil {
@@ -207,7 +207,7 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 	if err != nil {
 		return Entry{}, err
 	}
-	s.safe = e.text
+	s.replicated = e.text
 	return e, unreadable
 }
 

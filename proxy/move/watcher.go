@@ -96,7 +96,7 @@ type Watcher struct {
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
 func Watch(ctx context.Context, p Proxy) *Watcher {
 	w := &Watcher{Proxy: p, wake: make(chan struct{}, 1), began: time.Now(), latest: p.Followed}
-	p.Store.safe = p.Followed.text // so a replica that lags or is down at a reload delays no connection
+	p.Store.replicated = p.Followed.text // so a replica that lags or is down at a reload delays no connection
 	if was := p.Previous; was != nil && was.polled.Load() {
 		w.polled.Store(slices.ContainsFunc(p.Store.seeds, func(node string) bool { return slices.Contains(was.Store.seeds, node) }))
 	}

@@ -236,7 +236,7 @@ func TestEachPartOfQ9IsNeeded(t *testing.T) {
 		{"the source notes the grant", 0, givesUnnoted, 1},
 		{"the target notes the claim", 0, takesUnnoted, 4},
 		{"notes wait for replicas", settleNotes, 0, 16},
-		{"the keys are safe before the claim", 0, takesUnsafe, 2105},
+		{"the keys are safe before the claim", 0, takesUncommitted, 2105},
 		{"the source keeps its keys", 0, deletesEarly, 3},
 		{"only a master tells the outcome", 0, answersUnchecked, 231},
 		{"a new master asks for the outcome", 0, inheritsBlindly, 12},

@@ -153,7 +153,7 @@ func (t *CommitTracker) SetRule(now int64, r Rule, s ServerState) (e Effects) {
 		t.rule.Lists, t.rule.Watched, t.rule.Alone = r.Lists, r.Watched, r.Alone
 		t.tally.SetOwn(s.OnDisk)
 		t.tally.SetLists(r.Lists)
-		t.commit(t.tally.Safe)
+		t.commit(t.tally.Committed)
 		return e
 	}
 	if t.tally != nil && r.Mode != Plain {
@@ -226,7 +226,7 @@ func (t *CommitTracker) Mark(now int64, position uint64, end int64) {
 		t.markedAt = now
 	}
 	t.tally.Mark(t.markedAt, position, end)
-	t.commit(t.tally.Safe) // changes that add nothing to the stream need no acknowledgement
+	t.commit(t.tally.Committed) // changes that add nothing to the stream need no acknowledgement
 }
 
 // Acknowledged notes that a member has the stream of an epoch up to an offset. changed says that the Watermark has changed, and wanted
@@ -235,12 +235,12 @@ func (t *CommitTracker) Acknowledged(member []byte, epoch uint64, offset int64) 
 	if t.tally == nil || t.tally.Epoch() != epoch {
 		return false, false
 	}
-	committed, leaseFrom := t.tally.Safe, t.tally.LeaseFrom
+	committed, leaseFrom := t.tally.Committed, t.tally.LeaseFrom
 	t.tally.Have(member, offset)
-	if t.tally.Safe == committed && t.tally.LeaseFrom == leaseFrom {
+	if t.tally.Committed == committed && t.tally.LeaseFrom == leaseFrom {
 		return false, false
 	}
-	t.commit(t.tally.Safe)
+	t.commit(t.tally.Committed)
 	t.busy.stalls = 0
 	return true, t.refuses
 }
@@ -249,7 +249,7 @@ func (t *CommitTracker) Acknowledged(member []byte, epoch uint64, offset int64) 
 func (t *CommitTracker) Synced(offset int64) {
 	if t.tally != nil {
 		t.tally.SetOwn(offset)
-		t.commit(t.tally.Safe)
+		t.commit(t.tally.Committed)
 	}
 }
 
@@ -275,7 +275,7 @@ func (t *CommitTracker) Replaced() { t.generation++ }
 // HasCommitted reports whether a replica may be told at once that the stream is committed up to an offset. If not, it may be told so
 // when the present position of this server is committed.
 func (t *CommitTracker) HasCommitted(offset int64) bool {
-	return t.rule.Mode == Plain || t.tally != nil && t.tally.SafeEnd >= offset
+	return t.rule.Mode == Plain || t.tally != nil && t.tally.CommittedEnd >= offset
 }
 
 // Tick decides what depends on the time. It is called several times a second, and soon after something has wanted it. position is that of
@@ -298,7 +298,7 @@ func (t *CommitTracker) Tick(now int64, wanted bool, position uint64, status *St
 
 // lacksMembers reports whether a master has to refuse commands (Q5).
 func (t *CommitTracker) lacksMembers(now int64) bool {
-	if t.rule.Bootstrapping && t.tally.SafeEnd < 0 {
+	if t.rule.Bootstrapping && t.tally.CommittedEnd < 0 {
 		return true // a master that has started without a group stays empty until it has one
 	}
 	oldest, pending := t.tally.Oldest()
@@ -342,7 +342,7 @@ func (t *CommitTracker) QuorumState(now int64, status *Status) (s QuorumState) {
 
 // Commits reports whether the server is a master that commits writes at present.
 func (t *CommitTracker) Commits() bool {
-	return t.tally != nil && t.tally.SafeEnd >= 0 && !t.refuses && !t.awaitsSlots()
+	return t.tally != nil && t.tally.CommittedEnd >= 0 && !t.refuses && !t.awaitsSlots()
 }
 
 // Trouble says why a server that clients take for the master does not serve them.

@@ -341,7 +341,7 @@ func (n *node) IsSoleMember() bool {
 
 // AwaitShown does what a read does.
 func (n *node) AwaitShown() (shown bool) {
-	if n.c.mistake == takesUnsafe {
+	if n.c.mistake == takesUncommitted {
 		return true
 	}
 	n.await(func(done func()) {

@@ -36,9 +36,9 @@ type Tally struct {
 
 	executingAt map[string]int64 // time at which each member has last reported that it is executing
 
-	Safe      uint64 // changes up to this position are safe
-	SafeEnd   int64  // the stream is safe up to this offset; -1: not even what the master has inherited
-	LeaseFrom int64  // time from which the lease counts; NoLease: there is none
+	Committed    uint64 // changes up to this position are safe
+	CommittedEnd int64  // the stream is safe up to this offset; -1: not even what the master has inherited
+	LeaseFrom    int64  // time from which the lease counts; NoLease: there is none
 }
 
 // NoLease is the beginning of a lease that was never granted.
@@ -46,7 +46,7 @@ const NoLease = math.MinInt64 / 2
 
 // NewTally returns the Tally of a term. Up to position the master has inherited its changes. Times may have any unit.
 func NewTally(r Rule, now int64, position uint64, end int64) *Tally {
-	t := &Tally{rule: r, have: make(map[string]*int64), own: math.MaxInt64, SafeEnd: -1, LeaseFrom: NoLease}
+	t := &Tally{rule: r, have: make(map[string]*int64), own: math.MaxInt64, CommittedEnd: -1, LeaseFrom: NoLease}
 	t.executingAt = make(map[string]int64)
 	t.last = mark{position, end, now}
 	t.marks = append(t.marks, t.last)
@@ -85,7 +85,7 @@ func (t *Tally) Mark(now int64, position uint64, end int64) {
 		t.marks[n-1] = t.last
 	default: // changes that have added nothing to the stream
 		t.last.position = max(position, t.last.position)
-		t.Safe = t.last.position
+		t.Committed = t.last.position
 	}
 }
 
@@ -138,16 +138,16 @@ func (t *Tally) count() {
 		slices.Sort(t.sorts)
 		end = min(end, t.sorts[len(t.sorts)-1-l.K])
 	}
-	safeEnd := min(end, t.own)
-	if safeEnd < t.rule.Term.Start {
+	committedEnd := min(end, t.own)
+	if committedEnd < t.rule.Term.Start {
 		return // an inherited write that enough members have can still lose against another one (Q4)
 	}
-	t.SafeEnd = max(t.SafeEnd, safeEnd)
+	t.CommittedEnd = max(t.CommittedEnd, committedEnd)
 	n := 0
 	for i := 0; i < len(t.marks) && t.marks[i].end <= end; i++ {
 		t.LeaseFrom = t.marks[i].at // the members grant the lease, however slow the master's disk is
-		if t.marks[i].end <= safeEnd {
-			t.Safe, n = t.marks[i].position, i+1
+		if t.marks[i].end <= committedEnd {
+			t.Committed, n = t.marks[i].position, i+1
 		}
 	}
 	t.marks = slices.Delete(t.marks, 0, n)

@@ -26,7 +26,7 @@ const (
 	dropsTail                           // Q5: a master that is cut off drops what is not safe, and goes on
 	givesUnnoted                        // Q9: the source grants slots without an entry in its ledger
 	takesUnnoted                        // Q9: the target claims and serves slots without an entry in its ledger
-	takesUnsafe                         // Q9: the target notes its claim before the keys are safe
+	takesUncommitted                    // Q9: the target notes its claim before the keys are safe
 	deletesEarly                        // Q9: the source deletes its keys as soon as it has granted the slots
 	answersUnchecked                    // Q9: a master tells the outcome of a move without showing that it still is the master
 	inheritsBlindly                     // Q9: a new master of the source does not ask for the outcome of a grant
@@ -664,10 +664,10 @@ func (s *server) request(write bool, sent func()) bool {
 	}
 	s.tickTracker(false)
 	if s.tracker.QuorumState(s.clockNs(), &Status{}) != (QuorumState{}) {
-		if w.mistake != dropsTail || tally.SafeEnd < 0 {
+		if w.mistake != dropsTail || tally.CommittedEnd < 0 {
 			return false
 		}
-		s.stream, s.replies = slices.Clone(s.stream[:tally.SafeEnd-s.base]), nil
+		s.stream, s.replies = slices.Clone(s.stream[:tally.CommittedEnd-s.base]), nil
 		tally.marks, tally.last = nil, mark{s.position, s.end(), s.clockNs()}
 		s.dropReplicas()
 	}
@@ -701,7 +701,7 @@ func (s *server) release() {
 		if d := w.everysec; d != nil && !d.strict {
 			d.checkReply(s, &r)
 			if tally := s.tracker.Tally(); tally != nil {
-				s.owe(tally.SafeEnd)
+				s.owe(tally.CommittedEnd)
 			}
 		} else {
 			w.show(s, r.stream)

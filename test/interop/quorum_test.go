@@ -18,8 +18,8 @@ import (
 	"kvorum/test/peer"
 )
 
-// startSafeSite starts a master with min-sync-replicas and its replica, and returns a client of the master, too.
-func startSafeSite(t *testing.T) (master, replica *site, admin *redis.Client) {
+// startSyncSite starts a master with min-sync-replicas and its replica, and returns a client of the master, too.
+func startSyncSite(t *testing.T) (master, replica *site, admin *redis.Client) {
 	args := []string{"--min-sync-replicas", "1", "--min-sync-timeout", "600000", "--repl-diskless-sync-delay", "0"}
 	master = start(t, peer.StartKvorum, args...)
 	replica = start(t, peer.StartKvorum, append(args, "--replicaof", "127.0.0.1", strconv.Itoa(master.port))...)
@@ -32,7 +32,7 @@ func startSafeSite(t *testing.T) (master, replica *site, admin *redis.Client) {
 // Each library writes with its default settings while the master loses its only replica. The program gets an error that says why.
 func TestLibrariesAreToldOfMissingReplicas(t *testing.T) {
 	t.Parallel()
-	master, replica, admin := startSafeSite(t)
+	master, replica, admin := startSyncSite(t)
 	ctx, address := t.Context(), master.addr()
 	writers := map[string]func() string{ // each counts up the key with its name, and returns the first error
 		"go-redis": func() string {
@@ -90,8 +90,8 @@ func TestLibrariesSeeNoDifferenceWithTheSetting(t *testing.T) {
 	for _, p := range programs[:2] {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			safe, _, _ := startSafeSite(t)
-			without, with := &recorder{TB: t, site: start(t, peer.StartKvorum)}, &recorder{TB: t, site: safe}
+			synchronous, _, _ := startSyncSite(t)
+			without, with := &recorder{TB: t, site: start(t, peer.StartKvorum)}, &recorder{TB: t, site: synchronous}
 			lacks := []string{"restart", "info", "slow log"} // these scenarios notice the replica
 			p.run(without, lacks)
 			p.run(with, lacks)

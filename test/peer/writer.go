@@ -21,7 +21,7 @@ type Writer struct {
 	key        string // name of the set that has the numbers
 	connect    func() (*Server, net.Conn, error)
 	until      func(what string, ok func() bool)
-	safe       int // newest number that replicas certainly had before the fault; -1: none
+	replicated int // newest number that replicas certainly had before the fault; -1: none
 	stop, over chan struct{}
 
 	mu    sync.Mutex
@@ -46,7 +46,7 @@ const (
 // connection to it; it is called again when this server refuses a write or does not answer. until waits for a
 // condition, and ends the test if that never holds.
 func StartWriter(t testing.TB, key string, connect func() (*Server, net.Conn, error), until func(what string, ok func() bool)) *Writer {
-	w := &Writer{t: t, key: key, connect: connect, until: until, safe: -1, stop: make(chan struct{}), over: make(chan struct{})}
+	w := &Writer{t: t, key: key, connect: connect, until: until, replicated: -1, stop: make(chan struct{}), over: make(chan struct{})}
 	go w.run()
 	t.Cleanup(w.End)
 	return w
@@ -132,9 +132,9 @@ func (w *Writer) AwaitMore(s *Server) {
 func (w *Writer) awaitReplicated(replicas ...*Server) {
 	w.t.Helper()
 	acked := w.Acked()
-	w.safe = acked[len(acked)-1].Number
+	w.replicated = acked[len(acked)-1].Number
 	w.until("that replicas have a write", func() bool {
-		return !slices.ContainsFunc(replicas, func(s *Server) bool { return !w.numbers(s)[strconv.Itoa(w.safe)] })
+		return !slices.ContainsFunc(replicas, func(s *Server) bool { return !w.numbers(s)[strconv.Itoa(w.replicated)] })
 	})
 }
 
@@ -179,7 +179,7 @@ func (w *Writer) checkLosses(old, now *Server) {
 	w.End()
 	lost := w.Lost(now)
 	for _, l := range lost {
-		if l.Server != old || l.Number <= w.safe {
+		if l.Server != old || l.Number <= w.replicated {
 			w.t.Errorf("write %d to %s, confirmed by %s, is missing", l.Number, w.key, l.Server)
 		}
 	}

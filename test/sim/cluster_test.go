@@ -28,13 +28,13 @@ const (
 // ring is a cluster.
 type ring struct {
 	*world
-	members  []*member
-	voted    map[string]string // receiver of a vote by voter and epoch
-	wins     int               // elections that were won
-	noFence  bool              // the nodes ignore generations
-	forcedTo int64             // time until which a forced failover may leave two masters
-	safe     map[int]int       // newest count of each slot that all nodes of a shard have had: one that any failover keeps
-	unsure   map[int]bool      // slots whose master has failed, and which may have lost their newest writes
+	members   []*member
+	voted     map[string]string // receiver of a vote by voter and epoch
+	wins      int               // elections that were won
+	noFence   bool              // the nodes ignore generations
+	forcedTo  int64             // time until which a forced failover may leave two masters
+	committed map[int]int       // newest count of each slot that all nodes of a shard have had: one that any failover keeps
+	unsure    map[int]bool      // slots whose master has failed, and which may have lost their newest writes
 }
 
 func newCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
@@ -53,7 +53,7 @@ func newCluster(t *testing.T, seed uint64, masters, replicas int) *ring {
 }
 
 func emptyCluster(t *testing.T, seed uint64) *ring {
-	r := &ring{world: newWorld(t, seed, 0), voted: map[string]string{}, safe: map[int]int{}, unsure: map[int]bool{}}
+	r := &ring{world: newWorld(t, seed, 0), voted: map[string]string{}, committed: map[int]int{}, unsure: map[int]bool{}}
 	r.now, r.ports, r.fails = 1, 1000, 0 // a replica whose snapshots fail again and again rests for minutes
 	r.trace = append(r.trace, fmt.Sprint("seed ", seed))
 	return r

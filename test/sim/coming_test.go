@@ -182,7 +182,7 @@ func (c *coming) claim(a slotmove.Claim, end func()) {
 func (c *coming) lastChanges(slots *slot.Set) {
 	for s, count := range c.copied {
 		if slots.Has(s) {
-			c.v.n.r.safe[s] = min(c.v.n.r.safe[s], count)
+			c.v.n.r.committed[s] = min(c.v.n.r.committed[s], count)
 		}
 	}
 }

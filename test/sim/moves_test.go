@@ -65,8 +65,8 @@ func (x *exchange) count() {
 // checkCount checks V1 for the node that serves a slot.
 func (x *exchange) checkCount(at *mover, s int) {
 	have := at.keys().counts[s]
-	if have < x.safe[s] || have != x.last[s] && !x.unsure[s] {
-		x.fail("V1: node %d has counted slot %d up to %d, and not %d, of which %d were safe", at.n.id, s, have, x.last[s], x.safe[s])
+	if have < x.committed[s] || have != x.last[s] && !x.unsure[s] {
+		x.fail("V1: node %d has counted slot %d up to %d, and not %d, of which %d were safe", at.n.id, s, have, x.last[s], x.committed[s])
 	}
 	x.unsure[s] = false
 	shard, least := at.n.m.Self().Shard, have
@@ -75,7 +75,7 @@ func (x *exchange) checkCount(at *mover, s int) {
 			least = min(least, n.data.keys().counts[s])
 		}
 	}
-	x.safe[s] = max(x.safe[s], least)
+	x.committed[s] = max(x.committed[s], least)
 }
 
 // order has some slots moved from a master to another one, as far as it agrees.
