@@ -107,7 +107,7 @@ type ClusterHost interface {
 	NotePeerCopies(name string, slots *slotmove.Slots)
 	// Read calls fn, which must neither change the machine nor wait, with what the machine's methods
 	// need. Anywhere.
-	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.Sight))
+	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.ServerView))
 	// Change calls fn, which may change the machine, and returns the error of fn. Without one the caller
 	// calls Settle in a Task, or SettleSoon. alone says that no other command runs: then commands use the
 	// new state at once. Handlers only.

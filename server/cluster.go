@@ -109,7 +109,7 @@ func (s *Server) joinCluster(parts *command.Host) error {
 	c.startFile = text
 	c.Driver = clusternode.New(clusternode.Options{
 		Resolver: s.front.Resolver,
-		Machine:  c.machine, NowMs: s.repl.NowMs, Sight: c.sight, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showExclusively, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
+		Machine:  c.machine, NowMs: s.repl.NowMs, View: c.dataView, Write: file.Write, Sync: file.Sync, Act: c.act, Show: c.show, ShowAlone: c.showExclusively, Locate: c.self.Store, Lease: s.eng.ServeUntil, Log: s.log,
 		Publish: c.publish, Guard: func(run func()) { s.guard(nil, run) },
 		Encrypt: s.front.EncryptBus, EncryptAccepted: s.front.EncryptAccepted,
 		Source:        func() string { return c.settings.Load().source },
@@ -278,10 +278,10 @@ func (c *clustering) loadedSlots() (loaded bool, filled slot.Set) {
 // postponeAdoption reports whether this master recovers from its replicas. Then its files may be from before a resharding, and the slots
 // of their keys mean nothing until recovered is called. It must be called before replication runs.
 func (c *clustering) postponeAdoption() bool {
-	if !c.sight().Recovering {
+	if !c.dataView().Recovering {
 		return false
 	}
-	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.startSlots.Store(new(*m.ShardSlots())) })
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { c.startSlots.Store(new(*m.ShardSlots())) })
 	return true
 }
 
@@ -375,10 +375,10 @@ func (c *clustering) Endpoint(p *cluster.Place) string {
 	return p.IP
 }
 
-// sight returns what the machine must know of the data.
-func (c *clustering) sight() (s cluster.Sight) {
+// dataView returns what the machine must know of the data.
+func (c *clustering) dataView() (s cluster.ServerView) {
 	unixMs, end := c.s.clock.NowMs(), c.s.eng.Feed.Offset()
-	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.SeeData(m, c.s.repl.NowMs(), unixMs, end) })
+	c.s.repl.Ask(func(m *repl.Machine) { s = clusternode.ViewOfData(m, c.s.repl.NowMs(), unixMs, end) })
 
 	status := c.s.group.Status()
 	epoch, taken := c.moves.Opening()
@@ -450,7 +450,7 @@ func (c *clustering) act(a cluster.DataAction) {
 	case cluster.BecomeMaster:
 		c.AwaitWritten() // else this node would be a replica again after a crash, and lose what clients write now
 		c.s.repl.ChangeMaster("", 0, false)
-		recovering := c.sight().Recovering // then it follows a standby for a moment, and stays the master
+		recovering := c.dataView().Recovering // then it follows a standby for a moment, and stays the master
 		c.moves.SetReplica(c.s.eng.IsReplica() && !recovering)
 	case cluster.LeadGroup:
 		c.s.group.Elect(a.Planned)
@@ -517,7 +517,7 @@ func (c *clustering) endPause() {
 
 // shard returns which nodes could take the place of this master, now or soon.
 func (c *clustering) shard() (s handover.Shard) {
-	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
 		for _, n := range m.Successors() {
 			at := m.AddressOf(n)
 			s.Replicas = append(s.Replicas, client.Address(at.IP, at.Port))
@@ -538,7 +538,7 @@ func (r *report) spreadDelaySec() any {
 // avoidedSec returns what is left of the time of CLUSTER AVOID for INFO, or nil outside of a cluster.
 func (r *report) avoidedSec() (seconds any) {
 	if c := r.s.cluster; c != nil {
-		c.Read(func(m *cluster.Machine, nowMs int64, _ cluster.Sight) {
+		c.Read(func(m *cluster.Machine, nowMs int64, _ cluster.ServerView) {
 			seconds = (m.AvoidedMs(nowMs) + clock.MsPerSec - 1) / clock.MsPerSec
 		})
 	}

@@ -93,7 +93,7 @@ func TestNodeKnowsOfItsGroupFromItsStart(t *testing.T) {
 	}
 	s.repl.Prepare()
 	s.group.Prepare()
-	if !s.cluster.sight().Group.InGroup {
+	if !s.cluster.dataView().Group.InGroup {
 		t.Error("the node believes that it has no group")
 	}
 }

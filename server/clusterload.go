@@ -25,7 +25,7 @@ func (c *clustering) redirectDuringLoad() (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var replicas []*cluster.Place
 	if v := c.latest.Load(); v.HasSlots() && v.Copied == "" && !v.Fenced {
-		c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { replicas = m.ReplicaPlaces() })
+		c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { replicas = m.ReplicaPlaces() })
 	}
 	var watchers sync.WaitGroup // one for each replica, so that a silent one delays nothing
 	for _, r := range replicas {

@@ -111,7 +111,7 @@ func (s *Server) promiseLines(p *groupnode.Durability, status *quorum.Status, li
 
 // hasStranger reports whether a replica outside of this master's group may replace it.
 func (c *clustering) hasStranger() (has bool) {
-	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { has = m.HasStranger() })
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { has = m.HasStranger() })
 	return has
 }
 

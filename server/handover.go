@@ -30,7 +30,9 @@ func (c *clustering) isBeingPromoted() (under bool) {
 	if view == nil || !view.Replica {
 		return false
 	}
-	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { under = m.PausesMaster() || !m.Self().IsReplica() })
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
+		under = m.PausesMaster() || !m.Self().IsReplica()
+	})
 	return under
 }
 

@@ -119,7 +119,7 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 		databases = 0 // the keys could not be counted, and a count of 0 would be wrong
 	}
 	if s.cluster != nil {
-		s.cluster.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { text += string(m.Info(s.cluster.View())) })
+		s.cluster.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { text += string(m.Info(s.cluster.View())) })
 	}
 	p.AddProgram(s.mode(), Version, s.startMs/clock.MsPerSec, !busy)
 	p.AddInfo(text, databases)

@@ -45,7 +45,7 @@ func (c *clustering) changeSite(state cluster.SiteState) {
 // noteRefill tells the machine if the group has given keys to a node that had started without data.
 func (c *clustering) noteRefill() {
 	blank, hasKeys := false, false
-	c.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { blank = m.MayBeBlank() })
+	c.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { blank = m.MayBeBlank() })
 	if blank {
 		c.s.eng.Exclusive(func() { hasKeys = c.s.ks.Len() > 0 })
 	}
@@ -58,7 +58,7 @@ func (c *clustering) noteRefill() {
 func (s *Server) outageStandbys() outage.Standbys { return s.cluster.latest.Load().Standbys }
 
 func (c *clustering) siteInfo() (info *cluster.SiteInfo) {
-	c.Read(func(m *cluster.Machine, nowMs int64, s cluster.Sight) { info = m.SiteInfo(nowMs, s) })
+	c.Read(func(m *cluster.Machine, nowMs int64, s cluster.ServerView) { info = m.SiteInfo(nowMs, s) })
 	return info
 }
 

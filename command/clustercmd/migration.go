@@ -77,7 +77,7 @@ func importSlots(c *command.Ctx) {
 	}
 	var r slotmove.Request
 	var err error
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { r, err = slotmove.ParseRequest(m, c.Args[3:]) })
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) { r, err = slotmove.ParseRequest(m, c.Args[3:]) })
 	switch {
 	case err != nil:
 		c.Err("-ERR " + err.Error())
@@ -102,7 +102,7 @@ func exportSlots(c *command.Ctx) {
 	var name bus.ID
 	var order slotmove.Order
 	var err error
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
 		name, order, err = slotmove.ParseExport(m, c.Args[3:], moves.Exports)
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ func migrateslots(c *command.Ctx) {
 	moves := c.Host.Cluster.Moves()
 	var orders []slotmove.Order
 	var err error
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
 		orders, err = slotmove.ParseOrders(m, c.Args[2:], moves.Exports)
 	})
 	if err == nil {
@@ -93,7 +93,9 @@ func syncslots(c *command.Ctx) {
 		}
 		var offer slotmove.Offer
 		var err error
-		read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { offer, err = slotmove.ParseOffer(m, c.Args[3:]) })
+		read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
+			offer, err = slotmove.ParseOffer(m, c.Args[3:])
+		})
 		if err == nil {
 			c.Sess.Task, err = moves.Offer(c.Sess, offer)
 		}

@@ -34,7 +34,7 @@ func refusesSlots(c *command.Ctx) bool {
 
 // mayMigrate reports whether a slot can move to the node with an ID.
 func mayMigrate(c *command.Ctx, s int, to []byte) (may bool) {
-	c.Host.Cluster.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { may = m.MayMigrate(s, to) == nil })
+	c.Host.Cluster.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { may = m.MayMigrate(s, to) == nil })
 	return may
 }
 

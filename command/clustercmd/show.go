@@ -9,12 +9,12 @@ import (
 )
 
 // read calls fn with the machine. fn replies.
-func read(c *command.Ctx, fn func(m *cluster.Machine, nowMs int64, s cluster.Sight)) {
+func read(c *command.Ctx, fn func(m *cluster.Machine, nowMs int64, s cluster.ServerView)) {
 	c.Host.Cluster.Read(fn)
 }
 
 func nodes(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) {
+	read(c, func(m *cluster.Machine, nowMs int64, s cluster.ServerView) {
 		c.W.Verbatim("txt", string(m.NodeLines(nowMs, s, c.Sess.Viewer())))
 	})
 }
@@ -25,21 +25,21 @@ func info(c *command.Ctx) {
 		more = appendMigrationInfo(more, c)
 	}
 	c.Host.Cluster.Promise(func(name string, value any) { more = fmt.Appendf(more, "%s:%v\r\n", name, value) })
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
 		c.W.Verbatim("txt", string(append(m.Info(c.Host.Cluster.View()), more...)))
 	})
 }
 
 func myid(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.W.BulkString(m.Self().ID.String()) })
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) { c.W.BulkString(m.Self().ID.String()) })
 }
 
 func myshardid(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.W.BulkString(m.Self().Shard.String()) })
+	read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) { c.W.BulkString(m.Self().Shard.String()) })
 }
 
 func replicas(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) {
+	read(c, func(m *cluster.Machine, nowMs int64, s cluster.ServerView) {
 		lines, err := m.ReplicaLines(nowMs, s, c.Args[2], c.Sess.Viewer())
 		if err != nil {
 			c.Err("-ERR " + err.Error())
@@ -53,7 +53,7 @@ func replicas(c *command.Ctx) {
 }
 
 func failureReports(c *command.Ctx) {
-	read(c, func(m *cluster.Machine, nowMs int64, _ cluster.Sight) {
+	read(c, func(m *cluster.Machine, nowMs int64, _ cluster.ServerView) {
 		n, err := m.Reports(nowMs, c.Args[2])
 		if err != nil {
 			c.Err("-ERR " + err.Error())
@@ -66,7 +66,7 @@ func failureReports(c *command.Ctx) {
 func links(c *command.Ctx) {
 	host := c.Host.Cluster
 	var list []cluster.Connection
-	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) { list = m.Connections(nowMs, s) })
+	read(c, func(m *cluster.Machine, nowMs int64, s cluster.ServerView) { list = m.Connections(nowMs, s) })
 	c.W.Array(len(list))
 	for _, l := range list {
 		direction, events, waiting := "to", "r", host.Buffered(l.Link)
@@ -156,7 +156,7 @@ func place(c *command.Ctx, v *cluster.View, p *cluster.Place, to cluster.Viewer)
 
 func shards(c *command.Ctx) {
 	var list []cluster.Shard
-	read(c, func(m *cluster.Machine, nowMs int64, s cluster.Sight) { list = m.Shards(nowMs, s) })
+	read(c, func(m *cluster.Machine, nowMs int64, s cluster.ServerView) { list = m.Shards(nowMs, s) })
 	c.W.Array(len(list))
 	for _, shard := range list {
 		c.W.Map(2)

@@ -10,7 +10,7 @@ import (
 func site(c *command.Ctx) {
 	switch bare := len(c.Args) == 3; {
 	case bare && c.Is(2, "nodes"):
-		read(c, func(m *cluster.Machine, _ int64, _ cluster.Sight) { c.W.Verbatim("txt", string(m.SiteLines())) })
+		read(c, func(m *cluster.Machine, _ int64, _ cluster.ServerView) { c.W.Verbatim("txt", string(m.SiteLines())) })
 	case bare && c.Is(2, "standby"):
 		changeSite(c, (*cluster.Machine).Standby)
 	case bare && c.Is(2, "active"):

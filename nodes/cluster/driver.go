@@ -27,8 +27,8 @@ type Options struct {
 	Machine *rules.Machine // configured; the Driver owns it from New on
 	// NowMs returns the time of a clock that never jumps. It is never 0.
 	NowMs func() int64
-	// Sight returns what the machine must know of the data. It must not wait.
-	Sight func() rules.Sight
+	// View returns what the machine must know of the data. It must not wait.
+	View func() rules.ServerView
 	// Write replaces the text of nodes.conf, without waiting for the disk. One call at a time.
 	Write func(text []byte) error
 	// Sync returns when the text that was written last is on disk. One call at a time; Write may be called
@@ -74,7 +74,7 @@ type Driver struct {
 	machine *rules.Machine
 
 	mu        sync.Mutex // guards the fields below, and the machine
-	core      *driver.Core[rules.Sight, rules.Event, rules.Action]
+	core      *driver.Core[rules.ServerView, rules.Event, rules.Action]
 	links     map[rules.LinkID]*busConn
 	accepted  rules.LinkID  // number of connections that others have made
 	ended     bool          // there are no connections any more
@@ -97,7 +97,7 @@ func New(o Options) *Driver {
 	d.jobs.init()
 	d.writes.init()
 	d.syncs.init()
-	d.core = driver.New[rules.Sight, rules.Event, rules.Action](o.Machine, world{d}, false)
+	d.core = driver.New[rules.ServerView, rules.Event, rules.Action](o.Machine, world{d}, false)
 	return d
 }
 
@@ -108,7 +108,7 @@ func (d *Driver) Run(listeners []net.Listener, stop <-chan struct{}) {
 	d.group(d.writes.run)
 	d.group(d.syncs.run)
 	d.mu.Lock()
-	d.core.Change(d.o.NowMs(), func() { d.changeMachine(d.o.Sight(), d.machine.Begin) }, func(error) {}) // an error has been logged
+	d.core.Change(d.o.NowMs(), func() { d.changeMachine(d.o.View(), d.machine.Begin) }, func(error) {}) // an error has been logged
 	d.mu.Unlock()
 	for _, l := range listeners {
 		d.group(func() { d.accept(l) })
@@ -174,8 +174,8 @@ func (d *Driver) tick(stop <-chan struct{}) {
 }
 
 // Read calls fn with the machine, which fn must not change, and with what the machine's methods need.
-func (d *Driver) Read(fn func(m *rules.Machine, nowMs int64, s rules.Sight)) {
-	s := d.o.Sight()
+func (d *Driver) Read(fn func(m *rules.Machine, nowMs int64, s rules.ServerView)) {
+	s := d.o.View()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	fn(d.machine, d.o.NowMs(), s)
@@ -185,7 +185,7 @@ func (d *Driver) Read(fn func(m *rules.Machine, nowMs int64, s rules.Sight)) {
 // Without one the caller calls Settle or SettleSoon. alone says that no command runs meanwhile, so that
 // commands can use the new state at once.
 func (d *Driver) Change(fn func(m *rules.Machine) error, alone bool) (err error) {
-	s := d.o.Sight()
+	s := d.o.View()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.alone, d.settles = alone, true
@@ -199,7 +199,7 @@ func (d *Driver) Change(fn func(m *rules.Machine) error, alone bool) (err error)
 }
 
 // changeMachine has the machine make a change, of which it decides what follows. The caller holds the mutex.
-func (d *Driver) changeMachine(s rules.Sight, fn func()) { d.machine.Change(d.o.NowMs(), s, fn) }
+func (d *Driver) changeMachine(s rules.ServerView, fn func()) { d.machine.Change(d.o.NowMs(), s, fn) }
 
 // Settle returns when commands use the present state, and nodes.conf has it. The disk has it soon
 // afterwards, and other nodes learn nothing before that must not be lost.
@@ -259,7 +259,7 @@ func (d *Driver) SettleSoon() {
 func (d *Driver) ChangeSaved(fn func(m *rules.Machine) error) (done bool, err error) {
 	saved := make(chan error, 1)
 	d.mu.Lock()
-	d.core.Change(d.o.NowMs(), func() { d.changeMachine(d.o.Sight(), func() { err = fn(d.machine) }) }, func(err error) { saved <- err })
+	d.core.Change(d.o.NowMs(), func() { d.changeMachine(d.o.View(), func() { err = fn(d.machine) }) }, func(err error) { saved <- err })
 	d.mu.Unlock()
 	if err != nil {
 		return false, err
@@ -284,7 +284,7 @@ func (d *Driver) Sleep(how time.Duration) {
 
 // Publish gives a message to the other nodes.
 func (d *Driver) Publish(msg rules.Message) {
-	s := d.o.Sight()
+	s := d.o.View()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.publishes = true
@@ -294,7 +294,7 @@ func (d *Driver) Publish(msg rules.Message) {
 
 // Paused says that the writes are paused that PauseWrites was about.
 func (d *Driver) Paused() {
-	s := d.o.Sight()
+	s := d.o.View()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.o.NowMs()

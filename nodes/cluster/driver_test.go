@@ -21,7 +21,7 @@ func TestChangesAreSavedBeforeTheReply(t *testing.T) {
 		began := time.Now()
 		d := New(Options{
 			Machine: rules.New(rules.Settings{Timeout: 1000}, 1), NowMs: func() int64 { return time.Since(began).Milliseconds() + 1 },
-			Sight: func() rules.Sight { return rules.Sight{} }, Act: func(rules.DataAction) {}, Show: func(*rules.View) {}, Locate: func(*rules.Place) {}, Log: logx.New(logx.Options{}),
+			View: func() rules.ServerView { return rules.ServerView{} }, Act: func(rules.DataAction) {}, Show: func(*rules.View) {}, Locate: func(*rules.Place) {}, Log: logx.New(logx.Options{}),
 			Write: func(text []byte) error {
 				<-allowed
 				saved = text
@@ -82,7 +82,7 @@ func TestEventLoopsNeverWaitForTheDisk(t *testing.T) {
 		began := time.Now()
 		d := New(Options{
 			Machine: rules.New(rules.Settings{Timeout: 1000}, 1), NowMs: func() int64 { return time.Since(began).Milliseconds() + 1 },
-			Sight: func() rules.Sight { return rules.Sight{} }, Show: func(*rules.View) {}, ShowAlone: func(*rules.View) bool { return true },
+			View: func() rules.ServerView { return rules.ServerView{} }, Show: func(*rules.View) {}, ShowAlone: func(*rules.View) bool { return true },
 			Locate: func(*rules.Place) {}, Log: logx.New(logx.Options{}),
 			Write: func(text []byte) error { saved = text; return nil },
 			Sync:  func() error { <-disk; return nil },

@@ -202,7 +202,7 @@ func TestTransactionsShareSyncs(t *testing.T) {
 		began := time.Now()
 		d := New(Options{
 			Machine: rules.New(rules.Settings{Timeout: 1000}, 1), NowMs: func() int64 { return time.Since(began).Milliseconds() + 1 },
-			Sight: func() rules.Sight { return rules.Sight{} }, Show: func(*rules.View) {}, ShowAlone: func(*rules.View) bool { return true },
+			View: func() rules.ServerView { return rules.ServerView{} }, Show: func(*rules.View) {}, ShowAlone: func(*rules.View) bool { return true },
 			Locate: func(*rules.Place) {}, Log: logx.New(logx.Options{}),
 			Write: func(text []byte) error { writes++; return f.Write(text) },
 			Sync:  func() error { syncs++; return f.Sync() },

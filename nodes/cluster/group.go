@@ -10,7 +10,7 @@ import (
 // All that the machines of the cluster and of the group (min-sync-replicas) know of each other. The server and test/sim share it.
 //
 //	cluster.View ──── PlaceOf ────► quorum.View
-//	cluster.Sight ◄── WithGroup ─── quorum.Status
+//	cluster.ServerView ◄── WithGroup ─── quorum.Status
 
 // PlaceOf returns what the group must know of a node's role in its cluster. view is nil until the node has one.
 func PlaceOf(id bus.ID, view *rules.View) quorum.Place {
@@ -31,7 +31,7 @@ func PlaceOf(id bus.ID, view *rules.View) quorum.Place {
 
 // WithGroup adds to a Sight what the cluster must know of the node's group. epoch is the one in which the node leads the group and has
 // reconciled the migration ledger, else 0. taken are the slots that the ledger says the group has imported.
-func WithGroup(s rules.Sight, status *quorum.Status, epoch uint64, taken *slot.Set) rules.Sight {
+func WithGroup(s rules.ServerView, status *quorum.Status, epoch uint64, taken *slot.Set) rules.ServerView {
 	group := &status.Group
 	enabled := status.Standing != quorum.Off
 
@@ -39,7 +39,7 @@ func WithGroup(s rules.Sight, status *quorum.Status, epoch uint64, taken *slot.S
 	// at that time would promote it without an election.
 	inGroup := group.Name != "" || status.Rejoining
 
-	s.Group = rules.GroupSight{
+	s.Group = rules.GroupView{
 		InGroup:           inGroup,
 		NotJoined:         enabled && !inGroup,
 		Name:              group.Name,

@@ -16,7 +16,7 @@ func TestLoadingMemberIsNotPromotedWithoutAnElection(t *testing.T) {
 			master + " 127.0.0.1:2@12 master - 0 0 1 connected 0-16383\nvars currentEpoch 1 lastVoteEpoch 0\n")); err != nil {
 			t.Fatal(err)
 		}
-		m.Change(100, WithGroup(rules.Sight{}, &quorum.Status{Standing: quorum.Off, Rejoining: member}, 0, nil), func() {
+		m.Change(100, WithGroup(rules.ServerView{}, &quorum.Status{Standing: quorum.Off, Rejoining: member}, 0, nil), func() {
 			if err := m.Failover(false, true); err != nil {
 				t.Fatal(err)
 			}

@@ -7,10 +7,10 @@ import (
 	"kvorum/rules/repl"
 )
 
-// SeeData returns what the machine of a node must know of its data. m is the machine of replication, now its time, and end
+// ViewOfData returns what the machine of a node must know of its data. m is the machine of replication, now its time, and end
 // the end of the stream.
-func SeeData(m *repl.Machine, now, unixMs, end int64) rules.Sight {
-	s := rules.Sight{UnixMs: unixMs, Offset: end, SilentMs: -1, Recovering: m.Recovering()}
+func ViewOfData(m *repl.Machine, now, unixMs, end int64) rules.ServerView {
+	s := rules.ServerView{UnixMs: unixMs, Offset: end, SilentMs: -1, Recovering: m.Recovering()}
 	s.ActsAsMaster = !m.IsReplica() && !s.Recovering
 	s.Crashed = m.Crashed()
 	s.RecoveryTarget, _ = m.RecoveryResync()

@@ -10,8 +10,8 @@ import (
 // world is what the Core of a Driver acts on. Its methods are called with the mutex held.
 type world struct{ *Driver }
 
-// Sight implements driver.World.
-func (w world) Sight() rules.Sight { return w.o.Sight() }
+// View implements driver.World.
+func (w world) View() rules.ServerView { return w.o.View() }
 
 // Do implements driver.World.
 func (w world) Do(a rules.Action) {

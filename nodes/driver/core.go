@@ -13,8 +13,8 @@ import "kvorum/rules/machine"
 
 // World is everything outside of a machine that a Core acts on. No method may wait, or call the Core.
 type World[S, A any] interface {
-	// Sight returns what the machine must see of the data.
-	Sight() S
+	// View returns what the machine must see of the data.
+	View() S
 	// Do begins something that the machine wants. Results come back as events. Do does nothing for a link that is closed.
 	Do(a A)
 	// Write begins to write the machine's state. One call of Core.Written follows, and no other Write comes before it.
@@ -46,13 +46,13 @@ func (c *Core[S, E, A]) Step(nowMs int64, e E) {
 	if ending, ok := any(e).(machine.Ending); ok {
 		c.box.drop(ending.EndedLink())
 	}
-	c.machine.Step(nowMs, c.world.Sight(), e)
+	c.machine.Step(nowMs, c.world.View(), e)
 	c.carryOut(nowMs)
 }
 
 // Tick lets the machine do what is due.
 func (c *Core[S, E, A]) Tick(nowMs int64) {
-	c.machine.Tick(nowMs, c.world.Sight())
+	c.machine.Tick(nowMs, c.world.View())
 	c.deadline = c.machine.Deadline()
 	c.carryOut(nowMs)
 }

@@ -35,11 +35,11 @@ type diary struct {
 	entries []string
 }
 
-func (d *diary) Sight() machine.Nothing { return machine.Nothing{} }
-func (d *diary) Do(a string)            { d.entries = append(d.entries, a) }
-func (d *diary) Write()                 { d.Do(fmt.Sprint("write ", d.m.state)) }
-func (d *diary) Sync()                  { d.Do("sync") }
-func (d *diary) Hasten()                { d.Do("hasten") }
+func (d *diary) View() machine.Nothing { return machine.Nothing{} }
+func (d *diary) Do(a string)           { d.entries = append(d.entries, a) }
+func (d *diary) Write()                { d.Do(fmt.Sprint("write ", d.m.state)) }
+func (d *diary) Sync()                 { d.Do("sync") }
+func (d *diary) Hasten()               { d.Do("hasten") }
 
 // expect compares what has been done since the last call.
 func (d *diary) expect(t *testing.T, want ...string) {

@@ -82,10 +82,10 @@ func Run(ctx context.Context, o Options) error {
 		m = rules.NewNode()
 	}
 	w := &world{Options: &o, ctx: ctx, links: make(map[rules.LinkID]*client.Conn)}
-	core := driver.New[rules.Sight, rules.Event, rules.Action](m, w, false)
+	core := driver.New[rules.View, rules.Event, rules.Action](m, w, false)
 	began := time.Now()
 	nowMs := func() int64 { return time.Since(began).Milliseconds() + 1 }
-	core.Change(nowMs(), func() { m.Begin(nowMs(), w.left().Milliseconds(), w.Sight()) }, nil)
+	core.Change(nowMs(), func() { m.Begin(nowMs(), w.left().Milliseconds(), w.View()) }, nil)
 	stopped := ctx.Done()
 	for !w.over {
 		if len(w.todo) > 0 {
@@ -112,9 +112,9 @@ func Run(ctx context.Context, o Options) error {
 	return w.err
 }
 
-// Sight implements driver.World.
-func (w *world) Sight() rules.Sight {
-	s := rules.Sight{IsReplica: w.Master.IsReplica(), FailingOver: w.Master.FailingOver(), HasReplicas: w.Master.HasReplicas()}
+// View implements driver.World.
+func (w *world) View() rules.View {
+	s := rules.View{IsReplica: w.Master.IsReplica(), FailingOver: w.Master.FailingOver(), HasReplicas: w.Master.HasReplicas()}
 	s.InStep = s.HasReplicas && w.Master.InStep()
 	if w.Shard != nil {
 		s.Shard = w.Shard()

@@ -218,8 +218,8 @@ func (g *Group) nowMs() int64 { return g.Repl.NowMs() + 1 }
 // world is what the Core of a Group acts on.
 type world struct{ *Group }
 
-// Sight implements driver.World.
-func (w world) Sight() rules.View {
+// View implements driver.World.
+func (w world) View() rules.View {
 	if !w.On() {
 		return rules.View{Place: w.Place()}
 	}

@@ -28,8 +28,8 @@ func NewCore(m Machine, w driver.World[machine.Nothing, rules.Action]) *Core {
 // world is what the Core of a Driver acts on. Its methods are called with the mutex held.
 type world struct{ *Driver }
 
-// Sight implements driver.World.
-func (w world) Sight() machine.Nothing { return machine.Nothing{} }
+// View implements driver.World.
+func (w world) View() machine.Nothing { return machine.Nothing{} }
 
 // Do implements driver.World.
 func (w world) Do(a rules.Action) {

@@ -29,7 +29,7 @@ func (l *linker) expire() { l.refreshedAt = time.Time{} }
 // list returns the other nodes of the cluster, or else the master and the replicas. serving says that the event loops run.
 func (l *linker) list(serving bool) (links []rules.Link) {
 	if host := l.o.Host.Cluster; host != nil {
-		host.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) {
+		host.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) {
 			if m.IsCopy() {
 				return
 			}
@@ -109,14 +109,14 @@ func (l *linker) isUnjoined() (alone bool) {
 	if host == nil || host.View().HasSlots() {
 		return false
 	}
-	host.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { alone = len(m.Others()) == 0 })
+	host.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { alone = len(m.Others()) == 0 })
 	return alone
 }
 
 // knows reports whether the server's cluster has a node with an ID.
 func (l *linker) knows(id string) (known bool) {
 	if host := l.o.Host.Cluster; host != nil {
-		host.Read(func(m *cluster.Machine, _ int64, _ cluster.Sight) { known = m.Find([]byte(id)) != nil })
+		host.Read(func(m *cluster.Machine, _ int64, _ cluster.ServerView) { known = m.Find([]byte(id)) != nil })
 	}
 	return known
 }

@@ -45,7 +45,7 @@ import (
 
 // Node is the node of the cluster that this server is: Driver of nodes/cluster.
 type Node interface {
-	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.Sight))
+	Read(fn func(m *cluster.Machine, nowMs int64, s cluster.ServerView))
 	Change(fn func(m *cluster.Machine) error) error
 	ChangeSaved(fn func(m *cluster.Machine) error) (done bool, err error)
 }
@@ -96,7 +96,7 @@ type Mover struct {
 
 	mu       sync.Mutex // guards the fields below; commands wait for it, so its holder waits for nothing
 	machine  *rules.Machine
-	core     *driver.Core[rules.Sight, rules.Event, rules.Action]
+	core     *driver.Core[rules.ServerView, rules.Event, rules.Action]
 	inbound  map[rules.LinkID]*inbound  // connections that other nodes have made because of moves
 	accepted rules.LinkID               // number of these connections so far
 	barred   int                        // how often a source was kept from changing anything more
@@ -129,7 +129,7 @@ func New(o Options) *Mover {
 		Options: o, machine: rules.New(),
 		inbound: make(map[rules.LinkID]*inbound), outbound: make(map[rules.LinkID]*outbound),
 	}
-	m.core = driver.New[rules.Sight, rules.Event, rules.Action](m.machine, world{m}, false)
+	m.core = driver.New[rules.ServerView, rules.Event, rules.Action](m.machine, world{m}, false)
 	m.cleaner.init(m)
 	m.ledger.init(m)
 	return m
@@ -159,7 +159,7 @@ func (m *Mover) step(e rules.Event) {
 func (m *Mover) change(fn func(r *rules.Machine)) {
 	m.mu.Lock()
 	now := m.nowMs()
-	m.core.Change(now, func() { m.machine.Change(now, world{m}.Sight(), func() { fn(m.machine) }) }, nil)
+	m.core.Change(now, func() { m.machine.Change(now, world{m}.View(), func() { fn(m.machine) }) }, nil)
 	m.unlock()
 }
 
@@ -278,7 +278,7 @@ func newName() bus.ID {
 
 // self returns the ID of this node.
 func (m *Mover) self() (id bus.ID) {
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { id = c.Self().ID })
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) { id = c.Self().ID })
 	return id
 }
 

@@ -109,7 +109,7 @@ func (in *inbound) empty() {
 
 // knows reports whether this node has learned since its start who serves which slots.
 func (m *Mover) knows() (yes bool) {
-	m.Node.Read(func(c *cluster.Machine, now int64, _ cluster.Sight) { yes = c.Knows(now) })
+	m.Node.Read(func(c *cluster.Machine, now int64, _ cluster.ServerView) { yes = c.Knows(now) })
 	return yes
 }
 
@@ -125,7 +125,7 @@ func (in *inbound) claim(change func(a *cluster.Machine) (epoch uint64, err erro
 	if err != nil {
 		e.Reason = err.Error()
 	}
-	m.Node.Read(func(a *cluster.Machine, _ int64, _ cluster.Sight) {
+	m.Node.Read(func(a *cluster.Machine, _ int64, _ cluster.ServerView) {
 		own := *a.Self().OwnSlots()
 		for i := range own {
 			own[i] &= in.slots[i]
@@ -154,7 +154,7 @@ func (in *inbound) take(a rules.Claim) {
 		return
 	}
 	var err error
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { err = may(c) })
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) { err = may(c) })
 	if err == nil {
 		err = m.ledger.reconciler.Take(&a, func() {
 			in.claim(func(c *cluster.Machine) (uint64, error) { return c.ClaimSlots(a.Slots, a.Epoch), nil })

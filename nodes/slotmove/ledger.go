@@ -179,7 +179,7 @@ func (l *ledger) Opened() uint64 {
 func (l *ledger) Standing() *rules.Standing {
 	var now rules.Standing
 	var leaving, coming map[bus.ID]*slot.Set
-	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) {
 		now.Own, now.IsMaster, now.Epoch = *c.ShardSlots(), !c.Self().IsReplica(), c.NewestEpoch()
 		leaving, coming = c.OpenSlots()
 	})
@@ -207,14 +207,14 @@ func (l *ledger) UnderWay() (names []string) {
 
 // Serves implements rules.Member.
 func (l *ledger) Serves(node string, s int) (yes bool) {
-	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { yes = c.ServedByShardOf(s, []byte(node)) })
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) { yes = c.ServedByShardOf(s, []byte(node)) })
 	return yes
 }
 
 // ServedElsewhereSince implements rules.Member.
 func (l *ledger) ServedElsewhereSince(slots *slot.Set, epoch uint64) *slot.Set {
 	served := new(slot.Set)
-	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+	l.m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) {
 		for s := slots.Next(0); s < slot.Count; s = slots.Next(s + 1) {
 			if c.ServedElsewhereSince(s, epoch) {
 				served.Add(s)
@@ -281,7 +281,7 @@ func (m *Mover) NoteSlots() (reason string) {
 // replica for the cluster. It returns "" if none does.
 func (m *Mover) askShard(shard bus.ID, words []string) (answer string) {
 	var nodes []bus.ID
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) { nodes = c.ShardNodes(shard) })
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) { nodes = c.ShardNodes(shard) })
 	for _, id := range nodes {
 		if answer = m.askOutcome(id, words, answerWithin); answer != "" && answer != "WAIT" {
 			return answer

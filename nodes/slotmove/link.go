@@ -39,7 +39,7 @@ func refusal(text string) error { return fmt.Errorf("-%w", &client.ReplyError{Te
 // dial connects to a node and logs in. It calls loggingIn, if this is not nil, before it sends a password.
 func (m *Mover) dial(ctx context.Context, target bus.ID, loggingIn func()) (*targetConn, error) {
 	var to cluster.Address
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) {
 		if n := c.Find(target[:]); n != nil {
 			to = c.AddressOf(n)
 		}

@@ -12,10 +12,10 @@ import (
 // world is what the Core of a Mover acts on. Its methods are called with the mutex held.
 type world struct{ *Mover }
 
-// Sight implements driver.World.
-func (w world) Sight() rules.Sight {
+// View implements driver.World.
+func (w world) View() rules.ServerView {
 	grouped, term, _ := w.Group.Term()
-	return rules.Sight{
+	return rules.ServerView{
 		Grouped: grouped, Term: term, UnixMs: w.Clock.NowMs(), Flushes: w.Engine.KS.Flushes(), JobsMax: w.JobsMax(), TimeoutMs: w.TimeoutMs(),
 		Ends: w.ended(), Frozen: w.cleaner.still.Load(), Stops: w.stops,
 	}
@@ -67,7 +67,7 @@ func (w world) soon(link rules.LinkID, job func()) {
 // checkOwner finds out who serves slots.
 func (m *Mover) checkOwner(a rules.CheckOwner) {
 	e := rules.OwnerChecked{Link: a.Link}
-	m.Node.Read(func(c *cluster.Machine, now int64, _ cluster.Sight) {
+	m.Node.Read(func(c *cluster.Machine, now int64, _ cluster.ServerView) {
 		self, target := c.Self(), c.Find(a.Target[:])
 		e.Known = c.Knows(now)
 		e.Owned, e.Epoch = !self.IsReplica() && self.Owned(a.Slots), self.ConfigEpoch
@@ -98,7 +98,7 @@ func (m *Mover) inquire(a rules.Inquire) {
 
 // shardOf returns the shard of a node, zero if the node is not known.
 func (m *Mover) shardOf(node bus.ID) (shard bus.ID) {
-	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.Sight) {
+	m.Node.Read(func(c *cluster.Machine, _ int64, _ cluster.ServerView) {
 		if n := c.Find(node[:]); n != nil {
 			shard = n.Shard
 		}

@@ -19,15 +19,15 @@ import (
 // reconnectMax is the time within which Sentinels connect to a server that has restarted.
 const reconnectMax = 2 * time.Second
 
-// sighting is what a server tells about itself and Sentinels.
-type sighting struct {
+// serverView is what a server tells about itself and Sentinels.
+type serverView struct {
 	nodeinfo.Status
 	address   string
 	monitored bool
 	err       error
 }
 
-func (v *sighting) ask(c *wire.Conn) (err error) {
+func (v *serverView) ask(c *wire.Conn) (err error) {
 	v.Status, err = client.AskStatus(c.Do, "default")
 	if err != nil {
 		return err
@@ -37,14 +37,14 @@ func (v *sighting) ask(c *wire.Conn) (err error) {
 	return err
 }
 
-func (s *service) sightServer() (v sighting) {
+func (s *service) viewServer() (v serverView) {
 	v.err = s.withServer(v.ask)
 	return v
 }
 
-func (s *service) sightReplicas(addresses []string) []sighting {
-	return topology.AskAll(addresses, func(address string) sighting {
-		v := sighting{address: address}
+func (s *service) viewReplicas(addresses []string) []serverView {
+	return topology.AskAll(addresses, func(address string) serverView {
+		v := serverView{address: address}
 		v.err = s.withReplica(address, v.ask)
 		return v
 	})
@@ -59,7 +59,7 @@ type rivals struct {
 
 // findRivals asks the server if it runs, and the replicas that it or its record names.
 func (s *service) findRivals(state *datadir.State) (found rivals) {
-	own, last := s.sightServer(), state.Record.Replication
+	own, last := s.viewServer(), state.Record.Replication
 	if own.HasRole() {
 		last = datadir.Replication{Position: own.Position}
 		for _, peer := range own.Replicas {
@@ -69,7 +69,7 @@ func (s *service) findRivals(state *datadir.State) (found rivals) {
 		}
 	}
 	found.unlisted = !own.HasRole() && !state.Recorded
-	for _, v := range s.sightReplicas(last.Replicas) {
+	for _, v := range s.viewReplicas(last.Replicas) {
 		barred := v.IsReplica() && v.Link.Priority == 0
 		if barred || lineage.Compare(v.Position, last.Position) == lineage.Unrelated {
 			continue
@@ -93,10 +93,10 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 	}
 	began := time.Now()
 	for progressAt := began; ; time.Sleep(pollInterval) {
-		own := s.sightServer()
+		own := s.viewServer()
 		found.monitored = found.monitored || own.monitored
 		online := len(slices.DeleteFunc(slices.Clone(own.Replicas), func(p nodeinfo.Peer) bool { return p.State != "online" }))
-		promoted := found.monitored && slices.ContainsFunc(s.sightReplicas(found.addresses), func(v sighting) bool { return v.IsMaster() })
+		promoted := found.monitored && slices.ContainsFunc(s.viewReplicas(found.addresses), func(v serverView) bool { return v.IsMaster() })
 		switch {
 		case own.IsReplica() || promoted:
 			return fmt.Errorf("a replica was promoted, and its data replace those of the backup. %s", withoutSentinels)

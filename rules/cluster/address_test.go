@@ -20,12 +20,12 @@ func TestFailedMasterWhoseAddressBelongsToAnotherNode(t *testing.T) {
 	third := m.Find([]byte(c))
 	accused := false
 	for now := int64(100); now < 5000; now += 100 {
-		m.Tick(now, Sight{UnixMs: now})
+		m.Tick(now, ServerView{UnixMs: now})
 		for more := true; more; {
 			out := take(m)
 			more = len(out.dials)+len(out.sends) > 0
 			for _, d := range out.dials {
-				m.Step(now, Sight{UnixMs: now}, LinkUp{Link: d.Link, Local: "10.0.0.1", Remote: d.IP})
+				m.Step(now, ServerView{UnixMs: now}, LinkUp{Link: d.Link, Local: "10.0.0.1", Remote: d.IP})
 			}
 			for _, s := range out.sends {
 				var p bus.Packet
@@ -37,7 +37,7 @@ func TestFailedMasterWhoseAddressBelongsToAnotherNode(t *testing.T) {
 				}
 				if p.Type == bus.Ping { // the third node answers at its own address and at that of the second one
 					pong := bus.Finish(bus.AppendHeader(nil, &bus.Header{Type: bus.Pong, Epoch: 3, ConfigEpoch: 3, Sender: third.ID, Slots: third.slots, Port: 1, BusPort: 11, Flags: bus.Master}))
-					m.Step(now, Sight{UnixMs: now}, &Received{Link: s.Link, Packet: pong})
+					m.Step(now, ServerView{UnixMs: now}, &Received{Link: s.Link, Packet: pong})
 				}
 			}
 		}
@@ -46,7 +46,7 @@ func TestFailedMasterWhoseAddressBelongsToAnotherNode(t *testing.T) {
 		t.Errorf("what the other node says counts for the failed one: %+v", gone)
 	}
 	if !m.Find([]byte(b)).is(bus.MaybeDown|bus.Down) || !accused || third.is(bus.MaybeDown|bus.Down) {
-		t.Errorf("others are told: %t\n%s", accused, m.NodeLines(5000, Sight{UnixMs: 5000}, Viewer{}))
+		t.Errorf("others are told: %t\n%s", accused, m.NodeLines(5000, ServerView{UnixMs: 5000}, Viewer{}))
 	}
 }
 
@@ -59,14 +59,14 @@ func TestNodeThatCallsItselfKeepsItsHostName(t *testing.T) {
 		t.Fatal(err)
 	}
 	const now, inbound = 100, 1 << 30
-	sight := Sight{UnixMs: now}
-	m.Tick(now, sight)
-	m.Step(now, sight, LinkUp{Link: take(m).dials[0].Link, Local: "10.0.0.1", Remote: "10.0.0.1"})
+	view := ServerView{UnixMs: now}
+	m.Tick(now, view)
+	m.Step(now, view, LinkUp{Link: take(m).dials[0].Link, Local: "10.0.0.1", Remote: "10.0.0.1"})
 	ping := bytes.Clone(take(m).sends[0].Packet)
-	m.Step(now, sight, Accepted{Link: inbound, Local: "10.0.0.1", Remote: "10.0.0.1"})
-	m.Step(now, sight, &Received{Link: inbound, Packet: ping})
+	m.Step(now, view, Accepted{Link: inbound, Local: "10.0.0.1", Remote: "10.0.0.1"})
+	m.Step(now, view, &Received{Link: inbound, Packet: ping})
 	if m.self.Hostname != "pod" {
-		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, sight, Viewer{}))
+		t.Errorf("the node has lost its host name:\n%s", m.NodeLines(now, view, Viewer{}))
 	}
 }
 
@@ -79,13 +79,13 @@ func TestOwnHostNameAsLoopbackAddressIsNotUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for now := int64(100); now < 5000; now += 100 {
-		m.Tick(now, Sight{UnixMs: now})
+		m.Tick(now, ServerView{UnixMs: now})
 		for _, d := range take(m).dials {
 			if d.IP != "here" {
-				m.Step(now, Sight{UnixMs: now}, LinkDown{Link: d.Link})
+				m.Step(now, ServerView{UnixMs: now}, LinkDown{Link: d.Link})
 				continue
 			}
-			m.Step(now, Sight{UnixMs: now}, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.1.1"})
+			m.Step(now, ServerView{UnixMs: now}, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.1.1"})
 			if len(take(m).sends) > 0 {
 				t.Error("the node uses the connection")
 			}

@@ -52,7 +52,7 @@ func (m *Machine) lastHeard(n *Node) int64 { return max(n.heardUnixMs, m.unixMs(
 
 // noteAge keeps the time up to which the data of this node are complete.
 func (m *Machine) noteAge() {
-	switch s := &m.sight; {
+	switch s := &m.server; {
 	case m.self.is(bus.Master):
 		if m.health.ok { // a master that has just started may have been replaced meanwhile
 			m.data.completeTo = s.UnixMs
@@ -70,7 +70,7 @@ type hearsay struct {
 
 // noteHearsay notes when the sender, or those whom it believes, have last heard the master of this replica.
 func (m *Machine) noteHearsay(sender *Node, g *bus.GossipView) {
-	if sender == nil || m.sight.SilentMs >= 0 {
+	if sender == nil || m.server.SilentMs >= 0 {
 		return
 	}
 	if h := &m.data.hearsay; h.about != m.self.master {
@@ -84,7 +84,7 @@ func (m *Machine) noteHearsay(sender *Node, g *bus.GossipView) {
 func (m *Machine) compareClocks(n *Node) {
 	p := &m.packet
 	if p.UnixMs != 0 {
-		n.ahead, n.clocked = p.UnixMs-m.sight.UnixMs, true
+		n.ahead, n.clocked = p.UnixMs-m.server.UnixMs, true
 		return
 	}
 	for i := range p.Gossip {
@@ -104,7 +104,7 @@ func (m *Machine) masterHeard() (unixMs int64, known bool) {
 		at, told := m.data.hearsay.heard[n]
 		told = told && m.data.hearsay.about == master && (n.clocked || waited)
 		if told {
-			unixMs = max(unixMs, min(at-n.ahead, m.sight.UnixMs))
+			unixMs = max(unixMs, min(at-n.ahead, m.server.UnixMs))
 		}
 		if n.votes() && n.heardAt != 0 && (told || n == master || waited) {
 			count++
@@ -116,11 +116,11 @@ func (m *Machine) masterHeard() (unixMs int64, known bool) {
 // tooOld returns why the data of this replica must not replace those of its master, "" if they may.
 func (m *Machine) tooOld() string {
 	const old = "Disconnected from master for longer than allowed. Please check the 'cluster-replica-validity-factor' configuration option."
-	s, age := &m.settings, m.sight.SilentMs
+	s, age := &m.settings, m.server.SilentMs
 	switch {
-	case m.sight.Stopped:
+	case m.server.Stopped:
 		return "The master has data in databases that this node does not have."
-	case s.validMs() == 0, m.sight.MasterEmpty: // a master without data has nothing newer
+	case s.validMs() == 0, m.server.MasterEmpty: // a master without data has nothing newer
 		return ""
 	case age >= 0:
 		if age > s.Timeout {

@@ -13,26 +13,26 @@ import (
 func TestWhichDataMayReplaceThoseOfTheMaster(t *testing.T) {
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	for name, c := range map[string]struct {
-		sight Sight
+		view  ServerView
 		takes bool
 	}{
-		"the master was heard lately":                {Sight{SilentMs: 10}, true},
-		"nobody knows how old the data are":          {Sight{SilentMs: -1}, false},
-		"nobody knows, and the master has no data":   {Sight{SilentMs: -1, MasterEmpty: true}, true},
-		"the data are old, and the master has none":  {Sight{SilentMs: 1_000_000, MasterEmpty: true}, true},
-		"the replica lacks a database":               {Sight{SilentMs: 10, Stopped: true}, false},
-		"the replica has dropped its data":           {Sight{SilentMs: 10, Dropped: true}, false},
-		"the replica has dropped what it had copied": {Sight{SilentMs: 10, Dropped: true, Source: Address{"127.0.0.1", 2}}, false},
-		"the replica has got the data of its master": {Sight{SilentMs: 10, Source: Address{"127.0.0.1", 2}}, true},
+		"the master was heard lately":                {ServerView{SilentMs: 10}, true},
+		"nobody knows how old the data are":          {ServerView{SilentMs: -1}, false},
+		"nobody knows, and the master has no data":   {ServerView{SilentMs: -1, MasterEmpty: true}, true},
+		"the data are old, and the master has none":  {ServerView{SilentMs: 1_000_000, MasterEmpty: true}, true},
+		"the replica lacks a database":               {ServerView{SilentMs: 10, Stopped: true}, false},
+		"the replica has dropped its data":           {ServerView{SilentMs: 10, Dropped: true}, false},
+		"the replica has dropped what it had copied": {ServerView{SilentMs: 10, Dropped: true, Source: Address{"127.0.0.1", 2}}, false},
+		"the replica has got the data of its master": {ServerView{SilentMs: 10, Source: Address{"127.0.0.1", 2}}, true},
 	} {
 		m := New(Settings{Timeout: 1000, ValidityFactor: 10}, 1)
 		if err := m.Load([]byte(a + " 127.0.0.1:1@11 myself,slave " + b + " 0 0 4 connected\n" +
 			b + " 127.0.0.1:2@12 master,fail - 0 0 4 connected 0-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 			t.Fatal(err)
 		}
-		c.sight.UnixMs, c.sight.Offset = 2_000_000, 70
+		c.view.UnixMs, c.view.Offset = 2_000_000, 70
 		m.Adopt(true, nil)
-		m.Tick(100, c.sight)
+		m.Tick(100, c.view)
 		begins := slices.ContainsFunc(take(m).notices, func(n Notice) bool { return strings.HasPrefix(n.Text, "Start of election") })
 		if begins != c.takes {
 			t.Errorf("%s: the replica wants to take over: %t", name, begins)
@@ -61,19 +61,19 @@ func TestAgeByClocksOfRedisNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		sight := Sight{UnixMs: now, Offset: 70, SilentMs: -1}
-		m.Tick(100, sight)
+		view := ServerView{UnixMs: now, Offset: 70, SilentMs: -1}
+		m.Tick(100, view)
 		for i := range 2 {
-			m.Step(100, sight, Accepted{Link: Inbound | LinkID(i), Local: "127.0.0.1", Remote: "127.0.0.1"})
+			m.Step(100, view, Accepted{Link: Inbound | LinkID(i), Local: "127.0.0.1", Remote: "127.0.0.1"})
 		}
 		for _, at := range []int64{100, 7600} { // the first answer of this node is what the second packet tells about
-			sight.UnixMs = now + at - 100
+			view.UnixMs = now + at - 100
 			for i, id := range []string{b, c} {
 				sender := m.Find([]byte(id))
 				p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: sender.ID, Slots: sender.slots, ConfigEpoch: sender.ConfigEpoch, Epoch: 6, Flags: bus.Master})
 				p = bus.AppendGossip(p, &bus.Gossip{ID: m.self.master.ID, PongSec: uint32((test.heardMs + test.wrongMs) / 1000), Flags: bus.Master | bus.Down})
 				p = bus.AppendGossip(p, &bus.Gossip{ID: m.self.ID, PongSec: uint32((now + test.wrongMs) / 1000), Flags: bus.Replica})
-				m.Step(at, sight, &Received{Link: Inbound | LinkID(i), Packet: bus.Finish(p)})
+				m.Step(at, view, &Received{Link: Inbound | LinkID(i), Packet: bus.Finish(p)})
 			}
 		}
 		if why := m.tooOld(); why == "" != test.takes {

@@ -123,7 +123,7 @@ func (m *Machine) readBans(sender *Node) {
 
 // banish removes a node from the cluster and from this node's group, and keeps it from coming back for a while.
 func (m *Machine) banish(n *Node, span ban) {
-	if m.sight.Group.InGroup {
+	if m.server.Group.InGroup {
 		m.act(DataAction{Kind: DismissNode, Node: n.ID})
 	}
 	m.bans.add(n.ID, span)

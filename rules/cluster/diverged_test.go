@@ -27,7 +27,7 @@ func TestDivergedReplicaIsTheLastResort(t *testing.T) {
 		}
 		m.Adopt(true, nil)
 		m.Find([]byte(other)).Offset = c.offset
-		m.Tick(100, Sight{UnixMs: 2_000_000, SilentMs: 10, Diverged: true})
+		m.Tick(100, ServerView{UnixMs: 2_000_000, SilentMs: 10, Diverged: true})
 		begins := slices.ContainsFunc(take(m).notices, func(n Notice) bool { return strings.HasPrefix(n.Text, "Start of election") })
 		if begins != c.takes {
 			t.Errorf("%s: the replica wants to take over: %t", name, begins)

@@ -54,7 +54,7 @@ func (m *Machine) elect() {
 	master := m.self.master
 	m.checkOffset()
 	m.followGroup()
-	isManual, grouped := m.manual.isReady(), m.sight.Group.InGroup // the group gives its master the newest data
+	isManual, grouped := m.manual.isReady(), m.server.Group.InGroup // the group gives its master the newest data
 	if master == nil || !m.canReplace(master) || !isManual && (!master.is(bus.Down) || m.settings.NoFailover) {
 		m.election.reason = ""
 		return
@@ -71,11 +71,11 @@ func (m *Machine) elect() {
 		m.explain(reason)
 		return
 	}
-	if !isManual && !grouped && m.sight.Diverged && m.hasSoundSibling() {
+	if !isManual && !grouped && m.server.Diverged && m.hasSoundSibling() {
 		m.explain("This replica has diverged from its master, and another replica has not.")
 		return
 	}
-	if !isManual && m.sight.Ending {
+	if !isManual && m.server.Ending {
 		m.explain("This node is shutting down.")
 		return
 	}
@@ -141,7 +141,7 @@ func (m *Machine) isOvertaken() bool {
 func (m *Machine) oldMasterStops() int64 {
 	master := m.self.master
 	tooEarly := master.failedAt-master.heardAt < master.timeout
-	if !m.health.mixed || !tooEarly || master.heardAt > master.failedAt || master.resigned || m.sight.MasterEmpty {
+	if !m.health.mixed || !tooEarly || master.heardAt > master.failedAt || master.resigned || m.server.MasterEmpty {
 		return 0
 	}
 	return master.failedAt + master.timeout
@@ -163,7 +163,7 @@ func (m *Machine) schedule(atOnce bool) {
 		e.earliest = m.now + start + int64(m.random.Intn(int(start)+1))
 		e.at = e.earliest + int64(e.rank)*rankDelay + e.shards*shardDelay
 	}
-	m.log(logx.LevelNotice, "Start of election delayed for %d milliseconds (rank #%d, offset %d).", e.at-m.now, e.rank, m.sight.Offset)
+	m.log(logx.LevelNotice, "Start of election delayed for %d milliseconds (rank #%d, offset %d).", e.at-m.now, e.rank, m.server.Offset)
 	m.pong(true, machine.Unsaved) // the other replicas learn the offset
 }
 
@@ -175,7 +175,7 @@ func (m *Machine) rank() int {
 		if r == m.self || r.is(bus.NoFailover|bus.Down|bus.MaybeDown) {
 			continue
 		}
-		if r.Offset > m.sight.Offset || r.Offset == m.sight.Offset && bytes.Compare(r.ID[:], m.self.ID[:]) < 0 {
+		if r.Offset > m.server.Offset || r.Offset == m.server.Offset && bytes.Compare(r.ID[:], m.self.ID[:]) < 0 {
 			rank++
 		}
 	}
@@ -241,7 +241,7 @@ func (m *Machine) askForVotes(master *Node) {
 		m.callDown(master)
 	}
 	request := m.header(bus.VoteRequest, 0)
-	if m.manual.isReady() || m.sight.MasterEmpty { // a master that has only been asked to pause writes may not have done so
+	if m.manual.isReady() || m.server.MasterEmpty { // a master that has only been asked to pause writes may not have done so
 		bus.SetMark(request, bus.Forced)
 	}
 	m.broadcast(request, machine.Synced)

@@ -245,7 +245,7 @@ func (m *Machine) updateHealth() {
 	if isMaster && !h.ok && m.booting(m.now) {
 		return
 	}
-	mayServe := !m.IsCopy() && !m.standsAside() && !m.sight.Recovering && m.siteAllowsServing()
+	mayServe := !m.IsCopy() && !m.standsAside() && !m.server.Recovering && m.siteAllowsServing()
 	ok := mayServe && (!m.settings.NeedsAllSlots || m.covered())
 	if reachable < m.majority() {
 		ok = false

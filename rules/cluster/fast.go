@@ -30,7 +30,7 @@ func (m *Machine) allFailOverFast() bool {
 }
 
 // hasFastGroup reports whether the rules of this file apply to this node's shard.
-func (m *Machine) hasFastGroup() bool { return m.sight.Group.InGroup && m.allFailOverFast() }
+func (m *Machine) hasFastGroup() bool { return m.server.Group.InGroup && m.allFailOverFast() }
 
 // watchCrash suspects a synchronous master whose process seems to have ended.
 func (m *Machine) watchCrash(e LinkDown) {
@@ -54,7 +54,7 @@ func (m *Machine) watchCrash(e LinkDown) {
 func (m *Machine) isReplaceableByGroup(n *Node) bool {
 	survivors, candidates := 0, 0
 	for _, r := range n.replicas {
-		isMember := r.member || r == m.self && m.sight.Group.InGroup
+		isMember := r.member || r == m.self && m.server.Group.InGroup
 		if !isMember || r.is(bus.MaybeDown|bus.Down) || r.crash.Suspected() {
 			continue
 		}

@@ -73,7 +73,7 @@ func (m *Machine) unixMs(at int64) int64 {
 	if at == 0 {
 		return 0
 	}
-	return m.sight.UnixMs - (m.now - at)
+	return m.server.UnixMs - (m.now - at)
 }
 
 func (m *Machine) unixSec(at int64) uint32 { return uint32(m.unixMs(at) / 1000) }
@@ -123,7 +123,7 @@ func (m *Machine) compareGossip(n *Node, g *bus.GossipView) {
 	if g.Flags&(bus.Down|bus.MaybeDown) != 0 {
 		return
 	}
-	m.believe(n, int64(g.PongSec)*1000-m.sight.UnixMs+m.now)
+	m.believe(n, int64(g.PongSec)*1000-m.server.UnixMs+m.now)
 	// Two nodes that have swapped their addresses reach only themselves. A recovering master cannot wait for the node timeout.
 	moved := n.is(bus.NoAddress) && n.taken != Address{string(g.Addr), g.BusPort}
 	if !(moved || n.is(bus.Down|bus.MaybeDown)) || g.Flags&bus.NoAddress != 0 {

@@ -25,8 +25,8 @@ const (
 	twinMs             = 2000 // time after which a replaced master has heard of its successor
 )
 
-// GroupSight is what a node must know of its group.
-type GroupSight struct {
+// GroupView is what a node must know of its group.
+type GroupView struct {
 	InGroup           bool                   // the node belongs to a group
 	Name              string                 // name of the group; the epochs of another one count from 1 again
 	Epoch             uint64                 // epoch in which the node leads its group and may serve its slots; 0 if there is none
@@ -71,7 +71,7 @@ func (m *Machine) GroupChanged() {
 // tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
 // on an outsider, so that no node counts on its promotion.
 func (m *Machine) tellMembership() {
-	if on := m.sight.Group.InGroup; on != m.group.member {
+	if on := m.server.Group.InGroup; on != m.group.member {
 		m.group.member = on
 		m.pong(true, machine.Unsaved)
 	}
@@ -81,7 +81,7 @@ func (m *Machine) tellMembership() {
 // isOutsider reports whether this replica lacks min-sync-replicas, while its master and another replica are a group. After a start it
 // may hear only that replica.
 func (m *Machine) isOutsider() bool {
-	g, master := &m.sight.Group, m.self.master
+	g, master := &m.server.Group, m.self.master
 	if master == nil || g.InGroup || g.NotJoined {
 		return false
 	}
@@ -91,7 +91,7 @@ func (m *Machine) isOutsider() bool {
 
 // leadsGroup reports whether this replica has won an election that entitles it to its master's slots.
 func (m *Machine) leadsGroup() bool {
-	g := &m.sight.Group
+	g := &m.server.Group
 	if g.Epoch <= 1 || g.FounderOnly {
 		return false // it leads no group, or one that it has founded, which has none of the shard's data
 	}
@@ -103,7 +103,7 @@ func (m *Machine) leadsGroup() bool {
 
 // isMember reports whether the group of this node lists a node.
 func (m *Machine) isMember(n *Node) bool {
-	lists := m.sight.Group.IsMember
+	lists := m.server.Group.IsMember
 	return lists != nil && lists(n.ID.String())
 }
 
@@ -113,7 +113,7 @@ func (m *Machine) isMember(n *Node) bool {
 // Without this rule, a replica that wins an election in shard A and then gets CLUSTER REPLICATE would ask for the slots of shard B,
 // with the data of A.
 func (m *Machine) inTransit() bool {
-	g, master := &m.sight.Group, m.self.master
+	g, master := &m.server.Group, m.self.master
 	if !g.InGroup || master == nil || m.isMember(master) {
 		return false
 	}
@@ -130,13 +130,13 @@ func (m *Machine) memberServes() bool {
 // Without this rule, a replica that restarts without its group file while the master is down would be promoted as in a cluster without
 // groups. The writes that another replica has acknowledged meanwhile would be lost.
 func (m *Machine) mayLackWrites() bool {
-	g := &m.sight.Group
+	g := &m.server.Group
 	if g.MayLackWrites || m.isOutsider() {
 		return true
 	}
 
 	// The master had no group before this node's start. It may have formed one with another replica since.
-	neverLinked := m.sight.SilentMs < 0
+	neverLinked := m.server.SilentMs < 0
 	return g.NotJoined && neverLinked && len(m.self.master.replicas) > 1
 }
 
@@ -144,7 +144,7 @@ func (m *Machine) mayLackWrites() bool {
 // same one, as after a soft reset of Redis. Members tell by that ID whom they may follow. Two masters of one shard, as in a failover, claim
 // the same slots, or one of them soon follows the other.
 func (m *Machine) resolveShardCollision(n *Node) {
-	g := &m.sight.Group
+	g := &m.server.Group
 	switch {
 	case n.Shard != m.self.Shard || !n.is(bus.Master) || !m.self.votes() || g.Epoch == 0 || g.VotersIfQuorumLost > 0 || m.isMember(n),
 		m.slots.outdated(n, m.packet.ConfigEpoch, (*slot.Set)(m.packet.Claims)) < slot.Count:
@@ -163,13 +163,13 @@ func (m *Machine) resolveShardCollision(n *Node) {
 // slot that comes to its shard, or its group may have taken that slot. So a group replaces it, unless the shard has another master.
 // After a salvage the master is no member any more.
 func (m *Machine) canReplace(master *Node) bool {
-	return master.slotCount > 0 || m.sight.Group.InGroup && (m.isMember(master) || m.leadsGroup()) && !m.memberServes()
+	return master.slotCount > 0 || m.server.Group.InGroup && (m.isMember(master) || m.leadsGroup()) && !m.memberServes()
 }
 
 // followLeader makes a member of a shard without slots follow the master that has won the election of its group. No claim tells of
 // such a failover.
 func (m *Machine) followLeader() {
-	g, own := &m.sight.Group, m.self.leader()
+	g, own := &m.server.Group, m.self.leader()
 	if g.Leader == "" || g.Epoch != 0 || own.slotCount > 0 {
 		return
 	}
@@ -194,7 +194,7 @@ func (m *Machine) askGroup() {
 	m.explain("Waiting for the election in the group of min-sync-replicas.")
 	ordered := m.manual.isReady() && !m.manual.unasked
 	ready := m.group.askedAt == 0 || m.now-m.group.askedAt >= leadAgainMs
-	if ready && !m.inTransit() && (ordered || !m.sight.Group.OtherCandidate) {
+	if ready && !m.inTransit() && (ordered || !m.server.Group.OtherCandidate) {
 		m.group.askedAt = m.now
 		m.act(DataAction{Kind: LeadGroup, Planned: m.manual.isPlanned()})
 	}
@@ -205,7 +205,7 @@ func (m *Machine) askGroup() {
 // Without this rule, a slot would stay with its former owner if the master imported it and failed before this node heard the claim. The
 // writes that this shard has acknowledged for the slot would be out of reach.
 func (m *Machine) claimTaken() {
-	taken := m.sight.Group.Taken
+	taken := m.server.Group.Taken
 	if taken == nil {
 		return
 	}
@@ -260,7 +260,7 @@ func (m *Machine) ServedByShardOf(s int, id []byte) bool {
 // it: an election may come between the claim and CLUSTER SETSLOT NODE.
 func (m *Machine) forgetEndedMoves() {
 	o := &m.slots
-	if open := len(o.migrating) + len(o.importing); open > 0 && m.sight.Group.InGroup && m.sight.Group.Epoch == 0 && m.self.master != nil {
+	if open := len(o.migrating) + len(o.importing); open > 0 && m.server.Group.InGroup && m.server.Group.Epoch == 0 && m.self.master != nil {
 		o.keepMoves(m.self.master)
 		if len(o.migrating)+len(o.importing) < open {
 			m.changed(doState)
@@ -273,7 +273,7 @@ func (m *Machine) forgetEndedMoves() {
 // down. But if a member serves slots, a master outside of the group is of another shard with the same ID. Where the members are not
 // known as nodes, claimant comes first: the master that has just taken the last slots.
 func (m *Machine) successorInGroup(claimant *Node) (successor *Node) {
-	if !m.sight.Group.InGroup || m.self.leader().slotCount > 0 {
+	if !m.server.Group.InGroup || m.self.leader().slotCount > 0 {
 		return nil
 	}
 	anyMember := m.memberServes()
@@ -338,7 +338,7 @@ func (m *Machine) watchStrangers() {
 		}
 	}
 	switch {
-	case m.sight.Group.Epoch == 0 || !m.self.votes() || candidates <= m.sight.Group.Followers:
+	case m.server.Group.Epoch == 0 || !m.self.votes() || candidates <= m.server.Group.Followers:
 		g.strangerAt, g.warned = 0, false
 	case g.strangerAt == 0:
 		g.strangerAt = m.now
@@ -356,7 +356,7 @@ func (m *Machine) HasStranger() bool { return m.group.warned }
 // Without this rule, a partition between a master and its replicas alone would stop writes for as long as it lasts: the master commits
 // nothing, and the other masters, which still reach it, see no failure.
 func (m *Machine) resign() {
-	g, voters := &m.group, m.sight.Group.VotersIfQuorumLost
+	g, voters := &m.group, m.server.Group.VotersIfQuorumLost
 	if voters == 0 || !m.self.votes() || !m.electionPossible(voters) {
 		g.quorumLostAt = 0
 		return

@@ -19,15 +19,15 @@ func TestMemberFollowsTheSuccessorAndNotATwin(t *testing.T) {
 	lines := own + " 127.0.0.1:1@11" + shard + " myself,slave " + old + " 0 0 4 connected\n" + old + " 127.0.0.1:2@12" + shard + " master - 0 0 4 connected 0-99\n" +
 		successor + " 127.0.0.1:3@13" + shard + " slave " + old + " 0 0 4 connected\n"
 	for _, text := range []string{twinLine + lines, lines + twinLine} {
-		m, sight := New(Settings{Timeout: 1000}, 1), Sight{Group: GroupSight{InGroup: true}}
+		m, view := New(Settings{Timeout: 1000}, 1), ServerView{Group: GroupView{InGroup: true}}
 		if err := m.Load([]byte(text + "vars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
 		slots, want := *m.Find([]byte(old)).slots, m.Find([]byte(successor))
 		promoted := bus.Header{Type: bus.Ping, Sender: want.ID, Epoch: 5, ConfigEpoch: 5, Flags: bus.Master, Slots: &slots}
-		m.Step(100, sight, Accepted{Link: Inbound})
-		m.Step(100, sight, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
+		m.Step(100, view, Accepted{Link: Inbound})
+		m.Step(100, view, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
 		if m.self.master != want {
 			t.Errorf("the replica follows %s", m.self.master.ID)
 		}
@@ -54,7 +54,7 @@ func TestNewMasterClaimsWhatItsGroupHasImported(t *testing.T) {
 	m, _ := replicaOfTwoShards(t)
 	var imported slot.Set
 	imported.Add(100)
-	m.Change(100, Sight{Group: GroupSight{InGroup: true, Epoch: 2, Taken: &imported}}, func() {
+	m.Change(100, ServerView{Group: GroupView{InGroup: true, Epoch: 2, Taken: &imported}}, func() {
 		if err := m.Failover(false, true); err != nil {
 			t.Fatal(err)
 		}
@@ -67,11 +67,11 @@ func TestNewMasterClaimsWhatItsGroupHasImported(t *testing.T) {
 func TestOnlyAnElectionInTheOwnShardLeadsToVotes(t *testing.T) {
 	for _, moved := range []bool{false, true} {
 		m, other := replicaOfTwoShards(t)
-		won := GroupSight{InGroup: true, Epoch: 2, Shard: m.self.Shard.String()}
+		won := GroupView{InGroup: true, Epoch: 2, Shard: m.self.Shard.String()}
 		if moved {
 			won.Shard = other
 		}
-		m.Change(100, Sight{Group: won}, m.GroupChanged)
+		m.Change(100, ServerView{Group: won}, m.GroupChanged)
 		if m.election.asked == moved {
 			t.Errorf("moved since its election: %t; asks for votes: %t", moved, m.election.asked)
 		}
@@ -81,18 +81,18 @@ func TestOnlyAnElectionInTheOwnShardLeadsToVotes(t *testing.T) {
 // The cluster may demote a master before its group has heard of that.
 func TestDemotedMasterDoesNotAskForItsSlotsBack(t *testing.T) {
 	m, successor := impairedMaster(t, serving.OK)
-	sight := Sight{Offset: 70, Group: GroupSight{InGroup: true, Name: "g", Epoch: 2}}
+	view := ServerView{Offset: 70, Group: GroupView{InGroup: true, Name: "g", Epoch: 2}}
 	slots := *m.self.slots
 	promoted := bus.Header{Type: bus.Ping, Sender: successor.ID, Epoch: 7, ConfigEpoch: 7, Flags: bus.Master, Slots: &slots}
-	m.Step(200, sight, Accepted{Link: Inbound})
-	m.Step(200, sight, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
-	m.Tick(300, sight)
+	m.Step(200, view, Accepted{Link: Inbound})
+	m.Step(200, view, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &promoted))})
+	m.Tick(300, view)
 	if m.self.master != successor || m.election.asked {
 		t.Fatalf("it follows its successor: %t; it asks for votes: %t", m.self.master == successor, m.election.asked)
 	}
 
-	sight.Group.Epoch = 4
-	m.Tick(400, sight)
+	view.Group.Epoch = 4
+	m.Tick(400, view)
 	if !m.election.asked {
 		t.Error("it has won a later election, and does not ask for votes")
 	}
@@ -110,7 +110,7 @@ func TestGroupIsToldOfAPlannedFailover(t *testing.T) {
 	} {
 		m, _ := replicaOfTwoShards(t)
 		m.manual = test.manual
-		m.Tick(100, Sight{Offset: 70, Linked: true, Group: GroupSight{InGroup: true}})
+		m.Tick(100, ServerView{Offset: 70, Linked: true, Group: GroupView{InGroup: true}})
 		if actions := take(m).data; !slices.Contains(actions, DataAction{Kind: LeadGroup, Planned: test.planned}) {
 			t.Errorf("%s: %+v", name, actions)
 		}

@@ -42,7 +42,7 @@ type lacks struct {
 // noteGain notes that the master of this node's shard gets a slot from another shard. This node may have just started, and learn at
 // once that it is a replica now.
 func (m *Machine) noteGain(s int) {
-	follows := m.sight.Linked && m.sight.SilentMs <= lackFreshMs && !m.data.foreign
+	follows := m.server.Linked && m.server.SilentMs <= lackFreshMs && !m.data.foreign
 	follows = follows && m.self.isActive() // a migration may give up waiting for a distant standby
 	if owner := m.slots.owner[s]; owner != nil && owner.Shard != m.self.Shard && !follows {
 		m.data.lacks.slots.Add(s)
@@ -63,8 +63,8 @@ func (m *Machine) noteMasterEnd() {
 			return
 		}
 	}
-	silent := m.sight.SilentMs
-	justUnlinked := !m.sight.Linked && silent >= 0 && silent <= lackJustMs
+	silent := m.server.SilentMs
+	justUnlinked := !m.server.Linked && silent >= 0 && silent <= lackJustMs
 	l.upTo, l.position = m.packet.Offset, told
 	l.sameRun = !told.Known() && justUnlinked && m.packetVia.since+lackOlderMs <= m.now-silent
 }
@@ -85,19 +85,19 @@ func (m *Machine) hasLackedKeys() bool {
 	if l.upTo < 0 || m.data.foreign {
 		return false
 	}
-	switch lineage.Compare(m.sight.Position, l.position) {
+	switch lineage.Compare(m.server.Position, l.position) {
 	case lineage.Equal, lineage.Ahead:
 		return true
 	case lineage.Unknown:
-		follows := m.sight.Linked || l.sameRun
-		return follows && m.sight.Source == m.AddressOf(m.self.master) && m.sight.Offset >= l.upTo
+		follows := m.server.Linked || l.sameRun
+		return follows && m.server.Source == m.AddressOf(m.self.master) && m.server.Offset >= l.upTo
 	}
 	return false
 }
 
 // inherits reports whether this replica, which replaces its master, takes a slot over. A replica that was told to do so takes all.
 func (m *Machine) inherits(s int) bool {
-	return m.manual.isReady() || m.sight.MasterEmpty || !m.data.lacks.slots.Has(s)
+	return m.manual.isReady() || m.server.MasterEmpty || !m.data.lacks.slots.Has(s)
 }
 
 // inheritsAny reports whether this replica has something to take over.

@@ -20,24 +20,24 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 		m.Adopt(true, nil)
 		return m
 	}
-	linked := Sight{UnixMs: 2_000_000, Offset: 70, Linked: true, Source: Address{"127.0.0.1", 2}}
+	linked := ServerView{UnixMs: 2_000_000, Offset: 70, Linked: true, Source: Address{"127.0.0.1", 2}}
 	for name, test := range map[string]struct {
-		sight    Sight // when the master gets slot 7
-		restarts bool  // the replica starts again then
-		catches  int64 // offset of the replica afterwards; 0: it does not reach the master
-		told     bool  // the replica is told to take over
-		takes    bool  // the node serves slot 7
+		view     ServerView // when the master gets slot 7
+		restarts bool       // the replica starts again then
+		catches  int64      // offset of the replica afterwards; 0: it does not reach the master
+		told     bool       // the replica is told to take over
+		takes    bool       // the node serves slot 7
 	}{
-		"the replica follows":                  {sight: linked, takes: true},
-		"the replica is away":                  {sight: Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}},
-		"the replica starts again":             {sight: Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true},
-		"the replica is behind":                {sight: Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, catches: 80},
-		"the replica has caught up":            {sight: Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true, catches: 90, takes: true},
-		"the replica is told, whatever it has": {sight: Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, told: true, takes: true},
+		"the replica follows":                  {view: linked, takes: true},
+		"the replica is away":                  {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}},
+		"the replica starts again":             {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true},
+		"the replica is behind":                {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, catches: 80},
+		"the replica has caught up":            {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true, catches: 90, takes: true},
+		"the replica is told, whatever it has": {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, told: true, takes: true},
 	} {
 		m := load(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" + b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 20-16383\n" +
 			c + " 127.0.0.1:3@13,,shard-id=" + c + " master - 0 0 5 connected 0-19\nvars currentEpoch 5 lastVoteEpoch 0\n")
-		m.Tick(100, test.sight)
+		m.Tick(100, test.view)
 		master := m.self.master
 		claims := *master.slots
 		claims.Add(7)
@@ -47,12 +47,12 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 			master = m.self.master
 		}
 		if test.catches != 0 {
-			m.Step(100, test.sight, Accepted{Link: Inbound})
+			m.Step(100, test.view, Accepted{Link: Inbound})
 			p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: 90})
-			m.Step(100, test.sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
-			sight := linked
-			sight.Offset = test.catches
-			m.Tick(200, sight)
+			m.Step(100, test.view, &Received{Link: Inbound, Packet: bus.Finish(p)})
+			view := linked
+			view.Offset = test.catches
+			m.Tick(200, view)
 		}
 		m.manual.ready, m.manual.until = test.told, 300
 		m.takeOver()
@@ -76,13 +76,13 @@ func TestReplicaThatHasJustLostItsLinkGoesByItsOffset(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		sight := Sight{UnixMs: 2_000_000, Offset: test.offset, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
+		view := ServerView{UnixMs: 2_000_000, Offset: test.offset, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
 		claims := *m.self.master.slots
 		claims.Add(7)
-		m.Step(6000-test.busLinkMs, sight, Accepted{Link: Inbound})
+		m.Step(6000-test.busLinkMs, view, Accepted{Link: Inbound})
 		p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: m.self.master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: 90})
-		m.Step(6000, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
-		m.Tick(6100, sight)
+		m.Step(6000, view, &Received{Link: Inbound, Packet: bus.Finish(p)})
+		m.Tick(6100, view)
 		m.takeOver()
 		if got := m.OwnerOf(7) == m.self; got != test.takes {
 			t.Errorf("%+v: it serves the slot: %t", test, got)
@@ -156,19 +156,19 @@ func TestReplicaComparesItsLineageWithTheMasters(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		sight := Sight{UnixMs: 2_000_000, Offset: test.own.Offset, Position: test.own, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
+		view := ServerView{UnixMs: 2_000_000, Offset: test.own.Offset, Position: test.own, SilentMs: test.silentMs, Source: Address{"127.0.0.1", 2}}
 		master := m.self.master
 		claims := *master.slots
 		claims.Add(7)
-		m.Step(1000, sight, Accepted{Link: Inbound})
+		m.Step(1000, view, Accepted{Link: Inbound})
 		for _, told := range test.told {
 			p := bus.AppendHeader(nil, &bus.Header{
 				Type: bus.Ping, Sender: master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: told.Offset, Marks: bus.Extensions,
 			})
 			p = bus.AppendExtensions(p, &bus.Extension{Shard: master.Shard, Position: told})
-			m.Step(6000, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
+			m.Step(6000, view, &Received{Link: Inbound, Packet: bus.Finish(p)})
 		}
-		m.Tick(6100, sight)
+		m.Tick(6100, view)
 		m.takeOver()
 		if got := m.OwnerOf(7) == m.self; got != test.takes {
 			t.Errorf("%s: it serves the slot: %t", name, got)

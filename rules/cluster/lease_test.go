@@ -13,20 +13,20 @@ func TestReplacedMasterGetsNoNewLease(t *testing.T) {
 	m, successor := impairedMaster(t, serving.OK)
 	slots := *m.self.slots
 	const now = 60_000
-	m.Tick(200, Sight{})
+	m.Tick(200, ServerView{})
 	m.Take()
 	if m.lease.told <= 200 || m.lease.told >= now {
 		t.Fatalf("the master has a lease until %d", m.lease.told)
 	}
 
 	h := bus.Header{Type: bus.Ping, Sender: successor.ID, Flags: bus.Master, Epoch: 7, ConfigEpoch: 7, Slots: &slots}
-	m.Step(now, Sight{}, Accepted{Link: Inbound})
-	m.Step(now, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
+	m.Step(now, ServerView{}, Accepted{Link: Inbound})
+	m.Step(now, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
 	if m.HasSlots() {
 		t.Fatal("the master has kept its slots")
 	}
 	for ms := int64(0); ms < 1000; ms += tickMs {
-		m.Tick(now+ms, Sight{})
+		m.Tick(now+ms, ServerView{})
 		for _, out := range m.Take() {
 			if lease, ok := out.Do.(Lease); ok && lease.Until > now {
 				t.Fatalf("after %d ms the node has a lease until %d", ms, lease.Until)

@@ -61,7 +61,7 @@ func (m *Machine) Lines() []byte {
 }
 
 // NodeLines returns the reply of CLUSTER NODES.
-func (m *Machine) NodeLines(now int64, s Sight, to Viewer) []byte {
+func (m *Machine) NodeLines(now int64, s ServerView, to Viewer) []byte {
 	m.observe(now, s)
 	b := make([]byte, 0, m.textLen)
 	for _, n := range m.list {

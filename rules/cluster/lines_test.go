@@ -28,7 +28,7 @@ func TestTimesOfAWrongClockAreForgotten(t *testing.T) {
 		b + " 127.0.0.1:2@12 master - 0 9000000000000 4 connected 100-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 		t.Fatal(err)
 	}
-	m.observe(50, Sight{UnixMs: 1_700_000_000_000})
+	m.observe(50, ServerView{UnixMs: 1_700_000_000_000})
 	m.answered(m.Find([]byte(b)))
 	if lines := string(m.Lines()); !strings.Contains(lines, " master - 0 1700000000000 4 ") {
 		t.Errorf("%s", lines)

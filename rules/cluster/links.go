@@ -56,7 +56,7 @@ func (m *Machine) connect(n *Node) {
 	}
 	m.lastLink++
 	n.dialedAt = m.now
-	n.out = &busLink{id: m.lastLink, node: n, since: m.now, madeAt: m.sight.UnixMs, named: named}
+	n.out = &busLink{id: m.lastLink, node: n, since: m.now, madeAt: m.server.UnixMs, named: named}
 	if !n.is(bus.NoAddress) {
 		n.lastPort = n.BusPort
 	}
@@ -80,7 +80,7 @@ func (m *Machine) linkUp(e LinkUp) {
 		return
 	}
 	l.open, l.local, l.remote, l.since = true, e.Local, e.Remote, m.now
-	l.madeAt = m.sight.UnixMs
+	l.madeAt = m.server.UnixMs
 	if l.node.heardAt != 0 || l.node.unreachable() { // else it is a new node
 		m.noteOutage()
 	}
@@ -184,10 +184,10 @@ func (m *Machine) Publish(msg Message) {
 func (m *Machine) header(t bus.Type, nodes int) []byte {
 	self, leader, s := m.self, m.self.leader(), &m.settings
 	h := bus.Header{
-		Type: t, Epoch: m.epoch, ConfigEpoch: leader.ConfigEpoch, Offset: m.sight.Offset, Sender: self.ID, Slots: leader.slots,
+		Type: t, Epoch: m.epoch, ConfigEpoch: leader.ConfigEpoch, Offset: m.server.Offset, Sender: self.ID, Slots: leader.slots,
 		IP: s.AnnounceIP, Port: self.port(s.TLS), OtherPort: self.port(!s.TLS), BusPort: self.BusPort,
 		Flags: self.Flags, Failing: !m.health.ok, Pardons: true, Timeout: s.timeout(), Waives: m.now < m.lease.since,
-		UnixMs: m.sight.UnixMs, Member: m.sight.Group.InGroup, SiteRole: self.siteRole, Fence: m.site.fence, Freshness: m.freshness(),
+		UnixMs: m.server.UnixMs, Member: m.server.Group.InGroup, SiteRole: self.siteRole, Fence: m.site.fence, Freshness: m.freshness(),
 		Fast: s.FastFailover,
 	}
 	_, h.Roster = m.order()
@@ -256,8 +256,8 @@ func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
 			e.Placement = m.ownPlacement()
 		}
 		if l.node != nil && l.node.pardons && l.node.Shard == m.self.Shard {
-			e.Position = m.sight.Position
-			e.Serving = bus.Serving{Reason: m.sight.Serving.Reason, Successor: m.yield.successor}
+			e.Position = m.server.Position
+			e.Serving = bus.Serving{Reason: m.server.Serving.Reason, Successor: m.yield.successor}
 		}
 		b = bus.AppendExtensions(b, &e)
 	}

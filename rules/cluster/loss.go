@@ -62,7 +62,7 @@ func (m *Machine) awaitSuccessor() {
 	}
 	waited := m.now - m.health.firstAt
 	switch {
-	case m.sight.Group.InGroup: // the group gives the data back
+	case m.server.Group.InGroup: // the group gives the data back
 		l.suspected = false
 		m.changed(doState)
 	case l.fetches, !saved && m.awaitsStandby():
@@ -71,7 +71,7 @@ func (m *Machine) awaitSuccessor() {
 		l.suspected = false
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")
 		m.changed(doState)
-	case m.sight.Recovering && !m.self.hasSuccessor() && waited <= lossWait: // fetchesAll needs a packet of each replica
+	case m.server.Recovering && !m.self.hasSuccessor() && waited <= lossWait: // fetchesAll needs a packet of each replica
 	case saved && (waited > lossWait || m.connected()) && (l.toldAt == 0 || m.now-l.toldAt >= lossRepeat):
 		if l.toldAt == 0 {
 			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica that has the data is promoted.")
@@ -85,7 +85,7 @@ func (m *Machine) awaitSuccessor() {
 // it offers empty data to its replicas, which only those of kvorum refuse.
 func (m *Machine) fetchesAll() bool {
 	objects := func(r *Node) bool { return !r.is(bus.NoFailover) || !r.pardons }
-	return m.sight.Recovering && m.loss.toldAt == 0 && !slices.ContainsFunc(m.self.replicas, objects)
+	return m.server.Recovering && m.loss.toldAt == 0 && !slices.ContainsFunc(m.self.replicas, objects)
 }
 
 // Recovered is Adopt for a master whose recovery from its replicas has ended.
@@ -112,7 +112,7 @@ func (m *Machine) callDown(n *Node) {
 
 // accuseEmpty calls the master of this replica down if it has lost its data.
 func (m *Machine) accuseEmpty() {
-	if master := m.self.master; m.sight.MasterEmpty && master != nil && !master.is(bus.Down) {
+	if master := m.self.master; m.server.MasterEmpty && master != nil && !master.is(bus.Down) {
 		m.log(logx.LevelWarning, "Master %s has lost its data, which this replica has.", master.describe())
 		m.markDown(master)
 		m.callDown(master)

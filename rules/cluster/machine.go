@@ -70,7 +70,7 @@ func (m *Machine) announce() {
 }
 
 // observe takes over the time and what is to be known of the data.
-func (m *Machine) observe(now int64, s Sight) {
+func (m *Machine) observe(now int64, s ServerView) {
 	m.verdicts.checked = false
 	if master := m.self.master; s.Dropped {
 		m.data.foreign = true
@@ -83,7 +83,7 @@ func (m *Machine) observe(now int64, s Sight) {
 	if filled := s.Offset != 0; filled != m.data.filled {
 		m.data.filled, m.dirty = filled, true // the View has replicas with data only
 	}
-	m.now, m.sight = now, s
+	m.now, m.server = now, s
 	if s.Group.Epoch != 0 && m.self.master == nil {
 		m.group.servedIn, m.group.served = s.Group.Epoch, s.Group.Name
 	}
@@ -94,7 +94,7 @@ func (m *Machine) observe(now int64, s Sight) {
 }
 
 // Step gives the machine an event.
-func (m *Machine) Step(now int64, s Sight, e Event) {
+func (m *Machine) Step(now int64, s ServerView, e Event) {
 	m.observe(now, s)
 	m.checkManual() // Tick may be late, and a vote that comes then does not count any more
 	switch e := e.(type) {
@@ -115,7 +115,7 @@ func (m *Machine) Step(now int64, s Sight, e Event) {
 }
 
 // Tick lets the machine do what is due.
-func (m *Machine) Tick(now int64, s Sight) {
+func (m *Machine) Tick(now int64, s ServerView) {
 	m.observe(now, s)
 	m.wakeAt = now + max(min(m.settings.Timeout/restShare, restMs), tickMs)
 	if m.IsCopy() {
@@ -163,7 +163,7 @@ func (m *Machine) Tick(now int64, s Sight) {
 // Deadline returns the time at which Tick must be called.
 func (m *Machine) Deadline() int64 {
 	master := m.self.master
-	if !m.health.ok || m.gaps || m.detection.suspects > 0 || m.manual.until != 0 || m.voting.later != nil || len(m.newcomers) > 0 || m.sight.MasterEmpty ||
+	if !m.health.ok || m.gaps || m.detection.suspects > 0 || m.manual.until != 0 || m.voting.later != nil || len(m.newcomers) > 0 || m.server.MasterEmpty ||
 		master != nil && (!m.following || m.leadsGroup() || master.is(bus.Down)) {
 		return min(m.wakeAt, m.now+tickMs)
 	}
@@ -174,7 +174,7 @@ func (m *Machine) Deadline() int64 {
 func (m *Machine) Begin() { m.out.save, m.dirty = true, true }
 
 // Change calls fn, which may call the methods that change something, and does what follows.
-func (m *Machine) Change(now int64, s Sight, fn func()) {
+func (m *Machine) Change(now int64, s ServerView, fn func()) {
 	m.observe(now, s)
 	fn()
 	m.finish()

@@ -268,7 +268,7 @@ func (m *Machine) Detach() error {
 		return nil
 	case m.isFenced():
 		return m.siteRefusal()
-	case m.sight.Group.InGroup: // the other members would go on counting it as a voter
+	case m.server.Group.InGroup: // the other members would go on counting it as a voter
 		return errors.New("A replica cannot leave its shard this way with min-sync-replicas. Run CLUSTER RESET here, and CLUSTER FORGET on its master")
 	}
 	m.log(logx.LevelNotice, "Leaving the shard to become an empty master (CLUSTER REPLICATE NO ONE).")
@@ -296,22 +296,22 @@ func (m *Machine) Failover(force, takeover bool) error {
 		return errors.New("I'm a replica but my master is unknown to me")
 	case !force && !takeover && (master.is(bus.Down) || master.out == nil || !master.out.open):
 		return errors.New("Master is down or failed, please use CLUSTER FAILOVER FORCE")
-	case !force && !takeover && m.sight.Diverged:
+	case !force && !takeover && m.server.Diverged:
 		return errors.New("This replica has diverged from its master, and needs a full resync first")
-	case !force && !takeover && m.sight.Ending:
+	case !force && !takeover && m.server.Ending:
 		return errors.New("This replica is shutting down")
 	case m.inTransit():
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or run SYNCGROUP LEAVE here first")
-	case !takeover && m.sight.Group.MayLackWrites && master.slotCount == 0 && m.data.foreign:
+	case !takeover && m.server.Group.MayLackWrites && master.slotCount == 0 && m.data.foreign:
 		return errors.New("This replica has not reached its master yet, and knows none of its slots. Fail over on another replica, or run kvorum cluster fix to serve the slots without their keys")
-	case !takeover && m.sight.Group.MayLackWrites && (m.data.foreign || m.sight.Group.WrongNodeAtMaster):
+	case !takeover && m.server.Group.MayLackWrites && (m.data.foreign || m.server.Group.WrongNodeAtMaster):
 		return errors.New("This replica has not reached its master yet, and has none of its data (min-sync-replicas). Fail over on another replica, or use TAKEOVER to serve the slots without their keys")
 	}
 	m.endManual()
 	m.election = election{}
 	m.manual.until, m.manual.requested = m.now+m.settings.ManualTimeout, true
 	switch {
-	case takeover && m.sight.Group.InGroup && m.canReplace(master):
+	case takeover && m.server.Group.InGroup && m.canReplace(master):
 		m.log(logx.LevelNotice, "Taking over the master (user request), after an election in the group.")
 		m.manual.ready, m.manual.unvoted = true, true
 		m.todo |= doElection
@@ -338,7 +338,7 @@ func (m *Machine) Reset(hard, hasKeys bool) error {
 	}
 	hard = hard || m.IsCopy() // the ID belongs to the original
 	m.isolation = isolation{}
-	if m.sight.Group.InGroup {
+	if m.server.Group.InGroup {
 		m.act(DataAction{Kind: LeaveGroup, Flushes: m.self.is(bus.Replica)})
 	}
 	// COMPAT: cluster-reset-shard: after a soft reset Redis keeps the ID, which two shards have when the node is added again.

@@ -30,39 +30,39 @@ func TestRefusedCommandsChangeNeitherSlotsNorRoles(t *testing.T) {
 	const onMaster, onReplica = "@11 ", "@12 "
 	for i, test := range []struct {
 		at      string
-		sight   Sight
+		view    ServerView
 		command func(m *Machine) error
 		want    string
 	}{
-		{onMaster, Sight{}, func(m *Machine) error { return m.Migrate(100, other) }, "I'm not the owner of hash slot 100"},
-		{onMaster, Sight{}, func(m *Machine) error { return m.Migrate(7, otherReplica) }, "Target node is not a master"},
-		{onMaster, Sight{}, func(m *Machine) error { return m.Import(7, other) }, "I'm already the owner of hash slot 7"},
-		{onMaster, Sight{}, func(m *Machine) error { return m.Import(100, otherReplica) }, "Target node is not a master"},
-		{onMaster, Sight{}, func(m *Machine) error { return m.Give(7, otherReplica, false) }, "Target node is not a master"},
-		{onMaster, Sight{}, func(m *Machine) error { return m.Cede(only(7), otherReplica, 5) }, "takes no slots"},
-		{onMaster, Sight{}, takes(200), ErrNotOwned.Error()},
-		{onReplica, Sight{}, takes(100), "can only be used on primary nodes"},
-		{onReplica, Sight{}, func(m *Machine) error { return m.Import(100, other) }, "Please use SETSLOT only with masters."},
-		{onReplica, Sight{}, func(m *Machine) error { return m.Give(7, other, false) }, "Please use SETSLOT only with masters."},
-		{onReplica, Sight{}, func(m *Machine) error { return m.Forget(master) }, "Can't forget my master!"},
-		{onReplica, Sight{}, func(m *Machine) error { return m.Replicate(otherReplica, true) }, "I can only replicate a master, not a replica."},
-		{onReplica, Sight{Group: GroupSight{InGroup: true}}, (*Machine).Detach, "min-sync-replicas"},
-		{onReplica, Sight{Diverged: true}, func(m *Machine) error { return m.Failover(false, false) }, "diverged"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Migrate(100, other) }, "I'm not the owner of hash slot 100"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Migrate(7, otherReplica) }, "Target node is not a master"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Import(7, other) }, "I'm already the owner of hash slot 7"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Import(100, otherReplica) }, "Target node is not a master"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Give(7, otherReplica, false) }, "Target node is not a master"},
+		{onMaster, ServerView{}, func(m *Machine) error { return m.Cede(only(7), otherReplica, 5) }, "takes no slots"},
+		{onMaster, ServerView{}, takes(200), ErrNotOwned.Error()},
+		{onReplica, ServerView{}, takes(100), "can only be used on primary nodes"},
+		{onReplica, ServerView{}, func(m *Machine) error { return m.Import(100, other) }, "Please use SETSLOT only with masters."},
+		{onReplica, ServerView{}, func(m *Machine) error { return m.Give(7, other, false) }, "Please use SETSLOT only with masters."},
+		{onReplica, ServerView{}, func(m *Machine) error { return m.Forget(master) }, "Can't forget my master!"},
+		{onReplica, ServerView{}, func(m *Machine) error { return m.Replicate(otherReplica, true) }, "I can only replicate a master, not a replica."},
+		{onReplica, ServerView{Group: GroupView{InGroup: true}}, (*Machine).Detach, "min-sync-replicas"},
+		{onReplica, ServerView{Diverged: true}, func(m *Machine) error { return m.Failover(false, false) }, "diverged"},
 	} {
 		m := New(Settings{Timeout: 1000, ManualTimeout: 5000}, 1)
 		if err := m.Load([]byte(strings.Replace(conf, test.at, test.at+"myself,", 1))); err != nil {
 			t.Fatal(err)
 		}
 		m.Adopt(true, func(int) bool { return true })
-		m.Tick(100, test.sight)
+		m.Tick(100, test.view)
 		for _, d := range take(m).dials {
-			m.Step(100, test.sight, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.0.1"})
+			m.Step(100, test.view, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.0.1"})
 		}
 		take(m)
 
 		var err error
 		before := string(m.Lines())
-		m.Change(100, test.sight, func() { err = test.command(m) })
+		m.Change(100, test.view, func() { err = test.command(m) })
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("row %d: %v, want %s", i, err, test.want)
 		}

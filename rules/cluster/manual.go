@@ -81,7 +81,7 @@ func (m *Machine) checkOffset() {
 // hasPausedStream reports whether this replica has its master's stream up to where the master has paused writes. Offsets alone do not
 // show that: until its resync, a former master counts writes that its successor never had.
 func (m *Machine) hasPausedStream() bool {
-	f, s := &m.manual, &m.sight
+	f, s := &m.manual, &m.server
 	if s.Offset < f.offset {
 		return false
 	}
@@ -167,7 +167,7 @@ func (m *Machine) endManual() {
 
 // Paused says that writes are paused after PauseWrites. s tells the end of the stream, which the
 // replica that takes over learns at once.
-func (m *Machine) Paused(now int64, s Sight) {
+func (m *Machine) Paused(now int64, s ServerView) {
 	m.observe(now, s)
 	if n := m.manual.by; n != nil {
 		m.manual.paused = true

@@ -21,22 +21,22 @@ func TestSilentMasterIsNoManualFailover(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		now, sight := int64(100), Sight{UnixMs: 2_000_000, Offset: 70, SilentMs: 10, Linked: paused}
-		m.Tick(now, sight)
+		now, view := int64(100), ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: 10, Linked: paused}
+		m.Tick(now, view)
 		for _, d := range take(m).dials {
-			m.Step(now, sight, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.0.1"})
+			m.Step(now, view, LinkUp{Link: d.Link, Local: "127.0.0.1", Remote: "127.0.0.1"})
 		}
 		master := m.self.master
-		m.Change(now, sight, func() {
+		m.Change(now, view, func() {
 			if err := m.Failover(false, false); err != nil {
 				t.Fatal(err)
 			}
 		})
 		if paused {
 			p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: master.ID, Slots: master.slots, ConfigEpoch: 4, Epoch: 6, Flags: bus.Master, Offset: 70, Marks: bus.Paused})
-			m.Step(now, sight, &Received{Link: master.out.id, Packet: bus.Finish(p)})
+			m.Step(now, view, &Received{Link: master.out.id, Packet: bus.Finish(p)})
 		} else {
-			m.Change(now, sight, func() { m.markDown(master) })
+			m.Change(now, view, func() { m.markDown(master) })
 		}
 		var requests []bus.Packet
 		for end := now + 1000; now < end; now += 100 {
@@ -49,7 +49,7 @@ func TestSilentMasterIsNoManualFailover(t *testing.T) {
 					requests = append(requests, p)
 				}
 			}
-			m.Tick(now, sight)
+			m.Tick(now, view)
 		}
 		forced := slices.ContainsFunc(requests, func(p bus.Packet) bool { return p.Marks&bus.Forced != 0 })
 		if len(requests) == 0 || forced != paused {
@@ -87,9 +87,9 @@ func TestOffsetOfAnotherHistoryIsNotEnough(t *testing.T) {
 		master := m.self.master
 		header := bus.Header{Type: bus.Ping, Sender: master.ID, Slots: master.slots, ConfigEpoch: 4, Epoch: 4, Flags: bus.Master, Offset: 70, Marks: bus.Paused | bus.Extensions}
 		paused := bus.AppendExtensions(bus.AppendHeader(nil, &header), &bus.Extension{Shard: master.Shard, Position: test.master})
-		sight := Sight{Offset: test.offset, Position: lineage.Position{ID: test.id, Offset: test.offset}, Linked: test.linked}
-		m.Step(100, sight, Accepted{Link: Inbound})
-		m.Step(100, sight, &Received{Link: Inbound, Packet: bus.Finish(paused)})
+		view := ServerView{Offset: test.offset, Position: lineage.Position{ID: test.id, Offset: test.offset}, Linked: test.linked}
+		m.Step(100, view, Accepted{Link: Inbound})
+		m.Step(100, view, &Received{Link: Inbound, Packet: bus.Finish(paused)})
 		if m.manual.isReady() != test.ready {
 			t.Errorf("%s: the replica is ready: %t", name, m.manual.isReady())
 		}
@@ -112,7 +112,7 @@ func TestOvertakenManualFailoverAsksAgain(t *testing.T) {
 		}
 		m.Adopt(true, nil)
 		m.manual = manual{until: 5000, offset: 70}
-		m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70, Linked: true})
+		m.Tick(100, ServerView{UnixMs: 2_000_000, Offset: 70, Linked: true})
 		m.election.votes[m.self.master] = true
 
 		m.Find([]byte(c)).ConfigEpoch = test.otherEpoch
@@ -136,7 +136,7 @@ func TestWinnerDoesNotVoteInItsOwnEpoch(t *testing.T) {
 	}
 	m.Adopt(true, nil)
 	m.manual = manual{until: 5000, offset: 70}
-	m.Tick(100, Sight{UnixMs: 2_000_000, Offset: 70, Linked: true})
+	m.Tick(100, ServerView{UnixMs: 2_000_000, Offset: 70, Linked: true})
 	m.win()
 	for _, want := range []string{"already voted for epoch 6", ""} {
 		if have := m.objection(&request{from: m.Find([]byte(d)), epoch: m.epoch, configEpoch: 5, forced: true}); have != want {

@@ -10,7 +10,7 @@ import (
 func TestMasterWithoutQuorumResignsOnlyInAMajority(t *testing.T) {
 	for _, hearsMasters := range []bool{true, false} {
 		m, _ := impairedMaster(t, serving.OK)
-		m.sight.Group.VotersIfQuorumLost = 1
+		m.server.Group.VotersIfQuorumLost = 1
 		for _, n := range m.list {
 			n.pingSent = 0
 			if !hearsMasters && n != m.self {

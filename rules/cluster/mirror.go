@@ -28,7 +28,7 @@ const (
 // Mirror notes what the master of this replica was told of a slot. id names the other node, if there is one. hasKeys
 // says whether this server has keys of the slot.
 func (m *Machine) Mirror(s int, state SlotState, id []byte, hasKeys bool) error {
-	if m.self.is(bus.Master) && m.sight.Recovering { // this node's own past, whose outcome nodes.conf has
+	if m.self.is(bus.Master) && m.server.Recovering { // this node's own past, whose outcome nodes.conf has
 		return nil
 	}
 	if m.self.is(bus.Master) {
@@ -98,7 +98,7 @@ func (m *Machine) mayClaim(master *Node, s int) bool {
 // endsImport reports whether a claim shows that the master which this node has replaced had finished the import of a slot. This node
 // has missed the end. If it kept its copies of the keys as an import, a repair would bring back those that clients delete at the owner.
 func (m *Machine) endsImport(master *Node, s int) bool {
-	return m.slots.importing[s] != nil && m.self.is(bus.Master) && master.Shard == m.self.Shard && !m.sight.Group.InGroup && m.slots.isFree(s)
+	return m.slots.importing[s] != nil && m.self.is(bus.Master) && master.Shard == m.self.Shard && !m.server.Group.InGroup && m.slots.isFree(s)
 }
 
 // redirectMoves has moves of slots go on with a master that has taken the place of the other side. A master without slots
@@ -143,7 +143,7 @@ func (m *Machine) warnOfClosedSlots(gone *Node) {
 			closed++
 		}
 	}
-	if closed > 0 && m.sight.Group.InGroup {
+	if closed > 0 && m.server.Group.InGroup {
 		m.log(logx.LevelWarning, "Forgetting node %s ends the migration of %d slots to it. Clients no longer see keys that have moved there, "+
 			"despite min-sync-replicas.", gone.describe(), closed)
 	}

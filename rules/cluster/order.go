@@ -42,7 +42,7 @@ func (m *Machine) noteTenure() {
 	if t.master != m.self.master || p.Offset < t.offset {
 		*t = tenure{m.self.master, p.Offset}
 	}
-	if o := m.data.order; o.master == t.master && o.offset < t.offset && m.sight.Linked { // the master has outlived the order
+	if o := m.data.order; o.master == t.master && o.offset < t.offset && m.server.Linked { // the master has outlived the order
 		m.data.order = doubtfulOrder{}
 	}
 }
@@ -55,9 +55,9 @@ func (m *Machine) ObeyOrder(id string) error {
 	}
 	switch t := m.data.tenure; {
 	case m.self.master != nil && t.master != m.self.master:
-		m.data.order = doubtfulOrder{m.self.master, m.sight.Offset, m.now + orderValidMs}
+		m.data.order = doubtfulOrder{m.self.master, m.server.Offset, m.now + orderValidMs}
 		m.log(logx.LevelNotice, "The replication stream orders a failover, which begins if the master ends the link now.")
-	case m.sight.Offset < t.offset:
+	case m.server.Offset < t.offset:
 		m.log(logx.LevelNotice, "Ignoring a failover order in the replication stream: it is older than the present master.")
 	default:
 		return m.Failover(true, false)
@@ -71,8 +71,8 @@ func (m *Machine) settleOrder() {
 	if o.master == nil {
 		return
 	}
-	outdated := o.master != m.self.master || m.now > o.until || m.sight.Offset < o.offset || max(m.sight.Offset, o.master.Offset) > o.offset+orderBytesMax
-	if !outdated && m.sight.Linked {
+	outdated := o.master != m.self.master || m.now > o.until || m.server.Offset < o.offset || max(m.server.Offset, o.master.Offset) > o.offset+orderBytesMax
+	if !outdated && m.server.Linked {
 		return
 	}
 	m.data.order = doubtfulOrder{}

@@ -19,11 +19,11 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.Adopt(true, nil)
-		sight, master := Sight{UnixMs: 2_000_000, Offset: test.orderStart, Linked: true}, m.self.master
-		m.Step(100, sight, Accepted{Link: Inbound})
+		view, master := ServerView{UnixMs: 2_000_000, Offset: test.orderStart, Linked: true}, m.self.master
+		m.Step(100, view, Accepted{Link: Inbound})
 		tell := func(nowMs, offset int64) {
 			p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: master.ID, Slots: master.slots, ConfigEpoch: 4, Epoch: 4, Flags: bus.Master, Offset: offset})
-			m.Step(nowMs, sight, &Received{Link: Inbound, Packet: bus.Finish(p)})
+			m.Step(nowMs, view, &Received{Link: Inbound, Packet: bus.Finish(p)})
 		}
 		if test.told >= 0 {
 			tell(100, test.told)
@@ -36,31 +36,31 @@ func TestOnlyAnOrderOfThePresentMasterIsObeyed(t *testing.T) {
 		}
 		for end, obeys := range map[int64]bool{604: true, 90_000: false} { // the link ends
 			m.endManual()
-			m.Tick(200, sight)
+			m.Tick(200, view)
 			if err := m.ObeyOrder(a); err != nil {
 				t.Fatal(err)
 			}
-			m.Tick(200, Sight{UnixMs: 2_000_000, Offset: end})
+			m.Tick(200, ServerView{UnixMs: 2_000_000, Offset: end})
 			if m.manual.isReady() != obeys {
 				t.Errorf("the link has ended at %d, and a failover has begun: %t", end, m.manual.isReady())
 			}
 		}
 		m.endManual()
-		m.Tick(200, sight)
+		m.Tick(200, view)
 		if err := m.ObeyOrder(a); err != nil {
 			t.Fatal(err)
 		}
-		m.Tick(60_000, Sight{UnixMs: 2_060_000, Offset: 604})
+		m.Tick(60_000, ServerView{UnixMs: 2_060_000, Offset: 604})
 		if m.manual.isReady() {
 			t.Error("the link has ended a minute after the order, and a failover has begun")
 		}
-		m.Tick(60_100, sight)
+		m.Tick(60_100, view)
 		if err := m.ObeyOrder(a); err != nil {
 			t.Fatal(err)
 		}
-		m.Step(60_200, sight, Accepted{Link: Inbound})
+		m.Step(60_200, view, Accepted{Link: Inbound})
 		tell(60_200, 700)
-		m.Tick(60_300, Sight{UnixMs: 2_060_300, Offset: 700})
+		m.Tick(60_300, ServerView{UnixMs: 2_060_300, Offset: 700})
 		if m.manual.isReady() {
 			t.Error("the master has sent a packet after the order, and a failover has begun")
 		}

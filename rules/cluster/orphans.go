@@ -16,7 +16,7 @@ const orphanDelay = 5000
 // master has enough others. Of all replicas that could do so, the one that comesFirst does.
 func (m *Machine) adoptOrphan() {
 	own := m.self.master
-	mayMove := m.settings.MovesReplicas && m.self.isActive() && !m.sight.Group.InGroup // a group needs all its members
+	mayMove := m.settings.MovesReplicas && m.self.isActive() && !m.server.Group.InGroup // a group needs all its members
 	if !mayMove || !m.health.ok || own == nil {
 		return
 	}

@@ -112,10 +112,10 @@ func (m *Machine) outageStandbys() (s outage.Standbys) {
 func (m *Machine) hasCurrentData() bool {
 	master := m.self.master
 	if master == nil {
-		return m.sight.ActsAsMaster
+		return m.server.ActsAsMaster
 	}
 	// A link alone is not enough: a recovering master feigns one, and a candidate has one to the source of its data.
-	return m.sight.Linked && master.freshnessKnown && master.freshness == bus.Current
+	return m.server.Linked && master.freshnessKnown && master.freshness == bus.Current
 }
 
 // watchOutage follows a node from its start until it has current data.
@@ -126,14 +126,14 @@ func (m *Machine) watchOutage() {
 		// The node has had current data since its start, or has not loaded its files yet.
 	case m.hasCurrentData():
 		m.endOutage()
-	case m.sight.Crashed && !o.crashed && m.self.hasSite():
+	case m.server.Crashed && !o.crashed && m.self.hasSite():
 		o.crashed = true
 		m.changed(0)
 	default:
 		m.timeStandbyWait()
 	}
 
-	if o.restarted && m.sight.Recovering && m.health.ok {
+	if o.restarted && m.server.Recovering && m.health.ok {
 		m.updateHealth() // a promoted replica has begun to recover, and must not serve reads of its old data
 	}
 	if now := m.outageStandbys(); !sameStandbys(now, m.site.standbys) {

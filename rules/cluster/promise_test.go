@@ -15,7 +15,7 @@ func TestLongestTimeoutIsSavedFirst(t *testing.T) {
 		b + " 127.0.0.1:2@12 master - 0 0 4 connected 100-16383\nvars currentEpoch 4 lastVoteEpoch 0\n")); err != nil {
 		t.Fatal(err)
 	}
-	m.Step(100, Sight{}, Accepted{Link: Inbound})
+	m.Step(100, ServerView{}, Accepted{Link: Inbound})
 	sender := m.Find([]byte(b))
 	for i, want := range []struct {
 		timeout int64
@@ -23,7 +23,7 @@ func TestLongestTimeoutIsSavedFirst(t *testing.T) {
 	}{{1000, false}, {60_000, true}, {60_000, false}, {2000, false}} {
 		p := bus.AppendHeader(nil, &bus.Header{Type: bus.Ping, Sender: sender.ID, Slots: sender.slots, ConfigEpoch: 4, Epoch: 4, Flags: bus.Master, Timeout: want.timeout})
 		m.Take()
-		m.Step(100, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(p)})
+		m.Step(100, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(p)})
 		answers, waits := 0, false
 		for _, out := range m.Take() {
 			waits = waits || out.Seals

@@ -105,7 +105,7 @@ func (m *Machine) hear(n *Node) {
 		m.dirty = true // CLUSTER SLOTS shows replicas that have data
 	}
 	n.Offset = p.Offset
-	n.lagging = n.master == m.self && m.sight.Offset-p.Offset > successorLagBytesMax
+	n.lagging = n.master == m.self && m.server.Offset-p.Offset > successorLagBytesMax
 	n.serving = p.Flags&bus.Master != 0 && !p.Failing && p.Marks&bus.Paused == 0
 	if m.self.master == n {
 		m.noteMasterEnd()

@@ -20,9 +20,9 @@ func newReplica(t *testing.T) (m *Machine, old, successor *Node, hear func(bus.H
 	old, successor = m.Find([]byte(b)), m.Find([]byte(c))
 	all := *old.slots
 	hear = func(h bus.Header) {
-		m.Step(100, Sight{}, Accepted{Link: Inbound})
+		m.Step(100, ServerView{}, Accepted{Link: Inbound})
 		h.Type, h.Epoch, h.Slots = bus.Ping, 5, &all
-		m.Step(100, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
+		m.Step(100, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
 	}
 	return m, old, successor, hear
 }
@@ -61,9 +61,9 @@ func TestLatePacketsDoNotMoveAReplica(t *testing.T) {
 // A node that has just joined may be made a replica before its master knows it. The first Pong has to tell it the shard.
 func TestStrangerLearnsTheShardFromItsFirstPong(t *testing.T) {
 	m, _, _, _ := newReplica(t)
-	m.Step(100, Sight{}, Accepted{Link: Inbound})
+	m.Step(100, ServerView{}, Accepted{Link: Inbound})
 	h := bus.Header{Type: bus.Ping, Sender: bus.ID{'d'}, Flags: bus.Master, Marks: bus.Extensions, Slots: &noSlots}
-	m.Step(100, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
+	m.Step(100, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &h))})
 	var pong bus.Packet
 	for _, out := range m.Take() {
 		if send, ok := out.Do.(Send); ok {
@@ -95,8 +95,8 @@ func TestReplicaAwaitsASuccessorForOneNodeTimeout(t *testing.T) {
 		now   int64
 		waits bool
 	}{{100, true}, {99 + m.settings.Timeout, true}, {100 + m.settings.Timeout, false}} {
-		m.Step(step.now, Sight{}, Accepted{Link: Inbound})
-		m.Step(step.now, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &moved))})
+		m.Step(step.now, ServerView{}, Accepted{Link: Inbound})
+		m.Step(step.now, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &moved))})
 		if waits := !old.IsReplica(); waits != step.waits {
 			t.Errorf("at %d ms the replica waits for a successor: %t", step.now, waits)
 		}

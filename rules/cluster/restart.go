@@ -30,23 +30,23 @@ func (m *Machine) noteCatchUp() {
 		// The node has caught up once, which holds until its next start.
 	case master == nil:
 		c.done = m.health.ok && m.self.slotCount > 0 // a master that has just started may have been replaced meanwhile
-	case m.sight.SilentMs < 0 || m.data.foreign:
+	case m.server.SilentMs < 0 || m.data.foreign:
 		c.known = false
 	case master.heardAt == 0:
-		c.done = !m.sight.Linked // the master was back and has failed before it told its offset: an ordinary failure
+		c.done = !m.server.Linked // the master was back and has failed before it told its offset: an ordinary failure
 	default:
 		// The target does not grow with the master's offset, which a replica under load may never reach.
 		if !c.known || master.Offset < c.target {
 			c.target, c.known = master.Offset, true
 		}
-		c.done = m.sight.Offset >= c.target
+		c.done = m.server.Offset >= c.target
 	}
 }
 
 // awaitsMaster reports whether this replica still gives its master time to bring newer data than it has loaded from its files.
 func (m *Machine) awaitsMaster() bool {
 	master := m.self.master
-	if m.data.catchUp.done || master.resigned || m.sight.MasterEmpty { // in the last two cases the master has lost its data
+	if m.data.catchUp.done || master.resigned || m.server.MasterEmpty { // in the last two cases the master has lost its data
 		return false
 	}
 	return master.is(bus.Down) && m.now < max(master.failedAt, m.health.firstAt)+m.settings.validMs()

@@ -12,7 +12,7 @@ import (
 
 func (m *Machine) isTooSmall() bool {
 	master := m.self.master
-	own := nodeinfo.Memory{Used: m.sight.MemoryBytes, Max: m.settings.MaxMemory}
+	own := nodeinfo.Memory{Used: m.server.MemoryBytes, Max: m.settings.MaxMemory}
 	return master != nil && master.placement.TellsMaxMemory && own.TooSmall(master.placement.MaxMemory)
 }
 

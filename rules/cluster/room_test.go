@@ -19,7 +19,7 @@ func TestReplicaTellsThatItIsTooSmall(t *testing.T) {
 	} {
 		m, _ := replicaOfTwoShards(t)
 		m.settings.MaxMemory, m.self.master.placement = 1000, test.master
-		m.Tick(100, Sight{Offset: 70, Linked: true, MemoryBytes: test.used})
+		m.Tick(100, ServerView{Offset: 70, Linked: true, MemoryBytes: test.used})
 		if have := m.Layout().ByID(m.self.idText()).TooSmall; have != test.want {
 			t.Errorf("%s: too small: %t", name, have)
 		}

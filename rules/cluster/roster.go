@@ -91,7 +91,7 @@ func (m *Machine) tellsNews(to *Node) bool {
 // news returns when each node was heard last. It is made anew when time has passed or anything else has changed, as
 // a node that has just become doubtful must not look alive.
 func (m *Machine) news() *bus.Heard {
-	h, at := &m.roster.heard, m.sight.UnixMs/bus.HeardStep
+	h, at := &m.roster.heard, m.server.UnixMs/bus.HeardStep
 	nodes, _ := m.order()
 	if h.At == at && len(h.Ages) == len(nodes) {
 		return h
@@ -131,6 +131,6 @@ func (m *Machine) readNews(sender *Node) {
 		if len(n.reports) > 0 && sender.votes() {
 			m.weigh(n, sender, false)
 		}
-		m.believe(n, (h.At-int64(age))*bus.HeardStep-m.sight.UnixMs+m.now)
+		m.believe(n, (h.At-int64(age))*bus.HeardStep-m.server.UnixMs+m.now)
 	}
 }

@@ -230,7 +230,7 @@ func (m *Machine) siteAllowsServing() bool {
 // awaitsStandby reports whether this master has lost data that a standby has, or may have. Its first key would have them overwritten.
 func (m *Machine) awaitsStandby() bool {
 	hasData := func(n *Node) bool {
-		otherData := n.Offset > 0 && !n.position.SameStream(m.sight.Position)
+		otherData := n.Offset > 0 && !n.position.SameStream(m.server.Position)
 		return n.isStandby() && n.Shard == m.self.Shard && (n.heardAt == 0 || otherData)
 	}
 	return m.site.blank && m.self.votes() && slices.ContainsFunc(m.list, hasData)
@@ -238,18 +238,18 @@ func (m *Machine) awaitsStandby() bool {
 
 // watchBlank notes when a node that has started without data has got those of its shard, or has begun to serve without.
 func (m *Machine) watchBlank() {
-	s, g := &m.site, &m.sight.Group
+	s, g := &m.site, &m.server.Group
 	switch master := m.self.master; {
 	case !s.blank:
 		s.waited = false
 	case master == nil && m.health.ok:
 		s.blank = false
-	case master != nil && m.sight.Linked:
+	case master != nil && m.server.Linked:
 		s.blank = (g.InGroup || g.NotJoined) && !master.serving // a group also replicates while its master waits
 	case !s.waited && g.InGroup && m.awaitsStandby():
 		s.waited = true
 		m.changed(0)
-	case m.sight.Recovering: // it may be fetching the data from a standby
+	case m.server.Recovering: // it may be fetching the data from a standby
 	case !s.warned && m.now-m.health.firstAt > m.settings.Timeout && m.awaitsStandby():
 		s.warned = true
 		m.log(logx.LevelWarning, "This master has started without data, and serves nothing because a standby may have them. "+

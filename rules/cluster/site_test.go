@@ -15,7 +15,7 @@ var siteConf = siteMaster + " 127.0.0.1:1@11 myself,master - 0 0 4 connected 0-1
 	"vars currentEpoch 4 lastVoteEpoch 0 siteNodes " + siteStandby + ":standby:b\n"
 
 // runFrom starts a node without cluster-site, and lets ten node timeouts pass.
-func runFrom(t *testing.T, conf string, sight Sight, loaded, hasKeys bool) *Machine {
+func runFrom(t *testing.T, conf string, view ServerView, loaded, hasKeys bool) *Machine {
 	t.Helper()
 	m := New(Settings{Timeout: 1000}, 1)
 	if err := m.Load([]byte(conf)); err != nil {
@@ -23,19 +23,19 @@ func runFrom(t *testing.T, conf string, sight Sight, loaded, hasKeys bool) *Mach
 	}
 	m.Adopt(loaded, func(int) bool { return hasKeys })
 	for now := int64(1); now < 10_000; now += tickMs {
-		m.Tick(now, sight)
+		m.Tick(now, view)
 	}
 	return m
 }
 
 // While the master of a group waits, pings to its members give its empty files a position.
 func TestSecondRestartDoesNotEndTheWaitForAStandby(t *testing.T) {
-	sight := Sight{Group: GroupSight{InGroup: true}}
-	first := runFrom(t, siteConf, sight, false, false)
-	if first.View().OK || runFrom(t, string(first.Lines()), sight, true, false).View().OK {
+	view := ServerView{Group: GroupView{InGroup: true}}
+	first := runFrom(t, siteConf, view, false, false)
+	if first.View().OK || runFrom(t, string(first.Lines()), view, true, false).View().OK {
 		t.Error("the master serves without data")
 	}
-	if !runFrom(t, string(first.Lines()), sight, true, true).View().OK {
+	if !runFrom(t, string(first.Lines()), view, true, true).View().OK {
 		t.Error("the master does not serve data that were restored")
 	}
 }
@@ -43,12 +43,12 @@ func TestSecondRestartDoesNotEndTheWaitForAStandby(t *testing.T) {
 func TestGenerationsCountOnlyWithSites(t *testing.T) {
 	plain, _, _ := strings.Cut(siteConf, " siteNodes")
 	for conf, fenced := range map[string]bool{siteConf: true, plain: false} {
-		m := runFrom(t, conf, Sight{}, true, true)
+		m := runFrom(t, conf, ServerView{}, true, true)
 		newer := bus.Header{Type: bus.Ping, Sender: bus.ID([]byte(siteStandby)), Epoch: 1 << generationShift, Flags: bus.Master, Slots: &noSlots}
-		m.Step(10_000, Sight{}, Accepted{Link: Inbound})
-		m.Step(10_000, Sight{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &newer))})
+		m.Step(10_000, ServerView{}, Accepted{Link: Inbound})
+		m.Step(10_000, ServerView{}, &Received{Link: Inbound, Packet: bus.Finish(bus.AppendHeader(nil, &newer))})
 
-		m = runFrom(t, string(m.Lines()), Sight{}, true, true)
+		m = runFrom(t, string(m.Lines()), ServerView{}, true, true)
 		if v := m.View(); v.Fenced != fenced || v.OK == fenced || (m.generation() == 0) != fenced {
 			t.Errorf("fenced %t, serving %t, generation %d after:\n%s", v.Fenced, v.OK, m.generation(), conf)
 		}

@@ -84,7 +84,7 @@ func (m *Machine) ownPlacement() bus.Placement {
 	importing, migrating := m.Opened()
 	switch {
 	case !m.self.IsReplica():
-		if importing || migrating || m.sight.Migrating {
+		if importing || migrating || m.server.Migrating {
 			p.State |= bus.Migrating
 		}
 	case !m.inSync():
@@ -95,7 +95,7 @@ func (m *Machine) ownPlacement() bus.Placement {
 
 // inSync reports whether this replica has its master's data, follows its stream, and can store it.
 func (m *Machine) inSync() bool {
-	s := &m.sight
+	s := &m.server
 	follows := s.Linked && !s.Stopped && !s.Ending && !s.Serving.Reason.IsDisk()
 	complete := !m.data.foreign && !s.Diverged && m.data.lacks.slots == noSlots
 	outsideGroup := s.Group.MayLackWrites || m.inTransit()
@@ -151,7 +151,7 @@ func (m *Machine) appendLayout(layout placement.Cluster) placement.Cluster {
 			p.Member = m.isMember(n) && !told.Is(bus.Unsynced)
 		}
 		if n == m.self && n.votes() {
-			p.Group = m.sight.Group.Shape
+			p.Group = m.server.Group.Shape
 		}
 		layout = append(layout, p)
 	}
@@ -239,7 +239,7 @@ func (m *Machine) spreadMasters() {
 		}
 		return
 	}
-	if m.sight.Offset < master.Offset {
+	if m.server.Offset < master.Offset {
 		return
 	}
 	m.log(logx.LevelNotice, "Losing one %s would cost the majority of the masters. Starting a planned failover from %s to %s (cluster-spread-delay).",

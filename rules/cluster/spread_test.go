@@ -70,7 +70,7 @@ func TestNodeOfAnotherServerDisablesSpreading(t *testing.T) {
 func TestNoMasterIsSpreadToAFailedDisk(t *testing.T) {
 	for _, reason := range []serving.Reason{serving.OK, serving.DiskStalled, serving.DiskFailing} {
 		m, _ := replicaOfTwoShards(t)
-		m.Tick(100, Sight{Offset: 70, Linked: true, Serving: serving.State{Reason: reason}})
+		m.Tick(100, ServerView{Offset: 70, Linked: true, Serving: serving.State{Reason: reason}})
 		if ineligible := m.Layout().ByID(m.self.idText()).Ineligible; ineligible != reason.IsDisk() {
 			t.Errorf("%s: ineligible: %t", reason, ineligible)
 		}
@@ -105,7 +105,7 @@ func TestStoppingMasterChoosesByPlacement(t *testing.T) {
 	for lagOfC, want := range map[int64]string{100: "C", 2 * successorLagBytesMax: "B"} {
 		m, _ := impairedMaster(t, serving.OK)
 		m.remove(m.self.replicas[0])
-		m.sight.Offset, m.self.placement.Host, m.slots.owner[10000].placement.Host = end, "A", "B"
+		m.server.Offset, m.self.placement.Host, m.slots.owner[10000].placement.Host = end, "A", "B"
 		m.hear(m.slots.owner[10000])
 		for host, lag := range map[string]int64{"A": 0, "B": 10, "C": lagOfC} {
 			r := m.newNode(m.newID(), bus.Replica)
@@ -128,7 +128,7 @@ func TestStoppingMasterPrefersCapacity(t *testing.T) {
 	}{{"B", "C", 0, true}, {"A", "A", 0, true}, {"B", "A", 0, false}, {"B", "C", bus.Unsynced, false}} {
 		m, _ := impairedMaster(t, serving.OK)
 		m.remove(m.self.replicas[0])
-		m.sight.Offset, m.self.placement.Host = 10*successorLagBytesMax, "A"
+		m.server.Offset, m.self.placement.Host = 10*successorLagBytesMax, "A"
 		add := func(host string, state bus.PlacementState, offset int64) *Node {
 			r := m.newNode(m.newID(), bus.Replica)
 			m.join(r, m.self)
@@ -136,7 +136,7 @@ func TestStoppingMasterPrefersCapacity(t *testing.T) {
 			m.hear(r)
 			return r
 		}
-		add(c.small, bus.TooSmall, m.sight.Offset)
+		add(c.small, bus.TooSmall, m.server.Offset)
 		large := add(c.large, c.state, 1)
 		if all := m.Successors(); len(all) != 2 || (all[0] == large) != c.preferred {
 			t.Errorf("%+v: the first of %d successors has %+v", c, len(all), all[0].placement)

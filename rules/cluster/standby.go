@@ -70,7 +70,7 @@ func (m *Machine) covers(c *checkpoint) bool {
 	if c.unixMs == 0 || m.data.foreign {
 		return false
 	}
-	offset, ok := m.sight.Position.Reach(c.position.ID)
+	offset, ok := m.server.Position.Reach(c.position.ID)
 	return ok && offset >= c.position.Offset
 }
 
@@ -90,7 +90,7 @@ type SiteInfo struct {
 }
 
 // SiteInfo returns nil if the node has nothing to do with sites.
-func (m *Machine) SiteInfo(now int64, s Sight) *SiteInfo {
+func (m *Machine) SiteInfo(now int64, s ServerView) *SiteInfo {
 	if !m.self.hasSite() {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 type Machine struct {
 	settings Settings
 	now      int64 // time of the call that is being served
-	sight    Sight
+	server   ServerView
 	random   *rng.Rand
 
 	self  *Node
@@ -101,8 +101,8 @@ type Settings struct {
 	ReplicationTLS bool  // links to masters use TLSPort
 }
 
-// Sight is what a Machine must know of its surroundings whenever it is called.
-type Sight struct {
+// ServerView is what a Machine must know of its surroundings whenever it is called.
+type ServerView struct {
 	UnixMs int64 // wall clock, which is shown and sent, and tells the age of loaded data
 	// Offset is the end of the replication stream of a master, and what a replica has applied.
 	Offset int64
@@ -139,7 +139,7 @@ type Sight struct {
 	// Source is the address of the master that has sent this replica its data, or the stream behind them. Port is
 	// 0 if the present master has sent nothing yet.
 	Source Address
-	Group  GroupSight
+	Group  GroupView
 }
 
 // Address is where a server takes requests of other servers: for its data, or with slots that move to it.

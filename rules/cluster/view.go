@@ -229,7 +229,7 @@ func (m *Machine) part(i int) (list []Served) {
 // offsetOf returns the replication offset of a node.
 func (m *Machine) offsetOf(n *Node) int64 {
 	if n == m.self {
-		return m.sight.Offset
+		return m.server.Offset
 	}
 	return n.Offset
 }
@@ -280,7 +280,7 @@ type Member struct {
 }
 
 // Shards returns all shards with their nodes, in the order of their IDs.
-func (m *Machine) Shards(now int64, s Sight) []Shard {
+func (m *Machine) Shards(now int64, s ServerView) []Shard {
 	m.observe(now, s)
 	byID := make(map[bus.ID][]*Node)
 	var ids []bus.ID
@@ -315,7 +315,7 @@ func (m *Machine) Shards(now int64, s Sight) []Shard {
 }
 
 // ReplicaLines returns the lines of CLUSTER NODES for the replicas of a master, without line ends.
-func (m *Machine) ReplicaLines(now int64, s Sight, id []byte, to Viewer) ([][]byte, error) {
+func (m *Machine) ReplicaLines(now int64, s ServerView, id []byte, to Viewer) ([][]byte, error) {
 	m.observe(now, s)
 	n, err := m.find(id)
 	if err != nil {
@@ -351,7 +351,7 @@ type Connection struct {
 }
 
 // Connections returns the connections to and from known nodes.
-func (m *Machine) Connections(now int64, s Sight) []Connection {
+func (m *Machine) Connections(now int64, s ServerView) []Connection {
 	m.observe(now, s)
 	var out []Connection
 	for _, n := range m.list {

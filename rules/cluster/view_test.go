@@ -50,15 +50,15 @@ func TestSuccessorsAreInOrder(t *testing.T) {
 func TestConnectionsKeepTheirTimes(t *testing.T) {
 	m := New(Settings{Timeout: 1000}, 1)
 	now := int64(100)
-	m.Change(now, Sight{UnixMs: 5000}, func() {
+	m.Change(now, ServerView{UnixMs: 5000}, func() {
 		if err := m.Meet("127.0.0.1", 1, 2); err != nil {
 			t.Fatal(err)
 		}
 	})
-	m.Tick(now, Sight{UnixMs: 5000})
-	m.Step(now, Sight{UnixMs: 5000}, LinkUp{Link: take(m).dials[0].Link})
+	m.Tick(now, ServerView{UnixMs: 5000})
+	m.Step(now, ServerView{UnixMs: 5000}, LinkUp{Link: take(m).dials[0].Link})
 	for _, at := range []int64{6000, 6001, 7500} {
-		if c := m.Connections(now+1000, Sight{UnixMs: at}); len(c) != 1 || c[0].SinceMs != 5000 {
+		if c := m.Connections(now+1000, ServerView{UnixMs: at}); len(c) != 1 || c[0].SinceMs != 5000 {
 			t.Errorf("%+v", c)
 		}
 	}

@@ -36,13 +36,13 @@ func (m *Machine) standsAside() bool {
 
 // yieldAfterGrace has this master replaced if it has been unable to serve for long enough.
 func (m *Machine) yieldAfterGrace() {
-	y, reason := &m.yield, m.sight.Serving.Reason
+	y, reason := &m.yield, m.server.Serving.Reason
 	if !m.self.votes() {
 		*y = yielding{askedAt: y.askedAt}
 		return
 	}
 	if reason != y.reason {
-		y.reason, y.offset = reason, m.sight.Offset
+		y.reason, y.offset = reason, m.server.Offset
 	}
 
 	named, successor := y.successor, m.yieldsTo()
@@ -51,17 +51,17 @@ func (m *Machine) yieldAfterGrace() {
 	case successor != nil && reason.IsDisk():
 		y.successor = successor.ID
 		if named != successor.ID {
-			m.log(logx.LevelWarning, "This master cannot serve (%s for %d ms). It asks replica %s to take over.", reason, m.sight.Serving.ForMs, successor.describe())
+			m.log(logx.LevelWarning, "This master cannot serve (%s for %d ms). It asks replica %s to take over.", reason, m.server.Serving.ForMs, successor.describe())
 		}
 	case successor != nil:
 		m.resignBecause("cannot serve (" + reason.String() + ")")
-	case m.sight.Group.Resigned && !m.health.mixed && m.self.hasSuccessor():
+	case m.server.Group.Resigned && !m.health.mixed && m.self.hasSuccessor():
 		m.resignBecause("has restarted, and its group can elect another")
 	default:
 		m.withdrawResignation()
 	}
 
-	if reason.Impaired() || m.sight.Group.Resigned {
+	if reason.Impaired() || m.server.Group.Resigned {
 		m.wakeAt = min(m.wakeAt, m.now+tickMs)
 		for _, r := range m.self.replicas {
 			m.askCandidate(r) // the Ping names the successor, and the answer has the replica's offset and state
@@ -75,7 +75,7 @@ func (m *Machine) yieldPolicy() serving.Policy {
 
 // yieldsTo returns the replica to which this master should yield now. If it stays although its time is up, the log says why.
 func (m *Machine) yieldsTo() *Node {
-	state := m.sight.Serving
+	state := m.server.Serving
 	after, yields := m.yieldPolicy().YieldsAfter(state.Reason)
 	replacesData := state.Reason == serving.Loading // no offset says what a replica must have
 	if !yields || state.ForMs < after || replacesData {
@@ -93,10 +93,10 @@ func (m *Machine) yieldsTo() *Node {
 
 // findSuccessor returns a replica that can serve and has this master's writes, or why no failover would help.
 func (m *Machine) findSuccessor(reason serving.Reason) (successor *Node, obstacle string) {
-	y, g := &m.yield, &m.sight.Group
+	y, g := &m.yield, &m.server.Group
 	needed, able := y.offset, 0
 	if reason == serving.Recovering {
-		needed = m.sight.RecoveryTarget
+		needed = m.server.RecoveryTarget
 	}
 	for _, r := range m.self.replicas {
 		healthy := r.condition == serving.OK && !m.yieldPolicy().SharesDiskFault(reason, r.diskFailedAt, m.now)
@@ -171,7 +171,7 @@ func (m *Machine) withdrawResignation() {
 
 // learnServing notes whether the sender of a packet can serve, and takes over if it is this replica's master and asks for that.
 func (m *Machine) learnServing(n *Node) {
-	told, s := &m.packet.Serving, &m.sight
+	told, s := &m.packet.Serving, &m.server
 	n.condition = told.Reason
 	if told.Reason.IsDisk() {
 		n.diskFailedAt = m.now

@@ -19,11 +19,11 @@ func impairedMaster(t *testing.T, reason serving.Reason) (m *Machine, replica *N
 		t.Fatal(err)
 	}
 	m.Found()
-	m.Tick(100, Sight{Offset: 70})
+	m.Tick(100, ServerView{Offset: 70})
 	for _, n := range m.list {
 		n.confirmed, n.lets = 100, 5000
 	}
-	m.sight.Serving = serving.State{Reason: reason, ForMs: 5000}
+	m.server.Serving = serving.State{Reason: reason, ForMs: 5000}
 	replica = m.self.replicas[0]
 	replica.Offset, replica.condition = 70, serving.OK
 	return m, replica
@@ -36,7 +36,7 @@ func TestWhichMasterYields(t *testing.T) {
 		names, resigns bool
 	}{
 		"stalled":           {reason: serving.DiskStalled, names: true},
-		"too briefly":       {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.sight.Serving.ForMs = 4999 }},
+		"too briefly":       {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.server.Serving.ForMs = 4999 }},
 		"full":              {reason: serving.DiskFailing},
 		"full, fast":        {reason: serving.DiskFailing, names: true, change: func(m *Machine, _ *Node) { m.settings.FastFailover = true }},
 		"one after another": {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.yield.askedAt = 1 }},
@@ -52,12 +52,12 @@ func TestWhichMasterYields(t *testing.T) {
 		"nofailover":            {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.Flags |= bus.NoFailover }},
 		"standby":               {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.siteRole = bus.SiteStandby }},
 		"too few voters":        {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.slots.owner[10000].Flags |= bus.Down }},
-		"group of two":          {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.sight.Group.Shape.Needed = 1 }},
+		"group of two":          {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.server.Group.Shape.Needed = 1 }},
 		"final save":            {reason: serving.FinalSave, resigns: true},
 		"beside Redis":          {reason: serving.FinalSave, change: func(m *Machine, _ *Node) { m.health.mixed = true }},
 		"recovering":            {reason: serving.Recovering, resigns: true},
-		"from a better replica": {reason: serving.Recovering, change: func(m *Machine, _ *Node) { m.sight.RecoveryTarget = 71 }},
-		"restarted in a group":  {reason: serving.OK, resigns: true, change: func(m *Machine, _ *Node) { m.sight.Group.Resigned = true }},
+		"from a better replica": {reason: serving.Recovering, change: func(m *Machine, _ *Node) { m.server.RecoveryTarget = 71 }},
+		"restarted in a group":  {reason: serving.OK, resigns: true, change: func(m *Machine, _ *Node) { m.server.Group.Resigned = true }},
 	} {
 		m, replica := impairedMaster(t, test.reason)
 		if test.change != nil {
@@ -75,7 +75,7 @@ func TestMasterWhoseFinalSaveFailsNeedsANewLease(t *testing.T) {
 	m, _ := impairedMaster(t, serving.FinalSave)
 	voter := m.slots.owner[10000]
 	m.yieldAfterGrace()
-	m.sight.Serving = serving.State{Reason: serving.OK}
+	m.server.Serving = serving.State{Reason: serving.OK}
 	m.yieldAfterGrace()
 
 	m.confirmBy(voter, m.now, 5000)
@@ -111,7 +111,7 @@ func TestSuccessorOfAStalledMasterWaitsForItsLastWrites(t *testing.T) {
 	m, _ := replicaOfTwoShards(t)
 	master := m.self.master
 	asksAt := func(offset int64, event func()) bool {
-		m.Change(100, Sight{Offset: offset, Linked: true, Serving: serving.State{Reason: serving.OK}}, event)
+		m.Change(100, ServerView{Offset: offset, Linked: true, Serving: serving.State{Reason: serving.OK}}, event)
 		m.elect()
 		return m.election.asked
 	}

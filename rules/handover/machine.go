@@ -28,7 +28,7 @@ import (
 // Machine decides about one handover.
 type Machine struct {
 	now     int64
-	sight   Sight
+	view    View
 	stage   stage
 	limit   int64  // time at which the present stage is given up; 0: only Stopped ends it
 	ready   int64  // time until which the handover waits for replicas and Sentinels to get ready
@@ -98,8 +98,8 @@ func New() *Machine { return &Machine{} }
 func NewNode() *Machine { return &Machine{isNode: true, reason: "no replica is healthy"} }
 
 // Begin begins the handover, which will be stopped after lastsMs. Begin must be called before any other method.
-func (m *Machine) Begin(nowMs, lastsMs int64, s Sight) {
-	m.now, m.sight, m.ready = nowMs, s, nowMs+lastsMs/2
+func (m *Machine) Begin(nowMs, lastsMs int64, s View) {
+	m.now, m.view, m.ready = nowMs, s, nowMs+lastsMs/2
 	switch {
 	case m.isNode:
 		m.askReplica()
@@ -127,8 +127,8 @@ func remoteFirst(sentinels []Sentinel) []Sentinel {
 }
 
 // Step implements machine.Machine.
-func (m *Machine) Step(nowMs int64, s Sight, e Event) {
-	m.now, m.sight = nowMs, s
+func (m *Machine) Step(nowMs int64, s View, e Event) {
+	m.now, m.view = nowMs, s
 	switch e := e.(type) {
 	case Connected:
 		m.laggards.checked(false)
@@ -146,8 +146,8 @@ func (m *Machine) Step(nowMs int64, s Sight, e Event) {
 }
 
 // Tick implements machine.Machine.
-func (m *Machine) Tick(nowMs int64, s Sight) {
-	m.now, m.sight = nowMs, s
+func (m *Machine) Tick(nowMs int64, s View) {
+	m.now, m.view = nowMs, s
 	if m.limit != 0 && nowMs >= m.limit {
 		m.giveUp()
 	}
@@ -188,7 +188,7 @@ func (m *Machine) connect(address string) {
 
 // askReplica asks the best replica of the cluster to take over that has not been asked yet, or waits for one.
 func (m *Machine) askReplica() {
-	shard := &m.sight.Shard
+	shard := &m.view.Shard
 	next := slices.IndexFunc(shard.Replicas, func(address string) bool { return !slices.Contains(m.told, address) })
 	switch {
 	case m.stopped, next < 0 && !shard.Joining:
@@ -218,7 +218,7 @@ func (m *Machine) askSentinel() {
 		m.connect(m.sentinels[0].Address)
 	case m.best == nil:
 		m.end(m.reason)
-	case !m.best.ours && !m.sight.HasReplicas:
+	case !m.best.ours && !m.view.HasReplicas:
 		m.seek()
 	default:
 		m.log("Asking Sentinel %s to fail over this master (%s).", &m.best.Sentinel, m.best.Master)
@@ -305,7 +305,7 @@ func (m *Machine) leaderNamed(e Replied) {
 	switch {
 	case e.Host == "":
 		m.end(fmt.Sprintf("Sentinel %s does not report the current master: %s", &s.Sentinel, e.Text))
-	case m.sight.IsReplica: // the method look goes on to the next stage
+	case m.view.IsReplica: // the method look goes on to the next stage
 	case e.Host != s.MasterHost || e.Port != s.MasterPort:
 		s.named = Follow{e.Host, e.Port}
 		m.connect(e.Address)
@@ -352,7 +352,7 @@ func (m *Machine) fail(reason string) {
 
 // poll goes on when the server has come to what the present stage waits for.
 func (m *Machine) poll() {
-	s := &m.sight
+	s := &m.view
 	if s.HasReplicas || m.stage != replacing {
 		m.replicaAt = m.now
 	}
@@ -392,7 +392,7 @@ func (m *Machine) poll() {
 // of the cluster. The node is one of the voters, so it stays until Stopped: if two of three masters left now, no majority would remain.
 func (m *Machine) awaitsVotes() bool {
 	waits := m.stage == awaiting || m.stage == seeking
-	return waits && m.sight.IsReplica && m.sight.Shard.HasSlots
+	return waits && m.view.IsReplica && m.view.Shard.HasSlots
 }
 
 // learn waits until every Sentinel that is alive has told that it knows the new master. If one of them did not learn of the
@@ -437,7 +437,7 @@ func (m *Machine) giveUp() {
 	case asking, replacing, checking:
 		m.end("the Sentinels have not completed the failover in time")
 	case learning:
-		if h := m.behind(m.sight.Sentinels); h != nil {
+		if h := m.behind(m.view.Sentinels); h != nil {
 			m.log("Sentinel %s has not yet reported the new master.", h)
 		}
 		m.end("")

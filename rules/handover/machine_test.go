@@ -18,7 +18,7 @@ type server struct {
 	rnd       *rng.Rand
 	m         *Machine
 	now       int64
-	sight     Sight
+	view      View
 	todo      []func() Event
 	links     map[LinkID]bool
 	paused    bool
@@ -52,9 +52,9 @@ func (s *server) take(theirs bool) {
 		case Resume:
 			s.paused = false
 		case Follow:
-			s.sight.IsReplica = true
+			s.view.IsReplica = true
 		case Pause:
-			if !s.sight.HasReplicas {
+			if !s.view.HasReplicas {
 				s.fail("clients have to wait although no replica could take over")
 			}
 			s.todo = append(s.todo, func() Event { s.paused = true; return Replied{} })
@@ -63,7 +63,7 @@ func (s *server) take(theirs bool) {
 				if !s.works() {
 					return Broken{Reason: "no replica"}
 				}
-				s.asked, s.sight.FailingOver = true, true
+				s.asked, s.view.FailingOver = true, true
 				return Replied{}
 			})
 		case Connect:
@@ -93,7 +93,7 @@ func (s *server) answer(a Ask, theirs bool) Event {
 			return Replied{Host: "10.0.0.1", Port: 1}
 		}
 		return Replied{Host: "10.0.0.2", Port: 2}
-	case theirs && a.Words[0] == "SENTINEL" && (!s.paused || !s.sight.InStep):
+	case theirs && a.Words[0] == "SENTINEL" && (!s.paused || !s.view.InStep):
 		s.unchecked = true
 	}
 	s.asked = true
@@ -104,18 +104,18 @@ func (s *server) answer(a Ask, theirs bool) Event {
 func (s *server) change() {
 	s.now += int64(s.rnd.Intn(20))
 	if s.rnd.Intn(10) == 0 {
-		s.sight.HasReplicas, s.sight.InStep = true, s.sight.HasReplicas
+		s.view.HasReplicas, s.view.InStep = true, s.view.HasReplicas
 	}
-	if s.sight.Shard.Joining && s.rnd.Intn(100) == 0 {
-		s.sight.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)]}
+	if s.view.Shard.Joining && s.rnd.Intn(100) == 0 {
+		s.view.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)]}
 	}
 	if s.asked && s.rnd.Intn(20) == 0 {
-		s.sight.IsReplica = s.works() || s.sight.IsReplica
-		s.sight.FailingOver = false
+		s.view.IsReplica = s.works() || s.view.IsReplica
+		s.view.FailingOver = false
 	}
-	for i := range s.sight.Sentinels {
-		if s.sight.IsReplica && s.rnd.Intn(20) == 0 {
-			s.sight.Sentinels[i].ConfigEpoch = 6
+	for i := range s.view.Sentinels {
+		if s.view.IsReplica && s.rnd.Intn(20) == 0 {
+			s.view.Sentinels[i].ConfigEpoch = 6
 		}
 	}
 }
@@ -129,16 +129,16 @@ func TestHandoversEnd(t *testing.T) {
 		switch seed % 3 {
 		case 0:
 			s.m = NewNode()
-			s.sight.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)], Joining: s.works()}
+			s.view.Shard = Shard{Replicas: replicas[:s.rnd.Intn(3)], Joining: s.works()}
 		case 1:
 			for i := range 1 + s.rnd.Intn(2) {
-				s.sight.Sentinels = append(s.sight.Sentinels,
+				s.view.Sentinels = append(s.view.Sentinels,
 					Sentinel{IP: "10.0.0.9", Port: i, Master: "m", MasterHost: "10.0.0.1", MasterPort: 1, ConfigEpoch: 5})
 			}
 		}
 		theirs := seed%2 == 0
 		end := int64(s.rnd.Intn(20_000))
-		s.m.Begin(s.now, end, s.sight)
+		s.m.Begin(s.now, end, s.view)
 		s.take(theirs)
 		for stopped := false; !s.over; s.take(theirs) {
 			s.change()
@@ -148,14 +148,14 @@ func TestHandoversEnd(t *testing.T) {
 				s.todo = s.todo[1:]
 				e := job()
 				s.trace = append(s.trace, fmt.Sprintf("%d   %T%+v", s.now, e, e))
-				s.m.Step(s.now, s.sight, e)
+				s.m.Step(s.now, s.view, e)
 			case s.now > end && !stopped:
 				stopped = true
-				s.m.Step(s.now, s.sight, Stopped{})
+				s.m.Step(s.now, s.view, Stopped{})
 			case stopped:
 				s.fail("H2: the handover goes on")
 			default:
-				s.m.Tick(s.now, s.sight)
+				s.m.Tick(s.now, s.view)
 			}
 		}
 		switch {
@@ -165,7 +165,7 @@ func TestHandoversEnd(t *testing.T) {
 			s.fail("a Sentinel may promote a replica without all data")
 		case len(s.links) > 0:
 			s.fail("connections are open")
-		case s.reason == "" && !s.sight.IsReplica:
+		case s.reason == "" && !s.view.IsReplica:
 			s.fail("the handover has succeeded, but nobody has taken over")
 		}
 		ends[s.reason == ""]++

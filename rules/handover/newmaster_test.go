@@ -10,10 +10,10 @@ const lastsMs = 10_000 // time for a handover
 
 // talk is a handover of which a test gives every event.
 type talk struct {
-	t     *testing.T
-	m     *Machine
-	now   int64
-	sight Sight
+	t    *testing.T
+	m    *Machine
+	now  int64
+	view View
 }
 
 // wants checks what the machine has had done since the last call, without its log.
@@ -32,20 +32,20 @@ func (k *talk) wants(want string) {
 
 func (k *talk) begin(want string) {
 	k.t.Helper()
-	k.m.Begin(k.now, lastsMs, k.sight)
+	k.m.Begin(k.now, lastsMs, k.view)
 	k.wants(want)
 }
 
 func (k *talk) step(e Event, want string) {
 	k.t.Helper()
-	k.m.Step(k.now, k.sight, e)
+	k.m.Step(k.now, k.view, e)
 	k.wants(want)
 }
 
 func (k *talk) after(ms int64, want string) {
 	k.t.Helper()
 	k.now += ms
-	k.m.Tick(k.now, k.sight)
+	k.m.Tick(k.now, k.view)
 	k.wants(want)
 }
 
@@ -65,34 +65,34 @@ var (
 // watched begins the handover of a server with replicas in step, whose Sentinel has named master in its last message.
 func watched(t *testing.T, master Replied) *talk {
 	hello := Sentinel{Address: "sentinel:1", IP: "sentinel", Port: 1, Master: "m", MasterHost: master.Host, MasterPort: master.Port}
-	k := &talk{t: t, m: New(), now: 1, sight: Sight{HasReplicas: true, InStep: true, Sentinels: []Sentinel{hello}}}
+	k := &talk{t: t, m: New(), now: 1, view: View{HasReplicas: true, InStep: true, Sentinels: []Sentinel{hello}}}
 	k.begin("Connect{1 sentinel:1}")
 	return k
 }
 
 func TestNodeWaitsForTheOldMaster(t *testing.T) {
-	k := &talk{t: t, m: NewNode(), now: 1, sight: Sight{Shard: Shard{Joining: true}}}
+	k := &talk{t: t, m: NewNode(), now: 1, view: View{Shard: Shard{Joining: true}}}
 	k.begin("")
 	k.after(lastsMs/4, "")
-	k.sight.Shard = Shard{Replicas: []string{"old:1"}}
+	k.view.Shard = Shard{Replicas: []string{"old:1"}}
 	k.after(pollMs, "Connect{1 old:1}")
 	k.step(Connected{Link: 1}, "Ask{1 [CLUSTER FAILOVER]}")
 	k.step(Replied{Text: "OK"}, "")
-	k.sight.IsReplica = true
+	k.view.IsReplica = true
 	k.after(pollMs, "HangUp{1} Done{}")
 }
 
 func TestNodeDoesNotWaitForAFailedMaster(t *testing.T) {
-	k := &talk{t: t, m: NewNode(), now: 1, sight: Sight{Shard: Shard{Joining: true}}}
+	k := &talk{t: t, m: NewNode(), now: 1, view: View{Shard: Shard{Joining: true}}}
 	k.begin("")
-	k.sight.Shard.Joining = false
+	k.view.Shard.Joining = false
 	k.after(pollMs, "Done{no replica is healthy}")
 }
 
 // A real Sentinel promotes a replica even if the master has given up meanwhile, and takes writes again.
 func TestNoFailoverBeginsLate(t *testing.T) {
 	k := watched(t, thisServer)
-	k.sight.HasReplicas, k.sight.InStep = false, false
+	k.view.HasReplicas, k.view.InStep = false, false
 	k.step(Connected{Link: 1}, "")
 	k.after(lastsMs/2, "HangUp{1} Done{no replica has connected in time}")
 
@@ -106,13 +106,13 @@ func TestNoFailoverBeginsLate(t *testing.T) {
 
 func TestWritesWaitOnlyWhenThereIsAReplica(t *testing.T) {
 	k := watched(t, thisServer)
-	k.sight.HasReplicas, k.sight.InStep = false, false
+	k.view.HasReplicas, k.view.InStep = false, false
 	k.step(Connected{Link: 1}, "")
-	k.sight.HasReplicas = true
+	k.view.HasReplicas = true
 	k.after(pollMs, "Pause{}")
 	k.step(Replied{}, "")
 	k.after(lastsMs/2, "")
-	k.sight.InStep = true
+	k.view.InStep = true
 	k.after(pollMs, askFailover)
 }
 
@@ -147,7 +147,7 @@ func TestSilenceOfOurSentinelDoesNotEndItsFailover(t *testing.T) {
 	k.step(Replied{Text: "OK"}, "")
 	k.after(pollMs, askMaster)
 	k.step(Broken{Reason: "timeout"}, "")
-	k.sight.IsReplica, k.sight.Sentinels = true, nil
+	k.view.IsReplica, k.view.Sentinels = true, nil
 	k.after(pollMs, "")
 	k.after(pollMs, "HangUp{1} Done{}")
 }
@@ -157,7 +157,7 @@ func TestHandoverEndsWhenAllReplicasAreGone(t *testing.T) {
 	k.step(Connected{Link: 1, Ours: true}, askFailover)
 	k.step(Replied{Text: "OK"}, "")
 	k.after(pollMs, askMaster)
-	k.sight.HasReplicas = false
+	k.view.HasReplicas = false
 	k.after(aloneMs-pollMs, "")
 	k.after(pollMs, "HangUp{1} Done{all replicas are gone}")
 }
@@ -197,7 +197,7 @@ func TestServerDoesNotFollowItself(t *testing.T) {
 	k.step(oldMaster, "Connect{3 old:1}")
 	k.step(Connected{Link: 3}, "HangUp{3} Follow{old 1} Resume{}")
 
-	hello := &k.sight.Sentinels[0]
+	hello := &k.view.Sentinels[0]
 	hello.MasterHost, hello.ConfigEpoch = thisServer.Host, 1
 	k.after(pollMs, "")
 	hello.MasterHost, hello.ConfigEpoch = oldMaster.Host, 2

@@ -9,8 +9,8 @@ import (
 // LinkID names a connection to another server.
 type LinkID = machine.LinkID
 
-// Sight is what the machine must see of the server.
-type Sight struct {
+// View is what the machine must see of the server.
+type View struct {
 	IsReplica   bool       // the server is the replica of another one by now
 	FailingOver bool       // a coordinated failover is under way
 	HasReplicas bool       // at least one replica is connected

@@ -4,7 +4,7 @@ import "testing"
 
 func TestSentinelOfAnotherHostIsAskedFirst(t *testing.T) {
 	m := New()
-	m.Begin(1, 10_000, Sight{HasReplicas: true, Sentinels: []Sentinel{
+	m.Begin(1, 10_000, View{HasReplicas: true, Sentinels: []Sentinel{
 		{Address: "a:26379", IP: "a", MasterHost: "a"},
 		{Address: "b:26379", IP: "b", MasterHost: "a"},
 	}})

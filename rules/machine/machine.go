@@ -42,9 +42,9 @@ type Output[A any] struct {
 // things that it can have done.
 type Machine[S, E, A any] interface {
 	// Step handles an event. Times are monotonic, in milliseconds.
-	Step(nowMs int64, sight S, event E)
+	Step(nowMs int64, view S, event E)
 	// Tick does what is due.
-	Tick(nowMs int64, sight S)
+	Tick(nowMs int64, view S)
 	// Deadline returns the time at which Tick must be called. Each call of another method may make it earlier.
 	Deadline() int64
 	// Take returns what is to be done since the last call of Take. The slice is valid until the next call of a method.

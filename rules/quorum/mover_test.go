@@ -47,10 +47,10 @@ func (n *node) id() bus.ID { return bus.ID{'0' + byte(n.number)} }
 func (c *cluster) node(id bus.ID) *node { return c.nodes[id[0]-'0'] }
 
 // change calls fn, which may change the machine, and carries out what follows.
-func (v *mover) change(fn func(now int64, s slotmove.Sight)) {
+func (v *mover) change(fn func(now int64, s slotmove.ServerView)) {
 	s := v.n.s
 	_, term, _ := v.n.Term()
-	fn(s.clock(), slotmove.Sight{JobsMax: 20, TimeoutMs: silentMs, Grouped: v.n.c.mistake != takesBack, Term: term})
+	fn(s.clock(), slotmove.ServerView{JobsMax: 20, TimeoutMs: silentMs, Grouped: v.n.c.mistake != takesBack, Term: term})
 	for _, o := range slices.Clone(v.m.Take()) {
 		v.do(o.Do)
 	}
@@ -65,7 +65,7 @@ func (v *mover) change(fn func(now int64, s slotmove.Sight)) {
 }
 
 func (v *mover) step(e slotmove.Event) {
-	v.change(func(now int64, s slotmove.Sight) { v.m.Step(now, s, e) })
+	v.change(func(now int64, s slotmove.ServerView) { v.m.Step(now, s, e) })
 }
 
 // begin is CLUSTER MIGRATESLOTS.
@@ -76,7 +76,7 @@ func (v *mover) begin(at int, to *node) {
 	}
 	n.c.count++
 	name, _ := bus.ParseID(fmt.Sprintf("%040x", n.c.count)) // has the form of an ID
-	v.change(func(now int64, s slotmove.Sight) {
+	v.change(func(now int64, s slotmove.ServerView) {
 		v.m.Change(now, s, func() { v.m.Begin(name, n.id(), slotmove.Order{Slots: oneSlot(at).Ranges(), Target: to.id()}) })
 	})
 }
@@ -336,7 +336,9 @@ func (e *end) offered(o slotmove.Offer) {
 	n, err := e.n, errors.New("this node takes no slots of the source")
 	e.slot = o.Slots[0].First
 	if n.isMaster && n.owner[e.slot] != n.shard {
-		n.change(func(now int64, s slotmove.Sight) { n.m.Change(now, s, func() { err = n.m.Offer(e.link, n.id(), o) }) })
+		n.change(func(now int64, s slotmove.ServerView) {
+			n.m.Change(now, s, func() { err = n.m.Offer(e.link, n.id(), o) })
+		})
 	}
 	if err != nil {
 		e.reply("-ERR " + err.Error())

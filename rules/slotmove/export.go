@@ -150,7 +150,7 @@ func (m *Machine) stepExport(x *exportJob, e Event) {
 		m.followed(x, e.Stalled)
 	case Sent:
 		if x.stage >= granted {
-			x.term = m.sight.Term
+			x.term = m.server.Term
 		}
 		if x.stage <= granted { // else the connection was lost before the question left
 			x.askedAt, x.wakeAt = m.now, m.now+x.answerTimeout()
@@ -296,7 +296,7 @@ func (m *Machine) answered(x *exportJob, text string) {
 func (m *Machine) leveled(x *exportJob) {
 	m.heard(x.Job)
 	x.roundTrip = min(x.roundTrip, m.now-x.askedAt)
-	if round := m.now - x.roundAt; round < x.bestRound || m.sight.Stops.Pause {
+	if round := m.now - x.roundAt; round < x.bestRound || m.server.Stops.Pause {
 		x.bestRound, x.progressAt = round, m.now
 	}
 
@@ -304,7 +304,7 @@ func (m *Machine) leveled(x *exportJob) {
 	first := x.tries == 0
 	x.tries++
 	switch {
-	case m.sight.Stops.Pause:
+	case m.server.Stops.Pause:
 		m.rest(x)
 	case !first && (took < levelWithinMs || x.tries > levelTries && took < levelAtMostMs):
 		m.checkOwner(x, checking)
@@ -338,7 +338,7 @@ func (m *Machine) exportOwnerChecked(x *exportJob, e *OwnerChecked) {
 		m.end(x, reasonNotMine)
 	case x.stage == checking && !e.Known:
 		m.keepWaiting(x, "this node to hear from the other nodes", m.rest)
-	case x.stage == checking && m.sight.Frozen:
+	case x.stage == checking && m.server.Frozen:
 		m.keepWaiting(x, "the end of a failover or a shutdown of this node", m.rest)
 	case x.stage == checking:
 		x.stage, x.heldAt, x.Waiting = holding, m.now, ""
@@ -382,11 +382,11 @@ func (m *Machine) watch(x *exportJob, e *OwnerChecked) {
 	switch {
 	case e.Lost: // the claim of the target, or of its replica, has come on the bus
 		m.cede(x, 0, true)
-	case x.stage == granted && !e.TargetDown && m.now-x.gaveAt < m.sight.TimeoutMs:
+	case x.stage == granted && !e.TargetDown && m.now-x.gaveAt < m.server.TimeoutMs:
 		x.wakeAt = m.now + askAgainMs
 	case x.stage == granted:
 		m.exportFailed(x, &Broken{Reason: reasonNoAnswer})
-	case e.TargetDown && !m.sight.Grouped:
+	case e.TargetDown && !m.server.Grouped:
 		x.stage = reclaiming
 		m.do(0, Reclaim{x.link})
 	default:
@@ -414,7 +414,7 @@ func (m *Machine) inquire(x *exportJob) {
 	if x.reason == "" {
 		x.reason = ReasonTargetLost
 	}
-	if m.sight.Ends { // after the start this node learns from the others who serves the slots
+	if m.server.Ends { // after the start this node learns from the others who serves the slots
 		m.end(x, x.reason)
 		return
 	}
@@ -449,7 +449,7 @@ func takenEpoch(text string) (epoch uint64, ok bool) {
 // A master that has been elected again since the grant cedes nothing: each new master settles the grants of the ledger before it serves
 // (Keeper.Inherit), and the slots may have come back to the group meanwhile.
 func (m *Machine) cede(x *exportJob, epoch uint64, known bool) {
-	if !known && x.term != 0 && m.sight.Term > x.term {
+	if !known && x.term != 0 && m.server.Term > x.term {
 		m.end(x, reasonNewTerm)
 		return
 	}

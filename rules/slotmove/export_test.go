@@ -12,13 +12,13 @@ import (
 func TestFrozenNodesHandNothingOver(t *testing.T) {
 	m, now, frozen := New(), int64(1), true
 	grantedAt := int64(0)
-	sight := func() Sight { return Sight{JobsMax: 10, TimeoutMs: 1000, Frozen: frozen} }
-	m.Change(now, sight(), func() {
+	view := func() ServerView { return ServerView{JobsMax: 10, TimeoutMs: 1000, Frozen: frozen} }
+	m.Change(now, view(), func() {
 		m.Begin(bus.ID{1}, bus.ID{2}, Order{Slots: []slot.Range{{First: 0, Last: 9}}, Target: bus.ID{3}})
 	})
 	for ; now < 1000 && grantedAt == 0; now++ {
 		frozen = now < 500
-		m.Tick(now, sight())
+		m.Tick(now, view())
 		for outs := m.Take(); len(outs) > 0; outs = m.Take() {
 			for _, out := range append([]Output(nil), outs...) {
 				var events []Event
@@ -41,7 +41,7 @@ func TestFrozenNodesHandNothingOver(t *testing.T) {
 					}
 				}
 				for _, e := range events {
-					m.Step(now, sight(), e)
+					m.Step(now, view(), e)
 				}
 			}
 		}
@@ -53,19 +53,19 @@ func TestFrozenNodesHandNothingOver(t *testing.T) {
 
 // The target is near, and needs 300 ms for each round of changes.
 func TestMoveWithoutProgressSaysWhyAndEnds(t *testing.T) {
-	m, sight := New(), Sight{JobsMax: 10}
-	m.Change(1, sight, func() {
+	m, view := New(), ServerView{JobsMax: 10}
+	m.Change(1, view, func() {
 		m.Begin(bus.ID{1}, bus.ID{2}, Order{Slots: []slot.Range{{First: 0, Last: 9}}, Target: bus.ID{3}})
 	})
 	x, waiting := m.jobs[0].exported, ""
 	for _, e := range []Event{LinkUp{x.link}, Established{x.link}, Copied{x.link, slot.Count}} {
-		m.Step(1, sight, e)
+		m.Step(1, view, e)
 	}
 	for x.stage == following && m.now < 2*stallMaxMs {
 		waiting = x.Waiting
-		m.Step(m.now, sight, Followed{Link: x.link})
-		m.Step(m.now, sight, Sent{x.link})
-		m.Step(m.now+300, sight, Answered{Link: x.link, Text: "ACK"})
+		m.Step(m.now, view, Followed{Link: x.link})
+		m.Step(m.now, view, Sent{x.link})
+		m.Step(m.now+300, view, Answered{Link: x.link, Text: "ACK"})
 	}
 	const what = "the target to catch up with the writes"
 	if waiting != "Waiting for "+what || x.reason != "Timed out waiting for "+what {

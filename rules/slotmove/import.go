@@ -93,7 +93,7 @@ func (m *Machine) Offer(link LinkID, self bus.ID, o Offer) error {
 		}
 	}
 	j := &Job{Name: o.Name, Import: true, Slots: o.Slots, Source: o.Source, Target: self, State: WaitingForAck}
-	j.imported = &importJob{Job: j, link: link, flushes: m.sight.Flushes, asks: true}
+	j.imported = &importJob{Job: j, link: link, flushes: m.server.Flushes, asks: true}
 	m.add(j)
 	m.imports[link] = j.imported
 	m.do(link, Empty{link, j.set})
@@ -223,7 +223,7 @@ func (m *Machine) askedByOther(e Asked) {
 func (m *Machine) asked(i *importJob, e Asked) {
 	m.heard(i.Job)
 	i.asks = true
-	if m.sight.Flushes != i.flushes {
+	if m.server.Flushes != i.flushes {
 		m.giveUp(i, ReasonFlushed)
 	}
 	switch {
@@ -247,7 +247,7 @@ func (m *Machine) wakeImport(i *importJob) {
 	i.wakeAt = 0
 	switch {
 	case i.why != "": // M3
-	case i.stage == delayed && m.sight.Stops.Take:
+	case i.stage == delayed && m.server.Stops.Take:
 		i.wakeAt = m.now + stopPollMs
 	case i.stage == delayed && (i.answeredAt == 0 || m.now-i.answeredAt > takeWithinMs):
 		m.giveUp(i, ReasonTooLate)
@@ -265,7 +265,7 @@ func (m *Machine) wakeImport(i *importJob) {
 	case i.stage == delayed:
 		i.stage = claiming
 		m.hold(i.link, i.set)
-		if m.sight.Stops.Late {
+		if m.server.Stops.Late {
 			i.wakeAt = m.now + lateTakeMs
 			return
 		}
@@ -301,7 +301,7 @@ func (m *Machine) claimed(i *importJob, e *Claimed) {
 			m.answer(i, "+WAIT") // the source asks the next master
 		}
 		m.giveUp(i, e.Reason)
-	case m.sight.Ends:
+	case m.server.Ends:
 		m.hold(i.link, nil)
 		m.answer(i, "+WAIT") // the source finds out that this node is gone
 	default: // the claim counts for this node already, and for the others as soon as the disk has it

@@ -40,7 +40,7 @@ func (r *receiver) fail(format string, args ...any) {
 // step gives the machine an event, and takes over what the machine wants.
 func (r *receiver) step(e Event) {
 	r.trace = append(r.trace, fmt.Sprintf("%d %#v", r.now, e))
-	r.m.Step(r.now, Sight{JobsMax: 10}, e)
+	r.m.Step(r.now, ServerView{JobsMax: 10}, e)
 	r.take()
 }
 
@@ -117,7 +117,7 @@ func (r *receiver) failDisk(e *Claimed) {
 func (r *receiver) work() bool {
 	r.now += int64(r.rnd.Intn(3))
 	if r.m.Deadline() <= r.now {
-		r.m.Tick(r.now, Sight{JobsMax: 10})
+		r.m.Tick(r.now, ServerView{JobsMax: 10})
 		r.take()
 	}
 	if r.cleans && r.rnd.Intn(3) == 0 {
@@ -153,7 +153,7 @@ func TestTargetsKeepTheirWord(t *testing.T) {
 	for seed := first; seed <= last; seed++ {
 		r := &receiver{t: t, seed: seed, rnd: rng.New(seed), m: New(), now: 1, lanes: map[LinkID][]func(){}, answers: map[LinkID]string{}}
 		name := bus.ID{1}
-		r.m.Change(r.now, Sight{JobsMax: 10}, func() {
+		r.m.Change(r.now, ServerView{JobsMax: 10}, func() {
 			if err := r.m.Offer(1, bus.ID{2}, Offer{Name: name, Source: bus.ID{3}, Slots: []slot.Range{{First: 0, Last: 9}}}); err != nil {
 				r.fail("%v", err)
 			}
@@ -211,12 +211,12 @@ func TestTargetsKeepTheirWord(t *testing.T) {
 // if it delays the writes of clients, too.
 func TestRequestsDoNotWaitForTheLogOfTheTarget(t *testing.T) {
 	m := New()
-	m.Change(1, Sight{JobsMax: 10}, func() {
+	m.Change(1, ServerView{JobsMax: 10}, func() {
 		_ = m.Offer(1, bus.ID{2}, Offer{Slots: []slot.Range{{First: 0, Last: 9}}})
 	})
 	var synced []bool
 	for _, e := range []Event{Emptied{1}, Hidden{1, -1}, Asked{1, Message{Kind: Ready}}, Secured{1}, Asked{1, Message{Kind: Ready}}, Secured{1}} {
-		m.Step(1, Sight{JobsMax: 10}, e)
+		m.Step(1, ServerView{JobsMax: 10}, e)
 		for _, out := range m.Take() {
 			if flush, ok := out.Do.(Secure); ok {
 				synced = append(synced, flush.All)
@@ -259,7 +259,7 @@ func TestEachMoveEndsItsOwnHoldOnly(t *testing.T) {
 // steps gives a machine events and returns what the machine wants.
 func steps(m *Machine, events ...Event) (actions []Action) {
 	for _, e := range events {
-		m.Step(1, Sight{JobsMax: 10, TimeoutMs: 1000}, e)
+		m.Step(1, ServerView{JobsMax: 10, TimeoutMs: 1000}, e)
 		for _, out := range m.Take() {
 			actions = append(actions, out.Do)
 		}
@@ -279,7 +279,7 @@ func has[A Action](actions []Action) (a A, found bool) {
 
 // take has a machine take the slots 0 to 9, up to the grant of the source.
 func take(m *Machine, name bus.ID) (actions []Action) {
-	m.Change(1, Sight{JobsMax: 10}, func() {
+	m.Change(1, ServerView{JobsMax: 10}, func() {
 		_ = m.Offer(1|Inbound, bus.ID{2}, Offer{Name: name, Source: bus.ID{3}, Slots: []slot.Range{{First: 0, Last: 9}}})
 	})
 	const link = 1 | Inbound
@@ -303,7 +303,7 @@ func TestTakenSlotsMayHaveMovedOn(t *testing.T) {
 // M4: while another node may have got slots of this one, this node claims none. When the other node has decided, it does.
 func TestClaimsWaitForGrantedSlots(t *testing.T) {
 	m := New()
-	m.Change(1, Sight{JobsMax: 10}, func() {
+	m.Change(1, ServerView{JobsMax: 10}, func() {
 		m.Begin(bus.ID{4}, bus.ID{2}, Order{Slots: []slot.Range{{First: 20, Last: 29}}, Target: bus.ID{5}})
 	})
 	owned := OwnerChecked{Link: 1, Owned: true, Known: true}
@@ -327,7 +327,7 @@ func TestClaimsWaitForGrantedSlots(t *testing.T) {
 func TestRefusedMoveKeepsTheKeysThatTheTargetHad(t *testing.T) {
 	const link = 1 | Inbound
 	m := New()
-	m.Change(1, Sight{JobsMax: 10}, func() {
+	m.Change(1, ServerView{JobsMax: 10}, func() {
 		_ = m.Offer(link, bus.ID{2}, Offer{Name: bus.ID{1}, Source: bus.ID{3}, Slots: []slot.Range{{First: 0, Last: 9}}})
 	})
 	actions := steps(m, Emptied{link}, Hidden{link, 4}, Settled{link})
@@ -351,7 +351,7 @@ func TestRefusedMoveKeepsTheKeysThatTheTargetHad(t *testing.T) {
 func TestTargetThatStopsWithAnUnsavedClaimDecidesNothing(t *testing.T) {
 	m := New()
 	take(m, bus.ID{1})
-	m.Step(1, Sight{JobsMax: 10, Ends: true}, Claimed{Link: 1 | Inbound, Epoch: 8, Counts: true, Own: &Slots{}, Reason: "disk full"})
+	m.Step(1, ServerView{JobsMax: 10, Ends: true}, Claimed{Link: 1 | Inbound, Epoch: 8, Counts: true, Own: &Slots{}, Reason: "disk full"})
 	var actions []Action
 	for _, out := range m.Take() {
 		actions = append(actions, out.Do)

@@ -14,9 +14,9 @@ import (
 
 // Machine decides about all moves to and from one node.
 type Machine struct {
-	now   int64 // time of the call that is being served
-	sight Sight
-	jobs  []*Job // moves that are under way or have ended lately, the newest first
+	now    int64 // time of the call that is being served
+	server ServerView
+	jobs   []*Job // moves that are under way or have ended lately, the newest first
 
 	imports map[LinkID]*importJob // moves to this node by the connection on which their keys come
 	exports map[LinkID]*exportJob // moves from this node by the connection on which their keys go; they have not ended
@@ -29,8 +29,8 @@ type Machine struct {
 	outs, taken []Output // what Take returns next, and what it has returned
 }
 
-// Sight is what the machine must see of the server.
-type Sight struct {
+// ServerView is what the machine must see of the server.
+type ServerView struct {
 	UnixMs  int64
 	Flushes uint64 // how many times all data of the server were deleted or replaced
 	JobsMax int    // how many ended moves are remembered
@@ -75,8 +75,8 @@ func New() *Machine {
 }
 
 // Step implements machine.Machine.
-func (m *Machine) Step(nowMs int64, s Sight, e Event) {
-	m.now, m.sight = nowMs, s
+func (m *Machine) Step(nowMs int64, s ServerView, e Event) {
+	m.now, m.server = nowMs, s
 	if x := m.exports[e.about()]; x != nil {
 		m.stepExport(x, e)
 		return
@@ -98,8 +98,8 @@ func (m *Machine) Step(nowMs int64, s Sight, e Event) {
 }
 
 // Tick implements machine.Machine.
-func (m *Machine) Tick(nowMs int64, s Sight) {
-	m.now, m.sight = nowMs, s
+func (m *Machine) Tick(nowMs int64, s ServerView) {
+	m.now, m.server = nowMs, s
 	for _, j := range m.jobs {
 		if i := j.imported; i != nil && i.wakeAt != 0 && i.wakeAt <= nowMs {
 			m.wakeImport(i)
@@ -136,8 +136,8 @@ func (m *Machine) Take() []Output {
 func (m *Machine) Version() uint64 { return 0 }
 
 // Change calls fn, which may call the methods that change something.
-func (m *Machine) Change(nowMs int64, s Sight, fn func()) {
-	m.now, m.sight = nowMs, s
+func (m *Machine) Change(nowMs int64, s ServerView, fn func()) {
+	m.now, m.server = nowMs, s
 	fn()
 }
 
@@ -145,7 +145,7 @@ func (m *Machine) Change(nowMs int64, s Sight, fn func()) {
 func (m *Machine) do(link LinkID, a Action) { m.outs = append(m.outs, Output{Do: a, Link: link}) }
 
 // nowSec returns the Unix time.
-func (m *Machine) nowSec() int64 { return m.sight.UnixMs / clock.MsPerSec }
+func (m *Machine) nowSec() int64 { return m.server.UnixMs / clock.MsPerSec }
 
 // log writes a line of the log.
 func (m *Machine) log(level logx.Level, format string, args ...any) {
@@ -157,11 +157,11 @@ func (m *Machine) Jobs() []*Job { return m.jobs }
 
 // add remembers a new move.
 func (m *Machine) add(j *Job) {
-	j.CreatedSec, j.CreatedMs = m.nowSec(), m.sight.UnixMs
+	j.CreatedSec, j.CreatedMs = m.nowSec(), m.server.UnixMs
 	j.UpdatedSec, j.HeardSec = j.CreatedSec, j.CreatedSec
 	j.set = Set(j.Slots)
 	m.jobs = append([]*Job{j}, m.jobs...)
-	for i := len(m.jobs) - 1; i >= 0 && len(m.jobs) > m.sight.JobsMax; i-- {
+	for i := len(m.jobs) - 1; i >= 0 && len(m.jobs) > m.server.JobsMax; i-- {
 		if m.jobs[i].State.Ended() {
 			m.jobs = slices.Delete(m.jobs, i, i+1)
 		}
@@ -198,7 +198,7 @@ func (m *Machine) enter(j *Job, s State, message string) {
 		j.State, j.UpdatedSec = s, m.nowSec()
 	}
 	if s.Ended() {
-		j.EndedMs = m.sight.UnixMs
+		j.EndedMs = m.server.UnixMs
 	}
 	if message != "" {
 		j.Message = message
@@ -292,7 +292,7 @@ func (m *Machine) CancelJobs(match func(*Job) bool) (count int) {
 			m.giveUp(i, reasonCancelled)
 			count++
 		case x != nil && x.stage < granted:
-			j.State, j.UpdatedSec, j.EndedMs = Cancelled, m.nowSec(), m.sight.UnixMs
+			j.State, j.UpdatedSec, j.EndedMs = Cancelled, m.nowSec(), m.server.UnixMs
 			m.end(x, "")
 			count++
 		}

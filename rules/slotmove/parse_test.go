@@ -12,7 +12,7 @@ import (
 func TestOrdersAreRefusedAsInValkey(t *testing.T) {
 	m := cluster.New(cluster.Settings{Timeout: 1000, Port: 7000, BusPort: 17000}, 1)
 	var err error
-	m.Change(1, cluster.Sight{}, func() {
+	m.Change(1, cluster.ServerView{}, func() {
 		err = m.SetSlots([]slot.Range{{First: 0, Last: 100}}, true)
 	})
 	if err != nil {

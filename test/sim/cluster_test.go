@@ -178,7 +178,7 @@ func (r *ring) disturbNode(n *member) {
 	case 8, 9:
 		if n.up && !n.frozen && n.view.Replica {
 			r.note("node %d is told to take over", n.id)
-			force := r.rnd.Intn(4) == 1 && !field{n}.Sight().Group.NotJoined // outside of the group, FORCE accepts a loss
+			force := r.rnd.Intn(4) == 1 && !field{n}.View().Group.NotJoined // outside of the group, FORCE accepts a loss
 			n.changeMachine(func() { _ = n.m.Failover(force, false) }, nil)
 			n.rest()
 		}

@@ -20,7 +20,7 @@ const (
 type farewell struct {
 	n     *member
 	m     *handover.Machine
-	core  *driver.Core[handover.Sight, handover.Event, handover.Action]
+	core  *driver.Core[handover.View, handover.Event, handover.Action]
 	links map[handover.LinkID]*member // replicas at the other ends
 	alone bool                        // the node ends even if no replica takes over
 	over  bool
@@ -38,8 +38,8 @@ func (n *member) retire(alone bool) {
 		return
 	}
 	f := &farewell{n: n, m: handover.NewNode(), links: map[handover.LinkID]*member{}, alone: alone}
-	f.core = driver.New[handover.Sight, handover.Event, handover.Action](f.m, door{f}, false)
-	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, farewellMax, door{f}.Sight()) }, nil)
+	f.core = driver.New[handover.View, handover.Event, handover.Action](f.m, door{f}, false)
+	f.core.Change(n.r.now, func() { f.m.Begin(n.r.now, farewellMax, door{f}.View()) }, nil)
 	n.data.later(farewellMax, func() { f.step(handover.Stopped{}) })
 	f.rest()
 }
@@ -64,10 +64,10 @@ func (f *farewell) step(e handover.Event) {
 // door is what the Core of a farewell acts on.
 type door struct{ *farewell }
 
-// Sight implements driver.World.
-func (d door) Sight() handover.Sight {
+// View implements driver.World.
+func (d door) View() handover.View {
 	n := d.n
-	s := handover.Sight{IsReplica: n.data.m.IsReplica(), Shard: handover.Shard{Joining: n.m.AwaitsReplica(), HasSlots: n.m.HasSlots()}}
+	s := handover.View{IsReplica: n.data.m.IsReplica(), Shard: handover.Shard{Joining: n.m.AwaitsReplica(), HasSlots: n.m.HasSlots()}}
 	for _, other := range n.m.Successors() {
 		at := n.m.AddressOf(other)
 		s.Shard.Replicas = append(s.Shard.Replicas, fmt.Sprintf("%s:%d", at.IP, at.Port))

@@ -117,8 +117,8 @@ func (g *group) withdraw(on bool) {
 // on reports whether the group decides about the role of the server. g may be nil.
 func (g *group) on() bool { return g != nil && (g.cfg.K > 0 || g.status.Standing != quorum.Off) }
 
-// Sight implements driver.World.
-func (g *group) Sight() (v quorum.View) {
+// View implements driver.World.
+func (g *group) View() (v quorum.View) {
 	if n := g.n; g.on() {
 		v = groupnode.ViewOf(replnode.ProgressOf(n.m, g.acknowledged))
 		v.ReplID, v.End, v.Empty = n.m.Saved(), n.end(), !hasKeys(n.log)

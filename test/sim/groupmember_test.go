@@ -28,7 +28,7 @@ func (g *group) openSlots() {
 }
 
 // addTo adds the group to what the machine of the cluster sees. g may be nil.
-func (g *group) addTo(s cluster.Sight) cluster.Sight {
+func (g *group) addTo(s cluster.ServerView) cluster.ServerView {
 	if g == nil {
 		return s
 	}

@@ -78,8 +78,8 @@ func newCrowd(t *testing.T, size int) *crowd {
 	return c
 }
 
-func (c *crowd) sight() cluster.Sight {
-	return cluster.Sight{UnixMs: 1_700_000_000_000 + c.now, Offset: 1}
+func (c *crowd) view() cluster.ServerView {
+	return cluster.ServerView{UnixMs: 1_700_000_000_000 + c.now, Offset: 1}
 }
 
 // run lets some time pass.
@@ -88,7 +88,7 @@ func (c *crowd) run(ms int64) {
 	for end := c.now + ms; c.now < end; c.now += stepMs / 10 {
 		for i := int(c.now/10) % 10; i < len(c.nodes); i += 10 { // each node has its turn ten times a second
 			if n := c.nodes[i]; !n.gone {
-				n.m.Tick(c.now, c.sight())
+				n.m.Tick(c.now, c.view())
 				c.obey(n)
 				c.deliver()
 			}
@@ -108,7 +108,7 @@ func (c *crowd) deliver() {
 
 func (c *crowd) step(n *idler, e cluster.Event) {
 	if !n.gone {
-		n.m.Step(c.now, c.sight(), e)
+		n.m.Step(c.now, c.view(), e)
 		c.obey(n)
 	}
 }

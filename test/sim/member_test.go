@@ -16,7 +16,7 @@ type member struct {
 	r          *ring
 	id         int
 	m          *cluster.Machine
-	core       *driver.Core[cluster.Sight, cluster.Event, cluster.Action]
+	core       *driver.Core[cluster.ServerView, cluster.Event, cluster.Action]
 	view       *cluster.View
 	up         bool
 	frozen     bool
@@ -87,7 +87,7 @@ func (n *member) change(fn func() error) {
 
 // changeMachine has the machine make a change, and calls done, if it is not nil, when the disk has it.
 func (n *member) changeMachine(fn func(), done func(error)) {
-	n.core.Change(n.now(), func() { n.m.Change(n.now(), field{n}.Sight(), fn) }, done)
+	n.core.Change(n.now(), func() { n.m.Change(n.now(), field{n}.View(), fn) }, done)
 }
 
 func (n *member) settings() cluster.Settings {
@@ -119,7 +119,7 @@ func (n *member) start() {
 	if n.moves != nil {
 		n.moves.begin()
 	}
-	n.core = driver.New[cluster.Sight, cluster.Event, cluster.Action](n.m, field{n}, false)
+	n.core = driver.New[cluster.ServerView, cluster.Event, cluster.Action](n.m, field{n}, false)
 	n.changeMachine(n.m.Begin, func(error) {})
 	n.core.Tick(n.now())
 	n.rest()
@@ -202,8 +202,8 @@ func (n *member) step(e cluster.Event) {
 // field is what a node's driver.Core acts on.
 type field struct{ *member }
 
-func (n field) Sight() cluster.Sight {
-	return n.data.group.addTo(clusternode.SeeData(n.data.m, n.r.now, 1_700_000_000_000+n.r.now+n.wrong, n.data.end()))
+func (n field) View() cluster.ServerView {
+	return n.data.group.addTo(clusternode.ViewOfData(n.data.m, n.r.now, 1_700_000_000_000+n.r.now+n.wrong, n.data.end()))
 }
 
 func (n field) Write() {
@@ -330,7 +330,7 @@ func (n field) act(a cluster.DataAction) {
 			n.paused = true
 			n.data.step(repl.Pausing{On: true})
 			n.pausedEnd = n.data.end()
-			n.changeMachine(func() { n.m.Paused(n.now(), n.Sight()) }, nil)
+			n.changeMachine(func() { n.m.Paused(n.now(), n.View()) }, nil)
 		})
 	case cluster.ResumeWrites:
 		n.whenPaused(func() {

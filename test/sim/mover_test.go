@@ -14,7 +14,7 @@ import (
 type mover struct {
 	n          *member
 	m          *slotmove.Machine
-	core       *driver.Core[slotmove.Sight, slotmove.Event, slotmove.Action]
+	core       *driver.Core[slotmove.ServerView, slotmove.Event, slotmove.Action]
 	held       *slot.Set     // slots whose requests wait
 	lost       slotmove.Lost // slots that other nodes have claimed, or have got by a move
 	inProgress slot.Set      // slots that the cleaner has taken from lost and deals with now
@@ -41,7 +41,7 @@ type lane struct {
 // begin gives a member the machine of a process that starts.
 func (v *mover) begin() {
 	v.m = slotmove.New()
-	v.core = driver.New[slotmove.Sight, slotmove.Event, slotmove.Action](v.m, ground{v}, false)
+	v.core = driver.New[slotmove.ServerView, slotmove.Event, slotmove.Action](v.m, ground{v}, false)
 	v.held, v.lost, v.inProgress, v.wires = nil, slotmove.Lost{}, slot.Set{}, nil
 	v.frozen, v.replica, v.follows, v.cleans, v.again = false, false, false, false, false
 	v.lanes, v.leaving, v.coming = map[slotmove.LinkID]*lane{}, map[slotmove.LinkID]*leaving{}, map[slotmove.LinkID]*coming{}
@@ -90,7 +90,7 @@ func (v *mover) step(e slotmove.Event) {
 // change calls fn, which may change the machine.
 func (v *mover) change(fn func()) {
 	now := v.n.r.now
-	v.core.Change(now, func() { v.m.Change(now, ground{v}.Sight(), fn) }, nil)
+	v.core.Change(now, func() { v.m.Change(now, ground{v}.View(), fn) }, nil)
 	v.rest()
 }
 
@@ -182,8 +182,8 @@ func (r *ring) member(id bus.ID) *member {
 // ground is what the Core of a mover acts on.
 type ground struct{ *mover }
 
-func (g ground) Sight() slotmove.Sight {
-	return slotmove.Sight{UnixMs: g.n.r.now, JobsMax: 100, TimeoutMs: silentMax, Frozen: g.isFrozen()}
+func (g ground) View() slotmove.ServerView {
+	return slotmove.ServerView{UnixMs: g.n.r.now, JobsMax: 100, TimeoutMs: silentMax, Frozen: g.isFrozen()}
 }
 
 func (g ground) Write()  {}

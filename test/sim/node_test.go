@@ -123,7 +123,7 @@ func (n *node) changeMachine(fn func()) {
 // site is what the Core of a node acts on. Its methods do at once what a server does one thing after the other.
 type site struct{ *node }
 
-func (s site) Sight() repl.View { return s.view() }
+func (s site) View() repl.View { return s.view() }
 
 func (s site) Do(a repl.Action) {
 	if s.result != nil {

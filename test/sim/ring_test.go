@@ -153,8 +153,8 @@ func (g *guard) step(e sentinel.Event) {
 // outside is what a Sentinel's sentinelnode.Core acts on.
 type outside struct{ *guard }
 
-// Sight implements driver.World.
-func (g outside) Sight() machine.Nothing { return machine.Nothing{} }
+// View implements driver.World.
+func (g outside) View() machine.Nothing { return machine.Nothing{} }
 
 // Sync implements driver.World. Nobody calls it, because Write brings the state to the disk.
 func (g outside) Sync() {}

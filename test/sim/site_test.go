@@ -42,7 +42,7 @@ func splitSites(r *ring, shards, active int) *sites {
 	return s
 }
 
-func (n *member) siteInfo() *cluster.SiteInfo { return n.m.SiteInfo(n.now(), field{n}.Sight()) }
+func (n *member) siteInfo() *cluster.SiteInfo { return n.m.SiteInfo(n.now(), field{n}.View()) }
 
 func (n *member) generation() uint64 { return n.m.NewestEpoch() >> 32 }
 
@@ -342,7 +342,7 @@ func TestStandbyHasAllWritesBeforeItsCatchUpTime(t *testing.T) {
 	for i := range 600 {
 		standby.data.starved = i >= 300
 		s.write(master.data)
-		past = append(past, moment{field{standby}.Sight().UnixMs, master.data.end()})
+		past = append(past, moment{field{standby}.View().UnixMs, master.data.end()})
 		s.run(10)
 		if lag := check().LagMs; i < 300 && lag > 1000 {
 			s.fail("a healthy standby lags by %d ms", lag)

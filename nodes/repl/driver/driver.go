@@ -155,8 +155,8 @@ func New(machine *repl.Machine, node Node, dial Dialer) *Driver {
 // world is what the Core of a Driver acts on. Its methods are called with the mutex held.
 type world struct{ *Driver }
 
-// Sight implements driver.World.
-func (w world) Sight() repl.View { return w.view }
+// View implements driver.World.
+func (w world) View() repl.View { return w.view }
 
 // Do implements driver.World: it leaves the action to run.
 func (w world) Do(a repl.Action) {

@@ -36,29 +36,29 @@ func TestPodAmongSentinelsIsMasterOnlyWithMajorityAndData(t *testing.T) {
 	me, silent := opinion{master: "a"}, server{host: "c"}
 	empty, full := replicaWith("b", 0, 900), replicaWith("b", 5, 100)
 	for _, row := range []struct {
-		sight sight
-		want  string
+		view roleView
+		want string
 	}{
-		{sight{hasData: true}, "wait, ready"},
-		{sight{hasData: true, opinions: []opinion{me}, waited: time.Hour}, "wait, ready"},
-		{sight{hasData: true, opinions: []opinion{me, me}}, "master"},
-		{sight{hasData: true, opinions: []opinion{{master: "b", epoch: 1}, me, me}}, "follow b"},
-		{sight{hasData: true, opinions: []opinion{{host: "c", master: "b"}}}, "wait, ready"},
-		{sight{hasData: true, opinions: []opinion{{host: "a", master: "b"}}}, "follow b"},
-		{sight{opinions: []opinion{{host: "c", master: "b"}}}, "follow b"},
-		{sight{hasData: true, opinions: []opinion{me, {master: "a", failingOver: true}}}, "wait"},
-		{sight{hasData: true, opinions: []opinion{me, me}, servers: []server{{"b", nodeinfo.Parse("role:master")}}}, "wait"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, empty}}, "master"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}}, "wait, ready"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, silent}, waited: time.Hour}, "master"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, {"c", nodeinfo.Parse("role:slave\nloading:1")}}, waited: time.Hour}, "wait"},
-		{sight{opinions: []opinion{me, me}, servers: []server{full, silent}, waited: othersWait}, "fetch b"},
-		{sight{opinions: []opinion{me, me}, servers: []server{empty, full, replicaWith("c", 1, 200)}}, "fetch c"},
-		{sight{opinions: []opinion{me, {master: "a", working: []string{"b"}}}, servers: []server{full}}, "failover"},
+		{roleView{hasData: true}, "wait, ready"},
+		{roleView{hasData: true, opinions: []opinion{me}, waited: time.Hour}, "wait, ready"},
+		{roleView{hasData: true, opinions: []opinion{me, me}}, "master"},
+		{roleView{hasData: true, opinions: []opinion{{master: "b", epoch: 1}, me, me}}, "follow b"},
+		{roleView{hasData: true, opinions: []opinion{{host: "c", master: "b"}}}, "wait, ready"},
+		{roleView{hasData: true, opinions: []opinion{{host: "a", master: "b"}}}, "follow b"},
+		{roleView{opinions: []opinion{{host: "c", master: "b"}}}, "follow b"},
+		{roleView{hasData: true, opinions: []opinion{me, {master: "a", failingOver: true}}}, "wait"},
+		{roleView{hasData: true, opinions: []opinion{me, me}, servers: []server{{"b", nodeinfo.Parse("role:master")}}}, "wait"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{empty, empty}}, "master"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{empty, silent}}, "wait, ready"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{empty, silent}, waited: time.Hour}, "master"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{empty, {"c", nodeinfo.Parse("role:slave\nloading:1")}}, waited: time.Hour}, "wait"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{full, silent}, waited: othersWait}, "fetch b"},
+		{roleView{opinions: []opinion{me, me}, servers: []server{empty, full, replicaWith("c", 1, 200)}}, "fetch c"},
+		{roleView{opinions: []opinion{me, {master: "a", working: []string{"b"}}}, servers: []server{full}}, "failover"},
 	} {
-		row.sight.own, row.sight.pods, row.sight.emptyWait = "a", 3, time.Minute
-		if have := outcome(row.sight.choose()); have != row.want {
-			t.Errorf("%+v: have %q, want %q", row.sight, have, row.want)
+		row.view.own, row.view.pods, row.view.emptyWait = "a", 3, time.Minute
+		if have := outcome(row.view.choose()); have != row.want {
+			t.Errorf("%+v: have %q, want %q", row.view, have, row.want)
 		}
 	}
 }

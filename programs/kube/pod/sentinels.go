@@ -107,8 +107,8 @@ func (p *set) sentinel(s *container.Setup) error {
 	return p.err
 }
 
-// sight is what a data server knows when it chooses its role.
-type sight struct {
+// roleView is what a data server knows when it chooses its role.
+type roleView struct {
 	own       string
 	pods      int
 	opinions  []opinion // answers of the Sentinels, the newest failover first
@@ -128,7 +128,7 @@ type choice struct {
 }
 
 // choose decides how a data server among Sentinels starts.
-func (s *sight) choose() choice {
+func (s *roleView) choose() choice {
 	// A Sentinel of another pod may have stopped before the failover that made this server the master. The Sentinel of this pod
 	// has outlived the server, and knows.
 	majority := s.pods/2 + 1
@@ -176,7 +176,7 @@ func (p *set) node(s *container.Setup) error {
 func (p *set) chooseRole(s *container.Setup) error {
 	a, w := s.Access(), p.newWaiter(s)
 	others := slices.DeleteFunc(p.hosts(), func(host string) bool { return host == p.own() })
-	now := sight{own: p.own(), pods: len(p.hosts()), hasData: hasData(s), emptyWait: w.emptyWait}
+	now := roleView{own: p.own(), pods: len(p.hosts()), hasData: hasData(s), emptyWait: w.emptyWait}
 	for p.err == nil {
 		now.opinions = p.askSentinels(a)
 		if len(now.opinions) > 0 && now.opinions[0].master == now.own {
