@@ -56,7 +56,7 @@ func (op Check) run(s *session) error {
 		err = cmp.Or(err, s.checkSites())
 	}
 	if !s.repair && s.covered().Len() == slot.Count {
-		s.showVerdicts(s.askSiting())
+		s.showVerdicts(s.askPlacement())
 	}
 	return err
 }

@@ -120,7 +120,7 @@ func (n *node) checkIsNew() error {
 // arrange decides who becomes a master of which slots and who a replica, and prints that.
 func (s *session) arrange(replicas int) *plan.Layout {
 	s.step(">>> Performing hash slots allocation on %d nodes...\n", len(s.nodes))
-	sites := siting{infos: map[string]nodeinfo.Status{}}
+	sites := nodePlacement{infos: map[string]nodeinfo.Status{}}
 	sites.add(s.nodes...)
 	l := plan.New(sites.Cluster, replicas)
 	for i, m := range l.Masters {
@@ -160,7 +160,7 @@ func (s *session) arrange(replicas int) *plan.Layout {
 }
 
 // add includes nodes that are in no cluster yet, and so do not know their own IP addresses.
-func (now *siting) add(nodes ...*node) {
+func (now *nodePlacement) add(nodes ...*node) {
 	for _, n := range nodes {
 		line := n.Node
 		line.Host = n.conn.IP

@@ -212,10 +212,10 @@ const unknownNode = "ERR Unknown node"
 
 // nextMaster chooses another master for a replica of gone. Standbys and other replicas are distributed separately.
 func (s *session) nextMaster(replica, gone *node) *node {
-	sites := s.askSiting().Cluster
+	sites := s.askPlacement().Cluster
 	if replica.isStandby() {
 		masters := slices.DeleteFunc(sites, func(n placement.Node) bool { return n.MasterID != "" })
-		sites = append(masters, s.standbySiting().Cluster...)
+		sites = append(masters, s.standbyPlacement().Cluster...)
 	}
 	return s.chooseMaster(s.withoutLostReplicas(sites), replica, gone)
 }

@@ -60,7 +60,7 @@ func (op AddNode) run(s *session) error {
 		added.close()
 		return err
 	}
-	sites := s.askSiting()
+	sites := s.askPlacement()
 	sites.add(added)
 	if op.Replica {
 		master = s.placeReplica(sites.Cluster, added, master)

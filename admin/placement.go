@@ -19,16 +19,16 @@ import (
 // risksShownMax is how many risks of one level are printed without --verbose.
 const risksShownMax = 10
 
-// siting is where the nodes of the cluster run, and what they have said.
-type siting struct {
+// nodePlacement is where the nodes of the cluster run, and what they have said.
+type nodePlacement struct {
 	placement.Cluster
 	table nodetable.Table
 	infos map[string]nodeinfo.Status // by node ID
 }
 
-// askSiting reads the labels from INFO, which Redis and Valkey have, too. A node that does not answer counts as down.
-func (s *session) askSiting() siting {
-	now := siting{infos: map[string]nodeinfo.Status{}}
+// askPlacement reads the labels from INFO, which Redis and Valkey have, too. A node that does not answer counts as down.
+func (s *session) askPlacement() nodePlacement {
+	now := nodePlacement{infos: map[string]nodeinfo.Status{}}
 	infos := make([]nodeinfo.Status, len(s.nodes))
 	topology.AskAll(s.nodes, func(n *node) (err error) {
 		infos[slices.Index(s.nodes, n)], err = n.status()
@@ -60,19 +60,19 @@ func (d failureDomain) String() string { return string(d.level) + " " + d.name }
 func (d failureDomain) has(n placement.Node) bool { return d.name != "" && n.Domain(d.level) == d.name }
 
 // findDomain also finds a host or zone of the standby site, on which no master depends.
-func (s *session) findDomain(now siting, name string) (failureDomain, error) {
+func (s *session) findDomain(now nodePlacement, name string) (failureDomain, error) {
 	domain, err := now.findDomain(name)
 	if err == nil || slices.Contains(now.Domains(placement.Zone), name) || len(now.hostsOf(name)) > 0 {
 		return domain, err
 	}
-	if standby, errStandby := s.standbySiting().findDomain(name); errStandby == nil {
+	if standby, errStandby := s.standbyPlacement().findDomain(name); errStandby == nil {
 		return standby, nil
 	}
 	return domain, err
 }
 
 // findDomain returns the zone or host with a name, or else the host of the nodes with that ID, address or host name.
-func (now siting) findDomain(name string) (failureDomain, error) {
+func (now nodePlacement) findDomain(name string) (failureDomain, error) {
 	hosts, zones := now.Domains(placement.Host), now.Domains(placement.Zone)
 	if slices.Contains(zones, name) {
 		for _, n := range now.Cluster {
@@ -99,7 +99,7 @@ func (now siting) findDomain(name string) (failureDomain, error) {
 	return failureDomain{}, wire.Failf("%q stands for several hosts. Name one of them: %s.", name, strings.Join(found, ", "))
 }
 
-func (now siting) hostsOf(names ...string) []string {
+func (now nodePlacement) hostsOf(names ...string) []string {
 	var named placement.Cluster
 	for _, n := range now.table.Known() {
 		own := []string{n.ID, n.Host, n.Hostname, n.Address(), n.Hostname + ":" + strconv.Itoa(n.Port)}
@@ -111,7 +111,7 @@ func (now siting) hostsOf(names ...string) []string {
 }
 
 // labels says how the domains of a level were told apart: the IP addresses of pods look like distinct hosts.
-func (now siting) labels(level placement.Level) string {
+func (now nodePlacement) labels(level placement.Level) string {
 	labelled := 0
 	for _, info := range now.infos {
 		if info.PhysicalHost != "" {
@@ -131,7 +131,7 @@ func (now siting) labels(level placement.Level) string {
 }
 
 // showVerdicts prints whether the cluster survives the loss of any host and of any zone. On one host it prints nothing.
-func (s *session) showVerdicts(now siting) {
+func (s *session) showVerdicts(now nodePlacement) {
 	const indent = "          "
 	for _, level := range []placement.Level{placement.Host, placement.Zone} {
 		verdict := now.Verdict(level)
@@ -159,7 +159,7 @@ func (s *session) showVerdicts(now siting) {
 }
 
 // automaticRemedy says whether the nodes will spread the masters themselves.
-func (now siting) automaticRemedy() string {
+func (now nodePlacement) automaticRemedy() string {
 	var longest int64
 	for _, info := range now.infos {
 		if info.SpreadDelaySec == 0 {
@@ -172,7 +172,7 @@ func (now siting) automaticRemedy() string {
 
 // checkWithout returns an error unless a host or zone may stop now. checked is the result of the other checks.
 func (s *session) checkWithout(name string, checked error) error {
-	now := s.askSiting()
+	now := s.askPlacement()
 	domain, err := s.findDomain(now, name)
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ type spreader struct {
 	*session
 	op       Spread
 	avoided  failureDomain
-	now      siting
+	now      nodePlacement
 	accepted []placement.Move // by the user
 	restless bool             // the cluster has failed to settle once, so that is not awaited again
 }

@@ -141,7 +141,7 @@ func (sp *spreader) refresh() error {
 	if err := sp.open(sp.nodes[0]); err != nil {
 		return err
 	}
-	sp.now = sp.askSiting()
+	sp.now = sp.askPlacement()
 	return nil
 }
 

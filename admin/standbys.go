@@ -143,9 +143,9 @@ func (s *session) checkNoOrphanedStandbys() error {
 		"or run kvorum cluster site promote %s. --ignore-standbys gives the keys up.", addresses(orphans), orphans[0].address())
 }
 
-// standbySiting is askSiting for the standbys alone.
-func (s *session) standbySiting() siting {
-	now := siting{infos: map[string]nodeinfo.Status{}}
+// standbyPlacement is askPlacement for the standbys alone.
+func (s *session) standbyPlacement() nodePlacement {
+	now := nodePlacement{infos: map[string]nodeinfo.Status{}}
 	infos := topology.AskAll(s.standbys, func(standby *node) nodeinfo.Status {
 		n := &node{Node: standby.Node}
 		defer n.close()

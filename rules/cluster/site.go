@@ -22,8 +22,8 @@ import (
 // Only an active node serves slots, campaigns, or is a member of a group. So a promotion ends all groups at the new site, and no election
 // of an old one can reach it. A promoting node replicates only from a master of its own generation.
 
-// siting is what a node knows about its part in a site. Its role is Node.siteRole.
-type siting struct {
+// siteStatus is what a node knows about its part in a site. Its role is Node.siteRole.
+type siteStatus struct {
 	fence    uint32    // the generation that has fenced this node; 0: none
 	told     SiteState // what the last ChangeSite has said
 	blank    bool      // the node has started without data, and has not got any since
@@ -212,7 +212,7 @@ func (m *Machine) ResetFenced() error {
 
 // leaveSite is the part of CLUSTER RESET that concerns sites.
 func (m *Machine) leaveSite() {
-	m.site = siting{told: m.site.told}
+	m.site = siteStatus{told: m.site.told}
 	if !m.self.isActive() {
 		m.loss.suspected, m.loss.unconfirmed, m.lease.since = false, false, 0
 		m.setSiteRole(bus.SiteActive)
@@ -258,7 +258,7 @@ func (m *Machine) watchBlank() {
 }
 
 // noteLoaded is the part of Adopt that concerns sites.
-func (s *siting) noteLoaded(loaded bool, has func(s int) bool) {
+func (s *siteStatus) noteLoaded(loaded bool, has func(s int) bool) {
 	s.outage.loaded = true
 	s.blank = s.blank && (!loaded || s.waited)
 	for i := 0; s.blank && s.waited && i < slot.Count; i++ {

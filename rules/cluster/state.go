@@ -36,7 +36,7 @@ type Machine struct {
 	group     grouping
 	spread    spreading
 	verdicts  verdicts
-	site      siting
+	site      siteStatus
 	isolation isolation
 	loadedAt  Address // see LoadedAddress
 	data      ownData
