@@ -141,6 +141,6 @@ func TestLoadingMemberTellsItsID(t *testing.T) {
 	launch(t, dir, append(member, "--min-sync-replicas", "1", "--key-load-delay", "100000")...)
 	c = dial(t, dir)
 	awaitField(t, c, "loading", "1")
-	query := quorum.Message{Kind: quorum.Query}
+	query := quorum.Message{Kind: quorum.PreVote}
 	c.Want("-LOADING The server is loading its data as member "+id, "REPLCONF", "GROUP", query.Text())
 }

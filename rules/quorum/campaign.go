@@ -142,7 +142,7 @@ func (c *campaign) askVoters(m *Machine) {
 		}
 		kind := Prepare
 		if c.stage == preVoting {
-			kind = Query
+			kind = PreVote
 		}
 		v.at = m.addressOf(mb)
 		v.call = m.ask(v.at, m.message(kind))

@@ -122,7 +122,7 @@ func (m *Machine) orderFollow(e Follow) {
 	}
 	switch {
 	case e.Vet && m.leading != nil && !m.state.isFounderOnly():
-		m.vetting = vetting{m.ask(e.Master, m.message(Query)), e}
+		m.vetting = vetting{m.ask(e.Master, m.message(PreVote)), e}
 	case f.master == e.Master && m.leading == nil && m.campaign == nil:
 		f.standsForElection, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
 		done()
@@ -162,7 +162,7 @@ func (m *Machine) follow() {
 		for i := range m.state.Group.Members {
 			if mb := &m.state.Group.Members[i]; mb.ID != m.state.ID {
 				at := m.addressOf(mb)
-				f.searches = append(f.searches, search{m.ask(at, m.message(Query)), at})
+				f.searches = append(f.searches, search{m.ask(at, m.message(PreVote)), at})
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func (m *Machine) quit(next func(master Address)) {
 	gone := func() {
 		m.state = s
 		if old.Followed != (Address{}) {
-			m.ask(old.Followed, m.message(Query))
+			m.ask(old.Followed, m.message(PreVote))
 		}
 		next(master)
 	}

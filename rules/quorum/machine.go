@@ -421,7 +421,7 @@ func (m *Machine) asked(e Asked) {
 		m.hint(msg.ID, msg.At)
 		m.noteListed(&msg.Group)
 	}
-	if ours && (msg.Kind == Poll || msg.Kind == Query) {
+	if ours && (msg.Kind == Poll || msg.Kind == PreVote) {
 		m.noteOutsider(msg)
 	}
 	if m.isFollower(msg.Left.ID, msg.Run) {
@@ -436,10 +436,10 @@ func (m *Machine) asked(e Asked) {
 		m.polled(e)
 	case msg.Kind == Prepare && ours:
 		m.handlePrepare(e)
-	case msg.Kind == Query && m.standsIn(msg):
+	case msg.Kind == PreVote && m.standsIn(msg):
 		m.answer(e.Call)
 		m.takePlace(msg)
-	case msg.Kind == Query && m.isClaimedBy(msg):
+	case msg.Kind == PreVote && m.isClaimedBy(msg):
 		m.answer(e.Call)
 		m.noteClaim(msg)
 	case msg.Kind == TakeOver && ours:

@@ -11,7 +11,7 @@ type Kind string
 // The kinds of requests.
 const (
 	Poll     Kind = "poll"     // a server asks its master for the term and the group
-	Query    Kind = "survey"   // a server asks how another one stands, which changes nothing there
+	PreVote  Kind = "survey"   // a server asks how another one stands, which changes nothing there
 	Prepare  Kind = "fence"    // a candidate asks for a promise
 	TakeOver Kind = "takeover" // a master asks a replica to hold an election
 	Store    Kind = "store"    // a master gives a witness the present version of its group

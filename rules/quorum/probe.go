@@ -48,7 +48,7 @@ func (m *Machine) sendProbes() {
 			if fresh {
 				p.freshAt = m.now + probeFreshMs
 			}
-			msg := m.message(Query)
+			msg := m.message(PreVote)
 			if p.reason == reasonOtherServer { // it may be the member without its file (standsIn)
 				msg.ReplIDs = s.replIDs()
 			}

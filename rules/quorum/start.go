@@ -64,7 +64,7 @@ func (m *Machine) resume(master Address) {
 	}
 	m.following = following{master: master, standsForElection: master == Address{}, volunteers: wasMaster && !alone, heardAt: m.now}
 	if own := s.Group.member(s.ID); own != nil && own.At.Host != "" && !alone {
-		m.selfQuery = m.ask(own.At, m.message(Query))
+		m.selfQuery = m.ask(own.At, m.message(PreVote))
 	}
 	campaigns := func() {
 		if m.mayCampaign() {

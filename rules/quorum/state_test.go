@@ -39,7 +39,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 // No request or answer of another server makes the machine fail.
 func FuzzMessage(f *testing.F) {
 	_, saved := savedState(f)
-	for _, kind := range []Kind{Poll, Query, Prepare, TakeOver} {
+	for _, kind := range []Kind{Poll, PreVote, Prepare, TakeOver} {
 		for _, standing := range []Standing{Leads, Follows, Elects} {
 			msg := Message{Kind: kind, ID: saved.Promise.By, Standing: standing, Promise: Epoch{5, saved.Promise.By}, Term: saved.Term, Group: saved.Group, Complete: true}
 			f.Add([]byte(msg.Text()), standing == Leads)
