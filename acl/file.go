@@ -138,7 +138,7 @@ func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place 
 		mistakes.WriteString(place + "Unmatched parenthesis in selector definition. ")
 		return
 	}
-	told := false
+	reported := false
 	for _, word := range words {
 		if mistakes.Len() > mistakesBytesMax {
 			return
@@ -147,9 +147,9 @@ func (r *Rules) applyLine(cs *Commands, words []string, allChannels bool, place 
 		switch err := r.apply(cs, word, allChannels); {
 		case errors.Is(err, errUnknown):
 			fmt.Fprintf(mistakes, "%sError in applying operation '%s': %s. ", place, word, err)
-		case err != nil && !told:
+		case err != nil && !reported:
 			mistakes.WriteString(place + err.Error() + ". ")
-			told = true
+			reported = true
 		}
 	}
 }

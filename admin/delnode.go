@@ -246,7 +246,7 @@ func (s *session) remove(gone *node) error {
 
 // forgetEverywhere makes all nodes forget one of them. Replicas of this node get another master.
 func (s *session) forgetEverywhere(gone *node) error {
-	untold, begun := slices.Clone(s.unreachableNodes), false
+	unnotified, begun := slices.Clone(s.unreachableNodes), false
 	s.step(">>> Sending CLUSTER FORGET messages to the cluster...\n")
 	for _, n := range s.nodes {
 		if n == gone {
@@ -269,12 +269,12 @@ func (s *session) forgetEverywhere(gone *node) error {
 			begun = true
 		case begun && errors.Is(err, wire.ErrNoAnswer): // another run could not finish the removal: it would not find the ID
 			n.close()
-			untold = append(untold, n)
+			unnotified = append(unnotified, n)
 		default:
 			return err
 		}
 	}
-	for _, n := range untold {
+	for _, n := range unnotified {
 		if n.ID != gone.ID {
 			s.warn("*** Node %s does not answer, so it still knows the deleted node. If it comes back, and the deleted node with it, call the command again.\n", n.address())
 		}

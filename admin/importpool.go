@@ -287,7 +287,7 @@ func (s *session) movePool(job *ingest.Job, p *oldPool) error {
 	if err != nil {
 		return err
 	}
-	refuses := s.tellRefused(reports, missing)
+	refuses := s.reportRefused(reports, missing)
 	if err := s.announceServers(job); err != nil {
 		return err
 	}
@@ -381,8 +381,8 @@ func (p *oldPool) requireProxies(alive map[string]move.Report) error {
 	return nil
 }
 
-// tellRefused lists the commands in use that a cluster refuses, and reports whether there are any. missing is the result of missingDatabases.
-func (s *session) tellRefused(reports map[string]move.Report, missing []int) bool {
+// reportRefused lists the commands in use that a cluster refuses, and reports whether there are any. missing is the result of missingDatabases.
+func (s *session) reportRefused(reports map[string]move.Report, missing []int) bool {
 	if len(missing) > 0 {
 		s.warn("*** Clients have selected DB %s, which the cluster lacks, so their commands will fail. Start all nodes with 'cluster-databases %d' or more.\n",
 			numbers(missing), slices.Max(missing)+1)

@@ -224,8 +224,8 @@ func (p *pair) assign(slots []int) error {
 // perhaps later than clients ask them.
 func (s *session) announce(slots []int, from, to string) error {
 	others := slices.DeleteFunc(s.masters(), func(n *node) bool { return n.ID == from || n.ID == to })
-	s.telling.Lock() // the connections of the session are for one goroutine
-	defer s.telling.Unlock()
+	s.connsMu.Lock() // the connections of the session are for one goroutine
+	defer s.connsMu.Unlock()
 	return errors.Join(topology.AskAll(others, func(n *node) error { return n.setSlots(slots, "NODE", to) })...)
 }
 

@@ -9,13 +9,13 @@ import (
 	"kvorum/client/topology"
 )
 
-// newsMost is the longest wait for nodes to hear of a change. With the default node timeout nodes ping each other at least
+// gossipWaitMax is the longest wait for nodes to hear of a change. With the default node timeout nodes ping each other at least
 // every 7.5 seconds.
-const newsMost = 10 * time.Second
+const gossipWaitMax = 10 * time.Second
 
-// awaitNews waits until heard returns true, for newsMost at most. A dry run does not wait.
-func (s *session) awaitNews(heard func() bool) {
-	for end := time.Now().Add(newsMost); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinPollInterval) {
+// awaitGossip waits until heard returns true, for gossipWaitMax at most. A dry run does not wait.
+func (s *session) awaitGossip(heard func() bool) {
+	for end := time.Now().Add(gossipWaitMax); !s.DryRun && !heard() && time.Now().Before(end); time.Sleep(joinPollInterval) {
 		if s.ctx.Err() != nil {
 			return
 		}
@@ -28,7 +28,7 @@ func (s *session) awaitAgreement() error {
 	if s.DryRun || s.agree() {
 		return nil
 	}
-	s.awaitNews(s.agree)
+	s.awaitGossip(s.agree)
 	return s.open(s.nodes[0])
 }
 
@@ -38,7 +38,7 @@ func (s *session) awaitAgreement() error {
 func (s *session) shareEpoch() {
 	if !s.epochShared {
 		s.epochShared = true
-		s.awaitNews(s.mastersKnowEpoch)
+		s.awaitGossip(s.mastersKnowEpoch)
 	}
 }
 

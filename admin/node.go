@@ -31,8 +31,8 @@ type node struct {
 
 	report plan.SiteReport // checkIsCluster reads its Info, and a siteSession all of it
 
-	untold         error // the reply with which it has refused to count concealed keys
-	warnedOfUntold bool
+	countRefusal         error // the reply with which it has refused to count concealed keys
+	warnedOfCountRefusal bool
 }
 
 // address is the HOST:PORT of messages.

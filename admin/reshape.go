@@ -33,7 +33,7 @@ func (r Reshape) Next(s *bootstrap.Survey) (Operation, error) {
 	case step.Drain != nil:
 		return Drain{Node: r.Entry, IDs: step.Drain}, nil
 	case step.Reset != "":
-		return nil, r.Tell(s.ByID(step.Reset), "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
+		return nil, r.Change(s.ByID(step.Reset), "stops being a replica, to become a master", "CLUSTER", "RESET", "SOFT")
 	case step.Share != nil:
 		op := Rebalance{Node: r.Entry, UseEmpty: true, Threshold: 0.01}
 		for _, m := range s.Members {

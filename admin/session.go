@@ -21,7 +21,7 @@ type session struct {
 	source             Import           // what an import was asked to do
 	monitored          *monitoredTarget // where it goes; nil for a cluster
 	nodes              []*node
-	telling            sync.Mutex // held to use the connections of nodes while slots move
+	connsMu            sync.Mutex // held to use the connections of nodes while slots move
 	repair             bool       // check repairs what it finds
 	misplaced          misplaced
 	unreachableNodes   []*node         // nodes that cannot be reached, as the first node describes them

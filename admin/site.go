@@ -150,7 +150,7 @@ func pendingf(format string, args ...any) error { return pending(fmt.Sprintf(for
 // until calls advance with a fresh assessment for as long as it returns pending.
 func (r *siteSession) until(advance func() error) error {
 	resyncs := func(n *plan.SiteNode) bool { return n.Info.Link.Syncing || n.Info.Persistence.Loading }
-	tellAt := time.Now().Add(siteQuiet)
+	reportAt := time.Now().Add(siteQuiet)
 	for end := time.Now().Add(siteWaitMax); ; time.Sleep(joinPollInterval) {
 		if r.ctx.Err() != nil {
 			return errSiteInterrupted
@@ -167,17 +167,17 @@ func (r *siteSession) until(advance func() error) error {
 		case time.Now().After(end):
 			return wire.Failf("Timed out: %v. Running the command again continues from here.", err)
 		}
-		if time.Now().After(tellAt) {
+		if time.Now().After(reportAt) {
 			r.printf("Waiting: %v.\n", err)
-			tellAt = time.Now().Add(siteWaitMax / 2)
+			reportAt = time.Now().Add(siteWaitMax / 2)
 		}
 	}
 }
 
 var errSiteInterrupted = errors.New("*** Interrupted. Running the command again continues from here.")
 
-// tell announces a CLUSTER command and sends it, unless the operation has been interrupted.
-func (r *siteSession) tell(n *node, words ...string) error {
+// sendCluster announces a CLUSTER command and sends it, unless the operation has been interrupted.
+func (r *siteSession) sendCluster(n *node, words ...string) error {
 	if r.ctx.Err() != nil {
 		return errSiteInterrupted
 	}
@@ -191,7 +191,7 @@ func (r *siteSession) tell(n *node, words ...string) error {
 func (r *siteSession) replicate(n *node, masterID string) error {
 	step := Step{
 		Changes: []*plan.Server{plan.Seen(n.address(), n.report.Info)},
-		Do:      func() error { return r.tell(n, "REPLICATE", masterID) },
+		Do:      func() error { return r.sendCluster(n, "REPLICATE", masterID) },
 	}
 	_, err := Execute(step, r.at)
 	return err

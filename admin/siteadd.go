@@ -193,7 +193,7 @@ func (e *enlister) checkNode(n *node) error {
 	case n.isFenced() && !e.rejoins:
 		return n.checkNotFenced()
 	case e.rejoins && e.isLeftOut(n):
-		e.awaitNews(func() bool { return n.isFenced() || n.askReport() != nil }) // it may just have started
+		e.awaitGossip(func() bool { return n.isFenced() || n.askReport() != nil }) // it may just have started
 		if !n.isFenced() {
 			return wire.Failf("Node %s has not heard of the promotion, and may be serving clients. It must reach the bus ports of site %s.", n.address(), e.sites.Active)
 		}
@@ -267,7 +267,7 @@ func (e *enlister) join(n, master *node) (err error) {
 	if n.isFenced() {
 		err = e.reset(n)
 	} else if !n.isStandby() {
-		err = e.tell(n, "SITE", "STANDBY")
+		err = e.sendCluster(n, "SITE", "STANDBY")
 	}
 	if err != nil {
 		return err
@@ -320,7 +320,7 @@ func (e *enlister) synced() error {
 		case shard == nil:
 			return pendingf("%s has no master", added.address())
 		case n.Site == e.sites.Active && n.Role == nodeinfo.SiteStandby:
-			return cmp.Or(e.tell(added, "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
+			return cmp.Or(e.sendCluster(added, "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
 		}
 		if err := e.following(n, shard.Master); err != nil {
 			return err

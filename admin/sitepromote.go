@@ -68,7 +68,7 @@ func (op SitePromote) run(s *session) error {
 	}
 
 	for _, n := range r.nodes {
-		if err := r.tell(n, "SITE", "PROMOTE", strconv.FormatInt(generation, 10)); err != nil {
+		if err := r.sendCluster(n, "SITE", "PROMOTE", strconv.FormatInt(generation, 10)); err != nil {
 			return err
 		}
 	}
@@ -226,7 +226,7 @@ func (p *promoter) takeOver() error {
 		if successor == nil {
 			continue
 		}
-		if err := p.tell(p.byID(successor.ID), "SITE", "TAKEOVER"); err != nil {
+		if err := p.sendCluster(p.byID(successor.ID), "SITE", "TAKEOVER"); err != nil {
 			return err
 		}
 		for _, n := range shard.At(p.site) {
@@ -242,7 +242,7 @@ func (p *promoter) takeOver() error {
 			waiting = pendingf("%s does not follow its new master", n.address())
 			var err error
 			if successor := successors[n]; successor == nil { // it was being added
-				err = p.tell(n, "SITE", "TAKEOVER")
+				err = p.sendCluster(n, "SITE", "TAKEOVER")
 			} else if seen := n.report.View.ByID(successor.ID); seen != nil && !seen.IsReplica() && n.MasterID != successor.ID {
 				err = p.replicate(n, successor.ID)
 			}
@@ -301,7 +301,7 @@ func (p *promoter) activate() error {
 			if n.IsReplica() != replicas || n.report.Info.Site.Role == nodeinfo.SiteActive {
 				continue
 			}
-			if err := p.tell(n, "SITE", "ACTIVE"); err != nil {
+			if err := p.sendCluster(n, "SITE", "ACTIVE"); err != nil {
 				return err
 			}
 		}

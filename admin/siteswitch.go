@@ -30,7 +30,7 @@ func (op SiteSwitchover) run(s *session) error {
 		s.good("[OK] Site %s is active already.\n", r.site)
 		return nil
 	}
-	s.awaitNews(func() bool { // an interrupted run may just have changed a role
+	s.awaitGossip(func() bool { // an interrupted run may just have changed a role
 		lags := func(n *plan.SiteNode) bool { return n.Info.Site.IsStandby() && !plan.InSync(n.Info) }
 		err = r.refresh()
 		return err != nil || r.agreed() == nil && r.sites.Find(lags) == nil
@@ -100,7 +100,7 @@ func (w *shardSwitch) advance() error {
 	}
 	for _, n := range shard.At(w.site) {
 		if n.Misfit(w.site) {
-			return cmp.Or(w.tell(w.byID(n.ID), "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
+			return cmp.Or(w.sendCluster(w.byID(n.ID), "SITE", "ACTIVE"), pendingf("%s is not active", n.Address()))
 		}
 	}
 	if err := w.agreed(); err != nil {
@@ -116,7 +116,7 @@ func (w *shardSwitch) advance() error {
 		if !n.Up() || !n.Misfit(w.site) {
 			continue
 		}
-		err := w.tell(w.byID(n.ID), "SITE", "STANDBY")
+		err := w.sendCluster(w.byID(n.ID), "SITE", "STANDBY")
 		if client.IsReply(err, "ERR A failover", "ERR A master with slots") { // begun by an interrupted switchover in the other direction
 			err = nil
 		}

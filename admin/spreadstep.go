@@ -99,7 +99,7 @@ func (sp *spreader) moveReplica(move placement.Move) error {
 // settle refreshes sp.now until done returns nil and the cluster has settled. A broken replica must not prevent all balancing, so in the
 // end it is enough that all masters run and the nodes agree.
 func (sp *spreader) settle(done func() error) error {
-	began, told := time.Now(), false
+	began, reported := time.Now(), false
 	var progress nodeinfo.Progress
 	for end := began.Add(spreadWaitMax); ; time.Sleep(spreadPoll) {
 		if sp.ctx.Err() != nil {
@@ -126,9 +126,9 @@ func (sp *spreader) settle(done func() error) error {
 			sp.restless = true
 			return nil
 		}
-		if !told && time.Since(began) > spreadWaitQuiet {
+		if !reported && time.Since(began) > spreadWaitQuiet {
 			sp.printf("Waiting: %v.\n", reason)
-			told = true
+			reported = true
 		}
 	}
 }

@@ -183,7 +183,7 @@ func (s *session) lastingStrays(n *node, slots *slot.Set) (*stray, error) {
 		return found, err
 	}
 	concealed, err := n.probe(slots)
-	s.warnOfUntold(n)
+	s.warnOfCountRefusal(n)
 	for number, keys := range concealed {
 		found.slots.Add(number)
 		found.keys += keys

@@ -64,7 +64,7 @@ func (n *node) uncounted() (int64, error) {
 func (n *node) probe(slots *slot.Set) (map[int]int64, error) {
 	concealed, err := n.uncounted()
 	if client.IsReply(err) { // the user may run no scripts
-		n.untold = err
+		n.countRefusal = err
 		return nil, nil
 	}
 	if concealed == 0 {
@@ -111,8 +111,8 @@ func (s *session) checkUncounted() (failed error) {
 		keys, err := n.uncounted()
 		switch {
 		case client.IsReply(err):
-			n.untold = err
-			s.warnOfUntold(n)
+			n.countRefusal = err
+			s.warnOfCountRefusal(n)
 		case err != nil:
 			return err
 		case keys > 0:
@@ -124,10 +124,10 @@ func (s *session) checkUncounted() (failed error) {
 	return failed
 }
 
-// warnOfUntold says, once for a node, that it has refused the search for concealed keys.
-func (s *session) warnOfUntold(n *node) {
-	if n.untold != nil && !n.warnedOfUntold {
-		n.warnedOfUntold = true
-		s.warn("*** Node %s does not tell whether it has keys in slots of other nodes: %v\n", n.address(), n.untold)
+// warnOfCountRefusal says, once for a node, that it has refused the search for concealed keys.
+func (s *session) warnOfCountRefusal(n *node) {
+	if n.countRefusal != nil && !n.warnedOfCountRefusal {
+		n.warnedOfCountRefusal = true
+		s.warn("*** Node %s does not tell whether it has keys in slots of other nodes: %v\n", n.address(), n.countRefusal)
 	}
 }

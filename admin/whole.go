@@ -197,13 +197,13 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		return err
 	}
 	what := fmt.Sprintf("The migration of the slots %s from %s to %s", slotmove.Text(ranges), p.from.address(), p.to.address())
-	const tells = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
+	const hint = "CLUSTER GETSLOTMIGRATIONS on the first of these nodes shows its outcome."
 	var deadline time.Time
-	told := ""
+	reported := ""
 	for pause := pollIntervalFirst; ; pause = min(2*pause, pollIntervalMax) {
 		jobs, err := p.from.jobs()
 		if err != nil {
-			return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
+			return fmt.Errorf("*** %s may still be running. %s\n%w", what, hint, err)
 		}
 		at := slices.IndexFunc(jobs, func(j job) bool {
 			return j["operation"] == "EXPORT" && j["target_node"] == p.to.ID && j["slot_ranges"] == slotmove.Text(ranges)
@@ -214,20 +214,20 @@ func (p *pair) order(ranges []slot.Range, stop func() bool) error {
 		if jobs[at].ended() {
 			return p.failure(jobs[at], what)
 		}
-		if waiting := jobs[at]["message"]; waiting != "" && waiting != told {
-			told = waiting
+		if waiting := jobs[at]["message"]; waiting != "" && waiting != reported {
+			reported = waiting
 			p.note(fmt.Sprintf("*** %s: %s.\n", what, waiting))
 		}
 		if pause == pollIntervalMax { // at the last step the source waits for the target, however long that is down
 			if _, err := p.to.jobs(); err != nil && !errors.As(err, &reply) {
-				return fmt.Errorf("*** %s may still be running. %s\n%w", what, tells, err)
+				return fmt.Errorf("*** %s may still be running. %s\n%w", what, hint, err)
 			}
 		}
 		if stop() {
 			if deadline.IsZero() {
 				deadline = time.Now().Add(endWaitMax)
 			} else if time.Now().After(deadline) {
-				return fmt.Errorf("*** %s continues without the manager. %s", what, tells)
+				return fmt.Errorf("*** %s continues without the manager. %s", what, hint)
 			}
 		}
 		time.Sleep(pause)

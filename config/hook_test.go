@@ -11,7 +11,7 @@ import (
 var writers = []string{"Load", "Set", "SetPidFile", "SetReplicaOf", "OnChange", "AfterAnyChange", "RunHooks"}
 
 // readBy calls a method for a directive, and returns all that the method has told; ok is false if the method is for other kinds.
-func readBy(t *testing.T, c *Config, method, directive string) (told string, ok bool) {
+func readBy(t *testing.T, c *Config, method, directive string) (reported string, ok bool) {
 	fn := reflect.ValueOf(c).MethodByName(method)
 	var args []reflect.Value
 	for i := range fn.Type().NumIn() {
@@ -20,7 +20,7 @@ func readBy(t *testing.T, c *Config, method, directive string) (told string, ok 
 		case reflect.TypeFor[string](), reflect.TypeFor[[]string]():
 			arg = directive
 		case reflect.TypeFor[func(*Directive) bool]():
-			arg = func(d *Directive) bool { told += d.Name; return true }
+			arg = func(d *Directive) bool { reported += d.Name; return true }
 		case reflect.TypeFor[[]byte](), reflect.TypeFor[RewriteOptions]():
 			arg = reflect.Zero(in).Interface()
 		default:
@@ -30,9 +30,9 @@ func readBy(t *testing.T, c *Config, method, directive string) (told string, ok 
 	}
 	defer func() { ok = recover() == nil }()
 	for _, result := range fn.Call(args) {
-		told += fmt.Sprint(result.Interface())
+		reported += fmt.Sprint(result.Interface())
 	}
-	return told, true
+	return reported, true
 }
 
 // otherValue returns a value of a row that is not the default.

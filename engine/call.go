@@ -43,7 +43,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 		w.recorder.Begin()
 	}
 	if w.unusual&monitored != 0 && spec.RunsScripts {
-		w.scripting.tell(s, spec, args)
+		w.scripting.feedMonitors(s, spec, args)
 	}
 	spec.Handler(c)
 	if c.Unsettled {
@@ -69,7 +69,7 @@ func (w *Worker) call(s *command.Session, spec *command.Spec, args [][]byte, key
 		w.tracker.remember(s, spec, keys)
 	}
 	if w.unusual&monitored != 0 && !c.Serving && !c.LeftLoop() {
-		w.tell(s, spec, args)
+		w.feedMonitors(s, spec, args)
 	}
 	return w.scripting.hasFailed(w.totals.Errors > errors)
 }
@@ -121,7 +121,7 @@ func (w *Worker) settle(s *command.Session, args [][]byte, held []keyspace.Key) 
 	if w.master.raw != nil && !w.master.inRun {
 		w.master.passOn(s, args)
 	}
-	w.tracker.tellOwn(s)
+	w.tracker.notifyOwn(s)
 	w.waiters.serve(held)
 }
 

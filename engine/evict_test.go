@@ -25,11 +25,11 @@ const evictStartMs = 1_700_000_000_000
 // cache is an engine with a memory limit on a clock that stands still.
 type cache struct {
 	*engine.Engine
-	t    *testing.T
-	hand *clock.Manual
-	w    *engine.Worker
-	s    *command.Session
-	told []string // keyspace events
+	t      *testing.T
+	hand   *clock.Manual
+	w      *engine.Worker
+	s      *command.Session
+	events []string // keyspace events
 
 	afterEvent func()
 }
@@ -45,7 +45,7 @@ func newCacheOf(t *testing.T, ks *keyspace.Keyspace) *cache {
 	c := &cache{t: t, hand: clock.NewManual(evictStartMs)}
 	c.Engine = engine.New(ks, table, c.hand.Clock(), engine.Hooks{
 		OnEvent: func(_ uint32, event string, key []byte, db int) {
-			c.told = append(c.told, fmt.Sprintf("%s %d %s", event, db, key))
+			c.events = append(c.events, fmt.Sprintf("%s %d %s", event, db, key))
 			if c.afterEvent != nil {
 				c.afterEvent()
 			}
@@ -442,13 +442,13 @@ func TestEvictionIsTold(t *testing.T) {
 				t.Errorf("effect %q", words)
 			}
 		}
-		for _, event := range c.told {
+		for _, event := range c.events {
 			if !gone[event] {
 				t.Errorf("event %q without effect", event)
 			}
 		}
-		if n := int(200 - c.KS.DB(3).Len()); n < 40 || len(gone) != n || len(c.told) != n {
-			t.Errorf("lazy %v: %d keys went, %d effects, %d events", lazy, n, len(gone), len(c.told))
+		if n := int(200 - c.KS.DB(3).Len()); n < 40 || len(gone) != n || len(c.events) != n {
+			t.Errorf("lazy %v: %d keys went, %d effects, %d events", lazy, n, len(gone), len(c.events))
 		}
 		cursor.Close()
 	}

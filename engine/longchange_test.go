@@ -135,7 +135,7 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 	amid := 0
 	for _, c := range longChanges {
 		t.Run(c.line, func(t *testing.T) {
-			b, told := changeBed(t)
+			b, effects := changeBed(t)
 			words := func(key string) []string {
 				return strings.Fields(strings.NewReplacer("KEY", key, "OTHER", "other-"+key).Replace(c.line))
 			}
@@ -144,24 +144,24 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 				other = "list"
 			}
 			b.fillKind(c.kind, "one")
-			told.lines = nil
+			effects.lines = nil
 			dirty := b.e.Totals().Dirty
 			want := strings.ReplaceAll(b.piece(words("one")...), "one", "two")
 			wantDirty := b.e.Totals().Dirty - dirty
-			wantTold := strings.ReplaceAll(strings.Join(told.lines, "\n"), "one", "two")
+			wantEffects := strings.ReplaceAll(strings.Join(effects.lines, "\n"), "one", "two")
 			for range holdTries {
 				b.piece("DEL", "two", "other-two")
 				b.fillKind(c.kind, "two")
 				was := b.readAll(c.kind, "two")
-				told.lines = nil
+				effects.lines = nil
 				dirty = b.e.Totals().Dirty
 				finish, held := b.try(strings.Join(words("two"), " "))
 				if held {
-					so := len(told.lines)
+					so := len(effects.lines)
 					if b.readAll(c.kind, "two") != was || b.piece("EXISTS", "other-two") != ":0\r\n" {
 						t.Error("the change shows too early")
 					}
-					told.lines = told.lines[:so]
+					effects.lines = effects.lines[:so]
 				}
 				if reply := finish(); reply != want {
 					t.Errorf("replies %.100q, in one piece %.100q", reply, want)
@@ -169,8 +169,8 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 				if n := b.e.Totals().Dirty - dirty; n != wantDirty {
 					t.Errorf("%d changes, in one piece %d", n, wantDirty)
 				}
-				if have := strings.Join(told.lines, "\n"); have != wantTold {
-					t.Errorf("tells\n%.2000s\nin one piece\n%.2000s", have, wantTold)
+				if have := strings.Join(effects.lines, "\n"); have != wantEffects {
+					t.Errorf("tells\n%.2000s\nin one piece\n%.2000s", have, wantEffects)
 				}
 				if b.readAll(c.kind, "one") != b.readAll(c.kind, "two") || b.readAll(other, "other-one") != b.readAll(other, "other-two") {
 					t.Error("the data are not those of one piece")
@@ -189,21 +189,21 @@ func TestLongChangesAreThoseOfOnePiece(t *testing.T) {
 }
 
 func TestLongJSONWriteIsFedAsItsDocumentIfValkeyConnectsMeanwhile(t *testing.T) {
-	b, told := changeBed(t)
+	b, effects := changeBed(t)
 	finish := b.beginAfter(func() { b.fillKind("json", "k") }, `JSON.MERGE k $[*] {"m":1}`)
-	told.lines = nil
+	effects.lines = nil
 	if b.e.Feed.Restrict(capability.RedisJSON) == 0 {
 		t.Error("Valkey may continue its stream")
 	}
 	finish()
-	if fed := strings.Join(told.lines, "\n"); strings.Contains(fed, "JSON.MERGE") || !strings.Contains(fed, `"JSON.SET" "k" "$"`) {
+	if fed := strings.Join(effects.lines, "\n"); strings.Contains(fed, "JSON.MERGE") || !strings.Contains(fed, `"JSON.SET" "k" "$"`) {
 		t.Errorf("%.200s", fed)
 	}
 }
 
 // The patterns of SORT name keys for which it does not wait.
 func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
-	b, told := changeBed(t)
+	b, effects := changeBed(t)
 	b.piece("RPUSH", "l", "")
 	finish := b.beginAfter(func() {
 		b.piece("DEL", "k")
@@ -214,11 +214,11 @@ func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
 	b.e.KS.Lock(keyspace.ShardOf(k.Hash))
 	db.SetExpire(k, db.Find(k), 1) // as if the time had passed
 	b.e.KS.Unlock(keyspace.ShardOf(k.Hash))
-	told.lines = nil
+	effects.lines = nil
 	b.piece("SORT", "l", "GET", "k*")
 	b.piece("SORT", "l", "GET", "k*", "STORE", "sorted")
 	b.piece("SORT", "l", "BY", "k*", "LIMIT", "5", "5", "STORE", "sorted")
-	fed := strings.Join(told.lines, "\n")
+	fed := strings.Join(effects.lines, "\n")
 	finish()
 	if strings.Contains(fed, `"k"]`) || strings.Contains(fed, `"SORT"`) || !strings.Contains(fed, `["RPUSH" "sorted" ""]`) || strings.Count(fed, `["DEL" "sorted"]`) != 2 {
 		t.Error(fed)
@@ -228,28 +228,28 @@ func TestSortFeedsNoExpiryOfAKeyThatALongWriteUses(t *testing.T) {
 // SPOP in slices takes what it replies, and feeds that: until it is over others see the set
 // as it was.
 func TestALongPopTakesWhatItReplies(t *testing.T) {
-	b, told := changeBed(t)
+	b, effects := changeBed(t)
 	for _, count := range []int{50, changeSize / 2, changeSize - 100, changeSize} {
 		held := false
 		for try := 0; try < holdTries && !held; try++ {
 			b.piece("DEL", "s")
 			b.fillKind("set", "s")
 			was := b.readAll("set", "s")
-			told.lines = nil
+			effects.lines = nil
 			dirty := b.e.Totals().Dirty
 			var finish func() string
 			if finish, held = b.try(fmt.Sprint("SPOP s ", count)); held {
-				so := len(told.lines)
+				so := len(effects.lines)
 				if so > 0 || b.readAll("set", "s") != was {
 					t.Error("the change shows too early")
 				}
-				told.lines = told.lines[:so]
+				effects.lines = effects.lines[:so]
 			}
 			popped := elements(finish())
 			if n := b.e.Totals().Dirty - dirty; int(n) != count || len(popped) != count {
 				t.Errorf("%d changes and %d members, want %d", n, len(popped), count)
 			}
-			lines := slices.Clone(told.lines)
+			lines := slices.Clone(effects.lines)
 			if both := slices.Concat(popped, elements(b.readAll("set", "s"))); !sameElements(both, elements(was)) {
 				t.Errorf("%d members went and stay, want %d", len(both), changeSize)
 			}
@@ -419,20 +419,20 @@ func TestALongChangeWaitsForTheEndOfAPause(t *testing.T) {
 // A command that has left its loop while the server was a master, but not begun, changes
 // nothing when it has become a replica whose clients cannot.
 func TestALongChangeIsRefusedOnceTheServerIsAReplica(t *testing.T) {
-	b, told := changeBed(t)
+	b, effects := changeBed(t)
 	b.fillKind("hash", "h")
 	s := b.e.NewSession(nil)
 	b.want(s, "", "COPY h other")
 	b.e.Exclusive(func() { b.e.SetRole(engine.Role{Replica: true, ReadOnly: true}) })
-	told.lines = nil
+	effects.lines = nil
 	if reply := b.end(s, b.start(s)); !strings.HasPrefix(reply, "-READONLY ") {
 		t.Errorf("%q", reply)
 	}
 	if b.e.KS.Pins.Any() {
 		t.Error("a key is still pinned")
 	}
-	if len(told.lines) > 0 || b.piece("EXISTS", "other") != ":0\r\n" {
-		t.Errorf("the data have changed: %q", told.lines)
+	if len(effects.lines) > 0 || b.piece("EXISTS", "other") != ":0\r\n" {
+		t.Errorf("the data have changed: %q", effects.lines)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestLongSketchWritesAreThoseOfOnePiece(t *testing.T) {
 		{"CMS.INITBYDIM from 100000 2", "COPY from k"},
 	} {
 		t.Run(fmt.Sprintf("%.14s", c.line), func(t *testing.T) {
-			b, told := changeBed(t)
+			b, effects := changeBed(t)
 			expand := func(line string) string { return strings.Replace(line, " ITEMS", numbers.String(), 1) }
 			inspect := func() string { return b.piece("PEXPIRETIME", "k") + b.piece("DUMP", "k") }
 			prepare := func() string {
@@ -30,26 +30,26 @@ func TestLongSketchWritesAreThoseOfOnePiece(t *testing.T) {
 				for line := range strings.Lines(c.before) {
 					b.piece(strings.Fields(expand(line))...)
 				}
-				defer func() { told.lines = nil }()
+				defer func() { effects.lines = nil }()
 				return inspect()
 			}
 			prepare()
 			want := b.piece(strings.Fields(expand(c.line))...)
-			wantTold, wantValue := fmt.Sprint(told.lines), inspect()
+			wantEffects, wantValue := fmt.Sprint(effects.lines), inspect()
 			for try, held := 0, false; try < holdTries && !held; try++ {
 				was := prepare()
 				var finish func() string
 				if finish, held = b.try(expand(c.line)); held {
-					if len(told.lines) > 0 || inspect() != was {
+					if len(effects.lines) > 0 || inspect() != was {
 						t.Error("the change shows too early")
 					}
-					told.lines = nil
+					effects.lines = nil
 				}
 				if reply := finish(); reply != want {
 					t.Errorf("replies %.100q, in one piece %.100q", reply, want)
 				}
-				if have := fmt.Sprint(told.lines); have != wantTold {
-					t.Errorf("tells\n%.500s\nin one piece\n%.500s", have, wantTold)
+				if have := fmt.Sprint(effects.lines); have != wantEffects {
+					t.Errorf("tells\n%.500s\nin one piece\n%.500s", have, wantEffects)
 				}
 				if inspect() != wantValue {
 					t.Error("the value is not that of one piece")

@@ -13,7 +13,7 @@ import (
 
 // slowEngine has commands that take as many milliseconds as their argument says,
 // and notes what it is told of them.
-func slowEngine(t *testing.T) (e *engine.Engine, told *[]string) {
+func slowEngine(t *testing.T) (e *engine.Engine, reported *[]string) {
 	t.Helper()
 	hand := clock.NewManual(1_700_000_000_000)
 	spend := func(c *command.Ctx) {
@@ -39,16 +39,16 @@ func slowEngine(t *testing.T) (e *engine.Engine, told *[]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told = new([]string)
+	reported = new([]string)
 	ks := keyspace.New(1)
 	e = engine.New(ks, table, hand.Clock(), engine.Hooks{
-		OnSlow: func(s engine.Slow) { *told = append(*told, fmt.Sprintf("slow %s %d", s.Args[0], s.Duration)) },
+		OnSlow: func(s engine.Slow) { *reported = append(*reported, fmt.Sprintf("slow %s %d", s.Args[0], s.Duration)) },
 		OnLatency: func(event string, ms int64, _ *command.LatencyCause) {
-			*told = append(*told, fmt.Sprintf("%s %d", event, ms))
+			*reported = append(*reported, fmt.Sprintf("%s %d", event, ms))
 		},
 	})
 	t.Cleanup(ks.Close)
-	return e, told
+	return e, reported
 }
 
 // A command is reported from its threshold on, not below: to the slow log in
@@ -65,7 +65,7 @@ func TestReportsStartAtTheirThresholds(t *testing.T) {
 		{0, 1 << 60, "[slow SLOW 9000 slow SLOW 10000 slow QUICK 11000]"},
 		{1 << 62, 0, "[]"},
 	} {
-		e, told := slowEngine(t)
+		e, reported := slowEngine(t)
 		set := *e.Settings()
 		set.SlowlogUsec, set.LatencyMs = c.slowUsec, c.latencyMs
 		e.Apply(set)
@@ -74,7 +74,7 @@ func TestReportsStartAtTheirThresholds(t *testing.T) {
 			do(w, s, line)
 		}
 		w.Close()
-		if have := fmt.Sprint(*told); have != c.want {
+		if have := fmt.Sprint(*reported); have != c.want {
 			t.Errorf("slow log from %d us, monitor from %d ms: %s, want %s", c.slowUsec, c.latencyMs, have, c.want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestReportsStartAtTheirThresholds(t *testing.T) {
 // A command that goes on in a Task counts when that is done: once, with its time,
 // its error, and its place in the slow log.
 func TestTaskCountsWhenDone(t *testing.T) {
-	e, told := slowEngine(t)
+	e, reported := slowEngine(t)
 	set := *e.Settings()
 	set.SlowlogUsec = 20_000
 	e.Apply(set)
@@ -101,7 +101,7 @@ func TestTaskCountsWhenDone(t *testing.T) {
 	if st.Calls != 1 || st.Failed != 1 || st.Ticks != 30_000_000 || sum.Errors != 1 || sum.ErrorCodes["OOPS"] != 1 {
 		t.Errorf("%+v, %d errors: %v", st, sum.Errors, sum.ErrorCodes)
 	}
-	if have := fmt.Sprint(*told); have != "[slow later 30000]" {
+	if have := fmt.Sprint(*reported); have != "[slow later 30000]" {
 		t.Errorf("told %s", have)
 	}
 	if h := e.Latencies(e.Exclusive)[id]; h != nil {

@@ -144,8 +144,8 @@ func (ct *cacheTracker) remember(s *command.Session, spec *command.Spec, keys []
 	}
 }
 
-// tellOwn lets the client learn behind the reply what its command has changed.
-func (ct *cacheTracker) tellOwn(s *command.Session) {
+// notifyOwn lets the client learn behind the reply what its command has changed.
+func (ct *cacheTracker) notifyOwn(s *command.Session) {
 	if ct.actor.HasOwn() {
 		s.Pushes = ct.e.Tracking.Own(&ct.actor, s.Pushes)
 		s.Flags |= command.Pushed

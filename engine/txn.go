@@ -126,7 +126,7 @@ func (tx *transaction) exec(s *command.Session, spec *command.Spec, args [][]byt
 		queued = txn.Flags
 	}
 	if tx.w.unusual&monitored != 0 {
-		tx.w.tell(s, spec, args)
+		tx.w.feedMonitors(s, spec, args)
 	}
 	if queued&changesView != 0 {
 		tx.w.renew(s)

@@ -174,9 +174,9 @@ func (w *Worker) refreshState() {
 	w.tracker.observeLater(w.unusual&tracked != 0)
 }
 
-// tell tells the monitors of the command that has just been executed, also by the link to
+// feedMonitors tells the monitors of the command that has just been executed, also by the link to
 // a master.
-func (w *Worker) tell(s *command.Session, spec *command.Spec, args [][]byte) {
+func (w *Worker) feedMonitors(s *command.Session, spec *command.Spec, args [][]byte) {
 	own := s.Flags&(command.Internal|command.MasterLink) == command.Internal
 	if spec.Flags&(command.SkipMonitor|command.Admin) != 0 || own || w.e.hooks.OnCommand == nil {
 		return
@@ -184,9 +184,9 @@ func (w *Worker) tell(s *command.Session, spec *command.Spec, args [][]byte) {
 	w.out.B = append(w.out.B, w.e.hooks.OnCommand(s, spec, args)...)
 }
 
-// tell tells the monitors of EVAL, before they hear of the commands of its script. They hear of it once, also when
+// feedMonitors tells the monitors of EVAL, before they hear of the commands of its script. They hear of it once, also when
 // the script begins again or a debugger follows it.
-func (sc *scripting) tell(s *command.Session, spec *command.Spec, args [][]byte) {
+func (sc *scripting) feedMonitors(s *command.Session, spec *command.Spec, args [][]byte) {
 	if sc.e.hooks.OnCommand != nil && s.Flags&command.Internal == 0 && s.Debugger == nil && !sc.restart.again && !sc.w.ctx.LeftLoop() {
 		sc.e.hooks.OnCommand(s, spec, args)
 	}

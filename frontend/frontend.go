@@ -208,7 +208,7 @@ func New(o Options) *Frontend {
 // Hook sets the hooks of an engine that the Frontend implements.
 func (f *Frontend) Hook(h *engine.Hooks) {
 	h.ClientBytes, h.ClientExcess = f.Memory.BaseBytes, f.Memory.excess
-	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.tell
+	h.OnSlow, h.OnAttack, h.OnProtocolError, h.OnCommand = f.recordSlow, f.logAttack, f.logProtocolError, f.monitors.report
 	h.OnLargeRequest = func(slow engine.Slow) { f.record(&f.LargeRequests, slow) }
 	h.OnLargeReply = func(slow engine.Slow) { f.record(&f.LargeReplies, slow) }
 	h.Deliver, h.Push, h.Wake, h.Hasten, h.Disown = f.Deliver, f.pushTracked, f.wake, f.hasten, f.CloseClient

@@ -34,8 +34,8 @@ type holdState struct {
 	held   atomic.Pointer[func(mayWrite, allWait bool)] // the argument of HoldReplies
 }
 
-// tell tells the owner of the log that replies are held.
-func (d *holdState) tell(mayWrite, allWait bool) {
+// notify tells the owner of the log that replies are held.
+func (d *holdState) notify(mayWrite, allWait bool) {
 	if held := d.held.Load(); held != nil {
 		(*held)(mayWrite, allWait)
 	}
@@ -56,7 +56,7 @@ type holders struct {
 func (state *loopState) initHolders() {
 	h, durable := &state.holders, &state.f.durable
 	h.wake, h.aofWork = state.releaseHeld, state.aofWork
-	h.some, h.all = func() { durable.tell(true, false) }, func() { durable.tell(true, true) }
+	h.some, h.all = func() { durable.notify(true, false) }, func() { durable.notify(true, true) }
 }
 
 // held are the replies of one client that wait for the log, and messages behind them.
@@ -244,7 +244,7 @@ func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number u
 	case netloop.Blocks:
 		state.loop.Blocking = state.holders.aofWork
 	default:
-		f.durable.tell(false, state.allWait())
+		f.durable.notify(false, state.allWait())
 	}
 	if !isNew {
 		return

@@ -77,9 +77,9 @@ func (f *Frontend) StopMonitor(sess *command.Session) []byte {
 	return nil
 }
 
-// tell is the engine's hook OnCommand. If the command is one of a monitor itself, tell returns
+// report is the engine's hook OnCommand. If the command is one of a monitor itself, tell returns
 // the lines that belong behind the reply to it: its own line and everything that was pending.
-func (m *monitors) tell(sess *command.Session, spec *command.Spec, args [][]byte) (own []byte) {
+func (m *monitors) report(sess *command.Session, spec *command.Spec, args [][]byte) (own []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.line = appendMonitorLine(m.line[:0], m.f.Clock.NowUs(), sess, spec, args)

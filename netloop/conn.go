@@ -98,7 +98,7 @@ func (c *Conn) SendNow(b []byte) {
 	if n < len(b) {
 		c.queue().add(c.loop, b[n:])
 		c.sysAwaitWritable()
-		c.tellPending()
+		c.reportPending()
 	}
 }
 
@@ -122,7 +122,7 @@ func (c *Conn) Share(b []byte, owners int) {
 // the addition.
 func (c *Conn) queued(waited bool) {
 	if waited {
-		c.tellPending()
+		c.reportPending()
 		return
 	}
 	c.loop.markDirty(c)
@@ -372,8 +372,8 @@ func (c *Conn) queue() *outQueue {
 	return c.out
 }
 
-// tellPending calls Config.Pending with the bytes of output that wait.
-func (c *Conn) tellPending() {
+// reportPending calls Config.Pending with the bytes of output that wait.
+func (c *Conn) reportPending() {
 	if hook := c.loop.server.cfg.Pending; hook != nil && c.out != nil && c.flags&flagClosing == 0 {
 		hook(c.loop, c, c.waitingOut())
 	}

@@ -81,7 +81,7 @@ func (c *Conn) keepAfterDirect(rest []byte) {
 	small := append(c.loop.buffers.take(len(rest)), rest...)
 	c.dropInput(c.need)
 	c.in = small
-	c.tellKept()
+	c.reportKept()
 }
 
 // inBurst reports whether c is read again at once, after a read of n bytes that has left a request incomplete. Even if that read has

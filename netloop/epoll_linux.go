@@ -718,7 +718,7 @@ func (c *Conn) sysFlush() {
 				c.armed &^= evOut // the socket would take more, and epoll reports this only if evOut is registered anew
 			}
 			c.sysAwaitWritable()
-			c.tellPending()
+			c.reportPending()
 			return
 		}
 	}

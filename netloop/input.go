@@ -88,24 +88,24 @@ func (c *Conn) keep(rest []byte) {
 		size := cap(c.in)
 		c.emptyInput()
 		if size >= bufferMin {
-			c.tellKept()
+			c.reportKept()
 		}
 	case c.flags&flagClosing == 0:
 		c.store(rest)
-		c.tellKept()
+		c.reportKept()
 	}
 }
 
 // inputGrew is called when input was added to the kept input but cannot be served yet.
 func (c *Conn) inputGrew() {
 	if c.loop.enforceMaxInput(c, c.in) {
-		c.tellKept()
+		c.reportKept()
 	}
 }
 
-// tellKept calls Config.Kept: c keeps input, or has served what was in a large buffer. It closes c instead
+// reportKept calls Config.Kept: c keeps input, or has served what was in a large buffer. It closes c instead
 // if the input cannot grow as it has to.
-func (c *Conn) tellKept() {
+func (c *Conn) reportKept() {
 	if cap(c.in) > bufferLarge && c.flags&flagClosing == 0 && !c.canGrow() {
 		c.loop.overflow(c, c.in)
 	}
@@ -228,7 +228,7 @@ func (l *Loop) reclaimWarm(other *Conn) {
 	l.warm = nil
 	if c != nil && c != other && len(c.in) == 0 {
 		c.dropInput(0)
-		c.tellKept()
+		c.reportKept()
 	}
 }
 

@@ -379,7 +379,7 @@ func TestHangUpWhilePausedCloses(t *testing.T) {
 // A paused connection is read, and is closed when it sends more than MaxInput.
 func TestInputLimitHoldsWhilePaused(t *testing.T) {
 	const limit = 1 << 20
-	var told atomic.Int64
+	var reported atomic.Int64
 	h := &script{serve: func(l *Loop, c *Conn, in []byte) (int, int) {
 		l.Out = append(l.Out, '<')
 		c.Pause()
@@ -387,7 +387,7 @@ func TestInputLimitHoldsWhilePaused(t *testing.T) {
 	}}
 	s := start(t, Config{
 		MaxInput: func(*Conn) int64 { return limit },
-		Overflow: func(_ *Loop, _ *Conn, in []byte) { told.Store(int64(len(in))) },
+		Overflow: func(_ *Loop, _ *Conn, in []byte) { reported.Store(int64(len(in))) },
 	}, h)
 	client := dial(t, listen(t, s, "tcp"))
 	write(t, client, []byte("b"))
@@ -397,8 +397,8 @@ func TestInputLimitHoldsWhilePaused(t *testing.T) {
 	awaitOn(t, c.Loop(), "all of it", func() bool { return c.InputBuffered() == limit })
 	write(t, client, []byte("m"))
 	wait.For(t, "Closed", func() bool { return h.ended.Load() == 1 })
-	if told.Load() != limit+1 {
-		t.Errorf("told %d bytes, want %d", told.Load(), limit+1)
+	if reported.Load() != limit+1 {
+		t.Errorf("told %d bytes, want %d", reported.Load(), limit+1)
 	}
 }
 

@@ -236,7 +236,7 @@ func (l *Loop) serve(c *Conn, in []byte) []byte {
 	}
 	if l.queuedDirect {
 		l.queuedDirect = false
-		c.tellPending()
+		c.reportPending()
 	}
 	c.need = 0
 	if c.flags&(flagClosing|flagCloseAfter) != 0 {
@@ -361,7 +361,7 @@ func (l *Loop) write(c *Conn, b []byte) (taken bool) {
 		c.queue().addReply(l, rest)
 	}
 	c.sysAwaitWritable()
-	c.tellPending()
+	c.reportPending()
 	return taken
 }
 

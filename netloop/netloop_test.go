@@ -351,8 +351,8 @@ func TestPipelineKeepsOrder(t *testing.T) {
 func TestSlowReaderLosesNothing(t *testing.T) {
 	for _, network := range networks {
 		t.Run(network, func(t *testing.T) {
-			var told atomic.Int64
-			s := start(t, Config{Pending: func(_ *Loop, _ *Conn, n int) { told.Store(int64(n)) }}, &script{})
+			var reported atomic.Int64
+			s := start(t, Config{Pending: func(_ *Loop, _ *Conn, n int) { reported.Store(int64(n)) }}, &script{})
 			ln := listen(t, s, network)
 			slow := dial(t, ln)
 			c := theConn(t, s.Loops()[0])
@@ -367,7 +367,7 @@ func TestSlowReaderLosesNothing(t *testing.T) {
 				sent <- err
 			}()
 			awaitOn(t, c.Loop(), "pending output", func() bool { return c.PendingOut() > 8<<20 })
-			if told.Load() == 0 {
+			if reported.Load() == 0 {
 				t.Error("Pending was not called")
 			}
 			other := dial(t, ln)
@@ -541,11 +541,11 @@ func TestLyingLengthCostsLittle(t *testing.T) {
 // N5: input that Serve does not consume is limited; Config.Overflow is told.
 func TestInputLimitCloses(t *testing.T) {
 	for _, size := range []int{20 << 10, 300 << 10} {
-		var told atomic.Int64
+		var reported atomic.Int64
 		h := &script{}
 		s := start(t, Config{
 			MaxInput: func(*Conn) int64 { return int64(size) },
-			Overflow: func(_ *Loop, _ *Conn, in []byte) { told.Store(int64(len(in))) },
+			Overflow: func(_ *Loop, _ *Conn, in []byte) { reported.Store(int64(len(in))) },
 		}, h)
 		ln := listen(t, s, "tcp")
 		client := dial(t, ln)
@@ -556,8 +556,8 @@ func TestInputLimitCloses(t *testing.T) {
 		go client.Write(bad[:len(bad)-1])
 		expectEnd(t, client)
 		wait.For(t, "Closed", func() bool { return h.ended.Load() == 1 })
-		if told.Load() <= int64(size) {
-			t.Errorf("told %d bytes, limit %d", told.Load(), size)
+		if reported.Load() <= int64(size) {
+			t.Errorf("told %d bytes, limit %d", reported.Load(), size)
 		}
 	}
 }

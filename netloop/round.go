@@ -60,7 +60,7 @@ func (l *Loop) writeDelayed() {
 		if begin < r.end {
 			l.write(r.c, l.delayedBytes[begin:r.end])
 		} else if r.c.sysSealed() > 0 {
-			r.c.tellPending()
+			r.c.reportPending()
 		}
 		r.c.maybeFinish()
 		begin = r.end

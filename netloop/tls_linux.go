@@ -327,7 +327,7 @@ func (c *Conn) writeTLS(b []byte) (taken int) {
 		}
 	}
 	if taken == len(b) && len(t.out) > 0 {
-		c.tellPending() // the caller does so only if it has to queue something
+		c.reportPending() // the caller does so only if it has to queue something
 	}
 	return taken
 }
@@ -342,7 +342,7 @@ func (c *Conn) flushTLS() {
 		}
 		switch {
 		case len(t.out) > 0:
-			c.tellPending()
+			c.reportPending()
 			return
 		case c.out.size == 0:
 			c.emptied()
@@ -350,7 +350,7 @@ func (c *Conn) flushTLS() {
 		case written >= flushMax:
 			c.armed &^= evOut // as in sysFlush
 			c.sysAwaitWritable()
-			c.tellPending()
+			c.reportPending()
 			return
 		}
 		l.pieces = c.out.collect(l.pieces[:0])

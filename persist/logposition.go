@@ -98,17 +98,17 @@ func (p *aofPositions) restart(w *aofWriter, cut bool) {
 }
 
 // synced says that the disk has all that is written. It reports whether Durable may have changed beyond the synced offset.
-func (p *aofPositions) synced(w *aofWriter) (news bool) {
+func (p *aofPositions) synced(w *aofWriter) (changed bool) {
 	if p.last.Kind != aof.PositionAt {
 		return false
 	}
 	least := w.owner.leastPosition.Load()
-	news = p.storedAt.Swap(p.last.Offset) < least && p.last.Offset >= least
+	changed = p.storedAt.Swap(p.last.Offset) < least && p.last.Offset >= least
 	if id := p.storedID.Load(); id == nil || *id != p.last.ID {
 		p.storedID.Store(new(p.last.ID))
-		news = true
+		changed = true
 	}
-	return news
+	return changed
 }
 
 // positionAt returns the annotation that belongs before the stream from an offset on.

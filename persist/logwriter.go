@@ -164,7 +164,7 @@ func newAOFWriter(owner *AOF, offset int64, file vfs.File, ident aof.Identity, s
 	w.written.Store(offset)
 	w.syncedTo.Store(offset)
 	w.fileSize.Store(size)
-	w.syncer.init(owner, w.nudge, w.tellSynced)
+	w.syncer.init(owner, w.nudge, w.reportSynced)
 	w.history.init(owner, ident)
 	return w, w.place(offset)
 }
@@ -531,7 +531,7 @@ func (w *aofWriter) sync(number uint64) error {
 			w.dropAnchor()
 		}
 		if !w.unsynced && idle {
-			w.tellSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the log leaves out
+			w.reportSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the log leaves out
 		}
 		if idle && w.shouldFsync() {
 			w.syncBeside()
@@ -577,7 +577,7 @@ func (w *aofWriter) syncNow(number uint64) error {
 	if w.positions.synced(w) {
 		w.owner.repl.AcksChanged()
 	}
-	w.tellSynced(w.cursor.Offset())
+	w.reportSynced(w.cursor.Offset())
 	w.release(number)
 	if synced {
 		w.planSync(number)
@@ -585,8 +585,8 @@ func (w *aofWriter) syncNow(number uint64) error {
 	return nil
 }
 
-// tellSynced records up to which offset the stream is on disk, and informs replication.
-func (w *aofWriter) tellSynced(offset int64) {
+// reportSynced records up to which offset the stream is on disk, and informs replication.
+func (w *aofWriter) reportSynced(offset int64) {
 	for {
 		old := w.syncedTo.Load()
 		if offset <= old {

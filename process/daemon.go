@@ -79,14 +79,14 @@ func Child() (*Daemon, error) {
 
 // Ready tells the parent that the program accepts connections; the parent then ends.
 func (d *Daemon) Ready() {
-	d.tell(daemonReady)
+	d.report(daemonReady)
 }
 
 // Fail tells the parent why the program cannot start; the parent shows the reason and ends. After the program was
 // ready nobody listens any more.
-func (d *Daemon) Fail(reason string) { d.tell(reason) }
+func (d *Daemon) Fail(reason string) { d.report(reason) }
 
-func (d *Daemon) tell(text string) {
+func (d *Daemon) report(text string) {
 	_, _ = d.status.WriteString(text) // an error means that the parent has ended already
 	_ = d.status.Close()              // the text is sent or it is not
 }

@@ -69,16 +69,16 @@ type Options struct {
 // Process is the process of a program.
 type Process struct {
 	Options
-	name      string    // how the program was started, without its arguments
-	pidFile   string    // absolute path; "" if there is no pid file
-	area      titleArea // memory that ps shows as the title
-	title     string    // title that the process had after Begin
-	oom       oomScore  // guarded by ConfigMu once running is set
-	running   atomic.Bool
-	toldReady chan struct{} // closed when the supervisor was told that the program is ready
-	signals   signalState
-	crash     crashState
-	watchdog  *watchdog
+	name          string    // how the program was started, without its arguments
+	pidFile       string    // absolute path; "" if there is no pid file
+	area          titleArea // memory that ps shows as the title
+	title         string    // title that the process had after Begin
+	oom           oomScore  // guarded by ConfigMu once running is set
+	running       atomic.Bool
+	readyNotified chan struct{} // closed when the supervisor was told that the program is ready
+	signals       signalState
+	crash         crashState
+	watchdog      *watchdog
 }
 
 // New makes the Process of a program and registers its hooks for the directives about the
@@ -86,7 +86,7 @@ type Process struct {
 func New(o Options) *Process {
 	p := &Process{
 		Options: o, name: programName(o.Args), area: findTitleArea(), oom: oomScore{path: oomScoreFile},
-		toldReady: make(chan struct{}),
+		readyNotified: make(chan struct{}),
 	}
 	p.watchdog = newWatchdog(p)
 	p.Config.OnChange(p.ApplyOOM)
@@ -129,12 +129,12 @@ func (p *Process) Ready() {
 		return
 	}
 	if p.Program.IsReplica() {
-		p.Supervisor.tell("STATUS=Ready to accept connections in read-only mode. Waiting for MASTER <-> REPLICA sync\n")
+		p.Supervisor.notify("STATUS=Ready to accept connections in read-only mode. Waiting for MASTER <-> REPLICA sync\n")
 	} else {
-		p.Supervisor.tell("STATUS=Ready to accept connections\n")
+		p.Supervisor.notify("STATUS=Ready to accept connections\n")
 	}
-	p.Supervisor.tell("READY=1\n")
-	close(p.toldReady)
+	p.Supervisor.notify("READY=1\n")
+	close(p.readyNotified)
 	p.ConfigMu.Lock()
 	p.warnOfMemory()
 	p.running.Store(true)
@@ -151,19 +151,19 @@ func (p *Process) Ready() {
 // Stopping tells the supervisor that the program is ending. Any goroutine.
 func (p *Process) Stopping() {
 	if p != nil {
-		p.Supervisor.tell("STOPPING=1\n")
+		p.Supervisor.notify("STOPPING=1\n")
 	}
 }
 
-// TellStatus sets the text that systemctl status shows. It waits until the supervisor has been
+// NotifyStatus sets the text that systemctl status shows. It waits until the supervisor has been
 // told that the program is ready. Any goroutine.
-func (p *Process) TellStatus(status string) {
+func (p *Process) NotifyStatus(status string) {
 	if p == nil || p.Supervisor.Mode != superviseSystemd {
 		return
 	}
 	select {
-	case <-p.toldReady:
-		p.Supervisor.tell("STATUS=" + status + "\n")
+	case <-p.readyNotified:
+		p.Supervisor.notify("STATUS=" + status + "\n")
 	case <-p.Program.Stopped():
 	}
 }

@@ -102,7 +102,7 @@ func (l *Lineage) Claim(pidFile string, log *logx.Logger) error {
 	if l.toForwarder != nil {
 		_ = binary.Write(l.toForwarder, binary.BigEndian, uint32(os.Getpid())) // without a keeper the process is about to end
 	} else if os.Getenv(notifySocketEnv) != "" {
-		(&Supervisor{Log: log, Mode: superviseSystemd}).tell(fmt.Sprintf("MAINPID=%d\nREADY=1\n", os.Getpid()))
+		(&Supervisor{Log: log, Mode: superviseSystemd}).notify(fmt.Sprintf("MAINPID=%d\nREADY=1\n", os.Getpid()))
 	}
 	return nil
 }
@@ -120,12 +120,12 @@ func overwrite(path string, text []byte) error {
 }
 
 // Ready tells the predecessor, if there is one, that this process accepts connections.
-func (l *Lineage) Ready() { l.tell(startReport{Ready: true}) }
+func (l *Lineage) Ready() { l.report(startReport{Ready: true}) }
 
 // Fail tells the predecessor, if there is one, why this process cannot start.
-func (l *Lineage) Fail(reason string) { l.tell(startReport{Problem: reason}) }
+func (l *Lineage) Fail(reason string) { l.report(startReport{Problem: reason}) }
 
-func (l *Lineage) tell(v startReport) {
+func (l *Lineage) report(v startReport) {
 	if l.Predecessor != nil {
 		_ = l.Predecessor.Send(v, NoSocket) // an error means that the predecessor has ended
 	}

@@ -71,7 +71,7 @@ func (v *Supervisor) Begin() {
 	case superviseUpstart:
 		v.Active = v.stopForUpstart()
 	case superviseSystemd:
-		v.Active = v.tell("STATUS=Redis is loading...\n")
+		v.Active = v.notify("STATUS=Redis is loading...\n")
 		if v.Active {
 			v.Log.Noticef("Supervised by systemd. Please make sure you set appropriate values for TimeoutStartSec and TimeoutStopSec in your service unit.")
 		}
@@ -96,9 +96,9 @@ func (v *Supervisor) stopForUpstart() bool {
 	return true
 }
 
-// tell sends a state to systemd, as sd_notify(3) does, and reports whether it was sent. Other
+// notify sends a state to systemd, as sd_notify(3) does, and reports whether it was sent. Other
 // supervisors get nothing.
-func (v *Supervisor) tell(state string) bool {
+func (v *Supervisor) notify(state string) bool {
 	if v.Mode != superviseSystemd {
 		return false
 	}

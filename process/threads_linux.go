@@ -23,11 +23,11 @@ func StepBack() {
 		return
 	}
 	runtime.LockOSThread()
-	told, err := syscall.Getpriority(syscall.PRIO_PROCESS, syscall.Getpid())
+	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, syscall.Getpid())
 	if err != nil {
 		return
 	}
-	nice := min(niceZero-told+encoderNice, niceMax)
+	nice := min(niceZero-priority+encoderNice, niceMax)
 	_ = syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), nice) // a refusal is ignored, as the comment above says
 }
 

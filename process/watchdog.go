@@ -25,7 +25,7 @@ type watchdog struct {
 type question struct {
 	answer chan struct{} // closed when the loop runs the function; nil if none is posted
 	at     time.Time     // when the function was posted
-	told   bool          // it has been unanswered during a stall that is logged
+	logged bool          // it has been unanswered during a stall that is logged
 }
 
 func newWatchdog(p *Process) *watchdog {
@@ -89,14 +89,14 @@ func (w *watchdog) check(period time.Duration) {
 			q.answer = nil
 		default:
 			expired = expired || time.Since(q.at) >= period
-			logged = logged || q.told
+			logged = logged || q.logged
 		}
 	}
 	if !expired {
 		return
 	}
 	for i := range w.asked {
-		w.asked[i].told = true // ask resets it for the loops that have answered
+		w.asked[i].logged = true // ask resets it for the loops that have answered
 	}
 	if !logged && !w.p.crash.begun.Load() {
 		w.p.Log.Log(logx.LevelWarning, "\n--- WATCHDOG TIMER EXPIRED ---")

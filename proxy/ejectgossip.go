@@ -88,7 +88,7 @@ func (pool *Pool) shareEjections(l *layout) (changed bool) {
 	if len(own) > ejectedMax {
 		own = nil
 	}
-	g.tell(own)
+	g.announce(own)
 	if onlyOwn := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return sources[name] != "" }); len(sources)+len(onlyOwn) > ejectedMax {
 		clear(sources)
 	}
@@ -101,8 +101,8 @@ func (pool *Pool) shareEjections(l *layout) (changed bool) {
 	return changed
 }
 
-// tell makes the names of ejected servers the proxy's message.
-func (g *gossip) tell(ejected []string) {
+// announce makes the names of ejected servers the proxy's message.
+func (g *gossip) announce(ejected []string) {
 	if !slices.Equal(ejected, g.own.Ejected) {
 		g.own.Ejected, g.own.Version, g.changedAt = ejected, g.own.Version+1, time.Now()
 		close(g.changed)

@@ -32,7 +32,7 @@ func (s *session) serveMemcached(in []byte) (consumed, need int) {
 	}
 	m := s.memcached
 	if s.layout != s.loopPool.layout && !m.silent.Idle() { // a request must not overtake one that went to the former server of its key
-		m.silent.TellSettled = true
+		m.silent.NotifySettled = true
 		s.conn.Park()
 		return 0, 0
 	}

@@ -290,7 +290,7 @@ func (j *job) loadScript(_ *rule, args [][]byte) []byte {
 	reply := j.askAvailable(args)[0]
 	if !wire.IsError(reply) { // the pool's own user must not load what the client's user may not
 		j.loopPool.pool.scripts.add(args[2], true)
-		j.tellReplicas(args)
+		j.sendToReplicas(args)
 	}
 	return reply
 }
@@ -299,7 +299,7 @@ func (j *job) flushScripts(_ *rule, args [][]byte) []byte {
 	reply := order.First(nil, j.askAll(true, args), nil)
 	if !wire.IsError(reply) {
 		j.loopPool.pool.scripts.clear()
-		j.tellReplicas(args)
+		j.sendToReplicas(args)
 	}
 	return reply
 }

@@ -60,8 +60,8 @@ func (pool *Pool) spreadScripts() {
 	})
 }
 
-// tellReplicas sends a request of the client to the replicas of all masters, and does not wait for their replies.
-func (j *job) tellReplicas(args [][]byte) {
+// sendToReplicas sends a request of the client to the replicas of all masters, and does not wait for their replies.
+func (j *job) sendToReplicas(args [][]byte) {
 	pool := j.loopPool.pool
 	var addresses []string
 	pool.mu.Lock()

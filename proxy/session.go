@@ -224,7 +224,7 @@ func (s *session) alone() bool {
 	if s.Idle() && s.job == nil {
 		return true
 	}
-	s.TellSettled = s.Owed()
+	s.NotifySettled = s.Owed()
 	s.conn.Park()
 	return false
 }

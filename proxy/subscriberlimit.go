@@ -111,9 +111,9 @@ func (sl *subscriberLimit) ask() {
 				return
 			}
 			answered = true
-			limit, told := subscriberLimitIn(reply)
+			limit, reported := subscriberLimitIn(reply)
 			validFor := 2 * lagCheckInterval
-			if !told {
+			if !reported {
 				limit, validFor = defaultSubscriberLimit, limitRetry
 			}
 			sl.limit, sl.validUntil = limit, sl.loopPool.loop.now()+int64(validFor)

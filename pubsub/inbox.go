@@ -88,17 +88,17 @@ func (in *Inbox) lose(p Push) {
 	if in.lost == nil {
 		in.lost = make(map[any]struct{})
 	}
-	tell := func(owner any) {
-		if _, told := in.lost[owner]; !told {
+	notify := func(owner any) {
+		if _, notified := in.lost[owner]; !notified {
 			in.lost[owner] = struct{}{}
 			in.list = append(in.list, Push{Owner: owner, Lost: true})
 		}
 	}
 	if p.Owner != nil {
-		tell(p.Owner)
+		notify(p.Owner)
 	}
 	for _, m := range p.To {
-		tell(m.Sub.Owner)
+		notify(m.Sub.Owner)
 	}
 }
 

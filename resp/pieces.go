@@ -29,15 +29,15 @@ func (w *Writer) putAside(size int) {
 	if !w.unwanted {
 		w.pieces = append(w.pieces, w.B)
 		w.B = make([]byte, 0, size+size/cutSpare)
-		w.tellGrown(w.Size())
+		w.notifyGrown(w.Size())
 		return
 	}
 	w.B = w.B[:0]
 }
 
-// tellGrown calls Grown with the size of the replies. If they are not wanted any more it drops
+// notifyGrown calls Grown with the size of the replies. If they are not wanted any more it drops
 // the pieces.
-func (w *Writer) tellGrown(size int) {
+func (w *Writer) notifyGrown(size int) {
 	if w.Grown != nil && !w.unwanted && !w.Grown(size) {
 		w.unwanted, w.pieces = true, nil
 	}
@@ -64,7 +64,7 @@ func (w *Writer) Unwanted() bool { return w.unwanted }
 // AskWanted calls Grown although the replies may not have grown, and reports whether they are
 // still wanted. It is for commands that work for a long time before they reply.
 func (w *Writer) AskWanted() bool {
-	w.tellGrown(w.piecesSize)
+	w.notifyGrown(w.piecesSize)
 	return !w.unwanted
 }
 
@@ -149,7 +149,7 @@ func (w *Writer) Move(from *Writer) {
 	if w.unwanted {
 		w.pieces = nil
 	}
-	w.tellGrown(w.Size())
+	w.notifyGrown(w.Size())
 }
 
 // setInPiece fills in a header whose place was reserved at byte at of the replies, in the

@@ -73,8 +73,8 @@ func TestLongRepliesAreMadeInPieces(t *testing.T) {
 // A reply that is not wanted any more takes no memory, whatever method goes on writing.
 func TestUnwantedReplyTakesNoMemory(t *testing.T) {
 	const limit = 1 << 20
-	told := 0
-	w := Writer{InPieces: true, Grown: func(size int) bool { told = size; return size < limit }}
+	notified := 0
+	w := Writer{InPieces: true, Grown: func(size int) bool { notified = size; return size < limit }}
 	outer := w.DeferLen()
 	for range 100_000 {
 		inner := w.DeferLen()
@@ -82,8 +82,8 @@ func TestUnwantedReplyTakesNoMemory(t *testing.T) {
 		w.SetDeferredArray(inner, 1)
 	}
 	w.SetDeferredArray(outer, 100_000)
-	if !w.Unwanted() || told < limit || told > limit+2*PieceBytes {
-		t.Errorf("unwanted: %v, last told size %d", w.Unwanted(), told)
+	if !w.Unwanted() || notified < limit || notified > limit+2*PieceBytes {
+		t.Errorf("unwanted: %v, last told size %d", w.Unwanted(), notified)
 	}
 	var to Writer
 	to.BulkString("before")

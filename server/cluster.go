@@ -47,13 +47,13 @@ type clustering struct {
 	pausedTo time.Time   // end of a pause of writes that nobody ends earlier; zero: writes are not paused
 	unpause  *time.Timer // ends the last pause; nil before the first one
 
-	self   atomic.Pointer[cluster.Place]      // where clients find this node
-	latest atomic.Pointer[cluster.View]       // newest View of the machine, without what is held
-	master atomic.Pointer[cluster.DataAction] // the last order to follow a master
-	told   toldMoves
-	relay  commitRelay
-	held   atomic.Pointer[holding] // never nil
-	holdMu sync.Mutex              // guards changes of held
+	self      atomic.Pointer[cluster.Place]      // where clients find this node
+	latest    atomic.Pointer[cluster.View]       // newest View of the machine, without what is held
+	master    atomic.Pointer[cluster.DataAction] // the last order to follow a master
+	announced announcedMoves
+	relay     commitRelay
+	held      atomic.Pointer[holding] // never nil
+	holdMu    sync.Mutex              // guards changes of held
 
 	peerImports sync.Map // names of the slot migrations to a Valkey master whose end this server has not seen
 	peerCopies  sync.Map // by name, the peerCopies of each migration to the Redis or Valkey master that runs according to the present link
@@ -398,7 +398,7 @@ func (c *clustering) showExclusively(v *cluster.View) bool {
 		return false // something comes first that may wait
 	}
 	c.keep(v)
-	c.tellMoves(false)
+	c.announceMoves(false)
 	c.s.eng.SetViewExclusive(c.newest())
 	c.deletePeerCopies()
 	c.moves.CheckSlots()
@@ -409,7 +409,7 @@ func (c *clustering) showExclusively(v *cluster.View) bool {
 func (c *clustering) show(v *cluster.View) {
 	c.moves.DelayView()
 	c.keep(v)
-	c.tellMoves(false)
+	c.announceMoves(false)
 	c.moves.Reveal(v)
 	c.useNewest()
 	c.moves.NoteOwners(v)

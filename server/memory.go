@@ -212,14 +212,14 @@ func (s *Server) noteMemory(f goStats) {
 		return
 	}
 	replies := s.front.Memory.TakeReplyPeak()
-	told := s.goMem.note(f, s.front.Memory.BaseBytes()+replies+stream+conns) + stream + conns
+	counted := s.goMem.note(f, s.front.Memory.BaseBytes()+replies+stream+conns) + stream + conns
 	if s.ownResident == 0 {
 		s.ownResident = max(rss-st.Resident, 0)
 	}
 	resident := rss - st.Resident - s.ownResident
 	replyLive, replyResident := s.replyHeap.note(repliesAsWorking(replies), f, s.goMem.grown(), resident)
 	workingLive, workingResident := s.working.note(declared, f, s.goMem.grown()-replyLive, resident-replyResident)
-	s.eng.NoteMemory(told-replyLive-workingLive, resident-replyResident-workingResident, stream-backlog+conns)
+	s.eng.NoteMemory(counted-replyLive-workingLive, resident-replyResident-workingResident, stream-backlog+conns)
 	s.shareMemory(st.Resident + st.Metadata)
 	used := s.eng.UsedMemory()
 	s.stats.notePeak(s.usedMemory())

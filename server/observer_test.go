@@ -184,11 +184,11 @@ func TestObserverHasNoSayAboutMigratingSlots(t *testing.T) {
 	c.Want("+OK", "CLUSTER", "FAILOVER", "TAKEOVER")
 	await(t, func() bool { return c.Do("SET", "k", "v") == "+OK" })
 	r := observe(t, in)
-	told := func(slot string) bool {
+	reported := func(slot string) bool {
 		c.Want("+OK", "CLUSTER", "SETSLOT", slot, "MIGRATING", otherID)
 		return strings.Contains(r.readTo(endOfStream(t, c)), command("CLUSTER", "SETSLOT", slot, "MIGRATING", otherID))
 	}
-	if told("1") {
+	if reported("1") {
 		t.Error("an observer has caused CLUSTER SETSLOT")
 	}
 	replica := dialReplica(t, in, "capa psync2 capa kvorum")
@@ -196,7 +196,7 @@ func TestObserverHasNoSayAboutMigratingSlots(t *testing.T) {
 	replica.expect("-ERR")
 	fmt.Fprintf(replica.conn, "PSYNC %s %d\r\n", r.id, r.at+1)
 	replica.expect("+CONTINUE")
-	if !told("2") {
+	if !reported("2") {
 		t.Error("an observer has suppressed CLUSTER SETSLOT")
 	}
 }

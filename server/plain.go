@@ -170,7 +170,7 @@ func (p *plainPort) follow() {
 // show tells the proxy the newest View. The caller holds mu.
 func (p *plainPort) show() {
 	v := p.s.cluster.latest.Load()
-	told, numbers := &topology.View{Slots: make([]uint16, slot.Count)}, map[*cluster.Place]uint16{}
+	published, numbers := &topology.View{Slots: make([]uint16, slot.Count)}, map[*cluster.Place]uint16{}
 	for _, served := range v.Served() {
 		m := served.Master
 		if numbers[m] == 0 {
@@ -181,14 +181,14 @@ func (p *plainPort) show() {
 				}
 			}
 			slices.Sort(shard.Candidates)
-			told.Shards = append(told.Shards, shard)
-			numbers[m] = uint16(len(told.Shards))
+			published.Shards = append(published.Shards, shard)
+			numbers[m] = uint16(len(published.Shards))
 		}
 		for s := served.First; s <= served.Last; s++ {
-			told.Slots[s] = numbers[m]
+			published.Slots[s] = numbers[m]
 		}
 	}
-	p.node.Show(told)
+	p.node.Show(published)
 }
 
 // addressOf returns where the proxy reaches a node of a View; "" if the View does not say. The caller holds mu.
@@ -212,8 +212,8 @@ func (p *plainPort) locate(address string) string {
 	defer p.mu.Unlock()
 	for _, n := range v.Aliased {
 		for _, ipv6 := range [...]bool{false, true} {
-			told := n.For(cluster.Viewer{IPv6: ipv6})
-			if port := told.PortFor(p.tls); address == client.Address(told.IP, port) || address == client.Address(told.Hostname, port) {
+			announced := n.For(cluster.Viewer{IPv6: ipv6})
+			if port := announced.PortFor(p.tls); address == client.Address(announced.IP, port) || address == client.Address(announced.Hostname, port) {
 				return cmp.Or(p.addressOf(n, v), address)
 			}
 		}

@@ -57,7 +57,7 @@ func TestNiceOfTheOperatorIsKept(t *testing.T) {
 		policyAt = 38
 		plain    = 20 // getpriority returns 20 minus the nice value
 	)
-	if told, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0); err != nil || told < plain-own {
+	if priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0); err != nil || priority < plain-own {
 		t.Skip("cannot start a server with nice 10: the test itself runs with a higher value, which only root may lower")
 	}
 	dir := shortDir(t)

@@ -76,7 +76,7 @@ func (m *scripted) read() string {
 func (m *scripted) answer(want, text string) {
 	m.t.Helper()
 	have := m.read()
-	if id, told := strings.CutPrefix(have, "REPLCONF set-cluster-node-id "); told {
+	if id, found := strings.CutPrefix(have, "REPLCONF set-cluster-node-id "); found {
 		m.nodeID = id
 		fmt.Fprint(m.conn, "+OK\r\n")
 		have = m.read()

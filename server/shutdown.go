@@ -34,13 +34,13 @@ const (
 	statusPartSync   = "MASTER <-> REPLICA sync: Partial Resynchronization accepted. Ready to accept connections in read-write mode."
 )
 
-// tellSynchronized tells the supervisor that the server has the data of its master; full says
+// notifySynchronized tells the supervisor that the server has the data of its master; full says
 // whether all data were transferred.
-func (sh *shutdown) tellSynchronized(full bool) {
+func (sh *shutdown) notifySynchronized(full bool) {
 	if full {
-		sh.s.process.TellStatus(statusFullSync)
+		sh.s.process.NotifyStatus(statusFullSync)
 	} else {
-		sh.s.process.TellStatus(statusPartSync)
+		sh.s.process.NotifyStatus(statusPartSync)
 	}
 }
 
@@ -280,8 +280,8 @@ func (sh *shutdown) replicasInStep() (all bool) {
 	return all
 }
 
-// tellLagging logs how far behind the replicas are.
-func (sh *shutdown) tellLagging() {
+// logLagging logs how far behind the replicas are.
+func (sh *shutdown) logLagging() {
 	end, now := sh.s.eng.Feed.Offset(), sh.s.repl.NowMs()
 	sh.s.repl.Ask(func(m *repl.Machine) {
 		peers, lagging := m.Peers(), 0
@@ -305,7 +305,7 @@ func (sh *shutdown) tellLagging() {
 // finish saves the data if the client or the save points demand it. It returns false if the save
 // has failed and the server must continue. copySuffices lets it end if another server has all its data.
 func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
-	sh.tellLagging()
+	sh.logLagging()
 	sh.aofStarting.Store(sh.s.files.AOFStarting())
 	if sh.aofStarting.Load() {
 		// A master waits for a file that is making progress. A replica writes one after each full resync, which it can repeat.
@@ -315,7 +315,7 @@ func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
 		}
 		if flags&config.ShutdownForce == 0 {
 			sh.s.log.Warningf("Writing initial AOF, can't exit.")
-			sh.s.process.TellStatus(statusFirstAOF)
+			sh.s.process.NotifyStatus(statusFirstAOF)
 			sh.s.log.Warningf("Errors trying to shut down the server. Check the logs for more information.")
 			return false
 		}
@@ -332,7 +332,7 @@ func (sh *shutdown) finish(flags int64, copySuffices bool) bool {
 		return true
 	}
 	sh.s.log.Warningf("Error trying to save the DB, can't exit.")
-	sh.s.process.TellStatus(statusCannotSave)
+	sh.s.process.NotifyStatus(statusCannotSave)
 	sh.s.log.Warningf("Errors trying to shut down the server. Check the logs for more information.")
 	return false
 }
@@ -356,7 +356,7 @@ func (sh *shutdown) finalSave() bool {
 	defer sh.s.serving.finalSave.Store(false)
 	sh.s.files.StopBackground()
 	sh.s.log.Noticef("Saving the final RDB snapshot before exiting.")
-	sh.s.process.TellStatus(statusSaving)
+	sh.s.process.NotifyStatus(statusSaving)
 	if err := sh.s.files.SaveWithin(quickSave); !errors.Is(err, persist.ErrSlowSave) {
 		return err == nil
 	}

@@ -112,8 +112,8 @@ func togetherFill(do func(words ...string)) {
 // changed.
 type copier struct {
 	*servertest.Conn
-	cache map[string]string
-	told  int
+	cache         map[string]string
+	invalidations int
 }
 
 func (c *copier) do(words ...string) resp.Value {
@@ -123,7 +123,7 @@ func (c *copier) do(words ...string) resp.Value {
 		if v.Type != '>' {
 			return v
 		}
-		c.told++
+		c.invalidations++
 		keys := v.Elems[len(v.Elems)-1]
 		if keys.Null {
 			clear(c.cache)
@@ -155,10 +155,10 @@ func (c *copier) check(t *testing.T, master *servertest.Conn) {
 			t.Errorf("%s is cached as %s, and is %s (on the master %s)", key, was, v, master.Do("HGETALL", key))
 		}
 	}
-	before := c.told
+	before := c.invalidations
 	c.read("last")
 	master.Do("HSET", "last", "f", "v")
-	await(t, func() bool { c.do("PING"); return c.told > before })
+	await(t, func() bool { c.do("PING"); return c.invalidations > before })
 	master.Do("DEL", "last")
 }
 
@@ -186,8 +186,8 @@ func listen(in *servertest.Instance) (count func(event string) int) {
 	}
 }
 
-// tellDifferences reports keys that differ between a replica and its master.
-func tellDifferences(t *testing.T, master, replica *servertest.Conn) {
+// reportDifferences reports keys that differ between a replica and its master.
+func reportDifferences(t *testing.T, master, replica *servertest.Conn) {
 	t.Errorf("offsets %s and %s", master.Info("master_repl_offset"), replica.Info("master_repl_offset"))
 	for _, key := range []string{"big", "twin", "set", "ids", "union", "sorted", "board", "boards", "queue", "t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7"} {
 		if a, b := master.Do("DEBUG", "DIGEST-VALUE", key), replica.Do("DEBUG", "DIGEST-VALUE", key); a != b {
@@ -203,7 +203,7 @@ func awaitSame(t *testing.T, first, other *servertest.Conn) {
 		digest := first.Do("DEBUG", "DIGEST")
 		return digest == other.Do("DEBUG", "DIGEST") && digest == first.Do("DEBUG", "DIGEST") &&
 			other.Info("master_repl_offset") == first.Info("master_repl_offset")
-	}, func() { tellDifferences(t, first, other) })
+	}, func() { reportDifferences(t, first, other) })
 }
 
 func TestPartsTogether(t *testing.T) {

@@ -11,23 +11,23 @@ import (
 // Replicas learn from the stream which slots of their master are moving, as those of Valkey 8 do. A replica that takes
 // the place of its master then sends clients on to the keys that have left.
 //
-//	CLUSTER SETSLOT ─► cluster.Machine ─► View ─► tellMoves ─► CLUSTER SETSLOT in the stream ─► replicas
+//	CLUSTER SETSLOT ─► cluster.Machine ─► View ─► announceMoves ─► CLUSTER SETSLOT in the stream ─► replicas
 //
 // The command stands in the stream before any key moves, because the operator's request is answered only when
 // commands use the View. A replica that comes later is told everything again. Replicas of Redis refuse the command: each
 // time they log a critical error, and with "propagation-error-behavior panic" they end. So while a master has such a
 // replica, nobody is told of moves that begin.
 
-// toldMoves is what the replicas know of moving slots.
-type toldMoves struct {
+// announcedMoves is what the replicas know of moving slots.
+type announcedMoves struct {
 	mu    sync.Mutex
 	moves map[int][2]string // by slot: MIGRATING or IMPORTING, and the ID of the other node
 }
 
-// tellMoves tells the replicas which slots have begun to move since the last call, and which have arrived. With again
+// announceMoves tells the replicas which slots have begun to move since the last call, and which have arrived. With again
 // it tells them of all slots that are moving: there is a new replica.
-func (c *clustering) tellMoves(again bool) {
-	t := &c.told
+func (c *clustering) announceMoves(again bool) {
+	t := &c.announced
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := c.latest.Load()
@@ -56,7 +56,7 @@ func (c *clustering) tellMoves(again bool) {
 		switch {
 		case t.moves[s] == move:
 		case understood:
-			c.tellSlot(s, move[:]...)
+			c.announceSlot(s, move[:]...)
 		default:
 			delete(now, s)
 		}
@@ -66,15 +66,15 @@ func (c *clustering) tellMoves(again bool) {
 			continue
 		}
 		if owner := v.Owner(s); owner != nil && (owner == v.Self) == (move[0] == "IMPORTING") {
-			c.tellSlot(s, "NODE", owner.ID.String())
+			c.announceSlot(s, "NODE", owner.ID.String())
 		} else {
-			c.tellSlot(s, "STABLE")
+			c.announceSlot(s, "STABLE")
 		}
 	}
 	t.moves = now
 }
 
-func (c *clustering) tellSlot(s int, words ...string) {
+func (c *clustering) announceSlot(s int, words ...string) {
 	c.s.repl.Control(append([]string{"CLUSTER", "SETSLOT", strconv.Itoa(s)}, words...))
 }
 
@@ -82,13 +82,13 @@ func (c *clustering) tellSlot(s int, words ...string) {
 func (s *Server) streamBegins() {
 	if s.cluster != nil {
 		s.cluster.endPeerImports()
-		s.cluster.tellMoves(true)
+		s.cluster.announceMoves(true)
 	}
 }
 
 // synchronized is called when the stream of a master begins. full says whether all data were transferred.
 func (s *Server) synchronized(full bool) {
-	s.shutdown.tellSynchronized(full)
+	s.shutdown.notifySynchronized(full)
 	if full {
 		s.warnOfNewerMaster()
 	}

@@ -105,16 +105,16 @@ func (p *pairs) flush(c *servertest.Conn) {
 // cacher is a client that caches.
 type cacher struct {
 	*servertest.Conn
-	t        *testing.T
-	messages *servertest.Conn // connection that gets the invalidations; it may be the one for requests
-	mode     int
-	cache    map[string]int64
-	told     int
+	t             *testing.T
+	messages      *servertest.Conn // connection that gets the invalidations; it may be the one for requests
+	mode          int
+	cache         map[string]int64
+	invalidations int
 }
 
 // hear applies an invalidation to the cache.
 func (c *cacher) hear(v resp.Value) {
-	c.told++
+	c.invalidations++
 	keys := v.Elems[len(v.Elems)-1]
 	if keys.Null {
 		clear(c.cache)
@@ -268,7 +268,7 @@ func TestCachesAreNeverStale(t *testing.T) {
 	all.Wait()
 	for n, c := range cachers {
 		c.check(p)
-		if c.told == 0 {
+		if c.invalidations == 0 {
 			t.Errorf("%s was told nothing", cacherModes[n%len(cacherModes)].name)
 		}
 	}

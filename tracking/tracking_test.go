@@ -133,8 +133,8 @@ func TestKeyForgetsClientsThatAreGone(t *testing.T) {
 	}
 	f.TurnOn(paused, Mode{})
 	f.under("settings", func(k keyspace.Key) { f.Changed(k, &Actor{}, true) })
-	if told := slices.Sorted(maps.Keys(f.got)); !slices.Equal(told, []uint64{paused.ID, stays.ID}) || f.Counts().Items != 0 {
-		t.Errorf("%v were told, and %d ids are left", told, f.Counts().Items)
+	if notified := slices.Sorted(maps.Keys(f.got)); !slices.Equal(notified, []uint64{paused.ID, stays.ID}) || f.Counts().Items != 0 {
+		t.Errorf("%v were told, and %d ids are left", notified, f.Counts().Items)
 	}
 }
 

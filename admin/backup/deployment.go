@@ -129,14 +129,14 @@ type finder struct {
 // find follows a deployment until the context ends. log may be nil.
 func (d *Deployment) find(ctx context.Context, m nodeinfo.Mode, log *logx.Logger) *finder {
 	f := &finder{mode: m, view: &topology.View{}, found: make(chan struct{})}
-	tell := sync.OnceFunc(func() { close(f.found) })
+	signalFound := sync.OnceFunc(func() { close(f.found) })
 	o := topology.Options{Seeds: d.Seeds, ReplID: d.replID, DialServer: dialWith(d.Servers), DialSentinel: dialWith(d.Sentinels), Log: log, Title: "Deployment",
 		Changed: func(v *topology.View) {
 			f.mu.Lock()
 			f.view = v
 			f.mu.Unlock()
 			if len(mastersOf(v)) > 0 {
-				tell()
+				signalFound()
 			}
 		}}
 	switch m {

@@ -91,7 +91,7 @@ func (x *index) uploadTimeout(ctx context.Context) time.Duration {
 // the points only with the next upload, and the writes just before the flush need a later point: see slotsStayed.
 func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, error) {
 	began, timeout := time.Now(), x.uploadTimeout(ctx)
-	for told := false; ; told = true {
+	for logged := false; ; logged = true {
 		f, err := x.chooseFlush(ctx, o.When)
 		if all := x.flushes(ctx); o.At.IsZero() && len(all) > 0 { // the next point may show that they are one
 			f, err = &all[len(all)-1], nil
@@ -106,7 +106,7 @@ func (x *index) awaitPointAfterFlush(ctx context.Context, o *Restore) (*index, e
 		if p, _ := x.lastPointBefore(ctx, f); p == nil || p.isStandalone() {
 			return x, nil
 		}
-		if !told {
+		if !logged {
 			o.Say("Waiting up to %v for the backup to store its first recovery point after the %s", (timeout - waited).Round(time.Second), f.Command)
 		}
 		if !process.Pause(ctx, DefaultPointEvery) {

@@ -112,7 +112,7 @@ func hasOtherKeys(replica, master nodeinfo.Status) bool {
 
 // skipReplica logs why a replica is not read, unless that was the last reason, too.
 func (r *runner) skipReplica(ctx context.Context, address, why string) {
-	if told, _ := r.skipped.Swap(address, why); told != why && ctx.Err() == nil {
+	if logged, _ := r.skipped.Swap(address, why); logged != why && ctx.Err() == nil {
 		r.log.Warningf("Replica %s is not read: %s", address, why)
 	}
 }

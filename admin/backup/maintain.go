@@ -36,17 +36,17 @@ func (r *runner) inspectInherited(ctx context.Context, list []inspection) {
 		return
 	}
 	for _, objects := range list {
-		var current, told bool
+		var current, logged bool
 		r.withCatalog(func(c *catalog) { current = !c.hasBaseAfter(objects.base.position) })
 		if !current {
 			continue
 		}
 		in := inspector{r.Repository, func(string, []byte, error) {}, func(f flaw, why error) {
 			r.addFlaw(f)
-			if !told {
+			if !logged {
 				r.log.Warningf("Recovery points from about %s until the next base cannot be restored: %v", formatMs(f.time), why)
 			}
-			told = true
+			logged = true
 		}}
 		if err := in.all(ctx, []inspection{objects}); err != nil && ctx.Err() == nil {
 			r.log.Warningf("The objects on which new recovery points build are not verified: %v", err)
@@ -60,7 +60,7 @@ type baseSchedule struct {
 	retryAt     time.Time
 	repairAt    time.Time // for one that follows a flaw
 	repairPause time.Duration
-	toldFlaw    bool // since the last base
+	flawLogged  bool // since the last base
 }
 
 // renewBases takes new bases until the context ends.
@@ -79,8 +79,8 @@ func (r *runner) renewBases(ctx context.Context) {
 			if !known {
 				schedule = baseSchedule{began: time.Now(), repairPause: repairPauseFirst}
 			}
-			if linked && !schedule.toldFlaw && r.warnOfFlaw(s.master, at, schedule.repairAt) {
-				schedule.toldFlaw = true
+			if linked && !schedule.flawLogged && r.warnOfFlaw(s.master, at, schedule.repairAt) {
+				schedule.flawLogged = true
 				schedules[at.ID] = schedule
 			}
 			if !linked || r.needsBase(at, schedule) == noBase {
@@ -95,7 +95,7 @@ func (r *runner) renewBases(ctx context.Context) {
 			if err := r.takeBase(ctx, s.master); err != nil && ctx.Err() == nil {
 				r.log.Warningf("No new base of master %s: %s", s.master, client.Reason(err))
 			}
-			schedule.toldFlaw = false
+			schedule.flawLogged = false
 			schedule.retryAt = time.Now().Add(min(r.BaseEvery, resyncPauseMax))
 			if need == repairBase {
 				schedule.repairAt = time.Now().Add(schedule.repairPause)

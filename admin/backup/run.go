@@ -34,7 +34,7 @@ const (
 
 const (
 	pruneEveryMax    = time.Hour
-	waitsTold        = time.Minute      // points that wait for so long are logged
+	logWaitAfter     = time.Minute      // points that wait for so long are logged
 	finishWithin     = 10 * time.Second // for the last uploads
 	catchUpWithin    = 200 * time.Millisecond
 	sourcesMax       = 32
@@ -77,13 +77,13 @@ type runner struct {
 
 	shared atomic.Pointer[sharedPoll] // see sharedNow
 
-	streamsMu  sync.Mutex
-	streams    map[string]*stream // by the master's address; only the goroutine of Run changes it
-	lastPoint  point              // the newest one that was read or stored
-	toldWaitAt time.Time
-	unknown    sync.Map     // names of unknown commands that are logged
-	unknowns   atomic.Int32 // their number
-	skipped    sync.Map     // the logged reason why a replica is not read, by its address; see forgetSkipped
+	streamsMu    sync.Mutex
+	streams      map[string]*stream // by the master's address; only the goroutine of Run changes it
+	lastPoint    point              // the newest one that was read or stored
+	waitLoggedAt time.Time
+	unknown      sync.Map     // names of unknown commands that are logged
+	unknowns     atomic.Int32 // their number
+	skipped      sync.Map     // the logged reason why a replica is not read, by its address; see forgetSkipped
 }
 
 // Run archives a deployment until the context ends. It outlasts failures of the servers and of the store; an error is about the
@@ -185,7 +185,7 @@ func (r *runner) start(ctx, work context.Context) error {
 
 // insist repeats a step until it succeeds, the context ends, or the operator must act. It logs each new error once.
 func (r *runner) insist(ctx context.Context, what string, step func() error) error {
-	told := ""
+	logged := ""
 	for wait := retryPauseFirst; ctx.Err() == nil; wait = min(2*wait, retryPauseMax) {
 		err := step()
 		if err == nil || errors.As(err, new(usageError)) {
@@ -195,9 +195,9 @@ func (r *runner) insist(ctx context.Context, what string, step func() error) err
 			return usageError{fmt.Errorf("%w. The repository must be a directory that this user can write. Under systemd it must also be outside /home, "+
 				"and in the unit's ReadWritePaths=: systemctl edit kvorum-backup", err)}
 		}
-		if err.Error() != told && ctx.Err() == nil {
-			told = err.Error()
-			r.log.Warningf("%s; retrying: %s", what, strings.ReplaceAll(told, "\n", "; "))
+		if err.Error() != logged && ctx.Err() == nil {
+			logged = err.Error()
+			r.log.Warningf("%s; retrying: %s", what, strings.ReplaceAll(logged, "\n", "; "))
 		}
 		process.Pause(ctx, wait)
 	}
@@ -303,19 +303,19 @@ func (r *runner) takePoints(ctx, work context.Context, rs *rounds, uploaded <-ch
 	defer points.Stop()
 	defer uploads.Stop()
 	r.began = time.Now()
-	var told string
+	var logged string
 	var good time.Time // of the last round with a point
 	for {
 		if problem := r.takePoint(work, rs); problem == nil {
-			if told != "" {
+			if logged != "" {
 				r.log.Noticef("Taking recovery points again")
 			}
-			told, good = "", time.Now()
-		} else if problem.Error() != told && time.Since(good).Milliseconds() > gapMs/2 {
-			told = problem.Error()
-			r.log.Warningf("No recovery points are taken: %s", told)
+			logged, good = "", time.Now()
+		} else if problem.Error() != logged && time.Since(good).Milliseconds() > gapMs/2 {
+			logged = problem.Error()
+			r.log.Warningf("No recovery points are taken: %s", logged)
 		}
-		if r.awaitsFirstCut() && time.Since(r.began) < waitsTold {
+		if r.awaitsFirstCut() && time.Since(r.began) < logWaitAfter {
 			r.cutAll()
 		}
 		for ready := false; !ready; {
@@ -353,8 +353,8 @@ func (r *runner) cutAll() {
 			s.cut()
 		}
 	}
-	if waits := r.commit(); waits > waitsTold && time.Since(r.toldWaitAt) > pruneEveryMax {
-		r.toldWaitAt = time.Now()
+	if waits := r.commit(); waits > logWaitAfter && time.Since(r.waitLoggedAt) > pruneEveryMax {
+		r.waitLoggedAt = time.Now()
 		r.log.Warningf("No recovery point has been completed for %v: a master's base or stream is missing so far", waits.Round(time.Second))
 	}
 }

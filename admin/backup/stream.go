@@ -39,7 +39,7 @@ type stream struct {
 // run follows the master until the context ends.
 func (s *stream) run(ctx context.Context) {
 	defer close(s.done)
-	var told string
+	var logged string
 	for wait := retryPauseFirst; ctx.Err() == nil; {
 		if s.r.full() {
 			process.Pause(ctx, wait)
@@ -51,14 +51,14 @@ func (s *stream) run(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case lasted > linkTimeout && !errors.As(err, new(baseError)):
-			wait, told = retryPauseFirst, ""
+			wait, logged = retryPauseFirst, ""
 		case resynced:
 			wait = min(4*wait, resyncPauseMax)
 		default:
 			wait = min(2*wait, reconnectMax)
 		}
-		if why := client.Reason(err); why != told && !errors.Is(err, errTryReplica) {
-			told = why
+		if why := client.Reason(err); why != logged && !errors.Is(err, errTryReplica) {
+			logged = why
 			s.r.log.Warningf("The stream of master %s is interrupted; retrying: %s", s.master, why)
 		}
 		s.r.finder.PollNow()

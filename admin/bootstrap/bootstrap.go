@@ -197,8 +197,8 @@ func (c *Cluster) Warn(findings plan.Findings) {
 	}
 }
 
-// Tell sends a node a command. If that succeeds, it logs why, and returns ErrChanged.
-func (c *Cluster) Tell(m *Member, why string, words ...string) error {
+// Change sends a node a command. If that succeeds, it logs why, and returns ErrChanged.
+func (c *Cluster) Change(m *Member, why string, words ...string) error {
 	// The check of admin.Execute: a replica that was promoted since the survey must not be reset or moved.
 	if err := watch.Recheck(plan.Seen(m.Name, m.Info), m.Conn.Do); err != nil {
 		return err

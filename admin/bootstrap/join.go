@@ -83,7 +83,7 @@ func (c *Cluster) found(s *Survey) error {
 			continue
 		}
 		m.Slots = share.Slots()
-		result = c.Tell(m, fmt.Sprintf("takes the slots %d to %d of a new cluster", share.First, share.Last), addSlots(&m.Slots)...)
+		result = c.Change(m, fmt.Sprintf("takes the slots %d to %d of a new cluster", share.First, share.Last), addSlots(&m.Slots)...)
 		if result != ErrChanged {
 			break
 		}
@@ -143,7 +143,7 @@ func (s *Survey) missesNewNode() bool {
 
 // Follow makes a member the replica of another. It returns ErrChanged if that succeeds.
 func (c *Cluster) Follow(m, master *Member) error {
-	return c.Tell(m, "becomes a replica of "+master.Name, "CLUSTER", "REPLICATE", master.ID)
+	return c.Change(m, "becomes a replica of "+master.Name, "CLUSTER", "REPLICATE", master.ID)
 }
 
 // planned returns the master of each replica in the layout of a new cluster; nil if the cluster has another layout.

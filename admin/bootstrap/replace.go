@@ -68,7 +68,7 @@ var errOnlyStandby = errors.New("only the standby site may still have the keys")
 // masters need not agree, as a majority of them may be lost, too.
 func (c *Cluster) inherit(s *Survey, m *Member, lost *nodetable.Node, slots *slot.Set) error {
 	if best := Choose(plan.Forced, s.ReplicasOf(lost.ID)); best != nil {
-		return c.Tell(best, "takes the place of its master, whose volume is lost", "CLUSTER", "FAILOVER", "TAKEOVER")
+		return c.Change(best, "takes the place of its master, whose volume is lost", "CLUSTER", "FAILOVER", "TAKEOVER")
 	}
 	if s.Silent != nil {
 		return fmt.Errorf("another node may have the keys that %s has lost, and %w", m.Name, s.Silent)

@@ -117,10 +117,10 @@ func (p *Pool) isReached(r move.Report) bool {
 // checkBackends returns an error unless a proxy has the import's server under each name.
 func (p *Pool) checkBackends(proxy string, r move.Report) error {
 	for _, s := range p.Servers {
-		b, told := r.Backends[s.Name]
+		b, reported := r.Backends[s.Name]
 		at := slices.IndexFunc(p.running, func(running move.Process) bool { return running.Name == s.Name })
 		switch {
-		case !told: // the placement of Codis has the addresses
+		case !reported: // the placement of Codis has the addresses
 		case b.RunID != "" && at >= 0:
 			if !b.Is(p.running[at]) {
 				return wire.Failf("The proxy %s has another server under the name %s than this command, so keys would be lost. "+

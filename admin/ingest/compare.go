@@ -141,7 +141,7 @@ func (p *part) compareAll() (differ []name, err error) {
 }
 
 // compareBatches compares batches of keys until there are no more, and tells what differs.
-func (p *part) compareBatches(batches <-chan []name, tell func([]difference)) error {
+func (p *part) compareBatches(batches <-chan []name, report func([]difference)) error {
 	e, err := p.open()
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (p *part) compareBatches(batches <-chan []name, tell func([]difference)) er
 		if err != nil {
 			return err
 		}
-		tell(found)
+		report(found)
 		p.shown.done.Add(int64(len(keys)))
 	}
 	return nil

@@ -85,13 +85,13 @@ func (j *Job) cutOver() error {
 		}
 		if done && len(j.scanned()) == len(j.parts) {
 			j.Out.Good("[OK] The %s has all keys that were found.\n", j.TargetName())
-			j.tellMissing()
+			j.reportMissing()
 			return nil
 		}
 		if done {
 			j.Out.Good("[OK] All keys are in the %s. Writers were paused for %d ms.\n", j.TargetName(), waited.Milliseconds())
-			j.tellMissing()
-			return j.tellWrites()
+			j.reportMissing()
+			return j.reportWrites()
 		}
 	}
 	return j.explain(wire.Failf("Clients of the source write too much: some of them wrote in each of %d moments in which the import could have ended. "+
@@ -279,8 +279,8 @@ func (j *Job) explain(err error) error {
 	return err
 }
 
-// tellWrites tells whether clients still write to the sources that were emptied, and which databases keep their keys.
-func (j *Job) tellWrites() error {
+// reportWrites tells whether clients still write to the sources that were emptied, and which databases keep their keys.
+func (j *Job) reportWrites() error {
 	if !j.Move {
 		return nil
 	}

@@ -210,14 +210,14 @@ func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) 
 			if seen.twice > 0 {
 				return nil, collision(seen.twice, seen.first)
 			}
-			j.tellHidden(path, &slots)
+			j.reportHidden(path, &slots)
 			return file, nil
 		}
 	}
 }
 
-// tellHidden says that the keys of hidden slots are not imported, if a file has such slots.
-func (j *Job) tellHidden(file string, slots *hidden.Slots) {
+// reportHidden says that the keys of hidden slots are not imported, if a file has such slots.
+func (j *Job) reportHidden(file string, slots *hidden.Slots) {
 	if slots.Len() > 0 {
 		j.Out.Warn("*** %s was written during a slot migration. Its keys in %d slots are skipped: they are copies of another node's keys.\n", file, slots.Len())
 	}

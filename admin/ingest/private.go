@@ -62,7 +62,7 @@ func (j *Job) LoadAOF(ctx context.Context, l *AOF) (*Private, error) {
 	if err := j.checkReplay(ctx, p); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	j.tellHidden("The AOF", slots)
+	j.reportHidden("The AOF", slots)
 	p.private, p.hidden = true, slots
 	p.has = func(key []byte) bool { return !slots.Hides(key) && !isRecord(string(key)) } // only loadKey deals with a migration record
 	return p, nil

@@ -106,8 +106,8 @@ func (j *Job) deleteGone() error {
 	})
 }
 
-// tellMissing says which writes may be missing in the cluster.
-func (j *Job) tellMissing() {
+// reportMissing says which writes may be missing in the cluster.
+func (j *Job) reportMissing() {
 	for _, p := range j.scanned() {
 		if n := len(p.suspects); n > 0 {
 			j.Out.Warn("*** %d keys of %s have changed each time they were copied, such as %q.\n", n, p.src.conn.Address, p.suspects[0])

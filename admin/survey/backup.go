@@ -50,20 +50,20 @@ type Backup struct {
 // backupOf adds what the servers know to the last result of watchBackup, which may be nil.
 func backupOf(p *Overview, watched *Backup) *Backup {
 	b := *cmp.Or(watched, &Backup{})
-	told, mayExist := false, watched != nil
+	reported, mayExist := false, watched != nil
 	for _, n := range p.Where((*Node).answers) {
 		if point := n.Status.BackupPoint; point.Exists {
 			b.NewestMs = max(b.NewestMs, p.AtMs-point.AgeMs)
 		}
 		if n.HasData() {
-			told = true
+			reported = true
 			mayExist = mayExist || n.Status.Backup != nodeinfo.BackupNone
 		}
 	}
 	switch {
 	case b.NewestMs != 0:
 		b.State = BackupStored
-	case told && !mayExist:
+	case reported && !mayExist:
 		b.State = BackupAbsent
 	default:
 		b.State = BackupUnknown
@@ -131,8 +131,8 @@ func (d *diagnosis) stoppedBackup() {
 		if n.answers() && n.Status.Backup == nodeinfo.BackupConnected {
 			return true
 		}
-		cannotTell := !n.Works() || n.Status.Backup == "" || n.Impaired != "" || n.Status.Group.Broken()
-		return n.Role == Master && cannotTell && (!d.Cluster || n.SlotCount > 0)
+		cannotReport := !n.Works() || n.Status.Backup == "" || n.Impaired != "" || n.Status.Group.Broken()
+		return n.Role == Master && cannotReport && (!d.Cluster || n.SlotCount > 0)
 	}
 	left := d.Where(func(n *Node) bool { return n.answers() && n.Status.Backup == nodeinfo.BackupGone })
 	if len(left) > 0 && !slices.ContainsFunc(d.Nodes, mayHaveIt) && d.lasted("backup", backupReturns) {

@@ -98,7 +98,7 @@ func (d *diagnosis) siteFaults() {
 		}
 	}
 
-	toldRoles := false
+	rolesReported := false
 	for _, f := range d.sites.Findings {
 		switch n := d.Resolve(f.Phrase().Args[0]); {
 		case n == nil:
@@ -108,8 +108,8 @@ func (d *diagnosis) siteFaults() {
 			d.add(Warning, n, text.Say("problem.site.outside", n.Address, entry), "")
 		case f.Kind == plan.StandbyBehind:
 			d.standbyBehind(n)
-		case f.Grave && !toldRoles:
-			toldRoles = true
+		case f.Grave && !rolesReported:
+			rolesReported = true
 			d.add(Warning, n, text.Say("problem.site.roles"), f.String())
 		}
 	}

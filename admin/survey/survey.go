@@ -16,7 +16,7 @@ import (
 
 const (
 	publishEvery     = time.Second
-	newsDelay        = 50 * time.Millisecond // news of several servers that come within this time make one picture
+	updateDelay      = 50 * time.Millisecond // news of several servers that come within this time make one picture
 	shortIntervalFor = 10 * time.Second
 	marksMax         = 750 // ten minutes of reports
 )
@@ -169,31 +169,31 @@ func (s *Survey) own() {
 	publishTimer := time.NewTimer(publishEvery)
 	defer publishTimer.Stop()
 	for soon := false; ; {
-		news := false
+		urgent := false
 		select {
 		case <-s.ctx.Done():
 			return
 		case r := <-s.reports:
-			news = s.take(r)
+			urgent = s.take(r)
 		case addresses := <-s.forgotten:
 			for _, address := range addresses {
 				s.drop(address)
 			}
-			s.forgotAt, news = time.Now(), true
+			s.forgotAt, urgent = time.Now(), true
 		case <-publishTimer.C:
 			s.publish()
 			soon = false
 			publishTimer.Reset(publishEvery)
 		}
-		if news && !soon {
+		if urgent && !soon {
 			soon = true
-			publishTimer.Reset(newsDelay)
+			publishTimer.Reset(updateDelay)
 		}
 	}
 }
 
 // take notes a report, and says whether it has news that should not wait for the next second.
-func (s *Survey) take(r *report) (news bool) {
+func (s *Survey) take(r *report) (urgent bool) {
 	m := r.from
 	if s.members[m.address] != m {
 		return false
@@ -214,7 +214,7 @@ func (s *Survey) take(r *report) (news bool) {
 	} else if r.err != nil {
 		state, reason = Refuses, r.err.Error()
 	}
-	if news = state != m.state; news {
+	if urgent = state != m.state; urgent {
 		if m.state != Asked {
 			s.ExpectChange()
 		}
@@ -222,11 +222,11 @@ func (s *Survey) take(r *report) (news bool) {
 	}
 	m.reason = text.Line(text.Head(reason, 300))
 	if r.err != nil {
-		return news
+		return urgent
 	}
 	cluster := *cmp.Or(r.cluster, new(nodeinfo.ClusterStatus))
 	clusterChanged := cluster.SlotsFail != m.cluster.SlotsFail || cluster.CurrentEpoch != m.cluster.CurrentEpoch
-	news = news || r.info.Role != m.info.Role || !sameMasters(r.watches, m.watches) || clusterChanged
+	urgent = urgent || r.info.Role != m.info.Role || !sameMasters(r.watches, m.watches) || clusterChanged
 	if r.info.RunID != m.info.RunID {
 		m.marks, m.loads = nil, nil // the counters have begun anew
 	}
@@ -252,7 +252,7 @@ func (s *Survey) take(r *report) (news bool) {
 		m.own = r.view.own
 		s.maybeBelieve(r.view)
 	}
-	return news
+	return urgent
 }
 
 func sameMasters(a, b []watch) bool {

@@ -163,7 +163,7 @@ func (c *cluster) askSeeds(urgent bool) {
 			case err != nil || c.belongs(answer):
 			case c.checksSeeds && !slices.ContainsFunc(c.seedTables, func(t nodetable.Table) bool { return !nodetable.Related(answer.lines, t) }):
 				c.beginAnew("all seeds now lead to another cluster, so that of %s is followed", s)
-			case c.f.told == nil && !c.recalled && c.votes(answer) > c.votes(c.newest):
+			case c.f.published == nil && !c.recalled && c.votes(answer) > c.votes(c.newest):
 				c.beginAnew("most seeds are nodes of another cluster than the first that answered, so the cluster of %s is followed", s)
 			case c.lostAt.IsZero() || within(c.lostAt, anewAfter) || !slices.ContainsFunc(answer.lines, hasSlots) || !c.isBacked(answer):
 				err = errForeignNode
@@ -300,7 +300,7 @@ func (c *cluster) logMove(m move) {
 }
 
 func (c *cluster) findings() findings {
-	found := findings{ready: c.waited && (c.f.told != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines, ByName: c.newest.byName}}
+	found := findings{ready: c.waited && (c.f.published != nil || !c.slots.isEmpty()), slots: c.slots.indexes, problem: c.problem(), memory: Memory{Nodes: c.newest.lines, ByName: c.newest.byName}}
 	replicas := map[string][]string{} // by the ID of their master
 	for _, m := range c.turns {
 		if m.masterID != "" && !m.down && m.source != nil && !m.serves {

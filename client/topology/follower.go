@@ -34,9 +34,9 @@ type Follower struct {
 	options Options
 
 	// Only the owner uses these fields.
-	finder finder
-	meter  *meter // nil without Options.Replicas
-	told   *View  // nil before the first view
+	finder    finder
+	meter     *meter // nil without Options.Replicas
+	published *View  // nil before the first view
 }
 
 // finder is one way to find the masters. Only the owner calls its methods.
@@ -114,7 +114,7 @@ func (f *Follower) own() {
 	var rested <-chan time.Time // not nil while the next hurried round has to wait
 	f.finder.round(false)
 	for f.ctx.Err() == nil {
-		f.tell()
+		f.publish()
 		select {
 		case <-f.ctx.Done():
 		case job := <-f.jobs:
@@ -137,10 +137,10 @@ func (f *Follower) own() {
 
 // prefetch keeps the addresses of the masters current, and those of the replicas that may succeed them.
 func (f *Follower) prefetch() {
-	if f.told == nil || f.options.Prefetch == nil {
+	if f.published == nil || f.options.Prefetch == nil {
 		return
 	}
-	for _, s := range f.told.Shards {
+	for _, s := range f.published.Shards {
 		f.options.Prefetch(resolve.HostOf(s.Master.Address))
 		f.options.Prefetch(resolve.HostsOf(s.Candidates...)...)
 	}
@@ -159,14 +159,14 @@ func (f *Follower) after(d time.Duration, job func()) {
 	time.AfterFunc(d, func() { f.post(job) })
 }
 
-// tell publishes the problem and the view, if they have changed.
-func (f *Follower) tell() {
+// publish publishes the problem and the view, if they have changed.
+func (f *Follower) publish() {
 	found := f.finder.findings()
 	f.remember(found.memory)
 	if problem := found.problem; problem != f.Problem() && (found.ready || problem != "") {
 		if problem != "" {
 			f.logf(logx.LevelWarning, "%s", problem)
-		} else if f.told != nil {
+		} else if f.published != nil {
 			f.logf(logx.LevelNotice, "all masters are known again")
 		}
 		f.problem.Store(&problem)
@@ -182,8 +182,8 @@ func (f *Follower) tell() {
 		}
 	}
 	measured := f.meter != nil && f.meter.complete(v, found.groups)
-	if measured || f.told == nil || !v.equal(f.told) {
-		f.told = v
+	if measured || f.published == nil || !v.equal(f.published) {
+		f.published = v
 		f.prefetch()
 		f.options.Changed(v)
 	}

@@ -116,7 +116,7 @@ func (m *meter) known() (all []KnownReplicas) {
 // recall gives a master of the first view what an earlier Follower knew of it.
 func (m *meter) recall(g *gauge) {
 	for _, k := range m.f.options.Memory.Replicas {
-		if k.Master == g.address && m.f.told == nil {
+		if k.Master == g.address && m.f.published == nil {
 			g.position.ID, g.listed, g.standbys = k.ReplID, k.Listed, k.Standbys
 		}
 	}

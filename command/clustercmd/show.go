@@ -115,8 +115,8 @@ func place(c *command.Ctx, v *cluster.View, p *cluster.Place, to cluster.Viewer)
 		p = c.Host.Cluster.Self()
 	}
 	if p.Client != (bus.ClientAddress{}) {
-		told := p.For(to)
-		p = &told
+		endpoint := p.For(to)
+		p = &endpoint
 	}
 	host := c.Host.Cluster.Endpoint(p)
 	c.W.Array(4)

@@ -26,17 +26,17 @@ var (
 	hpexpiretimeSpec = httlRow("hpexpiretime", "Tells when fields of a hash expire, as Unix times in milliseconds.", hpexpiretime)
 )
 
-func httl(c *command.Ctx)         { tellDue(c, c.Now, clock.MsPerSec) }
-func hpttl(c *command.Ctx)        { tellDue(c, c.Now, 1) }
-func hexpiretime(c *command.Ctx)  { tellDue(c, 0, clock.MsPerSec) }
-func hpexpiretime(c *command.Ctx) { tellDue(c, 0, 1) }
+func httl(c *command.Ctx)         { replyExpiries(c, c.Now, clock.MsPerSec) }
+func hpttl(c *command.Ctx)        { replyExpiries(c, c.Now, 1) }
+func hexpiretime(c *command.Ctx)  { replyExpiries(c, 0, clock.MsPerSec) }
+func hpexpiretime(c *command.Ctx) { replyExpiries(c, 0, 1) }
 
 // errFieldCount is the error of commands that have no other option than FIELDS.
 const errFieldCount = "-ERR Number of fields must be a positive integer"
 
-// tellDue is the body of HTTL and its variants. It replies due times in units of unit milliseconds,
+// replyExpiries is the body of HTTL and its variants. It replies due times in units of unit milliseconds,
 // rounded up, counted from base, a Unix time in milliseconds.
-func tellDue(c *command.Ctx, base, unit int64) {
+func replyExpiries(c *command.Ctx, base, unit int64) {
 	e := c.Read(0)
 	var h hash.Hash
 	fields, ok := openFields(c, &e, &h)

@@ -16,7 +16,7 @@ var pubsubSpec = &command.Spec{
 			Name: "channels", Since: "2.8.0", Group: "pubsub",
 			Complexity: "O(N) where N is the number of active channels, and assuming constant time pattern matching (relatively short channels and patterns)",
 			Summary:    "Lists the Pub/Sub channels that have subscribers.",
-			Arity:      -2, Flags: telling,
+			Arity:      -2, Flags: introspectionFlags,
 			Args:    []command.Arg{{Name: "pattern", Type: "pattern", Optional: true}},
 			Handler: func(c *command.Ctx) { channels(c, pubsub.Channel) },
 		},
@@ -29,14 +29,14 @@ var pubsubSpec = &command.Spec{
 		{
 			Name: "numpat", Since: "2.8.0", Group: "pubsub", Complexity: "O(1)",
 			Summary: "Counts the patterns that have subscribers.",
-			Arity:   2, Flags: telling,
+			Arity:   2, Flags: introspectionFlags,
 			Handler: func(c *command.Ctx) { c.W.Int(c.Bus.Count(pubsub.Pattern)) },
 		},
 		{
 			Name: "numsub", Since: "2.8.0", Group: "pubsub",
 			Complexity: "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
 			Summary:    "Counts the subscribers of channels.",
-			Arity:      -2, Flags: telling,
+			Arity:      -2, Flags: introspectionFlags,
 			Args:    names("channel", "string", true),
 			Handler: func(c *command.Ctx) { numsub(c, pubsub.Channel) },
 		},
@@ -44,7 +44,7 @@ var pubsubSpec = &command.Spec{
 			Name: "shardchannels", Since: "7.0.0", Group: "pubsub",
 			Complexity: "O(N) where N is the number of active shard channels, and assuming constant time pattern matching (relatively short shard channels).",
 			Summary:    "Lists the sharded channels that have subscribers.",
-			Arity:      -2, Flags: telling,
+			Arity:      -2, Flags: introspectionFlags,
 			Args:    []command.Arg{{Name: "pattern", Type: "pattern", Optional: true}},
 			Handler: func(c *command.Ctx) { channels(c, pubsub.Shard) },
 		},
@@ -52,15 +52,15 @@ var pubsubSpec = &command.Spec{
 			Name: "shardnumsub", Since: "7.0.0", Group: "pubsub",
 			Complexity: "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels",
 			Summary:    "Counts the subscribers of sharded channels.",
-			Arity:      -2, Flags: telling,
+			Arity:      -2, Flags: introspectionFlags,
 			Args:    names("shardchannel", "string", true),
 			Handler: func(c *command.Ctx) { numsub(c, pubsub.Shard) },
 		},
 	},
 }
 
-// telling are the flags of the commands that reply facts about subscriptions.
-const telling = command.PubSub | command.Loading | command.Stale
+// introspectionFlags are the flags of the commands that reply facts about subscriptions.
+const introspectionFlags = command.PubSub | command.Loading | command.Stale
 
 // inlineMax is the number of channels up to which their list is made on the loop.
 const inlineMax = 1000

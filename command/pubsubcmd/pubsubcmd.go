@@ -59,7 +59,7 @@ func subscribe(c *command.Ctx, k pubsub.Kind, word string) {
 		c.Bus.Subscribe(sub, k, name)
 		c.Sess.Flags |= command.Subscribed
 		c.Sess.Track.SetSubscribed(true)
-		tell(c, k, word, name)
+		replySubscription(c, k, word, name)
 	}
 }
 
@@ -68,23 +68,23 @@ func unsubscribe(c *command.Ctx, k pubsub.Kind, word string) {
 	sub := c.Sess.Sub
 	switch {
 	case sub == nil && len(c.Args) == 1:
-		tell(c, k, word, nil)
+		replySubscription(c, k, word, nil)
 	case sub == nil:
 		for _, name := range c.Args[1:] {
-			tell(c, k, word, name)
+			replySubscription(c, k, word, name)
 		}
 	case len(c.Args) == 1 && sub.Count(k) == 0:
-		tell(c, k, word, nil)
+		replySubscription(c, k, word, nil)
 	case len(c.Args) == 1:
 		for n := sub.Count(k); n > 0; n-- {
 			name := []byte(sub.Name(k, n-1))
 			c.Bus.Unsubscribe(sub, k, name)
-			tell(c, k, word, name)
+			replySubscription(c, k, word, name)
 		}
 	default:
 		for _, name := range c.Args[1:] {
 			c.Bus.Unsubscribe(sub, k, name)
-			tell(c, k, word, name)
+			replySubscription(c, k, word, name)
 		}
 	}
 	if sub != nil && sub.Total() == 0 {
@@ -93,9 +93,9 @@ func unsubscribe(c *command.Ctx, k pubsub.Kind, word string) {
 	}
 }
 
-// tell replies that a subscription has begun or ended, with the number of those that are left. name
+// replySubscription replies that a subscription has begun or ended, with the number of those that are left. name
 // is nil if there was no subscription to end.
-func tell(c *command.Ctx, k pubsub.Kind, word string, name []byte) {
+func replySubscription(c *command.Ctx, k pubsub.Kind, word string, name []byte) {
 	s := c.Sess
 	w := c.W
 	silent := s.Muted() && s.Flags&command.InExec == 0

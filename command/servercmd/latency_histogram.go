@@ -51,24 +51,24 @@ func writeHistogram(w *resp.Writer, h *hist.Histogram) {
 	w.Int(int64(h.Count()))
 	w.BulkString("histogram_usec")
 	n, at := 0, w.DeferLen()
-	sum, told := uint64(0), uint64(0)
+	sum, reported := uint64(0), uint64(0)
 	top := histogramFirst
-	tell := func() {
-		if sum > told {
+	report := func() {
+		if sum > reported {
 			w.Int(top.micros())
 			w.Int(int64(sum))
 			n++
-			told = sum
+			reported = sum
 		}
 	}
 	h.Each(func(slotTop int64, count uint64) {
 		for slotTop > top.ns() {
-			tell()
+			report()
 			top <<= 1
 		}
 		sum += count
 	})
-	tell()
+	report()
 	w.SetDeferredMap(at, n)
 }
 

@@ -38,14 +38,14 @@ const (
 
 // claiming is one request of XCLAIM.
 type claiming struct {
-	minIdle int64
-	ids     idSeq
-	time    int64 // time of delivery that the entries get
-	retries int64 // number of deliveries that the entries get; -1: they keep theirs
-	forces  int   // number of FORCE options
-	justID  bool
-	last    stream.ID
-	tell    bool // the group's last id has changed, and no effect has said so yet
+	minIdle    int64
+	ids        idSeq
+	time       int64 // time of delivery that the entries get
+	retries    int64 // number of deliveries that the entries get; -1: they keep theirs
+	forces     int   // number of FORCE options
+	justID     bool
+	last       stream.ID
+	unreported bool // the group's last id has changed, and no effect has said so yet
 }
 
 func xclaim(c *command.Ctx) {
@@ -64,7 +64,7 @@ func xclaim(c *command.Ctx) {
 	}
 	if g.Last().Less(r.last) {
 		g.SetLast(r.last, g.Read())
-		r.tell = true
+		r.unreported = true
 	}
 	key := c.Keys[0]
 	consumer, _ := consumerOf(c, key, g, c.Args[3])
@@ -76,7 +76,7 @@ func xclaim(c *command.Ctx) {
 	}
 	c.W.SetDeferredArray(d, n)
 	recount(c, key, &s)
-	if r.tell {
+	if r.unreported {
 		groupEffect(c, key.Bytes, g)
 		c.Dirty++
 	}
@@ -159,7 +159,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	if gone && !restores {
 		if pending {
 			claimEffect(c, key, g, p, word)
-			r.tell = r.tell && p.Released()
+			r.unreported = r.unreported && p.Released()
 			c.Dirty++
 			g.Ack(id)
 		}
@@ -193,7 +193,7 @@ func (r *claiming) claim(c *command.Ctx, s *stream.Stream, g stream.Group, to st
 	} else {
 		claimEffect(c, key, g, p, word)
 	}
-	r.tell = false
+	r.unreported = false
 	c.Dirty++
 	return true
 }

@@ -95,7 +95,7 @@ func (c *collections) check(t *testing.T) {
 
 // compact makes passes over all groups. After each step it calls between, and told with the time
 // that the step took.
-func (c *collections) compact(between func(), told func(step time.Duration)) {
+func (c *collections) compact(between func(), report func(step time.Duration)) {
 	for range GroupCount {
 		if !c.ks.CompactBegin(1) {
 			return
@@ -103,7 +103,7 @@ func (c *collections) compact(between func(), told func(step time.Duration)) {
 		for more := true; more; {
 			began := time.Now()
 			more = c.ks.CompactStep(64)
-			told(time.Since(began))
+			report(time.Since(began))
 			between()
 		}
 	}

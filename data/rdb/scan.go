@@ -123,13 +123,13 @@ type Scanner struct {
 	key     []byte  // copy of the newest key
 	hasKey  bool    // the newest item is a key
 
-	packed    *packedFile       // reads a file that is compressed as a whole; nil for others
-	valkey    bool              // the file has a version of Valkey's own
-	templates map[uint64][]byte // names of fields that hashes refer to, as in payloads, by number
-	joined    []byte            // the newest value that referred to a template, with its names
-	moving    *slot.Set         // slots that were on their way to the server; nil: none
-	leaves    bool              // long strings are large items: LeaveLongStrings
-	metaTold  bool              // an item has said that modules keep data with keys
+	packed       *packedFile       // reads a file that is compressed as a whole; nil for others
+	valkey       bool              // the file has a version of Valkey's own
+	templates    map[uint64][]byte // names of fields that hashes refer to, as in payloads, by number
+	joined       []byte            // the newest value that referred to a template, with its names
+	moving       *slot.Set         // slots that were on their way to the server; nil: none
+	leaves       bool              // long strings are large items: LeaveLongStrings
+	metaReported bool              // an item has said that modules keep data with keys
 }
 
 // Sum says what was found out about the checksum of a file.
@@ -346,8 +346,8 @@ func (s *Scanner) ownOperation(op byte) (done bool) {
 	case op == opKeyMeta:
 		s.doing = DoingModule
 		class := s.in.skipKeyMeta()
-		if !s.metaTold {
-			s.metaTold = true
+		if !s.metaReported {
+			s.metaReported = true
 			s.item.Kind, s.item.Name, s.item.SearchIndexes = KindModule, class, false
 			return true
 		}

@@ -141,8 +141,8 @@ func (r *Router) Check(s *command.Session, spec *command.Spec, writes, channels 
 
 func redirect(host *command.Host, s *command.Session, word string, at int, to *cluster.Place) string {
 	if to.Client != (bus.ClientAddress{}) {
-		told := to.For(s.Viewer())
-		to = &told
+		endpoint := to.For(s.Viewer())
+		to = &endpoint
 	}
 	return word + strconv.Itoa(at) + " " + host.Cluster.Endpoint(to) + ":" + strconv.Itoa(to.PortFor(s.Encrypted()))
 }

@@ -31,13 +31,13 @@ type Ring struct {
 	// a call that was not performed, and at the end of a stream.
 	Results [Size]int32
 
-	fd          int
-	taken, told *uint32      // entries that the kernel has taken, and entries that it was told of
-	read, done  *uint32      // completions that collect has read, and completions that the kernel has written
-	entries     []entry      // queue of calls, with room for Size
-	completions []completion // a power of two, at least Size
-	count       int          // calls that wait for Perform
-	memory      [][]byte     // mapped memory that the ring shares with the kernel
+	fd               int
+	taken, submitted *uint32      // entries that the kernel has taken, and entries that it was told of
+	read, done       *uint32      // completions that collect has read, and completions that the kernel has written
+	entries          []entry      // queue of calls, with room for Size
+	completions      []completion // a power of two, at least Size
+	count            int          // calls that wait for Perform
+	memory           [][]byte     // mapped memory that the ring shares with the kernel
 }
 
 // entry is struct io_uring_sqe: a call that the kernel is to perform.
@@ -105,7 +105,7 @@ func (r *Ring) share(p *params) error {
 		r.memory = append(r.memory, memory)
 	}
 	at := func(offset uint32) unsafe.Pointer { return unsafe.Pointer(&r.memory[0][offset]) }
-	r.taken, r.told = (*uint32)(at(p.sq.head)), (*uint32)(at(p.sq.tail))
+	r.taken, r.submitted = (*uint32)(at(p.sq.head)), (*uint32)(at(p.sq.tail))
 	r.read, r.done = (*uint32)(at(p.cq.head)), (*uint32)(at(p.cq.tail))
 	r.completions = unsafe.Slice((*completion)(at(p.cq.completions)), p.completions)
 	r.entries = unsafe.Slice((*entry)(unsafe.Pointer(&r.memory[1][0])), Size)
@@ -142,7 +142,7 @@ func (r *Ring) Send(i int, fd int32, b []byte) { r.add(i, opSend, fd, b) }
 func (r *Ring) Receive(i int, fd int32, b []byte) { r.add(i, opReceive, fd, b) }
 
 func (r *Ring) add(i int, op uint8, fd int32, b []byte) {
-	e := &r.entries[(*r.told+uint32(r.count))%Size]
+	e := &r.entries[(*r.submitted+uint32(r.count))%Size]
 	*e = entry{op: op, fd: fd, addr: uint64(uintptr(unsafe.Pointer(&b[0]))), size: uint32(len(b)),
 		flags: syscall.MSG_DONTWAIT | syscall.MSG_NOSIGNAL, number: uint64(i)}
 	r.count++
@@ -151,16 +151,16 @@ func (r *Ring) add(i int, op uint8, fd int32, b []byte) {
 // Perform performs the calls that were added since Begin. After an error some of them were not
 // performed, and never will be; the results of the others are valid.
 func (r *Ring) Perform() error {
-	told, count := *r.told, uint32(r.count)
+	submitted, count := *r.submitted, uint32(r.count)
 	r.count = 0
-	atomic.StoreUint32(r.told, told+count)
+	atomic.StoreUint32(r.submitted, submitted+count)
 	_, _, e := syscall.RawSyscall6(sysEnter, uintptr(r.fd), uintptr(count), 0, 0, 0, 0)
-	taken := atomic.LoadUint32(r.taken) - told
+	taken := atomic.LoadUint32(r.taken) - submitted
 	r.collect(taken)
 	if taken == count {
 		return nil
 	}
-	atomic.StoreUint32(r.told, told+taken)
+	atomic.StoreUint32(r.submitted, submitted+taken)
 	if e == 0 {
 		e = syscall.EAGAIN
 	}

@@ -86,7 +86,7 @@ func (d *Driver) text() []byte {
 func (d *Driver) written(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.tellFailure(err)
+	d.logFailure(err)
 	d.core.Written(d.o.NowMs(), err)
 }
 
@@ -103,12 +103,12 @@ func (w world) Sync() {
 func (d *Driver) synced(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.tellFailure(err)
+	d.logFailure(err)
 	d.core.Synced(d.o.NowMs(), err)
 }
 
-// tellFailure writes into the log why nodes.conf cannot be saved.
-func (d *Driver) tellFailure(err error) {
+// logFailure writes into the log why nodes.conf cannot be saved.
+func (d *Driver) logFailure(err error) {
 	if err != nil {
 		world{d}.Do(rules.Notice{Level: logx.LevelWarning, Text: "Can't update the cluster config file: " + logx.Reason(err)})
 	}

@@ -66,12 +66,12 @@ type Options struct {
 // world is what the Core of a handover acts on.
 type world struct {
 	*Options
-	ctx   context.Context
-	links map[rules.LinkID]*client.Conn
-	news  <-chan struct{}      // closed when the next message of a Sentinel comes
-	todo  []func() rules.Event // what the machine has begun and takes time; an event may be nil
-	over  bool
-	err   error // why the handover has failed; valid when it is over
+	ctx     context.Context
+	links   map[rules.LinkID]*client.Conn
+	updated <-chan struct{}      // closed when the next message of a Sentinel comes
+	todo    []func() rules.Event // what the machine has begun and takes time; an event may be nil
+	over    bool
+	err     error // why the handover has failed; valid when it is over
 }
 
 // Run makes a replica the new master, and returns when every Sentinel that is alive knows it, or why
@@ -100,7 +100,7 @@ func Run(ctx context.Context, o Options) error {
 		case <-stopped:
 			stopped = nil
 			core.Step(nowMs(), rules.Stopped{})
-		case <-w.news:
+		case <-w.updated:
 			core.Tick(nowMs())
 		case <-time.After(time.Duration(m.Deadline()-nowMs()) * time.Millisecond):
 			core.Tick(nowMs())
@@ -120,7 +120,7 @@ func (w *world) View() rules.View {
 		s.Shard = w.Shard()
 	}
 	var hellos []Hello
-	hellos, w.news = w.Heard.Alive(time.Now())
+	hellos, w.updated = w.Heard.Alive(time.Now())
 	for _, h := range hellos {
 		s.Sentinels = append(s.Sentinels, rules.Sentinel{
 			Address: client.Address(h.IP, h.Port), IP: h.IP, Port: h.Port, Master: h.Name,

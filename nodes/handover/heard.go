@@ -31,9 +31,9 @@ type Hello struct {
 type Heard struct {
 	Resolver *resolve.Resolver // set before the first use, or never
 
-	mu     sync.Mutex
-	hellos []Hello // at most hellosMax, one for each Sentinel and name
-	news   chan struct{}
+	mu      sync.Mutex
+	hellos  []Hello // at most hellosMax, one for each Sentinel and name
+	updated chan struct{}
 
 	prefetchedAt time.Time
 }
@@ -58,9 +58,9 @@ func (h *Heard) Note(payload []byte, now time.Time) {
 		h.hellos = append(h.hellos, hello)
 	}
 	h.maybePrefetchLocked(now)
-	if h.news != nil {
-		close(h.news)
-		h.news = nil
+	if h.updated != nil {
+		close(h.updated)
+		h.updated = nil
 	}
 }
 
@@ -86,10 +86,10 @@ func (h *Heard) Alive(now time.Time) (hellos []Hello, next <-chan struct{}) {
 			hellos = append(hellos, hello)
 		}
 	}
-	if h.news == nil {
-		h.news = make(chan struct{})
+	if h.updated == nil {
+		h.updated = make(chan struct{})
 	}
-	return hellos, h.news
+	return hellos, h.updated
 }
 
 // Any reports whether a Sentinel has sent a message lately.

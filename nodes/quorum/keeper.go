@@ -20,7 +20,7 @@ var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 func (t *sharedTracker) tickLoop() {
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
-	var told durabilityLog
+	var log durabilityLog
 	for ticking := true; ; {
 		wanted := false
 		select {
@@ -33,7 +33,7 @@ func (t *sharedTracker) tickLoop() {
 			t.watchLoops()
 			if !t.isBusy() {
 				t.commits.GiveUp(t.g.Clock.MonoNs() - int64(t.g.settings.Load().timeout))
-				told.check(t.g)
+				log.check(t.g)
 			}
 		}
 		t.assign()

@@ -64,22 +64,22 @@ type durabilityLog struct {
 	holds, warned bool
 	since         int64 // when the trouble began; 0: there is none
 
-	noFailoverSince int64 // since when no election could succeed without this master; 0: one could
-	noFailoverTold  bool
+	noFailoverSince  int64 // since when no election could succeed without this master; 0: one could
+	noFailoverLogged bool
 }
 
 // checkFailover logs when a master that serves clients could not be replaced for longer than min-sync-timeout.
 func (l *durabilityLog) checkFailover(g *Group, status *rules.Status, now int64) {
 	switch {
 	case status.Standing != rules.Leads || !status.FailoverReadiness.NoFailover:
-		if l.noFailoverTold && status.Standing == rules.Leads {
+		if l.noFailoverLogged && status.Standing == rules.Leads {
 			g.Log.Noticef("A failover is possible again.")
 		}
-		l.noFailoverSince, l.noFailoverTold = 0, false
+		l.noFailoverSince, l.noFailoverLogged = 0, false
 	case l.noFailoverSince == 0:
 		l.noFailoverSince = now
-	case !l.noFailoverTold && l.holds && now-l.noFailoverSince > int64(g.settings.Load().timeout):
-		l.noFailoverTold = true
+	case !l.noFailoverLogged && l.holds && now-l.noFailoverSince > int64(g.settings.Load().timeout):
+		l.noFailoverLogged = true
 		g.Log.Warningf("No failover is possible: %s.", status.FailoverReadiness.Warning)
 	}
 }

@@ -89,7 +89,7 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 		f.node.ks.FreeDetached(fresh)
 		var missing rdbfile.MissingDBError
 		if errors.As(err, &missing) {
-			f.node.tellDatabases(int64(missing.Number))
+			f.node.logMissingDatabase(int64(missing.Number))
 			err = fmt.Errorf("%w: %w", driver.ErrHere, err)
 		}
 		return e, err
@@ -237,7 +237,7 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 		err = fmt.Errorf("an unknown script in the replication stream: %w", driver.ErrUnable)
 	case errors.As(err, &missing):
 		f.diverge(fmt.Sprintf("the master uses database %d, which this replica does not have", missing.Number), false)
-		f.node.tellDatabases(missing.Number)
+		f.node.logMissingDatabase(missing.Number)
 		err = fmt.Errorf("the master uses database %d, and the directive %s is %d: %w",
 			missing.Number, rdbfile.DatabasesDirective(f.node.ks), f.node.ks.DBCount(), driver.ErrHere)
 	case errors.Is(err, engine.ErrScriptEnded): // the server is about to end
@@ -252,8 +252,8 @@ func (f *follower) Apply(stream []byte) (used, need int, asked bool, err error) 
 	return used, need, asked, err
 }
 
-// tellDatabases logs that the master uses a database that this server does not have, and what to do.
-func (r *Node) tellDatabases(number int64) {
+// logMissingDatabase logs that the master uses a database that this server does not have, and what to do.
+func (r *Node) logMissingDatabase(number int64) {
 	r.log.Warningf("The master has data in database %d, and this replica has only the databases 0 to %d. Replication stops before that data, "+
 		"which would be applied to another database. Restart the replica with '%s %d' in its configuration, or more, to match its master.",
 		number, r.ks.DBCount()-1, rdbfile.DatabasesDirective(r.ks), number+1)

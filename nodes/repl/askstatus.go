@@ -70,13 +70,13 @@ func (r *Node) askStatus(ctx context.Context, host string, port int, section str
 }
 
 // AskReplica implements driver.Node.
-func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
+func (r *Node) AskReplica(name, host string, port int, report func(rules.ReplicaAnswered)) {
 	go r.guard(func() {
 		s, err := r.askStatus(context.Background(), host, port, "default")
 		if err == nil && !s.Position.Known() {
 			err = errNoReplID
 		}
-		answer := rules.Told{
+		answer := rules.ReplicaAnswered{
 			Name: name, ID: s.Position.ID, End: s.Position.Offset, Linked: s.Link.Up, Loading: s.Persistence.Loading,
 			Writable: s.Role == nodeinfo.Replica && !s.Link.ReadOnly, Self: s.RunID == r.opts.RunID,
 		}
@@ -87,7 +87,7 @@ func (r *Node) AskReplica(name, host string, port int, told func(rules.Told)) {
 		if answer.Linked || answer.Refused {
 			answer.OtherMaster = r.otherMasterOf(client.Address(host, port))
 		}
-		told(answer)
+		report(answer)
 	})
 }
 

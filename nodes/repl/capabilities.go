@@ -69,13 +69,13 @@ func (r *Node) askVersion(rc *replicaConn, n capability.Capability) {
 	}
 	found += needs[n].what
 	r.mu.Lock()
-	told := r.olderTold[rc.name] == found
-	if len(r.olderTold) == addressesMax {
-		clear(r.olderTold)
+	logged := r.olderLogged[rc.name] == found
+	if len(r.olderLogged) == addressesMax {
+		clear(r.olderLogged)
 	}
-	r.olderTold[rc.name] = found
+	r.olderLogged[rc.name] = found
 	r.mu.Unlock()
-	if !told {
+	if !logged {
 		r.logVersion(rc.name, is, n, err)
 	}
 	// The log has the reason before INFO names the replica.

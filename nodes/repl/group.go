@@ -51,12 +51,12 @@ type confirmer struct {
 	last      atomic.Int64 // offset of the last confirmation to the master of to, -1 if there was none
 	grantedAt atomic.Int64 // monotonic milliseconds of the last confirmation
 
-	mu      sync.Mutex // guards the following fields
-	to      quorum.Replicate
-	link    *masterConn // link of the last confirmation
-	conn    *client.Conn
-	told    int64 // offset of the last confirmation
-	request []byte
+	mu        sync.Mutex // guards the following fields
+	to        quorum.Replicate
+	link      *masterConn // link of the last confirmation
+	conn      *client.Conn
+	confirmed int64 // offset of the last confirmation
+	request   []byte
 }
 
 // confirmTimeout is how long the socket may take to accept a confirmation.
@@ -75,13 +75,13 @@ func (r *Node) confirm() {
 		return
 	}
 	if link != c.link {
-		c.link, c.conn, c.told = link, client.New(link.conn, confirmTimeout), -1
+		c.link, c.conn, c.confirmed = link, client.New(link.conn, confirmTimeout), -1
 	}
 	end := min(r.eng.Feed.Offset(), r.files.Durable(c.to.ReplID))
-	if end <= c.told {
+	if end <= c.confirmed {
 		return
 	}
-	c.told = end
+	c.confirmed = end
 	c.last.Store(end)
 	c.grantedAt.Store(r.NowMs())
 	c.send(end)

@@ -116,11 +116,11 @@ type Node struct {
 	departed    departed
 	noteMu      sync.Mutex // held while noteMaster reads and writes, so that an older master cannot overwrite a newer one
 
-	mu        sync.Mutex // guards the fields from here to role
-	peers     map[rules.PeerID]*replicaConn
-	addresses map[[2]netip.Addr]bool // pairs of addresses (announced, seen) that have been logged
-	olderTold map[string]string      // what AskVersions has logged last about a replica, by its name
-	role      engine.Role            // present role, as the engine knows it
+	mu          sync.Mutex // guards the fields from here to role
+	peers       map[rules.PeerID]*replicaConn
+	addresses   map[[2]netip.Addr]bool // pairs of addresses (announced, seen) that have been logged
+	olderLogged map[string]string      // what AskVersions has logged last about a replica, by its name
+	role        engine.Role            // present role, as the engine knows it
 
 	settings  atomic.Pointer[replSettings]
 	replID    atomic.Pointer[string] // ID of the history whose state the data are, "" if that is unknown
@@ -136,7 +136,7 @@ func New(o Options) *Node {
 	r := &Node{
 		eng: o.Engine, ks: o.Engine.KS, table: o.Table, clock: o.Clock, log: o.Log, cfg: o.Config, cfgMu: o.ConfigMu,
 		front: o.Frontend, guard: o.Guard, opts: o,
-		peers: make(map[rules.PeerID]*replicaConn), addresses: make(map[[2]netip.Addr]bool), olderTold: make(map[string]string),
+		peers: make(map[rules.PeerID]*replicaConn), addresses: make(map[[2]netip.Addr]bool), olderLogged: make(map[string]string),
 	}
 	r.replID.Store(new(string))
 	r.follower.node, r.follower.lost.node, r.follower.apply = r, r, newApplier(o.Engine)

@@ -20,7 +20,7 @@ const (
 	inputMax = 16 << 20 // most bytes of one reply; INFO of a server with thousands of replicas has some hundred thousand
 	dialsMax = 4096     // connections that are being made at a time; further ones wait
 
-	tellTLSEvery = 10_000 // ms between two lines of the log about connections that cannot be encrypted
+	logTLSEvery = 10_000 // ms between two lines of the log about connections that cannot be encrypted
 
 	// The loop rests after each round for restPerLink per connection, if this is restMin at least. So
 	// a Sentinel with thousands of connections reads and writes many of them in one round.
@@ -43,14 +43,14 @@ type serverConn struct {
 
 // links are the connections of the machine. The mutex of the Driver guards them.
 type links struct {
-	open    map[rules.LinkID]*serverConn // also those that are being made
-	full    []*serverConn                // links with requests
-	hungUp  []*serverConn                // open links that the loop must close
-	checks  []rules.CheckDelivery        // for the loop, before it writes further requests
-	dials   []dial                       // connections to be made, oldest first
-	dialers int                          // running goroutines that make connections
-	taken   []*serverConn                // the loop's: links whose requests are being written
-	toldTLS int64                        // when tellTLS has logged something, in ms; 0: never
+	open        map[rules.LinkID]*serverConn // also those that are being made
+	full        []*serverConn                // links with requests
+	hungUp      []*serverConn                // open links that the loop must close
+	checks      []rules.CheckDelivery        // for the loop, before it writes further requests
+	dials       []dial                       // connections to be made, oldest first
+	dialers     int                          // running goroutines that make connections
+	taken       []*serverConn                // the loop's: links whose requests are being written
+	loggedTLSAt int64                        // when logTLSError has logged something, in ms; 0: never
 }
 
 // dial is a connection to be made.
@@ -134,7 +134,7 @@ func (d *Driver) connect(next dial) error {
 		if config := d.o.TLS(); config != nil {
 			err := d.net.AdoptTLS(conn, next.link, config, limit)
 			if err != nil {
-				d.tellTLS(client.Address(ip, next.to.Port), err)
+				d.logTLSError(client.Address(ip, next.to.Port), err)
 			}
 			return err
 		}
@@ -157,13 +157,13 @@ func (d *Driver) leaveOutdatedAddress(l *serverConn) {
 	d.wake()
 }
 
-// tellTLS logs why a connection could not be encrypted, at most once in tellTLSEvery for all of them.
-func (d *Driver) tellTLS(address string, err error) {
+// logTLSError logs why a connection could not be encrypted, at most once in logTLSEvery for all of them.
+func (d *Driver) logTLSError(address string, err error) {
 	d.mu.Lock()
 	now := d.now()
-	again := d.links.toldTLS == 0 || now-d.links.toldTLS >= tellTLSEvery
+	again := d.links.loggedTLSAt == 0 || now-d.links.loggedTLSAt >= logTLSEvery
 	if again {
-		d.links.toldTLS = now
+		d.links.loggedTLSAt = now
 	}
 	d.mu.Unlock()
 	if again {

@@ -185,7 +185,7 @@ func (d *Driver) report() {
 	}
 }
 
-// tell tells the operators of an event.
-func (d *Driver) tell(level logx.Level, event, text string) {
+// notify tells the operators of an event.
+func (d *Driver) notify(level logx.Level, event, text string) {
 	d.notices = append(d.notices, rules.Notice{Level: level, Type: event, Text: text})
 }

@@ -55,7 +55,7 @@ func (d *Driver) startScripts(nowMs int64) {
 		running++
 		if s.process != nil && !s.killed && nowMs-s.at > d.machine.Timing().ScriptMaxRuntime {
 			s.killed = true
-			d.tell(logx.LevelWarning, "-script-timeout", fmt.Sprintf("%s %d", s.args[0], s.process.Pid))
+			d.notify(logx.LevelWarning, "-script-timeout", fmt.Sprintf("%s %d", s.args[0], s.process.Pid))
 			_ = s.process.Kill() // fails if the process has just ended
 		}
 	}
@@ -90,7 +90,7 @@ func (d *Driver) startProcesses() {
 			if d.closed {
 				_ = s.process.Kill() // fails if the process has just ended
 			}
-			d.tell(logx.LevelDebug, "+script-child", fmt.Sprint(cmd.Process.Pid))
+			d.notify(logx.LevelDebug, "+script-child", fmt.Sprint(cmd.Process.Pid))
 		}
 		d.start(func() { d.awaitScript(s, cmd, err) })
 	}
@@ -106,7 +106,7 @@ func (d *Driver) awaitScript(s *script, cmd *exec.Cmd, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s.process != nil {
-		d.tell(logx.LevelDebug, "-script-child", fmt.Sprintf("%d %d %d", s.process.Pid, status, signal))
+		d.notify(logx.LevelDebug, "-script-child", fmt.Sprintf("%d %d %d", s.process.Pid, status, signal))
 	}
 	d.scriptEnded(s, status, signal)
 	d.startScripts(d.now())
@@ -139,7 +139,7 @@ func (d *Driver) scriptEnded(s *script, status, signal int) {
 		return
 	}
 	if signal != 0 || status != 0 {
-		d.tell(logx.LevelWarning, "-script-error", fmt.Sprintf("%s %d %d", s.args[0], signal, status))
+		d.notify(logx.LevelWarning, "-script-error", fmt.Sprintf("%s %d %d", s.args[0], signal, status))
 	}
 	d.scripts = slices.DeleteFunc(d.scripts, func(other *script) bool { return other == s })
 }

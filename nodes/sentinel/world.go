@@ -61,15 +61,15 @@ func (w world) Write() {
 	w.start(func() {
 		err := w.o.Save(lines)
 		w.mu.Lock()
-		w.tellSaved(err)
+		w.logSaved(err)
 		w.core.Written(w.now(), err)
 		w.mu.Unlock()
 		w.wake()
 	})
 }
 
-// tellSaved writes into the log how a save has ended.
-func (d *Driver) tellSaved(err error) {
+// logSaved writes into the log how a save has ended.
+func (d *Driver) logSaved(err error) {
 	n := rules.Notice{Level: logx.LevelNotice, Text: "Sentinel new configuration saved on disk", LogOnly: true}
 	if err != nil {
 		n.Level, n.Text = logx.LevelWarning, "WARNING: Sentinel was not able to save the new configuration on disk!!!: "+logx.Reason(err)

@@ -313,7 +313,7 @@ func (cl *cleaner) clean() {
 	l.Moves = cl.m.moves()
 	if l.View.Replica { // a replica loses the keys when its master deletes them
 		cl.end(&slot.Set{}, &l.Given)
-		cl.tellCleaned(failed)
+		cl.reportCleaned(failed)
 		return
 	}
 	c := l.Chores(func(s int) bool { return cl.m.slotLen(s, cl.m.Engine.KS.SlotLen) > 0 })
@@ -334,7 +334,7 @@ func (cl *cleaner) clean() {
 		}
 	}
 	cl.hide(&c.Delete, false)
-	cl.tellCleaned(failed)
+	cl.reportCleaned(failed)
 	cl.compare(l.View, &c.Compare, &c.Later)
 }
 
@@ -345,8 +345,8 @@ func (m *Mover) moves() rules.Pending {
 	return m.machine.Pending()
 }
 
-// tellCleaned says that the keys of moves that have failed are deleted.
-func (cl *cleaner) tellCleaned(links []rules.LinkID) {
+// reportCleaned says that the keys of moves that have failed are deleted.
+func (cl *cleaner) reportCleaned(links []rules.LinkID) {
 	if len(links) > 0 {
 		cl.m.step(rules.Cleaned{Links: links})
 	}

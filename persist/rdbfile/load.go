@@ -215,7 +215,7 @@ func (r *loadSource) Read(b []byte) (int, error) {
 			return 0, ErrStopped
 		}
 		r.l.progress.Done.Store(r.l.scan.Offset())
-		r.l.tellProgress()
+		r.l.logProgress()
 	}
 	return r.from.Read(b)
 }
@@ -598,8 +598,8 @@ func (l *loader) aux(name, text string) {
 	}
 }
 
-// tellProgress writes to the server's log from time to time how far the load is.
-func (l *loader) tellProgress() {
+// logProgress writes to the server's log from time to time how far the load is.
+func (l *loader) logProgress() {
 	if l.o.alive != nil {
 		l.o.alive()
 	}

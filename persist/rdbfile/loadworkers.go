@@ -59,7 +59,7 @@ func (l *loader) queue(it *rdb.Item) error {
 			return ErrStopped
 		}
 		l.progress.Done.Store(l.scan.Offset())
-		l.tellProgress()
+		l.logProgress()
 	}
 	b := w.filling
 	from := len(b.raw)

@@ -38,7 +38,7 @@ func Main(args []string, out, errOut io.Writer) int {
 		return 0
 	}
 	if err == nil {
-		o.tellTime(out, errOut)
+		o.printTime(out, errOut)
 		err = o.execute(out, errOut)
 	}
 	if err != nil {
@@ -48,8 +48,8 @@ func Main(args []string, out, errOut io.Writer) int {
 	return 0
 }
 
-// tellTime prints how --at was understood.
-func (o *options) tellTime(out, errOut io.Writer) {
+// printTime prints how --at was understood.
+func (o *options) printTime(out, errOut io.Writer) {
 	if o.command == "shared" { // its output is a payload
 		out = errOut
 	}

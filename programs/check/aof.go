@@ -149,7 +149,7 @@ func (c *aofCheck) check(file string) error {
 	c.say("Start checking Old-Style AOF")
 	result, err := c.one(file, file, true, rdb)
 	if err == nil {
-		c.tell(result, "AOF", file)
+		c.printResult(result, "AOF", file)
 	}
 	return err
 }
@@ -227,7 +227,7 @@ func (c *aofCheck) multiPart(file string) error {
 		if err != nil {
 			return err
 		}
-		c.tell(result, label, f.Name)
+		c.printResult(result, label, f.Name)
 	}
 	c.say("All AOF files and manifest are valid")
 	return nil
@@ -243,7 +243,7 @@ const (
 	timeTruncated        // everything later than aofCheck.to was cut
 )
 
-func (c *aofCheck) tell(r result, label, name string) {
+func (c *aofCheck) printResult(r result, label, name string) {
 	switch r {
 	case valid:
 		c.say("%s %s is valid", label, name)

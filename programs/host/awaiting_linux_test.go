@@ -57,7 +57,7 @@ func TestAwaitingRestart(t *testing.T) {
 	edit("maxmemory 20mb", "maxmemory 30mb", "shop 60000", "shop 50000")
 	install(server, watcher)
 	install(server, watcher)
-	must(t, admin.tell(server.address(), "CONFIG", "REWRITE")) // puts 20mb back
+	must(t, admin.send(server.address(), "CONFIG", "REWRITE")) // puts 20mb back
 	reboot(server)
 	install(server)
 	reboot()

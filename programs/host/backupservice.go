@@ -74,7 +74,7 @@ func (s *session) withBackup(join func() error) error {
 	}
 	for _, own := range s.own() {
 		if own.program == dataServer { // from now on kvorum status misses the backup
-			_ = s.tell(own.address(), "REPLCONF", "EXPECT-BACKUP", "yes") // a server of an older release does not know the option
+			_ = s.send(own.address(), "REPLCONF", "EXPECT-BACKUP", "yes") // a server of an older release does not know the option
 		}
 	}
 	existed := s.isFounded()

@@ -46,7 +46,7 @@ func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
 	must(t, eventually(func() error {
 		for _, a := range s.survey(h.own()) {
 			if files := a.Persistence; files.Rewriting || files.AOFBaseBytes < diskBytes {
-				_ = s.tell(a.address(), "BGREWRITEAOF") // refused while one runs
+				_ = s.send(a.address(), "BGREWRITEAOF") // refused while one runs
 				return errors.New("the AOF is not rewritten")
 			}
 		}

@@ -165,7 +165,7 @@ func (s *session) forgetRemoved() error {
 				return nil
 			}
 			s.say("The Sentinel %s forgets the removed hosts.", address)
-			return cmp.Or(s.tell(address, "SENTINEL", "RESET", s.Name), fmt.Errorf("the Sentinel %s is discovering the others", address))
+			return cmp.Or(s.send(address, "SENTINEL", "RESET", s.Name), fmt.Errorf("the Sentinel %s is discovering the others", address))
 		})
 		if err != nil {
 			return err
@@ -182,7 +182,7 @@ func (s *session) forgetAtServers() error {
 	isRemoved := func(p nodeinfo.Peer) bool { return s.isRemoved(p.Host) && p.Port == s.Port }
 	for _, a := range s.survey(s.all(dataServer)) {
 		if at := slices.IndexFunc(a.Group.Members, isRemoved); at >= 0 && a.IsMaster() {
-			if err := s.tell(a.address(), "SYNCGROUP", "FORGET", a.Group.Members[at].ID); err != nil {
+			if err := s.send(a.address(), "SYNCGROUP", "FORGET", a.Group.Members[at].ID); err != nil {
 				return err
 			}
 		}
@@ -190,7 +190,7 @@ func (s *session) forgetAtServers() error {
 			return fmt.Errorf("%s lists the replica %s until its link times out (repl-timeout)", a.address(), a.Replicas[at].Address())
 		}
 		for _, gone := range s.removed().addresses(s.Port) {
-			err := s.tell(a.address(), "SHARED", "DETACH", gone)
+			err := s.send(a.address(), "SHARED", "DETACH", gone)
 			if _, isStranger := errors.AsType[*client.ReplyError](err); err != nil && !isStranger {
 				return err
 			}

@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	askTimeout   = 3 * time.Second  // for a connection
-	replyTimeout = 15 * time.Second // a busy server, or one that waits for its disk, is not down
-	askEvery     = 250 * time.Millisecond
-	tellEvery    = 5 * time.Second  // the shortest time between two reasons for waiting
-	stepTimeout  = 30 * time.Second // for what copies no data, such as a failover
+	askTimeout     = 3 * time.Second  // for a connection
+	replyTimeout   = 15 * time.Second // a busy server, or one that waits for its disk, is not down
+	askEvery       = 250 * time.Millisecond
+	reportInterval = 5 * time.Second  // the shortest time between two reasons for waiting
+	stepTimeout    = 30 * time.Second // for what copies no data, such as a failover
 )
 
 // session is one run of kvorum host.
@@ -105,8 +105,8 @@ func (s *session) at(address string) client.Sender {
 	}
 }
 
-// tell sends a command whose reply does not matter.
-func (s *session) tell(address string, words ...string) error {
+// send sends a command whose reply does not matter.
+func (s *session) send(address string, words ...string) error {
 	if _, err := s.at(address)(words...); err != nil {
 		return fmt.Errorf("%s: %s: %w", address, strings.Join(words, " "), err)
 	}
@@ -115,7 +115,7 @@ func (s *session) tell(address string, words ...string) error {
 
 // insist is tell for a command that may be repeated. Sentinels close the connections of clients when they reconfigure a server.
 func (s *session) insist(address string, words ...string) error {
-	return s.await(stepTimeout, func() error { return s.tell(address, words...) })
+	return s.await(stepTimeout, func() error { return s.send(address, words...) })
 }
 
 // configure gives a running server pairs of directives and values, also for its next start.
@@ -170,15 +170,15 @@ func isEmpty(s nodeinfo.Status) bool {
 func (s *session) await(limit time.Duration, check func() error) error {
 	ctx, cancel := s.within(limit)
 	defer cancel()
-	told, toldAt := "", time.Now()
+	reported, reportedAt := "", time.Now()
 	for ; ; time.Sleep(askEvery) {
 		err := check()
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if err.Error() != told && time.Since(toldAt) > tellEvery {
-			told, toldAt = err.Error(), time.Now()
-			s.say("Waiting: %s", told)
+		if err.Error() != reported && time.Since(reportedAt) > reportInterval {
+			reported, reportedAt = err.Error(), time.Now()
+			s.say("Waiting: %s", reported)
 		}
 	}
 }

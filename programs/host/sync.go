@@ -76,7 +76,7 @@ func (s *session) enableSync() error {
 		}
 	}
 	for _, watcher := range s.all(sentinel) {
-		_ = s.tell(watcher.address(), "ACL", "DELUSER", syncReadyUser) // it has no permissions, so it may also stay
+		_ = s.send(watcher.address(), "ACL", "DELUSER", syncReadyUser) // it has no permissions, so it may also stay
 	}
 	err := s.await(s.timeout, s.settled)
 	if err == nil {

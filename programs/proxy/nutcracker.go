@@ -66,8 +66,8 @@ server stats:
   out_queue_bytes     "bytes of the requests that wait for their replies"
 `
 
-// tellFailure prints why the program ends. After a failed check of the file, nutcracker's verdict is the last line. o may be nil.
-func (o *options) tellFailure(name string, err error, problems io.Writer) {
+// printFailure prints why the program ends. After a failed check of the file, nutcracker's verdict is the last line. o may be nil.
+func (o *options) printFailure(name string, err error, problems io.Writer) {
 	fmt.Fprintf(problems, "%s: %v\n", name, err)
 	if o != nil && o.test && isNutcracker(name) {
 		fmt.Fprintf(problems, "%s: configuration file '%s' syntax is invalid\n", name, o.file)
@@ -88,8 +88,8 @@ func (o *options) useDebianFiles(root string) {
 	}
 }
 
-// tellUnused writes a line to the log for each pool with directives of nutcracker that have no effect here.
-func tellUnused(list []proxy.PoolOptions, log *logx.Logger) {
+// logUnused writes a line to the log for each pool with directives of nutcracker that have no effect here.
+func logUnused(list []proxy.PoolOptions, log *logx.Logger) {
 	for i := range list {
 		if o := &list[i]; o.Unused != nil {
 			log.Noticef("Pool %s: these directives have no effect: %s", o.Name, strings.Join(o.Unused, ", "))

@@ -57,7 +57,7 @@ func Main(name string, args []string, version string, out, problems io.Writer) i
 	if err == nil {
 		return 0
 	}
-	o.tellFailure(name, err, problems)
+	o.printFailure(name, err, problems)
 	if daemon != nil {
 		daemon.Fail(err.Error())
 	}
@@ -74,7 +74,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 		return err
 	}
 	if o.instead != "" {
-		return o.tellChanges(list, out)
+		return o.printChanges(list, out)
 	}
 	var slots []*codis.Slot
 	if o.codis.slotsFile != "" {
@@ -107,7 +107,7 @@ func (o *options) run(name string, daemon *process.Daemon, lineage *process.Line
 	if err := log.Probe(); err != nil {
 		return fmt.Errorf("%s: %w", log.Path(), err)
 	}
-	tellUnused(list, log)
+	logUnused(list, log)
 	for _, line := range append(databaseWarnings(list), certs.UsageWarnings()...) {
 		log.Warningf("%s", line)
 	}
@@ -293,15 +293,15 @@ func (r *running) reload() {
 		r.log.Warningf("Reload failed. The pools stay as they are: %v", err)
 		return
 	}
-	tellUnused(list, r.log)
+	logUnused(list, r.log)
 	for _, line := range certs.UsageWarnings() {
 		r.log.Warningf("%s", line)
 	}
 	r.log.Noticef("Reload: the file %s has been read again", r.file)
 }
 
-// tellChanges prints what would happen if a proxy that runs with another file got these pools.
-func (o *options) tellChanges(list []proxy.PoolOptions, out io.Writer) error {
+// printChanges prints what would happen if a proxy that runs with another file got these pools.
+func (o *options) printChanges(list []proxy.PoolOptions, out io.Writer) error {
 	before, err := readPools(o.instead)
 	if err != nil {
 		return err

@@ -158,16 +158,16 @@ func (g *groupFile) writeTemp(text []byte) (path string, err error) {
 }
 
 const (
-	pollInterval  = 50 * time.Millisecond // between two questions to the server
-	tellEvery     = 5 * time.Second       // between two lines about a wait
-	resyncWaitMax = time.Hour             // longest wait for a load and a full resync that are under way
+	pollInterval   = 50 * time.Millisecond // between two questions to the server
+	reportInterval = 5 * time.Second       // between two lines about a wait
+	resyncWaitMax  = time.Hour             // longest wait for a load and a full resync that are under way
 )
 
 // awaitGroup waits until the restarted server is a master that commits writes. Its replicas have the backup then. file is nil
 // if the server was no member: then it founds a new group.
 func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 	began, marked := time.Now(), file != nil
-	progressAt, toldAt := began, began
+	progressAt, reportedAt := began, began
 	for ; ; time.Sleep(pollInterval) {
 		info, err := s.askInfo()
 		reason := info.Group.Reason
@@ -206,9 +206,9 @@ func (r *request) awaitGroup(s *service, file *groupFile, out io.Writer) error {
 		if time.Since(progressAt) > r.timeout || time.Since(began) > max(resyncWaitMax, r.timeout) {
 			return fmt.Errorf("the backup is in place, but the group does not serve it yet: %s.\n%s", reason, nextStep(info, marked))
 		}
-		if time.Since(toldAt) > tellEvery {
+		if time.Since(reportedAt) > reportInterval {
 			fmt.Fprintf(out, "Waiting: %s.\n", reason)
-			toldAt = time.Now()
+			reportedAt = time.Now()
 		}
 	}
 }

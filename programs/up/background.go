@@ -54,14 +54,14 @@ func detach(dir string, directives []string, out io.Writer) error {
 		return err
 	}
 	defer null.Close()
-	messages, tell, err := os.Pipe()
+	messages, messageWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer messages.Close()
 	healthy, report, err := os.Pipe()
 	if err != nil {
-		return errors.Join(err, tell.Close())
+		return errors.Join(err, messageWriter.Close())
 	}
 	defer healthy.Close()
 	args := os.Args
@@ -75,11 +75,11 @@ func detach(dir string, directives []string, out io.Writer) error {
 	path, err := child.Self()
 	if err == nil {
 		_, err = os.StartProcess(path, args, &os.ProcAttr{
-			Env: append(os.Environ(), backgroundEnv+"=1", directivesEnv+"="+string(quoted)), Files: []*os.File{null, log, log, tell, report},
+			Env: append(os.Environ(), backgroundEnv+"=1", directivesEnv+"="+string(quoted)), Files: []*os.File{null, log, log, messageWriter, report},
 			Sys: &syscall.SysProcAttr{Setsid: true},
 		})
 	}
-	if err := errors.Join(err, tell.Close(), report.Close()); err != nil {
+	if err := errors.Join(err, messageWriter.Close(), report.Close()); err != nil {
 		return err
 	}
 	if _, err := io.Copy(out, messages); err != nil {
@@ -96,23 +96,23 @@ func backgroundOutput(log io.Writer) (out io.Writer, ready func(healthy bool)) {
 	const messages, report = 3, 4
 	syscall.CloseOnExec(messages)
 	syscall.CloseOnExec(report)
-	tell, done := os.NewFile(messages, "messages"), os.NewFile(report, "report")
-	told := false
+	messageWriter, done := os.NewFile(messages, "messages"), os.NewFile(report, "report")
+	reported := false
 	both := writerFunc(func(p []byte) (int, error) {
-		if !told {
-			_, _ = tell.Write(p) // the parent may have been killed; the log has the text, too
+		if !reported {
+			_, _ = messageWriter.Write(p) // the parent may have been killed; the log has the text, too
 		}
 		return log.Write(p)
 	})
 	return both, func(healthy bool) {
-		if told {
+		if reported {
 			return
 		}
-		told = true
+		reported = true
 		if healthy {
 			_, _ = done.Write([]byte{1}) // nobody may be waiting any more
 		}
-		_, _ = tell.Close(), done.Close()
+		_, _ = messageWriter.Close(), done.Close()
 	}
 }
 

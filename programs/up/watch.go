@@ -17,11 +17,11 @@ const slotsEvery = 2 * time.Second
 
 // watcher compares what the nodes say with what they said before.
 type watcher struct {
-	before  []state
-	owners  [slot.Count]string // master that serves a slot, as last told
-	toldAt  time.Time          // when moved slots were told last
-	trouble bool               // some node is not healthy
-	since   time.Time          // begin of the trouble
+	before     []state
+	owners     [slot.Count]string // master that serves a slot, as last told
+	reportedAt time.Time          // when moved slots were told last
+	trouble    bool               // some node is not healthy
+	since      time.Time          // begin of the trouble
 }
 
 func (w *watcher) begin(r *run) {
@@ -140,7 +140,7 @@ func (r *run) keepRolesAtStart(saved map[*node]int) {
 
 // compareSlots tells which slots are served by another master than before.
 func (w *watcher) compareSlots(r *run) {
-	if !r.d.isCluster() || time.Since(w.toldAt) < slotsEvery {
+	if !r.d.isCluster() || time.Since(w.reportedAt) < slotsEvery {
 		return
 	}
 	now := owners(w.before)
@@ -160,7 +160,7 @@ func (w *watcher) compareSlots(r *run) {
 	if len(moved) == 0 {
 		return
 	}
-	w.toldAt = time.Now()
+	w.reportedAt = time.Now()
 	for _, m := range slices.SortedFunc(maps.Keys(moved), func(a, b move) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) }) {
 		set := moved[m]
 		r.event("%s now serves %d slots, previously on %s: %s", m.to, set.Len(), cmp.Or(m.from, "no node"), ranges(set))

@@ -26,15 +26,15 @@ func (b Backend) Is(p Process) bool {
 
 // backends are those of a proxy, by their names. Any goroutine may use them.
 type backends struct {
-	mu     sync.Mutex
-	known  map[string]Backend
-	untold atomic.Bool // one has changed since the last call of report
+	mu         sync.Mutex
+	known      map[string]Backend
+	unreported atomic.Bool // one has changed since the last call of report
 }
 
 func (bs *backends) report() map[string]Backend {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	bs.untold.Store(false)
+	bs.unreported.Store(false)
 	return maps.Clone(bs.known)
 }
 
@@ -51,7 +51,7 @@ func (bs *backends) note(name string, p Process) bool {
 		return false
 	}
 	bs.known[name] = b
-	bs.untold.Store(true)
+	bs.unreported.Store(true)
 	return true
 }
 
@@ -61,7 +61,7 @@ func (bs *backends) forgetIDs(name string) {
 	defer bs.mu.Unlock()
 	if b := bs.known[name]; b.Address == "" && b != (Backend{}) {
 		bs.known[name] = Backend{}
-		bs.untold.Store(true)
+		bs.unreported.Store(true)
 	}
 }
 

@@ -211,8 +211,8 @@ func (s *Store) entryBy(request func(c *client.Conn) (resp.Value, error)) (Entry
 	return e, unreadable
 }
 
-// Tell writes the report of a proxy.
-func (s *Store) Tell(proxy string, r Report) error {
+// WriteReport writes the report of a proxy.
+func (s *Store) WriteReport(proxy string, r Report) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err

@@ -77,20 +77,20 @@ type Watcher struct {
 	problem string       // why the newest look has failed; "" if it has not
 
 	// Only the goroutine of run uses these fields.
-	entry      Entry
-	latest     Entry     // the latest decision that the proxy has followed
-	process    string    // Store.process at the newest look that has succeeded
-	known      bool      // Changed has got entry, and Hold has not been called since
-	seenAt     time.Time // when entry was seen first
-	polledAt   time.Time // start of the newest look that has succeeded
-	toldAt     time.Time // when the newest report was written
-	untold     bool      // the newest report has failed
-	began      time.Time
-	identified Entry   // the newest entry that was identified
-	verdict    Verdict // about that entry
-	blind      bool    // no settled server answered then, so the entry is identified again when one does
-	byHand     bool    // the reason for the verdict is a server that was reopened by hand
-	warned     bool    // the log has the warning about the verdict
+	entry        Entry
+	latest       Entry     // the latest decision that the proxy has followed
+	process      string    // Store.process at the newest look that has succeeded
+	known        bool      // Changed has got entry, and Hold has not been called since
+	seenAt       time.Time // when entry was seen first
+	polledAt     time.Time // start of the newest look that has succeeded
+	reportedAt   time.Time // when the newest report was written
+	reportFailed bool      // the newest report has failed
+	began        time.Time
+	identified   Entry   // the newest entry that was identified
+	verdict      Verdict // about that entry
+	blind        bool    // no settled server answered then, so the entry is identified again when one does
+	byHand       bool    // the reason for the verdict is a server that was reopened by hand
+	warned       bool    // the log has the warning about the verdict
 }
 
 // Watch returns a Watcher that works until ctx ends, or the way back is closed.
@@ -275,7 +275,7 @@ func (w *Watcher) poll() error {
 		go w.reopen(e)
 	}
 	// A proxy without slots would replace its report from before a restart, by which it has to go when the slots come.
-	if e.Step == Final || verdict == Pending || !isNew && !w.backends.untold.Load() && time.Since(w.toldAt) < idleEvery {
+	if e.Step == Final || verdict == Pending || !isNew && !w.backends.unreported.Load() && time.Since(w.reportedAt) < idleEvery {
 		return nil
 	}
 	r := w.Report()
@@ -285,19 +285,19 @@ func (w *Watcher) poll() error {
 	if server := w.server.Load(); server != nil {
 		r.RunID, r.MasterID = server.RunID, server.masterID()
 	}
-	w.tell(r)
+	w.writeReport(r)
 	return nil
 }
 
-// tell writes the proxy's report. Of the failures in a row only the first one is logged. The import names the proxies whose reports are old.
-func (w *Watcher) tell(r Report) {
-	err := w.Store.Tell(w.Name, r)
+// writeReport writes the proxy's report. Of the failures in a row only the first one is logged. The import names the proxies whose reports are old.
+func (w *Watcher) writeReport(r Report) {
+	err := w.Store.WriteReport(w.Name, r)
 	if err == nil {
-		w.toldAt = time.Now()
-	} else if !w.untold {
+		w.reportedAt = time.Now()
+	} else if !w.reportFailed {
 		w.Log.Warningf("%s: cannot report to the cluster of moves_to: %s", w.Title, err)
 	}
-	w.untold = err != nil
+	w.reportFailed = err != nil
 }
 
 // identify returns the proxy's verdict about an entry.

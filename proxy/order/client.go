@@ -15,7 +15,7 @@ type Output interface {
 // Owner is whoever sends the requests of a client.
 type Owner interface {
 	// Settled is called when no server owes the client a reply any more, if requests are set aside or
-	// Client.TellSettled is set. It must not send anything.
+	// Client.NotifySettled is set. It must not send anything.
 	Settled()
 }
 
@@ -38,8 +38,8 @@ type Client struct {
 	ResumeAt int
 	// Aside is the number of requests, and parts of requests, that are set aside.
 	Aside int32
-	// TellSettled asks for one call of Owner.Settled.
-	TellSettled bool
+	// NotifySettled asks for one call of Owner.Settled.
+	NotifySettled bool
 
 	ends        bool   // the connection ends after the last reply
 	pipelined   bool   // see Pipelined
@@ -209,8 +209,8 @@ func (cl *Client) waitsLess(size int) {
 // left notes that an entry has left the queue of its link.
 func (cl *Client) left() {
 	cl.owed--
-	if cl.owed == 0 && (cl.TellSettled || cl.Aside > 0) {
-		cl.TellSettled = false
+	if cl.owed == 0 && (cl.NotifySettled || cl.Aside > 0) {
+		cl.NotifySettled = false
 		cl.Owner.Settled()
 	}
 }

@@ -101,12 +101,12 @@ func (m *Machine) masterHeard() (unixMs int64, known bool) {
 	unixMs = m.lastHeard(master)
 	count := 0
 	for _, n := range m.list {
-		at, told := m.data.hearsay.heard[n]
-		told = told && m.data.hearsay.about == master && (n.clocked || waited)
-		if told {
+		at, reported := m.data.hearsay.heard[n]
+		reported = reported && m.data.hearsay.about == master && (n.clocked || waited)
+		if reported {
 			unixMs = max(unixMs, min(at-n.ahead, m.server.UnixMs))
 		}
-		if n.votes() && n.heardAt != 0 && (told || n == master || waited) {
+		if n.votes() && n.heardAt != 0 && (reported || n == master || waited) {
 			count++
 		}
 	}

@@ -72,13 +72,13 @@ func (b *bans) isPardoned(id bus.ID, span ban) bool {
 	return ok && span.from <= p.at
 }
 
-// tellBans adds to a packet which nodes are banned, and for nodes that understand it, which ones are so no longer.
+// addBans adds to a packet which nodes are banned, and for nodes that understand it, which ones are so no longer.
 //
 // Each CLUSTER MEET makes a pardon, so every packet of a new cluster would have one for every node. A crowded cluster spreads only those
 // that end a ban. A node that has a ban tells it in each packet, and so gets the pardon.
-func (m *Machine) tellBans(e *bus.Extension, to *Node) {
+func (m *Machine) addBans(e *bus.Extension, to *Node) {
 	b, now, banMs := &m.bans, m.now, m.settings.BanMs
-	tellsAll := !m.crowded()
+	addsAll := !m.crowded()
 	for id, span := range b.banned {
 		if span.until > now {
 			e.Forgotten = append(e.Forgotten, bus.Forgotten{ID: id, Sec: uint64((span.until - now + 999) / 1000)})
@@ -87,7 +87,7 @@ func (m *Machine) tellBans(e *bus.Extension, to *Node) {
 		}
 	}
 	for id, p := range b.pardoned {
-		spreads := p.wanted && (p.needed || tellsAll)
+		spreads := p.wanted && (p.needed || addsAll)
 		if now-p.at >= banMs {
 			delete(b.pardoned, id)
 		} else if to.pardons && spreads {

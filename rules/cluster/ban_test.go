@@ -22,13 +22,13 @@ func TestCrowdedClusterSpreadsOnlyPardonsOfBannedNodes(t *testing.T) {
 	m.readBans(m.list[3])
 
 	var e bus.Extension
-	m.tellBans(&e, &Node{pardons: true})
-	told := map[bus.ID]bool{}
+	m.addBans(&e, &Node{pardons: true})
+	announced := map[bus.ID]bool{}
 	for _, p := range e.Pardoned {
-		told[p.ID] = true
+		announced[p.ID] = true
 	}
-	if len(told) != 2 || !told[bannedHere] || !told[bannedThere] {
-		t.Errorf("told: %v", told)
+	if len(announced) != 2 || !announced[bannedHere] || !announced[bannedThere] {
+		t.Errorf("told: %v", announced)
 	}
 }
 
@@ -40,7 +40,7 @@ func TestEndedBansAreForgotten(t *testing.T) {
 		m.now += banMs
 		m.bans.add(m.newID(), ban{m.now, m.now + banMs})
 		var e bus.Extension
-		m.tellBans(&e, &Node{})
+		m.addBans(&e, &Node{})
 		if len(e.Forgotten) != 1 || len(m.bans.banned) != 1 {
 			t.Fatalf("%d bans are told, and %d are kept", len(e.Forgotten), len(m.bans.banned))
 		}

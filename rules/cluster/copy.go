@@ -24,7 +24,7 @@ func (m *Machine) Isolate(original string, file []byte) (reason string) {
 	reason = fmt.Sprintf("This node has started from a copy of the directory of %s, and does not join the cluster. To make it a new, "+
 		"empty node, run %s here", original, commands)
 	m.isolation = isolation{reason, file}
-	m.site.told = m.SiteState()
+	m.site.reported = m.SiteState()
 	return reason
 }
 

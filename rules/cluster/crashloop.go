@@ -7,7 +7,7 @@ import (
 	"kvorum/rules/cluster/bus"
 )
 
-// A master asks for no lease during the first newsDelay of its run, and its packets say so (Waives). One that always dies within that time
+// A master asks for no lease during the first propagationDelay of its run, and its packets say so (Waives). One that always dies within that time
 // never serves, but answers often enough to escape the node timeout:
 //
 //	serves ──┤ crash ├─ waives ─┤ crash ├─ waives ─┤ crash ├─ waives ─┤
@@ -17,7 +17,7 @@ import (
 // in which no promise (promise.go) is shortened.
 
 // oneStartMs is longer than one process waives after its start. So a single restart is never suspected, however long its load has taken.
-const oneStartMs = 2 * newsDelay
+const oneStartMs = 2 * propagationDelay
 
 // startup is an unbroken series of packets in which a node waives its lease. The zero value means that its last packet did not.
 type startup struct {

@@ -16,7 +16,7 @@ func TestWhichRestartingMasterIsSuspected(t *testing.T) {
 	}{
 		"crash loop":            {from: 100, to: timeout + 500, suspected: true},
 		"within the timeout":    {from: 100, to: timeout - 100},
-		"one long load":         {from: timeout - 100, to: timeout - 100 + newsDelay},
+		"one long load":         {from: timeout - 100, to: timeout - 100 + propagationDelay},
 		"serves in between":     {from: 100, to: timeout + 500, servesAt: 3000},
 		"serves in the end":     {from: 100, to: timeout + 500, servesAt: timeout + 500},
 		"without fast failover": {from: 100, to: timeout + 500, slow: true},

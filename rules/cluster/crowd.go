@@ -65,19 +65,19 @@ func (m *Machine) announcersOf(about *Node) (list []*Node) {
 	return list
 }
 
-// tellJudges sends each judge of some nodes one packet, whose gossip has all nodes that may be down.
-func (m *Machine) tellJudges(doubted []*Node) {
+// notifyAnnouncers sends each judge of some nodes one packet, whose gossip has all nodes that may be down.
+func (m *Machine) notifyAnnouncers(doubted []*Node) {
 	if !m.self.votes() {
 		if slices.Contains(doubted, m.self.master) {
 			m.pong(true, machine.Unsaved) // the other replicas learn the offset
 		}
 		return
 	}
-	told := map[*Node]bool{m.self: true}
+	notified := map[*Node]bool{m.self: true}
 	for _, n := range doubted {
 		for _, announcer := range m.announcersOf(n) {
-			if !told[announcer] {
-				told[announcer] = true
+			if !notified[announcer] {
+				notified[announcer] = true
 				m.ping(announcer.out, bus.Pong)
 			}
 		}

@@ -316,7 +316,7 @@ func (m *Machine) takeOver() {
 		}
 	}
 	m.claimTaken()
-	m.tellLeft(old)
+	m.logSlotsLeft(old)
 	m.slots.keepMoves(m.self)
 	m.changed(doState)
 	m.election = election{}

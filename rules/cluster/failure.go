@@ -18,10 +18,10 @@ const (
 
 // detection is what this node remembers to find out who is down.
 type detection struct {
-	checkAt  int64   // time before which no node has been silent for too long, unless the state changes
-	suspects int     // nodes that are flagged MaybeDown
-	untold   []*Node // nodes flagged MaybeDown since the last message to all masters
-	delayed  []delayedFail
+	checkAt    int64   // time before which no node has been silent for too long, unless the state changes
+	suspects   int     // nodes that are flagged MaybeDown
+	unreported []*Node // nodes flagged MaybeDown since the last message to all masters
+	delayed    []delayedFail
 }
 
 // accuse notes that a master cannot reach the node, and reports whether this is news.
@@ -118,7 +118,7 @@ func (m *Machine) doubt(n *Node) {
 	if !n.is(bus.MaybeDown | bus.Down) {
 		n.Flags |= bus.MaybeDown
 		m.detection.suspects++
-		m.detection.untold = append(m.detection.untold, n)
+		m.detection.unreported = append(m.detection.unreported, n)
 		m.log(logx.LevelDebug, "*** NODE %s possibly failing", n.ID)
 		m.changed(doState | doAlarm)
 	}
@@ -128,10 +128,10 @@ func (m *Machine) doubt(n *Node) {
 // spreadDoubts tells all masters at once who may be down. Redis nodes learn it with the next Ping. In a crowded cluster
 // only some masters are told, who then tell all others.
 func (m *Machine) spreadDoubts() {
-	doubted := m.detection.untold
-	m.detection.untold = nil
+	doubted := m.detection.unreported
+	m.detection.unreported = nil
 	if m.crowded() {
-		m.tellJudges(doubted)
+		m.notifyAnnouncers(doubted)
 		return
 	}
 	for _, n := range m.list {
@@ -224,7 +224,7 @@ func (m *Machine) updateHealth() {
 	if h.firstAt == 0 {
 		h.firstAt, m.lease.raisedAt = m.now, m.now
 		if m.loss.unconfirmed {
-			m.lease.since = m.now + newsDelay // others may have called this node down just before it has started
+			m.lease.since = m.now + propagationDelay // others may have called this node down just before it has started
 		}
 	}
 	reachable := 0

@@ -23,13 +23,13 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 	for _, n := range introduced {
 		if n != to && m.nodes[n.ID] == n && !n.is(bus.Myself|bus.Handshake|bus.NoAddress|bus.MaybeDown) {
 			n.gossiped = m.pings
-			b = m.tellOf(b, n)
+			b = m.appendGossipAbout(b, n)
 		}
 	}
 	if to != nil && to.master != nil && to.master != m.self && to.master.gossiped != m.pings &&
 		!to.master.is(bus.Handshake|bus.NoAddress|bus.MaybeDown) {
 		to.master.gossiped = m.pings
-		b = m.tellOf(b, to.master) // a replica must know when its master was last heard
+		b = m.appendGossipAbout(b, to.master) // a replica must know when its master was last heard
 	}
 	for tries := 3 * wanted; wanted > 0 && tries > 0; tries-- {
 		n := m.list[m.random.Intn(len(m.list))]
@@ -43,24 +43,24 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 			continue
 		}
 		n.gossiped = m.pings
-		b = m.tellOf(b, n)
+		b = m.appendGossipAbout(b, n)
 		wanted--
 	}
 	if m.detection.suspects > 0 {
 		for _, n := range m.list {
 			if n.is(bus.MaybeDown) && !n.is(bus.Handshake) {
-				b = m.tellOf(b, n)
+				b = m.appendGossipAbout(b, n)
 			}
 		}
 	}
-	if brief && m.tellsNews(to) {
-		b = bus.AppendHeard(b, m.news())
+	if brief && m.sendsAges(to) {
+		b = bus.AppendHeard(b, m.heardAges())
 	}
 	return b
 }
 
-// tellOf adds what this node knows about another one.
-func (m *Machine) tellOf(b []byte, n *Node) []byte {
+// appendGossipAbout adds what this node knows about another one.
+func (m *Machine) appendGossipAbout(b []byte, n *Node) []byte {
 	tls := m.settings.TLS
 	return bus.AppendGossip(b, &bus.Gossip{
 		ID: n.ID, PingSec: m.unixSec(n.pingSent), PongSec: uint32(m.lastHeard(n) / 1000),
@@ -102,7 +102,7 @@ func (m *Machine) readGossip(sender *Node) {
 		m.compareGossip(n, g)
 	}
 	if sender != nil {
-		m.readNews(sender)
+		m.readAges(sender)
 	}
 }
 
@@ -136,8 +136,8 @@ func (m *Machine) compareGossip(n *Node, g *bus.GossipView) {
 // a node in FAIL state must get: only its own pong clears the state.
 func (m *Machine) believe(n *Node, pongAt int64) {
 	const ahead = 500 // ms that the clocks of two nodes may differ
-	isNews, needsPong := pongAt > n.pongAt && pongAt <= m.now+ahead, n.pingSent != 0 || n.is(bus.Down)
-	if isNews && !needsPong && m.reporters(n) == 0 {
+	isNewer, needsPong := pongAt > n.pongAt && pongAt <= m.now+ahead, n.pingSent != 0 || n.is(bus.Down)
+	if isNewer && !needsPong && m.reporters(n) == 0 {
 		n.pongAt = pongAt
 	}
 }

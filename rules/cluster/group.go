@@ -55,7 +55,7 @@ type grouping struct {
 	served       string // name of that group
 	askedAt      int64  // time of the last LeadGroup
 	quorumLostAt int64  // time since which too few members follow this master; 0: enough do
-	toldAt       int64  // time at which this master last called itself down
+	calledDownAt int64  // time at which this master last called itself down
 	strangerAt   int64  // time since which a replica outside of the group may replace this master; 0: none may
 	member       bool   // what this node has last told its shard in bus.Header.Member
 	warned       bool   // the log has told of this replica
@@ -64,13 +64,13 @@ type grouping struct {
 // GroupChanged says that Sight.Group has changed. Change has to call it.
 func (m *Machine) GroupChanged() {
 	m.todo |= doElection
-	m.tellMembership()
+	m.announceMembership()
 	m.yieldAfterGrace()
 }
 
-// tellMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
+// announceMembership tells the replicas of the shard at once that this node has joined or left a group. It also keeps the flag nofailover
 // on an outsider, so that no node counts on its promotion.
-func (m *Machine) tellMembership() {
+func (m *Machine) announceMembership() {
 	if on := m.server.Group.InGroup; on != m.group.member {
 		m.group.member = on
 		m.pong(true, machine.Unsaved)
@@ -366,15 +366,15 @@ func (m *Machine) resign() {
 	}
 
 	waitedEnough := m.now-g.quorumLostAt > quorumLostTimeouts*m.settings.Timeout
-	toldLately := m.now-g.toldAt < lossRepeat
-	if !waitedEnough || toldLately {
+	calledDownLately := m.now-g.calledDownAt < lossRepeat
+	if !waitedEnough || calledDownLately {
 		return
 	}
 
-	if g.toldAt < g.quorumLostAt {
+	if g.calledDownAt < g.quorumLostAt {
 		m.log(logx.LevelWarning, "The replicas of this master are up but cannot reach it. It reports itself as failed to trigger a failover.")
 	}
-	g.toldAt = m.now
+	g.calledDownAt = m.now
 	m.callDown(m.self)
 }
 

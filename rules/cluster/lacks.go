@@ -53,8 +53,8 @@ func (m *Machine) noteGain(s int) {
 // noteMasterEnd takes over the offset of the master, which has sent the present packet, if it has the slots by then.
 func (m *Machine) noteMasterEnd() {
 	l, claims := &m.data.lacks, (*slot.Set)(m.packet.Claims)
-	told := m.packet.Position
-	newStream := told.Known() && told.ID != l.position.ID // after a restart, the former one may never reach upTo
+	reported := m.packet.Position
+	newStream := reported.Known() && reported.ID != l.position.ID // after a restart, the former one may never reach upTo
 	if l.slots == noSlots || (l.upTo >= 0 && !newStream) {
 		return
 	}
@@ -65,8 +65,8 @@ func (m *Machine) noteMasterEnd() {
 	}
 	silent := m.server.SilentMs
 	justUnlinked := !m.server.Linked && silent >= 0 && silent <= lackJustMs
-	l.upTo, l.position = m.packet.Offset, told
-	l.sameRun = !told.Known() && justUnlinked && m.packetVia.since+lackOlderMs <= m.now-silent
+	l.upTo, l.position = m.packet.Offset, reported
+	l.sameRun = !reported.Known() && justUnlinked && m.packetVia.since+lackOlderMs <= m.now-silent
 }
 
 // noteCaughtUp looks whether this replica has caught up with its master.
@@ -111,8 +111,8 @@ func (m *Machine) inheritsAny() bool {
 	return false
 }
 
-// tellLeft logs which slots stay with the old master.
-func (m *Machine) tellLeft(old *Node) {
+// logSlotsLeft logs which slots stay with the old master.
+func (m *Machine) logSlotsLeft(old *Node) {
 	if old.slotCount > 0 {
 		m.log(logx.LevelWarning, "%d slots stay with %s: this node may lack keys that it received with them. If it never "+
 			"comes back, kvorum cluster fix --fix-with-unreachable-masters assigns the slots to other nodes, with only the keys that have arrived here.", old.slotCount, old.describe())

@@ -25,7 +25,7 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 		view     ServerView // when the master gets slot 7
 		restarts bool       // the replica starts again then
 		catches  int64      // offset of the replica afterwards; 0: it does not reach the master
-		told     bool       // the replica is told to take over
+		ordered  bool       // the replica is told to take over
 		takes    bool       // the node serves slot 7
 	}{
 		"the replica follows":                  {view: linked, takes: true},
@@ -33,7 +33,7 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 		"the replica starts again":             {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true},
 		"the replica is behind":                {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, catches: 80},
 		"the replica has caught up":            {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, restarts: true, catches: 90, takes: true},
-		"the replica is told, whatever it has": {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, told: true, takes: true},
+		"the replica is told, whatever it has": {view: ServerView{UnixMs: 2_000_000, Offset: 70, SilentMs: -1}, ordered: true, takes: true},
 	} {
 		m := load(a + " 127.0.0.1:1@11,,shard-id=" + b + " myself,slave " + b + " 0 0 4 connected\n" + b + " 127.0.0.1:2@12,,shard-id=" + b + " master - 0 0 4 connected 20-16383\n" +
 			c + " 127.0.0.1:3@13,,shard-id=" + c + " master - 0 0 5 connected 0-19\nvars currentEpoch 5 lastVoteEpoch 0\n")
@@ -54,7 +54,7 @@ func TestReplicaLeavesSlotsWhoseKeysItLacks(t *testing.T) {
 			view.Offset = test.catches
 			m.Tick(200, view)
 		}
-		m.manual.ready, m.manual.until = test.told, 300
+		m.manual.ready, m.manual.until = test.ordered, 300
 		m.takeOver()
 		if got := m.OwnerOf(7) == m.self; got != test.takes || m.OwnerOf(20) != m.self {
 			t.Errorf("%s: it serves slot 7: %t, slot 20: %t", name, got, m.OwnerOf(20) == m.self)
@@ -139,7 +139,7 @@ func TestReplicaComparesItsLineageWithTheMasters(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		own      lineage.Position
-		told     []lineage.Position
+		reported []lineage.Position
 		silentMs int64
 		takes    bool
 	}{
@@ -161,11 +161,11 @@ func TestReplicaComparesItsLineageWithTheMasters(t *testing.T) {
 		claims := *master.slots
 		claims.Add(7)
 		m.Step(1000, view, Accepted{Link: Inbound})
-		for _, told := range test.told {
+		for _, reported := range test.reported {
 			p := bus.AppendHeader(nil, &bus.Header{
-				Type: bus.Ping, Sender: master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: told.Offset, Marks: bus.Extensions,
+				Type: bus.Ping, Sender: master.ID, Slots: &claims, ConfigEpoch: 6, Epoch: 6, Flags: bus.Master, Offset: reported.Offset, Marks: bus.Extensions,
 			})
-			p = bus.AppendExtensions(p, &bus.Extension{Shard: master.Shard, Position: told})
+			p = bus.AppendExtensions(p, &bus.Extension{Shard: master.Shard, Position: reported})
 			m.Step(6000, view, &Received{Link: Inbound, Packet: bus.Finish(p)})
 		}
 		m.Tick(6100, view)

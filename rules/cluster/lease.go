@@ -32,19 +32,19 @@ import (
 // COMPAT: cluster-lease: a master of Redis goes on until it has noticed by itself that it is cut off.
 
 const (
-	clockShare    = 50             // a master stops a 50th of the node timeout early, as clocks run at slightly different rates
-	renewals      = 4              // a master asks for an answer four times per node timeout, so that one may come late
-	renewalsMany  = 2              // a master of a large cluster asks twice per node timeout
-	renewalChecks = 8              // a master looks whether it needs answers eight times between two Pings to the same node
-	raiseWait     = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
-	newsDelay     = 1000           // ms after which all nodes know that one is down
-	timeoutMax    = math.MaxUint32 // longest node timeout that a packet can tell, ms
+	clockShare       = 50             // a master stops a 50th of the node timeout early, as clocks run at slightly different rates
+	renewals         = 4              // a master asks for an answer four times per node timeout, so that one may come late
+	renewalsMany     = 2              // a master of a large cluster asks twice per node timeout
+	renewalChecks    = 8              // a master looks whether it needs answers eight times between two Pings to the same node
+	raiseWait        = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
+	propagationDelay = 1000           // ms after which all nodes know that one is down
+	timeoutMax       = math.MaxUint32 // longest node timeout that a packet can tell, ms
 )
 
 // lease is for how long a master may take writes.
 type lease struct {
 	until    int64   // forever if nobody could replace this node without its vote
-	told     int64   // value of until that the driver was told last
+	reported int64   // value of until that the driver was told last
 	renewAt  int64   // time of the next look at whom to ping
 	ends     []int64 // memory that leaseEnd uses again
 	since    int64   // answers to what this node has sent before this time do not count: it may have been replaced by then
@@ -93,7 +93,7 @@ func (m *Machine) leaseEnd() int64 {
 // but a View that takes slots away only when all running commands have ended. Until then the old View would serve the lost slots again.
 func (m *Machine) leaseForCommands() int64 {
 	if !m.HasSlots() {
-		return min(m.lease.until, m.lease.told)
+		return min(m.lease.until, m.lease.reported)
 	}
 	return m.lease.until
 }

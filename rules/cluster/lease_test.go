@@ -15,8 +15,8 @@ func TestReplacedMasterGetsNoNewLease(t *testing.T) {
 	const now = 60_000
 	m.Tick(200, ServerView{})
 	m.Take()
-	if m.lease.told <= 200 || m.lease.told >= now {
-		t.Fatalf("the master has a lease until %d", m.lease.told)
+	if m.lease.reported <= 200 || m.lease.reported >= now {
+		t.Fatalf("the master has a lease until %d", m.lease.reported)
 	}
 
 	h := bus.Header{Type: bus.Ping, Sender: successor.ID, Flags: bus.Master, Epoch: 7, ConfigEpoch: 7, Slots: &slots}

@@ -193,7 +193,7 @@ func (m *Machine) Load(text []byte) error {
 	}
 	m.epoch = m.maxEpoch()
 	m.loss.suspected = m.self.votes() // until Adopt says that there are data
-	m.site.blank, m.site.told = true, m.SiteState()
+	m.site.blank, m.site.reported = true, m.SiteState()
 	m.site.outage.restarted = true
 	if m.self.votes() {
 		m.loss.unconfirmed, m.lease.since = true, forever

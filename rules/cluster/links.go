@@ -237,17 +237,17 @@ func (m *Machine) ping(l *busLink, t bus.Type) {
 		}
 		l.asks++
 	}
-	m.tell(l, m.gossip(t, l.node), false)
+	m.sendHeartbeat(l, m.gossip(t, l.node), false)
 }
 
-// tell sends a Ping, Pong or Meet whose gossip is complete. extensible says that the receiver reads extensions, even if it is not known yet:
+// sendHeartbeat sends a Ping, Pong or Meet whose gossip is complete. extensible says that the receiver reads extensions, even if it is not known yet:
 // a new node that is made a replica at once would otherwise have a wrong shard ID for seconds.
-func (m *Machine) tell(l *busLink, b []byte, extensible bool) {
+func (m *Machine) sendHeartbeat(l *busLink, b []byte, extensible bool) {
 	bus.SetMark(b, bus.Extensions)
 	if extensible || l.node != nil && l.node.is(bus.Extensible) {
 		e := bus.Extension{Hostname: m.self.Hostname, Name: m.self.Name, Shard: m.self.Shard}
 		if l.node != nil {
-			m.tellBans(&e, l.node)
+			m.addBans(&e, l.node)
 		}
 		if l.node != nil && l.node.notRedis { // COMPAT: cluster-client-address: Valkey tells every node
 			e.Client = m.self.Client

@@ -32,11 +32,11 @@ const (
 
 // loss is what a node knows about the data that it should have.
 type loss struct {
-	suspected   bool  // the node serves slots, and has started without data
-	unconfirmed bool  // the node serves slots, has started, and does not know yet whether a replica has replaced it
-	unmet       bool  // the node is new, and has never heard of any other one
-	fetches     bool  // fetchesAll at the last Tick
-	toldAt      int64 // time at which this node last called itself down
+	suspected    bool  // the node serves slots, and has started without data
+	unconfirmed  bool  // the node serves slots, has started, and does not know yet whether a replica has replaced it
+	unmet        bool  // the node is new, and has never heard of any other one
+	fetches      bool  // fetchesAll at the last Tick
+	calledDownAt int64 // time at which this node last called itself down
 }
 
 // Found says that the text which Load has read describes a cluster that has never run. The node has lost no data and cannot have been
@@ -72,11 +72,11 @@ func (m *Machine) awaitSuccessor() {
 		m.log(logx.LevelWarning, "This master has started without data, and no replica has any.")
 		m.changed(doState)
 	case m.server.Recovering && !m.self.hasSuccessor() && waited <= lossWait: // fetchesAll needs a packet of each replica
-	case saved && (waited > lossWait || m.connected()) && (l.toldAt == 0 || m.now-l.toldAt >= lossRepeat):
-		if l.toldAt == 0 {
+	case saved && (waited > lossWait || m.connected()) && (l.calledDownAt == 0 || m.now-l.calledDownAt >= lossRepeat):
+		if l.calledDownAt == 0 {
 			m.log(logx.LevelWarning, "This master has started without data. It serves nothing until a replica that has the data is promoted.")
 		}
-		l.toldAt = m.now
+		l.calledDownAt = m.now
 		m.callDown(m.self)
 	}
 }
@@ -85,13 +85,13 @@ func (m *Machine) awaitSuccessor() {
 // it offers empty data to its replicas, which only those of kvorum refuse.
 func (m *Machine) fetchesAll() bool {
 	objects := func(r *Node) bool { return !r.is(bus.NoFailover) || !r.pardons }
-	return m.server.Recovering && m.loss.toldAt == 0 && !slices.ContainsFunc(m.self.replicas, objects)
+	return m.server.Recovering && m.loss.calledDownAt == 0 && !slices.ContainsFunc(m.self.replicas, objects)
 }
 
 // Recovered is Adopt for a master whose recovery from its replicas has ended.
 func (m *Machine) Recovered(hasKeys bool, has func(s int) bool) {
 	if m.self.is(bus.Master) {
-		m.Adopt(hasKeys && m.loss.toldAt == 0, has) // once it has called itself down, voters rely on it to take no writes
+		m.Adopt(hasKeys && m.loss.calledDownAt == 0, has) // once it has called itself down, voters rely on it to take no writes
 	}
 }
 

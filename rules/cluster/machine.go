@@ -39,7 +39,7 @@ func (m *Machine) Configure(s Settings) {
 	m.out.save = m.out.save || m.settings.Timeout != s.Timeout
 	m.settings, m.detection.checkAt = s, 0
 	m.announce()
-	m.tellPlacement()
+	m.announcePlacement()
 }
 
 // announce takes over what the settings say about this node.
@@ -135,14 +135,14 @@ func (m *Machine) Tick(now int64, s ServerView) {
 	m.awaitSuccessor()
 	m.yieldAfterGrace()
 	m.resign()
-	m.tellMembership()
+	m.announceMembership()
 	m.watchStrangers()
 	m.followLeader()
 	m.followMaster()
 	m.retryVoteRequest()
 	m.forgetLongest()
 	m.keepTimes()
-	m.tellPlacement()
+	m.announcePlacement()
 	m.spreadMasters()
 	if m.self.Flags&bus.Replica != 0 {
 		m.settleOrder()
@@ -196,7 +196,7 @@ func (m *Machine) finish() {
 		m.updateHealth()
 	}
 	m.watchOutage()
-	m.tellSite()
+	m.reportSite()
 }
 
 // changed notes that the state that is saved has changed, and what is to be looked at.

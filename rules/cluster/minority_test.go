@@ -21,7 +21,7 @@ func TestMasterWithoutQuorumResignsOnlyInAMajority(t *testing.T) {
 			m.now += (quorumLostTimeouts + 1) * m.settings.Timeout
 			m.resign()
 		}
-		if resigned := m.group.toldAt != 0; resigned != hearsMasters {
+		if resigned := m.group.calledDownAt != 0; resigned != hearsMasters {
 			t.Errorf("it hears the other masters: %t; it has resigned: %t", hearsMasters, resigned)
 		}
 	}

@@ -81,8 +81,8 @@ func (m *Machine) Take() []Output {
 		m.version++
 		m.savedAt = m.now
 	}
-	if until := m.leaseForCommands(); until != m.lease.told || p.seal {
-		m.lease.told = until
+	if until := m.leaseForCommands(); until != m.lease.reported || p.seal {
+		m.lease.reported = until
 		outs = append(outs, Output{Do: Lease{until}, Seals: p.seal})
 	}
 	outs = append(outs, p.links...)

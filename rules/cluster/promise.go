@@ -10,9 +10,9 @@ import (
 // promises is for how long this node may have let other nodes take writes. The state on disk has it, because a node that starts
 // again does not know whom it has answered.
 type promises struct {
-	longest int64 // longest node timeout that any node has told for as long as this timeout, ms
-	toldAt  int64 // time at which a node last told it
-	former  int64 // longest node timeout that counted when this node ended last, ms
+	longest    int64 // longest node timeout that any node has told for as long as this timeout, ms
+	reportedAt int64 // time at which a node last told it
+	former     int64 // longest node timeout that counted when this node ended last, ms
 }
 
 // note takes over the node timeout that a node tells, and reports whether it is longer than all others.
@@ -20,7 +20,7 @@ func (p *promises) note(timeout, now int64) (longer bool) {
 	longer = timeout > p.longest
 	p.longest = max(p.longest, timeout)
 	if timeout == p.longest {
-		p.toldAt = now
+		p.reportedAt = now
 	}
 	return longer
 }
@@ -59,14 +59,14 @@ func (m *Machine) learnTimeout(n *Node) {
 
 // forgetLongest notes a shorter node timeout as the longest one when nobody takes writes any more for the longer one.
 func (m *Machine) forgetLongest() {
-	if m.now-m.promises.toldAt <= m.promises.longest {
+	if m.now-m.promises.reportedAt <= m.promises.longest {
 		return
 	}
 	longest := m.settings.timeout()
 	for _, n := range m.list {
 		longest = max(longest, n.timeout)
 	}
-	m.promises.longest, m.promises.toldAt = longest, m.now
+	m.promises.longest, m.promises.reportedAt = longest, m.now
 }
 
 // answer answers a Ping or Meet. l.node is nil if its sender is not known yet.
@@ -83,7 +83,7 @@ func (m *Machine) answer(l *busLink) {
 			n.promised, n.resigned = max(n.promised, m.now+m.timeoutOf(n)), false
 		}
 	}
-	m.tell(l, b, m.packet.Marks&bus.Extensions != 0)
+	m.sendHeartbeat(l, b, m.packet.Marks&bus.Extensions != 0)
 }
 
 // withholds reports whether the answer to the present packet must not let its sender take writes for longer: this node

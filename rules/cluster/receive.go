@@ -292,7 +292,7 @@ func (m *Machine) answered(n *Node) {
 // packets overtake each other. A node that goes on telling the older epoch has restarted with an old nodes.conf, and is believed.
 func (m *Machine) predatesPromotion(n *Node) bool {
 	p := &m.packet
-	justPromoted := n.votes() && n.promotedAt != 0 && m.now-n.promotedAt < newsDelay
+	justPromoted := n.votes() && n.promotedAt != 0 && m.now-n.promotedAt < propagationDelay
 	return justPromoted && p.Master != (bus.ID{}) && p.ConfigEpoch < n.ConfigEpoch
 }
 

@@ -12,9 +12,9 @@ func TestReplicaTellsThatItIsTooSmall(t *testing.T) {
 		used   int64
 		want   bool
 	}{
-		"full, with a lower limit": {bus.Placement{MaxMemory: 2000, TellsMaxMemory: true}, 1000, true},
-		"with room":                {bus.Placement{MaxMemory: 2000, TellsMaxMemory: true}, 900, false},
-		"a cache like its master":  {bus.Placement{MaxMemory: 1000, TellsMaxMemory: true}, 1000, false},
+		"full, with a lower limit": {bus.Placement{MaxMemory: 2000, HasMaxMemory: true}, 1000, true},
+		"with room":                {bus.Placement{MaxMemory: 2000, HasMaxMemory: true}, 900, false},
+		"a cache like its master":  {bus.Placement{MaxMemory: 1000, HasMaxMemory: true}, 1000, false},
 		"of an older version":      {bus.Placement{}, 1000, false},
 	} {
 		m, _ := replicaOfTwoShards(t)

@@ -27,7 +27,7 @@ const (
 	gossipLarge = 50  // nodes that a packet to another server tells something about
 	gossipOf    = 4   // nodes drawn for each one that such a packet tells of, which is the one that was heard last
 	pingShare   = 160 // every second a node pings one of so many, chosen at random among those not heard for long
-	newsEvery   = 100 // shortest time between two packets with ages that a master sends to other masters, ms
+	agesEvery   = 100 // shortest time between two packets with ages that a master sends to other masters, ms
 )
 
 func (m *Machine) large() bool { return len(m.list) >= largeFrom }
@@ -75,22 +75,22 @@ func (m *Machine) knowsSame(n *Node) bool {
 	return sum != 0 && n != nil && n.rosterSum == sum
 }
 
-// tellsNews decides whether the packet that is being made for a node says when each node was heard last. Masters ping each other
+// sendsAges decides whether the packet that is being made for a node says when each node was heard last. Masters ping each other
 // for their leases far more often than such news is needed.
-func (m *Machine) tellsNews(to *Node) bool {
+func (m *Machine) sendsAges(to *Node) bool {
 	if !m.self.votes() || !to.votes() {
 		return true
 	}
 	if m.now < m.roster.nextAt {
 		return false
 	}
-	m.roster.nextAt = m.now + newsEvery
+	m.roster.nextAt = m.now + agesEvery
 	return true
 }
 
-// news returns when each node was heard last. It is made anew when time has passed or anything else has changed, as
+// heardAges returns when each node was heard last. It is made anew when time has passed or anything else has changed, as
 // a node that has just become doubtful must not look alive.
-func (m *Machine) news() *bus.Heard {
+func (m *Machine) heardAges() *bus.Heard {
 	h, at := &m.roster.heard, m.server.UnixMs/bus.HeardStep
 	nodes, _ := m.order()
 	if h.At == at && len(h.Ages) == len(nodes) {
@@ -110,14 +110,14 @@ func (m *Machine) news() *bus.Heard {
 	return h
 }
 
-// readNews takes over when the sender, or those whom it believes, have heard each node.
-func (m *Machine) readNews(sender *Node) {
+// readAges takes over when the sender, or those whom it believes, have heard each node.
+func (m *Machine) readAges(sender *Node) {
 	h := &m.packet.Heard
 	nodes, sum := m.order()
 	if len(h.Ages) < len(nodes) || m.packet.Roster != sum {
 		return
 	}
-	own := m.news()
+	own := m.heardAges()
 	later := int(h.At - own.At)
 	for i, known := range own.Ages {
 		age := h.Ages[i]

@@ -25,7 +25,7 @@ import (
 // siteStatus is what a node knows about its part in a site. Its role is Node.siteRole.
 type siteStatus struct {
 	fence    uint32    // the generation that has fenced this node; 0: none
-	told     SiteState // what the last ChangeSite has said
+	reported SiteState // what the last ChangeSite has said
 	blank    bool      // the node has started without data, and has not got any since
 	waited   bool      // it has waited for its standbys. Its files may have a position since, which does not show that it has data
 	warned   bool      // the log has told that the node waits for its standbys
@@ -65,10 +65,10 @@ func (m *Machine) SiteState() SiteState {
 	return SiteState{Role: m.self.siteRole, Suspended: awaitsTakeover || m.isFenced() || m.IsCopy(), Copy: m.IsCopy()}
 }
 
-// tellSite has the server follow a change of the SiteState.
-func (m *Machine) tellSite() {
-	if state := m.SiteState(); state != m.site.told {
-		m.site.told = state
+// reportSite has the server follow a change of the SiteState.
+func (m *Machine) reportSite() {
+	if state := m.SiteState(); state != m.site.reported {
+		m.site.reported = state
 		m.act(DataAction{Kind: ChangeSite, Site: state})
 	}
 }
@@ -93,8 +93,8 @@ func (m *Machine) setSiteRole(role bus.SiteRole) {
 // learnSite takes over the role and the site that the sender of the present packet tells.
 func (m *Machine) learnSite(n *Node) {
 	name := n.siteName
-	if told := &m.packet.Placement; told.Is(bus.Placed) {
-		name = told.Site
+	if reported := &m.packet.Placement; reported.Is(bus.Placed) {
+		name = reported.Site
 	}
 	if n.siteRole != m.packet.SiteRole || n.siteName != name {
 		n.siteRole, n.siteName = m.packet.SiteRole, name
@@ -212,7 +212,7 @@ func (m *Machine) ResetFenced() error {
 
 // leaveSite is the part of CLUSTER RESET that concerns sites.
 func (m *Machine) leaveSite() {
-	m.site = siteStatus{told: m.site.told}
+	m.site = siteStatus{reported: m.site.reported}
 	if !m.self.isActive() {
 		m.loss.suspected, m.loss.unconfirmed, m.lease.since = false, false, 0
 		m.setSiteRole(bus.SiteActive)

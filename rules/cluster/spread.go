@@ -56,7 +56,7 @@ func (m *Machine) restartDelay() { m.spread.changedAt = m.now }
 // Avoid suspends balancing towards this node for a time; 0 resumes it. Real failovers are not affected.
 func (m *Machine) Avoid(ms int64) {
 	m.spread.avoidUntil = m.now + ms
-	m.tellPlacement()
+	m.announcePlacement()
 }
 
 // AvoidedMs returns what is left of the time of Avoid.
@@ -65,7 +65,7 @@ func (m *Machine) AvoidedMs(now int64) int64 { return max(m.spread.avoidUntil-no
 // ownPlacement returns what this node tells the others.
 func (m *Machine) ownPlacement() bus.Placement {
 	p := bus.Placement{State: bus.Placed, Host: m.settings.Host, Zone: m.settings.Zone, Site: m.settings.Site}
-	p.MaxMemory, p.TellsMaxMemory = m.settings.MaxMemory, true
+	p.MaxMemory, p.HasMaxMemory = m.settings.MaxMemory, true
 	if m.isTooSmall() {
 		p.State |= bus.TooSmall
 	}
@@ -102,8 +102,8 @@ func (m *Machine) inSync() bool {
 	return follows && complete && !outsideGroup
 }
 
-// tellPlacement broadcasts a change if balancing depends on it. Otherwise the next pings carry it.
-func (m *Machine) tellPlacement() {
+// announcePlacement broadcasts a change if balancing depends on it. Otherwise the next pings carry it.
+func (m *Machine) announcePlacement() {
 	was, now := m.self.placement, m.ownPlacement()
 	m.learnPlacement(m.self, now)
 	if was != now && (was.Is(bus.Spreads) || now.Is(bus.Spreads)) {
@@ -134,21 +134,21 @@ func (m *Machine) appendLayout(layout placement.Cluster) placement.Cluster {
 		if n.is(bus.Handshake) || (n.isStandby() && n.slotCount == 0) {
 			continue
 		}
-		told := &n.placement
+		reported := &n.placement
 		p := placement.Node{
-			ID: n.idText(), Host: cmp.Or(told.Host, n.IP), Zone: cmp.Or(told.Zone, n.Client.Zone), HasSlots: n.votes(),
-			Down: n.unreachable(), Ineligible: n.is(bus.NoFailover) || told.Is(bus.Unsynced),
-			Avoided: told.Is(bus.Avoided) || n.leader().placement.Is(bus.Migrating), TooSmall: told.Is(bus.TooSmall),
+			ID: n.idText(), Host: cmp.Or(reported.Host, n.IP), Zone: cmp.Or(reported.Zone, n.Client.Zone), HasSlots: n.votes(),
+			Down: n.unreachable(), Ineligible: n.is(bus.NoFailover) || reported.Is(bus.Unsynced),
+			Avoided: reported.Is(bus.Avoided) || n.leader().placement.Is(bus.Migrating), TooSmall: reported.Is(bus.TooSmall),
 		}
 		if n.master != nil {
 			p.MasterID = n.master.idText()
-			p.Ineligible = p.Ineligible || !told.Is(bus.Placed) && n.Offset == 0
+			p.Ineligible = p.Ineligible || !reported.Is(bus.Placed) && n.Offset == 0
 		}
 		if labelled && n != m.self && n.heardAt == 0 {
 			p.Host = "" // its IP address would look like one more host
 		}
 		if n.leader() == m.self {
-			p.Member = m.isMember(n) && !told.Is(bus.Unsynced)
+			p.Member = m.isMember(n) && !reported.Is(bus.Unsynced)
 		}
 		if n == m.self && n.votes() {
 			p.Group = m.server.Group.Shape

@@ -92,7 +92,7 @@ func TestOnlyAFailureIsARelapse(t *testing.T) {
 		m.learnPlacement(m.self.master, bus.Placement{State: bus.Placed | bus.Attempting})
 		m.manual.offset, m.self.master.condition = test.pausedAt, test.master
 		m.takeOver()
-		m.tellPlacement()
+		m.announcePlacement()
 		if m.spreadDelay() != test.delay {
 			t.Errorf("%s: the delay is %d ms", name, m.spreadDelay())
 		}

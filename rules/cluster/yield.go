@@ -150,7 +150,7 @@ func (m *Machine) resignBecause(why string) {
 	for _, n := range m.list {
 		n.confirmed = 0
 	}
-	m.lease.until, m.lease.since = 0, m.now+newsDelay
+	m.lease.until, m.lease.since = 0, m.now+propagationDelay
 	if first || m.now-y.resignedAt >= lossRepeat {
 		y.resignedAt = m.now
 		m.updateHealth()
@@ -171,12 +171,12 @@ func (m *Machine) withdrawResignation() {
 
 // learnServing notes whether the sender of a packet can serve, and takes over if it is this replica's master and asks for that.
 func (m *Machine) learnServing(n *Node) {
-	told, s := &m.packet.Serving, &m.server
-	n.condition = told.Reason
-	if told.Reason.IsDisk() {
+	reported, s := &m.packet.Serving, &m.server
+	n.condition = reported.Reason
+	if reported.Reason.IsDisk() {
 		n.diskFailedAt = m.now
 	}
-	if n != m.self.master || told.Successor != m.self.ID || m.manual.until != 0 {
+	if n != m.self.master || reported.Successor != m.self.ID || m.manual.until != 0 {
 		return
 	}
 	healthy := s.Serving.Reason == serving.OK && !s.Ending
@@ -186,7 +186,7 @@ func (m *Machine) learnServing(n *Node) {
 		return
 	}
 
-	m.log(logx.LevelWarning, "Master %s cannot serve (%s), and asks this replica to take over.", n.describe(), told.Reason)
+	m.log(logx.LevelWarning, "Master %s cannot serve (%s), and asks this replica to take over.", n.describe(), reported.Reason)
 	m.yield.askedAt, m.election = m.now, election{}
 	m.manual = manual{until: m.now + m.settings.ManualTimeout, offset: -1}
 	m.askForPause()

@@ -42,8 +42,8 @@ func TestWhichMasterYields(t *testing.T) {
 		"one after another": {reason: serving.DiskStalled, change: func(m *Machine, _ *Node) { m.yield.askedAt = 1 }},
 		"both disks":        {reason: serving.DiskStalled, change: func(_ *Machine, r *Node) { r.condition = serving.DiskFailing }},
 		"replica recovers first": {reason: serving.DiskStalled, change: func(m *Machine, r *Node) {
-			tellServing(m, r, bus.Serving{Reason: serving.DiskStalled})
-			tellServing(m, r, bus.Serving{Reason: serving.OK})
+			reportServing(m, r, bus.Serving{Reason: serving.DiskStalled})
+			reportServing(m, r, bus.Serving{Reason: serving.OK})
 		}},
 		"only the replica recovers": {reason: serving.DiskStalled, names: true, change: func(m *Machine, r *Node) { r.diskFailedAt = m.now - 5000 }},
 
@@ -82,7 +82,7 @@ func TestMasterWhoseFinalSaveFailsNeedsANewLease(t *testing.T) {
 	if m.standsAside() || m.leaseEnd() != 0 {
 		t.Fatalf("it stands aside: %t; its lease ends at %d", m.standsAside(), m.leaseEnd())
 	}
-	m.confirmBy(voter, m.now+newsDelay, 5000)
+	m.confirmBy(voter, m.now+propagationDelay, 5000)
 	if m.leaseEnd() == 0 {
 		t.Error("a new answer gives no lease")
 	}
@@ -101,8 +101,8 @@ func TestMasterCountsAsRedisOnlyUntilItTellsItsTimeout(t *testing.T) {
 	}
 }
 
-func tellServing(m *Machine, sender *Node, told bus.Serving) {
-	m.packet.Serving = told
+func reportServing(m *Machine, sender *Node, reported bus.Serving) {
+	m.packet.Serving = reported
 	m.learnServing(sender)
 }
 
@@ -115,7 +115,7 @@ func TestSuccessorOfAStalledMasterWaitsForItsLastWrites(t *testing.T) {
 		m.elect()
 		return m.election.asked
 	}
-	if asksAt(70, func() { tellServing(m, master, bus.Serving{Reason: serving.DiskStalled, Successor: m.self.ID}) }) {
+	if asksAt(70, func() { reportServing(m, master, bus.Serving{Reason: serving.DiskStalled, Successor: m.self.ID}) }) {
 		t.Fatal("it asks for votes before the master has paused")
 	}
 	m.packet.Marks, m.packet.Offset, m.packet.Claims = bus.Paused, 90, master.slots[:]

@@ -36,8 +36,8 @@ type Machine struct {
 	paused  bool   // clients cannot write, or are about to be kept from it
 	reason  string // why the last attempt has failed
 
-	isNode bool     // the server is a node of a cluster
-	told   []string // replicas in the cluster that were told to take over; the last one is the present one
+	isNode  bool     // the server is a node of a cluster
+	ordered []string // replicas in the cluster that were told to take over; the last one is the present one
 
 	sentinels []Sentinel // Sentinels: the first one is asked, the others later
 	best      *leader    // Sentinel that leads the handover, nil if none has answered yet
@@ -67,7 +67,7 @@ type stage uint8
 
 const (
 	connecting stage = iota // a replica of the cluster, or a Sentinel, answers
-	telling                 // the replica of the cluster agrees to take over
+	ordering                // the replica of the cluster agrees to take over
 	awaiting                // the replica takes over
 	seeking                 // the master gets a replica
 	beginning               // the coordinated failover begins
@@ -189,14 +189,14 @@ func (m *Machine) connect(address string) {
 // askReplica asks the best replica of the cluster to take over that has not been asked yet, or waits for one.
 func (m *Machine) askReplica() {
 	shard := &m.view.Shard
-	next := slices.IndexFunc(shard.Replicas, func(address string) bool { return !slices.Contains(m.told, address) })
+	next := slices.IndexFunc(shard.Replicas, func(address string) bool { return !slices.Contains(m.ordered, address) })
 	switch {
 	case m.stopped, next < 0 && !shard.Joining:
 		m.end(m.reason)
 	case next < 0:
 		m.seek()
 	default:
-		m.told = append(m.told, shard.Replicas[next])
+		m.ordered = append(m.ordered, shard.Replicas[next])
 		m.log("Starting a planned failover to replica %s.", shard.Replicas[next])
 		m.limit = m.now + takeoverMs
 		m.connect(shard.Replicas[next])
@@ -247,7 +247,7 @@ func (m *Machine) connected(e Connected) {
 	case m.stage != connecting:
 		m.do(HangUp{e.Link})
 	case m.isNode:
-		m.stage = telling
+		m.stage = ordering
 		m.do(Ask{e.Link, []string{"CLUSTER", "FAILOVER"}})
 	default:
 		s := &leader{Sentinel: m.sentinels[0], link: e.Link, ours: e.Ours}
@@ -265,7 +265,7 @@ func (m *Machine) connected(e Connected) {
 // replied handles the reply to a question.
 func (m *Machine) replied(e Replied) {
 	switch m.stage {
-	case telling:
+	case ordering:
 		if e.IsError {
 			m.fail(e.Text)
 			return
@@ -332,7 +332,7 @@ func (m *Machine) checked(itself bool) {
 func (m *Machine) fail(reason string) {
 	switch {
 	case m.isNode && m.stage <= awaiting:
-		m.reason = fmt.Sprintf("replica %s: %s", m.told[len(m.told)-1], reason)
+		m.reason = fmt.Sprintf("replica %s: %s", m.ordered[len(m.ordered)-1], reason)
 		m.log("No planned failover: %s", m.reason)
 		m.do(HangUp{m.lastLink})
 		m.askReplica()
@@ -422,7 +422,7 @@ func (m *Machine) behind(hellos []Sentinel) *Sentinel {
 func (m *Machine) giveUp() {
 	m.limit = 0
 	switch m.stage {
-	case connecting, telling, awaiting:
+	case connecting, ordering, awaiting:
 		if m.isNode {
 			m.fail("it was not promoted in time")
 		} else {

@@ -270,8 +270,8 @@ func (m *Machine) orderStopping(e Stopping) {
 	m.following.pollNow()
 }
 
-// tellStoppable ends the order Stopping when the master has marked this server, or will not.
-func (m *Machine) tellStoppable() {
+// reportStoppable ends the order Stopping when the master has marked this server, or will not.
+func (m *Machine) reportStoppable() {
 	markable := slices.ContainsFunc(m.state.Group.Lists, func(l List) bool { return l.canMark(m.state.ID) })
 	if !markable || m.leading != nil || m.now-m.following.heardAt > silenceMs {
 		m.outcome(m.stopping.Call, "")

@@ -265,8 +265,8 @@ func (c *campaign) noteFailure(m *Machine, v *voter, reason string) {
 // noteRival has the PreVote ask the silent members again when a witness first tells of another server's election. Only they can say
 // whether it was won, and their silence so far may belong to an outage that has just ended.
 func (c *campaign) noteRival(m *Machine, a *Message) {
-	isNews := a.Promise.compare(m.state.Promise) > 0 && a.Promise.compare(c.rival) > 0
-	if !isNews || a.Standing != Witnesses || c.stage != preVoting || !c.defersToLeader {
+	isNew := a.Promise.compare(m.state.Promise) > 0 && a.Promise.compare(c.rival) > 0
+	if !isNew || a.Standing != Witnesses || c.stage != preVoting || !c.defersToLeader {
 		return
 	}
 	c.rival = a.Promise

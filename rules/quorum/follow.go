@@ -390,8 +390,8 @@ func (m *Machine) answerPolls() {
 		wait = 2 * fastTickMs
 	}
 	m.held = slices.DeleteFunc(m.held, func(p heldPoll) bool {
-		news := p.standing != standing || standing == Leads && p.group.compare(&m.state.Group) != 0
-		if !news && m.now-p.since < wait {
+		changed := p.standing != standing || standing == Leads && p.group.compare(&m.state.Group) != 0
+		if !changed && m.now-p.since < wait {
 			return false
 		}
 		m.answer(p.call)

@@ -277,7 +277,7 @@ func (m *Machine) lead() {
 		return
 	}
 	if settled := l.isSettled(m); settled || !m.keeps(settleNotes) {
-		m.tellSettled()
+		m.reportSettled()
 	}
 	if !l.settled && m.keeps(keepBothLists) || m.now < l.retryAt || m.campaign != nil || m.isClaimed() {
 		return
@@ -304,8 +304,8 @@ func (m *Machine) lead() {
 	m.change(g, nothing)
 }
 
-// tellSettled ends the orders that the present version of the group has carried out.
-func (m *Machine) tellSettled() {
+// reportSettled ends the orders that the present version of the group has carried out.
+func (m *Machine) reportSettled() {
 	l, g := m.leading, &m.state.Group
 	for len(l.notes) > 0 && l.notes[0].Text == g.Note {
 		m.outcome(l.notes[0].Call, "")

@@ -249,7 +249,7 @@ func (m *Machine) advance() {
 	}
 	if m.next == nil {
 		m.answerPolls()
-		m.tellStoppable()
+		m.reportStoppable()
 	}
 }
 

@@ -93,8 +93,8 @@ type (
 	StreamMoved struct{}
 	// StreamLost: a part of the stream that a replica needs could not be kept.
 	StreamLost struct{ Peer PeerID }
-	// Told is the answer to AskReplica.
-	Told struct {
+	// ReplicaAnswered is the answer to AskReplica.
+	ReplicaAnswered struct {
 		Name        string // name of the replica
 		Reason      string // why it is not known how much the replica has; "" if it is known, and the fields below are valid
 		Refused     bool   // the replica works, and does not allow this server to ask
@@ -214,35 +214,35 @@ type (
 	NameData struct{}
 )
 
-func (Bind) isEvent()          {}
-func (Promote) isEvent()       {}
-func (NameData) isEvent()      {}
-func (Psync) isEvent()         {}
-func (Ack) isEvent()           {}
-func (IsMember) isEvent()      {}
-func (Alive) isEvent()         {}
-func (PeerGone) isEvent()      {}
-func (SnapshotBegun) isEvent() {}
-func (SnapshotEnded) isEvent() {}
-func (PayloadSent) isEvent()   {}
-func (PayloadStuck) isEvent()  {}
-func (StreamMoved) isEvent()   {}
-func (StreamLost) isEvent()    {}
-func (Told) isEvent()          {}
-func (AskAcks) isEvent()       {}
-func (LinkUp) isEvent()        {}
-func (LinkLine) isEvent()      {}
-func (LinkActive) isEvent()    {}
-func (AckAsked) isEvent()      {}
-func (LinkDown) isEvent()      {}
-func (LinkEnded) isEvent()     {}
-func (DataDropped) isEvent()   {}
-func (Loaded) isEvent()        {}
-func (Adopted) isEvent()       {}
-func (ReplicaOf) isEvent()     {}
-func (NoOne) isEvent()         {}
-func (Failover) isEvent()      {}
-func (AbortFailover) isEvent() {}
-func (Configured) isEvent()    {}
-func (Ending) isEvent()        {}
-func (Pausing) isEvent()       {}
+func (Bind) isEvent()            {}
+func (Promote) isEvent()         {}
+func (NameData) isEvent()        {}
+func (Psync) isEvent()           {}
+func (Ack) isEvent()             {}
+func (IsMember) isEvent()        {}
+func (Alive) isEvent()           {}
+func (PeerGone) isEvent()        {}
+func (SnapshotBegun) isEvent()   {}
+func (SnapshotEnded) isEvent()   {}
+func (PayloadSent) isEvent()     {}
+func (PayloadStuck) isEvent()    {}
+func (StreamMoved) isEvent()     {}
+func (StreamLost) isEvent()      {}
+func (ReplicaAnswered) isEvent() {}
+func (AskAcks) isEvent()         {}
+func (LinkUp) isEvent()          {}
+func (LinkLine) isEvent()        {}
+func (LinkActive) isEvent()      {}
+func (AckAsked) isEvent()        {}
+func (LinkDown) isEvent()        {}
+func (LinkEnded) isEvent()       {}
+func (DataDropped) isEvent()     {}
+func (Loaded) isEvent()          {}
+func (Adopted) isEvent()         {}
+func (ReplicaOf) isEvent()       {}
+func (NoOne) isEvent()           {}
+func (Failover) isEvent()        {}
+func (AbortFailover) isEvent()   {}
+func (Configured) isEvent()      {}
+func (Ending) isEvent()          {}
+func (Pausing) isEvent()         {}

@@ -164,8 +164,8 @@ func (m *Machine) Step(nowMs int64, view View, e Event) {
 	case AskAcks:
 		m.master.askAcks(e)
 	case StreamMoved: // the View has shown it
-	case Told:
-		m.told(e)
+	case ReplicaAnswered:
+		m.replicaAnswered(e)
 	case LinkUp:
 		m.linkUp()
 	case LinkLine:

@@ -253,19 +253,19 @@ func TestLoadedDataAreKeptWhenTheMasterIsLeft(t *testing.T) {
 // A replica that has deleted its data to make room for those of its master, and becomes the master before these have
 // come, has nothing to do with the old history: other servers would go on with data that it does not have.
 func TestServerWithoutDataBeginsANewHistory(t *testing.T) {
-	for _, told := range []bool{false, true} { // whether DataDropped comes before the promotion
+	for _, notified := range []bool{false, true} { // whether DataDropped comes before the promotion
 		b := newBench(t, config())
 		b.connected(5)
 		b.step(repl.LinkDown{Reason: "reset"}, "Dial{Host:m Port:1}")
 		b.shakeHands(masterID, 101)
 		b.step(line("+FULLRESYNC " + otherID + " 700"))
 		b.step(line("$18"), "Receive{Size:18 Mark:}")
-		if told {
+		if notified {
 			b.step(repl.DataDropped{})
 		}
 		b.step(repl.NoOne{By: "x"}, "EndLink{}")
 		b.step(repl.LinkEnded{Payload: repl.Loaded{Dropped: true}}, "RoleChanged{Replica:false}")
-		if !told {
+		if !notified {
 			b.step(repl.DataDropped{})
 		}
 		id, id2, _ := b.m.ReplIDs()

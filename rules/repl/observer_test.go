@@ -82,9 +82,9 @@ func TestRecoveryPassesOverAnObserver(t *testing.T) {
 	b := failed(t)
 	b.step(observer(2, masterID, 901))
 	b.step(observer(4, masterID, 401))
-	b.step(told(third, 500, false))
+	b.step(replicaAnswer(third, 500, false))
 	b.pass(100)
-	b.step(told(second, 500, false))
+	b.step(replicaAnswer(second, 500, false))
 	own, _, _ := b.m.ReplIDs()
 	b.pass(100, "TakeSnapshot{Snapshot:1 Filter:}", "Reply{Peer:4 Text:+CONTINUE "+own+"\r\n}", "Stream{Peer:4 From:400}", "ResumeWrites{}")
 }

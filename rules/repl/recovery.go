@@ -97,7 +97,7 @@ type source struct {
 	asking   bool  // the answer to a question has not come yet
 	askedAt  int64 // monotonic time of the last question
 	refuses  bool  // the replica has not given what it has more
-	told     bool  // the log says why nothing is known of the replica
+	logged   bool  // the log says why nothing is known of the replica
 	closed   bool  // the replica has not accepted the connection of the last question
 	reversed bool  // its own connection has been tried
 	absent   bool  // it has more, but has not connected in time
@@ -274,9 +274,9 @@ func (m *Machine) ask(s *source) {
 	m.do(AskReplica{s.name, host, port})
 }
 
-// told handles the answer of a replica. If its link was up it may still have executed what had come before the failure,
+// replicaAnswered handles the answer of a replica. If its link was up it may still have executed what had come before the failure,
 // so its end is final when two answers name the same one.
-func (m *Machine) told(e Told) {
+func (m *Machine) replicaAnswered(e ReplicaAnswered) {
 	r := &m.recovery
 	s := r.source(e.Name)
 	if s == nil {
@@ -299,10 +299,10 @@ func (m *Machine) told(e Told) {
 		m.notice("Replica %s does not report its replication offset (%s). Requesting the replication stream from it instead.", s.name, e.Reason)
 		s.end, s.final, s.linked = unknownEnd, true, true
 	case e.Reason != "":
-		if !s.told {
+		if !s.logged {
 			m.notice("Replica %s is unreachable (%s). Writes are paused for it, for at most %d seconds.", s.name, e.Reason, recoverMs/clock.MsPerSec)
 		}
-		s.told = true
+		s.logged = true
 	case r.offsetOn(e.ID, e.End) >= 0:
 		s.final = !e.Linked || e.End == s.end
 		s.end, s.linked = e.End, e.Linked

@@ -25,9 +25,9 @@ func failed(t *testing.T) *bench {
 	return b
 }
 
-// told is the answer of a replica whose link to its master is down, or up.
-func told(name string, end int64, linked bool) repl.Told {
-	return repl.Told{Name: name, ID: masterID, End: end, Linked: linked}
+// replicaAnswer is the answer of a replica whose link to its master is down, or up.
+func replicaAnswer(name string, end int64, linked bool) repl.ReplicaAnswered {
+	return repl.ReplicaAnswered{Name: name, ID: masterID, End: end, Linked: linked}
 }
 
 // gives lets the master connect to a replica and get the stream from offset 500 to an end.
@@ -42,7 +42,7 @@ func (b *bench) gives(end int64) {
 // link is up. Its log names the old history until then, because the machine may fail again.
 func TestMissingPartComesFromReplica(t *testing.T) {
 	b := failed(t)
-	b.step(told(third, 700, false))
+	b.step(replicaAnswer(third, 700, false))
 	b.psync(2, masterID, 601)
 	b.pass(900)
 	b.psync(3, masterID, 701)
@@ -72,12 +72,12 @@ func TestMissingPartComesFromReplica(t *testing.T) {
 // nothing. It may notice at any time.
 func TestMissingPartComesFromReplicaWithStaleLink(t *testing.T) {
 	b := failed(t)
-	b.step(told(second, 500, false))
-	b.step(told(third, 650, true)) // the replica may still execute what it got before the failure
+	b.step(replicaAnswer(second, 500, false))
+	b.step(replicaAnswer(third, 650, true)) // the replica may still execute what it got before the failure
 	b.pass(200, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}")
-	b.step(told(third, 700, true))
+	b.step(replicaAnswer(third, 700, true))
 	b.pass(200, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}")
-	b.step(told(third, 700, true))
+	b.step(replicaAnswer(third, 700, true))
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:3}")
 	b.shakeHands(masterID, 501)
 	b.step(line("-NOMASTERLINK Can't SYNC while not connected with my master"), "Hangup{}")
@@ -91,8 +91,8 @@ func TestMissingPartComesFromReplicaWithStaleLink(t *testing.T) {
 
 func TestMasterAtItsReplicasFormerAddressWaitsForThatReplica(t *testing.T) {
 	b := failed(t)
-	b.step(told(third, 500, false))
-	b.step(repl.Told{Name: second, Self: true})
+	b.step(replicaAnswer(third, 500, false))
+	b.step(repl.ReplicaAnswered{Name: second, Self: true})
 	b.pass(200, "AskReplica{Name:"+second+" Host:1.2.3.4 Port:2}")
 	if !b.m.Recovering() {
 		t.Error("the master accepts writes before the replica can have connected")
@@ -147,8 +147,8 @@ func (b *bench) over(offset int64) {
 // while the master has everything.
 func TestMissingPartComesFromSilentReplica(t *testing.T) {
 	b := failed(t)
-	b.step(told(second, 500, false))
-	b.step(repl.Told{Name: third, Reason: "NOPERM", Refused: true})
+	b.step(replicaAnswer(second, 500, false))
+	b.step(repl.ReplicaAnswered{Name: third, Reason: "NOPERM", Refused: true})
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:3}")
 	b.gives(650)
 	b.pass(900, "Send{Args:[REPLCONF ACK 650]}")
@@ -159,8 +159,8 @@ func TestMissingPartComesFromSilentReplica(t *testing.T) {
 	b.over(700)
 
 	b = failed(t) // the replica notices the failure, and has nothing more
-	b.step(told(second, 500, false))
-	b.step(repl.Told{Name: third, Reason: "NOPERM", Refused: true})
+	b.step(replicaAnswer(second, 500, false))
+	b.step(repl.ReplicaAnswered{Name: third, Reason: "NOPERM", Refused: true})
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:3}")
 	b.psync(3, masterID, 501, "Reply{Peer:3 Text:+CONTINUE "+masterID+"\r\n}")
 	b.pass(100, "EndLink{}")
@@ -172,13 +172,13 @@ func TestMissingPartComesFromSilentReplica(t *testing.T) {
 // a Sentinel can end the wait at any time.
 func TestMissingPartStaysAway(t *testing.T) {
 	b := failed(t) // no replica has more
-	b.step(told(second, 500, false))
+	b.step(replicaAnswer(second, 500, false))
 	b.psync(3, masterID, 301)
 	own, _, _ := b.m.ReplIDs()
 	b.pass(100, "Reply{Peer:3 Text:+CONTINUE "+own+"\r\n}\nStream{Peer:3 From:300}\nResumeWrites{}")
 
 	b = failed(t) // nobody is there
-	b.step(repl.Told{Name: second, Reason: "Connection refused"})
+	b.step(repl.ReplicaAnswered{Name: second, Reason: "Connection refused"})
 	b.pass(3800, "AskReplica{Name:"+second+" Host:1.2.3.4 Port:2}")
 	b.pass(200, "ResumeWrites{}")
 
@@ -201,8 +201,8 @@ func TestMissingPartStaysAway(t *testing.T) {
 	}
 
 	b = failed(t) // the replica has more, and does not come back
-	b.step(told(second, 500, false))
-	b.step(told(third, 700, false))
+	b.step(replicaAnswer(second, 500, false))
+	b.step(replicaAnswer(third, 700, false))
 	b.pass(config().Timeout + 3900)
 	b.pass(200, "ResumeWrites{}")
 

@@ -15,7 +15,7 @@ func offers(port int, end int64, o repl.Offer) repl.Psync {
 
 func TestRecoveryReversesTheConnectionOfTheReplica(t *testing.T) {
 	b := failed(t)
-	b.step(told(second, 500, false))
+	b.step(replicaAnswer(second, 500, false))
 	b.step(offers(3, 700, repl.Offer{Reversible: true}))
 	b.pass(100, "RoleChanged{Replica:true}\nReverse{Peer:3}")
 	b.gives(700)
@@ -26,19 +26,19 @@ func TestRecoveryReversesTheConnectionOfTheReplica(t *testing.T) {
 
 func TestReplicaThatConnectsDuringAFetchIsReversed(t *testing.T) {
 	b := failed(t)
-	b.step(told(second, 500, false))
-	b.step(repl.Told{Name: third, Reason: "NOAUTH", Refused: true})
+	b.step(replicaAnswer(second, 500, false))
+	b.step(repl.ReplicaAnswered{Name: third, Reason: "NOAUTH", Refused: true})
 	b.pass(100, "RoleChanged{Replica:true}\nDial{Host:1.2.3.4 Port:3}")
 	b.step(offers(3, 700, repl.Offer{Reversible: true}), "Hangup{}", "Reverse{Peer:3}")
 }
 
 func TestNothingIsRecoveredFromTheReplicaOfAnotherMaster(t *testing.T) {
 	b := failed(t)
-	b.step(told(second, 500, false))
-	taken := told(third, 700, true)
+	b.step(replicaAnswer(second, 500, false))
+	taken := replicaAnswer(third, 700, true)
 	taken.OtherMaster = "1.2.3.4:1"
 	b.step(taken)
-	b.step(told(third, 700, true)) // that master has missed one question
+	b.step(replicaAnswer(third, 700, true)) // that master has missed one question
 	b.pass(4000, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}\nResumeWrites{}")
 	b.over(500)
 }
@@ -47,8 +47,8 @@ func TestUnreachableReplicasShareOneDeadline(t *testing.T) {
 	for _, refuses := range []bool{true, false} { // else a firewall drops the packets
 		b := failed(t)
 		begun := b.now
-		b.step(repl.Told{Name: second, Reason: "timeout", Closed: true})
-		b.step(repl.Told{Name: third, Reason: "timeout", Closed: true})
+		b.step(repl.ReplicaAnswered{Name: second, Reason: "timeout", Closed: true})
+		b.step(repl.ReplicaAnswered{Name: third, Reason: "timeout", Closed: true})
 		for port := 2; port < 10; port++ {
 			b.step(offers(port, 700, repl.Offer{}))
 		}
@@ -66,7 +66,7 @@ func TestUnreachableReplicasShareOneDeadline(t *testing.T) {
 				case repl.Log:
 					b.log.WriteString(a.Text + "\n")
 				case repl.AskReplica:
-					results = append(results, repl.Told{Name: a.Name, Reason: "timeout", Closed: true})
+					results = append(results, repl.ReplicaAnswered{Name: a.Name, Reason: "timeout", Closed: true})
 				case repl.EndLink:
 					results = append([]repl.Event{repl.LinkEnded{}}, results...)
 				case repl.Dial:
@@ -134,8 +134,8 @@ func TestSuccessorRecoversFromTheOtherReplicasOfACrashedMaster(t *testing.T) {
 	b.step(repl.LinkDown{}, "Dial{Host:m Port:1}")
 	b.step(repl.LinkDown{})
 	b.logged(offers(2, 50, repl.Offer{Resigned: lineage.Position{ID: masterID}, Replicas: []string{"self:1", third}}))
-	b.step(repl.Told{Name: "self:1", Self: true})
-	b.step(told(second, 50, false))
+	b.step(repl.ReplicaAnswered{Name: "self:1", Self: true})
+	b.step(replicaAnswer(second, 50, false))
 	b.pass(100, "AskReplica{Name:"+third+" Host:1.2.3.4 Port:3}\nReply{Peer:2 Text:\n}")
 	b.step(offers(3, 300, repl.Offer{Reversible: true}))
 	b.pass(100, "RoleChanged{Replica:true}\nReverse{Peer:3}")

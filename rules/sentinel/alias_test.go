@@ -72,8 +72,8 @@ func TestLoopbackAddressStaysOnItsHost(t *testing.T) {
 		s.m.CheckHosts(func(ip string) bool { return ip == "10.0.0.8" })
 		s.run(30_000)
 		for _, host := range []string{"127.0.0.1", s.from} {
-			if told := replica.was("SLAVEOF " + host); told != (host == test.want) {
-				t.Errorf("%s is told to replicate %s: %v", test.name, host, told)
+			if ordered := replica.was("SLAVEOF " + host); ordered != (host == test.want) {
+				t.Errorf("%s is told to replicate %s: %v", test.name, host, ordered)
 			}
 		}
 		if strings.Contains(s.findings(), "loopback") != strings.Contains(test.name, "remote") {

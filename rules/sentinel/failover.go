@@ -77,7 +77,7 @@ func (w *Watch) canHandOver() bool {
 // run does what is due for a master as a whole.
 func (w *Watch) run(p *plan) {
 	m := w.machine
-	w.tellPeers(p)
+	w.sendHelloToPeers(p)
 	if m.tiltedAt != 0 {
 		return
 	}
@@ -449,7 +449,7 @@ func (n *Node) promotionSeen() {
 	}
 	m.noticeOf(w, logx.LevelWarning, "+failover-state-reconf-slaves", m.describe(w.master), "")
 	w.callReconfigScript("leader", w.master.Addr, n.Addr)
-	w.tellAll()
+	w.announceNow()
 }
 
 // callReconfigScript runs the script that tells clients of a new master.

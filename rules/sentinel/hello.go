@@ -249,10 +249,10 @@ func (w *Watch) current() *Node {
 	return w.master
 }
 
-// tellPeers sends the hello message to the other Sentinels.
-func (w *Watch) tellPeers(p *plan) {
+// sendHelloToPeers sends the hello message to the other Sentinels.
+func (w *Watch) sendHelloToPeers(p *plan) {
 	m, period := w.machine, w.helloPeriod()
-	if len(w.peers) == 0 || !p.reached(nextPing(w.toldAt, period)) {
+	if len(w.peers) == 0 || !p.reached(nextPing(w.announcedAt, period)) {
 		return
 	}
 	for _, peer := range w.peers {
@@ -260,7 +260,7 @@ func (w *Watch) tellPeers(p *plan) {
 			l.sendHello(w)
 		}
 	}
-	w.toldAt = m.now
+	w.announcedAt = m.now
 	p.reached(nextPing(m.now, period))
 }
 
@@ -277,13 +277,13 @@ func (w *Watch) helloPeriod() int64 {
 	return usual
 }
 
-// tellAll makes everybody hear of a change at once.
-func (w *Watch) tellAll() {
+// announceNow makes everybody hear of a change at once.
+func (w *Watch) announceNow() {
 	m := w.machine
-	w.toldAt = m.now - m.timing.PublishPeriod
+	w.announcedAt = m.now - m.timing.PublishPeriod
 	m.wake(&w.timer)
 	for _, n := range w.nodes() {
-		n.publishedAt = w.toldAt
+		n.publishedAt = w.announcedAt
 		m.wake(&n.timer)
 	}
 }

@@ -239,6 +239,6 @@ func (w *Watch) inDoubt(now int64) bool {
 
 	// A replica that has left the master may show a failover that this Sentinel has missed. The next hello messages tell.
 	hasLeft := func(n *Node) bool { return n.infoAt != 0 && !m.isAt(master.Addr, n.masterHost, n.masterPort) }
-	mayTell := func(p *Peer) bool { return p.link != nil && p.link.lastError == "" && p.helloAt == 0 }
-	return slices.ContainsFunc(w.replicas, hasLeft) && slices.ContainsFunc(w.peers, mayTell) && !w.hearsMajority(0)
+	mayReport := func(p *Peer) bool { return p.link != nil && p.link.lastError == "" && p.helloAt == 0 }
+	return slices.ContainsFunc(w.replicas, hasLeft) && slices.ContainsFunc(w.peers, mayReport) && !w.hearsMajority(0)
 }

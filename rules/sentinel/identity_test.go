@@ -40,8 +40,8 @@ func (s *servers) replace(host string, p *puppetServer) {
 
 func (s *servers) log() string { return strings.Join(s.seen, "\n") }
 
-func (p *puppetServer) was(told string) bool {
-	return slices.ContainsFunc(p.got, func(request string) bool { return strings.HasPrefix(request, told) })
+func (p *puppetServer) was(order string) bool {
+	return slices.ContainsFunc(p.got, func(request string) bool { return strings.HasPrefix(request, order) })
 }
 
 func TestOnlyUnrelatedServersAreLeftAlone(t *testing.T) {

@@ -186,12 +186,12 @@ func TestEachMasterIsAnnouncedOnce(t *testing.T) {
 	if err := m.Monitor(3, "m3", "10.0.0.3", 6379, 2); err != nil {
 		t.Fatal(err)
 	}
-	var told []string
+	var announced []string
 	for _, n := range take(m).Notices {
-		told = append(told, n.Type+" "+n.Text)
+		announced = append(announced, n.Type+" "+n.Text)
 	}
 	want := []string{"+monitor master m1 10.0.0.1 6379 quorum 2", "+monitor master m2 10.0.0.2 6379 quorum 2", "+monitor master m3 10.0.0.3 6379 quorum 2"}
-	if !slices.Equal(told, want) {
-		t.Errorf("the events are %q", told)
+	if !slices.Equal(announced, want) {
+		t.Errorf("the events are %q", announced)
 	}
 }

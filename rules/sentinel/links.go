@@ -262,7 +262,7 @@ func (l *instanceLink) down(reason string) {
 	l.closed()
 	if reason != l.lastError {
 		l.lastError = reason
-		l.tellLinkError(reason)
+		l.logLinkError(reason)
 	}
 	h, t := &l.health, &l.timer
 	if n := l.node; n != nil {
@@ -281,8 +281,8 @@ func (l *instanceLink) down(reason string) {
 	m.wake(t)
 }
 
-// tellLinkError writes a line of the log about a connection that has failed in a new way.
-func (l *instanceLink) tellLinkError(reason string) {
+// logLinkError writes a line of the log about a connection that has failed in a new way.
+func (l *instanceLink) logLinkError(reason string) {
 	m := l.machine
 	event := "-cmd-link-reconnection"
 	var who string

@@ -163,7 +163,7 @@ func (w *Watch) switchMaster(to Address) {
 		w.diskFailoverAt = m.now
 	}
 	m.version++
-	w.tellAll()
+	w.announceNow()
 }
 
 // replicaAt returns the replica at an address, or nil.
@@ -291,7 +291,7 @@ func (w *Watch) knowsReplicasSince(since int64) bool {
 // majority, and all that can be reached, have said what they know, and no election has taken place since the present
 // master was elected.
 func (w *Watch) isCurrent(since int64) bool {
-	silent := func(p *Peer) bool { return !p.hasTold(since) && p.downSince == 0 }
+	silent := func(p *Peer) bool { return !p.hasReported(since) && p.downSince == 0 }
 	return w.machine.epoch == w.ConfigEpoch && w.hearsMajority(since) && !slices.ContainsFunc(w.peers, silent)
 }
 
@@ -299,16 +299,16 @@ func (w *Watch) isCurrent(since int64) bool {
 func (w *Watch) hearsMajority(since int64) bool {
 	heard := 1
 	for _, p := range w.peers {
-		if p.hasTold(since) {
+		if p.hasReported(since) {
 			heard++
 		}
 	}
 	return heard > (len(w.peers)+1)/2
 }
 
-// hasTold reports whether a Sentinel has said what it knows since a time. When a cut of the network ends, the messages from the
+// hasReported reports whether a Sentinel has said what it knows since a time. When a cut of the network ends, the messages from the
 // beginning of the cut come first. So the first message after a silence counts only when newer ones have had time to follow.
-func (p *Peer) hasTold(since int64) bool {
+func (p *Peer) hasReported(since int64) bool {
 	return p.helloAt > since && p.watch.machine.now >= p.lateUntil
 }
 

@@ -463,9 +463,9 @@ func TestCircleIsBroken(t *testing.T) {
 			"10.0.0.2": {runID: "b", says: "master_link_status:down\r\nslave_repl_offset:100\r\n"},
 		}, "sentinel known-replica m1 10.0.0.2 6379")
 		s.run(20_000)
-		told := slices.ContainsFunc(s.seen, func(event string) bool { return strings.HasSuffix(event, "is told to be master again") })
-		if told != test.want {
-			t.Errorf("the master has data up to offset %s; it is told to be master: %v\n%s", test.offset, told, strings.Join(s.seen, "\n"))
+		ordered := slices.ContainsFunc(s.seen, func(event string) bool { return strings.HasSuffix(event, "is told to be master again") })
+		if ordered != test.want {
+			t.Errorf("the master has data up to offset %s; it is told to be master: %v\n%s", test.offset, ordered, strings.Join(s.seen, "\n"))
 		}
 	}
 }

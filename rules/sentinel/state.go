@@ -90,15 +90,15 @@ type Watch struct {
 	VotedEpoch  uint64 // epoch of the last vote (leader-epoch in the file)
 	VotedFor    string // run ID of the Sentinel that got the last vote; "" if unknown
 
-	master   *Node
-	replicas []*Node
-	peers    []*Peer
-	copies   []copyOfSelf
-	joinedAt int64 // time at which the last replica was found; at first the time at which the watch began
-	toldAt   int64 // time at which the peers got the last hello message
-	failover failover
-	election election
-	timer    timer
+	master      *Node
+	replicas    []*Node
+	peers       []*Peer
+	copies      []copyOfSelf
+	joinedAt    int64 // time at which the last replica was found; at first the time at which the watch began
+	announcedAt int64 // time at which the peers got the last hello message
+	failover    failover
+	election    election
+	timer       timer
 
 	diskFailoverAt int64 // time at which a master with a failed disk was last replaced; 0: never
 

@@ -73,7 +73,7 @@ const (
 	askAgainMs    = 100    // pause between two looks for the target's decision
 	claimsMaxMs   = 200    // how long requests wait in all while this node claims other slots
 	claimsPollMs  = 2      // time between two looks whether this node claims other slots
-	stallTellMs   = 5000   // time without progress after which a move says what it waits for
+	stallReportMs = 5000   // time without progress after which a move says what it waits for
 	stallMaxMs    = 60_000 // and after which it fails, unless the slots are granted
 	answerMaxMs   = 60_000 // how long the target may take to write its log
 )
@@ -216,9 +216,9 @@ func (x *exportJob) budget() int64 { return x.latency() + holdMaxMs<<x.holds }
 // latency returns the part of an answer's time that is put down to the network: a round trip, and a quarter for jitter.
 func (x *exportJob) latency() int64 { return x.roundTrip + x.roundTrip/4 }
 
-// tellWait says what a move waits for, if it has done so for long.
-func (m *Machine) tellWait(x *exportJob, since int64, what string) {
-	if text := "Waiting for " + what; m.now-since >= stallTellMs && text != x.Waiting {
+// reportWait says what a move waits for, if it has done so for long.
+func (m *Machine) reportWait(x *exportJob, since int64, what string) {
+	if text := "Waiting for " + what; m.now-since >= stallReportMs && text != x.Waiting {
 		x.Waiting = text
 		m.log(logx.LevelWarning, "Slot migration %s is waiting for %s", x.Name, what)
 	}
@@ -230,7 +230,7 @@ func (m *Machine) keepWaiting(x *exportJob, what string, retry func(*exportJob))
 		m.end(x, "Timed out waiting for "+what)
 		return
 	}
-	m.tellWait(x, x.progressAt, what)
+	m.reportWait(x, x.progressAt, what)
 	retry(x)
 }
 
@@ -378,7 +378,7 @@ func (m *Machine) holdAgain(x *exportJob) {
 
 // watch looks what the other nodes say about slots that were granted.
 func (m *Machine) watch(x *exportJob, e *OwnerChecked) {
-	m.tellWait(x, x.gaveAt, "the target to report whether it has taken the slots, which stay blocked until then")
+	m.reportWait(x, x.gaveAt, "the target to report whether it has taken the slots, which stay blocked until then")
 	switch {
 	case e.Lost: // the claim of the target, or of its replica, has come on the bus
 		m.cede(x, 0, true)

@@ -350,8 +350,8 @@ func (m *Machine) answerTaken(link LinkID, epoch uint64) {
 	m.do(link, Answer{link, "+TAKEN " + strconv.FormatUint(epoch, 10)})
 }
 
-// tellOutcome answers the source of a move whether this node has the slots.
-func (m *Machine) tellOutcome(e OwnerChecked) {
+// reportOutcome answers the source of a move whether this node has the slots.
+func (m *Machine) reportOutcome(e OwnerChecked) {
 	if e.Doubt {
 		m.do(e.Link, Answer{e.Link, "+WAIT"})
 		return

@@ -89,7 +89,7 @@ func (m *Machine) Step(nowMs int64, s ServerView, e Event) {
 	case Asked:
 		m.askedByOther(e)
 	case OwnerChecked:
-		m.tellOutcome(e)
+		m.reportOutcome(e)
 	case Interrupted:
 		m.interrupt(e.Reason)
 	case Cleaned:

@@ -339,17 +339,17 @@ func differ(t *testing.T, want, have []entry, whose string) {
 	for _, e := range have {
 		theirs[place{e.db, e.key}] = e
 	}
-	told := 0
+	reported := 0
 	for _, e := range want {
-		if o := theirs[place{e.db, e.key}]; !e.same(o) && told < 5 {
-			told++
+		if o := theirs[place{e.db, e.key}]; !e.same(o) && reported < 5 {
+			reported++
 			t.Errorf("%s has\n%s\nwant\n%s", whose, o, e)
 		}
 		delete(theirs, place{e.db, e.key})
 	}
 	for _, e := range theirs {
-		told++
-		if told > 5 {
+		reported++
+		if reported > 5 {
 			return
 		}
 		t.Errorf("%s also has\n%s", whose, e)

@@ -315,8 +315,8 @@ func disk(t *testing.T) (*vfs.Mem, string) {
 	return m, dir
 }
 
-// tell runs the workload on a server, and reports whether it was completed.
-func tell(t *testing.T, fsys *errfs.FS, dir, policy string, w *tally) bool {
+// runWorkload runs the workload on a server, and reports whether it was completed.
+func runWorkload(t *testing.T, fsys *errfs.FS, dir, policy string, w *tally) bool {
 	t.Helper()
 	n := boot(t, fsys, dir, "appendonly yes", "appendfsync "+policy, "aof-use-rdb-preamble "+preamble(dir))
 	if n == nil {
@@ -368,7 +368,7 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 				fsys := errfs.New(mem)
 				fsys.CrashAt(at)
 				var w tally
-				ended := tell(t, fsys, dir, policy, &w)
+				ended := runWorkload(t, fsys, dir, policy, &w)
 				if !fsys.Crashed() {
 					if !ended {
 						t.Fatal("the story does not come to its end")
@@ -397,7 +397,7 @@ func TestErrorAtEveryFileOperation(t *testing.T) {
 	mem, dir := disk(t)
 	probe := errfs.New(mem)
 	var w tally
-	if !tell(t, probe, dir, "always", &w) {
+	if !runWorkload(t, probe, dir, "always", &w) {
 		t.Fatal("the story does not come to its end")
 	}
 	t.Logf("%d operations", probe.Count())
@@ -408,7 +408,7 @@ func TestErrorAtEveryFileOperation(t *testing.T) {
 				fsys := errfs.New(mem)
 				fsys.FailAt(at, cause)
 				var w tally
-				if !tell(t, fsys, dir, "always", &w) && w.sent > 0 {
+				if !runWorkload(t, fsys, dir, "always", &w) && w.sent > 0 {
 					t.Fatalf("%v at %d: the story does not come to its end", cause, at)
 				}
 				verify(t, mem.Crash(nil), dir, &w, fmt.Sprintf("%v at %d", cause, at))

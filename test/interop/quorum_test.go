@@ -64,12 +64,12 @@ func TestLibrariesAreToldOfMissingReplicas(t *testing.T) {
 			}
 		}
 	}
-	told := make(chan string, len(writers))
+	results := make(chan string, len(writers))
 	for library, write := range writers {
-		go func() { told <- library + ": " + write() }()
+		go func() { results <- library + ": " + write() }()
 	}
 	for library := range writers {
-		wait.For(t, library+" writes", func() bool { return len(told) > 0 || admin.Exists(ctx, library).Val() == 1 })
+		wait.For(t, library+" writes", func() bool { return len(results) > 0 || admin.Exists(ctx, library).Val() == 1 })
 	}
 	if err := replica.srv.Kill(); err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestLibrariesAreToldOfMissingReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range writers {
-		if text := <-told; !strings.Contains(text, "UNCONFIRMED") && !strings.Contains(text, "NOREPLICAS") {
+		if text := <-results; !strings.Contains(text, "UNCONFIRMED") && !strings.Contains(text, "NOREPLICAS") {
 			t.Errorf("a program was told %q", text)
 		}
 	}

@@ -109,15 +109,15 @@ func (w *writer) history() (history acked.History[string]) {
 
 func (w *writer) run(ctx context.Context) {
 	defer w.disconnect()
-	told := ""
+	logged := ""
 	for value := 0; ctx.Err() == nil; w.rest() {
 		a := attempt{value: value, from: time.Now()}
 		a.outcome, a.err = w.write(ctx, value)
 		a.to, a.at = w.t.ServiceAt(w.address), time.Now()
 		w.attempts = append(w.attempts, a)
-		if news := fmt.Sprint(a.outcome, " at ", w.address, " ", cmp.Or[any](a.err, "")); news != told || a.at.Sub(a.from) > time.Second {
-			w.t.timeline.note(w.name, "write %d: %s", value, news)
-			told = news
+		if status := fmt.Sprint(a.outcome, " at ", w.address, " ", cmp.Or[any](a.err, "")); status != logged || a.at.Sub(a.from) > time.Second {
+			w.t.timeline.note(w.name, "write %d: %s", value, status)
+			logged = status
 		}
 
 		if a.outcome != unsent && (a.outcome != unanswered || !w.resends) {

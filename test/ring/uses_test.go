@@ -136,7 +136,7 @@ func TestScripts(t *testing.T) {
 			return strings.Split(strings.TrimSpace(string(b)), "\n")
 		}
 	}
-	notify, told := script("notify")
+	notify, notifications := script("notify")
 	reconfigure, moves := script("reconfigure")
 	r := Start(t, Plan{Sentinels: "kkr", Leader: 1, Masters: []string{"kk"}, MasterLines: []string{"notification-script " + notify, "client-reconfig-script " + reconfigure}})
 	old, now := r.Nodes[0][0], r.Nodes[0][1]
@@ -151,7 +151,7 @@ func TestScripts(t *testing.T) {
 		t.Errorf("client-reconfig-script got %q, want %q", have, want)
 	}
 	for _, want := range []string{"+sdown master m0 " + old.Address(), "+switch-master m0 " + old.Address() + " " + now.Address()} {
-		r.Until("that a notification says "+want, func() bool { return slices.Contains(told(), want) })
+		r.Until("that a notification says "+want, func() bool { return slices.Contains(notifications(), want) })
 	}
 }
 

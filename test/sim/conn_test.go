@@ -130,14 +130,14 @@ func (n *node) ask(a repl.AskReplica) {
 	w, m := n.w, n.m
 	n.later(w.delay(), func() {
 		to := w.server(a.Port)
-		answer := repl.Told{Name: a.Name, Reason: "no answer"}
+		answer := repl.ReplicaAnswered{Name: a.Name, Reason: "no answer"}
 		switch {
 		case !w.reaches(n, to) || to.frozen || to.ip != a.Host:
 		case to.secretive:
-			answer = repl.Told{Name: a.Name, Reason: "NOPERM", Refused: true}
+			answer = repl.ReplicaAnswered{Name: a.Name, Reason: "NOPERM", Refused: true}
 		default:
 			id, _, _ := to.m.ReplIDs()
-			answer = repl.Told{Name: a.Name, ID: id, End: to.end(), Linked: to.m.Link().State == repl.LinkConnected}
+			answer = repl.ReplicaAnswered{Name: a.Name, ID: id, End: to.end(), Linked: to.m.Link().State == repl.LinkConnected}
 		}
 		n.later(w.delay(), func() {
 			if n.m == m {

@@ -200,7 +200,7 @@ func textbookBytes(size int) int64 {
 		}
 	}
 	bytes := int64(0)
-	tell := func(from, to int) {
+	send := func(from, to int) {
 		entries := max(size/10, 3)
 		for range entries {
 			about := random.IntN(size)
@@ -214,8 +214,8 @@ func textbookBytes(size int) int64 {
 		}
 		for i := range size {
 			ping := func(j int) {
-				tell(i, j)
-				tell(j, i)
+				send(i, j)
+				send(j, i)
 				heard[i][j] = now
 			}
 			if (int(now/100)+i)%10 == 0 {

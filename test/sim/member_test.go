@@ -260,7 +260,7 @@ func (n field) Do(a cluster.Action) {
 		}
 		n.do(func(end func()) { n.carryOut(a, end) })
 	case cluster.Notice:
-		n.tell(a)
+		n.record(a)
 	}
 }
 
@@ -350,7 +350,7 @@ func (n field) whenPaused(do func()) {
 	})
 }
 
-func (n field) tell(x cluster.Notice) {
+func (n field) record(x cluster.Notice) {
 	switch {
 	case strings.Contains(x.Text, "election won"):
 		n.r.wins++

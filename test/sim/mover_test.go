@@ -202,7 +202,7 @@ func (g ground) Do(a slotmove.Action) {
 	case slotmove.HoldSlots:
 		v.held = a.Slots // the earliest moment: what must wait for it comes later on the lane
 	case slotmove.CheckOwner:
-		v.soon(func() { v.tellOwner(a) })
+		v.soon(func() { v.checkOwner(a) })
 	case slotmove.Inquire:
 		v.inquire(a)
 	case slotmove.Reclaim:
@@ -225,8 +225,8 @@ func (g ground) Do(a slotmove.Action) {
 	}
 }
 
-// tellOwner tells the machine who serves slots.
-func (v *mover) tellOwner(a slotmove.CheckOwner) {
+// checkOwner tells the machine who serves slots.
+func (v *mover) checkOwner(a slotmove.CheckOwner) {
 	self, target := v.n.m.Self(), v.n.m.Find(a.Target[:])
 	v.step(slotmove.OwnerChecked{
 		Link: a.Link, Known: v.n.m.Knows(v.n.now()), Owned: !self.IsReplica() && self.Owned(a.Slots), Epoch: self.ConfigEpoch,

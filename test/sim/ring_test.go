@@ -29,18 +29,18 @@ const (
 
 // guard is one Sentinel: a process and its disk.
 type guard struct {
-	w        *world
-	id       int // also the port
-	m        *sentinel.Machine
-	core     *sentinelnode.Core
-	up       bool
-	frozen   bool // the process stands still; messages wait
-	sessions map[sentinel.LinkID]*session
-	served   []*session        // connections of other Sentinels
-	timer    int64             // number of the newest timer; older ones do nothing
-	disk     []string          // lines of the configuration file
-	voted    map[string]string // candidate by master and epoch
-	told     map[string]int    // newest epoch of a configuration that was published, by master
+	w         *world
+	id        int // also the port
+	m         *sentinel.Machine
+	core      *sentinelnode.Core
+	up        bool
+	frozen    bool // the process stands still; messages wait
+	sessions  map[sentinel.LinkID]*session
+	served    []*session        // connections of other Sentinels
+	timer     int64             // number of the newest timer; older ones do nothing
+	disk      []string          // lines of the configuration file
+	voted     map[string]string // candidate by master and epoch
+	published map[string]int    // newest epoch of a configuration that was published, by master
 }
 
 // session is a connection from a Sentinel to a data server or to another Sentinel.
@@ -107,7 +107,7 @@ func (g *guard) start() {
 		g.w.fail("Sentinel %d does not load its file: %v", g.id-guardPort, err)
 	}
 	g.core = sentinelnode.NewCore(g.m, outside{g})
-	g.told = map[string]int{}
+	g.published = map[string]int{}
 	g.up, g.frozen, g.sessions, g.served = true, false, map[sentinel.LinkID]*session{}, nil
 	g.core.Change(g.w.now, func() { g.m.Begin(g.w.now) }, nil)
 	g.rest()
@@ -174,7 +174,7 @@ func (g outside) Do(a sentinel.Action) {
 	case sentinel.Send:
 		g.send(a.Link, a.Words)
 	case sentinel.Notice:
-		g.tell(a)
+		g.record(a)
 	}
 }
 
@@ -244,8 +244,8 @@ func (g outside) Write() {
 	})
 }
 
-// tell records an event.
-func (g outside) tell(n sentinel.Notice) {
+// record records an event.
+func (g outside) record(n sentinel.Notice) {
 	if n.LogOnly && strings.Contains(n.Text, "saved on disk") || strings.HasSuffix(n.Type, "-reconnection") {
 		return
 	}

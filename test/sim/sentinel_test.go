@@ -101,10 +101,10 @@ func (g *guard) voteLeaves(port int, epoch, leader string) {
 func (g *guard) helloLeaves(text string) {
 	f := strings.Split(text, ",")
 	epoch, _ := strconv.Atoi(f[7])
-	if epoch < g.told[f[4]] && g.configEpoch(f[4]) < g.told[f[4]] { // else the message has waited for the disk, behind a vote
-		g.w.fail("S2: sentinel %d says configuration %d of %s after %d", g.id-guardPort, epoch, f[4], g.told[f[4]])
+	if epoch < g.published[f[4]] && g.configEpoch(f[4]) < g.published[f[4]] { // else the message has waited for the disk, behind a vote
+		g.w.fail("S2: sentinel %d says configuration %d of %s after %d", g.id-guardPort, epoch, f[4], g.published[f[4]])
 	}
-	g.told[f[4]] = max(epoch, g.told[f[4]])
+	g.published[f[4]] = max(epoch, g.published[f[4]])
 	key := f[4] + " " + f[7]
 	if before := g.w.named[key]; before != "" && before != f[6] {
 		g.w.fail("S2: configuration %s names the master %s, sentinel %d says %s", key, before, g.id-guardPort, f[6])

@@ -68,11 +68,11 @@ func (c *client) awaitLoad() {
 func TestStoredDataLoadWhole(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions(t) {
-		told := readSections(t, filepath.Join(version, "data.txt"))
+		expected := readSections(t, filepath.Join(version, "data.txt"))
 		for _, from := range sources {
 			t.Run(filepath.Base(version)+"/"+from.name, func(t *testing.T) {
 				t.Parallel()
-				want := told[from.name]
+				want := expected[from.name]
 				if len(want) < 30 {
 					t.Fatalf("data.txt tells of %d keys", len(want))
 				}

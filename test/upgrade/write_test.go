@@ -27,23 +27,23 @@ func TestWrite(t *testing.T) {
 	if os.Getenv("KVORUM_SERVER") == "" {
 		t.Fatal("KVORUM_SERVER must name the binary that writes the files")
 	}
-	var told bytes.Buffer
-	tell := func(heading string, lines []string) {
-		fmt.Fprintf(&told, "== %s\n", heading)
+	var expected bytes.Buffer
+	addSection := func(heading string, lines []string) {
+		fmt.Fprintf(&expected, "== %s\n", heading)
 		for _, line := range lines {
-			fmt.Fprintln(&told, line)
+			fmt.Fprintln(&expected, line)
 		}
 	}
 	for version := 9; version <= 12; version++ {
 		name := fmt.Sprintf("dump-%d.rdb", version)
-		tell(name, writeDump(t, version, filepath.Join(*writeTo, name)))
+		addSection(name, writeDump(t, version, filepath.Join(*writeTo, name)))
 	}
 	lines, replIDs := writeAOF(t, "yes", filepath.Join(*writeTo, "appendonlydir"))
-	tell("appendonlydir", lines)
-	tell("history", replIDs)
+	addSection("appendonlydir", lines)
+	addSection("history", replIDs)
 	lines, _ = writeAOF(t, "no", filepath.Join(*writeTo, "commands", "appendonlydir"))
-	tell("commands/appendonlydir", lines)
-	must(t, os.WriteFile(filepath.Join(*writeTo, "data.txt"), told.Bytes(), 0o644))
+	addSection("commands/appendonlydir", lines)
+	must(t, os.WriteFile(filepath.Join(*writeTo, "data.txt"), expected.Bytes(), 0o644))
 	if *releasedTree != "" {
 		api := strings.Join(goAPI(t, *releasedTree), "\n") + "\n"
 		must(t, os.WriteFile(filepath.Join(*writeTo, "api.txt"), []byte(api), 0o644))

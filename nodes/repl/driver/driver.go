@@ -66,7 +66,7 @@ type Node interface {
 	Control(args []string)
 	AcksChanged()
 	// AskReplica asks a replica how much of the stream it has, and calls told once, from any goroutine.
-	AskReplica(name, host string, port int, told func(repl.Told))
+	AskReplica(name, host string, port int, report func(repl.ReplicaAnswered))
 	// Reverse turns the connection of a replica into one on which this server is the client. If the replica is gone, reads fail.
 	Reverse(peer repl.PeerID) net.Conn
 	// AdmitMaster returns a connection to this server on which its master, at a host, can ask for the stream. The link's goroutine calls it.
@@ -353,7 +353,7 @@ func (d *Driver) do(a repl.Action) (result repl.Event) {
 	case repl.AcksChanged:
 		n.AcksChanged()
 	case repl.AskReplica:
-		n.AskReplica(a.Name, a.Host, a.Port, func(answer repl.Told) { d.Post(answer) })
+		n.AskReplica(a.Name, a.Host, a.Port, func(answer repl.ReplicaAnswered) { d.Post(answer) })
 	case repl.KeepStream:
 		n.KeepStream()
 	case repl.ResizeStream:

@@ -162,11 +162,11 @@ type waiter struct {
 
 func (p *set) newWaiter(s *container.Setup) *waiter {
 	w := &waiter{Setup: s, own: p.own(), began: time.Now(), emptyWait: time.Duration(p.number("KVORUM_EMPTY_WAIT_SECONDS")) * time.Second}
-	w.tell("the server asks the other pods who has the data", false)
+	w.report("the server asks the other pods who has the data", false)
 	return w
 }
 
-func (w *waiter) tell(reason string, needsPods bool) {
+func (w *waiter) report(reason string, needsPods bool) {
 	if reason != w.reason {
 		w.Log.Noticef("Not serving yet: %s.", reason)
 	}
@@ -175,7 +175,7 @@ func (w *waiter) tell(reason string, needsPods bool) {
 }
 
 func (w *waiter) wait(reason string, needsPods bool) {
-	w.tell(reason, needsPods)
+	w.report(reason, needsPods)
 	time.Sleep(pollInterval)
 }
 
@@ -184,7 +184,7 @@ func (w *waiter) wait(reason string, needsPods bool) {
 // the next start repeats everything. With hasWriters the replica takes no writes meanwhile, since the file would lack them.
 func (w *waiter) fetch(a health.Access, holder *server, hasWriters bool) error {
 	host := holder.host
-	w.tell("this pod has no data, and fetches those of "+host, false)
+	w.report("this pod has no data, and fetches those of "+host, false)
 	name := w.Config.String("dbfilename")
 	temp := "temp-fetched-" + name
 	defer os.Remove(temp)

@@ -86,12 +86,12 @@ func (h *standIn) askOwn() nodeinfo.Status { return askServer(h.note.Access, h.n
 // ask returns INFO of the stand-in, zero if the stand-in does not answer.
 func (h *standIn) ask() nodeinfo.Status { return askServer(h.access, h.host(0)).info }
 
-func (h *standIn) tell(words ...string) error { return send(h.access, h.host(0), words...) }
+func (h *standIn) send(words ...string) error { return send(h.access, h.host(0), words...) }
 
 // changeRole sends REPLICAOF to the stand-in, if it still is as it was seen.
 func (h *standIn) changeRole(seen nodeinfo.Status, host, port string) error {
 	s := server{h.host(0), seen}
-	return s.change(h.access, func() error { return h.tell("REPLICAOF", host, port) })
+	return s.change(h.access, func() error { return h.send("REPLICAOF", host, port) })
 }
 
 // awaited reports whether a stand-in that has not answered since some time is still waited for. A stand-in that runs and refuses
@@ -203,7 +203,7 @@ func (h *standIn) takeBack(ending context.Context) bool {
 		case moveSwap:
 			err = swap(h.access.At(h.host(0)), client.Address(h.address, h.note.Port)).Order()
 		case moveAbort:
-			err = h.tell("FAILOVER", "ABORT")
+			err = h.send("FAILOVER", "ABORT")
 		case movePromote:
 			err = h.changeRole(other, "NO", "ONE")
 		case moveLead:

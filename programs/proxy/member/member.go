@@ -150,7 +150,7 @@ func (m *Member) Start() {
 
 // askDashboard asks the dashboard to add the proxy, until it does.
 func (m *Member) askDashboard() {
-	for told := ""; ; {
+	for logged := ""; ; {
 		dashboard, err := m.findDashboard()
 		if err == nil {
 			err = dashboard.Online(m.ctx, m.model.Product, m.model.Admin)
@@ -158,9 +158,9 @@ func (m *Member) askDashboard() {
 		if err == nil || m.ctx.Err() != nil {
 			return
 		}
-		if err.Error() != told {
-			told = err.Error()
-			m.Log.Warningf("The proxy has not been added, and keeps asking: %s", told)
+		if err.Error() != logged {
+			logged = err.Error()
+			m.Log.Warningf("The proxy has not been added, and keeps asking: %s", logged)
 		}
 		process.Pause(m.ctx, time.Second)
 	}

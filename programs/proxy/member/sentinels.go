@@ -106,7 +106,7 @@ func dialer(password string) func(ctx context.Context, address string) (*client.
 
 // switchMasters gives the slots of groups the masters that the Sentinels have newly named. Member.filling is held.
 func (m *Member) switchMasters(groups []int, v *topology.View) {
-	s, news := &m.sentinels, map[int]string{}
+	s, updates := &m.sentinels, map[int]string{}
 	var list []*codis.Slot
 	s.mu.Lock()
 	if s.masters == nil {
@@ -117,15 +117,15 @@ func (m *Member) switchMasters(groups []int, v *topology.View) {
 	}
 	for i, sh := range v.Shards {
 		if address := sh.Master.Address; address != "" && address != s.masters[groups[i]] {
-			s.masters[groups[i]], news[groups[i]] = address, address
+			s.masters[groups[i]], updates[groups[i]] = address, address
 		}
 	}
 	for _, old := range m.proxy.Slots() {
 		slot := *old
-		if address := news[slot.Group]; address != "" {
+		if address := updates[slot.Group]; address != "" {
 			slot.Master = address
 		}
-		if address := news[slot.FromGroup]; address != "" {
+		if address := updates[slot.FromGroup]; address != "" {
 			slot.From = address
 		}
 		if slot.Master != old.Master || slot.From != old.From {

@@ -16,8 +16,8 @@ type Placement struct {
 	Zone  string
 	Site  string // cluster-site
 
-	MaxMemory      int64
-	TellsMaxMemory bool // older versions do not
+	MaxMemory    int64
+	HasMaxMemory bool // older versions do not
 }
 
 // PlacementState is a set of bits.
@@ -43,7 +43,7 @@ func appendPlacement(b []byte, p *Placement) []byte {
 		return b
 	}
 	value := append([]byte{byte(p.State)}, p.Host+"\x00"+p.Zone+"\x00"+p.Site+"\x00"...)
-	if p.TellsMaxMemory {
+	if p.HasMaxMemory {
 		value = append(strconv.AppendInt(value, p.MaxMemory, 10), 0)
 	}
 	return appendExtension(b, extPlacement, value)
@@ -59,6 +59,6 @@ func parsePlacement(value []byte) Placement {
 		site = nil
 	}
 	p := Placement{State: PlacementState(value[0]), Host: string(host), Zone: string(zone), Site: string(site)}
-	p.MaxMemory, p.TellsMaxMemory = num.ParseInt64(limit)
+	p.MaxMemory, p.HasMaxMemory = num.ParseInt64(limit)
 	return p
 }
