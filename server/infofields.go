@@ -391,7 +391,7 @@ var kvorumFields = []field{
 	{"mem_records", func(r *report) any { return r.memory().Used[mem.KindRecord] }},
 	{"mem_blobs", func(r *report) any { return r.memory().Used[mem.KindBlob] }},
 	{"mem_tables", func(r *report) any { return r.memory().Used[mem.KindTable] }},
-	{"mem_tickets", func(r *report) any { return r.memory().Used[mem.KindTicket] }},
+	{"mem_tickets", func(r *report) any { return r.memory().Used[mem.KindTimer] }},
 	{"mem_nodes", func(r *report) any { return r.memory().Used[mem.KindNode] }},
 	{"mem_other", func(r *report) any { return r.memory().Used[mem.KindOther] }},
 	{"mem_span_pages", func(r *report) any { return r.memory().Spans }},

@@ -40,7 +40,7 @@ func (r *report) databases() []dbStats {
 	r.exclusive(func() {
 		for i := range r.dbs {
 			db := ks.DB(i)
-			r.dbs[i] = dbStats{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Tickets(), timed: db.TimedLen()}
+			r.dbs[i] = dbStats{keys: db.UserLen(), volatile: db.VolatileLen(), tickets: db.Timers(), timed: db.TimedLen()}
 		}
 	})
 	for i := range r.dbs {

@@ -188,7 +188,7 @@ func (p *agingPair) read(gauges *pairGauges, background func(*enginetest.Server)
 		background(s)
 		g.bytes.value, g.timers.value = ks.UsedBytes(), 0
 		for db := range ks.DBCount() {
-			g.timers.value += ks.DB(db).Tickets()
+			g.timers.value += ks.DB(db).Timers()
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 // dbMemory is the memory of a database besides its records.
 type dbMemory struct {
-	index           int
-	keys            int64
-	tables, tickets int64
+	index          int
+	keys           int64
+	tables, timers int64
 }
 
 // passShards is the number of shards that are looked at in one slice.
@@ -31,7 +31,7 @@ func databaseMemory(ks *keyspace.Keyspace, pass command.Pass) (list []dbMemory) 
 		for shard := 0; shard < keyspace.ShardCount; shard += passShards {
 			pass.Enter()
 			if shard == 0 {
-				d.keys, d.tickets = db.Len(), db.TicketBytes()
+				d.keys, d.timers = db.Len(), db.TimerBytes()
 			}
 			d.tables += db.TableBytes(shard, passShards)
 			pass.Leave()
@@ -99,9 +99,9 @@ func writeMemoryStats(w *resp.Writer, m command.Memory, dbs []dbMemory) {
 		w.BulkString(fmt.Sprintf("db.%d", db.index))
 		w.Map(3)
 		number("overhead.hashtable.main", db.tables)
-		number("overhead.hashtable.expires", db.tickets)
+		number("overhead.hashtable.expires", db.timers)
 		number("overhead.hashtable.slot-to-keys", 0)
-		overhead += db.tables + db.tickets
+		overhead += db.tables + db.timers
 		keys += db.keys
 	}
 	overhead = min(overhead, m.Used) // the memory of clients in m.Used is that of the last collection, which may be less

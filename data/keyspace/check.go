@@ -22,7 +22,7 @@ func (ks *Keyspace) MemCheck() error {
 	}
 	for _, db := range ks.dbs {
 		db.tableBlocks(add)
-		db.ticketBlocks(add)
+		db.timerBlocks(add)
 		if e := db.check(); e != nil && err == nil {
 			err = e
 		}
@@ -38,7 +38,7 @@ func (ks *Keyspace) MemCheck() error {
 	return ks.checkCompressed()
 }
 
-func (db *DB) ticketBlocks(fn func(mem.Handle)) {
+func (db *DB) timerBlocks(fn func(mem.Handle)) {
 	for i := range db.groups {
 		if w := db.groups[i].wheel; w != nil {
 			w.Blocks(fn)
@@ -61,7 +61,7 @@ func (ks *Keyspace) backlogBlocks(fn func(mem.Handle)) {
 	for _, d := range b.flushed {
 		db := &DB{ks: ks, tables: d.tables, groups: d.groups}
 		db.tableBlocks(fn)
-		db.ticketBlocks(fn)
+		db.timerBlocks(fn)
 	}
 }
 
@@ -82,7 +82,7 @@ func (ks *Keyspace) compareArenas(reach map[mem.Handle]bool) error {
 	for i := range ks.groups {
 		ks.groups[i].arena.Walk(visit)
 	}
-	ks.tickets.Walk(visit)
+	ks.timers.Walk(visit)
 	if leaked > 0 {
 		return fmt.Errorf("keyspace: %d blocks allocated but not reachable, the first at %#x, %d bytes", leaked, uint64(first), mem.BlockSize(first))
 	}
@@ -100,7 +100,7 @@ func (ks *Keyspace) Blocks() int {
 	for i := range ks.groups {
 		ks.groups[i].arena.Walk(count)
 	}
-	ks.tickets.Walk(count)
+	ks.timers.Walk(count)
 	return n
 }
 
@@ -149,9 +149,9 @@ func (db *DB) check() error {
 	}
 	for i := range db.groups {
 		g := &db.groups[i]
-		if g.keys.Load() != keys[i] || g.volatile.Load() != volatile[i] || g.tickets() != timed[i] {
+		if g.keys.Load() != keys[i] || g.volatile.Load() != volatile[i] || g.timers() != timed[i] {
 			return fmt.Errorf("keyspace: database %d group %d counts %d keys, %d volatile, %d timed; it has %d, %d, %d",
-				db.index, i, g.keys.Load(), g.volatile.Load(), g.tickets(), keys[i], volatile[i], timed[i])
+				db.index, i, g.keys.Load(), g.volatile.Load(), g.timers(), keys[i], volatile[i], timed[i])
 		}
 	}
 	return err

@@ -24,7 +24,7 @@ import (
 // not yet freed. It takes no lock and reads a cache line per arena. While others write, the sum is
 // not that of one instant.
 func (ks *Keyspace) UsedBytes() int64 {
-	sum := ks.tickets.UsedBytes()
+	sum := ks.timers.UsedBytes()
 	for i := range ks.groups {
 		sum += ks.groups[i].arena.UsedBytes()
 	}
@@ -37,7 +37,7 @@ func (ks *Keyspace) UsedBytes() int64 {
 // SpanBytes returns the bytes of the spans that the keyspace's blocks lie in, including the free
 // blocks in them. It takes no lock, like UsedBytes.
 func (ks *Keyspace) SpanBytes() int64 {
-	sum := ks.tickets.SpanBytes()
+	sum := ks.timers.SpanBytes()
 	for i := range ks.groups {
 		sum += ks.groups[i].arena.SpanBytes()
 	}
@@ -163,22 +163,22 @@ func (d *Draw) fetch(t *table.Table, i int) {
 	d.prefetch()
 }
 
-// SampleTickets is wheel.Sample for the expiry tickets of group i. It takes none if the group has more than ticketsMax.
-func (db *DB) SampleTickets(i, ticketsMax int, r uint32, dst []wheel.Ticket) int {
+// SampleTimers is wheel.Sample for the expiry tickets of group i. It takes none if the group has more than timersMax.
+func (db *DB) SampleTimers(i, timersMax int, r uint32, dst []wheel.Timer) int {
 	g := &db.groups[i]
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wheel == nil || g.wheel.Count() > ticketsMax {
+	if g.wheel == nil || g.wheel.Count() > timersMax {
 		return 0
 	}
 	return g.wheel.Sample(r, dst)
 }
 
-// FindVolatile returns the entry of a key with a TTL that matches a ticket, if there is one. The caller holds the lock of TicketShard.
-func (db *DB) FindVolatile(t wheel.Ticket) Entry {
-	for l, more := db.lookupTicket(t), true; more; more = l.next() {
+// FindVolatile returns the entry of a key with a TTL that matches a ticket, if there is one. The caller holds the lock of TimerShard.
+func (db *DB) FindVolatile(t wheel.Timer) Entry {
+	for l, more := db.lookupTimer(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
-			if h := p.Handle(); object.Load(h)&object.FlagVolatile != 0 && stampHasTick(object.TicketStamp(h), t) {
+			if h := p.Handle(); object.Load(h)&object.FlagVolatile != 0 && stampHasTick(object.TimerStamp(h), t) {
 				return Entry{h, p.Slot()}
 			}
 		}
@@ -222,12 +222,12 @@ func (db *DB) TableBytes(first, count int) (n int64) {
 	return n
 }
 
-// ticketBytes is the size of a ticket.
-const ticketBytes = 8
+// timerBytes is the size of a ticket.
+const timerBytes = 8
 
-// TicketBytes returns the memory of the database's expiry tickets, without the free places in the
+// TimerBytes returns the memory of the database's expiry tickets, without the free places in the
 // wheels' blocks.
-func (db *DB) TicketBytes() int64 { return ticketBytes * db.Tickets() }
+func (db *DB) TimerBytes() int64 { return timerBytes * db.Timers() }
 
 // FindRecord looks for the record rec among the database's keys with this hash, and returns its
 // entry and its key. The caller holds the lock of the hash's shard; rec may be the handle of a

@@ -19,46 +19,46 @@ const TickMs = 64
 //
 //	| generation 1 | tick 7 |
 const (
-	ticketTag    = 8
-	ticketShard  = 10
-	ticketBucket = 21
+	timerTag    = 8
+	timerShard  = 10
+	timerBucket = 21
 
-	generationShift = ticketTag + ticketShard + ticketBucket
+	generationShift = timerTag + timerShard + timerBucket
 	stampTickBits   = 7
 
-	ticketSlot       = 4  // bits of a slot that do not name the shard
-	ticketSlotBucket = 17 // bits of the bucket beside them
-	slotRestShift    = shardShift + ticketShard
+	timerSlot       = 4  // bits of a slot that do not name the shard
+	timerSlotBucket = 17 // bits of the bucket beside them
+	slotRestShift   = shardShift + timerShard
 )
 
 // pinnedTicks is how many ticks later a ticket fires again whose key is pinned when it is due.
 const pinnedTicks = 2
 
-// ticketHash packs the parts of a hash that a lookup needs into 39 bits.
-func (ks *Keyspace) ticketHash(hash uint64) uint64 {
+// timerHash packs the parts of a hash that a lookup needs into 39 bits.
+func (ks *Keyspace) timerHash(hash uint64) uint64 {
 	if ks.bySlot {
-		const rest = 1<<ticketSlot - 1
-		hash = hash&^(rest<<ticketSlotBucket) | hash>>slotRestShift&rest<<ticketSlotBucket
+		const rest = 1<<timerSlot - 1
+		hash = hash&^(rest<<timerSlotBucket) | hash>>slotRestShift&rest<<timerSlotBucket
 	}
-	return hash>>56<<(ticketShard+ticketBucket) |
-		uint64(ShardOf(hash))<<ticketBucket |
-		hash&(1<<ticketBucket-1)
+	return hash>>56<<(timerShard+timerBucket) |
+		uint64(ShardOf(hash))<<timerBucket |
+		hash&(1<<timerBucket-1)
 }
 
-// unpackHash is the inverse of ticketHash for all bits that a lookup uses in tables of up to
-// 1<<ticketSlotBucket buckets. In larger ones see ticketLookup.
+// unpackHash is the inverse of timerHash for all bits that a lookup uses in tables of up to
+// 1<<timerSlotBucket buckets. In larger ones see timerLookup.
 func unpackHash(t uint64) uint64 {
-	return t>>(ticketShard+ticketBucket)<<56 |
-		t>>ticketBucket&shardMask<<shardShift |
-		t>>ticketSlotBucket&(1<<ticketSlot-1)<<slotRestShift |
-		t&(1<<ticketBucket-1)
+	return t>>(timerShard+timerBucket)<<56 |
+		t>>timerBucket&shardMask<<shardShift |
+		t>>timerSlotBucket&(1<<timerSlot-1)<<slotRestShift |
+		t&(1<<timerBucket-1)
 }
 
-// keyBits returns what ticketHash returned for the key of a ticket.
-func keyBits(t wheel.Ticket) uint64 { return t.Hash() & (1<<generationShift - 1) }
+// keyBits returns what timerHash returned for the key of a ticket.
+func keyBits(t wheel.Timer) uint64 { return t.Hash() & (1<<generationShift - 1) }
 
 // generationOf returns the generation of a ticket, 0 or 1.
-func generationOf(t wheel.Ticket) uint64 { return t.Hash() >> generationShift }
+func generationOf(t wheel.Timer) uint64 { return t.Hash() >> generationShift }
 
 // stamp returns what a record stores of its valid ticket.
 func stamp(generation, tick uint64) uint8 {
@@ -66,30 +66,30 @@ func stamp(generation, tick uint64) uint8 {
 }
 
 // stampHasTick reports whether a stamp is that of the ticket t, or of a successor that the sweep has made for the same tick.
-func stampHasTick(have uint8, t wheel.Ticket) bool {
+func stampHasTick(have uint8, t wheel.Timer) bool {
 	return stamp(0, uint64(have)) == stamp(0, t.Tick())
 }
 
-// ticketLookup goes through the hashes by which the record of a ticket can be found. There is more
+// timerLookup goes through the hashes by which the record of a ticket can be found. There is more
 // than one only in tables so large that a ticket does not name the bucket.
-type ticketLookup struct {
+type timerLookup struct {
 	hash   uint64
 	bucket uint // number of low bits of the hash that the ticket has
 	end    uint64
 }
 
-func (db *DB) lookupTicket(t wheel.Ticket) ticketLookup {
-	l := ticketLookup{hash: unpackHash(keyBits(t)), bucket: ticketBucket}
+func (db *DB) lookupTimer(t wheel.Timer) timerLookup {
+	l := timerLookup{hash: unpackHash(keyBits(t)), bucket: timerBucket}
 	if db.ks.bySlot {
-		l.bucket = ticketSlotBucket
-		l.hash = l.hash&^(1<<ticketBucket-1) | l.hash&(1<<ticketSlotBucket-1)
+		l.bucket = timerSlotBucket
+		l.hash = l.hash&^(1<<timerBucket-1) | l.hash&(1<<timerSlotBucket-1)
 	}
 	l.end = l.hash&^(1<<shardShift-1) + 2*uint64(tableIn(db.tables, l.hash).Buckets()) // a table uses at most one bit more than it has buckets
 	return l
 }
 
 // next moves to the next hash and reports whether there is one.
-func (l *ticketLookup) next() bool {
+func (l *timerLookup) next() bool {
 	l.hash += 1 << l.bucket
 	return l.hash < l.end
 }
@@ -107,36 +107,36 @@ func (db *DB) setExpiry(k Key, h mem.Handle, expiry int64) {
 		g.volatile.Add(1)
 	}
 	if last := object.LastExpiry(h); last != 0 && expiry >= last {
-		object.SetExpiry(h, expiry, object.TicketStamp(h), true)
+		object.SetExpiry(h, expiry, object.TimerStamp(h), true)
 		return
 	}
-	db.addTicket(k, h, KeyExpired, expiry, tickOf(expiry))
+	db.addTimer(k, h, KeyExpired, expiry, tickOf(expiry))
 }
 
-// addTicket gives the record h of key k a new valid ticket that fires at tick: for the key, or for its fields. It stores due as
+// addTimer gives the record h of key k a new valid ticket that fires at tick: for the key, or for its fields. It stores due as
 // their due time.
-func (db *DB) addTicket(k Key, h mem.Handle, what Expired, expiry int64, tick uint64) {
+func (db *DB) addTimer(k Key, h mem.Handle, what Expired, expiry int64, tick uint64) {
 	shard := ShardOf(k.Hash)
 	g := &db.groups[shard&groupMask]
 	g.mu.Lock()
 	if g.wheel == nil {
-		g.wheel = wheel.New(db.ks.tickets, db.ks.tick.Load())
+		g.wheel = wheel.New(db.ks.timers, db.ks.tick.Load())
 	}
 	generation := g.generation()
-	setTicket(h, what, expiry, stamp(generation, tick))
-	g.wheel.Add(tick, generation<<generationShift|db.ks.ticketHash(k.Hash))
+	setTimer(h, what, expiry, stamp(generation, tick))
+	g.wheel.Add(tick, generation<<generationShift|db.ks.timerHash(k.Hash))
 	if g.needsAssist() {
 		db.assistSweep(g, shard)
 	}
 	g.mu.Unlock()
 }
 
-// setTicket stores the due time of a key or of its fields, and the stamp of their valid ticket.
-func setTicket(h mem.Handle, what Expired, expiry int64, stamp uint8) {
+// setTimer stores the due time of a key or of its fields, and the stamp of their valid ticket.
+func setTimer(h mem.Handle, what Expired, expiry int64, stamp uint8) {
 	if what == KeyExpired {
 		object.SetExpiry(h, expiry, stamp, true)
 	} else {
-		object.SetFieldTicket(h, expiry, stamp)
+		object.SetFieldTimer(h, expiry, stamp)
 	}
 }
 
@@ -196,7 +196,7 @@ func (ks *Keyspace) AdvanceClock(nowMs int64) { ks.tick.Store(uint64(nowMs) / Ti
 // TakeExpired takes tickets that are due at nowMs out of the wheel of one group (0 .. GroupCount-1) of the
 // database, at most len(dst). It returns their number, and for how many milliseconds the oldest
 // ticket of the wheel has been due. Each ticket must be handed to Fire.
-func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Ticket) (n int, lagMs int64) {
+func (db *DB) TakeExpired(i int, nowMs int64, dst []wheel.Timer) (n int, lagMs int64) {
 	g := &db.groups[i]
 	g.mu.Lock()
 	if g.wheel != nil {
@@ -223,18 +223,18 @@ func (db *DB) ExpiryRest(nowMs, limitMs int64) int64 {
 	return limitMs
 }
 
-// TicketShard returns the shard whose lock Fire needs for a ticket.
-func TicketShard(t wheel.Ticket) int { return ShardOf(unpackHash(keyBits(t))) }
+// TimerShard returns the shard whose lock Fire needs for a ticket.
+func TimerShard(t wheel.Timer) int { return ShardOf(unpackHash(keyBits(t))) }
 
-// TicketHash returns the part of the key's hash that a ticket carries: enough for Hint.
-func TicketHash(t wheel.Ticket) uint64 { return unpackHash(keyBits(t)) }
+// TimerHash returns the part of the key's hash that a ticket carries: enough for Hint.
+func TimerHash(t wheel.Timer) uint64 { return unpackHash(keyBits(t)) }
 
 // Fire looks up the key of a due ticket and says what is due at nowMs. After KeyExpired the caller
 // deletes the key. After FieldsExpired it removes fields that are due from the key's hash, and calls
 // RescheduleFields unless no field is left. After NothingExpired there is nothing to do: Fire has
 // renewed the ticket if the key still needs one.
-func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, expired Expired) {
-	for l, more := db.lookupTicket(t), true; more; more = l.next() {
+func (db *DB) Fire(t wheel.Timer, nowMs int64) (e Entry, k Key, expired Expired) {
+	for l, more := db.lookupTimer(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
 			h := p.Handle()
 			ofKey, ofFields := countsOn(h, t)
@@ -243,7 +243,7 @@ func (db *DB) Fire(t wheel.Ticket, nowMs int64) (e Entry, k Key, expired Expired
 			}
 			key := object.Key(h)
 			full := db.ks.Hash(key)
-			if db.ks.ticketHash(full) != keyBits(t) {
+			if db.ks.timerHash(full) != keyBits(t) {
 				continue
 			}
 			k = Key{key, full}
@@ -271,11 +271,11 @@ const (
 
 // countsOn reports whether the record h needs the ticket t for its key (ofKey), or for the fields
 // of its hash (ofFields). The ticket of another key may look the same.
-func countsOn(h mem.Handle, t wheel.Ticket) (ofKey, ofFields bool) {
+func countsOn(h mem.Handle, t wheel.Timer) (ofKey, ofFields bool) {
 	d, want := object.Load(h), stamp(generationOf(t), t.Tick())
-	ofKey = d&object.FlagExpiry != 0 && object.TicketStamp(h) == want
-	if d.Ticketed() {
-		expiry, have := object.FieldTicket(h)
+	ofKey = d&object.FlagExpiry != 0 && object.TimerStamp(h) == want
+	if d.HasFieldTimer() {
+		expiry, have := object.FieldTimer(h)
 		ofFields = expiry != 0 && have == want
 	}
 	return ofKey, ofFields
@@ -296,15 +296,15 @@ func (db *DB) fireKey(k Key, h mem.Handle, nowMs int64) bool {
 		}
 		tick = tickOf(nowMs) + pinnedTicks
 	}
-	db.addTicket(k, h, KeyExpired, expiry, tick)
+	db.addTimer(k, h, KeyExpired, expiry, tick)
 	return false
 }
 
-// Tickets returns the number of tickets of the database, including stale ones that Sweep has not
+// Timers returns the number of tickets of the database, including stale ones that Sweep has not
 // yet removed.
-func (db *DB) Tickets() int64 {
+func (db *DB) Timers() int64 {
 	n := int64(0)
-	if db.ks.tickets.UsedBytes() == 0 {
+	if db.ks.timers.UsedBytes() == 0 {
 		return n // no database has any
 	}
 	for i := range db.groups {

@@ -20,31 +20,31 @@ import (
 // it includes CountStream.
 func (db *DB) ScheduleFields(k Key, rec mem.Handle) {
 	d := object.Load(rec)
-	if !d.Ticketed() {
+	if !d.HasFieldTimer() {
 		return
 	}
 	if d.Type() == object.Stream {
 		db.CountStream(k, rec)
 	}
 	expiry := object.NextFieldExpiry(rec)
-	last, _ := object.FieldTicket(rec)
+	last, _ := object.FieldTimer(rec)
 	if expiry < 0 || last != 0 && expiry >= last {
 		return
 	}
 	if last == 0 {
-		db.groups[ShardOf(k.Hash)&groupMask].countTicket(rec, 1)
+		db.groups[ShardOf(k.Hash)&groupMask].countTimer(rec, 1)
 	}
-	db.addTicket(k, rec, FieldsExpired, expiry, tickOf(expiry))
+	db.addTimer(k, rec, FieldsExpired, expiry, tickOf(expiry))
 }
 
 // RescheduleFields is ScheduleFields for a hash whose field ticket has fired.
 func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
 	if expiry := object.NextFieldExpiry(rec); expiry >= 0 {
-		db.addTicket(k, rec, FieldsExpired, expiry, tickOf(expiry))
+		db.addTimer(k, rec, FieldsExpired, expiry, tickOf(expiry))
 		return
 	}
 	db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
-	object.SetFieldTicket(rec, 0, 0)
+	object.SetFieldTimer(rec, 0, 0)
 }
 
 // FieldsPersisted is called when a command has taken TTLs of fields away: a hash without any no longer counts as timed, so
@@ -52,7 +52,7 @@ func (db *DB) RescheduleFields(k Key, rec mem.Handle) {
 func (db *DB) FieldsPersisted(k Key, rec mem.Handle) {
 	if object.NextFieldExpiry(rec) < 0 {
 		db.groups[ShardOf(k.Hash)&groupMask].forgetFields(rec)
-		object.SetFieldTicket(rec, 0, 0)
+		object.SetFieldTimer(rec, 0, 0)
 	}
 }
 
@@ -64,7 +64,7 @@ func (db *DB) fireFields(k Key, h mem.Handle, nowMs int64) bool {
 	case expiry < 0 || nowMs <= expiry:
 		db.RescheduleFields(k, h)
 	case db.ks.Pins.Has(k), db.ks.Hides(k.Hash):
-		db.addTicket(k, h, FieldsExpired, expiry, tickOf(nowMs)+pinnedTicks)
+		db.addTimer(k, h, FieldsExpired, expiry, tickOf(nowMs)+pinnedTicks)
 	default:
 		return true
 	}
@@ -112,12 +112,12 @@ func (db *DB) NewerStreams() int64 {
 
 // forgetFields takes a record that has no field ticket any more out of the count of these.
 func (g *dbGroup) forgetFields(rec mem.Handle) {
-	if expiry, _ := object.FieldTicket(rec); expiry != 0 {
-		g.countTicket(rec, -1)
+	if expiry, _ := object.FieldTimer(rec); expiry != 0 {
+		g.countTimer(rec, -1)
 	}
 }
 
-func (g *dbGroup) countTicket(rec mem.Handle, change int64) {
+func (g *dbGroup) countTimer(rec mem.Handle, change int64) {
 	count := &g.timed
 	if object.Load(rec).Type() == object.Stream {
 		count = &g.streams
@@ -125,13 +125,13 @@ func (g *dbGroup) countTicket(rec mem.Handle, change int64) {
 	count.Add(change)
 }
 
-// tickets returns the number of records with a field ticket.
-func (g *dbGroup) tickets() int64 { return g.timed.Load() + g.streams.Load() }
+// timers returns the number of records with a field ticket.
+func (g *dbGroup) timers() int64 { return g.timed.Load() + g.streams.Load() }
 
-// HasFieldTickets reports whether any hash or stream has a field ticket.
-func (db *DB) HasFieldTickets() bool {
+// HasFieldTimers reports whether any hash or stream has a field ticket.
+func (db *DB) HasFieldTimers() bool {
 	for i := range db.groups {
-		if db.groups[i].tickets() > 0 {
+		if db.groups[i].timers() > 0 {
 			return true
 		}
 	}
@@ -151,10 +151,10 @@ func (db *DB) TimedLen() int64 {
 // checkFields checks that the field ticket of a hash is due no later than the next field, and
 // returns 1 if the hash has such a ticket.
 func checkFields(h mem.Handle) (timed int64, err error) {
-	if !object.Load(h).Ticketed() {
+	if !object.Load(h).HasFieldTimer() {
 		return 0, nil
 	}
-	last, _ := object.FieldTicket(h)
+	last, _ := object.FieldTimer(h)
 	if expiry := object.NextFieldExpiry(h); expiry >= 0 && (last == 0 || expiry < last) {
 		return 0, fmt.Errorf("keyspace: a field of %q is due at %d, its ticket at %d", object.Key(h), expiry, last)
 	}

@@ -102,9 +102,9 @@ func TestCompactionMovesTimedHashes(t *testing.T) {
 	c.verify()
 }
 
-// TestRefreshedFieldsNeedNoTickets: a session whose field is set and gets a TTL at
+// TestRefreshedFieldsNeedNoTimers: a session whose field is set and gets a TTL at
 // each request keeps one ticket, and so does one whose field expires ever later.
-func TestRefreshedFieldsNeedNoTickets(t *testing.T) {
+func TestRefreshedFieldsNeedNoTimers(t *testing.T) {
 	ks := New(1)
 	defer ks.Close()
 	db := ks.DB(0)
@@ -119,7 +119,7 @@ func TestRefreshedFieldsNeedNoTickets(t *testing.T) {
 			db.ScheduleFields(k, e.Rec)
 		}
 	}
-	if n := db.Tickets(); n != 1 {
+	if n := db.Timers(); n != 1 {
 		t.Errorf("%d tickets", n)
 	}
 	if n := db.TimedLen(); n != 1 {
@@ -134,9 +134,9 @@ func TestRefreshedFieldsNeedNoTickets(t *testing.T) {
 	}
 }
 
-// TestSweepSparesFieldTickets: tickets of hashes that are gone are dropped, and a ticket that
+// TestSweepSparesFieldTimers: tickets of hashes that are gone are dropped, and a ticket that
 // fields need is kept and fires.
-func TestSweepSparesFieldTickets(t *testing.T) {
+func TestSweepSparesFieldTimers(t *testing.T) {
 	const keys = 2000
 	ks := New(1)
 	defer ks.Close()
@@ -159,7 +159,7 @@ func TestSweepSparesFieldTickets(t *testing.T) {
 			}
 		}
 	}
-	if n := db.Tickets(); n < keys/10 || n > 2*keys/10+GroupCount {
+	if n := db.Timers(); n < keys/10 || n > 2*keys/10+GroupCount {
 		t.Errorf("%d tickets, %d hashes", n, db.TimedLen())
 	}
 	fired := 0
@@ -179,11 +179,11 @@ func TestSweepSparesFieldTickets(t *testing.T) {
 
 // fireAll fires all tickets that are due.
 func (db *DB) fireAll(nowMs int64, fn func(Key, Entry, Expired)) {
-	var tickets [32]wheel.Ticket
+	var timers [32]wheel.Timer
 	for g := range GroupCount {
-		for n, lag := db.TakeExpired(g, nowMs, tickets[:]); n > 0 || lag > 0; n, lag = db.TakeExpired(g, nowMs, tickets[:]) {
-			for _, ticket := range tickets[:n] {
-				e, k, expired := db.Fire(ticket, nowMs)
+		for n, lag := db.TakeExpired(g, nowMs, timers[:]); n > 0 || lag > 0; n, lag = db.TakeExpired(g, nowMs, timers[:]) {
+			for _, timer := range timers[:n] {
+				e, k, expired := db.Fire(timer, nowMs)
 				fn(k, e, expired)
 			}
 		}

@@ -93,8 +93,8 @@ type Keyspace struct {
 	groups  []group
 	dbs     []*DB
 
-	tickets *mem.Arena    // blocks of all wheels
-	tick    atomic.Uint64 // the present time in ticks, for new wheels
+	timers *mem.Arena    // blocks of all wheels
+	tick   atomic.Uint64 // the present time in ticks, for new wheels
 
 	waits    atomic.Int64 // clients that wait for keys
 	needMore atomic.Int64 // clients that will need more keys (Wait.More), plus the pins of all shards
@@ -154,7 +154,7 @@ func newKeyspace(databases int, bySlot bool) *Keyspace {
 		shards:  make([]Shard, ShardCount),
 		filters: make([]waitFilter, ShardCount),
 		groups:  make([]group, GroupCount),
-		tickets: mem.NewArena(),
+		timers:  mem.NewArena(),
 	}
 	ks.Pins.init(ks)
 	ks.backlog.init()
@@ -389,7 +389,7 @@ func (db *DB) unlink(k Key, e Entry) {
 	if d&object.FlagVolatile != 0 {
 		g.volatile.Add(-1)
 	}
-	if d.Ticketed() {
+	if d.HasFieldTimer() {
 		g.forget(e.Rec)
 	}
 	tableIn(db.tables, k.Hash).Delete(db.ks.arenaOf(shard), k.Hash, e.slot, db.ks)
@@ -471,7 +471,7 @@ func (ks *Keyspace) Close() {
 	for i := range ks.groups {
 		ks.groups[i].arena.Close()
 	}
-	ks.tickets.Close()
+	ks.timers.Close()
 }
 
 // KeyIn returns a key without a name that belongs to shard i, to lock the shard by.

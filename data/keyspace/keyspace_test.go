@@ -150,19 +150,19 @@ func (w *world) transfer(from int, src string, to int, dst string, move bool) {
 func (w *world) pass(ms int64) {
 	w.now += ms
 	w.ks.AdvanceClock(w.now)
-	var tickets [7]wheel.Ticket
+	var timers [7]wheel.Timer
 	for i := range w.ks.DBCount() {
 		db := w.ks.DB(i)
 		for g := range GroupCount {
 			for {
-				n, _ := db.TakeExpired(g, w.now, tickets[:])
-				for _, ticket := range tickets[:n] {
-					w.ks.Lock(TicketShard(ticket))
-					if e, k, expired := db.Fire(ticket, w.now); expired == KeyExpired {
+				n, _ := db.TakeExpired(g, w.now, timers[:])
+				for _, timer := range timers[:n] {
+					w.ks.Lock(TimerShard(timer))
+					if e, k, expired := db.Fire(timer, w.now); expired == KeyExpired {
 						delete(w.model[i], string(k.Bytes))
 						db.Delete(k, e)
 					}
-					w.ks.Unlock(TicketShard(ticket))
+					w.ks.Unlock(TimerShard(timer))
 				}
 				if n == 0 {
 					break
@@ -288,13 +288,13 @@ func testRandomOperationsEqualModel(t *testing.T) {
 	}
 }
 
-// TestTicketsStayFew repeats the patterns that leave tickets behind.
-func TestTicketsStayFew(t *testing.T) {
+// TestTimersStayFew repeats the patterns that leave tickets behind.
+func TestTimersStayFew(t *testing.T) {
 	need.Long(t)
-	inBothForms(t, testTicketsStayFew)
+	inBothForms(t, testTimersStayFew)
 }
 
-func testTicketsStayFew(t *testing.T) {
+func testTimersStayFew(t *testing.T) {
 	patterns := map[string]func(w *world, name string, i int){
 		"refresh": func(w *world, name string, i int) { w.set(0, name, "v", TTL(w.now+3_600_000)) },
 		"set then expire": func(w *world, name string, i int) {
@@ -324,7 +324,7 @@ func testTicketsStayFew(t *testing.T) {
 			}
 			w.pass(1)
 			w.check()
-			if n := w.ks.DB(0).Tickets(); n > GroupCount*(staleMin+200) {
+			if n := w.ks.DB(0).Timers(); n > GroupCount*(staleMin+200) {
 				t.Errorf("%d tickets for 50 keys", n)
 			}
 		})
@@ -385,11 +385,11 @@ func TestExpiryTellsWatchers(t *testing.T) {
 	db.SetString(k, Entry{}, []byte("v"), 1000, 1)
 	db.Watch(k, &w, 0)
 	ks.Unlock(shard)
-	var tickets [4]wheel.Ticket
-	n, _ := db.TakeExpired(shard&groupMask, 1000+3*TickMs, tickets[:])
-	for _, ticket := range tickets[:n] {
+	var timers [4]wheel.Timer
+	n, _ := db.TakeExpired(shard&groupMask, 1000+3*TickMs, timers[:])
+	for _, timer := range timers[:n] {
 		ks.Lock(shard)
-		if e, found, expired := db.Fire(ticket, 1000+3*TickMs); expired == KeyExpired {
+		if e, found, expired := db.Fire(timer, 1000+3*TickMs); expired == KeyExpired {
 			db.Delete(found, e)
 		}
 		ks.Unlock(shard)
@@ -485,16 +485,16 @@ func TestWorkersOnSharedShards(t *testing.T) {
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		var tickets [16]wheel.Ticket
+		var timers [16]wheel.Timer
 		for i := range 300 {
 			db := ks.DB(i % 2)
-			n, _ := db.TakeExpired(i%GroupCount, now+1000, tickets[:])
-			for _, ticket := range tickets[:n] {
-				ks.Lock(TicketShard(ticket))
-				if e, k, expired := db.Fire(ticket, now+1000); expired == KeyExpired {
+			n, _ := db.TakeExpired(i%GroupCount, now+1000, timers[:])
+			for _, timer := range timers[:n] {
+				ks.Lock(TimerShard(timer))
+				if e, k, expired := db.Fire(timer, now+1000); expired == KeyExpired {
 					db.Delete(k, e)
 				}
-				ks.Unlock(TicketShard(ticket))
+				ks.Unlock(TimerShard(timer))
 			}
 			db.Sweep(i%GroupCount, 10)
 			if ks.CompactBegin(1) {

@@ -29,10 +29,10 @@ const (
 	// assistPiecesMax bounds the search for so many tickets while most shards are locked, as by a large transaction.
 	assistPiecesMax = 32
 
-	// pieceTickets is the budget of a piece of the sweep. The wheel may exceed it by a block.
-	pieceTickets = 64
+	// pieceTimers is the budget of a piece of the sweep. The wheel may exceed it by a block.
+	pieceTimers = 64
 	// renewalsMax is the room for the new tickets of a piece. A ticket for whose successor there is no room is skipped.
-	renewalsMax = 3 * pieceTickets
+	renewalsMax = 3 * pieceTimers
 
 	noShard = -1
 )
@@ -40,21 +40,21 @@ const (
 // generation returns the generation of new tickets. The caller holds g.mu, and the group has a wheel.
 func (g *dbGroup) generation() uint64 { return g.wheel.Passes() & 1 }
 
-// hasMoreTickets reports whether the wheel has more than factor tickets for each one that is needed, plus extra.
-func (g *dbGroup) hasMoreTickets(factor, extra int64) bool {
-	return int64(g.wheel.Count()) > factor*(g.volatile.Load()+g.tickets())+extra
+// hasMoreTimers reports whether the wheel has more than factor tickets for each one that is needed, plus extra.
+func (g *dbGroup) hasMoreTimers(factor, extra int64) bool {
+	return int64(g.wheel.Count()) > factor*(g.volatile.Load()+g.timers())+extra
 }
 
 // needsAssist reports whether the caller, who has just added a ticket, must call assistSweep.
 func (g *dbGroup) needsAssist() bool {
-	return g.wheel.Count()%assistEvery == 0 && g.hasMoreTickets(assistFactor, assistMin)
+	return g.wheel.Count()%assistEvery == 0 && g.hasMoreTimers(assistFactor, assistMin)
 }
 
 // assistSweep does a writer's share of the sweep. The caller holds g.mu and the lock of shard.
 func (db *DB) assistSweep(g *dbGroup, shard int) {
-	s := ticketSweep{db: db, group: g, held: shard}
+	s := timerSweep{db: db, group: g, held: shard}
 	for range assistPiecesMax {
-		if s.piece(pieceTickets) || s.lookups >= assistLookups {
+		if s.piece(pieceTimers) || s.lookups >= assistLookups {
 			return
 		}
 	}
@@ -69,20 +69,20 @@ func (db *DB) SweepBeyond(i, budget int, tolerated int64) (more bool) {
 	g := &db.groups[i]
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.wheel == nil || !g.hasMoreTickets(sweepFactor, tolerated) {
+	if g.wheel == nil || !g.hasMoreTimers(sweepFactor, tolerated) {
 		return false
 	}
-	s := ticketSweep{db: db, group: g, held: noShard}
-	for ; budget > 0; budget -= pieceTickets {
-		if s.piece(min(budget, pieceTickets)) {
+	s := timerSweep{db: db, group: g, held: noShard}
+	for ; budget > 0; budget -= pieceTimers {
+		if s.piece(min(budget, pieceTimers)) {
 			return false
 		}
 	}
 	return true
 }
 
-// ticketSweep is the state of one goroutine's work on a pass, under the group's lock.
-type ticketSweep struct {
+// timerSweep is the state of one goroutine's work on a pass, under the group's lock.
+type timerSweep struct {
 	db         *DB
 	group      *dbGroup
 	held       int    // the shard that the caller has locked, or noShard
@@ -95,7 +95,7 @@ type ticketSweep struct {
 }
 
 // piece sweeps about budget tickets, and reports whether the pass is done.
-func (s *ticketSweep) piece(budget int) (done bool) {
+func (s *timerSweep) piece(budget int) (done bool) {
 	w := s.group.wheel
 	w.BeginPass()
 	s.generation = s.group.generation()
@@ -109,11 +109,11 @@ func (s *ticketSweep) piece(budget int) (done bool) {
 
 // keep reports whether a ticket stays in the wheel. The group's lock comes after the shards' in the lock order, so keep must not wait for
 // a shard: it skips a ticket whose shard is locked.
-func (s *ticketSweep) keep(t wheel.Ticket) bool {
+func (s *timerSweep) keep(t wheel.Timer) bool {
 	if generationOf(t) == s.generation {
 		return true
 	}
-	shard := TicketShard(t)
+	shard := TimerShard(t)
 	if shard == s.held {
 		return !s.replace(t)
 	}
@@ -128,14 +128,14 @@ func (s *ticketSweep) keep(t wheel.Ticket) bool {
 
 // replace gives a new ticket to each record that counts on t, and reports whether none counts on it any more. There can be several, since
 // a ticket has only a part of the hash.
-func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
+func (s *timerSweep) replace(t wheel.Timer) (replaced bool) {
 	db := s.db
 	s.lookups++
-	for l, more := db.lookupTicket(t), true; more; more = l.next() {
+	for l, more := db.lookupTimer(t), true; more; more = l.next() {
 		for p := tableIn(db.tables, l.hash).Probe(l.hash); p.Next(); {
 			h := p.Handle()
 			ofKey, ofFields := countsOn(h, t)
-			if !ofKey && !ofFields || db.ks.ticketHash(db.ks.HashOf(h)) != keyBits(t) {
+			if !ofKey && !ofFields || db.ks.timerHash(db.ks.HashOf(h)) != keyBits(t) {
 				continue
 			}
 			if s.renewed+2 > renewalsMax {
@@ -147,7 +147,7 @@ func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
 				object.SetExpiry(h, 0, 0, false) // the key has lost its TTL, and now its ticket
 			}
 			if ofFields {
-				expiry, _ := object.FieldTicket(h)
+				expiry, _ := object.FieldTimer(h)
 				s.renew(t, h, FieldsExpired, expiry)
 			}
 		}
@@ -157,9 +157,9 @@ func (s *ticketSweep) replace(t wheel.Ticket) (replaced bool) {
 
 // renew gives the record h a new ticket in place of old. Its tick comes from the record, since old may be a stale ticket with the
 // same stamp and a later tick.
-func (s *ticketSweep) renew(old wheel.Ticket, h mem.Handle, what Expired, expiry int64) {
+func (s *timerSweep) renew(old wheel.Timer, h mem.Handle, what Expired, expiry int64) {
 	r := &s.renewals[s.renewed]
 	s.renewed++
 	r.tick, r.hash = tickOf(expiry), s.generation<<generationShift|keyBits(old)
-	setTicket(h, what, expiry, stamp(s.generation, r.tick))
+	setTimer(h, what, expiry, stamp(s.generation, r.tick))
 }

@@ -22,10 +22,10 @@ func (w *world) sweepAll() {
 	db := w.ks.DB(0)
 	for i := range db.groups {
 		for range 3 { // the end of a pass that was under way, and both generations
-			for db.Sweep(i, pieceTickets) {
+			for db.Sweep(i, pieceTimers) {
 			}
 		}
-		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTickets(sweepFactor, staleMin) {
+		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTimers(sweepFactor, staleMin) {
 			w.t.Fatalf("group %d keeps %d tickets for %d keys, and would be swept forever", i, g.wheel.Count(), g.keys.Load())
 		}
 	}
@@ -36,16 +36,16 @@ func (w *world) checkAssistBound() {
 	w.t.Helper()
 	db := w.ks.DB(0)
 	for i := range db.groups {
-		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTickets(assistFactor, 3*assistMin) {
+		if g := &db.groups[i]; g.wheel != nil && g.hasMoreTimers(assistFactor, 3*assistMin) {
 			w.t.Fatalf("group %d has %d tickets for %d keys", i, g.wheel.Count(), g.keys.Load())
 		}
 	}
 }
 
-// TestWritersBoundTheTickets: the tickets of rewritten keys stay few without any background work, and each key still expires on time.
-func TestWritersBoundTheTickets(t *testing.T) { inBothForms(t, testWritersBoundTheTickets) }
+// TestWritersBoundTheTimers: the tickets of rewritten keys stay few without any background work, and each key still expires on time.
+func TestWritersBoundTheTimers(t *testing.T) { inBothForms(t, testWritersBoundTheTimers) }
 
-func testWritersBoundTheTickets(t *testing.T) {
+func testWritersBoundTheTimers(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	recreate := func(w *world, name string, expiry int64) {
 		w.delete(0, name)
@@ -83,8 +83,8 @@ func testWritersBoundTheTickets(t *testing.T) {
 	}
 }
 
-// TestFieldTicketsStayFewInATransaction: the bound also holds for the tickets of fields, and while the writer has locked all shards.
-func TestFieldTicketsStayFewInATransaction(t *testing.T) {
+// TestFieldTimersStayFewInATransaction: the bound also holds for the tickets of fields, and while the writer has locked all shards.
+func TestFieldTimersStayFewInATransaction(t *testing.T) {
 	const keys = 1000 // in most shards
 	w := newWorld(t, 1)
 	db := w.ks.DB(0)
@@ -106,7 +106,7 @@ func TestFieldTicketsStayFewInATransaction(t *testing.T) {
 	for i := range ShardCount {
 		w.ks.Unlock(i)
 	}
-	if n := db.Tickets(); n > 2*(assistFactor*keys+GroupCount*assistMin) {
+	if n := db.Timers(); n > 2*(assistFactor*keys+GroupCount*assistMin) {
 		t.Errorf("%d tickets for %d hashes", n, keys)
 	}
 	w.sweepAll()
@@ -120,8 +120,8 @@ func TestFieldTicketsStayFewInATransaction(t *testing.T) {
 	}
 }
 
-// TestSweepDropsTicketsOfPersistedKeys: keys that have lost their TTLs do not keep the sweep busy, and can get TTLs again.
-func TestSweepDropsTicketsOfPersistedKeys(t *testing.T) {
+// TestSweepDropsTimersOfPersistedKeys: keys that have lost their TTLs do not keep the sweep busy, and can get TTLs again.
+func TestSweepDropsTimersOfPersistedKeys(t *testing.T) {
 	const keys = 4 * GroupCount * staleMin
 	w := newWorld(t, 1)
 	for i := range keys {

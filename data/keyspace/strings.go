@@ -96,7 +96,7 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 	object.WriteString(a, h, k.Bytes, value, enc, n, d.Access(), expiry)
 	copyExpiry(h, old)
 	e.slot.Replace(h)
-	if d.Ticketed() {
+	if d.HasFieldTimer() {
 		db.groups[ShardOf(k.Hash)&groupMask].forget(old)
 	}
 	db.ks.release(old)
@@ -108,7 +108,7 @@ func (db *DB) replaceString(k Key, e Entry, value []byte, enc object.Encoding, n
 func copyExpiry(h, old mem.Handle) {
 	d := object.Load(old)
 	if d&object.FlagExpiry != 0 {
-		object.SetExpiry(h, object.LastExpiry(old), object.TicketStamp(old), d&object.FlagVolatile != 0)
+		object.SetExpiry(h, object.LastExpiry(old), object.TimerStamp(old), d&object.FlagVolatile != 0)
 	}
 }
 
@@ -187,7 +187,7 @@ func (db *DB) Publish(k Key, e Entry, draft mem.Handle) Entry {
 		old := e.Rec
 		copyExpiry(draft, old)
 		e.slot.Replace(draft)
-		if object.Load(old).Ticketed() {
+		if object.Load(old).HasFieldTimer() {
 			db.groups[ShardOf(k.Hash)&groupMask].forget(old)
 		}
 		db.ks.release(old)
@@ -232,8 +232,8 @@ func (db *DB) Place(k Key, h mem.Handle, expiry int64, access uint32) {
 	if expiry >= 0 {
 		db.setExpiry(k, h, expiry)
 	}
-	if object.Load(h).Ticketed() {
-		object.SetFieldTicket(h, 0, 0) // the old field ticket carries the hash of another key
+	if object.Load(h).HasFieldTimer() {
+		object.SetFieldTimer(h, 0, 0) // the old field ticket carries the hash of another key
 		db.ScheduleFields(k, h)
 	}
 	db.modified(k)

@@ -48,8 +48,8 @@ func TestMisuseIsFoundInAllBuilds(t *testing.T) {
 		a.Stats()
 		other.Stats()
 	}
-	if KindTicket.String() != "ticket" || KindCount.String() != "unknown" {
-		t.Errorf("kinds are called %v, %v", KindTicket, KindCount)
+	if KindTimer.String() != "ticket" || KindCount.String() != "unknown" {
+		t.Errorf("kinds are called %v, %v", KindTimer, KindCount)
 	}
 }
 

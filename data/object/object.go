@@ -159,9 +159,9 @@ func LastExpiry(h mem.Handle) int64 {
 	return int64(mem.Load64(h, headerSize) & ExpiryMax)
 }
 
-// TicketStamp returns the 8 bits by which the record knows its valid ticket. The record must
+// TimerStamp returns the 8 bits by which the record knows its valid ticket. The record must
 // have an expiry field.
-func TicketStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> expiryBits) }
+func TimerStamp(h mem.Handle) uint8 { return uint8(mem.Load64(h, headerSize) >> expiryBits) }
 
 // SetExpiry writes the expiry field, which must be present. volatile is true if the key has a
 // TTL, false if it only has a ticket in the wheel.

@@ -40,8 +40,8 @@ const (
 	StreamDeletedAt   = StreamLastAt + 16
 	StreamAddedAt     = StreamDeletedAt + 16
 	StreamProducersAt = StreamAddedAt + 8
-	streamTicketAt    = StreamProducersAt + 8
-	streamIndexAt     = streamTicketAt + 8
+	streamTimerAt     = StreamProducersAt + 8
+	streamIndexAt     = streamTimerAt + 8
 	streamCountedAt   = streamIndexAt + 7 // a handle leaves this byte of its word free
 	streamRootSize    = streamIndexAt + 8
 )

@@ -39,9 +39,9 @@ func (d Header) Timed() bool {
 	return enc == EncListpackEx || enc == EncHashtableEx
 }
 
-// Ticketed reports whether the record may have a field ticket: it is a timed hash, or a stream,
+// HasFieldTimer reports whether the record may have a field ticket: it is a timed hash, or a stream,
 // for which the requests of idempotent producers are the fields that expire.
-func (d Header) Ticketed() bool { return d.Timed() || d.Encoding() == EncStream }
+func (d Header) HasFieldTimer() bool { return d.Timed() || d.Encoding() == EncStream }
 
 // PackedTimed is Packed for a timed hash: it returns the listpack of triples.
 func PackedTimed(h mem.Handle) []byte {
@@ -70,27 +70,27 @@ func NewPackedTimed(a *mem.Arena, key, lp []byte, access uint32) mem.Handle {
 	return NewRecord(a, Hash, EncListpackEx, key, root, access)
 }
 
-// ticketAt returns the offset of the ticket word in the root block of a Ticketed record.
-func ticketAt(enc Encoding) int {
+// timerAt returns the offset of the ticket word in the root block of a Ticketed record.
+func timerAt(enc Encoding) int {
 	switch enc {
 	case EncListpackEx:
 		return 0
 	case EncStream:
-		return streamTicketAt
+		return streamTimerAt
 	}
 	return timedAt
 }
 
-// FieldTicket returns the due time that the ticket of a Ticketed record stands for, in Unix
+// FieldTimer returns the due time that the ticket of a Ticketed record stands for, in Unix
 // milliseconds, and the stamp of this ticket. due is 0 if there is no ticket.
-func FieldTicket(h mem.Handle) (expiry int64, stamp uint8) {
-	w := mem.Load64(Root(h), ticketAt(Load(h).Encoding()))
+func FieldTimer(h mem.Handle) (expiry int64, stamp uint8) {
+	w := mem.Load64(Root(h), timerAt(Load(h).Encoding()))
 	return int64(w & ExpiryMax), uint8(w >> expiryBits)
 }
 
-// SetFieldTicket stores what FieldTicket returns. due is 0 if there is no ticket.
-func SetFieldTicket(h mem.Handle, expiry int64, stamp uint8) {
-	mem.Store64(Root(h), ticketAt(Load(h).Encoding()), uint64(expiry)|uint64(stamp)<<expiryBits)
+// SetFieldTimer stores what FieldTimer returns. due is 0 if there is no ticket.
+func SetFieldTimer(h mem.Handle, expiry int64, stamp uint8) {
+	mem.Store64(Root(h), timerAt(Load(h).Encoding()), uint64(expiry)|uint64(stamp)<<expiryBits)
 }
 
 // NextFieldExpiry returns the earliest due time of a field of a Ticketed record, in Unix

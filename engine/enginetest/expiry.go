@@ -73,7 +73,7 @@ func Storm(t testing.TB, expiryMs int64, total, perSlice int, fill func(do func(
 		}
 		hand.Advance(max(1, wait/1e6))
 	}
-	if n := e.KS.DB(0).Tickets(); n != 0 {
+	if n := e.KS.DB(0).Timers(); n != 0 {
 		t.Errorf("%d tickets left", n)
 	}
 	return slices

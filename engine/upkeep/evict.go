@@ -53,9 +53,9 @@ const (
 	// clock.
 	drawsMax = 64
 	// Each step looks at the tickets of sweepGroups groups and sweeps those with more
-	// than staleTickets stale ones: evicted keys leave theirs behind.
-	sweepGroups  = 4
-	staleTickets = 64
+	// than staleTimers stale ones: evicted keys leave theirs behind.
+	sweepGroups = 4
+	staleTimers = 64
 	// countedPerStep is how many databases a step pays for counting. With more databases, several steps share one count, but only
 	// for countAgeMsMax: other loops change the databases meanwhile.
 	countedPerStep = 16
@@ -305,7 +305,7 @@ func (ev *evictor) evictStep(want int64) (done bool) {
 		}
 		return ev.full
 	}
-	ev.sweep(sweepGroups, staleTickets)
+	ev.sweep(sweepGroups, staleTimers)
 	freed := int64(0)
 	for range stepKeys {
 		if ev.limit.Policy.random() {
@@ -397,8 +397,8 @@ func (ev *evictor) group(db *keyspace.DB, n int64) (group int) {
 
 // drawFrom draws keys of a group of a database and returns how many of them the policy may choose.
 func (ev *evictor) drawFrom(db *keyspace.DB, group int) (found int) {
-	if tickets := ev.drawTickets(db, group, hintMax); len(tickets) > 0 {
-		return ev.offerTickets(db, tickets)
+	if timers := ev.drawTimers(db, group, hintMax); len(timers) > 0 {
+		return ev.offerTimers(db, timers)
 	}
 	return ev.drawFromShard(db, group, ev.firstShard(db, group))
 }
@@ -508,8 +508,8 @@ func (ev *evictor) stillMeant(c *candidate, e keyspace.Entry) bool {
 func (ev *evictor) evictRandom() (freed int64) {
 	ks := ev.s.ks
 	db, group := ev.place()
-	if tickets := ev.drawTickets(db, group, 1); len(tickets) > 0 {
-		return ev.evictTicket(db, tickets[0])
+	if timers := ev.drawTimers(db, group, 1); len(timers) > 0 {
+		return ev.evictTimer(db, timers[0])
 	}
 	volatile := ev.limit.Policy.volatile()
 	first := ev.firstShard(db, group)

@@ -41,11 +41,11 @@ type expirer struct {
 	k *Maintainer
 	s *Shared
 
-	nextNs  int64 // when the wheels are looked at next
-	wheel   int   // number of the wheel that is looked at
-	left    int   // wheels to look at after this one
-	busy    bool  // the last look left due tickets behind
-	tickets [expiredMax]wheel.Ticket
+	nextNs int64 // when the wheels are looked at next
+	wheel  int   // number of the wheel that is looked at
+	left   int   // wheels to look at after this one
+	busy   bool  // the last look left due tickets behind
+	timers [expiredMax]wheel.Timer
 
 	overtime    overtime
 	ownOvertime overtime // of expireOwn
@@ -55,7 +55,7 @@ type expirer struct {
 // volatile reports whether any key, or a field, has a due time.
 func (x *expirer) volatile() bool {
 	for i := range x.s.ks.DBCount() {
-		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTickets() {
+		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTimers() {
 			return true
 		}
 	}
@@ -77,7 +77,7 @@ func (x *expirer) quietNs(own bool) int64 {
 	}
 	rest := (limit + clock.NsPerMs - 1) / clock.NsPerMs
 	for i := 0; i < x.s.ks.DBCount() && rest > 0; i++ {
-		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTickets() {
+		if db := x.s.ks.DB(i); db.VolatileLen() > 0 || db.HasFieldTimers() {
 			rest = db.ExpiryRest(x.k.ctx.Now, rest)
 		}
 	}
@@ -141,14 +141,14 @@ func (x *expirer) removeExpired(nowNs, end int64) (lagMs int64) {
 // was done.
 func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int64, more bool) {
 	for x.expires() {
-		n, lag := db.TakeExpired(group, x.k.ctx.Now, x.tickets[:])
+		n, lag := db.TakeExpired(group, x.k.ctx.Now, x.timers[:])
 		lagMs = max(lagMs, lag)
 		if n == 0 && lag == 0 {
 			break // 0 tickets with a lag: the wheel is still sorting, ask again
 		}
-		prefetchTickets(db, x.tickets[:n])
+		prefetchTimers(db, x.timers[:n])
 		fields := x.k.ctx.St.ExpiredFields
-		for _, t := range x.tickets[:n] {
+		for _, t := range x.timers[:n] {
 			x.fire(db, t)
 		}
 		if x.overtime.isOver(max(n, int(x.k.ctx.St.ExpiredFields-fields))) {
@@ -163,8 +163,8 @@ func (x *expirer) expireGroup(db *keyspace.DB, group int, end int64) (lagMs int6
 	return lagMs, false
 }
 
-func (x *expirer) fire(db *keyspace.DB, t wheel.Ticket) {
-	shard := keyspace.TicketShard(t)
+func (x *expirer) fire(db *keyspace.DB, t wheel.Timer) {
+	shard := keyspace.TimerShard(t)
 	x.k.host.LockShard(shard)
 	switch e, k, expired := db.Fire(t, x.k.ctx.Now); expired {
 	case keyspace.KeyExpired:
@@ -175,14 +175,14 @@ func (x *expirer) fire(db *keyspace.DB, t wheel.Ticket) {
 	x.k.host.UnlockShard(shard)
 }
 
-// prefetchTickets prefetches the buckets and records of tickets.
-func prefetchTickets(db *keyspace.DB, tickets []wheel.Ticket) {
+// prefetchTimers prefetches the buckets and records of tickets.
+func prefetchTimers(db *keyspace.DB, timers []wheel.Timer) {
 	var hints [hintMax]table.Hint
 	var addrs [hintMax]uintptr
-	for from := 0; from < len(tickets); from += hintMax {
-		part := tickets[from:min(len(tickets), from+hintMax)]
+	for from := 0; from < len(timers); from += hintMax {
+		part := timers[from:min(len(timers), from+hintMax)]
 		for i, t := range part {
-			hints[i] = db.Hint(keyspace.TicketHash(t))
+			hints[i] = db.Hint(keyspace.TimerHash(t))
 			addrs[i] = hints[i].Bucket()
 		}
 		mem.Prefetch16(&addrs, len(part))

@@ -29,7 +29,7 @@ const (
 type sampling struct {
 	surplus float64 // keys drawn that count for the next evictions
 	groups  *[keyspace.GroupCount]shardSizes
-	tickets *[keyspace.GroupCount]ticketSample
+	timers  *[keyspace.GroupCount]timerSample
 }
 
 // shardSizes is a recent count of the keys in the shards of a group.

@@ -16,21 +16,21 @@ const (
 	// sparseShare says when tickets are used: less than this part of a group's keys has a TTL. Looking a ticket up costs about as
 	// much as passing so many keys in a table.
 	sparseShare = 6
-	// ticketSampleSize is the number of tickets that share the cost of a walk.
-	ticketSampleSize = 256
-	// walkedTicketsMax is the size of the largest wheel that is walked: about 2,000 blocks, under the wheel's lock.
-	walkedTicketsMax = 128 << 10
+	// timerSampleSize is the number of tickets that share the cost of a walk.
+	timerSampleSize = 256
+	// walkedTimersMax is the size of the largest wheel that is walked: about 2,000 blocks, under the wheel's lock.
+	walkedTimersMax = 128 << 10
 )
 
-// ticketSample is what a worker has left of its sample from one wheel.
-type ticketSample struct {
-	tickets [ticketSampleSize]wheel.Ticket
-	n       int
+// timerSample is what a worker has left of its sample from one wheel.
+type timerSample struct {
+	timers [timerSampleSize]wheel.Timer
+	n      int
 }
 
-// drawTickets returns up to want random tickets of a group, borrowed until the next draw. It returns none if the policy's
+// drawTimers returns up to want random tickets of a group, borrowed until the next draw. It returns none if the policy's
 // candidates are better found in the tables.
-func (ev *evictor) drawTickets(db *keyspace.DB, group, want int) []wheel.Ticket {
+func (ev *evictor) drawTimers(db *keyspace.DB, group, want int) []wheel.Timer {
 	if !ev.limit.Policy.volatile() {
 		return nil
 	}
@@ -39,29 +39,29 @@ func (ev *evictor) drawTickets(db *keyspace.DB, group, want int) []wheel.Ticket 
 		return nil
 	}
 	of := &ev.samplings[db.Index()]
-	if of.tickets == nil {
-		of.tickets = new([keyspace.GroupCount]ticketSample)
+	if of.timers == nil {
+		of.timers = new([keyspace.GroupCount]timerSample)
 	}
-	s, rng := &of.tickets[group], ev.k.ctx.Rng
+	s, rng := &of.timers[group], ev.k.ctx.Rng
 	if s.n == 0 {
-		db.SweepBeyond(group, ticketSampleSize, 0) // evicted keys leave their tickets behind
+		db.SweepBeyond(group, timerSampleSize, 0) // evicted keys leave their tickets behind
 		// Permanent keys can have tickets too, for their fields or from a former TTL. If most do, the wheel is no help.
-		s.n = db.SampleTickets(group, min(int(keys)/2, walkedTicketsMax), rng.Uint32(), s.tickets[:])
+		s.n = db.SampleTimers(group, min(int(keys)/2, walkedTimersMax), rng.Uint32(), s.timers[:])
 	}
 	end := s.n
 	for range min(want, end) {
 		i := rng.Intn(s.n)
 		s.n--
-		s.tickets[i], s.tickets[s.n] = s.tickets[s.n], s.tickets[i]
+		s.timers[i], s.timers[s.n] = s.timers[s.n], s.timers[i]
 	}
-	return s.tickets[s.n:end]
+	return s.timers[s.n:end]
 }
 
-// offerTickets offers the keys of tickets to the pool, and returns how many there are.
-func (ev *evictor) offerTickets(db *keyspace.DB, tickets []wheel.Ticket) (found int) {
-	prefetchTickets(db, tickets)
-	for _, t := range tickets {
-		shard := keyspace.TicketShard(t)
+// offerTimers offers the keys of tickets to the pool, and returns how many there are.
+func (ev *evictor) offerTimers(db *keyspace.DB, timers []wheel.Timer) (found int) {
+	prefetchTimers(db, timers)
+	for _, t := range timers {
+		shard := keyspace.TimerShard(t)
 		ev.s.ks.Lock(shard)
 		if e := db.FindVolatile(t); e.OK() {
 			found++
@@ -72,9 +72,9 @@ func (ev *evictor) offerTickets(db *keyspace.DB, tickets []wheel.Ticket) (found 
 	return found
 }
 
-// evictTicket removes the key of a ticket and returns the bytes freed, 0 if there is none.
-func (ev *evictor) evictTicket(db *keyspace.DB, t wheel.Ticket) (freed int64) {
-	shard := keyspace.TicketShard(t)
+// evictTimer removes the key of a ticket and returns the bytes freed, 0 if there is none.
+func (ev *evictor) evictTimer(db *keyspace.DB, t wheel.Timer) (freed int64) {
+	shard := keyspace.TimerShard(t)
 	ev.k.host.LockShard(shard)
 	if e := db.FindVolatile(t); e.OK() {
 		freed = ev.remove(db, ev.s.ks.Key(object.Key(e.Rec)), e)

@@ -36,7 +36,7 @@ func BenchmarkAdd(b *testing.B) {
 // BenchmarkTake measures how long it takes to hand out a ticket, without cascades.
 func BenchmarkTake(b *testing.B) {
 	w := New(mem.NewArena(), 0)
-	var dst [64]Ticket
+	var dst [64]Timer
 	for i := 0; i < b.N; {
 		b.StopTimer()
 		for range 1 << 20 {
@@ -52,7 +52,7 @@ func BenchmarkTake(b *testing.B) {
 func BenchmarkIdle(b *testing.B) {
 	w := New(mem.NewArena(), 0)
 	w.Add(1<<30, 1)
-	var dst [64]Ticket
+	var dst [64]Timer
 	for i := range uint64(b.N) {
 		w.Backlog(i)
 		w.TakeExpired(i, dst[:])
@@ -66,7 +66,7 @@ func BenchmarkSweep(b *testing.B) {
 	}
 	b.ResetTimer()
 	for n := 0; n < b.N; n += 64 {
-		w.Sweep(64, func(Ticket) bool { return true })
+		w.Sweep(64, func(Timer) bool { return true })
 	}
 }
 
@@ -74,7 +74,7 @@ func BenchmarkSweep(b *testing.B) {
 // tick by tick. It reports the time per ticket with all cascades, the time of single calls,
 // and the memory per ticket.
 func BenchmarkHour(b *testing.B) {
-	const tickets = 10_000_000
+	const timers = 10_000_000
 	for range b.N {
 		b.StopTimer()
 		a := mem.NewArena()
@@ -82,13 +82,13 @@ func BenchmarkHour(b *testing.B) {
 		w := New(a, now)
 		r := rand.New(rand.NewPCG(1, 1))
 		start := time.Now()
-		for i := range uint64(tickets) {
+		for i := range uint64(timers) {
 			w.Add(now+1+r.Uint64N(hourTicks), i)
 		}
-		b.ReportMetric(float64(time.Since(start).Nanoseconds())/tickets, "add-ns")
-		b.ReportMetric(float64(a.UsedBytes())/tickets, "B/ticket")
-		var dst [32]Ticket
-		costs := make([]time.Duration, 0, tickets/16)
+		b.ReportMetric(float64(time.Since(start).Nanoseconds())/timers, "add-ns")
+		b.ReportMetric(float64(a.UsedBytes())/timers, "B/ticket")
+		var dst [32]Timer
+		costs := make([]time.Duration, 0, timers/16)
 		out := 0
 		b.StartTimer()
 		for range hourTicks {
@@ -100,7 +100,7 @@ func BenchmarkHour(b *testing.B) {
 			}
 		}
 		b.StopTimer()
-		if out != tickets {
+		if out != timers {
 			b.Fatalf("%d tickets came out", out)
 		}
 		slices.Sort(costs)
@@ -111,7 +111,7 @@ func BenchmarkHour(b *testing.B) {
 			i := min(int(q.at*float64(len(costs))), len(costs)-1)
 			b.ReportMetric(float64(costs[i].Nanoseconds())/1000, q.name)
 		}
-		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/tickets, "ns/ticket")
+		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/timers, "ns/ticket")
 		a.Close()
 	}
 }

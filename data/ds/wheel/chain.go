@@ -21,16 +21,16 @@ const (
 	classShift = freeShift + 8
 	classTop   = 3 // class of the largest blocks, 512 bytes
 
-	ticketSize    = 8                                 // bytes of a ticket
-	blockMin      = 64                                // bytes of the smallest block
-	largeCapacity = blockMin<<classTop/ticketSize - 1 // tickets of the largest block
+	timerSize     = 8                                // bytes of a ticket
+	blockMin      = 64                               // bytes of the smallest block
+	largeCapacity = blockMin<<classTop/timerSize - 1 // tickets of the largest block
 )
 
 func (e blockRef) handle() mem.Handle { return mem.Handle(e & (1<<mem.HandleBits - 1)) }
 func (e blockRef) free() int          { return int(e >> freeShift & freeMask) }
 func (e blockRef) class() int         { return int(e >> classShift & classTop) }
 func (e blockRef) size() int          { return blockMin << e.class() }
-func (e blockRef) capacity() int      { return e.size()/ticketSize - 1 }
+func (e blockRef) capacity() int      { return e.size()/timerSize - 1 }
 func (e blockRef) len() int           { return e.capacity() - e.free() }
 
 func (e blockRef) withFree(free int) blockRef {
@@ -39,7 +39,7 @@ func (e blockRef) withFree(free int) blockRef {
 
 // put adds the ticket t, due at tick, to its slot of r, or to the late tickets if the cursor
 // of r has passed tick.
-func (w *Wheel) put(r *rings, tick uint64, t Ticket) {
+func (w *Wheel) put(r *rings, tick uint64, t Timer) {
 	if tick < r.pos {
 		if w.late == 0 {
 			w.lateSince = r.pos
@@ -66,14 +66,14 @@ func (w *Wheel) put(r *rings, tick uint64, t Ticket) {
 }
 
 // push adds the ticket t to the chain at p.
-func (w *Wheel) push(p *blockRef, t Ticket) {
+func (w *Wheel) push(p *blockRef, t Timer) {
 	e := *p
 	free := e.free()
 	if free == 0 {
 		e = w.grow(e)
 		free = e.free()
 	}
-	mem.Store64(e.handle(), free*ticketSize, uint64(t))
+	mem.Store64(e.handle(), free*timerSize, uint64(t))
 	*p = e - freeOne
 }
 
@@ -93,7 +93,7 @@ func (w *Wheel) grow(e blockRef) blockRef {
 
 // newBlock returns an empty block with a link to the block next.
 func (w *Wheel) newBlock(class int, next blockRef) blockRef {
-	h := w.arena.Alloc(blockMin<<class, mem.KindTicket)
+	h := w.arena.Alloc(blockMin<<class, mem.KindTimer)
 	mem.Store64(h, 0, uint64(next))
 	e := blockRef(h) | blockRef(class)<<classShift
 	return e.withFree(e.capacity())
@@ -102,7 +102,7 @@ func (w *Wheel) newBlock(class int, next blockRef) blockRef {
 // resize moves the tickets of e, which must be the last block of its chain, to a block of
 // another class, and returns this block.
 func (w *Wheel) resize(e blockRef, class int) blockRef {
-	size := e.len() * ticketSize
+	size := e.len() * timerSize
 	to := w.newBlock(class, 0)
 	copy(mem.View(to.handle(), to.size())[to.size()-size:], mem.View(e.handle(), e.size())[e.size()-size:])
 	to = to.withFree(to.capacity() - e.len())
@@ -115,10 +115,10 @@ func (w *Wheel) resize(e blockRef, class int) blockRef {
 
 // pop takes one ticket from the chain at p, which must not be empty. The caller must update
 // w.count.
-func (w *Wheel) pop(p *blockRef) Ticket {
+func (w *Wheel) pop(p *blockRef) Timer {
 	e := *p
 	free := e.free() + 1
-	t := Ticket(mem.Load64(e.handle(), free*ticketSize))
+	t := Timer(mem.Load64(e.handle(), free*timerSize))
 	e += freeOne
 	if free == e.capacity() {
 		e = w.release(e)
@@ -129,13 +129,13 @@ func (w *Wheel) pop(p *blockRef) Ticket {
 
 // take moves tickets from the chain at p to dst until the chain is empty or dst is full. It
 // returns their number.
-func (w *Wheel) take(p *blockRef, dst []Ticket) (n int) {
+func (w *Wheel) take(p *blockRef, dst []Timer) (n int) {
 	e := *p
 	for n < len(dst) && e != 0 {
 		h, free := e.handle(), e.free()
 		for end := min(e.capacity(), free+len(dst)-n); free < end; n++ {
 			free++
-			dst[n] = Ticket(mem.Load64(h, free*ticketSize))
+			dst[n] = Timer(mem.Load64(h, free*timerSize))
 		}
 		if e = e.withFree(free); free == e.capacity() {
 			e = w.release(e)
@@ -153,6 +153,6 @@ func (w *Wheel) release(e blockRef) blockRef {
 		w.pass.prev = 0
 	}
 	next := blockRef(mem.Load64(h, 0))
-	w.arena.Free(h, mem.KindTicket)
+	w.arena.Free(h, mem.KindTimer)
 	return next
 }

@@ -27,8 +27,8 @@ func (h *half) find(slot int) *blockRef {
 }
 
 // place is find for a sparse half that gets a ticket: it makes a place if there is none. tickets is the count of the wheel.
-func (h *half) place(slot, tickets int) *blockRef {
-	if tickets >= denseFrom {
+func (h *half) place(slot, timers int) *blockRef {
+	if timers >= denseFrom {
 		all := make([]blockRef, slotCount)
 		for i, s := range h.slots {
 			all[s] = h.chains[i]

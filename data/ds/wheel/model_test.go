@@ -31,7 +31,7 @@ type checkedWheel struct {
 	latest  uint64           // the highest now so far
 	renewed int              // number of tickets that came early and were added again
 	inPass  bool             // a pass of Sweep is under way
-	buf     []Ticket
+	buf     []Timer
 }
 
 func newCheckedWheel(t testing.TB, now uint64) *checkedWheel {
@@ -77,7 +77,7 @@ func (m *checkedWheel) setNow(now uint64) {
 // takeExpired calls Due once, with room for n tickets, and checks each ticket that it returns.
 func (m *checkedWheel) takeExpired(n int) int {
 	if len(m.buf) < n {
-		m.buf = make([]Ticket, n)
+		m.buf = make([]Timer, n)
 	}
 	n = m.w.TakeExpired(m.now, m.buf[:n])
 	for _, t := range m.buf[:n] {
@@ -145,7 +145,7 @@ func (m *checkedWheel) sweep(budget int, keep func(number uint64) bool) (done bo
 		}
 	}
 	visits := 0
-	done = m.w.Sweep(budget, func(t Ticket) bool {
+	done = m.w.Sweep(budget, func(t Timer) bool {
 		visits++
 		h := m.held[t.Hash()]
 		if h == nil {

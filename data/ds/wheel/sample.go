@@ -5,7 +5,7 @@ import "kvorum/data/mem"
 // Sample writes len(dst) tickets to dst, or all if there are fewer, and returns their number. They stay in the wheel. It is a
 // systematic sample: the tickets are evenly spaced, from a start that the random number r chooses, so each has the same chance.
 // Cost: a cache miss for each ticket taken and for each block of 63.
-func (w *Wheel) Sample(r uint32, dst []Ticket) int {
+func (w *Wheel) Sample(r uint32, dst []Timer) int {
 	s := sampler{dst: dst[:min(len(dst), w.count)], total: w.count}
 	if len(s.dst) == 0 {
 		return 0
@@ -22,7 +22,7 @@ func (w *Wheel) Sample(r uint32, dst []Ticket) int {
 
 // sampler is the state of Sample.
 type sampler struct {
-	dst          []Ticket
+	dst          []Timer
 	total, start int
 	taken        int
 	ahead        int // tickets to skip before the next one that is taken
@@ -42,7 +42,7 @@ func (s *sampler) visitRings(r *rings) {
 func (s *sampler) visitChain(e blockRef) {
 	for ; e != 0; e = blockRef(mem.Load64(e.handle(), 0)) {
 		for s.ahead < e.len() {
-			s.dst[s.taken] = Ticket(mem.Load64(e.handle(), (e.free()+1+s.ahead)*ticketSize))
+			s.dst[s.taken] = Timer(mem.Load64(e.handle(), (e.free()+1+s.ahead)*timerSize))
 			s.ahead += s.place(s.taken+1) - s.place(s.taken)
 			s.taken++
 		}

@@ -53,7 +53,7 @@ func (w *Wheel) Passes() uint64 { return w.passes }
 // returns true when the pass is done; the next call then begins a new pass. Add and Due may
 // be called between the pieces. A pass visits every ticket that is in the wheel all the
 // time, some more than once. keep must not call the wheel.
-func (w *Wheel) Sweep(budget int, keep func(Ticket) bool) (done bool) {
+func (w *Wheel) Sweep(budget int, keep func(Timer) bool) (done bool) {
 	w.BeginPass()
 	s := &w.pass
 	for budget > 0 {
@@ -102,7 +102,7 @@ func (w *Wheel) seek() *blockRef {
 
 // sweepBlock visits the next block of the chain at p. It fills the places that become free
 // with tickets of the blocks after it, and returns how many tickets it visited.
-func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (visited int) {
+func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Timer) bool) (visited int) {
 	e := *p
 	prev := w.pass.prev
 	if prev != 0 {
@@ -110,9 +110,9 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (vis
 	}
 	h, free := e.handle(), e.capacity()
 	for i := free; i > e.free(); i-- {
-		t := mem.Load64(h, i*ticketSize)
-		if keep(Ticket(t)) {
-			mem.Store64(h, free*ticketSize, t)
+		t := mem.Load64(h, i*timerSize)
+		if keep(Timer(t)) {
+			mem.Store64(h, free*timerSize, t)
 			free--
 		}
 	}
@@ -125,9 +125,9 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (vis
 		for free > 0 && i < next.capacity() {
 			i++
 			visited++
-			t := mem.Load64(next.handle(), i*ticketSize)
-			if keep(Ticket(t)) {
-				mem.Store64(h, free*ticketSize, t)
+			t := mem.Load64(next.handle(), i*timerSize)
+			if keep(Timer(t)) {
+				mem.Store64(h, free*timerSize, t)
 				free--
 				kept++
 			}
@@ -157,7 +157,7 @@ func (w *Wheel) sweepBlock(p *blockRef, budget int, keep func(Ticket) bool) (vis
 
 // classOf returns the class of the smallest block that holds count tickets.
 func classOf(count int) (class int) {
-	for count >= blockMin/ticketSize<<class {
+	for count >= blockMin/timerSize<<class {
 		class++
 	}
 	return class

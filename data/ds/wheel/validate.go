@@ -57,7 +57,7 @@ func validateChain(s slotInfo, e blockRef, inSlot bool, seen map[mem.Handle]bool
 		}
 		count += e.len()
 		for i := e.free() + 1; inSlot && i <= e.capacity(); i++ {
-			t := Ticket(mem.Load64(e.handle(), i*ticketSize))
+			t := Timer(mem.Load64(e.handle(), i*timerSize))
 			if high := s.first & (1<<TickBits - 1) &^ s.mask; t.Tick()&^s.mask != high {
 				return count, fmt.Errorf("wheel: ticket of tick %#x in the slot of tick %#x", t.Tick(), s.first)
 			}

@@ -84,15 +84,15 @@ const (
 	parkedMax = 4
 )
 
-// Ticket asks its owner to look at something at its due tick: 40 bits of a hash tell at
+// Timer asks its owner to look at something at its due tick: 40 bits of a hash tell at
 // what.
-type Ticket uint64
+type Timer uint64
 
 // Hash returns the 40 bits given to Add.
-func (t Ticket) Hash() uint64 { return uint64(t) >> TickBits }
+func (t Timer) Hash() uint64 { return uint64(t) >> TickBits }
 
 // Tick returns the low 24 bits of the due tick given to Add.
-func (t Ticket) Tick() uint64 { return uint64(t) & (1<<TickBits - 1) }
+func (t Timer) Tick() uint64 { return uint64(t) & (1<<TickBits - 1) }
 
 // Wheel holds tickets. Make one with New.
 type Wheel struct {
@@ -108,7 +108,7 @@ type Wheel struct {
 }
 
 // New returns an empty wheel whose clock stands at nowTick. Its blocks come from
-// a, counted as mem.KindTicket; Free gives them back.
+// a, counted as mem.KindTimer; Free gives them back.
 func New(a *mem.Arena, nowTick uint64) *Wheel {
 	return &Wheel{arena: a, main: newRings(nowTick)}
 }
@@ -120,7 +120,7 @@ func (w *Wheel) Count() int { return w.count }
 // hash40. If the wheel has passed deadline already, the ticket is due at once. O(1).
 func (w *Wheel) Add(deadline, hash40 uint64) {
 	w.count++
-	w.put(w.main, deadline, Ticket(hash40<<TickBits|deadline&(1<<TickBits-1)))
+	w.put(w.main, deadline, Timer(hash40<<TickBits|deadline&(1<<TickBits-1)))
 }
 
 // TakeExpired takes tickets that are due at nowTick out of the wheel and writes them to dst, about
@@ -129,7 +129,7 @@ func (w *Wheel) Add(deadline, hash40 uint64) {
 // nothing is due. Tickets may come early, see the package comment. If Due returns 0 but
 // Backlog is not 0, it has more tickets to look through, and the next call goes on. This
 // can also be so for tickets that are due at nowTick itself; these are no backlog yet.
-func (w *Wheel) TakeExpired(nowTick uint64, dst []Ticket) (n int) {
+func (w *Wheel) TakeExpired(nowTick uint64, dst []Timer) (n int) {
 	if nowTick < w.main.pos {
 		w.rewind(nowTick)
 	}
@@ -182,7 +182,7 @@ func (w *Wheel) Rest(nowTick uint64) uint64 {
 // collect moves the cursor of r towards now and writes the due tickets it passes to
 // dst[n:]. It returns the new n and what is left of budget, the number of tickets that may
 // be moved.
-func (w *Wheel) collect(r *rings, now uint64, dst []Ticket, n, budget int) (int, int) {
+func (w *Wheel) collect(r *rings, now uint64, dst []Timer, n, budget int) (int, int) {
 	for n < len(dst) {
 		if r.pos>>levelBits != r.base {
 			n, budget = w.takeUncascaded(r, now, dst, n, budget)
@@ -216,7 +216,7 @@ func (w *Wheel) collect(r *rings, now uint64, dst []Ticket, n, budget int) (int,
 // takeUncascaded goes through slots of higher levels that the cursor has reached before they
 // were cascaded, until they are empty, dst is full or the budget is used up. Due tickets go
 // to dst[n:], others to lower levels.
-func (w *Wheel) takeUncascaded(r *rings, now uint64, dst []Ticket, n, budget int) (int, int) {
+func (w *Wheel) takeUncascaded(r *rings, now uint64, dst []Timer, n, budget int) (int, int) {
 	for level := 1; level <= levelTop; level++ {
 		s := r.cascading(level)
 		if r.pos < s.first || !r.used[s.half].has(s.slot) {
@@ -251,21 +251,21 @@ func (w *Wheel) cascade(r *rings, budget int) {
 		if budget <= 0 {
 			return
 		}
-		budget = w.moveTickets(r, r, s, budget)
+		budget = w.moveTimers(r, r, s, budget)
 	}
 }
 
-// moveTickets moves about budget tickets from the slot s of the rings from to the rings to,
+// moveTimers moves about budget tickets from the slot s of the rings from to the rings to,
 // and returns what is left of the budget.
-func (w *Wheel) moveTickets(to, from *rings, s slotInfo, budget int) int {
+func (w *Wheel) moveTimers(to, from *rings, s slotInfo, budget int) int {
 	p := from.halves[s.half].find(s.slot)
 	for budget > 0 && *p != 0 {
 		e := *p
 		h := e.handle()
 		mem.Prefetch(mem.Ptr(blockRef(mem.Load64(h, 0)).handle()))
 		for i := e.free() + 1; i <= e.capacity(); i++ {
-			t := mem.Load64(h, i*ticketSize)
-			w.put(to, s.first|t&s.mask, Ticket(t))
+			t := mem.Load64(h, i*timerSize)
+			w.put(to, s.first|t&s.mask, Timer(t))
 		}
 		budget -= e.len()
 		*p = w.release(e)
@@ -295,7 +295,7 @@ func (w *Wheel) rewind(now uint64) {
 
 // unpark hands out the tickets of parked rings whose cursor the clock has reached again, and
 // moves tickets of other parked rings to the main rings.
-func (w *Wheel) unpark(now uint64, dst []Ticket, n, budget int) (int, int) {
+func (w *Wheel) unpark(now uint64, dst []Timer, n, budget int) (int, int) {
 	kept := w.parked[:0]
 	for _, r := range w.parked {
 		for s, ok := r.firstSlot(); ok; s, ok = r.firstSlot() {
@@ -303,7 +303,7 @@ func (w *Wheel) unpark(now uint64, dst []Ticket, n, budget int) (int, int) {
 				if budget <= 0 {
 					break
 				}
-				budget = w.moveTickets(w.main, r, s, budget)
+				budget = w.moveTimers(w.main, r, s, budget)
 				continue
 			}
 			if n == len(dst) {
@@ -330,7 +330,7 @@ func (w *Wheel) unpark(now uint64, dst []Ticket, n, budget int) (int, int) {
 func (w *Wheel) unparkAll() {
 	for _, r := range w.parked {
 		for s, ok := r.firstSlot(); ok; s, ok = r.firstSlot() {
-			w.moveTickets(w.main, r, s, w.count)
+			w.moveTimers(w.main, r, s, w.count)
 		}
 		w.pass.leave(w, r)
 	}

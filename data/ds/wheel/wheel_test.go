@@ -17,7 +17,7 @@ func keepAll(uint64) bool { return true }
 
 // Tickets must be handed out exactly at their due tick, for due ticks in all levels and for
 // clocks near the ends of their rounds.
-func TestTicketsComeAtTheirTick(t *testing.T) {
+func TestTimersComeAtTheirTick(t *testing.T) {
 	for _, now := range []uint64{0, 63, 64, 255, 65535, 1<<24 - 1, 27_343_750_000, 1<<32 + 12345} {
 		t.Run(fmt.Sprint(now), func(t *testing.T) {
 			m := newCheckedWheel(t, now)
@@ -64,7 +64,7 @@ func TestPastTicksAreExpiredAtOnce(t *testing.T) {
 
 // If Due is called in every tick, it must hand out each ticket by the first call in its tick,
 // also when the clock crosses the ends of rounds.
-func TestDueTicketsNeverWaitForCascades(t *testing.T) {
+func TestExpiredTimersNeverWaitForCascades(t *testing.T) {
 	const hour = 56_250
 	ticks, perTick := uint64(70_000), 8
 	if invariants.Enabled || testing.Short() {
@@ -127,7 +127,7 @@ func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 	for _, deadline := range []uint64{1010, 1020, 1300} {
 		m.add(deadline)
 	}
-	var dst [1]Ticket
+	var dst [1]Timer
 	for _, step := range []struct{ now, backlog uint64 }{{1009, 0}, {1010, 0}, {1011, 1}, {1030, 20}} {
 		if b := m.w.Backlog(step.now); b != step.backlog {
 			t.Fatalf("at %d: backlog %d, want %d", step.now, b, step.backlog)
@@ -155,7 +155,7 @@ func TestBacklogIsTheAgeOfTheOldest(t *testing.T) {
 
 // When the clock leaps forward, the cost must depend on the number of tickets, not on the
 // number of ticks: the wheel skips 2^45 ticks here.
-func TestLeapCostsPerTicketNotPerTick(t *testing.T) {
+func TestLeapCostsPerTimerNotPerTick(t *testing.T) {
 	m := newCheckedWheel(t, 5)
 	const month = 40_500_000
 	for i := range uint64(5000) {
@@ -323,9 +323,9 @@ func TestSteadyStateDoesNotAllocate(t *testing.T) {
 		t.Skip("checked builds of mem allocate")
 	}
 	w := New(mem.NewArena(), 0)
-	var dst [64]Ticket
+	var dst [64]Timer
 	now := uint64(0)
-	keep := func(Ticket) bool { return true }
+	keep := func(Timer) bool { return true }
 	round := func() {
 		for i := range uint64(300) {
 			w.Add(now+i*i, i)
@@ -373,7 +373,7 @@ func slotBytes(w *Wheel) (size int) {
 }
 
 // Whoever calls Due only after the pause that Rest allows hands out every ticket at its tick.
-func TestRestEndsBeforeTheNextTicket(t *testing.T) {
+func TestRestEndsBeforeTheNextTimer(t *testing.T) {
 	const start, span = 1000, 200_000
 	m := newCheckedWheel(t, start)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -395,26 +395,26 @@ func TestRestEndsBeforeTheNextTicket(t *testing.T) {
 }
 
 // Over all starts, each ticket is sampled equally often: in long and short chains, late or parked.
-func TestSampleGivesEachTicketTheSameChance(t *testing.T) {
-	const now, tickets = 1 << 30, 300
+func TestSampleGivesEachTimerTheSameChance(t *testing.T) {
+	const now, timers = 1 << 30, 300
 	a := mem.NewArena()
 	defer a.Close()
 	w := New(a, now)
-	for i := range uint64(tickets) {
+	for i := range uint64(timers) {
 		w.Add([]uint64{now + 5, now + i*i*i, i}[i%3], i)
-		if i == tickets*3/4 {
+		if i == timers*3/4 {
 			w.rewind(now / 2)
 		}
 	}
-	for _, size := range []int{1, 7, tickets, tickets + 1} {
-		var times [tickets]int
-		dst := make([]Ticket, size)
-		for r := range uint32(tickets) {
-			for _, ticket := range dst[:w.Sample(r, dst)] {
-				times[ticket.Hash()]++
+	for _, size := range []int{1, 7, timers, timers + 1} {
+		var times [timers]int
+		dst := make([]Timer, size)
+		for r := range uint32(timers) {
+			for _, timer := range dst[:w.Sample(r, dst)] {
+				times[timer.Hash()]++
 			}
 		}
-		if want := min(size, tickets); slices.Min(times[:]) != want || slices.Max(times[:]) != want {
+		if want := min(size, timers); slices.Min(times[:]) != want || slices.Max(times[:]) != want {
 			t.Errorf("samples of %d have the tickets %v times", size, times)
 		}
 	}

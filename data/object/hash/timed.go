@@ -376,7 +376,7 @@ func (h *Hash) MakeTimed() {
 	}
 	h.timed = true
 	if !h.pack {
-		object.SetFieldTicket(h.rec, 0, 0)
+		object.SetFieldTimer(h.rec, 0, 0)
 	}
 	mem.Free(old, mem.KindNode)
 }
@@ -403,7 +403,7 @@ func timedPack(a *mem.Arena, lp []byte) mem.Handle {
 func (h *Hash) unpackTimed() {
 	lp := h.packed()
 	old := object.Root(h.rec)
-	expiry, tick := object.FieldTicket(h.rec)
+	expiry, tick := object.FieldTimer(h.rec)
 	var f, v [20]byte
 	order := btree.New(object.ElementName)
 	for p := listpack.HeaderSize; p < listpack.End(lp); {
@@ -422,7 +422,7 @@ func (h *Hash) unpackTimed() {
 	h.table.Save(h.root)
 	object.SaveOrder(&order, h.root)
 	object.SetRoot(h.rec, h.root, object.EncHashtableEx)
-	object.SetFieldTicket(h.rec, expiry, tick)
+	object.SetFieldTimer(h.rec, expiry, tick)
 	h.pack = false
 	mem.Free(old, mem.KindNode)
 }

@@ -104,7 +104,7 @@ func (m *timedModel) expire(h *Hash, limit int) {
 func (m *timedModel) copied() {
 	rec := object.Copy(m.a, m.rec, []byte("another key"), false, func() {})
 	if d := object.Load(rec); d.Timed() {
-		if expiry, _ := object.FieldTicket(rec); expiry != 0 {
+		if expiry, _ := object.FieldTimer(rec); expiry != 0 {
 			m.t.Fatalf("a copy has a ticket for %d", expiry)
 		}
 	}
