@@ -48,7 +48,7 @@ func OrderFor(call rules.Call, master rules.Address, sender Sender, foreign bool
 	}
 
 	// An operator may name a server that no member can follow. A master that obeyed would leave its group without one.
-	return rules.Follow{Call: call, Master: master, Foreign: foreign, Vet: sender == FromOperator}
+	return rules.Follow{Call: call, Master: master, Foreign: foreign, Validate: sender == FromOperator}
 }
 
 // ChangeMaster implements repl.Group.

@@ -81,10 +81,10 @@ type (
 	// Follow wants this server to follow a master. Foreign says that the master's data are to replace those of this server
 	// even if the master belongs to another group. With Vet a master first asks the other server whether members may follow it.
 	Follow struct {
-		Call    Call
-		Master  Address
-		Foreign bool
-		Vet     bool
+		Call     Call
+		Master   Address
+		Foreign  bool
+		Validate bool
 	}
 	// Lead wants this server to be the master. With Stays it tries again whenever the group has no master, until Follow.
 	// Planned says that the master has paused its writes for this election.

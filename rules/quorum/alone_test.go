@@ -98,8 +98,8 @@ func TestOrdersThatWouldBreakAWitnessGroupAreRefused(t *testing.T) {
 		t.Errorf("FORGET of the replica: %q", reason)
 	}
 
-	master.m.Step(master.clock(), master.view(), Follow{Call: 2, Master: w.witness.address(), Vet: true})
-	answer := Answered{Call: master.m.vetting.call, Message: Message{Standing: Witnesses}}
+	master.m.Step(master.clock(), master.view(), Follow{Call: 2, Master: w.witness.address(), Validate: true})
+	answer := Answered{Call: master.m.validation.call, Message: Message{Standing: Witnesses}}
 	if reason := master.outcomeOf(t, answer); !strings.Contains(reason, "is a witness") {
 		t.Errorf("REPLICAOF the witness: %q", reason)
 	}

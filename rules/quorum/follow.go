@@ -117,12 +117,12 @@ func (m *Machine) ownAddress() Address {
 func (m *Machine) orderFollow(e Follow) {
 	f := &m.following
 	done := func() { m.leaveLoneGroup(func() { m.outcome(e.Call, "") }) }
-	if e.Vet || e.Foreign {
+	if e.Validate || e.Foreign {
 		m.chosen = e.Master
 	}
 	switch {
-	case e.Vet && m.leading != nil && !m.state.isFounderOnly():
-		m.vetting = vetting{m.ask(e.Master, m.message(PreVote)), e}
+	case e.Validate && m.leading != nil && !m.state.isFounderOnly():
+		m.validation = validation{m.ask(e.Master, m.message(PreVote)), e}
 	case f.master == e.Master && m.leading == nil && m.campaign == nil:
 		f.standsForElection, f.volunteers, f.redirected, f.foreign = false, false, false, e.Foreign
 		done()

@@ -85,9 +85,9 @@ func (m *Machine) mustLeaveFor(e *Answered) bool {
 	return outside && (s.isFounderOnly() || (m.following.foreign || m.inTransit()) && !m.isSameShard(a))
 }
 
-// vetting is an operator's order to a master to follow another server. The master first asks that server, because it would leave the
+// validation is an operator's order to a master to follow another server. The master first asks that server, because it would leave the
 // group without a master for one that no member may follow.
-type vetting struct {
+type validation struct {
 	call  Call // request to the other server; 0: there is no such order
 	order Follow
 }
@@ -97,10 +97,10 @@ func hasNoGroups(e *Answered) bool {
 	return e.Reason == "" && e.Message.Standing == Off || e.Refused && strings.HasPrefix(e.Reason, "ERR")
 }
 
-// vetted carries the order out, or refuses it. A group without keys has nothing to lose, and goes with its master.
-func (m *Machine) vetted(e *Answered) {
-	order := m.vetting.order
-	m.vetting, order.Vet = vetting{}, false
+// validated carries the order out, or refuses it. A group without keys has nothing to lose, and goes with its master.
+func (m *Machine) validated(e *Answered) {
+	order := m.validation.order
+	m.validation, order.Validate = validation{}, false
 	switch {
 	case m.leading == nil:
 		// This server has lost its role meanwhile, and only a master refuses the order.

@@ -48,7 +48,7 @@ type Machine struct {
 	plain       string  // see State.Plain
 	probes      []probe
 	contacts    map[string]contact // by member ID
-	vetting     vetting
+	validation  validation
 	dismissed   []dismissal
 	data        data
 	rule        Rule
@@ -166,10 +166,10 @@ func (m *Machine) ordered(e order) {
 		m.outcome(e.call(), "min-sync-replicas is 0")
 		return
 	}
-	if earlier := m.vetting; earlier.call != 0 {
+	if earlier := m.validation; earlier.call != 0 {
 		switch e.(type) {
 		case Follow, Lead, Leave:
-			m.vetting = vetting{}
+			m.validation = validation{}
 			m.outcome(earlier.order.Call, "it has received another command")
 		}
 	}
@@ -461,8 +461,8 @@ func (m *Machine) answered(e *Answered) {
 	switch f := &m.following; {
 	case e.Call == m.selfQuery:
 		m.selfAnswered(e)
-	case e.Call == m.vetting.call:
-		m.vetted(e)
+	case e.Call == m.validation.call:
+		m.validated(e)
 	case m.witnessAnswered(e):
 		// witnessAnswered has handled the answer.
 	case m.probeAnswered(e):

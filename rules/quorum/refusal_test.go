@@ -53,8 +53,8 @@ func TestMasterStaysUnlessItsSuccessorCanBeFollowed(t *testing.T) {
 		{"REPLICAOF NO ONE comes before the answer", Lead{Call: 8}, "", false},
 	} {
 		master, replica, _ := scriptedGroup(t)
-		actions := master.give(Follow{Call: 7, Master: replica.cfg.At, Vet: true})
-		answer := Answered{Call: master.vetting.call, Message: replica.message("")}
+		actions := master.give(Follow{Call: 7, Master: replica.cfg.At, Validate: true})
+		answer := Answered{Call: master.validation.call, Message: replica.message("")}
 		if test.refusal != "" {
 			answer = Answered{Call: answer.Call, Reason: test.refusal, Refused: true}
 		}

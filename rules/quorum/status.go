@@ -63,7 +63,7 @@ func (m *Machine) Status() Status {
 	st.Resigned = m.resigns()
 	st.WaitSuffices = m.waitSuffices()
 	st.Intact = s.Intact != "" && m.data.intact.holds
-	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.vetting.call != 0 || m.data.reached.Epoch == Epoch{})
+	st.NeedsEmpty = m.on() && (len(s.Group.Members) == 1 || m.validation.call != 0 || m.data.reached.Epoch == Epoch{})
 	switch c, l := m.campaign, m.leading; {
 	case !m.on():
 		// Without the setting there is nothing more to report.
