@@ -26,7 +26,7 @@ import (
 //   - it remembers which keys a client that caches has read;
 //   - it tells the clients in MONITOR, unless they have heard of the command before.
 //
-// Before, the command has been admitted (admit.go), and the caller holds the locks of the keys. Afterwards
+// Before, the command has been admitted (admissionrules.go), and the caller holds the locks of the keys. Afterwards
 // it calls settle under the same locks, and account when they are free. failed tells that the
 // reply is an error. Keyspace events are told by the handler itself, through the context.
 //

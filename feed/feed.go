@@ -45,7 +45,7 @@ type Feed struct {
 	sleeping     atomic.Bool   // the sequencer waits for wakeup
 	overruns     atomic.Uint64 // times that Throttle gave up
 	wakeup       chan struct{}
-	diverts      atomic.Bool  // effects of rings are own changes of a replica: see own.go
+	diverts      atomic.Bool  // effects of rings are own changes of a replica: see ownchanges.go
 	ownBytes     atomic.Int64 // size of the own changes that are not written yet
 	// dropsMessages: Ring.AppendControl does nothing, as no replica reads the stream yet.
 	dropsMessages atomic.Bool

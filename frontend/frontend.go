@@ -16,7 +16,7 @@
 //
 // I1: only the goroutine of its loop touches a Client; other goroutines use Post or EachClient.
 // I2: no loop waits for another loop, except in throttlePublish, whose time is bounded. H1 and H2
-// about held replies are in hold.go.
+// about held replies are in heldreplies.go.
 //
 // The package must not know how data get to the disk or to replicas. It calls Replicas for
 // connections of replicas, and ReleaseReplies tells it how much the log has.
@@ -128,8 +128,8 @@ type Frontend struct {
 	lastAttackMs atomic.Int64   // when a client that speaks HTTP was last logged
 	lastAcceptMs atomic.Int64   // when the last failed accept was logged
 	tasks        sync.WaitGroup // goroutines of long commands
-	durable      holdState      // replies that wait for the log (hold.go)
-	commits      Commits        // replies that wait for replicas (safety.go)
+	durable      holdState      // replies that wait for the log (heldreplies.go)
+	commits      Commits        // replies that wait for replicas (commitwait.go)
 	stall        stallState     // replies that may wait for a successor (stall.go)
 
 	replaced atomic.Pointer[replacement] // nil unless the server is a former master (dismiss.go)

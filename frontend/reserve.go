@@ -11,7 +11,7 @@ import (
 
 // Servers must reach each other when clients have used up maxclients. Otherwise min-replicas-to-write refuses all writes, Sentinels
 // take a master for dead, and no election of a group (min-sync-replicas) ends. So a full server keeps a new connection on probation
-// until its first input tells who is there (introduction.go):
+// until its first input tells who is there (identifypeer.go):
 //
 //	accept ─┬► a member, a replica or a Sentinel ─► a session like any other
 //	        └► other input, none in time, or too many newer connections ─► -ERR max number of clients reached, closed

@@ -23,7 +23,7 @@ const (
 	flagHungUp                           // Linux: on the hungUp list
 	flagReadOut                          // Linux: a short read may leave data in the socket: read until EAGAIN
 	flagDelayed                          // a reply waits for the end of the round (round.go)
-	flagLater                            // kept requests wait until the client has taken its output (later.go)
+	flagLater                            // kept requests wait until the client has taken its output (backpressure.go)
 	flagKeepOpen                         // the end of the stream does not close c: see KeepOpen
 	flagFinish                           // the end of the stream closes c only when its output is written: set by KeepOpen and ServeAll
 )

@@ -9,7 +9,7 @@
 //	other goroutines ─Post─► loop                         └─ flushed when writable
 //
 // When a round serves several connections, their short replies are written together at its end
-// (round.go). On Linux it then also reads from several connections at once (together_linux.go).
+// (round.go). On Linux it then also reads from several connections at once (ring_linux.go).
 // Connections that wait for the same large reply share its memory (blocks.go).
 //
 // There are two implementations, which share everything but the waiting and the system calls. On
@@ -19,7 +19,7 @@
 // tests.
 //
 // On Linux listening sockets and connections without TLS can go to another process
-// (carry_linux.go).
+// (handover_linux.go).
 //
 // Who may call what. Handler methods, functions given to Post, and the functions in Config that
 // take a loop run "on the loop": never two at a time for one loop. Methods of Conn, and

@@ -103,7 +103,7 @@ type Config struct {
 	AcceptError func(err error)
 
 	// FileReserve returns how many file descriptors accepted connections must leave to the rest of the program, given the
-	// limit of open files (reserve.go). It must take no lock; nil: no reserve.
+	// limit of open files (filereserve.go). It must take no lock; nil: no reserve.
 	FileReserve func(limit int) int
 
 	// Refused is told of each connection that was closed to keep the reserve. It must take no lock.

@@ -2,8 +2,8 @@
 // append-only log. Package rdbfile writes and loads the RDB files.
 //
 //	keyspace ─► snapshot ──┬─ SAVE, BGSAVE, save points ─► dump.rdb          saves.go, bgsave.go
-//	                       └─ rewrites ─► base file of the log               logbase.go, logrewrite.go
-//	feed ─► writer ─► newest file of the log ─► sync, waiting replies        logwriter.go
+//	                       └─ rewrites ─► base file of the log               aofbase.go, aofrewrite.go
+//	feed ─► writer ─► newest file of the log ─► sync, waiting replies        aofwriter.go
 //
 //	at the start: dump.rdb, or the files of the log in their order, as package datadir chooses ─► keyspace
 //

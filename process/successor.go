@@ -23,7 +23,7 @@ import (
 //	whatever else is handed over ──────────►
 //	ends, or stays as the keeper
 //
-// The successor finds the Line at descriptor 3, the socket to the keeper (keeper.go) at descriptor 4, and the path of the program
+// The successor finds the Line at descriptor 3, the socket to the keeper (forwarder.go) at descriptor 4, and the path of the program
 // file in the environment.
 
 const (

@@ -15,7 +15,7 @@ const TickMs = 64
 //	| generation 1 | tag 8 | shard 10 | bucket 21 |                       one table for each shard
 //	| generation 1 | tag 8 | shard 10 | rest of the slot 4 | bucket 17 |  one table for each slot
 //
-// A record knows its valid ticket by a stamp: the ticket's generation (stale.go) and the low bits of its tick.
+// A record knows its valid ticket by a stamp: the ticket's generation (staletimers.go) and the low bits of its tick.
 //
 //	| generation 1 | tick 7 |
 const (

@@ -14,7 +14,7 @@ import (
 //	long command  ── TryAdd ──► reads ─ yields ─ reads ─ ... ──► Remove
 //	a command that writes to the key ── BeginWait ──► waits ──► tries again ── EndWait
 //	expiry, eviction, compaction     ── Has ──► leave the key alone meanwhile
-//	FLUSHALL, SWAPDB                 ── BeginWaitAll ──► wait for all pins that are not lent (loan.go)
+//	FLUSHALL, SWAPDB                 ── BeginWaitAll ──► wait for all pins that are not lent (pinloan.go)
 //
 // A name is pinned in all databases at once: which one a command changes is not known
 // before it runs (SELECT in a transaction, MOVE, COPY).

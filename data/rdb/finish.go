@@ -15,7 +15,7 @@ import (
 // Options say how strings are encoded.
 type Options struct {
 	Compress bool // rdbcompression: compress long strings if they become shorter
-	Sampled  bool // compress only while it pays (yield.go); not for DUMP, whose payload depends only on its value
+	Sampled  bool // compress only while it pays (compressyield.go); not for DUMP, whose payload depends only on its value
 	Frugal   bool // the Go heap may have no room for a copy of a long string: see collectedMax
 
 	atOnceMax int // length of the longest string that is compressed; 0: there is no limit

@@ -98,7 +98,7 @@ var formats = [256]format{
 	// The types of all modules: module.go.
 	typeModule: {"module-value", (*input).skipModuleValue, (*Builder).buildModule, &moduleCommands},
 
-	// Types that kvorum does not have: lacking.go.
+	// Types that kvorum does not have: unsupported.go.
 	typeModuleOld: {"module-pre-release", (*input).skipUnknown, (*Builder).refuse, nil},
 	typeArray:     {"array", (*input).skipLacking, (*Builder).refuse, nil},
 	typeBitmap:    {"bitmap", (*input).skipLacking, (*Builder).refuse, nil},

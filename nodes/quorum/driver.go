@@ -2,8 +2,8 @@
 //
 //	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
 //	                                           │ Rule
-//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Commits: what clients are shown    gate.go, keeper.go
-//	                                           └───► INFO and the log: whether the promise holds    promise.go
+//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Commits: what clients are shown    tracker.go, tickloop.go
+//	                                           └───► INFO and the log: whether the promise holds    durability.go
 //
 // Writes never pass the machine: a slow disk under its file delays no client.
 //

@@ -9,7 +9,7 @@ import (
 	"kvorum/command"
 )
 
-// What a master does about a replica that lacks a capability. JSON writes have a form that Valkey replays (feed/needs.go). Field TTLs and
+// What a master does about a replica that lacks a capability. JSON writes have a form that Valkey replays (feed/capabilities.go). Field TTLs and
 // the state of streams have none: the replica silently drops these changes, and cannot load a snapshot that has them, so the master warns.
 // Redis does not say its version when it connects, so the master asks for it as soon as there are such data.
 

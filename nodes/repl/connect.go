@@ -32,7 +32,7 @@ func (r *Node) Connect(ctx context.Context, host string, port int, timeout time.
 // TurnedAway implements driver.Node.
 func (r *Node) TurnedAway(address string) { r.fullMaster.Store(&address) }
 
-// introduction returns the requests that take a connection past the maxclients of the server at an address (frontend/introduction.go).
+// introduction returns the requests that take a connection past the maxclients of the server at an address (frontend/identifypeer.go).
 // A replica outside of a group has them only for a master that has turned it away, so that its usual handshake is that of Redis.
 func (r *Node) introduction(address string) [][]byte {
 	if greeting := r.front.Reserve.Greeting(); greeting != nil {

@@ -19,7 +19,7 @@ import (
 //	                        it does not                            diverged-TIME-ID-END.rdb: all keys
 //	Unrelated or Unknown                                           diverged-TIME-ID-END.rdb
 //
-// A file is written only for data that differ from the master's: see judge.go. A server without persistence writes no RDB file. So the
+// A file is written only for data that differ from the master's: see losschecker.go. A server without persistence writes no RDB file. So the
 // commands that the backlog still has are saved in any case, unless they came from an unrelated master. Deletions of expired keys
 // alone are not worth a file: see lastwrite.go.
 //

@@ -4,7 +4,7 @@
 //	replicas ◄─ stream, snapshots ─┐                    replicas.go, snapshot.go, spool.go
 //	                               ├─ rules.Machine      decides; nodes/repl/driver calls it
 //	master ─► payload, stream ─────┘                    applying.go, failedwrite.go
-//	feed ─► files, for replicas that are behind         streamfile.go, streamaway.go
+//	feed ─► files, for replicas that are behind         streamfile.go, streamretention.go
 //
 // Callers: New, Attach, HookConfig, Prepare and Run are called in this order. The docs of
 // command.ReplicationHost, driver.Node, frontend.Replicas and persist.Replication say when to call

@@ -549,7 +549,7 @@ func (rc *replicaConn) releaseHold() {
 }
 
 // end releases everything that the connection holds. The event loop calls it. If the replica was
-// sent its whole snapshot, the stream behind it is kept for some time (streamaway.go). The
+// sent its whole snapshot, the stream behind it is kept for some time (streamretention.go). The
 // connection may end before Drained has reported that the socket accepted the last bytes, so the
 // output queue is checked, too.
 func (rc *replicaConn) end() {

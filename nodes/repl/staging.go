@@ -15,7 +15,7 @@ import (
 
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
 // module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So may those
-// of a recovering master if its replica does. On these servers the old data do not make room (room.go) for a payload that nobody has looked at. If the memory does not do for both,
+// of a recovering master if its replica does. On these servers the old data do not make room (loadmemory.go) for a payload that nobody has looked at. If the memory does not do for both,
 // the payload is first staged in a temporary file, and checked on its way there.
 
 // aliveEvery is how many items of a payload are staged between two signs of life.

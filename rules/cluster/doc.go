@@ -13,26 +13,26 @@
 //	links.go      connections, pings           gossip.go    what nodes say about others
 //	address.go    where nodes are              ban.go       nodes that were removed
 //	roster.go     the same in large clusters, in fewer bytes
-//	crowd.go      fewer packets and redials when many nodes notice a failure
+//	massfailure.go      fewer packets and redials when many nodes notice a failure
 //	ownership.go  slots and epochs             failure.go   who is down; whether the cluster works
 //	election.go   a replica replaces its master; votes
 //	manual.go     a replica is told to do so: manual failover
 //	lease.go      for how long a master takes writes
 //	promise.go    for how long this node has let others do so
-//	age.go        how old a replica's data are
+//	dataage.go        how old a replica's data are
 //	restart.go    a replica that has restarted waits for its master
-//	lacks.go      slots whose keys a replica lacks
+//	missingslots.go      slots whose keys a replica lacks
 //	orphans.go    a replica moves to a master without one
 //	spread.go     planned failovers that spread the masters over hosts or zones
-//	loss.go       a master that has lost its data
+//	dataloss.go       a master that has lost its data
 //	yield.go      a master that answers, but cannot serve
 //	group.go      shards with min-sync-replicas
-//	fast.go       repl-fast-failover: a crash is suspected before the node timeout
+//	fastfailover.go       repl-fast-failover: a crash is suspected before the node timeout
 //	site.go       the roles of nodes in two sites  fence.go     generations
 //	standby.go    how far a standby has caught up; sites in INFO and nodes.conf
 //	outage.go     a shard whose active nodes have all crashed waits for its standbys
 //	move.go       slots that servers move with their keys
-//	lines.go      nodes.conf and CLUSTER NODES  manage.go   CLUSTER commands that change something
+//	nodesconf.go      nodes.conf and CLUSTER NODES  manage.go   CLUSTER commands that change something
 //	view.go       what commands and CLUSTER SLOTS need to know
 //	debug.go      disturbs the bus for tests
 //

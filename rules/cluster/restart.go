@@ -3,7 +3,7 @@ package cluster
 import "kvorum/rules/cluster/bus"
 
 // A replica that stops before its master lacks the writes that the master acknowledges afterwards. The age of its data
-// (age.go) does not show that: they may be only milliseconds behind. After a restart of all nodes it may be back first, or the
+// (dataage.go) does not show that: they may be only milliseconds behind. After a restart of all nodes it may be back first, or the
 // master may be flagged FAIL because the others have not found its new address yet:
 //
 //	replica  ── stops ──────────────── starts ─── holds no election ───┬── catches up

@@ -31,7 +31,7 @@ type View struct {
 	Held      *slot.Set      // own slots whose requests wait; nil: none
 	Successor *Place         // has replaced Self, which still loads (replaced.go); else nil
 	Aliased   []*Place       // nodes that have another address for clients
-	Fallen    []*Place       // other masters of Shard that are down: Self has replaced them, but perhaps not for all slots (lacks.go)
+	Fallen    []*Place       // other masters of Shard that are down: Self has replaced them, but perhaps not for all slots (missingslots.go)
 
 	Standbys outage.Standbys // see outage.go
 

@@ -29,7 +29,7 @@ type Config struct {
 	LeaseMs  int64   // min-sync-lease
 	RemoveMs int64   // a master removes a member that has been away for so long, if enough others are there
 	At       Address // where this server listens; Host is "" unless the server announces one
-	// RestartWaitMs is min-sync-restart-wait (wait.go); 0: the wait has no end.
+	// RestartWaitMs is min-sync-restart-wait (restartwait.go); 0: the wait has no end.
 	RestartWaitMs int64
 	// Alters names a setting by which the server changes its data as a replica, so that it may lack writes that it has acknowledged;
 	// "": it has none.
@@ -243,7 +243,7 @@ type Rule struct {
 	Term          Term   // term of the Master
 	Lists         []List // members whose data the Master counts
 
-	// The following fields concern a Master with a witness (behind.go).
+	// The following fields concern a Master with a witness (mark.go).
 	Watched []string // the members of View.Acks
 	Fsync   bool     // nothing is committed before the Master's AOF has fsynced it, whatever appendfsync says
 	Alone   bool     // Lists need no other server, and reads no lease

@@ -19,7 +19,7 @@
 //	shard.go    the group of a shard in a cluster
 //	resign.go   a restarted master leaves the election to the others
 //	outage.go   an election recovers from the standby site
-//	intact.go   whose AOF can be trusted      wait.go     when intact members elect without the others
+//	intact.go   whose AOF can be trusted      restartwait.go     when intact members elect without the others
 //	commit.go   what is committed             release.go  when a held reply may leave
 //	witness.go  two data members and a witness: invariants W1 to W7, which refine Q1, Q4 and Q7
 //

@@ -1,7 +1,7 @@
 package quorum
 
 // A member that has restarted is incomplete (Q8), but its AOF may still have all that it has acknowledged, except for the end that was
-// not fsynced. It is intact then, and counts in an election after min-sync-restart-wait (wait.go). The AOF alone cannot tell that: the
+// not fsynced. It is intact then, and counts in an election after min-sync-restart-wait (restartwait.go). The AOF alone cannot tell that: the
 // member may have acknowledged writes while its AOF was off, failing, or outdated by a full resync. So the group file says it (Q11):
 //
 //	             complete, and the AOF has fsynced the stream up to that moment

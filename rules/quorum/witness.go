@@ -19,7 +19,7 @@ import (
 //
 // So an unmarked member has every committed write, and each election without a lone master meets the mark. That master needs no lease.
 //
-// This file has the rules of elections. behind.go sets and clears the mark, witnesslist.go changes the members, and witnessstore.go is
+// This file has the rules of elections. mark.go sets and clears the mark, witnesslist.go changes the members, and witnessstore.go is
 // the witness itself.
 
 // listText is a List in files and messages. With a witness its members are under another key. Versions of kvorum that would ignore the

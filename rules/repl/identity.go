@@ -19,7 +19,7 @@ import (
 //	in a cluster      the server must have the node ID of the master
 //	under Sentinel    it must not belong to another deployment than the master that was there before
 //	after a failover  the same, if the address comes only from the record: nobody has configured it
-//	in a group        it must have the replication ID that the group has agreed on (bound.go)
+//	in a group        it must have the replication ID that the group has agreed on (groupbinding.go)
 //	otherwise         nobody would name another master, so the replica follows whoever has the address
 //
 // COMPAT: repl-identity: a replica of Redis copies any server at its master's address.

@@ -11,7 +11,7 @@ type PeerState uint8
 
 // The states of a replica, in their order.
 const (
-	PeerResting PeerState = iota // waiting before it may get all data again (rest.go)
+	PeerResting PeerState = iota // waiting before it may get all data again (backoff.go)
 	PeerWaiting                  // waiting until the cut of a snapshot is made
 	PeerTaking                   // being sent a snapshot
 	PeerLoading                  // has the whole snapshot; the stream follows when it acknowledges it

@@ -28,7 +28,7 @@ type Relation uint8
 
 // The relations.
 const (
-	Former  Relation = iota // was its master or replica (former.go)
+	Former  Relation = iota // was its master or replica (formerpeers.go)
 	Master                  // its master, outside of a cluster
 	Replica                 // one of its replicas, outside of a cluster
 	Cluster                 // another node of its cluster

@@ -21,7 +21,7 @@
 // slots that go. Nothing of its state outlives the process. After a restart nodes.conf says who serves the slots, the log
 // which of them are hidden, and the other node of the move learns that the connection is lost.
 //
-// With min-sync-replicas the groups of both nodes also keep a Ledger (ledger.go, keeper.go).
+// With min-sync-replicas the groups of both nodes also keep a Ledger (ledger.go, reconciler.go).
 //
 // The package must not read sockets, clocks or data. Package nodes/slotmove does what is decided here.
 package slotmove

@@ -22,7 +22,7 @@ import (
 //	source                   Leaving, settled ─► ASK, MIGRATE ─────────────────────────────► Gone
 //	target   Coming, settled ─────────────────────────────────► Taken, settled ─► claims
 //
-// A Keeper (keeper.go) makes these changes.
+// A Keeper (reconciler.go) makes these changes.
 
 // takenNames is how many names of moves a Ledger keeps for sources that ask late.
 const takenNames = 16

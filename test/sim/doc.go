@@ -22,7 +22,7 @@
 //
 //	member: cluster ─► node: repl       the data, which are what the stream says (keys_test.go)
 //	           ├─────► group: quorum    with min-sync-replicas: group_test.go, commit_test.go, groupmember_test.go
-//	           └─────► mover: slotmove  connections of moves: leaving_test.go, coming_test.go
+//	           └─────► mover: slotmove  connections of moves: slotexport_test.go, slotimport_test.go
 //	                   farewell: handover
 //
 // Clusters under faults (cluster_test.go) check the invariants of package cluster. Clusters whose slots move (moves_test.go) count in

@@ -13,13 +13,13 @@ import (
 
 // With an append-only log the reply to a write is held until its change, or what made it a no-op, is in the log: written,
 // and with "appendfsync always" on the disk. At the end of its round the loop usually writes the log itself, and sends
-// the replies (persist/logturn.go). If that takes long, other clients are served meanwhile.
+// the replies (persist/aofturn.go). If that takes long, other clients are served meanwhile.
 //
 //	Serve ─► reply, number of the newest effect ─► logged up to it? ─► socket
 //	                                                no │
 //	                        client.held, loopState.holders ◄─ release, after a write or sync
 //
-// With min-sync-replicas replies and messages are held in the same way until replicas have what they show (safety.go).
+// With min-sync-replicas replies and messages are held in the same way until replicas have what they show (commitwait.go).
 //
 // COMPAT: aof-always: reads do not wait for the log, and a disk that fails does not end the
 // server.

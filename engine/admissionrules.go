@@ -2,7 +2,7 @@ package engine
 
 // Admission: whether the state of the server lets a command run. admit decides, by one table, each time that a command is about to
 // start: when it arrives, and again after whatever it has waited for. admission.go collects the facts and carries the verdict out.
-// Permissions (rights.go), slots (route.go) and eviction (memory.go) depend on the keys or have effects, and are steps of their own.
+// Permissions (permissions.go), slots (route.go) and eviction (memory.go) depend on the keys or have effects, and are steps of their own.
 
 // phase is the moment at which a command asks for admission. A rule has a set of them.
 type phase uint8
@@ -20,7 +20,7 @@ const (
 	anyPhase = ^phase(0)
 )
 
-// facts are all that admit knows: the state of the server in the low 32 bits (unusual.go), and these about the request.
+// facts are all that admit knows: the state of the server in the low 32 bits (serverstate.go), and these about the request.
 type facts uint64
 
 const (

@@ -11,7 +11,7 @@ import (
 )
 
 // With min-sync-replicas no client is shown a change before it is committed. A reply that may show data, and each message, gets a
-// quorum.CommitWait and is held (hold.go) until that is releasable. Package rules/quorum decides, and explains position, sequence
+// quorum.CommitWait and is held (heldreplies.go) until that is releasable. Package rules/quorum decides, and explains position, sequence
 // number, lease and generation. This file gives the event loops its Watermark without a lock.
 
 // Commits says what clients may be shown. Any goroutine may use it.

@@ -9,7 +9,7 @@ import (
 	"kvorum/resp"
 )
 
-// The bound of working memory (command/working.go). With maxmemory, a long command reserves what it has declared before it begins, from
+// The bound of working memory (command/workingmemory.go). With maxmemory, a long command reserves what it has declared before it begins, from
 // one of two weighted semaphores: small commands have their own, so that they never wait for a large one.
 //
 // W1: the reservations of a lane fit its capacity, or there is only one. W2: the holder of a reservation waits neither for pins nor for

@@ -20,7 +20,7 @@ import (
 // ordinary system call tries again and handles what is wrong: the end of a stream, a broken
 // connection, a full socket. So connections behave the same with and without a ring.
 //
-// With TLS the ring carries the encrypted bytes: see together_tls_linux.go.
+// With TLS the ring carries the encrypted bytes: see ring_tls_linux.go.
 
 const (
 	togetherMin  = 2        // fewest connections for which a loop uses its ring

@@ -26,7 +26,7 @@ import (
 //	                      each second; meanwhile write commands are refused
 //
 // Usually the event loops do the writer's work, each at the end of a round in which it has held a
-// reply; the writer's goroutine does what is left: see logturn.go.
+// reply; the writer's goroutine does what is left: see aofturn.go.
 //
 // Bytes that are not written yet wait in the window of the feed. If the disk is slow the window
 // grows up to aofLagMax; then write commands are refused until half of it is written. Clients wait
@@ -107,7 +107,7 @@ func (q *rotations) drop() {
 // aofWriter is the writer of a log. All fields that are not atomic or channels belong to whoever has
 // the turn.
 type aofWriter struct {
-	turn   chan struct{} // has an element while the writer's goroutine or an event loop writes (logturn.go)
+	turn   chan struct{} // has an element while the writer's goroutine or an event loop writes (aofturn.go)
 	owner  *AOF
 	feed   *feed.Feed
 	cursor *feed.Cursor

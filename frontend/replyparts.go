@@ -7,7 +7,7 @@ import (
 	"kvorum/config"
 )
 
-// While a long command reads one large value, its reply is sent in parts (engine: ahead.go), so
+// While a long command reads one large value, its reply is sent in parts (engine: replyparts.go), so
 // that only one part waits in memory. Messages and invalidations that arrive meanwhile wait for
 // the end of the reply, as with every long command.
 

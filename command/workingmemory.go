@@ -8,7 +8,7 @@ import (
 )
 
 // Working memory is what a command takes only while it runs: scratch memory on Go's heap, and drafts, which are values that no key
-// has. It does not count towards maxmemory, and has a bound of its own (engine/working.go). A handler that may take much calls ExpectMemory
+// has. It does not count towards maxmemory, and has a bound of its own (engine/workingmemory.go). A handler that may take much calls ExpectMemory
 // before Long, and Draft while a draft grows.
 
 const (

@@ -81,7 +81,7 @@ type AOF struct {
 	writer          atomic.Pointer[aofWriter]    // nil while the log is off
 	state           atomic.Int32                 // aofState
 	replIDs         atomic.Pointer[[]replIDSpan] // the last replication ids of the stream, the oldest first
-	positioned      atomic.Bool                  // the incr file gets annotations with its position (logposition.go)
+	positioned      atomic.Bool                  // the incr file gets annotations with its position (aofposition.go)
 	leastPosition   atomic.Int64                 // see RequirePosition
 	outdated        atomic.Bool                  // the files have other data than the server, until a rewrite has replaced them
 	failing         atomic.Bool                  // the last write or fsync has failed
