@@ -7,7 +7,7 @@ import "time"
 // reportMin is the shortest time between two reports of a replica that it is executing.
 const reportMin = 10 * time.Millisecond
 
-// reportExecution is the goroutine that reports while one piece of the master's stream takes long. The keeper cannot, because it may
+// reportExecution is the goroutine that reports while one piece of the master's stream takes long. tickLoop cannot, because it may
 // have to wait for that piece.
 func (t *sharedTracker) reportExecution() {
 	for {

@@ -2,13 +2,13 @@
 //
 //	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
 //	                                           │ Rule
-//	stream sent, REPLCONF HAVE ─────────────► gate ─► frontend.Commits: what clients are shown    tracker.go, tickloop.go
-//	                                           └───► INFO and the log: whether the promise holds    durability.go
+//	stream sent, REPLCONF HAVE ────► sharedTracker ─► frontend.Commits: what clients are shown    tracker.go, tickloop.go
+//	                                           └───► INFO and the log: whether writes are durable    durability.go
 //
 // Writes never pass the machine: a slow disk under its file delays no client.
 //
-// Goroutines: Run, which lets the machine decide and carries out its actions one after the other; the keeper, which asks for
-// leases and gives up what waits for too long; on a replica one that asks the master what is safe; one for each request to a
+// Goroutines: Run, which lets the machine decide and carries out its actions one after the other; tickLoop, which asks for
+// leases and gives up what waits for too long; on a replica one that asks the master what is committed; one for each request to a
 // member. Without the setting all of them sleep.
 package quorum
 
@@ -159,7 +159,7 @@ func (g *Group) configure() error {
 	}
 	master := g.configuredMaster()
 	if old.K == 0 && set.K > 0 && master == (rules.Address{}) {
-		g.closeIfPlain() // the gate closes at once, so that the next write waits for replicas
+		g.closeIfPlain() // the tracker stops committing at once, so that the next write waits for replicas
 	}
 	g.post(rules.Configured{Config: set.Config, Master: master})
 	return nil

@@ -9,15 +9,15 @@ import (
 	rules "kvorum/rules/quorum"
 )
 
-// Durability says whether confirmed writes are safe at this moment.
+// Durability says whether synchronous replication protects writes at this moment.
 type Durability struct {
-	Trouble      string           // why the server confirms nothing, or does not count; "": the promise holds
-	CommittedEnd int64            // on a master: offset up to which the stream is safe, -1 if none is
-	WaitingMs    int64            // on a master: for how long the oldest bytes that are not safe have waited
+	Trouble      string           // why the server confirms nothing, or does not count; "": writes are protected
+	CommittedEnd int64            // on a master: offset up to which the stream is committed, -1 if none is
+	WaitingMs    int64            // on a master: for how long the oldest bytes that are not committed have waited
 	Confirmed    map[string]int64 // on a master: how much of the stream each member has confirmed, by its ID
 }
 
-// Durability returns whether confirmed writes are safe at this moment, together with the Status. Any goroutine.
+// Durability returns whether synchronous replication protects writes at this moment, together with the Status. Any goroutine.
 func (g *Group) Durability() (Durability, *rules.Status) {
 	status, state := g.Status(), g.Serving()
 	p := Durability{Trouble: status.Trouble, CommittedEnd: -1}
@@ -59,7 +59,7 @@ func (g *Group) Durability() (Durability, *rules.Status) {
 	return p, status
 }
 
-// durabilityLog writes to the log when the promise begins and ceases to hold.
+// durabilityLog writes to the log when that protection begins and ends.
 type durabilityLog struct {
 	holds, warned bool
 	since         int64 // when the trouble began; 0: there is none

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	tickInterval = 100 * time.Millisecond // time between two looks at what waits
-	askAgain     = 50 * time.Millisecond  // pause of a replica after its master has not said what is safe
+	tickInterval = 100 * time.Millisecond // time between two checks of what waits
+	askAgain     = 50 * time.Millisecond  // pause of a replica after its master has not said what is committed
 )
 
 // probe is what a master adds to its stream to have the members confirm something. Replicas of Redis know it, too.
 var probe = resp.AppendCommandStrings(nil, "REPLCONF", "GETACK", "*")
 
-// tickLoop is the keeper's goroutine.
+// tickLoop is the goroutine that renews leases, and gives up what has waited for too long.
 func (t *sharedTracker) tickLoop() {
 	timer := time.NewTimer(tickInterval)
 	defer timer.Stop()
@@ -77,7 +77,7 @@ func (t *sharedTracker) tick(wanted bool) {
 	t.carryOut(t.tracker.Tick(now, wanted, t.commits.Position(), t.g.Status()))
 }
 
-// askMaster is the goroutine by which a replica asks its master whether its data are safe. It asks only when a client waits, and
+// askMaster is the goroutine by which a replica asks its master whether its data are committed. It asks only when a client waits, and
 // from time to time, so that the data can be read while the master is away.
 func (t *sharedTracker) askMaster() {
 	for {

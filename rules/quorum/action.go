@@ -4,11 +4,11 @@ import "kvorum/base/logx"
 
 // View is what the machine sees of the data. It shows what all earlier actions have changed.
 type View struct {
-	ReplID    string // replication ID of the history whose state the data are; "": that is not known
+	ReplID    string // replication ID of the stream that the data are a state of; "": that is not known
 	End       int64  // end of the stream
-	Before    string // replication ID that the data had before History; "": none
+	Before    string // replication ID that the data had before ReplID; "": none
 	Empty     bool   // there are no keys; only needed in the first View, and while Status.NeedsEmpty is set
-	Dropped   bool   // the data were dropped to make room for a full resync, which has not ended
+	Dropped   bool   // the data were dropped to free memory for a full resync, which has not ended
 	Logged    bool   // the server has an append-only log
 	GrantedAt int64  // when this server has last told a master that it has more of the stream, which grants a lease
 	// Acknowledged is the offset that this replica has last told the master of the last Replicate, -1 if it has told it none.
@@ -79,7 +79,7 @@ type (
 // Orders of operators, of Sentinels and of the cluster. Outcome follows for each one whose Call is not 0.
 type (
 	// Follow wants this server to follow a master. Foreign says that the master's data are to replace those of this server
-	// even if the master belongs to another group. With Vet a master first asks the other server whether members may follow it.
+	// even if the master belongs to another group. With Validate a master first asks the other server whether members may follow it.
 	Follow struct {
 		Call     Call
 		Master   Address
@@ -162,9 +162,9 @@ type (
 	// Save brings a state to the disk. A state without ID removes the file.
 	Save struct{ State State }
 	// Replicate makes the server a replica of From, and ends a link to another server. The server takes data only of the given
-	// History, and none if History is "". If Epoch is not 0 it tells From, as the member ID, how much of the stream it has.
-	// It takes no snapshot from before the offset Least, nor from before its own end in this history: a master that has started
-	// again may have only a beginning of its history. With Any it takes every history, as servers without a group do.
+	// ReplID, and none if ReplID is "". If Epoch is not 0 it tells From, as the member ID, how much of the stream it has.
+	// It takes no snapshot from before the offset Least, nor from before its own end in this stream: a master that has started
+	// again may have only a beginning of its stream. With Any it takes every replication ID, as servers without a group do.
 	Replicate struct {
 		From   Address
 		ReplID string
@@ -173,10 +173,10 @@ type (
 		Epoch  uint64
 		ID     string
 	}
-	// AssignReplID gives data whose history is not known a new one, so that another server can copy them.
+	// AssignReplID gives data whose replication ID is not known a new one, so that another server can copy them.
 	AssignReplID struct{}
-	// Promote makes the server a master, whose stream gets the replication ID History unless that is "". If it is a master already,
-	// it keeps its history. Alone says that there is no group any more.
+	// Promote makes the server a master, whose stream gets the replication ID ReplID unless that is "". If it is a master already,
+	// it keeps its replication ID. Alone says that there is no group any more.
 	Promote struct {
 		ReplID string
 		Alone  bool
@@ -221,7 +221,7 @@ func (Answer) isAction()       {}
 func (Outcome) isAction()      {}
 func (Log) isAction()          {}
 
-// Mode says how a server finds out what is safe.
+// Mode says how a server finds out what is committed.
 type Mode uint8
 
 // The modes.

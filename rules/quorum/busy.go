@@ -11,7 +11,7 @@ import (
 // A master with a witness need not wait, and marks a busy replica like an absent one.
 
 // StillExecuting is the offset of an acknowledgement by which a member reports that it is executing the stream. A master of an earlier
-// version ignores it, as it does any offset that is no news. It is also the answer to REPLCONF SAFE while a commit waits for such a member.
+// version ignores it, as it does any offset that it has heard before. It is also the answer to REPLCONF SAFE while a commit waits for such a member.
 const StillExecuting = -1
 
 // stallsMax is how many stalls of a master can delay one acknowledgement: before the bytes are queued, before they are sent, and before

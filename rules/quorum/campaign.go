@@ -72,7 +72,7 @@ type voter struct {
 	reason   string   // why the last request had no answer
 }
 
-// needsFastTicks reports whether the machine must look at the campaign often.
+// needsFastTicks reports whether the machine must check the campaign often.
 func (c *campaign) needsFastTicks(nowMs int64) bool {
 	return c.stage != preVoting || nowMs-c.beganAt < orderMs
 }

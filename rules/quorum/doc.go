@@ -2,33 +2,46 @@
 // Such servers form a group. Sentinels, a cluster or an operator say which server shall be the master; the group holds an
 // election, gives this server the newest data, and keeps every older master from confirming anything.
 //
-//	Lead ─► survey ─► fence ─► wait for leases ─► fetch the newest data ─► new term ─► members poll, and follow
-//	        would enough     those who answer leave
-//	        answer?          all older masters
+//	Lead ─► PreVote ─────► prepare ─► wait for leases ─► fetch the newest data ─► new term ─► members poll, and follow
+//	        would enough   those who answer leave
+//	        answer?        all older masters
 //
 // A group has n members, and k is min-sync-replicas. A write needs k+1 of them, an election n−k, so the two always have a
-// member in common. Package rules/repl moves the data; this package tells it from which history it may take them.
+// member in common. Package rules/repl moves the data; this package tells it which replication ID it may accept.
 //
-//	state.go    what outlives the process     follow.go   a server that is not the master
-//	message.go  what members tell each other  elect.go    elections, on both sides
-//	action.go   events and actions            lead.go     the master changes the list of members
-//	status.go   what INFO shows               tally.go    the master counts what the members have
-//	start.go    what a start concludes        exclude.go  the master goes on without members that are gone
-//	rank.go     how new loaded data are       leave.go    a server leaves its group
-//	probe.go    whether members reach each other
-//	shard.go    the group of a shard in a cluster
-//	resign.go   a restarted master leaves the election to the others
-//	outage.go   an election recovers from the standby site
-//	intact.go   whose AOF can be trusted      restartwait.go     when intact members elect without the others
-//	commit.go   what is committed             release.go  when a held reply may leave
-//	witness.go  two data members and a witness: invariants W1 to W7, which refine Q1, Q4 and Q7
+//	state.go        what outlives the process
+//	message.go      what members send each other
+//	action.go       events and actions
+//	status.go       what INFO shows
+//
+//	elect.go        the steps and decisions of an election, on both sides
+//	campaign.go     a candidate's requests, and the answers
+//	follow.go       a server that is not the master
+//	lead.go         the master begins its term, and changes the list of members
+//	tally.go        the master counts what the members have
+//	commit.go       what is committed
+//	release.go      when a held reply may leave
+//
+//	start.go        what a start concludes
+//	rank.go         how new loaded data are
+//	intact.go       whose AOF can be trusted
+//	restartwait.go  when intact members elect without the others
+//	resign.go       a restarted master leaves the election to the others
+//
+//	exclude.go      the master goes on without members that are gone
+//	salvage.go      an operator forces an election without a quorum
+//	leave.go        a server leaves its group
+//	probe.go        whether members reach each other
+//	shard.go        the group of a shard in a cluster
+//	outage.go       an election recovers from the standby site
+//	witness.go      two data members and a witness: invariants W1 to W7, which refine Q1, Q4 and Q7
 //
 // # Invariants
 //
-//	Q1  A write is safe when k members beside the master have the stream up to its end.
-//	Q2  Nothing is shown to a client before it is safe. Package frontend holds replies and messages for that.
+//	Q1  A write is committed when k members beside the master have the stream up to its end.
+//	Q2  Nothing is shown to a client before it is committed. Package frontend holds replies and messages for that.
 //	Q3  A member that answers in an election takes no more data of older epochs, and its disk knows that before the answer leaves.
-//	Q4  A master has the newest data among n−k complete answers. Nothing is safe in its term before k members have all
+//	Q4  A master has the newest data among n−k complete answers. Nothing is committed in its term before k members have all
 //	    that it has inherited.
 //	Q5  A master without k members confirms nothing, and drops nothing unless another master has been chosen.
 //	Q6  While the list of members or k changes, writes and elections need enough members of the old list and of the new one.
@@ -43,5 +56,5 @@
 //	S1  Output that was made before uncommitted changes may have been lost is never sent: its connection ends with errors.
 //
 // The package must not open sockets or files, read a clock, or look at the data. Package nodes/quorum carries out what is
-// decided here. docs/design/quorum.md has the reasons.
+// decided here. docs/design/quorum.md states the protocol and has the reasons. The directory model has its model for Spin.
 package quorum

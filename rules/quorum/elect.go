@@ -338,7 +338,7 @@ func (m *Machine) promise(epoch Epoch, saved, failed func()) {
 	m.stop(func() { m.ensureReplID(save) })
 }
 
-// ensureReplID gives the data a history if theirs is not known, so that a candidate can copy them, and calls next.
+// ensureReplID gives the data a replication ID if theirs is not known, so that a candidate can copy them, and calls next.
 func (m *Machine) ensureReplID(next func()) {
 	if m.view.ReplID != "" || m.view.Dropped {
 		next()

@@ -19,7 +19,7 @@ func TestCandidateGivesUpASourceThatHasRestarted(t *testing.T) {
 	}
 }
 
-// The request of the winner comes when this member already loads its snapshot, and so shows no history. With a replication ID of its own
+// The request of the winner comes when this member already loads its snapshot, and so shows no replication ID. With one of its own
 // it would never count as caught up.
 func TestLateRequestForAPromiseNamesNoDataOfAFollower(t *testing.T) {
 	_, saved := savedState(t)

@@ -164,7 +164,7 @@ func (c *campaign) hasMissedAJump(m *Machine, own *Message) bool {
 	return !c.salvage && c.newestPromise(m, own) > c.group.Epoch.Number+salvageJump/2
 }
 
-// beginExclusion turns the survey of a master into an election among the members that have answered. number is the newest epoch
+// beginExclusion turns the PreVote of a master into an election among the members that have answered. number is the newest epoch
 // that they know.
 func (m *Machine) beginExclusion(x *exclusion, number uint64) {
 	c, l := m.campaign, m.leading

@@ -7,7 +7,7 @@ import (
 )
 
 // A server that is not the master polls its master. The answer names the term and the group. When its disk has both, the
-// server takes the term's history, and tells the master how much of it has come. A member that hears no master asks the
+// server takes the term's stream, and tells the master how much of it has come. A member that hears no master asks the
 // other members for one.
 
 const (
@@ -22,7 +22,7 @@ type following struct {
 	foreign           bool              // the server leaves its group if the master does not belong to it
 	standsForElection bool              // the server holds an election when it hears no master
 	volunteers        bool              // the server does so, too, until it has joined a term
-	joined            bool              // the master has answered with its term, and the server may take its history
+	joined            bool              // the master has answered with its term, and the server may take its stream
 	heardAt           int64             // when the master has last answered as a master or a candidate, or was named
 	isSole            bool              // the master has last answered as the only member of its group
 	wrongNode         bool              // the last answer has come from another node than the master
@@ -37,7 +37,7 @@ type following struct {
 
 	poll     Call     // poll that is under way; 0: none
 	pollAt   int64    // time of the next poll
-	waits    bool     // the next poll may wait for news
+	waits    bool     // the next poll may wait for a change
 	searches []search // requests of the last search that are under way
 	searchAt int64    // time of the next search
 	electAt  int64    // time before which the server holds no election
@@ -50,7 +50,7 @@ type lag struct {
 	since        int64
 }
 
-// stagnates reports whether the server has acknowledged nothing of a debt, and no slow command is the cause.
+// stagnates reports whether the server has acknowledged nothing of its lag, and no slow command is the cause.
 func (d lag) stagnates(v *View) bool {
 	return v.Acknowledged == d.acknowledged && v.Acknowledged < d.end && !v.Executing
 }
@@ -61,7 +61,7 @@ type search struct {
 	at   Address
 }
 
-// pollNow has the next poll sent at once, because this server has news. The answer to an earlier one is ignored.
+// pollNow has the next poll sent at once, because this server has changed. The answer to an earlier one is ignored.
 func (f *following) pollNow() { f.poll, f.pollAt, f.waits = 0, 0, false }
 
 // turnTo names another master.
@@ -283,7 +283,7 @@ func (m *Machine) join(a *Message) {
 		}
 		return
 	case foreign && (s.isFounderOnly() || a.Term.ReplID == m.view.ReplID):
-		// A master that goes on with this server's history has founded its group anew.
+		// A master that goes on with this server's replication ID has founded its group anew.
 		m.renew()
 		return
 	case foreign && len(a.Group.Members) == 1 && a.Left.Group != s.Group.Name:
@@ -340,7 +340,7 @@ func (m *Machine) mistrusts(a *Message) bool {
 	return !m.bound() && !m.view.Empty && len(a.Group.Members) == 1 && m.view.ReplID != a.Term.ReplID && m.chosen != m.following.master
 }
 
-// accept lets the server take the history of the term that it has joined. end is the end of the master's stream; direct says
+// accept lets the server take the stream of the term that it has joined. end is the end of the master's stream; direct says
 // that the master itself has told it.
 func (m *Machine) accept(end int64, direct bool) {
 	f, d, term := &m.following, &m.data, m.state.Term
@@ -362,7 +362,7 @@ func (m *Machine) accept(end int64, direct bool) {
 	m.then(Replicate{From: f.master, ReplID: term.ReplID, Least: term.Start, Epoch: term.Epoch.Number, ID: m.state.ID}, func() { m.serve(Rule{Mode: Replica}, nothing) })
 }
 
-// heldPoll is a poll of another server that waits for news.
+// heldPoll is a poll of another server that waits for a change.
 type heldPoll struct {
 	call     Call
 	since    int64
@@ -382,7 +382,7 @@ func (m *Machine) polled(e Asked) {
 	m.held = append(m.held, heldPoll{e.Call, m.now, m.standing(), e.Message.Group})
 }
 
-// answerPolls answers the polls for which there are news, or which have waited for long enough. While the group changes, the
+// answerPolls answers the polls for which something has changed, or which have waited for long enough. While the group changes, the
 // master wants to hear soon how much its members have.
 func (m *Machine) answerPolls() {
 	standing, wait := m.standing(), int64(holdMs)

@@ -265,7 +265,7 @@ func (m *Machine) lead() {
 		return
 	}
 	l.followers = slices.DeleteFunc(l.followers, func(p follower) bool { return m.now-p.heardAt > silenceMs && g.member(p.last.ID) == nil })
-	switch doubts := m.isOvertaken() || m.isQuorumLost() || m.isStuck(); { // the survey finds out whether another master has been chosen
+	switch doubts := m.isOvertaken() || m.isQuorumLost() || m.isStuck(); { // the PreVote finds out whether another master has been chosen
 	case doubts && m.campaign == nil:
 		m.beginCampaign(campaign{defersToLeader: true})
 	case !doubts && m.campaign != nil && m.campaign.defersToLeader:

@@ -25,7 +25,7 @@ func (m *Machine) quit(next func(master Address)) {
 	}
 	s := State{Left: old.Left}
 	if m.bound() && !old.isFounderOnly() {
-		// A master that has stepped down leaves alone, unless its group was to go with it (vetted).
+		// A master that has stepped down leaves alone, unless its group was to go with it (validated).
 		led := (m.leading != nil || m.following.foreign) && old.Promise == old.Term.Epoch && old.Promise.By == old.ID && m.data.complete
 		s.Left = Departure{old.Group.Name, old.ID, old.Promise, led}
 	}
@@ -53,7 +53,7 @@ func (m *Machine) renew() { m.quit(func(master Address) { m.begin(master, false)
 // orderLeave handles Leave.
 func (m *Machine) orderLeave(e Leave) {
 	// A replica of a cluster may have won an election, and still wait for the slots. If it left as the master, the other members would
-	// go on following it, and replicate the flush. As a replica it leaves alone, and begins another history.
+	// go on following it, and replicate the flush. As a replica it leaves alone, and gets another replication ID.
 	if e.Flushes && m.leading != nil {
 		m.stop(func() { m.orderLeave(e) })
 		return

@@ -17,10 +17,10 @@ var _ machine.Machine[View, Event, Action] = (*Machine)(nil)
 
 // Times in milliseconds.
 const (
-	fastTickMs = 10   // time between two looks at the data while something is under way
-	idleTickMs = 250  // time between two looks at the data while nothing is under way
+	fastTickMs = 10   // time between two ticks while something is under way
+	idleTickMs = 250  // time between two ticks while nothing is under way
 	retryMs    = 100  // time between two requests to a server that has not answered
-	holdMs     = 500  // time for which a poll waits for news
+	holdMs     = 500  // time for which a poll waits for a change
 	silenceMs  = 1500 // time after which a server that has not been heard counts as away
 )
 
@@ -106,9 +106,9 @@ func (m *Machine) keeps(r rules) bool { return m.omitted&r == 0 }
 // data is what the machine knows of this server's data beyond the View.
 type data struct {
 	reached  Term  // newest term whose Start the data have reached
-	accepted Term  // term whose history the server may take now; zero: none
+	accepted Term  // term whose stream the server may take now; zero: none
 	complete bool  // the data have all that this server has ever confirmed
-	catchUp  int64 // offset of the accepted history at which the data are complete; -1: not known yet
+	catchUp  int64 // offset of the accepted stream at which the data are complete; -1: not known yet
 	intact   intactness
 }
 
@@ -271,7 +271,7 @@ func (m *Machine) observe(nowMs int64, view View) {
 	m.watchAOF()
 }
 
-// catchUpAfterDrop returns the offset of the accepted history at which data that replace the dropped ones are complete; -1: that is not
+// catchUpAfterDrop returns the offset of the accepted stream at which data that replace the dropped ones are complete; -1: that is not
 // known. A complete member knows it without its master, which may fail during the load. before is the last View with the old data.
 func (m *Machine) catchUpAfterDrop(before *View) int64 {
 	d := &m.data

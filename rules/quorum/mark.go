@@ -77,7 +77,7 @@ type marking struct {
 	pending   bool                 // a mark waits for the fsync
 	fsyncEnd  int64                // end of the stream when the present Rule came into force, which the disk must have before a mark
 	reach     reach
-	checkAt   int64 // when the acknowledgements must be looked at again; 0: at the usual time
+	checkAt   int64 // when the acknowledgements must be checked again; 0: at the usual time
 }
 
 // withMarks returns a master's rule with the waivers and the fsync that the marks call for.
@@ -93,7 +93,7 @@ func (m *Machine) withMarks(r Rule) Rule {
 			}
 		}
 
-		// Without a lease, the news of a later epoch is all that stops a lone master after a salvage.
+		// Without a lease, hearing of a later epoch is all that stops a lone master after a salvage.
 		waives := k.states[l.Behind].phase == waived && !m.isOvertaken()
 		if waives {
 			r.Lists[i] = List{IDs: l.inSync()}

@@ -43,7 +43,7 @@ type Message struct {
 	Promise  Epoch    `json:"promise"`
 	Term     Term     `json:"term"`
 	Group    Group    `json:"group"`
-	// Data describes the data of the sender: the newest epoch that they have reached, their history, and in Start their end.
+	// Data describes the data of the sender: the newest epoch that they have reached, their replication ID, and in Start their end.
 	Data        Term  `json:"data"`
 	Complete    bool  `json:"complete,omitempty"` // the sender has all that it has ever confirmed
 	Intact      bool  `json:"intact,omitempty"`   // the sender lacks at most what it had not fsynced: see intact.go
@@ -66,7 +66,7 @@ type Message struct {
 	NamesWitness bool `json:"namesWitness,omitempty"` // the sender has min-sync-witness
 	Stopping     bool `json:"stopping,omitempty"`     // the sender is shutting down, and its group has a witness
 
-	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for news
+	Waits bool `json:"waits,omitempty"` // in a Poll: the answer may wait for a change
 	Again bool `json:"again,omitempty"` // in a Poll: the sender has found the master of its Term at this address
 	Twin  bool `json:"twin,omitempty"`  // in an answer: another server has the ID of the one that has asked
 }

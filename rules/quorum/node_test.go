@@ -38,8 +38,8 @@ type process struct {
 	taken      *slotmove.Slots
 	least      uint64 // epoch of the ledger
 	demoted    bool   // moves and the cleaner must not change the data
-	reconciles bool   // the ledger is being looked at, or will be soon
-	again      bool   // the ledger has to be looked at once more afterwards
+	reconciles bool   // the ledger is being reconciled, or will be soon
+	again      bool   // the ledger has to be reconciled once more afterwards
 	locked     bool
 	lockers    []func()
 
@@ -138,7 +138,7 @@ func (n *node) demote() {
 
 func (n *node) reconciler() slotmove.Reconciler { return slotmove.Reconciler{Member: n} }
 
-// kick has the ledger looked at soon.
+// kick has the ledger reconciled soon.
 func (n *node) kick() {
 	n.again = true
 	if n.reconciles {

@@ -18,7 +18,7 @@ import "slices"
 // ranksMax is how many rows the table keeps. An election adds up to four.
 const ranksMax = 64
 
-// remember adds a row to the table: data of t.History have reached t.Epoch from the offset t.Start on.
+// remember adds a row to the table: data of t.ReplID have reached t.Epoch from the offset t.Start on.
 func (s *State) remember(t Term) {
 	t.LeaseMs = 0
 	if t.ReplID == "" || t.Epoch == (Epoch{}) || slices.Contains(s.Ranks, t) {

@@ -16,7 +16,7 @@ import (
 // Promises and member lists are fsynced, so such an election still stops every older master. But the absent members may have acknowledged
 // writes that the others had not fsynced. The wait is their chance to bring these.
 //
-// The wait belongs to no campaign: a server may be told to lead at any time during it. Polls, probes, searches and surveys all count.
+// The wait belongs to no campaign: a server may be told to lead at any time during it. Polls, probes, searches and PreVotes all count.
 
 const (
 	// contactMs is the longest time between two answers of a member that is there: the pause of a probe, and two requests that time out.

@@ -71,7 +71,7 @@ func (m *Machine) inTransit() bool {
 	return !listedElsewhere
 }
 
-// noteListed looks whether another member's version of the group lists the master that the cluster has given this node.
+// noteListed checks whether another member's version of the group lists the master that the cluster has given this node.
 func (m *Machine) noteListed(g *Group) {
 	if g.Name == m.state.Group.Name && g.ListsNode(m.view.Master) {
 		m.listed = m.view.Master
@@ -138,7 +138,7 @@ func (m *Machine) isSameShard(a *Message) bool {
 // hasPlainMaster reports whether the master of this node had no group when it last answered.
 func (m *Machine) hasPlainMaster() bool { return m.plain != "" && m.plain == m.view.Master }
 
-// notePlain notes whether the master of a node has no group. It reports whether that is news, which it saves: after a restart the node
+// notePlain notes whether the master of a node has no group. It reports whether that is a change, which it saves: after a restart the node
 // must still know that it may replace such a master without an election.
 func (m *Machine) notePlain(e *Answered) bool {
 	plain := ""

@@ -152,7 +152,7 @@ func (m *Machine) mayHaveForgotten(a *Message) bool {
 }
 
 // hasLostItsFile reports whether a poll shows that this server was the master of the sender's group before. The sender has found
-// its master at this address, or has the history that this server has loaded.
+// its master at this address, or has the replication ID that this server has loaded.
 func (m *Machine) hasLostItsFile(a *Message) bool {
 	return m.mayHaveForgotten(a) && (a.Again || m.descendsFrom(a))
 }

@@ -10,7 +10,7 @@ import (
 //
 //	stream     ──────────────┬──────────────┬─────────────►
 //	marks          position 7, time 100     position 9, time 103
-//	members            B has ▲                    C has ▲          k = 1: position 9 is safe, and the lease counts from 103
+//	members            B has ▲                    C has ▲          k = 1: position 9 is committed, and the lease counts from 103
 //
 // A member that confirms a byte grants a lease from then on. That is after the byte was first sent, so after the time of its mark.
 
@@ -29,15 +29,15 @@ type mark struct {
 type Tally struct {
 	rule  Rule
 	have  map[string]*int64
-	marks []mark // marks that are not safe yet, the oldest first
+	marks []mark // marks that are not committed yet, the oldest first
 	last  mark   // newest mark
-	own   int64  // nothing behind this offset is safe, because the master's own disk lacks it
+	own   int64  // nothing behind this offset is committed, because the master's own disk lacks it
 	sorts []int64
 
 	executingAt map[string]int64 // time at which each member has last reported that it is executing
 
-	Committed    uint64 // changes up to this position are safe
-	CommittedEnd int64  // the stream is safe up to this offset; -1: not even what the master has inherited
+	Committed    uint64 // changes up to this position are committed
+	CommittedEnd int64  // the stream is committed up to this offset; -1: not even what the master has inherited
 	LeaseFrom    int64  // time from which the lease counts; NoLease: there is none
 }
 
@@ -59,7 +59,7 @@ func (t *Tally) SetLists(lists []List) {
 	t.count()
 }
 
-// SetOwn says up to which offset the master's own disk has the stream, if that counts. After a power failure the log of the master
+// SetOwn says up to which offset the master's own disk has the stream, if that counts. After a power failure the AOF of the master
 // is taken for the newest one, so it must have all that was shown.
 func (t *Tally) SetOwn(offset int64) {
 	t.own = offset
@@ -111,7 +111,7 @@ func (t *Tally) Had(id string) int64 {
 	return -1
 }
 
-// Oldest returns the time of the oldest mark that is not safe. ok is false if all are.
+// Oldest returns the time of the oldest mark that is not committed. ok is false if all are.
 func (t *Tally) Oldest() (at int64, ok bool) {
 	if len(t.marks) == 0 {
 		return 0, false

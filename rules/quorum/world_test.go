@@ -23,10 +23,10 @@ type mistake uint8
 
 const (
 	showsAtOnce      mistake = iota + 1 // Q2: reads do not wait
-	dropsTail                           // Q5: a master that is cut off drops what is not safe, and goes on
+	dropsTail                           // Q5: a master that is cut off drops what is not committed, and goes on
 	givesUnnoted                        // Q9: the source grants slots without an entry in its ledger
 	takesUnnoted                        // Q9: the target claims and serves slots without an entry in its ledger
-	takesUncommitted                    // Q9: the target notes its claim before the keys are safe
+	takesUncommitted                    // Q9: the target notes its claim before the keys are committed
 	deletesEarly                        // Q9: the source deletes its keys as soon as it has granted the slots
 	answersUnchecked                    // Q9: a master tells the outcome of a move without showing that it still is the master
 	inheritsBlindly                     // Q9: a new master of the source does not ask for the outcome of a grant
@@ -188,7 +188,7 @@ type server struct {
 	stream       []uint64
 	base         int64 // offset of the beginning of stream
 	replID       string
-	before       string // history that the server has loaded, if it has started as a master
+	before       string // replication ID that the server has loaded, if it has started as a master
 	isReplica    bool
 	copy         Replicate
 	link         *link
@@ -524,7 +524,7 @@ func (s *server) dropReplicas() {
 	s.outlinks = nil
 }
 
-// connect looks again and again whether a replica needs a link.
+// connect checks again and again whether a replica needs a link.
 func (s *server) connect() {
 	w := s.w
 	s.later(5+w.upTo(40), s.connect)
@@ -557,7 +557,7 @@ func (s *server) connect() {
 	})
 }
 
-// take lets the data be those of the history of a link.
+// take lets the data be those of the stream of a link.
 func (s *server) take(l *link) {
 	if s.replID != l.replID {
 		s.replID = l.replID
@@ -645,7 +645,7 @@ func (s *server) visible() []uint64 {
 	return s.stream[:n]
 }
 
-// tickTracker does what the keeper of package nodes/quorum does. Requests come often enough to stand for its timer.
+// tickTracker does what tickLoop of package nodes/quorum does. Requests come often enough to stand for its timer.
 func (s *server) tickTracker(wanted bool) {
 	s.mark()
 	if s.tracker.Tick(s.clockNs(), wanted, s.position, &Status{}).Probe {
