@@ -2,8 +2,8 @@
 //
 //	orders, requests of members ─► queue ─► machine ─► file, replication, requests to members    driver.go, peers.go, file.go
 //	                                           │ Rule
-//	stream sent, REPLCONF HAVE ────► sharedTracker ─► frontend.Commits: what clients are shown    tracker.go, tickloop.go
-//	                                           └───► INFO and the log: whether writes are durable    durability.go
+//	stream sent, REPLCONF HAVE ──► sharedTracker ─► frontend.Commits: what clients are shown     tracker.go, tickloop.go
+//	                                           └───► INFO and the log: whether writes are durable  durability.go
 //
 // Writes never pass the machine: a slow disk under its file delays no client.
 //
