@@ -269,7 +269,7 @@ func readKey(file, pass string) ([]byte, error) {
 	}
 }
 
-// hashedName matches the names that "openssl rehash" gives to the certificates in a folder. Like
+// hashedName matches the names that "openssl rehash" gives to the certificates in a directory. Like
 // OpenSSL this package looks at no others.
 var hashedName = regexp.MustCompile(`^[0-9a-f]{8}\.[0-9]+$`)
 

@@ -76,7 +76,7 @@ func TestProtocols(t *testing.T) {
 	}
 }
 
-// In a folder of authorities only the names count that "openssl rehash" gives; the folder may be
+// In a directory of authorities only the names count that "openssl rehash" gives; the directory may be
 // missing.
 func TestDirectoryOfAuthorities(t *testing.T) {
 	s := settings(t)

@@ -30,7 +30,7 @@ const (
 	serialBits   = 127
 )
 
-// Create makes an authority and one certificate for servers on this machine and on hosts, and writes them into a folder.
+// Create makes an authority and one certificate for servers on this machine and on hosts, and writes them into a directory.
 // The authority's key is thrown away: nobody can sign anything else with it.
 func Create(dir string, hosts ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {

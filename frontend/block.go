@@ -196,7 +196,7 @@ func (f *Frontend) UnblockAll() {
 	}
 }
 
-// UnblockSome ends the wait of the clients for which judge returns an error. It calls judge on the
+// UnblockSome ends the wait of the clients for which errorFor returns an error. It calls errorFor on the
 // client's loop.
 func (f *Frontend) UnblockSome(errorFor func(s *command.Session, w *command.Waiter) (text string)) {
 	for _, state := range f.loops {

@@ -36,7 +36,7 @@ type Commits struct {
 	unanswered atomic.Int32 // event loops that have not answered it
 }
 
-// Commits returns the Safety of the clients of f.
+// Commits returns the Commits of the clients of f.
 func (f *Frontend) Commits() *Commits { return &f.commits }
 
 func (s *Commits) on() bool { return s.mode.Load() != uint32(quorum.Plain) }

@@ -1,9 +1,9 @@
 // Package frontend is everything about the connections of clients: the listening sockets, the
 // event loops, the session of each connection, passwords and protected mode, limits of memory,
 // output and idle time, requests that wait for keys, messages, MONITOR, CLIENT PAUSE, and replies
-// that wait for the log.
+// that wait for the AOF.
 //
-//	socket ─► netloop.Loop ─► handler.Serve ─► engine.Worker ─► replies ─► held for the log? ─► socket
+//	socket ─► netloop.Loop ─► handler.Serve ─► engine.Worker ─► replies ─► held for the AOF? ─► socket
 //
 // A Frontend is built in two steps, because the engine and the Frontend call each other: New and
 // Hook come before the engine is made, Attach comes after. Then Sockets.Listen opens the sockets, and
@@ -19,7 +19,7 @@
 // about held replies are in heldreplies.go.
 //
 // The package must not know how data get to the disk or to replicas. It calls Replicas for
-// connections of replicas, and ReleaseReplies tells it how much the log has.
+// connections of replicas, and ReleaseReplies tells it how much the AOF has.
 package frontend
 
 import (
@@ -128,7 +128,7 @@ type Frontend struct {
 	lastAttackMs atomic.Int64   // when a client that speaks HTTP was last logged
 	lastAcceptMs atomic.Int64   // when the last failed accept was logged
 	tasks        sync.WaitGroup // goroutines of long commands
-	durable      holdState      // replies that wait for the log (heldreplies.go)
+	durable      holdState      // replies that wait for the AOF (heldreplies.go)
 	commits      Commits        // replies that wait for replicas (commitwait.go)
 	stall        stallState     // replies that may wait for a successor (stall.go)
 
@@ -185,8 +185,8 @@ type Client struct {
 	unfinished atomic.Int64 // bytes of the reply that the client's long command is making
 	unasked    int          // upper bound for the pending output that is not replies but messages (see noteUnasked)
 
-	held          held   // replies that wait for the log, or for replicas
-	generation    uint32 // value of Safety.generation when the client's newest requests began, or its oldest muted write
+	held          held   // replies that wait for the AOF, or for replicas
+	generation    uint32 // value of Commits.generation when the client's newest requests began, or its oldest muted write
 	mutedWrite    bool   // with min-sync-replicas: a write has had no reply, so the next reply acknowledges it
 	showsMessages bool   // the next replies come with a message, or end a wait for a key
 	sliced        bool   // the rest of a pipeline waits for a later round

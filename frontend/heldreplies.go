@@ -11,8 +11,8 @@ import (
 	"kvorum/rules/quorum"
 )
 
-// With an append-only log the reply to a write is held until its change, or what made it a no-op, is in the log: written,
-// and with "appendfsync always" on the disk. At the end of its round the loop usually writes the log itself, and sends
+// With an AOF the reply to a write is held until its change, or what made it a no-op, is in the AOF: written,
+// and with "appendfsync always" on the disk. At the end of its round the loop usually writes the AOF itself, and sends
 // the replies (persist/aofturn.go). If that takes long, other clients are served meanwhile.
 //
 //	Serve ─► reply, number of the newest effect ─► logged up to it? ─► socket
@@ -21,20 +21,20 @@ import (
 //
 // With min-sync-replicas replies and messages are held in the same way until replicas have what they show (commitwait.go).
 //
-// COMPAT: aof-always: reads do not wait for the log, and a disk that fails does not end the
+// COMPAT: aof-always: reads do not wait for the AOF, and a disk that fails does not end the
 // server.
 //
 // H1: what a connection gets stays in order: replies, messages and invalidations that follow a held reply are held too.
 // H2: after each write, every loop checks all its held replies again.
 
-// holdState tells which replies must wait for the log.
+// holdState tells which replies must wait for the AOF.
 type holdState struct {
 	on     atomic.Bool                                  // replies to commands that changed something are held
-	logged atomic.Uint64                                // effects up to this number are in the log
+	logged atomic.Uint64                                // effects up to this number are in the AOF
 	held   atomic.Pointer[func(mayWrite, allWait bool)] // the argument of HoldReplies
 }
 
-// notify tells the owner of the log that replies are held.
+// notify tells the owner of the AOF that replies are held.
 func (d *holdState) notify(mayWrite, allWait bool) {
 	if held := d.held.Load(); held != nil {
 		(*held)(mayWrite, allWait)
@@ -48,8 +48,8 @@ type holders struct {
 	waiting atomic.Bool          // list is not empty
 	wake    func()               // releaseHeld of the loop; this and the following functions are made once, since a new function for each round would allocate
 	aofWork func() (work func()) // aofWork of the loop
-	some    func()               // lets the log be written while other clients of the loop do not wait for it
-	all     func()               // lets the log be written, and synced, while all clients of the loop wait for it
+	some    func()               // lets the AOF be written while other clients of the loop do not wait for it
+	all     func()               // lets the AOF be written, and synced, while all clients of the loop wait for it
 }
 
 // initHolders makes the functions of state.holders.
@@ -59,11 +59,11 @@ func (state *loopState) initHolders() {
 	h.some, h.all = func() { durable.notify(true, false) }, func() { durable.notify(true, true) }
 }
 
-// held are the replies of one client that wait for the log, and messages behind them.
+// held are the replies of one client that wait for the AOF, and messages behind them.
 type held struct {
 	replies []byte    // the oldest replies, copied to one buffer
 	size    int       // bytes of replies and of rare.long
-	number  uint64    // effect that must be in the log before the replies are sent
+	number  uint64    // effect that must be in the AOF before the replies are sent
 	listed  bool      // the client is in holders.list
 	answers bool      // the output includes the replies of a batch, so the client's next requests are not read yet
 	rare    *heldRare // nil until it is needed
@@ -149,7 +149,7 @@ func (h *held) add(reply []byte, owned bool) {
 const heldLong = 16 << 10
 
 // hold holds the replies that a batch of requests has appended to the loop's output, beginning at
-// byte from, if a write of the batch relies on something that is not in the log yet, or the batch shows something that is not safe yet.
+// byte from, if a write of the batch relies on something that is not in the AOF yet, or the batch shows something that is not committed yet.
 // before is the worker's mark before the batch, and executed says that it has completed a request. It reports whether the replies are
 // held. On the client's loop.
 func (cl *Client) hold(from int, executed bool, before engine.AOFMark) bool {
@@ -186,7 +186,7 @@ func (h *held) last() *held { return cmp.Or(h.more().next, h) }
 const slicedHeldMax = 1 << 20
 
 // goesOnHeld reports whether the rest of a sliced pipeline runs while earlier replies are held, so that its slices do not wait for a
-// commit or an fsync each. It stops before the replies could reach an output limit. The Guest of a client of the plain port needs all
+// commit or an fsync each. It stops before the replies could reach an output limit. The LocalClient of a client of the plain port needs all
 // replies of a run before the next one: see Client.direct.
 func (cl *Client) goesOnHeld() bool {
 	if !cl.sliced || cl.local != nil {
@@ -216,7 +216,7 @@ func (cl *Client) unanswered() uint64 {
 	return cl.held.number
 }
 
-// addHeld holds replies of a client until the effect with the given number is in the log, and until w is safe. owned
+// addHeld holds replies of a client until the effect with the given number is in the AOF, and until w is releasable. owned
 // means that nobody else uses the memory of replies. On the loop.
 func (state *loopState) addHeld(cl *Client, replies []byte, owned bool, number uint64, w *quorum.CommitWait) {
 	f, h := state.f, cl.held.tail(w)
@@ -279,7 +279,7 @@ func (cl *Client) sendReply(reply []byte, wrote bool, w *quorum.CommitWait) {
 }
 
 // holdMessage holds b, which is no reply, if the client has held replies: it may be the invalidation of a key whose old
-// value is in one of them. It also holds b until what it shows is safe. It reports whether b is held. On the client's loop.
+// value is in one of them. It also holds b until what it shows is committed. It reports whether b is held. On the client's loop.
 func (cl *Client) holdMessage(b []byte) bool {
 	w := cl.state.showsMessage(b)
 	if cl.held.size == 0 && w.Since == 0 || len(b) == 0 {
@@ -399,13 +399,13 @@ func (cl *Client) dropHeld() {
 	}
 }
 
-// allWait reports whether all clients of the loop wait for the log. On the loop.
+// allWait reports whether all clients of the loop wait for the AOF. On the loop.
 func (state *loopState) allWait() bool {
 	h := &state.holders
 	return len(h.list)-h.ended == state.loop.Len() && !slices.ContainsFunc(h.list, (*Client).goesOnHeld)
 }
 
-// aofWork returns a function that lets the log be written on the loop's goroutine. It is called at the
+// aofWork returns a function that lets the AOF be written on the loop's goroutine. It is called at the
 // end of a round (Loop.Blocking).
 func (state *loopState) aofWork() (work func()) {
 	if state.allWait() {
@@ -414,8 +414,8 @@ func (state *loopState) aofWork() (work func()) {
 	return state.holders.some
 }
 
-// HoldReplies holds replies to commands that change something until the change is in the log. It
-// calls held when a loop has held replies: mayWrite says that held may write the log on the loop's goroutine; allWait,
+// HoldReplies holds replies to commands that change something until the change is in the AOF. It
+// calls held when a loop has held replies: mayWrite says that held may write the AOF on the loop's goroutine; allWait,
 // that it may also wait for the disk, because all clients of the loop do. If held is nil all replies are sent at once.
 // Any goroutine.
 func (f *Frontend) HoldReplies(held func(mayWrite, allWait bool)) {
@@ -430,7 +430,7 @@ func (f *Frontend) HoldReplies(held func(mayWrite, allWait bool)) {
 	}
 }
 
-// RelieveLoops lets other goroutines run the event loops that are writing the log, so that other
+// RelieveLoops lets other goroutines run the event loops that are writing the AOF, so that other
 // clients are served. Any goroutine.
 func (f *Frontend) RelieveLoops() {
 	for _, l := range f.net.Loops() {
@@ -442,7 +442,7 @@ func (f *Frontend) RelieveLoops() {
 func (f *Frontend) LoopCount() int { return len(f.net.Loops()) }
 
 // ReleaseReplies sends the held replies whose effects have numbers up to the given one: these
-// effects are in the log. One goroutine at a time.
+// effects are in the AOF. One goroutine at a time.
 func (f *Frontend) ReleaseReplies(number uint64) {
 	if number > f.durable.logged.Load() {
 		f.durable.logged.Store(number)
@@ -451,7 +451,7 @@ func (f *Frontend) ReleaseReplies(number uint64) {
 }
 
 // DropReplies ends the connections of the clients with held replies, and sends none of these replies: the changes are
-// in memory, and nobody knows whether the log will ever have them. An error would say that nothing was changed. Replies
+// in memory, and nobody knows whether the AOF will ever have them. An error would say that nothing was changed. Replies
 // that await a successor stay. Any goroutine.
 func (f *Frontend) DropReplies() {
 	for _, state := range f.loops {
@@ -459,7 +459,7 @@ func (f *Frontend) DropReplies() {
 			continue
 		}
 		state.loop.Post(func() {
-			state.releaseHeld() // sends the replies whose changes the log has got meanwhile
+			state.releaseHeld() // sends the replies whose changes the AOF has got meanwhile
 			h, logged := &state.holders, f.durable.logged.Load()
 			before := len(h.list)
 			h.list = slices.DeleteFunc(h.list, func(cl *Client) bool {

@@ -23,7 +23,7 @@ import (
 // end is a timeout. That write is dropped, because the client may have repeated it.
 
 const (
-	// pacePollInterval is the time between two looks of a loop at the queue.
+	// pacePollInterval is the time between two polls of the queue by a loop.
 	pacePollInterval = 5 * time.Millisecond
 	// halfCloseMs is for how long after a waiting write the end of the client's stream is not a timeout.
 	halfCloseMs = 100
@@ -53,7 +53,7 @@ type pacedClient struct {
 // loopPacing is one event loop's part of the Pacer.
 type loopPacing struct {
 	waiting      int   // its clients in the queue
-	nextPollMono int64 // time of its next look at the queue
+	nextPollMono int64 // time of its next poll of the queue
 }
 
 // Set puts a limit in force.
@@ -125,7 +125,7 @@ func (p *Pacer) measure(w *pacedClient) {
 	}
 }
 
-// paceTick resumes the loop's clients whose turn has come. It returns the time until the next look, at most wait; a negative wait
+// paceTick resumes the loop's clients whose turn has come. It returns the time until the next poll, at most wait; a negative wait
 // means no limit.
 func (state *loopState) paceTick(nowMono int64, wait time.Duration) time.Duration {
 	if nowMono >= state.pacing.nextPollMono {

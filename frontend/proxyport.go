@@ -16,7 +16,7 @@ import (
 )
 
 // On the port cluster-plain-port a cluster looks like one server. A client of this port is an ordinary Client, with all limits of
-// such, that also has a Guest. The Guest says which requests the engine may execute; it serves all others itself, over
+// such, that also has a LocalClient. The LocalClient says which requests the engine may execute; it serves all others itself, over
 // connections to the nodes. So the engine never sees a request of such a client that names no keys.
 
 // ProxyPort is the proxy behind cluster-plain-port. It runs on the event loops of the Frontend.
@@ -27,7 +27,7 @@ type ProxyPort interface {
 	Owns(c *netloop.Conn) bool
 	// Ready reports whether the proxy takes clients.
 	Ready() bool
-	// Welcome returns the Guest for a new connection, whose Data is its Client.
+	// Welcome returns the LocalClient for a new connection, whose Data is its Client.
 	Welcome(c *netloop.Conn) LocalClient
 	// Stop is called before the event loops end, and Close afterwards.
 	Stop()
@@ -58,7 +58,7 @@ type LocalClient interface {
 	Take(replies []byte)
 }
 
-// directRun is the requests at the front of a client's input that the engine executes, although the client has a Guest.
+// directRun is the requests at the front of a client's input that the engine executes, although the client has a LocalClient.
 type directRun struct{ requests, bytes int }
 
 // plainPort is the Data of a connection that the plain port has accepted, until Open.
@@ -210,7 +210,7 @@ func (cl *Client) LogOut() (authenticated bool) {
 func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 	g, eng := cl.local, cl.state.f.eng
 	switch {
-	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the Guest has resumed the connection, after Guest.Recover
+	case cl.Flags&command.Postponed != 0 && cl.PinWait == nil: // the LocalClient has resumed the connection, after LocalClient.Recover
 		cl.Conn.Pause()
 		return run, true
 	case cl.Flags&command.Postponed != 0, cl.Task != nil, cl.held.size > 0:
@@ -219,7 +219,7 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 	case cl.PinWait != nil: // only the engine can end the wait of its request
 		return directRun{1, g.First(in)}, !g.Alone()
 	case cl.sliced && cl.state.f.commits.on():
-		// Each further slice would wait for a commit of its own. On the Guest's connection to this node, they need not.
+		// Each further slice would wait for a commit of its own. On the LocalClient's connection to this node, they need not.
 		cl.sliced = false
 		return run, false
 	}
@@ -239,14 +239,14 @@ func (cl *Client) direct(in []byte) (run directRun, waits bool) {
 	return run, false
 }
 
-// route gives the input to the client's Guest.
+// route gives the input to the client's LocalClient.
 func (cl *Client) route(in []byte) (consumed, need int) {
 	cl.LastSeen = cl.state.f.Clock.NowMs()
 	return cl.local.Serve(in)
 }
 
 // ran is called when the engine has consumed requests of a run, has executed count of them, and has appended their replies to the loop's
-// output from a position on. If the node has sent a request away, ran holds the replies and returns true: the Guest gets them when the
+// output from a position on. If the node has sent a request away, ran holds the replies and returns true: the LocalClient gets them when the
 // log has the writes among the requests.
 func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held bool) {
 	state, l := cl.state, cl.state.loop
@@ -263,8 +263,8 @@ func (cl *Client) ran(run directRun, count int, requests []byte, from int) (held
 	return true
 }
 
-// recoverLate has the Guest send a long command again that was redirected after it had left the loop. The reply then goes to the Guest.
-// That is not possible behind replies that are still held: they would go there, too.
+// recoverLate has the LocalClient send a long command again that was redirected after it had left the loop. The reply then goes to the
+// LocalClient. That is not possible behind replies that are still held: they would go there, too.
 func (cl *Client) recoverLate(reply [][]byte) {
 	if u := cl.Unfinished; u != nil && u.Refused && !cl.closed && !cl.recovers() && cl.held.size == 0 {
 		cl.local.Recover(resp.AppendCommand(nil, u.Args...), reply[0])
@@ -272,7 +272,7 @@ func (cl *Client) recoverLate(reply [][]byte) {
 }
 
 // retryHeld is called for held replies that will never be committed. If the client is one of the plain port and has changed nothing,
-// its Guest sends the requests again, to whichever node is the master then, and retryHeld returns true. On the client's loop.
+// its LocalClient sends the requests again, to whichever node is the master then, and retryHeld returns true. On the client's loop.
 func (cl *Client) retryHeld() bool {
 	h := cl.held.more()
 	if cl.local == nil || h.wait.Wrote || h.next != nil || !cl.local.Retry() {
@@ -285,7 +285,7 @@ func (cl *Client) retryHeld() bool {
 	return true
 }
 
-// recovers reports whether the replies of the engine go to the client's Guest.
+// recovers reports whether the replies of the engine go to the client's LocalClient.
 func (cl *Client) recovers() bool { return cl.local != nil && cl.local.Recovers() }
 
 // give sends a reply that was not made by Serve. The reply belongs to the connection from now on.

@@ -23,7 +23,7 @@ import (
 //     in Session.Pushes and sent behind the reply to the running request, never inside of it
 //     (engine: output.push, for sessions with a flag of command.GetsPushes). As long as some are
 //     kept, later messages are kept too.
-//   - Messages wait behind replies that wait for the log (heldreplies.go), and until what they show is safe (commitwait.go).
+//   - Messages wait behind replies that wait for the AOF (heldreplies.go), and until what they show is committed (commitwait.go).
 //
 // client-output-buffer-limit counts the bytes that wait for a socket.
 

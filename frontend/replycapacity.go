@@ -3,8 +3,8 @@ package frontend
 import "sync/atomic"
 
 // CLIENT LIST shows two numbers about the replies of a client: the most bytes of replies that
-// were sent together (rbp, the peak), and the room for them (rbs). In Redis the room is the size
-// of a buffer. Here there is no such buffer: the room is computed as Redis would size it, from
+// were sent together (rbp, the peak), and the capacity for them (rbs). In Redis the capacity is the size
+// of a buffer. Here there is no such buffer: the capacity is computed as Redis would size it, from
 // the peak of the last seconds, at each visit of the sweep.
 
 const (
@@ -12,9 +12,9 @@ const (
 	replyCapacityMax = 16 << 10
 )
 
-// replyCapacities are the settings and counts of the reply rooms of all clients.
+// replyCapacities are the settings and counts of the reply capacities of all clients.
 type replyCapacities struct {
-	fixed          atomic.Bool  // rooms keep their sizes
+	fixed          atomic.Bool  // capacities keep their sizes
 	peakMs         atomic.Int64 // for how many ms a peak counts; below 0: for ever
 	shrinks, grows atomic.Uint64
 }
@@ -26,7 +26,7 @@ func (cl *Client) noteReplies(n int) {
 	}
 }
 
-// fit gives a client the room that its peak needs; now is Unix ms. On its loop.
+// fit gives a client the capacity that its peak needs; now is Unix ms. On its loop.
 func (r *replyCapacities) fit(cl *Client, now int64) {
 	if r.fixed.Load() {
 		return

@@ -38,7 +38,7 @@ const (
 // ErrMaxClients is the error that a client gets above maxclients, as a line without its end.
 const ErrMaxClients = "-ERR max number of clients reached"
 
-// Reserve is the room for other servers above maxclients. Any goroutine may use it.
+// Reserve is the capacity for other servers above maxclients. Any goroutine may use it.
 type Reserve struct {
 	greeting       atomic.Pointer[[]byte] // nil: the server belongs to no group
 	members, peers atomic.Int64           // open connections that the reserve has admitted
@@ -107,7 +107,7 @@ func (state *loopState) beginProbation(c *netloop.Conn) {
 	state.probations = append(state.probations, p)
 }
 
-// expireProbations closes the connections that have been silent for too long. It returns the time until the next one is due, at
+// expireProbations closes the connections that have been silent for too long. It returns the time until the next one expires, at
 // most wait. On the loop.
 func (state *loopState) expireProbations(nowMono int64, wait time.Duration) time.Duration {
 	for len(state.probations) > 0 {

@@ -9,7 +9,7 @@ import (
 
 // Serve executes the requests that have arrived, in steps that follow one another here. Where the place of a step matters,
 // the reason stands beside it. What belongs to each single command happens inside of the step execute: engine/execute.go and
-// engine/call.go have the order of rights, locks, keys that clients cache, MONITOR, latency and slow log.
+// engine/call.go have the order of permissions, locks, keys that clients cache, MONITOR, latency and slow log.
 func (h handler) Serve(l *netloop.Loop, c *netloop.Conn, in []byte) (consumed, need int) {
 	cl, ok := c.Data.(*Client)
 	if !ok {
@@ -182,7 +182,7 @@ func (state *loopState) countServed(cl *Client, commands uint64, in, out int) {
 }
 
 // halt stops serving a client whose last request has not got its reply, or which is about to be closed. held tells that
-// replies wait for the log. halt returns false if the connection ends, so that the client's further input does not count.
+// replies wait for the AOF. halt returns false if the connection ends, so that the client's further input does not count.
 func (h handler) halt(cl *Client, held bool) (goesOn bool) {
 	switch state := cl.state; {
 	case cl.Task != nil:

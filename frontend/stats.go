@@ -83,7 +83,7 @@ func (st *loopState) publish(l *netloop.Loop) {
 	p.netOut.Store(c.netOut)
 }
 
-// LoopSums are the published figures of all loops, since the start.
+// LoopSums are the published stats of all loops, since the start.
 type LoopSums struct {
 	Cycles, BusyNs, BusyNsMax uint64 // rounds of the loops, and how long they took without background work
 	SliceNs                   uint64 // time of background work

@@ -16,7 +16,7 @@ const (
 	sweepRounds  = 10 // steps per second
 	sweepMin     = 5  // clients that a step visits at least
 
-	bufferIdleMs = 2000 // after this time an idle client loses its free room for input
+	bufferIdleMs = 2000 // after this time an idle client loses its free space for input
 )
 
 // roster is the list of the clients of a loop, in an order that lets the sweep continue where it
@@ -111,7 +111,7 @@ func (cl *Client) maintain(now int64) {
 	}
 }
 
-// KeepBuffers(true) fixes the sizes of clients' buffers and reply rooms; KeepBuffers(false) lets
+// KeepBuffers(true) fixes the sizes of clients' buffers and reply capacities; KeepBuffers(false) lets
 // them change again. Any goroutine.
 func (f *Frontend) KeepBuffers(on bool) { f.sizesFixed.Store(on) }
 

@@ -21,7 +21,7 @@ const (
 	// COMPAT: tls-handshake: Redis waits for ever, unless the directive timeout is set.
 	handshakeMax = 10 * time.Second
 
-	certsPollInterval = time.Second         // time between two looks whether files of certificates have changed
+	certsPollInterval = time.Second         // time between two checks whether files of certificates have changed
 	endsSoon          = 30 * 24 * time.Hour // the log warns of a certificate that ends within this time
 	warnAgain         = 24 * time.Hour      // time between two warnings
 )
@@ -180,7 +180,7 @@ func (s *Sockets) refreshCertificates(now time.Time) {
 	state, last := s.filesState(), s.lastFiles
 	s.lastFiles = state
 	if state == e.files || state != last {
-		return // somebody may be replacing the files one after the other: they must stay as they are for one look
+		return // somebody may be replacing the files one after the other: they must stay as they are for one check
 	}
 	if s.readCertificates() {
 		s.log.Noticef("TLS certificate files have changed: new connections use the new certificates.")

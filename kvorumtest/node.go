@@ -232,7 +232,7 @@ func (n *node) ask(words ...string) (resp.Value, error) {
 	if err != nil {
 		return resp.Value{}, err
 	}
-	_ = conn.(*net.TCPConn).SetLinger(0) // otherwise each look would use up a local port for a minute
+	_ = conn.(*net.TCPConn).SetLinger(0) // otherwise each poll would use up a local port for a minute
 	c := client.New(conn, askTimeout)
 	defer c.Close()
 	if err := dialer.Greet(c.Call); err != nil {

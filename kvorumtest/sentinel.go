@@ -56,7 +56,7 @@ func Sentinel(t testing.TB, replicas int, directives ...string) *Deployment {
 	}
 	d.check(startAll(d.servers[:1])) // a replica that finds no master waits before it tries again
 	d.check(startAll(d.servers[1:]))
-	d.AwaitSettled() // so that the Sentinels' first look finds the links up
+	d.AwaitSettled() // so that the Sentinels' first poll finds the links up
 	d.check(startAll(d.sentinels))
 	d.AwaitSettled()
 	return d

@@ -10,7 +10,7 @@ import (
 const (
 	// settleMax is how long a deployment may take to settle. It only ends tests that hang.
 	settleMax = time.Minute
-	// pollIntervalMax is the longest pause between two looks at a deployment.
+	// pollIntervalMax is the longest pause between two polls of a deployment.
 	pollIntervalMax = 25 * time.Millisecond
 )
 

@@ -60,7 +60,7 @@ func serve(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// There are more requests than connectionsMax: each one must give its room back.
+// There are more requests than connectionsMax: each one must give its slot back.
 func TestServiceAnswersEachRequest(t *testing.T) {
 	address := serve(t)
 	for range connectionsMax {

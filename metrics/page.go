@@ -1,4 +1,4 @@
-// Package metrics gives the figures of a program to Prometheus: Page is the text that Prometheus reads, Service sends
+// Package metrics gives the metrics of a program to Prometheus: Page is the text that Prometheus reads, Service sends
 // it over HTTP, and Page.AddInfo turns the text of INFO into the metrics of the Prometheus exporter for Redis
 // (github.com/oliver006/redis_exporter, versions 1.45 to 1.88), with its names, types and labels.
 //
@@ -8,7 +8,7 @@
 // I1: a Page has no series twice, and all its text is UTF-8: Prometheus would drop the whole page. I2: a Service
 // makes one Page at a time.
 //
-// The package must not count anything itself: all figures are read when somebody asks for them.
+// The package must not count anything itself: all metrics are read when somebody asks for them.
 package metrics
 
 import (

@@ -10,5 +10,5 @@ func (p *Page) AddProgram(mode, version string, startSec int64, up bool) {
 	p.Add(Gauge, "kvorum_build_info", "Version and kind of the program, in labels.", 1, "go_version", runtime.Version(), "mode", mode, "version", version)
 }
 
-// AddField adds the metric of a field of INFO, for a program that has the figure and no INFO. The field must have a metric without labels.
+// AddField adds the metric of a field of INFO, for a program that has the value and no INFO. The field must have a metric without labels.
 func (p *Page) AddField(name, value string) { p.addField(map[string]string{name: value}, name) }

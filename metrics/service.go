@@ -128,7 +128,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// boundedConn gives its room back when it is closed.
+// boundedConn gives its slot back when it is closed.
 type boundedConn struct {
 	net.Conn
 	leave func()

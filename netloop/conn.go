@@ -319,7 +319,7 @@ func (c *Conn) PendingChunks() int {
 func (c *Conn) BufferBytes() int {
 	n := cap(c.in)
 	if n > bufferLarge {
-		n = len(c.in) // a region has more room than the client has sent, and most of that room takes no memory
+		n = len(c.in) // a region has more capacity than the client has sent, and most of that capacity takes no memory
 	}
 	own, blocks := c.OutputBytes()
 	return n + len(c.loop.lent[c]) + own + blocks

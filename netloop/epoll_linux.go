@@ -81,7 +81,7 @@ const (
 	vainPollsMax     = 8
 	vainPollsSkipped = 128
 
-	trimNs = 1_000_000_000 // time between two looks for buffers that nobody needs
+	trimNs = 1_000_000_000 // time between two checks for buffers that nobody needs
 
 	idleNs = 5_000_000 // after a sleep of at least this length the loop counts as idle
 
@@ -368,7 +368,7 @@ func (l *Loop) poll(timeoutMs int) int {
 	return n
 }
 
-// pollIsVain reports whether the loop is to sleep without a look for events before: where looking is dear, and the last
+// pollIsVain reports whether the loop is to sleep without a poll for events before: where polling is dear, and the last
 // looks found nothing, as with a client that sends the next request when it has the reply. Now and then the loop looks
 // all the same.
 func (l *Loop) pollIsVain() bool {

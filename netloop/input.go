@@ -22,11 +22,11 @@ import (
 // The buffer for direct mode grows towards need as input arrives: a client that announces 512 MB
 // and sends nothing costs 64 KiB. Each step allocates growFactor times what has been received.
 // Once a megabyte was received the factor is growFactorLarge: a client that sent so much will
-// probably send the rest. On Linux a request that needs more than bufferLarge gets room for up to aheadMax
+// probably send the rest. On Linux a request that needs more than bufferLarge gets space for up to aheadMax
 // bytes at once, in a region, whose memory is taken only as input arrives.
 //
 // Grants. A loop lets its connections have larger buffers than they need now, up to grantsMax
-// bytes in all. A granted buffer has at least grantMin bytes, and room for the whole request if
+// bytes in all. A granted buffer has at least grantMin bytes, and space for the whole request if
 // its need is at most growLarge: a value of half a megabyte is not copied while it arrives. The
 // connection keeps the buffer when the request is complete, because a client that sends one
 // request in parts usually sends the next one in parts too. TrimInput takes back buffers that
@@ -317,7 +317,7 @@ type bufferCache struct {
 	free    [][]byte
 	bytes   int
 	used    bool   // take was called since the last trim
-	surplus spares // large buffers for which free had no room: over a real network, many requests are incomplete at a time
+	surplus spares // large buffers for which free had no space: over a real network, many requests are incomplete at a time
 	regions region.Set
 }
 

@@ -427,7 +427,7 @@ func TestBigBulk(t *testing.T) {
 	awaitOn(t, c.Loop(), "buffers to be given back", func() bool { c.TrimInput(true); return c.BufferBytes() == 0 })
 }
 
-// Only the part of a large request that has arrived counts as memory, not the room for the rest.
+// Only the part of a large request that has arrived counts as memory, not the space for the rest.
 func TestLargeInputCountsAsItArrives(t *testing.T) {
 	s := start(t, Config{}, &script{})
 	client := dial(t, listen(t, s, "tcp"))

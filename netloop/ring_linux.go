@@ -95,7 +95,7 @@ func (l *Loop) dispatchAll(events []syscall.EpollEvent) {
 }
 
 // receiveAll reads once from each connection that has new input and nothing else to handle.
-// l.received has the number of bytes that came; they are in l.room.
+// l.received has the number of bytes that came; they are in l.ringBuf.
 func (l *Loop) receiveAll(events []syscall.EpollEvent) {
 	const special = flagClosing | flagCloseAfter | flagPaused | flagLater | flagReady | flagUnread | flagReadOut
 	r := l.ring

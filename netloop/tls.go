@@ -22,7 +22,7 @@ type TLS struct {
 	// it returns false the connection is closed without a word. nil admits every connection.
 	Admit func(handshakes int) bool
 
-	// Patience, if not nil, is asked when Admit has returned false. If a handshake has been in progress for longer than the
+	// EvictAfter, if not nil, is asked when Admit has returned false. If a handshake has been in progress for longer than the
 	// answer, that one fails, and the new connection takes its place. 0: no handshake gives way.
 	EvictAfter func() time.Duration
 

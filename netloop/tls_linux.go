@@ -32,7 +32,7 @@ import (
 const (
 	sealMax    = 64 << 10  // most bytes of output that are encrypted before the socket takes them
 	unsentMax  = 256 << 10 // most encrypted bytes that wait for the socket: sealMax, and answers to a peer that keeps asking for new keys
-	minReceive = 4 << 10   // smallest room for encrypted input, however little the reader has
+	minReceive = 4 << 10   // smallest buffer for encrypted input, however little the reader has
 )
 
 // tlsBuffers are the buffers that the encrypted connections of a loop share. They are empty between
@@ -53,7 +53,7 @@ type transport struct {
 	fd       int32
 	nextRead int    // size of the next read of the socket; 0 if the socket was already read in this turn
 	got      int    // result of the last read of the socket, as of recv
-	full     bool   // the last read of the socket filled its room
+	full     bool   // the last read of the socket filled its buffer
 	in       []byte // encrypted input that conn has not taken yet
 	out      []byte // encrypted output that the socket has not taken yet
 	plain    int    // bytes of output in out, before encryption

@@ -314,7 +314,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 	expect(t, client, frame(nil))
 }
 
-// With Patience, silent clients cannot keep others from their handshake.
+// With EvictAfter, silent clients cannot keep others from their handshake.
 func TestStalledHandshakeGivesWay(t *testing.T) {
 	o := testTLS()
 	o.Timeout = time.Hour

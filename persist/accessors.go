@@ -14,7 +14,7 @@ func (s *Store) Dumps() *rdbfile.Dumps { return s.dumps }
 // FS returns the file system that holds the data.
 func (s *Store) FS() vfs.FS { return s.dumps.FS }
 
-// SetDisk moves the data to another file system, and sets how long the log waits after an error
+// SetDisk moves the data to another file system, and sets how long the AOF waits after an error
 // before it tries again. For tests; to be called before Load.
 func (s *Store) SetDisk(fsys vfs.FS, retry time.Duration) {
 	s.dumps.FS, s.AOF.retry = fsys, retry
@@ -24,7 +24,7 @@ func (s *Store) SetDisk(fsys vfs.FS, retry time.Duration) {
 // called before Load.
 func (a *AOF) SetLagMax(bytes int64) { a.lagMax = bytes }
 
-// Dir returns the folder of the server's files. Any goroutine.
+// Dir returns the directory of the server's files. Any goroutine.
 func (s *Store) Dir() string { return s.dumps.Settings.Load().Dir }
 
 // HasSavePoints reports whether there are save points. The data are then also saved at a shutdown.
@@ -41,22 +41,22 @@ func (s *Store) ReadsFile() bool { return s.dumps.Loading.Load() != nil }
 // DumpedAt returns the Unix time in ms of the data in the RDB file that was read last, 0 if there was none. Any goroutine.
 func (s *Store) DumpedAt() int64 { return s.dumps.MadeAt.Load() * clock.MsPerSec }
 
-// AOFWanted reports whether the append-only log is on or shall be turned on. Any goroutine.
+// AOFWanted reports whether the AOF is on or shall be turned on. Any goroutine.
 func (a *AOF) AOFWanted() bool { return a.wanted.Load() }
 
-// AOFStarting reports whether the log has been turned on but its first base file is not written yet,
-// so that the log could not be loaded. Any goroutine.
+// AOFStarting reports whether the AOF has been turned on but its first base file is not written yet,
+// so that the AOF could not be loaded. Any goroutine.
 func (a *AOF) AOFStarting() bool { return a.startsFirst() }
 
-// AOFPendingBytes returns how many bytes of the stream still have to be written to the log. Any
+// AOFPendingBytes returns how many bytes of the stream still have to be written to the AOF. Any
 // goroutine.
 func (a *AOF) AOFPendingBytes() int64 { return a.lag() }
 
-// SyncedTo returns the offset up to which the stream is on disk, -1 if there is no log. Any
+// SyncedTo returns the offset up to which the stream is on disk, -1 if there is no AOF. Any
 // goroutine.
 func (a *AOF) SyncedTo() int64 { return a.synced() }
 
-// FlushAOF returns when the log has all changes so far on disk, at once if there is no log. Not to be called
+// FlushAOF returns when the AOF has all changes so far on disk, at once if there is no AOF. Not to be called
 // by an event loop.
 func (a *AOF) FlushAOF() {
 	if w := a.writer.Load(); w != nil {
@@ -64,12 +64,12 @@ func (a *AOF) FlushAOF() {
 	}
 }
 
-// RestartAOF ends the log, calls fn, which replaces all data and the history of the stream, and
-// begins a new log with the new data if the configuration wants one. Not to be called by an event
+// RestartAOF ends the AOF, calls fn, which replaces all data and the replication ID of the stream, and
+// begins a new AOF with the new data if the configuration wants one. Not to be called by an event
 // loop.
 func (a *AOF) RestartAOF(fn func()) { a.restart(fn) }
 
-// HoldAOF blocks the keeper of the log until release is called. For tests.
+// HoldAOF blocks the maintainer of the AOF until release is called. For tests.
 func (a *AOF) HoldAOF() (release func()) {
 	held, done := make(chan struct{}), make(chan struct{})
 	go a.ask(func() { close(held); <-done })
@@ -77,5 +77,5 @@ func (a *AOF) HoldAOF() (release func()) {
 	return func() { close(done) }
 }
 
-// ResetStats resets the figures that CONFIG RESETSTAT resets.
+// ResetStats resets the stats that CONFIG RESETSTAT resets.
 func (a *AOF) ResetStats() { a.resetStats() }

@@ -16,8 +16,8 @@ import (
 	"kvorum/process"
 )
 
-// The append-only log. One goroutine, its keeper, owns the list of files and decides: it turns the
-// log on and off, and begins and ends rewrites, one request after the other. Requests are
+// The AOF (append-only file). One goroutine, its maintainer, owns the list of files and decides: it turns the
+// AOF on and off, and begins and ends rewrites, one request after the other. Requests are
 // functions. CONFIG SET must not wait for exclusive access to the data, so it only posts a request;
 // BGREWRITEAOF waits for the answer.
 //
@@ -25,7 +25,7 @@ import (
 //	 ▲                                    │ effects go to a temporary file      │
 //	 └──────── CONFIG SET appendonly no ──┴─────────────────────────────────────┘
 
-// aofState says whether the log is on.
+// aofState says whether the AOF is on.
 type aofState int32
 
 const (
@@ -34,7 +34,7 @@ const (
 	aofOn
 )
 
-// failAfter is how many times the writer tries again after an error until the connections of clients that wait for the log
+// failAfter is how many times the writer tries again after an error until the connections of clients that wait for the AOF
 // are ended.
 const failAfter = 5
 
@@ -45,24 +45,24 @@ const (
 	rewriteWaitMax = time.Hour
 )
 
-// AOF is the append-only log of a server.
+// AOF is the append-only file of a server.
 type AOF struct {
 	*common
 	saves *Saves
 
 	dir      aof.Dir
-	requests chan func()   // for the keeper
+	requests chan func()   // for the maintainer
 	retry    time.Duration // pause after an error of writing
 	lagMax   int64         // bytes that may wait for the disk before writes are refused
-	quit     chan struct{} // closed: the keeper must end
-	ended    chan struct{} // closed when the keeper has ended
+	quit     chan struct{} // closed: the maintainer must end
+	ended    chan struct{} // closed when the maintainer has ended
 
-	// The following fields belong to the keeper, and to the server before the keeper runs and after
+	// The following fields belong to the maintainer, and to the server before the maintainer runs and after
 	// it has ended.
 	claim      aofClaim // any goroutine may use it
 	manifest   *aof.Manifest
-	tail       aof.PositionKind // what the annotations of the loaded log say about commands that the first writer appends
-	tailDB     int              // database that the last file of the loaded log has selected at its end, if its history is known; else -1
+	tail       aof.PositionKind // what the annotations of the loaded AOF say about commands that the first writer appends
+	tailDB     int              // database selected at the end of the loaded AOF's last file, if its replication ID is known; else -1
 	rewriting  *rewriteJob      // running rewrite, or nil
 	retryAt    time.Time        // no automatic rewrite before this time
 	retryWait  time.Duration    // last delay of an automatic rewrite
@@ -73,12 +73,12 @@ type AOF struct {
 	destination     atomic.Pointer[aof.Dir]      // where the configuration wants the files
 	policy          atomic.Int32                 // appendfsync: fsyncNo, fsyncEverySec or fsyncAlways
 	onlyCopy        atomic.Bool                  // see SetOnlyCopy
-	holdMax         atomic.Int64                 // on a replica: bytes that wait for the disk at most, before the log is given up; on a master 0
-	incomplete      atomic.Bool                  // the log lacks changes, because the disk did not take them, and has to be written anew
+	holdMax         atomic.Int64                 // on a replica: bytes that wait for the disk at most, before the AOF is given up; on a master 0
+	incomplete      atomic.Bool                  // the AOF lacks changes, because the disk did not take them, and has to be written anew
 	timestamps      atomic.Bool                  // aof-timestamp-enabled
 	noSyncOnRewrite atomic.Bool                  // no-appendfsync-on-rewrite
 	flushSleepUs    atomic.Int64                 // DEBUG: sleep before writing, in microseconds
-	writer          atomic.Pointer[aofWriter]    // nil while the log is off
+	writer          atomic.Pointer[aofWriter]    // nil while the AOF is off
 	state           atomic.Int32                 // aofState
 	replIDs         atomic.Pointer[[]replIDSpan] // the last replication ids of the stream, the oldest first
 	positioned      atomic.Bool                  // the incr file gets annotations with its position (aofposition.go)
@@ -87,7 +87,7 @@ type AOF struct {
 	failing         atomic.Bool                  // the last write or fsync has failed
 	vouched         atomic.Bool                  // see SetVouched
 
-	wanted atomic.Bool // appendonly: the log is or shall be turned on
+	wanted atomic.Bool // appendonly: the AOF is or shall be turned on
 	work   rewriteWork
 	idle   maintainerIdle
 	sizes  aofSizes
@@ -102,7 +102,7 @@ type AOF struct {
 	streamUsers uint32 // which of ForAOF and ForReplicas need the effect stream; changed only while no command runs
 }
 
-// aofCounters are the figures that INFO reports.
+// aofCounters are the stats that INFO reports.
 type aofCounters struct {
 	rewrites, failures int64
 	lastRewriteSec     int64 // duration of the last rewrite, -1 before the first one
@@ -112,7 +112,7 @@ type aofCounters struct {
 	delayed            int64 // slow syncs
 }
 
-// newAOF returns the log of a server. It opens no file yet.
+// newAOF returns the AOF of a server. It opens no file yet.
 func newAOF(c *common) *AOF {
 	a := &AOF{common: c, retry: aofRetry, lagMax: process.BufferLimit(aofLagMax, aofLagShare)}
 	a.requests, a.quit, a.ended = make(chan func(), maintainerQueue), make(chan struct{}), make(chan struct{})
@@ -124,10 +124,10 @@ func newAOF(c *common) *AOF {
 	return a
 }
 
-// maintainerQueue is how many requests may wait for the keeper.
+// maintainerQueue is how many requests may wait for the maintainer.
 const maintainerQueue = 64
 
-// hookAOF connects the settings of the log.
+// hookAOF connects the settings of the AOF.
 func (a *AOF) hookAOF() {
 	a.cfg.OnChange(func() error {
 		policy := map[string]int32{"no": fsyncNo, "everysec": fsyncEverySec, "always": fsyncAlways}[a.cfg.Enum("appendfsync")]
@@ -144,7 +144,7 @@ func (a *AOF) hookAOF() {
 	a.cfg.OnChange(a.applyCollecting)
 }
 
-// applyEnabled is a hook of the configuration: it turns the log on or off. Before the data are
+// applyEnabled is a hook of the configuration: it turns the AOF on or off. Before the data are
 // loaded it only stores the setting.
 func (a *AOF) applyEnabled() error {
 	on := a.cfg.Bool("appendonly")
@@ -171,7 +171,7 @@ func (a *AOF) applyEnabled() error {
 }
 
 // applyCollecting is a hook of the configuration: when aof-disable-auto-gc is turned off, it
-// removes the old files at once, also if the log is off.
+// removes the old files at once, also if the AOF is off.
 func (a *AOF) applyCollecting() error {
 	if a.cfg.Bool("aof-disable-auto-gc") || !a.loaded.Load() {
 		return nil
@@ -187,7 +187,7 @@ func (a *AOF) applyCollecting() error {
 // errNoAOF is the error that CONFIG SET reports.
 var errNoAOF = errors.New("Unable to turn on AOF. Check server logs.")
 
-// postEnabled asks the keeper to turn the log on or off.
+// postEnabled asks the maintainer to turn the AOF on or off.
 func (a *AOF) postEnabled(on bool) error {
 	if !on {
 		return a.post(a.disable)
@@ -200,7 +200,7 @@ func (a *AOF) postEnabled(on bool) error {
 	return err
 }
 
-// post gives the keeper a request and does not wait.
+// post gives the maintainer a request and does not wait.
 func (a *AOF) post(fn func()) error {
 	select {
 	case a.requests <- fn:
@@ -210,7 +210,7 @@ func (a *AOF) post(fn func()) error {
 	}
 }
 
-// ask has the keeper call fn, and waits until fn has returned. It reports false if the server
+// ask has the maintainer call fn, and waits until fn has returned. It reports false if the server
 // stops. Event loops must not call it, but only a command's Task.
 func (a *AOF) ask(fn func()) bool {
 	done := make(chan struct{})
@@ -227,7 +227,7 @@ func (a *AOF) ask(fn func()) bool {
 	}
 }
 
-// keep is the goroutine of the keeper.
+// keep is the goroutine of the maintainer.
 func (a *AOF) keep() {
 	defer close(a.ended)
 	t := time.NewTimer(maintainerTick)
@@ -276,7 +276,7 @@ func (a *AOF) tick() {
 }
 
 // watchDisk counts slow syncs, and refuses writes while too many bytes wait for the disk. A replica cannot refuse its
-// master's changes: it goes on without them in the log, and writes the log anew when there is room.
+// master's changes: it goes on without them in the AOF, and writes the AOF anew when there is disk space.
 func (a *AOF) watchDisk() {
 	w := a.writer.Load()
 	if w == nil {
@@ -401,7 +401,7 @@ func (a *AOF) noteLatency(event string, took time.Duration) {
 	}
 }
 
-// open opens the newest file of the loaded log for writing and starts the writer. It is called
+// open opens the newest file of the loaded AOF for writing and starts the writer. It is called
 // before the event loops run. past is what the history file says about the newest file, nil if
 // nothing. outdated says that the files were not loaded, and a new AOF replaces them.
 func (a *AOF) open(past *aof.FileHistory, outdated bool) error {
@@ -449,7 +449,7 @@ func (a *AOF) open(past *aof.FileHistory, outdated bool) error {
 	return err
 }
 
-// logged writes an error of the log's files to the server's log, in Redis's words, and returns it.
+// logged writes an error of the AOF's files to the server's log, in Redis's words, and returns it.
 func (a *AOF) logged(err error) error {
 	var me *aof.ManifestError
 	var op *aof.OpError
@@ -502,7 +502,7 @@ func (a *AOF) stopWriter() {
 	a.recordEnd(w)
 }
 
-// enable turns the log on. Only the keeper calls it.
+// enable turns the AOF on. Only the maintainer calls it.
 func (a *AOF) enable() {
 	defer a.work.Add(-enablingOne)
 	a.state.Store(int32(aofWaiting))
@@ -513,12 +513,12 @@ func (a *AOF) enable() {
 		a.work.Or(rewriteScheduled)
 		a.log.Noticef("AOF was enabled but there is already another background operation. An AOF background was scheduled to start when possible.")
 	case a.startRewrite() != nil:
-		a.work.Or(rewriteScheduled) // until a rewrite begins or the log is turned off
+		a.work.Or(rewriteScheduled) // until a rewrite begins or the AOF is turned off
 		a.log.Warningf("Redis needs to enable the AOF but can't trigger a background AOF rewrite operation. Check the above logs for more info about the error.")
 	}
 }
 
-// disable turns the log off and unlocks it for other servers. Only the keeper calls it.
+// disable turns the AOF off and unlocks it for other servers. Only the maintainer calls it.
 func (a *AOF) disable() {
 	a.repl.AcksChanged() // an intact master must stop committing before its AOF ends
 	a.turnOff()
@@ -526,7 +526,7 @@ func (a *AOF) disable() {
 	a.releaseUnlessUsed()
 }
 
-// turnOff ends the log. Only the keeper calls it.
+// turnOff ends the AOF. Only the maintainer calls it.
 func (a *AOF) turnOff() {
 	a.cancelRewrite()
 	a.work.And(^rewriteScheduled)
@@ -545,8 +545,8 @@ func (a *AOF) turnOff() {
 	a.state.Store(int32(aofOff))
 }
 
-// restart ends the log, calls fn, which replaces all data and the history of the stream, and begins
-// a new log with the new data if the configuration wants one. Not to be called by an event loop.
+// restart ends the AOF, calls fn, which replaces all data and the replication ID of the stream, and begins
+// a new AOF with the new data if the configuration wants one. Not to be called by an event loop.
 func (a *AOF) restart(fn func()) {
 	a.ask(func() {
 		a.outdated.Store(a.wanted.Load())
@@ -564,12 +564,12 @@ func (a *AOF) restart(fn func()) {
 			a.releaseUnlessUsed()
 			return
 		}
-		a.turnOff() // CONFIG SET may have turned the log off and on again meanwhile
+		a.turnOff() // CONFIG SET may have turned the AOF off and on again meanwhile
 		a.enable()
 	})
 }
 
-// synced returns the offset up to which the stream is on disk, -1 if there is no log. The stream is of no use to a start
+// synced returns the offset up to which the stream is on disk, -1 if there is no AOF. The stream is of no use to a start
 // before the first base file is there.
 func (a *AOF) synced() int64 {
 	if w := a.writer.Load(); w != nil && aofState(a.state.Load()) == aofOn {
@@ -578,7 +578,7 @@ func (a *AOF) synced() int64 {
 	return -1
 }
 
-// EndAOF writes the rest of the log when the server stops. It is called twice: first while the
+// EndAOF writes the rest of the AOF when the server stops. It is called twice: first while the
 // event loops still run, so that waiting replies are sent, and with last set when they have ended.
 func (a *AOF) EndAOF(last bool) {
 	if w := a.writer.Load(); w != nil && !last {
@@ -601,7 +601,7 @@ func (a *AOF) EndAOF(last bool) {
 	a.stopWriter()
 }
 
-// logAofDir writes a debug line if the log has no folder yet.
+// logAofDir writes a debug line if the AOF has no directory yet.
 func (a *AOF) logAofDir() {
 	if !a.log.Enabled(logx.LevelDebug) {
 		return
@@ -612,7 +612,7 @@ func (a *AOF) logAofDir() {
 	}
 }
 
-// sweep removes the files that the log no longer needs after a rewrite.
+// sweep removes the files that the AOF no longer needs after a rewrite.
 func (a *AOF) sweep() {
 	if a.settingBool("aof-disable-auto-gc") {
 		return
@@ -654,7 +654,7 @@ func (a *AOF) tempBase() string { return tempBaseOf(&a.dir) }
 
 func tempBaseOf(dir *aof.Dir) string { return "temp-rewriteaof-" + dir.Filename }
 
-// configured returns where the log is according to the configuration. The caller holds the lock of
+// configured returns where the AOF is according to the configuration. The caller holds the lock of
 // the configuration.
 func (a *AOF) configured() aof.Dir {
 	return aof.Dir{FS: a.dumps.FS, Root: a.dataDir(), Name: a.cfg.String("appenddirname"), Filename: a.cfg.String("appendfilename")}

@@ -2,7 +2,7 @@ package persist
 
 import "time"
 
-// When the log is synced with appendfsync always.
+// When the AOF is synced with appendfsync always.
 //
 // After a sync, the next one waits until as many changes have come as the last one has let through,
 // but no longer than the last one took, and syncDelayMax at most. So one sync covers all clients that

@@ -13,7 +13,7 @@ import (
 	"kvorum/script/library"
 )
 
-// The base file of a log contains a snapshot of all data, in the RDB format or as commands. It is
+// The base file of an AOF contains a snapshot of all data, in the RDB format or as commands. It is
 // written while the server continues to work.
 
 // baseInRDB reports whether base files are written in the RDB format.
@@ -34,7 +34,7 @@ type snapshotBase struct {
 	form  *rdb.Form
 	set   *rdbfile.Settings
 	inRDB bool
-	head  rdbfile.Head       // with libraries only: the replication history is in the history file
+	head  rdbfile.Head       // with libraries only: the replication ID is in the history file
 	snap  *snapshot.Snapshot // nil for the first base file
 	sizes []rdbfile.Size     // at the cut
 }
@@ -45,7 +45,7 @@ func (a *AOF) newFirstBase(inRDB bool) *snapshotBase {
 	set := *a.dumps.Settings.Load()
 	set.SaveDelay = 0 // delayedSink does the waiting instead, because it can be interrupted
 	b := &snapshotBase{form: a.dumps.Form(&set), set: &set, inRDB: inRDB, head: rdbfile.Head{Libraries: a.dumps.Libraries.List(), Hidden: a.ks.Hidden()}}
-	if len(b.head.Libraries) > 0 { // rdb-version does not matter here: only servers that know libraries will read this log
+	if len(b.head.Libraries) > 0 { // rdb-version does not matter here: only servers that know libraries will read this AOF
 		b.form.Version = max(b.form.Version, rdb.VersionFunctions)
 	}
 	if !inRDB {

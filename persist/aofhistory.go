@@ -10,40 +10,40 @@ import (
 	"kvorum/rules/repl"
 )
 
-// The log and the history of replication. The writer keeps the history file up to date
-// (aof.HistoryWriter). When the log is loaded, this file tells which state of which replication
+// The AOF and the history of replication. The writer keeps the history file up to date
+// (aof.HistoryWriter). When the AOF is loaded, this file tells which state of which replication
 // history the data are (replTrace). The server then continues like one that started from an RDB
 // file (restoring), and the part of the stream that it has read becomes its backlog.
 //
 //	stream   SET a 1 | PING | SET b 2 | GETACK            offsets 100, 127, 141, 168 ...
-//	log      SET a 1 | SET b 2 |                          bytes 500, 527
+//	AOF      SET a 1 | SET b 2 |                          bytes 500, 527
 //	marks    500 = 100         527 = 141       554 = 205
 //
-// The log contains the whole stream except for commands that do not concern data. Each such gap is
+// The AOF contains the whole stream except for commands that do not concern data. Each such gap is
 // followed by a mark, at the latest before the next byte of the stream is written. A change of the
-// history's id is marked too. The log also has two things that are not in the stream: annotation
+// replication ID is marked too. The AOF also has two things that are not in the stream: annotation
 // lines, which are not counted, and a SELECT at the beginning of a file, which stands before the
 // first mark.
 //
-// COMPAT: repl-restart-aof: in Redis the data of a log have no replication history.
+// COMPAT: repl-restart-aof: in Redis the data of an AOF have no replication ID.
 //
 // A1: each mark stands at the end of a command. A2: the bytes between two marks are the stream
 // itself. A3: a master that restarts, however it ended, never continues under the old id, because
-// replicas may have more of that history than the log. The old id is valid up to the offset that
-// was loaded, or that a replica has given back (rules/repl/recovery.go); until then the log keeps it. A4:
-// while a replica replaces its data by those of a master, its log claims no history until it
+// replicas may have more of that history than the AOF. The old id is valid up to the offset that
+// was loaded, or that a replica has given back (rules/repl/recovery.go); until then the AOF keeps it. A4:
+// while a replica replaces its data by those of a master, its AOF claims no replication ID until it
 // contains the new data.
 
-// replIDSpan names the replication history of the stream.
+// replIDSpan is a replication ID of the stream, with its first offset.
 type replIDSpan struct {
-	id   string // replication id, "" if the history is unknown
+	id   string // replication ID, "" if it is unknown
 	from int64  // offset from which on the id is valid
 }
 
 // replIDsMax is how many changes of the replication id are kept for a writer that is behind.
 const replIDsMax = 64
 
-// MarkReplID sets the id of the stream's history from the present offset on, "" if the history is
+// MarkReplID sets the replication ID of the stream from the present offset on, "" if it is
 // unknown. Any goroutine.
 func (a *AOF) MarkReplID(id string) {
 	for done := false; !done; {
@@ -54,10 +54,10 @@ func (a *AOF) MarkReplID(id string) {
 	a.nudgeWriter()
 }
 
-// resetReplID says that the stream begins anew, with a history that is valid from an offset on.
+// resetReplID says that the stream begins anew, with a replication ID that is valid from an offset on.
 func (a *AOF) resetReplID(id string, from int64) { a.replIDs.Store(&[]replIDSpan{{id, from}}) }
 
-// replIDAt returns the history of the stream from an offset on, and the offset at which the next one begins.
+// replIDAt returns the replication ID of the stream from an offset on, and the offset at which the next one begins.
 func (a *AOF) replIDAt(offset int64) (mark replIDSpan, until int64) {
 	until = math.MaxInt64
 	for _, h := range slices.Backward(*a.replIDs.Load()) {
@@ -89,21 +89,21 @@ const (
 // renamed.
 type aofHistory struct {
 	owner      *AOF
-	dir        aof.Dir                      // copy of the log's dir, which belongs to the keeper
-	file       *aof.HistoryWriter           // nil: no history is claimed
+	dir        aof.Dir                      // copy of the AOF's dir, which belongs to the maintainer
+	file       *aof.HistoryWriter           // nil: no replication ID is claimed
 	ident      aof.Identity                 // identity of the file that is being written
-	renamed    atomic.Pointer[aof.Identity] // set by the keeper: the new value of ident
-	at         int64                        // stream offset that the marks give for the end of the log
+	renamed    atomic.Pointer[aof.Identity] // set by the maintainer: the new value of ident
+	at         int64                        // stream offset that the marks give for the end of the AOF
 	marked     time.Time                    // when the last mark was written
-	quietUntil time.Time                    // no new history file before this time, unless the log ends
-	failed     bool                         // the history file could not be written: none until the next file of the log
+	quietUntil time.Time                    // no new history file before this time, unless the AOF ends
+	failed     bool                         // the history file could not be written: none until the next file of the AOF
 }
 
 func (p *aofHistory) init(owner *AOF, ident aof.Identity) {
 	p.owner, p.dir, p.ident = owner, owner.dir, ident
 }
 
-// resume continues the history file of a log that was loaded up to size, or removes it. It is
+// resume continues the history file of an AOF that was loaded up to size, or removes it. It is
 // called before the writer runs.
 func (p *aofHistory) resume(w *aofWriter, past *aof.FileHistory, offset, size int64) {
 	if past != nil && past.File == p.ident.File && len(w.opening) == 0 {
@@ -115,7 +115,7 @@ func (p *aofHistory) resume(w *aofWriter, past *aof.FileHistory, offset, size in
 		}
 	}
 	if err := p.dir.DropHistory(); err != nil {
-		_ = p.owner.logged(err) // the old history file does not match this log, so nobody will believe it
+		_ = p.owner.logged(err) // the old history file does not match this AOF, so nobody will believe it
 	}
 	p.settle()
 }
@@ -216,7 +216,7 @@ func (p *aofHistory) mark(w *aofWriter, id string, offset int64) {
 	p.at, p.marked = offset, time.Now()
 }
 
-// announce is called before any bytes are appended to the log.
+// announce is called before any bytes are appended to the AOF.
 func (p *aofHistory) announce(b []byte) {
 	if p.file != nil && p.file.Announce(b) != nil {
 		p.fail()
@@ -230,13 +230,13 @@ func (p *aofHistory) unannounce() {
 	}
 }
 
-// fail gives up the history file until the log continues in another file.
+// fail gives up the history file until the AOF continues in another file.
 func (p *aofHistory) fail() {
 	p.failed = true
 	p.drop()
 }
 
-// interrupt is called before something that is not in the stream is written to the log. A new
+// interrupt is called before something that is not in the stream is written to the AOF. A new
 // history file is begun behind it, but not more often than every pastSums.
 func (p *aofHistory) interrupt() {
 	p.drop()
@@ -250,10 +250,10 @@ func (p *aofHistory) drop() {
 	}
 	_ = p.file.Close() // the file is removed anyway
 	p.file = nil
-	_ = p.dir.DropHistory() // if it cannot be removed it no longer matches the log
+	_ = p.dir.DropHistory() // if it cannot be removed it no longer matches the AOF
 }
 
-// rotate continues with the next file of the log, which ident describes.
+// rotate continues with the next file of the AOF, which ident describes.
 func (p *aofHistory) rotate(ident aof.Identity) {
 	p.drop()
 	p.ident, p.failed = ident, false
@@ -267,13 +267,13 @@ func (p *aofHistory) move(dir aof.Dir, file *aof.HistoryWriter) {
 	p.dir, p.file, p.failed = dir, file, false
 }
 
-// close ends the history file, because the server ends in order or the log is turned off. The syncer has ended already.
+// close ends the history file, because the server ends in order or the AOF is turned off. The syncer has ended already.
 func (p *aofHistory) close() {
 	if p.file == nil {
 		return
 	}
 	_ = p.file.End()  // after an error the next start takes the end for a crash
-	_ = p.file.Sync() // an error is harmless: after a power failure the file is compared with the log
+	_ = p.file.Sync() // an error is harmless: after a power failure the file is compared with the AOF
 	_ = p.file.Close()
 	p.file = nil
 }

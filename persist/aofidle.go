@@ -5,35 +5,35 @@ import (
 	"time"
 )
 
-// The keeper of the log has little to do while nothing is written. Then it rests, and whoever gives it work ends the rest.
+// The maintainer of the AOF has little to do while nothing is written. Then it idles, and whoever gives it work wakes it.
 
 const (
-	// maintainerTick is how often the keeper checks whether it has something to do.
+	// maintainerTick is how often the maintainer checks whether it has something to do.
 	maintainerTick = 100 * time.Millisecond
-	// maintainerIdleTick is the time between two checks while the keeper rests.
+	// maintainerIdleTick is the time between two checks while the maintainer idles.
 	maintainerIdleTick = time.Second
 )
 
-// maintainerIdle is the rest of the keeper.
+// maintainerIdle is the idle state of the maintainer.
 type maintainerIdle struct {
 	on   atomic.Bool
-	over chan struct{} // has an element when somebody has ended the rest
-	end  int64         // end of the stream at the last check; only the keeper uses it
+	over chan struct{} // has an element when somebody has woken the maintainer
+	end  int64         // end of the stream at the last check; only the maintainer uses it
 }
 
-// wake ends the rest of the keeper. Any goroutine.
+// wake ends the idle period of the maintainer. Any goroutine.
 func (r *maintainerIdle) wake() {
 	if !r.on.Load() || !r.on.CompareAndSwap(true, false) {
 		return
 	}
 	select {
 	case r.over <- struct{}{}:
-	default: // the keeper has not taken the end of an earlier rest
+	default: // the maintainer has not taken the end of an earlier idle period
 	}
 }
 
-// pause returns the time until the next check of the keeper. A rest begins before the state of the log is looked at, so
-// work that comes later ends it.
+// pause returns the time until the next check of the maintainer. It counts as idle before the state of the AOF is read, so
+// work that comes later wakes it.
 func (a *AOF) pause() time.Duration {
 	a.idle.on.Store(true)
 	if a.mayIdle() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The keeper of a log rests while nothing is written, and an error of the disk ends the rest.
+// The maintainer of an AOF idles while nothing is written, and an error of the disk wakes it.
 func TestMaintainerIdlesWhileNothingIsWritten(t *testing.T) {
 	a := newSaver(t).AOF
 	feed := a.eng.Feed

@@ -2,7 +2,7 @@ package persist
 
 import "sync/atomic"
 
-// What INFO reports about the log.
+// What INFO reports about the AOF.
 
 // rewriteWork says which work on rewrites is running or waiting. All of it is in one word, so that
 // a reader cannot miss a rewrite that changes from waiting to running, or back after a failure.
@@ -11,7 +11,7 @@ type rewriteWork struct{ atomic.Int32 }
 const (
 	rewriteBusy      int32 = 1 << iota // a rewrite is running
 	rewriteScheduled                   // a rewrite waits
-	enablingOne                        // the other bits count the requests to turn the log on that the keeper has not handled yet
+	enablingOne                        // the other bits count the requests to turn the AOF on that the maintainer has not handled yet
 )
 
 func (w *rewriteWork) has(what int32) bool { return w.Load()&what != 0 }
@@ -27,8 +27,8 @@ func (f aofCounters) sinceStart(nowSec int64) int64 {
 	return nowSec - f.rewriteStart
 }
 
-// enabled reports whether the log is on or will soon be. A log that CONFIG SET has turned off counts as off at once,
-// although the keeper may still write the rest.
+// enabled reports whether the AOF is on or will soon be. An AOF that CONFIG SET has turned off counts as off at once,
+// although the maintainer may still write the rest.
 func (a *AOF) enabled() bool {
 	return a.wanted.Load() && (aofState(a.state.Load()) != aofOff || a.work.Load() >= enablingOne)
 }
@@ -36,10 +36,10 @@ func (a *AOF) enabled() bool {
 // inProgress reports whether a rewrite is running or about to begin.
 func (a *AOF) inProgress() bool { return inProgress(a.work.Load()) }
 
-// startsFirst reports whether the log has been turned on and its first base file is being written or about to be,
-// so that the log could not be loaded yet.
+// startsFirst reports whether the AOF has been turned on and its first base file is being written or about to be,
+// so that the AOF could not be loaded yet.
 func (a *AOF) startsFirst() bool {
-	work := a.work.Load() // before the state: the keeper sets the state before it counts a request as handled
+	work := a.work.Load() // before the state: the maintainer sets the state before it counts a request as handled
 	if work >= enablingOne && a.wanted.Load() {
 		return true
 	}
@@ -60,7 +60,7 @@ func (a *AOF) syncing() bool {
 	return w != nil && w.syncer.busy.Load()
 }
 
-// resetStats resets the figures that CONFIG RESETSTAT resets.
+// resetStats resets the stats that CONFIG RESETSTAT resets.
 func (a *AOF) resetStats() {
 	a.mu.Lock()
 	a.counters.delayed, a.counters.rewrites = 0, 0

@@ -24,22 +24,22 @@ import (
 	"kvorum/tracking"
 )
 
-// How the log is loaded: its files one after the other, each with all processors.
+// How the AOF is loaded: its files one after the other, each with all processors.
 //
 //	file ─► Reader ─► dispatcher ─┬─► worker 0   keys whose shard is 0 mod n
 //	                              ├─► worker 1   keys whose shard is 1 mod n
 //	                              └─► ...
 //
 // Commands with the same key go to the same worker, in their order. A command that concerns keys of
-// several workers, or all data, waits until all workers have finished, and runs alone.
+// several workers, or all data, waits until all workers have finished, and runs exclusively.
 //
 // Workers never see MULTI, EXEC or another command that changes the state of a connection: the
 // worker that got it would treat later commands in another way than the others do. The dispatcher
 // collects a transaction up to its EXEC and then hands out its commands one by one. That is enough
 // because no client can observe the data meanwhile.
 //
-// If redis-server crashed in the middle of a transaction, its next start cuts the log behind the
-// last whole command and continues to write behind the open MULTI. When such a log is loaded,
+// If redis-server crashed in the middle of a transaction, its next start cuts the AOF behind the
+// last whole command and continues to write behind the open MULTI. When such an AOF is loaded,
 // everything up to the next EXEC is one transaction, in which a second MULTI has no effect:
 //
 //	MULTI | SET a 1 | (crash) SET b 1 | MULTI | SET c 1 | EXEC     a, b and c are loaded
@@ -335,12 +335,12 @@ func (s *Store) LoadAOF() bool {
 	return ok
 }
 
-// unknownCommandError means that the log has a command that the server does not know.
+// unknownCommandError means that the AOF has a command that the server does not know.
 type unknownCommandError struct{ name string }
 
 func (e *unknownCommandError) Error() string { return "unknown command " + e.name }
 
-// replay executes the commands of the log's files with several workers.
+// replay executes the commands of the AOF's files with several workers.
 type replay struct {
 	s         *Store
 	workers   []*replayWorker
@@ -350,7 +350,7 @@ type replay struct {
 	progress *rdbfile.Progress
 	before   int64 // bytes of the files before the present one
 
-	trace     *replTrace       // reads the replication history; nil: it is unknown
+	trace     *replTrace       // follows the replication ID and offset; nil: they are unknown
 	tail      aof.PositionKind // newest annotation about the position in the present file
 	annotated bool             // a file has had such an annotation
 	name      string           // name of the present file, for messages
@@ -531,7 +531,7 @@ func (p *replay) file(r *aof.Reader) error {
 	}
 }
 
-// logged returns the table row of a command in a log, nil if the command is unknown.
+// logged returns the table row of a command in an AOF, nil if the command is unknown.
 func (s *Store) logged(args [][]byte) *command.Spec {
 	if spec := s.table.Lookup(args[0]); spec != nil {
 		return spec

@@ -14,7 +14,7 @@ import (
 	"kvorum/persist/datadir"
 )
 
-// The AOF follows CONFIG SET dir. The keeper copies its files while the writer goes on appending to them. For the last bytes it takes the
+// The AOF follows CONFIG SET dir. The maintainer copies its files while the writer goes on appending to them. For the last bytes it takes the
 // writer's turn, so replies to writes wait, and both copies are complete until the record names the new one:
 //
 //	copy, fsync ─► take the turn ─► copy the rest, fsync ─► manifest ─► record ─► the writer gets the new file
@@ -24,9 +24,9 @@ import (
 // COMPAT: aof-dir: Redis appends to the old file until the next rewrite.
 
 const (
-	moveChunkBytes = 8 << 20 // copied between two looks at the server, and at most what is left for the writer's turn
+	moveChunkBytes = 8 << 20 // copied between two checks of the server, and at most what is left for the writer's turn
 	movePassesMax  = 8       // then the writer must wait, however much is left
-	moveRetries    = 10      // Log.retry times this is the pause after an error
+	moveRetries    = 10      // AOF.retry times this is the pause after an error
 )
 
 var errMoveCancelled = errors.New("the move was cancelled")
@@ -47,7 +47,7 @@ func (a *AOF) applyDir() error {
 	return nil
 }
 
-// followDir moves the AOF if dir has changed. Only the keeper calls it.
+// followDir moves the AOF if dir has changed. Only the maintainer calls it.
 func (a *AOF) followDir() {
 	to, state := *a.destination.Load(), aofState(a.state.Load())
 	if state == aofOff || datadir.SameDir(to.Path(""), a.dir.Path("")) || time.Now().Before(a.moveAt) {

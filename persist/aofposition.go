@@ -136,7 +136,7 @@ func (a *AOF) RequirePosition(offset int64) {
 	a.nudgeWriter()
 }
 
-// Durable returns the offset of a replication history up to which a member may acknowledge the stream: a start after a power
+// Durable returns the offset under a replication ID up to which a member may acknowledge the stream: a start after a power
 // loss finds these data, and knows them for what they are. It returns -1 if there is no such offset, and the largest number
 // if the settings promise nothing of that kind. Any goroutine.
 func (a *AOF) Durable(id string) int64 {

@@ -15,14 +15,14 @@ import (
 	"kvorum/process"
 )
 
-// A rewrite makes the log shorter: it writes a new base file with all data at a cut, after which
-// only the effects since the cut are needed. The keeper begins and ends a rewrite; a goroutine of
+// A rewrite makes the AOF shorter: it writes a new base file with all data at a cut, after which
+// only the effects since the cut are needed. The maintainer begins and ends a rewrite; a goroutine of
 // its own writes the base file.
 //
-//	keeper   new incr file, named in the manifest ─► no command runs: cut, snapshot begins
-//	writer   effects before the cut to the old file, later ones to the new file
-//	rewrite                                        snapshot ─► temporary file, synced
-//	keeper   the file becomes the base; the old files leave the manifest and are removed
+//	maintainer  new incr file, named in the manifest ─► no command runs: cut, snapshot begins
+//	writer      effects before the cut to the old file, later ones to the new file
+//	rewrite                                           snapshot ─► temporary file, synced
+//	maintainer  the file becomes the base; the old files leave the manifest and are removed
 //
 // Wherever a rewrite is interrupted, the files that the manifest on disk names contain all data.
 
@@ -32,7 +32,7 @@ type baseSource interface {
 	write(a *AOF, job *rewriteJob, f vfs.File) error
 	// cancel makes write end soon. Any goroutine.
 	cancel()
-	// release waits, after cancel, until another snapshot has room, or hurry returns true.
+	// release waits, after cancel, until another snapshot has room, or urgent returns true.
 	release(urgent func() bool)
 }
 
@@ -44,7 +44,7 @@ type rewriteJob struct {
 	lastCovered int64    // the new base file covers the incr files up to this number
 	rdb         bool     // the base file is in the RDB format
 	hasChecksum bool     // the base file ends with a checksum
-	pendingIncr string   // temporary incr file with the effects since the cut, while the log has no base file yet; else ""
+	pendingIncr string   // temporary incr file with the effects since the cut, while the AOF has no base file yet; else ""
 	seal        aof.Seal // of the finished base file, if the server is a member of a group
 	source      baseSource
 	killed      atomic.Bool
@@ -56,7 +56,7 @@ func (a *AOF) newRewriteJob() *rewriteJob {
 	return &rewriteJob{rdb: rdb, hasChecksum: rdb && a.settingBool("rdbchecksum"), done: make(chan struct{})}
 }
 
-// startRewrite begins a rewrite. It logs its error. Only the keeper calls it.
+// startRewrite begins a rewrite. It logs its error. Only the maintainer calls it.
 func (a *AOF) startRewrite() error {
 	if a.rewriting != nil {
 		if aofState(a.state.Load()) != aofWaiting || a.rewriting.pendingIncr != "" {
@@ -146,7 +146,7 @@ func (a *AOF) beginRewrite() error {
 	return nil
 }
 
-// nextIncr makes the file for the effects after the cut. While the log is off it makes none.
+// nextIncr makes the file for the effects after the cut. While the AOF is off it makes none.
 func (a *AOF) nextIncr(job *rewriteJob) (file vfs.File, name string, err error) {
 	job.lastCovered = a.manifest.LastIncr()
 	switch aofState(a.state.Load()) {
@@ -225,7 +225,7 @@ func (a *AOF) delay(job *rewriteJob, keys int) {
 }
 
 // cancelRewrite cancels the running rewrite, if there is one, and waits for its end. Only the
-// keeper calls it.
+// maintainer calls it.
 func (a *AOF) cancelRewrite() {
 	job := a.rewriting
 	if job == nil {
@@ -238,7 +238,7 @@ func (a *AOF) cancelRewrite() {
 	a.endRewrite(job, errRewriteKilled)
 }
 
-// endRewrite makes the new base file part of the log, or cleans up after a failure. Only the keeper
+// endRewrite makes the new base file part of the AOF, or cleans up after a failure. Only the maintainer
 // calls it.
 func (a *AOF) endRewrite(job *rewriteJob, err error) {
 	if a.rewriting != job {
@@ -283,7 +283,7 @@ func (a *AOF) endRewrite(job *rewriteJob, err error) {
 // sigUser1 is the number of the signal with which Redis ends a rewrite.
 const sigUser1 = 10
 
-// install adds the new base file to the log and removes the files that it replaces.
+// install adds the new base file to the AOF and removes the files that it replaces.
 func (a *AOF) install(job *rewriteJob) error {
 	if w := a.writer.Load(); w != nil && a.positioned.Load() {
 		w.flush() // O3; after an error the rewrite goes on, as it may be what makes room on the disk
@@ -328,8 +328,8 @@ func (a *AOF) install(job *rewriteJob) error {
 	return nil
 }
 
-// abandon handles the effects since the cut of a failed rewrite. If the log has a base file, they
-// are already a part of the log. If not, the log cannot use them: they are dropped, and another
+// abandon handles the effects since the cut of a failed rewrite. If the AOF has a base file, they
+// are already a part of the AOF. If not, the AOF cannot use them: they are dropped, and another
 // rewrite is scheduled.
 func (a *AOF) abandon(job *rewriteJob) {
 	if job.pendingIncr == "" {
@@ -346,7 +346,7 @@ func (a *AOF) abandon(job *rewriteJob) {
 	a.work.Or(rewriteScheduled)
 }
 
-// growth returns by how many percent the log has grown since the last rewrite.
+// growth returns by how many percent the AOF has grown since the last rewrite.
 func (a *AOF) growth() int64 {
 	a.mu.Lock()
 	base := max(a.counters.baseBytes, 1)
@@ -354,7 +354,7 @@ func (a *AOF) growth() int64 {
 	return a.sizes.total()*100/base - 100
 }
 
-// needsRewrite reports whether the log has grown enough for an automatic rewrite.
+// needsRewrite reports whether the AOF has grown enough for an automatic rewrite.
 func (a *AOF) needsRewrite() bool {
 	percent, least := a.settingInt("auto-aof-rewrite-percentage"), a.settingMemory("auto-aof-rewrite-min-size")
 	return percent > 0 && a.sizes.total() > least && a.growth() >= percent && !a.backingOff()

@@ -5,27 +5,27 @@ import (
 	"sync/atomic"
 )
 
-// aofSizes counts the bytes of the log's files. Any goroutine.
+// aofSizes counts the bytes of the AOF's files. Any goroutine.
 //
 //	| base | incr 1 | incr 2 | incr 3 |
 //	 └──── complete ───┘└─ growing ──┘
 //
-// After a rewrite the log is its new base and the newest incr file, also while the writer still
+// After a rewrite the AOF is its new base and the newest incr file, also while the writer still
 // writes the incr files before it.
 type aofSizes struct {
 	mu       sync.Mutex
-	complete int64           // bytes of the files that were complete when the newest base, or the log, was begun
+	complete int64           // bytes of the files that were complete when the newest base, or the AOF, was begun
 	growing  []*atomic.Int64 // bytes of each later file; the writer changes them
 }
 
-// begin says that the log has complete files of the given size, and perhaps a file that grows.
+// begin says that the AOF has complete files of the given size, and perhaps a file that grows.
 func (s *aofSizes) begin(complete int64, growing ...*atomic.Int64) {
 	s.mu.Lock()
 	s.complete, s.growing = complete, growing
 	s.mu.Unlock()
 }
 
-// add says that the log has another file, to which the writer will come.
+// add says that the AOF has another file, to which the writer will come.
 func (s *aofSizes) add(file *atomic.Int64) {
 	s.mu.Lock()
 	s.growing = append(s.growing, file)

@@ -57,7 +57,7 @@ func (s *syncer) run() {
 			continue
 		}
 		if job.past != nil {
-			_ = job.past.Sync() // an error is harmless: after a power failure the history file is compared with the log
+			_ = job.past.Sync() // an error is harmless: after a power failure the history file is compared with the AOF
 		}
 		err := job.file.Sync()
 		s.owner.setSyncError(err)
@@ -68,9 +68,9 @@ func (s *syncer) run() {
 			s.nudge()
 		} else {
 			s.onSynced(job.to)
-			s.nudge() // the cursor may meanwhile have passed commands that the log leaves out
+			s.nudge() // the cursor may meanwhile have passed commands that the AOF leaves out
 			if job.past != nil {
-				_ = job.past.Sync() // the log on the disk has bytes that were written during its sync, too
+				_ = job.past.Sync() // the AOF on the disk has bytes that were written during its sync, too
 			}
 		}
 	}

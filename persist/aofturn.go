@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Who writes the log. A reply to a command that has changed something is held until the change is written. At the end
-// of a round an event loop that has held replies writes the log itself, with the changes of all loops, and then sends
+// Who writes the AOF. A reply to a command that has changed something is held until the change is written. At the end
+// of a round an event loop that has held replies writes the AOF itself, with the changes of all loops, and then sends
 // the replies. Waking the writer's goroutine, and being woken by it, would take longer than the write:
 //
 //	loop 1    requests │ write 1, 2 │ replies │ requests ...
@@ -14,11 +14,11 @@ import (
 //
 // With appendfsync always a loop writes and syncs only while all its clients wait for the disk.
 //
-// The writer's goroutine writes when a loop cannot: when the last write, or sync, took long, when the log continues in
+// The writer's goroutine writes when a loop cannot: when the last write, or sync, took long, when the AOF continues in
 // another file, after errors, and for changes without a reply that waits. It also watches the loops.
 //
 // L1: only who has the turn writes. L2: a loop never waits for the turn. L3: if a write by a loop takes long, another
-// goroutine serves the clients of the loop that do not wait for the log: after 2*loopWatch and loopWriteMax at the latest.
+// goroutine serves the clients of the loop that do not wait for the AOF: after 2*loopWatch and loopWriteMax at the latest.
 
 const (
 	// loopWriteMax is how long the last write, or sync, may have taken if an event loop is to do the next one.
@@ -109,7 +109,7 @@ func (w *aofWriter) giveTurn() {
 }
 
 // replyHeld is called for replies that are held. mayWrite says that the caller is an event loop at the end of a round,
-// which may write the log; allWait, that all clients of the loop wait for the log, so that it may sync the log, too.
+// which may write the AOF; allWait, that all clients of the loop wait for the AOF, so that it may sync the AOF, too.
 func (a *AOF) replyHeld(mayWrite, allWait bool) {
 	w := a.writer.Load()
 	if w == nil {
@@ -133,7 +133,7 @@ func (a *AOF) replyHeld(mayWrite, allWait bool) {
 	}
 }
 
-// writeOnLoop writes the log on the goroutine of an event loop, or leaves it to another loop that is writing. It returns
+// writeOnLoop writes the AOF on the goroutine of an event loop, or leaves it to another loop that is writing. It returns
 // false if the writer's goroutine has to do it.
 func (w *aofWriter) writeOnLoop() bool {
 	needed := w.feed.Taken()

@@ -15,7 +15,7 @@ import (
 	"kvorum/process"
 )
 
-// The writer writes the stream of effects to the newest file of the log. It reads the feed through a
+// The writer writes the stream of effects to the newest file of the AOF. It reads the feed through a
 // holding cursor.
 //
 //	feed ─► cursor ─► write ─► sync
@@ -42,7 +42,7 @@ const (
 	// of the memory they may take.
 	aofLagMax   = 1 << 30
 	aofLagShare = 4
-	// aofLinger is the pause between two looks at the stream while effects come for which no reply waits, as on a
+	// aofLinger is the pause between two polls of the stream while effects come for which no reply waits, as on a
 	// replica. Without it each of them would wake the writer's goroutine.
 	aofLinger = time.Millisecond
 	// aofRetry is the pause after an error of writing.
@@ -104,7 +104,7 @@ func (q *rotations) drop() {
 	q.list = q.list[1:]
 }
 
-// aofWriter is the writer of a log. All fields that are not atomic or channels belong to whoever has
+// aofWriter is the writer of an AOF. All fields that are not atomic or channels belong to whoever has
 // the turn.
 type aofWriter struct {
 	turn   chan struct{} // has an element while the writer's goroutine or an event loop writes (aofturn.go)
@@ -149,7 +149,7 @@ type aofWriter struct {
 	lost     atomic.Bool   // the feed has dropped bytes that were not written
 	written  atomic.Int64  // offset up to which the stream is written
 	syncedTo atomic.Int64  // offset up to which the stream is on disk
-	fileSize *atomic.Int64 // size of the file in bytes; Log.sizes has it, too
+	fileSize *atomic.Int64 // size of the file in bytes; AOF.sizes has it, too
 	syncer   syncer
 }
 
@@ -339,7 +339,7 @@ func (w *aofWriter) writeUpTo(end int64) (wrote bool, err error) {
 		if mark.from == w.cursor.Offset() {
 			w.wholeUpTo = mark.from
 		}
-		limit := min(end, until) // the stream of the next history must not pass for that of this one
+		limit := min(end, until) // the stream of the next replication ID must not pass for that of this one
 		r := w.rotations.first()
 		if r != nil && !r.ownComplete {
 			// The replica may have changed data after the last TakeOwn and before the rotation. These changes belong to the
@@ -445,7 +445,7 @@ func (w *aofWriter) forgetOwn() {
 // stamp writes an annotation with the time, if aof-timestamp-enabled is set and the last one is at
 // least a second old.
 //
-// COMPAT: aof-timestamps: the time when the log is written, not when the commands ran.
+// COMPAT: aof-timestamps: the time when the AOF is written, not when the commands ran.
 func (w *aofWriter) stamp() error {
 	now := w.owner.clock.NowMs() / clock.MsPerSec
 	if !w.owner.timestamps.Load() || now <= w.stamped {
@@ -484,7 +484,7 @@ func (w *aofWriter) write(b []byte, first bool) error {
 
 // put appends bytes to the file. After an error it cuts the file back, if possible.
 func (w *aofWriter) put(b []byte) error {
-	w.owner.idle.wake() // the keeper watches how long this takes
+	w.owner.idle.wake() // the maintainer watches how long this takes
 	w.damaged = true    // until the write has succeeded
 	w.history.announce(b)
 	n, err := w.file.Write(b)
@@ -531,7 +531,7 @@ func (w *aofWriter) sync(number uint64) error {
 			w.dropAnchor()
 		}
 		if !w.unsynced && idle {
-			w.reportSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the log leaves out
+			w.reportSynced(w.cursor.Offset()) // since the last sync the cursor has only passed commands that the AOF leaves out
 		}
 		if idle && w.shouldFsync() {
 			w.syncBeside()

@@ -25,7 +25,7 @@ import (
 //	                                  ║        ║
 //	before-recovery-appendonlydir   1.base   1.incr   2.incr: empty
 //
-// The keeper does the work, so no rewrite or full resync removes a file meanwhile.
+// The maintainer does the work, so no rewrite or full resync removes a file meanwhile.
 
 // keepWait is how long a recovery waits for its files to be kept. It is well below the time after which its source counts as silent.
 const keepWait = 2 * time.Second

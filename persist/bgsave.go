@@ -123,7 +123,7 @@ func (s *Saves) endBackground(job *backgroundJob, changes uint64, err error) {
 	s.releaseSaving()
 }
 
-// awaitRelease waits until the event loops have left a cancelled snapshot behind, or hurry returns true: before that,
+// awaitRelease waits until the event loops have left a cancelled snapshot behind, or urgent returns true: before that,
 // the next snapshot may find no room. Loops that are busy elsewhere for long are not waited for.
 func awaitRelease(snap *snapshot.Snapshot, urgent func() bool) {
 	const waitMax, pollInterval = time.Second, time.Millisecond
@@ -182,7 +182,7 @@ func (s *Saves) SaveCron(lastCount *time.Time) (soon bool) {
 // countEvery is a little less than the second after which cron of an idle server calls SaveCron again.
 const countEvery = 900 * time.Millisecond
 
-// pointReached returns a save point that is reached; due is false if there is none. It counts the
+// pointReached returns a save point that is reached; reached is false if there is none. It counts the
 // changes about once a second, and only if enough time has passed for one of the save points.
 func (s *Saves) pointReached(set *saveSettings, now int64, lastCount *time.Time) (changes, seconds int64, reached bool) {
 	since := now - s.lastSave.Load()

@@ -8,7 +8,7 @@ import (
 	"kvorum/persist/rdbfile"
 )
 
-// WriteCopy writes the present data to another RDB file in the server's folder. It calls alive from time to time, and gives
+// WriteCopy writes the present data to another RDB file in the server's directory. It calls alive from time to time, and gives
 // up when ctx ends. Errors are written to the server's log. Not to be called in a batch.
 func (s *Saves) WriteCopy(ctx context.Context, name string, alive func()) error {
 	set := *s.dumps.Settings.Load()

@@ -11,7 +11,7 @@ import (
 // reasons hold, clients are told the first one.
 const (
 	denySave = iota // the last save in the background failed
-	denyAOF         // the log cannot be written, or the disk is too slow for it
+	denyAOF         // the AOF cannot be written, or the disk is too slow for it
 	denyReasons
 )
 

@@ -25,7 +25,7 @@ func (p *diskProbe) noteWrite(now int64) {
 	p.nextAt, p.until = now+int64(probeEvery), now+int64(probeFor)
 }
 
-// probeDisk tries a replica's disk if that is due, and returns the time after which it must be called again.
+// probeDisk tries a replica's disk if it is time to, and returns the time after which it must be called again.
 func (w *aofWriter) probeDisk() time.Duration {
 	p, now := &w.probe, w.owner.clock.MonoNs()
 	if now >= p.until || !w.owner.eng.IsReplica() {

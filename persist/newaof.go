@@ -8,16 +8,16 @@ import (
 	"kvorum/data/aof"
 )
 
-// A server that starts with appendonly yes and finds no log begins one. The data may still be elsewhere: in the RDB file,
-// if the log was off until then, or in a log with another name. Redis begins without data in these cases, and its next
+// A server that starts with appendonly yes and finds no AOF begins one. The data may still be elsewhere: in the RDB file,
+// if the AOF was off until then, or in an AOF with another name. Redis begins without data in these cases, and its next
 // save replaces the RDB file.
 
 var errAOFElsewhere = errors.New("persist: the data is in another AOF")
 
-// loadForNewAOF loads the RDB file, with which a new log is to begin. It refuses to begin where newer data are in files
-// that this log would not contain. It logs its error.
+// loadForNewAOF loads the RDB file, with which a new AOF is to begin. It refuses to begin where newer data are in files
+// that this AOF would not contain. It logs its error.
 //
-// COMPAT: aof-new: Redis begins a new log without data.
+// COMPAT: aof-new: Redis begins a new AOF without data.
 func (s *Store) loadForNewAOF() error {
 	a := s.AOF
 	if name := a.dir.Orphan(a.manifest); name != "" {
@@ -43,7 +43,7 @@ func (s *Store) loadForNewAOF() error {
 	return s.loadRestoring()
 }
 
-// inUse reports whether a running server has locked a log.
+// inUse reports whether a running server has locked an AOF.
 func (a *AOF) inUse(dir aof.Dir) bool {
 	if !vfs.Exists(dir.FS, dir.Path(dir.LockName())) {
 		return false

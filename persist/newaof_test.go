@@ -7,7 +7,7 @@ import (
 	"kvorum/base/vfs"
 )
 
-// A server that is to have a log, and finds none, begins it with the data of the RDB file. It does not start where its
+// A server that is to have an AOF, and finds none, begins it with the data of the RDB file. It does not start where its
 // data may be in files that it would leave aside.
 func TestNewAOFBeginsWithTheData(t *testing.T) {
 	rdb := string(rdbFileOf("\x00" + rdbText("a") + rdbText("v")))

@@ -108,7 +108,7 @@ func (r *recorder) replace(f datadir.File, temp string, install func() error) er
 	return err
 }
 
-// changeAOF changes what the record says about the AOF, and waits for the disk. Only the keeper calls it.
+// changeAOF changes what the record says about the AOF, and waits for the disk. Only the maintainer calls it.
 func (a *AOF) changeAOF(edit func(*datadir.File)) {
 	a.recorder.change(func(rec *datadir.Record) {
 		if f := rec.At(datadir.PlaceOf(&a.dir)); f != nil {

@@ -8,9 +8,9 @@ import (
 	"kvorum/rules/repl"
 )
 
-// If the RDB file that a server loads at its start names the replication history of the data, the
-// server continues this history. A replica asks its master for the rest of the stream. A master
-// begins a new history which the replicas of the old one can continue: the deletions of keys that
+// If the RDB file that a server loads at its start names the replication ID of the data, the
+// server continues under this ID. A replica asks its master for the rest of the stream. A master
+// takes a new ID, under which the replicas of the old one can continue: the deletions of keys that
 // expired in the meantime are in its stream.
 
 // restoring continues the replication history of an RDB file that is being loaded.
@@ -18,7 +18,7 @@ type restoring struct {
 	s            *Store
 	replPosition rdbfile.ReplPosition
 	replica      bool // the server is a replica
-	begun        bool // the file has named a history
+	begun        bool // the file has named a replication ID
 
 	mu   sync.Mutex // guards the following fields: several goroutines make the keys of the file
 	ring *feed.Ring // takes the deletions; nil on a replica
@@ -38,7 +38,7 @@ func (s *Store) loadRestoring() error {
 	return nil
 }
 
-// begin is called with the history that the file names, before the first key.
+// begin is called with the replication position that the file names, before the first key.
 func (t *restoring) begin(h rdbfile.ReplPosition) {
 	if t.begun || len(h.ID) != repl.IDLen || h.Offset < 0 || h.DB < 0 {
 		return

@@ -6,7 +6,7 @@ import (
 	"kvorum/data/aof"
 )
 
-// replTrace follows the replication history of the log while it is loaded: it computes which offset of which history the
+// replTrace follows the replication history of the AOF while it is loaded: it computes which offset of which history the
 // data have reached, and puts the stream that it reads into the backlog, so that replicas which are behind can continue.
 //
 // It has two sources, which agree where both speak. The history file covers the newest incr file, and checks its content. The
@@ -32,7 +32,7 @@ type replTrace struct {
 
 // place is a position in a replication history.
 type place struct {
-	id     string // replication id, "" if the history is unknown
+	id     string // replication ID, "" if it is unknown
 	offset int64
 	db     int // database that the stream has selected
 }
@@ -46,7 +46,7 @@ const traceFlushBytes = 64 << 10
 // traceWaitMax is how long one wait for the disk may take.
 const traceWaitMax = time.Second
 
-// newReplTrace returns the trace of a log, nil if its history cannot be known.
+// newReplTrace returns the trace of an AOF, nil if its replication ID cannot be known.
 func (s *Store) newReplTrace(m *aof.Manifest) *replTrace {
 	if err := s.AOF.dir.CheckEarlierFiles(m); err != nil {
 		s.log.Warningf("The AOF is damaged or has been edited: %s. Its replication offset is unknown.", err)
@@ -54,7 +54,7 @@ func (s *Store) newReplTrace(m *aof.Manifest) *replTrace {
 	}
 	past, err := s.AOF.dir.ReadHistory(m)
 	if err != nil {
-		_ = s.AOF.logged(err) // the data can be loaded without their history
+		_ = s.AOF.logged(err) // the data can be loaded without their replication ID
 	}
 	if s.recorder.state().Edited || (past == nil && s.AOF.dir.Altered(m)) {
 		s.log.Warningf("The AOF differs from what this server has written: it is damaged or has been edited. Its replication offset is unknown.")
@@ -105,7 +105,7 @@ func (t *replTrace) reach(to place) {
 	t.place, t.begun, t.kind = to, true, aof.PositionAt
 }
 
-// gap fills the backlog for size bytes of the stream that the log does not have. It uses empty
+// gap fills the backlog for size bytes of the stream that the AOF does not have. It uses empty
 // lines: they have as little effect as the PINGs that they replace. A replica that has already
 // received some of these PINGs can continue in the middle of the empty lines.
 func (t *replTrace) gap(size int64) {
@@ -146,7 +146,7 @@ func (t *replTrace) command(raw []byte, end int64, within bool, db int) {
 	t.offset += int64(len(raw))
 }
 
-// follows reports whether the next commands are the stream of a known history.
+// follows reports whether the next commands are the stream of a known replication ID.
 func (t *replTrace) follows() bool { return t.id != "" && t.kind == aof.PositionAt }
 
 // executed says which database is selected behind the last command.
@@ -188,7 +188,7 @@ func (t *replTrace) flush() {
 	t.stream = t.stream[:0]
 	t.flushs++
 	for end := time.Now().Add(traceWaitMax); !t.skipsDiskWait && t.s.repl.BehindDisk(t.s.eng.Feed.Offset()) > traceAheadMax; {
-		time.Sleep(time.Millisecond) // the log is read faster than the stream is written to disk
+		time.Sleep(time.Millisecond) // the AOF is read faster than the stream is written to disk
 		t.skipsDiskWait = time.Now().After(end)
 	}
 }

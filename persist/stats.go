@@ -51,9 +51,9 @@ func (f *LoadStats) LeftSec(nowMs int64) int64 {
 	return int64(float64(spent) / clock.MsPerSec * float64(max(f.Total-f.Done, 0)) / float64(f.Done))
 }
 
-// AOFStats describe the append-only log.
+// AOFStats describe the AOF.
 type AOFStats struct {
-	Enabled          bool // the log is on or will soon be
+	Enabled          bool // the AOF is on or will soon be
 	Rewriting        bool // a rewrite is running or about to begin
 	RewriteScheduled bool
 	RewriteSec       int64 // seconds since the running rewrite began, -1 without one
@@ -69,7 +69,7 @@ type AOFStats struct {
 	SlowSyncs        int64
 }
 
-// Stats returns the present figures. Any goroutine.
+// Stats returns the present stats. Any goroutine.
 func (s *Store) Stats() Stats {
 	p, now := s.Saves, s.clock.NowMs()
 	f := Stats{
@@ -99,7 +99,7 @@ func (s *Saves) running() *backgroundJob {
 	return s.job
 }
 
-// read returns the figures of the log. nowMs is the Unix time in milliseconds.
+// read returns the stats of the AOF. nowMs is the Unix time in milliseconds.
 func (a *AOF) read(nowMs int64) AOFStats {
 	work := a.work.Load() // read once, so that a rewrite that moves from scheduled to running is not missed
 	a.mu.Lock()

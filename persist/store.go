@@ -1,20 +1,20 @@
 // Package persist keeps the data of a server on disk: it decides when they are saved, and has the
-// append-only log. Package rdbfile writes and loads the RDB files.
+// AOF (append-only file). Package rdbfile writes and loads the RDB files.
 //
 //	keyspace ─► snapshot ──┬─ SAVE, BGSAVE, save points ─► dump.rdb          saves.go, bgsave.go
-//	                       └─ rewrites ─► base file of the log               aofbase.go, aofrewrite.go
-//	feed ─► writer ─► newest file of the log ─► sync, waiting replies        aofwriter.go
+//	                       └─ rewrites ─► base file of the AOF               aofbase.go, aofrewrite.go
+//	feed ─► writer ─► newest file of the AOF ─► sync, waiting replies        aofwriter.go
 //
-//	at the start: dump.rdb, or the files of the log in their order, as package datadir chooses ─► keyspace
+//	at the start: dump.rdb, or the files of the AOF in their order, as package datadir chooses ─► keyspace
 //
 // Callers: New, HookConfig and Load are called before the server runs; the docs of the other
-// methods, or of command.SaveHost, say when to call them. Goroutines: the keeper of the log, its
-// writer and its syncer; one for each save or rewrite; one that writes the record; and those that load the log.
+// methods, or of command.SaveHost, say when to call them. Goroutines: the maintainer of the AOF, its
+// writer and its syncer; one for each save or rewrite; one that writes the record; and those that load the AOF.
 //
 // P1: a complete new file replaces the old one in one step, so after a crash one of them is there.
 // P2: nothing is saved before the existing data have been loaded. P3: only one goroutine at a time
-// writes the RDB file, and only one, the keeper, changes the list of the log's files. P4: event loops
-// write the log, and wait for no other file.
+// writes the RDB file, and only one, the maintainer, changes the list of the AOF's files. P4: event loops
+// write the AOF, and wait for no other file.
 //
 // The package must not know connections, and decides nothing about replication.
 package persist
@@ -40,7 +40,7 @@ type Replication interface {
 	// while no command runs.
 	StreamDB() int
 	// Aux returns the aux fields for an RDB file with the data as of offset: they name the
-	// replication history of the data. It returns none if the history is unknown. It is called
+	// replication ID of the data. It returns none if the ID is unknown. It is called
 	// while no command runs.
 	Aux(offset int64) [][2]string
 	// AcksChanged is called when more of the stream has reached the disk. Any goroutine may call
@@ -51,7 +51,7 @@ type Replication interface {
 	SelectDB(db *keyspace.DB)
 	// Restore continues the replication history of the loaded data, and returns the id under which
 	// the history goes on. replicas names those that the history file of an earlier release has, which kept no record. It is called
-	// before the server runs, if the data have a history.
+	// before the server runs, if the data have a replication ID.
 	Restore(id string, offset int64, replicas []string) (saved string)
 	// Loaded is called at the end of every successful load, before clients can write.
 	Loaded()
@@ -65,18 +65,18 @@ type Replication interface {
 	BehindDisk(end int64) int64
 }
 
-// Replies controls the replies of clients that wait until their changes are in the log.
+// Replies controls the replies of clients that wait until their changes are in the AOF.
 type Replies interface {
 	// HoldReplies starts to hold replies back, or stops it if held is nil. An event loop calls held
-	// when it has held replies. mayWrite says that held may write the log; allWait, that all clients of
-	// the loop wait for the log: then held may wait for the disk, too. Any goroutine may call HoldReplies.
+	// when it has held replies. mayWrite says that held may write the AOF; allWait, that all clients of
+	// the loop wait for the AOF: then held may wait for the disk, too. Any goroutine may call HoldReplies.
 	HoldReplies(held func(mayWrite, allWait bool))
 	// RelieveLoops lets other goroutines run the event loops that wait in held. Any goroutine may
 	// call it.
 	RelieveLoops()
 	// LoopCount returns the number of event loops.
 	LoopCount() int
-	// ReleaseReplies sends the replies whose changes are in the log: the effects up to number upTo.
+	// ReleaseReplies sends the replies whose changes are in the AOF: the effects up to number upTo.
 	// Only one goroutine at a time calls it.
 	ReleaseReplies(upTo uint64)
 	// DropReplies ends the connections of the clients whose replies are held, without these replies. Any goroutine.
@@ -102,7 +102,7 @@ type Options struct {
 	Disk vfs.FS // nil for the real file system
 }
 
-// common is what saves and the log need of the server, and share.
+// common is what saves and the AOF need of the server, and share.
 type common struct {
 	eng     *engine.Engine
 	ks      *keyspace.Keyspace
@@ -149,7 +149,7 @@ func New(o Options) *Store {
 	return s
 }
 
-// dataDir returns the folder of the server's files. The caller holds the lock of the configuration.
+// dataDir returns the directory of the server's files. The caller holds the lock of the configuration.
 func (c *common) dataDir() string {
 	dir, ok := c.cfg.Text("dir")
 	if !ok || dir == "" {

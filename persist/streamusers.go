@@ -31,8 +31,8 @@ func (a *AOF) Record(who uint32, on bool) {
 	a.DivertOwn()
 }
 
-// DivertOwn makes the changes that a replica makes by itself go to its log but not to the stream,
-// if the server is a replica with a log, and limits the changes that may wait for the disk. It is called when the role
+// DivertOwn makes the changes that a replica makes by itself go to its AOF but not to the stream,
+// if the server is a replica with an AOF, and limits the changes that may wait for the disk. It is called when the role
 // has changed, while no command runs.
 func (a *AOF) DivertOwn() {
 	a.limitHold()

@@ -21,10 +21,10 @@ import (
 //
 //	dir            temp-PID.rdb, temp-diverged-PID.aof
 //	redis.conf     redis.conf.temp-PID
-//	log's folder   temp-NAME..., temp-rewriteaof-NAME: of the server that holds the log (aofClaim)
+//	appenddirname  temp-NAME..., temp-rewriteaof-NAME: of the server that holds the AOF (aofClaim)
 //
 // A killed server leaves such files behind, and the next start removes them. It must not remove the
-// files of a running server, which may use the same folder. Those are locked, and their process
+// files of a running server, which may use the same directory. Those are locked, and their process
 // exists. The lock also protects the files of servers in other containers, whose processes cannot
 // be seen from here.
 
@@ -78,7 +78,7 @@ var (
 	confTemps = regexp.MustCompile(`\.temp-(\d+)$`)
 )
 
-// sweepTemps removes the temporary files that killed servers have left in the folders of this
+// sweepTemps removes the temporary files that killed servers have left in the directories of this
 // server. It is called when the server starts.
 func (s *Store) sweepTemps() {
 	dir := s.dumps.Settings.Load().Dir
@@ -102,11 +102,11 @@ func (s *Store) SweepConfigTemps() {
 	})
 }
 
-// sweepDir removes the files of a folder whose names garbage accepts.
+// sweepDir removes the files of a directory whose names garbage accepts.
 func (s *Store) sweepDir(fsys vfs.FS, dir string, garbage func(name string) bool) {
 	names, err := fsys.List(dir)
 	if err != nil {
-		return // whoever needs the folder will report the error
+		return // whoever needs the directory will report the error
 	}
 	for _, name := range names {
 		if garbage(name) {
@@ -150,23 +150,23 @@ func processExists(pid int) bool {
 	return err == nil || errors.Is(err, syscall.EPERM)
 }
 
-// aofClaim gives one server at a time the right to change the files of a log. It locks a file
+// aofClaim gives one server at a time the right to change the files of an AOF. It locks a file
 // beside them; the system unlocks the file when the process ends, however it ends. Any goroutine
 // may use it.
 //
-// COMPAT: aof-lock: Redis lets two servers write to the same log, which destroys data.
+// COMPAT: aof-lock: Redis lets two servers write to the same AOF, which destroys data.
 type aofClaim struct {
 	*common
 	mu   sync.Mutex // guards the following fields
-	file vfs.File   // the locked file; nil: the log is not claimed, or cannot be locked
-	dir  aof.Dir    // place of the claimed log, if held is set
+	file vfs.File   // the locked file; nil: the AOF is not claimed, or cannot be locked
+	dir  aof.Dir    // place of the claimed AOF, if held is set
 	held bool
 }
 
 var errAOFTaken = errors.New("persist: another server uses the AOF")
 
-// take claims the log at dir, whose folder must exist, and gives up the log claimed before. It logs
-// its error, which means that another server has the log. Where files cannot be locked it logs a
+// take claims the AOF at dir, whose directory must exist, and gives up the AOF claimed before. It logs
+// its error, which means that another server has the AOF. Where files cannot be locked it logs a
 // warning and returns no error.
 func (c *aofClaim) take(dir aof.Dir) error {
 	c.mu.Lock()
@@ -188,7 +188,7 @@ func (c *aofClaim) take(dir aof.Dir) error {
 	return nil
 }
 
-// release gives up the log, so that other servers can have it.
+// release gives up the AOF, so that other servers can have it.
 func (c *aofClaim) release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,14 +210,14 @@ func unlock(file vfs.File) {
 	}
 }
 
-// holds reports whether the claimed log is the one at dir.
+// holds reports whether the claimed AOF is the one at dir.
 func (c *aofClaim) holds(dir aof.Dir) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.held && datadir.SameDir(c.dir.Path(""), dir.Path(""))
 }
 
-// swap exchanges the claimed log with that of other, which only the caller uses.
+// swap exchanges the claimed AOF with that of other, which only the caller uses.
 func (c *aofClaim) swap(other *aofClaim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,7 +225,7 @@ func (c *aofClaim) swap(other *aofClaim) {
 	c.dir, other.dir = other.dir, c.dir
 }
 
-// removeTemps removes the temporary files of the claimed log, if there is one. The process is about
+// removeTemps removes the temporary files of the claimed AOF, if there is one. The process is about
 // to end.
 func (c *aofClaim) removeTemps() {
 	c.mu.Lock()
@@ -238,13 +238,13 @@ func (c *aofClaim) removeTemps() {
 	}
 }
 
-// aofTemps returns the names of all temporary files that a log can have.
+// aofTemps returns the names of all temporary files that an AOF can have.
 func aofTemps(dir *aof.Dir) []string {
 	return append(dir.Temps(), tempBaseOf(dir))
 }
 
-// sweepTemps removes the temporary files that a killed server has left beside the log. It is called
-// when the server starts and has located the log.
+// sweepTemps removes the temporary files that a killed server has left beside the AOF. It is called
+// when the server starts and has located the AOF.
 func (a *AOF) sweepTemps() {
 	left := slices.DeleteFunc(aofTemps(&a.dir), func(name string) bool { return !vfs.Exists(a.dir.FS, a.dir.Path(name)) })
 	if len(left) == 0 || a.claim.take(a.dir) != nil {
@@ -256,8 +256,8 @@ func (a *AOF) sweepTemps() {
 	a.releaseUnlessUsed()
 }
 
-// releaseUnlessUsed gives up the log if it is off and shall not be turned on. Only the keeper calls
-// it, or the server before the keeper runs.
+// releaseUnlessUsed gives up the AOF if it is off and shall not be turned on. Only the maintainer calls
+// it, or the server before the maintainer runs.
 func (a *AOF) releaseUnlessUsed() {
 	if aofState(a.state.Load()) == aofOff && a.rewriting == nil && !a.wanted.Load() {
 		a.claim.release()

@@ -125,7 +125,7 @@ func Spawn(dir string, stdin []byte) (int, error) {
 	}
 	const enter = 1 // access(2)
 	if syscall.Access(dir, enter) != nil {
-		dir = "" // after sudo -u the user may not enter the folder, and cannot have named files in it either
+		dir = "" // after sudo -u the user may not enter the directory, and cannot have named files in it either
 	}
 	_, err = os.StartProcess(path, os.Args, &os.ProcAttr{
 		Dir: dir, Env: append(os.Environ(), daemonEnv+"="+kind), Files: files,

@@ -13,10 +13,11 @@ import (
 // container takes the end of the first process for the end of the program, so this process stays: it passes signals on to the
 // newest successor, and ends when all successors have ended.
 //
-//	supervisor ─signals─► keeper ─signals─► newest successor
-//	                         ▲──── its process ID ────┘
+//	supervisor ─signals─► forwarder ─signals─► newest successor
+//	                          ▲───── its process ID ─────┘
 //
-// All successors share one socket to the keeper. Each writes its process ID there (4 bytes, big endian), and ends when the keeper is gone.
+// All successors share one socket to the forwarder. Each writes its process ID there (4 bytes, big endian), and ends when the
+// forwarder is gone.
 type Forwarder struct {
 	socket *os.File
 	alone  chan struct{} // closed when no successor has the socket any more
@@ -26,7 +27,7 @@ type Forwarder struct {
 	ending syscall.Signal // SIGTERM or SIGINT if one was passed on, else 0
 }
 
-// newForwarder returns a keeper and the socket for its successors.
+// newForwarder returns a forwarder and the socket for its successors.
 func newForwarder() (k *Forwarder, theirs *os.File, err error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, nil, err
@@ -128,8 +129,8 @@ func (k *Forwarder) Wait(signals <-chan os.Signal) error {
 	}
 }
 
-// endWithForwarder ends this process by SIGTERM when its keeper is gone: whoever has killed the keeper meant the program.
+// endWithForwarder ends this process by SIGTERM when its forwarder is gone: whoever has killed the forwarder meant the program.
 func endWithForwarder(socket *os.File) {
-	_, _ = socket.Read(make([]byte, 1))            // the keeper sends nothing
+	_, _ = socket.Read(make([]byte, 1))            // the forwarder sends nothing
 	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // a process may always send signals to itself
 }

@@ -15,7 +15,7 @@ import (
 // group of the hierarchy that counts memory, and the limits of all groups above it hold, too:
 //
 //	/proc/self/cgroup     4:memory:/system.slice/kvorum.service    the group (version 2: 0::/...)
-//	/proc/self/mountinfo  ... / /sys/fs/cgroup/memory ... cgroup   where the hierarchy's folders are
+//	/proc/self/mountinfo  ... / /sys/fs/cgroup/memory ... cgroup   where the hierarchy's directories are
 //
 // In a container only the lowest groups may be visible, at the place where the hierarchy is mounted.
 
@@ -32,7 +32,7 @@ var (
 )
 
 // groupMemory returns the smallest memory limit of the process's control groups, and the smallest
-// number of bytes that one of them can still take; math.MaxInt64 without a limit. root is the folder of the
+// number of bytes that one of them can still take; math.MaxInt64 without a limit. root is the directory of the
 // system's files: "/", except in tests.
 func groupMemory(root string) (limit, free int64) {
 	limit, free = math.MaxInt64, math.MaxInt64

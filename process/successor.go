@@ -18,19 +18,19 @@ import (
 //	predecessor                              successor
 //	Lineage.Start ─────────────────────────► NewLineage
 //	what the successor needs to begin ─────► reads its configuration, listens
-//	                                         Claim: pid file, keeper, systemd
+//	                                         Claim: pid file, forwarder, systemd
 //	   ◄──────── ready, or why it is not ─── Ready or Fail
 //	whatever else is handed over ──────────►
-//	ends, or stays as the keeper
+//	ends, or stays as the forwarder
 //
-// The successor finds the Line at descriptor 3, the socket to the keeper (forwarder.go) at descriptor 4, and the path of the program
+// The successor finds the Line at descriptor 3, the socket to the forwarder (forwarder.go) at descriptor 4, and the path of the program
 // file in the environment.
 
 const (
 	successorEnv       = "KVORUM_SUCCESSOR" // in the environment of a successor: the path of the program file
-	forwarderEnv       = "KVORUM_KEEPER"    // set in the environment of a successor that has a keeper
+	forwarderEnv       = "KVORUM_KEEPER"    // set in the environment of a successor that has a forwarder
 	successorLine      = 3                  // descriptor of the Line to the predecessor
-	successorForwarder = 4                  // descriptor of the socket to the keeper
+	successorForwarder = 4                  // descriptor of the socket to the forwarder
 
 	// SuccessorWait is the longest time that a successor may take until it is ready.
 	SuccessorWait = 20 * time.Second
@@ -50,7 +50,7 @@ type Lineage struct {
 	Forwarder *Forwarder
 
 	program     string   // path of the program file
-	toForwarder *os.File // nil unless another process is the keeper
+	toForwarder *os.File // nil unless another process is the forwarder
 }
 
 // NewLineage finds out how the process was started. It must be called at the start, before the program file can be replaced.
@@ -91,7 +91,7 @@ func programPath() string {
 	return absolute(named)
 }
 
-// Claim makes known that this process serves the clients from now on: in the pid file unless its path is "", and to the keeper or to
+// Claim makes known that this process serves the clients from now on: in the pid file unless its path is "", and to the forwarder or to
 // systemd.
 func (l *Lineage) Claim(pidFile string, log *logx.Logger) error {
 	if pidFile != "" {
@@ -100,7 +100,7 @@ func (l *Lineage) Claim(pidFile string, log *logx.Logger) error {
 		}
 	}
 	if l.toForwarder != nil {
-		_ = binary.Write(l.toForwarder, binary.BigEndian, uint32(os.Getpid())) // without a keeper the process is about to end
+		_ = binary.Write(l.toForwarder, binary.BigEndian, uint32(os.Getpid())) // without a forwarder the process is about to end
 	} else if os.Getenv(notifySocketEnv) != "" {
 		(&Supervisor{Log: log, Mode: superviseSystemd}).notify(fmt.Sprintf("MAINPID=%d\nREADY=1\n", os.Getpid()))
 	}
@@ -141,7 +141,7 @@ type Successor struct {
 
 // Start starts the program file with the arguments of this process, calls greet, and waits until the new process is ready. After an
 // error, and when ctx ends before, the new process is gone, and the caller has to Claim again. foreground says that somebody may
-// be waiting for the end of the first process, which therefore becomes the keeper.
+// be waiting for the end of the first process, which therefore becomes the forwarder.
 func (l *Lineage) Start(ctx context.Context, foreground bool, greet func(*Line) error) (s *Successor, err error) {
 	var forwarder *Forwarder
 	toForwarder := l.toForwarder
@@ -160,7 +160,7 @@ func (l *Lineage) Start(ctx context.Context, foreground bool, greet func(*Line) 
 	return s, err
 }
 
-// startWith is Start with the socket to the keeper, nil if there is no keeper.
+// startWith is Start with the socket to the forwarder, nil if there is no forwarder.
 func (l *Lineage) startWith(ctx context.Context, toForwarder *os.File, greet func(*Line) error) (*Successor, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -188,7 +188,7 @@ func (l *Lineage) startWith(ctx context.Context, toForwarder *os.File, greet fun
 	_, err = line.Receive(&v)
 	if keepLine() && greetErr == nil && err == nil && v.Ready {
 		pid, gone := child.Pid, make(chan struct{})
-		_ = child.Release() // the keeper, or the system, waits for the successor
+		_ = child.Release() // the forwarder, or the system, waits for the successor
 		go func() {
 			_, _ = line.Receive(&startReport{}) // the successor sends nothing more
 			close(gone)

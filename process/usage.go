@@ -43,7 +43,7 @@ func seconds(t syscall.Timeval) string {
 }
 
 // statm is the kernel's page about this process's memory. It stays open, as INFO and the memory limit
-// read it often; each read from its beginning gives present figures.
+// read it often; each read from its beginning gives present values.
 var statm = sync.OnceValue(openStatm)
 
 // openStatm returns nil where the system has no such page.

@@ -8,7 +8,7 @@ import (
 
 // A MIGRATE deletes its keys when the other server has answered, and a server that is to change its role waits for
 // that, as does CLIENT PAUSE. If the other server hangs, this would take as long as the timeout of the MIGRATE, during
-// a failover. So whoever waits for all MIGRATEs calls Hurry.
+// a failover. So whoever waits for all MIGRATEs calls AbortSoon.
 
 // abortGrace is how long a MIGRATE may still take.
 const abortGrace = 100 * time.Millisecond
@@ -19,7 +19,7 @@ var errAborted = errors.New("remote: the data of this server must not change now
 type abortState struct {
 	allowed context.Context // done when the running MIGRATEs must end
 	stop    context.CancelFunc
-	count   int // calls of Hurry whose time is over; while there are any, nobody connects
+	count   int // calls of AbortSoon whose time is over; while there are any, nobody connects
 }
 
 func (h *abortState) begin(ending context.Context) { h.allowed, h.stop = context.WithCancel(ending) }

@@ -24,7 +24,7 @@ type slowDisk struct {
 	stopped atomic.Pointer[chan struct{}] // closed when the disk works again
 	writes  atomic.Bool                   // only syncs stop, writes go on
 	waiting atomic.Int32                  // operations that wait for the disk
-	fails   atomic.Bool                   // operations on the log fail
+	fails   atomic.Bool                   // operations on the AOF fail
 }
 
 func newSlowDisk() *slowDisk {
@@ -71,7 +71,7 @@ func wantNothing(t *testing.T, c *servertest.Conn) {
 	}
 }
 
-// The reply to a command that changes something waits until the change is in the log. Replies to other clients do not
+// The reply to a command that changes something waits until the change is in the AOF. Replies to other clients do not
 // wait, and what one connection gets stays in order.
 func TestRepliesWaitForTheAOF(t *testing.T) {
 	t.Parallel()
@@ -135,7 +135,7 @@ func testRepliesWaitForTheAOF(t *testing.T, policy string) {
 	a.WantClosed()
 }
 
-// Messages and invalidations do not overtake replies that wait for the log: a client would keep the old value of a key.
+// Messages and invalidations do not overtake replies that wait for the AOF: a client would keep the old value of a key.
 func TestMessagesStayBehindHeldReplies(t *testing.T) {
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "io-threads 2")
@@ -168,7 +168,7 @@ func TestMessagesStayBehindHeldReplies(t *testing.T) {
 	}
 }
 
-// An event loop may write the log itself. If the disk hangs then, other clients are served all the same.
+// An event loop may write the AOF itself. If the disk hangs then, other clients are served all the same.
 func TestHangingDiskStopsNoNewClient(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec"} {
@@ -331,7 +331,7 @@ func TestHangingSyncStopsNobody(t *testing.T) {
 	c.Want(digest, "DEBUG", "DIGEST")
 }
 
-// The log is turned off while a sync of its file is still under way: the file stays open until then.
+// The AOF is turned off while a sync of its file is still under way: the file stays open until then.
 func TestAOFEndsBehindItsSync(t *testing.T) {
 	t.Parallel()
 	var begun atomic.Bool
@@ -351,13 +351,13 @@ func TestAOFEndsBehindItsSync(t *testing.T) {
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "no")
 	wantNothing(t, c) // time in which the file must not be closed
 	close(release)
-	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes") // which waits for the end of the old log
+	c.Want("+OK", "CONFIG", "SET", "appendonly", "yes") // which waits for the end of the old AOF
 	if log := s.Log.String(); strings.Contains(log, "Fail to fsync") {
 		t.Error(log)
 	}
 }
 
-// An event loop syncs the log itself only while all its clients wait for the log: a client that has gone does not count.
+// An event loop syncs the AOF itself only while all its clients wait for the AOF: a client that has gone does not count.
 func TestClosedClientsDoNotWaitForTheAOF(t *testing.T) {
 	d := newSlowDisk()
 	s := servertest.StartOn(t, d, "appendonly yes", "appendfsync always", "io-threads 1")
@@ -414,7 +414,7 @@ func TestStalledDiskRefusesWrites(t *testing.T) {
 }
 
 // While the disk is full, writes are refused and reads are not. A client whose change met the error gets no reply: the
-// change is in memory, and later in the log, so an error would be wrong. Afterwards the server works again and the log has
+// change is in memory, and later in the AOF, so an error would be wrong. Afterwards the server works again and the AOF has
 // everything that was executed.
 func TestFullDiskRefusesWrites(t *testing.T) {
 	t.Parallel()
@@ -466,7 +466,7 @@ func awaitRewrite(t *testing.T, c *servertest.Conn) {
 	})
 }
 
-// A rewrite that fails leaves the log complete and is counted. After three failures the automatic
+// A rewrite that fails leaves the AOF complete and is counted. After three failures the automatic
 // rewrite waits.
 func TestFailedRewrites(t *testing.T) {
 	t.Parallel()
@@ -511,7 +511,7 @@ func TestFailedRewrites(t *testing.T) {
 	}
 }
 
-// The log is rewritten when it has grown. Old files are kept if the configuration says so.
+// The AOF is rewritten when it has grown. Old files are kept if the configuration says so.
 func TestAutomaticRewrite(t *testing.T) {
 	t.Parallel()
 	s := servertest.Start(t, "appendonly yes", "auto-aof-rewrite-min-size 20000", "aof-disable-auto-gc yes", "aof-use-rdb-preamble yes")
@@ -532,7 +532,7 @@ func TestAutomaticRewrite(t *testing.T) {
 	c.Want(digest, "DEBUG", "DIGEST")
 }
 
-// CONFIG SET refuses a log that cannot be made; a log that fails later is tried again.
+// CONFIG SET refuses an AOF that cannot be made; an AOF that fails later is tried again.
 func TestAOFThatCannotBeTurnedOn(t *testing.T) {
 	t.Parallel()
 	d := newSlowDisk()
@@ -570,7 +570,7 @@ func TestAOFTurnedOnInTheFile(t *testing.T) {
 	s := servertest.Start(t, "dir "+dir)
 	s.Dial().Want("+OK", "SET", "a", "1")
 	s.Dial().Want("+OK", "SAVE")
-	for range 2 { // the second time from the log alone
+	for range 2 { // the second time from the AOF alone
 		s.Server.Stop()
 		s.AwaitEnd()
 		s = servertest.Start(t, "dir "+dir, "appendonly yes")
@@ -581,7 +581,7 @@ func TestAOFTurnedOnInTheFile(t *testing.T) {
 	}
 }
 
-// After the log was turned off and on several times, it has all data of the server.
+// After the AOF was turned off and on several times, it has all data of the server.
 func TestAOFTurnedOffAndOn(t *testing.T) {
 	t.Parallel()
 	s := servertest.Start(t)
@@ -651,7 +651,7 @@ func TestTwoRewritesBeforeTheWriter(t *testing.T) {
 		}
 		return nil
 	})
-	var writers []*servertest.Conn // each waits for the log
+	var writers []*servertest.Conn // each waits for the AOF
 	set := func(key string) {
 		w := s.Dial()
 		w.Send("SET", key, "1")
@@ -684,7 +684,7 @@ func TestTwoRewritesBeforeTheWriter(t *testing.T) {
 	}
 }
 
-// aofBytes returns the size of all files that the manifest of a server's log names.
+// aofBytes returns the size of all files that the manifest of a server's AOF names.
 func aofBytes(t *testing.T, s *servertest.Instance) (size int64) {
 	t.Helper()
 	for _, line := range strings.Split(strings.TrimSpace(manifest(t, s)), "\n") {
@@ -720,7 +720,7 @@ func TestAOFTurnedOffDuringRestart(t *testing.T) {
 	c.Want(digest, "DEBUG", "DIGEST")
 }
 
-// INFO says that the log is off as soon as CONFIG SET has turned it off, also while the rest of it is still written.
+// INFO says that the AOF is off as soon as CONFIG SET has turned it off, also while the rest of it is still written.
 func TestAOFThatIsTurnedOffCountsAsOff(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
 	c := s.Dial()
@@ -732,7 +732,7 @@ func TestAOFThatIsTurnedOffCountsAsOff(t *testing.T) {
 	}
 }
 
-// As soon as CONFIG SET has turned the log on, the server does not end without the log: it would start again without its data.
+// As soon as CONFIG SET has turned the AOF on, the server does not end without the AOF: it would start again without its data.
 func TestAOFThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()
@@ -742,7 +742,7 @@ func TestAOFThatIsTurnedOnDelaysTheEndAtOnce(t *testing.T) {
 	c.Want("-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN", "NOSAVE")
 }
 
-// If CONFIG SET cannot change the log because too many changes wait, it has no effect at all.
+// If CONFIG SET cannot change the AOF because too many changes wait, it has no effect at all.
 func TestTooManyChangesOfTheAOF(t *testing.T) {
 	s := servertest.Start(t)
 	c := s.Dial()

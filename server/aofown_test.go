@@ -14,8 +14,8 @@ import (
 	"kvorum/server/servertest"
 )
 
-// If clients of a writable replica change keys that the master changes too, the replica's log has
-// all changes in the order in which they happened: the log gives the data of the replica. Lists
+// If clients of a writable replica change keys that the master changes too, the replica's AOF has
+// all changes in the order in which they happened: the AOF gives the data of the replica. Lists
 // show every change that is out of order.
 func TestOwnWritesOfReplicaAreInItsAOF(t *testing.T) {
 	t.Parallel()
@@ -96,7 +96,7 @@ func TestOwnWritesOfReplicaAreInItsAOF(t *testing.T) {
 	}
 }
 
-// The log has the deletion of keys that a client of the replica has made volatile and that have
+// The AOF has the deletion of keys that a client of the replica has made volatile and that have
 // expired. The data survive promotion and restart; the stream of the master continues in its own
 // database.
 func TestOwnKeysOfReplicaAfterPromotion(t *testing.T) {

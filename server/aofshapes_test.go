@@ -14,7 +14,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// writeAOF makes an append-only log in a folder: a manifest, and files with one command per line.
+// writeAOF makes an AOF in a directory: a manifest, and files with one command per line.
 // A line that begins with '#' is an annotation; a line that ends with '~' lacks its last byte.
 func writeAOF(t *testing.T, dir, manifest string, files map[string]string) {
 	t.Helper()
@@ -132,7 +132,7 @@ func TestNodeRefusesFilesWithOtherDatabases(t *testing.T) {
 	}
 }
 
-// proto-max-bulk-len is a limit for clients. Longer values in the log are loaded, also values
+// proto-max-bulk-len is a limit for clients. Longer values in the AOF are loaded, also values
 // that have grown by a command.
 func TestValuesInTheAOFAreNotLimited(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes")
@@ -165,7 +165,7 @@ func TestMessagesNameToolsThatExist(t *testing.T) {
 	}
 }
 
-// CONFIG SET aof-disable-auto-gc no removes the files that were kept, whether the log is on or
+// CONFIG SET aof-disable-auto-gc no removes the files that were kept, whether the AOF is on or
 // off.
 func TestKeptFilesAreRemovedWhenWanted(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes", "aof-disable-auto-gc yes", "auto-aof-rewrite-percentage 0", "aof-use-rdb-preamble yes")
@@ -188,7 +188,7 @@ func TestKeptFilesAreRemovedWhenWanted(t *testing.T) {
 	}
 }
 
-// When a log is turned off and on again its files get new numbers, even if a rewrite has left no
+// When an AOF is turned off and on again its files get new numbers, even if a rewrite has left no
 // file of changes: so a backup cannot mix old and new files.
 func TestNumbersOfFilesGoOn(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes", "auto-aof-rewrite-percentage 0", "aof-use-rdb-preamble yes")

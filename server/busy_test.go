@@ -131,7 +131,7 @@ func TestSlowScriptOutlivesItsClient(t *testing.T) {
 }
 
 // SHUTDOWN NOSAVE ends the server although a script runs that has changed data. Nothing of the script is
-// in the log.
+// in the AOF.
 func TestShutdownDuringASlowScript(t *testing.T) {
 	dir := "dir " + t.TempDir()
 	s := startBusy(t, dir, "io-threads 2", "appendonly yes")

@@ -25,7 +25,7 @@ type shutdownTimer struct {
 	timeout   time.Duration // shutdown-timeout
 	began     time.Time
 	restarted time.Time
-	least     int64 // fewest bytes that the replica has lacked during the present wait; 0 before the first look
+	least     int64 // fewest bytes that the replica has lacked during the present wait; 0 before the first poll
 }
 
 func newShutdownTimer(now time.Time, timeout time.Duration) *shutdownTimer {

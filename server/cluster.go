@@ -318,7 +318,7 @@ func (c *clustering) adopt(filled *slot.Set, fit func(m *cluster.Machine)) {
 func (c *clustering) begin(loaded bool, filled *slot.Set) {
 	c.adopt(filled, func(m *cluster.Machine) {
 		m.Adopt(loaded, filled.Has)
-		if !c.s.files.AOFWanted() { // a log has all changes until the end of the server
+		if !c.s.files.AOFWanted() { // an AOF has all changes until the end of the server
 			m.LoadedFrom(c.s.files.DumpedAt())
 		}
 	})

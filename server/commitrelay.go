@@ -10,7 +10,7 @@ import (
 // relayBytesMax bounds the messages that wait for replicas before other nodes get them. Further ones are lost, as on a full link.
 const relayBytesMax = 64 << 20
 
-// commitRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are safe: a
+// commitRelay keeps the messages of a node with min-sync-replicas from the other nodes until the writes before them are committed: a
 // subscriber there must not hear of a transaction that may still vanish.
 type commitRelay struct {
 	mu      sync.Mutex
@@ -45,7 +45,7 @@ func (c *clustering) Publish(m cluster.Message) {
 	}
 }
 
-// relayMessages sends the waiting messages when they are safe, and drops those that are not in time.
+// relayMessages sends the waiting messages when they are committed, and drops those that are not in time.
 func (c *clustering) relayMessages() {
 	for r := &c.relay; ; {
 		r.mu.Lock()

@@ -9,7 +9,7 @@ import (
 )
 
 // With compatible-with nobody can make data that the older server does not understand, and no newer format is written.
-// What a log has from before still loads.
+// What an AOF has from before still loads.
 func TestCompatibleWith(t *testing.T) {
 	dir := shortDir(t)
 	p := launch(t, dir, "--appendonly", "yes", "--rdb-version", "80")

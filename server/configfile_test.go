@@ -14,7 +14,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// writeFiles makes files in a folder; a name may contain a directory.
+// writeFiles makes files in a directory; a name may contain a directory.
 func writeFiles(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {

@@ -8,7 +8,7 @@ import (
 )
 
 // A script that keeps to its declared keys holds their locks. If it turns out to run for long, it begins
-// again, alone, so that clients get BUSY and SCRIPT KILL can end it.
+// again, exclusively, so that clients get BUSY and SCRIPT KILL can end it.
 func TestLongScriptLetsItsKeysGo(t *testing.T) {
 	s := startBusy(t, "io-threads 2")
 	c, other, third := s.Dial(), s.Dial(), s.Dial()

@@ -37,14 +37,14 @@ func TestChangesThatCannotBeSaved(t *testing.T) {
 	}
 }
 
-// aofRewritten reports whether a server has rewritten its log. A replica does so after a full synchronization, and may begin
+// aofRewritten reports whether a server has rewritten its AOF. A replica does so after a full synchronization, and may begin
 // a moment after its link is up.
 func aofRewritten(c *servertest.Conn) bool {
 	return c.Info("aof_rewrites") != "0" && c.Info("aof_rewrite_in_progress") == "0"
 }
 
-// While its disk is full, a replica with a log goes on following its master without keeping all changes in memory.
-// Afterwards it writes the log anew.
+// While its disk is full, a replica with an AOF goes on following its master without keeping all changes in memory.
+// Afterwards it writes the AOF anew.
 func TestReplicaWithAFullDisk(t *testing.T) {
 	t.Parallel()
 	d, m := newSlowDisk(), newScripted(t)

@@ -12,10 +12,10 @@ func (s *Server) HoldEvicting() (release func()) {
 	return s.front.Memory.Evicting.Unlock
 }
 
-// RestartAOF restarts the log as a replica does that takes over other data.
+// RestartAOF restarts the AOF as a replica does that takes over other data.
 func (s *Server) RestartAOF(fn func()) { s.files.RestartAOF(fn) }
 
-// HoldAOF blocks the goroutine that manages the log until release is called.
+// HoldAOF blocks the goroutine that manages the AOF until release is called.
 func (s *Server) HoldAOF() (release func()) {
 	return s.files.HoldAOF()
 }
@@ -55,14 +55,14 @@ func (s *Server) SetAvailable(bytes int64) {
 // OverwriteFile is overwriteFile.
 func OverwriteFile(path string, text []byte) error { return overwriteFile(path, text) }
 
-// WatchHeld tells from now on, for each reply that is held, whether all clients of its event loop wait for the log.
+// WatchHeld tells from now on, for each reply that is held, whether all clients of its event loop wait for the AOF.
 func (s *Server) WatchHeld() (allWait <-chan bool) {
 	held := make(chan bool, 100)
 	s.front.HoldReplies(func(_, allWait bool) { held <- allWait })
 	return held
 }
 
-// Freeze delays changes of the data as a failover does, and as a master that looks for the lost end of its log.
+// Freeze delays changes of the data as a failover does, and as a master that looks for the lost end of its AOF.
 func (s *Server) Freeze() (thaw func()) {
 	s.freeze(frozenForFailover)
 	return func() { s.thaw(frozenForFailover) }

@@ -49,7 +49,7 @@ const (
 	moduleKey   = "\x07\x03doc\x81\x12\x34\x56\x78\x90\xab\xc0\x01\x05\x05value\x00"
 )
 
-// resync expects the request for a full resync, and answers it with a payload of the same history.
+// resync expects the request for a full resync, and answers it with a payload of the same replication ID.
 func (m *scripted) resync(payload string) {
 	m.t.Helper()
 	m.shakeHands()
@@ -137,7 +137,7 @@ func TestDivergedReplicaLoadsAStagedPayload(t *testing.T) {
 	c.Want(":"+strconv.Itoa(keys+1), "DBSIZE")
 }
 
-// After a restart a replica continues in front of the failed write, or has no history if a part of the write was applied.
+// After a restart a replica continues in front of the failed write, or has no replication ID if a part of the write was applied.
 func TestFilesOfADivergedReplicaDoNotClaimTheFailedWrite(t *testing.T) {
 	t.Parallel()
 	for _, persistence := range []string{"appendonly yes", "save 3600 1"} {

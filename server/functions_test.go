@@ -58,7 +58,7 @@ func TestScriptsComeWithTheDataOfOldMasters(t *testing.T) {
 	await(t, func() bool { return next.Do("GET", "n") == `"2"` })
 }
 
-// Clients of a writable replica wait for keys that scripts of an old master change. The log has what the
+// Clients of a writable replica wait for keys that scripts of an old master change. The AOF has what the
 // scripts have changed, what the clients have, and the commands behind them, each once.
 func TestScriptsOfTheMasterServeClients(t *testing.T) {
 	s, m := servertest.Start(t, "appendonly yes", "replica-read-only no"), newScripted(t)
@@ -86,7 +86,7 @@ func TestScriptsOfTheMasterServeClients(t *testing.T) {
 	c.Want(digest, "DEBUG", "DIGEST")
 }
 
-// The log of a writable replica is written to its end when it has to be, however many changes by the replica
+// The AOF of a writable replica is written to its end when it has to be, however many changes by the replica
 // itself lie between the master's commands and wait with them.
 func TestAOFOfReplicaIsWrittenToItsEnd(t *testing.T) {
 	t.Parallel()
@@ -129,7 +129,7 @@ func TestSlowScriptOfTheMaster(t *testing.T) {
 
 // The master sends a command that a writable replica does not know, such as one of a module. The other
 // commands of the same transaction are executed. Outside of transactions the command is not
-// written to the log, because the log could not be loaded then.
+// written to the AOF, because the AOF could not be loaded then.
 func TestUnknownCommandOfTheMasterCostsNothingElse(t *testing.T) {
 	s := servertest.Start(t, "appendonly yes", "replica-read-only no")
 	c, m := s.Dial(), newScripted(t)

@@ -38,7 +38,7 @@ func (c *clustering) isBeingPromoted() (under bool) {
 
 // handOver lets a replica take over before the server ends, until deadline at most. It returns
 // false if the server must continue: the shutdown was aborted, or nobody takes over and the server
-// may not end alone.
+// may not end without a successor (force is false).
 func (sh *shutdown) handOver(force bool, deadline time.Time) bool {
 	if sh.s.eng.IsReplica() {
 		return true

@@ -105,7 +105,7 @@ func (s *Server) heapFull(more int64) bool {
 	return !s.heapFits(more, 4)
 }
 
-// heapFits reports whether the heap can grow by more bytes, and leave 1/unusedShare of its room unused.
+// heapFits reports whether the heap can grow by more bytes, and leave 1/unusedShare of its capacity unused.
 func (s *Server) heapFits(more, unusedShare int64) bool {
 	size := goHeapBytes() + more
 	within := func(capacity int64) bool { return size <= capacity-capacity/unusedShare }
@@ -185,10 +185,10 @@ func (l *heapLimit) adjustPercent(f goStats, backlogBytes int64) {
 
 // gcPercentFor returns the GOGC for a heap that has just been collected.
 //
-// Room for garbage pays for the work of a collection, and the collector does not read buffers. So only memory with pointers earns
+// Headroom for garbage pays for the work of a collection, and the collector does not read buffers. So only memory with pointers earns
 // percentMax, and a heap of buffers may double. Otherwise a collection that meets the buffers of an AOF rewrite or of a few large
 // requests would let the heap grow by five times their size. The replication backlog reuses its pages, so it earns nothing: a server
-// with a backlog has as much room as one without.
+// with a backlog has as much headroom as one without.
 func gcPercentFor(f goStats, backlogBytes int64, percentMax int) int {
 	live := max(f.liveBytes-backlogBytes, 0)
 	garbage := max(f.scanBytes*int64(percentMax)/100, live, heapGoalMin-live)
@@ -219,13 +219,13 @@ func (l *heapLimit) adjust(want, ceiling int64) {
 // ask for none.
 type spareHeap struct {
 	ticks     int
-	allocated uint64 // goStats.allocated at the last look
+	allocated uint64 // goStats.allocated at the last check
 }
 
 const (
-	spareTicks = 20       // rounds of cron between two looks
+	spareTicks = 20       // rounds of cron between two checks
 	spareMin   = 32 << 20 // less is not worth a collection
-	spareShare = 16       // memory is spare if less than this part of it was allocated since the last look
+	spareShare = 16       // memory is spare if less than this part of it was allocated since the last check
 )
 
 // found reports whether there is spare memory. needed is the size of what is in use. cron calls it

@@ -16,7 +16,7 @@ func TestHeapFitsIntoContainer(t *testing.T) {
 	}
 }
 
-// Buffers that are alive during a collection do not multiply the heap's size. Objects with pointers keep their room for garbage.
+// Buffers that are alive during a collection do not multiply the heap's size. Objects with pointers keep their headroom for garbage.
 func TestRoomForGarbageFollowsTheWorkOfTheCollector(t *testing.T) {
 	for _, c := range []struct {
 		name                                string

@@ -39,7 +39,7 @@ var (
 	}
 )
 
-// field is a row of INFO. If value returns nil the row is left out, because the figure is not
+// field is a row of INFO. If value returns nil the row is left out, because the value is not
 // known on this system. Features that do not exist have no row.
 type field struct {
 	name  string
@@ -155,14 +155,14 @@ func (r *report) printf(format string, values ...any) {
 	r.text = fmt.Appendf(r.text, format, values...)
 }
 
-// report is one INFO while it is written. Figures that take time are read when the first row
+// report is one INFO while it is written. Stats that take time are read when the first row
 // needs them, and only once.
 type report struct {
 	s           *Server
 	nowMs       int64
 	isExclusive bool // no other command runs until the report is written
 	text        []byte
-	// refusal is the error for the client if a script runs for long. Then the report lacks figures.
+	// refusal is the error for the client if a script runs for long. Then the report lacks stats.
 	refusal string
 
 	countsRead bool
@@ -198,7 +198,7 @@ func (r *report) counts() *tally.Totals {
 	return &r.summed
 }
 
-// memory reads all figures from which the rows about memory are computed.
+// memory reads all stats from which the rows about memory are computed.
 func (r *report) memory() *mem.Stats {
 	if !r.memRead {
 		r.memRead = true

@@ -244,7 +244,7 @@ var persistenceFields = []field{
 	loadingField("loading_eta_seconds", func(l *persist.LoadStats, nowMs int64) any { return l.LeftSec(nowMs) }),
 }
 
-// files returns the figures about files, which are read only once.
+// files returns the stats about files, which are read only once.
 func (r *report) files() *persist.Stats {
 	if !r.filesRead {
 		r.filesNow, r.filesRead = r.s.files.Stats(), true
@@ -252,7 +252,7 @@ func (r *report) files() *persist.Stats {
 	return &r.filesNow
 }
 
-// aofField is a row that is shown only while the append-only log is on.
+// aofField is a row that is shown only while the AOF is on.
 func aofField(name string, value func(*persist.AOFStats) any) field {
 	return field{name, func(r *report) any {
 		if !r.files().AOF.Enabled {
@@ -365,14 +365,14 @@ var cpuFields = []field{
 	{"used_cpu_user_children", func(r *report) any { return r.cpu().ChildUser }},
 }
 
-// kvorumFields are figures that only kvorum has. They are bytes, except for times.
+// kvorumFields are fields that only kvorum has. They are bytes, except for times.
 var kvorumFields = []field{
 	{"spread_delay_seconds", (*report).spreadDelaySec},
 	{"spread_avoided_seconds", (*report).avoidedSec},
 	{"loops", func(r *report) any { return len(r.s.front.Loops()) }},
 	{"loops_with_io_uring", func(r *report) any { return r.s.front.Rings() }},
 	{"tls_handshakes_failed", func(r *report) any { return r.s.front.Stats().BadHandshakes }},
-	// COMPAT: info-certificates: figures of a newer Valkey are here, not in a section of their own.
+	// COMPAT: info-certificates: fields of a newer Valkey are here, not in a section of their own.
 	certificateField("server", "serial"), certificateField("server", "expires_in_seconds"), certificateField("server", "lifetime_seconds"),
 	certificateField("client", "serial"), certificateField("client", "expires_in_seconds"), certificateField("client", "lifetime_seconds"),
 	certificateField("ca", "serial"), certificateField("ca", "expires_in_seconds"), certificateField("ca", "lifetime_seconds"),
@@ -412,7 +412,7 @@ var kvorumFields = []field{
 	// COMPAT: info-subkeys: the sections that Redis has are those of 7.2.
 	{"expired_subkeys", func(r *report) any { return r.counts().ExpiredFields }},
 	{"expired_fields", func(r *report) any { return r.counts().ExpiredFields }},
-	// COMPAT: info-interest: figures of newer servers are here, not in their sections.
+	// COMPAT: info-interest: fields of newer servers are here, not in their sections.
 	{"pubsub_clients", func(r *report) any { return r.s.eng.Bus.Clients() }},
 	{"watching_clients", func(r *report) any { clients, _ := r.s.ks.Watched(); return clients }},
 	{"total_watched_keys", func(r *report) any { _, keys := r.s.ks.Watched(); return keys }},
@@ -425,7 +425,7 @@ var kvorumFields = []field{
 	{"used_active_time_main_thread", func(r *report) any {
 		return strconv.FormatFloat(float64(r.sums().BusyNs+r.sums().SliceNs)/clock.NsPerSec, 'f', 6, 64)
 	}},
-	// COMPAT: info-cut-off: a figure of a newer Redis is here, not in its section.
+	// COMPAT: info-cut-off: a field of a newer Redis is here, not in its section.
 	{"client_query_buffer_limit_disconnections", func(r *report) any { return r.s.front.Stats().Greedy }},
 	{"evicted_scripts", func(r *report) any {
 		_, _, evicted := r.s.eng.Scripts.Stats()
@@ -449,7 +449,7 @@ var kvorumFields = []field{
 	{"backup_overdue", func(r *report) any { return oneIf(r.s.repl.BackupLate()) }},
 	{"slaves_unsynced", func(r *report) any { return strings.Join(r.s.repl.Unsynced(), ",") }},
 	{"slaves_too_old", func(r *report) any { return strings.Join(r.s.repl.TooOld(), ",") }},
-	// COMPAT: info-link: a figure of a newer Redis is here, not in its section.
+	// COMPAT: info-link: a field of a newer Redis is here, not in its section.
 	linkField("master_current_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Attempts }),
 	linkField("master_total_sync_attempts", func(l repl.MasterLink, _ int64) any { return l.Dialed }),
 	linkField("master_sync_last_error", func(l repl.MasterLink, _ int64) any { return l.Reason }),

@@ -20,7 +20,7 @@ const (
 	ttlDraws   = 512 // most buckets that are drawn for these: with hash tags, many are empty
 )
 
-// dbStats are the figures of one database.
+// dbStats are the stats of one database.
 type dbStats struct {
 	keys, volatile, tickets int64
 	timed                   int64 // hashes with TTLs of fields
@@ -28,7 +28,7 @@ type dbStats struct {
 	sampled, stale          int64 // volatile keys that were looked at, and how many of them had expired
 }
 
-// databases reads the figures of all databases. All loops stop for a microsecond, and again for
+// databases reads the stats of all databases. All loops stop for a microsecond, and again for
 // each database with volatile keys.
 func (r *report) databases() []dbStats {
 	if r.dbs != nil {

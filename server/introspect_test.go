@@ -116,7 +116,7 @@ func TestErrorstatsCountByCode(t *testing.T) {
 	}
 }
 
-// infoNumber returns a figure of INFO.
+// infoNumber returns a numeric field of INFO.
 func infoNumber(t *testing.T, info, name string) int64 {
 	t.Helper()
 	m := regexp.MustCompile(`(?m)^` + name + `:(-?\d+)\r$`).FindStringSubmatch(info)

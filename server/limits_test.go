@@ -255,7 +255,7 @@ func TestClientThatLeavesIsLogged(t *testing.T) {
 }
 
 // CLIENT LIST shows a client's input buffer. While a request is incomplete: the input so far, and
-// the room for the whole request. After the request: the room, as long as the client is not idle.
+// the capacity for the whole request. After the request: the capacity, as long as the client is not idle.
 // Before: nothing. tot-mem includes it.
 func TestClientListTellsBuffers(t *testing.T) {
 	t.Parallel()
@@ -291,7 +291,7 @@ func TestClientListTellsBuffers(t *testing.T) {
 	if v := c.Read(); len(v.Str) != size {
 		t.Fatalf("%d bytes", len(v.Str))
 	}
-	admin.Want("+OK", "DEBUG", "PAUSE-CRON", "1") // otherwise the room might shrink meanwhile
+	admin.Want("+OK", "DEBUG", "PAUSE-CRON", "1") // otherwise the capacity might shrink meanwhile
 	wait.For(t, "the reply has left", left)
 	if in, free, total := field("qbuf"), field("qbuf-free"), field("tot-mem"); in != 0 || total-idle != free {
 		t.Errorf("afterwards: qbuf %d, qbuf-free %d, tot-mem %d more", in, free, total-idle)

@@ -245,7 +245,7 @@ func (b *boot) load(args []string) error {
 // read reads the configuration that the arguments name.
 func (b *boot) read(args []string) error {
 	dir, err := os.Getwd()
-	if err != nil { // the system also names a folder that the user may not look into, as after sudo -u
+	if err != nil { // the system also names a directory that the user may not look into, as after sudo -u
 		dir, err = syscall.Getwd()
 	}
 	if err != nil {

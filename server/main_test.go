@@ -82,7 +82,7 @@ func (p *process) exit(t *testing.T) int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// shortDir returns a new folder with a path so short that a socket can have a name in it.
+// shortDir returns a new directory with a path so short that a socket can have a name in it.
 func shortDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kv")

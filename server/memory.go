@@ -111,7 +111,7 @@ const (
 	startShown = 1 << 20
 )
 
-// note takes the figures of the Go runtime and the sum of the clients' buffers, and returns the
+// note takes the stats of the Go runtime and the sum of the clients' buffers, and returns the
 // bytes of the Go heap in use without these buffers and without what the server needs for itself. Only one
 // goroutine may call it.
 func (g *goMemory) note(f goStats, buffers int64) int64 {

@@ -206,7 +206,7 @@ func TestMemoryStats(t *testing.T) {
 	}
 }
 
-// Values of every type are data, not overhead. cluster rebalance and the checks of disk space go by this figure.
+// Values of every type are data, not overhead. cluster rebalance and the checks of disk space go by this number.
 func TestCollectionsCountAsDataset(t *testing.T) {
 	const keys, elementBytes = 100, 1000
 	c, element := servertest.Start(t).Dial(), strings.Repeat("v", elementBytes)

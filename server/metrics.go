@@ -101,7 +101,7 @@ func (m *metricsPort) closeLocked() {
 	m.sockets, m.port, m.addresses = nil, 0, nil
 }
 
-// end closes the sockets, and returns when nobody reads figures of the server any more.
+// end closes the sockets, and returns when nobody reads metrics of the server any more.
 func (m *metricsPort) end() {
 	m.mu.Lock()
 	m.listening = false
@@ -133,7 +133,7 @@ func (s *Server) collectMetrics(p *metrics.Page) {
 	s.addSlow(p)
 }
 
-// addSettings adds the directives that boards compare figures with.
+// addSettings adds the directives that dashboards compare metrics with.
 func (s *Server) addSettings(p *metrics.Page) {
 	s.cfgMu.RLock()
 	defer s.cfgMu.RUnlock()
@@ -160,7 +160,7 @@ func (s *Server) addSettings(p *metrics.Page) {
 	}
 }
 
-// addSlow adds the figures of the slow log and of the latency monitor.
+// addSlow adds the metrics of the slow log and of the latency monitor.
 func (s *Server) addSlow(p *metrics.Page) {
 	var lastID, lastUs int64
 	for _, e := range s.front.Slowlog.Entries(1) {

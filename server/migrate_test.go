@@ -214,7 +214,7 @@ func TestMigrateOnItsLoop(t *testing.T) {
 	}
 }
 
-// While the other server does not answer, commands that run alone are served, too. Keys that these commands have changed
+// While the other server does not answer, commands that run exclusively are served, too. Keys that these commands have changed
 // stay, and others go when the answer comes. The first MIGRATE waits on a goroutine, the next ones on the event loop.
 func TestCommandsThatRunAloneDoNotWaitForMigrate(t *testing.T) {
 	s := servertest.Start(t, "io-threads 1")

@@ -42,7 +42,7 @@ func (c *clustering) limitMoveLag() {
 	c.moveLagMax.Store(limit)
 }
 
-// secure returns when the log has all changes so far on disk, and replicas have them, too. Without all it does only what
+// secure returns when the AOF has all changes so far on disk, and replicas have them, too. Without all it does only what
 // clients wait for, too: nothing unless appendfsync is always.
 func (c *clustering) secure(all bool) {
 	if all || c.settings.Load().syncsAll {
@@ -55,7 +55,7 @@ func (c *clustering) secure(all bool) {
 
 const (
 	replicasWaitMax      = 30 * time.Second     // how long a move waits for replicas that follow but are behind
-	replicasPollInterval = 2 * time.Millisecond // time between two looks at what the replicas have
+	replicasPollInterval = 2 * time.Millisecond // time between two polls of what the replicas have
 )
 
 // awaitReplicas returns true when the replicas that follow this master have all changes so far, or false after a timeout.

@@ -52,7 +52,7 @@ func TestPauseKeepsOrderOnAllLoops(t *testing.T) {
 	admin.Want(`"0"`, "ECHO", admin.Info("blocked_clients"))
 }
 
-// A master that was started from its log looks for the lost end at its replicas. Messages do not wait meanwhile: they are
+// A master that was started from its AOF looks for the lost end at its replicas. Messages do not wait meanwhile: they are
 // not in the stream yet. Once a replica gets the stream, a failover delays them, since it waits for the replica to have all
 // of the stream.
 func TestMessagesDoNotWaitForTheEndOfTheAOF(t *testing.T) {

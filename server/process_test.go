@@ -181,7 +181,7 @@ func TestSignalDuringShutdownThatFails(t *testing.T) {
 	}
 }
 
-// A server that gets SIGTERM while the first base file of its log is being written ends when the file is there.
+// A server that gets SIGTERM while the first base file of its AOF is being written ends when the file is there.
 func TestSignalDuringFirstBase(t *testing.T) {
 	dir := shortDir(t)
 	p := launch(t, dir, "--save", "", "--rdb-key-save-delay", "100000000")
@@ -362,7 +362,7 @@ func TestDaemonize(t *testing.T) {
 	}
 }
 
-// A server starts in a folder that its user may not enter, as after sudo -u, also in the background.
+// A server starts in a directory that its user may not enter, as after sudo -u, also in the background.
 func TestStartInClosedDirectory(t *testing.T) {
 	linuxOnly(t)
 	need.Root(t, "start a server as another user")
@@ -376,7 +376,7 @@ func TestStartInClosedDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(dir+"/server", self, 0o755); err != nil { // the test binary is in a folder of root
+	if err := os.WriteFile(dir+"/server", self, 0o755); err != nil { // the test binary is in a directory of root
 		t.Fatal(err)
 	}
 	cmd := exec.Command("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", dir+"/server", "--port", "0", "--unixsocket", dir+"/data/s", "--dir", dir+"/data", "--pidfile", dir+"/data/pid", "--daemonize", "yes")

@@ -36,7 +36,7 @@ func (p *program) CrashSections(crashed *netloop.Loop) []process.CrashSection {
 	return append(list, process.CrashSection{Heading: "CONFIG DEBUG OUTPUT", Text: p.crashConfig})
 }
 
-// crashInfoText returns INFO, section by section. Some figures can only be read while all loops
+// crashInfoText returns INFO, section by section. Some stats can only be read while all loops
 // are stopped, and after a crash this may be impossible.
 func (p *program) crashInfoText() string {
 	var text strings.Builder

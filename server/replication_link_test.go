@@ -154,7 +154,7 @@ func TestLogOfBrokenData(t *testing.T) {
 }
 
 // If the stream of a master has something that looks like an inline request, the stream is
-// damaged: the replica does not execute it and does not continue with this history.
+// damaged: the replica does not execute it and does not continue with this replication ID.
 func TestMasterThatSpeaksInline(t *testing.T) {
 	s := servertest.Start(t)
 	c, m := s.Dial(), newScripted(t)
@@ -169,7 +169,7 @@ func TestMasterThatSpeaksInline(t *testing.T) {
 	}
 }
 
-// A master refuses a replica because of a missing password. The replica keeps its history: with
+// A master refuses a replica because of a missing password. The replica keeps its replication ID: with
 // the right password it continues with the stream.
 func TestRefusalKeepsTheReplID(t *testing.T) {
 	t.Parallel()
@@ -215,7 +215,7 @@ func TestReplicaThatAsks(t *testing.T) {
 	}
 }
 
-// A replica without any history shows offset 1, like Redis.
+// A replica without any replication ID shows offset 1, like Redis.
 func TestReplicaWithoutReplID(t *testing.T) {
 	t.Parallel()
 	m := newScripted(t)

@@ -66,13 +66,13 @@ func TestRoleAtExec(t *testing.T) {
 }
 
 // While a replica has loaded its master's data and does not use them yet, its files have the old data. So they must not
-// name the history of the new ones: a server that starts from such a file would go on at the wrong place in the stream.
+// name the replication ID of the new ones: a server that starts from such a file would go on at the wrong place in the stream.
 func TestFileNamesTheReplIDOfItsData(t *testing.T) {
 	port := strconv.Itoa(freePort(t))
 	master := servertest.Start(t, "repl-diskless-sync-delay 0", "bind 127.0.0.1", "port "+port).Dial()
 	in := servertest.Start(t, "appendonly yes")
 	c := in.Dial()
-	names := func(id string) bool { // reports whether a new file names a history
+	names := func(id string) bool { // reports whether a new file names a replication ID
 		t.Helper()
 		c.Want("+OK", "SAVE")
 		file, err := os.ReadFile(filepath.Join(filepath.Dir(in.File), "dump.rdb"))
@@ -81,7 +81,7 @@ func TestFileNamesTheReplIDOfItsData(t *testing.T) {
 		}
 		return bytes.Contains(file, []byte(id))
 	}
-	release := in.Server.HoldLog() // the data cannot be replaced before the log has ended
+	release := in.Server.HoldLog() // the data cannot be replaced before the AOF has ended
 	c.Want("+OK", "REPLICAOF", "127.0.0.1", port)
 	await(t, func() bool { return strings.Contains(in.Log.String(), "Flushing old data") })
 	id := master.Info("master_replid")

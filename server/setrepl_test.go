@@ -8,9 +8,9 @@ import (
 	"kvorum/server/servertest"
 )
 
-// What a script changes behind redis.set_repl(REPL_AOF) is in the log and not on replicas, behind
+// What a script changes behind redis.set_repl(REPL_AOF) is in the AOF and not on replicas, behind
 // REPL_REPLICA the other way round, and behind REPL_NONE neither. A key that the script finds expired is
-// removed everywhere. The log loads, also after a rewrite, and a replica that comes back goes on at its
+// removed everywhere. The AOF loads, also after a rewrite, and a replica that comes back goes on at its
 // offset.
 func TestScriptsChooseWhoGetsTheirChanges(t *testing.T) {
 	t.Parallel()

@@ -135,7 +135,7 @@ func (s *Server) writeAnew(path string, text []byte) error {
 }
 
 // overwriteFile writes text into an existing file. It is for files that cannot be replaced: those that
-// are mounted into a container by themselves, or whose folder is not writable. If the process is
+// are mounted into a container by themselves, or whose directory is not writable. If the process is
 // killed, the file has the old text or the new one; if the machine fails, it may have parts of both.
 //
 // COMPAT: rewrite-mounted: Redis does not save then.

@@ -44,7 +44,7 @@ func (sh *shutdown) notifySynchronized(full bool) {
 	}
 }
 
-// shutdownPollInterval is the time between two checks whether the replicas have the stream, or the log its first base file.
+// shutdownPollInterval is the time between two checks whether the replicas have the stream, or the AOF its first base file.
 const shutdownPollInterval = 20 * time.Millisecond
 
 // scriptGrace is how long a shutdown waits for a script with shutdown-timeout 0. That value is for not waiting for replicas.
@@ -58,7 +58,7 @@ const catchUpShare = 10
 type shutdown struct {
 	s           *Server
 	deadlineMs  atomic.Int64 // Unix ms until which the server waits for replicas; 0 if it does not
-	aofStarting atomic.Bool  // the last shutdown was refused because the first base file of the log was being written
+	aofStarting atomic.Bool  // the last shutdown was refused because the first base file of the AOF was being written
 	awaitsAOF   atomic.Bool  // a signal waits until this file is written
 
 	mu     sync.Mutex
@@ -164,7 +164,7 @@ func (sh *shutdown) unsafe(flags int64) bool {
 	return true
 }
 
-// shutDownBySignal does what shutDown does for a signal. If the server cannot end because the first base file of the log is being
+// shutDownBySignal does what shutDown does for a signal. If the server cannot end because the first base file of the AOF is being
 // written, it ends when the file is there: service managers send their signal only once.
 //
 // COMPAT: shutdown-first-log: Redis forgets the signal.
@@ -190,7 +190,7 @@ func (sh *shutdown) shutDownBySignal(flags int64) bool {
 	return false
 }
 
-// awaitScript waits until no command runs; for a script, at most for patience. Scripts that have changed no data
+// awaitScript waits until no command runs; for a script, at most for timeout. Scripts that have changed no data
 // are ended. It returns false if a script still runs.
 //
 // COMPAT: script-shutdown: Redis waits for a script for ever.
@@ -365,7 +365,7 @@ func (sh *shutdown) finalSave() bool {
 	return sh.s.files.Save() == nil
 }
 
-// warnOfDir says at once if the folder of the data cannot be written. Otherwise the first save would tell, or a server that
+// warnOfDir says at once if the directory of the data cannot be written. Otherwise the first save would tell, or a server that
 // does not end because it cannot save.
 func (s *Server) warnOfDir() {
 	if len(s.cfg.SavePoints()) == 0 && !s.cfg.Bool("appendonly") {

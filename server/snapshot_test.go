@@ -99,7 +99,7 @@ func TestBackgroundSaveIsThePresent(t *testing.T) {
 	p.exit(t)
 }
 
-// After a rewrite as commands, amid writes, the log has the data of one moment and all later
+// After a rewrite as commands, amid writes, the AOF has the data of one moment and all later
 // changes, each of them once.
 func TestRewriteAsCommandsAmidWrites(t *testing.T) {
 	t.Parallel()

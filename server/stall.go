@@ -15,7 +15,7 @@ const (
 	yieldWaitMs = 10_000
 	// successorWait is how long the clients of a demoted master wait for its successor to confirm their writes.
 	successorWait = 5 * time.Second
-	// stallPollInterval is the time between two looks at the role of a master whose replies wait for a failed disk.
+	// stallPollInterval is the time between two polls of the role of a master whose replies wait for a failed disk.
 	stallPollInterval = 20 * time.Millisecond
 )
 
@@ -27,8 +27,8 @@ type diskWatch struct {
 	seenMs  int64  // when it was last seen so
 }
 
-// watchDisk acts on a stalled or failing disk until the server ends. It has a goroutine of its own, because cron and the keeper of the AOF may
-// themselves wait for that disk.
+// watchDisk acts on a stalled or failing disk until the server ends. It has a goroutine of its own, because cron and the maintainer of
+// the AOF may themselves wait for that disk.
 func (s *Server) watchDisk() {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {

@@ -66,14 +66,14 @@ const (
 	metricScan     = "/gc/scan/total:bytes"
 )
 
-// sampledStats are figures that take long to read. INFO shows the newest sample,
+// sampledStats are values that take long to read. INFO shows the newest sample,
 // as in Redis.
 type sampledStats struct {
 	goHeap        goStats
 	residentBytes int64 // 0 if it is not known
 }
 
-// goStats are figures of the Go runtime. Pages of package mem do not count.
+// goStats are stats of the Go runtime. Pages of package mem do not count.
 type goStats struct {
 	heapBytes int64 // live objects and garbage that has not been swept
 	liveBytes int64 // live bytes at the last garbage collection
@@ -128,7 +128,7 @@ func (r *reports) ResetStats() {
 // Latencies implements command.ReportHost.
 func (r *reports) Latencies() []*hist.Histogram { return r.s.eng.Latencies(r.s.eng.Exclusive) }
 
-// sampleRates takes a sample of every figure that INFO shows per second.
+// sampleRates takes a sample of every counter that INFO shows per second.
 func (r *reports) sampleRates(elapsed time.Duration) {
 	sum := r.s.front.SumLoops()
 	st := &r.s.stats

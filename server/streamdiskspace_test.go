@@ -156,7 +156,7 @@ func TestLostStreamsAreNoLoop(t *testing.T) {
 	}
 }
 
-// A snapshot for replicas does not fill the disk either: the part without room on disk lies in
+// A snapshot for replicas does not fill the disk either: the part without space on disk lies in
 // memory, and the replica gets all of it.
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	linuxOnly(t)

@@ -110,7 +110,7 @@ func TestStreamIsKeptForWhoIsAway(t *testing.T) {
 }
 
 // The stream that is kept for absent replicas is given up when the disk fails, and when the
-// server gets another history. The replicas then need a full synchronization.
+// server gets another replication ID. The replicas then need a full synchronization.
 func TestStreamForReplicasAwayEnds(t *testing.T) {
 	t.Parallel()
 	value := strings.Repeat("v", fullSyncValue)

@@ -14,7 +14,7 @@ import (
 	"kvorum/server/servertest"
 )
 
-// temps returns the temporary files in a folder and in the folder of the log.
+// temps returns the temporary files in a directory and in the directory of the AOF.
 func temps(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	for _, pattern := range []string{"*temp-*", "appendonlydir/*temp-*"} {
@@ -27,7 +27,7 @@ func temps(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// touch makes empty files in a folder.
+// touch makes empty files in a directory.
 func touch(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -148,7 +148,7 @@ func TestBacklogFilesLastUntilTheNextStart(t *testing.T) {
 	}
 }
 
-// A second interrupt during the last save or during a rewrite of the log ends the server at once,
+// A second interrupt during the last save or during a rewrite of the AOF ends the server at once,
 // and no temporary file is left.
 func TestSecondInterruptLeavesNoFiles(t *testing.T) {
 	for _, log := range []string{"no", "yes"} {
@@ -176,8 +176,8 @@ func TestSecondInterruptLeavesNoFiles(t *testing.T) {
 	}
 }
 
-// Two servers never write to the same log: the second one does not start with it, and CONFIG SET
-// and BGREWRITEAOF are refused. A log with another name in the same folder is another log. A
+// Two servers never write to the same AOF: the second one does not start with it, and CONFIG SET
+// and BGREWRITEAOF are refused. An AOF with another name in the same directory is another AOF. A
 // killed server leaves no lock.
 func TestSecondServerOnAnAOFIsRefused(t *testing.T) {
 	t.Parallel()
@@ -203,7 +203,7 @@ func TestSecondServerOnAnAOFIsRefused(t *testing.T) {
 	awaitLog(t, third.stdout.Text, taken)
 	other.Want("-ERR Can't execute an AOF background rewriting. Please check the server logs for more information.", "BGREWRITEAOF")
 
-	// A server that turns its log off lets others use it.
+	// A server that turns its AOF off lets others use it.
 	c := dial(t, dir)
 	c.Want("+OK", "CONFIG", "SET", "appendonly", "no")
 	wait.For(t, "the other server gets the log", func() bool { return other.Do("CONFIG", "SET", "appendonly", "yes") == "+OK" })

@@ -1,5 +1,5 @@
 // Package certstest makes certificates for tests: each test has an authority of its own, which
-// signs the certificates of its servers and clients. The files lie in a folder of the test.
+// signs the certificates of its servers and clients. The files lie in a directory of the test.
 //
 // Only tests may import this package.
 package certstest

@@ -95,7 +95,7 @@ func (c *comparison) putInPlace(known *File, path string) bool {
 	return recordUntouched && !explained && file.changedNs > ownNs
 }
 
-// compareEnd judges the last file of an AOF whose first file is unchanged.
+// compareEnd gives the verdict on the last file of an AOF whose first file is unchanged.
 func (c *comparison) compareEnd(f *finding, known *File) {
 	tail := f.On(c.fs).Tail()
 	closed := known.End != Stamp{}

@@ -81,7 +81,7 @@ func Stat(fsys vfs.FS, p Place) File {
 	return f
 }
 
-// Identify is Look for an AOF that must exist. It returns an error if a file cannot be read, where Look would return a version that no
+// Identify is Stat for an AOF that must exist. It returns an error if a file cannot be read, where Stat would return a version that no
 // start recognizes.
 func Identify(d *aof.Dir) (File, error) {
 	m, err := d.Load()

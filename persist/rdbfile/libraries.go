@@ -10,7 +10,7 @@ import (
 )
 
 // The server's libraries of functions come from the file that it loaded, from its master, or from
-// its log. Every RDB file, full synchronization and rewritten log contains them. A snapshot takes
+// its AOF. Every RDB file, full synchronization and rewritten AOF contains them. A snapshot takes
 // the list of libraries as of its cut, because later changes of the list are in the stream behind
 // the cut.
 
@@ -30,7 +30,7 @@ func (k *Libraries) Replace(list library.List) { k.list.Store(&list) }
 
 // Head is what precedes the keys in an RDB file, as of the cut.
 type Head struct {
-	Aux       [][2]string // aux fields that name the replication history of the data; nil: none
+	Aux       [][2]string // aux fields that name the replication ID and offset of the data; nil: none
 	Libraries library.List
 	Hidden    *slot.Set // slots whose keys clients do not see; nil: none
 }

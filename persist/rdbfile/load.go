@@ -52,7 +52,7 @@ type LoadOptions struct {
 	Optional    bool // a missing file is not an error
 	KeepExpired bool // also load keys that have expired
 
-	// ReplPosition is called with the replication history that the file names, before the first key. nil:
+	// ReplPosition is called with the replication position that the file names, before the first key. nil:
 	// the caller does not want to know.
 	ReplPosition func(ReplPosition)
 	// Expired is called for each key that was left out because it had expired, by any goroutine. key
@@ -139,8 +139,8 @@ func (d *Dumps) read(src io.Reader, size int64, path string, o LoadOptions) (dam
 	return l.lost.any(), nil
 }
 
-// LoadBase loads the RDB data at the beginning of a file of the log, and returns their end. Expired
-// keys stay, because the log itself says when they are deleted. tail says that commands follow the
+// LoadBase loads the RDB data at the beginning of a file of the AOF, and returns their end. Expired
+// keys stay, because the AOF itself says when they are deleted. tail says that commands follow the
 // RDB data in the same file. damaged reports that something was left out.
 func (d *Dumps) LoadBase(f vfs.File, path string, exclusive, tail bool, progress *Progress) (end int64, damaged bool, err error) {
 	size, err := f.Size()
@@ -191,7 +191,7 @@ type loader struct {
 	presized       []*keyspace.DB // see presizeTables
 	presizedKeys   int64
 	failed         atomic.Pointer[error] // first error
-	replPosition   ReplPosition          // replication history that the file names
+	replPosition   ReplPosition          // replication position that the file names
 	libraries      library.List          // libraries of functions in the file
 	hidden         *slot.Set             // slots whose keys clients do not see; nil: none
 	progressLogged time.Time             // when the progress was last logged
@@ -299,7 +299,7 @@ func (l *loader) endAt(err error) error {
 
 // key passes a key on to its worker. It makes a large key at once.
 func (l *loader) key(it *rdb.Item) error {
-	if it.Moving && !l.o.KeepExpired { // the commands of a log or a master end the move themselves
+	if it.Moving && !l.o.KeepExpired { // the commands of an AOF or a master end the move themselves
 		l.moving++
 		return l.scan.PassLarge(it)
 	}
@@ -345,7 +345,7 @@ func (l *loader) presizeTables(db *keyspace.DB) {
 	l.eachShard(func(shard int) { db.Presize(shard, keys) })
 }
 
-// trimTables frees the room for keys that have not come, such as those that had expired.
+// trimTables frees the space for keys that have not come, such as those that had expired.
 func (l *loader) trimTables() {
 	for _, db := range l.presized {
 		l.eachShard(db.Trim)

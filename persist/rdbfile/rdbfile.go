@@ -1,6 +1,6 @@
 // Package rdbfile writes all data of a server to RDB files, and loads such files.
 //
-//	keyspace ─► snapshot ─► Writer ─► a file on disk, the base of the log, or a replica
+//	keyspace ─► snapshot ─► Writer ─► a file on disk, the base of the AOF, or a replica
 //	file, or master ─► loader ─► workers, one per processor ─► keyspace
 //
 // Callers: package persist, which decides when data are saved and what the files are called, and
@@ -11,7 +11,7 @@
 // R1: a file that is not complete is never reported as written. R2: a file is loaded as a whole or
 // refused, unless the configuration allows to leave out what cannot be read; the file is then kept.
 //
-// The package must not choose between files, and knows neither the log nor replicas.
+// The package must not choose between files, and knows neither the AOF nor replicas.
 package rdbfile
 
 import (
@@ -32,7 +32,7 @@ import (
 
 // Settings are the directives that concern RDB files.
 type Settings struct {
-	Dir, File string // folder of the server's files, and dbfilename, the file's name in it
+	Dir, File string // directory of the server's files, and dbfilename, the file's name in it
 	Version   int    // rdb-version
 	Compress  bool   // rdbcompression
 	Frugal    bool   // the process has a limit on its address space: rdb.Options.Frugal
@@ -48,7 +48,7 @@ type Settings struct {
 	LoadDelay int64 // key-load-delay, in microseconds per key
 }
 
-// Path returns the path of the file called name in the server's folder.
+// Path returns the path of the file called name in the server's directory.
 func (set *Settings) Path(name string) string { return filepath.Join(set.Dir, name) }
 
 // Options are the parts of the server that New needs.
@@ -58,7 +58,7 @@ type Options struct {
 	Log    *logx.Logger
 	Stop   <-chan struct{}  // closed when the server stops
 	Guard  func(run func()) // runs a goroutine of the server; a panic in it writes a crash report
-	// Aux returns the aux fields that name the replication history of the data as of an offset of
+	// Aux returns the aux fields that name the replication ID of the data as of an offset of
 	// the stream, none if it is unknown. It is called while no command runs.
 	Aux func(offset int64) [][2]string
 
@@ -81,7 +81,7 @@ type Dumps struct {
 	Libraries   Libraries                // libraries of functions that belong to the data
 	TrustSums   atomic.Bool              // DEBUG SET-SKIP-CHECKSUM-VALIDATION
 	Loading     atomic.Pointer[Progress] // nil unless a file is being loaded
-	KeysWritten atomic.Int64             // keys written to files; whoever reads the figure also resets it
+	KeysWritten atomic.Int64             // keys written to files; whoever reads the counter also resets it
 	MadeAt      atomic.Int64             // Unix time in seconds at which the file that was read last was begun; 0: none was read
 	madeBy      atomic.Value             // see MadeBy
 	KeysLoaded  atomic.Int64             // keys that the last load has added

@@ -36,7 +36,7 @@ func (d *Dumps) BeginRefit() {
 	}
 }
 
-// nextRefit reports whether one is due, and ends the goroutine's work if not.
+// nextRefit reports whether one is pending, and ends the goroutine's work if not.
 func (d *Dumps) nextRefit() bool {
 	r := &d.refit
 	r.mu.Lock()

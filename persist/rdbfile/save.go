@@ -107,7 +107,7 @@ type WriteOptions struct {
 	Settings    *Settings
 	Head        Head
 	NoFunctions bool        // the file is for a replica that asked for a file without libraries
-	AOFBase     bool        // the file is the base file of the log
+	AOFBase     bool        // the file is the base file of the AOF
 	Stopped     func() bool // reports whether the save is cancelled; nil: it cannot be
 }
 

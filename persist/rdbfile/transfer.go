@@ -101,7 +101,7 @@ func (d *Dumps) LoadPayload(in io.Reader, dbs []*keyspace.DB, alive func(), begi
 	return Payload{Keys: l.loaded.Load(), ReplPosition: l.replPosition, Libraries: l.libraries, Hidden: l.hidden}, nil
 }
 
-// ReplPosition is the position in a replication history that an RDB file names for its data.
+// ReplPosition is the replication ID and offset that an RDB file names for its data.
 type ReplPosition struct {
 	ID     string // replication id, "" if the file names none
 	Offset int64

@@ -49,7 +49,7 @@ func WalkOf(snap *snapshot.Snapshot, sizes []Size) Walk {
 	}
 }
 
-// exclusiveStep is how many bytes WalkExclusive copies between two looks at the encoder.
+// exclusiveStep is how many bytes WalkExclusive copies between two checks of the encoder.
 const exclusiveStep = 256 << 10
 
 // WalkExclusive walks over the data while no command runs. The caller copies the keys, and another

@@ -8,7 +8,7 @@
 //		})
 //	}
 //
-// A server listens on a Unix socket in a folder of its own, so tests need no port numbers. It
+// A server listens on a Unix socket in a directory of its own, so tests need no port numbers. It
 // ends with the test, which fails if memory was lost.
 //
 // Only tests may import this package.
@@ -72,7 +72,7 @@ func StartSentinel(t testing.TB, lines ...string) *Instance {
 	return in
 }
 
-// StartOn does what Start does, with the data on the file system fsys. The log tries again soon
+// StartOn does what Start does, with the data on the file system fsys. The AOF tries again soon
 // after an error.
 func StartOn(t testing.TB, fsys vfs.FS, lines ...string) *Instance {
 	t.Helper()
@@ -112,7 +112,7 @@ func prepare(t testing.TB, lines []string) *Instance {
 	return in
 }
 
-// write makes the folder and the configuration file of a server.
+// write makes the directory and the configuration file of a server.
 func write(t testing.TB, lines []string) *Instance {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kv") // a short path: the path of a Unix socket has at most 107 bytes
@@ -144,7 +144,7 @@ func (in *Instance) load(l config.Loader) {
 	}
 }
 
-// retryAfter is how long the log waits after an error before it tries again.
+// retryAfter is how long the AOF waits after an error before it tries again.
 const retryAfter = 5 * time.Millisecond
 
 // run runs the server, and ends it when the test ends.
