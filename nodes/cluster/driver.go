@@ -78,7 +78,7 @@ type Driver struct {
 	links     map[rules.LinkID]*busConn
 	accepted  rules.LinkID  // number of connections that others have made
 	ended     bool          // there are no connections any more
-	hasten    chan struct{} // the timer has to look when the machine is due
+	hasten    chan struct{} // the timer has to check the machine's deadline
 	sealed    bool          // nobody writes nodes.conf any more
 	alone     bool          // no command runs during the present change
 	settles   bool          // the goroutine that makes the present change does the jobs soon

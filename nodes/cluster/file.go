@@ -26,7 +26,7 @@ type File struct {
 	path string
 	disk vfs.FS
 
-	renamed bool // the folder has to be synced, because the name leads to another file than before; only Sync uses it
+	renamed bool // the directory has to be synced, because the name leads to another file than before; only Sync uses it
 
 	mu     sync.Mutex // guards the fields below
 	file   *os.File   // nodes.conf, locked; it is never closed before another one has its name: the lock lasts as long as the process

@@ -17,7 +17,7 @@ import (
 	rules "kvorum/rules/cluster"
 )
 
-// openTemp opens nodes.conf in a new folder.
+// openTemp opens nodes.conf in a new directory.
 func openTemp(t *testing.T) *File {
 	t.Helper()
 	f, _, err := OpenFile(filepath.Join(t.TempDir(), "nodes.conf"))

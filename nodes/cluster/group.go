@@ -9,7 +9,7 @@ import (
 
 // All that the machines of the cluster and of the group (min-sync-replicas) know of each other. The server and test/sim share it.
 //
-//	cluster.View ──── PlaceOf ────► quorum.View
+//	cluster.View ──────── PlaceOf ─────► quorum.View
 //	cluster.ServerView ◄── WithGroup ─── quorum.Status
 
 // PlaceOf returns what the group must know of a node's role in its cluster. view is nil until the node has one.
@@ -29,7 +29,7 @@ func PlaceOf(id bus.ID, view *rules.View) quorum.Place {
 	return p
 }
 
-// WithGroup adds to a Sight what the cluster must know of the node's group. epoch is the one in which the node leads the group and has
+// WithGroup adds to a ServerView what the cluster must know of the node's group. epoch is the one in which the node leads the group and has
 // reconciled the migration ledger, else 0. taken are the slots that the ledger says the group has imported.
 func WithGroup(s rules.ServerView, status *quorum.Status, epoch uint64, taken *slot.Set) rules.ServerView {
 	group := &status.Group

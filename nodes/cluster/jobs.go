@@ -16,7 +16,7 @@ type jobs struct {
 func (j *jobs) init() { j.more = sync.NewCond(&j.mu) }
 
 // add has a function called after earlier ones. wake says that this is to happen soon; otherwise the caller
-// calls flush or hurry. After the end add does nothing.
+// calls flush or the method wake. After the end add does nothing.
 func (j *jobs) add(job func(), wake bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

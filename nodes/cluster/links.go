@@ -235,7 +235,7 @@ func (w world) hangUp(id rules.LinkID) {
 }
 
 // send writes a packet at once if it can, which saves waking a thread. The connection's writer gets the rest: encrypted packets, those
-// that the socket has no room for, and those of commands, whose event loop has other clients to serve.
+// that the socket has no buffer space for, and those of commands, whose event loop has other clients to serve.
 func (w world) send(id rules.LinkID, packet []byte) {
 	l := w.links[id]
 	if l == nil || l.conn == nil || l.gone {

@@ -114,7 +114,7 @@ func (d *Driver) logFailure(err error) {
 	}
 }
 
-// Hasten implements driver.World: the timer looks when the machine is due.
+// Hasten implements driver.World: the timer checks the machine's deadline.
 func (w world) Hasten() {
 	select {
 	case w.hasten <- struct{}{}:

@@ -168,7 +168,7 @@ func (w *world) Write() {}
 // Sync implements driver.World. Nobody calls it either.
 func (w *world) Sync() {}
 
-// Hasten implements driver.World. Run looks when the machine is due anyway.
+// Hasten implements driver.World. Run checks the machine's deadline anyway.
 func (w *world) Hasten() {}
 
 // left returns how long the handover may still take.

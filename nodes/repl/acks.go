@@ -66,7 +66,7 @@ func (aw *ackWaits) AcksChanged() {
 		aw.ForgetAcks(a.wait)
 		if a.wait.GiveUp() {
 			out := resp.Writer{Proto: a.proto}
-			if unlogged { // the log has been turned off meanwhile
+			if unlogged { // the AOF has been turned off meanwhile
 				out.Err(command.ErrWaitAOFDisabled)
 			} else {
 				a.acks.Reply(&out, local, replicas)
@@ -122,7 +122,7 @@ func (aw *ackWaits) Acked(offset int64, onDisk bool) (local, replicas int64) {
 }
 
 // syncedTo returns the offset up to which the stream is on this server's disk, or -1 if there is no
-// append-only log.
+// AOF.
 func (r *Node) syncedTo() int64 { return r.files.SyncedTo() }
 
 // AOFEnabled implements command.ReplicationHost.

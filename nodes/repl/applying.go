@@ -37,7 +37,7 @@ type follower struct {
 	failed     atomic.Pointer[rules.FailedWrite] // the last write of a master that could not be applied, or nil
 
 	// The following fields are about the master's newest payload.
-	replID    rdbfile.ReplPosition // replication history of the data
+	replID    rdbfile.ReplPosition // replication ID and offset of the data
 	dbs       []*keyspace.DB       // loaded data that are not in use yet, else nil
 	libraries library.List         // libraries of functions that belong to dbs
 	hidden    slot.Set             // slots of dbs whose keys clients do not see
@@ -114,7 +114,7 @@ func (f *follower) Load(ctx context.Context, in io.Reader, size int64, alive fun
 	return e, nil
 }
 
-// loadPayload loads a payload into the databases fresh. hasOld says that this server has keys, which may have to make room.
+// loadPayload loads a payload into the databases fresh. hasOld says that this server has keys, which may have to be dropped first.
 func (f *follower) loadPayload(ctx context.Context, in io.Reader, fresh []*keyspace.DB, hasOld bool, alive func()) (rdbfile.Payload, error) {
 	mustDrop := func(usedMem int64) bool { return hasOld && !f.fits(usedMem) }
 	if must, ifSpace := f.mustStage(); hasOld && (must || ifSpace) {

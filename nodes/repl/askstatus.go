@@ -15,7 +15,7 @@ import (
 	rules "kvorum/rules/repl"
 )
 
-// askTimeout is the time limit for each exchange with another server about its history.
+// askTimeout is the time limit for each exchange with another server about its replication ID.
 const askTimeout = time.Second
 
 // answerTimeout is the deadline of the questions of a start. Only a process that has accepted the connection within askTimeout can use

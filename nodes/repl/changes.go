@@ -69,7 +69,7 @@ func eachCommand(b []byte, fn func(end int, raw []byte, args [][]byte)) {
 		if err != nil || !ok || req.Inline {
 			return
 		}
-		// The stream can have empty lines in the place of commands that the log did not have.
+		// The stream can have empty lines in the place of commands that the AOF did not have.
 		raw := bytes.TrimLeft(b[at:at+n], "\n")
 		at += n
 		fn(at, raw, req.Args)

@@ -51,7 +51,7 @@ func (r *Node) introduction(address string) [][]byte {
 	return append(requests, resp.AppendCommandStrings(nil, "REPLCONF", "capa", "psync2"))
 }
 
-// greet begins a connection with the introduction, if there is one. A server that has room executes these requests like any others, and
+// greet begins a connection with the introduction, if there is one. A server that is not full executes these requests like any others, and
 // its replies do not matter.
 func (r *Node) greet(ctx context.Context, conn net.Conn, address string, timeout time.Duration) error {
 	requests := r.introduction(address)

@@ -99,7 +99,7 @@ func (d *divergedFiles) writeSnapshot(ctx context.Context, content string, alive
 	})
 }
 
-// hasSpace reports whether the disk has room for a file with all data, and as much again.
+// hasSpace reports whether the disk has space for a file with all data, and as much again.
 func (d *divergedFiles) hasSpace() bool {
 	dir, err := os.Open(d.node.files.Dir())
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 const (
 	recentFor      = 7 * 24 * time.Hour
 	recentFilesMax = 16
-	recentEvery    = time.Second // between two looks at the directory, while it has such files
+	recentEvery    = time.Second // between two scans of the directory, while it has such files
 )
 
 // watchRecent keeps Diverged.Recent up to date until stop is closed.

@@ -30,7 +30,7 @@ func (f *follower) WriteFailed(w engine.FailedWrite) {
 // The link's goroutine calls it.
 func (f *follower) diverge(reason string, partial bool) {
 	r := f.node
-	if partial { // at once: the machine learns of it later, and files must not name the history meanwhile
+	if partial { // at once: the machine learns of it later, and files must not name the replication ID meanwhile
 		r.MarkReplID("")
 		f.unlogged.Store(true)
 	}

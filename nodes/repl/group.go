@@ -62,7 +62,7 @@ type confirmer struct {
 // confirmTimeout is how long the socket may take to accept a confirmation.
 const confirmTimeout = time.Second
 
-// confirm tells the master how much of the stream this server has, if that is news. Any goroutine.
+// confirm tells the master how much of the stream this server has, if that has changed. Any goroutine.
 func (r *Node) confirm() {
 	c := &r.confirmer
 	if !c.on.Load() {
@@ -132,7 +132,7 @@ func (r *Node) Progress() (p Progress) {
 // GrantedAt returns the monotonic time in milliseconds at which this member has last confirmed something. Any goroutine.
 func (r *Node) GrantedAt() int64 { return r.confirmer.grantedAt.Load() }
 
-// ReplID returns the ID of the history whose state the data are, "" if that is not known. Any goroutine.
+// ReplID returns the replication ID of the data, "" if that is not known. Any goroutine.
 func (r *Node) ReplID() string { return *r.replID.Load() }
 
 // StartBound makes the server a replica from its start on that takes no data. It is called before data are loaded.
@@ -151,7 +151,7 @@ func (r *Node) Bind(b quorum.Replicate) {
 	r.confirm()
 }
 
-// Promote makes the server a master, and returns when it is one. history is the replication ID that it gets, "" for a random one;
+// Promote makes the server a master, and returns when it is one. replID is the replication ID that it gets, "" for a random one;
 // alone says that it belongs to no group any more.
 func (r *Node) Promote(replID string, alone bool) {
 	r.confirmTo(quorum.Replicate{})
@@ -160,7 +160,7 @@ func (r *Node) Promote(replID string, alone bool) {
 	r.eng.Feed.DropMessages(false)
 }
 
-// NameData gives the data of a replica without a link a new history.
+// NameData gives the data of a replica without a link a new replication ID.
 func (r *Node) NameData() { r.driver.Call(rules.NameData{}) }
 
 // AskToLead implements driver.Node.

@@ -8,7 +8,7 @@ import (
 	"kvorum/tracking"
 )
 
-// Room for a master's data. They are loaded beside the old data, which clients read meanwhile, if the memory
+// Memory for a master's data. They are loaded beside the old data, which clients read meanwhile, if the memory
 // does for both. If not, or if repl-diskless-load says so, the old data go first, and clients are told that the
 // server is loading. The first key decides: data without keys, as of a master that has lost its own, replace
 // nothing this way.

@@ -18,8 +18,8 @@ const comparedMax = 1 << 20
 // already, replace its own. A change of a key is lost if the master has another value of the key, or none.
 //
 // A deletion is lost if the master still has the key. If the two servers have no known history in common,
-// deletions do not count: the keys may have been moved to the master, or have expired. If the old data make
-// room for those of the master, nothing is known of the latter, and they count as different.
+// deletions do not count: the keys may have been moved to the master, or have expired. If the old data are dropped
+// before those of the master are loaded, nothing is known of the latter, and they count as different.
 type lossChecker struct {
 	f        *follower
 	related  bool // the histories of this server and its master have a common beginning
@@ -123,7 +123,7 @@ func (j *lossChecker) compare(db int, key []byte) bool {
 	return !j.equal(here, there)
 }
 
-// equal reports whether two entries have the same value and the same due time.
+// equal reports whether two entries have the same value and the same expiry.
 func (j *lossChecker) equal(a, b keyspace.Entry) bool {
 	if a.Type() != b.Type() || a.Expiry() != b.Expiry() {
 		return false

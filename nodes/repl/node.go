@@ -123,7 +123,7 @@ type Node struct {
 	role        engine.Role            // present role, as the engine knows it
 
 	settings  atomic.Pointer[replSettings]
-	replID    atomic.Pointer[string] // ID of the history whose state the data are, "" if that is unknown
+	replID    atomic.Pointer[string] // replication ID of the data, "" if that is unknown
 	onDisk    streamFile             // the stream on disk
 	limitsAt  int64                  // monotonic milliseconds of the last checkLimits; only the driver's goroutine uses it
 	sentBytes atomic.Uint64          // bytes sent to replicas
@@ -357,7 +357,7 @@ func (r *Node) KeepStream() {
 
 // MarkReplID implements driver.Node.
 func (r *Node) MarkReplID(id string) {
-	// A member that showed no history would not count in an election until it has heard its master again. After a write
+	// A member that showed no replication ID would not count in an election until it has heard its master again. After a write
 	// that all replicas have failed, this would be all of them at once.
 	advancing := false
 	r.driver.Ask(func(m *rules.Machine) { advancing = m.Advancing() })
@@ -370,7 +370,7 @@ func (r *Node) MarkReplID(id string) {
 	r.files.MarkReplID(id)
 }
 
-// replaceOutdatedAOF begins a new AOF if the old one does not have the present data. It is called when these data get a history of
+// replaceOutdatedAOF begins a new AOF if the old one does not have the present data. It is called when these data get a replication ID of
 // their own or a master's role: the changes from then on must not continue the old AOF.
 func (r *Node) replaceOutdatedAOF(replID string) {
 	if r.unlogged.Swap(false) {

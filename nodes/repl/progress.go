@@ -10,7 +10,7 @@ type Progress struct {
 	NoAckReason  string // why the server acknowledges nothing; "" if no reason is known
 	Resyncs      bool   // the server awaits, receives or loads a snapshot
 	ApplyFailed  bool   // the server has failed to apply or to load what the master has sent
-	Dropped      bool   // the data were dropped to make room for those of the master, which have not come yet
+	Dropped      bool   // the data were dropped to free memory for those of the master, which have not come yet
 	Before       string // replication ID before the present one, "" if there was none
 }
 

@@ -46,7 +46,7 @@ type record struct {
 	master     string // address of the present master, "" for none
 	configured string // that of the configured one
 	resolved   string // the IP address and port at which the configured one was reached
-	swaps      int    // rules.Machine.Swaps at the last look
+	swaps      int    // rules.Machine.Swaps at the last check
 }
 
 func masterAddress(host string, port int) string {

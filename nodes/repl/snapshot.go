@@ -127,7 +127,7 @@ func (p *syncSnapshot) Forget(offset, size int64) {
 // Sync implements rdbfile.Target.
 func (p *syncSnapshot) Sync() error { return nil }
 
-// Aux returns the aux fields that name the replication history of the data at an offset, and the
+// Aux returns the aux fields that name the replication ID of the data at an offset, and the
 // scripts that the stream may name from there on. It is called while no command runs.
 func (r *Node) Aux(offset int64) (list [][2]string) {
 	db := r.StreamDB()

@@ -35,7 +35,7 @@ const (
 )
 
 // snapshotSpares: a snapshot always leaves at least one part in snapshotSpares of its size free on
-// the disk, so that a log on this disk can grow until the snapshot is given up.
+// the disk, so that an AOF on this disk can grow until the snapshot is given up.
 const snapshotSpares = 16
 
 var (

@@ -15,8 +15,8 @@ import (
 
 // The full resync of a replica that has diverged often fails for the same reason as the write did: the master now has a key of a
 // module. And the old data of a standby or a group member may be all that is left if the master fails during the transfer. So may those
-// of a recovering master if its replica does. On these servers the old data do not make room (loadmemory.go) for a payload that nobody has looked at. If the memory does not do for both,
-// the payload is first staged in a temporary file, and checked on its way there.
+// of a recovering master if its replica does. On these servers the old data are not dropped (loadmemory.go) for a payload that nobody
+// has checked. If the memory does not do for both, the payload is first staged in a temporary file, and checked on its way there.
 
 // aliveEvery is how many items of a payload are staged between two signs of life.
 const aliveEvery = 1024
@@ -27,8 +27,8 @@ type staging struct {
 	file *persist.Spool // nil while it is not known that the old data must go
 	err  error          // of a write to file
 
-	ifSpace  bool // without room on the disk, the payload is loaded unchecked
-	dropsOld bool // the old data must make room
+	ifSpace  bool // without space on the disk, the payload is loaded unchecked
+	dropsOld bool // the old data must be dropped first
 }
 
 // Write implements io.Writer.
@@ -42,7 +42,7 @@ func (s *staging) Write(p []byte) (n int, err error) {
 
 // mustStage reports whether the old data may go only for a payload that has been checked. After the disk has failed to take one, a
 // member does without it once: otherwise its group would never get writes back.
-// A recovering master stages only if the disk has room.
+// A recovering master stages only if the disk has space.
 func (f *follower) mustStage() (must, ifSpace bool) {
 	diskFailed := f.stagingFailed
 	f.stagingFailed = false
@@ -65,7 +65,7 @@ func (f *follower) hasSpaceToStage(usedMem int64) bool {
 	return err == nil && free > usedMem
 }
 
-// stage returns a reader of the whole payload in. If the old data will have to make room for it, the payload has arrived
+// stage returns a reader of the whole payload in. If the old data will have to be dropped for it, the payload has arrived
 // completely, and has only databases and types that this server has. The caller closes s.file if there is one.
 func (f *follower) stage(s *staging, in io.Reader, alive func()) (io.Reader, error) {
 	copied := io.TeeReader(in, s)

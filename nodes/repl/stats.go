@@ -8,7 +8,7 @@ func (r *Node) Loading() (on bool) {
 	return on
 }
 
-// Memory returns three figures in bytes: the memory of the recorded stream, the part of it that is
+// Memory returns three sizes in bytes: the memory of the recorded stream, the part of it that is
 // the backlog, and the memory of the connections of replicas. The stream beyond the backlog is kept
 // for replicas that still need it.
 func (r *Node) Memory() (stream, backlog, conns int64) {
@@ -36,7 +36,7 @@ type Traffic struct{ Received, Sent uint64 }
 // Traffic returns the counts. Any goroutine.
 func (r *Node) Traffic() Traffic { return Traffic{r.follower.received.all.Load(), r.sentBytes.Load()} }
 
-// ResetStats resets the figures that CONFIG RESETSTAT resets.
+// ResetStats resets the counters that CONFIG RESETSTAT resets.
 func (r *Node) ResetStats() {
 	r.sentBytes.Store(0)
 	r.departed.setHadBackup(r.hasBackup())

@@ -28,15 +28,15 @@ import (
 // F1: the files reach at least to the beginning of the feed's window, because the writer's cursor
 // keeps the rest in memory. F2: there is no gap between segments. F3: the held stream is in files
 // or in memory until its hold is released or lost. F4: only the writer closes files, because
-// freeing a large file takes time. F5: if there is room, the files reach back as far as memory
+// freeing a large file takes time. F5: if there is space, the files reach back as far as memory
 // does, so that a stream which waits in memory for a replica can continue to wait on disk.
 //
-// The files never take more of the disk than they leave free, because the log and saves need it,
-// too. If there is not enough room, the bytes that only repl-backlog-disk-size keeps are dropped
-// first. If the disk has no room, fails, or is slower than the stream for a long time, the held
+// The files never take more of the disk than they leave free, because the AOF and saves need it,
+// too. If there is not enough space, the bytes that only repl-backlog-disk-size keeps are dropped
+// first. If the disk has no space, fails, or is slower than the stream for a long time, the held
 // stream stays in memory: as much as may wait there for replicas (client-output-buffer-limit), but
 // at least streamLagMax. Beyond that, the holds that need the oldest file are lost, which may make
-// room. If there is no such hold, all files are dropped. A replica that needed them gets a full
+// space. If there is no such hold, all files are dropped. A replica that needed them gets a full
 // synchronization, and no other client notices.
 
 const (
@@ -53,7 +53,7 @@ const (
 	streamLagMax = 64 << 20
 	// heldInMemory is the least number of held bytes that stay in memory.
 	heldInMemory = 1 << 20
-	// heldPollInterval is the time between two looks at the stream while the writer stays behind on
+	// heldPollInterval is the time between two polls of the stream while the writer stays behind on
 	// purpose.
 	heldPollInterval = 10 * time.Millisecond
 	// diskRest is how long a disk that has failed is not used.
@@ -84,7 +84,7 @@ type streamFile struct {
 	free   func(spool) (int64, error) // free bytes on the disk of a file
 
 	mu       sync.RWMutex // guards the following fields; it is locked before the feed's lock
-	limit    int64        // repl-backlog-disk-size: bytes to keep without a hold, if there is room
+	limit    int64        // repl-backlog-disk-size: bytes to keep without a hold, if there is space
 	capacity int64        // bytes that the files may take, as of the last write
 	lagMax   int64        // bytes that may wait in memory for the disk: streamLagMax except in tests
 	holds    []*streamHold
@@ -572,7 +572,7 @@ func (w *streamWriter) write(b []byte) error {
 		last = &segment{from: at, f: f}
 	}
 	var err error
-	// If the free room is unknown, the write itself fails when the disk is full.
+	// If the free space is unknown, the write itself fails when the disk is full.
 	if freeBytes, unknown := free(last.f); unknown == nil {
 		err = d.reserve(freeBytes, int64(len(b)))
 	}
@@ -617,7 +617,7 @@ func (d *streamFile) reserve(free, more int64) error {
 }
 
 // segmentSize returns how large a segment may become. limit is the size of the backlog on disk (0:
-// there is none), room is how many bytes all files may take, and taken is how many they take now.
+// there is none), capacity is how many bytes all files may take, and taken is how many they take now.
 func segmentSize(limit, capacity, taken int64) int64 {
 	size := int64(segmentHeld)
 	if limit > 0 {

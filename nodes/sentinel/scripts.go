@@ -20,7 +20,7 @@ const (
 
 	exitRetry  = 1  // exit status by which a script asks to be run again
 	exitNotRun = 2  // reported for a file that cannot be executed
-	forkFailed = 99 // reported as the signal if the system has no room for another process
+	forkFailed = 99 // reported as the signal if the system has no resources for another process
 )
 
 // script is a call of an operator's script. The mutex of the Driver guards it.

@@ -13,13 +13,13 @@ import (
 	rules "kvorum/rules/shared"
 )
 
-// replicasKept is for how long the result of a look at all clients is used while the replicas stay the same.
+// replicasKept is for how long the result of a scan of all clients is used while the replicas stay the same.
 const replicasKept = 30 * time.Second
 
 // linker finds the peers of the server. Node.mu guards it.
 type linker struct {
 	o           *Options
-	online      []string // addresses of the online replicas at the last look
+	online      []string // addresses of the online replicas at the last scan
 	eligible    []string // those of them that are peers
 	refreshedAt time.Time
 }

@@ -38,7 +38,7 @@ import (
 
 const (
 	tickPeriod = 250 * time.Millisecond
-	slowTicks  = 4 // ticks between two looks for drift, and between two attempts at a failed save
+	slowTicks  = 4 // ticks between two checks for drift, and between two attempts at a failed save
 	idDigits   = 16
 	loggedMax  = 8 // entries that one log line names
 )

@@ -46,7 +46,7 @@ type cleaner struct {
 
 	lostMu     sync.Mutex
 	lost       slot.Set // slots that other nodes have claimed, or have got by a move; guarded by lostMu
-	given      slot.Set // slots of lost and judged that a move has brought to their new owner with all keys; guarded by lostMu
+	given      slot.Set // slots of lost and inProgress that a move has brought to their new owner with all keys; guarded by lostMu
 	inProgress slot.Set // slots that the cleaner has taken from lost and deals with now; guarded by lostMu
 
 	mu      sync.Mutex // guards the fields below; held while the cleaner changes data
@@ -228,7 +228,7 @@ func (m *Mover) Close() {
 	}
 }
 
-// hide hides slots or shows them, here, in the log and on the replicas.
+// hide hides slots or shows them, here, in the AOF and on the replicas.
 func (cl *cleaner) hide(slots *slot.Set, on bool) {
 	if *slots != (slot.Set{}) {
 		cl.do(0, marker(slots, on)...)

@@ -4,8 +4,8 @@
 //	        feed ─► changes of the slots ──┴─► connection ─► a client's session on the target
 //
 // The source sends commands that every server knows. On the target they run like those of a client, so
-// its log and its replicas get them in the usual way; only the slots are hidden (keyspace.Hide), which a
-// command of its own tells the log and the replicas.
+// its AOF and its replicas get them in the usual way; only the slots are hidden (keyspace.Hide), which a
+// command of its own tells the AOF and the replicas.
 //
 // The keys of all databases move. A SELECT stands before commands for another database than the one before.
 //
@@ -68,7 +68,7 @@ type Options struct {
 	Hold func(slots *slot.Set)
 	// Record has the changes of commands recorded, or does not need them any more. No command runs.
 	Record func(on bool)
-	// Secure returns when the log has all changes so far on disk, or there is none, and replicas have them, too. Without
+	// Secure returns when the AOF has all changes so far on disk, or there is none, and replicas have them, too. Without
 	// all it does only what clients wait for, too (appendfsync always).
 	Secure func(all bool)
 	// Replicated returns true when the replicas that follow this master have all changes so far, or false after a timeout.

@@ -93,7 +93,7 @@ func (in *inbound) reply(w *resp.Writer) {
 	}
 }
 
-// cleanerPause is the time between two looks whether keys of an earlier move are deleted.
+// cleanerPause is the time between two checks whether keys of an earlier move are deleted.
 const cleanerPause = 10 * time.Millisecond
 
 // empty returns when the keys are deleted that earlier moves have left, and this node knows who serves which slots. A replica that

@@ -14,7 +14,7 @@ import (
 	rules "kvorum/rules/slotmove"
 )
 
-// A promoted replica may have keys of slots that have stayed with its failed master (lacks.go of rules/cluster). That master returns
+// A promoted replica may have keys of slots that have stayed with its failed master (rules/cluster/missingslots.go). That master returns
 // with what its disk has, which can be older than these copies. They must go all the same, or they would bring back keys that
 // clients delete there. So they are first written to a file.
 

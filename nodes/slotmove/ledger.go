@@ -25,13 +25,13 @@ type Group interface {
 	Open(epoch uint64, reason string)
 }
 
-// ledgerPollInterval is the time between two looks at a ledger that is not in order.
+// ledgerPollInterval is the time between two checks of a ledger that is not in order.
 const ledgerPollInterval = 50 * time.Millisecond
 
 // unnotedMs is how long the ledger may take to reach a replica after the stream has told it of an open slot.
 const unnotedMs = 2000
 
-// ledger is the node as the rules.Keeper of its group's ledger needs it. It implements rules.Member.
+// ledger is the node as the rules.Reconciler of its group's ledger needs it. It implements rules.Member.
 type ledger struct {
 	Group
 	sync.Mutex

@@ -15,7 +15,7 @@ import (
 
 // Both sides of CLUSTER MIGRATION IMPORT: see rules/slotmove/request.go.
 
-// exportPollInterval is the time between two looks whether the target has accepted a move that it has asked for.
+// exportPollInterval is the time between two checks whether the target has accepted a move that it has asked for.
 const exportPollInterval = 2 * time.Millisecond
 
 // Import implements command.MoveHost.

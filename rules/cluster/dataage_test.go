@@ -9,7 +9,7 @@ import (
 )
 
 // A replica replaces its failed master if its data are new enough, or if the master has none. A replica that has deleted
-// its data, to make room for those of its master, must not.
+// its data, to free memory for those of its master, must not.
 func TestWhichDataMayReplaceThoseOfTheMaster(t *testing.T) {
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	for name, c := range map[string]struct {

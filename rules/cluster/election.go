@@ -197,7 +197,7 @@ func (m *Machine) hasSoundSibling() bool {
 func (m *Machine) shardRank() int64 {
 	failed := bus.Down
 	if m.crowded() {
-		failed |= bus.MaybeDown // the FAIL messages come from different judges, at different times
+		failed |= bus.MaybeDown // the FAIL messages come from different announcers, at different times
 	}
 	rank := int64(0)
 	for _, n := range m.list {
@@ -325,7 +325,7 @@ func (m *Machine) takeOver() {
 	m.pong(false, machine.Synced)
 }
 
-// explain logs why this replica does not replace its master, if this is news.
+// explain logs why this replica does not replace its master, if the reason is new.
 func (m *Machine) explain(reason string) {
 	e, master := &m.election, m.self.master
 	if reason == e.reason && m.now-e.loggedAt < repeatLogMs {
@@ -349,7 +349,7 @@ type request struct {
 	configEpoch uint64
 	claims      slot.Set
 	forced      bool  // the replica is to take over although its master may work
-	retryAt     int64 // time at which the request is judged again
+	retryAt     int64 // time at which the request is handled again
 }
 
 // voting is what this master has to remember as a voter.
@@ -388,7 +388,7 @@ func (m *Machine) receiveVoteRequest(from *Node) {
 	m.handleVoteRequest(&request{from: from, epoch: p.Epoch, configEpoch: p.ConfigEpoch, claims: *(*slot.Set)(p.Claims), forced: p.Marks&bus.Forced != 0})
 }
 
-// retryVoteRequest judges a request again that came too early.
+// retryVoteRequest handles a request again that came too early.
 func (m *Machine) retryVoteRequest() {
 	if r := m.voting.takeReady(m.now); r != nil {
 		m.handleVoteRequest(r)

@@ -24,7 +24,7 @@ type detection struct {
 	delayed    []delayedFail
 }
 
-// accuse notes that a master cannot reach the node, and reports whether this is news.
+// accuse notes that a master cannot reach the node, and reports whether this is new.
 func (n *Node) accuse(by *Node, now int64) bool {
 	for i := range n.reports {
 		if n.reports[i].by == by {
@@ -70,7 +70,7 @@ func (m *Machine) watchNodes() {
 	}
 	if m.large() && m.now < m.detection.checkAt && m.detection.suspects == 0 && m.manual.until == 0 {
 		m.wakeAt = min(m.wakeAt, m.detection.checkAt)
-		return // a look at all nodes takes long
+		return // a scan of all nodes takes long
 	}
 	m.detection.checkAt = m.now + min(interval, timeout/2) // a node that is pinged from now on has that long to answer
 	for _, n := range m.list {
@@ -185,7 +185,7 @@ func (m *Machine) receiveFail(sender *Node) {
 	m.markDown(n)
 }
 
-// reachable looks whether a node that was down and has answered counts as working again. A master
+// reachable checks whether a node that was down and has answered counts as working again. A master
 // whose slots somebody may be about to take over has to wait.
 func (m *Machine) reachable(n *Node) {
 	kind := "replica"
@@ -218,7 +218,7 @@ func (m *Machine) booting(now int64) bool {
 	return !m.health.founder && now-m.health.firstAt < bootDelay && !m.isConfirmedAfterBoot(now)
 }
 
-// updateHealth looks whether the cluster works as this node sees it.
+// updateHealth checks whether the cluster works as this node sees it.
 func (m *Machine) updateHealth() {
 	h := &m.health
 	if h.firstAt == 0 {

@@ -17,7 +17,7 @@ func (m *Machine) gossip(t bus.Type, to *Node) []byte {
 	} else if m.large() {
 		wanted, draws = gossipLarge, gossipOf
 	}
-	ages := len(m.list)/bus.GossipLen + 1 // room for them, counted in entries
+	ages := len(m.list)/bus.GossipLen + 1 // capacity for them, counted in entries
 	introduced := m.introductionsFor(to)
 	b := m.header(t, max(wanted, 0)+m.detection.suspects+len(introduced)+ages+1)
 	for _, n := range introduced {

@@ -20,7 +20,7 @@ import (
 
 const (
 	leadAgainMs        = 1000 // time between two attempts of a replica to lead its group
-	quorumLostTimeouts = 2    // node timeouts for which a master is deserted before it calls itself down
+	quorumLostTimeouts = 2    // node timeouts for which a master has lost its quorum before it calls itself down
 	strangersMs        = 2000 // time after which a replica that has the setting has told its master so
 	twinMs             = 2000 // time after which a replaced master has heard of its successor
 )
@@ -61,7 +61,7 @@ type grouping struct {
 	warned       bool   // the log has told of this replica
 }
 
-// GroupChanged says that Sight.Group has changed. Change has to call it.
+// GroupChanged says that ServerView.Group has changed. Change has to call it.
 func (m *Machine) GroupChanged() {
 	m.todo |= doElection
 	m.announceMembership()
@@ -269,7 +269,7 @@ func (m *Machine) forgetEndedMoves() {
 }
 
 // successorInGroup returns the master that has replaced this member's master, or this member, once that one has no slots left; else nil. The
-// last slot may go to another shard, if it has moved just before the failover. The heir may have joined the group while this node was
+// last slot may go to another shard, if it has moved just before the failover. The successor may have joined the group while this node was
 // down. But if a member serves slots, a master outside of the group is of another shard with the same ID. Where the members are not
 // known as nodes, claimant comes first: the master that has just taken the last slots.
 func (m *Machine) successorInGroup(claimant *Node) (successor *Node) {
@@ -328,7 +328,7 @@ func (m *Machine) Reopen(s int, state SlotState, id []byte) {
 const StrangerWarning = "a replica of this master does not have min-sync-replicas, and may be promoted without the last acknowledged writes. " +
 	"Give it 'cluster-replica-no-failover yes'"
 
-// watchStrangers looks whether this master has more replicas that may take over than its group has. The other masters would vote for
+// watchStrangers checks whether this master has more replicas that may take over than its group has. The other masters would vote for
 // such a replica, and no member can keep them from it.
 func (m *Machine) watchStrangers() {
 	g, candidates := &m.group, 0

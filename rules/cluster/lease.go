@@ -35,7 +35,7 @@ const (
 	clockShare       = 50             // a master stops a 50th of the node timeout early, as clocks run at slightly different rates
 	renewals         = 4              // a master asks for an answer four times per node timeout, so that one may come late
 	renewalsMany     = 2              // a master of a large cluster asks twice per node timeout
-	renewalChecks    = 8              // a master looks whether it needs answers eight times between two Pings to the same node
+	renewalChecks    = 8              // a master checks whether it needs answers eight times between two Pings to the same node
 	raiseWait        = 3_600_000      // ms after which operators have raised the node timeout of all nodes of Redis, too
 	propagationDelay = 1000           // ms after which all nodes know that one is down
 	timeoutMax       = math.MaxUint32 // longest node timeout that a packet can tell, ms
@@ -45,7 +45,7 @@ const (
 type lease struct {
 	until    int64   // forever if nobody could replace this node without its vote
 	reported int64   // value of until that the driver was told last
-	renewAt  int64   // time of the next look at whom to ping
+	renewAt  int64   // time of the next check of whom to ping
 	ends     []int64 // memory that leaseEnd uses again
 	since    int64   // answers to what this node has sent before this time do not count: it may have been replaced by then
 	former   int64   // node timeout before it was raised, ms; 0: it was not
@@ -118,14 +118,14 @@ func (m *Machine) answersEnd() int64 {
 	return ends[len(ends)-others]
 }
 
-// renewLease looks for how long this master may take writes, and asks others for more time.
+// renewLease computes for how long this master may take writes, and asks others for more time.
 func (m *Machine) renewLease() {
 	l := &m.lease
 	asks := m.self.votes() && (m.now >= l.renewAt || !m.health.ok)
 	if asks {
 		m.askMasters()
 	}
-	if asks || !m.large() || m.now >= l.until { // a look at all nodes takes long
+	if asks || !m.large() || m.now >= l.until { // a scan of all nodes takes long
 		l.until = m.leaseEnd()
 	}
 	if m.loss.unconfirmed && m.health.firstAt != 0 && (m.now < l.until || m.now-m.health.firstAt > undoTimeouts*m.settings.Timeout) {
@@ -165,7 +165,7 @@ func (m *Machine) askMasters() {
 	}
 	m.lease.renewAt = m.now + shortest/parts/renewalChecks
 	if shortest < m.settings.Timeout {
-		m.wakeAt = min(m.wakeAt, max(m.lease.renewAt, m.now+tickMs)) // the usual time between two looks is too long
+		m.wakeAt = min(m.wakeAt, max(m.lease.renewAt, m.now+tickMs)) // the usual time between two checks is too long
 	}
 	if missing <= 0 {
 		return

@@ -19,7 +19,7 @@ const (
 // connectAll makes the connections that are missing, and forgets nodes whose handshake has failed.
 func (m *Machine) connectAll() {
 	if !m.gaps && m.detection.suspects == 0 {
-		return // a look at all nodes of a large cluster takes long
+		return // a scan of all nodes of a large cluster takes long
 	}
 	m.detection.suspects, m.gaps = 0, false
 	limit := max(m.settings.Timeout, handshakeMin)
@@ -200,7 +200,7 @@ func (m *Machine) header(t bus.Type, nodes int) []byte {
 	return bus.AppendHeader(m.buffer(bus.HeaderLen+nodes*bus.GossipLen+512), &h)
 }
 
-// buffer returns an empty buffer with room for size bytes.
+// buffer returns an empty buffer with capacity for size bytes.
 func (m *Machine) buffer(size int) []byte {
 	var b []byte
 	if last := len(m.spare) - 1; last >= 0 {

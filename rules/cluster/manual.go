@@ -89,7 +89,7 @@ func (m *Machine) hasPausedStream() bool {
 	case lineage.Equal:
 		return true
 	case lineage.Ahead, lineage.Unknown:
-		return s.Linked // the master has accepted this replica's history, or replaced it
+		return s.Linked // the master has accepted this replica's replication ID, or replaced it
 	}
 	return false
 }

@@ -12,14 +12,14 @@ import (
 // then suspected too. So from crowdedFrom nodes on:
 //
 //	redials   pause for longer the more nodes there are, until the other node is heard
-//	PFAIL     is reported at once only by masters, and only to the failed node's judges
-//	FAIL      is broadcast by the first judge; other nodes wait for their turn, and stay silent if they have received it by then
+//	PFAIL     is reported at once only by masters, and only to the failed node's announcers
+//	FAIL      is broadcast by the first announcer; other nodes wait for their turn, and stay silent if they have received it by then
 //
 // None of this changes what a FAIL or a vote requires.
 const (
 	crowdedFrom     = 20
 	announcers      = 8   // masters that are told at once that a node may be down. One of them has to live
-	announcerTurnMs = 200 // time between the turns of two judges
+	announcerTurnMs = 200 // time between the turns of two announcers
 
 	redialMsPerNode = 10 // pause between two connection attempts, for each node of the cluster
 	redialsMin      = 5  // attempts per node timeout
@@ -65,7 +65,7 @@ func (m *Machine) announcersOf(about *Node) (list []*Node) {
 	return list
 }
 
-// notifyAnnouncers sends each judge of some nodes one packet, whose gossip has all nodes that may be down.
+// notifyAnnouncers sends each announcer of some nodes one packet, whose gossip has all nodes that may be down.
 func (m *Machine) notifyAnnouncers(doubted []*Node) {
 	if !m.self.votes() {
 		if slices.Contains(doubted, m.self.master) {

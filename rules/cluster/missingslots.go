@@ -69,7 +69,7 @@ func (m *Machine) noteMasterEnd() {
 	l.sameRun = !reported.Known() && justUnlinked && m.packetVia.since+lackOlderMs <= m.now-silent
 }
 
-// noteCaughtUp looks whether this replica has caught up with its master.
+// noteCaughtUp checks whether this replica has caught up with its master.
 func (m *Machine) noteCaughtUp() {
 	l := &m.data.lacks
 	if l.slots == noSlots || (m.self.master != nil && !m.hasLackedKeys()) {

@@ -48,7 +48,7 @@ func (m *Machine) noteTenure() {
 }
 
 // ObeyOrder begins the failover that the stream has just ordered for the replica with an ID, if that is this node and the order is
-// not outdated. Sight.Offset is where the order begins.
+// not outdated. ServerView.Offset is where the order begins.
 func (m *Machine) ObeyOrder(id string) error {
 	if m.self.ID.String() != id {
 		return nil

@@ -29,7 +29,7 @@ const (
 // outageState is what a node knows from its start until it has the current data of its shard. Afterwards it is the zero value.
 type outageState struct {
 	restarted bool
-	loaded    bool // the server has loaded its files, so Sight.Crashed is valid
+	loaded    bool // the server has loaded its files, so ServerView.Crashed is valid
 	crashed   bool // it is in nodes.conf, because an orderly restart during the outage does not make the files complete
 	waitOver  bool
 	warned    bool // the log has told of the wait

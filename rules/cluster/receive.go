@@ -374,7 +374,7 @@ func (m *Machine) learnSuccessor(old *Node, slots *slot.Set) {
 	}
 }
 
-// compareSlots looks whether the sender claims other slots than this node believes.
+// compareSlots checks whether the sender claims other slots than this node believes.
 func (m *Machine) compareSlots(n *Node) {
 	p, leader := &m.packet, n
 	if n.is(bus.Replica) {

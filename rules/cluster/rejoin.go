@@ -26,7 +26,7 @@ func (m *Machine) restoresMajority(sender *Node) bool {
 	return sender.votes() && m.isLate(sender) && m.mastersHeard()+1 == m.majority()
 }
 
-// mastersHeard counts the masters with slots that are not overdue. This node may be one of them.
+// mastersHeard counts the masters with slots whose answers are not late. This node may be one of them.
 func (m *Machine) mastersHeard() (heard int) {
 	for _, n := range m.list {
 		if n.votes() && !m.isLate(n) {

@@ -10,7 +10,7 @@ import (
 )
 
 // In a large cluster nearly all traffic would be gossip: 104 bytes to say that one node was heard lately. Two nodes
-// of kvorum that know the same nodes need a single byte for it: the age of the news, at the place that the node
+// of kvorum that know the same nodes need a single byte for it: the time since it was heard, at the place that the node
 // has in the order of all IDs. So a packet tells of all nodes, and hardly any node has to be pinged because
 // nobody has said anything about it.
 //
@@ -36,8 +36,8 @@ func (m *Machine) large() bool { return len(m.list) >= largeFrom }
 type roster struct {
 	nodes  []*Node   // nodes whose ID is known; nil: the nodes have changed since
 	sum    uint64    // hash of their IDs
-	heard  bus.Heard // news about the nodes that others are told; see the method news
-	nextAt int64     // time from which the next packet to another master has the news
+	heard  bus.Heard // ages of the nodes that others are told; see heardAges
+	nextAt int64     // time from which the next packet to another master has the ages
 }
 
 // fill finds the order of the nodes, unless it is known.
@@ -76,7 +76,7 @@ func (m *Machine) knowsSame(n *Node) bool {
 }
 
 // sendsAges decides whether the packet that is being made for a node says when each node was heard last. Masters ping each other
-// for their leases far more often than such news is needed.
+// for their leases far more often than these ages are needed.
 func (m *Machine) sendsAges(to *Node) bool {
 	if !m.self.votes() || !to.votes() {
 		return true
@@ -122,7 +122,7 @@ func (m *Machine) readAges(sender *Node) {
 	for i, known := range own.Ages {
 		age := h.Ages[i]
 		if age == bus.Unheard || known != bus.Unheard && int(age) >= int(known)+later {
-			continue // no news: most nodes need no look
+			continue // nothing newer: most nodes need no check
 		}
 		n := nodes[i]
 		if n == m.self {

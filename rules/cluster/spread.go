@@ -170,7 +170,7 @@ func (m *Machine) bestPlacedReplica() *Node {
 	return m.Find([]byte(layout.Successor(level, m.self.idText())))
 }
 
-// verdicts caches the rows of CLUSTER INFO about a layout. Comparing two layouts is much cheaper than judging one.
+// verdicts caches the rows of CLUSTER INFO about a layout. Comparing two layouts is much cheaper than evaluating one.
 type verdicts struct {
 	layout  placement.Cluster
 	rows    []byte

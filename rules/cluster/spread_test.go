@@ -119,7 +119,7 @@ func TestStoppingMasterChoosesByPlacement(t *testing.T) {
 	}
 }
 
-// The master is on host A. The replica with room lags, so it is never the best placed one.
+// The master is on host A. The replica with enough memory lags, so it is never the best placed one.
 func TestStoppingMasterPrefersCapacity(t *testing.T) {
 	for _, c := range []struct {
 		small, large string

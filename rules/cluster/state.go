@@ -121,7 +121,7 @@ type ServerView struct {
 	Stopped bool
 	// Diverged says that a replica could not apply a write of its master, and waits for a full resync. Its Offset is 0.
 	Diverged bool
-	// Dropped says that a replica has deleted its data to make room for those of its master, which have not come yet.
+	// Dropped says that a replica has deleted its data to free memory for those of its master, which have not come yet.
 	Dropped bool
 	// Recovering says that a restarted master may still fetch writes from its replicas, so its data are not final.
 	Recovering bool
@@ -268,7 +268,7 @@ func (l *busLink) inbound() bool { return l.id&Inbound != 0 }
 type todo uint8
 
 const (
-	doState    todo = 1 << iota // look whether the cluster works
+	doState    todo = 1 << iota // check whether the cluster works
 	doElection                  // go on with an election or a manual failover
 	doAlarm                     // tell the masters who may be down
 )
@@ -278,7 +278,7 @@ type health struct {
 	ok         bool
 	size       int   // masters with slots
 	heard      int   // masters with slots that this node has heard since its start, with itself
-	firstAt    int64 // time of the first look
+	firstAt    int64 // time of the first check
 	minorityAt int64 // last time at which this node saw only a minority of the masters
 	founder    bool  // the node starts together with a new cluster, so nobody can have replaced it
 	mixed      bool  // some of the other masters with slots do not tell their node timeout, as those of Redis

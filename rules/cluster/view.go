@@ -23,7 +23,7 @@ type View struct {
 	Shard   bus.ID // shard of the node that made the View
 	Self    *Place // the node that made the View
 	Master  *Place // master of Self; nil if Self is a master or does not know its master
-	// Own has the slots whose requests this node serves without another look: it is their master,
+	// Own has the slots whose requests this node serves without another check: it is their master,
 	// none of their keys are moving, and the cluster works.
 	Own       slot.Set
 	Migrating map[int]*Place // own slots whose keys are moving to another node
@@ -234,7 +234,7 @@ func (m *Machine) offsetOf(n *Node) int64 {
 	return n.Offset
 }
 
-// Successors returns the replicas that could take the place of this master: first the best placed one with room, then those that have more
+// Successors returns the replicas that could take the place of this master: first the best placed one that fits, then those that have more
 // data, then those that do not answer just now, and last those that may only do so when they are told to. The
 // offset of a replica that has been synchronized a moment ago may still be 0 here.
 func (m *Machine) Successors() []*Node {

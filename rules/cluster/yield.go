@@ -21,7 +21,7 @@ import (
 
 // yielding is what a node remembers about that.
 type yielding struct {
-	reason     serving.Reason // of this master, at the last look
+	reason     serving.Reason // of this master, at the last check
 	offset     int64          // end of its stream when that reason began
 	successor  bus.ID         // the replica that it asks to take over
 	obstacle   string         // why it stays, as last logged

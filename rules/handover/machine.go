@@ -82,7 +82,7 @@ const (
 )
 
 const (
-	pollMs     = 10   // time between two looks at the server
+	pollMs     = 10   // time between two polls of the server
 	takeoverMs = 5000 // longest wait for one replica of a cluster. A replica gives up after five seconds, too
 	aloneMs    = 2000 // longest wait for a Sentinel that has agreed, while no replica is connected. Replicas reconnect every second
 	learnMs    = 5000 // longest wait for Sentinels to tell that they know the new master. Each one tells every two seconds
@@ -211,7 +211,7 @@ func (m *Machine) seek() {
 	}
 }
 
-// askSentinel looks what the next Sentinel is. One of kvorum's leads the handover if there is one.
+// askSentinel finds out what the next Sentinel is. One of kvorum's leads the handover if there is one.
 func (m *Machine) askSentinel() {
 	switch {
 	case !m.stopped && len(m.sentinels) > 0 && (m.best == nil || !m.best.ours):

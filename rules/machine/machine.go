@@ -1,7 +1,7 @@
 // Package machine is the contract between what decides and what carries out. Replication, Sentinel, Cluster, the
 // moving of slots and handovers each have a machine, which decides; package nodes/driver has the same core for all of them.
 //
-//	event, time, sight of the data ─► Machine ─► outputs, in order ─► driver.Core ─► sockets, files, data
+//	event, time, view of the data ─► Machine ─► outputs, in order ─► driver.Core ─► sockets, files, data
 //	        ▲                                                                              │
 //	        └─────────────────────────────── results, as events ───────────────────────────┘
 //
@@ -56,5 +56,5 @@ type Machine[S, E, A any] interface {
 // Ending is an event that says that a link has ended: what still waits for the link is forgotten.
 type Ending interface{ EndedLink() LinkID }
 
-// Nothing is the sight of a machine that looks at no data.
+// Nothing is the view of a machine that looks at no data.
 type Nothing struct{}

@@ -41,7 +41,7 @@ type Node struct {
 	Down       bool
 	Ineligible bool // as a replica it would not be promoted: it lacks the data, or has the flag nofailover
 	Avoided    bool // maintenance is ahead, so no planned failover promotes it
-	TooSmall   bool // a replica without room for the data: it replaces only a master that must go, and only as the last choice
+	TooSmall   bool // a replica without enough memory for the data: it replaces only a master that must go, and only as the last choice
 
 	Member bool  // of its shard's synchronous group
 	Group  Group // of a master; zero if it has none, or if it is not known

@@ -61,7 +61,7 @@ func (c Cluster) Remedy(level Level, address string) (Remedy, string) {
 	}
 }
 
-// enlarged returns the cluster with room on all its nodes.
+// enlarged returns the cluster with enough memory on all its nodes.
 func (c Cluster) enlarged() Cluster {
 	c = slices.Clone(c)
 	for i := range c {

@@ -56,7 +56,7 @@ type (
 	Control struct{ Command []string }
 	// AcksChanged says that a replica has acknowledged more of the stream, or is gone.
 	AcksChanged struct{}
-	// AskReplica asks a replica, on a connection of its own, how much of the stream it has. Told follows.
+	// AskReplica asks a replica, on a connection of its own, how much of the stream it has. ReplicaAnswered follows.
 	AskReplica struct {
 		Name string
 		Host string
@@ -68,7 +68,7 @@ type (
 	ResizeStream struct{}
 	// ForgetStream ends what KeepStream began.
 	ForgetStream struct{}
-	// MarkReplID names the history that the stream belongs to from its present end on, "" if the data are not the
+	// MarkReplID sets the replication ID of the stream from its present end on, "" if the data are not the
 	// state of a known history. It comes before everything else that follows from the change.
 	MarkReplID struct{ ID string }
 )

@@ -8,7 +8,7 @@ import (
 
 // Sometimes the stream cannot be kept until a replica has caught up. The replica then needs all
 // data again, and the same may well happen again: the replica may always be slower than the stream,
-// or there is not enough room for the stream or for the snapshot. So the replica gets all data
+// or there is not enough space for the stream or for the snapshot. So the replica gets all data
 // again at once, and after that only with a rest before each attempt, twice as long each time,
 // until it has caught up. During a rest it is connected, waits, and serves its old data.
 //

@@ -65,7 +65,7 @@ func (m *Machine) KeepUp(end int64) bool {
 	return true
 }
 
-// busy reports whether replicas need a look ten times a second.
+// busy reports whether replicas need a check ten times a second.
 func (side *masterSide) busy() bool {
 	end := side.m.view.End
 	return side.snap != nil || len(side.peers) > 0 && (side.streamMoves || end != side.tickedEnd) || !side.m.KeepUp(end)

@@ -11,7 +11,7 @@ import "kvorum/base/clock"
 //	                                 └────────────┘ the payload cannot be loaded: the old data stay, the wait doubles
 //
 // If nothing of the failed request was applied, the data remain the state of their history at the end of the stream. Then files
-// keep naming this history, and a group may still take the data for their acknowledged writes.
+// keep naming its replication ID, and a group may still take the data for their acknowledged writes.
 
 const (
 	// A full resync that may be in vain waits for backoffMinMs, and each further one twice as long, up to backoffMaxMs. So a master

@@ -5,7 +5,7 @@ type View struct {
 	// Start and End are the limits of the recorded stream: it has the bytes Start+1 to End.
 	Start, End int64
 	// Synced is the offset up to which the stream is on this server's disk, or -1 if there is no
-	// append-only log.
+	// AOF.
 	Synced int64
 	// Watch asks for a Tick ten times a second, because a stream is kept for a replica that is away.
 	Watch bool
@@ -30,7 +30,7 @@ type PeerInfo struct {
 	Port       int    // port that the replica announced, 0 if it announced none
 	EOF        bool   // the replica accepts a payload whose length is not known in advance
 	PSYNC2     bool   // the replica understands a new replication ID in +CONTINUE
-	Bound      bool   // the replica belongs to a group, so it accepts only the history that the group has agreed on
+	Bound      bool   // the replica belongs to a group, so it accepts only the replication ID that the group has agreed on
 	RDBOnly    bool   // the replica wants a snapshot without the stream behind it
 	Observer   bool   // the follower counts for nothing (observer.go)
 	Fresh      bool   // the replica must not get a snapshot that was ordered before it came
@@ -51,8 +51,8 @@ type (
 	Psync struct {
 		Peer     PeerID
 		Info     PeerInfo
-		ID       string // replication ID of the replica's history, "?" if it has none
-		Offset   int64  // next byte that the replica needs, -1 if it has no history
+		ID       string // replication ID of the replica, "?" if it has none
+		Offset   int64  // next byte that the replica needs, -1 if it has no replication ID
 		Failover bool   // the server that asks was the master, and this server shall take over from it
 		Old      bool   // the request was SYNC, not PSYNC
 	}
@@ -101,8 +101,8 @@ type (
 		Closed      bool   // the replica accepts no connection from this server
 		Self        bool   // this server itself has answered
 		OtherMaster string // the address of another running master to which the replica is linked; else ""
-		ID          string // ID of the history that the replica has
-		End         int64  // offset up to which the replica has this history
+		ID          string // replication ID that the replica has
+		End         int64  // offset up to which the replica has the stream of this ID
 		Linked      bool   // the replica takes the link to its master for up
 		Loading     bool   // the replica is loading its files
 		Writable    bool   // it has replica-read-only no
@@ -137,7 +137,7 @@ type (
 	// LinkEnded: EndLink has been carried out, so the stream of this server ends where the View says. Payload
 	// describes the last payload. If Payload.OK is set it is completely loaded and not in use yet.
 	LinkEnded struct{ Payload Loaded }
-	// DataDropped: the present data were dropped to make room for the payload that is being loaded.
+	// DataDropped: the present data were dropped to free memory for the payload that is being loaded.
 	DataDropped struct{}
 	// Loaded: the payload was loaded, or loading it failed.
 	Loaded struct {
@@ -145,7 +145,7 @@ type (
 		Reason string // why loading failed
 		Keys   int64  // loaded keys
 		Kept   int64  // keys in the present data, which are still in use
-		// Dropped: the present data were deleted to make room. The event DataDropped also says so, perhaps later.
+		// Dropped: the present data were deleted to free memory. The event DataDropped also says so, perhaps later.
 		Dropped bool
 		// Later: the payload is a later state of the present data, since the master has had all of this server's stream.
 		Later bool
@@ -164,7 +164,7 @@ type (
 		Host string
 		Port int
 		By   string // describes the client; "" for the cluster
-		// KeepOverEmpty: a program has chosen the master, perhaps without a look at its data, so an empty
+		// KeepOverEmpty: a program has chosen the master, perhaps without checking its data, so an empty
 		// master does not replace the data of this server. A person gets the data of the chosen master.
 		KeepOverEmpty bool
 	}
@@ -195,8 +195,8 @@ type (
 
 // Events from the group of a server with min-sync-replicas.
 type (
-	// Bind makes the server a replica that takes only one history, and none if History is "". It takes no snapshot from before
-	// the offset Least. With Any it takes every history, as a server without a group does.
+	// Bind makes the server a replica that takes only one replication ID, and none if ReplID is "". It takes no snapshot from before
+	// the offset Least. With Any it takes every ID, as a server without a group does.
 	Bind struct {
 		Host   string
 		Port   int
@@ -205,12 +205,12 @@ type (
 		Any    bool
 	}
 	// Promote makes the server a master that records its stream. Alone says that it belongs to no group any more.
-	// A replica that rises gets the replication ID History, unless that is "".
+	// A replica that rises gets the replication ID ReplID, unless that is "".
 	Promote struct {
 		ReplID string
 		Alone  bool
 	}
-	// NameData gives the data of a replica without a link a new history.
+	// NameData gives the data of a replica without a link a new replication ID.
 	NameData struct{}
 )
 

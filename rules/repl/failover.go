@@ -240,7 +240,7 @@ func (m *Machine) revert() {
 	was := m.failover.state
 	m.failover = failover{}
 	if was == FailoverInProgress && m.IsReplica() {
-		// COMPAT: failover-refused: replicas stay connected, because the stream has the same history.
+		// COMPAT: failover-refused: replicas stay connected, because the stream has the same replication ID.
 		m.hangup()
 		m.link = masterLink{}
 		m.do(RoleChanged{Replica: false})

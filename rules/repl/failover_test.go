@@ -18,7 +18,7 @@ func (b *bench) online() {
 	b.step(repl.Ack{Peer: 1, Synced: -1}, "AcksChanged{}", "Stream{Peer:1 From:0}")
 }
 
-// handOver runs a failover up to the request to take over, and returns the ID of the history.
+// handOver runs a failover up to the request to take over, and returns the replication ID.
 func (b *bench) handOver() string {
 	b.t.Helper()
 	b.online()

@@ -14,7 +14,7 @@ const electMs = 5000
 // binding is what the group allows.
 type binding struct {
 	on      bool   // the server belongs to a group
-	replID  string // the only history that the server may take; "": none
+	replID  string // the only replication ID that the server may take; "": none
 	least   int64  // the server takes no snapshot from before this offset
 	retried bool   // see repeatHandshake
 }

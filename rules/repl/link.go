@@ -101,7 +101,7 @@ type masterLink struct {
 	stopped       bool   // the master has data that this replica cannot have, because of its settings
 	valkey        bool   // the master has accepted REPLCONF version, as only Valkey does
 	withoutPsync  bool   // the master does not know PSYNC, and so no acknowledgements
-	id            string // replication ID of the history of the payload
+	id            string // replication ID of the payload
 	offset        int64  // offset of the payload
 	eof           bool   // the payload ends with a mark
 
@@ -504,7 +504,7 @@ func (m *Machine) adopted() {
 	m.beginAs(l.id)
 	m.inheritAncestors(l.payloadPosition(), l.id)
 	if l.id == "" {
-		m.id = m.newID() // a master without PSYNC has no history that others could continue
+		m.id = m.newID() // a master without PSYNC has no replication ID that others could continue
 	}
 	m.kept, m.dropped, m.diverged = true, false, FailedWrite{}
 	m.do(KeepStream{})

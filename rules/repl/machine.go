@@ -13,7 +13,7 @@ import (
 // The contract that Core of package nodes/driver needs.
 var _ machine.Machine[View, Event, Action] = (*Machine)(nil)
 
-// IDLen is the length of the ID of a history.
+// IDLen is the length of a replication ID.
 const IDLen = 40
 
 // NoID is the second ID of a server that has only one history.
@@ -79,7 +79,7 @@ type Machine struct {
 	pausing  bool   // the cluster has this master pause writes for a replica
 	kept     bool   // the stream is recorded for replicas
 	marked   string // ID of the last MarkReplID
-	dropped  bool   // the data of this replica were deleted to make room for those of its master, which have not come yet
+	dropped  bool   // the data of this replica were deleted to free memory for those of its master, which have not come yet
 
 	ancestors []lineage.Span   // IDs before id2, the oldest first (ancestors.go)
 	identity  lineage.Identity // identity.go
@@ -99,7 +99,7 @@ type Machine struct {
 	site     Site
 }
 
-// New returns the machine of a master with a new history. newID returns a random ID of IDLen
+// New returns the machine of a master with a new replication ID. newID returns a random ID of IDLen
 // hexadecimal digits.
 func New(cfg Config, newID func() string) *Machine {
 	m := &Machine{cfg: cfg, newID: newID, id2: NoID, id2To: -1}
@@ -119,7 +119,7 @@ func (m *Machine) Follow(host string, port int) {
 	m.do(RoleChanged{Replica: true})
 }
 
-// Restore sets the history that the data had when they were saved. It is called before the first
+// Restore sets the replication ID that the data had when they were saved. It is called before the first
 // event and after Follow. The stream ends at offset or behind it. A replica can continue this
 // history. A master begins a new one, which replicas of the old one can continue. recorded is the last position that the server
 // has recorded, if any.
@@ -248,7 +248,7 @@ func (m *Machine) expectEnd(e Event) {
 	}
 }
 
-// Tick does what has become due. It is called at the time that Due returns.
+// Tick does what has become due. It is called at the time that Deadline returns.
 func (m *Machine) Tick(nowMs int64, view View) {
 	m.see(nowMs, view)
 	m.ticked = nowMs
@@ -273,7 +273,7 @@ func (m *Machine) Take() []Output {
 	return outs
 }
 
-// Version returns 0: the name of the history outlives the process together with the data, because MarkReplID and
+// Version returns 0: the replication ID outlives the process together with the data, because MarkReplID and
 // Adopt write it where it belongs in them.
 func (m *Machine) Version() uint64 { return 0 }
 
@@ -420,7 +420,7 @@ func (m *Machine) becomeMaster() {
 	if m.hasDiverged() {
 		m.warn("This server becomes a master although it has diverged from its old master: %s. It lacks the writes from there on.", m.diverged.Reason)
 	}
-	partial := m.diverged.Partial && !m.link.cached // NameData may have given such data a history of their own
+	partial := m.diverged.Partial && !m.link.cached // NameData may have given such data a replication ID of their own
 	m.uncache()
 	m.link, m.diverged = masterLink{}, FailedWrite{}
 	switch {

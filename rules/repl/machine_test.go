@@ -35,7 +35,7 @@ func newBench(t *testing.T, cfg repl.Config) *bench {
 	return b
 }
 
-// actions returns the machine's actions, one per line. Log lines go to b.log instead, and the name of the history
+// actions returns the machine's actions, one per line. Log lines go to b.log instead, and the replication ID
 // to b.id.
 func (b *bench) actions() string {
 	var list []string
@@ -150,7 +150,7 @@ func TestReplicaComesBack(t *testing.T) {
 	if id, id2, to := b.m.ReplIDs(); id != otherID || id2 != masterID || to != 151 {
 		t.Error(id, id2, to)
 	}
-	// After its promotion the server has a new history, and the old ID is valid up to this offset.
+	// After its promotion the server has a new replication ID, and the old ID is valid up to this offset.
 	b.leaves(repl.NoOne{By: "x"}, "RoleChanged{Replica:false}")
 	if _, id2, to := b.m.ReplIDs(); id2 != otherID || to != 151 {
 		t.Error(id2, to)
@@ -215,7 +215,7 @@ func TestLoadedDataAreKeptWhenTheMasterIsLeft(t *testing.T) {
 	for _, c := range []struct {
 		event   repl.Event
 		payload repl.Loaded
-		id      string // history of the data afterwards
+		id      string // replication ID of the data afterwards
 		want    string
 	}{
 		{repl.NoOne{By: "x"}, repl.Loaded{OK: true, Keys: 5, Kept: 5}, otherID, "KeepStream{} RoleChanged{Replica:false}"},
@@ -250,7 +250,7 @@ func TestLoadedDataAreKeptWhenTheMasterIsLeft(t *testing.T) {
 	}
 }
 
-// A replica that has deleted its data to make room for those of its master, and becomes the master before these have
+// A replica that has deleted its data to free memory for those of its master, and becomes the master before these have
 // come, has nothing to do with the old history: other servers would go on with data that it does not have.
 func TestServerWithoutDataBeginsANewHistory(t *testing.T) {
 	for _, notified := range []bool{false, true} { // whether DataDropped comes before the promotion
@@ -383,7 +383,7 @@ func TestEmptyMasterIsRefused(t *testing.T) {
 	}
 }
 
-// A replica that has deleted its data to make room for those of its master says so until these have come.
+// A replica that has deleted its data to free memory for those of its master says so until these have come.
 func TestDroppedDataAreMissed(t *testing.T) {
 	b := newBench(t, config())
 	b.connected(5)

@@ -78,17 +78,17 @@ type recovery struct {
 	end       int64            // the server has that stream up to here; -1: nothing of it
 	begun     int64            // monotonic time of the first Tick, 0 before
 	from      string           // name of the replica that is followed, or awaited, because it has most; "" before
-	target    int64            // the replica that is followed has the history up to here, or unknownEnd
+	target    int64            // the replica that is followed has the stream up to here, or unknownEnd
 	moved     int64            // monotonic time at which this replica last gave something, or was asked for it
 	asked     int64            // monotonic time at which it was asked
 	gained    bool             // a replica has given something
 	deadline  int64            // monotonic time until which writes wait for the replica from to connect
 }
 
-// source is a replica that may have more of the history than the files.
+// source is a replica that may have more of the stream than the files.
 type source struct {
 	name     string
-	end      int64 // the replica has the history up to here; -1: nothing is known of it; unknownEnd: it does not tell
+	end      int64 // the replica has the stream up to here; -1: nothing is known of it; unknownEnd: it does not tell
 	final    bool  // end does not change any more
 	linked   bool  // the replica takes its link for up, so it gives the stream to others
 	writable bool  // its clients may have changed its data
@@ -247,7 +247,7 @@ func (m *Machine) tickRecovery() {
 	}
 }
 
-// inquire asks the replicas how much of the history they have.
+// inquire asks the replicas how much of the stream they have.
 func (m *Machine) inquire() {
 	for i := range m.recovery.sources {
 		if s := &m.recovery.sources[i]; !s.asked || !s.final {
@@ -349,7 +349,7 @@ func (m *Machine) hold(e Psync) {
 	}
 }
 
-// seek follows the replica that has most of the history beyond what this server has. If none has more, or if a client has
+// seek follows the replica that has most of the stream beyond what this server has. If none has more, or if a client has
 // written since the start, the recovery ends.
 func (m *Machine) seek() {
 	awaitsStandbys := m.addStandbySources()
@@ -542,7 +542,7 @@ func (m *Machine) hasHadItsChance(s *source) bool {
 	return refused || hopeless
 }
 
-// fetchElsewhere goes on after the loaded data have made room for a full resync that has failed. That happens only if the disk cannot
+// fetchElsewhere goes on after the loaded data were dropped for a full resync that has failed. That happens only if the disk cannot
 // stage it. An empty master would overwrite its files, so the replicas are tried in turn, without a limit.
 func (m *Machine) fetchElsewhere() {
 	r := &m.recovery
@@ -562,7 +562,7 @@ func (m *Machine) fetchElsewhere() {
 	m.fetch(cmp.Or(r.best(), next))
 }
 
-// endFetch makes the server a master again, and looks whether another replica has more.
+// endFetch makes the server a master again, and checks whether another replica has more.
 func (m *Machine) endFetch() {
 	r := &m.recovery
 	if m.link.synced {
@@ -570,7 +570,7 @@ func (m *Machine) endFetch() {
 		r.end = m.view.End
 	}
 	m.hangup()
-	m.resumeID() // the replica may have refused before the master named the old history
+	m.resumeID() // the replica may have refused before the master named the old replication ID
 	m.becomeMaster()
 	r.state, r.changes = recoverySeeking, m.view.Changes
 	m.seek()

@@ -39,7 +39,7 @@ func (b *bench) gives(end int64) {
 }
 
 // The master takes the missing part of the stream from the replica that has most of it, which it lets believe that its
-// link is up. Its log names the old history until then, because the machine may fail again.
+// link is up. Its AOF names the old replication ID until then, because the machine may fail again.
 func TestMissingPartComesFromReplica(t *testing.T) {
 	b := failed(t)
 	b.step(replicaAnswer(third, 700, false))
@@ -99,7 +99,7 @@ func TestMasterAtItsReplicasFormerAddressWaitsForThatReplica(t *testing.T) {
 	}
 }
 
-// If the replica's backlog does not reach back to the end of the log, the master takes all data.
+// If the replica's backlog does not reach back to the end of the AOF, the master takes all data.
 func TestAllDataInPlaceOfMissingPart(t *testing.T) {
 	b := failed(t)
 	b.psync(2, masterID, 501)
@@ -114,7 +114,7 @@ func TestAllDataInPlaceOfMissingPart(t *testing.T) {
 	b.over(700)
 }
 
-// The master never takes data of another history than that of its log, nor older ones.
+// The master never takes data of another history than that of its AOF, nor older ones.
 func TestWrongDataInPlaceOfMissingPart(t *testing.T) {
 	for _, answer := range []string{"+FULLRESYNC " + otherID + " 700", "+CONTINUE " + otherID, "+CONTINUE", "-ERR unknown command", "+FULLRESYNC " + masterID + " 500"} {
 		b := failed(t)

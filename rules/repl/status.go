@@ -10,7 +10,7 @@ import (
 // What INFO, ROLE and WAIT need to know. None of these methods changes the machine, except
 // ResetSyncs.
 
-// ReplIDs returns the IDs of the data's history: the present one and the one before (NoID if there
+// ReplIDs returns the replication IDs of the data: the present one and the one before (NoID if there
 // is none), with the highest byte that a replica may ask for with it (-1 if there is none).
 func (m *Machine) ReplIDs() (id, id2 string, id2To int64) { return m.id, m.id2, m.id2To }
 
@@ -46,7 +46,7 @@ func (m *Machine) Syncs() (full, partial, refused int64) {
 	return m.master.fullSyncs, m.master.partialSyncs, m.master.partialErrs
 }
 
-// ResetSyncs sets the figures of Syncs and Trouble to zero.
+// ResetSyncs sets the counters of Syncs and Trouble to zero.
 func (m *Machine) ResetSyncs() {
 	m.master.fullSyncs, m.master.partialSyncs, m.master.partialErrs = 0, 0, 0
 	m.master.trouble = Trouble{}
@@ -69,7 +69,7 @@ type MasterLink struct {
 	Stopped   bool   // the master has data that this replica cannot have, because of its settings
 	Diverged  string // which write of a master the data lack until a full resync; "" if they lack none
 	BacksOff  bool   // the server waits before it asks for a full resync that may be in vain
-	Dropped   bool   // the data were deleted to make room for those of the master, which have not come yet
+	Dropped   bool   // the data were deleted to free memory for those of the master, which have not come yet
 	Watched   bool   // Sentinels monitor the master, whose identity is known
 	upSince   int64  // monotonic time when the link became connected
 	downMs    int64  // total time without link before DownSince

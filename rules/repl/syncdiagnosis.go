@@ -8,7 +8,7 @@ import "fmt"
 // Reasons why a server that wanted the rest of a stream needs all data instead.
 const (
 	WhyNew      = "no_history"    // the server has no known history to continue
-	WhyReplID   = "other_history" // the master's data have another history
+	WhyReplID   = "other_history" // the master's data have another replication ID
 	WhyAhead    = "ahead"         // the server has more of the stream than the master has, or had at its promotion
 	WhyBacklog  = "backlog"       // the master no longer has the part of the stream that the server needs
 	WhyDiverged = "diverged"      // the server could not apply a write of its master

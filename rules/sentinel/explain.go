@@ -278,7 +278,7 @@ func (e *explanation) replicas() {
 	}
 }
 
-// refusals tells which rights the Sentinel lacks on the data servers.
+// refusals tells which permissions the Sentinel lacks on the data servers.
 func (e *explanation) refusals() {
 	for _, n := range e.w.nodes() {
 		login := n.loginRefusal()

@@ -15,7 +15,7 @@ const (
 	silenceMs   = 2500 // a master that answers nothing for so long hangs; until then it may be in a slow command
 	forcedMs    = 500  // longest wait for votes of a failover that needs none: they keep others from using its epoch
 	epochJump   = 1000 // most epochs that a failover without votes leaves out
-	reviseMs    = 1000 // ms between two looks at what prevents a failover
+	reviseMs    = 1000 // ms between two checks of what prevents a failover
 )
 
 // abortNoHandover is the event of a coordinated failover in which the master has not swapped roles.

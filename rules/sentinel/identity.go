@@ -114,7 +114,7 @@ func (n *Node) isRelated(s *nodeinfo.Status) bool {
 	})
 }
 
-// awaitsWitnesses reports whether a Sentinel that has just started must hear other servers before it judges this one.
+// awaitsWitnesses reports whether a Sentinel that has just started must hear other servers before it decides about this one.
 func (n *Node) awaitsWitnesses(s *nodeinfo.Status) bool {
 	w := n.watch
 	identifiable := s.Identity.Established || s.Group.Size > 1 || s.Clustered

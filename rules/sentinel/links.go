@@ -450,8 +450,8 @@ func (l *instanceLink) notSubscribed(reason string) {
 	m.wake(&l.node.timer)
 }
 
-// refusal keeps an error that says that a password or a right is missing. The log gets one line. Of other Sentinels only
-// the rights matter that an election needs.
+// refusal keeps an error that says that a password or a permission is missing. The log gets one line. Of other Sentinels only
+// the permissions matter that an election needs.
 func (l *instanceLink) refusal(word, text string) {
 	m, refused := l.machine, &l.refused
 	if l.node != nil {
@@ -475,7 +475,7 @@ func (l *instanceLink) refusal(word, text string) {
 	m.logLine(logx.LevelWarning, who+" refuses "+word+": "+text)
 }
 
-// run keeps the connections of a data server, asks it what is due, and judges its silence.
+// run keeps the connections of a data server, asks it what is due, and checks its silence.
 func (n *Node) run(p *plan) {
 	w, h := n.watch, &n.health
 	m := w.machine

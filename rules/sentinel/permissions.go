@@ -70,7 +70,7 @@ func (p *Peer) problem() string {
 }
 
 // lacksPermissions reports whether another Sentinel refuses what an election needs. If only the login fails, the other Sentinel
-// serves its default user, who may have all rights.
+// serves its default user, who may have all permissions.
 func (l *instanceLink) lacksPermissions() bool {
 	return l.refused["PING"] != "" || l.refused[rightToAsk] != ""
 }

@@ -113,7 +113,7 @@ func TestCheckQuorumNamesMissingPermissionsOfSentinels(t *testing.T) {
 }
 
 // A Sentinel does not know the user with whom others log in, and serves them all the same, as its default user has all
-// rights. It votes, so it counts.
+// permissions. It votes, so it counts.
 func TestSentinelThatRefusesOnlyTheLoginCounts(t *testing.T) {
 	peer := &puppetServer{runID: firstPeer, noLogin: true}
 	s := watchServers(t, map[string]*puppetServer{"10.0.0.1": {runID: "a", replicas: []string{}}, "10.0.0.8": peer},

@@ -212,7 +212,7 @@ func (n *Node) correct(p *plan) {
 	}
 	event, since, wait := "+convert-to-slave", n.saysSince, 4*m.timing.PublishPeriod
 	switch {
-	case !n.admitted: // it was judged before the master had answered
+	case !n.admitted: // it was checked before the master had answered
 		return
 	case n.members > 1 && n.isOfOtherGroup(): // it would leave that group without a master
 		return

@@ -20,7 +20,7 @@ func TestEmptyMasterIsJudgedByFreshInfoOfItsReplicas(t *testing.T) {
 	})
 }
 
-// kvorum restore restarts a master with a recent backup, which has the replicas' history and a lower offset.
+// kvorum restore restarts a master with a recent backup, which has the replicas' replication ID and a lower offset.
 func TestRestoredMemberOfAGroupIsNotFailedOver(t *testing.T) {
 	for members, wantLost := range map[int]bool{0: true, 1: true, 3: false} {
 		explained(t, func(m *Machine, w *Watch) {

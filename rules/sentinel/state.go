@@ -160,7 +160,7 @@ type Node struct {
 	foundAt       int64  // time at which INFO first showed the present run ID
 	replicated    bool   // has had the current data since its start; see restart.go
 	lostData      bool   // has restarted with less data than its replicas have; masters only
-	lostReplID    string // replication ID of the data before the restart; "" if the last restart has been judged
+	lostReplID    string // replication ID of the data before the restart; "" if the last restart has been checked for lost data
 	recoveringAt  int64  // time at which INFO first showed the present recovery; 0 if there is none
 	pausedUntil   int64  // end of the pause that this Sentinel has ordered; former masters only
 	dismissUntil  int64  // see dismissIfLoading; former masters only

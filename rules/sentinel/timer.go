@@ -2,7 +2,7 @@ package sentinel
 
 import "math"
 
-// never is the due time of a timer that nothing waits for.
+// never is the deadline of a timer that nothing waits for.
 const never = math.MaxInt64
 
 // longAgo makes a periodic request due at once. Time 0 would not: the clock starts with the process.
@@ -89,7 +89,7 @@ func (p *plan) reached(at int64) bool {
 	return false
 }
 
-// reachedAbout is due for what may happen up to early ms before its time, and is done late ms after it at the latest.
+// reachedAbout is like reached, for what may happen up to early ms before its time, and is done late ms after it at the latest.
 func (p *plan) reachedAbout(at, early, late int64) bool {
 	return at-early <= p.now || p.reached(at+late)
 }

@@ -4,15 +4,15 @@ package shared
 // must then stay behind, as its writes do. Changes made during a failover or a partition must not. The two differ in that the other
 // side answers: a node that finds a former peer working outside of its own replication tree begins a branch.
 //
-//	          ┌─ branch a ── maxmemory 8gb ──────────────► master: has the trunk and a
-//	trunk ────┤
-//	          └─ branch b ── maxmemory 3mb ── REPLICAOF ─► replica: passes up what it has of the trunk, drops b, and takes a
+//	          ┌─ branch a ── maxmemory 8gb ──────────────► master: has the mainline and a
+//	mainline ─┤
+//	          └─ branch b ── maxmemory 3mb ── REPLICAOF ─► replica: passes up what it has of the mainline, drops b, and takes a
 //
 // A branch without changes costs nothing, so a needless one does no harm. Like tombstones, branches are never removed.
 
 import "slices"
 
-// Branch returns the branch on which changes are made; "" for the trunk.
+// Branch returns the branch on which changes are made; "" for the mainline.
 func (s Set) Branch() string {
 	if len(s.Branches) == 0 {
 		return ""

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	probeMinMs      = 500 // between the looks at a former peer; doubles
+	probeMinMs      = 500 // between the probes of a former peer; doubles
 	probeMaxMs      = 10_000
 	probeSeparateMs = 2_000
 	separateGraceMs = 30_000

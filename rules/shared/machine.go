@@ -69,7 +69,7 @@ type Summary struct {
 type Call struct {
 	Address   string
 	Relation  Relation // a Former peer is only asked for its Summary
-	Hasty     bool     // the call is not of Due, and its timeout is short
+	Hasty     bool     // the call is not of BeginCalls, and its timeout is short
 	Supported bool     // the peer is known to have the commands, so it may be sent credentials at once
 }
 
@@ -106,7 +106,7 @@ type peer struct {
 	retryMs    int64
 	formerMs   int64 // since when the peer is Former
 	separateMs int64 // since when it is Separate
-	answeredMs int64 // end of the last look at a Former peer
+	answeredMs int64 // end of the last probe of a Former peer
 	synced     bool  // its link has been up
 	followed   bool  // it is a former master whose data this node has had
 }

@@ -18,7 +18,7 @@
 // of its own: the claim has a new epoch, which would count for the slots that are being taken, too.
 //
 // The Machine of a node decides about all moves to and from the node: import.go about slots that come, export.go about
-// slots that go. Nothing of its state outlives the process. After a restart nodes.conf says who serves the slots, the log
+// slots that go. Nothing of its state outlives the process. After a restart nodes.conf says who serves the slots, the AOF
 // which of them are hidden, and the other node of the move learns that the connection is lost.
 //
 // With min-sync-replicas the groups of both nodes also keep a Ledger (ledger.go, reconciler.go).

@@ -30,7 +30,7 @@ type exportJob struct {
 	askedAt int64  // when the question was sent that the target has not answered
 	heldAt  int64  // when requests for the slots began to wait; 0: they do not
 	gaveAt  int64  // when the slots were granted
-	term    uint64 // Sight.Term when the grant was in the group's ledger
+	term    uint64 // ServerView.Term when the grant was in the group's ledger
 	wakeAt  int64  // time of the next call of wakeExport; 0: none
 	reason  string // why the move has failed; "": it has not
 
@@ -51,11 +51,11 @@ const (
 	following                       // changes are being sent
 	leveling                        // the target is asked whether it has executed them
 	resting                         // something else must come before requests wait
-	checking                        // this node looks whether it still serves the slots
+	checking                        // this node checks whether it still serves the slots
 	holding                         // requests wait, and the last changes are being sent
 	settling                        // requests wait, and the target is asked whether it has executed all changes
 	late                            // the target was too slow, so requests go on; its answer is still to come
-	granting                        // requests wait, and this node looks once more whether it serves the slots
+	granting                        // requests wait, and this node checks once more whether it serves the slots
 	granted                         // the target may have the slots
 	inquiring                       // this node finds out whether the target has them
 	ceding                          // clients are being sent to the target
@@ -70,12 +70,12 @@ const (
 	levelAtMostMs = 50     // the longest time of the answer then
 	holdMaxMs     = 50     // how long requests wait for the last changes to be sent, at the first attempt
 	holdsMax      = 6      // attempts to send the last changes; each one may take twice as long as the one before
-	askAgainMs    = 100    // pause between two looks for the target's decision
+	askAgainMs    = 100    // pause between two polls for the target's decision
 	claimsMaxMs   = 200    // how long requests wait in all while this node claims other slots
-	claimsPollMs  = 2      // time between two looks whether this node claims other slots
+	claimsPollMs  = 2      // time between two checks whether this node claims other slots
 	stallReportMs = 5000   // time without progress after which a move says what it waits for
 	stallMaxMs    = 60_000 // and after which it fails, unless the slots are granted
-	answerMaxMs   = 60_000 // how long the target may take to write its log
+	answerMaxMs   = 60_000 // how long the target may take to write its AOF
 )
 
 // ReasonTargetLost is why a move ends when the connection to its target does.
@@ -264,7 +264,7 @@ func (m *Machine) followed(x *exportJob, stalled bool) {
 		m.holdAgain(x)
 	case x.stage == holding:
 		m.ask(x, settling, "READY")
-	case x.tries == 0: // the log of the target has everything: the hand-over will not wait for it
+	case x.tries == 0: // the AOF of the target has everything: the hand-over will not wait for it
 		m.ask(x, leveling, "READY")
 	default:
 		m.ask(x, leveling, "ACK")
@@ -322,7 +322,7 @@ func (m *Machine) rest(x *exportJob) {
 	x.stage, x.wakeAt = resting, m.now+levelWithinMs
 }
 
-// checkOwner looks who serves the slots.
+// checkOwner finds out who serves the slots.
 func (m *Machine) checkOwner(x *exportJob, s exportStage) {
 	x.stage = s
 	m.do(0, CheckOwner{Link: x.link, Slots: x.set, Target: x.Target})
@@ -376,7 +376,7 @@ func (m *Machine) holdAgain(x *exportJob) {
 	m.level(x)
 }
 
-// watch looks what the other nodes say about slots that were granted.
+// watch checks what the other nodes say about slots that were granted.
 func (m *Machine) watch(x *exportJob, e *OwnerChecked) {
 	m.reportWait(x, x.gaveAt, "the target to report whether it has taken the slots, which stay blocked until then")
 	switch {
@@ -447,7 +447,7 @@ func takenEpoch(text string) (epoch uint64, ok bool) {
 // cede sends clients to the target. known says that this node has learned from the bus that others serve the slots.
 //
 // A master that has been elected again since the grant cedes nothing: each new master settles the grants of the ledger before it serves
-// (Keeper.Inherit), and the slots may have come back to the group meanwhile.
+// (Reconciler.Inherit), and the slots may have come back to the group meanwhile.
 func (m *Machine) cede(x *exportJob, epoch uint64, known bool) {
 	if !known && x.term != 0 && m.server.Term > x.term {
 		m.end(x, reasonNewTerm)

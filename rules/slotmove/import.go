@@ -19,7 +19,7 @@ import (
 type importJob struct {
 	*Job
 	link       LinkID
-	flushes    uint64 // Sight.Flushes at the beginning
+	flushes    uint64 // ServerView.Flushes at the beginning
 	stage      importStage
 	asks       bool   // the source waits for an answer
 	secured    bool   // the copied keys are on disk and on replicas
@@ -41,7 +41,7 @@ const (
 	receiving                    // keys and their changes come
 	delayed                      // the source has granted the slots, and something else must come before the claim
 	claiming                     // the slots belong to this node as soon as the disk has its claim
-	saving                       // the claim counts for this node; the disk has had no room for it
+	saving                       // the claim counts for this node; the disk has had no space for it
 	showing                      // clients are about to see the keys
 )
 
@@ -50,7 +50,7 @@ const (
 	// serve the slots again, so this node never claims slots whose keys have changed there since.
 	takeWithinMs = 1000
 	saveAgainMs  = 100 // pause before another attempt to bring a claim to the disk
-	stopPollMs   = 10  // time between two looks whether a test lets a move go on
+	stopPollMs   = 10  // time between two checks whether a test lets a move go on
 	lateTakeMs   = 90  // delay of a claim that a test wants late
 	// Slots are claimed only when no slots of this node are granted to others (M4), for which the claim waits so long at
 	// most. Nodes that wait for each other in a circle do not all wait for the same time.

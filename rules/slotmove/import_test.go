@@ -207,7 +207,7 @@ func TestTargetsKeepTheirWord(t *testing.T) {
 	}
 }
 
-// The log of the target is synced once, before requests for the slots wait. Afterwards a busy disk delays the move only
+// The AOF of the target is synced once, before requests for the slots wait. Afterwards a busy disk delays the move only
 // if it delays the writes of clients, too.
 func TestRequestsDoNotWaitForTheLogOfTheTarget(t *testing.T) {
 	m := New()

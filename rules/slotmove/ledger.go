@@ -11,8 +11,8 @@ import (
 // heard of a move. So each group keeps a Ledger as its note (package rules/quorum), which all its later masters know. A later master
 // may also know a note that was not settled.
 //
-//	source   Give, settled ─► TAKE ───────────────────────────────────────────────► deletes its keys
-//	target                    keys are safe ─► Take, settled ─► claims, serves ─► TAKEN
+//	source   Give, settled ─► TAKE ────────────────────────────────────────────────► deletes its keys
+//	target                    keys committed ─► Take, settled ─► claims, serves ─► TAKEN
 //
 // So a master that has been replaced can neither give nor take slots. A new master serves nothing until it knows the outcome of each
 // grant that it has inherited. It claims the slots that its group has taken, and none that its group has given away.
@@ -22,7 +22,7 @@ import (
 //	source                   Leaving, settled ─► ASK, MIGRATE ─────────────────────────────► Gone
 //	target   Coming, settled ─────────────────────────────────► Taken, settled ─► claims
 //
-// A Keeper (reconciler.go) makes these changes.
+// A Reconciler (reconciler.go) makes these changes.
 
 // takenNames is how many names of moves a Ledger keeps for sources that ask late.
 const takenNames = 16

@@ -66,7 +66,7 @@ type held struct {
 	slots *Slots
 }
 
-// Never is the time at which a machine is due that waits for nothing.
+// Never is the deadline of a machine that waits for nothing.
 const Never = math.MaxInt64
 
 // New returns a machine without moves.
@@ -132,7 +132,7 @@ func (m *Machine) Take() []Output {
 }
 
 // Version implements machine.Machine. Nothing of the state outlives the process: nodes.conf says who serves the slots, and
-// the log which of them are hidden.
+// the AOF which of them are hidden.
 func (m *Machine) Version() uint64 { return 0 }
 
 // Change calls fn, which may call the methods that change something.

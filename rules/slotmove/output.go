@@ -31,7 +31,7 @@ type Empty struct {
 	Slots *Slots
 }
 
-// Hide hides slots from clients, and looks whether they have keys. Hidden follows.
+// Hide hides slots from clients, and checks whether they have keys. Hidden follows.
 type Hide struct {
 	Link  LinkID
 	Slots *Slots
@@ -58,7 +58,7 @@ type Bar struct {
 // Settle returns when no earlier command of the other node runs any more. Settled follows.
 type Settle struct{ Link LinkID }
 
-// Secure returns when the log has everything so far on disk, and the replicas that follow have it, too. Without All it does
+// Secure returns when the AOF has everything so far on disk, and the replicas that follow have it, too. Without All it does
 // only what clients wait for, too. Secured follows.
 type Secure struct {
 	Link LinkID
@@ -85,7 +85,7 @@ type Claim struct {
 // SaveClaim tries again to bring a claim to the disk. Claimed follows.
 type SaveClaim struct{ Link LinkID }
 
-// CheckOwner looks who serves slots. Looked follows.
+// CheckOwner finds out who serves slots. OwnerChecked follows.
 type CheckOwner struct {
 	Link   LinkID
 	Slots  *Slots
@@ -280,7 +280,7 @@ type Claimed struct {
 	Reason string // why the slots are not claimed, or the claim is not on disk; "": it is
 }
 
-// OwnerChecked is the end of Look.
+// OwnerChecked is the end of CheckOwner.
 type OwnerChecked struct {
 	Link       LinkID
 	Owned      bool   // this node is a master and serves all the slots

@@ -223,7 +223,7 @@ type MessageKind uint8
 // The kinds of messages.
 const (
 	Ack     MessageKind = iota // has everything before been executed?
-	Ready                      // has everything before been executed, and is it in the log?
+	Ready                      // has everything before been executed, and is it in the AOF?
 	Take                       // the source grants the slots
 	Outcome                    // on another connection: has the move of this name happened?
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Member is a node of a cluster with its group of min-sync-replicas, as a Keeper needs it. The methods may wait.
+// Member is a node of a cluster with its group of min-sync-replicas, as a Reconciler needs it. The methods may wait.
 type Member interface {
 	// Term returns whether the node belongs to a group, the epoch in which it is the group's master (0: it is not), and the
 	// group's note.
@@ -18,7 +18,7 @@ type Member interface {
 	Protects() bool
 	// IsSoleMember reports whether the node is the master of a group that has no other member.
 	IsSoleMember() bool
-	// AwaitShown reports whether, within min-sync-timeout, all changes of the data so far are safe, and a lease shows that the node is
+	// AwaitShown reports whether, within min-sync-timeout, all changes of the data so far are committed, and a lease shows that the node is
 	// the master still.
 	AwaitShown() bool
 	// Opened returns the epoch in which the node is the master and Inherit has succeeded; 0 if there is none, or the server ends.
@@ -136,7 +136,7 @@ func (k Reconciler) Give(g Grant) (reason string) {
 // the node is the master: until then nobody can tell the outcome.
 func (k Reconciler) Take(c *Claim, claim func()) error {
 	epoch := k.Member.Opened()
-	// The keys must be safe before the note is made: a later master may inherit a note that was never settled.
+	// The keys must be committed before the note is made: a later master may inherit a note that was never settled.
 	if epoch == 0 || !k.Member.Protects() || !k.Member.AwaitShown() {
 		return errUnprotected
 	}

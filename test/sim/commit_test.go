@@ -152,7 +152,7 @@ func (g *group) acknowledgeTo(source quorum.Replicate) {
 	g.acknowledge()
 }
 
-// acknowledge tells the master how much of its stream this member has, if that is news.
+// acknowledge tells the master how much of its stream this member has, if that has changed.
 func (g *group) acknowledge() {
 	n := g.n
 	follows := g.source.Epoch != 0 && n.m.Saved() == g.source.ReplID && n.m.Link().State == repl.LinkConnected

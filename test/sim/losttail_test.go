@@ -8,7 +8,7 @@ import (
 	"kvorum/rules/repl"
 )
 
-// The machine of a master fails again and again, and the end of its log is lost. The master gets everything that any
+// The machine of a master fails again and again, and the end of its AOF is lost. The master gets everything that any
 // of its replicas had, although connections break meanwhile and clients never stop writing.
 func TestReplicasGiveTheLostEndBack(t *testing.T) {
 	t.Parallel()
@@ -28,7 +28,7 @@ func TestReplicasGiveTheLostEndBack(t *testing.T) {
 				}
 				w.run(1000)
 			}
-			for range lostMax { // replicas have the stream from their snapshot on, and the log loses less than this
+			for range lostMax { // replicas have the stream from their snapshot on, and the AOF loses less than this
 				w.write(m)
 			}
 			w.run(1000)
@@ -75,7 +75,7 @@ func TestReplicasGiveTheLostEndBack(t *testing.T) {
 }
 
 // The machine of a master fails soon after its replicas have got all data, so their streams may not reach back to the end
-// of its log. They give all data then. What a replica has confirmed is never lost.
+// of its AOF. They give all data then. What a replica has confirmed is never lost.
 func TestReplicasGiveAllDataBack(t *testing.T) {
 	first, last := seedRange(t, flagWorlds())
 	fulls := 0

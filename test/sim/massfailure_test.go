@@ -37,7 +37,7 @@ func TestManyMastersCrashTogether(t *testing.T) {
 	}
 }
 
-// The first judge of node 0 is node 1. It vanishes too, so late that nobody suspects it yet.
+// The first announcer of node 0 is node 1. It vanishes too, so late that nobody suspects it yet.
 func TestFailIsBroadcastWithoutTheFirstAnnouncer(t *testing.T) {
 	t.Parallel()
 	c := newCrowd(t, 30)

@@ -22,7 +22,7 @@ type mover struct {
 	replica    bool          // the data are those of a master
 	follows    bool          // the node was a replica in the last view
 	cleans     bool          // the cleaner is about to look at the slots, or does
-	again      bool          // the cleaner has to look once more afterwards
+	again      bool          // the cleaner has to check once more afterwards
 
 	lanes    map[slotmove.LinkID]*lane
 	leaving  map[slotmove.LinkID]*leaving

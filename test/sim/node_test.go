@@ -19,7 +19,7 @@ type node struct {
 	core  *driver.Core[repl.View, repl.Event, repl.Action]
 	log   []byte // the data: everything that was ever applied. ~ is a PING, ? a REPLCONF GETACK
 	base  int64  // offset of log[0]
-	known keys   // what the log says of keys
+	known keys   // what the AOF says of keys
 	kept  bool
 	from  int64 // lowest offset of the stream that replicas can still get
 	past  []name
@@ -183,7 +183,7 @@ func (n *node) streamMoves() {
 	})
 }
 
-// note records the name of the history, as a log does.
+// note records the replication ID, as an AOF does.
 func (n *node) note(id string) {
 	if k := len(n.past); k == 0 || n.past[k-1].id != id {
 		n.past = append(n.past, name{n.end(), id})
@@ -221,7 +221,7 @@ func (n *node) do(a repl.Action) (result repl.Event) {
 		n.log, n.base, n.from, n.known = bytes.Clone(p.log), p.base, a.Offset, keys{}
 		n.fulls++
 		n.pending = nil
-		n.past = nil // a log of these data begins here
+		n.past = nil // an AOF of these data begins here
 		return repl.Adopted{}
 	case repl.Discard:
 		n.pending = nil
@@ -318,8 +318,8 @@ func (w *world) write(n *node) bool {
 	return true
 }
 
-// restartFromAOF ends a server and starts it from its log, whose end may be lost. The server
-// continues the history that the log names at this point.
+// restartFromAOF ends a server and starts it from its AOF, whose end may be lost. The server
+// continues the history that the AOF names at this point.
 func (w *world) restartFromAOF(n *node) {
 	online, last := n.m.Online(), n.m.Position()
 	silent := w.rnd.Intn(2) == 0 // as after a power failure: replicas learn of it when they next send something

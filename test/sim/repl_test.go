@@ -22,7 +22,7 @@ const (
 	resendMs   = 50
 	payloadMs  = 300 // longest time that a snapshot takes
 	loadMs     = 100 // longest time that loading a snapshot takes
-	lostMax    = 60  // most bytes that a log loses
+	lostMax    = 60  // most bytes that an AOF loses
 	// unnoticedMs is the longest time for which a replica does not notice that the machine of its master has failed.
 	unnoticedMs = 6000
 )

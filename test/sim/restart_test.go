@@ -18,7 +18,7 @@ import (
 type saved struct {
 	log  []byte
 	base int64
-	id   string // name of the replication history, "" if the file has none
+	id   string // replication ID, "" if the file has none
 	end  int64
 	// online has the replicas of a master that has ended without notice.
 	online []string
@@ -102,7 +102,7 @@ func TestRestartsUnderFaults(t *testing.T) {
 				w.restart(w.nodes[at], files[at], false)
 			case 1: // a crash: the file has older data
 				w.restart(w.nodes[at], files[at], w.rnd.Intn(2) == 0)
-			case 2: // the log does not name the history
+			case 2: // the AOF names no replication ID
 				file := w.nodes[at].save()
 				file.id = ""
 				w.restart(w.nodes[at], file, w.rnd.Intn(2) == 0)
@@ -147,7 +147,7 @@ func TestRestartNeedsNoFullSync(t *testing.T) {
 			}
 		}
 		for i, n := range w.nodes {
-			// Without the history, each restart costs the server and all replicas below it a full
+			// Without the replication ID, each restart costs the server and all replicas below it a full
 			// synchronization.
 			want := 0
 			if i > 0 {

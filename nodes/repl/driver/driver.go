@@ -107,7 +107,7 @@ type Node interface {
 	BeginApply(conn net.Conn, fromValkey bool)
 	EndApply()
 
-	// MarkReplID tells the node which history the stream belongs to from its present end on, "" if the
+	// MarkReplID tells the node the replication ID of the stream from its present end on, "" if the
 	// data are not the state of a known history.
 	MarkReplID(id string)
 

@@ -2,7 +2,7 @@ package driver
 
 // inflow is the buffer for the part of a master's stream that has been read but not executed yet.
 //
-//	buf: | executed ... | waiting ....... | room to read into ..... |
+//	buf: | executed ... | waiting ....... | space to read into .... |
 //	                    from              to
 //
 // If a command is larger than the buffer, the buffer grows: by half at least, and towards the end
@@ -17,7 +17,7 @@ type inflow struct {
 // length that the master announces may be wrong.
 const growthMax = 8
 
-// waiting returns the bytes that are not executed yet, borrowed until the next call of room.
+// waiting returns the bytes that are not executed yet, borrowed until the next call of freeSpace.
 func (f *inflow) waiting() []byte { return f.buf[f.from:f.to] }
 
 // freeSpace returns free space behind the waiting bytes. need is how many bytes the waiting command has
@@ -41,7 +41,7 @@ func (f *inflow) moveTo(buf []byte) {
 	f.buf, f.from = buf, 0
 }
 
-// took records that n bytes were read into the space that room returned.
+// took records that n bytes were read into the space that freeSpace returned.
 func (f *inflow) took(n int) { f.to += n }
 
 // executed records that the first n waiting bytes are executed.

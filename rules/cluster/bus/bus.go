@@ -48,7 +48,7 @@ type Type uint16
 // The types of packets.
 const (
 	Ping         Type = iota // asks for a Pong
-	Pong                     // answers a Ping, or tells news
+	Pong                     // answers a Ping, or announces a change
 	Meet                     // a Ping that makes the receiver add the sender to its cluster
 	Fail                     // a node has failed
 	Publish                  // a message for the subscribers of a channel

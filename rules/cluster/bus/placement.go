@@ -32,7 +32,7 @@ const (
 	Migrating                             // a master that imports or exports slots
 	Attempting                            // the node has started a failover to spread the masters
 	Delaying                              // the node asks all shards to do without cluster-spread-first-delay
-	TooSmall                              // a replica without room for its master's data
+	TooSmall                              // a replica without enough memory for its master's data
 )
 
 // Is reports whether one of some bits is set.
