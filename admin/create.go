@@ -223,12 +223,12 @@ func (o *Options) resolve(n *node) (string, error) {
 }
 
 const (
-	joinPollInterval = 100 * time.Millisecond // between two looks whether nodes have joined
+	joinPollInterval = 100 * time.Millisecond // between two checks whether nodes have joined
 	joinDot          = time.Second            // between two dots
 	joinWaitMax      = 90 * time.Second       // longest wait, as nodes ignore one that they have forgotten for a minute; a node more adds joinNode
 	joinNode         = 150 * time.Millisecond
 
-	joinLine            = 75 * time.Microsecond // pause after a look, for each line of CLUSTER NODES
+	joinLine            = 75 * time.Microsecond // pause after a check, for each line of CLUSTER NODES
 	joinPollIntervalMax = 5 * time.Second
 )
 
@@ -249,7 +249,7 @@ func (s *session) awaitJoin(joined func() bool) error {
 
 // await waits until nodes have joined.
 func (s *session) await(joined func() bool) error {
-	// A look reads N lines from each of N nodes, and must leave them time to join.
+	// A check reads N lines from each of N nodes, and must leave them time to join.
 	count := time.Duration(len(s.nodes))
 	pause := min(max(count*count*joinLine, joinPollInterval), joinPollIntervalMax)
 	for end := time.Now().Add(joinWaitMax + count*joinNode); !joined(); time.Sleep(pause) {

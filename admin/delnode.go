@@ -71,7 +71,7 @@ func (op DelNode) run(s *session) error {
 		}
 	}
 	planned := s.reviewRemoval(gone)
-	if planned.Slots > 0 { // Execute compares with this later look. A silent master delays it, for about as long as its failover takes
+	if planned.Slots > 0 { // Execute compares with this later reading. A silent master delays it, for about as long as its failover takes
 		return promotedMeanwhile(gone)
 	}
 	if s.DryRun {

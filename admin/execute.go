@@ -16,7 +16,7 @@ type Step struct {
 	Do      func() error
 }
 
-// Execute carries out a step, unless a server that it changes is no longer the one that the plan has judged. After a step that has
+// Execute carries out a step, unless a server that it changes is no longer the one that the plan has checked. After a step that has
 // succeeded, it returns how the targets have lost keys meanwhile. at leads to the server with an address.
 func Execute(step Step, at func(address string) client.Sender) (losses plan.Findings, err error) {
 	for _, planned := range step.Changes {

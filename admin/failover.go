@@ -24,7 +24,7 @@ type Failover struct {
 	Successor topology.Process // for Handover, Name is the address by which the master knows it; without Do, only the master is watched
 	Seen      *plan.Server     // if set, the server that gets the order must still be this one
 
-	CatchUp time.Duration // for Handover: the master pauses writes until the heir has caught up, and aborts after this time
+	CatchUp time.Duration // for Handover: the master pauses writes until the successor has caught up, and aborts after this time
 
 	Sentinel    client.Sender // for AskSentinel
 	MasterName  string

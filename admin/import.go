@@ -123,14 +123,14 @@ func (s *session) checkImport() error {
 // journalPath returns where the notes about an import are, by which it can be continued.
 func journalPath(what, cluster string) (string, error) {
 	dir, err := os.UserCacheDir()
-	if err != nil { // there is no home folder
+	if err != nil { // there is no home directory
 		dir = os.TempDir()
 	}
 	sum := checksum.CRC64(0, []byte(what+"\n"+cluster))
 	return filepath.Join(dir, "kvorum", "import-"+strconv.FormatUint(sum, 16)), nil
 }
 
-// importFile imports an RDB file or a log.
+// importFile imports an RDB file or an AOF.
 func (s *session) importFile(ctx context.Context, job *ingest.Job) error {
 	file, err := job.OpenFile(s.source.File)
 	if err != nil {

@@ -381,7 +381,8 @@ func (p *oldPool) requireProxies(alive map[string]move.Report) error {
 	return nil
 }
 
-// reportRefused lists the commands in use that a cluster refuses, and reports whether there are any. missing is the result of missingDatabases.
+// reportRefused lists the commands in use that a cluster refuses, and reports whether there are any. missing is the result of
+// missingDatabases.
 func (s *session) reportRefused(reports map[string]move.Report, missing []int) bool {
 	if len(missing) > 0 {
 		s.warn("*** Clients have selected DB %s, which the cluster lacks, so their commands will fail. Start all nodes with 'cluster-databases %d' or more.\n",

@@ -28,7 +28,7 @@ import (
 //	                  SETSLOT NODE
 //	                                     SETSLOT NODE
 //
-// Every SETSLOT makes Redis write and sync a file. So each line of the picture is one batch of requests for
+// Every SETSLOT makes Redis write and sync a file. So each line of the diagram is one batch of requests for
 // several slots, and the node syncs once.
 //
 // The target is told first that it owns a slot: if it crashed after the others had been told, nobody would

@@ -14,7 +14,7 @@ import (
 	"kvorum/client/topology"
 )
 
-// Any node may restart or fail over while slots move. The manager's connections and its picture of the cluster are outdated then, and it
+// Any node may restart or fail over while slots move. The manager's connections and its view of the cluster are outdated then, and it
 // cannot know how its last order has ended. So it does not try to deduce that, and asks the cluster:
 //
 //	attempt ─ error ─► was the cluster disturbed? ─ no ─► the command fails
@@ -107,7 +107,7 @@ func (s *session) settle(list []*transfer, interrupted func() bool) error {
 	known := slices.DeleteFunc(slices.Concat(s.nodes, s.unreachableNodes), func(n *node) bool { return n.Host == "" || n.Port == 0 })
 	wait := newRecoveryWait(time.Duration(s.MigrateTimeoutMs) * time.Millisecond)
 	for try := 0; ; try++ {
-		// Each look goes through another node, because any of them may be down or know outdated news.
+		// Each poll goes through another node, because any of them may be down or have an outdated view.
 		entry := &node{Node: known[try%len(known)].Node}
 		fresh := &session{Options: s.Options}
 		fresh.Console = Console{Out: io.Discard, Err: io.Discard}

@@ -26,7 +26,7 @@ type session struct {
 	misplaced          misplaced
 	unreachableNodes   []*node         // nodes that cannot be reached, as the first node describes them
 	standbys           []*node         // in neither list, before includeStandbys
-	unreachableMasters int             // number of masters in lost
+	unreachableMasters int             // number of masters in unreachableNodes
 	problems           []string        // what check has found
 	foreseen           []Change        // what the operation is to do to slots
 	lossy              bool            // a target may have lost keys

@@ -89,7 +89,7 @@ func (r *siteSession) checkNotMigrating() error {
 type shardSwitch struct {
 	*siteSession
 	successorID string
-	offset      int64     // of the master at the last look; -1 before the first
+	offset      int64     // of the master at the last poll; -1 before the first
 	askedAt     time.Time // of the last CLUSTER FAILOVER
 }
 
@@ -151,7 +151,7 @@ func (w *shardSwitch) stable(shard *plan.SiteShard) error {
 	return nil
 }
 
-// failOver asks for the failover once the heir keeps up with its master, whose clients wait while it catches up.
+// failOver asks for the failover once the successor keeps up with its master, whose clients wait while it catches up.
 func (w *shardSwitch) failOver(successor, master *plan.SiteNode) error {
 	keepsUp := w.offset >= 0 && successor.Info.Position.Offset >= w.offset
 	w.offset = master.Info.Position.Offset

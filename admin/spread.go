@@ -24,7 +24,7 @@ type Spread struct {
 	MoveReplicas   bool // also give replicas other masters, which costs full resyncs
 	IncludeAvoided bool // end the effect of an earlier Avoid
 
-	Restart *plan.Restart // of the host to Avoid; if set, its masters need successors with room
+	Restart *plan.Restart // of the host to Avoid; if set, its masters need successors with enough memory
 }
 
 // spreader is a running Spread.

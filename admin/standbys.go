@@ -80,7 +80,7 @@ func (s *session) includeStandbys() {
 	}
 }
 
-// include greets some nodes at the same time, and adds each to the session's reachable or lost ones.
+// include fetches the INFO of some nodes at the same time, and adds each to the session's reachable or unreachable ones.
 func (s *session) include(nodes []*node, limit func(*node) time.Duration) []error {
 	errs := topology.AskAll(nodes, func(n *node) error { return n.fetchInfo(s.Options, limit(n)) })
 	for i, n := range nodes {
@@ -132,8 +132,8 @@ func (s *session) checkSiteOf(added *node) error {
 	return nil
 }
 
-// checkNoOrphanedStandbys returns an error if a standby may be the last copy of its shard. It would drop its keys to follow the next owner of
-// the slots.
+// checkNoOrphanedStandbys returns an error if a standby may be the last copy of its shard. It would drop its keys to follow the next
+// owner of the slots.
 func (s *session) checkNoOrphanedStandbys() error {
 	orphans := slices.DeleteFunc(slices.Clone(s.standbys), func(n *node) bool { return !n.IsReplica() || s.byID(n.MasterID) != nil })
 	if len(orphans) == 0 || s.IgnoreStandbys {

@@ -25,7 +25,7 @@ type stray struct {
 	keys  int64
 }
 
-// findSlots finds the slots, of those that somebody serves.
+// findSlots finds the slots with stray keys, among those that somebody serves.
 func (f *stray) findSlots(served *slot.Set) error {
 	counts, err := f.node.counts()
 	if err == nil && len(f.invisible(served, &counts)) > 0 {

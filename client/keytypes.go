@@ -22,7 +22,7 @@ type KeyType struct {
 	Pairs     bool // in the replies to Sample and Whole, every second element belongs to the one before
 	Scores    bool // the second element of each pair is a floating-point number
 	Unordered bool // the order of the elements in these replies depends on the server
-	Sketch    bool // the type is probabilistic: it has no elements to show, and Sample replies names and figures
+	Sketch    bool // the type is probabilistic: it has no elements to show, and Sample replies names and numbers
 }
 
 // SampleElements is the number of elements that KeyType.Sample asks for.

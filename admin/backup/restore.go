@@ -55,7 +55,7 @@ type output interface {
 // errLeftOut says that a key counts neither as restored nor as kept. The output has told the user why.
 var errLeftOut = errors.New("the key is left out")
 
-// Restore restores a recovery point. It needs room for the data in the directory for temporary files, and memory for the largest shard.
+// Restore restores a recovery point. It needs space for the data in the directory for temporary files, and memory for the largest shard.
 func (r Repository) Restore(ctx context.Context, o Restore) (*Restored, error) {
 	if other := r.otherData(); other != "" {
 		o.Say("Warning: restoring from the repository, although its directory also has %s. To restore such a file, name it", other)

@@ -53,7 +53,7 @@ type Options struct {
 	Log         *logx.Logger
 }
 
-// Stats are the figures of Run. Any goroutine may read them.
+// Stats are the counters of Run. Any goroutine may read them.
 type Stats struct {
 	NewestPointMs atomic.Int64 // Unix time of the newest stored recovery point; 0 if there is none
 	BaseMs        atomic.Int64 // Unix time of the newest base of the shard for which that is oldest; 0 if there is none

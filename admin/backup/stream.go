@@ -70,8 +70,8 @@ func (s *stream) run(ctx context.Context) {
 	}
 }
 
-// pauseUnlessRestarted ends a pause early, and says so, if the master has another history than the last link: then it has restarted or
-// was replaced, and the last full resync was not in vain.
+// pauseUnlessRestarted ends a pause early, and says so, if the master has another replication ID than the last link: then it has
+// restarted or was replaced, and the last full resync was not in vain.
 func (s *stream) pauseUnlessRestarted(ctx context.Context, wait time.Duration) bool {
 	for end := time.Now().Add(wait); time.Now().Before(end) && process.Pause(ctx, retryPauseFirst); {
 		s.mu.Lock()

@@ -1,7 +1,7 @@
 // Package compare decides whether two servers have the same key, as far as a client can see. kvorum verify and cluster import share it.
 //
 //	Reader.Read ─► State ─┐
-//	                      ├─► Judge ─► Verdict
+//	                      ├─► States ─► Verdict
 //	Reader.Read ─► State ─┘
 //
 // A State has digests instead of values, so its size is fixed. It does not depend on the encoding, the product or its version.

@@ -61,10 +61,10 @@ type fieldTTLs struct {
 	sumMs int64  // of the times; it may wrap around
 }
 
-// Verdict is the result of Judge.
+// Verdict is the result of States.
 type Verdict uint8
 
-// The verdicts. If several apply, Judge returns the one that is listed first, but Equal and NearlyEqual only if no other applies.
+// The verdicts. If several apply, States returns the one that is listed first, but Equal and NearlyEqual only if no other applies.
 const (
 	Equal       Verdict = iota
 	NearlyEqual         // the fields of a hash expire at different times, but on average within the slack

@@ -20,8 +20,8 @@ import (
 	"kvorum/process/child"
 )
 
-// A log has commands, not keys. So a server that exists only for the import executes them, and is then imported as
-// any other one. Its folder has links to the files of the log, and an empty file behind them to which it could write:
+// An AOF has commands, not keys. So a server that exists only for the import executes them, and is then imported as
+// any other one. Its directory has links to the files of the AOF, and an empty file behind them to which it could write:
 //
 //	appendonlydir/appendonly.aof.manifest     names the files below
 //	appendonlydir/appendonly.aof ─► first file of the user: only under this name may commands follow RDB data
@@ -31,8 +31,8 @@ import (
 
 const (
 	aofName          = "appendonly.aof"
-	privateDatabases = "4096"           // a log does not tell how many databases its server had
-	loadEvery        = time.Millisecond // pause between the first two looks at the server; later ones grow
+	privateDatabases = "4096"           // an AOF does not tell how many databases its server had
+	loadEvery        = time.Millisecond // pause between the first two polls of the server; later ones grow
 	loadMax          = 25 * time.Millisecond
 	logLines         = 3 // last lines of the server's log that explain why it has not started
 )
@@ -48,7 +48,7 @@ type Private struct {
 	stopped bool // by Close
 }
 
-// LoadAOF starts a server with the data of a log. Its files are only read. The end of ctx ends the loading.
+// LoadAOF starts a server with the data of an AOF. Its files are only read. The end of ctx ends the loading.
 func (j *Job) LoadAOF(ctx context.Context, l *AOF) (*Private, error) {
 	slots, errSlots := hidden.AfterAOF(ctx, l.Files) // the server is no cluster node, so it hides nothing itself
 	l.DropSearchIndexes = j.DropSearchIndexes
@@ -68,7 +68,7 @@ func (j *Job) LoadAOF(ctx context.Context, l *AOF) (*Private, error) {
 	return p, nil
 }
 
-// load starts the server with further arguments, and waits until it has loaded the log.
+// load starts the server with further arguments, and waits until it has loaded the AOF.
 func (l *AOF) load(ctx context.Context, args ...string) (*Private, error) {
 	program, err := child.Self()
 	if err != nil {
@@ -108,7 +108,7 @@ func (l *AOF) load(ctx context.Context, args ...string) (*Private, error) {
 	return p, nil
 }
 
-// link makes a folder with a manifest and links to the files of the log.
+// link makes a directory with a manifest and links to the files of the AOF.
 func (l *AOF) link(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -133,10 +133,10 @@ func (l *AOF) link(dir string) error {
 	return errors.Join(os.WriteFile(filepath.Join(dir, last), nil, 0o600), os.WriteFile(filepath.Join(dir, aofName+manifestEnd), text, 0o600))
 }
 
-// errNotLoaded begins the error about a log that the server has refused.
+// errNotLoaded begins the error about an AOF that the server has refused.
 const errNotLoaded = "The AOF cannot be loaded, and nothing was imported:"
 
-// await waits until the server has loaded the log. progress may be nil.
+// await waits until the server has loaded the AOF. progress may be nil.
 func (p *Private) await(ctx context.Context, progress func(done, total int64)) error {
 	for pause := loadEvery; ; pause = min(2*pause, loadMax) {
 		select {
@@ -185,9 +185,9 @@ func isNoise(warning string) bool {
 	return slices.ContainsFunc([]string{"maxmemory", "ready to exit", "check server logs"}, func(s string) bool { return strings.Contains(warning, s) })
 }
 
-// Close ends the server and removes its folder.
+// Close ends the server and removes its directory.
 func (p *Private) Close() error {
-	p.stopped = p.cmd.Process.Signal(syscall.SIGKILL) == nil // fails if the process has ended; the files of the log are only read
+	p.stopped = p.cmd.Process.Signal(syscall.SIGKILL) == nil // fails if the process has ended; the files of the AOF are only read
 	<-p.done
 	return os.RemoveAll(p.dir)
 }

@@ -213,7 +213,7 @@ func (p *part) compareIn(e *eyes, db int, keys []string) (differ []difference, e
 			switch {
 			case theirs.value == nil && ours.value == nil, theirs.value == nil && !p.mayReplace(name{db, k}):
 			case theirs.value == nil || ours.value == nil:
-				if !theirs.expires() && !ours.expires() { // else only one of the servers has noticed that the key is due
+				if !theirs.expires() && !ours.expires() { // else only one of the servers has noticed that the key has expired
 					what = map[bool]string{true: "only the cluster has it", false: "only the source has it"}[theirs.value == nil]
 				}
 			case !theirs.expiry().Same(ours.expiry(), 0):

@@ -19,7 +19,7 @@ import (
 //
 //	pause    writers of the source wait, if the server can make them
 //	copy     the newest writes are copied, and keys that may differ are compared
-//	look     has the source sent further writes? then the next turn begins
+//	check    has the source sent further writes? then the next turn begins
 //	empty    a source whose keys move is emptied by emptyScript, and its writers go on
 //
 // Between the end of the pause and the script, and after a pause that was too short, clients may write. emptyScript
@@ -43,7 +43,7 @@ const (
 	turnsMax = 100              // turns after which the import gives up
 
 	writesWaitMax      = time.Second           // longest wait for clients that still write to an emptied source
-	writesPollInterval = 50 * time.Millisecond // between two looks for their keys
+	writesPollInterval = 50 * time.Millisecond // between two checks for their keys
 )
 
 // ending is what the last turns know about a source.
@@ -279,7 +279,7 @@ func (j *Job) explain(err error) error {
 	return err
 }
 
-// reportWrites tells whether clients still write to the sources that were emptied, and which databases keep their keys.
+// reportWrites says whether clients still write to the sources that were emptied, and which databases keep their keys.
 func (j *Job) reportWrites() error {
 	if !j.Move {
 		return nil

@@ -6,7 +6,7 @@
 //
 //	snapshot   every key is restored on its master
 //	stream     names of the keys written meanwhile ─► copied again, until few are left
-//	compare    all values and due times
+//	compare    all values and expiry times
 //	pause      writers wait; the last keys are copied, and what differed is compared again
 //	end        a server whose keys move, and are not copied, is emptied before its writers go on
 //

@@ -22,19 +22,19 @@ import (
 type File struct {
 	Paths []string      // the RDB files; a backup of a cluster has several
 	AOF   *AOF          // nil for RDB files
-	Keys  map[int]int64 // number of keys in each database that the RDB files have; nil for a log
+	Keys  map[int]int64 // number of keys in each database that the RDB files have; nil for an AOF
 
 	unowned unowned // of a backup of a cluster
 }
 
-// AOF is the files of an append-only log, in the order in which they are read.
+// AOF has the files of one AOF, in the order in which they are read.
 type AOF struct {
 	Files []string
-	// DropSearchIndexes lets a log with search indexes load.
+	// DropSearchIndexes lets an AOF with search indexes load.
 	DropSearchIndexes bool
-	// Arguments has further directives for the server that loads the log.
+	// Arguments has further directives for the server that loads the AOF.
 	Arguments []string
-	// MayFail has Replay count commands that fail as uncertain: a server that starts from the log skips them.
+	// MayFail has Replay count commands that fail as uncertain: a server that starts from the AOF skips them.
 	MayFail bool
 
 	progress func(done, total int64) // see Replay; nil for an import
@@ -47,7 +47,7 @@ const (
 )
 
 // OpenFile finds out what a file is, and reads an RDB file to its end, so that damage is noticed before anything is
-// copied. path may also be the folder or the manifest of a log, or the folder of a backup of a cluster.
+// copied. path may also be the directory or the manifest of an AOF, or the directory of a backup of a cluster.
 func (j *Job) OpenFile(path string) (*File, error) {
 	if _, err := os.Stat(filepath.Join(path, BackupIndex)); err == nil {
 		if manifests(path) == nil {
@@ -108,7 +108,7 @@ func unreadable(path string, err error) error {
 	return wire.Failf("The file %s cannot be read: %s", path, logx.Reason(err))
 }
 
-// openDir finds the manifest of the log in a folder, or in the folder of this name that servers make.
+// openDir finds the manifest of the AOF in a directory, or in the directory of this name that servers make.
 func openDir(path string) (*File, error) {
 	switch names := manifests(path); {
 	case len(names) > 1:
@@ -120,7 +120,7 @@ func openDir(path string) (*File, error) {
 		path, manifestEnd, BackupIndex)
 }
 
-// manifests returns the manifests in a folder, or else those in its appendonlydir.
+// manifests returns the manifests in a directory, or else those in its appendonlydir.
 func manifests(path string) []string {
 	for _, dir := range []string{path, filepath.Join(path, aofDir)} {
 		names, _ := filepath.Glob(filepath.Join(escape(dir), "*"+manifestEnd)) // the pattern is valid
@@ -168,7 +168,7 @@ func openManifest(path string) (*File, error) {
 	return &File{AOF: log}, nil
 }
 
-// openRDB reads an RDB file to its end. If commands follow, the file is a log.
+// openRDB reads an RDB file to its end. If commands follow, the file is an AOF.
 func (j *Job) openRDB(path string, f *os.File, size int64, see func(*rdb.Item)) (*File, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, unreadable(path, err)

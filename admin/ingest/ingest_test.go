@@ -15,7 +15,7 @@ import (
 	"kvorum/resp"
 )
 
-// full makes the notes about an import go to a device without room. It returns the path of the notes.
+// full makes the notes about an import go to a device without free space. It returns the path of the notes.
 func full(t *testing.T) string {
 	t.Helper()
 	const device = "/dev/full"

@@ -114,7 +114,7 @@ func (p *part) loadKey(in *rdb.Scanner, it *rdb.Item, file io.ReaderAt) error {
 	return p.restore(n, p.value, it.Expiry, record || p.Replace || p.journal.hasBrought(n))
 }
 
-// absent reports whether a key of a snapshot is due, or was a copy of a key that another server had.
+// absent reports whether a key of a snapshot has expired, or was a copy of a key that another server had.
 func absent(it *rdb.Item) bool {
 	return it.Moving || it.Expiry >= 0 && it.Expiry <= time.Now().UnixMilli()
 }

@@ -51,7 +51,7 @@ func (p *part) mayPause() error {
 // mayMove returns an error if the server refuses the request that would empty it.
 func (src *source) mayMove() error {
 	const advice = "Add --copy, and empty it when nobody uses it any more."
-	// The script asks for this right only in Redis 7. A renamed command has no description.
+	// The script asks for this permission only in Redis 7. A renamed command has no description.
 	v, err := src.conn.Do("COMMAND", "INFO", "FLUSHDB")
 	if err == nil && len(v.Elems) == 1 && len(v.Elems[0].Elems) == 0 {
 		return wire.Failf("%s has no command FLUSHDB, by which it would be emptied. %s", src.conn.Address, advice)

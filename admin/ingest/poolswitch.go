@@ -158,8 +158,8 @@ func (m *mover) prepareEnd() error {
 	})
 }
 
-// awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than most. Nothing is lost if a proxy is
-// late: its requests are refused.
+// awaitProxies waits until the report of each proxy that is alive fulfils a condition, but no longer than limit. Nothing is lost if a
+// proxy is late: its requests are refused.
 func (m *mover) awaitProxies(limit time.Duration, holds func(move.Report) bool) {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
 		reports, _, err := m.Reports()

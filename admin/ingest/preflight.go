@@ -219,8 +219,8 @@ func shortage(sources []*Server, databases []int, targets []*Server, emptied boo
 	return lines, nil
 }
 
-// measure tells the memory of each key in some databases, in all if there are none. wanted may be nil. A server without MEMORY USAGE, such
-// as Redis 3.2, gives each key the average.
+// measure reports the memory of each key in some databases, in all if there are none. wanted may be nil. A server without MEMORY USAGE,
+// such as Redis 3.2, gives each key the average.
 func (r *reader) measure(databases []int, wanted func(key []byte) bool, report func(key []byte, bytes int64)) error {
 	const startupDefault = 1 << 20 // Redis before 4.0 does not tell used_memory_startup
 	info, err := r.info("default")

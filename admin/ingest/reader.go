@@ -134,7 +134,7 @@ func (r *reader) use(db int) error {
 type dumped struct {
 	value     []byte // nil if there is no such key
 	expiresAt int64  // Unix time in milliseconds, -1 without one
-	exact     bool   // false if due was computed from the time that is left
+	exact     bool   // false if expiresAt was computed from the time that is left
 	db        int    // database that has the key
 }
 
@@ -142,10 +142,10 @@ const (
 	bulkBytesMax = 1 << 32     // no string has so many bytes
 	dumpBytes    = 16 << 20    // about so many bytes of values are dumped at once
 	dumpFirst    = 64          // keys that are dumped first, when the size of values is not known yet
-	expirySlack  = time.Second // by how much a due time may be off that was computed from the time that is left
+	expirySlack  = time.Second // by how much an expiry time may be off that was computed from the time that is left
 )
 
-// expires reports whether a key is due just now.
+// expires reports whether a key expires just now.
 func (d *dumped) expires() bool {
 	return d.value != nil && d.expiresAt >= 0 && d.expiresAt <= time.Now().Add(expirySlack).UnixMilli()
 }
@@ -154,7 +154,7 @@ func (d *dumped) expiry() compare.Expiry {
 	return compare.Expiry{AtMs: max(d.expiresAt, 0), Exact: d.exact}
 }
 
-// portions divides keys into portions that can be dumped at once: at most most keys, and fewer if values are large.
+// portions divides keys into portions that can be dumped at once: at most limit keys, and fewer if values are large.
 func (r *reader) portions(keys []string, limit int) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		for len(keys) > 0 {

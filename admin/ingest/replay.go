@@ -23,11 +23,11 @@ const (
 	compressedAux = "kvorum-compressed-mem"
 )
 
-// ErrCommandsFailed says that commands of a log have replied with errors.
+// ErrCommandsFailed says that commands of an AOF have replied with errors.
 var ErrCommandsFailed = errors.New("commands have failed")
 
-// Replay executes a log in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
-// server's status. No key expires, and a command that fails is an error. progress gets the bytes of the log.
+// Replay executes an AOF in a temporary server, and writes the result to an RDB file in the directory for temporary files. It returns the
+// server's status. No key expires, and a command that fails is an error. progress gets the bytes of the AOF.
 // After an *UncertainError the file and the status are complete.
 func (l *AOF) Replay(ctx context.Context, path string, progress func(done, total int64)) (nodeinfo.Status, error) {
 	l.progress = progress
@@ -59,7 +59,7 @@ func (l *AOF) Replay(ctx context.Context, path string, progress func(done, total
 	return info, cmp.Or(ctx.Err(), err)
 }
 
-// compression returns the arguments by which the server compresses values rather than exhaust the machine's memory. If the log's own
+// compression returns the arguments by which the server compresses values rather than exhaust the machine's memory. If the AOF's own
 // server had compression on, it does so from the memory that this one used. In import-mode, maxmemory neither evicts nor stops a replay.
 func (l *AOF) compression() []string {
 	const least = 8 << 20

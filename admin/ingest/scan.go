@@ -13,7 +13,7 @@ import (
 // Managed services refuse PSYNC. Such a source is copied as any client can do it:
 //
 //	SCAN, DUMP   every key is restored on its master
-//	compare      all values and due times; keys that differ are copied again, until few do
+//	compare      all values and expiry times; keys that differ are copied again, until few do
 //	EXISTS       keys that the import has brought, and that the source has no longer, are deleted
 //
 // Nobody tells which keys clients write meanwhile. So the source can only be copied, and what was written or deleted after

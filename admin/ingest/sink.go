@@ -157,7 +157,7 @@ func (k *sink) reply() ([]byte, error) {
 }
 
 // restore adds a request that writes a key. value is its type and its bytes, as an RDB file has them, and the end of a
-// payload. due is a Unix time in milliseconds, or negative.
+// payload. expiresAt is a Unix time in milliseconds, or negative.
 func (k *sink) restore(n name, value []byte, expiresAt int64, replace bool) error {
 	if err := k.turnTo(n.db); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"kvorum/base/num"
 )
 
-// ChooseSuccessor is ChooseReplica for a master that works, and waits for the replica to catch up. Then room for the data matters more
+// ChooseSuccessor is ChooseReplica for a master that works, and waits for the replica to catch up. Then capacity for the data matters more
 // than the offset.
 func ChooseSuccessor[T any](o Occasion, master nodeinfo.Memory, replicas []T, status func(T) nodeinfo.Status) (best T, found bool) {
 	best, found = ChooseReplica(o, replicas, status)

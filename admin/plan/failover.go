@@ -36,7 +36,7 @@ const (
 	Handover               // FAILOVER
 	Elect                  // REPLICAOF NO ONE, which begins an election in a min-sync-replicas group
 	Promote                // REPLICAOF NO ONE
-	Revive                 // the same, and the master, which has come back empty, follows the heir
+	Revive                 // the same, and the master, which has come back empty, follows the successor
 )
 
 // FailoverPlan is the steps of a failover, and its risks.
@@ -44,7 +44,7 @@ type FailoverPlan struct {
 	Failover
 	Findings
 	Way     Way
-	Repoint []*Server // are told to follow the heir after its promotion
+	Repoint []*Server // are told to follow the successor after its promotion
 	Save    []*Server // then save their new roles
 }
 
@@ -93,8 +93,8 @@ func (f Failover) way() Way {
 	return Promote
 }
 
-// sentinelCandidates returns the replicas among which Sentinels choose, and makes the one that they prefer the Heir. They have their own
-// login, so a replica that has refused ours counts, too.
+// sentinelCandidates returns the replicas among which Sentinels choose, and makes the one that they prefer the Successor. They have their
+// own login, so a replica that has refused ours counts, too.
 func (p *FailoverPlan) sentinelCandidates() []*Server {
 	candidates := where(p.Master.Followers, func(s *Server) bool { return !s.Silent && s.HasRole() && BySentinels.admits(s.Status) })
 	known := where(candidates, func(s *Server) bool { return s.Answered && s.IsReplica() })
@@ -107,8 +107,8 @@ func (p *FailoverPlan) sentinelCandidates() []*Server {
 	return candidates
 }
 
-// checkCandidates finds what a failover can do in any kind of deployment. It returns an error if the heir would stop the writes of a master
-// that is up.
+// checkCandidates finds what a failover can do in any kind of deployment. It returns an error if the successor would stop the writes of a
+// master that is up.
 func (p *FailoverPlan) checkCandidates(candidates []*Server) error {
 	old := p.Master
 	handsOver := old.alive() && p.Way != Revive
@@ -163,7 +163,7 @@ func (p *FailoverPlan) checkWay(candidates []*Server) error {
 	case Coordinate:
 		return p.checkCatchUp()
 	case Handover:
-		// The old master asks for the promotion as a replica of heir. With min-sync-replicas it does not, and has further credentials.
+		// The old master asks for the promotion as a replica of the successor. With min-sync-replicas it does not, and has further credentials.
 		if !synchronous(old) && slices.Contains(old.RejectedBy, successor) {
 			return text.Say("error.heir.auth", old.Address, successor.Address)
 		}
@@ -181,8 +181,8 @@ func (p *FailoverPlan) checkWay(candidates []*Server) error {
 	return nil
 }
 
-// checkCatchUp is for a master that pauses until the heir has its offset. It returns an error if the heir cannot catch up. Equal offsets
-// do not prove equal data: a replica may be writable, or evict keys.
+// checkCatchUp is for a master that pauses until the successor has its offset. It returns an error if the successor cannot catch up.
+// Equal offsets do not prove equal data: a replica may be writable, or evict keys.
 func (p *FailoverPlan) checkCatchUp() error {
 	switch old, successor := p.Master, p.Successor; {
 	case !successor.Answered || old.hasMember(successor): // the steps report the error; a member fetches what it lacks

@@ -94,8 +94,9 @@ func (fs *Findings) inflows(target *Server, flows []Flow) {
 	*fs = append(*fs, Fit(target.Address, target.Memory, in)...)
 }
 
-// OpenSlots finds that a cluster node is the source or the target of a key-by-key migration, which its heir does not know of: Redis 7
-// does not replicate this state. successorID is "" if the node is removed. own has the lines of the masters and of the heir about themselves.
+// OpenSlots finds that a cluster node is the source or the target of a key-by-key migration, which its successor does not know of: Redis 7
+// does not replicate this state. successorID is "" if the node is removed. own has the lines of the masters and of the successor about
+// themselves.
 func OpenSlots(address, id, successorID string, own []nodetable.Node) (fs Findings) {
 	var involved, known slot.Set
 	for _, n := range own {

@@ -44,7 +44,7 @@ func Setting(name, value string) (fs Findings) {
 	return fs
 }
 
-// IsLimit reports whether Limit judges a setting.
+// IsLimit reports whether Limit checks a setting.
 func IsLimit(name string) bool {
 	return slices.Contains([]string{"maxmemory", "maxclients", "min-replicas-to-write", "min-slaves-to-write", "min-sync-replicas"}, name)
 }

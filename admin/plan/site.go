@@ -71,7 +71,7 @@ type Sites struct {
 	Findings
 }
 
-// AssessSites judges a cluster. table and listed are one node's CLUSTER NODES and CLUSTER SITE NODES. reports has the nodes that have
+// AssessSites evaluates a cluster. table and listed are one node's CLUSTER NODES and CLUSTER SITE NODES. reports has the nodes that have
 // answered, by their IDs.
 func AssessSites(table nodetable.Table, listed []nodeinfo.SiteNode, reports map[string]SiteReport) *Sites {
 	s := &Sites{}

@@ -31,7 +31,7 @@ func TestPromotionChoosesTheNewestData(t *testing.T) {
 		for better, worse := range map[string]string{"x": "y", "y": "x"} {
 			s := AssessSites(table, listed, map[string]SiteReport{better: {Info: c.better, ShardID: "s"}, worse: {Info: c.worse, ShardID: "s"}})
 			if successor := s.Promotion("b").Successors[s.Shards[0]]; len(s.Shards) != 1 || successor.ID != better || !s.Promotable() {
-				t.Errorf("%s: %d shards, heir %s, want %s", name, len(s.Shards), successor.ID, better)
+				t.Errorf("%s: %d shards, successor %s, want %s", name, len(s.Shards), successor.ID, better)
 			}
 		}
 	}

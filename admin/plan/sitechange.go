@@ -20,8 +20,8 @@ const (
 // Promotion is what a site would serve without the other one.
 type Promotion struct {
 	Successors map[*SiteShard]*SiteNode // the future masters; none for a shard without a reachable node at the site
-	Missing    slot.Set                 // no heir has all their keys
-	Doubtful   slot.Set                 // they were migrating, or the heirs disagree on their shard
+	Missing    slot.Set                 // no successor has all their keys
+	Doubtful   slot.Set                 // they were migrating, or the successors disagree on their shard
 	Findings                            // about these two sets
 }
 
@@ -72,7 +72,7 @@ func (s *Sites) Promotion(site string) *Promotion {
 	return p
 }
 
-// compareCopies is positive if a has newer data of their shard than b. Offsets count only within one replication history.
+// compareCopies is positive if a has newer data of their shard than b. Offsets count only under one replication ID.
 func compareCopies(a, b *SiteNode) int {
 	leads := func(n *SiteNode) bool { return !n.IsReplica() && !n.Info.Site.Suspended }
 	newer := cmp.Compare(a.Info.Site.CaughtUpMs, b.Info.Site.CaughtUpMs)

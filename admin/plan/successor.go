@@ -51,8 +51,8 @@ func (p *FailoverPlan) otherData(successor *Server) {
 	}
 }
 
-// olderData finds the replicas that have more data than heir, and lose it when they follow heir. Without byOffset it names only replicas
-// with data from another history, such as the one that their master had before it came back empty.
+// olderData finds the replicas that have more data than successor, and lose it when they follow successor. Without byOffset it names only
+// replicas with data of another replication ID, such as the one that their master had before it came back empty.
 func (p *FailoverPlan) olderData(successor *Server, byOffset bool) {
 	if !successor.Answered {
 		p.add("risk.heir.unread", successor.Address)
@@ -71,7 +71,7 @@ func (p *FailoverPlan) olderData(successor *Server, byOffset bool) {
 	}
 }
 
-// promotion finds the settings that do no harm while heir is a replica, and will when it is the master.
+// promotion finds the settings that do no harm while successor is a replica, and will when it is the master.
 func (p *FailoverPlan) promotion(successor *Server) {
 	old := p.Master
 	followers := where(append([]*Server{old}, without(old.Followers, successor)...), reachable)

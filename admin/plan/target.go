@@ -11,7 +11,7 @@ import (
 const (
 	ExceedsMaxmemory    Kind = "risk.fit.maxmemory"
 	ExceedsSystemMemory Kind = "risk.fit.system"
-	MayExceedMaxmemory  Kind = "risk.maxmemory.target" // only for an Inflow with Most
+	MayExceedMaxmemory  Kind = "risk.maxmemory.target" // only for an Inflow with Max
 )
 
 // Inflow is the memory that keys will take at a target, in bytes.

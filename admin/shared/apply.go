@@ -131,7 +131,7 @@ func (d *Deployment) follows(n *Node) bool {
 
 // catchUp gives all nodes the newest entries, so that the change builds on them. It returns them, and the nodes that take changes.
 func (d *Deployment) catchUp(force bool) (set rules.Set, members []*Node, err error) {
-	if _, fromReplica, _ := d.setID(); fromReplica { // a concurrent first change may have come between the looks at the two
+	if _, fromReplica, _ := d.setID(); fromReplica { // a concurrent first change may have come between the readings of the two
 		for _, n := range d.Nodes {
 			if n.Err == nil && n.Master {
 				n.askStatus()

@@ -3,7 +3,7 @@
 //	Open ─► Deployment ─► Entries, Problems, Apply ─► Close
 //	Read, Write           all entries of one node, for programs that have a connection of their own, such as a backup
 //
-// A Deployment is one look at the nodes, with a connection to each, and belongs to one goroutine. Apply goes in steps:
+// A Deployment is one reading of the nodes, with a connection to each, and belongs to one goroutine. Apply goes in steps:
 //
 //	catch up all nodes ─► SHARED PREPARE on one ─► validate on the others ─► check credentials (guard.go) ─► SHARED MERGE on all
 //
@@ -422,7 +422,7 @@ func list(v resp.Value, name string) []resp.Value {
 }
 
 // setID returns the ID of the deployment's set: that of its masters, or, if none of them has entries, of its replicas. fromReplica says
-// that a master without entries answers, so that the replica may be a guest from another deployment.
+// that a master without entries answers, so that the replica may belong to another deployment.
 func (d *Deployment) setID() (id string, fromReplica bool, err error) {
 	var first *Node
 	emptyMaster := false

@@ -12,7 +12,7 @@ import (
 	"kvorum/rules/shared"
 )
 
-// Passwords and permissions that only a failover needs show in no figure. A probe reads them, and keeps only hashes. It tries no
+// Passwords and permissions that only a failover needs show in no metric. A probe reads them, and keeps only hashes. It tries no
 // password, and repeats no question that was denied, because both would fill the server's ACL LOG.
 
 const auditEvery = time.Minute // unless a command that may change the answers has run

@@ -7,7 +7,7 @@ import (
 	"kvorum/base/num"
 )
 
-// smallReplica finds that a failover would promote a replica without room for its master's data.
+// smallReplica finds that a failover would promote a replica without enough memory for its master's data.
 func (d *diagnosis) smallReplica(n *Node) {
 	master, info := d.Node(n.Master), &n.member.info
 	neverPromoted := info.Link.Priority == 0 && !info.Clustered

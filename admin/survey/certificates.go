@@ -26,7 +26,7 @@ const (
 	expired
 )
 
-// expiryOf judges a certificate. A short-lived one is always in its last week, and overdue only in the last tenth of its life.
+// expiryOf assesses a certificate. A short-lived one is always in its last week, and overdue only in the last tenth of its life.
 func expiryOf(c nodeinfo.Certificate) expiry {
 	switch {
 	case c == nodeinfo.Certificate{}, c.LeftSec > certificateNoteSec:
@@ -131,7 +131,7 @@ func (d *diagnosis) clientUsage(level string) {
 	}
 }
 
-// dayIn returns the date some seconds after the picture.
+// dayIn returns the date some seconds after the overview.
 func (p *Overview) dayIn(seconds int64) string {
 	return time.UnixMilli(p.AtMs + 1000*seconds).UTC().Format(time.DateOnly)
 }

@@ -139,7 +139,7 @@ func (s *Survey) maybeBelieve(view *clusterView) {
 	s.view, s.viewAt = view, time.Now()
 }
 
-// groupsOfCluster adds the shards of the cluster to a picture.
+// groupsOfCluster adds the shards of the cluster to an overview.
 func (s *Survey) groupsOfCluster(p *Overview) {
 	p.Cluster = true
 	byID := map[string]*Node{}

@@ -126,7 +126,7 @@ func (p *Overview) assumeMasters() {
 	}
 }
 
-// node returns what a member says about itself. A member that does not answer keeps its last role, and has no figures.
+// node returns what a member says about itself. A member that does not answer keeps its last role, and has no stats.
 func (m *member) node() *Node {
 	info := m.info
 	n := &Node{Address: m.address, State: m.state, Reason: m.reason, HasFile: info.ConfigFile != "", member: m}

@@ -63,7 +63,8 @@ func (d *diagnosis) emptied(g *Group, master *Node) {
 	d.add(Bad, master, says, strings.Join(copies, "; "))
 }
 
-// FormerReplicas returns the masters that have been replicas of a group's master, or that continue the history of one of its replicas.
+// FormerReplicas returns the masters that have been replicas of a group's master, or that continue the replication stream of one of its
+// replicas.
 func (p *Overview) FormerReplicas(g *Group) []*Node {
 	return p.Where(func(n *Node) bool {
 		before := n.member.info.Position.Parent()

@@ -38,13 +38,13 @@ func (r *report) localize(host string) {
 // doubt is the suspicion that the server at the address of a replica's master is another one.
 type doubt struct {
 	master  *member
-	cleared bool // that server has had the replica's history, so the address is right, whatever becomes of the server
+	cleared bool // that server has had the replica's replication ID, so the address is right, whatever becomes of the server
 	since   time.Time
 	certain bool
 }
 
-// isMisled reports whether a replica's link has been up although the server at its master's address has another history. The two answers
-// are from different moments, so both have to be repeated. The finding outlasts the link.
+// isMisled reports whether a replica's link has been up although the server at its master's address has another replication ID. The two
+// answers are from different moments, so both have to be repeated. The finding outlasts the link.
 func (m *member) isMisled(master *member) bool {
 	d := &m.doubt
 	if d.master != master {

@@ -37,7 +37,7 @@ func (d *diagnosis) headroom() {
 	}
 }
 
-// diskSpace judges each server of a host by itself, because they may have different disks. One note is enough.
+// diskSpace checks each server of a host by itself, because they may have different disks. One note is enough.
 func (d *diagnosis) diskSpace(servers []*Node) {
 	for _, n := range servers {
 		free, needed := n.Status.Persistence.DiskAvailable, nextRewriteBytes(&n.Status)

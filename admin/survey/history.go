@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The history keeps each server's figures at three resolutions, so that every span up to four hours is at most pointsMax points. That
+// The history keeps each server's stats at three resolutions, so that every span up to four hours is at most pointsMax points. That
 // is 37 KB for a server. A point has the worst value of its step, so that no peak is lost.
 
 const (
@@ -20,7 +20,7 @@ const (
 // stepsMs are the resolutions, for spans of 15 minutes, an hour and four hours.
 var stepsMs = [...]int64{5000, 20_000, 80_000}
 
-// The series of a Point, in the units of Figures. web/figures.js has them in the same order.
+// The series of a Point, in the units of Stats. web/figures.js has them in the same order.
 const (
 	SeriesRequests = iota
 	SeriesMemory
@@ -40,10 +40,10 @@ const (
 	seriesCount
 )
 
-// Value is a figure in a chart. In JSON, a value that was not measured is null.
+// Value is a number in a chart. In JSON, a value that was not measured is null.
 type Value float32
 
-// unmeasured is lower than every figure.
+// unmeasured is lower than every measured value.
 const unmeasured Value = -1
 
 // MarshalJSON implements json.Marshaler.
@@ -98,7 +98,7 @@ func (t *track) add(atMs int64, p Point) {
 	}
 }
 
-// history has the figures of the last hours: for each server, and under "" for all together.
+// history has the stats of the last hours: for each server, and under "" for all together.
 type history struct {
 	mu     sync.Mutex
 	tracks map[string]*track
@@ -126,14 +126,14 @@ func (h *history) add(p *Overview) {
 	}
 }
 
-// Chart has figures over time.
+// Chart has stats over time.
 type Chart struct {
 	FromMs int64    `json:"from"`
 	StepMs int64    `json:"step"`
 	Points []*Point `json:"points"` // one for each step; nil if the server did not answer
 }
 
-// chart returns the figures of a server, or for "" of all together, in a span that ends at a time.
+// chart returns the stats of a server, or for "" of all together, in a span that ends at a time.
 func (h *history) chart(address string, span time.Duration, end time.Time) Chart {
 	resolution := 0
 	for resolution < len(stepsMs)-1 && span.Milliseconds() > stepsMs[resolution]*pointsMax {
@@ -158,7 +158,7 @@ func (h *history) chart(address string, span time.Duration, end time.Time) Chart
 	return c
 }
 
-// History returns the figures of a server, or for "" of all together, in a span that ends now.
+// History returns the stats of a server, or for "" of all together, in a span that ends now.
 func (s *Survey) History(address string, span time.Duration) Chart {
 	return s.history.chart(address, span, time.Now())
 }

@@ -33,7 +33,7 @@ func (j *journal) add(p *Overview, level string, says text.Phrase) Event {
 	return e
 }
 
-// compare notes what has changed between two pictures, and returns all events.
+// compare notes what has changed between two overviews, and returns all events.
 func (j *journal) compare(before, now *Overview) []Event {
 	if before.Ready {
 		j.compareNodes(before, now)

@@ -44,7 +44,7 @@ func (d *diagnosis) lagLimitMs(n *Node) (ms int64, isTarget bool) {
 	return behindWarnMs, false
 }
 
-// reportedLag judges the lag that a replica's master reports.
+// reportedLag assesses the lag that a replica's master reports.
 func (d *diagnosis) reportedLag(n *Node) {
 	limit, isTarget := d.lagLimitMs(n)
 	if n.BehindMs < limit {

@@ -38,7 +38,7 @@ func Once(o Options) *Overview {
 	}
 }
 
-// AwaitNodes returns the first picture in which each node that others name has been asked, or the one after onceMax.
+// AwaitNodes returns the first overview in which each node that others name has been asked, or the one after onceMax.
 func (s *Survey) AwaitNodes() *Overview {
 	for began := time.Now(); ; {
 		p, next := s.Overview()
@@ -54,7 +54,7 @@ func (s *Survey) AwaitNodes() *Overview {
 	}
 }
 
-// withUnexamined returns a copy of the picture in which the nodes that have not been heard yet are problems.
+// withUnexamined returns a copy of the overview in which the nodes that have not been heard yet are problems.
 func (p *Overview) withUnexamined() *Overview {
 	d := &diagnosis{Overview: new(*p), found: slices.Clone(p.Problems)}
 	for _, n := range p.Where(func(n *Node) bool { return n.State == Asked }) {
@@ -64,7 +64,7 @@ func (p *Overview) withUnexamined() *Overview {
 	return d.Overview
 }
 
-// suspect notes a suspicion, and returns since when every picture has had it.
+// suspect notes a suspicion, and returns since when every overview has had it.
 func (d *diagnosis) suspect(what string) time.Time {
 	since, known := d.formerSuspicions[what]
 	if !known {

@@ -59,11 +59,11 @@ type Overview struct {
 	misplaced []Problem        // of placed
 	once      bool             // see Once
 	slowDNS   nodeinfo.SlowDNS // of this process
-	undecided bool             // a later picture may have more nodes or problems, although nothing changes
+	undecided bool             // a later overview may have more nodes or problems, although nothing changes
 
 	noSiteServes bool // see siteOutage
 
-	suspicions, formerSuspicions map[string]time.Time // of this picture and the one before: see suspect
+	suspicions, formerSuspicions map[string]time.Time // of this overview and the one before: see suspect
 }
 
 // Stats are the numbers of a server, or of all servers together. Rates are per second.
@@ -304,7 +304,7 @@ func (p *Overview) CheckUnambiguous() error {
 	return nil
 }
 
-// Unseen returns a proxy with more masters than the picture has, and one of them that is being asked for the first time, or that cannot
+// Unseen returns a proxy with more masters than the overview has, and one of them that is being asked for the first time, or that cannot
 // be watched, such as a Unix socket.
 func (p *Overview) Unseen() (proxy *Node, backend string) {
 	for _, n := range p.Nodes {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	askEvery  = 800 * time.Millisecond // with the owner's delay, news are on the page within a second
+	askEvery  = 800 * time.Millisecond // with the owner's delay, updates are on the page within a second
 	answerMax = 2 * time.Second        // a server that needs longer counts as silent
 )
 

@@ -79,7 +79,7 @@ var problemOrder = []string{
 	"problem.lone.sync", "problem.lone",
 }
 
-// diagnosis collects the problems of a picture.
+// diagnosis collects the problems of an overview.
 type diagnosis struct {
 	*Overview
 	found []Problem
@@ -363,7 +363,7 @@ func (d *diagnosis) syncWarning(g *Group) {
 	}
 }
 
-// absent finds what is to be said about a node that gives no figures.
+// absent finds what is to be said about a node that gives no stats.
 func (d *diagnosis) absent(n *Node) {
 	remove := Fix{"action": "remove", "node": n.Address}
 	switch {

@@ -11,7 +11,7 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// overviewOf returns the picture of servers that have given these replies to INFO, one a second. The fields of a reply are
+// overviewOf returns the overview of servers that have given these replies to INFO, one a second. The fields of a reply are
 // separated by semicolons.
 func overviewOf(replies map[string][]string, rings ...*ring) *Overview {
 	ctx, end := context.WithCancel(context.Background())

@@ -131,7 +131,7 @@ func (r *ring) add(sentinel *member, w watch, answering bool) {
 	r.usable = max(r.usable, usable)
 }
 
-// groupsOfRings adds the masters that Sentinels watch to a picture.
+// groupsOfRings adds the masters that Sentinels watch to an overview.
 func (s *Survey) groupsOfRings(p *Overview, rings []*ring) {
 	nodesOf := func(list []instance, except string) (addresses []string) {
 		for _, i := range list {

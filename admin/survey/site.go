@@ -12,7 +12,7 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// Site is one site of a cluster, as plan.AssessSites judges it.
+// Site is one site of a cluster, as plan.AssessSites evaluates it.
 type Site struct {
 	Name      string            `json:"name"`
 	Role      nodeinfo.SiteRole `json:"role"`
@@ -96,7 +96,7 @@ func (p *Overview) guessRoles(table nodetable.Table) (listed []nodeinfo.SiteNode
 	return listed
 }
 
-// assessSites adds the sites to the picture of a cluster that has some.
+// assessSites adds the sites to the overview of a cluster that has some.
 func (p *Overview) assessSites(view *clusterView, before *Overview) {
 	if !slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.ID != "" && n.SiteRole != "" }) {
 		return

@@ -118,7 +118,7 @@ func (d *diagnosis) siteFaults() {
 	}
 }
 
-// standbyBehind finds a standby that lags although its link seems up. Other links are judged as those of any replica.
+// standbyBehind finds a standby that lags although its link seems up. Other links are checked as those of any replica.
 func (d *diagnosis) standbyBehind(n *Node) {
 	if master := d.Node(n.Master); master == nil || master.down() || n.Link != "up" {
 		return

@@ -107,7 +107,7 @@ func failedSaves(info client.Info) (failed []string) {
 	return failed
 }
 
-// stats returns the figures of a member that answers.
+// stats returns the Stats of a member that answers.
 func (m *member) stats() Stats {
 	info, f := m.fields, m.rates()
 	if isProxy(m.info) {
@@ -122,7 +122,7 @@ func (m *member) stats() Stats {
 	return f
 }
 
-// rates returns the figures that follow from the growth of counters. A counter that CONFIG RESETSTAT has cleared counts as unchanged.
+// rates returns the stats that follow from the growth of counters. A counter that CONFIG RESETSTAT has cleared counts as unchanged.
 func (m *member) rates() Stats {
 	if len(m.loads) < 2 {
 		return Stats{}

@@ -16,7 +16,7 @@ import (
 
 const (
 	publishEvery     = time.Second
-	updateDelay      = 50 * time.Millisecond // news of several servers that come within this time make one picture
+	updateDelay      = 50 * time.Millisecond // updates of several servers that come within this time make one overview
 	shortIntervalFor = 10 * time.Second
 	marksMax         = 750 // ten minutes of reports
 )
@@ -50,7 +50,7 @@ type Survey struct {
 
 	mu       sync.Mutex
 	overview *Overview
-	next     chan struct{} // closed when picture is replaced
+	next     chan struct{} // closed when overview is replaced
 
 	handsOverAs []string // see handoverUsers; guarded by mu
 
@@ -130,7 +130,7 @@ func Start(ctx context.Context, o Options) *Survey {
 // Wait returns when the context has ended, and with it all goroutines of the survey.
 func (s *Survey) Wait() { s.running.Wait() }
 
-// Overview returns the newest picture, and a channel that is closed when there is a newer one.
+// Overview returns the newest overview, and a channel that is closed when there is a newer one.
 func (s *Survey) Overview() (*Overview, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,7 +192,7 @@ func (s *Survey) own() {
 	}
 }
 
-// take notes a report, and says whether it has news that should not wait for the next second.
+// take notes a report, and says whether it has an update that should not wait for the next second.
 func (s *Survey) take(r *report) (urgent bool) {
 	m := r.from
 	if s.members[m.address] != m {
@@ -264,7 +264,7 @@ func sameMasters(a, b []watch) bool {
 	return len(a) == len(b)
 }
 
-// publish makes a new picture.
+// publish makes a new overview.
 func (s *Survey) publish() {
 	rings := s.find()
 	before, _ := s.Overview()

@@ -93,7 +93,7 @@ func (p *Overview) placementRisks(c placement.Cluster, level placement.Level) (r
 	return reasons
 }
 
-// whyFatalWithSentinels judges a master and its replicas as one shard, and counts the Sentinels that would outlive the master.
+// whyFatalWithSentinels treats a master and its replicas as one shard, and counts the Sentinels that would outlive the master.
 func (p *Overview) whyFatalWithSentinels(g *Group, level placement.Level) []string {
 	var table nodetable.Table
 	infos, zones := map[string]nodeinfo.Status{}, map[string]string{}

@@ -75,7 +75,7 @@ func HexByte(s string) (c byte, ok bool) {
 	return byte(n), err == nil
 }
 
-// Head returns at most most bytes from the beginning of raw. It cuts no character of UTF-8 in two.
+// Head returns at most limit bytes from the beginning of raw. It cuts no character of UTF-8 in two.
 func Head(raw string, limit int) string {
 	if len(raw) <= limit {
 		return raw

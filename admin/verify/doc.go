@@ -5,7 +5,7 @@
 //	                                 └─ worker: scans the second side for keys that the first lacks
 //	                                      └─ a key that seems to differ is a suspect, and read again (suspects.go, catchup.go)
 //
-// Package compare reads and judges single keys. Package survey finds the servers, and follows failovers and reshardings.
+// Package compare reads and compares single keys. Package survey finds the servers, and follows failovers and reshardings.
 //
 //  1. A key is reported only after it has differed in each of many readings, and its values were unchanged on both sides
 //     from one reading to the next. Between two of them, servers that replicate each other have reached the same offset.

@@ -46,7 +46,7 @@ func (w *watched) server(address string) *side {
 	return &side{name: address, login: w.Login, survey: w.survey, server: address}
 }
 
-// groups returns the masters of a picture that are meant, with their replicas.
+// groups returns the masters of an overview that are meant, with their replicas.
 func (w *watched) groups(p *survey.Overview) ([]*survey.Group, error) {
 	monitored := slices.ContainsFunc(p.Groups, func(g *survey.Group) bool { return len(g.Sentinels) > 0 })
 	if w.MasterName == "" || !monitored {

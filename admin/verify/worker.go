@@ -105,7 +105,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// prepareStates makes room for a reading of some keys.
+// prepareStates reserves space for a reading of some keys.
 func (w *worker) prepareStates(keys int) {
 	for i, states := range w.states {
 		w.states[i] = append(states[:0], make([]compare.State, keys)...)
@@ -120,7 +120,7 @@ func (w *worker) readBoth(db int, keys []string) error {
 	return together(read(0), read(1))
 }
 
-// examine takes the first look at keys that a scan has returned. Most are equal, and the others become suspects.
+// examine makes the first comparison of keys that a scan has returned. Most are equal, and the others become suspects.
 func (w *worker) examine(db int, keys []string, tally *Tally) error {
 	w.prepareStates(len(keys))
 	if err := w.conns[0].read((*compare.Reader).Types, db, keys, w.states[0]); err != nil {

@@ -75,7 +75,7 @@ func askSettings(send client.Sender) plan.Settings {
 	return s
 }
 
-// Recheck asks a server again, and returns an error if it is no longer the one that a plan has judged.
+// Recheck asks a server again, and returns an error if it is no longer the one that a plan has checked.
 func Recheck(planned *plan.Server, do client.Sender) error {
 	if !planned.Answered { // the plan has relied on no identity
 		return nil

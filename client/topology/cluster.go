@@ -1,6 +1,6 @@
 package topology
 
-// The nodes of a cluster are asked in turn for CLUSTER NODES: one in a regular round, several in a hurried one. The
+// The nodes of a cluster are asked in turn for CLUSTER NODES: one in a regular round, several in an urgent one. The
 // seeds are asked only while no node that was learned answers. Each answer is merged into the table of slots
 // (slots.go), unless it comes from another cluster, or from a site that has been replaced (sites.go).
 
@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	urgentAskCount = 3               // nodes that a hurried round asks
+	urgentAskCount = 3               // nodes that an urgent round asks
 	seedsAfter     = 2 * time.Second // silence of all learned nodes after which the seeds are asked
 )
 
@@ -210,7 +210,7 @@ func (c *cluster) belongs(answer nodes) bool {
 	}
 	if only := c.slots.masters; len(only) == 1 && only[0].source != nil && only[0].source.problem != "" &&
 		c.newest.lines.ByID(answer.myself.ID) != nil && hasSlots(*answer.myself) {
-		return true // the node was still in the cluster at the last look, and may have replaced the only master and forgotten it
+		return true // the node was still in the cluster at the last poll, and may have replaced the only master and forgotten it
 	}
 	return slices.ContainsFunc(answer.lines, func(n nodetable.Node) bool {
 		m := c.members[n.ID]

@@ -13,7 +13,7 @@ import (
 
 const (
 	idleEvery      = time.Second           // time between two regular rounds of questions
-	urgentInterval = 20 * time.Millisecond // least time before a round that Hurry asks for
+	urgentInterval = 20 * time.Millisecond // least time before a round that PollNow asks for
 	// startGrace is how long the first view waits for other seeds after the first answer, which may be behind.
 	startGrace = 50 * time.Millisecond
 	freshFor   = 3 * time.Second // how long an answer counts
@@ -24,8 +24,8 @@ const (
 
 // Follower keeps a View up to date until its context ends.
 type Follower struct {
-	pollRequested atomic.Bool   // Hurry was called since the newest round began
-	wake          chan struct{} // gets a value when hurried becomes true
+	pollRequested atomic.Bool   // PollNow was called since the newest round began
+	wake          chan struct{} // gets a value when pollRequested becomes true
 	problem       atomic.Pointer[string]
 	memory        atomic.Pointer[Memory]
 	jobs          chan func() // what other goroutines hand to the owner
@@ -41,7 +41,7 @@ type Follower struct {
 
 // finder is one way to find the masters. Only the owner calls its methods.
 type finder interface {
-	// round asks questions. A hurried round asks only who the masters are.
+	// round asks questions. An urgent round asks only who the masters are.
 	round(urgent bool)
 	// findings returns what is known now.
 	findings() findings
@@ -82,7 +82,7 @@ func (f *Follower) start(with finder) *Follower {
 }
 
 // PollNow says that a request has failed or was redirected. The Follower asks at once, and about every 20 ms for as long
-// as calls keep coming. Hurry never blocks, and most calls cost one atomic load. Any goroutine.
+// as calls keep coming. PollNow never blocks, and most calls cost one atomic load. Any goroutine.
 func (f *Follower) PollNow() {
 	if !f.pollRequested.Load() && !f.pollRequested.Swap(true) {
 		select {
@@ -111,7 +111,7 @@ func (f *Follower) own() {
 	idle := time.NewTicker(idleEvery)
 	defer idle.Stop()
 	wake := f.wake
-	var rested <-chan time.Time // not nil while the next hurried round has to wait
+	var rested <-chan time.Time // not nil while the next urgent round has to wait
 	f.finder.round(false)
 	for f.ctx.Err() == nil {
 		f.publish()
@@ -159,7 +159,7 @@ func (f *Follower) after(d time.Duration, job func()) {
 	time.AfterFunc(d, func() { f.post(job) })
 }
 
-// publish publishes the problem and the view, if they have changed.
+// publish announces the problem and the view, if they have changed.
 func (f *Follower) publish() {
 	found := f.finder.findings()
 	f.remember(found.memory)

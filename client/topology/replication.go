@@ -16,7 +16,7 @@ import (
 
 // FollowReplication follows the master of the servers Options.Seeds, where no Sentinel names it: the servers' own roles decide. A
 // master stays for as long as it says that it is one. While it does not answer, another server replaces it that has continued its
-// replication history, or that one of its replicas follows. So it does if a foreign server has taken the address. It returns at once.
+// replication ID, or that one of its replicas follows. So it does if a foreign server has taken the address. It returns at once.
 func FollowReplication(ctx context.Context, o Options) *Follower {
 	f := newFollower(ctx, o, "no server has answered yet")
 	return f.start(&replication{f: f, found: foundMaster{position: lineage.Position{ID: o.ReplID}}})

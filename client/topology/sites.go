@@ -39,8 +39,8 @@ func (c *cluster) notePromotion(answer nodes, from *source) {
 	}
 }
 
-// askStandby has each regular round ask a standby. While the old site serves, no failed request hurries the Follower, and all writes until
-// it hears of the promotion are lost.
+// askStandby has each regular round ask a standby. While the old site serves, no failed request makes the Follower poll, and all writes
+// until it hears of the promotion are lost.
 func (c *cluster) askStandby() {
 	var next *member
 	for _, m := range c.turns {

@@ -11,7 +11,7 @@ import (
 	"kvorum/resp"
 )
 
-// retryAfter is how long hurried rounds leave a source alone that has failed.
+// retryAfter is how long urgent rounds leave a source alone that has failed.
 const retryAfter = 100 * time.Millisecond
 
 // source is a server or a Sentinel that is asked questions, one at a time.

@@ -3,20 +3,20 @@
 //
 //	Sentinels, nodes ◄── questions ── Follower ── Options.Changed ──► View
 //	                                     ▲
-//	                                   Hurry: a request has failed or was redirected
+//	                                   PollNow: a request has failed or was redirected
 //
-// A Follower asks about once a second, and every 20 ms while it is hurried. One goroutine owns all of its state. Each
+// A Follower asks about once a second, and every 20 ms while PollNow is called. One goroutine owns all of its state. Each
 // question has a goroutine of its own, which hands the answer to the owner.
 //
-//  1. A View never changes after it is told.
+//  1. A View never changes after it is published.
 //  2. The owner never waits for the network, and a server has at most one question open: a server that hangs delays
 //     nothing.
 //  3. A lower epoch replaces a higher one only if the deployment was set up anew, which takes some seconds to believe.
 //  4. The newest View stays when nobody answers. Problem says so.
 //  5. The log has each change of a master, and each problem once.
 //
-// Settled is the other half of the package: one look at all processes of a deployment, which says whether it has converged.
-// Programs that judge a deployment in their own way use AskAll, AskNodes and AskMaster.
+// Settled is the other half of the package: one poll of all processes of a deployment, which says whether it has converged.
+// Programs that assess a deployment in their own way use AskAll, AskNodes and AskMaster.
 //
 // The package must not know the clients of the proxy, or how to log in: it gets its connections from Options.
 package topology
@@ -51,7 +51,7 @@ type Shard struct {
 	Candidates []string
 }
 
-// View says where the masters are. It is never changed after it is told.
+// View says where the masters are. It is never changed after it is published.
 type View struct {
 	// Shards are in the order of Options.Names for Sentinels, and of Options.Seeds for fixed servers. In a cluster they
 	// are the masters that have slots, ordered by their lowest slot.
@@ -68,7 +68,7 @@ type Options struct {
 	// Memory is that of an earlier Follower, or empty. Its cluster is followed if the seeds are the same, even if they have left it. Its
 	// Sentinels and masters count while no seed answers, if a seed is in common.
 	Memory Memory
-	// ReplID is a replication ID, or "". If several seeds of FollowReplication are masters, it prefers one that has or had this ID.
+	// ReplID may be "". If several seeds of FollowReplication are masters, it prefers one that has or had this replication ID.
 	ReplID string
 	// SeedsMayMove says that the seeds are host names. If all lead to one other cluster than that of Memory, they were pointed to it.
 	SeedsMayMove bool

@@ -1,7 +1,7 @@
 package topology
 
 // The tests of this package play servers over pipes, with the clock of testing/synctest: time passes only while every
-// goroutine waits, so the tests can say exactly how soon a view is told. Real servers are in test/topology.
+// goroutine waits, so the tests can say exactly how soon a view is published. Real servers are in test/topology.
 
 import (
 	"context"
@@ -143,7 +143,7 @@ func (w *world) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// keepPolling calls Hurry ten times in each millisecond of a time.
+// keepPolling calls PollNow ten times in each millisecond of a time.
 func (w *world) keepPolling(d time.Duration) {
 	for range 10 * d.Milliseconds() {
 		w.PollNow()

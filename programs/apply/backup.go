@@ -37,7 +37,8 @@ func (r *run) keepBackups() error {
 	return nil
 }
 
-// stopsBackupRegardless reports whether an installation is due on a host of version 0.4.0, which has no --keep-backup, and stops its backup.
+// stopsBackupRegardless reports whether an installation is pending on a host of version 0.4.0, which has no --keep-backup, and stops its
+// backup.
 func (t *target) stopsBackupRegardless() bool {
 	warns := slices.ContainsFunc(t.Warnings, func(line string) bool { return strings.HasPrefix(line, host.BackupStopsWarning) })
 	return warns && !t.StopsBackup && (t.needsFiles() || t.isPending(install))

@@ -9,7 +9,7 @@
 // I1: nothing is changed before every host has been examined, except hosts that are skipped, or removed and unreachable.
 // A step that is certain to fail or to do harm stops the whole plan then (refusal.go).
 // I2: the plan follows from the hosts' present state. What that cannot show, such as a rebalancing that has only begun, is recorded on
-// the hosts before it becomes due (Action). So anybody can continue an interrupted run.
+// the hosts before it becomes pending (Action). So anybody can continue an interrupted run.
 // I3: a run locks the listed hosts in the order of their names, before it examines any. A lock ends with its connection.
 // I4: secrets travel on ssh's standard input, and are kept only in /run, until the connection ends. But a sudo with
 // log_input records that input.

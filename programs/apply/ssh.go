@@ -20,7 +20,7 @@ import (
 
 const (
 	lockFile = "/run/kvorum-apply.lock"
-	// stateDir has the records of due steps, and unpacked packages: hardened systems execute nothing in /run and /tmp.
+	// stateDir has the records of pending steps, and unpacked packages: hardened systems execute nothing in /run and /tmp.
 	stateDir = "/var/lib/kvorum-apply"
 
 	debianBinary  = "/usr/bin/kvorum"

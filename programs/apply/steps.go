@@ -75,7 +75,7 @@ func (r *run) restore(t *target) error {
 	return r.kvorum(t, append([]string{"host", "restore"}, options...)...)
 }
 
-// recorded takes a step that stays due until it has succeeded.
+// recorded takes a step that stays pending until it has succeeded.
 func recorded(t *target, a Action, do func() error) error {
 	if err := t.Record(a, true); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (r *run) install(t *target) error {
 	return r.kvorum(t, append([]string{"host", "install", t.Source()}, r.installOptions(t)...)...)
 }
 
-// conclude installs again where that still does something: files that were held back during a change are due after it.
+// conclude installs again where that still does something: files that were held back during a change are pending after it.
 func (r *run) conclude(first *target) error {
 	now, err := first.Examine(r.installOptions(first)...)
 	if err == nil && now.Unfinished != "" {

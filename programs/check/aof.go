@@ -73,7 +73,7 @@ type aofCheck struct {
 	in   *bufio.Reader
 	out  *bufio.Writer
 	fix  bool
-	to   int64 // Unix time at which the log is to be cut; 0 for no cut
+	to   int64 // Unix time at which the AOF is to be cut; 0 for no cut
 	// line is the number of the next line. As in Redis, the count continues from file to file.
 	line int64
 }
@@ -108,7 +108,7 @@ func (c *aofCheck) arguments(args []string) (file string, ok bool) {
 	return "", false
 }
 
-// claim keeps servers from using the log that a file belongs to until release is called. A log that
+// claim keeps servers from using the AOF that a file belongs to until release is called. An AOF that
 // a server has locked must not be shortened: the server would go on writing behind the old end.
 func (c *aofCheck) claim(file string) (release func(), err error) {
 	dir, name := path.Split(file)
@@ -256,7 +256,7 @@ func (c *aofCheck) printResult(r result, label, name string) {
 	}
 }
 
-// one checks one file. Only the last file of a log may be cut.
+// one checks one file. Only the last file of an AOF may be cut.
 func (c *aofCheck) one(name, at string, last, rdb bool) (result, error) {
 	f, err := c.fs.Edit(at)
 	if err != nil {

@@ -197,7 +197,7 @@ func runCase(t *testing.T, files map[string]string, run func(dir string) (string
 	return out, exit, string(b)
 }
 
-// A log that a running server has locked is checked, and never shortened.
+// An AOF that a running server has locked is checked, and never shortened.
 func TestLogInUseIsNotShortened(t *testing.T) {
 	dir := t.TempDir()
 	log := aof.Dir{FS: vfs.OS{}, Root: filepath.Dir(dir), Name: filepath.Base(dir), Filename: "a.aof"}

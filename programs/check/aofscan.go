@@ -18,7 +18,7 @@ type aofScan struct {
 	file  vfs.File
 	name  string // name of the file in messages
 	path  string
-	last  bool // the file is the last one of its log
+	last  bool // the file is the last one of its AOF
 
 	r         *bufio.Reader
 	pos       int64  // offset of the next byte

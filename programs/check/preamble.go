@@ -7,7 +7,7 @@ import (
 	"kvorum/base/vfs"
 )
 
-// preamble checks the snapshot at the beginning of a log file, and returns the offset where the
+// preamble checks the snapshot at the beginning of a file of an AOF, and returns the offset where the
 // snapshot ends.
 func (c *aofCheck) preamble(path string, f vfs.File, size int64) (end int64, err error) {
 	r := &rdbCheck{out: c.out, trouble: c.out, nowMs: time.Now().UnixMilli()}

@@ -4,7 +4,7 @@
 // damaged or cannot be read.
 //
 // check-rdb reads the whole file as a server does that loads it, with all checks of package rdb,
-// but keeps nothing in memory and changes nothing. check-aof finds where the commands of a log
+// but keeps nothing in memory and changes nothing. check-aof finds where the commands of an AOF
 // begin and end, without regard to their meaning. If told to, it cuts the damaged end of the last
 // file; no server may use the file meanwhile.
 package check

@@ -73,7 +73,7 @@ type bigKey struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// report collects the figures for --report.
+// report collects the stats for --report.
 type report struct {
 	top      int
 	keys     int64

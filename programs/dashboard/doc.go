@@ -1,6 +1,6 @@
 // Package dashboard is a web page that shows a deployment and changes it.
 //
-//	browser ── guard ─┬─ files           the folder web, and the dictionaries of package text
+//	browser ── guard ─┬─ files           the directory web, and the dictionaries of package text
 //	                  ├─ stream, history package survey, which asks with the dashboard's own account
 //	                  └─ as the person ─┬─ details   package inspect
 //	                                    ├─ keys      package keys

@@ -26,7 +26,7 @@ func (d *Dashboard) guard(next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if d.public != nil && d.public.Path != "" {
-			if r.URL.Path == d.public.Path { // the page's links are relative to a folder
+			if r.URL.Path == d.public.Path { // the page's links are relative to a directory
 				http.Redirect(w, r, d.public.EscapedPath()+"/", http.StatusFound)
 				return
 			}

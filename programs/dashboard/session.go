@@ -69,7 +69,7 @@ func (s *sessions) begin(login client.Dialer) (token string) {
 	return token
 }
 
-// find returns the login of a token. Once in verifyEvery, due tells one caller to ask a server about the login.
+// find returns the login of a token. Once in verifyEvery, shouldVerify tells one caller to ask a server about the login.
 func (s *sessions) find(token string) (login client.Dialer, shouldVerify, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,7 @@ type frame struct {
 	Job *jobTitle `json:"job"` // the action that runs; nil if none does
 }
 
-// stream sends each new picture as a server-sent event. A browser that is slow misses some, and never holds up the survey.
+// stream sends each new overview as a server-sent event. A browser that is slow misses some, and never holds up the survey.
 func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 	if _, err := d.identify(r); err != nil {
 		answer(w, nil, err)

@@ -73,7 +73,7 @@ func startApplications(t *testing.T, url string) []application {
 	return all
 }
 
-// startAppProxy installs and runs the proxy for application hosts. It gets an address of the fleet, and patience with a busy machine.
+// startAppProxy installs and runs the proxy for application hosts. It gets an address of the fleet, and long timeouts for a busy machine.
 func (f *fleet) startAppProxy(p *project) (address string) {
 	t, s, etc := f.t, p.appProxy(), directory{path: root(filepath.Join(f.dir, appProxyDir)).etc("")}
 	must(t, os.CopyFS(etc.path, os.DirFS(filepath.Join(f.dir, "shop", appProxyDir))))

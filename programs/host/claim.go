@@ -58,7 +58,7 @@ func (s *session) announce() (release func()) {
 	dialer := s.dialer
 	dialer.Name = claimPrefix + s.Host
 	conns := topology.AskAll(s.addresses(s.Port), func(address string) *client.Conn {
-		conn, _ := dialer.Dial(context.Background(), address) // vacate judges the hosts that are down
+		conn, _ := dialer.Dial(context.Background(), address) // vacate checks the hosts that are down
 		return conn
 	})
 	conns = slices.DeleteFunc(conns, func(conn *client.Conn) bool { return conn == nil })

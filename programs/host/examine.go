@@ -37,7 +37,7 @@ type Report struct {
 	StopsBackup bool               `json:"stopsBackup,omitempty"` // a running one, for another host or for other settings
 	Repository  *RepositoryFailure `json:"repository,omitempty"`
 
-	// What would be due afterwards.
+	// What would be pending afterwards.
 	Restart []string `json:"restart,omitempty"` // units
 	Restore bool     `json:"restore,omitempty"`
 

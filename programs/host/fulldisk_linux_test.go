@@ -41,7 +41,7 @@ func TestHostWithAFullDiskGivesUpItsMasterAndStops(t *testing.T) {
 	}
 	f.write()
 
-	// After a rewrite the AOF still has room, also for what a failover notes in it. Only the final snapshot fails.
+	// After a rewrite the AOF still has space, also for what a failover notes in it. Only the final snapshot fails.
 	s := h.admin()
 	must(t, eventually(func() error {
 		for _, a := range s.survey(h.own()) {

@@ -127,7 +127,7 @@ func (s *session) lacksRestore() bool {
 	return !isRestored(set)
 }
 
-// awaitsRestore reports whether kvorum host restore is due on this host, which need not be installed yet. It changes nothing.
+// awaitsRestore reports whether kvorum host restore is pending on this host, which need not be installed yet. It changes nothing.
 func (s *session) awaitsRestore() bool { return s.Host == s.Backup.Host && s.lacksRestore() }
 
 // announceRestore lets kvorum status know that a deployment which has just been founded lacks its data. That needs all

@@ -8,7 +8,7 @@ import (
 	"kvorum/process"
 )
 
-// progressPolls is how often a wait looks for progress within its timeout.
+// progressPolls is how often a wait checks for progress within its timeout.
 const progressPolls = 100
 
 // longWait returns the context of a wait that depends on the size of the data. It ends after --timeout. Without that option, it ends when

@@ -56,7 +56,7 @@ func (s *session) siteNodes(a answer) ([]nodeinfo.SiteNode, error) {
 	return nodeinfo.ParseSiteNodes(string(v.Str)), err
 }
 
-// assess judges the cluster as its newest generation sees it. It returns nil if no node knows of a cluster.
+// assess evaluates the cluster as its newest generation sees it. It returns nil if no node knows of a cluster.
 func (s *session) assess(nodes []siteAnswer) (*plan.Sites, error) {
 	members := slices.DeleteFunc(slices.Clone(nodes), func(a siteAnswer) bool { return !a.knowsSlots() })
 	if len(members) == 0 {

@@ -166,7 +166,7 @@ func (c *codisOptions) logOfDay(moment time.Time) string {
 	return c.dailyLog + "." + moment.Format(time.DateOnly)
 }
 
-// beginDailyLog makes the folder of the log, and gives the log another file each day.
+// beginDailyLog makes the directory of the log, and gives the log another file each day.
 func (c *codisOptions) beginDailyLog(log *logx.Logger) {
 	_ = os.MkdirAll(filepath.Dir(c.dailyLog), 0o777) // Logger.Probe tells if the file cannot be made
 	log.SetPath(c.logOfDay(time.Now()))

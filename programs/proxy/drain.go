@@ -11,7 +11,7 @@ import (
 
 const (
 	drainMax   = 5 * time.Second      // how long the requests under way may take when the proxy ends
-	drainEvery = 2 * time.Millisecond // pause between two looks for clients that can go
+	drainEvery = 2 * time.Millisecond // pause between two checks for clients that can go
 
 	takeoverWaitDefault = 30 // seconds
 )
@@ -69,7 +69,7 @@ func (r *running) drain(successor *process.Successor) {
 	}
 }
 
-// passOn gives a signal to the process that serves the clients, if this process stays as its keeper.
+// passOn gives a signal to the process that serves the clients, if this process stays as its supervisor.
 func (r *running) passOn(s os.Signal) {
 	if k := r.lineage.Forwarder; k != nil {
 		k.Pass(s)

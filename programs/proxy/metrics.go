@@ -60,7 +60,7 @@ func (r *running) closeMetrics() {
 	}
 }
 
-// addProcess adds the figures of the process, under the names that they have in a server.
+// addProcess adds the metrics of the process, under the names that they have in a server.
 func addProcess(p *metrics.Page, started time.Time) {
 	usage := process.ReadUsage()
 	p.AddField("uptime_in_seconds", strconv.Itoa(int(time.Since(started).Seconds())))
@@ -73,7 +73,7 @@ func addProcess(p *metrics.Page, started time.Time) {
 	}
 }
 
-// addPool adds the figures of a pool. Their names differ from those of servers, or sums over a deployment would have each request twice.
+// addPool adds the metrics of a pool. Their names differ from those of servers, or sums over a deployment would have each request twice.
 func addPool(p *metrics.Page, f *proxy.PoolStats) {
 	add := func(kind metrics.Kind, name, help string, value int64, labels ...string) {
 		p.Add(kind, "kvorum_proxy_"+name, help, float64(value), append([]string{"pool", f.Name}, labels...)...)

@@ -75,7 +75,7 @@ func (o *options) printFailure(name string, err error, problems io.Writer) {
 }
 
 // useDebianFiles gives a proxy with Debian's configuration the log and the pid file of Debian's nutcracker, unless the options name others.
-// Debian's start script relies on both. A file whose folder does not exist is left out. root is the root of the file system.
+// Debian's start script relies on both. A file whose directory does not exist is left out. root is the root of the file system.
 func (o *options) useDebianFiles(root string) {
 	if filepath.Dir(o.file) != filepath.Join(root, "etc/nutcracker") {
 		return

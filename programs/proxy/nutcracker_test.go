@@ -40,7 +40,7 @@ func TestStatusAndLinesOfNutcracker(t *testing.T) {
 	}
 }
 
-// Only a proxy with Debian's configuration gets Debian's log and pid file, and only where their folders exist.
+// Only a proxy with Debian's configuration gets Debian's log and pid file, and only where their directories exist.
 func TestFilesOfDebian(t *testing.T) {
 	root := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(root, "run/nutcracker"), 0o700); err != nil {

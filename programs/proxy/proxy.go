@@ -253,7 +253,7 @@ func (r *running) end(s os.Signal) error {
 	return r.proxy.Close()
 }
 
-// retire ends the proxy of a process that has been replaced. The first process of a program in the foreground stays as the keeper.
+// retire ends the proxy of a process that has been replaced. The first process of a program in the foreground stays as the supervisor.
 func (r *running) retire(successor *process.Successor) error {
 	r.drain(successor)
 	r.statsServed.Wait()

@@ -28,12 +28,12 @@ var disk vfs.OS
 // data are the files of a server.
 type data struct {
 	dir    string     // absolute path
-	names  []string   // RDB file, folder of the append-only log, and the one file that the log was before Redis 7
-	owner  owner      // owner of the folder, who also gets the new files
+	names  []string   // RDB file, directory of the AOF, and the one file that the AOF was before Redis 7
+	owner  owner      // owner of the directory, who also gets the new files
 	group  *groupFile // nil: the server is no member of a group
 	copied string     // path of the copied backup; "" once it is in place
-	placed bool       // the backup is in place, so all old data are in the folder aside
-	aside  string     // folder with the old data; "" if there were none
+	placed bool       // the backup is in place, so all old data are in the directory aside
+	aside  string     // directory with the old data; "" if there were none
 
 	before *datadir.State // what the stopped server had recorded; nil: its record is left alone
 
@@ -57,7 +57,7 @@ func newData(cfg *config.Config) (*data, error) {
 	return d, nil
 }
 
-// refuseSharedAOF returns an error if the folder of the AOF, which is moved aside as a whole, also has the AOF of another server.
+// refuseSharedAOF returns an error if the directory of the AOF, which is moved aside as a whole, also has the AOF of another server.
 func (d *data) refuseSharedAOF() error {
 	dir, own := filepath.Join(d.dir, d.names[1]), d.names[2]+".manifest"
 	entries, _ := os.ReadDir(dir) // the server may have no AOF
@@ -73,7 +73,7 @@ func (d *data) refuseSharedAOF() error {
 // guard returns the path of the guard file.
 func (d *data) guard() string { return filepath.Join(d.dir, config.RestoreGuard(d.names[0])) }
 
-// take copies the backup into the data folder, under a name of its own.
+// take copies the backup into the data directory, under a name of its own.
 func (d *data) take(backup string) (err error) {
 	from, err := os.Open(backup)
 	if err != nil {
@@ -102,7 +102,7 @@ func (d *data) dropCopy() {
 	}
 }
 
-// exchange moves the old data into a folder beside them, puts the backup in place, and marks the group file. After an error, call back.
+// exchange moves the old data into a directory beside them, puts the backup in place, and marks the group file. After an error, call back.
 func (d *data) exchange(now time.Time) error {
 	return d.guarded(func() error {
 		for _, name := range d.names {
@@ -133,7 +133,7 @@ func (d *data) exchange(now time.Time) error {
 	})
 }
 
-// makeAside makes the folder for the old data, unless it exists.
+// makeAside makes the directory for the old data, unless it exists.
 func (d *data) makeAside(now time.Time) error {
 	if d.aside != "" {
 		return nil
@@ -152,7 +152,7 @@ func (d *data) makeAside(now time.Time) error {
 	return errors.Join(d.owner.ownPath(aside), disk.SyncDir(d.dir))
 }
 
-// back gives the server its old data and its old group file again. The backup, and a log that a server has begun with it, are removed.
+// back gives the server its old data and its old group file again. The backup, and an AOF that a server has begun with it, are removed.
 func (d *data) back() error {
 	if d.resumed {
 		return errors.Join(errors.New("an earlier restore was interrupted, so there are no complete old data to go back to"), d.raiseGuard())
@@ -184,7 +184,7 @@ func (d *data) back() error {
 		return d.step(d.group.unmark())
 	})
 	if err == nil && d.aside != "" {
-		_ = os.Remove(d.aside) // an empty folder that stays does no harm
+		_ = os.Remove(d.aside) // an empty directory that stays does no harm
 	}
 	return err
 }

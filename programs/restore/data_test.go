@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Backups that are restored in the same second leave a folder with old data each.
+// Backups that are restored in the same second leave a directory with old data each.
 func TestOldDataHaveDirectoriesOfTheirOwn(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	for i := range 3 {

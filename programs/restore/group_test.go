@@ -285,7 +285,7 @@ func TestRollbackTakesTheMarkAway(t *testing.T) {
 	m := g[2]
 	m.stop()
 	g[0].dial().Want("+OK", "SET", "a", "newest")
-	// A folder in the place of the socket lets each start fail.
+	// A directory in the place of the socket lets each start fail.
 	if err := os.MkdirAll(m.dir+"/s/x", 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package restore is the program kvorum restore, which gives a server the data of a backup, and with min-sync-replicas its whole group.
 //
-//	check the backup ─► copy it into the data folder ─► stop the server ─► old data aside, copy in place ─► start ─► await the group
+//	check the backup ─► copy it into the data directory ─► stop the server ─► old data aside, copy in place ─► start ─► await the group
 //
 //	restore.go  the steps              data.go   the exchange of the files, and its rollback
 //	service.go  stopping and starting  group.go  the mark in the group file, and the wait for the election
@@ -10,8 +10,8 @@
 //	running.go  servers that run with other options than their file has
 //
 // Whatever fails before the stop changes nothing. If the server does not start with the backup, the old data come back
-// and the server starts with them. I1: the old data are never deleted. I2: files in the data folder belong to the owner
-// of this folder, so that the server can use them; a group file keeps its owner. I3: after a crash at any moment a server starts with
+// and the server starts with them. I1: the old data are never deleted. I2: files in the data directory belong to the owner
+// of this directory, so that the server can use them; a group file keeps its owner. I3: after a crash at any moment a server starts with
 // its old data and its old group file, or with the backup and the marked group file, or not at all.
 //
 // The package must not know how a server reads its data: it asks for the configuration and moves files.
@@ -73,7 +73,7 @@ type request struct {
 type Server struct {
 	// ReadConfig returns the configuration that the arguments of a server name.
 	ReadConfig func(args []string) (*config.Config, error)
-	// GroupFile returns the name of the server's group file in its data folder.
+	// GroupFile returns the name of the server's group file in its data directory.
 	GroupFile func(cfg *config.Config) string
 	// FileOfOtherPort returns the path of a group file in dir that the server would take for its own from when it had another port;
 	// "": there is none.

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 var parts = restore.Server{ReadConfig: server.ReadConfig, GroupFile: quorum.FileName, FileOfOtherPort: quorum.FileOfOtherPort, MarkRestored: quorum.MarkRestored,
 	ReadNodes: cluster.ReadFile}
 
-// box is a server's folder with its configuration.
+// box is a server's directory with its configuration.
 type box struct {
 	t    *testing.T
 	dir  string
@@ -85,7 +85,7 @@ func (b *box) end() {
 	wait.For(b.t, "the server has ended", func() bool { _, err := os.Stat(b.dir + "/pid"); return os.IsNotExist(err) })
 }
 
-// A backup replaces the data of a server that has ended, also those in its log, and the old data are kept.
+// A backup replaces the data of a server that has ended, also those in its AOF, and the old data are kept.
 func TestRestore(t *testing.T) {
 	b := newBox(t, "appendonly yes\n")
 	empty := filepath.Join(b.dir, "empty.rdb")
@@ -164,7 +164,7 @@ func TestOldDataComeBack(t *testing.T) {
 	b.want("empty.rdb", 0, "The server runs")
 	b.dial().Want("+OK", "SET", "a", "old")
 	b.end()
-	// A folder in the place of the socket lets each start fail.
+	// A directory in the place of the socket lets each start fail.
 	if err := os.MkdirAll(b.dir+"/s/x", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestOldDataComeBack(t *testing.T) {
 
 const emptyRDB = "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 
-// write makes a file in the server's folder.
+// write makes a file in the server's directory.
 func (b *box) write(name, text string) {
 	b.t.Helper()
 	path := filepath.Join(b.dir, name)

@@ -43,7 +43,7 @@ func (s *service) checkFit(size int64) error {
 	return s.refuse(findings[0].String(), "Raise maxmemory in "+s.config)
 }
 
-// warnOfMemory tells if the restored server is at its limit nevertheless.
+// warnOfMemory warns if the restored server is at its limit nevertheless.
 func (s *service) warnOfMemory() {
 	info, _ := s.askInfo() // zero if the server does not tell
 	switch m := info.Memory; {

@@ -10,17 +10,17 @@ import (
 )
 
 // A server that runs with other options than its file has, such as --port, is not found at the file's address. It would go on serving
-// its old data, and save them over the backup. Every server works in its data folder, so on Linux /proc shows it.
+// its old data, and save them over the backup. Every server works in its data directory, so on Linux /proc shows it.
 
 const (
 	exitWaitMax = 5 * time.Second // longest wait for a server that has been shut down, and whose process has not ended yet
 	exitEvery   = 50 * time.Millisecond
 )
 
-// otherDump returns the name of an RDB file in a folder that has none of the known names, or "". It may be that of another server: several
-// can share a folder.
+// otherDump returns the name of an RDB file in a directory that has none of the known names, or "". It may be that of another server:
+// several can share a directory.
 func otherDump(dir string, known ...string) string {
-	entries, _ := os.ReadDir(dir) // the restore reports a folder that it cannot read
+	entries, _ := os.ReadDir(dir) // the restore reports a directory that it cannot read
 	for _, e := range entries {
 		if name := e.Name(); !slices.Contains(known, name) && strings.HasSuffix(name, ".rdb") && !strings.HasPrefix(name, "temp-") && !strings.HasPrefix(name, "restore-") {
 			return name
@@ -29,7 +29,7 @@ func otherDump(dir string, known ...string) string {
 	return ""
 }
 
-// serverStayingIn returns the process ID and the title of a server that works in a folder and does not end soon, or 0.
+// serverStayingIn returns the process ID and the title of a server that works in a directory and does not end soon, or 0.
 func serverStayingIn(dir string) (pid int, title string) {
 	for end := time.Now().Add(exitWaitMax); ; time.Sleep(exitEvery) {
 		pid, title = serverIn(dir)
@@ -39,7 +39,7 @@ func serverStayingIn(dir string) (pid int, title string) {
 	}
 }
 
-// serverIn returns the process ID and the title of a server that works in a folder, or 0. Only root sees those of other users.
+// serverIn returns the process ID and the title of a server that works in a directory, or 0. Only root sees those of other users.
 func serverIn(dir string) (pid int, title string) {
 	wanted, err := os.Stat(dir)
 	if err != nil {

@@ -111,7 +111,7 @@ func (r *request) awaitRivals(s *service, found rivals) error {
 		case found.addresses == nil:
 			fmt.Fprintln(s.out, "Warning: Sentinels monitor this server. If they promote a replica, the restore is undone: check ROLE in a minute.")
 			return nil
-		case online >= len(found.addresses) && time.Since(began) > reconnectMax: // by then Sentinels have judged the restart
+		case online >= len(found.addresses) && time.Since(began) > reconnectMax: // by then Sentinels have assessed the restart
 			return nil
 		case online < len(own.Replicas): // a full resync is under way
 			progressAt = time.Now()

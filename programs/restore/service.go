@@ -61,7 +61,7 @@ type service struct {
 	backup    string          // path of the file to restore
 	out       io.Writer       // for warnings
 	named     bool            // the user has named the service
-	sharedDir bool            // the user says that servers in the data folder are other ones
+	sharedDir bool            // the user says that servers in the data directory are other ones
 	force     bool            // the user accepts the risks
 	login     link.Connection // the user's credentials
 }
@@ -127,13 +127,13 @@ func sameFile(a, b string) bool {
 	return os.SameFile(first, second)
 }
 
-// workingDir returns the folder in which the server starts.
+// workingDir returns the directory in which the server starts.
 func (s *service) workingDir() string {
 	if !s.managed() {
 		return "."
 	}
 	text, err := exec.Command("systemctl", "show", "--property=WorkingDirectory", "--value", s.name+".service").Output()
-	if dir := strings.TrimLeft(strings.TrimSpace(string(text)), "!-"); err == nil && dir != "" { // "!": the folder may be missing
+	if dir := strings.TrimLeft(strings.TrimSpace(string(text)), "!-"); err == nil && dir != "" { // "!": the directory may be missing
 		return dir
 	}
 	return "/"

@@ -26,7 +26,7 @@ func refuseMisfit(server Server, d *data, path string, slots *slot.Set, empty bo
 	nodes, err := nodetable.Parse(strings.Join(lines, "\n"))
 	own := nodes.Myself()
 	if err != nil || own == nil {
-		return nil // the server judges a damaged file at its start, and the restore is rolled back
+		return nil // the server checks a damaged file at its start, and the restore is rolled back
 	}
 	for _, n := range nodes {
 		if n.MasterID == own.ID && empty && d.group == nil {

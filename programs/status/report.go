@@ -13,7 +13,7 @@ import (
 	"kvorum/base/num"
 )
 
-// report is the output. Scripts rely on its JSON names, so it is not the dashboard's picture.
+// report is the output. Scripts rely on its JSON names, so it is not the dashboard's overview.
 type report struct {
 	Name     string            `json:"name"`
 	Healthy  bool              `json:"healthy"`
@@ -70,7 +70,7 @@ type problem struct {
 	advice string // Remedy without its commands
 }
 
-// newReport describes a picture. environment is put before each command of a remedy.
+// newReport describes an overview. environment is put before each command of a remedy.
 func newReport(p *survey.Overview, environment string) *report {
 	r := &report{Name: p.Name, Problems: []problem{}, Notes: []problem{}, Survival: append([]survey.Survival{}, p.Survivals()...)}
 	for _, g := range p.Groups {

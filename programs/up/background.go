@@ -19,7 +19,7 @@ import (
 //	copy to the terminal <-- fd 3 --  messages of the start
 //	status 0 if <----------- fd 4 --  one byte: healthy; end of file: it has failed
 //
-// Later messages go to a file in the folder of the deployment.
+// Later messages go to a file in the directory of the deployment.
 
 const (
 	// backgroundEnv marks the child.

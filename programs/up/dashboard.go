@@ -21,7 +21,7 @@ const (
 	pageOffset = 240 // port of the dashboard minus the first port: above the ports of the nodes, below the plain ports
 	noPage     = "off"
 
-	// Files of the dashboard in the folder of a deployment.
+	// Files of the dashboard in the directory of a deployment.
 	pageFile  = "dashboard.url" // the file has the address of the page while the dashboard runs
 	pageLog   = "dashboard.log"
 	backupDir = "backups"

@@ -19,7 +19,7 @@ import (
 	"kvorum/certs"
 )
 
-// Files in the folder of a deployment; each node has a folder in it.
+// Files in the directory of a deployment; each node has a directory in it.
 const (
 	stateFile  = "deployment.json"
 	pidFile    = "up.pid"     // locked by the program as long as it runs
@@ -36,7 +36,7 @@ const secretMode = 0o600
 // endingWaitMax is how long a start waits for nodes whose program was killed: they save their data.
 const endingWaitMax = 30 * time.Second
 
-// home returns the folder in which deployments are when the user names no other one.
+// home returns the directory in which deployments are when the user names no other one.
 func home() (string, error) {
 	if dir := os.Getenv("XDG_DATA_HOME"); filepath.IsAbs(dir) {
 		return filepath.Join(dir, "kvorum"), nil
@@ -48,7 +48,7 @@ func home() (string, error) {
 	return filepath.Join(dir, ".local", "share", "kvorum"), nil
 }
 
-// readState returns the deployment in a folder, or nil if there is none.
+// readState returns the deployment in a directory, or nil if there is none.
 func readState(dir string) (*deployment, error) {
 	path := filepath.Join(dir, stateFile)
 	b, err := os.ReadFile(path)
@@ -101,7 +101,7 @@ func makeNodes(dir string, d *deployment) error {
 	return vfs.ReplaceText(filepath.Join(dir, stateFile), string(b)+"\n", 0o644)
 }
 
-// endangered returns a file in a node's folder that a new node would overwrite or whose keys it would lose; "" if there is none. What an
+// endangered returns a file in a node's directory that a new node would overwrite or whose keys it would lose; "" if there is none. What an
 // interrupted makeNodes has left may be overwritten, and a master outside of a cluster keeps the data that it finds.
 func (d *deployment) endangered(nodeDir string, s *spec) string {
 	var names []string
@@ -136,7 +136,7 @@ func tryLock(path string) (*os.File, error) {
 	return f, nil
 }
 
-// runningAs returns the process that runs the deployment of a folder, or 0.
+// runningAs returns the process that runs the deployment of a directory, or 0.
 func runningAs(dir string) (pid int, err error) {
 	path := filepath.Join(dir, pidFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -160,7 +160,7 @@ func runningAs(dir string) (pid int, err error) {
 	return strconv.Atoi(number)
 }
 
-// checkIdle returns an error if a program runs the deployment of a folder.
+// checkIdle returns an error if a program runs the deployment of a directory.
 func checkIdle(dir string) error {
 	pid, err := runningAs(dir)
 	if err == nil && pid != 0 {

@@ -1,19 +1,19 @@
 // Package up starts a complete deployment on this machine and keeps it running: one server, a master
 // with replicas, the same watched by Sentinels, a cluster, or a cluster behind a proxy.
 //
-//	kvorum up ─┬─ plan      which nodes there are, and the files that each begins with
-//	           ├─ folder    the data, and locks so that nobody starts a deployment twice
-//	           ├─ node      a process: kvorum server, kvorum sentinel or kvorum proxy
-//	           ├─ settings  whether a node's file or the directives win
-//	           ├─ files     what a server will start with
-//	           ├─ health    what the nodes say about themselves
-//	           ├─ whole     what is wrong between nodes that find themselves healthy
-//	           ├─ stop      the order in which nodes end, and those that had to be killed
-//	           ├─ writes    whether masters that need replicas take writes
-//	           ├─ page      the dashboard, which runs in this process
-//	           ├─ master    which node is the master, where no Sentinels decide
-//	           ├─ proxy     the address that follows the master, served by this process
-//	           └─ watch     what has changed, as lines of text
+//	kvorum up ─┬─ plan         which nodes there are, and the files that each begins with
+//	           ├─ directory    the data, and locks so that nobody starts a deployment twice
+//	           ├─ node         a process: kvorum server, kvorum sentinel or kvorum proxy
+//	           ├─ settings     whether a node's file or the directives win
+//	           ├─ files        what a server will start with
+//	           ├─ health       what the nodes say about themselves
+//	           ├─ jointhealth  what is wrong between nodes that find themselves healthy
+//	           ├─ stop         the order in which nodes end, and those that had to be killed
+//	           ├─ writes       whether masters that need replicas take writes
+//	           ├─ dashboard    the dashboard, which runs in this process
+//	           ├─ master       which node is the master, where no Sentinels decide
+//	           ├─ proxy        the address that follows the master, served by this process
+//	           └─ watch        what has changed, as lines of text
 //
 // The files of a new deployment already describe the finished one: nodes.conf names all nodes and their
 // slots, sentinel.conf all replicas and Sentinels. So nodes need not get to know each other first, and the

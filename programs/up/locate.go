@@ -12,8 +12,8 @@ import (
 	"kvorum/base/quote"
 )
 
-// chosenDir returns the folder of the deployment that the user wants. Without --dir it has the name of the kind. If another port
-// is given than the deployment in this folder has, the folder KIND-PORT is for a deployment of its own.
+// chosenDir returns the directory of the deployment that the user wants. Without --dir it has the name of the kind. If another port
+// is given than the deployment in this directory has, the directory KIND-PORT is for a deployment of its own.
 func (r *request) chosenDir() (string, error) {
 	if r.dir != "" {
 		return filepath.Abs(r.dir)
@@ -39,10 +39,10 @@ func (r *request) chosenDir() (string, error) {
 	return own, nil
 }
 
-// beside returns the name of a folder for another deployment than the one in dir.
+// beside returns the name of a directory for another deployment than the one in dir.
 func beside(dir string, number int) string { return dir + "-" + strconv.Itoa(number) }
 
-// chosenDirs returns the folders that a status or down is about.
+// chosenDirs returns the directories that a status or down is about.
 func (r *request) chosenDirs() ([]string, error) {
 	if r.dir != "" {
 		dir, err := filepath.Abs(r.dir)
@@ -58,7 +58,7 @@ func (r *request) chosenDirs() ([]string, error) {
 			continue
 		}
 		list = append(list, filepath.Join(base, kind))
-		entries, _ := os.ReadDir(base) // without the folder nothing runs
+		entries, _ := os.ReadDir(base) // without the directory nothing runs
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), kind+"-") {
 				list = append(list, filepath.Join(base, e.Name()))
@@ -68,7 +68,7 @@ func (r *request) chosenDirs() ([]string, error) {
 	return list, nil
 }
 
-// choose returns the deployment that the folder has, or that the user wants if the folder is new.
+// choose returns the deployment that the directory has, or that the user wants if the directory is new.
 func (r *request) choose(dir string) (*deployment, error) {
 	had, err := readState(dir)
 	if err != nil || had == nil {
@@ -187,10 +187,10 @@ const (
 	portMin  = 1024 // lower ports are for the administrator
 )
 
-// endedFile is in the folder of a node whose process has ended, and says how.
+// endedFile is in the directory of a node whose process has ended, and says how.
 const endedFile = "ended"
 
-// processFile is in the folder of a node, and has the ID of its last process.
+// processFile is in the directory of a node, and has the ID of its last process.
 const processFile = "process"
 
 // processOf names the process of a node; "" if it is unknown or has ended.
@@ -202,7 +202,7 @@ func processOf(dir string) string {
 	return "pid " + string(id)
 }
 
-// howEnded says how the node of a folder has ended.
+// howEnded says how the node of a directory has ended.
 func howEnded(dir string) string {
 	text, _ := os.ReadFile(filepath.Join(dir, endedFile)) // without the file nobody has noticed yet
 	return cmp.Or(string(text), notRunning)

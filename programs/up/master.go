@@ -30,7 +30,7 @@ type claim uint8
 
 const (
 	noClaim    claim = iota // never: it has been a master beside the present one, so it has old data
-	whenEnded               // when the present master has ended or is a replica: one look has seen both as masters, at different moments
+	whenEnded               // when the present master has ended or is a replica: one poll has seen both as masters, at different moments
 	whenSilent              // also when the present master does not answer: it was a replica when that one last answered
 )
 
@@ -49,7 +49,7 @@ func (r *run) nodeAt(port int) *node {
 	return nil
 }
 
-// servesAsMaster reports whether the node has answered the newest look as a master that has its data.
+// servesAsMaster reports whether the node has answered the newest poll as a master that has its data.
 func (n *node) servesAsMaster() bool {
 	return n.hasData() && !silent(&n.seen) && !n.seen.loading && n.seen.master == 0
 }
@@ -92,7 +92,7 @@ func (r *run) saveMaster() {
 	}
 }
 
-// followMaster notes when the newest look has found another master, and tells the proxy. A node stays the master for as long as it has
+// followMaster notes when the newest poll has found another master, and tells the proxy. A node stays the master for as long as it has
 // that role. Its successor is the master that it follows, a replica that is promoted afterwards, or, after a SHUTDOWN, the node that has
 // got its replicas. A replica that was removed, or detached earlier, lacks the later writes, and so does a former master that returns.
 func (r *run) followMaster() {

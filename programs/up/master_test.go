@@ -39,7 +39,7 @@ func TestEndpointOutlastsARestart(t *testing.T) {
 	}
 	awaitWritesAt(t, following(t, p, port), port+2)
 	awaitTwoMasters(t, p, dir, port+2)
-	crash(t, p, port+2, "") // the look that follows this message is completed, too
+	crash(t, p, port+2, "") // the poll that follows this message is completed, too
 	p.stop()
 
 	p = started(t, args...)
@@ -80,14 +80,14 @@ func wantEndpoint(t *testing.T, p *program, dir string, port int) {
 	}
 }
 
-// detach makes a replica a master, and waits until a look has found that.
+// detach makes a replica a master, and waits until a poll has found that.
 func detach(t *testing.T, p *program, port int) {
 	t.Helper()
 	wantReply(t, ask(t, port, "REPLICAOF", "NO", "ONE"), "OK")
 	p.await(fmt.Sprintf("%d was promoted to master", port))
 }
 
-// attach makes a node a replica, and waits until a look has found that.
+// attach makes a node a replica, and waits until a poll has found that.
 func attach(t *testing.T, p *program, port, master int) {
 	t.Helper()
 	wantReply(t, ask(t, port, "REPLICAOF", "127.0.0.1", strconv.Itoa(master)), "OK")

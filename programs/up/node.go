@@ -39,7 +39,7 @@ type node struct {
 	health healthConn
 	seen   state     // newest answers of the node
 	endsAt time.Time // when the end of the process was noticed
-	down   bool      // the process has ended, and this was told
+	down   bool      // the process has ended, and this was reported
 	stays  bool      // the user has shut the node down
 
 	passwordAt time.Time // when health.password last changed

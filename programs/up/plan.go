@@ -32,7 +32,7 @@ const (
 	portMax        = 65535
 )
 
-// deployment is what the user has asked for. It is kept as JSON in the folder of the deployment.
+// deployment is what the user has asked for. It is kept as JSON in the directory of the deployment.
 type deployment struct {
 	Kind     string `json:"kind"`
 	Masters  int    `json:"masters"`
@@ -63,7 +63,7 @@ type spec struct {
 	id     string // the node's ID in a cluster or among Sentinels
 }
 
-// name is the name of the node's folder.
+// name is the name of the node's directory.
 func (s *spec) name() string { return strconv.Itoa(s.port) }
 
 // hasData reports whether a node is a server.

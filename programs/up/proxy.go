@@ -22,7 +22,7 @@ import (
 // the nodes say about their roles. Clients authenticate as users of the servers, so the address lets in whoever the master does.
 
 const (
-	// Files of the proxy in the folder of a deployment.
+	// Files of the proxy in the directory of a deployment.
 	addressFile = "proxy.address" // the file has the address of the proxy while it runs
 	proxyLog    = "proxy.log"
 

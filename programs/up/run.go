@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	pollInterval = 20 * time.Millisecond  // between two looks while the deployment starts
-	watchEvery   = 250 * time.Millisecond // between two looks while it runs
+	pollInterval = 20 * time.Millisecond  // between two polls while the deployment starts
+	watchEvery   = 250 * time.Millisecond // between two polls while it runs
 	waitLimit    = 5 * time.Second        // after this long a start says what it waits for
 	returnAfter  = 12 * time.Second       // a killed node starts again when a replica has had time to take over
 )
@@ -43,7 +43,7 @@ type run struct {
 
 	unshared   unshared
 	succession succession
-	removal    sync.Mutex // keeps a look from falling between the mark of a removed replica and its detachment, which would undo the mark
+	removal    sync.Mutex // keeps a poll from falling between the mark of a removed replica and its detachment, which would undo the mark
 }
 
 // portsInUse says which ports of a deployment another program has.
@@ -254,7 +254,7 @@ func (r *run) startTrouble() (trouble string, err error) {
 	return trouble, nil
 }
 
-// sayStarted tells that the start is over, and what the masters warn of. trouble is "" unless the deployment stays incomplete.
+// sayStarted reports that the start is over, and what the masters warn of. trouble is "" unless the deployment stays incomplete.
 func (r *run) sayStarted(took time.Duration, trouble string) {
 	word := "Healthy"
 	trouble = cmp.Or(trouble, r.lastingTrouble())
@@ -301,7 +301,7 @@ func (r *run) probeAll() {
 	}
 }
 
-// follow tells what happens until a signal comes, or until all servers were shut down.
+// follow reports what happens until a signal comes, or until all servers were shut down.
 func (r *run) follow() {
 	r.watch.begin(r)
 	t := time.NewTicker(watchEvery)
@@ -327,7 +327,7 @@ func (r *run) follow() {
 	}
 }
 
-// revive tells about processes that have ended, and starts those again that did not end in order. It
+// revive reports processes that have ended, and starts those again that did not end in order. It
 // returns true if all nodes were shut down.
 func (r *run) revive() (allDown bool) {
 	allDown = true

@@ -15,7 +15,7 @@ const saveRestartsMax = 3
 // answers no requests.
 type saveProgress struct {
 	dir      string
-	bytes    int64 // at the last look
+	bytes    int64 // at the last poll
 	restarts int
 }
 
@@ -43,7 +43,7 @@ func tempBytes(dir string) (sum int64) {
 	return sum
 }
 
-// awaitExit calls ask repeatedly, and reports whether the process has exited. It gives up when hurry is closed, or after stopWaitMax
+// awaitExit calls ask repeatedly, and reports whether the process has exited. It gives up when killNow is closed, or after stopWaitMax
 // without progress of a save.
 func (n *node) awaitExit(ask func(), killNow <-chan struct{}) bool {
 	save := saveProgress{dir: n.dir}

@@ -92,8 +92,8 @@ func (n *node) directives() []string {
 	return kept
 }
 
-// warnOfSavedSettings tells which servers start with a setting that discards data, although the user has not given it this time. A failover
-// rewrites the files, and so keeps the directives of one start for all later ones.
+// warnOfSavedSettings reports which servers start with a setting that discards data, although the user has not given it this time. A
+// failover rewrites the files, and so keeps the directives of one start for all later ones.
 func (r *run) warnOfSavedSettings(nodes []*node) {
 	for _, risky := range []struct{ name, safe, effect string }{
 		{"appendonly", "yes", "writes that no snapshot has are lost at a stop"},

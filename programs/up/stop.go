@@ -57,7 +57,7 @@ func (r *run) end() error {
 	return r.noteKills(killed)
 }
 
-// watchStop closes hurry at a signal, and says what a slow stop waits for, until finished is closed.
+// watchStop closes killNow at a signal, and says what a slow stop waits for, until finished is closed.
 func (r *run) watchStop(killNow chan<- struct{}, finished <-chan struct{}) {
 	slow := time.After(waitLimit)
 	for {

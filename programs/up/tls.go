@@ -11,7 +11,7 @@ import (
 	"kvorum/certs"
 )
 
-// With --tls a deployment has an authority of its own and one certificate for all nodes, in a folder
+// With --tls a deployment has an authority of its own and one certificate for all nodes, in a directory
 // beside those of the nodes. Nodes ask each other for it; clients need none.
 
 const tlsDir = "tls"
@@ -26,7 +26,7 @@ func tlsArgs(dir string, s *spec) []string {
 	}
 }
 
-// proxyTLS returns the lines by which the proxy uses nothing but TLS. Paths begin in the proxy's folder, in which it runs.
+// proxyTLS returns the lines by which the proxy uses nothing but TLS. Paths begin in the proxy's directory, in which it runs.
 func proxyTLS() []string {
 	file := func(name string) string { return filepath.Join("..", tlsDir, name) }
 	return []string{

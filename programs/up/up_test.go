@@ -203,7 +203,7 @@ func awaitStatus(t *testing.T, dir, want string) {
 	}, func() { t.Log(text) })
 }
 
-// shutDown ends a node. A node that writes its first log refuses, and is asked again.
+// shutDown ends a node. A node that writes its first AOF refuses, and is asked again.
 func shutDown(t *testing.T, port int) {
 	t.Helper()
 	wait.For(t, "the node shuts down", func() bool { return !strings.HasPrefix(ask(t, port, "SHUTDOWN", "NOSAVE"), "ERR") })

@@ -19,7 +19,7 @@ const slotsEvery = 2 * time.Second
 type watcher struct {
 	before     []state
 	owners     [slot.Count]string // master that serves a slot, as last told
-	reportedAt time.Time          // when moved slots were told last
+	reportedAt time.Time          // when moved slots were last reported
 	trouble    bool               // some node is not healthy
 	since      time.Time          // begin of the trouble
 }
@@ -37,7 +37,7 @@ func states(r *run) []state {
 	return list
 }
 
-// compare tells what has changed since the last call.
+// compare reports what has changed since the last call.
 func (w *watcher) compare(r *run) {
 	trouble, all := false, "all nodes"
 	for i, n := range r.nodes {
@@ -91,7 +91,7 @@ func (w *watcher) compare(r *run) {
 	w.trouble = trouble
 }
 
-// compareGroup tells when a server begins to refuse writes or ceases to count for min-sync-replicas, and when a master has a new warning.
+// compareGroup reports when a server begins to refuse writes or ceases to count for min-sync-replicas, and when a master has a new warning.
 func compareGroup(r *run, n *node, old *state) {
 	now := &n.seen
 	if now.broken && !old.broken {
@@ -138,7 +138,7 @@ func (r *run) keepRolesAtStart(saved map[*node]int) {
 	}
 }
 
-// compareSlots tells which slots are served by another master than before.
+// compareSlots reports which slots are served by another master than before.
 func (w *watcher) compareSlots(r *run) {
 	if !r.d.isCluster() || time.Since(w.reportedAt) < slotsEvery {
 		return

@@ -17,7 +17,7 @@ keys       mem      clients blocked requests            connections
 // headEvery is the number of lines between two heads.
 const headEvery = 20
 
-// Stat prints a line of figures for each interval.
+// Stat prints a line of stats for each interval.
 func Stat(t *tool.Tool) error {
 	s, err := connect(t)
 	if err != nil {

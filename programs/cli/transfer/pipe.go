@@ -34,7 +34,7 @@ func (a answers) report(t *tool.Tool) error {
 }
 
 // Pipe sends requests in the Redis protocol from in to the server as they are, and counts the replies.
-// patience limits the wait for replies after the last request; 0 means for ever.
+// timeout limits the wait for replies after the last request; 0 means for ever.
 func Pipe(t *tool.Tool, in io.Reader, timeout time.Duration) error {
 	if t.Cluster {
 		return pipeCluster(t, in)
@@ -81,7 +81,7 @@ func Pipe(t *tool.Tool, in io.Reader, timeout time.Duration) error {
 			t.Printf("Last reply received from server.\n")
 			return o.report(t)
 		case <-late:
-			_ = n.Conn.Close() // ends count, whose figures are needed
+			_ = n.Conn.Close() // ends count, whose totals are needed
 			o := <-done
 			fmt.Fprintf(t.Err, "No replies for %d seconds: exiting.\n", int(timeout.Seconds()))
 			o.errors++ // as in redis-cli, the timeout counts as an error

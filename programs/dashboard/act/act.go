@@ -3,7 +3,7 @@
 //	Request ─► Prepare ─► Plan (shown) ─► Plan.Run
 //
 // Slots and members of a cluster are changed by package admin, whose dry run is the plan. What it has no operation for is a list of
-// steps, each a sentence with its commands. Package admin/plan judges the servers; only the risks of the dashboard's own steps are here.
+// steps, each a sentence with its commands. Package admin/plan checks the servers; only the risks of the dashboard's own steps are here.
 //
 // A1: Prepare changes nothing. A2: every connection is made with the person's login. A3: a plan runs only while the masters and
 // their slots are those that it was made for. A4: a plan runs only if making it again gives the same steps, no far greater loss of keys,

@@ -12,7 +12,7 @@ import (
 	"kvorum/client/topology/nodetable"
 )
 
-// The checks of package plan get fresh answers, as the person sees them: the picture may be from before a restart or a change.
+// The checks of package plan get fresh answers, as the person sees them: the overview may be from before a restart or a change.
 
 // server returns what is known about the server at an address and its replicas. A plan asks each once, a master before its replicas.
 func (p *planner) server(address string) *plan.Server {

@@ -98,7 +98,7 @@ func (p *planner) failoverRequest(g *survey.Group, successor *survey.Node) plan.
 	return f
 }
 
-// promote adds the steps after which heir is a master.
+// promote adds the steps after which successor is a master.
 func (p *planner) promote(way plan.Way, old, successor string) (err error) {
 	f, says := admin.Failover{Way: way, Seen: p.server(successor), CatchUp: catchUpMax}, text.Say("step.promote", successor)
 	switch way {
@@ -146,7 +146,7 @@ func (p *planner) addressFor(from, to string) string {
 	return to
 }
 
-// listedAs returns the address by which a master knows its replica. The picture has another one for a loopback address of a remote host.
+// listedAs returns the address by which a master knows its replica. The overview has another one for a loopback address of a remote host.
 func (p *planner) listedAs(master, replica string) string {
 	for _, address := range replicasIn(p.server(master).Status) {
 		if reach.NamedBy(p.ctx, master, address) == replica {
@@ -218,7 +218,7 @@ func (p *planner) failoverBySentinel(g *survey.Group) error {
 	return nil
 }
 
-// currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the picture's. The picture
+// currentMaster returns the master of a group according to the Sentinel with the highest epoch; without one, the overview's. The overview
 // may have the old master until a failover has reconfigured all replicas, and that server may call itself a master for even longer.
 func (p *planner) currentMaster(ctx context.Context, g *survey.Group) *survey.Node {
 	master, highest := p.overview.Node(g.Master), int64(-1)

@@ -20,7 +20,7 @@ import (
 	"kvorum/programs/dashboard/keys"
 )
 
-// save lets a server write its data to its own disk, which ends its refusal of writes when there is room again.
+// save lets a server write its data to its own disk, which ends its refusal of writes when there is free space again.
 func (p *planner) save() error {
 	n, err := p.node(p.Node)
 	if err != nil {
@@ -50,7 +50,7 @@ func (p *planner) save() error {
 	return nil
 }
 
-// backup saves the data of all masters in a new folder of the machine on which the dashboard runs.
+// backup saves the data of all masters in a new directory of the machine on which the dashboard runs.
 func (p *planner) backup() error {
 	if p.BackupDir == "" {
 		return text.Say("error.backups")
@@ -58,7 +58,7 @@ func (p *planner) backup() error {
 	if len(p.overview.Groups) == 0 {
 		return text.Say("error.nobody")
 	}
-	if err := p.checkAdministrator(); err != nil { // the folder is made before a server could refuse
+	if err := p.checkAdministrator(); err != nil { // the directory is made before a server could refuse
 		return err
 	}
 	dir := filepath.Join(p.BackupDir, time.Now().UTC().Format("2006-01-02T15-04-05.000Z"))
@@ -80,7 +80,7 @@ func (p *planner) backup() error {
 		if err != nil {
 			return err
 		}
-		// There is no dry run, because the manager's would want a folder that exists.
+		// There is no dry run, because the manager's would want a directory that exists.
 		p.step(text.Say("step.backup.cluster", len(p.overview.Groups)), func(ctx context.Context, progress Progress) error {
 			if _, err := admin.Run(ctx, admin.Backup{Node: entry, Dir: dir}, p.adminOptions(progress)); err != nil {
 				return text.Say("error.failed")

@@ -268,7 +268,7 @@ func (p *planner) remove() error {
 		if err := p.resetAllNames(n); err != nil {
 			return err
 		}
-		if len(gone) > 1 { // an older list of a Sentinel would bring the node back, and its replicas would keep it in the picture
+		if len(gone) > 1 { // an older list of a Sentinel would bring the node back, and its replicas would keep it in the overview
 			p.await(text.Say("step.await.unlisted", "Sentinel", n.Address), func(context.Context) (bool, error) {
 				now, _ := p.Survey.Overview()
 				own := now.GroupOf(n.Address)
@@ -326,7 +326,7 @@ func (p *planner) forgetMember(gone *survey.Node) {
 	}
 }
 
-// riskOfUnknownSentinels warns if more Sentinels monitor a server whose role changes, or its master, than the picture has: it has none
+// riskOfUnknownSentinels warns if more Sentinels monitor a server whose role changes, or its master, than the overview has: it has none
 // if all refuse the dashboard's login. A Sentinel subscribes to its channel once for each name under which it monitors a server.
 func (p *planner) riskOfUnknownSentinels(addresses ...string) {
 	for _, address := range addresses {

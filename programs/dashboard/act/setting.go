@@ -180,7 +180,7 @@ func (p *planner) set(t target, name string, withOthers bool) {
 }
 
 // risksOfSetting names the ways in which a valid value can lose data, lock clients out or break replication. Of a setting
-// that it cannot judge, it says so.
+// that it cannot check, it says so.
 func (p *planner) risksOfSetting(name string, targets []target) {
 	if reach.PerServer(name) && len(targets) > 1 {
 		p.risk("risk.per.server", name, len(targets))

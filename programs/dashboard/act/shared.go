@@ -34,7 +34,7 @@ func (p *planner) sharedEntries(t target) (set rules.Set, ok bool) {
 		return set, false
 	}
 	defer c.Close()
-	if info, _ := client.AskStatus(c.Do, "kvorum"); info.Shared.Digest == "" { // the picture may be older than the first entry
+	if info, _ := client.AskStatus(c.Do, "kvorum"); info.Shared.Digest == "" { // the overview may be older than the first entry
 		return set, true
 	}
 	set, err = shared.Read(c.Do)

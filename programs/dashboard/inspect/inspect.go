@@ -43,7 +43,7 @@ func (t *Table) add(cells ...string) {
 	t.Rows = append(t.Rows, cells)
 }
 
-// Details returns one part of what a node of a picture tells: info, memory, commands, slow, clients, config or explain; of a proxy
+// Details returns one part of what a node of an overview tells: info, memory, commands, slow, clients, config or explain; of a proxy
 // also backends, latency or hot.
 func Details(ctx context.Context, p *survey.Overview, login client.Dialer, address, part string) ([]*Table, error) {
 	if p.Node(address) == nil {

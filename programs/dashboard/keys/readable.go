@@ -24,7 +24,7 @@ const (
 	windowBytesMax = 8 << 20 // memory that a zstd frame may ask for
 )
 
-// readable returns a value in a form for people, of about most bytes at most, and the names of its formats. Both are "" if the value
+// readable returns a value in a form for people, of about limit bytes at most, and the names of its formats. Both are "" if the value
 // has no format that is known here.
 func readable(raw []byte, limit int) (format, shown string) {
 	var formats []string
@@ -48,7 +48,7 @@ func readable(raw []byte, limit int) (format, shown string) {
 	return strings.Join(formats, ", "), shown
 }
 
-// indentJSON returns valid JSON as json.Indent does, but stops when it has more than most bytes: the whole text may be 60
+// indentJSON returns valid JSON as json.Indent does, but stops when it has more than limit bytes: the whole text may be 60
 // times as long as its source.
 func indentJSON(source []byte, limit int) (out []byte) {
 	depth, inString, escaped, opened := 0, false, false, false
@@ -102,7 +102,7 @@ func shallow(source []byte) bool {
 	return true
 }
 
-// unpack returns up to most bytes of a compressed value, and the name of the compression; "" if the value is not compressed, or damaged.
+// unpack returns up to limit bytes of a compressed value, and the name of the compression; "" if the value is not compressed, or damaged.
 func unpack(raw []byte, limit int) (name string, inner []byte) {
 	var r io.Reader
 	var err error

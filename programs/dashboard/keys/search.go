@@ -212,7 +212,7 @@ func largest(list []Found) []Found {
 	return list[:min(len(list), largestMax)]
 }
 
-// fold counts the names that lie in a folder below the one that is wanted, and returns those that lie in it directly.
+// fold counts the names that have a longer prefix than the one that is wanted, and returns those directly under it.
 func (w *search) fold(names []string) (direct []string) {
 	counts := map[string]int{}
 	for _, name := range names {

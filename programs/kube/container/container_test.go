@@ -130,7 +130,7 @@ func TestAbsolutePathCountsOnlyForItsOwnDirectory(t *testing.T) {
 func TestLogIsTurnedOnIfItHasTheNewestData(t *testing.T) {
 	for _, row := range []struct {
 		text  string
-		files []string // files in the data folder, the oldest first
+		files []string // files in the data directory, the oldest first
 		want  bool
 	}{
 		{"", nil, false}, {"", []string{log}, true}, {"", []string{"appendonly.aof"}, true}, {"", []string{dump, log}, true},

@@ -15,14 +15,14 @@ import (
 	"kvorum/persist/datadir"
 )
 
-// bitnamiDirs are the data folders of Bitnami's images. The official images have /data, the working directory.
+// bitnamiDirs are the data directories of Bitnami's images. The official images have /data, the working directory.
 var bitnamiDirs = []string{"/bitnami/redis/data", "/bitnami/valkey/data"}
 
-// bitnamiDir returns the data folder of Bitnami's images if a volume is there, else "".
+// bitnamiDir returns the data directory of Bitnami's images if a volume is there, else "".
 func bitnamiDir() string {
-	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without /proc the files in the folder decide
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without /proc the files in the directory decide
 	for _, dir := range bitnamiDirs {
-		if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a folder that cannot be read has no data
+		if entries, _ := os.ReadDir(dir); len(entries) > 0 { // a directory that cannot be read has no data
 			return dir
 		}
 	}
@@ -37,7 +37,7 @@ func bitnamiDir() string {
 	return ""
 }
 
-// enterDir makes the data folder the working directory. p has the names of the data files.
+// enterDir makes the data directory the working directory. p has the names of the data files.
 func enterDir(p *paths, bitnami bool) error {
 	dir, err := chooseDir(p, bitnami, bitnamiDirs)
 	if err != nil || dir == "." {
@@ -89,13 +89,13 @@ func (p *paths) hasData(start string) bool {
 	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(absolute(file), below) })
 }
 
-// isOfficialDir reports whether the data folder is that of the official images, whose volume may go back to one of them.
+// isOfficialDir reports whether the data directory is that of the official images, whose volume may go back to one of them.
 func (s *Setup) isOfficialDir() bool {
 	dir := absolute(".")
 	return dir == "/data" || s.Variable("DATA_DIR") == "" && !strings.HasPrefix(dir, "/bitnami/")
 }
 
-// logDir names the data folder if it might be another one.
+// logDir names the data directory if it might be another one.
 func (s *Setup) logDir() {
 	if name, _ := lookup("DATA_DIR"); name != "" {
 		s.Log.Warningf("The variable %s is set, and the data directory is %s. Data outside of a volume is lost with the container.", name, absolute("."))
@@ -163,7 +163,7 @@ func (s *Setup) keepNewerSnapshot() {
 		"%s, and start with REDIS_AOF_ENABLED=no.", advice)
 }
 
-// HasFiles reports whether the data folder has a file that the server will load.
+// HasFiles reports whether the data directory has a file that the server will load.
 func (s *Setup) HasFiles() bool {
 	_, err := os.Stat(s.Config.String("dbfilename"))
 	return !errors.Is(err, fs.ErrNotExist) || s.inspect().Source.IsAOF()

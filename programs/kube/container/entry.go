@@ -66,7 +66,7 @@ func enter(name string, args []string, start Starter) (status int, err error) {
 	if err := enterDir(pathsOf(args, watches), bitnami); err != nil {
 		return 1, err
 	}
-	used := pathsOf(args, watches) // relative paths begin at the data folder
+	used := pathsOf(args, watches) // relative paths begin at the data directory
 	if err := dropRoot(began, used, watches); err != nil {
 		return 1, err
 	}
@@ -111,7 +111,7 @@ func Serve(args []string, watches bool, start Starter) int {
 	}))
 }
 
-// Setup completes the configuration of a server that starts. The working directory is the data folder.
+// Setup completes the configuration of a server that starts. The working directory is the data directory.
 type Setup struct {
 	Config *config.Config
 	Log    *logx.Logger

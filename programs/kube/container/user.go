@@ -233,7 +233,7 @@ func dropRoot(began string, p *paths, watches bool) error {
 	if err := errors.Join(syscall.Setgid(a.group), syscall.Setuid(a.user)); err != nil {
 		return fmt.Errorf("the container cannot become user %d: %w", a.user, err)
 	}
-	_ = os.Chdir(began) // if the user may not enter that folder, the data folder is the best place to begin
+	_ = os.Chdir(began) // if the user may not enter that directory, the data directory is the best place to begin
 	// A process that has changed its user may not open its own files under /proc until it is started anew.
 	return fmt.Errorf("%s: %w", self, syscall.Exec(self, os.Args, os.Environ()))
 }

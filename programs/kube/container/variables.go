@@ -92,7 +92,7 @@ func firstBitnamiVariable() string {
 	return ""
 }
 
-// mounted returns the path of the first of some files that is in the folder for configurations of Bitnami's images, else "".
+// mounted returns the path of the first of some files that is in the directory for configurations of Bitnami's images, else "".
 func mounted(names ...string) string {
 	for _, product := range []string{"redis", "valkey"} {
 		for _, name := range names {

@@ -43,7 +43,7 @@ func StepDown(c *bootstrap.Cluster, index int) {
 	time.Sleep(redirectFor)
 }
 
-// promote has heir take the place of its master. A terminating master ends in any case, so no check prevents its failover.
+// promote has successor take the place of its master. A terminating master ends in any case, so no check prevents its failover.
 func promote(c *bootstrap.Cluster, s *bootstrap.Survey, successor, master *bootstrap.Member, terminating bool) error {
 	old, replicas := s.Shard(master)
 	f := admin.Failover{Way: plan.Coordinate, Master: old, Successor: topology.Process{Name: successor.Name, Do: successor.Conn.Do}, Seen: plan.Seen(successor.Name, successor.Info)}

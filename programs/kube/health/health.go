@@ -202,7 +202,7 @@ func (n Note) ready() (remark string, err error) {
 	return "", nil
 }
 
-// readyWithoutLink judges a replica that is not in step with its master. While the master is away the replica is ready: its
+// readyWithoutLink assesses a replica that is not in step with its master. While the master is away the replica is ready: its
 // data are the best that there are, and Kubernetes may start the master's pod only when the replica's pod is ready.
 func (n Note) readyWithoutLink(info nodeinfo.Status) (remark string, err error) {
 	address := client.Address(info.Link.Host, info.Link.Port)

@@ -20,7 +20,7 @@ import (
 	"kvorum/programs/proxy"
 )
 
-// certificatesEvery is the pause between two looks whether the certificates of the proxy have changed.
+// certificatesEvery is the pause between two checks whether the certificates of the proxy have changed.
 const certificatesEvery = 2 * time.Second
 
 // access returns how the data servers let a container in that has no server's configuration.
@@ -90,7 +90,7 @@ func anyAddress() string {
 func (p *set) proxy(options []string, version string) (status int, err error) {
 	a, processors := p.access(), p.number("KVORUM_PROCESSORS")
 	text, note := p.pool(a), health.Note{Host: "localhost", Access: a}
-	// The folder of the note is in memory, so the password reaches no disk.
+	// The directory of the note is in memory, so the password reaches no disk.
 	file := filepath.Join(filepath.Dir(p.text(health.NoteVariable)), "kvorum-proxy.yml")
 	note.Port = p.number("KVORUM_PROXY_PORT")
 	if p.err != nil {

@@ -121,10 +121,10 @@ type roleView struct {
 // choice is what a data server does next. The zero value starts it as the master.
 type choice struct {
 	follow    *opinion // start as a replica of this master
-	wait      string   // look again, for this reason
+	wait      string   // poll again, for this reason
 	needsPods bool     // the wait is for pods that do not answer
-	replaceBy *opinion // ask this Sentinel for a failover before the next look
-	fetch     *server  // fetch the data of this server before the next look
+	replaceBy *opinion // ask this Sentinel for a failover before the next poll
+	fetch     *server  // fetch the data of this server before the next poll
 }
 
 // choose decides how a data server among Sentinels starts.
@@ -202,7 +202,7 @@ func (p *set) chooseRole(s *container.Setup) error {
 				to := a
 				to.Port = p.number("KVORUM_SENTINEL_PORT")
 				f := admin.Failover{Way: plan.AskSentinel, Sentinel: to.At(c.replaceBy.host), MasterName: p.text("KVORUM_MASTER_NAME")}
-				_ = f.Order() // the next look asks again
+				_ = f.Order() // the next poll asks again
 			}
 			w.wait(c.wait, c.needsPods)
 		}

@@ -39,7 +39,7 @@ import (
 )
 
 const (
-	handedOverFile = "handed-over"     // in the data folder while the stand-in may have newer data than the master
+	handedOverFile = "handed-over"     // in the data directory while the stand-in may have newer data than the master
 	masterLabel    = "kvorum/master"   // the master's service leads to the pods that have this label
 	termsKey       = "kvorum/stand-in" // annotation of the master's pods: a checksum of ports, password and TLS
 	// spreadTime is how long the machines of a Kubernetes get to learn that a service has another pod.
@@ -173,7 +173,7 @@ func nextMove(other, own nodeinfo.Status, ownAddress string) move {
 		return moveSwap
 	case other.IsMaster():
 		return moveWait
-	case isNewer(other, own), otherOffset <= 1 && other.Keys() > 0: // after a power failure a log may not know its offset
+	case isNewer(other, own), otherOffset <= 1 && other.Keys() > 0: // after a power failure an AOF may not know its offset
 		return movePromote
 	}
 	return moveLead
@@ -375,7 +375,7 @@ func (h *standIn) failOver() error {
 	return errors.Join(fmt.Errorf("%s has not taken over", h.host(0)), err, removeHandedOver())
 }
 
-// handedOver reports whether the stand-in may have newer data than the data folder.
+// handedOver reports whether the stand-in may have newer data than the data directory.
 func handedOver() bool {
 	_, err := os.Stat(handedOverFile)
 	return !errors.Is(err, os.ErrNotExist)

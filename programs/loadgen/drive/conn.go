@@ -24,7 +24,7 @@ type conn struct {
 	rest      []byte      // bytes that the socket has not taken yet; they belong to buf or to the connection
 	replies   ReplyCounter
 	batch     batch
-	scheduled queue // times at which requests were due, in a run with a fixed rate
+	scheduled queue // times at which requests were scheduled, in a run with a fixed rate
 }
 
 // batch is what a connection of a run without a fixed rate has sent last.
@@ -139,7 +139,7 @@ func (c *conn) receive(buf, scratch []byte) (done int, err error) {
 	return c.replies.Feed(buf[:n])
 }
 
-// queue has the times at which unanswered requests were due, oldest first.
+// queue has the times at which unanswered requests were scheduled, oldest first.
 type queue struct {
 	times []time.Duration
 	head  int

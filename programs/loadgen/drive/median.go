@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Median returns the median of the figures of several runs, or NaN if there are none. Infinite ones are sorted like others.
+// Median returns the median of the values of several runs, or NaN if there are none. Infinite ones are sorted like others.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()

@@ -28,7 +28,7 @@ func (p *poller) add(fd, id int) error {
 	return unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(id)})
 }
 
-// want says whether the connection also waits for room to write.
+// want says whether the connection also waits to become writable.
 func (p *poller) want(fd, id int, writable bool) error {
 	e := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(id)}
 	if writable {

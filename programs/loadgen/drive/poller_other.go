@@ -24,7 +24,7 @@ func (p *poller) add(fd, id int) error {
 	return nil
 }
 
-// want says whether the connection also waits for room to write.
+// want says whether the connection also waits to become writable.
 func (p *poller) want(fd, id int, writable bool) error {
 	p.fds[id].Events = unix.POLLIN
 	if writable {

@@ -55,7 +55,7 @@ type Run struct {
 	mu    sync.Mutex // guards Servers, when the slots of the cluster have changed
 }
 
-// Counts are counts that can be read while a load runs.
+// Counts are the totals that can be read while a load runs.
 type Counts struct {
 	Requests int64
 	SumNs    int64 // sum of all durations

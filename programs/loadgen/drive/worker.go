@@ -143,7 +143,7 @@ func (w *worker) next(c *conn, id int, now time.Duration) (more bool, err error)
 	return true, w.send(c, id)
 }
 
-// send writes what a connection has to send. The poller tells when there is room for the rest.
+// send writes what a connection has to send. The poller tells when there is buffer space for the rest.
 func (w *worker) send(c *conn, id int) error {
 	if err := c.flush(); err != nil || len(c.rest) == 0 {
 		return err
@@ -244,7 +244,7 @@ func (w *worker) receive(c *conn, id int) (done int, err error) {
 		if w.Cluster {
 			server = " " + w.Servers[c.node].Address()
 		}
-		// An error reply ends the run, whose figures would say nothing about the command. The message is that of redis-benchmark.
+		// An error reply ends the run, whose results would say nothing about the command. The message is that of redis-benchmark.
 		err := fmt.Errorf("Error from server%s: %w", server, &client.ReplyError{Text: text})
 		if strings.HasPrefix(text, "MOVED ") {
 			err = fmt.Errorf("%w\nThe server is a node of a cluster: add --cluster", err)

@@ -1,4 +1,4 @@
-// Package coordinator talks to the stores in which Codis keeps its entries: ZooKeeper, etcd, or a folder.
+// Package coordinator talks to the stores in which Codis keeps its entries: ZooKeeper, etcd, or a directory.
 //
 //	Read   returns an entry, such as the one that names the dashboard
 //	Keep   keeps an entry for as long as a proxy serves: clients of the library Jodis find their proxies by such entries
@@ -31,7 +31,7 @@ const (
 // Options name a store.
 type Options struct {
 	Kind      string // any word but Etcd and Filesystem means ZooKeeper
-	Addresses string // HOST:PORT of the servers, with commas between them; for Filesystem the folder
+	Addresses string // HOST:PORT of the servers, with commas between them; for Filesystem the directory
 	Auth      string // USER:PASSWORD, or ""
 	// Timeout is how long a kept entry outlives a process that is silent; 0 means timeoutDefault.
 	Timeout time.Duration

@@ -142,7 +142,7 @@ func (z *zooKeeper) connect(address string) (err error) {
 	return z.call(numberAuth, opAuth, int32(0), "digest", z.Auth)
 }
 
-// create makes the entry and the folders above it. It replaces the entry of an earlier process, which would expire with that one's session.
+// create makes the entry and the nodes above it. It replaces the entry of an earlier process, which would expire with that one's session.
 func (z *zooKeeper) create() error {
 	scheme, id := "world", "anyone"
 	if z.Auth != "" {

@@ -83,7 +83,7 @@ func Listen(f *File, p *proxy.Proxy, o Options) (m *Member, err error) {
 		Token: codis.Token(f.Product, address, admin), StartTime: time.Now().Round(0).String(), Network: f.Network, Product: f.Product, Pid: os.Getpid(),
 		System: codis.OurSystem + o.Version + " " + runtime.GOOS + " " + runtime.GOARCH, Datacenter: f.Datacenter,
 	}
-	m.model.Dir, _ = os.Getwd()         // the folder is only shown, and may be empty
+	m.model.Dir, _ = os.Getwd()         // the directory is only shown, and may be empty
 	m.model.Hostname, _ = os.Hostname() // the name is only shown, and may be empty
 	if m.model.Admin, err = announced(admin, o.HostAdmin); err == nil {
 		m.model.Address, err = announced(address, o.HostProxy)

@@ -17,7 +17,7 @@ import (
 	"kvorum/proxy/codis"
 )
 
-// gauges are the figures that InfluxDB and statsd get: their names, and their ways through the statistics.
+// gauges are the metrics that InfluxDB and statsd get: their names, and their ways through the statistics.
 var gauges = [][2]string{
 	{"ops_total", "ops total"}, {"ops_fails", "ops fails"}, {"ops_redis_errors", "ops redis errors"}, {"ops_qps", "ops qps"},
 	{"sessions_total", "sessions total"}, {"sessions_alive", "sessions alive"}, {"rusage_mem", "rusage mem"}, {"rusage_cpu", "rusage cpu"},
