@@ -14,7 +14,7 @@ import (
 	kvclient "kvorum/client"
 	"kvorum/client/topology"
 	"kvorum/internal/wait"
-	"kvorum/programs/kube/gather"
+	"kvorum/programs/kube/reconfigure"
 	"kvorum/rules/placement"
 	"kvorum/test/deploy"
 	"kvorum/test/peer"
@@ -224,13 +224,13 @@ func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 
 	s.Nodes = all
 	join(6, 7, 8, 9)
-	must(t, gather.Resize(s.ctx, &s.Cluster, nil))
+	must(t, reconfigure.Resize(s.ctx, &s.Cluster, nil))
 	s.wantSafe(placement.Host, s.nodes[:10])
 
 	s.nodes[0].Must("ACL", "SETUSER", "local-only")
 	ending, log := s.Cluster, ""
 	ending.Logf = func(format string, args ...any) { log += fmt.Sprintf(format+"\n", args...) }
-	gather.StepDown(&ending, 0)
+	reconfigure.StepDown(&ending, 0)
 	if !strings.Contains(log, "local-only") {
 		t.Errorf("no warning of the user that the replica lacks:\n%s", log)
 	}
@@ -240,6 +240,6 @@ func TestChartPlacesPodsByHostWhenItResizes(t *testing.T) {
 	deploy.AwaitSettled(t, s.nodes[:10]...)
 
 	s.Nodes, s.Replicas = all[:4], 0 // one of the masters that remain has a pod that leaves
-	must(t, gather.Resize(s.ctx, &s.Cluster, all[4:]))
+	must(t, reconfigure.Resize(s.ctx, &s.Cluster, all[4:]))
 	deploy.AwaitSettled(t, s.nodes[:4]...)
 }

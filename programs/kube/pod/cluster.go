@@ -11,8 +11,8 @@ import (
 	"kvorum/admin/bootstrap"
 	"kvorum/base/logx"
 	"kvorum/programs/kube/container"
-	"kvorum/programs/kube/gather"
 	"kvorum/programs/kube/health"
+	"kvorum/programs/kube/reconfigure"
 )
 
 // gapMax is how many pods in a row may be missing before the search for further pods of a set ends.
@@ -56,7 +56,7 @@ func (p *set) clusterNode(s *container.Setup) error {
 	err := whenEnding(func() {
 		together := endTogether(own, s.Log, stepsDown, deletionSkewMax)
 		if stepsDown && !together {
-			gather.StepDown(c, index)
+			reconfigure.StepDown(c, index)
 		}
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func (p *set) resize(beforeUpgrade bool) error {
 			return nil
 		}
 	}
-	if err := gather.Resize(ctx, c, leaving); err != nil {
+	if err := reconfigure.Resize(ctx, c, leaving); err != nil {
 		return err
 	}
 	log.Noticef("The cluster has its %d nodes.", p.size)

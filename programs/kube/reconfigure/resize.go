@@ -1,4 +1,4 @@
-// Package gather has the chart's changes to a running cluster. Package bootstrap forms the cluster.
+// Package reconfigure has the chart's changes to a running cluster. Package bootstrap forms the cluster.
 //
 //	Resize   in a job: masters, replicas and slots become as many as the values say
 //	StepDown before a pod ends: a replica takes the place of its master
@@ -7,7 +7,7 @@
 // that has begun in a key of the cluster, by which the next Resize finishes the work.
 //
 // The package must not read variables or files.
-package gather
+package reconfigure
 
 import (
 	"context"
